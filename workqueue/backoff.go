@@ -69,6 +69,16 @@ func (e *entry[T]) fail() *failure {
 	return e.failure
 }
 
+// countRetrying updates Stats.Retrying after a change of an entry's delay or failures.
+func (q *Queue[T]) countRetrying(e *entry[T]) {
+	if e.retrying {
+		q.stats.Retrying--
+	}
+	if e.retrying = e.pending == delayed && e.failures() > 0; e.retrying {
+		q.stats.Retrying++
+	}
+}
+
 // RetryDelay returns the pause that AddRateLimited would give an item now.
 func (q *Queue[T]) RetryDelay(item T) time.Duration {
 	q.mu.Lock()
@@ -100,6 +110,7 @@ func (q *Queue[T]) Forget(item T) {
 	defer q.mu.Unlock()
 	if e := q.find(item); e != nil {
 		e.failure = nil
+		q.countRetrying(e)
 		if e.idle {
 			q.drop(e)
 		}

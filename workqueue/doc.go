@@ -7,7 +7,7 @@
 //
 // An item has at most one pending delivery. It is due now or after a delay. A further
 // request is merged into it: the earlier time counts, unless [AddOptions].Replace is
-// set, and the higher priority.
+// set, and the higher priority. [Queue.Remove] withdraws it.
 //
 // # Order
 //

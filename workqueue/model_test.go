@@ -150,11 +150,12 @@ func (m *model) get() (name string, priority int) {
 	it := first[0]
 	if first[len(first)-1].priority < it.priority {
 		if m.turns++; m.turns%10 == 0 {
-			it = slices.MinFunc(first, func(a, b *modelItem) int { return a.arrived - b.arrived })
+			queued := slices.DeleteFunc(slices.Clone(m.items), func(it *modelItem) bool { return !it.ready || it.processing })
+			it = slices.MinFunc(queued, func(a, b *modelItem) int { return a.arrived - b.arrived })
 		}
 	}
 	lanes := m.lanes[it.priority]
-	if it == first[0] {
+	if it.priority == first[0].priority && it.lane == first[0].lane {
 		m.lanes[it.priority] = append(slices.Clone(lanes[1:]), lanes[0])
 	}
 	m.leave(it)
@@ -169,6 +170,33 @@ func (m *model) done(name string) {
 			m.enqueue(it)
 		}
 	}
+}
+
+func (m *model) remove(name string) {
+	it := m.find(name)
+	if it.ready && !it.processing {
+		m.leave(it)
+	}
+	it.ready, it.delayed, it.failures, it.pause = false, false, 0, 0
+}
+
+// checkStats compares the counts of a snapshot with its entries.
+func checkStats(s workqueue.Snapshot[string]) error {
+	retrying, oldest := 0, time.Time{}
+	for _, e := range slices.Concat(s.Delayed, s.Processing) {
+		if !e.Due.IsZero() && e.Failures > 0 {
+			retrying++
+		}
+	}
+	for _, e := range s.Queued {
+		if oldest.IsZero() || e.Queued.Before(oldest) {
+			oldest = e.Queued
+		}
+	}
+	if s.Stats.Retrying != retrying || !s.Stats.OldestQueued.Equal(oldest) {
+		return fmt.Errorf("%+v; want Retrying %d, OldestQueued %v", s.Stats, retrying, oldest)
+	}
+	return nil
 }
 
 // view is a comparable description of a queue or model.
@@ -220,7 +248,7 @@ func walk(random *rand.Rand) (trace []string, err error) {
 		now := time.Since(start)
 		m.promote(now)
 		name := string(rune('a' + random.IntN(6)))
-		switch random.IntN(8) {
+		switch random.IntN(9) {
 		case 0, 1, 2:
 			o := workqueue.AddOptions{
 				After:       time.Duration(random.IntN(20)-8) * time.Millisecond,
@@ -244,6 +272,10 @@ func walk(random *rand.Rand) (trace []string, err error) {
 			trace = append(trace, fmt.Sprintf("%v: done %s", now, name))
 			q.Done(name)
 			m.done(name)
+		case 7:
+			trace = append(trace, fmt.Sprintf("%v: remove %s", now, name))
+			q.Remove(name)
+			m.remove(name)
 		default:
 			if random.IntN(4) == 0 {
 				trace = append(trace, fmt.Sprintf("%v: forget %s", now, name))
@@ -253,6 +285,9 @@ func walk(random *rand.Rand) (trace []string, err error) {
 			}
 			time.Sleep(time.Duration(random.IntN(8)) * time.Millisecond)
 			m.promote(time.Since(start))
+		}
+		if err := checkStats(q.Snapshot()); err != nil {
+			return trace, err
 		}
 		if got, want := viewOf(q.Snapshot(), start), m.view(); !reflect.DeepEqual(got, want) {
 			return trace, fmt.Errorf("the queue has\n%v\nwant\n%v", got, want)

@@ -9,124 +9,171 @@ import (
 // was queued first.
 const aging = 10
 
-// order holds the queued entries in lines. No line is empty. The lines are sorted by
-// priority, the highest first. Lines of one priority take turns: the next one is first.
+// order holds the queued entries, in one line for each priority and lane. A level has only lines
+// with entries. The cost of an operation does not depend on the number of lanes.
 type order[T comparable] struct {
-	lines []*line[T]
-	len   int      // entries
-	turns int      // taken while priorities differ
-	spare *line[T] // one empty line, for reuse
+	levels  []level[T] // the highest priority first
+	lines   map[lineKey]*line[T]
+	emptied lineKey        // the only line that may be empty; it is kept because it is often needed next
+	byAge   list[entry[T]] // all entries, the oldest first
+	len     int            // entries
+	turns   int            // taken while priorities differ
 }
 
-// line is a first-in, first-out list of the entries of one priority and lane.
+// level has the lines of one priority. They take turns: the next one is first.
+type level[T comparable] struct {
+	priority int
+	lines    list[line[T]]
+}
+
+type lineKey struct {
+	priority int
+	lane     string
+}
+
+// line is a first-in, first-out list of entries.
 type line[T comparable] struct {
-	priority    int
-	lane        string
-	first, last *entry[T]
+	entries list[entry[T]]
+	inLevel link[line[T]]
 }
 
 func (o *order[T]) push(e *entry[T]) {
-	l := o.line(e.priority, e.lane)
-	e.line, e.prev = l, l.last
-	if l.last == nil {
-		l.first = e
-	} else {
-		l.last.next = e
-	}
-	l.last = e
+	o.joinLine(e)
+	o.byAge.push(&e.byAge, e)
 	o.len++
 }
 
-// line returns the line of a priority and lane. A new one is the last of its priority.
-func (o *order[T]) line(priority int, lane string) *line[T] {
-	i := 0
-	for ; i < len(o.lines) && o.lines[i].priority >= priority; i++ {
-		if l := o.lines[i]; l.priority == priority && l.lane == lane {
-			return l
-		}
+// remove takes an entry out. It does nothing if the entry is not queued.
+func (o *order[T]) remove(e *entry[T]) {
+	if e.line != nil {
+		o.leaveLine(e)
+		o.byAge.remove(&e.byAge)
+		o.len--
 	}
-	l := o.spare
-	if o.spare = nil; l == nil {
-		l = &line[T]{}
-	}
-	l.priority, l.lane = priority, lane
-	o.lines = slices.Insert(o.lines, i, l)
-	return l
 }
 
-// remove takes an entry out of its line. It does nothing if the entry is not in a line.
-func (o *order[T]) remove(e *entry[T]) {
-	l := e.line
-	if l == nil {
+// setPriority changes the priority of an entry. A queued entry keeps its age.
+func (o *order[T]) setPriority(e *entry[T], priority int) {
+	if e.line == nil {
+		e.priority = priority
 		return
 	}
-	if e.prev == nil {
-		l.first = e.next
-	} else {
-		e.prev.next = e.next
+	o.leaveLine(e)
+	e.priority = priority
+	o.joinLine(e)
+}
+
+// joinLine appends an entry to its line. A new line is the last of its level.
+func (o *order[T]) joinLine(e *entry[T]) {
+	key := lineKey{e.priority, e.lane}
+	if e.line = o.lines[key]; e.line == nil {
+		e.line = &line[T]{}
+		o.lines[key] = e.line
 	}
-	if e.next == nil {
-		l.last = e.prev
-	} else {
-		e.next.prev = e.prev
+	if e.line.entries.first == nil {
+		i, found := o.findLevel(e.priority)
+		if !found {
+			o.levels = slices.Insert(o.levels, i, level[T]{priority: e.priority})
+		}
+		o.levels[i].lines.push(&e.line.inLevel, e.line)
 	}
-	e.line, e.prev, e.next = nil, nil, nil
-	o.len--
-	if l.first == nil {
-		i := slices.Index(o.lines, l)
-		o.lines = slices.Delete(o.lines, i, i+1)
-		o.spare = l
+	e.line.entries.push(&e.inLine, e)
+}
+
+func (o *order[T]) leaveLine(e *entry[T]) {
+	l := e.line
+	e.line = nil
+	if l.entries.remove(&e.inLine); l.entries.first != nil {
+		return
 	}
+	if key := (lineKey{e.priority, e.lane}); key != o.emptied {
+		if kept := o.lines[o.emptied]; kept != nil && kept.entries.first == nil {
+			delete(o.lines, o.emptied)
+		}
+		o.emptied = key
+	}
+	i, _ := o.findLevel(e.priority)
+	if o.levels[i].lines.remove(&l.inLevel); o.levels[i].lines.first == nil {
+		o.levels = slices.Delete(o.levels, i, i+1)
+	}
+}
+
+func (o *order[T]) findLevel(priority int) (index int, found bool) {
+	return slices.BinarySearchFunc(o.levels, priority, func(l level[T], p int) int { return cmp.Compare(p, l.priority) })
 }
 
 // take removes and returns the entry whose turn it is. There must be one.
 func (o *order[T]) take() *entry[T] {
-	l := o.lines[0]
-	if o.lines[len(o.lines)-1].priority < l.priority {
+	lines := &o.levels[0].lines
+	next := lines.first.value
+	e := next.entries.first.value
+	if len(o.levels) > 1 {
 		if o.turns++; o.turns%aging == 0 {
-			l = slices.MinFunc(o.lines, func(a, b *line[T]) int { return cmp.Compare(a.first.arrival, b.first.arrival) })
+			e = o.byAge.first.value
 		}
 	}
-	e := l.first
+	if e.line == next { // the line has had its turn
+		lines.remove(&next.inLevel)
+		lines.push(&next.inLevel, next)
+	}
 	o.remove(e)
-	if len(o.lines) > 1 && o.lines[0] == l {
-		o.rotate()
-	}
 	return e
-}
-
-// rotate moves the first line behind the others of its priority.
-func (o *order[T]) rotate() {
-	l, i := o.lines[0], 1
-	for ; i < len(o.lines) && o.lines[i].priority == l.priority; i++ {
-		o.lines[i-1] = o.lines[i]
-	}
-	o.lines[i-1] = l
 }
 
 // all iterates over the entries line by line.
 func (o *order[T]) all(yield func(*entry[T]) bool) {
-	for _, l := range o.lines {
-		for e := l.first; e != nil; e = e.next {
-			if !yield(e) {
-				return
+	for _, level := range o.levels {
+		for l := level.lines.first; l != nil; l = l.next {
+			for e := l.value.entries.first; e != nil; e = e.next {
+				if !yield(e.value) {
+					return
+				}
 			}
 		}
 	}
+}
+
+// list is a doubly linked list. Its links are fields of the values, so it allocates
+// nothing, unlike container/list.
+type list[V any] struct{ first, last *link[V] }
+
+type link[V any] struct {
+	value      *V
+	prev, next *link[V]
+}
+
+func (l *list[V]) push(k *link[V], value *V) {
+	*k = link[V]{value: value, prev: l.last}
+	if l.last == nil {
+		l.first = k
+	} else {
+		l.last.next = k
+	}
+	l.last = k
+}
+
+func (l *list[V]) remove(k *link[V]) {
+	if k.prev == nil {
+		l.first = k.next
+	} else {
+		k.prev.next = k.next
+	}
+	if k.next == nil {
+		l.last = k.prev
+	} else {
+		k.next.prev = k.prev
+	}
+	*k = link[V]{}
 }
 
 // deadlines is a heap of the delayed entries, for container/heap. Entries that are
 // due at the same time keep their order of arrival.
 type deadlines[T comparable] []*entry[T]
 
-func (d deadlines[T]) Len() int           { return len(d) }
-func (d deadlines[T]) Less(i, j int) bool { return compareDue(d[i], d[j]) < 0 }
+func (d deadlines[T]) Len() int { return len(d) }
 
-func compareDue[T comparable](a, b *entry[T]) int {
-	if a.at != b.at {
-		return cmp.Compare(a.at, b.at)
-	}
-	return cmp.Compare(a.arrival, b.arrival)
+func (d deadlines[T]) Less(i, j int) bool {
+	return cmp.Or(cmp.Compare(d[i].at, d[j].at), cmp.Compare(d[i].arrival, d[j].arrival)) < 0
 }
 
 func (d deadlines[T]) Swap(i, j int) {
@@ -145,34 +192,4 @@ func (d *deadlines[T]) Pop() any {
 	(*d)[last] = nil
 	*d = (*d)[:last]
 	return e
-}
-
-// maxSpare bounds the entries that are kept for reuse.
-const maxSpare = 1024
-
-// spares are entries for reuse.
-type spares[T comparable] struct {
-	first *entry[T]
-	len   int
-}
-
-func (s *spares[T]) take() *entry[T] {
-	if s.first == nil {
-		some := make([]entry[T], 32) // one allocation for each item is slower
-		for i := range some {
-			s.put(&some[i])
-		}
-	}
-	e := s.first
-	s.first, e.next = e.next, nil
-	s.len--
-	return e
-}
-
-func (s *spares[T]) put(e *entry[T]) {
-	if s.len < maxSpare {
-		*e = entry[T]{next: s.first}
-		s.first = e
-		s.len++
-	}
 }

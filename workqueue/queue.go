@@ -21,7 +21,7 @@ type Options[T comparable] struct {
 	// Lane returns the lane of an item, such as its namespace. Lanes take turns.
 	// It is called without a lock. Nil, the default, means one lane.
 	Lane func(item T) string
-	// Times records when items are queued and handed out, for Snapshot and Waited.
+	// Times records when items are queued and handed out, for Snapshot, Stats and Waited.
 	// It is off by default, because reading the clock takes as long as the rest of
 	// Add and Get.
 	Times bool
@@ -40,7 +40,6 @@ type Queue[T comparable] struct {
 	idle       int             // entries in others that are neither queued nor delayed
 	queued     order[T]
 	delayed    deadlines[T] // items that are being processed too
-	spares     spares[T]
 	arrivals   uint64
 	closed     bool
 	shutdowns  int // calls of ShutDown
@@ -63,17 +62,18 @@ type entry[T comparable] struct {
 	pending    pending
 	processing bool
 	idle       bool
+	retrying   bool     // counted in Stats.Retrying
 	index      int32    // in Queue.delayed
 	priority   int      // of the pending delivery, or of the last one
 	at         instant  // when a delayed item is due, or when a ready one was queued
 	started    instant  // when the item was handed out
 	waited     instant  // how long it was queued before
 	failure    *failure // nil if there is none
-	arrival    uint64   // by Queue.arrivals; the first one goes first
+	arrival    uint64   // by Queue.arrivals; orders delayed items that are due at the same time
 
-	lane       string
-	line       *line[T]  // nil while the entry is not in a line
-	prev, next *entry[T] // in the line
+	lane          string
+	line          *line[T] // nil while the entry is not in a line
+	inLine, byAge link[entry[T]]
 }
 
 // pending is the state of an item's next delivery. There is at most one.
@@ -90,6 +90,7 @@ const (
 // New returns a queue. It starts nothing.
 func New[T comparable](o Options[T]) *Queue[T] {
 	q := &Queue[T]{options: o, start: time.Now().Add(-1), processing: map[T]*entry[T]{}, others: map[T]*entry[T]{}}
+	q.queued.lines = map[lineKey]*line[T]{}
 	q.ready.L, q.drained.L = &q.mu, &q.mu
 	return q
 }
@@ -139,12 +140,15 @@ func (q *Queue[T]) AddWith(item T, o AddOptions) {
 	}
 	q.promote()
 	e := q.entry(item, lane)
+	defer q.countRetrying(e)
 	due := q.due(e, &o)
 	if e.pending == none {
 		q.stats.Added++
 		e.priority = o.Priority
 	} else {
-		q.raise(e, o.Priority)
+		if o.Priority > e.priority {
+			q.queued.setPriority(e, o.Priority)
+		}
 		pending := instant(0)
 		if e.pending == delayed {
 			pending = e.at
@@ -182,16 +186,23 @@ func (q *Queue[T]) due(e *entry[T], o *AddOptions) instant {
 	return due
 }
 
-// raise gives a pending delivery a higher priority.
-func (q *Queue[T]) raise(e *entry[T], priority int) {
-	if priority <= e.priority {
+// Remove withdraws the pending delivery of an item, whether it is queued, delayed, or due
+// after Done. It also clears the item's failures, as Forget does. For an item that is being
+// processed, Done must still be called. Unknown items are ignored.
+func (q *Queue[T]) Remove(item T) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	e := q.find(item)
+	if e == nil {
 		return
 	}
-	inLine := e.line != nil
-	q.queued.remove(e)
-	e.priority = priority
-	if inLine {
-		q.queued.push(e)
+	q.withdraw(e)
+	e.failure = nil
+	if !e.processing {
+		q.drop(e)
+	}
+	if q.closed {
+		q.drained.Broadcast()
 	}
 }
 
@@ -202,6 +213,7 @@ func (q *Queue[T]) withdraw(e *entry[T]) {
 	}
 	q.queued.remove(e)
 	e.pending = none
+	q.countRetrying(e)
 }
 
 func (q *Queue[T]) delay(e *entry[T], due instant) {
@@ -213,8 +225,7 @@ func (q *Queue[T]) delay(e *entry[T], due instant) {
 
 // enqueue makes an entry ready. If the entry is being processed, Done queues it.
 func (q *Queue[T]) enqueue(e *entry[T], since instant) {
-	q.arrivals++
-	e.pending, e.at, e.arrival = ready, since, q.arrivals
+	e.pending, e.at = ready, since
 	if !e.processing {
 		q.queued.push(e)
 		q.ready.Signal()
@@ -227,7 +238,8 @@ func (q *Queue[T]) promote() {
 		return
 	}
 	for now := q.now(); len(q.delayed) > 0 && q.delayed[0].at <= now; {
-		e := heap.Pop(&q.delayed).(*entry[T])
+		e := q.delayed[0]
+		q.withdraw(e)
 		q.enqueue(e, e.at)
 	}
 }
@@ -334,9 +346,7 @@ func (q *Queue[T]) Done(item T) {
 	}
 	delete(q.processing, item)
 	e.processing = false
-	if e.pending == none && e.failure == nil {
-		q.spares.put(e)
-	} else {
+	if e.pending != none || e.failure != nil {
 		q.others[item] = e
 		q.settle(e)
 	}
@@ -372,8 +382,7 @@ func (q *Queue[T]) Len() int {
 func (q *Queue[T]) entry(item T, lane string) *entry[T] {
 	e := q.find(item)
 	if e == nil {
-		e = q.spares.take()
-		e.item, e.lane = item, lane
+		e = &entry[T]{item: item, lane: lane}
 		q.others[item] = e
 	} else if e.idle {
 		e.idle = false
@@ -418,7 +427,6 @@ func (q *Queue[T]) drop(e *entry[T]) {
 		q.idle--
 	}
 	delete(q.others, e.item)
-	q.spares.put(e)
 }
 
 // ShutDown refuses new items and drops the delayed ones. Get hands out the queued
@@ -468,6 +476,7 @@ func (q *Queue[T]) close() {
 	q.closed = true
 	for _, e := range q.delayed {
 		e.pending = none
+		q.countRetrying(e)
 		q.settle(e)
 	}
 	q.delayed = nil

@@ -101,3 +101,14 @@ func TestRecordError_cutsALongText(t *testing.T) {
 	}
 	q.ShutDown()
 }
+
+func TestRemove_ofTheLastItemEndsADrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := workqueue.New(workqueue.Options[string]{})
+		q.Add("a")
+		time.AfterFunc(time.Second, func() { q.Remove("a") })
+		if left, err := q.Drain(t.Context()); len(left) > 0 || err != nil {
+			t.Errorf("Drain = %v, %v", left, err)
+		}
+	})
+}

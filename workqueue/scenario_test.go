@@ -201,7 +201,7 @@ func (s *scenario) doOurs(verb string, args []string) []string {
 	case "show":
 		return s.show()
 	case "stats":
-		return []string{strings.Trim(fmt.Sprintf("%+v", s.ours.Stats()), "{}")}
+		return []string{strings.Trim(strings.Split(fmt.Sprintf("%+v", s.ours.Stats()), " OldestQueued")[0], "{}")}
 	default:
 		panic("unknown command " + verb)
 	}

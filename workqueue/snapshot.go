@@ -1,6 +1,7 @@
 package workqueue
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -20,6 +21,11 @@ type Stats struct {
 	// Queued, Delayed and Processing are numbers of items. An item may be delayed and
 	// processing at the same time.
 	Queued, Delayed, Processing int
+	// Retrying is the number of delayed items that have failures.
+	Retrying int
+	// OldestQueued is when the item that has waited longest was queued. It is zero if no item
+	// is queued, and without Options.Times.
+	OldestQueued time.Time
 }
 
 // Entry is the state of one item in the queue.
@@ -40,6 +46,8 @@ type Entry[T comparable] struct {
 	// LastError and FailedAt are of the last RecordError since the last Forget.
 	LastError string
 	FailedAt  time.Time
+
+	arrival uint64 // orders equal values of Due
 }
 
 // Snapshot is the content of a queue at one moment.
@@ -56,7 +64,7 @@ type Snapshot[T comparable] struct {
 	Processing []Entry[T]
 }
 
-// Stats returns the counts.
+// Stats returns the counts. Its cost does not depend on the number of items.
 func (q *Queue[T]) Stats() Stats {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -67,12 +75,16 @@ func (q *Queue[T]) Stats() Stats {
 func (q *Queue[T]) count() Stats {
 	s := q.stats
 	s.Queued, s.Delayed, s.Processing = q.queued.len, len(q.delayed), len(q.processing)
+	if oldest := q.queued.byAge.first; oldest != nil && q.options.Times {
+		s.OldestQueued = q.time(oldest.value.at)
+	}
 	return s
 }
 
 // Snapshot copies the content of the queue, and blocks the queue meanwhile. Stats is cheap.
 func (q *Queue[T]) Snapshot() Snapshot[T] {
 	s := q.snapshot()
+	slices.SortFunc(s.Delayed, func(a, b Entry[T]) int { return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.arrival, b.arrival)) })
 	slices.SortFunc(s.Processing, func(a, b Entry[T]) int { return a.Started.Compare(b.Started) })
 	return s
 }
@@ -82,10 +94,13 @@ func (q *Queue[T]) snapshot() Snapshot[T] {
 	defer q.mu.Unlock()
 	q.promote()
 	s := Snapshot[T]{Time: q.start.Add(q.now()), ShuttingDown: q.closed, Stats: q.count()}
+	s.Queued = slices.Grow(s.Queued, s.Stats.Queued)
+	s.Delayed = slices.Grow(s.Delayed, s.Stats.Delayed)
+	s.Processing = slices.Grow(s.Processing, s.Stats.Processing)
 	for e := range q.queued.all {
 		s.Queued = append(s.Queued, q.show(e))
 	}
-	for _, e := range slices.SortedFunc(slices.Values(q.delayed), compareDue) {
+	for _, e := range q.delayed {
 		if !e.processing {
 			s.Delayed = append(s.Delayed, q.show(e))
 		}
@@ -100,7 +115,7 @@ func (q *Queue[T]) show(e *entry[T]) Entry[T] {
 	s := Entry[T]{Item: e.item, Priority: e.priority, Again: e.processing && e.pending == ready, Failures: e.failures()}
 	switch {
 	case e.pending == delayed:
-		s.Due = q.time(e.at)
+		s.Due, s.arrival = q.time(e.at), e.arrival
 	case e.line != nil:
 		s.Queued = q.time(e.at)
 	}
