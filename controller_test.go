@@ -649,7 +649,7 @@ func logsFailures(t *testing.T, resource string, shared bool) {
 	done := make(chan error)
 	go func() { done <- hark.Run(ctx, controllers...) }()
 	settle(8 * time.Second)
-	failed := fmt.Sprintf(`msg="watch failed, retrying" controller=ConfigMap watch="%s in all namespaces (v1)" reason="watch %s in all namespaces: no permission`, resource, resource)
+	failed := fmt.Sprintf(`msg="watch failed, retrying" controller=ConfigMap watch="%s in all namespaces (v1)" reason="list %s in all namespaces: no permission`, resource, resource)
 	if n := strings.Count(log.String(), failed); n != 1 || strings.Contains(log.String(), "controller started") {
 		t.Errorf("%d lines with %s; want 1 in:\n%s", n, failed, log.String())
 	}

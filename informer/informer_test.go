@@ -624,14 +624,14 @@ func TestStatusShowsEachPhase(t *testing.T) {
 			}
 			seen = append(seen, text)
 		}}
-		i := New(watchtest.New(watchtest.Refuse(watch.KindUnavailable),
+		i := New(watchtest.New(watchtest.Refuse(watch.KindUnavailable), watchtest.Refuse(watch.KindUnavailable),
 			watchtest.Stream("5", nil, watchtest.Bookmark("6")).ThenEnd(&watch.Error{Kind: watch.KindUnavailable, Message: "cut"}),
 			watchtest.Watch()), Options{Reflector: o})
 		stop := run(t, i)
 		time.Sleep(10 * time.Second)
 		stop()
 		expect(t, "states", seen, []string{
-			"streaming", "streaming: unavailable", "waiting: unavailable", "streaming: unavailable",
+			"streaming", "listing", "listing: unavailable", "waiting: unavailable", "streaming: unavailable",
 			"watching", "watching: cut", "waiting: cut", "watching: cut", "watching", "stopped",
 		})
 	})

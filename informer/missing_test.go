@@ -65,7 +65,7 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 		}
 		expect(t, "store", content(i.Store()), []string{"x@90", "y@95"})
 		l.take()
-		source.Then(watchtest.Stream("7", []string{"x/new@5"}, watchtest.Modified("x/new@8")))
+		source.Then(watchtest.List("7", "x/new@5"), watchtest.Watch(watchtest.Modified("x/new@8")))
 		time.Sleep(time.Until(s.Retry) + time.Minute)
 		synctest.Wait()
 		expect(t, "events", l.take(), []string{"DELETED x@90 > - relist final state unknown", "ADDED - > x/new@5 relist",
@@ -79,7 +79,7 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 // TestCase13_DropMissingEmptiesTheStore checks DropMissing.
 func TestCase13_DropMissingEmptiesTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		source := watchtest.New(script(before(), gone(5), []watchtest.Answer{watchtest.Stream("7", []string{"x/new@5"})})...)
+		source := watchtest.New(script(before(), gone(5), []watchtest.Answer{watchtest.List("7", "x/new@5"), watchtest.Watch()})...)
 		i := New(source, Options{Reflector: watch.ReflectorOptions{DropMissing: true}})
 		var l recorder
 		handle(t, i, l.handle, HandlerOptions{MaxPending: 10})
@@ -100,7 +100,7 @@ func TestCase13_DropMissingEmptiesTheStore(t *testing.T) {
 
 func TestCase13_InformerWaitsForAKindThatNeverExisted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		i := New(watchtest.New(script(gone(5), []watchtest.Answer{watchtest.Stream("7", []string{"x@5"})})...),
+		i := New(watchtest.New(script(gone(5), []watchtest.Answer{watchtest.List("7", "x@5"), watchtest.Watch()})...),
 			Options{Reflector: watch.ReflectorOptions{DropMissing: true}})
 		run(t, i)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
@@ -139,7 +139,7 @@ func TestCase13_AwaitResumesAtOnce(t *testing.T) {
 		}}, Options{})
 		run(t, i)
 		time.Sleep(time.Hour)
-		source.Then(watchtest.Stream("7", []string{"x/new@5"}))
+		source.Then(watchtest.List("7", "x/new@5"), watchtest.Watch())
 		close(there)
 		synctest.Wait()
 		expect(t, "store", content(i.Store()), []string{"x/new@5"})

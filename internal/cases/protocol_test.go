@@ -66,6 +66,30 @@ func TestCase07_ServerClosesBeforeTheEndOfInitialEvents(t *testing.T) {
 	})
 }
 
+// With an old etcd, kube-apiserver answers a streaming list with an ERROR event of code 500.
+func TestCase07_ListFollowsAnyFailedStreamingList(t *testing.T) {
+	faults := map[string]harktest.Fault{
+		"error event": {EventError: true}, "cut": {CutEvent: true},
+		"401": {Code: 401}, "403": {Code: 403}, "404": {Code: 404}, "410": {Code: 410}, "422": {Code: 422},
+		"429": {Code: 429}, "501": {Code: 501}, "retry after": {Code: 503, RetryAfter: time.Second},
+	}
+	playAll(t, streams, faults, func(t *testing.T, w *world, fault harktest.Fault) {
+		w.create("a=1")
+		fault.Verb = "watch"
+		w.Inject(fault)
+		busy := fault.Code == 429 || fault.RetryAfter > 0
+		i := w.start(informer.Options{Reflector: watch.ReflectorOptions{OnStatus: func(s watch.Status) {
+			if s.Reason != nil && !s.Synced && !busy {
+				t.Errorf("the status shows %v", s.Reason)
+			}
+		}}})
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		must(t, i.WaitSync(ctx))
+		expect(t, "store", content(i), "a=1")
+	})
+}
+
 // tooLarge has the errors for a version that the server has not reached, from new and old servers.
 var tooLarge = map[string]harktest.Fault{
 	"with a cause": {Times: 1, Status: &metav1.Status{Status: "Failure", Code: 504, Reason: metav1.StatusReasonTimeout,

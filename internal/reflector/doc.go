@@ -4,8 +4,9 @@
 // step(input, now) changes the state and returns the effects to carry out. These
 // are its rules:
 //
-//   - The reflector starts with a streaming list. If the server refuses it, or does not end
-//     the initial events in time, the reflector uses LIST and WATCH from then on.
+//   - The reflector starts with a streaming list. If that fails, LIST and WATCH follow. If
+//     the server refuses the parameters, or does not end the initial events in time, the
+//     reflector uses LIST and WATCH from then on.
 //   - A broken watch resumes from the last event or bookmark. The initial events of a
 //     streaming list do not count.
 //   - After a missed or contradictory event the reflector lists again. The pause before such

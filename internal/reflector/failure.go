@@ -1,6 +1,8 @@
 package reflector
 
 import (
+	"errors"
+	"syscall"
 	"time"
 
 	"github.com/gocampus/hark/internal/wire"
@@ -14,8 +16,8 @@ func (m *machine) fail(err *watch.Error, now time.Time, out *effects) {
 		return
 	}
 	switch {
-	case err.Kind == watch.KindInvalid && m.phase == watch.PhaseStreaming:
-		m.noStream = true
+	case m.fallsBack(err):
+		m.noStream = err.Kind == watch.KindInvalid
 		m.openList(now, out)
 	case err.Kind == watch.KindExpired && m.list.token != "" && !m.list.unpaged:
 		// The remaining pages are gone. Ask for the whole list at once.
@@ -27,8 +29,21 @@ func (m *machine) fail(err *watch.Error, now time.Time, out *effects) {
 	case err.Kind == watch.KindNotFound:
 		m.park(out)
 	default:
+		m.list.fallback = m.phase == watch.PhaseStreaming && !errors.Is(err, syscall.ECONNREFUSED)
 		m.pause(err.RetryAfter, out)
 	}
+}
+
+// fallsBack reports whether err ends a streaming list, and LIST follows at once. Servers
+// refuse streaming lists with all kinds of errors, so only the LIST's failure is reported.
+func (m *machine) fallsBack(err *watch.Error) bool {
+	switch {
+	case m.phase != watch.PhaseStreaming, errors.Is(err, syscall.ECONNREFUSED):
+		return false
+	case err.Kind == watch.KindExpired, err.Kind == watch.KindTooLargeVersion:
+		return m.list.read == "" // else the version is the cause
+	}
+	return err.Kind != watch.KindTooManyRequests && err.RetryAfter == 0 // else LIST follows the pause
 }
 
 // versionRefused reports whether the server refused the requested resourceVersion.
@@ -89,7 +104,7 @@ func (m *machine) pause(atLeast time.Duration, out *effects) {
 // park waits for a kind that the server does not have. The sink keeps its objects, unless
 // dropMissing is set.
 func (m *machine) park(out *effects) {
-	m.consistent = true
+	m.consistent, m.list.fallback = true, true // one request for each try
 	if m.tuning.dropMissing && m.resume != (wire.Version{}) {
 		m.resume = wire.Version{}
 		out.add(effect{kind: begin, newest: true})

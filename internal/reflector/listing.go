@@ -19,6 +19,8 @@ type listing struct {
 	token string
 	// unpaged asks for the whole list at once, after a continue token has expired.
 	unpaged bool
+	// fallback makes the next try a LIST instead of a streaming list.
+	fallback bool
 	// spoiled is set if an object could not be read. Then the end of the list deletes nothing.
 	spoiled bool
 	// marked is set when a streaming list has delivered a bookmark that is not its end.

@@ -162,7 +162,7 @@ func (m *machine) step(in input, now time.Time, out *effects) {
 // open makes the next request: a list if one is due, else a watch.
 func (m *machine) open(now time.Time, out *effects) {
 	switch {
-	case m.listDue(now) && m.tuning.streaming && !m.noStream:
+	case m.listDue(now) && m.tuning.streaming && !m.noStream && !m.list.fallback:
 		m.openStream(now, out)
 	case m.listDue(now):
 		m.openList(now, out)

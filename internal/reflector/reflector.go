@@ -170,16 +170,23 @@ func (l *loop) observe(in input, now time.Time) {
 		l.counts.Timeouts++
 		l.fault(&watch.Error{Kind: watch.KindUnavailable, Message: "no object was received for too long; closed the request"})
 	case in.kind == failed:
-		l.fault(in.err)
+		l.requestFailed(in.err)
 	case in.kind != received:
 	case in.event.Type == watch.EventError:
-		l.fault(in.event.Err)
+		l.requestFailed(in.event.Err)
 	case in.event.Type == watch.EventBookmark:
 		l.last = now
 		l.counts.Bookmarks++
 	default:
 		l.last = now
 		l.counts.Events++
+	}
+}
+
+// requestFailed reports the failure of a request, unless LIST takes its place.
+func (l *loop) requestFailed(err *watch.Error) {
+	if !l.m.fallsBack(err) {
+		l.fault(err)
 	}
 }
 
