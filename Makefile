@@ -13,7 +13,7 @@ MODULES  := bench cluster conformance dash/browser lessons/exercises
 BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
-.PHONY: help test race check fmt vet staticcheck tidy vuln cross fuzz soak bench bench-quick bench-go bench-replicas images build release install demo cluster conformance browser kubebuilder suites suites-quick
+.PHONY: help test race check fmt vet staticcheck tidy vuln cross fuzz soak bench bench-quick bench-go bench-replicas images build release install demo cluster conformance browser suites suites-quick
 
 help: ## what each target does
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
@@ -69,10 +69,7 @@ conformance: ## harktest against a real control plane, which is built when it is
 browser: ## tests of the dashboard's page; they need Chromium, and npm for axe-core
 	cd dash/browser && $(GO) test -count=1 -timeout 20m ./...
 
-kubebuilder: ## the tests of a new kubebuilder project on harktest, without envtest's binaries
-	envtest/kubebuilder.sh
-
-suites: ## tests of other projects' controllers, on harktest and on the real server if it is built; RUN=kro runs one
+suites: ## controller-runtime's own tests, on harktest and on the real server if it is built; RUN=cache runs one
 	cd envtest && $(GO) build -o ../bin/suites ./suites && exec ../bin/suites -run "$(RUN)" -folder "$(FOLDER)" \
 		-real "$$(cd ../cluster && $(GO) run ./cmd/hark-cluster path)"
 

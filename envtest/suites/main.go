@@ -1,4 +1,4 @@
-// Suites runs the tests of other projects' controllers on harktest and on a real API
+// Suites runs controller-runtime's own tests on harktest and on a real API
 // server, and prints how many pass on each.
 //
 //	go run ./suites [-quick] [-run REGEXP] [-folder DIR] [-real DIR]
@@ -53,7 +53,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	}
 	var chosen []suite
 	for _, s := range list {
-		if (s.quick || !o.quick) && filter.MatchString(s.name()) {
+		if (s.quick || !o.quick) && filter.MatchString(s.name) {
 			chosen = append(chosen, s)
 		}
 	}
@@ -88,7 +88,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 			return errors.New("interrupted")
 		}
 		if err != nil {
-			failed = append(failed, fmt.Errorf("%s: %w", s.name(), err))
+			failed = append(failed, fmt.Errorf("%s: %w", s.name, err))
 		}
 		all = append(all, row)
 	}
@@ -98,23 +98,23 @@ func run(ctx context.Context, o options, out io.Writer) error {
 // compare runs a suite on harktest and on the real server.
 func compare(ctx context.Context, o options, assets string, s suite) (row, error) {
 	r := row{suite: s, fake: &result{}}
-	fmt.Fprintf(os.Stderr, "%s: compiling\n", s.name())
+	fmt.Fprintf(os.Stderr, "%s: compiling\n", s.name)
 	program, err := build(ctx, o.folder, s)
 	if err != nil {
 		return r, err
 	}
-	fmt.Fprintf(os.Stderr, "%s: running on harktest\n", s.name())
+	fmt.Fprintf(os.Stderr, "%s: running on harktest\n", s.name)
 	fake, errFake := program.run(ctx, assets, "")
 	if errFake != nil {
 		errFake = fmt.Errorf("on harktest: %w", errFake)
 	} else {
 		r.fake = fake
-		fmt.Fprintf(os.Stderr, "%s: %d of %d tests passed\n", s.name(), fake.passed(), len(fake.Tests))
+		fmt.Fprintf(os.Stderr, "%s: %d of %d tests passed\n", s.name, fake.passed(), len(fake.Tests))
 	}
 	if o.real == "" || ctx.Err() != nil {
 		return r, errFake
 	}
-	fmt.Fprintf(os.Stderr, "%s: running on the real server\n", s.name())
+	fmt.Fprintf(os.Stderr, "%s: running on the real server\n", s.name)
 	if r.real, err = program.run(ctx, assets, o.real); err != nil {
 		err = fmt.Errorf("on the real server: %w", err)
 	}

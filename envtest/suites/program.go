@@ -26,16 +26,16 @@ type program struct {
 
 // build compiles the tests of a suite.
 func build(ctx context.Context, folder string, s suite) (*program, error) {
-	source, err := fetch(ctx, folder, s.module)
+	source, err := copyModule(ctx, folder)
 	if err != nil {
 		return nil, err
 	}
 	p := &program{
-		file:   filepath.Join(filepath.Dir(source), strings.ReplaceAll(s.name(), "/", "-")+".test"),
-		source: filepath.Join(source, filepath.FromSlash(s.pkg)),
+		file:   filepath.Join(filepath.Dir(source), strings.ReplaceAll(s.name, "/", "-")+".test"),
+		source: filepath.Join(source, "pkg", filepath.FromSlash(s.name)),
 	}
 	if _, err := os.Stat(p.file); errors.Is(err, fs.ErrNotExist) {
-		if _, err := output(ctx, p.source, "go", "test", "-c", "-vet=off", "-mod=mod", "-ldflags=-s -w", "-tags="+s.tags, "-o", p.file, "."); err != nil {
+		if _, err := output(ctx, p.source, "go", "test", "-c", "-vet=off", "-mod=mod", "-ldflags=-s -w", "-o", p.file, "."); err != nil {
 			return nil, err
 		}
 	}
@@ -44,17 +44,14 @@ func build(ctx context.Context, folder string, s suite) (*program, error) {
 	return p, nil
 }
 
-// fetch copies a module into the folder, where tests may write, and returns the copy. It
-// raises the copy's requirements to the versions that this module has, so that all suites
-// use the same newest libraries, and these are compiled once.
-func fetch(ctx context.Context, folder, module string) (string, error) {
-	name, _, _ := strings.Cut(module, "@")
-	home := filepath.Join(folder, strings.ReplaceAll(name, "/", "-"))
-	source := filepath.Join(home, "source")
+// copyModule copies the module into the folder, where tests may write, and returns the copy.
+// It raises the copy's requirements to Hark's, so that the libraries are compiled once.
+func copyModule(ctx context.Context, folder string) (string, error) {
+	source := filepath.Join(folder, "source")
 	if _, err := os.Stat(source); err == nil {
 		return source, nil
 	}
-	answer, err := output(ctx, folder, "go", "mod", "download", "-json", module)
+	answer, err := output(ctx, ".", "go", "mod", "download", "-json", module)
 	if err != nil {
 		return "", err
 	}
@@ -62,7 +59,7 @@ func fetch(ctx context.Context, folder, module string) (string, error) {
 	if err := json.Unmarshal([]byte(answer), &downloaded); err != nil {
 		return "", err
 	}
-	unfinished := filepath.Join(home, "unfinished")
+	unfinished := filepath.Join(folder, "unfinished")
 	if err := errors.Join(os.RemoveAll(unfinished), os.CopyFS(unfinished, os.DirFS(downloaded.Dir))); err != nil {
 		return "", err
 	}
@@ -72,12 +69,8 @@ func fetch(ctx context.Context, folder, module string) (string, error) {
 	}
 	edit := []string{"mod", "edit"}
 	for require := range strings.FieldsSeq(versions) {
-		if !strings.HasPrefix(require, "-require="+name+"@") {
+		if !strings.HasPrefix(require, "-require="+module+"@") {
 			edit = append(edit, require)
-		}
-		// The parts of Kubernetes work only with the same version of each other.
-		if version, ok := strings.CutPrefix(require, "-require=k8s.io/api@"); ok {
-			edit = append(edit, "-require=k8s.io/component-helpers@"+version)
 		}
 	}
 	if _, err := output(ctx, unfinished, "go", edit...); err != nil {

@@ -65,14 +65,14 @@ func (rows report) print(out io.Writer) error {
 		if r.real != nil {
 			tests, real, seconds = max(tests, len(r.real.Tests)), fmt.Sprint(r.real.passed()), fmt.Sprintf("%.1f", r.real.Took.Seconds())
 		}
-		fmt.Fprintf(out, "| %-50s | %5d | %8d | %4s | %10.1f | %6s |\n", r.name(), tests, r.fake.passed(), real, r.fake.Took.Seconds(), seconds)
+		fmt.Fprintf(out, "| %-50s | %5d | %8d | %4s | %10.1f | %6s |\n", r.name, tests, r.fake.passed(), real, r.fake.Took.Seconds(), seconds)
 		before := len(failed)
 		for _, name := range r.expected() {
 			expected++
 			if r.fake.Tests[name] {
 				passed++
 			} else {
-				failed = append(failed, r.name()+": "+name)
+				failed = append(failed, r.name+": "+name)
 			}
 		}
 		if r.real != nil {
@@ -80,7 +80,7 @@ func (rows report) print(out io.Writer) error {
 			worse += len(failed) - before
 		}
 		if r.fake.passed() < r.floor {
-			low = append(low, fmt.Sprintf("%s has %d tests that pass; its floor is %d", r.name(), r.fake.passed(), r.floor))
+			low = append(low, fmt.Sprintf("%s has %d tests that pass; its floor is %d", r.name, r.fake.passed(), r.floor))
 		}
 	}
 	if len(failed) > 0 {

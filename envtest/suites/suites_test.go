@@ -51,7 +51,7 @@ func TestResult_readSpecsCountsExecutedSpecs(t *testing.T) {
 }
 
 func TestReport_countsTestsThatPassOnTheRealServer(t *testing.T) {
-	s := suite{module: "example.org/a@v1.0.0", pkg: "pkg/b", floor: 1}
+	s := suite{name: "a/b", floor: 1}
 	fake := &result{Tests: map[string]bool{"one": true, "two": false, "three": false}, Took: time.Second}
 	real := &result{Tests: map[string]bool{"one": true, "two": true, "three": false}, Took: time.Minute}
 	same := &result{Tests: map[string]bool{"one": true, "two": false}, Took: time.Minute}
