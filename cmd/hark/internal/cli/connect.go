@@ -25,6 +25,7 @@ type connection struct {
 	kubeconfig string
 	overrides  clientcmd.ConfigOverrides
 	metrics    prometheus.Registerer // counts the requests of client; nil counts none
+	resolved   *rest.Config          // the last result of config, without hark's own settings
 }
 
 // connectTimeout limits each of the first requests to a server, so that a wrong
@@ -92,6 +93,7 @@ func (c *connection) config() (*rest.Config, string, error) {
 	if raw, err := loader.RawConfig(); err == nil && c.overrides.CurrentContext == "" {
 		c.overrides.CurrentContext = raw.CurrentContext // even if the kubeconfig changes later
 	}
+	c.resolved = rest.CopyConfig(config)
 	renew.Credentials(config, func() (*rest.Config, error) { return c.loader().ClientConfig() })
 	config.QPS, config.Burst = 50, 300 // as kubectl: discovery asks for each group
 	config.WarningHandler = rest.NoWarnings{}

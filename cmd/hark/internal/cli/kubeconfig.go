@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/process"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
@@ -24,6 +26,9 @@ func (s *session) settleKubeconfigs(cmd *cobra.Command) error {
 	flag := cmd.Flags().Lookup("kubeconfig")
 	if flag == nil {
 		return nil
+	}
+	if err := s.settleCertificates(cmd); err != nil {
+		return err
 	}
 	given := flag.Value.String()
 	paths := []string{given}
@@ -76,12 +81,39 @@ func (s *session) settleKubeconfig(ctx context.Context, path string) (string, er
 	case len(content) == 0:
 		return path, nil
 	}
-	kept, err := newKubeFile("", content)
+	return s.writePrivate(content)
+}
+
+// writePrivate writes a temporary file that only the user can read, and returns its absolute path.
+func (s *session) writePrivate(content []byte) (path string, err error) {
+	if s.tempDir == "" {
+		s.tempDir, err = process.TempDir()
+	}
+	if err == nil {
+		path = filepath.Join(s.tempDir, rand.Text())
+		err = os.WriteFile(path, content, 0o600)
+	}
 	if err != nil {
 		return "", newFailure(err.Error(), s.say(text.TryFolder, "folder", os.TempDir(), "command", s.path), err)
 	}
-	s.temporary = append(s.temporary, kept)
-	return kept.path, nil
+	return path, nil
+}
+
+// settleCertificates replaces pipes in the TLS flags by temporary files.
+func (s *session) settleCertificates(cmd *cobra.Command) error {
+	for _, name := range [...]string{clientcmd.FlagCAFile, clientcmd.FlagCertFile, clientcmd.FlagKeyFile} {
+		path, err := cmd.Flags().GetString(name)
+		if err != nil || path == "" || isEndless(path) { // connection.config reports the last case
+			continue
+		}
+		if path, err = s.settleKubeconfig(cmd.Context(), path); err != nil {
+			return err
+		}
+		if err := cmd.Flags().Set(name, path); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // isEndless reports whether a file is too large to be read at once, or a device such

@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/klog/v2"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/process"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/record"
 	"github.com/gocampus/hark/watch"
@@ -72,8 +73,8 @@ func Main(ctx context.Context, p Process) int {
 	root.SetOut(s.out)
 	root.SetErr(p.Err)
 	err := root.ExecuteContext(ctx)
-	for _, file := range s.temporary {
-		err = errors.Join(err, file.remove())
+	if s.tempDir != "" {
+		err = errors.Join(err, process.RemoveTempDir(s.tempDir))
 	}
 	return s.finish(err)
 }
@@ -99,8 +100,8 @@ type session struct {
 	canWait bool
 	// lang is needed for the help of flags, before they are parsed.
 	lang text.Lang
-	// temporary has copies of kubeconfigs, to be removed at the end.
-	temporary []*kubeFile
+	// tempDir has files with credentials, and is removed at the end. It is "" until one is written.
+	tempDir string
 }
 
 func newSession(p Process) *session {

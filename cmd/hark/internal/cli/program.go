@@ -63,7 +63,7 @@ func isExecutable(word string) bool {
 
 // checkProgram finds the program to run, and rejects one that cannot be started.
 func (s *session) checkProgram(cmd *cobra.Command, f *runFlags, program []string) (hook.Command, error) {
-	command := hook.Command{Path: program[0], Args: program[1:], Env: f.environment()}
+	command := hook.Command{Path: program[0], Args: program[1:], Env: append(os.Environ(), "HARK_FIELD_MANAGER="+f.fieldManager)}
 	if err := s.checkPlaceholders(cmd, f, command); err != nil {
 		return command, err
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// newReplayRunFlags adds the flags of "hark run" about the program. Flags about a
-// server are left out.
+// newReplayRunFlags adds the flags of "hark run" about the program. Of the flags about a
+// server it adds two, which select the cluster of the program.
 func newReplayRunFlags(s *session, cmd *cobra.Command) *runFlags {
 	f := &runFlags{watching: &watchFlags{connection: &connection{session: s}}}
 	own := &cobra.Command{}
@@ -26,13 +26,15 @@ func newReplayRunFlags(s *session, cmd *cobra.Command) *runFlags {
 			cmd.Flags().AddFlag(flag)
 		}
 	})
+	cmd.Flags().StringVar(&f.watching.connection.kubeconfig, "kubeconfig", "", "")
+	cmd.Flags().StringVar(&f.watching.connection.overrides.CurrentContext, "context", "", "")
 	return f
 }
 
 // given returns the name of one of these flags that was set, or "".
 func (f *runFlags) given(cmd *cobra.Command) string {
 	own := &cobra.Command{}
-	(&runFlags{}).add(own)
+	newReplayRunFlags(nil, own)
 	name := ""
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		if own.Flags().Lookup(flag.Name) != nil {
@@ -67,8 +69,13 @@ func (p *runPlan) replay(ctx context.Context, r *replaying) error {
 	if err := p.claimState(engine.Scope{Cluster: "recording " + r.recording.header.ID}); err != nil {
 		return err
 	}
+	stopSharing, err := p.shareReplayConnection()
+	if err != nil {
+		return err
+	}
+	defer stopSharing()
 	feed := &replayFeed{replaying: r}
-	err := p.operate(ctx, cancel, announce, feed)
+	err = p.operate(ctx, cancel, announce, feed)
 	if feed.damage != nil && context.Cause(ctx) == nil {
 		return feed.damage // parked keys were reported before
 	}

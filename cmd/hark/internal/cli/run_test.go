@@ -162,7 +162,7 @@ func TestRun_continuesUntilItIsInterrupted(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	m := c.createConfigMap("a", "1")
 	hark := c.run("configmaps", "--", program(t, "env")).listens(1)
-	hark.prints("| configmaps/default/a initial " + c.kubeconfig)
+	hark.prints("| configmaps/default/a initial ")
 	c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "2" }))
 	hark.prints("| configmaps/default/a watch")
 	if code := hark.interrupt(); code != exitDone {

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,7 +19,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/tracing"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/atomicfile"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -108,9 +105,6 @@ func (s *session) planProgram(cmd *cobra.Command, f *runFlags, program []string,
 			return nil, err
 		}
 	}
-	if err := f.checkKubeconfig(s); err != nil {
-		return nil, err
-	}
 	if err := f.replicas.check(s, cmd); err != nil {
 		return nil, err
 	}
@@ -123,34 +117,6 @@ func (s *session) planProgram(cmd *cobra.Command, f *runFlags, program []string,
 	return plan, plan.readState()
 }
 
-// checkKubeconfig rejects a kubeconfig whose path cannot be passed to programs.
-func (f *runFlags) checkKubeconfig(s *session) error {
-	path := f.kubeconfig()
-	if !strings.ContainsRune(path, filepath.ListSeparator) {
-		return nil
-	}
-	return usageError(s.say(text.PathIsList, "file", path), s.say(text.TryLinkToConfig, "file", shellWord(path), "separator", string(filepath.ListSeparator)))
-}
-
-// kubeconfig returns the absolute path of --kubeconfig, or "".
-func (f *runFlags) kubeconfig() string {
-	path := f.watching.connection.kubeconfig
-	if absolute, err := atomicfile.Absolute(path); err == nil && path != "" {
-		return absolute
-	}
-	return path
-}
-
-// environment returns the variables that all runs share: the kubeconfig from the
-// flags, so that programs use the same cluster, and the field manager.
-func (f *runFlags) environment() []string {
-	env := append(os.Environ(), "HARK_FIELD_MANAGER="+f.fieldManager)
-	if path := f.kubeconfig(); path != "" {
-		env = append(env, "KUBECONFIG="+path)
-	}
-	return env
-}
-
 // work prepares the targets, prints what is run, and runs it.
 func (p *runPlan) work(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -159,6 +125,11 @@ func (p *runPlan) work(ctx context.Context) error {
 		return err
 	}
 	defer p.client.CloseIdle()
+	stopSharing, err := p.shareConnection()
+	if err != nil {
+		return err
+	}
+	defer stopSharing()
 	if err := p.claimState(p.scope()); err != nil {
 		return err
 	}

@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/process"
 )
 
 // errInterrupted is the cause of a context that a signal ended.
@@ -33,7 +35,7 @@ func Interruptible(parent context.Context) (ctx context.Context, stop func()) {
 		defer close(ended)
 		for sig := range received {
 			if ctx.Err() != nil && sig == os.Interrupt {
-				os.Exit(exitInterrupted)
+				process.Exit(exitInterrupted)
 			}
 			cancel(errInterrupted)
 		}

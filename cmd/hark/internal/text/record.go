@@ -57,7 +57,7 @@ on) are played, unless one of them is named.
 
 With -- CMD the program runs for the changed objects, as with "hark run". hark ends when
 the recording is over and all objects are done or parked. The program gets the recorded
-objects, but its writes go to the cluster of its KUBECONFIG.`,
+objects. Its KUBECONFIG leads to no cluster, unless --context or --kubeconfig names one.`,
 		`重放录制，输出与 hark watch 当时的输出相同，速度可与录制时相同，也可更快。
 
 --from 和 --to 选取其中一段：--from 时刻已有的对象先以 Added 列出。因崩溃而不完整的
@@ -65,8 +65,8 @@ objects, but its writes go to the cluster of its KUBECONFIG.`,
 录制（FILE.1、FILE.2……）会一并播放，除非指定其中一个。
 
 加 -- CMD 时，与 hark run 一样为变化的对象运行程序。录制播放完毕，且所有对象都已完成
-或搁置后，hark 结束。程序收到的是对象当时的状态；它写入的内容会进入其 KUBECONFIG
-所指的集群。`)
+或搁置后，hark 结束。程序收到的是对象当时的状态。它的 KUBECONFIG 默认不指向任何集群；
+如需访问集群，请用 --context 或 --kubeconfig 指定。`)
 	ReplayExamples = message(`# Without pauses, with the changed fields
 {command} replay pods.hark --speed max --diff
 # Two minutes of it, ten times as fast, as JSON

@@ -113,7 +113,8 @@ stdout 的最后一行可以是 {"requeueAfter":"30s"} 或 {"park":"原因"}；�
 
 	NoProgram          = message("a program to run is missing: it comes after --", "缺少要运行的程序：写在 -- 之后")
 	PathIsList         = message("the kubeconfig {file} cannot be passed to programs: KUBECONFIG would read it as several paths", "无法把 kubeconfig {file} 传给程序：KUBECONFIG 会把它当作多个路径")
-	TryLinkToConfig    = message("ln -s {file} PATH, and --kubeconfig PATH, where PATH is absolute and has no {separator}", "ln -s {file} PATH，再用 --kubeconfig PATH；PATH 须为绝对路径，且不含 {separator}")
+	TryOtherTempDir    = message("TMPDIR=DIR {command}, where DIR has no {separator}", "TMPDIR=DIR {command}，DIR 中不能含有 {separator}")
+	KubeconfigFailed   = message("the program's kubeconfig cannot be renewed: {reason}", "无法更新程序使用的 kubeconfig：{reason}")
 	StreamPlaceholders = message("--stream starts the program before there is an object: its arguments can have no placeholders", "--stream 启动程序时还没有对象：参数里不能有占位符")
 	TryStateFile       = message("ls -l {file}, or another file", "ls -l {file}，或换一个文件")
 

@@ -28,20 +28,24 @@ func init() {
 	}
 }
 
-// order is a line that the guard reads: a letter and a number.
+// order is a line that the guard reads: a letter, a number and a quoted path.
 type order struct {
 	what   rune
 	number int
+	path   string
 }
 
 const (
-	begun = '+' // the session of this number has started
-	over  = '-' // it has ended
-	alive = '~' // the next order comes within this number of milliseconds; 0 means no limit
+	begun   = '+' // the session of this number has started
+	over    = '-' // it has ended
+	alive   = '~' // the next order comes within this number of milliseconds; 0 means no limit
+	created = 'd' // the temporary directory of this path exists
+	removed = 'r' // it is gone
 )
 
 // guard follows orders until the other process has ended, and then kills the sessions that
-// are left. It also does so when an order that was announced does not come.
+// are left. It also does so when an order that was announced does not come. At its end it
+// removes the temporary directories.
 func guard() {
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP) // it ends with the other process
 	orders := make(chan order)
@@ -50,13 +54,13 @@ func guard() {
 		in := bufio.NewReader(os.Stdin)
 		for {
 			var o order
-			if _, err := fmt.Fscanf(in, "%c%d\n", &o.what, &o.number); err != nil {
+			if _, err := fmt.Fscanf(in, "%c%d %q\n", &o.what, &o.number, &o.path); err != nil {
 				return
 			}
 			orders <- o
 		}
 	}()
-	running := map[int]bool{}
+	running, dirs := map[int]bool{}, map[string]bool{}
 	var silent <-chan time.Time
 	for more := true; more; {
 		select {
@@ -66,6 +70,10 @@ func guard() {
 				running[o.number] = true
 			case over:
 				delete(running, o.number)
+			case created:
+				dirs[o.path] = true
+			case removed:
+				delete(dirs, o.path)
 			case alive:
 				silent = nil
 				if o.number > 0 {
@@ -84,6 +92,9 @@ func guard() {
 				delete(running, session)
 			}
 		}
+	}
+	for dir := range dirs {
+		_ = os.RemoveAll(dir) // nobody is left to tell
 	}
 }
 
@@ -109,18 +120,29 @@ func (g *guarded) add(session int) {
 		g.running = map[int]bool{}
 	}
 	g.running[session] = true
-	g.tell(order{begun, session})
+	g.tell(order{what: begun, number: session})
 }
 
 func (g *guarded) remove(session int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.running, session)
-	g.tell(order{over, session})
+	g.tell(order{what: over, number: session})
+}
+
+// guardDir tells the guard whether a temporary directory exists.
+func guardDir(dir string, exists bool) {
+	o := order{what: removed, path: dir}
+	if exists {
+		o.what = created
+	}
+	sessions.mu.Lock()
+	defer sessions.mu.Unlock()
+	sessions.tell(o)
 }
 
 // tell gives the guard an order. If no guard is running, tell starts one and sends
-// it all sessions. If that fails, the next order tries again.
+// it all sessions and directories. If that fails, the next order tries again.
 func (g *guarded) tell(o order) {
 	if g.send(o) {
 		return
@@ -128,13 +150,16 @@ func (g *guarded) tell(o order) {
 	_ = g.guard.Close() // of nil it is an error
 	g.guard = startGuard()
 	for session := range g.running {
-		g.send(order{begun, session})
+		g.send(order{what: begun, number: session})
 	}
-	g.send(order{alive, int(g.silence.Milliseconds())})
+	for dir := range tempDirs.Range {
+		g.send(order{what: created, path: dir.(string)})
+	}
+	g.send(order{what: alive, number: int(g.silence.Milliseconds())})
 }
 
 func (g *guarded) send(o order) bool {
-	_, err := fmt.Fprintf(g.guard, "%c%d\n", o.what, o.number) // of nil, too
+	_, err := fmt.Fprintf(g.guard, "%c%d %q\n", o.what, o.number, o.path) // of nil, too
 	return err == nil
 }
 
@@ -147,7 +172,7 @@ func Watchdog(ctx context.Context, limit time.Duration) {
 		sessions.mu.Lock()
 		defer sessions.mu.Unlock()
 		sessions.silence = limit
-		sessions.send(order{alive, int(limit.Milliseconds())})
+		sessions.send(order{what: alive, number: int(limit.Milliseconds())})
 	}
 	defer announce(0)
 	for {
