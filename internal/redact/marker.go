@@ -57,7 +57,7 @@ func (m *Marker) Paths(object map[string]any, paths []Path) bool {
 		h.walk(object, path.steps, "")
 	}
 	if h.found {
-		maskAnnotations(object, h.leaks, h.mark)
+		maskAnnotations(object, lazyPatterns(h.leaks), h.mark)
 	}
 	return h.found
 }

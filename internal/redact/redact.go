@@ -4,9 +4,8 @@ package redact
 import (
 	"encoding/base64"
 	"reflect"
-	"slices"
-	"strconv"
 	"strings"
+	"sync"
 )
 
 const (
@@ -25,8 +24,8 @@ func isMask(value string) bool {
 // Applies reports whether a kind is the Secret of the core group.
 func Applies(group, kind string) bool { return group == "" && kind == "Secret" }
 
-// Secret replaces all values of data and stringData, and annotations that may contain a copy of
-// them, such as kubectl's last-applied-configuration. It keeps the names of the keys.
+// Secret replaces all values of data and stringData, and labels and annotations that may contain a
+// copy of them, such as kubectl's last-applied-configuration. It keeps the names of the keys.
 func Secret(secret map[string]any) { mask(secret, valuesOf(secret), masking(nil)) }
 
 // Pair replaces the values of two versions of one Secret. A comparison still shows which values
@@ -35,29 +34,6 @@ func Pair(old, new map[string]any) {
 	leaks := append(valuesOf(old), valuesOf(new)...) // either may have a copy of the other's
 	mask(new, leaks, masking(old))
 	mask(old, leaks, masking(nil))
-}
-
-// Text replaces secret values in a text. It also finds single lines of a value,
-// and values that are quoted as in Go.
-func Text(text string, secrets ...map[string]any) string {
-	var leaks []string
-	for _, secret := range secrets {
-		for _, value := range valuesOf(secret) {
-			leaks = append(leaks, value)
-			for line := range strings.Lines(value) {
-				leaks = append(leaks, strings.TrimSpace(line))
-			}
-		}
-	}
-	slices.SortFunc(leaks, func(a, b string) int { return len(b) - len(a) }) // a value may contain another
-	var pairs []string
-	for _, leak := range leaks {
-		if len(leak) >= shortestLeak {
-			quoted := strconv.Quote(leak)
-			pairs = append(pairs, quoted[1:len(quoted)-1], Mask, leak, Mask)
-		}
-	}
-	return strings.NewReplacer(pairs...).Replace(text)
 }
 
 // replacement returns the replacement of a value. field is data, stringData or annotations, and
@@ -89,7 +65,7 @@ func valueOf(object map[string]any, field, name string) (any, bool) {
 	return value, had
 }
 
-// mask replaces the values of a Secret, and leaks in its annotations.
+// mask replaces the values of a Secret, and leaks in its labels and annotations.
 func mask(secret map[string]any, leaks []string, replace replacement) {
 	for _, field := range [...]string{"data", "stringData"} {
 		values, ok := secret[field].(map[string]any)
@@ -103,11 +79,24 @@ func mask(secret map[string]any, leaks []string, replace replacement) {
 			}
 		}
 	}
-	maskAnnotations(secret, leaks, replace)
+	search := lazyPatterns(leaks)
+	maskAnnotations(secret, search, replace)
+	metadata, _ := secret["metadata"].(map[string]any)
+	labels, _ := metadata["labels"].(map[string]any)
+	for name, value := range labels {
+		if written, _ := value.(string); search().replace(written) != written {
+			labels[name] = Mask // the other replacements are not valid in a label
+		}
+	}
+}
+
+// lazyPatterns delays patternsOf, because many objects have no text to search.
+func lazyPatterns(values []string) func() patterns {
+	return sync.OnceValue(func() patterns { return patternsOf(values) })
 }
 
 // maskAnnotations replaces the annotations that may contain one of leaks.
-func maskAnnotations(object map[string]any, leaks []string, replace replacement) {
+func maskAnnotations(object map[string]any, leaks func() patterns, replace replacement) {
 	metadata, _ := object["metadata"].(map[string]any)
 	annotations, _ := metadata["annotations"].(map[string]any)
 	for name, value := range annotations {
@@ -118,7 +107,7 @@ func maskAnnotations(object map[string]any, leaks []string, replace replacement)
 }
 
 // shortestLeak is the length of the shortest value that is searched for in
-// annotations. Shorter values, such as "yes", occur in any text.
+// texts. Shorter values, such as "yes", occur in any text.
 const shortestLeak = 6
 
 // valuesOf returns the Secret's values, encoded and decoded.
@@ -147,7 +136,7 @@ func valuesOf(secret map[string]any) []string {
 
 // copiesSecret reports whether an annotation may contain a copy of the Secret: by its name, because
 // it contains JSON or gzip in base64, or because it contains one of the values.
-func copiesSecret(name string, value any, leaks []string) bool {
+func copiesSecret(name string, value any, leaks func() patterns) bool {
 	written, ok := value.(string)
 	if !ok {
 		return true // not a string
@@ -161,10 +150,5 @@ func copiesSecret(name string, value any, leaks []string) bool {
 			return true
 		}
 	}
-	for _, leak := range leaks {
-		if strings.Contains(written, leak) {
-			return true
-		}
-	}
-	return false
+	return leaks().replace(written) != written
 }

@@ -118,7 +118,7 @@ func rounded(d time.Duration) time.Duration {
 	return d.Round(100 * time.Millisecond)
 }
 
-// reason returns why a run failed, without the last line of its program, which was
+// reason returns why a run failed, without the last lines of its program, which were
 // already printed.
 func reason(err error) string {
 	if exit, ok := errors.AsType[*hook.ExitError](err); ok {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 )
 
@@ -94,14 +93,4 @@ func requeueAfter(text string) (Result, error) {
 		return Result{}, fmt.Errorf("requeueAfter is %q; want a time such as 30s", clip(text))
 	}
 	return Result{RequeueAfter: after}, nil
-}
-
-// maxSaid limits the bytes of a program's output that an error quotes.
-const maxSaid = 512
-
-func clip(text string) string {
-	if len(text) > maxSaid {
-		text = strings.ToValidUTF8(text[:maxSaid], "") // without half a character
-	}
-	return text
 }

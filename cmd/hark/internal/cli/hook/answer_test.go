@@ -43,14 +43,14 @@ func FuzzLines_passEverythingOn(f *testing.F) {
 	f.Fuzz(func(t *testing.T, output []byte, seed uint64) {
 		passed := func(cut func(rest int) int) (string, string) {
 			var out bytes.Buffer
-			l := &lines{pass: func(block []byte) { out.Write(block) }, holds: isResult, remembers: true}
+			l := &lines{pass: func(block []byte) { out.Write(block) }, holds: isResult}
 			for rest := output; len(rest) > 0; {
 				n := cut(len(rest))
 				_, _ = l.Write(rest[:n])
 				rest = rest[n:]
 			}
 			held := l.close()
-			return out.String() + "|" + string(held), l.last
+			return out.String() + "|" + string(held), strings.Join(l.last, "\n")
 		}
 		random := rand.New(rand.NewPCG(seed, 0))
 		whole, last := passed(func(rest int) int { return rest })

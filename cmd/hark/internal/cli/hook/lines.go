@@ -16,13 +16,11 @@ type lines struct {
 	// takes is called with each line that may be JSON, after all earlier lines have
 	// been passed on. If it returns true, the line is not passed on. Nil takes none.
 	takes func(line []byte) bool
-	// remembers keeps the beginning of the last line that is not empty.
-	remembers bool
 
-	begun []byte // the beginning of an incomplete line
-	block []byte // complete lines that are not passed on yet
-	held  []byte // the last line, without its line feed; nil for none
-	last  string
+	begun []byte   // the beginning of an incomplete line
+	block []byte   // complete lines that are not passed on yet
+	held  []byte   // the last line, without its line feed; nil for none
+	last  []string // the last lines that are not empty, since one was taken
 }
 
 // Write implements io.Writer. It never fails.
@@ -47,12 +45,10 @@ func (l *lines) Write(p []byte) (int, error) {
 func (l *lines) add(line []byte) {
 	l.unhold()
 	line = bytes.TrimSuffix(line, []byte("\r"))
-	if l.remembers {
-		l.remember(line)
-	}
 	if l.takes != nil && bytes.HasPrefix(bytes.TrimLeft(line, " \t"), []byte("{")) {
 		l.flush()
 		if l.takes(line) {
+			l.last = nil
 			return
 		}
 	}
@@ -60,19 +56,25 @@ func (l *lines) add(line []byte) {
 		l.held = bytes.Clone(line)
 		return
 	}
-	l.block = append(append(l.block, line...), '\n')
+	l.accept(line)
 }
 
-func (l *lines) remember(line []byte) {
-	if said := bytes.TrimSpace(line[:min(len(line), 2*maxSaid)]); len(said) > 0 {
-		l.last = clip(string(said))
+// accept adds a line to the next block.
+func (l *lines) accept(line []byte) {
+	l.block = append(append(l.block, line...), '\n')
+	if line = bytes.TrimSpace(line); len(line) == 0 {
+		return
 	}
+	if len(l.last) == maxSaidLines {
+		l.last = append(l.last[:0], l.last[1:]...)
+	}
+	l.last = append(l.last, string(line))
 }
 
 // unhold passes on the line that was held back, because it was not the last one.
 func (l *lines) unhold() {
 	if l.held != nil {
-		l.block = append(append(l.block, l.held...), '\n')
+		l.accept(l.held)
 		l.held = nil
 	}
 }

@@ -23,7 +23,8 @@ type ExitError struct {
 	// Code is the exit code, or -1 if a signal ended the program. Err then names the
 	// signal.
 	Code int
-	// Said is the program's last line on stderr, or "".
+	// Said has the program's last lines on stderr, or else on stdout, without the values of
+	// the run's Secret.
 	Said string
 	Err  error
 }
@@ -73,7 +74,7 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 		return Result{}, err
 	}
 	stdout := &lines{pass: func(block []byte) { o.Output.Pass(r, false, block) }, holds: isResult}
-	stderr := &lines{pass: func(block []byte) { o.Output.Pass(r, true, block) }, remembers: true}
+	stderr := &lines{pass: func(block []byte) { passStderr(o.Output, r, block) }}
 	p, err := process.Start(process.Spec{
 		Path: o.Command.Path, Args: args, Env: slices.Concat(o.Command.Env, r.environment()),
 		Stdin: bytes.NewReader(request), Stdout: stdout, Stderr: stderr,
@@ -83,8 +84,9 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	}
 	err = p.Wait(ctx, killAfter(o.KillAfter))
 	stderr.close()
-	last := stdout.close()
-	return outcome(err, last, stderr.last)
+	a, _ := parseAnswer(stdout.close())
+	r.redactAnswer(&a)
+	return outcome(err, a, r.said(stderr.last, stdout.last))
 }
 
 func killAfter(d time.Duration) time.Duration {
@@ -101,10 +103,9 @@ func isResult(line []byte) bool {
 	return ok && a.isResult()
 }
 
-// outcome converts the end of a program to the result of a run. last is the result
+// outcome converts the end of a program to the result of a run. a is the result
 // that the program wrote, if any.
-func outcome(err error, last []byte, said string) (Result, error) {
-	a, _ := parseAnswer(last)
+func outcome(err error, a answer, said string) (Result, error) {
 	exit, exited := errors.AsType[*exec.ExitError](err)
 	switch {
 	case err == nil:

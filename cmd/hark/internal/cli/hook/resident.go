@@ -16,7 +16,7 @@ type resident struct {
 	stderr  *stderr
 	answers chan answer   // room for one
 	ended   chan struct{} // closed when the program has ended and all its output was passed on
-	said    string        // the last line on stderr for the last request; set before ended is closed
+	said    string        // the last lines for the last request; set before ended is closed
 
 	mu      sync.Mutex // guards the fields below
 	request *Request   // the request without an answer yet; nil for none
@@ -31,7 +31,7 @@ func startResident(command Command, env []string, output Output) (*resident, err
 	defer func() { _ = read.Close() }() // the program has its own
 	r := &resident{stdin: write, answers: make(chan answer, 1), ended: make(chan struct{})}
 	stdout := &lines{pass: func(block []byte) { output.Pass(r.asked(), false, block) }, takes: r.answered}
-	r.stderr, err = newStderr(func(block []byte) { output.Pass(r.asked(), true, block) })
+	r.stderr, err = newStderr(func(block []byte) { passStderr(output, r.asked(), block) })
 	if err != nil {
 		_ = write.Close()
 		return nil, err
@@ -47,7 +47,8 @@ func startResident(command Command, env []string, output Output) (*resident, err
 	go func() {
 		defer close(r.ended)
 		<-r.process.Ended()
-		r.said = r.stderr.close()
+		last := r.stderr.close()
+		r.said = r.asked().said(last, stdout.last)
 	}()
 	return r, nil
 }

@@ -31,7 +31,7 @@ func newStderr(pass func(block []byte)) (*stderr, error) {
 	}
 	e := &stderr{
 		read: read, write: write, mark: []byte("\x00" + rand.Text()),
-		marks: make(chan struct{}, 1), ended: make(chan struct{}), lines: lines{pass: pass, remembers: true},
+		marks: make(chan struct{}, 1), ended: make(chan struct{}), lines: lines{pass: pass},
 	}
 	go e.pass()
 	return e, nil
@@ -52,7 +52,7 @@ func (e *stderr) pass() {
 			}
 			_, _ = e.lines.Write(before) // never fails
 			e.lines.close()
-			e.lines.last = ""
+			e.lines.last = nil
 			e.marks <- struct{}{}
 			rest = after
 		}
@@ -84,8 +84,8 @@ func (e *stderr) flush(ctx context.Context) error {
 }
 
 // close waits until all output of an ended program has been passed on. It returns
-// the last line for the last request.
-func (e *stderr) close() (last string) {
+// the last lines for the last request.
+func (e *stderr) close() (last []string) {
 	_ = e.write.Close()
 	timer := time.AfterFunc(linger, func() { _ = e.read.Close() })
 	defer timer.Stop()

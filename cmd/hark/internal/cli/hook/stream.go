@@ -55,6 +55,7 @@ func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
 	switch {
 	case err == nil:
 		seat.crashes = 0
+		r.redactAnswer(&a)
 		return a.outcome()
 	case ctx.Err() != nil:
 		seat.program.end(killAfter(s.KillAfter))

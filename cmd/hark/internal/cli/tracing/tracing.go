@@ -16,7 +16,6 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
-	"github.com/gocampus/hark/internal/redact"
 	telemetry "github.com/gocampus/hark/telemetry/tracing"
 )
 
@@ -70,24 +69,7 @@ func (t *traced) Run(ctx context.Context, r *hook.Request) (hook.Result, error) 
 	r.TraceParent = carrier["traceparent"]
 	result, err := t.next.Run(ctx, r)
 	if err != nil {
-		span.SetStatus(codes.Error, message(r, err))
+		span.SetStatus(codes.Error, err.Error())
 	}
 	return result, err
-}
-
-// message returns the text of a run's error. If the run was for a Secret, its values are
-// replaced, because the program may have printed them.
-func message(r *hook.Request, err error) string {
-	if r.Key.APIVersion != "v1" || r.Key.Kind != "Secret" {
-		return err.Error()
-	}
-	versions := []map[string]any{r.Object, r.Last}
-	for _, c := range r.Causes {
-		if c.Diff != nil {
-			for _, d := range *c.Diff {
-				versions = append(versions, map[string]any{"data": map[string]any{d.Path: d.Old}})
-			}
-		}
-	}
-	return redact.Text(err.Error(), versions...)
 }

@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
-	"github.com/gocampus/hark/internal/diff"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -66,18 +65,6 @@ func TestProgram_sendsASpanForEachRun(t *testing.T) {
 	}
 	if parts := strings.Split(given, "-"); len(parts) != 4 || len(parts[1]) != 32 {
 		t.Errorf("the program got TRACEPARENT=%q", given)
-	}
-}
-
-func TestMessage_hidesValuesOfSecrets(t *testing.T) {
-	r := &hook.Request{
-		Key:    hook.Key{APIVersion: "v1", Kind: "Secret"},
-		Object: map[string]any{"data": map[string]any{"password": "c3dvcmRmaXNo"}},
-		Causes: []hook.Cause{{Diff: &[]diff.Change{{Path: "data.password", Old: "aHVudGVyMjI=", New: "c3dvcmRmaXNo"}}}},
-	}
-	got := message(r, errors.New("exit code 1: neither swordfish nor hunter22 (aHVudGVyMjI=) is right"))
-	if want := "exit code 1: neither REDACTED nor REDACTED (REDACTED) is right"; got != want {
-		t.Errorf("got %s; want %s", got, want)
 	}
 }
 

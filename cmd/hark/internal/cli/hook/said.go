@@ -1,0 +1,75 @@
+package hook
+
+import (
+	"strings"
+
+	"github.com/gocampus/hark/internal/redact"
+)
+
+// Limits of the output that an error quotes.
+const (
+	maxSaid      = 512 // bytes
+	maxSaidLines = 3
+)
+
+// said returns the last lines of stderr, or of stdout if there are none, as one line for an error.
+// It redacts before it cuts, because a value that was cut may not be found.
+func (r *Request) said(stderr, stdout []string) string {
+	last := stderr
+	if len(last) == 0 {
+		last = stdout
+	}
+	last = strings.Split(r.redacted(strings.Join(last, "\n")), "\n")
+	for len(last) > 1 && len(strings.Join(last, "; ")) > maxSaid {
+		last = last[1:]
+	}
+	return clip(strings.Join(last, "; "))
+}
+
+func clip(text string) string {
+	if len(text) > maxSaid {
+		text = strings.ToValidUTF8(strings.Clone(text[:maxSaid]), "") // without half a character
+	}
+	return text
+}
+
+// redacted returns a text without the old and new values of the request's Secret. The text is
+// unchanged for other kinds, and if r is nil.
+func (r *Request) redacted(text string) string {
+	if r == nil || r.Key.APIVersion != "v1" || r.Key.Kind != "Secret" || text == "" {
+		return text
+	}
+	versions := []map[string]any{r.Object, r.Last}
+	for _, c := range r.Causes {
+		if c.Diff == nil {
+			continue
+		}
+		for _, d := range *c.Diff {
+			if d.Path == "data" {
+				versions = append(versions, map[string]any{"data": d.Old}, map[string]any{"data": d.New})
+			} else if strings.HasPrefix(d.Path, "data") {
+				versions = append(versions, map[string]any{"data": map[string]any{"old": d.Old, "new": d.New}})
+			}
+		}
+	}
+	return redact.Text(text, versions...)
+}
+
+// redactAnswer replaces the values of the request's Secret in the texts of an answer.
+func (r *Request) redactAnswer(a *answer) {
+	for _, text := range [...]*string{a.Park, a.Error} {
+		if text != nil {
+			*text = r.redacted(*text)
+		}
+	}
+	if a.RequeueAfter != nil {
+		if _, err := requeueAfter(*a.RequeueAfter); err != nil {
+			*a.RequeueAfter = r.redacted(*a.RequeueAfter)
+		}
+	}
+}
+
+// passStderr passes lines on without the values of the request's Secret.
+func passStderr(output Output, r *Request, block []byte) {
+	output.Pass(r, true, []byte(r.redacted(string(block))))
+}
