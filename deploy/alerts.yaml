@@ -40,7 +40,7 @@ groups:
       summary: 'No changes of {{ $labels.informer }} arrive: {{ $value }} requests in a row have failed.'
       action: Its log has the reason, such as a missing permission.
   - alert: NobodyWorks
-    expr: sum by (name, job) (leader_election_master_status) == 0
+    expr: sum by (name, namespace, job) (leader_election_master_status) == 0
     for: 2m
     labels: {severity: critical}
     annotations:

@@ -117,9 +117,9 @@ func TestReplicas_exportTheHolderOfEachLease(t *testing.T) {
 			registry = prometheus.NewPedanticRegistry()
 			registry.MustRegister(metrics.Replicas(replicas))
 			expect(t, registry, "leader_election_master_status",
-				`leader_election_master_status{name="default/x"} 0`, `leader_election_master_status{name="default/x-1"} 0`)
+				`leader_election_master_status{name="x"} 0`, `leader_election_master_status{name="x-1"} 0`)
 			expect(t, registry, "hark_lease_status_reason",
-				`hark_lease_status_reason{name="default/x",reason="NotStarted"} 1`, `hark_lease_status_reason{name="default/x-1",reason="NotStarted"} 1`)
+				`hark_lease_status_reason{name="x",reason="NotStarted"} 1`, `hark_lease_status_reason{name="x-1",reason="NotStarted"} 1`)
 			expect(t, registry, "hark_lease_holder_info")
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error)
@@ -136,20 +136,20 @@ func TestReplicas_exportTheHolderOfEachLease(t *testing.T) {
 		defer stopB()
 		time.Sleep(time.Minute)
 		expect(t, a, "leader_election_master_status",
-			`leader_election_master_status{name="default/x"} 1`, `leader_election_master_status{name="default/x-1"} 0`)
+			`leader_election_master_status{name="x"} 1`, `leader_election_master_status{name="x-1"} 0`)
 		for _, registry := range []*prometheus.Registry{a, b} {
 			expect(t, registry, "hark_lease_status_reason")
 			expect(t, registry, "hark_lease_holder_info",
-				`hark_lease_holder_info{holder="a",name="default/x"} 1`, `hark_lease_holder_info{holder="b",name="default/x-1"} 1`)
+				`hark_lease_holder_info{holder="a",name="x"} 1`, `hark_lease_holder_info{holder="b",name="x-1"} 1`)
 			expect(t, registry, "hark_lease_acquired_timestamp_seconds",
-				fmt.Sprintf(`hark_lease_acquired_timestamp_seconds{name="default/x"} %g`, float64(begun)),
-				fmt.Sprintf(`hark_lease_acquired_timestamp_seconds{name="default/x-1"} %g`, float64(begun+60)))
+				fmt.Sprintf(`hark_lease_acquired_timestamp_seconds{name="x"} %g`, float64(begun)),
+				fmt.Sprintf(`hark_lease_acquired_timestamp_seconds{name="x-1"} %g`, float64(begun+60)))
 		}
 		server.Inject(harktest.Fault{Resource: "leases", Code: 403})
 		stopA()
 		time.Sleep(time.Minute)
 		expect(t, b, "hark_lease_status_reason",
-			`hark_lease_status_reason{name="default/x",reason="Forbidden"} 1`, `hark_lease_status_reason{name="default/x-1",reason="Forbidden"} 1`)
+			`hark_lease_status_reason{name="x",reason="Forbidden"} 1`, `hark_lease_status_reason{name="x-1",reason="Forbidden"} 1`)
 		if problems, err := testutil.GatherAndLint(b); err != nil || len(problems) > 0 {
 			t.Errorf("%v %v", problems, err)
 		}

@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"path"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -29,17 +30,18 @@ func (replicas) Describe(descriptions chan<- *prometheus.Desc) { describe(descri
 // Collect implements prometheus.Collector.
 func (r replicas) Collect(out chan<- prometheus.Metric) {
 	for _, lease := range r.Status().Leases {
+		name := path.Base(lease.Lease) // without the namespace, as in controller-runtime
 		working := 0.0
 		if lease.Working {
 			working = 1
 		}
-		send(out, master, working, lease.Lease)
+		send(out, master, working, name)
 		if lease.Holder != "" {
-			send(out, holder, 1, lease.Lease, strings.ToValidUTF8(lease.Holder, "\uFFFD")) // Prometheus refuses others
-			send(out, acquired, seconds(lease.Since), lease.Lease)
+			send(out, holder, 1, name, strings.ToValidUTF8(lease.Holder, "\uFFFD")) // Prometheus refuses others
+			send(out, acquired, seconds(lease.Since), name)
 		}
 		if lease.Reason != "" {
-			send(out, reason, 1, lease.Lease, lease.Reason)
+			send(out, reason, 1, name, lease.Reason)
 		}
 	}
 }

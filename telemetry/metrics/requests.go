@@ -17,20 +17,25 @@ func CountRequests(config *rest.Config, registry prometheus.Registerer) *rest.Co
 	}, []string{"code", "method", "host"})
 	registry.MustRegister(requests)
 	counted := rest.CopyConfig(config)
-	counted.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return roundTripper(func(r *http.Request) (*http.Response, error) {
-			answer, err := next.RoundTrip(r)
-			code := "<error>"
-			if err == nil {
-				code = strconv.Itoa(answer.StatusCode)
-			}
-			requests.WithLabelValues(code, r.Method, r.URL.Host).Inc()
-			return answer, err
-		})
-	})
+	counted.Wrap(func(next http.RoundTripper) http.RoundTripper { return &countingTransport{next, requests} })
 	return counted
 }
 
-type roundTripper func(*http.Request) (*http.Response, error)
+type countingTransport struct {
+	next     http.RoundTripper
+	requests *prometheus.CounterVec
+}
 
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+// RoundTrip implements http.RoundTripper.
+func (t *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	answer, err := t.next.RoundTrip(r)
+	code := "<error>"
+	if err == nil {
+		code = strconv.Itoa(answer.StatusCode)
+	}
+	t.requests.WithLabelValues(code, r.Method, r.URL.Host).Inc()
+	return answer, err
+}
+
+// WrappedRoundTripper lets client-go close idle connections and find their settings.
+func (t *countingTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
