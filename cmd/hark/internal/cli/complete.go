@@ -13,6 +13,8 @@ import (
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
 const (
@@ -140,9 +142,11 @@ func (w *watchFlags) objectNames(ctx context.Context, resource schema.GroupVersi
 	return beginningWith(typed, names)
 }
 
-// beginningWith returns the sorted choices that begin with the typed text.
+// beginningWith returns the sorted choices that begin with the typed text and are safe to print.
 func beginningWith(typed string, choices []string) []string {
-	out := slices.DeleteFunc(slices.Clone(choices), func(choice string) bool { return !strings.HasPrefix(choice, typed) })
+	out := slices.DeleteFunc(slices.Clone(choices), func(choice string) bool {
+		return !strings.HasPrefix(choice, typed) || text.Printable(choice) != choice
+	})
 	slices.Sort(out)
 	return slices.Compact(out)
 }

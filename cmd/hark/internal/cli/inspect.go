@@ -157,7 +157,11 @@ func (r *dashReader) page(ctx context.Context) ([]string, error) {
 	return r.session.overview(status, failing.Keys), nil
 }
 
+// print writes lines without the characters that control a terminal.
 func (s *session) print(lines []string) error {
+	for i, line := range lines {
+		lines[i] = text.Printable(line)
+	}
 	_, err := fmt.Fprintln(s.out, strings.Join(lines, "\n"))
 	return err
 }
@@ -225,7 +229,8 @@ func columns(rows [][]string) []string {
 			if i == len(widths) {
 				widths = append(widths, 0)
 			}
-			widths[i] = max(widths[i], text.Width(cell))
+			row[i] = text.Printable(cell) // a replacement has a width
+			widths[i] = max(widths[i], text.Width(row[i]))
 		}
 	}
 	var lines []string
@@ -275,7 +280,7 @@ func (s *session) overview(st *dashapi.Status, failing []dashapi.Key) []string {
 	}
 	var rows [][]string
 	for _, a := range st.Attention {
-		rows = append(rows, []string{"! " + s.attention(&a), age(a.Since, st.Time), text.Printable(oneLine(a.Error))})
+		rows = append(rows, []string{"! " + s.attention(&a), age(a.Since, st.Time), oneLine(a.Error)})
 	}
 	lines = append(append(lines, columns(rows)...), "")
 
@@ -307,7 +312,7 @@ func (s *session) overview(st *dashapi.Status, failing []dashapi.Key) []string {
 		if !k.Next.IsZero() {
 			next = span(k.Next.Sub(st.Time))
 		}
-		rows = append(rows, []string{k.ID, s.stateWord(k.State), age(k.Since, st.Time), fmt.Sprint(k.Tries), next, text.Printable(oneLine(k.Error))})
+		rows = append(rows, []string{k.ID, s.stateWord(k.State), age(k.Since, st.Time), fmt.Sprint(k.Tries), next, oneLine(k.Error)})
 	}
 	return append(append(lines, ""), columns(rows)...)
 }
@@ -364,7 +369,7 @@ func (s *session) keyPage(k *dashapi.KeyDetails, again string) []string {
 	facts := [][]string{}
 	fact := func(name text.Message, value string) {
 		if value != "" {
-			facts = append(facts, []string{s.say(name), text.Printable(oneLine(value))})
+			facts = append(facts, []string{s.say(name), oneLine(value)})
 		}
 	}
 	fact(text.HeadError, k.Error)
@@ -400,7 +405,7 @@ func (s *session) keyPage(k *dashapi.KeyDetails, again string) []string {
 			why = append(why, s.cause(&c))
 		}
 		rows = append(rows, []string{
-			r.Ended.Local().Format(clock), fmt.Sprint(r.Try), s.stateWord(r.Outcome), seconds(r.Waited), seconds(r.Duration), text.Printable(strings.Join(why, "; ")),
+			r.Ended.Local().Format(clock), fmt.Sprint(r.Try), s.stateWord(r.Outcome), seconds(r.Waited), seconds(r.Duration), strings.Join(why, "; "),
 		})
 	}
 	if len(rows) > 1 {
@@ -409,7 +414,7 @@ func (s *session) keyPage(k *dashapi.KeyDetails, again string) []string {
 	if k.Object != nil {
 		lines = append(lines, "")
 		for line := range strings.Lines(k.Object.YAML) {
-			lines = append(lines, text.Printable(strings.TrimSuffix(line, "\n")))
+			lines = append(lines, strings.TrimSuffix(line, "\n"))
 		}
 	}
 	return lines

@@ -301,5 +301,5 @@ func (p *watchPlan) line(line string) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	_, _ = fmt.Fprintln(p.session.Err, line)
+	_, _ = fmt.Fprintln(p.session.Err, text.PrintableLines(line))
 }

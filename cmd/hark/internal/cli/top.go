@@ -139,7 +139,7 @@ func (s *screen) draw(lines []string) error {
 		if i > 0 {
 			b.WriteString("\r\n")
 		}
-		b.WriteString(text.Truncate(line, width) + clearLine)
+		b.WriteString(text.Truncate(text.Printable(line), width) + clearLine)
 	}
 	b.WriteString(clearRest)
 	_, err = io.WriteString(s.out, b.String())

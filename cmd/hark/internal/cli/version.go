@@ -77,7 +77,7 @@ func writeJSON(w io.Writer, document any) error {
 	if err != nil {
 		return err
 	}
-	_, err = w.Write(append(line, '\n'))
+	_, err = w.Write(append(text.PrintableJSON(line), '\n'))
 	return err
 }
 

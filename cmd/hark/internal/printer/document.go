@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/diff"
 )
 
@@ -56,11 +57,11 @@ func (p *Printer) document(event Event, changes []diff.Change) document {
 
 // appendJSON writes one line.
 func (p *Printer) appendJSON(dst []byte, event Event, changes []diff.Change) ([]byte, error) {
-	buffer := bytes.NewBuffer(dst)
+	buffer := &bytes.Buffer{}
 	encoder := json.NewEncoder(buffer)
 	encoder.SetEscapeHTML(false)
 	if err := encoder.Encode(p.document(event, changes)); err != nil {
 		return dst, fmt.Errorf("printer: %s: %w", event.Key, err)
 	}
-	return buffer.Bytes(), nil
+	return append(dst, text.PrintableJSON(buffer.Bytes())...), nil
 }

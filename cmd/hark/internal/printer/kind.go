@@ -42,7 +42,7 @@ func (c kindColumn) append(dst []byte, kind Kind) []byte {
 	if !known {
 		label = kind.Kind
 	}
-	return append(append(dst, text.Pad(label, c.width)...), ' ')
+	return append(append(dst, text.Pad(text.Printable(label), c.width)...), ' ')
 }
 
 // appendName writes the name as kubectl -o name does: pod/tmp,

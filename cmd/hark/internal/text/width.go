@@ -1,6 +1,8 @@
 package text
 
 import (
+	"bytes"
+	"fmt"
 	"strings"
 	"unicode"
 
@@ -59,9 +61,40 @@ func Truncate(s string, cells int) string {
 // from other users and must not move the cursor.
 func Printable(s string) string {
 	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
+		if controlsTerminal(r) {
 			return unicode.ReplacementChar
 		}
 		return r
 	}, strings.ToValidUTF8(s, string(unicode.ReplacementChar)))
+}
+
+// PrintableLines is like Printable, but keeps line feeds.
+func PrintableLines(s string) string {
+	lines := strings.Split(s, "\n")
+	for i, line := range lines {
+		lines[i] = Printable(line)
+	}
+	return strings.Join(lines, "\n")
+}
+
+// PrintableJSON escapes the characters that control a terminal and that JSON allows in strings.
+// The document keeps its meaning.
+func PrintableJSON(document []byte) []byte {
+	needsEscape := func(r rune) bool { return r > '~' && controlsTerminal(r) }
+	if !bytes.ContainsFunc(document, needsEscape) {
+		return document
+	}
+	var out bytes.Buffer
+	for _, r := range string(document) {
+		if needsEscape(r) {
+			fmt.Fprintf(&out, `\u%04x`, r)
+		} else {
+			out.WriteRune(r)
+		}
+	}
+	return out.Bytes()
+}
+
+func controlsTerminal(r rune) bool {
+	return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)
 }

@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/dash"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/key"
+)
+
+func TestOutput_hasNoEscapeSequencesOfATenant(t *testing.T) {
+	const name = "esc\x1b]0;x\a\u009b2J\x7f"
+	check := func(what, output string) {
+		t.Helper()
+		if !strings.Contains(output, "esc") || strings.ContainsAny(output, "\x1b\a\u009b\x7f") {
+			t.Errorf("%q prints %q", what, output)
+		}
+	}
+	c := newCluster(t, harktest.Options{})
+	t.Setenv("KUBECONFIG", c.kubeconfig)
+	for _, name := range []string{name, "escape"} {
+		c.do(c.Create(t.Context(), &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}))
+	}
+	for _, format := range []string{"--diff", "-oname", "-ojson", "-oyaml"} {
+		hark := c.watch("roles", format).listens(1)
+		hark.interrupt()
+		check(format, hark.out.String())
+	}
+	board := dash.New(dash.Options{Program: name})
+	board.Add(name, shownKeys{[]dash.KeyStatus{{Key: key.Key{Namespace: "a", Name: name}, State: dash.Parked, Error: name}}})
+	server := httptest.NewServer(board)
+	defer server.Close()
+	recording := filepath.Join(t.TempDir(), "roles")
+	for _, args := range [][]string{
+		{"top", server.URL}, {"inspect", server.URL, "-ojson"}, {"inspect", server.URL, name + "/a/" + name},
+		{"run", "roles", "--once", "--max-tries=1", "--record", recording, "--", program(t, "refusing")},
+		{"record", "show", recording}, {"record", "show", recording, "roles/" + name}, {"replay", recording, "--speed=max"},
+		{"__complete", "watch", "roles", ""},
+	} {
+		got := run(t.Context(), nil, append([]string{"hark"}, args...)...)
+		check(strings.Join(args, " "), got.out+got.err)
+	}
+}
