@@ -93,7 +93,7 @@ func (s *session) manifest(cmd *cobra.Command, f *manifestFlags, args []string) 
 		return usageError(fmt.Sprintf("--replicas must be at least 1, not %d", f.replicas), s.tryHelp(cmd))
 	}
 	if f.name == "" {
-		base := filepath.Base(program[0])
+		base, _ := hook.Command{Path: program[0], Args: program[1:]}.Job()
 		f.name = slug(strings.TrimSuffix(base, filepath.Ext(base)))
 	}
 	if wrong := validation.IsDNS1123Label(f.name); len(wrong) > 0 {

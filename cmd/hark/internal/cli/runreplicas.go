@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"log/slog"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -108,7 +106,9 @@ func (p *runPlan) electing() error {
 	}
 	o := f.options
 	o.Logger = slog.New(slog.DiscardHandler) // sayReplicas says it
-	o.Name = cmp.Or(o.Name, p.leaseName())
+	if o.Name == "" {
+		o.Name, o.Identity = p.defaultLease()
+	}
 	if o.Namespace == "" && !p.flags.connection.inPod() {
 		o.Namespace = p.home
 	}
@@ -129,16 +129,6 @@ var unnamable = regexp.MustCompile(`[^a-z0-9]+`)
 func slug(words string) string {
 	slug := strings.Trim(unnamable.ReplaceAllString(strings.ToLower(words), "-"), "-")
 	return strings.TrimSuffix(slug[:min(len(slug), 40)], "-")
-}
-
-// leaseName returns the same name for all processes with the same command.
-// Commands that do other work get another name.
-func (p *runPlan) leaseName() string {
-	scope := p.scope()
-	program := filepath.Base(p.command.Path)
-	hash := fnv.New32a()
-	_, _ = fmt.Fprintf(hash, "%q", append([]string{scope.Types, scope.Namespace, scope.Selector, scope.FieldSelector, program}, p.command.Args...))
-	return fmt.Sprintf("hark-%s-%s-%08x", slug(scope.Types), cmp.Or(slug(program), "run"), hash.Sum32())
 }
 
 // replicated does the work while this process takes part in the leader election.
@@ -170,7 +160,7 @@ func (p *runPlan) replicated(ctx context.Context, work func() error) error {
 // prints problems only if they last for a second, and the shares of several shards once a
 // second at most.
 func (p *runPlan) sayReplicas(taking context.Context, changed, ended <-chan struct{}) {
-	said, worked := "", false
+	said, worked, warned := "", false, false
 	var pause <-chan time.Time
 	for {
 		late := false
@@ -189,6 +179,7 @@ func (p *runPlan) sayReplicas(taking context.Context, changed, ended <-chan stru
 			continue
 		}
 		status := p.replicas.Status()
+		warned = warned || p.warnOfOtherCommand(status)
 		worked = slices.ContainsFunc(status.Leases, func(l kube.LeaseStatus) bool { return l.Working })
 		if !late && (len(status.Leases) > 1 || status.Leases[0].Reason != "") {
 			if pause == nil {

@@ -118,6 +118,9 @@ stdout 的最后一行可以是 {"requeueAfter":"30s"} 或 {"park":"原因"}；�
 	StreamPlaceholders = message("--stream starts the program before there is an object: its arguments can have no placeholders", "--stream 启动程序时还没有对象：参数里不能有占位符")
 	TryStateFile       = message("ls -l {file}, or another file", "ls -l {file}，或换一个文件")
 
+	LeaseByArguments    = message("warning: the name of the Lease depends on the arguments of {command}. If a rollout changes them, old and new processes both work. --leader-elect-resource-name prevents that", "警告：Lease 的名字取决于 {command} 的参数。滚动更新时如果改了参数，新旧进程会同时工作。用 --leader-elect-resource-name 指定名字即可避免")
+	LeaseOfOtherCommand = message("warning: {holder} holds the Lease {lease} with another command line. That is normal in a rollout. If it is another job, give each job its own --leader-elect-resource-name", "警告：持有 Lease {lease} 的 {holder} 使用了不同的命令行。滚动更新期间这是正常的；如果它是另一个任务，请用 --leader-elect-resource-name 为每个任务单独命名")
+
 	LeaseWorking  = message("Lease {lease}: held by this process since {since}, as {identity}", "Lease {lease}：自 {since} 起由本进程持有，标识为 {identity}")
 	LeaseStandby  = message("Lease {lease}: held by {holder} since {since}, standing by", "Lease {lease}：自 {since} 起由 {holder} 持有，本进程待命")
 	LeaseUnused   = message("Lease {lease}: this process does not work: {reason}", "Lease {lease}：本进程没有工作：{reason}")

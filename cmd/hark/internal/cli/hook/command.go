@@ -3,6 +3,7 @@ package hook
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -45,8 +46,7 @@ var longCode = []string{"--eval", "--print", "--command"}
 func (c Command) CodeWithName() string {
 	words := append([]string{c.Path}, c.Args...)
 	for i, word := range words { // the first one may be env, sudo or timeout
-		program := strings.TrimRight(filepath.Base(word), "0123456789.")
-		if options, ok := interpreters[program]; ok {
+		if options, ok := interpreters[programOf(word)]; ok {
 			if code := codeOf(words[i+1:], options.code, options.value); hasName(code) {
 				return code
 			}
@@ -87,6 +87,41 @@ func codeOf(args []string, letters, valued string) string {
 		}
 	}
 	return ""
+}
+
+// clients and wrappers are programs whose name does not say what they do.
+var (
+	clients  = []string{"kubectl", "oc", "helm", "curl", "jq", "echo"}
+	wrappers = []string{"env", "sudo", "timeout", "nice", "xargs", "make", "go", "uv", "npx", "deno", "bun", "java", "pwsh"}
+)
+
+// scriptPath matches a path with a directory or an extension.
+var scriptPath = regexp.MustCompile(`^[\pL\w:./\\-]*[./\\]\pL[\pL\w.-]*$`)
+
+// Job returns the file name of the program, or of the script that it runs. named is false if
+// only the arguments say what the command does, as with kubectl and sh -c.
+func (c Command) Job() (name string, named bool) {
+	name = filepath.Base(c.Path)
+	program := programOf(name)
+	options, interprets := interpreters[program]
+	if !interprets && !slices.Contains(wrappers, program) {
+		return name, !slices.Contains(clients, program)
+	}
+	if codeOf(c.Args, options.code, options.value) != "" {
+		return name, false
+	}
+	for i, arg := range c.Args {
+		_, interprets := interpreters[programOf(arg)]
+		if interprets || slices.Contains(clients, arg) || !strings.HasPrefix(arg, "-") && scriptPath.MatchString(arg) {
+			return Command{Path: arg, Args: c.Args[i+1:]}.Job()
+		}
+	}
+	return name, false
+}
+
+// programOf returns the name of a program without its version: python for /bin/python3.12.
+func programOf(path string) string {
+	return strings.TrimRight(strings.TrimSuffix(filepath.Base(path), ".exe"), "0123456789.")
 }
 
 // For returns the arguments for one object. Placeholders within an inserted value

@@ -55,3 +55,19 @@ func TestCommand_parksNamesThatAreOptions(t *testing.T) {
 		}
 	}
 }
+
+func TestCommand_jobIsTheProgramOrItsScript(t *testing.T) {
+	for want, commands := range map[string][][]string{
+		"a.py": {
+			{"/v1/a.py", "-v", "1", "b.yaml"}, {"python3", "-u", "a.py", "-c", "b.yaml"}, {"uv", "run", "a.py"},
+			{"env", "A=b.c", "timeout", "1.5", "/bin/python3.12", "/v2/a.py"},
+		},
+		"": {{"sh", "-c", "./a.sh"}, {"kubectl", "apply", "-f", "a.yaml"}, {"sudo", "kubectl", "-f", "a.yaml"}, {"python3", "-m", "a"}},
+	} {
+		for _, words := range commands {
+			if got, named := (Command{Path: words[0], Args: words[1:]}).Job(); named != (want != "") || named && got != want {
+				t.Errorf("%q: %s, %t; want %q", words, got, named, want)
+			}
+		}
+	}
+}
