@@ -37,6 +37,7 @@ type Dashboard struct {
 	options Options
 	token   string
 	started time.Time
+	turns   chan struct{} // has a value for each call of replyInTurn that builds its document
 	marker  *redact.Marker
 	size    atomic.Int32 // of controllers
 
@@ -53,7 +54,7 @@ func New(o Options) *Dashboard {
 	if o.Program == "" {
 		o.Program = strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
 	}
-	return &Dashboard{options: o, token: rand.Text(), marker: redact.NewMarker(), started: time.Now()}
+	return &Dashboard{options: o, token: rand.Text(), marker: redact.NewMarker(), started: time.Now(), turns: make(chan struct{}, maxBuilding)}
 }
 
 // AskServer asks the API server for its version, which the page shows. hark.Run

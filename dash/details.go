@@ -1,6 +1,7 @@
 package dash
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -103,6 +104,9 @@ func (r *Recorder) whyUnknown(k key.Key, status *dashapi.Controller) error {
 	return &unknown{"not-watched", fmt.Sprintf("there is no %s %s among those that %s watches (%s)", status.ObjectKind, k, r.name, informers[0].Scope)}
 }
 
+// maxYAML limits the bytes of an object on its page.
+const maxYAML = 64 << 10
+
 // show writes an object without the values of Secrets.
 func (d *Dashboard) show(kind kube.Kind, object *watch.Object) *dashapi.Object {
 	var decoded unstructured.Unstructured
@@ -117,6 +121,9 @@ func (d *Dashboard) show(kind kube.Kind, object *watch.Object) *dashapi.Object {
 	text, err := yaml.Marshal(decoded.Object)
 	if err != nil {
 		text = []byte("# " + err.Error() + "\n")
+	}
+	if len(text) > maxYAML {
+		text = fmt.Appendf(bytes.ToValidUTF8(text[:maxYAML], nil), "\n# … %d KiB / %d KiB: kubectl get -o yaml\n", maxYAML>>10, len(text)>>10)
 	}
 	return &dashapi.Object{ResourceVersion: object.ResourceVersion(), YAML: string(text)}
 }

@@ -1,7 +1,8 @@
 // Package dash shows what the controllers of a program do, and why. It serves a web page.
 //
 //	board := dash.New(dash.Options{})
-//	go http.ListenAndServe("127.0.0.1:8088", board)
+//	server := &http.Server{Addr: "127.0.0.1:8088", Handler: board, ReadTimeout: 10 * time.Second}
+//	go server.ListenAndServe()
 //	controller := hark.New(client, hark.Options[appsv1.Deployment]{Dash: board, …})
 //
 // The Dashboard is read-only unless Options.Actions is set. It answers only requests to an IP

@@ -67,9 +67,9 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			fail(w, http.StatusBadRequest, err)
 			return
 		}
-		reply(w, http.StatusOK, d.keys(q))
+		d.replyInTurn(w, r, func() (any, error) { return d.keys(q), nil })
 	case isKey:
-		d.serveKey(w, id)
+		d.replyInTurn(w, r, func() (any, error) { return d.detailsByID(id) })
 	case name == "api/events":
 		d.events(w, r)
 	case strings.HasPrefix(name, "api/"):
@@ -79,18 +79,36 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (d *Dashboard) serveKey(w http.ResponseWriter, id string) {
+// maxBuilding limits the documents about keys that are built at once. Building one takes
+// memory in proportion to the number of keys and the size of the object.
+const maxBuilding = 2
+
+// replyInTurn waits for its turn, builds a document and sends it. An error means 404. The turn ends
+// before the sending, so a client that does not read delays no other.
+func (d *Dashboard) replyInTurn(w http.ResponseWriter, r *http.Request, build func() (any, error)) {
+	select {
+	case d.turns <- struct{}{}:
+	case <-r.Context().Done():
+		fail(w, http.StatusServiceUnavailable, errors.New("the dashboard is busy: try again"))
+		return
+	}
+	document, err := func() (any, error) {
+		defer func() { <-d.turns }()
+		return build()
+	}()
+	if err != nil {
+		fail(w, http.StatusNotFound, err)
+		return
+	}
+	reply(w, http.StatusOK, document)
+}
+
+func (d *Dashboard) detailsByID(id string) (*dashapi.KeyDetails, error) {
 	r, k, err := d.find(id)
 	if err != nil {
-		fail(w, http.StatusNotFound, err)
-		return
+		return nil, err
 	}
-	details, err := d.details(r, k)
-	if err != nil {
-		fail(w, http.StatusNotFound, err)
-		return
-	}
-	reply(w, http.StatusOK, details)
+	return d.details(r, k)
 }
 
 func servePage(w http.ResponseWriter, r *http.Request, name string) {

@@ -171,6 +171,8 @@ func (s *Server) newHTTP() *http.Server {
 		ErrorLog:    log.New(panicsOnly{}, "", log.LstdFlags),
 
 		ReadHeaderTimeout: 10 * time.Second,
+		ReadTimeout:       time.Minute, // for the body; it does not end a watch
+		IdleTimeout:       -1,          // none; 0 would mean ReadTimeout
 	}
 	if s.tls != nil {
 		server.TLSConfig = s.tls.serverConfig()

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 )
 
 // runEtcd answers questions about its health. The API server keeps its objects itself.
@@ -24,7 +25,7 @@ func runEtcd(ctx context.Context, f flags) error {
 		if err != nil {
 			return err
 		}
-		server := &http.Server{Handler: http.HandlerFunc(answerHealth)}
+		server := &http.Server{Handler: http.HandlerFunc(answerHealth), ReadTimeout: 10 * time.Second}
 		defer server.Close()
 		go func() {
 			if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {

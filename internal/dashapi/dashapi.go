@@ -280,7 +280,8 @@ type Loop struct {
 	Since time.Time `json:"since"`
 }
 
-// Object is the newest version that the informer has.
+// Object is the newest version that the informer has. Its YAML is cut after 64 KiB, and a
+// comment says so.
 type Object struct {
 	ResourceVersion string `json:"resourceVersion"`
 	YAML            string `json:"yaml"`

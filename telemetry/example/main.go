@@ -55,7 +55,7 @@ func run(ctx context.Context, listen string) error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{Handler: handler(registry, controllers), ReadHeaderTimeout: 10 * time.Second}
+	server := &http.Server{Handler: handler(registry, controllers), ReadTimeout: 10 * time.Second}
 	go func() {
 		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			slog.Error("health checks and metrics have ended", "error", err)

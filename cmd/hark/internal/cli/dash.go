@@ -82,7 +82,7 @@ func (s *session) openDash(cmd *cobra.Command, f *dashFlags, program string) (*b
 	if f.actions {
 		b.url += "#token=" + b.Token()
 	}
-	b.server = &http.Server{Handler: b, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute}
+	b.server = &http.Server{Handler: b, ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute}
 	go func() {
 		_ = b.server.Serve(listener) // until close
 	}()

@@ -47,7 +47,7 @@ func (p *runPlan) serveHealth() (stop func(), err error) {
 	mux := http.NewServeMux()
 	mux.Handle("/", probes.Handler(p.health.unready))
 	mux.HandleFunc("GET /metrics", p.health.serveMetrics)
-	server := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute}
+	server := &http.Server{Handler: mux, ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(listener) }) // ends with Close
 	return func() {
