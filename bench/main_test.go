@@ -31,7 +31,7 @@ func TestAll_measuresEveryRowAndEveryWayToRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := rows.Runner{Program: program, Log: t.Output(), Sides: append(slices.Clone(rows.Sides), "hark+http2+gzip", "hark+list", "floor+http1+plain")}
+	r := rows.Runner{Program: program, Log: t.Output(), Sides: append(slices.Clone(rows.Sides), "hark+http1", "hark+list", "floor+http1+plain")}
 	scale := rows.Scale{Rounds: 1, Objects: 60, Runs: []client.Run{
 		{Name: "warm", Updates: 60}, {Name: "flood", Updates: 100},
 		{Name: "4000", Updates: 40, Rate: 4000}, {Name: "1000", Updates: 40, Rate: 1000}, {Name: "200", Updates: 10, Rate: 200},
@@ -51,8 +51,8 @@ func TestAll_measuresEveryRowAndEveryWayToRead(t *testing.T) {
 }
 
 func TestParse_takesEverySide(t *testing.T) {
-	o, err := parse([]string{"-sides", "hark+http2,floor+http1+plain"})
-	if err != nil || !slices.Equal(o.sides, []string{"hark+http2", "floor+http1+plain"}) {
+	o, err := parse([]string{"-sides", "hark+http1,floor+http1+plain"})
+	if err != nil || !slices.Equal(o.sides, []string{"hark+http1", "floor+http1+plain"}) {
 		t.Errorf("%+v, %v", o, err)
 	}
 }

@@ -27,13 +27,6 @@ type Options struct {
 	// RediscoverInterval is the time between two discoveries that unknown kinds cause; 0
 	// means 5 s.
 	RediscoverInterval time.Duration
-	// ShareConnection sends watches over the same HTTP/2 connection as other requests. By
-	// default each of the first 50 watches has an HTTP/1.1 connection, which takes less CPU.
-	ShareConnection bool
-	// CompressWatches lets the server always compress watches, which takes CPU for each
-	// event. By default it compresses them only if the connection may be slow: not on this
-	// machine, and not within this pod's cluster.
-	CompressWatches bool
 	// Scheme maps Go types to kinds. Nil means client-go's scheme with all built-in kinds.
 	Scheme *runtime.Scheme
 	// Shard and Shards select a part of the namespaces for all lists and watches: Shard is
@@ -53,7 +46,6 @@ const (
 type Client struct {
 	config          *rest.Config
 	http            *http.Client
-	watching        *watching
 	base            *url.URL // its path ends without a slash
 	limiter         flowcontrol.RateLimiter
 	responseTimeout time.Duration
@@ -65,7 +57,8 @@ type Client struct {
 // New returns a Client for a configuration. It sends nothing. The Client uses the
 // configuration's transport, authentication, proxies, user agent and rate limit. The default
 // user agent is client-go's, which begins with the program's name. The configuration's Timeout
-// limits only the time until a response begins: see Options.ResponseTimeout.
+// limits only the time until a response begins: see Options.ResponseTimeout. As in client-go,
+// watches do not wait for the rate limit.
 func New(cfg *rest.Config, o Options) (*Client, error) {
 	if cfg == nil {
 		return nil, errors.New("kube: no configuration")
@@ -90,14 +83,9 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		return nil, fmt.Errorf("kube: connection to %s: %w", base.Host, err)
 	}
 	client = stayOnHost(client)
-	watching, err := newWatching(config, client, o, base)
-	if err != nil {
-		return nil, fmt.Errorf("kube: connection to %s: %w", base.Host, err)
-	}
 	return &Client{
 		config:          config,
 		http:            client,
-		watching:        watching,
 		base:            &url.URL{Scheme: base.Scheme, Host: base.Host, Path: strings.TrimRight(base.Path, "/")},
 		limiter:         limiterOf(config),
 		responseTimeout: timeout,
@@ -124,9 +112,6 @@ func (c *Client) InShard(k key.Key) bool {
 // them.
 func (c *Client) CloseIdle() {
 	utilnet.CloseIdleConnectionsFor(c.http.Transport)
-	if c.watching.own != nil {
-		utilnet.CloseIdleConnectionsFor(c.watching.own.Transport)
-	}
 }
 
 // limiterOf returns the rate limiter that client-go would use.

@@ -22,14 +22,16 @@ const (
 	maxSample = 4 << 10
 )
 
-// open sends a GET request and returns the body of a successful response. It waits for the rate
-// limit, and applies the response timeout. Errors: a *watch.Error, or the cause of ctx.
+// open sends a GET request and returns the body of a successful response. It applies the response
+// timeout. A list waits for the rate limit. Errors: a *watch.Error, or the cause of ctx.
 func (c *Client) open(ctx context.Context, r request, target *url.URL, accept string) (*body, error) {
-	if err := c.limiter.Wait(ctx); err != nil {
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
+	if r.verb != "watch" {
+		if err := c.limiter.Wait(ctx); err != nil {
+			if ctx.Err() != nil {
+				return nil, context.Cause(ctx)
+			}
+			return nil, r.failed(err)
 		}
-		return nil, r.failed(err)
 	}
 	requestCtx, cancel := context.WithCancelCause(ctx)
 	patience := time.AfterFunc(c.responseTimeout, func() { cancel(errNoAnswer) })
@@ -64,16 +66,9 @@ func (c *Client) send(ctx context.Context, r request, target *url.URL, accept st
 		Host:   target.Host,
 		Header: http.Header{"Accept": {accept}},
 	}).WithContext(ctx)
-	do := c.http.Do
-	if r.verb == "watch" {
-		do = c.watching.do
-	}
-	response, err := do(httpRequest)
+	response, err := c.http.Do(httpRequest)
 	if err != nil {
 		return nil, r.failed(err)
-	}
-	if response.ProtoMajor == 1 {
-		probe(conn)
 	}
 	c.warn(ctx, response.Header)
 	if response.StatusCode != http.StatusOK {

@@ -92,8 +92,8 @@ func TestAnEndedContextIsReturnedAsItsCause(t *testing.T) {
 				time.Sleep(time.Second)
 				cancel(stop)
 			}()
-			if _, err := source.Watch(ctx, watch.WatchOptions{}); err != stop {
-				t.Errorf("Watch: %v; want the cause, unwrapped", err)
+			if _, err := source.List(ctx, watch.ListOptions{}); err != stop {
+				t.Errorf("List: %v; want the cause, unwrapped", err)
 			}
 		})
 	})

@@ -189,7 +189,7 @@ func (b *body) Close() error {
 // ended. An HTTP/2 transport would wait for a server that does not respond.
 func (b *body) breakLater() {
 	time.AfterFunc(time.Second, func() {
-		if state := b.state.Load(); state == reading || state == closing {
+		if state := b.state.Load(); b.conn != nil && (state == reading || state == closing) {
 			_ = b.conn.Close()
 		}
 	})

@@ -37,7 +37,7 @@ func TestWatch_endsThoughThePeerReadsNothing(t *testing.T) {
 	}()
 	client := connect(t, &rest.Config{
 		Host: "https://" + listener.Addr().String(), TLSClientConfig: rest.TLSClientConfig{Insecure: true},
-	}, Options{ShareConnection: true})
+	}, Options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	stream, err := client.Source(definitionKind, SourceOptions{}).Watch(ctx, watch.WatchOptions{})
 	if err != nil {

@@ -7,10 +7,9 @@
 //	hark-compact  the same as hark with the compact store
 //	floor         reads the same stream and drops it
 //
-// By default the floor uses what client-go uses: a streaming list, HTTP/2 and
-// gzip. "+http1" and "+plain" (no gzip) after its name change that. Hark has the
-// suffixes "+http2", "+gzip" and "+list" (LIST and WATCH instead of a streaming
-// list), and "+dash", which records changes and runs for the dashboard.
+// By default all sides use a streaming list, HTTP/2 and gzip. "+http1" and "+plain" (no
+// gzip) after a name change that. Hark also has the suffixes "+list" (LIST and WATCH instead
+// of a streaming list) and "+dash", which records changes and runs for the dashboard.
 package client
 
 import (

@@ -102,9 +102,7 @@ func hark(f *follower) error {
 	if err != nil {
 		return err
 	}
-	client, err := kube.New(config, kube.Options{
-		ShareConnection: strings.Contains(f.job.Side, "+http2"), CompressWatches: strings.Contains(f.job.Side, "+gzip"),
-	})
+	client, err := kube.New(config, kube.Options{})
 	if err != nil {
 		return err
 	}
