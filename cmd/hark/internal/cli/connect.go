@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http/httptrace"
+	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -139,12 +142,36 @@ func (e *configError) Error() string { return e.err.Error() }
 
 func (e *configError) Unwrap() error { return e.err }
 
-// briefly runs one of the first requests to the server, with connectTimeout. It
-// returns a *serverError after a timeout.
-func briefly[T any](ctx context.Context, client *kube.Client, step func(context.Context) (T, error)) (T, error) {
-	limited, cancel := endsAfter(ctx, connectTimeout, errNoAnswer)
-	defer cancel()
+// patience returns the limit of briefly: connectTimeout, or a longer --request-timeout.
+func (c *connection) patience() time.Duration {
+	timeout, _ := clientcmd.ParseTimeout(c.overrides.Timeout) // config reports the error
+	return max(timeout, connectTimeout)
+}
+
+// briefly runs one of the first requests to the server, with a time limit. The time of a
+// credential plugin does not count: it may wait for a login in a browser. Errors: a *serverError,
+// or the cause of ctx.
+func briefly[T any](ctx context.Context, client *kube.Client, limit time.Duration, step func(context.Context) (T, error)) (T, error) {
+	limited, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timer := time.AfterFunc(limit, func() { cancel(errNoAnswer) })
+	defer timer.Stop()
+	var loggingIn atomic.Bool
+	if client.Config().ExecProvider != nil {
+		timer.Stop()
+		loggingIn.Store(true)
+		limited = httptrace.WithClientTrace(limited, &httptrace.ClientTrace{
+			GetConn: func(string) {
+				loggingIn.Store(false)
+				timer.Reset(limit)
+			},
+			GotFirstResponseByte: func() { timer.Stop() }, // the plugin may run again
+		})
+	}
 	result, err := step(limited)
+	for loggingIn.Load() && errors.Is(err, os.ErrDeadlineExceeded) {
+		result, err = step(limited)
+	}
 	switch {
 	case err == nil:
 		return result, nil
@@ -153,18 +180,14 @@ func briefly[T any](ctx context.Context, client *kube.Client, step func(context.
 	case limited.Err() != nil:
 		err = errNoAnswer
 	}
-	failed := &serverError{host: client.Config().Host, err: err}
-	if plugin := client.Config().ExecProvider; plugin != nil {
-		failed.plugin = plugin.Command
-	}
-	return result, failed
+	return result, &serverError{host: client.Config().Host, limit: limit, err: err}
 }
 
 // serverError is an error of a request to a server.
 type serverError struct {
-	host   string
-	plugin string // the command that gets the credentials, "" for none
-	err    error
+	host  string
+	limit time.Duration // for errNoAnswer
+	err   error
 }
 
 func (e *serverError) Error() string { return e.host + ": " + e.err.Error() }

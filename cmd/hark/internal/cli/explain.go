@@ -104,10 +104,7 @@ func (s *session) explainServer(f *failure, e *serverError) {
 	default:
 		why := cause.Error()
 		if errors.Is(cause, errNoAnswer) {
-			why = s.say(text.NoAnswer, "time", connectTimeout.String())
-			if e.plugin != "" {
-				why = s.say(text.NoAnswerOfPlugin, "time", connectTimeout.String(), "plugin", e.plugin)
-			}
+			why = s.say(text.NoAnswer, "time", e.limit.String())
 		}
 		f.message = fmt.Sprintf("Unable to connect to the server: %s: %s", hostOf(e.host), why)
 		f.try = s.say(text.TryServer, "demo", s.command)

@@ -69,12 +69,3 @@ func TestAMessageOfSeveralLinesBecomesOne(t *testing.T) {
 		t.Errorf("oneLine = %q; want %q", got, want)
 	}
 }
-
-func TestNoAnswer_namesTheCredentialPlugin(t *testing.T) {
-	s := newSession(Process{Args: []string{"hark"}, Getenv: environment(nil).get})
-	f := s.failureOf(&serverError{host: "https://127.0.0.1:1", plugin: "aws", err: errNoAnswer})
-	want := "Unable to connect to the server: 127.0.0.1:1: no answer within 8s from the credential plugin aws or the server"
-	if f.message != want {
-		t.Errorf("message %q; want %q", f.message, want)
-	}
-}

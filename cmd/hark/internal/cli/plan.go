@@ -40,12 +40,19 @@ type watchPlan struct {
 	board      *board  // nil for a command that has none
 	health     *health // nil without --health
 
-	timed bool       // lines on standard error begin with the time
-	mu    sync.Mutex // one line at a time on standard error
+	synced bool       // all targets have been listed
+	timed  bool       // lines on standard error begin with the time
+	mu     sync.Mutex // one line at a time on standard error
 }
 
-// run prepares the targets, prints what is watched, and watches.
-func (p *watchPlan) run(ctx context.Context) error {
+// run prepares the targets, prints what is watched, and watches. It fails if the time of --for
+// ends before all targets are listed.
+func (p *watchPlan) run(ctx context.Context) (err error) {
+	defer func() {
+		if errors.Is(err, errTimeUp) && !p.synced {
+			err = newFailure(p.session.say(text.NeverSynced), p.session.say(text.TryLonger), nil)
+		}
+	}()
 	if err := p.connect(); err != nil {
 		return err
 	}
@@ -138,7 +145,7 @@ func (p *watchPlan) waitsFor(kind string, missing *kube.NoKindError) bool {
 }
 
 func (p *watchPlan) resolve(ctx context.Context, kind string) (kube.Kind, error) {
-	return briefly(ctx, p.client, func(ctx context.Context) (kube.Kind, error) {
+	return briefly(ctx, p.client, p.flags.connection.patience(), func(ctx context.Context) (kube.Kind, error) {
 		return p.client.Resolve(ctx, kind)
 	})
 }
@@ -163,7 +170,7 @@ func (p *watchPlan) checkNamespace(ctx context.Context, found []foundTarget) err
 }
 
 func (p *watchPlan) getNamespace(ctx context.Context) error {
-	_, err := briefly(ctx, p.client, func(ctx context.Context) (any, error) {
+	_, err := briefly(ctx, p.client, p.flags.connection.patience(), func(ctx context.Context) (any, error) {
 		clients, err := kubernetes.NewForConfigAndClient(p.client.Config(), p.client.HTTP())
 		if err != nil {
 			return nil, err
@@ -223,7 +230,10 @@ func (p *watchPlan) follow(ctx context.Context, found []foundTarget) error {
 	if p.recordOnly {
 		options.Handle = func(kube.Kind, informer.Event) {}
 	}
-	return follow.New(options).Run(ctx, p.followed(found))
+	follower := follow.New(options)
+	err := follower.Run(ctx, p.followed(found))
+	p.synced = follower.Synced() == len(found)
+	return err
 }
 
 // followed are the things to follow.

@@ -122,7 +122,7 @@ func (f *recordFlags) open(s *session, server string, streams []record.Stream) (
 func (p *watchPlan) serverVersion(ctx context.Context) string { return serverVersion(ctx, p.client) }
 
 func serverVersion(ctx context.Context, client *kube.Client) string {
-	info, err := briefly(ctx, client, func(ctx context.Context) (*version.Info, error) {
+	info, err := briefly(ctx, client, connectTimeout, func(ctx context.Context) (*version.Info, error) {
 		api, err := discovery.NewDiscoveryClientForConfigAndClient(client.Config(), client.HTTP())
 		if err != nil {
 			return nil, err

@@ -282,13 +282,9 @@ func TestWatch_reportsAndSkipsAnInvalidObject(t *testing.T) {
 
 func TestFor_endsWithExitCode0(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	hark := c.watch("pods", "--for", "50ms")
+	hark := c.watch("pods", "--for", "3s")
 	if code := hark.exit(); code != exitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
-	}
-	waiting := c.watch("widgets.example.com", "--for", "50ms")
-	if code := waiting.exit(); code != exitDone {
-		t.Errorf("exit %d while waiting; want 0\n%s", code, waiting.err)
 	}
 }
 
@@ -336,7 +332,7 @@ func TestASilentServerIsAnErrorAfter10Seconds(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		started := time.Now()
-		_, err := briefly(t.Context(), client, func(ctx context.Context) (int, error) {
+		_, err := briefly(t.Context(), client, connectTimeout, func(ctx context.Context) (int, error) {
 			<-ctx.Done()
 			return 0, context.Cause(ctx)
 		})

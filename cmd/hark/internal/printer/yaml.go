@@ -5,7 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"sigs.k8s.io/yaml"
+	"go.yaml.in/yaml/v2"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/gocampus/hark/internal/diff"
 )
@@ -52,11 +53,11 @@ func appendOrdered(dst, object []byte, field func([]byte, string, json.RawMessag
 }
 
 func appendYAMLField(dst []byte, name string, value json.RawMessage) ([]byte, error) {
-	field, err := json.Marshal(map[string]json.RawMessage{name: value})
-	if err != nil {
+	var field any // a YAML parser would refuse some JSON, such as U+0080 and long keys
+	if err := utiljson.Unmarshal(value, &field); err != nil {
 		return dst, err
 	}
-	written, err := yaml.JSONToYAML(field)
+	written, err := yaml.Marshal(map[string]any{name: field})
 	return append(dst, written...), err
 }
 

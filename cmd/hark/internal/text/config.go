@@ -13,8 +13,6 @@ var (
 	LargeKubeconfig  = message("the kubeconfig {file} has more than 16 MiB", "kubeconfig {file} 超过 16 MiB")
 
 	NoAnswer = message("no answer within {time}", "{time} 内没有响应")
-
-	NoAnswerOfPlugin = message("no answer within {time} from the credential plugin {plugin} or the server", "凭据插件 {plugin} 或 API server 在 {time} 内没有响应")
 )
 
 // ConfigPlaces has translations for the texts in kube.NoConfigError.Looked.

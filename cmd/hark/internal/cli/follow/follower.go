@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
@@ -94,6 +95,7 @@ func (o *Options) Choice(name string) kube.SourceOptions {
 // Follower watches targets and prints their events.
 type Follower struct {
 	options Options
+	synced  atomic.Int32
 
 	mu     sync.Mutex // one event at a time: it is held while Out and Record write
 	buffer []byte
@@ -139,6 +141,9 @@ func (f *Follower) Run(ctx context.Context, targets []Target) error {
 	return context.Cause(ctx)
 }
 
+// Synced returns, after Run, the number of targets whose first list was complete.
+func (f *Follower) Synced() int { return int(f.synced.Load()) }
+
 // RefusedError is returned when the server refuses a request and a retry would not
 // help.
 type RefusedError struct {
@@ -160,6 +165,7 @@ func (f *Follower) follow(ctx context.Context, cancel context.CancelCauseFunc, t
 		return err
 	}
 	if !f.take(taken{kind, target.Name}) {
+		f.synced.Add(1)
 		return nil // two targets that turned out to be one
 	}
 	choice := f.options.Choice(target.Name)
@@ -194,6 +200,9 @@ func (f *Follower) follow(ctx context.Context, cancel context.CancelCauseFunc, t
 	}
 	err = i.Run(ctx)
 	waiting.Wait()
+	if i.Status().Reflector.Synced {
+		f.synced.Add(1)
+	}
 	if errors.Is(err, context.Cause(ctx)) {
 		return nil // Follower.Run returns the cause
 	}

@@ -33,7 +33,7 @@ func (l *link) next(now watch.Status) []said {
 		}
 		l.troubles = nil
 		return []said{{text.Connected, []string{"kind", l.kind.GVK.Kind}}}
-	case !worthSaying(now):
+	case !worthSaying(now), now.Reason.Kind == watch.KindObject: // see stream.badObject
 		return nil
 	}
 	why := reasonOf(now.Reason, l.lang)
@@ -72,7 +72,6 @@ var troubles = map[watch.ErrorKind]text.Message{
 	watch.KindNotFound:        text.KindGone,
 	watch.KindInvalid:         text.OtherFailure,
 	watch.KindMalformed:       text.Malformed,
-	watch.KindObject:          text.BadObject,
 }
 
 // check returns the command that checks the missing permission. Listing and

@@ -117,7 +117,7 @@ func TestTheCheckNamesTheMissingVerbAndTheScope(t *testing.T) {
 }
 
 func TestEveryKindOfErrorHasAMessage(t *testing.T) {
-	for kind := watch.KindUnavailable; kind <= watch.KindObject; kind++ {
+	for kind := watch.KindUnavailable; kind < watch.KindObject; kind++ {
 		for _, lang := range []text.Lang{text.English, text.Chinese} {
 			got := messages(&link{kind: pods}, lang, failing(watch.PhaseWaiting, kind, "the reason"))
 			if len(got) == 0 || !strings.Contains(got[0], "the reason") || !strings.Contains(got[0], "Pod") || strings.ContainsAny(got[0], "{}") {
