@@ -518,7 +518,7 @@ func TestRun_keepsTheReasonAtTheEnd(t *testing.T) {
 		lift()
 		w.Inject(harktest.Fault{Silent: true})
 		settle(10 * time.Second) // the next try waits for its response
-		if err := stop(); err == nil || !strings.Contains(err.Error(), "unable to handle") || strings.Contains(log.String(), "recovered") {
+		if err := stop(); err == nil || !strings.Contains(err.Error(), "shutting down") || strings.Contains(log.String(), "recovered") {
 			t.Errorf("Run = %v, and the log is:\n%s", err, log.String())
 		}
 	})

@@ -95,7 +95,7 @@ func TestHandlersGetTheirEventsBeforeACallback(t *testing.T) {
 	bad := watchtest.Step{Err: &watch.Error{Kind: watch.KindObject}}
 	for name, last := range map[string]watchtest.Step{
 		"of a malformed object":   bad,
-		"of an error":             watchtest.Error(watch.KindUnavailable),
+		"of an error":             watchtest.Error(watch.KindForbidden),
 		"of a version going back": watchtest.Bookmark("3"),
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -69,6 +71,30 @@ func (c *catalog) find(ctx context.Context, match func(*edition) (Kind, error)) 
 		return Kind{}, err
 	}
 	return match(fresh)
+}
+
+// findInGroup asks only for the kinds of one group and version, unless all kinds are known. Other
+// groups may be slow or broken.
+func (c *catalog) findInGroup(ctx context.Context, gvk schema.GroupVersionKind) (Kind, bool) {
+	if gvk.Version == "" || c.current.Load() != nil {
+		return Kind{}, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	client, err := c.discovery(ctx)
+	if err != nil {
+		return Kind{}, false
+	}
+	list, err := client.ServerResourcesForGroupVersion(gvk.GroupVersion().String())
+	if err != nil {
+		return Kind{}, false // the whole discovery gives the reason
+	}
+	for _, resource := range list.APIResources {
+		if resource.Kind == gvk.Kind && !strings.Contains(resource.Name, "/") {
+			return newKind(gvk.GroupVersion(), &resource), true
+		}
+	}
+	return Kind{}, false
 }
 
 // refresh returns an edition newer than known. Concurrent callers share one discovery.
@@ -145,6 +171,10 @@ func (c *catalog) fetch(ctx context.Context, known *edition) (*edition, error) {
 		return nil, err
 	}
 	groups, lists, err := discovery.ServerGroupsAndResources(client)
+	if _, unreachable := errors.AsType[*url.Error](err); len(groups) == 0 && !unreachable && !apierrors.IsUnauthorized(err) {
+		client.UseLegacyDiscovery = true // a proxy may not understand aggregated discovery
+		groups, lists, err = discovery.ServerGroupsAndResources(client)
+	}
 	failed, partial := discovery.GroupDiscoveryFailedErrorGroups(err)
 	switch {
 	case ctx.Err() != nil:
@@ -247,20 +277,22 @@ func singular(resource *metav1.APIResource) string {
 // not have, such as that of a list kind. For these ok is false.
 func (e *edition) kind(mapping *meta.RESTMapping) (Kind, bool) {
 	for _, resource := range e.resources[mapping.Resource.GroupVersion()] {
-		if resource.Name != mapping.Resource.Resource {
-			continue
+		if resource.Name == mapping.Resource.Resource {
+			return newKind(mapping.Resource.GroupVersion(), &resource), true
 		}
-		k := Kind{
-			GVR:        mapping.Resource,
-			GVK:        mapping.GroupVersionKind.GroupVersion().WithKind(resource.Kind),
-			Singular:   singular(&resource),
-			Namespaced: resource.Namespaced,
-			Watchable:  slices.Contains(resource.Verbs, "list") && slices.Contains(resource.Verbs, "watch"),
-		}
-		k.Protobuf = hasProtobuf(k.GVK)
-		return k, true
 	}
 	return Kind{}, false
+}
+
+func newKind(gv schema.GroupVersion, resource *metav1.APIResource) Kind {
+	return Kind{
+		GVR:        gv.WithResource(resource.Name),
+		GVK:        gv.WithKind(resource.Kind),
+		Singular:   singular(resource),
+		Namespaced: resource.Namespaced,
+		Protobuf:   hasProtobuf(gv.WithKind(resource.Kind)),
+		Watchable:  slices.Contains(resource.Verbs, "list") && slices.Contains(resource.Verbs, "watch"),
+	}
 }
 
 // silent returns an error that names the API groups that did not answer, or nil.

@@ -22,7 +22,7 @@ import (
 type Options struct {
 	// ResponseTimeout limits the time until the server begins to answer a request. It does
 	// not limit how long a list or watch takes. 0 means the configuration's Timeout, or
-	// 60 s without one.
+	// 2 minutes without one.
 	ResponseTimeout time.Duration
 	// RediscoverInterval is the time between two discoveries that unknown kinds cause; 0
 	// means 5 s.
@@ -37,7 +37,7 @@ type Options struct {
 }
 
 const (
-	defaultResponseTimeout    = 60 * time.Second
+	defaultResponseTimeout    = 2 * time.Minute
 	defaultRediscoverInterval = 5 * time.Second
 	maxRedirects              = 10
 )
@@ -83,6 +83,9 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		return nil, fmt.Errorf("kube: connection to %s: %w", base.Host, err)
 	}
 	client = stayOnHost(client)
+	if config.ExecProvider != nil {
+		client.Transport = interruptible{client.Transport}
+	}
 	return &Client{
 		config:          config,
 		http:            client,

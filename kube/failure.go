@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -106,11 +107,16 @@ func kindOf(status metav1.Status) watch.ErrorKind {
 }
 
 // isTooLargeVersion reports whether the server has not reached the requested version. Servers
-// before Kubernetes 1.19 say so only in the message.
+// before Kubernetes 1.19 say so only in a message.
 func isTooLargeVersion(err *apierrors.StatusError) bool {
+	const words = "Too large resource version"
+	details := err.ErrStatus.Details
+	if details != nil && slices.ContainsFunc(details.Causes, func(c metav1.StatusCause) bool { return c.Message == words }) {
+		return true
+	}
 	return apierrors.HasStatusCause(err, metav1.CauseTypeResourceVersionTooLarge) ||
 		(apierrors.IsTimeout(err) || err.ErrStatus.Code == http.StatusGatewayTimeout) &&
-			strings.Contains(err.ErrStatus.Message, "Too large resource version")
+			strings.Contains(err.ErrStatus.Message, words)
 }
 
 // maxRetryAfterHeader keeps a large number from overflowing a Duration.

@@ -241,8 +241,6 @@ func TestList_quotesAResponseThatIsNotFromAnAPIServer(t *testing.T) {
 			`list pods in all namespaces: the server answered 404 Not Found: "{\"error\":\"no such cluster\"}"`},
 		{"a login page", 200, "text/html; charset=utf-8", "<title>Sign in</title>", watch.KindMalformed,
 			`list pods in all namespaces: the answer is text/html; charset=utf-8 and not an API object: "Sign in"`},
-		{"no content type", 200, "", "{}", watch.KindMalformed,
-			`list pods in all namespaces: the answer is without a content type and not an API object: "{}"`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			client := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -404,7 +402,7 @@ func TestRequests_endWithoutAResponseInTime(t *testing.T) {
 	for name, behaviour := range map[string]transport{"no headers": silent, "no end of a refusal": slowRefusal, "no end of a page": slowPage} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				for timeout, o := range map[time.Duration]Options{60 * time.Second: {}, 3 * time.Second: {ResponseTimeout: 3 * time.Second}} {
+				for timeout, o := range map[time.Duration]Options{2 * time.Minute: {}, 3 * time.Second: {ResponseTimeout: 3 * time.Second}} {
 					client := connect(t, &rest.Config{Host: "server.test", Transport: behaviour}, o)
 					start := time.Now()
 					err := watchError(t, listError(t.Context(), client.Source(nodeKind, SourceOptions{})))

@@ -119,8 +119,15 @@ func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 	return kinds[0], nil
 }
 
-// KindFor returns the kind with a GroupVersionKind. It returns the errors of Resolve.
+// KindFor returns the kind with a GroupVersionKind. It sends nothing for the stable built-in kinds,
+// and one request for others that exist. It returns the errors of Resolve.
 func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind, error) {
+	if kind, ok := stableKind(gvk); ok {
+		return kind, nil
+	}
+	if kind, ok := c.catalog.findInGroup(ctx, gvk); ok {
+		return kind, nil
+	}
 	return c.catalog.find(ctx, func(e *edition) (Kind, error) {
 		if kind, ok := e.mapped(e.mapper.RESTMapping(gvk.GroupKind(), gvk.Version)); ok {
 			return kind, nil

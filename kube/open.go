@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -71,12 +72,12 @@ func (c *Client) send(ctx context.Context, r request, target *url.URL, accept st
 		return nil, r.failed(err)
 	}
 	c.warn(ctx, response.Header)
-	if response.StatusCode != http.StatusOK {
+	if response.StatusCode < http.StatusOK || response.StatusCode > http.StatusPartialContent {
 		defer response.Body.Close()
 		return nil, r.refused(readRefusal(response))
 	}
 	contentType := response.Header.Get("Content-Type")
-	encoding, err := wire.EncodingOf(contentType)
+	encoding, err := wire.EncodingOf(cmp.Or(contentType, wire.ContentTypeJSON))
 	if err != nil {
 		defer response.Body.Close()
 		return nil, r.notAnObject(contentType, err, response.Body)
@@ -90,7 +91,7 @@ func (c *Client) send(ctx context.Context, r request, target *url.URL, accept st
 	}, nil
 }
 
-// readRefusal reads a response with a code other than 200.
+// readRefusal reads a response with the code of a failure.
 func readRefusal(response *http.Response) refusal {
 	a := refusal{retryAfter: retryAfter(response.Header.Get("Retry-After"), time.Now())}
 	raw, _ := io.ReadAll(io.LimitReader(response.Body, maxStatusBody)) // the code is enough
@@ -120,9 +121,6 @@ func withoutQuery(location string) string {
 // login page of a proxy.
 func (r request) notAnObject(contentType string, err error, from io.Reader) *watch.Error {
 	raw, _ := io.ReadAll(io.LimitReader(from, maxSample)) // for an excerpt
-	if contentType == "" {
-		contentType = "without a content type"
-	}
 	text := r.String() + ": the answer is " + contentType + " and not an API object"
 	if sample := excerpt(raw); sample != "" {
 		text += ": " + sample

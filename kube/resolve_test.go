@@ -321,8 +321,8 @@ func TestKindOf_returnsTheServedVersionOfAGoType(t *testing.T) {
 	if _, err := KindOf[metav1.PartialObjectMetadata](t.Context(), client); err == nil {
 		t.Error("PartialObjectMetadata has a kind")
 	}
-	_, err := KindOf[corev1.Secret](t.Context(), client)
-	if missing, ok := errors.AsType[*NoKindError](err); !ok || missing.Error() != `the server doesn't have a resource type "Secret" in version "v1"` {
+	_, err := KindOf[corev1.ComponentStatus](t.Context(), client)
+	if missing, ok := errors.AsType[*NoKindError](err); !ok || missing.Error() != `the server doesn't have a resource type "ComponentStatus" in version "v1"` {
 		t.Errorf("a kind that the server lacks: %v", err)
 	}
 }

@@ -1,8 +1,8 @@
 package kube
 
 import (
+	"cmp"
 	"context"
-	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -29,8 +29,9 @@ type SourceOptions struct {
 	KeepManagedFields bool
 	// MaxObject limits the bytes of one object; 0 means 16 MiB.
 	MaxObject int
-	// AnyVersion continues with another version of a custom resource if the server removes
-	// this one. Objects that do not change keep the form of the old version.
+	// AnyVersion continues with another version of the kind if the server removes
+	// this one. Objects that do not change keep the form of the old version. So only JSON can
+	// be decoded, and a kind in an alpha or beta version is read in JSON.
 	AnyVersion bool
 	// JSON asks for JSON instead of protobuf. Go types without generated code need it for
 	// built-in kinds. Custom resources are always in JSON.
@@ -39,13 +40,15 @@ type SourceOptions struct {
 
 // Source lists and watches the objects of one kind. It implements watch.Source.
 type Source struct {
-	client    *Client
-	kind      atomic.Pointer[Kind] // its version changes with AnyVersion
-	namespace string
-	options   SourceOptions
-	reading   wire.Options
-	received  func(version uint64, writers []metav1.ManagedFieldsEntry) // for streams; may be nil
-	jsonOnly  atomic.Bool                                               // the server refused protobuf
+	client         *Client
+	kind           atomic.Pointer[Kind] // its version changes with AnyVersion
+	namespace      string
+	options        SourceOptions
+	reading        wire.Options
+	received       func(version uint64, writers []metav1.ManagedFieldsEntry) // for streams; may be nil
+	jsonOnly       atomic.Bool                                               // the server refused protobuf
+	readable       atomic.Bool                                               // an object was read, so the encoding works
+	lists, watches fallback
 }
 
 var _ watch.Source = (*Source)(nil)
@@ -57,10 +60,14 @@ func (c *Client) Source(kind Kind, o SourceOptions) *Source {
 		options: o,
 		reading: wire.Options{MaxObject: o.MaxObject, KeepManagedFields: o.KeepManagedFields},
 	}
+	if kind.Protobuf {
+		s.reading.Kind = kind.GVK.Kind
+	}
 	if kind.Namespaced {
 		s.namespace = o.Namespace
 	}
 	s.kind.Store(&kind)
+	s.jsonOnly.Store(o.AnyVersion && (strings.Contains(kind.GVR.Version, "alpha") || strings.Contains(kind.GVR.Version, "beta")))
 	return s
 }
 
@@ -136,14 +143,14 @@ const (
 	acceptBoth = wire.ContentTypeProtobuf + "," + wire.ContentTypeJSON
 )
 
-// open opens a request. If the server does not have the version of a custom resource, open
+// open opens a request. If the server does not have the version of the kind, open
 // looks for another version.
 func (s *Source) open(ctx context.Context, verb string, parameters url.Values) (*body, error) {
 	r := request{verb, s.String()}
 	kind := s.Kind()
 	b, err := s.openVersion(ctx, r, kind, parameters)
 	missing, ok := err.(*watch.Error)
-	if !ok || missing.Kind != watch.KindNotFound || kind.Protobuf {
+	if !ok || missing.Kind != watch.KindNotFound || kind.GVR.Group == "" {
 		return b, err
 	}
 	other, found := s.client.otherVersion(ctx, kind)
@@ -159,7 +166,7 @@ func (s *Source) open(ctx context.Context, verb string, parameters url.Values) (
 	return nil, missing
 }
 
-// openVersion opens a request in protobuf, or in JSON if the server refuses that.
+// openVersion opens a request with its optional parts, or without them if only that works.
 func (s *Source) openVersion(ctx context.Context, r request, kind Kind, parameters url.Values) (*body, error) {
 	if wrong := content.IsPathSegmentName(s.namespace); len(wrong) > 0 {
 		return nil, &watch.Error{
@@ -169,14 +176,48 @@ func (s *Source) openVersion(ctx context.Context, r request, kind Kind, paramete
 	}
 	target := *s.client.base
 	target.Path += resourcePath(kind, s.namespace)
-	target.RawQuery = parameters.Encode()
-	accept := s.accept(kind)
-	b, err := s.client.open(ctx, r, &target, accept)
-	if accept == acceptBoth && isEncodingRefused(err) {
-		s.jsonOnly.Store(true)
-		return s.client.open(ctx, r, &target, acceptJSON)
+	send := func(parameters url.Values, accept string) (*body, error) {
+		target := target
+		target.RawQuery = parameters.Encode()
+		b, err := s.client.open(ctx, r, &target, accept)
+		if accept == acceptBoth && isEncodingRefused(err) {
+			s.jsonOnly.Store(true)
+			b, err = s.client.open(ctx, r, &target, acceptJSON)
+		}
+		if err == nil {
+			b.source = s
+		}
+		return b, err
 	}
-	return b, err
+	f, accept := &s.lists, s.accept(kind)
+	if r.verb == "watch" {
+		f = &s.watches
+	}
+	partial := parameters.Has("sendInitialEvents") || parameters.Has("continue") // the reflector falls back
+	if f.plain.Load() && !partial {
+		b, err := send(withoutOptional(parameters), accept)
+		f.plain.Store(err == nil) // after a failure the server may be another one
+		return b, err
+	}
+	b, err := send(parameters, accept)
+	if err == nil {
+		f.worked.Store(true)
+		f.failures.Store(0)
+	}
+	if partial || !f.due(err) {
+		return b, err
+	}
+	if !s.readable.Load() {
+		accept = acceptJSON
+	}
+	b, plainErr := send(withoutOptional(parameters), accept)
+	if plainErr != nil {
+		return nil, cmp.Or(context.Cause(ctx), err)
+	}
+	f.plain.Store(true)
+	f.failures.Store(0)
+	s.jsonOnly.CompareAndSwap(false, accept == acceptJSON)
+	return b, nil
 }
 
 func (s *Source) accept(kind Kind) string {
@@ -184,11 +225,6 @@ func (s *Source) accept(kind Kind) string {
 		return acceptBoth
 	}
 	return acceptJSON
-}
-
-func isEncodingRefused(err error) bool {
-	e, ok := err.(*watch.Error)
-	return ok && (e.Code == http.StatusNotAcceptable || e.Code == http.StatusUnsupportedMediaType)
 }
 
 // listParameters are the query parameters of a list. The server refuses a resourceVersion
@@ -203,7 +239,9 @@ func (s *Source) listParameters(o watch.ListOptions) url.Values {
 		q.Set("continue", o.Continue)
 	case o.ResourceVersion != "":
 		q.Set("resourceVersion", o.ResourceVersion)
-		q.Set("resourceVersionMatch", "NotOlderThan")
+		if o.Limit > 0 { // without a limit it is the default
+			q.Set("resourceVersionMatch", "NotOlderThan")
+		}
 	}
 	return q
 }

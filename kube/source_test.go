@@ -75,9 +75,9 @@ func TestRequests_haveTheParametersOfTheAPI(t *testing.T) {
 	}{
 		{"a consistent list", "", podKind, SourceOptions{}, list(watch.ListOptions{}), "/api/v1/pods", ""},
 		{"any state", "", podKind, SourceOptions{}, list(watch.ListOptions{ResourceVersion: "0"}),
-			"/api/v1/pods", "resourceVersion=0&resourceVersionMatch=NotOlderThan"},
+			"/api/v1/pods", "resourceVersion=0"},
 		{"a state not older", "", podKind, SourceOptions{}, list(watch.ListOptions{ResourceVersion: "9"}),
-			"/api/v1/pods", "resourceVersion=9&resourceVersionMatch=NotOlderThan"},
+			"/api/v1/pods", "resourceVersion=9"},
 		{"a first page", "", podKind, SourceOptions{}, list(watch.ListOptions{Limit: 500}), "/api/v1/pods", "limit=500"},
 		{"a first page not older", "", podKind, SourceOptions{}, list(watch.ListOptions{Limit: 500, ResourceVersion: "9"}),
 			"/api/v1/pods", "limit=500&resourceVersion=9&resourceVersionMatch=NotOlderThan"},

@@ -37,6 +37,9 @@ func (s *stream) Next() (watch.Event, error) {
 		return watch.Event{}, s.fail(err)
 	}
 	s.leave()
+	if frame.Object != nil {
+		s.source.readable.Store(true)
+	}
 	if s.received != nil && frame.Object != nil {
 		s.writers = s.writers[:0]
 		for _, w := range s.reader.Writers() {
@@ -84,6 +87,7 @@ func (l *listStream) Next() (*watch.Object, error) {
 		return nil, l.fail(err)
 	}
 	l.leave()
+	l.source.readable.Store(true)
 	return (*watch.Object)(object), nil
 }
 
@@ -96,6 +100,7 @@ func (l *listStream) Meta() (resourceVersion, continueToken string) {
 // body is the body of a successful response. One goroutine reads it. Close may be called from
 // another one, also during a read.
 type body struct {
+	source   *Source
 	request  request
 	encoding wire.Encoding
 	stream   io.ReadCloser
@@ -142,7 +147,11 @@ func (b *body) leave() {
 // read, the error is final, and fail frees the connection.
 func (b *body) fail(err error) error {
 	err = b.mapped(err)
-	if e, ok := err.(*watch.Error); ok && e.Kind == watch.KindObject {
+	e, ok := err.(*watch.Error)
+	if ok && e.Kind == watch.KindMalformed && b.encoding == wire.Protobuf && !b.source.readable.Load() {
+		b.source.jsonOnly.Store(true)
+	}
+	if ok && e.Kind == watch.KindObject {
 		b.leave()
 		return err
 	}

@@ -4,7 +4,8 @@ import "time"
 
 // ReflectorOptions say how an informer lists and watches. The zero value is ready to use.
 type ReflectorOptions struct {
-	// PageSize of lists. 0 means 500; a negative value asks for the whole list at once.
+	// PageSize of lists. 0 means 500 for the first page, and eight times more for each further
+	// one. A negative value asks for the whole list at once.
 	PageSize int64
 	// NoStreaming uses LIST and WATCH instead of a streaming list.
 	NoStreaming bool
@@ -12,10 +13,12 @@ type ReflectorOptions struct {
 	// random time between one and two WatchTimeouts. 0 means 5 minutes.
 	WatchTimeout time.Duration
 	// IdleTimeout ends a list or watch that has delivered nothing for this time.
-	// Servers send bookmarks about once a minute. 0 means 150 seconds.
+	// Servers send bookmarks about once a minute. For a kind without bookmarks it ends only the
+	// first watch. 0 means 150 seconds.
 	IdleTimeout time.Duration
 	// MinBackoff and MaxBackoff limit the pause after a failure. The pause doubles with each
-	// failure, and varies by 20 %. 0 means 800 ms and 30 seconds.
+	// failure, and varies by 20 %. After network errors and with Retry-After it grows slowly.
+	// 0 means 800 ms and 30 seconds.
 	MinBackoff, MaxBackoff time.Duration
 	// DropMissing empties the store when a list finds that the server no longer has the kind.
 	// By default the store keeps its objects: "not found" may be a temporary fault.

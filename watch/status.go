@@ -14,7 +14,8 @@ type Status struct {
 	// ResourceVersion is the version from which a broken watch would resume.
 	ResourceVersion string
 	// Reason is the newest failure. It is nil again after the next event, or after a watch
-	// has stayed open for 5 seconds.
+	// has stayed open for 5 seconds. If the store may have missed a change, it stays until the
+	// next complete list.
 	Reason *Error
 	// Failing is when the current failures began. It is zero without a Reason.
 	Failing time.Time
@@ -53,7 +54,7 @@ const (
 	PhaseListing
 	// PhaseWatching: receiving changes.
 	PhaseWatching
-	// PhaseChecking: asking for the server's current version after a silent watch.
+	// PhaseChecking: asking for the server's current version after silent or failed watches.
 	PhaseChecking
 	// PhaseWaiting: pausing after a failure. Status.Reason says which. While the server does
 	// not have the kind, the phase stays PhaseWaiting during retries too.

@@ -57,8 +57,8 @@ func TestCase54_OverloadedServerGetsFewRequests(t *testing.T) {
 		w.CloseWatches()
 		w.ForgetRequests()
 		settle(time.Hour)
-		if n := len(w.requested("configmaps")); n < 60 || n > 130 {
-			t.Errorf("%d requests in an hour; want about one every 36 s", n)
+		if n := len(w.requested("configmaps")); n < 120 || n > 260 || status(i).Counts.Relists > 0 {
+			t.Errorf("%d requests in an hour; want a watch and a check about every 36 s, and no relist", n)
 		}
 		if s := status(i); s.Failures < 60 || s.Reason == nil {
 			t.Errorf("status %+v; want the failures and their reason", s)

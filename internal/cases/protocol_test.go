@@ -37,8 +37,8 @@ func TestCase07_EndOfInitialEventsNeverComes(t *testing.T) {
 		defer cancel()
 		must(t, i.WaitSync(ctx))
 		expect(t, "events", l.take(), "ADDED a=1 initial, ADDED b=1 initial")
-		if len(reasons.take()) == 0 {
-			t.Error("no reason was shown")
+		if shown := reasons.take(); len(shown) > 0 {
+			t.Errorf("the list worked, but the status had %q", shown)
 		}
 		lift()
 		w.gap(true, func() { w.set("a=2") })

@@ -14,7 +14,10 @@
 //   - 410 Gone: list at the last known version. If that fails too, do a consistent read.
 //   - "Too large resource version": do a consistent read.
 //   - 429: wait for Retry-After.
-//   - After a watch of 5 seconds or more the next one starts at once, else after a pause.
+//   - After a watch of a second or more the next one starts at once, else after a pause.
+//   - If watches fail and lists work, a list follows each failed watch.
+//   - If a later page fails, a list without pages follows.
+//   - If lists have no version, a list precedes each watch.
 //   - 401, 403 and broken connections: retry with a growing pause. The status has the reason.
 //   - 404: the server does not have the kind. Ask rarely, or when the source reports that the
 //     kind exists (Awaiter).

@@ -2,6 +2,7 @@ package reflector
 
 import (
 	"errors"
+	"io"
 	"syscall"
 	"time"
 
@@ -11,27 +12,53 @@ import (
 
 // fail handles a failed request.
 func (m *machine) fail(err *watch.Error, now time.Time, out *effects) {
-	if m.phase == watch.PhaseWatching || m.phase == watch.PhaseChecking {
-		m.failWatch(err, now, out)
-		return
-	}
 	switch {
+	case m.phase == watch.PhaseWatching:
+		m.failWatch(err, now, out)
+	case m.phase == watch.PhaseChecking:
+		if m.refusal != nil {
+			m.refusals -= 16 // lists fail too: spare the server
+		}
+		m.skipCheck(now, out)
 	case m.fallsBack(err):
 		m.noStream = err.Kind == watch.KindInvalid
 		m.openList(now, out)
-	case err.Kind == watch.KindExpired && m.list.token != "" && !m.list.unpaged:
-		// The remaining pages are gone. Ask for the whole list at once.
-		m.list.unpaged, m.consistent = true, true
-		m.openList(now, out)
+	case m.pagingFails(err):
+		m.listUnpaged(now, out)
 	case versionRefused(err.Kind) && m.list.read != "":
 		m.consistent = true
 		m.open(now, out)
 	case err.Kind == watch.KindNotFound:
 		m.park(out)
 	default:
-		m.list.fallback = m.phase == watch.PhaseStreaming && !errors.Is(err, syscall.ECONNREFUSED)
-		m.pause(err.RetryAfter, out)
+		m.list.unpaged = m.list.unpaged || m.list.token != ""
+		m.list.cached = m.phase == watch.PhaseListing && !m.synced && m.list.read == "" && err.Code >= 500
+		m.list.fallback = m.list.cached || (m.phase == watch.PhaseStreaming || isTransient(err)) && !errors.Is(err, syscall.ECONNREFUSED)
+		m.retry(err, out)
 	}
+}
+
+// expected reports whether another request takes the place of the failed one. Only the failure of
+// that request is reported.
+func (m *machine) expected(err *watch.Error, now time.Time) bool {
+	return m.phase == watch.PhaseChecking || m.fallsBack(err) || m.pagingFails(err) || isCut(err) && m.lasted(now, shortWatch)
+}
+
+// pagingFails reports whether err ends a list after its first page, and a list without pages
+// follows at once.
+func (m *machine) pagingFails(err *watch.Error) bool {
+	return m.phase == watch.PhaseListing && m.list.token != "" && !m.list.unpaged &&
+		err.Kind != watch.KindTooManyRequests && err.RetryAfter == 0
+}
+
+// isCut reports whether the connection failed. Proxies cut healthy watches.
+func isCut(err *watch.Error) bool { return err.Kind == watch.KindUnavailable && err.Code == 0 }
+
+// isTransient reports whether early retries do no harm: the server has named their time, or the
+// network has failed.
+func isTransient(err *watch.Error) bool {
+	var network interface{ Timeout() bool } // errors of sockets have it
+	return err.RetryAfter > 0 || errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // fallsBack reports whether err ends a streaming list, and LIST follows at once. Servers
@@ -55,9 +82,6 @@ func versionRefused(kind watch.ErrorKind) bool {
 // refuses the version, a list follows. Earlier failures do not make its pause
 // longer, because the server works.
 func (m *machine) failWatch(err *watch.Error, now time.Time, out *effects) {
-	if m.phase == watch.PhaseChecking {
-		m.silent = false // the watch continues without the check
-	}
 	switch {
 	case versionRefused(err.Kind):
 		m.consistent = m.consistent || err.Kind != watch.KindExpired
@@ -68,22 +92,57 @@ func (m *machine) failWatch(err *watch.Error, now time.Time, out *effects) {
 		m.relist(now, m.tuning.backoff)
 		m.pause(max(m.due.Sub(now), err.RetryAfter), out)
 	default:
-		m.again(err.RetryAfter, now, out)
+		m.again(err, now, out)
 	}
 }
 
-// again makes the next request: at once if the watch was healthy, else after a
+// again makes the request after a watch: at once if the watch was healthy, else after a
 // pause. If a list is planned for later, it may come earlier now.
-func (m *machine) again(atLeast time.Duration, now time.Time, out *effects) {
-	if !m.due.IsZero() {
+func (m *machine) again(err *watch.Error, now time.Time, out *effects) {
+	healthy := m.lasted(now, healthyWatch) || isCut(err) && m.lasted(now, shortWatch)
+	if healthy {
+		m.watchWorks()
+	}
+	if !m.due.IsZero() || m.unversioned() || m.polling {
 		m.relist(now, m.tuning.backoff)
 	}
-	if !m.lasted(now) {
-		m.pause(atLeast, out)
+	switch {
+	case healthy:
+		if !m.progress {
+			m.silence += now.Sub(m.answered)
+		}
+		if m.unversioned() {
+			m.due = now
+		}
+		m.wait(bounded(err.RetryAfter), now, out)
+	case m.polling || m.unversioned():
+		m.pause(max(m.due.Sub(now), err.RetryAfter), out)
+	case m.progress || err.Kind == watch.KindTooManyRequests || err.Kind == watch.KindUnauthorized,
+		isTransient(err) && m.retries < 10, errors.Is(err, syscall.ECONNREFUSED), err.RetryAfter > 0:
+		m.retry(err, out)
+	default:
+		if m.refusals++; m.refusals > 1 {
+			m.refusal = err
+			m.openCheck(now, out)
+			return
+		}
+		m.retry(err, out)
+	}
+}
+
+// watchWorks forgets the failures.
+func (m *machine) watchWorks() { m.failures, m.retries, m.refusals, m.polling = 0, 0, 0, false }
+
+// retry pauses after a failure.
+func (m *machine) retry(err *watch.Error, out *effects) {
+	m.noBookmarks = false
+	if !isTransient(err) {
+		m.pause(0, out)
 		return
 	}
-	m.failures, m.silent = 0, !m.progress
-	m.wait(bounded(atLeast), now, out)
+	m.failures++
+	m.retries++
+	out.add(effect{kind: pause, delay: max(m.tuning.retry(m.retries), bounded(err.RetryAfter))})
 }
 
 // wait opens the next request after a delay, or at once.
@@ -98,7 +157,7 @@ func (m *machine) wait(delay time.Duration, now time.Time, out *effects) {
 // pause waits longer after each failure, and at least as long as the server asks for.
 func (m *machine) pause(atLeast time.Duration, out *effects) {
 	m.failures++
-	out.add(effect{kind: pause, delay: max(m.tuning.backoff(m.failures), bounded(atLeast))})
+	out.add(effect{kind: pause, delay: max(m.tuning.backoff(m.failures-m.retries), bounded(atLeast))})
 }
 
 // park waits for a kind that the server does not have. The sink keeps its objects, unless

@@ -1,6 +1,7 @@
 package reflector
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -17,7 +18,14 @@ type listing struct {
 	floor uint64
 	// token is the continue token of the next page.
 	token string
-	// unpaged asks for the whole list at once, after a continue token has expired.
+	// limit is the size of the next page.
+	limit int64
+	// version is that of the first page.
+	version wire.Version
+	// cached lets the next try of the first list read any version, as client-go does. The server's
+	// cache may answer while etcd does not.
+	cached bool
+	// unpaged asks for the whole list at once, after a later page has failed.
 	unpaged bool
 	// fallback makes the next try a LIST instead of a streaming list.
 	fallback bool
@@ -64,7 +72,7 @@ var errContradiction = &watch.Error{
 // have missed others, or may have been restored from a backup. A consistent list decides. The
 // watch continues until then.
 func (m *machine) doubt(now time.Time, out *effects) {
-	if m.phase != watch.PhaseWatching || m.consistent && !m.due.IsZero() {
+	if m.phase != watch.PhaseWatching || m.unversioned() || m.consistent && !m.due.IsZero() {
 		return
 	}
 	m.consistent = true
@@ -83,13 +91,15 @@ func (m *machine) spoil(now time.Time) {
 	case watch.PhaseListing, watch.PhaseStreaming:
 		m.list.spoiled = true
 	case watch.PhaseWatching:
-		m.relist(now, m.tuning.reread)
+		if m.relist(now, m.tuning.reread); m.relists == 1 {
+			m.relist(now, m.tuning.backoff)
+		}
 		m.extend(now, m.tuning.idle)
 	}
 }
 
 func (m *machine) openStream(now time.Time, out *effects) {
-	m.request(watch.PhaseStreaming, now, m.tuning.initialIdle, m.tuning.initialLimit)
+	m.request(watch.PhaseStreaming, now, m.tuning.idle, m.tuning.initialLimit)
 	m.timeout = m.tuning.watchTimeout()
 	m.beginList(out)
 	out.add(effect{kind: openWatch, watch: watch.WatchOptions{
@@ -105,9 +115,11 @@ func (m *machine) openList(now time.Time, out *effects) {
 
 // beginList starts a list from the beginning.
 func (m *machine) beginList(out *effects) {
-	l := listing{unpaged: m.list.unpaged, floor: max(m.resume.Number(), m.list.floor, m.list.newest)}
+	l := listing{limit: m.tuning.pageSize, unpaged: m.list.unpaged, floor: max(m.resume.Number(), m.list.floor, m.list.newest)}
 	switch {
 	case m.consistent:
+	case m.list.cached && l.floor == 0:
+		l.read = "0"
 	case m.resume.Number() > 0 && m.resume.Number() < l.floor:
 		l.read = strconv.FormatUint(l.floor, 10)
 	default:
@@ -125,7 +137,7 @@ func (m *machine) openPage(now time.Time, out *effects) {
 		options.ResourceVersion = "" // it is part of the token
 	}
 	if options.ResourceVersion == "" && !m.list.unpaged {
-		options.Limit = m.tuning.pageSize // a list at a version comes from a cache, in one page
+		options.Limit = m.list.limit // a list at a version comes from a cache, in one page
 	}
 	out.add(effect{kind: openList, list: options})
 }
@@ -172,10 +184,6 @@ func (m *machine) show(object *wire.Object) {
 	m.list.newest = max(m.list.newest, object.Version().Number())
 }
 
-// errNoVersion is the error of a list without a version. No watch can follow such
-// a list.
-var errNoVersion = &watch.Error{Kind: watch.KindMalformed, Message: "the list has no resourceVersion"}
-
 // errSamePage is the error of a page that leads to itself. Its list would never end.
 var errSamePage = &watch.Error{Kind: watch.KindMalformed, Message: "the list repeats a page"}
 
@@ -183,12 +191,7 @@ var errSamePage = &watch.Error{Kind: watch.KindMalformed, Message: "the list rep
 // is older than the wanted version, the server is wrong or was restored from a backup. Then a
 // consistent read decides.
 func (m *machine) credible(version wire.Version, stale bool, now time.Time, out *effects) bool {
-	switch {
-	case version == (wire.Version{}):
-		out.add(effect{kind: complain, err: errNoVersion})
-		m.pause(0, out)
-		return false
-	case m.list.read != "" && (stale || version.Number() != 0 && version.Number() < m.list.floor):
+	if m.list.read != "" && (stale || version.Number() != 0 && version.Number() < m.list.floor) {
 		m.consistent = true
 		out.add(effect{kind: complain, err: errContradiction})
 		m.open(now, out)
@@ -200,9 +203,12 @@ func (m *machine) credible(version wire.Version, stale bool, now time.Time, out 
 // complete handles the end of a list at a version.
 func (m *machine) complete(version wire.Version, now time.Time, out *effects) {
 	spoiled := m.list.spoiled
-	m.resume = version
+	if version.String() == "0" { // it means "any"
+		version = wire.Version{}
+	}
+	m.resume, m.refusal = version, nil
 	m.list, m.synced, m.consistent = listing{}, true, false
-	m.due, m.listed, m.failures = time.Time{}, now, 0
+	m.due, m.listed, m.failures, m.retries, m.silence = time.Time{}, now, 0, 0, 0
 	if spoiled {
 		m.relist(now, m.tuning.reread)
 	}
@@ -217,18 +223,32 @@ func (m *machine) page(in input, now time.Time, out *effects) {
 		return
 	}
 	if in.token != "" && in.token == m.list.token {
+		if m.pagingFails(errSamePage) {
+			m.listUnpaged(now, out)
+			return
+		}
 		out.add(effect{kind: complain, err: errSamePage})
 		m.pause(0, out)
 		return
 	}
+	m.list.version = cmp.Or(m.list.version, in.version)
 	if m.list.token = in.token; in.token != "" {
+		if m.list.limit < 1<<20 {
+			m.list.limit *= m.tuning.pageGrowth
+		}
 		m.openPage(now, out)
 		return
 	}
-	if m.credible(in.version, in.stale, now, out) {
-		m.complete(in.version, now, out)
+	if m.credible(m.list.version, in.stale, now, out) {
+		m.complete(m.list.version, now, out)
 		m.openWatch(now, out)
 	}
+}
+
+// listUnpaged starts the list again, and asks for all objects at once.
+func (m *machine) listUnpaged(now time.Time, out *effects) {
+	m.list.unpaged, m.consistent = true, true
+	m.openList(now, out)
 }
 
 // listInstead continues with LIST and WATCH. If the streaming list had other

@@ -9,13 +9,13 @@ import (
 
 // machine is the state of the list and watch protocol.
 //
-// Invariants: in PhaseWatching there is a version to resume from. list.token is set only in
-// PhaseListing.
+// Invariant: list.token is set only in PhaseListing.
 type machine struct {
 	tuning tuning
 
 	phase watch.Phase
 	// resume is the version up to which the sink has every change. A watch starts there.
+	// It stays zero if the server's lists have no version.
 	resume wire.Version
 	// noStream is set when a streaming list has failed in a way that will repeat. From then
 	// on the machine uses LIST and WATCH.
@@ -39,13 +39,25 @@ type machine struct {
 	// failures is the number of pauses since the last event. The next pause grows
 	// with it.
 	failures int
+	// retries is the number of those failures that were transient.
+	retries int
+	// refusals counts the watches in a row that failed at once. A failed check lowers it.
+	refusals int
+	// refusal is the error of the last of them, during the check that follows it.
+	refusal *watch.Error
+	// polling is set while lists work and watches do not. A list then follows each failed watch.
+	polling bool
 	// answered is when the server answered the running watch.
 	answered time.Time
 	// progress is set when the running watch has delivered an event.
 	progress bool
-	// silent is set when the last watch stayed open but delivered nothing. The server's
-	// version is checked before the next watch.
-	silent bool
+	// silence is how long watches have been open since the last event, list or check.
+	silence time.Duration
+	// bookmarks is set once a watch has delivered a bookmark.
+	bookmarks bool
+	// noBookmarks is set when the idle time has passed without one. Some kinds have none, such as
+	// Events. Silence is then normal, until the next failure.
+	noBookmarks bool
 
 	// timeout is how long the server was asked to keep the running watch open.
 	timeout time.Duration
@@ -58,12 +70,14 @@ type machine struct {
 // tuning has the options and times of the protocol: see watch.ReflectorOptions.
 type tuning struct {
 	pageSize     int64
+	pageGrowth   int64 // the factor from one page to the next
 	watchTimeout func() time.Duration
 	grace        time.Duration // after a watch's timeout, until the request is closed
 	idle         time.Duration
 	initialIdle  time.Duration // the idle time of a streaming list
 	initialLimit time.Duration // the longest time of a list
 	backoff      func(failures int) time.Duration
+	retry        func(retries int) time.Duration  // the pause after a transient failure
 	reread       func(times int) time.Duration    // between lists while the watch continues
 	missing      func(failures int) time.Duration // between requests for a missing kind
 	dropMissing  bool
@@ -166,7 +180,7 @@ func (m *machine) open(now time.Time, out *effects) {
 		m.openStream(now, out)
 	case m.listDue(now):
 		m.openList(now, out)
-	case m.silent:
+	case m.checkDue():
 		m.openCheck(now, out)
 	default:
 		m.openWatch(now, out)
@@ -182,12 +196,17 @@ func (m *machine) request(phase watch.Phase, now time.Time, idle, limit time.Dur
 }
 
 // answer records that the server has answered the running request.
-func (m *machine) answer(now time.Time) { m.answered = now }
+func (m *machine) answer(now time.Time) {
+	m.answered = now
+	if m.phase == watch.PhaseStreaming {
+		m.extend(now, m.tuning.initialIdle)
+	}
+}
 
 // extend moves the deadline, but not past the request's limit or the next list.
 func (m *machine) extend(now time.Time, by time.Duration) {
 	m.deadline = now.Add(by)
-	if m.limit.Before(m.deadline) {
+	if m.limit.Before(m.deadline) || m.noBookmarks && m.phase == watch.PhaseWatching {
 		m.deadline = m.limit
 	}
 	if m.doubtful() && m.due.Before(m.deadline) {

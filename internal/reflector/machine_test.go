@@ -75,6 +75,7 @@ type player struct {
 func playScenario(t *testing.T, text string) string {
 	tuning := tuningOf(watch.ReflectorOptions{})
 	tuning.backoff = func(failures int) time.Duration { return exponential(800*time.Millisecond, 30*time.Second, failures) }
+	tuning.retry = func(retries int) time.Duration { return gradual(800*time.Millisecond, 30*time.Second, retries) }
 	tuning.reread = func(times int) time.Duration { return exponential(30*time.Second, 10*time.Minute, times) }
 	tuning.missing = func(failures int) time.Duration { return exponential(800*time.Millisecond, 5*time.Minute, failures) }
 	tuning.watchTimeout = func() time.Duration { return 5 * time.Minute }
@@ -146,8 +147,6 @@ func (p *player) play(t *testing.T, words []string) []string {
 // check checks the invariants of machine.
 func (m *machine) check() error {
 	switch {
-	case m.phase == watch.PhaseWatching && m.resume == (wire.Version{}):
-		return errors.New("watching without a version")
 	case m.phase == watch.PhaseWatching && m.list != listing{}:
 		return errors.New("watching during a list")
 	case m.list.token != "" && m.phase != watch.PhaseListing:

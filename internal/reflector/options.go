@@ -1,6 +1,7 @@
 package reflector
 
 import (
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -11,18 +12,20 @@ func tuningOf(o watch.ReflectorOptions) tuning {
 	least := positive(o.MinBackoff, 800*time.Millisecond)
 	most := max(positive(o.MaxBackoff, 30*time.Second), least)
 	timeout := positive(o.WatchTimeout, 5*time.Minute)
-	pageSize := o.PageSize
+	pageSize, pageGrowth := o.PageSize, int64(1)
 	if pageSize == 0 {
-		pageSize = 500
+		pageSize, pageGrowth = 500, 8
 	}
 	return tuning{
 		pageSize:     max(pageSize, 0),
+		pageGrowth:   pageGrowth,
 		watchTimeout: func() time.Duration { return timeout + rand.N(timeout) },
 		grace:        30 * time.Second,
 		idle:         positive(o.IdleTimeout, 150*time.Second),
 		initialIdle:  15 * time.Second,
 		initialLimit: 10 * time.Minute,
 		backoff:      func(failures int) time.Duration { return spread(exponential(least, most, failures)) },
+		retry:        func(retries int) time.Duration { return spread(gradual(least, most, retries)) },
 		reread:       func(times int) time.Duration { return exponential(30*time.Second, 10*time.Minute, times) },
 		missing:      func(failures int) time.Duration { return spread(exponential(least, 5*time.Minute, failures)) },
 		dropMissing:  o.DropMissing,
@@ -46,6 +49,12 @@ func exponential(least, most time.Duration, failures int) time.Duration {
 		delay *= 2
 	}
 	return min(delay, most)
+}
+
+// gradual returns least for ten retries, and a seventh more for each further one up to most. So
+// the last pause adds less than a fifth to a long outage.
+func gradual(least, most time.Duration, retries int) time.Duration {
+	return time.Duration(min(float64(least)*math.Pow(8.0/7, float64(max(retries-10, 0))), float64(most)))
 }
 
 func positive(d, otherwise time.Duration) time.Duration {

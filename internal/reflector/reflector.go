@@ -110,7 +110,8 @@ func (l *loop) pause(ctx context.Context) input {
 func (l *loop) step(ctx context.Context, in input) {
 	now := time.Now()
 	l.faulted = false
-	news := in.kind == received || in.kind == pageEnded && l.m.phase != watch.PhaseChecking
+	news := in.kind == received || in.kind == pageEnded && l.m.phase != watch.PhaseChecking && !l.m.polling ||
+		in.kind == closed && l.m.lasted(now, shortWatch)
 	l.observe(in, now)
 	var out effects
 	l.m.step(in, now, &out)
@@ -149,8 +150,10 @@ func (l *loop) count() {
 
 // recovered clears the reason. While a list is due, its cause remains the reason.
 func (l *loop) recovered() {
-	l.reason, l.parking, l.falseAlarms = nil, 0, 0
-	if l.m.doubtful() {
+	l.parking, l.falseAlarms = 0, 0
+	if !l.m.doubtful() {
+		l.reason, l.doubt = nil, nil
+	} else if l.doubt != nil {
 		l.reason = l.doubt
 	}
 }
@@ -160,7 +163,7 @@ func (l *loop) observe(in input, now time.Time) {
 	switch {
 	case in.kind == unreadable:
 		l.counts.BadObjects++
-		l.doubt = in.err
+		l.doubt, l.reason = in.err, in.err
 		if l.r.options.OnBadObject != nil {
 			l.r.sink.Flush()
 			l.r.options.OnBadObject(in.err)
@@ -168,12 +171,14 @@ func (l *loop) observe(in input, now time.Time) {
 	case in.kind == timedOut && l.m.phase == watch.PhaseWatching && l.m.listDue(now): // the list is due
 	case in.kind == timedOut:
 		l.counts.Timeouts++
-		l.fault(&watch.Error{Kind: watch.KindUnavailable, Message: "no object was received for too long; closed the request"})
+		if !l.m.silenceExpected(now) {
+			l.fault(errSilent)
+		}
 	case in.kind == failed:
-		l.requestFailed(in.err)
+		l.requestFailed(in.err, now)
 	case in.kind != received:
 	case in.event.Type == watch.EventError:
-		l.requestFailed(in.event.Err)
+		l.requestFailed(in.event.Err, now)
 	case in.event.Type == watch.EventBookmark:
 		l.last = now
 		l.counts.Bookmarks++
@@ -183,9 +188,9 @@ func (l *loop) observe(in input, now time.Time) {
 	}
 }
 
-// requestFailed reports the failure of a request, unless LIST takes its place.
-func (l *loop) requestFailed(err *watch.Error) {
-	if !l.m.fallsBack(err) {
+// requestFailed reports the failure of a request, unless another one takes its place.
+func (l *loop) requestFailed(err *watch.Error, now time.Time) {
+	if !l.m.expected(err, now) {
 		l.fault(err)
 	}
 }

@@ -9,25 +9,57 @@ import (
 
 func (m *machine) openWatch(now time.Time, out *effects) {
 	m.timeout = m.tuning.watchTimeout()
+	if m.unversioned() || m.relists > 2 {
+		m.timeout *= 2 // its end will probably cost a list
+	}
 	m.request(watch.PhaseWatching, now, m.tuning.idle, m.timeout+m.tuning.grace)
 	out.add(effect{kind: openWatch, watch: watch.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout}})
 }
 
+// unversioned reports whether the last list had no version, as in some aggregated APIs. A watch
+// then begins with all objects and cannot resume, so a list precedes each one.
+func (m *machine) unversioned() bool { return m.resume == wire.Version{} }
+
+// checkDue reports whether watches have been silent for so long that a check precedes the next one.
+func (m *machine) checkDue() bool {
+	if m.noBookmarks {
+		return m.silence >= 12*m.tuning.idle
+	}
+	return m.silence >= m.tuning.idle*9/10 // the idle time includes the wait for the response
+}
+
 // openCheck lists one object, to learn the server's version. After a restore from a backup
 // that version may be lower than the one to resume from. The server then keeps a watch open
-// and silent, as for a kind without changes.
+// and silent, as for a kind without changes. After failed watches a check shows whether lists work.
 func (m *machine) openCheck(now time.Time, out *effects) {
-	m.request(watch.PhaseChecking, now, m.tuning.idle, m.tuning.initialLimit)
+	m.silence, m.noBookmarks = 0, !m.bookmarks && m.refusal == nil
+	m.request(watch.PhaseChecking, now, m.tuning.initialIdle, m.tuning.initialIdle)
 	out.add(effect{kind: openList, list: watch.ListOptions{Limit: 1}})
 }
 
 // checked handles the response of a check.
 func (m *machine) checked(version wire.Version, now time.Time, out *effects) {
-	m.silent = false
-	if version.Older(m.resume) {
+	switch {
+	case version.Older(m.resume):
 		m.consistent = true
 		m.relist(now, m.tuning.backoff)
 		out.add(effect{kind: complain, err: errContradiction})
+	case m.refusal != nil && version != m.resume:
+		m.polling, m.due = true, now
+	default:
+		m.skipCheck(now, out)
+		return
+	}
+	m.refusal = nil
+	m.open(now, out)
+}
+
+// skipCheck continues after a check that has failed or has shown nothing new.
+func (m *machine) skipCheck(now time.Time, out *effects) {
+	if refusal := m.refusal; refusal != nil {
+		m.refusal = nil
+		m.retry(refusal, out)
+		return
 	}
 	m.open(now, out)
 }
@@ -41,6 +73,7 @@ func (m *machine) event(in input, now time.Time, out *effects) {
 	case m.phase == watch.PhaseStreaming:
 		m.initialEvent(in, now, out)
 	case e.Type == watch.EventBookmark:
+		m.bookmarks, m.noBookmarks = true, false
 		if version := wire.ParseVersion(e.ResourceVersion); version.Older(m.resume) {
 			m.doubt(now, out)
 		} else {
@@ -55,9 +88,10 @@ func (m *machine) event(in input, now time.Time, out *effects) {
 // moved records that the watch has delivered something, up to a version. A lower version is
 // ignored.
 func (m *machine) moved(version wire.Version, now time.Time, out *effects) {
-	m.progress, m.failures = true, 0
+	m.progress, m.silence = true, 0
+	m.watchWorks()
 	m.extend(now, m.tuning.idle)
-	if version != (wire.Version{}) && version.Number() >= m.resume.Number() {
+	if !m.unversioned() && version != (wire.Version{}) && version.Number() >= m.resume.Number() {
 		m.resume = version
 		out.add(effect{kind: advance, version: version})
 	}
@@ -69,23 +103,26 @@ func (m *machine) ended(now time.Time, out *effects) {
 		m.listInstead(now, out)
 		return
 	}
-	if !m.progress && !m.lasted(now) {
+	if !m.progress && !m.lasted(now, shortWatch) {
 		out.add(effect{kind: complain, err: errEnded})
 	}
-	m.again(0, now, out)
+	m.again(errEnded, now, out)
 }
 
 // errEnded is the reason for a pause after a short watch without events.
 var errEnded = &watch.Error{Kind: watch.KindUnavailable, Message: "the server ended the watch before the first event"}
 
-// lasted reports whether the running watch has stayed open for long enough that the next one
-// may start at once.
-func (m *machine) lasted(now time.Time) bool {
-	return m.phase == watch.PhaseWatching && !m.answered.IsZero() && now.Sub(m.answered) >= healthyWatch
+// lasted reports whether the running watch has stayed open for a time.
+func (m *machine) lasted(now time.Time, least time.Duration) bool {
+	return m.phase == watch.PhaseWatching && !m.answered.IsZero() && now.Sub(m.answered) >= least
 }
 
-// healthyWatch is how long a watch must stay open to count as healthy.
-const healthyWatch = 5 * time.Second
+// A watch counts as healthy after healthyWatch, or after shortWatch if it ends without an error
+// from the server.
+const (
+	healthyWatch = 5 * time.Second
+	shortWatch   = time.Second
+)
 
 // expired handles a deadline that has passed.
 func (m *machine) expired(now time.Time, out *effects) {
@@ -95,7 +132,23 @@ func (m *machine) expired(now time.Time, out *effects) {
 		m.openList(now, out)
 	case m.phase == watch.PhaseWatching && m.listDue(now):
 		m.open(now, out)
+	case m.phase == watch.PhaseWatching:
+		if m.progress || m.unversioned() {
+			m.noBookmarks = !m.bookmarks // else the check sets it
+		}
+		m.again(errSilent, now, out)
 	default:
-		m.again(0, now, out)
+		m.fail(errSilent, now, out)
 	}
+}
+
+// errSilent is the reason for a request that has passed its deadline.
+var errSilent = &watch.Error{Kind: watch.KindUnavailable, Message: "no object was received for too long; closed the request"}
+
+// silenceExpected reports whether a deadline passes without a fault of the server.
+func (m *machine) silenceExpected(now time.Time) bool {
+	if m.phase == watch.PhaseWatching {
+		return !m.bookmarks && !m.answered.IsZero() && now.Before(m.limit)
+	}
+	return m.expected(errSilent, now)
 }

@@ -53,14 +53,15 @@ type Plan struct {
 //
 // listed says that the object comes from a list. It then also replaces a newer
 // version, or the same version with other content, unless the key has changed
-// since Begin. A server that was restored from a backup uses versions again.
+// since Begin. A server that was restored from a backup uses versions again. So may a
+// server whose lists have no version.
 func (w *Writer) Prepare(object *wire.Object, listed bool) Plan {
 	p := Plan{New: object, record: w.store.records[object.Key()]} // only the writer writes: no lock to read
 	if p.record != nil {
 		p.Old = p.record.object
 		listed = listed && p.record.round != w.round
 		switch order := compareVersions(p.Old, object); {
-		case order == 0 && !(listed && !sameContent(p.Old, object)):
+		case order == 0 && !((listed || w.store.version == wire.Version{}) && !sameContent(p.Old, object)):
 			p.Outcome = Known
 		case order > 0 && !listed:
 			p.Outcome = Stale

@@ -69,7 +69,11 @@ func (s *scanner) object(f *frame) {
 	start := s.pos
 	s.open()
 	for key, ok := s.member(true); ok; key, ok = s.member(false) {
-		if s.name(key) != "metadata" {
+		if name := s.name(key); name != "metadata" {
+			if name == "kind" && s.peek() == '"' {
+				f.kindAt, _ = s.str()
+				continue
+			}
 			s.skip()
 			continue
 		}

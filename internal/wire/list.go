@@ -310,7 +310,7 @@ func (j *jsonItems) finish() error {
 	switch {
 	case j.kind == statusKind:
 		return notAList(0, "it is a Status: "+j.message)
-	case !j.listed:
+	case !j.listed && !strings.HasSuffix(j.kind, "List"):
 		return notAList(0, fmt.Sprintf("it has no items, and its kind is %q", j.kind))
 	}
 	if err := s.border(); err != nil {

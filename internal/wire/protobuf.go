@@ -218,12 +218,19 @@ func scanOwner(f message) (owner Owner, controls bool, err error) {
 const envelopePrefix = "k8s\x00"
 
 // unwrap returns the message in an envelope, which is the prefix and a runtime.Unknown.
-func unwrap(f message) (object message, err error) {
+func unwrap(f message, kind *string) (object message, err error) {
 	if len(f.data) < len(envelopePrefix) || string(f.data[:len(envelopePrefix)]) != envelopePrefix {
 		return object, &Error{Offset: int64(f.base), What: `protobuf without the prefix "k8s\x00"`, Object: true}
 	}
 	f.pos = len(envelopePrefix)
 	for f.next() {
+		if f.num == unknownTypeMeta {
+			for m := f.enter("the type of an envelope"); m.next(); {
+				if m.num == typeMetaKind {
+					m.text(kind, "typeMeta.kind")
+				}
+			}
+		}
 		if f.num == unknownRaw {
 			object = f.enter("the object of an envelope")
 		}

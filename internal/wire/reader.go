@@ -16,6 +16,8 @@ type Options struct {
 	MaxObject int
 	// KeepManagedFields keeps metadata.managedFields; by default they are removed.
 	KeepManagedFields bool
+	// Kind makes events that name another kind unreadable; "" accepts all.
+	Kind string
 }
 
 func (o Options) limit() int {
@@ -64,12 +66,14 @@ type reader struct {
 // frame is a frame of a watch or an item of a list. Its bytes are in the source's window.
 type frame struct {
 	eventType string // of a watch
+	kind      string // of an event's object, or ""; borrowed
 	object    []byte // nil if there is none
 	offset    int64  // of object in the stream; without an object, that of the frame
 
 	// In JSON these were found together with the object's end.
-	edits []edit // these remove managedFields
-	parts int    // the number of members "metadata"
+	kindAt span
+	edits  []edit // these remove managedFields
+	parts  int    // the number of members "metadata"
 }
 
 // source finds the frames of a watch or the items of a list.
@@ -200,12 +204,13 @@ type WatchReader struct {
 		// more reports whether next returns without reading from the stream.
 		more() bool
 	}
+	kind    string   // Options.Kind
 	writers []Writer // the last result of Writers
 }
 
 // NewWatchReader returns a reader for the body of a watch. It may read ahead.
 func NewWatchReader(r io.Reader, encoding Encoding, o Options) *WatchReader {
-	w := &WatchReader{reader: reader{encoding: encoding, keepManagedFields: o.KeepManagedFields}}
+	w := &WatchReader{kind: o.Kind, reader: reader{encoding: encoding, keepManagedFields: o.KeepManagedFields}}
 	if encoding == JSON {
 		w.frames = &jsonFrames{pulling(r, o.limit())}
 	} else {
@@ -233,6 +238,8 @@ func (r *WatchReader) Next() (WatchEvent, error) {
 		err = &Error{Offset: f.offset, What: e.Type + " event has no object", Object: true}
 	case e.Type == "BOOKMARK":
 		err = r.bookmark(&e)
+	case r.kind != "" && f.kind != "" && f.kind != r.kind:
+		err = &Error{Offset: f.offset, What: "the event's object is not a " + r.kind, Object: true}
 	default:
 		e.Object, err = r.read()
 	}

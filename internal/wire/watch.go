@@ -72,7 +72,7 @@ func readEvent(event message, f *frame) error {
 	}
 	if f.eventType != "ERROR" {
 		var err error
-		if object, err = unwrap(object); err != nil {
+		if object, err = unwrap(object, &f.kind); err != nil {
 			return err
 		}
 	}
@@ -131,6 +131,7 @@ func (s *scanner) event(f *frame) (bad error) {
 	}
 	f.eventType = eventType(s.text(name))
 	if object.end > 0 {
+		f.kind = s.text(f.kindAt)
 		f.object = s.buf[object.start:object.end]
 		f.offset = s.base + int64(object.start)
 	}

@@ -1,0 +1,102 @@
+package kube
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/watch"
+)
+
+func TestClient_worksWithoutEachOptionalPart(t *testing.T) {
+	for _, part := range []string{"protobuf", "apidiscovery", "limit=", "allowWatchBookmarks", "resourceVersionMatch", "shardSelector"} {
+		for _, code := range []int{400, 403, 500, 502} {
+			t.Run(fmt.Sprint(part, code), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					config := harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: true}).Config()
+					config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+						return transport(func(r *http.Request) (*http.Response, error) {
+							if strings.Contains(r.URL.RawQuery+r.Header.Get("Accept"), part) {
+								return answer(code, "text/plain", "no"), nil
+							}
+							return next.RoundTrip(r)
+						})
+					})
+					client := connect(t, config, Options{Shards: 2})
+					kind, err := client.Resolve(t.Context(), "pods")
+					if err != nil {
+						t.Fatal(err)
+					}
+					pods := informer.New(client.Source(kind, SourceOptions{}), informer.Options{})
+					ctx, cancel := context.WithCancel(t.Context())
+					go pods.Run(ctx)
+					time.Sleep(10 * time.Second)
+					if s := pods.Status().Reflector; s.Phase != watch.PhaseWatching || s.Reason != nil {
+						t.Errorf("%s: %v", s.Phase, s.Reason)
+					}
+					cancel()
+				})
+			})
+		}
+	}
+}
+
+func TestKindFor_agreesWithDiscoveryOnStableKinds(t *testing.T) {
+	client := connect(t, harktest.Start(t).Config(), Options{})
+	for version, kinds := range stableKinds {
+		for name := range strings.FieldsSeq(kinds.namespaced + " " + kinds.cluster) {
+			gvk := schema.FromAPIVersionAndKind(version, name)
+			got, _ := client.KindFor(t.Context(), gvk)
+			if want, err := client.Resolve(t.Context(), name+"."+gvk.Version+"."+gvk.Group); got != want || err != nil {
+				t.Errorf("KindFor = %#v; discovery has %#v, %v", got, want, err)
+			}
+		}
+	}
+}
+
+func TestSource_followsABuiltInKindToItsServedVersion(t *testing.T) {
+	client := connect(t, harktest.Start(t).Config(), Options{})
+	removed, err := client.Resolve(t.Context(), "flowschemas")
+	if err != nil {
+		t.Fatal(err)
+	}
+	removed.GVR.Version, removed.GVK.Version = "v1beta2", "v1beta2"
+	source := client.Source(removed, SourceOptions{AnyVersion: true})
+	if items(t, source, watch.ListOptions{}); source.Kind().GVR.Version != "v1" {
+		t.Errorf("the source reads %s", source.Kind().GVR)
+	}
+}
+
+func TestStatus_hasAReasonUntilAnUnreadableObjectIsRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config := harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: true}).Config()
+		repair := time.Now().Add(5 * time.Minute)
+		config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+			return transport(func(r *http.Request) (*http.Response, error) {
+				if !r.URL.Query().Has("watch") && time.Now().Before(repair) {
+					return answer(200, acceptJSON, `{"metadata":{"resourceVersion":"1"},"items":[1]}`), nil
+				}
+				return next.RoundTrip(r)
+			})
+		})
+		pods := informer.New(connect(t, config, Options{}).Source(podKind, SourceOptions{}), informer.Options{})
+		go pods.Run(t.Context())
+		for time.Sleep(time.Second); time.Now().Before(repair); time.Sleep(time.Second) {
+			if pods.Status().Reflector.Reason == nil {
+				t.Fatalf("no reason %s before the repair", time.Until(repair))
+			}
+		}
+		time.Sleep(10 * time.Minute)
+		if reason := pods.Status().Reflector.Reason; reason != nil {
+			t.Errorf("after the repair: %v", reason)
+		}
+	})
+}

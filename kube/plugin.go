@@ -1,0 +1,38 @@
+package kube
+
+import (
+	"context"
+	"net/http"
+)
+
+// interruptible ends a request with its context even while a credential plugin runs. client-go
+// cannot stop a plugin, so a goroutine waits for its end.
+type interruptible struct{ next http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (t interruptible) RoundTrip(r *http.Request) (*http.Response, error) {
+	ctx := r.Context()
+	r = r.Clone(ctx) // the plugin's transport sets a header
+	var response *http.Response
+	done := make(chan error)
+	go func() {
+		var err error
+		response, err = t.next.RoundTrip(r)
+		select {
+		case done <- err:
+		case <-ctx.Done():
+			if err == nil {
+				_ = response.Body.Close()
+			}
+		}
+	}()
+	select {
+	case err := <-done:
+		return response, err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// WrappedRoundTripper lets client-go find the connections.
+func (t interruptible) WrappedRoundTripper() http.RoundTripper { return t.next }
