@@ -270,7 +270,7 @@ func (c *Controller[T]) handle(ctx context.Context) error {
 	for i, k := range c.cache.kinds {
 		mapped := len(k.watches) > 0
 		quick := !mapped || k.owns && len(k.watches) == 1 && k.watches[0].filter == nil // no function of the user
-		handle, o := c.enqueueFor(k), informer.HandlerOptions{Name: c.options.Name, Quick: quick}
+		handle, o := c.enqueueFor(k), informer.HandlerOptions{Name: c.options.Name, Quick: quick, OnOverflow: c.enqueueAll}
 		switch {
 		case i == 0:
 			handle, o.Resync, o.Quick = c.enqueue, c.options.Resync, quick && k.filter == nil
@@ -289,6 +289,13 @@ func (c *Controller[T]) handle(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// enqueueAll runs all keys, because a handler has missed states that Reconcile may have read.
+func (c *Controller[T]) enqueueAll() {
+	for o := range c.cache.kinds[0].shared.Store().All() {
+		c.add(o.Key().Clone())
+	}
 }
 
 // enqueueBoth is the handler of the controller's own kind if it is also in Options.Watches.

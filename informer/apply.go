@@ -2,6 +2,7 @@ package informer
 
 import (
 	"context"
+	"time"
 
 	"github.com/gocampus/hark/internal/delta"
 	"github.com/gocampus/hark/internal/store"
@@ -78,7 +79,7 @@ func (a *applier) put(plan store.Plan, cause watch.Cause) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	a.writer.Store(plan)
-	i.tell(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause})
+	i.notifyHandlers(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause})
 }
 
 // delete handles a DELETED event. It ignores an event for an earlier object of the same key.
@@ -93,7 +94,7 @@ func (a *applier) delete(final *wire.Object) (follows bool) {
 	}
 	a.writer.Reach(final.Version())
 	a.writer.Delete(current.Key())
-	i.tell(delta.Change{Key: current.Key(), Old: current, Final: final.CloneWithKey(current.Key()), Cause: watch.CauseWatch})
+	i.notifyHandlers(delta.Change{Key: current.Key(), Old: current, Final: final.CloneWithKey(current.Key()), Cause: watch.CauseWatch})
 	return current.UID() == final.UID()
 }
 
@@ -116,7 +117,7 @@ func (a *applier) Commit(version wire.Version, keep bool) {
 		a.synced = true
 		for _, r := range i.handlers {
 			if r.newsSynced = r.queue == nil; !r.newsSynced {
-				r.queue.Mark()
+				r.queue.Mark(r.synced)
 			}
 		}
 	}
@@ -127,7 +128,7 @@ func (a *applier) sweep(k key.Key, cause watch.Cause) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	old := a.writer.Delete(k)
-	i.tell(delta.Change{Key: k, Old: old, Cause: cause})
+	i.notifyHandlers(delta.Change{Key: k, Old: old, Cause: cause})
 }
 
 // Advance implements reflector.Sink.
@@ -159,8 +160,9 @@ func (a *applier) wake() ([]*Registration, context.Context) {
 	return i.handlers, i.run
 }
 
-// tell adds a change for each handler. Flush delivers it. The caller holds mu.
-func (i *Informer) tell(change delta.Change) {
+// notifyHandlers adds a change for each handler. Flush delivers it. The caller holds mu.
+func (i *Informer) notifyHandlers(change delta.Change) {
+	change.Received = time.Now()
 	for _, r := range i.handlers {
 		if r.queue != nil {
 			r.queue.Push(change)

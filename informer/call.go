@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
+	"time"
 
 	"github.com/gocampus/hark/internal/delta"
 	"github.com/gocampus/hark/internal/wire"
@@ -25,8 +26,14 @@ func (r *Registration) run(ctx context.Context) {
 		case err != nil:
 			returned = true
 			return
-		case event.Type == "": // the end of the initial events
-			close(r.synced)
+		case event.Type == "": // a mark
+			if event.Overflow && r.options.OnOverflow != nil && r.begin() {
+				r.options.OnOverflow()
+				r.end()
+			}
+			if event.Reached != nil {
+				close(event.Reached)
+			}
 		default:
 			r.call(ctx, event)
 		}
@@ -37,7 +44,7 @@ func (r *Registration) run(ctx context.Context) {
 func (r *Registration) introduce(ctx context.Context, objects []*wire.Object, synced bool) {
 	defer close(r.introduced)
 	for _, o := range objects {
-		r.call(ctx, delta.Event{Type: watch.EventAdded, Key: o.Key(), New: o, Cause: watch.CauseInitial})
+		r.call(ctx, delta.Event{Type: watch.EventAdded, Key: o.Key(), New: o, Cause: watch.CauseInitial, Received: time.Now()})
 	}
 	if synced && !r.closed.Load() {
 		close(r.synced)
@@ -68,7 +75,7 @@ func (r *Registration) call(ctx context.Context, change delta.Event) {
 	defer r.end()
 	event := Event{
 		Type: change.Type, Key: change.Key, Old: (*watch.Object)(change.Old), New: (*watch.Object)(change.New),
-		Cause: change.Cause, FinalStateUnknown: change.FinalStateUnknown, Merged: change.Merged,
+		Cause: change.Cause, FinalStateUnknown: change.FinalStateUnknown, Merged: change.Merged, Received: change.Received,
 	}
 	value := any(errGoexit)
 	defer func() {

@@ -38,7 +38,7 @@ func converge(t *testing.T, seed uint64, streaming, compact bool) {
 	}, Compact: compact})
 	folds := []*fold{{t: t}, {t: t, pause: time.Second}, {t: t}}
 	handle(t, i, folds[0].handle, HandlerOptions{Name: "every", MaxPending: 1000})
-	handle(t, i, folds[1].handle, HandlerOptions{Name: "slow", Resync: time.Minute})
+	handle(t, i, folds[1].handle, HandlerOptions{MaxPending: -1, Name: "slow", Resync: time.Minute})
 	run(t, i)
 	for n := range 20_000 {
 		server.Mutate(30)

@@ -2,14 +2,14 @@
 // change.
 //
 // All handlers of an Informer share one list and one watch. Each has its own queue and
-// goroutine, so a slow handler delays no other. Its queue merges changes of one object, so its
-// memory is limited by the number of objects. With HandlerOptions.Quick a handler has no queue:
+// goroutine, so a slow handler delays no other. The queue has a bound: see
+// HandlerOptions.MaxPending. With HandlerOptions.Quick a handler has no queue:
 // the goroutine that reads the watch calls it. A panic of a handler does not affect others.
 //
 // # Events
 //
-// A handler gets the events of one object in the order of its versions. Several changes may be
-// merged into one event, but the handler always gets the newest state. Added, Modified and
+// A handler gets every change of the Store, in order. Only at the bound of its queue are several
+// changes merged into one event. The handler always gets the newest state. Added, Modified and
 // Deleted events, applied to an empty map, give the content of the Store.
 //
 // An object that was deleted and created again, with another UID, gives Deleted and Added

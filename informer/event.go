@@ -1,6 +1,8 @@
 package informer
 
 import (
+	"time"
+
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
@@ -21,8 +23,10 @@ type Event struct {
 	// FinalStateUnknown is set on a Deleted that comes from a list, where the object was
 	// missing. Old may then be out of date.
 	FinalStateUnknown bool
-	// Merged is the number of further changes in this event.
+	// Merged is the number of further changes in this event: see HandlerOptions.MaxPending.
 	Merged int
+	// Received is when the informer stored the change, or began the resync or the handler.
+	Received time.Time
 }
 
 // Object returns New, or Old for Deleted.

@@ -1,6 +1,7 @@
 package informer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,10 +18,15 @@ import (
 type HandlerOptions struct {
 	// Name for Status.
 	Name string
-	// MaxPending is the number of events that may wait before changes of one object
-	// are merged. By default changes of one object are always merged. At most 64 MiB
-	// of old versions are kept.
+	// MaxPending bounds the events that wait behind an earlier one of the same key. 0 means
+	// 65,536, and a negative value none. Their old versions may take 64 MiB. Below these bounds
+	// the handler gets every event. At a bound, a change is merged into the last waiting event
+	// of its key: the handler misses the state between them. It misses an object completely if
+	// its creation and its deletion are merged.
 	MaxPending int
+	// OnOverflow is called in the handler's goroutine after changes were merged. Readers of the
+	// Store may have seen the states that the handler missed. It may be nil, and must not panic.
+	OnOverflow func()
 	// Resync is the interval at which the handler gets all objects again, as Modified events
 	// with CauseResync. It causes no requests. 0 means never.
 	Resync time.Duration
@@ -73,6 +79,8 @@ func (e *PanicError) Error() string {
 	return fmt.Sprintf("informer: handler %q panicked at %s %s: %v", e.Handler, e.Event.Type, e.Event.Key, e.Value)
 }
 
+const defaultMaxPending = 1 << 16
+
 var errClosed = errors.New("informer: the handler is closed")
 
 // Handle registers a handler, before or during Run. The handler gets an Added event for each
@@ -103,12 +111,13 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Registration, 
 		i.running.Go(func() { r.introduce(ctx, objects, synced) })
 		return r, nil
 	}
-	r.queue = delta.New(o.MaxPending)
+	r.queue = delta.New(cmp.Or(o.MaxPending, defaultMaxPending))
+	now := time.Now()
 	for _, object := range objects {
-		r.queue.Push(delta.Change{Key: object.Key(), New: object, Cause: watch.CauseInitial})
+		r.queue.Push(delta.Change{Key: object.Key(), New: object, Cause: watch.CauseInitial, Received: now})
 	}
 	if synced {
-		r.queue.Mark()
+		r.queue.Mark(r.synced)
 	}
 	if i.life == started {
 		i.launch(r)

@@ -170,7 +170,7 @@ func TestCase04_AddAndDeleteWhileTheConsumerIsBlocked(t *testing.T) {
 		synctest.Wait()
 		close(block)
 		synctest.Wait()
-		expect(t, "events", l.take(), []string{"ADDED - > x@1 initial"})
+		expect(t, "events", l.take(), []string{"ADDED - > x@1 initial", "ADDED - > o@5 watch", "DELETED o@6 > - watch"})
 		expect(t, "store", content(i.Store()), []string{"x@1"})
 	})
 }
@@ -530,7 +530,7 @@ func TestSlowHandlerDelaysNeitherTheReaderNorOthers(t *testing.T) {
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1"}, changes...)), Options{})
 		block := make(chan struct{})
 		var slow, quick recorder
-		stuck := handle(t, i, func(e Event) { <-block; slow.handle(e) }, HandlerOptions{})
+		stuck := handle(t, i, func(e Event) { <-block; slow.handle(e) }, HandlerOptions{MaxPending: -1})
 		handle(t, i, quick.handle, HandlerOptions{MaxPending: 2000})
 		run(t, i)
 		synctest.Wait()

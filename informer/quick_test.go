@@ -375,7 +375,7 @@ func TestQuickHandler_costsNoAllocation(t *testing.T) {
 	}
 	a, b := watchtest.Object("a@1"), watchtest.Object("a@2")
 	round := func() {
-		i.tell(delta.Change{Key: a.Key(), Old: a, New: b, Cause: watch.CauseWatch})
+		i.notifyHandlers(delta.Change{Key: a.Key(), Old: a, New: b, Cause: watch.CauseWatch})
 		i.apply.Flush()
 	}
 	round()

@@ -48,7 +48,7 @@ func (r *Registration) resyncKeys(keys []key.Key) {
 	defer i.mu.Unlock()
 	for _, k := range keys {
 		if object := i.apply.writer.Watched(k); object != nil {
-			r.queue.Push(delta.Change{Key: k, Old: object, New: object, Cause: watch.CauseResync})
+			r.queue.Push(delta.Change{Key: k, Old: object, New: object, Cause: watch.CauseResync, Received: time.Now()})
 		}
 	}
 	r.queue.Wake()

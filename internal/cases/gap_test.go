@@ -57,7 +57,7 @@ func TestCase01_RelistDoesNotRestoreADeletedObject(t *testing.T) {
 				w.create("x=1")
 				i := w.newInformer(informer.Options{})
 				quick, held := w.record(i), newGate()
-				w.handle(i, held.note, informer.HandlerOptions{})
+				w.handle(i, held.note, informer.HandlerOptions{MaxPending: -1})
 				w.run(i)
 				settle(time.Second)
 				input.before(w)

@@ -57,7 +57,7 @@ func TestCase04_ChangesWhileTheConsumerIsBlocked(t *testing.T) {
 					if e.Key.Name == "x" && number(e.New) == "2" {
 						<-block
 					}
-				}, informer.HandlerOptions{})
+				}, informer.HandlerOptions{MaxPending: -1})
 				w.run(i)
 				synctest.Wait()
 				w.set("x=2")
@@ -84,7 +84,7 @@ func TestCase05_ResyncDoesNotUndoAPendingChange(t *testing.T) {
 			if l.note(e); blocked.Load() {
 				<-block
 			}
-		}, informer.HandlerOptions{Resync: time.Minute})
+		}, informer.HandlerOptions{MaxPending: -1, Resync: time.Minute})
 		w.run(i)
 		settle(30 * time.Second)
 		blocked.Store(true)

@@ -1,8 +1,8 @@
 // Package delta has the queue of events between a store and one handler.
 //
 // Each change has the state before and after it. An entry of the queue keeps the
-// state that the handler saw last and the newest one. Changes of one key are
-// merged:
+// state that the handler saw last and the newest one. At the queue's bound a change
+// is merged into the newest entry of its key:
 //
 //	Add    then Update                 one Added, newest state
 //	Add    then Delete                 nothing
@@ -12,6 +12,5 @@
 //	Delete then Add, the same UID      one Modified
 //	Resync while a change waits        the change
 //
-// So there is at most one entry for each key. With Options.Bound, changes are
-// merged only if that many events wait, or if their old versions take 64 MiB.
+// A merge hides a state from the handler. So a mark follows, which reports the overflow.
 package delta

@@ -1,6 +1,8 @@
 package delta
 
 import (
+	"time"
+
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
@@ -14,6 +16,11 @@ type Event struct {
 	Cause             watch.Cause
 	FinalStateUnknown bool
 	Merged            int
+	Received          time.Time
+
+	// Of a mark.
+	Reached  chan<- struct{} // the argument of Queue.Mark, or nil
+	Overflow bool            // changes were merged since the last mark
 }
 
 // Change is a change of one key in a store.
@@ -22,12 +29,13 @@ type Change struct {
 	Old, New *wire.Object // nil if the object does not exist
 	Cause    watch.Cause
 	Final    *wire.Object // the object of a DELETED event, or nil
+	Received time.Time
 }
 
 // AppendEvents appends the events for a change: none, one, or Deleted and Added if the key has
 // another object.
 func (c *Change) AppendEvents(events []Event) []Event {
-	e := Event{Key: c.Key, Cause: c.Cause}
+	e := Event{Key: c.Key, Cause: c.Cause, Received: c.Received}
 	if c.Old != nil && (c.New == nil || c.Old.UID() != c.New.UID()) {
 		deleted := e
 		deleted.Type, deleted.Old, deleted.FinalStateUnknown = watch.EventDeleted, c.Old, true

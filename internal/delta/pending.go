@@ -1,6 +1,8 @@
 package delta
 
 import (
+	"time"
+
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
@@ -11,14 +13,16 @@ type entry struct {
 	prev, next   *entry
 	older, newer *entry // of the same key
 
-	key    key.Key
-	seen   *wire.Object // the state that the handler has seen before this event
-	now    *wire.Object // the state after it
-	last   *wire.Object // the last state of the object in seen, if it is deleted
-	mark   bool         // see Queue.Mark
-	merged int
-	cause  watch.Cause
-	final  bool // last is from a DELETED event
+	key      key.Key
+	seen     *wire.Object    // the state that the handler has seen before this event
+	now      *wire.Object    // the state after it
+	last     *wire.Object    // the last state of the object in seen, if it is deleted
+	mark     bool            // see Queue.Mark
+	reached  chan<- struct{} // of a mark
+	received time.Time
+	merged   int
+	cause    watch.Cause
+	final    bool // last is from a DELETED event
 }
 
 // pending is the queue without lock and signal.
@@ -27,12 +31,13 @@ type entry struct {
 // last[k] is the newest entry of key k. An entry's field seen equals the field now
 // of the previous entry with the same key. Every entry is a mark or an event.
 type pending struct {
-	bound  int
-	head   entry // sentinel
-	length int   // number of events
-	old    int   // bytes of their versions, without the newest of each key
-	last   map[key.Key]*entry
-	peak   int // largest len(last) since the map was made
+	bound    int
+	head     entry // sentinel
+	length   int   // number of events
+	old      int   // bytes of their versions, without the newest of each key
+	last     map[key.Key]*entry
+	peak     int  // largest len(last) since the map was made
+	overflow bool // changes were merged since the last mark was popped; then a mark waits
 }
 
 // maxOld is the limit of pending.old. Above it changes are merged.
@@ -52,7 +57,7 @@ func (p *pending) push(c Change) {
 		p.append(c, nil)
 	case c.Cause == watch.CauseResync:
 		// The waiting event has the newest state.
-	case p.length < p.bound && p.old < maxOld:
+	case p.length-len(p.last) < p.bound && p.old < maxOld:
 		p.append(c, waiting)
 	default:
 		p.merge(waiting, c)
@@ -66,7 +71,7 @@ func (p *pending) append(c Change, older *entry) {
 	if c.Old == nil && c.New == nil {
 		return
 	}
-	e := &entry{key: c.Key, seen: c.Old, now: c.New, cause: c.Cause, older: older}
+	e := &entry{key: c.Key, seen: c.Old, now: c.New, cause: c.Cause, received: c.Received, older: older}
 	e.remember(c)
 	if older != nil {
 		older.newer = e
@@ -77,7 +82,11 @@ func (p *pending) append(c Change, older *entry) {
 
 // merge adds a change to the waiting entry of its key.
 func (p *pending) merge(e *entry, c Change) {
-	e.now, e.cause = c.New, c.Cause
+	if !p.overflow {
+		p.overflow = true
+		p.link(&entry{mark: true})
+	}
+	e.now, e.cause, e.received = c.New, c.Cause, c.Received
 	e.merged++
 	e.remember(c)
 	if !e.isEvent() {
@@ -128,7 +137,9 @@ func (p *pending) pop() (Event, bool) {
 		return Event{}, false
 	case e.mark:
 		p.drop(e)
-		return Event{}, true
+		mark := Event{Reached: e.reached, Overflow: p.overflow}
+		p.overflow = false
+		return mark, true
 	default:
 		return p.popEvent(e), true
 	}
@@ -137,7 +148,7 @@ func (p *pending) pop() (Event, bool) {
 // popEvent returns the event of the first entry. If the UID has changed, it returns Deleted first,
 // and leaves the entry for Added.
 func (p *pending) popEvent(e *entry) Event {
-	event := Event{Key: e.key, Cause: e.cause, Merged: e.merged}
+	event := Event{Key: e.key, Cause: e.cause, Merged: e.merged, Received: e.received}
 	switch {
 	case e.seen == nil:
 		event.Type, event.New = watch.EventAdded, e.now

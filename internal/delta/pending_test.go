@@ -57,9 +57,9 @@ func describe(e Event) string {
 func drain(p *pending) []string {
 	var got []string
 	for e, ok := p.pop(); ok; e, ok = p.pop() {
-		if e.Type == "" {
+		if e.Reached != nil {
 			got = append(got, "mark")
-		} else {
+		} else if e.Type != "" {
 			got = append(got, describe(e))
 		}
 	}
@@ -112,7 +112,7 @@ func TestChangesOfOneKeyCoalesceByTheRules(t *testing.T) {
 }
 
 func TestPending_keepsEachChangeUpToTheBound(t *testing.T) {
-	p := newPending(3)
+	p := newPending(2)
 	for _, text := range []string{"- > a@1", "a@1 > a@2", "a@2 > - final a@3", "- > a/2@4", "a/2@4 > a/2@5", "- > b@6"} {
 		p.push(change(text))
 	}
@@ -142,7 +142,9 @@ func TestPending_mergesWhenOldVersionsAreLarge(t *testing.T) {
 	}
 	events, merged, last := 0, 0, ""
 	for e, ok := p.pop(); ok; e, ok = p.pop() {
-		events, merged, last = events+1, merged+e.Merged, watchtest.Text(e.New)
+		if e.Type != "" {
+			events, merged, last = events+1, merged+e.Merged, watchtest.Text(e.New)
+		}
 	}
 	if events < 8 || events > 10 || events+merged != versions || last != watchtest.Text(old) {
 		t.Errorf("%d events with %d merged changes, the last is %s; want about 9 of %d", events, merged, last, versions)
@@ -166,11 +168,25 @@ func TestPop_ofADeletionStillMergesLaterChanges(t *testing.T) {
 	}
 }
 
+func TestPending_reportsAMergeAtTheNextMark(t *testing.T) {
+	p := newPending(0)
+	for _, marked := range []bool{false, true} {
+		p.push(change("- > a@1"))
+		if marked {
+			p.link(&entry{mark: true})
+		}
+		p.push(change("a@1 > - final a@2"))
+		if e, _ := p.pop(); !e.Overflow {
+			t.Errorf("with a mark %t: pop = %+v; want the overflow", marked, e)
+		}
+	}
+}
+
 func TestMarkComesAfterEarlierChanges(t *testing.T) {
 	p := newPending(0)
 	p.push(change("- > a@1"))
 	p.push(change("- > b@1"))
-	p.link(&entry{mark: true})
+	p.link(&entry{mark: true, reached: make(chan struct{})})
 	p.push(change("a@1 > a@2"))
 	p.push(change("- > c@3"))
 	want := []string{"ADDED - > a@2 merged 1", "ADDED - > b@1", "mark", "ADDED - > c@3"}
@@ -259,7 +275,7 @@ func (h *history) popAll() {
 // pop takes one event and reports whether there was any.
 func (h *history) pop() bool {
 	e, ok := h.p.pop()
-	if ok {
+	if e.Type != "" {
 		h.apply(e)
 	}
 	return ok
@@ -298,6 +314,9 @@ func (h *history) check() {
 	last := map[key.Key]*entry{}
 	old := 0
 	for e := p.head.next; e != &p.head; e = e.next {
+		if e.mark {
+			continue
+		}
 		n++
 		if e.newer != nil {
 			old += size(e.now)

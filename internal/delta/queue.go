@@ -20,8 +20,8 @@ type Queue struct {
 	closed  bool
 }
 
-// New returns an empty queue. bound is the number of events that may wait before changes of one key
-// are merged.
+// New returns an empty queue. bound is the number of events that may wait behind the first one of
+// their key. Further changes are merged.
 func New(bound int) *Queue {
 	return &Queue{wake: make(chan struct{}, 1), pending: newPending(bound)}
 }
@@ -38,11 +38,11 @@ func (q *Queue) Push(c Change) {
 
 // Mark adds a mark: an event without a Type, which Pop returns after all earlier events. It does not
 // wake Pop.
-func (q *Queue) Mark() {
+func (q *Queue) Mark(reached chan<- struct{}) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.closed {
-		q.pending.link(&entry{mark: true})
+		q.pending.link(&entry{mark: true, reached: reached})
 	}
 }
 

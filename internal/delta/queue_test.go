@@ -84,7 +84,7 @@ func TestClose_dropsEventsAndWakesTheReader(t *testing.T) {
 			t.Errorf("Pop = %v; want ErrClosed", err)
 		}
 		q.Push(change("- > a@1"))
-		q.Mark()
+		q.Mark(nil)
 		if n := q.Len(); n != 0 {
 			t.Errorf("a closed queue holds %d", n)
 		}

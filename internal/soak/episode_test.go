@@ -70,7 +70,7 @@ func newFollowers(t *testing.T, w *world, seed uint64) []*follower {
 	all := &follower{name: "all", selects: func(key.Key, truth) bool { return true }}
 	all.informer = informer.New(client.Source(kind, kube.SourceOptions{}), informer.Options{Reflector: shortTimes(false), Compact: true})
 	all.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
-	all.handle(t, "slow", 3*time.Second, strict, informer.HandlerOptions{Resync: 10 * time.Minute})
+	all.handle(t, "slow", 3*time.Second, strict, informer.HandlerOptions{MaxPending: -1, Resync: 10 * time.Minute})
 
 	one := &follower{name: "one namespace, listed as JSON", selects: func(k key.Key, _ truth) bool { return k.Namespace == "default" }}
 	one.informer = informer.New(client.Source(kind, kube.SourceOptions{Namespace: "default", JSON: true}),
