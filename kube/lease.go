@@ -3,8 +3,8 @@ package kube
 import (
 	"context"
 	"fmt"
-	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/lease"
@@ -28,6 +29,9 @@ var leaseKind = Kind{
 const (
 	wantedBy = "hark.gocampus.github.io/wanted-by" // the identity of a process that asks the holder for the Lease
 	layout   = "hark.gocampus.github.io/shards"    // how the keys are divided; only on the first Lease
+	// holderState is a lease.State and the renewTime that it belongs to. client-go keeps
+	// annotations when it takes a Lease, but changes that time.
+	holderState = "hark.gocampus.github.io/holder-state"
 )
 
 // leaseClient reads, writes and watches Leases of one namespace.
@@ -37,30 +41,22 @@ type leaseClient struct {
 	rest      rest.Interface
 }
 
-// newLeaseClient returns a client with its own connections, so that no list or
-// watch delays a renewal. It uses HTTP/1.1, where a request without a response
-// blocks only its own connection. The next request opens a new one.
+// newLeaseClient returns a client that uses the transport of client, without its rate limit.
 func newLeaseClient(client *Client, namespace string) (*leaseClient, error) {
 	config := client.Config()
 	config.QPS, config.RateLimiter = -1, nil
-	if config.Transport == nil {
-		config.NextProtos = []string{"http/1.1"}
-		if config.Dial == nil {
-			config.Dial = (&net.Dialer{Timeout: 10 * time.Second}).DialContext
-		}
-	}
+	config.WarningHandlerWithContext = rest.NoWarnings{} // a blocked log must not delay a renewal
 	config.APIPath = "/apis"
 	config.GroupVersion = &coordinationv1.SchemeGroupVersion
 	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
-	own, err := New(config, Options{})
-	if err != nil {
-		return nil, err
-	}
+	own := *client
+	own.limiter, own.shard = flowcontrol.NewFakeAlwaysRateLimiter(), nil
+	own.watching = &watching{shared: client.http}
 	requests, err := rest.RESTClientForConfigAndClient(config, own.HTTP())
 	if err != nil {
 		return nil, fmt.Errorf("kube: connection for leases: %w", err)
 	}
-	return &leaseClient{namespace: namespace, client: own, rest: requests}, nil
+	return &leaseClient{namespace: namespace, client: &own, rest: requests}, nil
 }
 
 // informer returns an informer for one Lease.
@@ -93,10 +89,16 @@ func (c *leaseClient) do(ctx context.Context, name string, request lease.Request
 	annotate(object, layout, request.Record.Layout)
 	if request.Action != lease.Ask {
 		setRecord(&object.Spec, request.Record)
+		delete(object.Annotations, holderState)
+		if state := request.Record.State; state != "" {
+			annotate(object, holderState, string(state)+stateSuffix(request.Record))
+		}
 	}
 	answer := &coordinationv1.Lease{}
 	return answer, c.send(ctx, call.Body(object), answer)
 }
+
+func stateSuffix(r lease.Record) string { return " at " + r.Renewed.UTC().Format(metav1.RFC3339Micro) }
 
 func annotate(object *coordinationv1.Lease, name, value string) {
 	if value == "" {
@@ -135,6 +137,9 @@ func recordOf(object *coordinationv1.Lease) lease.Record {
 	}
 	if spec.LeaseTransitions != nil {
 		r.Transitions = *spec.LeaseTransitions
+	}
+	if state, ok := strings.CutSuffix(object.Annotations[holderState], stateSuffix(r)); ok {
+		r.State = lease.State(state)
 	}
 	return r
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"log/slog"
 	"os"
 	"slices"
@@ -14,11 +13,11 @@ import (
 	"sync"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/rand"
 
 	"github.com/gocampus/hark/internal/lease"
-	"github.com/gocampus/hark/key"
 )
 
 // ReplicasOptions of Replicas. Only Name is required. All replicas of a program
@@ -44,17 +43,19 @@ type ReplicasOptions struct {
 	// take it: 15 s by default.
 	LeaseDuration time.Duration
 	// RenewDeadline is how long a process may work without a renewal: 10 s by default.
+	// It is also the timeout of a request. Work is interrupted if requests take half of it.
 	RenewDeadline time.Duration
-	// RetryPeriod is the time between two requests, and the timeout of a request: 2 s by default.
+	// RetryPeriod is the time between two tries: 2 s by default.
 	RetryPeriod time.Duration
-	// Logger for changes of the holder and for failures; nil means slog.Default().
+	// Logger for changes of the holder and for failures; nil means slog.Default(). A
+	// blocked Logger delays no Lease. While 1,000 lines wait for it, further ones are dropped.
 	Logger *slog.Logger
 }
 
 const maxShards = 100
 
-// ErrLeaseLost is the cause of a run's context when the process has lost the right
-// to work on the key.
+// ErrLeaseLost is the cause of a term's context when the process has lost the right
+// to work on the shard.
 var ErrLeaseLost = errors.New("kube: the lease was not renewed in time")
 
 // Replicas divides the keys of a program among its processes, or lets one of them work
@@ -69,12 +70,13 @@ type Replicas struct {
 	options ReplicasOptions
 	times   lease.Times
 	shards  []*shard
+	logs    chan slog.Record // lines that wait for the Logger
 
 	mu       sync.Mutex // guards the fields below, and the state of the shards
 	started  bool
 	stopping bool
-	active   int           // shards whose run has not ended
-	unsynced int           // controllers that are not ready
+	active   int // shards whose run has not ended
+	members  []*Member
 	changed  chan struct{} // closed and replaced when the status changes
 }
 
@@ -115,7 +117,7 @@ func NewReplicas(client *Client, o ReplicasOptions) (*Replicas, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Replicas{client: c, options: o, times: times, changed: make(chan struct{})}
+	r := &Replicas{client: c, options: o, times: times, logs: make(chan slog.Record, maxWaitingLogs), changed: make(chan struct{})}
 	for i := range o.Shards {
 		name, layout := o.Name, o.layout()
 		if i > 0 {
@@ -123,6 +125,7 @@ func NewReplicas(client *Client, o ReplicasOptions) (*Replicas, error) {
 		}
 		r.shards = append(r.shards, &shard{
 			Replicas: r,
+			index:    i,
 			name:     name,
 			wake:     make(chan struct{}, 1),
 			machine:  lease.New(o.Identity, layout, times),
@@ -149,8 +152,8 @@ func podNamespace() string {
 	return cmp.Or(strings.TrimSpace(string(raw)), "default")
 }
 
-// Run acquires and renews Leases until ctx ends. Then no new run of a key starts,
-// and Run releases each Lease when the last run of its keys has ended. It returns
+// Run acquires and renews Leases until ctx ends. Then it hands over all terms,
+// and releases each Lease when its lead calls have returned: see Join. It returns
 // an error if a Lease could not be released. Other processes must then wait until
 // the Lease expires. A second call returns an error.
 //
@@ -165,6 +168,7 @@ func (r *Replicas) Run(ctx context.Context) error {
 	if again {
 		return errors.New("kube: Replicas.Run was called twice")
 	}
+	defer r.startLogging()()
 	working, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var requests, running sync.WaitGroup
 	defer r.client.client.CloseIdle()
@@ -174,8 +178,8 @@ func (r *Replicas) Run(ctx context.Context) error {
 	for i, s := range r.shards {
 		requests.Go(func() { s.watch(working) })
 		running.Go(func() {
-			errs[i] = s.run(func(request lease.Request) {
-				requests.Go(func() { s.send(working, request) })
+			errs[i] = s.run(func(request lease.Request, base *coordinationv1.Lease) {
+				requests.Go(func() { s.send(working, request, base) })
 			})
 			r.mu.Lock()
 			defer r.mu.Unlock()
@@ -188,30 +192,33 @@ func (r *Replicas) Run(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// drain prevents new runs.
+// drain begins the hand-over of all shards.
 func (r *Replicas) drain() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stopping = true
 	for _, s := range r.shards {
 		s.machine.Drain()
+		s.updateTerm(time.Now())
 		s.notify()
 	}
 }
 
 // balance asks other processes for Leases, and gives some away, so that all
-// processes have the same number. The caller holds mu.
+// processes have the same number. A process that is not ready gives all away when
+// one is wanted. The caller holds mu.
 func (r *Replicas) balance(now time.Time) {
 	if r.stopping {
 		return
 	}
 	claims := make([]lease.Claim, len(r.shards))
-	held := 0
+	held, giveAll := 0, false
 	for i, s := range r.shards {
 		claims[i] = s.claim(now)
 		if claims[i].Holder == r.options.Identity {
 			held++
 		}
+		giveAll = giveAll || s.machine.Mine() && claims[i].Wanted != "" && r.problem() != nil
 	}
 	give, ask := lease.Balance(r.options.Identity, claims)
 	delay := min(time.Duration(held)*delayPerLease, maxDelay)
@@ -222,20 +229,18 @@ func (r *Replicas) balance(now time.Time) {
 			delay = r.times.Retry // processes that need no change come first
 		}
 	}
-	if r.unsynced > 0 {
-		ask, delay = -1, r.times.Duration
-	}
 	for i, s := range r.shards {
 		before := s.machine
 		s.machine.SetDelay(delay)
 		s.machine.Want(i == ask)
 		switch {
-		case slices.Contains(give, i) || differs && i > 0:
+		case slices.Contains(give, i) || differs && i > 0 || giveAll && s.machine.Mine():
 			s.machine.Drain()
 		case s.machine.Drained():
 			s.machine.Resume()
 		}
 		if s.machine != before {
+			s.updateTerm(now)
 			s.notify()
 		}
 	}
@@ -254,82 +259,3 @@ const (
 	delayPerLease = 10 * time.Millisecond
 	maxDelay      = 50 * time.Millisecond
 )
-
-// Holds reports whether this process works on a key.
-func (r *Replicas) Holds(k key.Key) bool {
-	s := r.shardOf(k)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return s.holds(time.Now())
-}
-
-// Enter begins a run of a key. ok is false if this process does not work on the key. Gained
-// yields the key when that changes. The context of the run ends with ctx, or with the cause
-// ErrLeaseLost. Call leave when the run has ended: the key's Lease is not released before.
-func (r *Replicas) Enter(ctx context.Context, k key.Key) (run context.Context, leave func(), ok bool) {
-	s := r.shardOf(k)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now := time.Now()
-	if !s.holds(now) || !s.machine.Begin(now) {
-		return ctx, func() {}, false
-	}
-	run, cancel := context.WithCancelCause(ctx)
-	term := s.term
-	detach := context.AfterFunc(term, func() { cancel(context.Cause(term)) })
-	return run, sync.OnceFunc(func() {
-		detach()
-		cancel(nil)
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		s.machine.End()
-		if s.machine.Draining() {
-			r.balance(time.Now())
-			s.notify()
-		}
-	}), true
-}
-
-// Gained yields each time this process starts to work on keys, also when it
-// resumes after a Lease was not renewed in time. The yielded function reports
-// whether a key is one of them. Run all of these keys: another process may have
-// worked on them, and their objects may have changed. The iteration ends with ctx.
-func (r *Replicas) Gained(ctx context.Context) iter.Seq[func(key.Key) bool] {
-	return func(yield func(func(key.Key) bool) bool) {
-		for seen := map[*shard]int{}; ; {
-			gained := map[*shard]bool{}
-			r.mu.Lock()
-			changed := r.changed
-			for _, s := range r.shards {
-				if s.terms != seen[s] {
-					seen[s], gained[s] = s.terms, true
-				}
-			}
-			r.mu.Unlock()
-			if len(gained) > 0 {
-				if !yield(func(k key.Key) bool { return gained[r.shardOf(k)] && r.Holds(k) }) {
-					return
-				}
-				continue
-			}
-			select {
-			case <-changed:
-			case <-ctx.Done():
-				return
-			}
-		}
-	}
-}
-
-// Await registers a controller that has not filled its caches yet. Until ready is called, this
-// process waits for LeaseDuration before it takes a free Lease, so that others can take it first.
-func (r *Replicas) Await() (ready func()) {
-	add := func(n int) {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.unsynced += n
-		r.balance(time.Now())
-	}
-	add(1)
-	return sync.OnceFunc(func() { add(-1) })
-}

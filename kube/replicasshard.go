@@ -18,24 +18,29 @@ import (
 // shard is a part of the keys, with its Lease.
 type shard struct {
 	*Replicas
-	name string
-	wake chan struct{} // run asks the machine again
+	index int
+	name  string
+	wake  chan struct{} // run asks the machine again
 
 	// Guarded by Replicas.mu.
-	machine    lease.Machine
-	object     *coordinationv1.Lease // of the machine's newest record
-	term       context.Context       // while this process may work, else nil
-	endTerm    context.CancelCauseFunc
-	terms      int         // number of terms so far
-	lastStatus LeaseStatus // as Status returns it
-	err        error       // of the last request
-	logged     string      // the last error in the log; "" after it has ended
+	machine     lease.Machine
+	object      *coordinationv1.Lease // of the machine's newest record
+	term        *Term                 // while this process may work, else nil
+	previous    *Term                 // the last term that has ended
+	renewalSeen time.Time             // when a holder's write was last seen
+	released    time.Time             // for Term.Released of the next term
+	lastWorked  time.Time             // see LastWorked
+	answered    time.Time             // when the last successful request was sent
+	lastStatus  LeaseStatus           // as Status returns it
+	err         error                 // of the last request
+	logged      string                // the last error in the log; "" after it has ended
 }
 
-// shardOf returns the shard of a key. It must be the same in all processes.
-func (r *Replicas) shardOf(k key.Key) *shard {
+// ShardOf returns the shard of a key, as an index into ReplicasStatus.Leases. It is the
+// same in all processes with the same options. It takes no lock.
+func (r *Replicas) ShardOf(k key.Key) int {
 	if len(r.shards) == 1 {
-		return r.shards[0]
+		return 0
 	}
 	if r.options.ByNamespace && k.Namespace != "" {
 		k.Name = "" // a Namespace itself belongs to its objects
@@ -47,15 +52,14 @@ func (r *Replicas) shardOf(k key.Key) *shard {
 	h = (h ^ h>>33) * 0xff51afd7ed558ccd
 	h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
 	i, _ := bits.Mul64(h^h>>33, uint64(len(r.shards)))
-	return r.shards[i]
+	return int(i)
 }
 
 // String returns namespace and name of the Lease.
 func (s *shard) String() string { return s.options.Namespace + "/" + s.name }
 
 // watch watches the Lease and passes its changes to the machine. The watch makes
-// a hand-over quick. If it fails, this process notices a release only when the
-// Lease expires.
+// a hand-over quick. If it fails, the machine reads the Lease every RetryPeriod.
 func (s *shard) watch(ctx context.Context) {
 	i := s.client.informer(s.name)
 	_, err := i.Handle(func(e informer.Event) {
@@ -77,45 +81,51 @@ func (s *shard) watch(ctx context.Context) {
 
 // setObject sets the object that the next write is based on. The caller holds mu.
 func (s *shard) setObject(object *coordinationv1.Lease) {
-	if newest := s.machine.Record(); !newest.Missing && newest.Version == recordOf(object).Version {
+	if newest := s.machine.Record(); object != nil && !newest.Missing && newest.Version == recordOf(object).Version {
 		s.object = object
 	}
 }
 
 // run sends the requests of the machine, until the process stops and the Lease is
 // released.
-func (s *shard) run(send func(lease.Request)) error {
+func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var giveUp <-chan time.Time
+	var ended time.Time // since when only the release is left
 	for {
 		s.mu.Lock()
 		now := time.Now()
 		s.updateTerm(now)
 		request, next := s.machine.Next(now)
+		s.updateTerm(now) // a Release ends the term
 		if s.term != nil {
 			next = earliest(next, s.machine.Until(), s.shards[0].machine.AgreedUntil())
 		}
+		if s.stopping && s.machine.Runs() == 0 && ended.IsZero() {
+			ended = now
+		}
 		// The first shard keeps reading its Lease while other shards are active.
-		ends := s.stopping && s.machine.Runs() == 0 && (s != s.shards[0] || s.active == 1)
-		drained := s.machine.Drained()
+		ends := !ended.IsZero() && (s.index > 0 || s.active == 1)
+		giveUp := ended.Add(2 * s.times.Deadline) // a slow renewal, then a slow release
+		if s.err != nil {
+			giveUp = ended.Add(2 * s.times.Retry) // enough for two tries
+		}
+		drained, base := s.machine.Drained(), s.object
 		s.mu.Unlock()
 
-		if ends && drained {
-			return nil
-		}
-		if request.Action != lease.None {
-			send(request)
-		}
-		if ends && giveUp == nil {
-			giveUp = time.After(2 * s.times.Retry) // enough for two tries
+		switch {
+		case ends && (drained || !now.Before(giveUp)):
+			return s.unreleased()
+		case request.Action != lease.None:
+			send(request, base)
+			continue
+		case ends:
+			next = earliest(next, giveUp)
 		}
 		if !next.IsZero() {
 			timer.Reset(time.Until(next))
 		}
 		select {
-		case <-giveUp:
-			return s.unreleased()
 		case <-s.wake:
 		case <-timer.C:
 		}
@@ -144,7 +154,7 @@ func (s *shard) notify() {
 func (s *shard) unreleased() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.machine.Record().Holder != s.options.Identity {
+	if !s.machine.Mine() {
 		return nil
 	}
 	return fmt.Errorf("kube: the lease %s could not be released, others can take it when it expires after %v: %w",
@@ -152,27 +162,25 @@ func (s *shard) unreleased() error {
 }
 
 // send sends one request and passes the result to the machine.
-func (s *shard) send(ctx context.Context, request lease.Request) {
-	ctx, cancel := context.WithTimeout(ctx, s.times.Retry)
+// base is the Lease that a write replaces.
+func (s *shard) send(ctx context.Context, request lease.Request, base *coordinationv1.Lease) {
+	ctx, cancel := context.WithTimeout(ctx, s.times.Deadline)
 	defer cancel()
-	s.mu.Lock()
-	newest := s.object
-	s.mu.Unlock()
-	object, err := s.client.do(ctx, s.name, request, newest)
+	object, err := s.client.do(ctx, s.name, request, base)
 	s.change(func(now time.Time) {
 		if err == nil {
-			s.machine.Answered(now, recordOf(object))
+			s.machine.Answered(now, request, recordOf(object))
 			s.setObject(object)
-			s.err = nil
+			s.err, s.answered = nil, request.Sent
 			return
 		}
 		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) { // another write came first
-			s.machine.Refused()
+			s.machine.Refused(request)
 			return
 		}
-		s.machine.Failed()
+		current := s.machine.Failed(request) || request.Action == lease.Read && !request.Sent.Before(s.answered)
 		deleted := isGone(err) && !request.Record.Missing // else the namespace does not exist
-		if !deleted && ctx.Err() != context.Canceled {
+		if current && !deleted && ctx.Err() != context.Canceled {
 			s.err = err
 		}
 	})
@@ -185,10 +193,15 @@ func (s *shard) change(f func(now time.Time)) {
 	defer s.mu.Unlock()
 	now := time.Now()
 	s.updateTerm(now)
+	before := s.machine.Record()
 	f(now)
+	s.observeHolder(now, before)
 	s.updateTerm(now)
 	if s == s.shards[0] { // it decides whether the others may work
 		for _, other := range s.shards[1:] {
+			if s.layoutDiffers() {
+				other.released = time.Time{} // the shard had other keys
+			}
 			other.updateTerm(now)
 		}
 	}
@@ -196,47 +209,14 @@ func (s *shard) change(f func(now time.Time)) {
 	s.notify()
 }
 
-// holds reports whether this process may begin runs. If the Lease was not renewed
-// in time, it ends the term, so that Gained yields the keys again later. The
-// caller holds mu.
-func (s *shard) holds(now time.Time) bool {
-	if s.term != nil && !s.mayWork(now) {
-		s.updateTerm(now)
-	}
-	return s.term != nil && !s.machine.Draining()
-}
-
-func (s *shard) mayWork(now time.Time) bool {
-	return s.machine.Holds(now) && s.shards[0].machine.Agreed(now)
-}
-
-// updateTerm ends the contexts of all runs when this process may not work any more, and
-// begins a new term when it may again. The caller holds mu.
-func (s *shard) updateTerm(now time.Time) {
-	switch holds := s.mayWork(now); {
-	case holds && s.term == nil:
-		s.term, s.endTerm = context.WithCancelCause(context.Background())
-		s.terms++
-	case !holds && s.term != nil:
-		s.endTerm(ErrLeaseLost)
-		s.term = nil
-	}
-	if status := s.status(now); status != s.lastStatus {
-		s.log(status)
-		s.lastStatus = status
-		close(s.changed)
-		s.changed = make(chan struct{})
-	}
-}
-
 // claim returns the holder of the shard, for balancing. The caller holds mu.
 func (s *shard) claim(now time.Time) lease.Claim {
-	record, me := s.machine.Record(), s.options.Identity
+	record, mine := s.machine.Record(), s.machine.Mine()
 	c := lease.Claim{Holder: record.Holder, Wanted: record.Wanted}
 	switch {
-	case record.Missing, record.Holder != me && s.machine.Expired(now):
+	case record.Missing, !mine && (record.Holder == s.options.Identity || s.machine.Expired(now)):
 		c.Holder = ""
-	case record.Holder == me && s.machine.Draining():
+	case mine && s.machine.Draining():
 		c.Holder = record.Wanted // this process gives the Lease to that one
 	}
 	return c

@@ -2,7 +2,9 @@ package kube
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -30,26 +32,35 @@ type LeaseStatus struct {
 	// Reason is one word that says why no process works, or why this one is about to
 	// stop: NotStarted, Forbidden, RequestFailed, Stopping, ShardsDiffer, Moving,
 	// NotRenewed, NotSynced or NoHolder. It is "" if one process works and the others
-	// stand by.
+	// stand by. NotSynced means that this process or the holder is not ready.
 	Reason string
 	// Message explains the Reason.
 	Message string
 }
 
+const notSynced = "the caches of this process are not synced"
+
 // Status returns the current state.
 func (r *Replicas) Status() ReplicasStatus {
 	r.mu.Lock()
-	defer r.mu.Unlock()
 	status := ReplicasStatus{Identity: r.options.Identity}
 	for _, s := range r.shards {
 		s.updateTerm(time.Now())
 		status.Leases = append(status.Leases, s.lastStatus)
 	}
+	problem := r.problem()
+	r.mu.Unlock()
+	for i, l := range status.Leases {
+		if l.Message == notSynced {
+			status.Leases[i].Message += ": " + problem.Error() // foreign code, so not under the lock
+		}
+	}
 	return status
 }
 
 // StatusChanged returns a channel that is closed at the next change of Status. Get
-// the channel before the status, so that no change is missed.
+// the channel before the status, so that no change is missed. Another problem of a
+// Member that is already not ready does not count as a change.
 func (r *Replicas) StatusChanged() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -87,37 +98,80 @@ func (s *shard) reason(now time.Time) (reason, message string) {
 			cmp.Or(first.Layout, "1"), cmp.Or(s.options.layout(), "1"))
 	case s.machine.Draining() && record.Wanted != "":
 		return "Moving", "the lease is given to " + record.Wanted + " when the last run has ended"
+	case s.problem() != nil:
+		return "NotSynced", notSynced
 	case s.term != nil:
 		return "", ""
-	case record.Holder == s.options.Identity:
+	case record.Holder == s.options.Identity && !s.machine.Mine():
+		return "NoHolder", "another client wrote this process into the lease; work begins when the lease has expired"
+	case s.mayWork(now):
+		return "NotRenewed", "the lease was lost for a while; work continues when the interrupted runs have ended"
+	case s.machine.Mine():
 		return "NotRenewed", "this process has not renewed the lease in time"
 	case record.Holder != "" && s.machine.Expired(now):
 		return "NotRenewed", "the holder has not renewed the lease in time"
+	case record.Holder != "" && record.State == lease.NotReady:
+		return "NotSynced", "the caches of the holder are not synced"
 	case record.Holder != "":
 		return "", ""
-	case s.unsynced > 0:
-		return "NotSynced", "nobody holds the lease, and the caches of this process are not synced"
 	}
 	return "NoHolder", "nobody holds the lease"
 }
 
-// log logs what has changed since the last status.
+// log queues a line about the change since the last status. The caller holds mu.
 func (s *shard) log(status LeaseStatus) {
-	log := s.options.Logger.With("lease", status.Lease)
+	log := func(level slog.Level, message string, args ...any) {
+		line := slog.NewRecord(time.Now(), level, message, 0)
+		line.Add("lease", status.Lease)
+		line.Add(args...)
+		select {
+		case s.logs <- line:
+		default:
+		}
+	}
 	if status.Reason == "" {
 		s.logged = ""
 	}
 	switch before := s.lastStatus; {
 	case status.Working && !before.Working:
-		log.Info("lease acquired, working", "identity", status.Holder)
-	case !status.Working && before.Working && s.machine.Draining():
-		log.Info("lease released")
+		log(slog.LevelInfo, "lease acquired, working", "identity", status.Holder)
+	case !status.Working && before.Working && s.machine.Draining() && s.machine.Runs() == 0:
+		log(slog.LevelInfo, "lease released")
 	case !status.Working && before.Working:
-		log.Warn("lease lost, runs are suspended", "holder", status.Holder, "reason", status.Message)
+		log(slog.LevelWarn, "lease lost, runs are suspended", "holder", status.Holder, "reason", status.Message)
 	case s.err != nil && status.Message != s.logged: // reading may succeed between writes that fail
 		s.logged = status.Message
-		log.Warn("lease cannot be used, retrying", "reason", status.Message)
+		log(slog.LevelWarn, "lease cannot be used, retrying", "reason", status.Message)
+	case status.Working && status.Message == notSynced && before.Message != notSynced:
+		log(slog.LevelWarn, "caches are not synced, offering the lease to other replicas", "reason", s.problem())
 	case status.Holder != before.Holder && status.Holder != "" && !status.Working:
-		log.Info("standing by", "holder", status.Holder)
+		log(slog.LevelInfo, "standing by", "holder", status.Holder)
+	}
+}
+
+const maxWaitingLogs = 1000
+
+// startLogging passes queued lines to the Logger. stop waits for the last line, but
+// for a second at most.
+func (r *Replicas) startLogging() (stop func()) {
+	lines, done := r.logs, make(chan struct{})
+	go func() {
+		defer close(done)
+		ctx, handler := context.Background(), r.options.Logger.Handler()
+		for line := range lines {
+			if handler.Enabled(ctx, line.Level) {
+				_ = handler.Handle(ctx, line) // as slog.Logger does
+			}
+		}
+	}()
+	return func() {
+		r.mu.Lock()
+		r.logs = nil
+		r.mu.Unlock()
+		close(lines)
+		select {
+		case <-done:
+		case <-time.After(time.Second):
+		}
 	}
 }

@@ -1,13 +1,14 @@
 // Package lease decides when one process holds one Lease (coordination.k8s.io).
 //
 // Machine is the whole protocol as a plain value. It has no goroutine, lock, clock
-// or I/O: package kube sends its requests and passes the responses to it. Five rules
+// or I/O: package kube sends its requests and passes the responses to it. Six rules
 // keep two holders from working at the same time, whatever the network does:
 //
 //   - The holder may work for Times.Deadline after it sent its last acknowledged write.
 //     The time of the response does not count.
 //   - Runs end at that deadline.
 //   - The Lease is released when the last run has ended.
+//   - A process is the holder only if it has written its name itself.
 //   - Only the holder releases it.
 //   - Each write names the version that it replaces, so the API server refuses a
 //     write that is based on an old one.

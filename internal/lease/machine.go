@@ -15,7 +15,8 @@ type Times struct {
 	// write. It is less than Duration. The difference allows for clocks that run at
 	// different rates, and for runs that end slowly.
 	Deadline time.Duration
-	// Retry is the time between two attempts, and the time limit of one attempt.
+	// Retry is the time between two attempts. An attempt may take up to Deadline, so
+	// several can be in flight.
 	Retry time.Duration
 }
 
@@ -44,6 +45,23 @@ type Record struct {
 	Transitions int32
 	Wanted      string // the process that asks the holder for the Lease; "" if there is none
 	Layout      string // how the keys are divided among Leases; "" is not at all
+	State       State  // of the holder, when it renewed or released the Lease
+}
+
+// State says why a holder does not work as usual. It is "" if the holder does.
+type State string
+
+const (
+	// Idle: the holder has not begun to work, was interrupted, or hands the Lease over.
+	Idle State = "idle"
+	// NotReady: the holder gives the Lease to any process that asks.
+	NotReady State = "not-ready"
+)
+
+// Released reports whether the last holder has released the Lease. A release sets both
+// times to one value, as in client-go. An edit that only removes the holder does not.
+func (r Record) Released() bool {
+	return !r.Missing && r.Holder == "" && r.Duration == released && !r.Renewed.IsZero() && r.Renewed.Equal(r.Acquired)
 }
 
 // Changing is the Layout while a holder waits until all processes with another
@@ -70,10 +88,12 @@ const (
 // Request is a request to the API server.
 type Request struct {
 	Action Action
-	// Record is the new content of the Lease. Read does not use it. The write must
+	// Record is the new content of the Lease. For Read it is the known one. A write must
 	// fail if the Lease no longer has this Version. If Missing is set, the write
 	// creates the Lease. Ask changes only Wanted.
 	Record Record
+	// Sent is when the request was sent first. A write without a response is repeated.
+	Sent time.Time
 }
 
 // Machine is one process's view of one Lease. It is not safe for concurrent use.
@@ -90,9 +110,10 @@ type Machine struct {
 	layoutObserved time.Time     // when this process received the last change of the Layout or the holder
 	mustRead       bool          // the Lease must be read before the next write
 
-	inFlight   bool      // a request is under way
-	received   bool      // a watch has delivered a record since it was sent
-	sent       time.Time // when the last request was sent
+	pending    Request   // the write without a known result, if any
+	written    time.Time // when the last write was sent or repeated
+	watched    time.Time // when a watch last delivered the newest record
+	acquired   time.Time // Record.Acquired as this process wrote it; zero after a foreign record
 	read       time.Time // when the last Read was sent
 	wrote      bool      // an Acquire or Release was sent
 	renewed    time.Time // when the last Acquire was sent; zero after a Release
@@ -101,6 +122,8 @@ type Machine struct {
 
 	delay    time.Duration // see SetDelay
 	asking   bool          // see Want
+	notReady bool          // see SetReady
+	working  bool          // see SetWorking
 	draining bool          // see Drain
 	runs     int
 }
@@ -114,38 +137,65 @@ func New(identity, layout string, t Times) Machine {
 // Received handles a record from a watch. It ignores a record that is older than the
 // known one.
 func (m *Machine) Received(now time.Time, r Record) {
+	if r.Version >= m.record.Version {
+		m.watched = now
+	}
 	if r.Version > m.record.Version {
 		if r.Layout == m.layout && r.Layout != m.record.Layout {
 			m.read = time.Time{} // read the Lease at once: see Agreed
 		}
 		m.adopt(now, r)
-		m.received = true
 	}
 }
 
-// Answered handles the Lease that the API server returned for the last request. If
-// a watch has delivered a newer record meanwhile, that record stays. Otherwise the
-// answer replaces the known record, even with a lower version: the server was
-// restored from a backup.
-func (m *Machine) Answered(now time.Time, r Record) {
-	m.inFlight, m.mustRead = false, false
-	if !m.received || r.Missing || r.Version >= m.record.Version {
+// Answered handles the Lease that the API server returned for a request. If a newer
+// record has arrived meanwhile, that record stays. Otherwise the answer replaces the
+// known record, even with a lower version: the server was restored from a backup.
+func (m *Machine) Answered(now time.Time, request Request, r Record) {
+	if request == m.pending {
+		m.pending = Request{}
+	}
+	if m.isNewest(request.Record) || r.Version > m.record.Version {
 		m.adopt(now, r)
 	}
-	if !r.Missing && m.layout != "" && r.Layout == m.layout {
-		m.agreedFrom = m.sent
+	m.agree(request.Sent, r)
+}
+
+// isNewest reports whether r has the version of the known record.
+func (m *Machine) isNewest(r Record) bool {
+	return r.Version == m.record.Version && r.Missing == m.record.Missing
+}
+
+// agree handles a record that the server had at some time after from.
+func (m *Machine) agree(from time.Time, r Record) {
+	if !r.Missing && m.layout != "" && r.Layout == m.layout && from.After(m.agreedFrom) {
+		m.agreedFrom = from
 	}
 }
 
-// Failed reports that the last request failed, or that the caller no longer waits
-// for its response. The request may still take effect later.
-func (m *Machine) Failed() { m.inFlight, m.mustRead = false, true }
+// Failed handles a request that failed or timed out. A write may still take effect
+// later. Failed reports whether the machine was waiting for this write.
+func (m *Machine) Failed(request Request) bool {
+	if request != m.pending {
+		return false
+	}
+	m.pending, m.mustRead = Request{}, true
+	return true
+}
 
-// Refused reports that the server refused the last request because the Lease has
-// changed. The next request reads the Lease, at once.
-func (m *Machine) Refused() { m.inFlight, m.mustRead, m.read = false, true, time.Time{} }
+// Refused handles a write that the server refused because the Lease has changed.
+// Unless the change is known, the next request reads the Lease at once.
+func (m *Machine) Refused(request Request) {
+	if m.Failed(request) {
+		m.read = time.Time{}
+	}
+}
 
 func (m *Machine) adopt(now time.Time, r Record) {
+	m.mustRead = false
+	if r.Missing != m.record.Missing || !r.Missing && r.Version != m.record.Version {
+		m.pending = Request{} // it has succeeded, or will be refused
+	}
 	if m.observed.IsZero() {
 		m.observed = now
 	}
@@ -157,6 +207,9 @@ func (m *Machine) adopt(now time.Time, r Record) {
 		case !old.Missing && old.Version > 0:
 			m.observed, m.wait = now, m.times.Duration
 		}
+		if !old.Missing {
+			m.acquired = time.Time{}
+		}
 		m.record.Missing, m.record.Version = true, max(old.Version, r.Version)
 		m.holdsFrom = time.Time{}
 		return
@@ -165,19 +218,23 @@ func (m *Machine) adopt(now time.Time, r Record) {
 	if r.Layout != old.Layout || r.Holder != old.Holder || !r.Acquired.Equal(old.Acquired) {
 		m.layoutObserved = now
 	}
-	if r.Holder != old.Holder || r.Duration != old.Duration || !r.Renewed.Equal(old.Renewed) {
+	if r.Holder != old.Holder || r.Duration != old.Duration || !r.Renewed.Equal(old.Renewed) || !r.Acquired.Equal(old.Acquired) {
 		m.observed = now
+		if !m.Mine() {
+			m.acquired = time.Time{}
+		}
 		switch {
-		case r.Holder == "" && r.Duration == released:
+		case r.Released():
 			m.wait = 0
 		case r.Holder != "" || r.Duration > 0 || old.Holder != "": // without a holder: another client has removed it
 			m.wait = max(r.Duration, m.times.Duration)
 		}
 	}
 	switch {
-	case r.Holder != m.identity:
+	case !m.Mine():
 		m.holdsFrom = time.Time{}
-	case !m.renewed.IsZero() && r.Renewed.Equal(stamp(m.renewed)):
+	case !m.renewed.IsZero() && r.Renewed.Equal(renewalStamp(m.renewed)):
+		m.agree(m.renewed, r)
 		m.holdsFrom = m.renewed
 	}
 }
@@ -185,43 +242,67 @@ func (m *Machine) adopt(now time.Time, r Record) {
 // released is the Duration of a Lease that its holder has released, as client-go writes it.
 const released = time.Second
 
-// Next returns the request to send now. If there is none, the Action is None, and
-// Next returns the time of the next call. That time is zero if only an input can
-// change the result.
+// Next returns a request to send now; call it again for further ones. If there is none,
+// the Action is None, and Next returns the time of the next call. That time is zero if
+// only an input can change the result.
 func (m *Machine) Next(now time.Time) (Request, time.Time) {
-	action, at := m.due(now)
-	if action == None || now.Before(at) {
-		return Request{}, at
+	action, at := m.writeDue(now)
+	if again := m.written.Add(m.times.Retry); action != None && m.pending.Action != None && at.Before(again) {
+		at = again
 	}
-	m.inFlight, m.sent, m.received = true, now, false
-	if action == Read {
+	if action != None && !now.Before(at) {
+		if action != m.pending.Action {
+			m.pending = Request{action, m.write(action, now), now}
+		}
+		m.written = now
+		return m.pending, time.Time{}
+	}
+	read, ok := m.readDue(now)
+	switch {
+	case ok && !now.Before(read):
 		m.read = now
-		return Request{Action: Read}, time.Time{}
+		return Request{Read, m.record, now}, time.Time{}
+	case ok && (action == None || read.Before(at)):
+		at = read
 	}
+	return Request{}, at
+}
+
+// write begins a write and returns its record.
+func (m *Machine) write(action Action, now time.Time) Record {
 	r := m.record
 	if action == Ask {
 		r.Wanted = m.identity
-		return Request{Ask, r}, time.Time{}
+		return r
 	}
-	m.wrote, m.renewed = true, now
-	r.Renewed = stamp(now)
+	m.wrote, r.State = true, ""
+	switch {
+	case m.notReady:
+		r.State = NotReady
+	case !m.working, m.draining && action == Acquire:
+		r.State = Idle
+	}
 	if action == Release {
 		m.renewed, m.holdsFrom = time.Time{}, time.Time{}
-		r.Holder, r.Duration, r.Acquired = "", released, r.Renewed
-		return Request{Release, r}, time.Time{}
+		r.Holder, r.Duration, r.Acquired, r.Renewed = "", released, stamp(now), stamp(now)
+		return r
 	}
-	if r.Holder != m.identity {
-		r.Acquired = r.Renewed
+	if !m.Mine() {
+		if now.Sub(m.acquired) >= m.times.Duration { // else an earlier attempt may still arrive
+			m.acquired = stamp(now)
+		}
+		r.Acquired = m.acquired
 		if !m.record.Acquired.IsZero() && r.Transitions < math.MaxInt32 {
 			r.Transitions++
 		}
 	}
-	r.Holder, r.Duration = m.identity, wholeSeconds(m.times.Duration)
+	m.renewed = now
+	r.Holder, r.Duration, r.Renewed = m.identity, wholeSeconds(m.times.Duration), renewalStamp(now)
 	if !m.draining {
 		r.Wanted = ""
 	}
 	r.Layout = m.nextLayout(now)
-	return Request{Acquire, r}, time.Time{}
+	return r
 }
 
 // nextLayout returns the Layout that an Acquire writes.
@@ -237,37 +318,60 @@ func (m *Machine) nextLayout(now time.Time) string {
 	return Changing
 }
 
-// due returns the next request and its time.
-func (m *Machine) due(now time.Time) (Action, time.Time) {
+// writeDue returns the next write and its time.
+func (m *Machine) writeDue(now time.Time) (Action, time.Time) {
+	marked := m.record.State == NotReady
 	switch {
-	case m.inFlight:
-		return None, time.Time{}
-	case m.mustRead && m.read.IsZero():
-		return Read, now
 	case m.mustRead:
-		return Read, m.read.Add(m.times.Retry)
-	case m.mine() && m.draining && m.runs == 0:
+		return None, time.Time{}
+	case m.Mine() && m.draining && m.runs == 0:
 		return Release, now
-	case m.mine() && m.Holds(now):
+	case m.Holds(now) && marked != m.notReady: // not at once: a webhook may remove the mark each time
+		return Acquire, m.renewed.Add(m.times.Retry / 4)
+	case m.Holds(now):
 		return Acquire, m.holdsFrom.Add(m.times.Deadline / 2)
-	case m.mine():
+	case m.Mine():
 		return Acquire, m.renewed.Add(m.times.Retry)
-	}
-	action, at := Acquire, m.freeAt()
-	switch {
-	case m.draining:
-		action, at = None, time.Time{}
-	case m.asking && m.record.Wanted == "" && !m.record.Missing:
+	case m.draining, m.notReady:
+		return None, time.Time{}
+	case m.record.Wanted != "", m.record.Missing, m.Expired(now):
+	case marked:
+		return Ask, m.observed.Add(m.delay)
+	case m.asking:
 		return Ask, now
 	}
-	if next := m.read.Add(m.times.Deadline / 2); m.layout != "" && (at.IsZero() || next.Before(at)) {
-		return Read, next // keeps Agreed true
-	}
-	return action, at
+	return Acquire, m.freeAt()
 }
 
-// mine reports whether the newest record names this process.
-func (m *Machine) mine() bool { return m.record.Holder == m.identity && !m.record.Missing }
+// readDue returns the time of the next Read, if one is needed. Reads do not wait for
+// other requests.
+func (m *Machine) readDue(now time.Time) (at time.Time, ok bool) {
+	pause := m.times.Retry
+	switch {
+	case m.mustRead:
+	case m.pending.Action != None && m.Mine(): // the response may be lost
+		at = m.pending.Sent.Add(m.times.Retry)
+	case m.Mine():
+		return at, false
+	case m.record.Wanted == m.identity && (m.record.State != "" || now.Sub(m.written) < m.times.Deadline):
+		pause /= 2 // others leave the released Lease to this process only for Retry
+	default:
+		at = m.watched.Add(m.times.Deadline/2 + m.times.Retry/4) // the watch has missed a renewal
+		if agree := m.agreedFrom.Add(m.times.Deadline / 2); m.layout != "" && agree.Before(at) {
+			at = agree
+		}
+	}
+	if next := m.read.Add(pause); at.Before(next) {
+		at = next
+	}
+	return at, true
+}
+
+// Mine reports whether this process has written itself into the newest record. If
+// another client has written its name there, the former holder may still work.
+func (m *Machine) Mine() bool {
+	return m.record.Holder == m.identity && !m.record.Missing && !m.acquired.IsZero() && m.record.Acquired.Equal(m.acquired)
+}
 
 // freeAt returns when this process may take a Lease that is not its own.
 func (m *Machine) freeAt() time.Time {
@@ -318,6 +422,14 @@ func (m *Machine) Record() Record { return m.record }
 // SetDelay sets how long this process leaves a free Lease to others.
 func (m *Machine) SetDelay(d time.Duration) { m.delay = d }
 
+// SetReady sets whether this process can work; a new machine can. A process that is not
+// ready neither takes a Lease nor asks for one. It renews its own with the State NotReady.
+// A ready process asks for such a Lease.
+func (m *Machine) SetReady(ready bool) { m.notReady = !ready }
+
+// SetWorking sets whether this process uses its right to work. If not, it writes the State Idle.
+func (m *Machine) SetWorking(working bool) { m.working = working }
+
 // Want sets whether to ask another process for its Lease. The holder sees the
 // request in Record.Wanted. If the holder releases the Lease, other processes
 // leave it to this one for Times.Retry. If the holder renews the Lease instead,
@@ -350,7 +462,7 @@ func (m *Machine) Runs() int { return m.runs }
 
 // Drained reports whether, after Drain, there is nothing left to do.
 func (m *Machine) Drained() bool {
-	return m.draining && m.runs == 0 && !m.inFlight && !m.mine() && (!m.mustRead || !m.wrote)
+	return m.draining && m.runs == 0 && m.pending.Action != Acquire && !m.Mine() && (!m.mustRead || !m.wrote)
 }
 
 // elapsed returns the time between from and to by the monotonic clock or by the
@@ -362,6 +474,9 @@ func elapsed(from, to time.Time) time.Duration {
 
 // stamp returns a time with the precision that a Lease stores.
 func stamp(t time.Time) time.Time { return t.UTC().Truncate(time.Microsecond) }
+
+// renewalStamp returns the Renewed of an Acquire. It differs from Acquired: see Record.Released.
+func renewalStamp(t time.Time) time.Time { return stamp(t).Add(time.Microsecond) }
 
 func wholeSeconds(d time.Duration) time.Duration {
 	return (d + time.Second - 1).Truncate(time.Second)

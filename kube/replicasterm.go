@@ -1,0 +1,202 @@
+package kube
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/gocampus/hark/internal/lease"
+)
+
+// Member is a part of a process that works under its Leases, such as a controller.
+type Member struct {
+	replicas *Replicas
+	lead     func(context.Context, *Term)
+	problem  error // guarded by Replicas.mu
+}
+
+var errStarting = errors.New("still starting")
+
+// Join adds a Member, which is not ready at first. It panics if Run has been called.
+//
+// lead is called for each Term, in a goroutine of its own. Its context ends with the cause
+// ErrLeaseLost when the right to work ends. After Term.Ending, the Lease is renewed until
+// the lead calls of all members have returned. Then it is released. The next term of a
+// shard also waits for these calls.
+func (r *Replicas) Join(lead func(ctx context.Context, t *Term)) *Member {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.started {
+		panic("kube: Replicas.Join was called after Run")
+	}
+	m := &Member{replicas: r, lead: lead, problem: errStarting}
+	r.members = append(r.members, m)
+	r.updateReadiness()
+	return m
+}
+
+// SetReady sets why the member cannot work. nil means that its caches are synced and follow
+// the server. The status shows a problem with the reason NotSynced. SetReady does not block.
+//
+// A process takes Leases only while all members are ready. Otherwise it keeps its Leases
+// and terms until a ready process asks for them.
+func (m *Member) SetReady(problem error) {
+	r := m.replicas
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	changed := (problem == nil) != (m.problem == nil)
+	m.problem = problem
+	if changed {
+		r.updateReadiness()
+	}
+}
+
+// problem returns why this process is not ready, or nil. The caller holds mu.
+func (r *Replicas) problem() error {
+	for _, m := range r.members {
+		if m.problem != nil {
+			return m.problem
+		}
+	}
+	return nil
+}
+
+// updateReadiness passes the readiness of the members to the shards. The caller holds mu.
+func (r *Replicas) updateReadiness() {
+	now := time.Now()
+	for _, s := range r.shards {
+		s.machine.SetReady(r.problem() == nil)
+		s.updateTerm(now)
+		s.notify()
+	}
+	r.balance(now)
+}
+
+// Term is one uninterrupted right to work on one shard. All members share it: do not
+// modify it. Its methods do not block.
+type Term struct {
+	// Shard is the result of Replicas.ShardOf for the keys of the term.
+	Shard int
+	// Resumed is set if this process had the previous term and has kept the Lease, but
+	// renewed it late. No other process can have worked on the shard since.
+	Resumed bool
+	// Released is the local time at which this process saw the previous holder release
+	// the Lease. It is zero if the Lease expired, or if that holder was not ready or not
+	// working. It is also zero unless this process saw that holder within RenewDeadline
+	// before: the release may be much older then.
+	Released time.Time
+
+	shard    *shard
+	ending   chan struct{}
+	cancel   context.CancelCauseFunc
+	acquired time.Time // of the Lease
+
+	// Guarded by Replicas.mu.
+	handsOver   bool  // ending is closed
+	transitions int32 // of the first Lease, when the term was last valid
+}
+
+// Ending is closed when a clean hand-over begins: the context of Run has ended, or the
+// shard moves. A hand-over always ends the term. The loss of the Lease does not close Ending.
+func (t *Term) Ending() <-chan struct{} { return t.ending }
+
+// Valid reports whether the right to work still exists, as it does during a hand-over. It
+// reads the clock, so it is correct just after the process was paused. If it returns
+// false, the term's context has ended.
+func (t *Term) Valid() bool {
+	s := t.shard
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now := time.Now(); s.term == t && !s.mayWork(now) {
+		s.updateTerm(now)
+	}
+	return s.term == t
+}
+
+// LastWorked returns the local time at which this process last saw a renewal by a working
+// holder, itself included. A holder that hands over or is not ready does not count. The
+// time is zero if there was no such renewal. LastWorked panics if the shard does not exist.
+func (r *Replicas) LastWorked(shard int) time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.shards[shard].lastWorked
+}
+
+// observeHolder notes a renewal or release since the record before. The caller holds mu.
+func (s *shard) observeHolder(now time.Time, before lease.Record) {
+	record := s.machine.Record()
+	if record.Renewed.Equal(before.Renewed) && record.Holder == before.Holder {
+		return
+	}
+	if !s.machine.Mine() {
+		s.released = time.Time{}
+	}
+	switch {
+	case record.State != "", s.layoutDiffers(), before.Holder == "", record.Transitions != before.Transitions:
+	case record.Holder == before.Holder:
+		s.lastWorked = now
+	case record.Released() && before.State != lease.NotReady && now.Sub(s.renewalSeen) < s.times.Deadline:
+		s.released = now
+	}
+	s.renewalSeen = now
+}
+
+func (s *shard) mayWork(now time.Time) bool {
+	return s.machine.Holds(now) && s.shards[0].machine.Agreed(now)
+}
+
+// updateTerm begins, hands over or ends the term, and updates the status. The caller holds mu.
+func (s *shard) updateTerm(now time.Time) {
+	switch t, may := s.term, s.mayWork(now); {
+	case t == nil:
+		if may && !s.machine.Draining() && s.machine.Runs() == 0 && (s.problem() == nil || s.resumes()) {
+			s.beginTerm(now)
+		}
+	case !may:
+		t.cancel(ErrLeaseLost)
+		s.term, s.previous = nil, t
+	case s.machine.Draining() && !t.handsOver:
+		t.handsOver = true
+		close(t.ending)
+	}
+	if s.term != nil {
+		s.term.transitions = s.shards[0].machine.Record().Transitions
+	}
+	s.machine.SetWorking(s.term != nil)
+	if status := s.status(now); status != s.lastStatus {
+		s.log(status)
+		s.lastStatus = status
+		close(s.changed)
+		s.changed = make(chan struct{})
+	}
+}
+
+// resumes reports whether no other process can have worked since the previous term.
+func (s *shard) resumes() bool {
+	t := s.previous
+	if t == nil || t.handsOver || !t.acquired.Equal(s.machine.Record().Acquired) {
+		return false
+	}
+	// A process with another layout does not need this Lease. But a change to that layout
+	// and back takes two new holders of the first Lease.
+	holders := s.shards[0].machine.Record().Transitions - t.transitions
+	return holders == 0 || holders == 1
+}
+
+// beginTerm calls lead of each member. Each call is a run of the machine.
+func (s *shard) beginTerm(now time.Time) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	t := &Term{
+		Shard: s.index, Resumed: s.resumes(), Released: s.released,
+		shard: s, ending: make(chan struct{}), cancel: cancel, acquired: s.machine.Record().Acquired,
+	}
+	s.term, s.released = t, time.Time{}
+	for _, m := range s.members {
+		s.machine.Begin(now)
+		go func() {
+			defer s.change(func(time.Time) { s.machine.End() })
+			m.lead(ctx, t)
+		}()
+	}
+	s.notify() // run ends the term at its deadline
+}
