@@ -2,6 +2,7 @@ package kube_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,7 @@ import (
 // replica is one process: a Replicas, its network, and workers that always have work.
 type replica struct {
 	*kube.Replicas
+	*kube.Member
 	name    string
 	network *flaky.Network
 	stop    func() error // begins the end of the process and waits for it
@@ -40,12 +42,18 @@ type replica struct {
 type fleet struct {
 	t      *testing.T
 	server *harktest.Server
-	shards int
+
+	// For the replicas that start next.
+	shards  int
+	problem error         // why they are not ready
+	linger  time.Duration // from the end of a run's context to the end of the run
+	logger  *slog.Logger
 
 	mu          sync.Mutex
 	working     map[key.Key]map[string]int
 	runs        map[string]int // that have begun
-	interrupted int            // runs whose context ended
+	terms       map[string][]*kube.Term
+	interrupted int // runs whose context ended
 }
 
 // someKeys are the keys that the replicas work on.
@@ -59,7 +67,7 @@ var someKeys = func() (keys []key.Key) {
 func newFleet(t *testing.T) *fleet {
 	return &fleet{
 		t: t, server: harktest.StartWith(t, harktest.Options{InMemory: true}),
-		working: map[key.Key]map[string]int{}, runs: map[string]int{},
+		working: map[key.Key]map[string]int{}, runs: map[string]int{}, terms: map[string][]*kube.Term{},
 	}
 }
 
@@ -101,62 +109,65 @@ func (f *fleet) start(name string, run time.Duration, o flaky.Options) *replica 
 		f.t.Fatal(err)
 	}
 	r.Replicas, err = kube.NewReplicas(client, kube.ReplicasOptions{
-		Namespace: "default", Name: "x", Identity: name, Shards: f.shards, Logger: slog.New(slog.DiscardHandler),
+		Namespace: "default", Name: "x", Identity: name, Shards: f.shards, Logger: cmp.Or(f.logger, slog.New(slog.DiscardHandler)),
 	})
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	var workers sync.WaitGroup
-	for range 2 {
-		workers.Go(func() { f.work(ctx, r, run) })
-	}
+	r.Member = r.Join(func(ctx context.Context, term *kube.Term) { f.lead(ctx, term, r, run) })
+	r.SetReady(f.problem)
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(ctx) }()
 	r.stop = sync.OnceValue(func() error {
 		cancel()
-		workers.Wait()
 		return <-ended
 	})
 	f.t.Cleanup(func() { _ = r.stop() })
 	return r
 }
 
-func (f *fleet) work(ctx context.Context, r *replica, lasts time.Duration) {
-	for ctx.Err() == nil {
-		changed := r.StatusChanged()
-		idle := true
+// lead runs all keys of the shard again and again, until the term ends.
+func (f *fleet) lead(ctx context.Context, term *kube.Term, r *replica, lasts time.Duration) {
+	f.mu.Lock()
+	f.terms[r.name] = append(f.terms[r.name], term)
+	f.mu.Unlock()
+	for term.Valid() {
+		select {
+		case <-term.Ending():
+			return
+		default:
+		}
+		var ends []func()
 		for _, k := range someKeys {
-			run, leave, ok := r.Enter(context.Background(), k)
-			if !ok {
-				continue
-			}
-			idle = false
-			end := f.begin(r.name, k)
-			select {
-			case <-time.After(lasts):
-			case <-run.Done():
-				if cause := context.Cause(run); !errors.Is(cause, kube.ErrLeaseLost) {
-					f.t.Errorf("the run ended with %v", cause)
-				}
-				f.mu.Lock()
-				f.interrupted++
-				f.mu.Unlock()
-			}
-			end()
-			leave()
-			if ctx.Err() != nil {
-				return
+			if r.ShardOf(k) == term.Shard {
+				ends = append(ends, f.begin(r.name, k))
 			}
 		}
-		if idle {
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
+		select {
+		case <-time.After(lasts):
+		case <-ctx.Done():
+			f.mu.Lock()
+			f.interrupted++
+			f.mu.Unlock()
+			time.Sleep(f.linger)
+		}
+		for _, end := range ends {
+			end()
 		}
 	}
+	if cause := context.Cause(ctx); !errors.Is(cause, kube.ErrLeaseLost) {
+		f.t.Errorf("the term ended with %v", cause)
+	}
 }
+
+func (f *fleet) termsOf(name string) []*kube.Term {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.terms[name])
+}
+
+func (r *replica) leads() bool { return r.Status().Leases[0].Working }
 
 // shares returns how many shards each replica works on, the fewest first.
 func shares(replicas ...*replica) (n []int) {
@@ -225,11 +236,11 @@ func TestReplicas_handOverTwiceInARow(t *testing.T) {
 			}
 			stop(a)
 			next, last := b, c
-			if c.Holds(key.Key{}) {
+			if c.leads() {
 				next, last = c, b
 			}
 			stop(next)
-			if !last.Holds(key.Key{}) {
+			if !last.leads() {
 				t.Errorf("nobody works 100 ms after the second stop: %+v", last.Status())
 			}
 		})
@@ -245,12 +256,15 @@ func TestReplicas_replaceAHolderThatIsGone(t *testing.T) {
 		time.Sleep(time.Minute)
 		heal := a.network.Cut()
 		time.Sleep(10*time.Second + time.Millisecond)
-		if s := a.Status().Leases[0]; s.Working || s.Reason != "RequestFailed" {
+		if s := a.Status().Leases[0]; s.Working || s.Reason != "NotRenewed" {
 			t.Errorf("a says %+v", s)
 		}
 		time.Sleep(5 * time.Second)
-		if !b.Holds(key.Key{}) {
+		if !b.leads() {
 			t.Errorf("b says %+v", b.Status())
+		}
+		if term := f.termsOf("b")[0]; term.Resumed || !term.Released.IsZero() {
+			t.Errorf("the term of b is %+v", term)
 		}
 		heal()
 		time.Sleep(10 * time.Second)
@@ -267,26 +281,18 @@ func TestReplicas_goOnAfterAnOutageOfTheServer(t *testing.T) {
 		time.Sleep(time.Second)
 		f.start("b", time.Second, flaky.Options{})
 		time.Sleep(time.Second)
-		gains := make(chan func(key.Key) bool, 10)
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		go func() {
-			for holds := range a.Gained(ctx) {
-				gains <- holds
-			}
-		}()
 		lift := f.server.Inject(harktest.Fault{Resource: "leases", Code: 503})
 		time.Sleep(11 * time.Second)
-		if a.Holds(key.Key{}) || a.Status().Leases[0].Reason != "RequestFailed" {
+		if a.leads() || a.Status().Leases[0].Reason != "RequestFailed" {
 			t.Errorf("a says %+v", a.Status())
 		}
 		lift()
 		time.Sleep(5 * time.Second) // longer than the pause between tries
-		if !a.Holds(key.Key{}) || a.Status().Leases[0].Reason != "" {
+		if !a.leads() || a.Status().Leases[0].Reason != "" {
 			t.Errorf("a says %+v", a.Status())
 		}
-		if len(gains) != 2 {
-			t.Errorf("a has gained the work %d times", len(gains))
+		if terms := f.termsOf("a"); len(terms) != 2 || terms[0].Resumed || terms[0].Valid() || !terms[1].Resumed {
+			t.Errorf("the terms of a are %+v", terms)
 		}
 	})
 }
@@ -325,7 +331,7 @@ func neverWorkAtOnce(t *testing.T, seed uint64) {
 		time.Sleep(time.Duration(rng.IntN(8000)) * time.Millisecond)
 		i := rng.IntN(len(replicas))
 		r := replicas[i]
-		switch rng.IntN(4) {
+		switch rng.IntN(5) {
 		case 0: // a clean stop
 			pending.Go(func() { _ = r.stop() })
 			replicas[i] = start()
@@ -337,6 +343,12 @@ func neverWorkAtOnce(t *testing.T, seed uint64) {
 				heal()
 			})
 			replicas[i] = start()
+		case 2:
+			r.SetReady(errNoCache)
+			pending.Go(func() {
+				time.Sleep(20 * time.Second)
+				r.SetReady(nil)
+			})
 		default:
 			heal, after := r.network.Cut(), time.Duration(rng.IntN(30000))*time.Millisecond
 			pending.Go(func() {

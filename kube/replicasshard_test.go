@@ -31,8 +31,8 @@ func TestShardOf_staysTheSame(t *testing.T) {
 		{key.Key{Namespace: "default", Name: "api"}, true, "40"},
 		{key.Key{Name: "default"}, true, "40"}, // the Namespace itself
 	} {
-		if got := newShards(t, 100, c.byNamespace).shardOf(c.key).name; got != c.want {
-			t.Errorf("%s, by namespace %t: got %s, want %s", c.key, c.byNamespace, got, c.want)
+		if got := newShards(t, 100, c.byNamespace).ShardOf(c.key); fmt.Sprint(got) != c.want {
+			t.Errorf("%s, by namespace %t: got %d, want %s", c.key, c.byNamespace, got, c.want)
 		}
 	}
 }
@@ -41,17 +41,13 @@ func TestShardOf_spreadsNumberedNames(t *testing.T) {
 	for _, byNamespace := range []bool{false, true} {
 		for _, n := range []int{2, 8, 10} {
 			r := newShards(t, n, byNamespace)
-			counts := map[*shard]int{}
+			sizes := make([]int, n)
 			for i := range 1000 {
 				k := key.Key{Namespace: "default", Name: fmt.Sprintf("web-%d", i)}
 				if byNamespace {
 					k = key.Key{Namespace: fmt.Sprintf("tenant-%03d", i), Name: "web"}
 				}
-				counts[r.shardOf(k)]++
-			}
-			var sizes []int
-			for _, s := range r.shards {
-				sizes = append(sizes, counts[s])
+				sizes[r.ShardOf(k)]++
 			}
 			if even := 1000 / n; slices.Min(sizes) < even*2/3 || slices.Max(sizes) > even*3/2 {
 				t.Errorf("by namespace %t: %v", byNamespace, sizes)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +13,8 @@ import (
 
 // This file is a model checker. It visits the states that two machines and an API server
 // can reach with one Lease. Requests and responses can be late or lost. A request may arrive
-// after its sender has given up. Watches lag, and other clients write annotations.
+// after its sender has given up. Watches lag, and other clients edit the Lease. A process has up to
+// two requests in flight, and is ready or not.
 
 // mutation removes one rule of the protocol.
 type mutation uint8
@@ -28,6 +30,8 @@ const (
 	layoutAtOnce              // a new layout does not wait for processes with the old one
 	agreedForEver             // a layout is valid until the process receives another one
 	agreedFromAnswer          // the time of a layout counts from the response
+	trustsName                // a process is the holder if the record has its name
+	trustsDuration            // a record without a holder and with a duration of 1 s is a release
 )
 
 // states limits the states to visit, in breadth-first order. A million takes a minute and
@@ -52,9 +56,9 @@ type call struct {
 }
 
 type process struct {
-	machine   Machine
-	call      call // in flight
-	abandoned call // the machine has given up, but the request may still arrive
+	machine Machine
+	call    call // in flight
+	earlier call // an earlier request; it may still arrive and be answered
 }
 
 type world struct {
@@ -62,6 +66,15 @@ type world struct {
 	lease  Record
 	writes uint64
 	p      [processes]process
+}
+
+func newWorld(layouts [processes]string) world {
+	w := world{now: epoch, lease: Record{Missing: true}}
+	for i := range w.p {
+		w.p[i].machine = New(string(rune('A'+i)), layouts[i], modelTimes)
+		w.p[i].machine.answer(epoch, w.lease)
+	}
+	return w
 }
 
 func (w *world) serve(c *call, with mutation) {
@@ -84,13 +97,22 @@ func (w world) steps(with mutation, yield func(string, world)) {
 	next := w
 	next.now = w.now.Add(time.Second)
 	yield("a second passes", next)
-	if !w.lease.Missing && with == noMutation {
+	if !w.lease.Missing && (with == noMutation || with >= trustsName) {
 		next = w
 		next.writes++
 		next.lease.Version = next.writes
 		yield("another client writes an annotation", next)
+		for i := range w.p {
+			// Only in this model do two processes read the same microsecond from their clocks.
+			if m := &w.p[i].machine; !m.acquired.Equal(w.lease.Acquired) && w.now.After(w.lease.Acquired) {
+				next.lease.Holder = m.identity
+				yield("another client names "+m.identity+" as the holder", next)
+			}
+		}
 		next.lease.Holder = ""
 		yield("another client removes the holder", next)
+		next.lease.Duration = released
+		yield("another client removes the holder and sets 1 s", next)
 		next.lease.Missing = true
 		if !w.p[0].creates() && !w.p[1].creates() {
 			yield("another client deletes the Lease", next)
@@ -98,9 +120,9 @@ func (w world) steps(with mutation, yield func(string, world)) {
 	}
 	for i := range w.p {
 		try := func(what string, change func(w *world, p *process) bool) {
-			next := w
+			next = w
 			if change(&next, &next.p[i]) {
-				yield(fmt.Sprintf("%c %s", 'A'+i, what), next)
+				yield(w.p[i].machine.identity+" "+what, next)
 			}
 		}
 		try("begins a run", func(w *world, p *process) bool {
@@ -111,6 +133,10 @@ func (w world) steps(with mutation, yield func(string, world)) {
 			p.machine.Drain()
 			return possible
 		})
+		try("changes its readiness", func(_ *world, p *process) bool {
+			p.machine.SetReady(p.machine.notReady)
+			return with == noMutation
+		})
 		try("is drained and stands by", func(_ *world, p *process) bool {
 			possible := p.machine.Drained()
 			p.machine.Resume()
@@ -119,9 +145,16 @@ func (w world) steps(with mutation, yield func(string, world)) {
 		try("receives the Lease from a watch", func(w *world, p *process) bool {
 			before := p.machine
 			p.machine.Received(w.now, w.lease)
-			if with == askRenews && p.machine.mine() && p.machine.record.Wanted != "" {
+			if with == askRenews && p.machine.Mine() && p.machine.record.Wanted != "" {
 				p.machine.holdsFrom = w.now
 			}
+			if with == trustsName && w.lease.Holder == p.machine.identity {
+				p.machine.acquired = w.lease.Acquired
+			}
+			if with == trustsDuration && w.lease.Holder == "" && w.lease.Duration == released {
+				p.machine.wait = 0
+			}
+			p.machine.watched = time.Time{} // it may always read
 			return p.machine != before
 		})
 		if w.p[i].machine.runs > 0 {
@@ -137,33 +170,35 @@ func (w world) steps(with mutation, yield func(string, world)) {
 			p.machine.Want(false)
 			return sent && p.call.request.Action == Ask
 		})
-		if w.p[i].abandoned.request.Action != None {
-			try("'s abandoned request arrives", func(w *world, p *process) bool {
-				w.serve(&p.abandoned, with)
-				p.abandoned = call{}
+		if c := w.p[i].earlier; c.ok {
+			try("receives an earlier response", func(w *world, p *process) bool {
+				p.machine.Answered(w.now, c.request, c.answer)
+				p.earlier = call{}
 				return true
 			})
+		} else if c.request.Action != None {
+			try("'s earlier request arrives", func(w *world, p *process) bool { w.serve(&p.earlier, with); return true })
 		}
 		switch c := w.p[i].call; {
 		case c.request.Action == None:
 		case !c.arrived:
 			try("'s request arrives", func(w *world, p *process) bool { w.serve(&p.call, with); return true })
 			try("gives up its request", func(_ *world, p *process) bool {
-				possible := p.abandoned.request.Action == None
-				p.abandoned, p.call = p.call, call{}
+				possible := p.earlier.request.Action == None
+				p.earlier, p.call = p.call, call{}
 				if w.divided() { // too many states
-					p.abandoned = call{}
+					p.earlier = call{}
 				}
-				p.machine.Failed()
+				p.machine.Failed(c.request)
 				return possible
 			})
 		case c.ok:
 			try("receives the response", func(w *world, p *process) bool {
-				p.machine.Answered(w.now, c.answer)
+				p.machine.Answered(w.now, c.request, c.answer)
 				if with == validFromAnswer && c.request.Action == Acquire {
 					p.machine.holdsFrom = w.now
 				}
-				if with == agreedFromAnswer && p.machine.agreedFrom.Equal(p.machine.sent) {
+				if with == agreedFromAnswer && p.machine.agreedFrom.Equal(c.request.Sent) {
 					p.machine.agreedFrom = w.now
 				}
 				p.call = call{}
@@ -173,9 +208,9 @@ func (w world) steps(with mutation, yield func(string, world)) {
 		default:
 			try("receives an error", func(_ *world, p *process) bool {
 				if c.ok { // the response is lost
-					p.machine.Failed()
+					p.machine.Failed(c.request)
 				} else {
-					p.machine.Refused()
+					p.machine.Refused(c.request)
 				}
 				p.call = call{}
 				return true
@@ -187,17 +222,23 @@ func (w world) steps(with mutation, yield func(string, world)) {
 // creates reports whether the process may create the Lease at any time, because it has never
 // received one. Such a process can work beside the holder of a deleted Lease.
 func (p *process) creates() bool {
-	return p.machine.record.Version == 0 || p.call.request.Record.Missing || p.abandoned.request.Record.Missing
+	return p.machine.record.Version == 0 || p.call.request.Record.Missing || p.earlier.request.Record.Missing
 }
 
 func (p *process) send(now time.Time, with mutation) bool {
 	m := &p.machine
+	if p.call.request.Action != None {
+		if with != noMutation { // for a shorter search
+			return false
+		}
+		p.earlier, p.call = p.call, call{}
+	}
 	runs := m.runs
 	if with == releaseEarly && m.draining {
 		m.runs = 0
 	}
 	if with == releaseOfOthers && m.draining && m.record.Holder != "" {
-		m.record.Holder = m.identity
+		m.record.Holder, m.acquired = m.identity, m.record.Acquired
 	}
 	layout := m.record.Layout
 	if with == layoutAtOnce {
@@ -206,6 +247,9 @@ func (p *process) send(now time.Time, with mutation) bool {
 	p.call.request, _ = m.Next(now)
 	m.record.Layout = layout
 	m.runs = runs
+	if m.notReady && !m.Mine() && p.call.request.Action > Read {
+		panic("a process that is not ready writes to a Lease that it does not hold")
+	}
 	return p.call.request.Action != None
 }
 
@@ -216,9 +260,10 @@ func (w *world) settle(with mutation) {
 		for p.machine.runs > 0 && !p.machine.Holds(w.now) && with != noDeadline && (with != releaseEarly || !p.machine.draining) {
 			p.machine.End()
 		}
-		r := p.abandoned.request
-		if r.Action == Read || with != noVersion && r.Record.Version != w.lease.Version {
-			p.abandoned = call{}
+		c := p.earlier
+		refused := !c.ok && c.request.Action != Read && with != noVersion && c.request.Record.Version != w.lease.Version
+		if refused || with != noMutation && (c.arrived || c.request.Action == Read) {
+			p.earlier = call{}
 		}
 	}
 }
@@ -247,7 +292,7 @@ func (w *world) divided() bool { return w.p[0].machine.layout != w.p[1].machine.
 // key identifies a world. Worlds with equal keys behave alike: ages of times are limited to
 // the longest duration that matters, and only the equality of versions and renewals counts.
 // Processes with the same layout can be exchanged.
-type key [3 + 20*processes]byte
+type key [4 + 26*processes]byte
 
 func (w *world) key() key {
 	a, b := w.ordered(0, 1), w.ordered(1, 0)
@@ -297,39 +342,42 @@ func (w *world) ordered(order ...int) key {
 		}
 		put(number(r.Holder) | number(r.Wanted)<<2 | renewal(r.Renewed)<<4)
 		put(byte(slices.Index([]string{"", Changing, w.p[0].machine.layout, w.p[1].machine.layout}, r.Layout)))
+		flag(r.State == NotReady, r.Duration == released, r.Released(),
+			r.Acquired.Equal(w.p[order[0]].machine.acquired), r.Acquired.Equal(w.p[order[1]].machine.acquired))
 	}
 	record(w.lease)
 	flag(w.lease.Missing)
 	for _, i := range order {
 		p := &w.p[i]
 		m := &p.machine
-		waits := m.wait > 0 && !m.mine()
+		waits := m.wait > 0 && !m.Mine()
 		record(m.record)
-		flag(m.record.Version == w.lease.Version, m.record.Missing, m.mustRead, m.inFlight, m.draining, m.runs > 0, m.wrote, waits)
+		flag(m.record.Version == w.lease.Version, m.record.Missing, m.mustRead, m.notReady, m.draining, m.runs > 0, m.wrote, waits)
 		age(m.observed, waits, modelTimes.Duration)
-		age(m.read, m.mustRead || m.inFlight, modelTimes.Retry)
+		age(m.read, true, modelTimes.Retry)
+		put(byte(m.pending.Action))
+		age(m.written, m.pending.Action != None, modelTimes.Retry)
 		age(m.renewed, true, modelTimes.Deadline)
 		age(m.holdsFrom, true, modelTimes.Deadline)
 		if m.renewed.IsZero() {
 			put(0xff)
 		} else {
-			put(renewal(stamp(m.renewed)))
+			put(renewal(renewalStamp(m.renewed)))
 		}
-		for _, c := range []call{p.call, p.abandoned} {
+		for _, c := range []call{p.call, p.earlier} {
 			put(byte(c.request.Action))
-			flag(c.arrived, c.ok, c.request.Record.Version == w.lease.Version, c.answer.Version == w.lease.Version, c.answer.Missing)
+			flag(c.arrived, c.ok, c.request.Record.Version == w.lease.Version, c.answer.Version == w.lease.Version, c.answer.Missing,
+				c.request == m.pending, m.isNewest(c.request.Record))
+			age(c.request.Sent, m.layout != "", modelTimes.Deadline)
 			switch {
 			case c.ok:
 				record(c.answer)
 			case c.request.Action > Read && !c.arrived:
 				record(c.request.Record)
 			default:
-				put(0)
-				put(0)
+				at += 3
 			}
 		}
-		age(m.read, m.layout != "", modelTimes.Deadline)
-		age(m.sent, m.layout != "" && m.inFlight, modelTimes.Deadline)
 		age(m.agreedFrom, m.layout != "", modelTimes.Deadline)
 		age(m.layoutObserved, m.record.Layout == Changing, modelTimes.Duration)
 	}
@@ -339,15 +387,11 @@ func (w *world) ordered(order ...int) key {
 // check visits up to limit states. It returns their number, and the steps to the first state in
 // which two processes work.
 func check(with mutation, layouts [processes]string, limit int) (visited int, broken []string) {
-	start := world{now: epoch, lease: Record{Missing: true}}
-	for i := range start.p {
-		start.p[i].machine = New(string(rune('A'+i)), layouts[i], modelTimes)
-		start.p[i].machine.Answered(epoch, start.lease)
-	}
+	start := newWorld(layouts)
 	for a := &start.p[0]; with != noMutation && !a.machine.Holds(epoch); { // begin with a holder, for a shorter search
 		a.send(epoch, noMutation)
 		start.serve(&a.call, noMutation)
-		a.machine.Answered(epoch, a.call.answer)
+		a.machine.Answered(epoch, a.call.request, a.call.answer)
 		a.call = call{}
 		start.p[1].machine.Received(epoch, start.lease)
 	}
@@ -398,6 +442,31 @@ func TestMachine_neverLetsTwoWork(t *testing.T) {
 	}
 }
 
+// Random walks reach states that are too deep for the search. Each has one edit at most.
+func TestMachine_neverLetsTwoWorkInLongHistories(t *testing.T) {
+	all := append(differentLayouts, sameLayout)
+	for seed := range *states / 40 {
+		rng := rand.New(rand.NewPCG(uint64(seed), 0))
+		w, editAt := newWorld(all[seed%len(all)]), rng.IntN(200)
+		var history []string
+		for step := range 200 {
+			chosen, n := "", 0
+			w.steps(noMutation, func(what string, next world) {
+				if strings.HasPrefix(what, "another client") && step != editAt {
+					return
+				}
+				if n++; rng.IntN(n) == 0 {
+					chosen, w = what, next
+				}
+			})
+			history = append(history, chosen)
+			if w.settle(noMutation); w.workers(noMutation) > 1 {
+				t.Fatalf("seed %d: two work after:\n%s", seed, strings.Join(history, "\n"))
+			}
+		}
+	}
+}
+
 func TestMachine_needsEachRule(t *testing.T) {
 	for _, rule := range []struct {
 		without mutation
@@ -410,6 +479,8 @@ func TestMachine_needsEachRule(t *testing.T) {
 		{releaseOfOthers, sameLayout, "a process releases the Lease of another one"},
 		{noVersion, sameLayout, "the API server does not compare versions"},
 		{askRenews, sameLayout, "a request by another process counts as a renewal"},
+		{trustsName, sameLayout, "a process trusts its name in a record of another client"},
+		{trustsDuration, sameLayout, "an edit counts as a release"},
 		{layoutAtOnce, differentLayouts[0], "a new layout does not wait for processes with the old one"},
 		{agreedForEver, differentLayouts[0], "a layout is valid until the process receives another one"},
 		{agreedFromAnswer, differentLayouts[0], "the time of a layout counts from the response"},

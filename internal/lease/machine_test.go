@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"math"
 	"testing"
 	"time"
@@ -11,33 +12,44 @@ var times = Times{Duration: 15 * time.Second, Deadline: 10 * time.Second, Retry:
 // at returns a time of the tests, in seconds.
 func at(seconds float64) time.Time { return epoch.Add(time.Duration(seconds * float64(time.Second))) }
 
+// answer answers the pending write, or else the last read.
+func (m *Machine) answer(now time.Time, r Record) {
+	m.Answered(now, cmp.Or(m.pending, Request{Read, m.record, m.read}), r)
+}
+
+// nextWatched is Next for a machine that trusts its watch, and so does not poll.
+func (m *Machine) nextWatched(now time.Time) (Request, time.Time) {
+	m.watched = now.Add(time.Hour)
+	return m.Next(now)
+}
+
 // acquire lets m write itself into the Lease. The request is sent at one time, and answered at
 // another.
 func acquire(t *testing.T, m *Machine, sent, answered time.Time) Record {
 	t.Helper()
-	request, next := m.Next(sent)
+	request, next := m.nextWatched(sent)
 	if request.Action != Acquire {
 		t.Fatalf("got request %v, next %v", request, next)
 	}
 	request.Record.Missing = false
 	request.Record.Version++
-	m.Answered(answered, request.Record)
+	m.answer(answered, request.Record)
 	return request.Record
 }
 
 // holder returns a machine that has taken a new Lease at time 0.
 func holder(t *testing.T) (Machine, Record) {
 	m := New("a", "", times)
-	if request, _ := m.Next(at(0)); request.Action != Read {
+	if request, _ := m.nextWatched(at(0)); request.Action != Read {
 		t.Fatalf("begins with %v", request)
 	}
-	m.Answered(at(0), Record{Missing: true})
+	m.answer(at(0), Record{Missing: true})
 	return m, acquire(t, &m, at(0), at(0))
 }
 
 func TestMachine_countsFromTheTimeOfTheRequest(t *testing.T) {
 	m, _ := holder(t)
-	if _, next := m.Next(at(1)); next != at(5) {
+	if _, next := m.nextWatched(at(1)); next != at(5) {
 		t.Errorf("renews at %v", next)
 	}
 	acquire(t, &m, at(5), at(6.9))
@@ -48,8 +60,8 @@ func TestMachine_countsFromTheTimeOfTheRequest(t *testing.T) {
 
 func TestMachine_holdsAfterALostResponseIfTheWatchShowsTheRenewal(t *testing.T) {
 	m, _ := holder(t)
-	request, _ := m.Next(at(5))
-	m.Failed()
+	request, _ := m.nextWatched(at(5))
+	m.Failed(m.pending)
 	request.Record.Version++
 	m.Received(at(8), request.Record)
 	if m.Until() != at(15) {
@@ -60,8 +72,8 @@ func TestMachine_holdsAfterALostResponseIfTheWatchShowsTheRenewal(t *testing.T) 
 func TestMachine_countsTheTimeOfASuspendedComputer(t *testing.T) {
 	m := New("a", "", times)
 	now := time.Now() // with a monotonic reading
-	m.Next(now)
-	m.Answered(now, Record{Missing: true})
+	m.nextWatched(now)
+	m.answer(now, Record{Missing: true})
 	acquire(t, &m, now, now)
 	awake := now.Add(-time.Hour).Round(0).Add(2 * time.Hour) // without a monotonic reading
 	if m.Holds(awake) {
@@ -72,15 +84,15 @@ func TestMachine_countsTheTimeOfASuspendedComputer(t *testing.T) {
 func TestMachine_takesALeaseThatWasNotRenewed(t *testing.T) {
 	_, record := holder(t)
 	b := New("b", "", times)
-	b.Next(at(100))
-	b.Answered(at(100), record) // the renewal looks old, but clocks may differ
-	if request, next := b.Next(at(114)); request.Action != None || next != at(115) {
+	b.nextWatched(at(100))
+	b.answer(at(100), record) // the renewal looks old, but clocks may differ
+	if request, next := b.nextWatched(at(114)); request.Action != None || next != at(115) {
 		t.Errorf("got request %v, next %v", request, next)
 	}
 	annotated := record
 	annotated.Version++
 	b.Received(at(110), annotated)
-	if request, _ := b.Next(at(115)); request.Action != Acquire || request.Record.Version != annotated.Version || request.Record.Transitions != 1 {
+	if request, _ := b.nextWatched(at(115)); request.Action != Acquire || request.Record.Version != annotated.Version || request.Record.Transitions != 1 {
 		t.Errorf("got request %+v", request)
 	}
 }
@@ -88,19 +100,19 @@ func TestMachine_takesALeaseThatWasNotRenewed(t *testing.T) {
 func TestMachine_waitsForTheHolderOfADeletedLease(t *testing.T) {
 	a, record := holder(t)
 	b := New("b", "", times)
-	b.Next(at(1))
-	b.Answered(at(1), record)
+	b.nextWatched(at(1))
+	b.answer(at(1), record)
 	gone := record
 	gone.Missing, gone.Version = true, record.Version+1
 	b.Received(at(2), gone)
-	if request, next := b.Next(at(3)); request.Action != None || next != at(17) {
+	if request, next := b.nextWatched(at(3)); request.Action != None || next != at(17) {
 		t.Errorf("b: got request %v, next %v", request, next)
 	}
 	a.Received(at(3), gone)
 	if a.Holds(at(3)) {
 		t.Error("a holds a Lease that does not exist")
 	}
-	if request, _ := a.Next(at(3)); request.Action != Acquire || !request.Record.Missing {
+	if request, _ := a.nextWatched(at(3)); request.Action != Acquire || !request.Record.Missing {
 		t.Errorf("a does not create it again: %v", request)
 	}
 }
@@ -114,17 +126,19 @@ func TestMachine_waitsForTheHolderOfAnEditedLease(t *testing.T) {
 	}{
 		{"no holder", func(r *Record) { r.Holder = "" }, at(17)},
 		{"another holder", func(r *Record) { r.Holder = "c" }, at(17)},
+		{"this process", func(r *Record) { r.Holder = "b" }, at(17)},
+		{"like a release", func(r *Record) { r.Holder, r.Duration = "", time.Second }, at(17)},
 		{"short duration", func(r *Record) { r.Duration = time.Second }, at(17)},
 		{"long duration", func(r *Record) { r.Duration = time.Minute }, at(62)},
 	} {
 		b := New("b", "", times)
-		b.Next(at(1))
-		b.Answered(at(1), record)
+		b.nextWatched(at(1))
+		b.answer(at(1), record)
 		edited := record
 		edited.Version++
 		c.edit(&edited)
 		b.Received(at(2), edited)
-		if request, next := b.Next(at(4)); request.Action != None || next != c.free {
+		if request, next := b.nextWatched(at(4)); request.Action != None || next != c.free {
 			t.Errorf("%s: got request %v, next %v", c.name, request, next)
 		}
 	}
@@ -133,23 +147,23 @@ func TestMachine_waitsForTheHolderOfAnEditedLease(t *testing.T) {
 // The API server refuses a negative number of transitions.
 func TestMachine_takesALeaseWithTheHighestNumberOfTransitions(t *testing.T) {
 	m := New("a", "", times)
-	m.Next(at(0))
-	m.Answered(at(0), Record{Version: 1, Acquired: at(-60), Transitions: math.MaxInt32})
-	if request, _ := m.Next(at(0)); request.Action != Acquire || request.Record.Transitions < 0 {
+	m.nextWatched(at(0))
+	m.answer(at(0), Record{Version: 1, Acquired: at(-60), Transitions: math.MaxInt32})
+	if request, _ := m.nextWatched(at(0)); request.Action != Acquire || request.Record.Transitions < 0 {
 		t.Errorf("got request %+v", request)
 	}
 }
 
 func TestMachine_agreesAtOnceWhenTheLayoutBecomesItsOwn(t *testing.T) {
 	m := New("b", "4", times)
-	m.Next(at(0))
-	m.Answered(at(0), Record{Version: 1, Holder: "a", Duration: times.Duration})
+	m.nextWatched(at(0))
+	m.answer(at(0), Record{Version: 1, Holder: "a", Duration: times.Duration})
 	m.Received(at(1), Record{Version: 2, Holder: "a", Duration: times.Duration, Layout: "4"})
-	request, next := m.Next(at(1))
+	request, next := m.nextWatched(at(1))
 	if request.Action != Read {
 		t.Fatalf("got request %v, next %v", request, next)
 	}
-	m.Answered(at(1), m.Record())
+	m.answer(at(1), m.Record())
 	if !m.Agreed(at(1)) {
 		t.Error("it does not agree")
 	}
@@ -157,11 +171,11 @@ func TestMachine_agreesAtOnceWhenTheLayoutBecomesItsOwn(t *testing.T) {
 
 func TestMachine_readsTheLeaseAtOnceAfterAConflict(t *testing.T) {
 	m := New("a", "", times)
-	m.Next(at(0))
-	m.Answered(at(0), Record{Version: 1})
-	m.Next(at(1)) // sends a request to take the Lease, but another process is faster
-	m.Refused()
-	if request, next := m.Next(at(1)); request.Action != Read {
+	m.nextWatched(at(0))
+	m.answer(at(0), Record{Version: 1})
+	m.nextWatched(at(1)) // sends a request to take the Lease, but another process is faster
+	m.Refused(m.pending)
+	if request, next := m.nextWatched(at(1)); request.Action != Read {
 		t.Errorf("got request %v, next %v", request, next)
 	}
 }
@@ -169,13 +183,13 @@ func TestMachine_readsTheLeaseAtOnceAfterAConflict(t *testing.T) {
 func TestMachine_yieldsAFreeLease(t *testing.T) {
 	m := New("a", "", times)
 	m.SetDelay(15 * time.Second)
-	m.Next(at(0))
-	m.Answered(at(0), Record{Version: 1, Holder: ""})
-	if request, next := m.Next(at(1)); request.Action != None || next != at(15) {
+	m.nextWatched(at(0))
+	m.answer(at(0), Record{Version: 1, Holder: ""})
+	if request, next := m.nextWatched(at(1)); request.Action != None || next != at(15) {
 		t.Errorf("got request %v, next %v", request, next)
 	}
 	m.SetDelay(0)
-	if request, _ := m.Next(at(1)); request.Action != Acquire {
+	if request, _ := m.nextWatched(at(1)); request.Action != Acquire {
 		t.Errorf("got request %v", request)
 	}
 }
@@ -184,29 +198,29 @@ func TestMachine_leavesALeaseToTheProcessThatAskedForIt(t *testing.T) {
 	a, record := holder(t)
 	b, c := New("b", "", times), New("c", "", times)
 	for _, m := range []*Machine{&b, &c} {
-		m.Next(at(1))
-		m.Answered(at(1), record)
+		m.nextWatched(at(1))
+		m.answer(at(1), record)
 	}
 	b.Want(true)
-	request, _ := b.Next(at(2))
+	request, _ := b.nextWatched(at(2))
 	if request.Action != Ask || request.Record.Wanted != "b" || request.Record.Holder != "a" || request.Record.Renewed != record.Renewed {
 		t.Fatalf("got request %+v", request)
 	}
 	asked := request.Record
 	asked.Version++
-	b.Answered(at(2), asked)
+	b.answer(at(2), asked)
 	a.Received(at(2), asked)
 	if a.Until() != at(10) {
 		t.Errorf("the wish changes the deadline of a: %v", a.Until())
 	}
-	if refusal, _ := a.Next(at(5)); refusal.Action != Acquire || refusal.Record.Wanted != "" {
+	if refusal, _ := a.nextWatched(at(5)); refusal.Action != Acquire || refusal.Record.Wanted != "" {
 		t.Errorf("a renews with %+v", refusal)
 	}
-	a.Failed()
-	a.Next(at(5))
-	a.Answered(at(5), asked)
+	a.Failed(a.pending)
+	a.nextWatched(at(5))
+	a.answer(at(5), asked)
 	a.Drain()
-	request, _ = a.Next(at(5))
+	request, _ = a.nextWatched(at(5))
 	if request.Action != Release || request.Record.Wanted != "b" {
 		t.Fatalf("got request %+v", request)
 	}
@@ -214,10 +228,10 @@ func TestMachine_leavesALeaseToTheProcessThatAskedForIt(t *testing.T) {
 	released.Version++
 	b.Received(at(6), released)
 	c.Received(at(6), released)
-	if _, next := c.Next(at(6)); next != at(8) {
+	if _, next := c.nextWatched(at(6)); next != at(8) {
 		t.Errorf("c may take the Lease at %v", next)
 	}
-	if request, _ := b.Next(at(6)); request.Action != Acquire || request.Record.Wanted != "" {
+	if request, _ := b.nextWatched(at(6)); request.Action != Acquire || request.Record.Wanted != "" {
 		t.Errorf("got request %+v", request)
 	}
 }
@@ -233,7 +247,7 @@ func TestMachine_releasesAfterTheLastRun(t *testing.T) {
 	}
 	record = acquire(t, &m, at(5), at(5)) // a run keeps the Lease
 	m.End()
-	request, _ := m.Next(at(6))
+	request, _ := m.nextWatched(at(6))
 	if request.Action != Release || request.Record.Holder != "" || request.Record.Version != record.Version {
 		t.Fatalf("got request %+v", request)
 	}
@@ -241,7 +255,7 @@ func TestMachine_releasesAfterTheLastRun(t *testing.T) {
 		t.Error("Holds must end with the request, and draining with the response")
 	}
 	request.Record.Version++
-	m.Answered(at(6), request.Record)
+	m.answer(at(6), request.Record)
 	if !m.Drained() {
 		t.Error("not drained")
 	}
@@ -265,20 +279,20 @@ func TestTimes_checkRejectsInvalidTimes(t *testing.T) {
 
 func TestMachine_ignoresAResponseOlderThanTheWatch(t *testing.T) {
 	m := New("a", "2", times)
-	m.Next(at(0))
+	m.nextWatched(at(0))
 	held := Record{Version: 5, Holder: "b", Duration: times.Duration, Layout: "2", Renewed: at(0), Acquired: at(0)}
-	m.Answered(at(0), held)
-	if request, _ := m.Next(at(5)); request.Action != Read {
+	m.answer(at(0), held)
+	if request, _ := m.nextWatched(at(5)); request.Action != Read {
 		t.Fatalf("got %v; want a read, which renews the agreement", request)
 	}
 	released := held
 	released.Version, released.Holder, released.Duration = 6, "", time.Second
 	m.Received(at(5), released)
-	m.Answered(at(5), held) // sent before b released the Lease
-	if request, next := m.Next(at(5)); request.Action != Acquire {
+	m.Answered(at(5), Request{Read, held, at(5)}, held) // sent before b released the Lease
+	if request, next := m.nextWatched(at(5)); request.Action != Acquire {
 		t.Errorf("got %v, next %v; want to take the Lease", request, next)
 	}
-	m.Answered(at(6), Record{Version: 3, Holder: "c", Duration: times.Duration, Layout: "2", Renewed: at(6), Acquired: at(6)})
+	m.answer(at(6), Record{Version: 3, Holder: "c", Duration: times.Duration, Layout: "2", Renewed: at(6), Acquired: at(6)})
 	if m.Record().Holder != "c" {
 		t.Errorf("the response of a restored server is ignored: %v", m.Record())
 	}
