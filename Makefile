@@ -3,6 +3,8 @@
 GO       ?= go
 FUZZTIME ?= 20s
 SOAK     ?= 10m
+SEEDS    ?= 10000
+SEED     ?= 0
 PACKAGES ?= work
 # Modules of the workspace (go.work). The pattern "work" names the packages of all of them, and
 # "./..." only those of the root module.
@@ -13,7 +15,7 @@ MODULES  := bench cluster conformance dash/browser lessons/exercises
 BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
-.PHONY: help test race check fmt vet staticcheck tidy vuln cross fuzz soak bench bench-quick bench-go bench-replicas images build release install demo cluster conformance browser suites suites-quick
+.PHONY: help test simulate race check fmt vet staticcheck tidy vuln cross fuzz soak bench bench-quick bench-go bench-replicas images build release install demo cluster conformance browser suites suites-quick
 
 help: ## what each target does
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
@@ -57,7 +59,11 @@ fuzz: ## each fuzz target for FUZZTIME (default 20s)
 		done; \
 	done
 
-soak: ## random history, random faults, for SOAK (default 10m); prints seeds and figures
+simulate: ## whole controllers with random features, histories and faults: SEEDS=10000, or SEED=42 for one
+	$(GO) test -c -o bin/simulation.test ./telemetry/internal/simulation
+	@bin/simulation.test -seeds $(SEEDS) -seed $(SEED)
+
+soak: ## informers under random faults of the protocol, for SOAK (default 10m); prints seeds and figures
 	$(GO) test ./internal/soak -count=1 -v -timeout 0 -args -last $(SOAK)
 
 cluster: ## tests of the cluster module: a real control plane, built when it is first needed

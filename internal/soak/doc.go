@@ -1,5 +1,5 @@
 // Package soak is a test. It changes objects on an API server at random, with random faults, and
-// compares informers, handlers and a worker pool with a model.
+// compares informers and their handlers with a model. telemetry/internal/simulation tests controllers.
 //
 //	make soak SOAK=10m
 //	go test ./internal/soak -v -args -seed 42 -episodes 1
@@ -11,7 +11,5 @@
 //   - Each store has the objects that the server has.
 //   - The events of each handler lead to the content of its store.
 //   - No handler got an older version of an object, unless the server was restored.
-//   - Each key ran successfully after its last change.
-//   - No two runs of one key overlapped.
 //   - No goroutine is left.
 package soak

@@ -2,7 +2,6 @@ package soak
 
 import (
 	"context"
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -14,22 +13,18 @@ import (
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // episode runs one random history and checks the final state.
 func episode(t *testing.T, seed uint64) report {
 	w := newWorld(t, seed)
 	followers := newFollowers(t, w, seed)
-	pool, queue, work := newPool(t, followers[0], seed)
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	for _, f := range followers {
 		running.Go(func() { _ = f.informer.Run(ctx) })
 	}
-	running.Go(func() { _ = pool.Run(ctx) })
 	for n := range *changes {
 		w.change(n)
 		if w.rng.IntN(12) == 0 {
@@ -48,9 +43,8 @@ func episode(t *testing.T, seed uint64) report {
 	w.settle()
 	time.Sleep(2 * time.Hour)
 	synctest.Wait()
-	result := check(t, w, followers, work)
+	result := check(t, w, followers)
 	cancel()
-	queue.ShutDown()
 	running.Wait()
 	return result
 }
@@ -91,18 +85,8 @@ func shortTimes(noStreaming bool) watch.ReflectorOptions {
 	}
 }
 
-// newPool returns workers for the keys of a follower.
-func newPool(t *testing.T, f *follower, seed uint64) (*worker.Pool[key.Key], *workqueue.Queue[key.Key], *runs) {
-	queue := workqueue.New(workqueue.Options[key.Key]{})
-	if _, err := f.informer.Handle(func(e informer.Event) { queue.Add(e.Key) }, informer.HandlerOptions{Name: "enqueue"}); err != nil {
-		t.Fatal(err)
-	}
-	work := &runs{follower: f, rng: rand.New(rand.NewPCG(seed, 7)), running: map[key.Key]bool{}, seen: map[key.Key]string{}}
-	return worker.New(queue, work.run, worker.Options[key.Key]{Workers: 4}), queue, work
-}
-
-// check compares stores, handlers and runs with the model.
-func check(t *testing.T, w *world, followers []*follower, work *runs) report {
+// check compares stores and handlers with the model.
+func check(t *testing.T, w *world, followers []*follower) report {
 	result := report{changes: *changes, faults: w.faults, met: w.server.FaultsMet()}
 	for _, f := range followers {
 		checkStore(t, w, f)
@@ -111,22 +95,6 @@ func check(t *testing.T, w *world, followers []*follower, work *runs) report {
 		}
 		result.count(f.informer.Status().Reflector.Counts)
 	}
-	work.mu.Lock()
-	defer work.mu.Unlock()
-	for k, seen := range work.seen {
-		if want := w.truth[k].n; seen != want {
-			t.Errorf("%s: the last successful run saw change %q; the last change is %q", k, seen, want)
-		}
-	}
-	for k, o := range w.truth {
-		if _, ok := work.seen[k]; !ok {
-			t.Errorf("%s was never run; it is at change %s", k, o.n)
-		}
-	}
-	for _, problem := range work.problems {
-		t.Errorf("run: %s", problem)
-	}
-	result.runs, result.failures = work.count, work.failures
 	return result
 }
 

@@ -1,22 +1,15 @@
 package soak
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/key"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
 )
 
 // follower is an informer with its selection and handlers.
@@ -91,62 +84,4 @@ func (f *fold) check(e informer.Event) {
 
 func (f *fold) problem(format string, arguments ...any) {
 	f.problems = append(f.problems, fmt.Sprintf(format, arguments...))
-}
-
-// runs has the function of a worker pool, which sleeps and fails at random, and records its runs.
-type runs struct {
-	follower *follower
-
-	mu       sync.Mutex
-	rng      *rand.Rand
-	running  map[key.Key]bool
-	seen     map[key.Key]string // the change that the last successful run read
-	count    int
-	failures int
-	problems []string
-}
-
-func (r *runs) run(_ context.Context, k key.Key) (worker.Result, error) {
-	pause, fail := r.enter(k)
-	time.Sleep(pause)
-	n, err := r.read(k)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.running[k] = false
-	switch {
-	case err != nil:
-		r.problems = append(r.problems, err.Error())
-	case fail == 1:
-		panic("random failure")
-	case fail == 2:
-		r.failures++
-		return worker.Result{}, errors.New("random failure")
-	default:
-		r.seen[k] = n
-	}
-	return worker.Result{}, nil
-}
-
-func (r *runs) enter(k key.Key) (pause time.Duration, fail int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.running[k] {
-		r.problems = append(r.problems, fmt.Sprintf("two runs of %s at once", k))
-	}
-	r.running[k] = true
-	r.count++
-	return time.Duration(r.rng.IntN(200)) * time.Millisecond, r.rng.IntN(8)
-}
-
-// read decodes the newest version, as a controller does.
-func (r *runs) read(k key.Key) (string, error) {
-	raw, ok := r.follower.informer.Store().Get(k)
-	if !ok {
-		return "", nil
-	}
-	m, err := kube.As[corev1.ConfigMap](raw)
-	if err != nil {
-		return "", err
-	}
-	return m.Data["n"], nil
 }

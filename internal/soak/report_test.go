@@ -17,8 +17,6 @@ type report struct {
 	met      int            // faulty requests
 	counts   watch.Counts
 	events   int // events that handlers received
-	runs     int
-	failures int // runs that failed on purpose
 }
 
 func (r *report) add(other report) {
@@ -32,8 +30,6 @@ func (r *report) add(other report) {
 	r.met += other.met
 	r.changes += other.changes
 	r.events += other.events
-	r.runs += other.runs
-	r.failures += other.failures
 	r.count(other.counts)
 }
 
@@ -49,7 +45,6 @@ func (r *report) count(c watch.Counts) {
 	r.counts.Timeouts += c.Timeouts
 }
 
-// String returns the report in the form of docs/reliability.md.
 func (r report) String() string {
 	var b strings.Builder
 	total := 0
@@ -57,7 +52,7 @@ func (r report) String() string {
 		total += n
 	}
 	fmt.Fprintf(&b, "%d episodes, %d changes, %d events on watches, %d items in lists\n", r.episodes, r.changes, r.counts.Events, r.counts.Items)
-	fmt.Fprintf(&b, "%d events delivered to handlers, %d runs (%d failed on purpose)\n", r.events, r.runs, r.failures)
+	fmt.Fprintf(&b, "%d events delivered to handlers\n", r.events)
 	fmt.Fprintf(&b, "%d watches, %d lists and pages, %d relists, %d timeouts, %d bad objects, %d contradictions\n",
 		r.counts.Watches, r.counts.Lists, r.counts.Relists, r.counts.Timeouts, r.counts.BadObjects, r.counts.Contradictions)
 	fmt.Fprintf(&b, "%d requests met a fault; %d faults were injected:", r.met, total)

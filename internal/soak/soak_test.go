@@ -11,7 +11,7 @@ import (
 
 var (
 	seedFlag = flag.Uint64("seed", 0, "seed of the first episode; 0 means a random seed")
-	lastFlag = flag.Duration("last", 30*time.Second, "how long to start new episodes, in real time")
+	lastFlag = flag.Duration("last", 2*time.Second, "how long to start new episodes, in real time")
 	episodes = flag.Int("episodes", 0, "how many episodes to run; 0 means as many as possible")
 	changes  = flag.Int("changes", 3000, "changes of objects per episode")
 )

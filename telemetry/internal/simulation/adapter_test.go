@@ -1,0 +1,240 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/dash"
+	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/telemetry/metrics"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// controller is the subject of the test.
+type controller struct {
+	*hark.Controller[corev1.ConfigMap]
+	registry *prometheus.Registry
+}
+
+func newController(r *replica, config *rest.Config) (*controller, error) {
+	client, err := kube.New(config, kube.Options{})
+	if err != nil {
+		return nil, err
+	}
+	o := hark.Options[corev1.ConfigMap]{
+		Namespaces: r.Namespaces, MaxPending: r.MaxPending,
+		LabelSelector: selector(r, parents), Watches: watches(r), Resync: r.Resync,
+		Workers: r.Workers, DrainTimeout: r.DrainTimeout, Backoff: workqueue.Backoff{Base: maxBackoff / 8, Max: maxBackoff},
+		Compact: r.Compact, ReadOnly: r.ReadOnly, Logger: slog.New(logHandler{replica: r}),
+		Reconcile: func(ctx context.Context, c *hark.Cache, k key.Key, object *corev1.ConfigMap) (hark.Result, error) {
+			parent, presence := describe(c, k, object)
+			return hark.Result{}, r.reconcile(ctx, cache{c}, parent, presence)
+		},
+	}
+	if f := filters[corev1.ConfigMap](r, parents); f != nil {
+		o.Filter = f[0]
+	}
+	if r.Indexes && r.Mapping != "" {
+		o.Indexes = []hark.Index{targetIndex[corev1.ConfigMap](parents), targetIndex[corev1.Secret](inputs)}
+	}
+	registry := prometheus.NewRegistry()
+	if r.Shards > 0 {
+		o.Replicas, err = kube.NewReplicas(client, kube.ReplicasOptions{Namespace: "default", Name: "simulation",
+			Identity: r.name, Shards: r.Shards, ByNamespace: r.ByNamespace, RetryPeriod: r.RetryPeriod, Logger: o.Logger})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if r.Dashboard {
+		o.Observers = append(o.Observers, dash.New(dash.Options{}))
+	}
+	if r.HookTime > 0 {
+		o.Observers = append(o.Observers, slowObserver(r.HookTime))
+	}
+	if r.Metrics {
+		m := metrics.New()
+		registry.MustRegister(m)
+		o.Observers = append(o.Observers, m)
+	}
+	return &controller{hark.New(client, o), registry}, nil
+}
+
+// slowObserver takes this time in each hook.
+type slowObserver time.Duration
+
+func (o slowObserver) Attach(observe.Controller) observe.Hooks {
+	pause := func() { time.Sleep(time.Duration(o)) }
+	return observe.Hooks{
+		Filtered: func(key.Key) { pause() },
+		Started:  func(ctx context.Context, _ *observe.Reconcile) context.Context { pause(); return ctx },
+		Ended:    func(context.Context, *observe.Reconcile) { pause() },
+	}
+}
+
+func describe(c *hark.Cache, k key.Key, object *corev1.ConfigMap) (parent state, presence string) {
+	if object != nil {
+		return stateOf(parents, object), present
+	}
+	last, why := hark.LastState[corev1.ConfigMap](c)
+	parent.id = id{parents, k.Namespace, k.Name}
+	if last != nil {
+		parent = stateOf(parents, last)
+	}
+	switch why {
+	case hark.Deleted:
+		return parent, deleted
+	case hark.Unselected:
+		return parent, unselected
+	}
+	return parent, notFound
+}
+
+func watches(r *replica) (all []hark.Watch) {
+	if r.Owns {
+		w := hark.Owns(filters[corev1.ServiceAccount](r, children)...)
+		w.LabelSelector = selector(r, children)
+		all = append(all, w)
+	}
+	if r.Mapping == "" {
+		return all
+	}
+	w := hark.Watches(func(c *hark.Cache, input *corev1.Secret) (keys []key.Key, err error) {
+		mapped, err := r.mapInput(cache{c}, stateOf(inputs, input))
+		for _, parent := range mapped {
+			keys = append(keys, keyOf(parent.id))
+		}
+		return keys, err
+	}, filters[corev1.Secret](r, inputs)...)
+	w.LabelSelector = selector(r, inputs)
+	if r.SplitWatch {
+		w.Namespaces = r.Namespaces[:1]
+		all = append(all, w)
+		w.Namespaces = r.Namespaces[1:]
+	}
+	return append(all, w)
+}
+
+func selector(r *replica, kind string) string {
+	if slices.Contains(r.Selectors, kind) {
+		return "excluded=false"
+	}
+	return ""
+}
+
+func filters[T any](r *replica, kind string) []func(old, new *T) bool {
+	if !slices.Contains(r.Filters, kind) {
+		return nil
+	}
+	return []func(old, new *T) bool{func(old, new *T) bool { return r.passesFilter(stateOf(kind, old), stateOf(kind, new)) }}
+}
+
+func targetIndex[T any](kind string) hark.Index {
+	return hark.IndexField("target", func(object *T) []string { return []string{stateOf(kind, object).target} })
+}
+
+func keyOf(i id) key.Key { return key.Key{Namespace: i.namespace, Name: i.name} }
+
+func permanent(err error) error { return hark.Permanent(err) }
+
+func isUnfinished(err error) bool { return errors.Is(err, hark.ErrUnfinished) }
+
+func (c *controller) enqueue(i id) bool { return c.Enqueue(keyOf(i), 0) == nil }
+
+func (c *controller) cache() cache { return cache{c.Cache()} }
+
+func (c *controller) status() figures {
+	s := c.Status()
+	f := figures{succeeded: int(s.Counts.Succeeded), failed: int(s.Counts.Failures), panicked: int(s.Counts.Panics),
+		parked: s.Parked, running: len(s.Running), queued: s.Queue.Queued}
+	for _, informer := range s.Informers {
+		f.objects += informer.Objects
+	}
+	for _, lease := range s.Replicas.Leases {
+		if lease.Working {
+			f.leases++
+		}
+	}
+	return f
+}
+
+func (c *controller) metrics() (figures, error) {
+	families, err := c.registry.Gather()
+	sums := map[string]int{}
+	for _, family := range families {
+		for _, m := range family.GetMetric() {
+			name := family.GetName()
+			for _, label := range m.GetLabel() {
+				if label.GetName() == "result" {
+					name += " " + label.GetValue()
+				}
+			}
+			sums[name] += int(m.GetCounter().GetValue() + m.GetGauge().GetValue())
+		}
+	}
+	return figures{
+		succeeded: sums["controller_runtime_reconcile_total success"],
+		failed:    sums["controller_runtime_reconcile_errors_total"],
+		panicked:  sums["controller_runtime_reconcile_panics_total"],
+		parked:    sums["hark_parked_keys"],
+		running:   sums["controller_runtime_active_workers"],
+		queued:    sums["workqueue_depth"],
+		objects:   sums["hark_informer_objects"],
+		leases:    sums["leader_election_master_status"],
+	}, err
+}
+
+// cache reads objects as states.
+type cache struct{ *hark.Cache }
+
+func (c cache) controlledBy(parent state) ([]state, error) {
+	return c.list(children, hark.ControlledBy(&metav1.ObjectMeta{Namespace: parent.namespace, Name: parent.name, UID: parent.uid}))
+}
+
+func (c cache) targeting(kind string, target id, indexed bool) ([]state, error) {
+	match := hark.MatchingLabels(map[string]string{"target": target.name})
+	if indexed {
+		match = hark.MatchingField("target", target.name)
+	}
+	return c.list(kind, hark.InNamespace(target.namespace), match)
+}
+
+func (c cache) input(namespace, name string) ([]state, error) {
+	object, err := hark.Get[corev1.Secret](c.Cache, key.Key{Namespace: namespace, Name: name})
+	switch {
+	case apierrors.IsNotFound(err), errors.Is(err, hark.ErrOutsideSelection):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	return []state{stateOf(inputs, object)}, nil
+}
+
+func (c cache) list(kind string, options ...hark.ListOption) ([]state, error) {
+	switch kind {
+	case parents:
+		return listAs[corev1.ConfigMap](c, kind, options)
+	case children:
+		return listAs[corev1.ServiceAccount](c, kind, options)
+	}
+	return listAs[corev1.Secret](c, kind, options)
+}
+
+func listAs[T any](c cache, kind string, options []hark.ListOption) (states []state, err error) {
+	objects, err := hark.List[T](c.Cache, options...)
+	for _, object := range objects {
+		states = append(states, stateOf(kind, object))
+	}
+	return states, err
+}

@@ -1,0 +1,139 @@
+package simulation
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// The controller reconciles parents. They own children, and inputs are mapped to them.
+const (
+	parents  = "configmaps"
+	children = "serviceaccounts"
+	inputs   = "secrets"
+)
+
+// The ways to map inputs to parents.
+const (
+	byTarget = "target" // an input names its parent
+	byLookup = "lookup" // a parent names its input, and the mapping searches the cache
+)
+
+var namespaces = []string{"default", "kube-public", "kube-system"}
+
+// combination has the features of one seed. The fields are exported so that fmt prints their units.
+type combination struct {
+	Names      int      // of each kind in each namespace
+	Namespaces []string // that are watched; nil means all
+	Selectors  []string // kinds with a label selector
+	Filters    []string // kinds with a filter
+
+	Owns, Observe  bool
+	Mapping        string // "", byTarget or byLookup
+	SplitWatch     bool   // inputs have one Watch for each namespace
+	FailingMapping bool
+	MappingTime    time.Duration // of each call of a mapping or filter
+	Indexes        bool
+	MaxPending     int
+
+	Compact, ReadOnly, NoStreaming bool
+	Dashboard, Metrics             bool
+	HookTime                       time.Duration // of each call of a further observer; 0 means none
+
+	Workers       int
+	Resync        time.Duration
+	ReconcileTime time.Duration // at most
+	LongReconcile time.Duration // of a single reconcile
+	Failures      bool          // reconciles fail, panic and park their keys
+	DrainTimeout  time.Duration
+
+	Replicas    int // at the start
+	Shards      int // 0 means no Leases, and one process at a time
+	ByNamespace bool
+	RetryPeriod time.Duration
+}
+
+type random struct{ *rand.Rand }
+
+func newRandom(seed, stream uint64) random { return random{rand.New(rand.NewPCG(seed, stream))} }
+
+func (r random) oneIn(n int) bool { return r.IntN(n) == 0 }
+
+func pick[T any](r random, values ...T) T { return values[r.IntN(len(values))] }
+
+// subset keeps one in n of the values.
+func subset[T any](r random, n int, values ...T) []T {
+	return slices.DeleteFunc(slices.Clone(values), func(T) bool { return !r.oneIn(n) })
+}
+
+func drawCombination(r random) combination {
+	c := combination{
+		Names:         pick(r, 1, 2, 4),
+		Namespaces:    pick(r, nil, nil, namespaces[:1], namespaces[:2]),
+		Selectors:     subset(r, 3, parents, children, inputs),
+		Filters:       subset(r, 3, parents, children, inputs),
+		Owns:          r.oneIn(2),
+		Mapping:       pick(r, "", byTarget, byTarget, byLookup),
+		MappingTime:   pick(r, 0, 10*time.Millisecond, 200*time.Millisecond),
+		Indexes:       r.oneIn(2),
+		MaxPending:    pick(r, 0, 0, 1, 3),
+		Compact:       r.oneIn(4),
+		ReadOnly:      r.oneIn(2),
+		NoStreaming:   r.oneIn(3),
+		Dashboard:     r.oneIn(4),
+		Metrics:       r.oneIn(2),
+		HookTime:      pick(r, 0, 0, time.Millisecond, 200*time.Millisecond),
+		Workers:       pick(r, 1, 2, 4),
+		Resync:        pick(r, 0, 0, 0, 0, 30*time.Second),
+		ReconcileTime: pick(r, 0, 20*time.Millisecond, time.Second),
+		Failures:      r.oneIn(2),
+		DrainTimeout:  pick(r, time.Second, 30*time.Second, 30*time.Second),
+		Replicas:      1,
+		Shards:        pick(r, 0, 0, 0, 1, 1, 1, 2, 4),
+	}
+	c.Observe = c.Owns && r.oneIn(2)
+	c.SplitWatch = c.Mapping != "" && len(c.Namespaces) > 1 && r.oneIn(2)
+	c.FailingMapping = c.Mapping != "" && r.oneIn(4)
+	if r.oneIn(20) {
+		c.LongReconcile = 80 * time.Second
+	}
+	if c.Shards > 0 {
+		c.Replicas = pick(r, 1, 1, 2, 2, 2, 3, 4)
+		c.ByNamespace = c.Shards > 1 && r.oneIn(4)
+		c.RetryPeriod = pick(r, 2*time.Second, 3300*time.Millisecond, 3300*time.Millisecond) // renewals take much of the CPU
+	}
+	return c
+}
+
+// kinds returns the kinds that the controller watches.
+func (c *combination) kinds() []string {
+	kinds := []string{parents}
+	if c.Owns {
+		kinds = append(kinds, children)
+	}
+	if c.Mapping != "" {
+		kinds = append(kinds, inputs)
+	}
+	return kinds
+}
+
+// selects reports whether a state belongs into the controller's cache.
+func (c *combination) selects(s state) bool {
+	return s.exists() && (c.Namespaces == nil || slices.Contains(c.Namespaces, s.namespace)) &&
+		(!s.excluded || !slices.Contains(c.Selectors, s.kind))
+}
+
+// reads reports whether a reconcile of parent reads a state.
+func (c *combination) reads(parent, s state) bool {
+	switch {
+	case !c.selects(s) || s.namespace != parent.namespace:
+		return false
+	case s.kind == parents:
+		return s.name == parent.name
+	case s.kind == children:
+		return s.owner == parent.uid
+	case c.Mapping == byLookup:
+		return s.name == parent.target
+	}
+	return s.target == parent.name
+}

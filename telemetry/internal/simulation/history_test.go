@@ -1,0 +1,228 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/gocampus/hark/harktest"
+)
+
+type id struct{ kind, namespace, name string }
+
+func (i id) String() string { return i.kind + "/" + i.namespace + "/" + i.name }
+
+// content is the part of an object that filters look at.
+type content struct {
+	uid    types.UID
+	value  bool      // a or b
+	target string    // the name of a related object
+	owner  types.UID // of a child
+}
+
+// state is one version of an object.
+type state struct {
+	id
+	content
+	serial   int  // the number of its write, from 1
+	excluded bool // label selectors do not match
+	deleted  bool
+}
+
+func (s state) exists() bool { return s.serial > 0 && !s.deleted }
+
+func (s state) String() string { return fmt.Sprintf("%v#%d", s.id, s.serial) }
+
+func (s state) object() harktest.Object {
+	meta := metav1.ObjectMeta{Namespace: s.namespace, Name: s.name, Labels: map[string]string{
+		"serial": strconv.Itoa(s.serial), "target": s.target,
+		"value": strconv.FormatBool(s.value), "excluded": strconv.FormatBool(s.excluded),
+	}}
+	if s.owner != "" {
+		meta.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: s.target, UID: s.owner, Controller: new(true)}}
+	}
+	switch s.kind {
+	case parents:
+		return &corev1.ConfigMap{ObjectMeta: meta}
+	case children:
+		return &corev1.ServiceAccount{ObjectMeta: meta}
+	}
+	return &corev1.Secret{ObjectMeta: meta}
+}
+
+func stateOf(kind string, object any) state {
+	o := object.(metav1.Object)
+	labels := o.GetLabels()
+	s := state{id: id{kind, o.GetNamespace(), o.GetName()}, excluded: labels["excluded"] == "true"}
+	s.uid, s.value, s.target = o.GetUID(), labels["value"] == "true", labels["target"]
+	s.serial, _ = strconv.Atoi(labels["serial"]) // the checker rejects 0
+	if owner := metav1.GetControllerOf(o); owner != nil {
+		s.owner = owner.UID
+	}
+	return s
+}
+
+// write is a state that the server has stored.
+type write struct {
+	state
+	at time.Duration
+}
+
+// How the controller presents a parent to a reconcile.
+const (
+	present    = "present"
+	deleted    = "deleted"
+	unselected = "unselected"
+	notFound   = "not found"
+)
+
+// The outcomes of a reconcile.
+const (
+	running     = "running"
+	succeeded   = "succeeded"
+	parked      = "parked"
+	failed      = "failed"
+	panicked    = "panicked"
+	interrupted = "interrupted"
+)
+
+// reconcile is one call of the user's function.
+type reconcile struct {
+	replica  string
+	at       time.Duration
+	presence string
+	parent   state   // the last state after a removal; only the id for notFound
+	related  []state // children and inputs
+	outcome  string
+}
+
+// handled reports whether the reconcile needs no retry.
+func (r *reconcile) handled() bool { return r.outcome == succeeded || r.outcome == parked }
+
+func (r *reconcile) String() string {
+	return fmt.Sprintf("%s at %v: %v %s, with %v, %s", r.replica, r.at, r.parent, r.presence, r.related, r.outcome)
+}
+
+// The kinds of incidents.
+const (
+	joined     = "joined"
+	stopped    = "stopped"
+	killed     = "killed"
+	warned     = "warned of unfinished deletions"
+	watchFault = "watch fault"
+	linkFault  = "link fault" // requests for Leases suffer too
+)
+
+// incident is something that has happened to the replicas.
+type incident struct {
+	kind     string
+	from, to time.Duration
+}
+
+// forever is longer than any simulation.
+const forever = 24 * time.Hour
+
+// history has the server, and records all that happens. Its methods need mu.
+type history struct {
+	combination
+	t      *testing.T
+	server *harktest.Server
+	start  time.Time
+
+	mu         sync.Mutex
+	serial     int
+	ids        []id // in the order of their first writes
+	writes     map[id][]write
+	reconciles map[id][]*reconcile // in the order of their starts
+	floors     map[[2]id]int       // by parent and object: the newest serial that was handled
+	incidents  []*incident
+	lastCall   time.Duration // of any function of the user
+	calm       bool          // the user's functions do not fail any more
+	log        []func() string
+	violations violations
+}
+
+func (h *history) locked(f func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	f()
+}
+
+func (h *history) now() time.Duration { return time.Since(h.start) }
+
+// logf adds a line to the history. It is formatted only if the seed fails.
+func (h *history) logf(format string, args ...any) {
+	at := h.now()
+	h.log = append(h.log, func() string { return fmt.Sprintf("%8.3f ", at.Seconds()) + fmt.Sprintf(format, args...) })
+}
+
+func (h *history) addIncident(kind string, length time.Duration, detail string) *incident {
+	h.logf("%s: %s", kind, detail)
+	i := &incident{kind, h.now(), h.now() + length}
+	h.incidents = append(h.incidents, i)
+	return i
+}
+
+// happened reports whether an incident of one of the kinds overlaps a time span.
+func (h *history) happened(from, to time.Duration, kinds ...string) bool {
+	return slices.ContainsFunc(h.incidents, func(i *incident) bool {
+		return i.from <= to && i.to >= from && slices.Contains(kinds, i.kind)
+	})
+}
+
+func (h *history) newest(i id) state {
+	if writes := h.writes[i]; len(writes) > 0 {
+		return writes[len(writes)-1].state
+	}
+	return state{id: i}
+}
+
+// current returns the existing objects that match.
+func (h *history) current(matches func(state) bool) (states []state) {
+	for _, i := range h.ids {
+		if s := h.newest(i); s.exists() && matches(s) {
+			states = append(states, s)
+		}
+	}
+	return states
+}
+
+func (h *history) selectedParents() []state {
+	return h.current(func(s state) bool { return s.kind == parents && h.selects(s) })
+}
+
+// store creates, updates or deletes an object, and returns the server's response. All writes go
+// through it, so h.writes is the server's history.
+func (h *history) store(s state) harktest.Object {
+	h.serial++
+	s.serial = h.serial
+	object, ctx := s.object(), context.Background()
+	var verb string
+	var err error
+	switch {
+	case s.deleted:
+		verb, err = "delete", h.server.Delete(ctx, object)
+	case h.newest(s.id).exists():
+		verb, err = "update", h.server.Update(ctx, object)
+	default:
+		verb, err = "create", h.server.Create(ctx, object)
+		s.uid = object.GetUID()
+	}
+	if err != nil {
+		h.t.Errorf("%s %v: %v", verb, s, err)
+	}
+	if h.writes[s.id] == nil {
+		h.ids = append(h.ids, s.id)
+	}
+	h.writes[s.id] = append(h.writes[s.id], write{s, h.now()})
+	h.logf("%s %v uid=%.8s value=%t target=%s owner=%.8s excluded=%t", verb, s, s.uid, s.value, s.target, s.owner, s.excluded)
+	return object
+}

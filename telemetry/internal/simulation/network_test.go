@@ -1,0 +1,153 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"path"
+	"strings"
+	"sync"
+	"time"
+)
+
+// The faults of a link. The last two affect one kind.
+const (
+	refused   = "refused"   // requests fail at once
+	silent    = "silent"    // requests get no response
+	slow      = "slow"      // requests take slowDelay
+	lagging   = "lagging"   // each read of a response takes lagDelay
+	forbidden = "forbidden" // requests get 403
+
+	slowDelay = 2500 * time.Millisecond
+	lagDelay  = 700 * time.Millisecond
+)
+
+var errCutOff = errors.New("the replica is cut off")
+
+// link is the connection of one replica to the server. The kind "" means all requests.
+type link struct {
+	mu     sync.Mutex
+	faults map[[2]string]time.Time // the ends, by fault and kind
+	open   map[*body]time.Time     // the responses, and until when they are frozen
+}
+
+func newLink() *link { return &link{faults: map[[2]string]time.Time{}, open: map[*body]time.Time{}} }
+
+func (l *link) inject(fault, kind string, length time.Duration) {
+	l.mu.Lock()
+	l.faults[[2]string{fault, kind}] = time.Now().Add(length)
+	l.mu.Unlock()
+	switch fault {
+	case refused, forbidden:
+		l.cut(kind)
+	case silent:
+		l.freeze(kind, length)
+	}
+}
+
+// remaining returns how long a fault will last.
+func (l *link) remaining(fault, kind string) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return max(0, time.Until(l.faults[[2]string{fault, kind}]))
+}
+
+func (l *link) isCutOff() bool { return l.remaining(refused, "")+l.remaining(silent, "") > 0 }
+
+// cut breaks the open responses.
+func (l *link) cut(kind string) { l.eachOpen(kind, func(b *body) { b.cancel() }) }
+
+// freeze holds back the data of the open responses. New requests work.
+func (l *link) freeze(kind string, length time.Duration) {
+	l.eachOpen(kind, func(b *body) { l.open[b] = time.Now().Add(length) })
+}
+
+func (l *link) eachOpen(kind string, f func(*body)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for b := range l.open {
+		if kind == "" || b.kind == kind {
+			f(b)
+		}
+	}
+}
+
+func (l *link) wrap(next http.RoundTripper) http.RoundTripper { return transport{l, next} }
+
+type transport struct {
+	*link
+	next http.RoundTripper
+}
+
+// WrappedRoundTripper lets the client close its idle connections.
+func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	kind, delay := path.Base(r.URL.Path), t.remaining(silent, "")
+	if t.remaining(slow, "") > 0 {
+		delay += slowDelay
+	}
+	switch err := sleep(r.Context(), delay); {
+	case err != nil:
+		return nil, err
+	case t.isCutOff():
+		return nil, errCutOff
+	case t.remaining(forbidden, kind) > 0:
+		const status = `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Forbidden","message":"forbidden","code":403}`
+		return &http.Response{StatusCode: http.StatusForbidden, Request: r,
+			Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(status))}, nil
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	b := &body{link: t.link, kind: kind, cancel: cancel, sleep: func(d time.Duration) error { return sleep(ctx, d) }}
+	t.mu.Lock()
+	t.open[b] = time.Time{}
+	t.mu.Unlock()
+	context.AfterFunc(ctx, func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.open, b)
+	})
+	response, err := t.next.RoundTrip(r.WithContext(ctx))
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	b.source, response.Body = response.Body, b
+	return response, nil
+}
+
+// body is the body of a response.
+type body struct {
+	link   *link
+	kind   string
+	source io.ReadCloser
+	cancel func()
+	sleep  func(time.Duration) error // fails after cancel
+}
+
+func (b *body) Read(p []byte) (int, error) {
+	n, err := b.source.Read(p)
+	b.link.mu.Lock()
+	delay := time.Until(b.link.open[b])
+	b.link.mu.Unlock()
+	if b.sleep(max(delay, min(lagDelay, b.link.remaining(lagging, b.kind)))) != nil {
+		return 0, io.ErrUnexpectedEOF
+	}
+	return n, err
+}
+
+func (b *body) Close() error {
+	b.cancel()
+	return b.source.Close()
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	if d > 0 {
+		select {
+		case <-time.After(d):
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,228 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+)
+
+// replica is one process, with the functions that a user gives to the controller.
+type replica struct {
+	*history
+	name       string
+	link       *link
+	controller *controller
+	cancel     func()
+	done       chan struct{} // closed when Run has returned
+
+	// history.mu guards these fields.
+	random    random
+	calls     int
+	stopping  *incident
+	hasWarned bool // of unfinished deletions, while it was stopping
+	dead      bool // nothing that it does counts any more
+}
+
+var errDrawn = errors.New("a drawn failure")
+
+func (r *replica) run(ctx context.Context) {
+	defer close(r.done)
+	err := r.controller.Run(ctx)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.dead:
+	case r.stopping == nil:
+		r.violations.add("wrong result of Run", "%s returned %v without a stop", r.name, err)
+	default:
+		r.logf("%s: Run returned %v", r.name, err)
+		r.stopping.to = r.now()
+		if r.calls > 0 { // a stop before the sync is an error
+			r.checkStop(r.name, r.stopping, err, r.hasWarned, isUnfinished(err))
+		}
+	}
+}
+
+func (r *replica) stop() {
+	r.locked(func() { r.stopping = r.addIncident(stopped, forever, r.name) })
+	r.cancel()
+}
+
+func (r *replica) kill() {
+	r.locked(func() {
+		r.dead = true
+		r.addIncident(killed, 0, r.name)
+		for _, all := range r.reconciles {
+			for _, call := range all {
+				if call.replica == r.name && call.outcome == running {
+					call.outcome = interrupted
+				}
+			}
+		}
+	})
+	r.link.inject(refused, "", forever)
+	r.cancel()
+}
+
+// reconcile reads all that is mapped to a parent, takes some time, and ends as drawn.
+func (r *replica) reconcile(ctx context.Context, c cache, parent state, presence string) error {
+	call := &reconcile{replica: r.name, at: r.now(), parent: parent, presence: presence, outcome: running}
+	outcome, before, after := r.begin(call)
+	_ = sleep(ctx, before) // the second sleep returns the error
+	var related []state
+	var readErr error
+	if presence == present {
+		related, readErr = r.readRelated(c, parent)
+	}
+	var err error
+	if r.Observe && presence == present && !slices.ContainsFunc(related, isManaged) {
+		if related, err = r.createChild(ctx, c, parent, related); err != nil {
+			outcome = failed
+		}
+	}
+	if err = sleep(ctx, after); err != nil {
+		outcome = interrupted
+	}
+	r.locked(func() {
+		if r.dead {
+			return
+		}
+		call.related, call.outcome, r.lastCall = related, outcome, r.now()
+		if readErr != nil {
+			r.violations.add("read failed", "%v: %v", call, readErr)
+		}
+		r.checkEnd(call)
+	})
+	switch outcome {
+	case failed:
+		return errDrawn
+	case parked:
+		return permanent(errDrawn)
+	case panicked:
+		panic(errDrawn)
+	}
+	return err
+}
+
+// begin records a reconcile. It draws the outcome, and the pauses before and after the reads.
+func (r *replica) begin(call *reconcile) (outcome string, before, after time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	outcome = succeeded
+	if r.dead {
+		return outcome, 0, 0
+	}
+	r.logf("    %v", call)
+	r.checkStart(call)
+	r.reconciles[call.parent.id] = append(r.reconciles[call.parent.id], call)
+	r.lastCall = r.now()
+	if r.Failures && !r.calm && r.random.oneIn(4) {
+		outcome = pick(r.random, failed, failed, failed, panicked, parked)
+	}
+	before, after = pick(r.random, 0, r.ReconcileTime/4), pick(r.random, r.ReconcileTime/4, r.ReconcileTime*3/4)
+	if r.calls++; r.calls == 5 && r.name == "r1" && !r.calm {
+		after += r.LongReconcile
+	}
+	return outcome, before, after
+}
+
+func (r *replica) readRelated(c cache, parent state) ([]state, error) {
+	var owned, mapped []state
+	var ownedErr, mappedErr error
+	if r.Owns {
+		owned, ownedErr = c.controlledBy(parent)
+	}
+	switch r.Mapping {
+	case byTarget:
+		mapped, mappedErr = c.targeting(inputs, parent.id, r.Indexes)
+	case byLookup:
+		mapped, mappedErr = c.input(parent.namespace, parent.target)
+	}
+	return append(owned, mapped...), errors.Join(ownedErr, mappedErr)
+}
+
+// isManaged reports whether a reconcile has created the object.
+func isManaged(s state) bool { return strings.HasPrefix(s.name, "managed-") }
+
+// createChild creates a child with a new name, observes it, and appends it to related.
+func (r *replica) createChild(ctx context.Context, c cache, parent state, related []state) ([]state, error) {
+	var response any
+	r.locked(func() {
+		if r.dead || ctx.Err() != nil || r.link.isCutOff() {
+			return
+		}
+		if others := r.current(func(s state) bool { return isManaged(s) && s.owner == parent.uid }); others != nil {
+			r.violations.add("child created twice", "%s at %v does not see %v", r.name, r.now(), others)
+		}
+		response = r.store(state{
+			id:      id{children, parent.namespace, fmt.Sprint("managed-", r.serial+1)},
+			content: content{target: parent.name, owner: parent.uid},
+		})
+	})
+	if response == nil {
+		return related, errCutOff
+	}
+	return append(related, stateOf(children, response)), c.Observe(response)
+}
+
+func (r *replica) passesFilter(old, new state) bool {
+	time.Sleep(r.MappingTime)
+	r.locked(func() { r.lastCall = r.now() })
+	return old.content != new.content
+}
+
+// mapInput returns the parents of an input.
+func (r *replica) mapInput(c cache, input state) ([]state, error) {
+	time.Sleep(r.MappingTime)
+	outcome := succeeded
+	r.locked(func() {
+		r.lastCall = r.now()
+		if r.FailingMapping && !r.calm && r.random.oneIn(6) {
+			outcome = pick(r.random, failed, panicked)
+			r.logf("%s: the mapping of %v %s", r.name, input, outcome)
+		}
+	})
+	switch {
+	case outcome == failed:
+		return nil, errDrawn
+	case outcome == panicked:
+		panic(errDrawn)
+	case r.Mapping == byLookup:
+		return c.targeting(parents, input.id, r.Indexes)
+	}
+	return []state{{id: id{parents, input.namespace, input.target}}}, nil
+}
+
+// logHandler adds the log of a replica to the history.
+type logHandler struct {
+	*replica
+	attrs []slog.Attr
+}
+
+func (l logHandler) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelInfo }
+
+func (l logHandler) WithGroup(string) slog.Handler { return l }
+
+func (l logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return logHandler{l.replica, slices.Concat(l.attrs, attrs)}
+}
+
+func (l logHandler) Handle(_ context.Context, record slog.Record) error {
+	attrs := slices.AppendSeq(slices.Clone(l.attrs), record.Attrs)
+	attrs = slices.DeleteFunc(attrs, func(a slog.Attr) bool { return a.Key == "stack" || a.Key == "controller" })
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.dead {
+		return nil
+	}
+	l.logf("%s logs: %s %v", l.name, record.Message, attrs)
+	if record.Level >= slog.LevelWarn && strings.Contains(record.Message, "deletions were not reconciled") {
+		l.addIncident(warned, 0, l.name)
+		l.hasWarned = l.stopping != nil
+	}
+	return nil
+}

@@ -1,0 +1,482 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+
+	"github.com/gocampus/hark/harktest"
+)
+
+// scenario draws the changes and faults of one seed. Only one goroutine uses it.
+type scenario struct {
+	*history
+	random    random
+	all, live []*replica
+}
+
+type action func(*scenario)
+
+var (
+	changes = []action{
+		(*scenario).change, (*scenario).burst, (*scenario).changeAndRevert, (*scenario).createAndDelete,
+		(*scenario).recreate, (*scenario).leaveSelection, (*scenario).deleteParents, (*scenario).enqueue,
+		(*scenario).flicker,
+	}
+	rollouts = []action{(*scenario).scaleUp, (*scenario).stopOne, (*scenario).replaceOne}
+	faults   = []action{
+		(*scenario).cutWatches, (*scenario).expireWatches, (*scenario).skipObservedWrite, (*scenario).disturbKind,
+		(*scenario).slowServer, (*scenario).cutOffOne, (*scenario).handOverToStale, (*scenario).killOne,
+	}
+)
+
+// simulate runs one seed in a synctest bubble. It calls report before it waits for the replicas.
+func simulate(t *testing.T, seed uint64, report func(*history)) {
+	r := newRandom(seed, 0)
+	c := drawCombination(r)
+	s := &scenario{random: r, history: &history{
+		combination: c, t: t, start: time.Now(),
+		server: harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: c.NoStreaming, RequestLimit: 1}),
+		writes: map[id][]write{}, reconciles: map[id][]*reconcile{}, floors: map[[2]id]int{}, violations: violations{},
+	}}
+	for range 4 * c.Names {
+		s.edit(s.drawID(), flip)
+	}
+	for range c.Replicas {
+		s.startReplica(newLink())
+	}
+	time.Sleep(pick(r, 0, time.Second, 5*time.Second))
+
+	// A seed has only some kinds of incidents, because one can repair or excuse the damage of another.
+	incidents := subset(r, 3, rollouts...)
+	if !r.oneIn(3) {
+		incidents = append(incidents, subset(r, 3, faults...)...)
+	}
+	for range 1 + r.IntN(3) {
+		for range 2 + r.IntN(6) {
+			if len(incidents) > 0 && r.oneIn(4) {
+				pick(r, incidents...)(s)
+			} else {
+				pick(r, changes...)(s)
+			}
+			time.Sleep(pick(r, 0, time.Millisecond, 100*time.Millisecond, 2*time.Second))
+		}
+		if s.rest(); s.hasFailed() {
+			break
+		}
+	}
+	if c.Shards > 0 && !s.hasFailed() && r.oneIn(3) {
+		s.outage()
+	}
+	s.stopAll()
+	s.locked(func() { report(s.history) })
+	for _, r := range s.all {
+		r.cancel()
+	}
+	time.Sleep(time.Minute) // synctest reports the goroutines that are left after it
+}
+
+func (s *scenario) hasFailed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.violations) > 0
+}
+
+// Changes.
+
+func flip(s *state)    { s.value = !s.value }
+func exclude(s *state) { s.excluded = !s.excluded }
+func remove(s *state)  { s.deleted = true }
+func touch(*state)     {} // filters ignore it
+
+func (s *scenario) drawName() string { return fmt.Sprint("n", s.random.IntN(s.Names)) }
+
+func (s *scenario) drawID() id {
+	return id{pick(s.random, s.kinds()...), namespaces[pick(s.random, 0, 0, 0, 0, 1, 1, 2)], s.drawName()}
+}
+
+// edit writes an object once for each change, with short pauses. It creates a missing object.
+func (s *scenario) edit(i id, changes ...func(*state)) {
+	for n, change := range changes {
+		if n > 0 {
+			time.Sleep(pick(s.random, 0, time.Millisecond, 30*time.Millisecond, 300*time.Millisecond))
+		}
+		s.locked(func() {
+			next := s.newest(i)
+			existed := next.exists()
+			if !existed {
+				next = state{id: i, content: content{target: s.drawName()}}
+			}
+			change(&next)
+			if i.kind == children {
+				next.owner = s.newest(id{parents, i.namespace, next.target}).uid
+			}
+			if existed || !next.deleted {
+				s.store(next)
+			}
+		})
+	}
+}
+
+func (s *scenario) change() {
+	retarget := func(o *state) { o.target = s.drawName() }
+	s.edit(s.drawID(), pick(s.random, flip, flip, touch, retarget, exclude, remove))
+}
+
+func (s *scenario) burst() {
+	for range 5 + s.random.IntN(15) {
+		s.change()
+		time.Sleep(pick(s.random, 0, 0, 5*time.Millisecond))
+	}
+}
+
+func (s *scenario) changeAndRevert() { s.edit(s.drawID(), flip, flip) }
+func (s *scenario) createAndDelete() { s.edit(s.drawID(), touch, remove) }
+func (s *scenario) recreate()        { s.edit(s.drawID(), remove, touch) }
+func (s *scenario) leaveSelection() {
+	s.edit(s.drawID(), exclude, pick(s.random, exclude, flip, remove))
+}
+
+// flicker shows a short-lived state to a reconcile while the handler is busy with another object.
+func (s *scenario) flicker() {
+	i := s.drawID()
+	s.edit(id{i.kind, i.namespace, "other"}, touch)
+	time.Sleep(time.Millisecond)
+	undo, parent := flip, id{parents, i.namespace, i.name}
+	s.edit(i, func(o *state) {
+		if !o.exists() {
+			undo = remove
+		}
+		if i.kind != parents {
+			parent.name = o.target
+		}
+		flip(o)
+	})
+	time.Sleep(time.Millisecond)
+	for _, r := range s.live {
+		s.enqueueAt(r, parent)
+	}
+	time.Sleep(6 * time.Millisecond)
+	s.edit(i, undo)
+}
+
+func (s *scenario) editAll(matches func(state) bool, change func(*state)) {
+	var states []state
+	s.locked(func() { states = s.current(matches) })
+	for _, o := range states {
+		s.edit(o.id, change)
+	}
+}
+
+func (s *scenario) deleteParents() {
+	s.editAll(func(o state) bool { return o.kind == parents && !s.random.oneIn(3) }, remove)
+}
+
+func (s *scenario) enqueue() {
+	s.enqueueAt(pick(s.random, s.live...), id{parents, namespaces[0], s.drawName()})
+}
+
+func (s *scenario) enqueueAt(r *replica, i id) {
+	accepted := r.controller.enqueue(i)
+	s.locked(func() { s.logf("%s: Enqueue of %v, accepted: %t", r.name, i, accepted) })
+}
+
+// Replicas.
+
+func (s *scenario) startReplica(l *link) *replica {
+	ctx, cancel := context.WithCancel(context.Background())
+	r := &replica{history: s.history, name: fmt.Sprint("r", len(s.all)+1), link: l,
+		cancel: cancel, done: make(chan struct{}), random: newRandom(s.random.Uint64(), 1)}
+	config := s.server.Config()
+	config.Wrap(l.wrap)
+	var err error
+	if r.controller, err = newController(r, config); err != nil {
+		s.t.Fatal(err)
+	}
+	s.all, s.live = append(s.all, r), append(s.live, r)
+	go r.run(ctx)
+	return r
+}
+
+func (s *scenario) join(l *link) {
+	r := s.startReplica(l)
+	s.locked(func() { s.addIncident(joined, 0, r.name) })
+}
+
+// end stops or kills a replica. It replaces the last one.
+func (s *scenario) end(r *replica, how func(*replica)) {
+	s.live = slices.DeleteFunc(s.live, func(other *replica) bool { return other == r })
+	how(r)
+	if s.Shards == 0 {
+		s.waitFor(r)
+	}
+	if len(s.live) == 0 {
+		s.join(newLink())
+	}
+}
+
+func (s *scenario) waitFor(r *replica) {
+	select {
+	case <-r.done:
+	case <-time.After(patience):
+		s.locked(func() { s.violations.add("Run does not return", "%s", r.name) })
+	}
+}
+
+func (s *scenario) stopAll() {
+	for _, r := range s.live {
+		r.stop()
+	}
+	s.live = nil
+	for _, r := range s.all {
+		s.waitFor(r)
+	}
+}
+
+func (s *scenario) scaleUp() {
+	if s.Shards > 0 && len(s.live) < 4 {
+		s.join(newLink())
+	}
+}
+
+func (s *scenario) stopOne() { s.end(pick(s.random, s.live...), (*replica).stop) }
+func (s *scenario) killOne() { s.end(pick(s.random, s.live...), (*replica).kill) }
+
+// replaceOne replaces the oldest replica while it has work.
+func (s *scenario) replaceOne() {
+	pick(s.random, s.deleteParents, s.burst)()
+	time.Sleep(time.Millisecond)
+	s.scaleUp()
+	time.Sleep(pick(s.random, 0, 500*time.Millisecond))
+	s.end(s.live[0], (*replica).stop)
+}
+
+// Faults.
+
+func (s *scenario) drawLength() time.Duration {
+	return pick[time.Duration](s.random, 1, 6, 25) * time.Second
+}
+
+func (s *scenario) recordFault(kind string, length time.Duration, format string, args ...any) {
+	s.locked(func() { s.addIncident(kind, length, fmt.Sprintf(format, args...)+" for "+length.String()) })
+}
+
+func (s *scenario) inject(r *replica, fault, kind string, length time.Duration) {
+	if kind == "" {
+		s.recordFault(linkFault, length, "%s is %s", r.name, fault)
+	} else {
+		s.recordFault(watchFault, length, "%s of %s are %s", kind, r.name, fault)
+	}
+	r.link.inject(fault, kind, length)
+}
+
+func (s *scenario) freeze(r *replica, kind string, length time.Duration) {
+	s.recordFault(watchFault, length, "%s of %s are frozen", kind, r.name)
+	r.link.freeze(kind, length)
+}
+
+func (s *scenario) cutWatches() {
+	s.recordFault(linkFault, 0, "all watches end")
+	pick(s.random, s.server.CloseWatches, func() { s.server.Restart(harktest.RestartOptions{}) })()
+}
+
+// inGap makes changes that no watch of a kind delivers. The watches then get 410.
+func (s *scenario) inGap(kind string, change func()) {
+	for _, r := range s.live {
+		s.freeze(r, kind, 3*time.Second)
+	}
+	change()
+	s.recordFault(watchFault, 0, "the server compacts, and %s are cut", kind)
+	s.server.Compact()
+	for _, r := range s.live {
+		r.link.cut(kind)
+	}
+}
+
+func (s *scenario) expireWatches() { s.inGap(pick(s.random, s.kinds()...), s.burst) }
+
+// skipObservedWrite deletes a child that the controller knows only from Observe.
+func (s *scenario) skipObservedWrite() {
+	s.inGap(children, func() {
+		parent := id{parents, namespaces[0], s.drawName()}
+		s.edit(parent, remove, touch)
+		time.Sleep(2 * time.Second)
+		s.editAll(func(o state) bool { return isManaged(o) && o.owner == s.newest(parent).uid }, remove)
+	})
+}
+
+func (s *scenario) disturbKind() {
+	r, kind := pick(s.random, s.live...), pick(s.random, s.kinds()...)
+	if s.random.oneIn(3) {
+		s.freeze(r, kind, s.drawLength())
+	} else {
+		s.inject(r, pick(s.random, lagging, forbidden), kind, s.drawLength())
+	}
+}
+
+func (s *scenario) slowServer() {
+	length := s.drawLength()
+	for _, r := range s.live {
+		s.inject(r, slow, "", length)
+	}
+}
+
+func (s *scenario) cutOffOne() {
+	s.inject(pick(s.random, s.live...), pick(s.random, refused, silent), "", s.drawLength())
+}
+
+// handOverToStale stops a replica when another one has just missed changes.
+func (s *scenario) handOverToStale() {
+	r, length := pick(s.random, s.live...), s.drawLength()
+	s.deleteParents()
+	time.Sleep(time.Second)
+	if s.random.oneIn(2) {
+		s.inject(r, refused, "", length)
+	} else {
+		s.freeze(r, pick(s.random, s.kinds()...), length+5*time.Second)
+	}
+	s.burst()
+	time.Sleep(length)
+	s.end(s.live[(slices.Index(s.live, r)+1)%len(s.live)], (*replica).stop)
+}
+
+// Checks that need time.
+
+const (
+	maxBackoff = time.Second // of failed reconciles
+	quietTime  = 2 * maxBackoff
+	patience   = 4 * time.Minute
+)
+
+// eventually repeats a check until it passes, and records what it still finds after patience.
+func (s *scenario) eventually(check func(violations)) {
+	s.locked(func() { s.calm = true })
+	defer s.locked(func() { s.calm = false })
+	var last violations // a resync may disturb a single check
+	for start := s.now(); s.now()-start < patience; {
+		time.Sleep(quietTime)
+		synctest.Wait()
+		found := violations{}
+		if check(found); len(found) == 0 {
+			return
+		}
+		if last == nil || found[restless] == "" || s.now()-start < patience/2 {
+			last = found
+		}
+	}
+	s.locked(func() {
+		maps.Copy(last, s.violations)
+		s.violations = last
+	})
+}
+
+const restless = "no rest"
+
+// rest waits until all faults and all work have ended, and checks the result.
+func (s *scenario) rest() {
+	time.Sleep(time.Second) // the last changes meet failures too
+	s.eventually(func(v violations) {
+		s.locked(func() {
+			if s.now()-s.lastCall < quietTime || s.happened(s.now(), forever, watchFault, linkFault, stopped) {
+				v.add(restless, "the last call was at %v", s.lastCall)
+			}
+		})
+		if len(v) > 0 {
+			return
+		}
+		s.locked(func() {
+			s.checkFinalStates(v)
+			s.checkRemovals(v)
+		})
+		s.checkReplicas(v)
+	})
+	s.locked(func() { s.logf("checked at rest") })
+}
+
+func (s *scenario) checkReplicas(v violations) {
+	leases, err := harktest.List[*coordinationv1.Lease](s.server, "")
+	if err != nil {
+		s.t.Error(err)
+	}
+	held, total := map[string]int{}, 0
+	for _, lease := range leases {
+		if holder := lease.Spec.HolderIdentity; holder != nil {
+			held[*holder]++
+		}
+	}
+	for _, r := range s.live {
+		total += held[r.name]
+		var cached []state
+		for _, kind := range s.kinds() {
+			states, err := r.controller.cache().list(kind)
+			if err != nil {
+				v.add("wrong cache", "%s: %v", r.name, err)
+			}
+			cached = append(cached, states...)
+		}
+		status := r.controller.status()
+		s.locked(func() {
+			s.checkCache(v, r.name, cached)
+			s.checkFigures(v, "status", r.name, status, held[r.name])
+		})
+	}
+	if total != s.Shards {
+		v.add("Lease without a live holder", "the holders are %v", held)
+	}
+	if !s.Metrics || len(v) > 0 { // metrics take much CPU
+		return
+	}
+	for _, r := range s.live {
+		metrics, err := r.controller.metrics()
+		if err != nil {
+			v.add("wrong metrics", "%s: %v", r.name, err)
+		}
+		s.locked(func() { s.checkFigures(v, "metrics", r.name, metrics, held[r.name]) })
+	}
+}
+
+// outage leaves one replica healthy for good, or makes the server slow. Work must go on.
+func (s *scenario) outage() {
+	const neverSynced = "never synced"
+	fault, kind := pick(s.random, refused, silent, forbidden, killed, neverSynced, slow), pick(s.random, s.kinds()...)
+	if fault == neverSynced {
+		s.stopAll()
+		l := newLink()
+		l.inject(forbidden, kind, forever)
+		s.recordFault(watchFault, forever, "%s of the next replica are forbidden", kind)
+		s.join(l)
+		time.Sleep(20 * time.Second)
+	}
+	if len(s.live) == 1 {
+		s.join(newLink())
+	}
+	for _, r := range slices.Clone(s.live[:len(s.live)-1]) {
+		switch fault {
+		case refused, silent, slow:
+			s.inject(r, fault, "", forever)
+		case forbidden:
+			s.inject(r, fault, kind, forever)
+		case killed:
+			s.end(r, (*replica).kill)
+		}
+	}
+	if fault == slow {
+		s.inject(s.live[len(s.live)-1], slow, "", forever)
+		time.Sleep(20 * time.Second) // longer than a Lease
+	}
+	s.edit(id{parents, namespaces[0], s.drawName()}, touch)
+	s.editAll(func(o state) bool { return !isManaged(o) }, flip)
+	s.eventually(func(v violations) {
+		found := violations{}
+		s.locked(func() { s.checkFinalStates(found) })
+		for _, example := range found {
+			v.add("work stopped ("+fault+")", "%s", example)
+		}
+	})
+}

@@ -1,0 +1,94 @@
+package simulation
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+)
+
+var (
+	seeds   = flag.Uint64("seeds", 300, "run the seeds from 1 to this number")
+	oneSeed = flag.Uint64("seed", 0, "run only this seed, up to 20 times")
+)
+
+// maxHistories is the number of failed seeds that print their history.
+const maxHistories = 3
+
+var results = struct {
+	sync.Mutex
+	ran, passed, printed int
+	seeds                map[string][]uint64 // by kind of violation
+}{seeds: map[string][]uint64{}}
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(800) // the live heap is small
+	code := m.Run()
+	for _, kind := range slices.Sorted(maps.Keys(results.seeds)) {
+		failed := slices.Sorted(slices.Values(results.seeds[kind]))
+		fmt.Printf("%5d seeds: %s, such as %v\n", len(failed), kind, failed[:min(len(failed), 8)])
+	}
+	if results.ran > 0 {
+		fmt.Printf("SIMULATE passed %d of %d\n", results.passed, results.ran)
+	}
+	os.Exit(code)
+}
+
+func TestController_keepsItsGuarantees(t *testing.T) {
+	if *oneSeed > 0 {
+		for n := 0; n < 20 && !t.Failed(); n++ {
+			runSeed(t, *oneSeed)
+		}
+		return
+	}
+	var next atomic.Uint64
+	var workers sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for seed := next.Add(1); seed <= *seeds; seed = next.Add(1) {
+				runSeed(t, seed)
+			}
+		})
+	}
+	workers.Wait()
+}
+
+func runSeed(t *testing.T, seed uint64) {
+	t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+		defer func() {
+			results.Lock()
+			defer results.Unlock()
+			if results.ran++; !t.Failed() {
+				results.passed++
+			}
+		}()
+		synctest.Test(t, func(t *testing.T) { simulate(t, seed, func(h *history) { report(t, seed, h) }) })
+	})
+}
+
+func report(t *testing.T, seed uint64, h *history) {
+	if len(h.violations) == 0 {
+		return
+	}
+	results.Lock()
+	defer results.Unlock()
+	lines := []string{fmt.Sprintf("make simulate SEED=%d", seed), fmt.Sprintf("%+v", h.combination)}
+	for _, kind := range slices.Sorted(maps.Keys(h.violations)) {
+		results.seeds[kind] = append(results.seeds[kind], seed)
+		lines = append(lines, "VIOLATION "+kind+": "+h.violations[kind])
+	}
+	if results.printed++; results.printed <= maxHistories {
+		for _, line := range h.log {
+			lines = append(lines, line())
+		}
+	}
+	t.Error(strings.Join(lines, "\n"))
+}
