@@ -1,275 +1,230 @@
 package hark
 
 import (
-	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
-	"iter"
 	"reflect"
 	"slices"
-	"sync/atomic"
-	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informers"
+	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
+)
+
+// These errors say that the cache does not know an answer. None of them means that an object is absent.
+var (
+	// ErrNotWatched: the controller does not watch the type.
+	ErrNotWatched = errors.New("the controller does not watch this type")
+	// ErrNotSynced: the first list of the type is not complete. It does not occur in Reconcile.
+	ErrNotSynced = errors.New("the cache is not synced yet")
+	// ErrOutsideSelection: the namespaces or selectors leave the object out, if it exists.
+	ErrOutsideSelection = controller.ErrOutsideSelection
 )
 
 // Cache has the objects of all kinds that a controller watches. Get and List read it
 // without a request. It is safe for concurrent use.
-//
-// Get and List leave out an object that cannot be decoded. In Reconcile the run then fails;
-// elsewhere the error is logged.
 type Cache struct {
-	kinds    []*cached // the controller's own kind is the first
-	ready    chan struct{}
-	readOnly bool
-	failed   func(error)
-	secrets  *secrets // of a run
+	kinds     []*cachedKind // the controller's own kind is the first
+	connected chan struct{} // closed when the kinds have their informers
+	readOnly  bool
+
+	// Of one reconcile, or of one call of a mapping.
+	secrets *controller.Secrets
+	absence observe.Absence
+	last    any // a *T, or nil
 }
 
-// cached is one kind that a controller watches.
-type cached struct {
-	Watch
-	watches []Watch // those of the kind that lead to runs
+// cachedKind is one Go type that a controller watches.
+type cachedKind struct {
+	goType  reflect.Type
+	gvk     schema.GroupVersionKind
+	watches []Watch
+	owned   bool // one of them is of Owns
 	indexes []Index
-	prefix  string // of the index names in the informer
-	gvk     schema.GroupVersionKind
-	search  atomic.Pointer[search] // nil before Run
 
-	// Set before Cache.ready is closed.
-	kind   kube.Kind
-	shared *informers.Shared
+	// Set before Cache.connected is closed.
+	kind      kube.Kind
+	informers []*informers.Shared // their selections may overlap
 }
 
-// search is the state of the search for a kind on the server.
-type search struct {
-	gvk     schema.GroupVersionKind
-	failure error     // nil if there is none
-	since   time.Time // when the failures began
-}
-
-// failed notes an error of finding the kind.
-func (k *cached) failed(err error) {
-	now := search{k.gvk, err, time.Now()}
-	if before := k.search.Load(); before != nil && before.failure != nil {
-		now.since = before.since
+func newCache[T any](controller string, o *Options[T]) *Cache {
+	own := watchOf[T]()
+	own.primary, own.LabelSelector, own.FieldSelector, own.GVK = true, o.LabelSelector, o.FieldSelector, o.GVK
+	if o.Filter != nil {
+		own.filter = allOf(o.Filter)
 	}
-	k.search.Store(&now)
+	c := &Cache{connected: make(chan struct{}), readOnly: o.ReadOnly}
+	for _, w := range append([]Watch{own}, o.Watches...) {
+		if w.goType == nil {
+			panic("hark: make a Watch with Owns or Watches")
+		}
+		if w.dropManagedFields = o.DropManagedFields; len(w.Namespaces) == 0 {
+			w.Namespaces = o.Namespaces
+		}
+		k, err := c.find(w.goType)
+		if err != nil {
+			k = &cachedKind{goType: w.goType, gvk: w.GVK}
+			c.kinds = append(c.kinds, k)
+		}
+		if k.gvk != w.GVK {
+			panic(fmt.Sprintf("hark: %s is watched with two GVKs: give each kind its own Go type", w.goType))
+		}
+		k.watches, k.owned = append(k.watches, w), k.owned || w.owns
+	}
+	for _, i := range o.Indexes {
+		k, err := c.find(i.goType)
+		if err != nil {
+			panic(err)
+		}
+		i.id = fmt.Sprintf("%q %s %q", controller, i.goType, i.name)
+		k.indexes = append(k.indexes, i)
+	}
+	return c
 }
 
-// find returns the kind with a Go type. It panics if the controller does not watch it.
-func (c *Cache) find(t reflect.Type) *cached {
+// find returns the kind with a Go type.
+func (c *Cache) find(t reflect.Type) (*cachedKind, error) {
 	for _, k := range c.kinds {
 		if k.goType == t {
-			return k
+			return k, nil
 		}
 	}
-	panic(fmt.Sprintf("hark: the controller does not watch %s: add hark.Watches[%s](nil) to Options.Watches", t, t))
+	return nil, fmt.Errorf("hark: %w: add hark.Watches[%s](nil) to Options.Watches", ErrNotWatched, t)
 }
 
-// store returns the objects of a kind, and false before Run has found all kinds.
-func (c *Cache) store(k *cached) (*informer.Store, bool) {
+// findSynced is like find, for a kind that can be read.
+func (c *Cache) findSynced(t reflect.Type) (*cachedKind, error) {
+	k, err := c.find(t)
+	if err == nil && (!isClosed(c.connected) || slices.ContainsFunc(k.informers, func(i *informers.Shared) bool { return !isClosed(i.Synced()) })) {
+		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
+	}
+	return k, err
+}
+
+func isClosed(c <-chan struct{}) bool {
 	select {
-	case <-c.ready:
-		return k.shared.Store(), true
+	case <-c:
+		return true
 	default:
-		return nil, false
+		return false
 	}
 }
 
-// Get returns one object, nil if it does not exist. T is a type that the controller watches.
-// The caller may modify the result unless Options.ReadOnly is set.
-func Get[T any](c *Cache, k key.Key) *T {
-	kind := c.find(reflect.TypeFor[T]())
-	objects, ok := c.store(kind)
-	if !ok {
-		return nil
+// scoped removes the namespace from a key of a cluster-scoped kind, as controller-runtime does.
+func (k *cachedKind) scoped(name key.Key) key.Key {
+	if !k.kind.Namespaced {
+		name.Namespace = ""
 	}
-	raw, ok := objects.Get(k)
-	if !ok {
-		return nil
+	return name
+}
+
+// queueKey returns a key of the controller's own kind for the queue. It keeps no object in memory.
+func (c *Cache) queueKey(k key.Key) controller.Key {
+	return controller.Key{Resource: c.kinds[0].kind.String(), Key: c.kinds[0].scoped(k).Clone()}
+}
+
+// newest returns the newest version of an object in any store, or nil.
+func (k *cachedKind) newest(name key.Key) (newest *watch.Object) {
+	for _, i := range k.informers {
+		if o, ok := i.Store().Get(name); ok && isNewer(o, newest) {
+			newest = o
+		}
 	}
-	object, err := decode[T](c, kind, raw)
+	return newest
+}
+
+func isNewer(o, than *watch.Object) bool {
+	return than == nil || (*wire.Object)(than).Version().Older((*wire.Object)(o).Version())
+}
+
+// Get returns one object. The caller may modify it unless Options.ReadOnly is set.
+//
+// If the object does not exist, apierrors.IsNotFound reports true for the error. Under a selector the
+// cache cannot know that, and the error wraps ErrOutsideSelection. Other errors wrap ErrNotWatched or
+// ErrNotSynced, or say that the object cannot be decoded.
+func Get[T any](c *Cache, k key.Key) (*T, error) {
+	kind, err := c.findSynced(reflect.TypeFor[T]())
 	if err != nil {
-		c.failed(err)
-		return nil
+		return nil, err
 	}
-	return object
+	k = kind.scoped(k)
+	if raw := kind.newest(k); raw != nil {
+		return decode[T](c, kind, raw)
+	}
+	if kind.kind.Namespaced && k.Namespace == "" {
+		return nil, fmt.Errorf("hark: get %s %s: the key has no namespace", kind.kind, k)
+	}
+	if slices.ContainsFunc(kind.informers, func(i *informers.Shared) bool { return i.Source.Covers(k) && !i.Source.SelectsByContent() }) {
+		return nil, apierrors.NewNotFound(kind.kind.GVR.GroupResource(), k.Name)
+	}
+	return nil, fmt.Errorf("hark: get %s %s: %w", kind.kind, k, ErrOutsideSelection)
 }
 
-// List iterates over the objects that match all options, in no particular order. T is a type
-// that the controller watches. The caller may modify the objects unless Options.ReadOnly is
-// set.
-func List[T any](c *Cache, options ...ListOption) iter.Seq[*T] {
-	kind := c.find(reflect.TypeFor[T]())
-	var q query
-	for _, option := range options {
-		option(&q)
-	}
-	return func(yield func(*T) bool) {
-		objects, ok := c.store(kind)
-		if !ok {
-			return
-		}
-		for raw := range q.candidates(kind, objects) {
-			if !q.matches(raw) {
-				continue
-			}
-			object, err := decode[T](c, kind, raw)
-			if err != nil {
-				c.failed(err)
-				continue
-			}
-			if !yield(object) {
-				return
-			}
-		}
-	}
-}
-
-func decode[T any](c *Cache, k *cached, raw *watch.Object) (*T, error) {
-	c.secrets.add(&k.kind, raw)
+func decode[T any](c *Cache, k *cachedKind, raw *watch.Object) (*T, error) {
+	c.secrets.Add(&k.kind, raw)
 	if c.readOnly {
 		return kube.View[T](k.kind, raw)
 	}
 	object := new(T)
-	return object, k.kind.Decode(raw, object)
-}
-
-// ListOption selects objects for List.
-type ListOption func(*query)
-
-type query struct {
-	namespace    string
-	owned        bool   // by owner
-	owner        string // UID
-	field, value string
-	selectors    []labels.Selector
-}
-
-// InNamespace selects the objects of a namespace; "" selects all.
-func InNamespace(namespace string) ListOption { return func(q *query) { q.namespace = namespace } }
-
-// MatchingLabels selects the objects that have all these labels; an empty set selects all.
-func MatchingLabels(set map[string]string) ListOption {
-	return MatchingLabelsSelector(labels.SelectorFromSet(set))
-}
-
-// MatchingLabelsSelector selects objects by a selector, such as a Deployment's: see
-// metav1.LabelSelectorAsSelector.
-func MatchingLabelsSelector(selector labels.Selector) ListOption {
-	return func(q *query) { q.selectors = append(q.selectors, selector) }
-}
-
-// ControlledBy selects the objects whose controlling owner is this one. It is fast for kinds
-// that the controller Owns.
-func ControlledBy(owner metav1.Object) ListOption {
-	return func(q *query) { q.owned, q.owner = true, string(owner.GetUID()) }
-}
-
-// MatchingField selects the objects that have a value in an index of
-// Options.Indexes.
-func MatchingField(index, value string) ListOption {
-	return func(q *query) { q.field, q.value = index, value }
-}
-
-// candidates returns the objects that the best index finds.
-func (q *query) candidates(k *cached, objects *informer.Store) iter.Seq[*watch.Object] {
-	switch {
-	case q.field != "":
-		if !slices.ContainsFunc(k.indexes, func(i Index) bool { return i.name == q.field }) {
-			panic(fmt.Sprintf("hark: %s has no index %q: add hark.IndexField to Options.Indexes", k.goType, q.field))
-		}
-		return func(yield func(*watch.Object) bool) {
-			for _, value := range []string{q.value, undecodable} {
-				for raw := range objects.Indexed(k.prefix+q.field, value) {
-					if !yield(raw) {
-						return
-					}
-				}
-			}
-		}
-	case q.owned && k.owns:
-		return objects.Indexed(ownerIndex, q.owner)
-	case q.namespace != "":
-		return objects.Indexed(informers.NamespaceIndex, q.namespace)
+	if err := k.kind.Decode(raw, object); err != nil {
+		return nil, err
 	}
-	return objects.All()
+	return object, nil
 }
 
-// ownerIndex is the name of the index of kinds that a controller Owns.
-const ownerIndex = "owner"
-
-func byOwner(dst []string, raw *watch.Object) ([]string, error) {
-	if uid := raw.OwnerUID(); uid != "" {
-		dst = append(dst, uid)
-	}
-	return dst, nil
+// decodeMetadata returns an object that has only its metadata, as far as that can be read.
+func decodeMetadata[T any](raw *watch.Object) *T {
+	metadata, _ := kube.As[metav1.PartialObjectMetadata](raw)
+	encoded, _ := json.Marshal(metadata)
+	object := new(T)
+	_ = json.Unmarshal(encoded, object)
+	return object
 }
 
-// matches reports whether an object matches the query. It does not decode the
-// object.
-func (q *query) matches(raw *watch.Object) bool {
-	if q.namespace != "" && raw.Key().Namespace != q.namespace || q.owned && (q.owner == "" || raw.OwnerUID() != q.owner) {
-		return false
-	}
-	return !slices.ContainsFunc(q.selectors, func(s labels.Selector) bool { return !s.Matches(objectLabels{raw}) })
-}
-
-// objectLabels are the labels of an object that is not decoded.
-type objectLabels struct{ *watch.Object }
-
-func (o objectLabels) Lookup(name string) (string, bool) { return o.Label(name) }
-
-func (o objectLabels) Has(name string) bool {
-	_, ok := o.Label(name)
-	return ok
-}
-
-func (o objectLabels) Get(name string) string {
-	value, _ := o.Label(name)
-	return value
-}
-
-// Observe adds the server's response to a create, update or patch to the cache, so that reads see
-// the write before the watch delivers it. It ignores a response that is older than the last event.
-// The object must be of a type that the controller watches. Observe returns an error if it cannot
-// be encoded.
+// Observe adds the server's response to a create, update, patch or apply to the cache, so that reads see
+// the write before the watch delivers it. It ignores a response that is older than the last event, or
+// outside of the selection.
+//
+// object is a pointer to a watched type, or to another type with the apiVersion and kind of one.
+// Otherwise the error wraps ErrNotWatched. Observe also fails for an object without a name or a
+// resourceVersion.
 func (c *Cache) Observe(object any) error {
-	t := reflect.TypeOf(object)
-	if t == nil || t.Kind() != reflect.Pointer {
-		return fmt.Errorf("hark: observe: want a pointer to an object, not %T", object)
-	}
-	k := c.find(t.Elem())
 	encoded, err := kube.Encode(object)
 	if err != nil {
 		return fmt.Errorf("hark: observe: %w", err)
 	}
-	select {
-	case <-c.ready:
-		k.shared.Observe(encoded)
-	default: // the first list will have the object
+	if encoded.ResourceVersion() == "" {
+		return fmt.Errorf("hark: observe %s: it has no resourceVersion; pass the server's response", encoded.Key())
 	}
-	return nil
+	if !isClosed(c.connected) {
+		return nil // the first list will have the object
+	}
+	var gvk schema.GroupVersionKind
+	if named, err := kube.As[metav1.TypeMeta](encoded); err == nil {
+		gvk = named.GroupVersionKind()
+	}
+	_, partial := object.(*metav1.PartialObjectMetadata)
+	err = fmt.Errorf("hark: observe %T: %w", object, ErrNotWatched)
+	for _, k := range c.kinds {
+		sameType := reflect.PointerTo(k.goType) == reflect.TypeOf(object)
+		if !(gvk == k.gvk && (sameType || !partial) || gvk.Empty() && sameType) {
+			continue
+		}
+		err = nil
+		for _, i := range k.informers {
+			if selected, certain := i.Source.Selects(encoded); selected && certain {
+				i.Observe(encoded)
+			}
+		}
+	}
+	return err
 }
-
-// forRun returns the cache for one run. If an object cannot be decoded, it ends the run's
-// context.
-func (c *Cache) forRun(end context.CancelCauseFunc) *Cache {
-	run := *c
-	run.failed = func(err error) { end(&unreadable{err}) }
-	run.secrets = &secrets{}
-	return &run
-}
-
-// unreadable is the error of an object that cannot be decoded. It is the cause
-// with which forRun ends a context.
-type unreadable struct{ error }
-
-func (e *unreadable) Unwrap() error { return e.error }

@@ -1,49 +1,73 @@
 package hark
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"reflect"
-	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/dash"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/redact"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Result of a successful run. RequeueAfter asks for another run later.
+// Result of a successful reconcile. RequeueAfter asks for another one later.
 type Result = worker.Result
 
-// Permanent marks an error that a retry cannot cure. The key is parked: it runs again when its
-// object or a related one changes, or when Unpark is called.
+// Permanent marks an error that a retry cannot cure. The key is parked: it is reconciled again when
+// its object or a related one changes, or when Unpark is called.
 func Permanent(err error) error { return worker.Permanent(err) }
 
 // Reconcile brings the cluster to the state that an object describes.
 //
-// object is the newest version, or nil if the object does not exist or the selectors in Options
-// leave it out. Reconcile may modify it unless Options.ReadOnly is set. c has the objects of all
-// kinds that the controller watches. Runs of one key never overlap. After an error the key is
+// object is the newest version. Reconcile may modify it unless Options.ReadOnly is set. If it is nil,
+// LastState says why: nil alone does not mean deleted. c has the objects of all kinds that the
+// controller watches. Reconciles of one key never overlap. After an error or a panic the key is
 // retried with a growing pause.
 type Reconcile[T any] func(ctx context.Context, c *Cache, k key.Key, object *T) (Result, error)
+
+// The results of LastState: see observe.Absence.
+const (
+	Present    = observe.Present
+	NotFound   = observe.NotFound
+	Deleted    = observe.Deleted
+	Unselected = observe.Unselected
+)
+
+// LastState says why Reconcile has got no object. For Deleted and Unselected, last is the last known
+// state, with its UID; only its metadata if the rest cannot be decoded. c is the argument of Reconcile.
+// LastState panics if T is not the controller's type.
+//
+// A retry gets the same result, also if a new object has the name by then. The new object waits until
+// that reconcile has succeeded or is parked. It does not wait for a RequeueAfter.
+//
+// After a crash, only a finalizer guarantees that a deletion is reconciled.
+func LastState[T any](c *Cache) (last *T, why observe.Absence) {
+	if c.last != nil {
+		last = c.last.(*T)
+	}
+	return last, c.absence
+}
 
 // Options of a Controller for objects of the Go type T, such as appsv1.Deployment.
 // Reconcile is required.
 type Options[T any] struct {
-	// Name for logs and errors; "" means the Go type's name.
+	// Name for logs, errors and metrics; "" means the Go type's name.
 	Name string
-	// Namespace to watch; "" means all. Keys of other namespaces do not run.
-	Namespace string
-	// LabelSelector and FieldSelector in the API's text form; "" selects all. Do not combine
-	// them with finalizers: for an object that is not selected any more, Reconcile gets nil,
-	// and cannot remove its finalizer.
+	// Namespaces to watch; none means all. Each has its own watch, so Roles in them are enough.
+	Namespaces []string
+	// LabelSelector and FieldSelector in the API's text form; "" selects all. An object that leaves
+	// the selection is reconciled once more, as Unselected. To tell that from a deletion, the
+	// controller sends one request before each reconcile without an object.
 	LabelSelector string
 	FieldSelector string
 	// GVK is needed for types that the client's scheme does not have, such as
@@ -51,26 +75,34 @@ type Options[T any] struct {
 	GVK schema.GroupVersionKind
 	// Reconcile is called for each key that has changed. It is required.
 	Reconcile Reconcile[T]
-	// Filter reports whether an update leads to a run. Nil means that every update does. It
-	// must not modify the objects. Creation and deletion always lead to a run, and so does the
+	// Filter reports whether an update leads to a reconcile. Nil means that every update does. It
+	// must not modify the objects. Creation and deletion always lead to one, and so does the
 	// update that sets deletionTimestamp. See GenerationChanged.
 	Filter func(old, new *T) bool
 	// Watches are further kinds to watch and to read: see Owns and Watches.
 	Watches []Watch
 	// Indexes find objects of any watched kind by a value: see IndexField.
 	Indexes []Index
-	// Resync is the interval at which every key that is not parked runs again. It causes no
-	// requests. 0 means never.
+	// Resync is the interval at which every object is reconciled again, unless it fails. It causes
+	// no requests. 0 means never.
 	Resync time.Duration
-	// Backoff after failed runs; the zero value is 10 ms, doubled up to 1000 s.
+	// MaxPending bounds the events that wait for a slow filter or mapping: see
+	// informer.HandlerOptions. At the bound all keys are reconciled, so no change is lost.
+	MaxPending int
+	// Backoff after failures; the zero value is 10 ms, doubled up to 1000 s.
 	Backoff workqueue.Backoff
-	// Workers, Timeout, MaxTries and DrainTimeout are those of worker.Options.
-	Workers      int
-	Timeout      time.Duration
-	MaxTries     int
+	// Workers, Timeout and MaxTries are those of worker.Options.
+	Workers  int
+	Timeout  time.Duration
+	MaxTries int
+	// DrainTimeout limits the work after the context of Run has ended. 0 means 30 s, and a negative
+	// value none.
 	DrainTimeout time.Duration
 	// Compact needs less memory and a little more CPU: see informer.Options.
 	Compact bool
+	// DropManagedFields removes metadata.managedFields from the objects of all watched kinds, which
+	// saves memory. client-go's Extract functions need them, and so does the dashboard to name writers.
+	DropManagedFields bool
 	// ReadOnly promises that Reconcile does not modify objects. Then each version is decoded
 	// once for all readers: see kube.View.
 	ReadOnly bool
@@ -78,182 +110,114 @@ type Options[T any] struct {
 	// others stand by. Nil means that this process works alone. Run also runs the Replicas.
 	// Controllers that share one must be passed to the same Run.
 	Replicas *kube.Replicas
-	// Dash is a dashboard that shows the controller and its runs. Controllers of one Run should
-	// share it. Nil records nothing.
-	Dash *dash.Dashboard
-	// Logger for changes of state and failed runs; nil means slog.Default().
+	// Observers, such as a dashboard, metrics, traces or a recording. Controllers may share them.
+	Observers []observe.Observer
+	// Logger for changes of state and failures; nil means slog.Default().
 	Logger *slog.Logger
 }
 
-// Controller watches objects of type T and runs Reconcile for each key that has changed. Its
+// Controller watches objects of type T and calls Reconcile for each key that has changed. Its
 // methods are safe for concurrent use. Only Run blocks.
 type Controller[T any] struct {
-	client  *kube.Client
-	options Options[T]
-	cache   *Cache
-	queue   *workqueue.Queue[key.Key]
-	pool    *worker.Pool[key.Key]
-	deleted deletedKeys
-	record  *dash.Recorder // nil without Options.Dash
-	ready   func()         // tells Options.Replicas that the caches are synced
-	synced  chan struct{}  // closed when the workers start
-	started chan struct{}  // has a value after the first Run
+	runner    runner
+	reconcile Reconcile[T]
 }
 
 // New returns a controller. It does nothing before Run. New panics if Reconcile is missing, if an
-// index is for a type that is not watched, or if two Watches of a type select different objects.
+// index is for a type that is not watched, or if one Go type is watched with two GVKs.
 func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	if o.Reconcile == nil {
 		panic("hark: Options.Reconcile is missing")
 	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
+	c := &Controller[T]{reconcile: o.Reconcile}
+	r := &c.runner
+	r.name, r.client, r.replicas, r.compact = cmp.Or(o.Name, reflect.TypeFor[T]().Name()), client, o.Replicas, o.Compact
+	r.log = cmp.Or(o.Logger, slog.Default()).With("controller", r.name)
+	r.cache = newCache(r.name, &o)
+
+	loops := controller.LoopOptions{Named: true}
+	loops.FieldManager, _, _ = strings.Cut(client.Config().UserAgent, "/")
+	if len(o.Observers) > 0 {
+		loops.Runs, loops.Window = 10, time.Minute
 	}
-	if o.Name == "" {
-		o.Name = reflect.TypeFor[T]().Name()
-	}
-	c := &Controller[T]{client: client, options: o, synced: make(chan struct{}), started: make(chan struct{}, 1)}
-	c.cache = c.newCache()
-	c.queue = workqueue.New(workqueue.Options[key.Key]{Backoff: o.Backoff, Times: true}) // for Status
-	c.pool = worker.New(c.queue, c.reconcile, worker.Options[key.Key]{
-		Workers:      o.Workers,
-		Timeout:      o.Timeout,
-		MaxTries:     o.MaxTries,
-		DrainTimeout: o.DrainTimeout,
-		OnEnd:        c.ended,
+	r.core = controller.New(controller.Options{
+		Name: r.name, Reconcile: c.decodeAndReconcile, OnEnd: r.logReconcile,
+		OnProblem: func(what string, err error) { r.log.Warn(what, "error", err) },
+		Workers:   o.Workers, Timeout: o.Timeout, MaxTries: o.MaxTries, DrainTimeout: cmp.Or(o.DrainTimeout, 30*time.Second),
+		Backoff: o.Backoff, Resync: o.Resync, MaxPending: o.MaxPending, Replicas: o.Replicas, InShard: client.InShard, Loops: loops,
 	})
-	c.record = o.Dash.Add(o.Name, shown[T]{c})
+	for _, observer := range o.Observers {
+		r.core.Attach(observer, "")
+	}
 	return c
 }
 
-func (c *Controller[T]) newCache() *Cache {
-	o := c.options
-	main := watchOf[T]()
-	if o.Filter != nil {
-		main.filter = allOf(o.Filter)
+func (c *Controller[T]) decodeAndReconcile(ctx context.Context, r *controller.Reconcile) (Result, error) {
+	cache := *c.runner.cache
+	cache.secrets, cache.absence = &r.Secrets, r.Absence
+	raw := cmp.Or(r.Object, r.Last)
+	if raw == nil {
+		return c.reconcile(ctx, &cache, r.Item, nil)
 	}
-	main.Namespace, main.LabelSelector, main.FieldSelector, main.GVK = o.Namespace, o.LabelSelector, o.FieldSelector, o.GVK
-	cache := &Cache{kinds: []*cached{{Watch: main}}, ready: make(chan struct{}), readOnly: o.ReadOnly, failed: func(err error) {
-		o.Logger.Error("object cannot be decoded", "controller", o.Name, "error", err)
-	}}
-	for _, w := range o.Watches {
-		if w.goType == nil {
-			panic("hark: make a Watch with Owns or Watches")
+	state, err := decode[T](&cache, cache.kinds[0], raw)
+	if r.Object == nil {
+		if err != nil { // the removal still counts
+			state = decodeMetadata[T](raw)
 		}
-		if w.Namespace == "" {
-			w.Namespace = o.Namespace
-		}
-		i := slices.IndexFunc(cache.kinds, func(k *cached) bool { return k.goType == w.goType })
-		if i < 0 {
-			i = len(cache.kinds)
-			cache.kinds = append(cache.kinds, &cached{Watch: w})
-		}
-		k := cache.kinds[i]
-		if !k.selects(&w) {
-			panic(fmt.Sprintf("hark: %s is watched twice, with different selections: give both the same Namespace, selectors and GVK", w.goType))
-		}
-		k.owns = k.owns || w.owns
-		if w.keys != nil {
-			k.watches = append(k.watches, w)
-		}
+		cache.last = state
+		return c.reconcile(ctx, &cache, r.Item, nil)
 	}
-	for _, i := range o.Indexes {
-		k := cache.find(i.goType)
-		k.indexes = append(k.indexes, i)
+	if err != nil {
+		return Result{}, Permanent(err) // a change of the object wakes the key
 	}
-	return cache
+	if redact.Applies(r.Kind.GVK.Group, r.Kind.GVK.Kind) {
+		defer func() {
+			modified, _ := kube.Encode(state) // nil after an error
+			r.Secrets.Add(r.Kind, modified)
+		}()
+	}
+	return c.reconcile(ctx, &cache, r.Item, state)
 }
 
-// reconcile runs Reconcile with the newest version of the object.
-func (c *Controller[T]) reconcile(ctx context.Context, k key.Key) (Result, error) {
-	if c.options.Replicas != nil {
-		run, leave, ok := c.options.Replicas.Enter(ctx, k)
-		if !ok {
-			c.add(k) // for takeOver
-			return Result{}, nil
-		}
-		defer leave()
-		ctx = run
-	}
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	cache := c.cache.forRun(end)
-	var object *T
-	main := cache.kinds[0]
-	if raw, ok := main.shared.Store().Get(k); ok {
-		var err error
-		if object, err = decode[T](cache, main, raw); err != nil {
-			return Result{}, Permanent(err) // a change of the object runs the key again
-		}
-	}
-	hide := func(err error) error {
-		if err != nil && object != nil && redact.Applies(main.kind.GVK.Group, main.kind.GVK.Kind) {
-			if changed, err := kube.Encode(object); err == nil {
-				cache.secrets.add(&main.kind, changed) // Reconcile may have modified it
-			}
-		}
-		return cache.secrets.hide(err)
-	}
-	result, err := c.options.Reconcile(redact.WithErrors(ctx, hide), cache, k, object)
-	if cause, ok := context.Cause(ctx).(*unreadable); ok {
-		return Result{}, cause // Reconcile has missed an object
-	}
-	return result, hide(err)
-}
+// Run runs this controller alone: see the function Run.
+func (c *Controller[T]) Run(ctx context.Context) error { return Run(ctx, c) }
+
+func (c *Controller[T]) untyped() *runner { return &c.runner }
 
 // Name returns Options.Name, or the name of the Go type.
-func (c *Controller[T]) Name() string { return c.options.Name }
+func (c *Controller[T]) Name() string { return c.runner.name }
 
-// Cache returns the objects of all kinds that the controller watches, for use outside of
-// Reconcile. It is complete after Synced.
-func (c *Controller[T]) Cache() *Cache { return c.cache }
+// Cache returns the objects of all kinds that the controller watches, for use outside of Reconcile.
+func (c *Controller[T]) Cache() *Cache { return c.runner.cache }
 
-// Synced is closed when the cache is complete and the workers start.
-func (c *Controller[T]) Synced() <-chan struct{} { return c.synced }
+// Synced is closed when the cache is complete.
+func (c *Controller[T]) Synced() <-chan struct{} { return c.runner.core.Synced() }
 
-// Enqueue runs a key, after a delay if it is positive. It ignores keys outside of
-// Options.Namespace and of other shards: see kube.Options.Shard.
-func (c *Controller[T]) Enqueue(k key.Key, after time.Duration) {
-	if !c.receives(k) {
-		return
+// ErrNotWorking is wrapped by the error of Enqueue if this process stands by for the key, or stops.
+var ErrNotWorking = controller.ErrNotWorking
+
+// Enqueue reconciles a key, after a delay if that is positive. It does not pass the key to another
+// process. The error wraps ErrNotWorking, ErrOutsideSelection, or before Synced ErrNotSynced.
+func (c *Controller[T]) Enqueue(k key.Key, after time.Duration) error {
+	err := ErrNotSynced
+	if r := &c.runner; isClosed(r.cache.connected) {
+		err = r.core.Enqueue(r.cache.queueKey(k), after)
 	}
-	c.record.Requeued(k)
-	c.queue.AddAfter(k, after)
+	if err != nil {
+		return fmt.Errorf("hark: enqueue: %w", err)
+	}
+	return nil
 }
 
-// Parked returns the last runs of the keys that do not run again until their object changes or
-// Unpark is called.
-func (c *Controller[T]) Parked() []worker.Run[key.Key] { return c.pool.Parked() }
+// Parked returns the last reconcile of each parked key, the oldest first. Of parked keys without an
+// object the controller keeps the newest 1,000.
+func (c *Controller[T]) Parked() []worker.Run[key.Key] { return c.runner.core.Parked() }
 
-// Unpark runs a parked key again, and reports whether it was parked.
-func (c *Controller[T]) Unpark(k key.Key) bool { return c.pool.Requeue(k) }
-
-// Status is the state of a controller.
-type Status struct {
-	// Informers by selection: "deployments.apps in all namespaces (apps/v1)".
-	Informers map[string]informer.Status
-	Queue     workqueue.Snapshot[key.Key]
-	Workers   worker.Stats[key.Key]
-	Parked    []worker.Run[key.Key]
-	// Replicas says which processes work; it is empty without Options.Replicas.
-	Replicas kube.ReplicasStatus
+// Unpark reconciles a parked key again, and reports whether it was parked.
+func (c *Controller[T]) Unpark(k key.Key) bool {
+	r := &c.runner
+	return isClosed(r.cache.connected) && r.core.Unpark(r.cache.queueKey(k))
 }
 
 // Status returns the current state.
-func (c *Controller[T]) Status() Status {
-	s := Status{
-		Informers: map[string]informer.Status{},
-		Queue:     c.queue.Snapshot(),
-		Workers:   c.pool.Stats(),
-		Parked:    c.pool.Parked(),
-	}
-	if c.options.Replicas != nil {
-		s.Replicas = c.options.Replicas.Status()
-	}
-	for _, k := range c.cache.kinds {
-		if _, ok := c.cache.store(k); ok {
-			s.Informers[k.shared.String()] = k.shared.Status()
-		}
-	}
-	return s
-}
+func (c *Controller[T]) Status() observe.Status { return c.runner.core.Status() }

@@ -1,10 +1,7 @@
 package hark
 
 import (
-	"fmt"
-	"maps"
 	"net/http"
-	"slices"
 
 	"github.com/gocampus/hark/internal/probes"
 )
@@ -15,35 +12,10 @@ import (
 func Probes(controllers ...Runnable) http.Handler {
 	return probes.Handler(func() string {
 		for _, c := range controllers {
-			if reason := unready(c); reason != "" {
-				return c.Name() + ": " + reason
+			if status := c.Status(); !status.Synced {
+				return c.Name() + ": " + status.Waiting
 			}
 		}
 		return ""
 	})
-}
-
-// unready says why a controller has not started, or returns "".
-func unready(c Runnable) string {
-	select {
-	case <-c.Synced():
-		return ""
-	default:
-	}
-	informers := c.Status().Informers
-	for _, name := range slices.Sorted(maps.Keys(informers)) {
-		if s := informers[name].Reflector; !s.Synced {
-			if s.Reason != nil {
-				return fmt.Sprintf("waiting for the first list of %s: %v", name, s.Reason)
-			}
-			return "waiting for the first list of " + name
-		}
-	}
-	if missing := c.missing(); missing != "" {
-		return "waiting for " + missing
-	}
-	if len(informers) > 0 {
-		return "handling the existing objects"
-	}
-	return "waiting for the kinds that it watches"
 }

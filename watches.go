@@ -13,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informers"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
@@ -20,10 +22,11 @@ import (
 )
 
 // Watch is another kind that a controller watches. Reconcile reads its objects with List and
-// Get. Make a Watch with Owns or Watches.
+// Get. Make a Watch with Owns or Watches. Several Watches of one type may select different
+// objects: the cache has them all.
 type Watch struct {
-	// Namespace to watch; "" means Options.Namespace.
-	Namespace string
+	// Namespaces to watch. None means Options.Namespaces, and metav1.NamespaceAll means all.
+	Namespaces []string
 	// LabelSelector and FieldSelector in the API's text form; "" selects all.
 	LabelSelector string
 	FieldSelector string
@@ -36,13 +39,16 @@ type Watch struct {
 	keys    mapping // may be nil
 	filter  filter  // may be nil
 	owns    bool
+	primary bool // it stands for the controller's own objects
+
+	dropManagedFields bool
 }
 
 // mapping returns the keys to run for an object.
 type mapping func(*Cache, kube.Kind, *watch.Object) ([]key.Key, error)
 
-// filter reports whether an update leads to runs.
-type filter func(kind kube.Kind, old, new *watch.Object) bool
+// filter reports whether an event leads to reconciles.
+type filter func(*kube.Kind, informer.Event) bool
 
 // allOf returns a filter that needs the consent of all functions, or nil if there are none. Objects
 // that cannot be decoded lead to runs.
@@ -50,9 +56,12 @@ func allOf[T any](filters ...func(old, new *T) bool) filter {
 	if len(filters) == 0 {
 		return nil
 	}
-	return func(kind kube.Kind, old, new *watch.Object) bool {
-		before, oldErr := kube.View[T](kind, old)
-		after, newErr := kube.View[T](kind, new)
+	return func(kind *kube.Kind, e informer.Event) bool {
+		if e.Type != watch.EventModified || e.Cause == watch.CauseResync || e.New.Deleting() && !e.Old.Deleting() {
+			return true
+		}
+		before, oldErr := kube.View[T](*kind, e.Old)
+		after, newErr := kube.View[T](*kind, e.New)
 		return oldErr != nil || newErr != nil ||
 			!slices.ContainsFunc(filters, func(f func(old, new *T) bool) bool { return !f(before, after) })
 	}
@@ -66,16 +75,73 @@ func (w *Watch) validate() error {
 	if _, err := fields.ParseSelector(w.FieldSelector); err != nil {
 		return fmt.Errorf("field selector %q of %s: %w", w.FieldSelector, w.goType, err)
 	}
-	if wrong := validation.IsDNS1123Label(w.Namespace); w.Namespace != "" && len(wrong) > 0 {
-		return fmt.Errorf("namespace %q of %s: %s", w.Namespace, w.goType, wrong[0])
+	for _, namespace := range w.Namespaces {
+		if wrong := validation.IsDNS1123Label(namespace); namespace != "" && len(wrong) > 0 {
+			return fmt.Errorf("namespace %q of %s: %s", namespace, w.goType, wrong[0])
+		}
 	}
 	return nil
 }
 
-// selects reports whether two Watches of one Go type select the same objects.
-func (w *Watch) selects(other *Watch) bool {
-	return w.Namespace == other.Namespace && w.LabelSelector == other.LabelSelector &&
-		w.FieldSelector == other.FieldSelector && w.GVK == other.GVK
+// selections returns the options of its informers: one for each namespace.
+func (w *Watch) selections() (all []kube.SourceOptions) {
+	namespaces := w.Namespaces
+	if len(namespaces) == 0 || slices.Contains(namespaces, metav1.NamespaceAll) {
+		namespaces = []string{metav1.NamespaceAll}
+	}
+	for _, namespace := range namespaces {
+		all = append(all, kube.SourceOptions{
+			Namespace: namespace, LabelSelector: w.LabelSelector, FieldSelector: w.FieldSelector, KeepManagedFields: !w.dropManagedFields,
+		})
+	}
+	return all
+}
+
+// connect gives the kinds their informers, and returns the sources of the controller.
+func (c *Cache) connect(client *kube.Client, set *informers.Set) (sources []*controller.Source) {
+	for _, k := range c.kinds {
+		own := make([][]*informers.Shared, len(k.watches))
+		for i, w := range k.watches {
+			for _, o := range w.selections() {
+				shared := set.For(client, k.kind, o)
+				if own[i] = append(own[i], shared); !slices.Contains(k.informers, shared) {
+					k.informers = append(k.informers, shared)
+				}
+			}
+		}
+		for i, w := range k.watches {
+			for _, shared := range k.informers {
+				s := &controller.Source{Informer: shared.Informer, Selection: shared.Source, Filter: w.filter}
+				if slices.Contains(own[i], shared) {
+					s.Primary, s.Map = w.primary, c.mapper(k, w.keys, nil)
+				} else { // Reconcile may read the objects of the Watch from this informer too
+					s.Map = c.mapper(k, w.keys, own[i])
+				}
+				sources = append(sources, s)
+			}
+		}
+	}
+	return sources
+}
+
+// mapper returns a mapping for the controller, or nil. It ignores objects outside of only, unless that is nil.
+func (c *Cache) mapper(k *cachedKind, keys mapping, only []*informers.Shared) controller.MapFunc {
+	if keys == nil {
+		return nil
+	}
+	return func(raw *watch.Object, read *controller.Secrets) (mapped []controller.Key, err error) {
+		selects := func(i *informers.Shared) bool { selected, _ := i.Source.Selects(raw); return selected }
+		if only != nil && !slices.ContainsFunc(only, selects) {
+			return nil, nil
+		}
+		cache := *c
+		cache.secrets = read
+		names, err := keys(&cache, k.kind, raw)
+		for _, name := range names {
+			mapped = append(mapped, c.queueKey(name))
+		}
+		return mapped, err
+	}
 }
 
 func watchOf[T any]() Watch {
@@ -97,7 +163,10 @@ func Owns[T any](filters ...func(old, new *T) bool) Watch {
 // each other. A change calls keys for the old object and for the new one. keys returns
 // the keys to run, and must not modify the object. If keys is nil, changes lead to no
 // runs. An update leads to runs only if all filters return true: see Options.Filter.
-func Watches[T any](keys func(c *Cache, object *T) []key.Key, filters ...func(old, new *T) bool) Watch {
+//
+// keys must be safe for concurrent use. If it fails or panics, or the object cannot be decoded, the
+// controller logs that and reconciles all keys.
+func Watches[T any](keys func(c *Cache, object *T) ([]key.Key, error), filters ...func(old, new *T) bool) Watch {
 	w := watchOf[T]()
 	w.filter = allOf(filters...)
 	if keys != nil {
@@ -106,7 +175,7 @@ func Watches[T any](keys func(c *Cache, object *T) []key.Key, filters ...func(ol
 			if err != nil {
 				return nil, err
 			}
-			return keys(c, object), nil
+			return keys(c, object)
 		}
 	}
 	return w
@@ -126,39 +195,11 @@ func ownerKey(c *Cache, _ kube.Kind, raw *watch.Object) ([]key.Key, error) {
 	if main.kind.Namespaced {
 		k.Namespace = raw.Key().Namespace
 	}
-	if main.LabelSelector != "" || main.FieldSelector != "" {
-		if _, selected := main.shared.Store().Get(k); !selected { // the owner may exist
-			return nil, nil
-		}
+	if main.informers[0].Source.SelectsByContent() && main.newest(k) == nil { // the owner may exist
+		return nil, nil
 	}
 	return []key.Key{k}, nil
 }
-
-// Index finds the objects of one kind by a value: see IndexField and MatchingField.
-type Index struct {
-	name   string
-	goType reflect.Type
-	values func(kube.Kind) informer.IndexFunc
-}
-
-// IndexField makes an index of the objects of type T, which the controller must
-// watch. values returns the values of an object for MatchingField. They must
-// depend on the object alone. values must not modify the object.
-func IndexField[T any](name string, values func(object *T) []string) Index {
-	return Index{name, reflect.TypeFor[T](), func(kind kube.Kind) informer.IndexFunc {
-		return func(dst []string, raw *watch.Object) ([]string, error) {
-			object, err := kube.View[T](kind, raw)
-			if err != nil {
-				return append(dst, undecodable), nil
-			}
-			return append(dst, values(object)...), nil
-		}
-	}}
-}
-
-// undecodable is the index value of objects that cannot be decoded. List looks them up for every
-// value, to report the error.
-const undecodable = "\x00undecodable"
 
 // GenerationChanged is a filter for Options, Owns and Watches. It ignores updates of the status
 // and the metadata, which do not change metadata.generation. It does not ignore updates of

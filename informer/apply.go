@@ -104,6 +104,8 @@ func (a *applier) Commit(version wire.Version, keep bool) {
 	for _, object := range a.held.end() {
 		a.put(a.writer.Prepare(object, true), cause)
 	}
+	a.writer.Reach(version)
+	observed := a.informer.store.store.Stats().Observed > 0 // no event may follow for these
 	for _, k := range a.writer.End(version) {
 		if !keep {
 			a.sweep(k, cause)
@@ -113,6 +115,11 @@ func (a *applier) Commit(version wire.Version, keep bool) {
 	i := a.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	for _, r := range i.handlers {
+		if observed && r.options.OnOverflow != nil {
+			r.queue.MarkOverflow()
+		}
+	}
 	if !a.synced {
 		a.synced = true
 		for _, r := range i.handlers {

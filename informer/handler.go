@@ -24,8 +24,9 @@ type HandlerOptions struct {
 	// of its key: the handler misses the state between them. It misses an object completely if
 	// its creation and its deletion are merged.
 	MaxPending int
-	// OnOverflow is called in the handler's goroutine after changes were merged. Readers of the
-	// Store may have seen the states that the handler missed. It may be nil, and must not panic.
+	// OnOverflow is called in the handler's goroutine when readers of the Store may have seen
+	// states that the handler has missed: after a merge, and when a list has replaced an object from
+	// Informer.Observe. It may be nil, and must not panic.
 	OnOverflow func()
 	// Resync is the interval at which the handler gets all objects again, as Modified events
 	// with CauseResync. It causes no requests. 0 means never.
@@ -33,7 +34,7 @@ type HandlerOptions struct {
 	// Quick is for handlers that return at once, such as one that only adds a key to a queue.
 	// The goroutine that reads the watch calls them, which saves CPU. A slow handler would
 	// delay the watch and all other handlers. A quick handler must not call runtime.Goexit or
-	// t.FailNow. Quick has no effect with MaxPending or Resync.
+	// t.FailNow. Quick has no effect with MaxPending, OnOverflow or Resync.
 	Quick bool
 }
 
@@ -101,7 +102,7 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Registration, 
 	}
 	i.handlers = append(i.handlers, r)
 	objects, synced := i.apply.writer.AllWatched(), i.apply.synced
-	if o.Quick && o.MaxPending == 0 && o.Resync == 0 {
+	if o.Quick && o.MaxPending == 0 && o.Resync == 0 && o.OnOverflow == nil {
 		r.introduced = make(chan struct{})
 		if i.life != started {
 			close(r.introduced) // the store is empty
@@ -176,6 +177,29 @@ func (r *Registration) WaitSync(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// Flush waits until the handler has handled all changes that are in the Store. It returns the cause
+// of ctx, ErrStopped, or another error if the handler is closed or quick. Do not call it in the handler.
+func (r *Registration) Flush(ctx context.Context) error {
+	if r.queue == nil {
+		return errors.New("informer: a quick handler cannot be flushed")
+	}
+	reached := make(chan struct{})
+	r.informer.mu.Lock() // a change is stored and queued in one step
+	r.queue.Mark(reached)
+	r.informer.mu.Unlock()
+	r.queue.Wake()
+	select {
+	case <-reached:
+		return nil
+	case <-r.closing:
+		return errClosed
+	case <-r.informer.ended:
+		return ErrStopped
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // missing returns the reason why a handler is not synced when ctx ends.

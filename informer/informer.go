@@ -133,7 +133,15 @@ func (i *Informer) Synced() <-chan struct{} { return i.reflector.Synced() }
 // WaitSync waits until Synced. If ctx ends first, the error has the reason, such as a missing
 // permission. It returns ErrStopped if the informer stops first.
 func (i *Informer) WaitSync(ctx context.Context) error {
-	err := i.reflector.WaitSync(ctx)
+	return waitError(i.reflector.WaitSync(ctx))
+}
+
+// Refresh waits until the Store is at least as new as the server was at the call. It takes a
+// consistent list, which it retries. Concurrent calls share lists. The error wraps the cause of
+// ctx, or is ErrStopped.
+func (i *Informer) Refresh(ctx context.Context) error { return waitError(i.reflector.Refresh(ctx)) }
+
+func waitError(err error) error {
 	switch {
 	case err == nil:
 		return nil

@@ -51,7 +51,6 @@ func newLeaseClient(client *Client, namespace string) (*leaseClient, error) {
 	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
 	own := *client
 	own.limiter, own.shard = flowcontrol.NewFakeAlwaysRateLimiter(), nil
-	own.watching = &watching{shared: client.http}
 	requests, err := rest.RESTClientForConfigAndClient(config, own.HTTP())
 	if err != nil {
 		return nil, fmt.Errorf("kube: connection for leases: %w", err)

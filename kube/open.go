@@ -26,7 +26,7 @@ const (
 // open sends a GET request and returns the body of a successful response. It applies the response
 // timeout. A list waits for the rate limit. Errors: a *watch.Error, or the cause of ctx.
 func (c *Client) open(ctx context.Context, r request, target *url.URL, accept string) (*body, error) {
-	if r.verb != "watch" {
+	if r.verb == "list" {
 		if err := c.limiter.Wait(ctx); err != nil {
 			if ctx.Err() != nil {
 				return nil, context.Cause(ctx)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -45,9 +44,9 @@ type Source struct {
 	namespace      string
 	options        SourceOptions
 	reading        wire.Options
-	received       func(version uint64, writers []metav1.ManagedFieldsEntry) // for streams; may be nil
-	jsonOnly       atomic.Bool                                               // the server refused protobuf
-	readable       atomic.Bool                                               // an object was read, so the encoding works
+	selection      selection
+	jsonOnly       atomic.Bool // the server refused protobuf
+	readable       atomic.Bool // an object was read, so the encoding works
 	lists, watches fallback
 }
 
@@ -56,9 +55,10 @@ var _ watch.Source = (*Source)(nil)
 // Source returns the Source of a kind. It sends nothing.
 func (c *Client) Source(kind Kind, o SourceOptions) *Source {
 	s := &Source{
-		client:  c,
-		options: o,
-		reading: wire.Options{MaxObject: o.MaxObject, KeepManagedFields: o.KeepManagedFields},
+		client:    c,
+		options:   o,
+		selection: parseSelection(o),
+		reading:   wire.Options{MaxObject: o.MaxObject, KeepManagedFields: o.KeepManagedFields},
 	}
 	if kind.Protobuf {
 		s.reading.Kind = kind.GVK.Kind
@@ -69,14 +69,6 @@ func (c *Client) Source(kind Kind, o SourceOptions) *Source {
 	s.kind.Store(&kind)
 	s.jsonOnly.Store(o.AnyVersion && (strings.Contains(kind.GVR.Version, "alpha") || strings.Contains(kind.GVR.Version, "beta")))
 	return s
-}
-
-// OnReceive sets a function that is called for each change that a watch receives: with the
-// object's resourceVersion, and the newest entries of its managedFields. If there is only one, it
-// has only the name of the manager. The function must return soon, be safe for concurrent use, and
-// not keep writers or the names in it. Call OnReceive before Watch.
-func (s *Source) OnReceive(received func(version uint64, writers []metav1.ManagedFieldsEntry)) {
-	s.received = received
 }
 
 // Kind returns the kind that is read.
@@ -125,9 +117,9 @@ func (s *Source) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream,
 		return nil, err
 	}
 	if s.shard() == nil {
-		return newStream(b, s.reading, s.received), nil
+		return newStream(b, s.reading), nil
 	}
-	return &shardStream{newStream(b, s.reading, s.received), s.shard(), o.SendInitialEvents}, nil
+	return &shardStream{newStream(b, s.reading), s.shard(), o.SendInitialEvents}, nil
 }
 
 // shard returns the part of the namespaces that is read, or nil for all.

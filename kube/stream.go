@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -18,13 +16,10 @@ import (
 type stream struct {
 	*body
 	reader *wire.WatchReader
-	// received is called for each change, if it is not nil: see Source.OnReceive.
-	received func(version uint64, writers []metav1.ManagedFieldsEntry)
-	writers  []metav1.ManagedFieldsEntry // the last ones given to received
 }
 
-func newStream(b *body, reading wire.Options, received func(uint64, []metav1.ManagedFieldsEntry)) *stream {
-	return &stream{body: b, reader: wire.NewWatchReader(b.stream, b.encoding, reading), received: received}
+func newStream(b *body, reading wire.Options) *stream {
+	return &stream{body: b, reader: wire.NewWatchReader(b.stream, b.encoding, reading)}
 }
 
 // Next implements watch.Stream.
@@ -39,18 +34,6 @@ func (s *stream) Next() (watch.Event, error) {
 	s.leave()
 	if frame.Object != nil {
 		s.source.readable.Store(true)
-	}
-	if s.received != nil && frame.Object != nil {
-		s.writers = s.writers[:0]
-		for _, w := range s.reader.Writers() {
-			entry := metav1.ManagedFieldsEntry{Manager: w.Manager}
-			if w.Fields != nil {
-				entry.FieldsV1 = &metav1.FieldsV1{}
-				_ = entry.FieldsV1.UnmarshalJSON(w.Fields) // it only copies them
-			}
-			s.writers = append(s.writers, entry)
-		}
-		s.received(frame.Object.Version().Number(), s.writers)
 	}
 	event := watch.Event{
 		Type:             watch.EventType(frame.Type),

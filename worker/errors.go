@@ -13,8 +13,16 @@ var (
 	// ErrDrainTimeout is the cause of a run's context that Options.DrainTimeout
 	// ended.
 	ErrDrainTimeout = errors.New("worker: the pool stopped and the drain timed out")
-	errRunning      = errors.New("worker: the pool is running already")
-	errGoexit       = errors.New("worker: the run called runtime.Goexit")
+	// ErrAgain, returned by a run, retries the item after the backoff. It is no failure.
+	ErrAgain = errors.New("worker: the run asked for a retry")
+	// ErrSkipped, returned by a run, says that it did not take place. It is not counted, and the
+	// item keeps its tries.
+	ErrSkipped = errors.New("worker: the item was skipped")
+	// ErrInterrupted, wrapped by the error of a run, queues the item again. It keeps its tries.
+	ErrInterrupted = errors.New("worker: the run was interrupted")
+
+	errRunning = errors.New("worker: the pool is running already")
+	errGoexit  = errors.New("worker: the run called runtime.Goexit")
 )
 
 // permanentError marks an error that a retry cannot fix.

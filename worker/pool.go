@@ -25,8 +25,8 @@ type Options[T comparable] struct {
 	// DrainTimeout is how long runs may continue after the context of Pool.Run has
 	// ended. 0 means 30 s; a negative value interrupts them at once.
 	DrainTimeout time.Duration
-	// OnEnd is called by the worker after each run and its Done. The worker waits
-	// for it. It must be safe for concurrent use and not panic. It may be nil.
+	// OnEnd is called by the worker after each run, before the item can run again.
+	// It must be safe for concurrent use and not panic. It may be nil.
 	OnEnd func(Run[T])
 }
 
@@ -42,9 +42,9 @@ type Pool[T comparable] struct {
 	active      bool
 	running     map[T]*running
 	parked      map[T]Run[T]
-	tries       map[T]int // of items that are retried
-	interrupted []T       // since Run began
-	stats       Stats[T]  // without ParkedNow and Running
+	retried     map[T]Run[T] // the last runs, as in parked
+	interrupted []T          // since Run began
+	counts      Counts
 }
 
 // running is a run that has not ended.
@@ -64,7 +64,7 @@ func New[T comparable](queue *workqueue.Queue[T], fn func(context.Context, T) (R
 	}
 	return &Pool[T]{
 		queue: queue, fn: fn, options: o, timeout: fmt.Errorf("%w of %v", ErrTimeout, o.Timeout),
-		running: map[T]*running{}, parked: map[T]Run[T]{}, tries: map[T]int{},
+		running: map[T]*running{}, parked: map[T]Run[T]{}, retried: map[T]Run[T]{},
 	}
 }
 
@@ -145,7 +145,7 @@ func (p *Pool[T]) work(take, runs context.Context, workers *sync.WaitGroup) {
 func (p *Pool[T]) Parked() []Run[T] {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.SortedFunc(maps.Values(p.parked), func(a, b Run[T]) int { return a.Started.Add(a.Duration).Compare(b.Started.Add(b.Duration)) })
+	return slices.SortedFunc(maps.Values(p.parked), func(a, b Run[T]) int { return a.ended().Compare(b.ended()) })
 }
 
 // IsParked reports whether an item is parked.
@@ -157,7 +157,7 @@ func (p *Pool[T]) IsParked(item T) bool {
 }
 
 // Requeue adds an item to the queue if it is parked, and reports whether it is. The item
-// stays parked until its run starts.
+// stays parked until its run has ended.
 func (p *Pool[T]) Requeue(item T) bool {
 	parked := p.IsParked(item)
 	if parked {
@@ -166,17 +166,49 @@ func (p *Pool[T]) Requeue(item T) bool {
 	return parked
 }
 
-// Stats are the counts since New, and the current numbers and runs.
-type Stats[T comparable] struct {
+// Failure returns the last run of an item that is retried or parked, and false for other items.
+func (p *Pool[T]) Failure(item T) (Run[T], bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r, ok := p.parked[item]; ok {
+		return r, true
+	}
+	r, ok := p.retried[item]
+	return r, ok
+}
+
+// Restore continues after a result of Failure, such as one of an earlier process. It queues an item
+// that is retried.
+func (p *Pool[T]) Restore(r Run[T]) {
+	p.mu.Lock()
+	p.setLast(r)
+	p.mu.Unlock()
+	if r.Outcome == Retried {
+		p.queue.AddWith(r.Item, workqueue.AddOptions{Failures: r.Tries})
+	}
+}
+
+// Forget drops the tries and the parking of an item, and removes it from the queue.
+func (p *Pool[T]) Forget(item T) {
+	p.Restore(Run[T]{Item: item})
+	p.queue.Remove(item)
+}
+
+// Counts are totals since New.
+type Counts struct {
 	// Runs that have ended, by outcome.
 	Runs, Succeeded, Requeued, Retried, Parked, Interrupted uint64
-	// Failures are the runs that ended with an error, Panics those that panicked.
+	// Failures are the runs that ended with an error other than ErrAgain. Panics are those that panicked.
 	Failures, Panics uint64
 	// Timeouts are the runs that were still running after Options.Timeout.
 	Timeouts uint64
 	// Durations of the runs, and how long their items had been queued.
 	Durations, Waits Histogram
+}
 
+// Stats are the counts, and the current numbers and runs.
+type Stats[T comparable] struct {
+	Counts
 	// Workers is the number of runs at a time.
 	Workers int
 	// ParkedNow is the number of parked items.
@@ -189,8 +221,7 @@ type Stats[T comparable] struct {
 func (p *Pool[T]) Stats() Stats[T] {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := p.stats
-	s.Workers, s.ParkedNow = p.options.Workers, len(p.parked)
+	s := Stats[T]{Counts: p.counts, Workers: p.options.Workers, ParkedNow: len(p.parked)}
 	for item, r := range p.running {
 		s.Running = append(s.Running, Run[T]{Item: item, Started: r.started})
 	}

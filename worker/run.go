@@ -25,10 +25,14 @@ type Run[T comparable] struct {
 	Started  time.Time
 	Duration time.Duration
 	// Tries is the number of runs since the last success or parking, with this one.
-	Tries   int
-	Result  Result
-	Err     error
-	Outcome Outcome
+	Tries int
+	// Failures is the number of them that count for Options.MaxTries.
+	Failures int
+	Result   Result
+	Err      error
+	Outcome  Outcome
+	// Next is the pause before the next run, for Requeued and Retried.
+	Next time.Duration
 }
 
 // Outcome says what happens to an item after a run.
@@ -43,12 +47,14 @@ const (
 	Retried
 	// Parked: failed, and is not retried.
 	Parked
-	// Interrupted: failed after ErrDrainTimeout. The item is queued again, and the
-	// failure does not count.
+	// Interrupted: failed after ErrDrainTimeout, or with ErrInterrupted. The item is queued
+	// again, and the try does not count.
 	Interrupted
+	// Skipped: returned ErrSkipped.
+	Skipped
 )
 
-var outcomeNames = [...]string{"unknown", "succeeded", "requeued", "retried", "parked", "interrupted"}
+var outcomeNames = [...]string{"unknown", "succeeded", "requeued", "retried", "parked", "interrupted", "skipped"}
 
 // String returns the outcome in one lower-case word.
 func (o Outcome) String() string {
@@ -99,81 +105,77 @@ func (p *Pool[T]) start(item T, now time.Time) bool {
 		return false
 	}
 	p.running[item] = &running{started: now}
-	delete(p.parked, item)
 	return true
 }
 
 // finish decides whether the item runs again. It changes the queue before it calls
 // Done, because after Done another worker may have the item.
-func (p *Pool[T]) finish(r *Run[T], interrupted bool) {
+func (p *Pool[T]) finish(r *Run[T], drained bool) {
 	r.Duration = time.Since(r.Started)
-	r.Tries = p.queue.NumRequeues(r.Item) + 1
-	r.Outcome = p.outcome(r, interrupted)
+	p.judge(r, drained)
 	switch r.Outcome {
 	case Succeeded, Parked:
 		p.queue.Forget(r.Item)
 	case Requeued:
+		r.Next = r.Result.RequeueAfter
 		p.queue.Forget(r.Item)
-		p.queue.AddAfter(r.Item, r.Result.RequeueAfter)
+		p.queue.AddAfter(r.Item, r.Next)
 	case Retried:
+		r.Next = p.queue.RetryDelay(r.Item)
 		p.queue.RecordError(r.Item, r.Err)
 		p.queue.AddRateLimited(r.Item)
-	case Interrupted:
+	}
+	if again := p.record(r, drained); again || r.Outcome == Interrupted {
 		p.queue.Add(r.Item)
 	}
-	if p.note(r) {
-		p.queue.Add(r.Item)
-	}
-	p.queue.Done(r.Item)
 	if p.options.OnEnd != nil {
 		p.options.OnEnd(*r)
 	}
+	p.queue.Done(r.Item)
 }
 
-func (p *Pool[T]) outcome(r *Run[T], interrupted bool) Outcome {
+// judge sets Tries, Failures and Outcome.
+func (p *Pool[T]) judge(r *Run[T], drained bool) {
+	last, _ := p.Failure(r.Item)
+	if last.Outcome == Parked {
+		last = Run[T]{}
+	}
+	r.Tries, r.Failures = last.Tries+1, last.Failures
 	_, permanent := errors.AsType[*permanentError](r.Err)
 	switch {
 	case r.Err == nil && r.Result.RequeueAfter > 0:
-		return Requeued
+		r.Outcome = Requeued
 	case r.Err == nil:
-		return Succeeded
-	case permanent:
-		return Parked
-	case interrupted:
-		return Interrupted
-	case p.options.MaxTries > 0 && r.Tries >= p.options.MaxTries:
-		return Parked
+		r.Outcome = Succeeded
+	case errors.Is(r.Err, ErrSkipped):
+		r.Outcome = Skipped
+	case drained && !permanent, errors.Is(r.Err, ErrInterrupted):
+		r.Outcome = Interrupted
+	case errors.Is(r.Err, ErrAgain):
+		r.Outcome = Retried
+	default:
+		if last.Failures == 0 || !r.ended().Before(last.ended().Add(last.Next)) {
+			r.Failures++
+		}
+		if r.Outcome = Retried; permanent || p.options.MaxTries > 0 && r.Failures >= p.options.MaxTries {
+			r.Outcome = Parked
+		}
 	}
-	return Retried
 }
 
-// note counts a run that has ended, and reports whether the item is to be queued again
+func (r *Run[T]) ended() time.Time { return r.Started.Add(r.Duration) }
+
+// record counts a run that has ended, and reports whether the item is to be queued again
 // because the queue has handed it out meanwhile.
-func (p *Pool[T]) note(r *Run[T]) (again bool) {
+func (p *Pool[T]) record(r *Run[T], drained bool) (again bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	again = p.running[r.Item].again
 	delete(p.running, r.Item)
-	r.Tries = max(r.Tries, p.tries[r.Item]+1) // the queue counts the failures of a pause once
-	if r.Outcome == Retried {
-		p.tries[r.Item] = r.Tries
-	} else {
-		delete(p.tries, r.Item)
-	}
-	s := &p.stats
-	s.Runs++
-	s.Durations.add(r.Duration)
-	s.Waits.add(r.Waited)
-	if errors.Is(r.Err, ErrTimeout) {
-		s.Timeouts++
-	}
-	if r.Err != nil {
-		s.Failures++
-	}
-	if _, panicked := errors.AsType[*PanicError](r.Err); panicked {
-		s.Panics++
-	}
+	s := &p.counts
 	switch r.Outcome {
+	case Skipped:
+		return again
 	case Succeeded:
 		s.Succeeded++
 	case Requeued:
@@ -182,10 +184,38 @@ func (p *Pool[T]) note(r *Run[T]) (again bool) {
 		s.Retried++
 	case Parked:
 		s.Parked++
-		p.parked[r.Item] = *r
 	case Interrupted:
-		s.Interrupted++
-		p.interrupted = append(p.interrupted, r.Item)
+		if s.Interrupted++; drained {
+			p.interrupted = append(p.interrupted, r.Item)
+		}
+	}
+	p.setLast(*r)
+	s.Runs++
+	s.Durations.add(r.Duration)
+	s.Waits.add(r.Waited)
+	if errors.Is(r.Err, ErrTimeout) {
+		s.Timeouts++
+	}
+	if r.Err != nil && !errors.Is(r.Err, ErrAgain) {
+		s.Failures++
+	}
+	if _, panicked := errors.AsType[*PanicError](r.Err); panicked {
+		s.Panics++
 	}
 	return again
+}
+
+// setLast keeps the last run of an item if it has failed. The caller holds mu.
+func (p *Pool[T]) setLast(r Run[T]) {
+	delete(p.parked, r.Item)
+	switch r.Outcome {
+	case Interrupted:
+	case Retried:
+		p.retried[r.Item] = r
+	case Parked:
+		p.parked[r.Item] = r
+		fallthrough
+	default:
+		delete(p.retried, r.Item)
+	}
 }

@@ -82,15 +82,19 @@ func (p *pending) append(c Change, older *entry) {
 
 // merge adds a change to the waiting entry of its key.
 func (p *pending) merge(e *entry, c Change) {
-	if !p.overflow {
-		p.overflow = true
-		p.link(&entry{mark: true})
-	}
+	p.markOverflow()
 	e.now, e.cause, e.received = c.New, c.Cause, c.Received
 	e.merged++
 	e.remember(c)
 	if !e.isEvent() {
 		p.drop(e)
+	}
+}
+
+func (p *pending) markOverflow() {
+	if !p.overflow {
+		p.overflow = true
+		p.link(&entry{mark: true})
 	}
 }
 

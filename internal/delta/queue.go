@@ -46,6 +46,13 @@ func (q *Queue) Mark(reached chan<- struct{}) {
 	}
 }
 
+// MarkOverflow reports an overflow, as a merge does. It does not wake Pop.
+func (q *Queue) MarkOverflow() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.pending.markOverflow()
+}
+
 // Wake wakes Pop if there is an event.
 func (q *Queue) Wake() {
 	q.mu.Lock()

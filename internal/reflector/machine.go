@@ -97,6 +97,7 @@ const (
 	unreadable                    // one object or event could not be read
 	timedOut                      // nothing arrived before the deadline
 	waitedLong                    // the pause is over
+	refreshed                     // Refresh has ended the request or the pause
 )
 
 type input struct {
@@ -153,6 +154,9 @@ func (m *machine) step(in input, now time.Time, out *effects) {
 	switch in.kind {
 	case started:
 		m.due = now
+		m.open(now, out)
+	case refreshed:
+		m.due, m.consistent = now, true
 		m.open(now, out)
 	case waitedLong:
 		m.open(now, out)

@@ -22,6 +22,7 @@ type Reflector struct {
 	resume  wire.Version
 	synced  chan struct{}
 	stopped chan struct{} // closed when Run has ended
+	refresh refreshes
 }
 
 // New returns a reflector. It does nothing before Run.
@@ -44,8 +45,11 @@ func (r *Reflector) Run(ctx context.Context) error {
 		close(r.stopped)
 		r.publish(func(s *watch.Status) { s.Phase, s.Retry = watch.PhaseStopped, time.Time{} })
 	}()
-	for in := (input{kind: started}); ctx.Err() == nil; in = l.next(ctx) {
-		l.step(ctx, in)
+	for in := (input{kind: started}); ctx.Err() == nil; in = (input{kind: refreshed}) {
+		for current := r.untilRefresh(ctx); current.Err() == nil; in = l.next(current) {
+			l.step(current, in)
+		}
+		l.waiting = false
 	}
 	return context.Cause(ctx)
 }
@@ -131,8 +135,9 @@ func (l *loop) step(ctx context.Context, in input) {
 		l.step(ctx, input{kind: contradicted})
 	case quiet:
 		l.count() // only numbers have changed
+	case l.failure != nil: // the next step publishes the state with its reason
 	default:
-		if news && !l.faulted && l.m.phase == watch.PhaseWatching && l.failure == nil {
+		if news && !l.faulted && l.m.phase == watch.PhaseWatching {
 			l.recovered()
 		}
 		l.show()
@@ -228,6 +233,9 @@ func (l *loop) perform(ctx context.Context, e *effect, in input) (quiet bool) {
 			l.counts.Relists++
 		}
 		l.r.sink.Commit(e.version, e.keep)
+		if !e.keep {
+			l.r.endRefresh()
+		}
 	case pause:
 		l.closeRequest()
 		l.pausing, l.parking, l.waiting = e.delay, e.parked, true

@@ -204,8 +204,7 @@ type WatchReader struct {
 		// more reports whether next returns without reading from the stream.
 		more() bool
 	}
-	kind    string   // Options.Kind
-	writers []Writer // the last result of Writers
+	kind string // Options.Kind
 }
 
 // NewWatchReader returns a reader for the body of a watch. It may read ahead.

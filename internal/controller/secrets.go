@@ -1,4 +1,4 @@
-package hark
+package controller
 
 import (
 	"sync"
@@ -10,8 +10,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// secrets are the Secrets that a run has read. A nil *secrets remembers none.
-type secrets struct {
+// Secrets are those that a function of the user has read. A nil *Secrets remembers none.
+type Secrets struct {
 	mu   sync.Mutex
 	read []secret
 }
@@ -21,19 +21,23 @@ type secret struct {
 	object *watch.Object
 }
 
-// add remembers an object if it is a Secret.
-func (s *secrets) add(kind *kube.Kind, object *watch.Object) {
-	if s == nil || !redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
+// Add remembers objects if they are Secrets. It ignores nil.
+func (s *Secrets) Add(kind *kube.Kind, objects ...*watch.Object) {
+	if s == nil || kind == nil || !redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.read = append(s.read, secret{kind, object})
+	for _, object := range objects {
+		if object != nil {
+			s.read = append(s.read, secret{kind, object})
+		}
+	}
 }
 
-// hide returns err with a text that has no values of the Secrets. So logs, the dashboard and traces
+// Hide returns err with a text that has no values of the Secrets. So logs, the dashboard and traces
 // do not show them.
-func (s *secrets) hide(err error) error {
+func (s *Secrets) Hide(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil || len(s.read) == 0 {

@@ -1,0 +1,258 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// Key identifies an object of any kind.
+type Key struct {
+	Resource string // as kubectl names it: "pods", "deployments.apps"
+	key.Key
+}
+
+// String returns pods/default/web, or nodes/node-1.
+func (k Key) String() string { return k.Resource + "/" + k.Key.String() }
+
+// Options of a Controller. Reconcile, OnEnd and OnProblem are required.
+type Options struct {
+	Name string
+	// Reconcile does the work for one key. Its errors are those of package worker.
+	Reconcile func(context.Context, *Reconcile) (worker.Result, error)
+	// OnEnd is called after each call of Reconcile.
+	OnEnd func(*Reconcile)
+	// OnProblem is called with failures outside of Reconcile: what has failed, and why.
+	OnProblem func(what string, err error)
+
+	// Workers, Timeout and MaxTries are those of worker.Options.
+	Workers  int
+	Timeout  time.Duration
+	MaxTries int
+	// DrainTimeout limits the work after the context of Run has ended.
+	DrainTimeout time.Duration
+	Backoff      workqueue.Backoff
+	// Debounce delays a reconcile until its key has had no change for this time, but at most
+	// ten times as long.
+	Debounce time.Duration
+	// FairByNamespace makes namespaces take turns.
+	FairByNamespace bool
+	// Resync and MaxPending are those of informer.HandlerOptions.
+	Resync     time.Duration
+	MaxPending int
+	// Replicas says which keys this process works on; nil means all.
+	Replicas *kube.Replicas
+	// InShard limits the keys further: see kube.Client.InShard. It is called under the lock, and may be nil.
+	InShard func(key.Key) bool
+	Loops   LoopOptions
+
+	// FromEvents says that Reconcile reads no store. It gets the state of the last event, and
+	// causes that always have their versions. Work begins before all sources are synced.
+	FromEvents bool
+	// EdgeTriggered says that filters select changes which a list of the objects does not show.
+	// A hand-over then treats all changes like removals.
+	EdgeTriggered bool
+	// Ignore has the removals that are not reconciled.
+	Ignore map[observe.Absence]bool
+	// Once ends Run when the objects of the first lists are done or parked. Later changes
+	// cause no reconciles.
+	Once bool
+	// Restore has the failures of an earlier process: see Controller.Failures.
+	Restore map[Key]Failure
+}
+
+// Controller reconciles the keys of its sources. It is safe for concurrent use.
+type Controller struct {
+	options Options
+	queue   *workqueue.Queue[Key]
+	pool    *worker.Pool[Key]
+	member  *kube.Member  // nil without Options.Replicas
+	synced  chan struct{} // closed by Sync
+	idle    chan struct{} // has a value when the input has ended and all work is done
+	stopped chan struct{} // closed when Run begins to end
+	expired chan struct{} // closed DrainTimeout later
+	sweeps  chan struct{} // wakes sweepEntries
+	remaps  chan struct{} // wakes remapObjects
+
+	mu         sync.Mutex                  // guards the fields below, and all entries and terms
+	launch     func(func(context.Context)) // starts a goroutine that ends with Run; nil before Run
+	sources    []*Source                   // only appended to
+	observers  []observer                  // only appended to
+	missing    []observe.Informer          // kinds that the server has not confirmed
+	resources  map[string]*resource
+	entries    map[Key]*entry
+	peak       int   // largest len(entries) since the map was made
+	busy       int   // entries that are busy
+	resting    []Key // entries without work: see sweepEntries
+	parkedGone []Key // parked keys without an object, the oldest first
+	causeBytes int   // of the old versions in all waiting causes
+	shards     []shard
+	left       []Key // see UnfinishedError
+	inputEnded bool
+	named      bool      // the controller is known to write under Loops.FieldManager
+	finished   int       // removed objects whose last reconcile succeeded
+	abandoned  []Failure // removals that were given up, at most maxParkedGone
+}
+
+// New returns a controller. It does nothing before Run.
+func New(o Options) *Controller {
+	c := &Controller{
+		options: o, named: o.Loops.Named, resources: map[string]*resource{}, entries: map[Key]*entry{},
+		synced: make(chan struct{}), stopped: make(chan struct{}), expired: make(chan struct{}),
+		idle: make(chan struct{}, 1), sweeps: make(chan struct{}, 1), remaps: make(chan struct{}, 1),
+	}
+	queue := workqueue.Options[Key]{Backoff: o.Backoff, Times: true}
+	if o.FairByNamespace {
+		queue.Lane = func(k Key) string { return k.Namespace }
+	}
+	c.queue = workqueue.New(queue)
+	c.pool = worker.New(c.queue, c.reconcile, worker.Options[Key]{
+		Workers: o.Workers, Timeout: o.Timeout, MaxTries: o.MaxTries, DrainTimeout: -1, OnEnd: c.endReconcile,
+	})
+	if o.Replicas == nil {
+		c.shards = []shard{{term: &term{phase: working, progress: make(chan struct{}, 1)}}}
+		return c
+	}
+	c.shards = make([]shard, len(o.Replicas.Status().Leases))
+	c.member = o.Replicas.Join(c.lead)
+	return c
+}
+
+// Run works until ctx ends, and then for at most DrainTimeout. The caller runs Options.Replicas
+// with the same ctx.
+//
+// feed adds the sources, calls Sync, and keeps the informers running until its context ends. If it
+// returns nil earlier, Run ends when all work is done. If it fails earlier, Run ends with its error.
+// Run returns an *UnfinishedError if it has interrupted reconciles or has left removals.
+func (c *Controller) Run(ctx context.Context, feed func(context.Context) error) error {
+	running, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	var goroutines sync.WaitGroup
+	c.mu.Lock()
+	c.launch = func(f func(context.Context)) { goroutines.Go(func() { f(running) }) }
+	for _, o := range c.observers {
+		c.launchObserver(o)
+	}
+	c.mu.Unlock()
+	c.launch(c.sweepEntries)
+	if c.member != nil {
+		c.launch(c.monitorReplica)
+		c.launch(c.remapObjects)
+	}
+	failed := make(chan error, 1)
+	c.launch(func(ctx context.Context) {
+		if err := feed(ctx); err != nil {
+			failed <- err
+		} else if ctx.Err() == nil {
+			c.endInput()
+		}
+	})
+	working, interrupt := context.WithCancel(running)
+	drained := make(chan error)
+	go func() { drained <- c.work(working) }()
+
+	var err error
+	select {
+	case <-ctx.Done():
+	case <-c.idle:
+	case err = <-failed:
+	}
+	close(c.stopped)
+	deadline := time.AfterFunc(c.options.DrainTimeout, func() {
+		close(c.expired)
+		interrupt()
+	})
+	c.endTerms()
+	deadline.Stop()
+	interrupt()
+	interrupted := <-drained
+	c.queue.ShutDown()
+	stop()
+	goroutines.Wait()
+	if unfinished := c.unfinished(interrupted); unfinished != nil {
+		return errors.Join(err, unfinished)
+	}
+	return err
+}
+
+// work runs the workers until ctx ends, which interrupts them.
+func (c *Controller) work(ctx context.Context) error {
+	if !c.options.FromEvents {
+		select {
+		case <-c.synced:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return c.pool.Run(ctx)
+}
+
+// Sync waits until the controller has all objects of its sources, and closes Synced. Call it once,
+// after the last source was added. If ctx ends first, the error says what is missing.
+func (c *Controller) Sync(ctx context.Context) error {
+	for _, s := range c.allSources() {
+		if err := s.Informer.WaitSync(ctx); err != nil {
+			return err
+		}
+	}
+	for _, s := range c.allSources() {
+		if s.Map != nil { // a mapping may read all stores
+			if err := c.register(s); err != nil {
+				return err
+			}
+		}
+	}
+	if err := c.flush(ctx, true); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	clear(c.options.Restore) // of objects that exist no more
+	close(c.synced)
+	c.mu.Unlock()
+	if c.options.Once {
+		c.endInput()
+	}
+	return nil
+}
+
+// Synced is closed when the controller has seen all objects.
+func (c *Controller) Synced() <-chan struct{} { return c.synced }
+
+// endInput lets Run end when all work is done.
+func (c *Controller) endInput() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.inputEnded = true
+	c.endIfIdle()
+}
+
+// endIfIdle ends Run if the input has ended and no key has work. The caller holds mu.
+func (c *Controller) endIfIdle() {
+	if c.inputEnded && c.busy == 0 {
+		signal(c.idle)
+	}
+}
+
+// signal puts a value into a channel that has room for one.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

@@ -1,0 +1,267 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// The bounds of the controller's memory.
+const (
+	maxCauses     = 8        // of a key; further ones are merged into the last
+	maxCauseBytes = 16 << 20 // of old versions that only observers need; further causes have none
+	maxRemovals   = 1024     // of a key; further ones are given up and reported
+	maxParkedGone = 1000     // parked keys without an object; the oldest is forgotten
+)
+
+// entry is the work of one key. The pool has its tries, and the queue its next time.
+type entry struct {
+	removals []*removal      // the oldest first; they come before the causes
+	causes   []observe.Cause // of the next reconcile of the present object, or of none
+	running  *Reconcile
+	requeue  bool // the last reconcile has returned RequeueAfter
+	woken    bool // a cause since the last reconcile ends its parking
+	busy     bool // it runs, or has work and is not parked
+	resting  bool // the key is in Controller.resting
+	// interrupted is set if the end of Run has interrupted the last reconcile.
+	interrupted bool
+	bytes       int           // its part of Controller.causeBytes
+	worked      time.Duration // shard.worked at the last change
+	changed     time.Time     // of the last change
+
+	started, ended time.Time // of the last reconcile
+	loop           loop
+}
+
+// removal is an object that has left the cache: it was deleted, or is not selected any more.
+type removal struct {
+	last    *watch.Object
+	causes  []observe.Cause
+	absence observe.Absence // Present until it is known
+	tried   bool
+	done    bool // it has succeeded with RequeueAfter
+	ours    bool // it has waited in a term of this process
+}
+
+func (n *entry) hasWork() bool { return len(n.removals) > 0 || len(n.causes) > 0 || n.requeue }
+
+// entryOf returns the entry of a key, and makes it if necessary. The caller holds mu, as for all
+// functions of this file but sweepEntries.
+func (c *Controller) entryOf(k Key) *entry {
+	n := c.entries[k]
+	if n == nil {
+		n = &entry{}
+		c.entries[k] = n
+		c.peak = max(c.peak, len(c.entries))
+	}
+	n.worked, n.changed = c.shardOf(k).worked, time.Now()
+	return n
+}
+
+// isParked reports whether a key is parked, and nothing has woken it.
+func (c *Controller) isParked(k Key, n *entry) bool { return !n.woken && c.pool.IsParked(k) }
+
+// enqueue adds a cause to a key, and queues the key if this process works on it.
+func (c *Controller) enqueue(k Key, cause observe.Cause, by author) {
+	t := c.shardOf(k).term
+	if t == nil || t.phase == catchingUp || t.phase == closed {
+		// The next term reconciles all objects. It needs only what it cannot see in them.
+		if c.member != nil && cause.IsChange() && (c.options.EdgeTriggered || c.objectOf(k) == nil) {
+			n := c.entryOf(k)
+			c.addCause(n, cause)
+			c.settle(k, n)
+		}
+		return
+	}
+	_, failing := c.pool.Failure(k)
+	if n := c.entries[k]; cause.Reason == observe.ReasonResync && (failing || n != nil && (n.running != nil || len(n.causes) > 0)) {
+		return
+	}
+	if by == own && c.pool.IsParked(k) {
+		return
+	}
+	n := c.entryOf(k)
+	c.addCause(n, cause)
+	defer c.settle(k, n)
+	if by == own && (failing || n.running != nil) {
+		return // it shortens no pause; a success queues the key
+	}
+	n.woken = true
+	var o workqueue.AddOptions
+	switch d := c.options.Debounce; {
+	case t.phase == handingOver:
+	case n.loop.delay > 0 && (by == own || by == unknown && n.mayHaveCaused(&cause)):
+		o.After = n.loop.delay
+	case d <= 0 || !cause.IsChange():
+	case failing:
+		o.After = d
+	default:
+		o.After, o.Replace = min(d, time.Until(n.causes[0].Queued.Add(10*d))), true
+	}
+	c.queue.AddWith(k, o)
+}
+
+func (c *Controller) addCause(n *entry, cause observe.Cause) {
+	if !c.options.FromEvents && (len(c.observers) == 0 || c.causeBytes > maxCauseBytes) {
+		cause.Old, cause.New = nil, nil
+	}
+	n.causes = appendCauses(n.causes, cause)
+}
+
+// appendCauses appends causes. From maxCauses on it merges them into the last one.
+func appendCauses(causes []observe.Cause, more ...observe.Cause) []observe.Cause {
+	for _, next := range more {
+		if len(causes) < maxCauses {
+			causes = append(causes, next)
+			continue
+		}
+		last := &causes[maxCauses-1]
+		next.Merged += 1 + last.Merged
+		if next.Type == watch.EventModified && next.Kind == last.Kind && next.Key == last.Key && next.New != nil && last.New != nil {
+			next.Type, next.Old = last.Type, last.Old
+		}
+		*last = next
+	}
+	return causes
+}
+
+var errTooManyRemovals = errors.New("too many earlier objects of this name wait for their reconcile")
+
+// removeObject handles an object that has left the cache. If that leads to no reconcile, the object's
+// other work is dropped too. The error says that the removal was given up.
+func (c *Controller) removeObject(r *resource, k Key, cause observe.Cause, leads bool) error {
+	known := r.objects[k.Key]
+	delete(r.objects, k.Key)
+	r.objects = shrink(r.objects, &r.peak)
+	n := c.entryOf(k)
+	defer c.settle(k, n)
+	t := c.shardOf(k).term
+	if !leads || c.member == nil && t.phase == closed {
+		if known.reconciled {
+			c.finished++
+		}
+		if n.causes, n.requeue = nil, false; len(n.removals) == 0 && n.running == nil {
+			c.pool.Forget(k)
+		}
+		return nil
+	}
+	gone := &removal{last: cause.Old, causes: appendCauses(n.causes, cause), ours: t != nil && t.phase != closed}
+	n.causes, n.requeue, n.woken = nil, false, true
+	if len(n.removals) == maxRemovals {
+		if gone.ours {
+			c.abandon(Failure{Key: k, Error: errTooManyRemovals.Error(), Parked: time.Now()})
+			return errors.Join(&UnfinishedError{Left: []Key{k}}, errTooManyRemovals)
+		}
+		n.removals = n.removals[:maxRemovals-1]
+	}
+	n.removals = append(n.removals, gone)
+	if gone.ours {
+		c.queue.AddAfter(k, c.options.Debounce)
+	}
+	return nil
+}
+
+// abandon remembers a removal that is given up, for the summary.
+func (c *Controller) abandon(f Failure) {
+	if len(c.abandoned) < maxParkedGone {
+		c.abandoned = append(c.abandoned, f)
+	}
+}
+
+// limitParked notes that a key without an object is parked, and forgets the oldest one.
+func (c *Controller) limitParked(k Key) {
+	c.parkedGone = append(slices.DeleteFunc(c.parkedGone, func(other Key) bool { return other == k }), k)
+	if len(c.parkedGone) <= maxParkedGone {
+		return
+	}
+	oldest := c.parkedGone[0]
+	c.parkedGone = c.parkedGone[1:]
+	if n := c.entries[oldest]; n != nil && n.running == nil && c.objectOf(oldest) == nil && c.isParked(oldest, n) {
+		run, _ := c.pool.Failure(oldest)
+		c.abandon(failureOf(run))
+		c.pool.Forget(oldest)
+		n.removals, n.causes = nil, nil
+		c.settle(oldest, n)
+	}
+}
+
+// settle follows each change of an entry. It updates what depends on it, and removes it if it has no use.
+func (c *Controller) settle(k Key, n *entry) {
+	c.causeBytes -= n.bytes
+	n.bytes = 0
+	for i := range n.causes {
+		if old := n.causes[i].Old; old != nil {
+			n.bytes += (*wire.Object)(old).Size()
+		}
+	}
+	c.causeBytes += n.bytes
+	if t := c.shardOf(k).term; t != nil && t.awaited[k] && !c.delaysHandOver(t, k, n) {
+		delete(t.awaited, k)
+		signal(t.progress)
+	}
+	switch {
+	case n.running != nil || n.hasWork() || n.resting || c.pool.IsParked(k):
+	case n.ended.IsZero() || c.options.Loops.Runs == 0 && c.objectOf(k) != nil:
+		delete(c.entries, k)
+	default:
+		n.resting = true
+		c.resting = append(c.resting, k)
+		signal(c.sweeps)
+	}
+	if len(c.entries) == 0 {
+		c.entries = shrink(c.entries, &c.peak)
+	}
+	if busy := n.running != nil || n.hasWork() && !c.isParked(k, n); busy != n.busy {
+		if n.busy = busy; busy {
+			c.busy++
+		} else {
+			c.busy--
+			c.endIfIdle()
+		}
+	}
+}
+
+// sweepEntries removes entries without work until ctx ends. An entry stays for the changes that its
+// last reconcile has made, and until the handlers have got every state which that may have read.
+func (c *Controller) sweepEntries(ctx context.Context) {
+	for {
+		select {
+		case <-c.sweeps:
+		case <-ctx.Done():
+			return
+		}
+		before := time.Now()
+		if sleep.For(ctx, echo) != nil || c.flush(ctx, true) != nil {
+			return
+		}
+		c.mu.Lock()
+		resting := c.resting
+		c.resting = nil
+		for _, k := range resting {
+			n := c.entries[k]
+			if n.resting = false; !n.ended.After(before) && n.running == nil && !n.hasWork() {
+				n.started, n.ended = time.Time{}, time.Time{}
+			}
+			c.settle(k, n)
+		}
+		c.entries = shrink(c.entries, &c.peak)
+		c.mu.Unlock()
+	}
+}
+
+// shrink copies a map that has lost most of its keys, because a Go map never becomes smaller.
+func shrink[K comparable, V any](m map[K]V, peak *int) map[K]V {
+	if *peak < 1024 || len(m) > *peak/4 {
+		return m
+	}
+	*peak = len(m)
+	return maps.Collect(maps.All(m))
+}

@@ -1,0 +1,324 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/worker"
+)
+
+// Reconcile is one call of Options.Reconcile.
+type Reconcile struct {
+	observe.Reconcile
+	Key Key
+	// Secrets are those that it has read. Its error hides their values.
+	Secrets Secrets
+	// Loop is set if a hot loop begins with it, or gets a longer delay.
+	Loop *observe.Loop
+
+	entry     *entry
+	source    *Source
+	term      *term
+	removal   *removal // nil unless it is for one
+	entered   bool     // the term has allowed it, and counts it
+	dropped   bool     // its work is not needed
+	lookupErr error
+	observers []observer      // whose Started was called
+	hookCtx   context.Context // their result, for Ended
+}
+
+// reconcile is the function of the pool. endReconcile follows.
+func (c *Controller) reconcile(ctx context.Context, k Key) (result worker.Result, err error) {
+	r, observers := c.beginReconcile(k)
+	if r == nil {
+		return result, worker.ErrSkipped
+	}
+	if r.term.lease != nil {
+		var cancel context.CancelCauseFunc
+		ctx, cancel = context.WithCancelCause(ctx)
+		defer cancel(nil)
+		defer r.term.afterEnd(func() { cancel(kube.ErrLeaseLost) })()
+	}
+	if r.lookupErr = c.explainAbsence(ctx, r); r.lookupErr != nil || r.dropped {
+		return result, worker.ErrSkipped
+	}
+	c.detectLoop(r)
+	for _, o := range observers {
+		if o.Started != nil && o.sees(k.Resource) {
+			ctx = o.Started(ctx, &r.Reconcile)
+		}
+	}
+	r.observers, r.hookCtx = observers, ctx
+	if !c.enterTerm(r) {
+		return result, worker.ErrSkipped
+	}
+	defer func() {
+		if value := recover(); value != nil {
+			err = &worker.PanicError{Value: value, Stack: debug.Stack()}
+		}
+		if err == nil {
+			return
+		}
+		r.Secrets.Add(r.Kind, r.Object, r.Last)
+		for i := range r.Causes {
+			r.Secrets.Add(r.Causes[i].Kind, r.Causes[i].Old, r.Causes[i].New)
+		}
+		if err = r.Secrets.Hide(err); !r.term.valid() {
+			err = fmt.Errorf("%w: %w: %w", worker.ErrInterrupted, kube.ErrLeaseLost, err)
+		}
+	}()
+	return c.options.Reconcile(ctx, r)
+}
+
+// beginReconcile takes the next work of a key from its entry. It returns nil if there is none now.
+func (c *Controller) beginReconcile(k Key) (*Reconcile, []observer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n, t := c.entries[k], c.shardOf(k).term
+	if n == nil || t == nil {
+		return nil, nil
+	}
+	defer c.settle(k, n)
+	c.dropObsoleteRemovals(k, n)
+	if !n.hasWork() || c.isParked(k, n) || !(t.phase == working || t.phase == handingOver && c.mustFinish(n)) || !t.valid() {
+		return nil, nil
+	}
+	of := c.resources[k.Resource]
+	r := &Reconcile{Key: k, entry: n, term: t, source: of.sourceOf(k.Key)}
+	r.Item, r.Kind, r.Started = k.Key, of.kind, time.Now()
+	if len(n.removals) > 0 {
+		gone := n.removals[0]
+		if !gone.tried {
+			c.pool.Forget(k) // the failures of the living object
+		}
+		r.removal, r.Last, r.Absence, r.Causes = gone, gone.last, gone.absence, gone.causes
+		if len(n.removals) == 1 && c.objectOf(k) == nil { // it covers the changes of related objects
+			r.Causes, n.causes = appendCauses(r.Causes, n.causes...), nil
+		}
+		gone.causes, gone.tried = nil, true
+	} else {
+		if r.Object = c.objectOf(k); !c.options.FromEvents && !r.readStore() {
+			return nil, nil
+		}
+		r.Causes, n.causes = n.causes, nil
+	}
+	if len(r.Causes) == 0 {
+		r.Causes = append(r.Causes, plainCause(observe.ReasonRequeue))
+	}
+	if failed, _ := c.pool.Failure(k); failed.Outcome != worker.Parked {
+		r.Tries = failed.Tries
+	}
+	r.Tries++
+	n.running, n.requeue, n.woken = r, false, false
+	return r, c.observers
+}
+
+// dropObsoleteRemovals drops those whose object is selected again, and a successful one that would
+// keep a new object waiting. The caller holds mu.
+func (c *Controller) dropObsoleteRemovals(k Key, n *entry) {
+	for len(n.removals) > 0 {
+		gone, next := n.removals[0], c.objectOf(k)
+		if len(n.removals) > 1 {
+			next = n.removals[1].last
+		}
+		if next == nil || !gone.done && (gone.last == nil || gone.last.UID() == "" || gone.last.UID() != next.UID()) {
+			return
+		}
+		n.removals = slices.Delete(n.removals, 0, 1)
+		c.pool.Forget(k)
+	}
+}
+
+// readStore replaces Object by its newest version. It returns false if the store has another object,
+// or none. Then an event is on its way to the handler, and will queue the key.
+func (r *Reconcile) readStore() bool {
+	newest, exists := r.source.Informer.Store().Get(r.Item)
+	if exists != (r.Object != nil) || exists && newest.UID() != r.Object.UID() {
+		return false
+	}
+	r.Object = newest
+	return true
+}
+
+// explainAbsence sets Absence for a key without an object. A watch reports an object that leaves its
+// selectors as deleted, so only the server can tell the difference.
+func (c *Controller) explainAbsence(ctx context.Context, r *Reconcile) error {
+	if r.Object != nil || r.Absence == observe.Deleted {
+		return nil
+	}
+	var uid string
+	var exists bool
+	if s := r.source; s != nil && s.Selection != nil && s.Selection.SelectsByContent() {
+		var err error
+		if uid, exists, err = s.Selection.Lookup(ctx, r.Item); err != nil {
+			return err
+		}
+	}
+	switch {
+	case r.removal == nil:
+		r.Absence, r.dropped = observe.NotFound, exists || c.options.FromEvents
+		return nil
+	case exists && uid == r.Last.UID():
+		r.Absence = observe.Unselected
+	default:
+		r.Absence = observe.Deleted
+	}
+	r.dropped = c.options.Ignore[r.Absence]
+	return nil
+}
+
+// enterTerm reports whether a reconcile may start. The Lease then waits for its end.
+func (c *Controller) enterTerm(r *Reconcile) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r.entered = r.term.phase != closed && r.term.valid(); r.entered {
+		r.term.running++
+		r.entry.started, r.entry.ended = r.Started, time.Time{}
+	}
+	return r.entered
+}
+
+// endReconcile is called by the pool after each call of reconcile.
+func (c *Controller) endReconcile(run worker.Run[Key]) {
+	r := c.recordOutcome(run)
+	if r == nil {
+		return
+	}
+	if r.lookupErr != nil && !isClosed(c.stopped) {
+		c.options.OnProblem("cannot tell whether an object exists, retrying", r.lookupErr)
+	}
+	for _, o := range r.observers {
+		if o.Ended != nil && o.sees(r.Key.Resource) {
+			o.Ended(r.hookCtx, &r.Reconcile)
+		}
+	}
+	if r.entered {
+		c.options.OnEnd(r)
+	}
+}
+
+// recordOutcome updates the entry of a key after a reconcile, which it returns. It returns nil if none began.
+func (c *Controller) recordOutcome(run worker.Run[Key]) *Reconcile {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k := run.Item
+	n := c.entries[k]
+	if n == nil || n.running == nil {
+		return nil
+	}
+	defer c.settle(k, n)
+	r := n.running
+	n.running, r.Run = nil, withPlainKey(run)
+	if r.entered {
+		n.ended, n.interrupted = time.Now(), run.Outcome == worker.Interrupted && !errors.Is(run.Err, kube.ErrLeaseLost)
+		r.term.running--
+		signal(r.term.progress)
+	}
+	switch {
+	case r.dropped, run.Outcome == worker.Succeeded, run.Outcome == worker.Requeued:
+		c.completeWork(r)
+	case run.Outcome == worker.Parked:
+		c.parkWork(r)
+	default:
+		c.returnWork(r)
+	}
+	if r.lookupErr != nil {
+		c.queue.RecordError(k, r.lookupErr)
+		c.queue.AddRateLimited(k)
+	}
+	if c.shardOf(k).term == nil {
+		c.yieldKey(k, n)
+	}
+	return r
+}
+
+// withPlainKey returns a run with the key alone as its item.
+func withPlainKey(r worker.Run[Key]) worker.Run[key.Key] {
+	return worker.Run[key.Key]{
+		Item: r.Item.Key, Waited: r.Waited, Started: r.Started, Duration: r.Duration, Tries: r.Tries, Failures: r.Failures,
+		Result: r.Result, Err: r.Err, Outcome: r.Outcome, Next: r.Next,
+	}
+}
+
+// completeWork handles a success. The caller holds mu, as for parkWork and returnWork.
+func (c *Controller) completeWork(r *Reconcile) {
+	k, n, again := r.Key, r.entry, r.Outcome == worker.Requeued
+	objects := c.resources[k.Resource].objects
+	switch o, exists := objects[k.Key]; {
+	case r.removal != nil:
+		if r.entered && !r.removal.done {
+			c.finished++
+		}
+		if r.removal.done, r.removal.absence = true, r.Absence; !again {
+			n.removals = slices.DeleteFunc(n.removals, func(gone *removal) bool { return gone == r.removal })
+		}
+	case c.isRemoved(r):
+	case exists:
+		objects[k.Key] = object{o.Object, true, true}
+		fallthrough
+	default:
+		n.requeue = again
+	}
+	if r.dropped {
+		c.pool.Forget(k)
+	}
+	if (r.removal != nil || r.dropped || !n.woken) && (len(n.causes) > 0 || slices.ContainsFunc(n.removals, (*removal).waits)) {
+		c.queue.AddAfter(k, max(n.loop.delay, c.options.Debounce))
+	}
+}
+
+func (r *removal) waits() bool { return !r.done }
+
+// isRemoved reports whether the object of a reconcile has left the cache meanwhile.
+func (c *Controller) isRemoved(r *Reconcile) bool {
+	now := c.objectOf(r.Key)
+	return r.Object != nil && (now == nil || now.UID() != r.Object.UID())
+}
+
+// parkWork handles a reconcile that has parked its key. A removal stays, unless it would keep a later
+// object waiting.
+func (c *Controller) parkWork(r *Reconcile) {
+	k, n := r.Key, r.entry
+	if !n.woken && r.removal == nil {
+		n.causes = nil // its own changes
+	}
+	switch {
+	case r.removal != nil && (len(n.removals) > 1 || c.objectOf(k) != nil):
+		run, _ := c.pool.Failure(k)
+		c.abandon(failureOf(run))
+		n.removals = slices.DeleteFunc(n.removals, func(gone *removal) bool { return gone == r.removal })
+		c.pool.Forget(k)
+		c.queue.Add(k)
+	case c.objectOf(k) == nil:
+		if r.removal != nil {
+			c.returnWork(r)
+		}
+		c.limitParked(k)
+	}
+}
+
+// returnWork puts the causes of a reconcile back, for the next try.
+func (c *Controller) returnWork(r *Reconcile) {
+	n, causes := r.entry, slices.Clone(r.Causes) // observers may keep them
+	for i := range causes {
+		causes[i].Tried = causes[i].Tried || r.entered
+	}
+	n.woken = n.woken || !r.entered
+	switch {
+	case r.removal != nil:
+		r.removal.causes, r.removal.absence, r.removal.done = causes, r.Absence, false
+	case !c.isRemoved(r):
+		n.causes = appendCauses(causes, n.causes...)
+	case len(n.removals) > 0:
+		n.removals[0].causes = appendCauses(causes, n.removals[0].causes...)
+	case len(n.causes) == 0: // a filter has dropped the removal
+		c.pool.Forget(r.Key)
+	}
+}

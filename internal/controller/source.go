@@ -1,0 +1,313 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+)
+
+// Source is an informer and what its changes mean for the controller. Without Primary and Map the
+// informer is only read. A Source for Deliver alone has neither Informer nor Selection.
+type Source struct {
+	Informer  *informer.Informer
+	Selection *kube.Source
+	// Primary: the objects are reconciled. Primary sources of one kind must not overlap.
+	Primary bool
+	Map     MapFunc
+	// Filter reports whether a change leads to reconciles; nil means that all do.
+	Filter func(*kube.Kind, informer.Event) bool
+
+	handler atomic.Pointer[informer.Registration]
+}
+
+// MapFunc returns the keys to reconcile for an object. It adds the Secrets that it reads to read.
+type MapFunc func(object *watch.Object, read *Secrets) ([]Key, error)
+
+// resource is a kind whose objects are reconciled.
+type resource struct {
+	name    string
+	kind    *kube.Kind
+	sources []*Source
+	objects map[key.Key]object // as of the last event; a store may be ahead
+	peak    int                // largest len(objects) since the map was made
+}
+
+// object is an object of a primary source.
+type object struct {
+	*watch.Object
+	selected   bool // the filter has passed one of its changes
+	reconciled bool // with success
+}
+
+// sourceOf returns the source that would have the object of a key, or nil.
+func (r *resource) sourceOf(k key.Key) *Source {
+	if r == nil {
+		return nil
+	}
+	for _, s := range r.sources {
+		if s.Selection == nil || s.Selection.Covers(k) {
+			return s
+		}
+	}
+	return nil
+}
+
+// AddSource adds a source whose informer the caller runs. It fails if that has stopped.
+func (c *Controller) AddSource(s *Source) error {
+	c.mu.Lock()
+	known := slices.ContainsFunc(c.sources, func(other *Source) bool { return other.Informer == s.Informer })
+	c.sources = append(c.sources, s)
+	if s.Primary {
+		c.resourceOf(s, new(s.Selection.Kind()))
+	}
+	observers := c.observers
+	c.mu.Unlock()
+	for _, o := range observers {
+		if o.Informer != nil && !known && o.sees(s.Selection.Kind().String()) {
+			o.Informer(s.Selection, s.Informer)
+		}
+	}
+	if s.Primary {
+		return c.register(s)
+	}
+	return nil
+}
+
+// resourceOf returns the resource of a primary source. The caller holds mu.
+func (c *Controller) resourceOf(s *Source, kind *kube.Kind) *resource {
+	name := kind.String()
+	r := c.resources[name]
+	if r == nil {
+		r = &resource{name: name, objects: map[key.Key]object{}}
+		c.resources[name] = r
+	}
+	if r.kind = kind; !slices.Contains(r.sources, s) {
+		r.sources = append(r.sources, s)
+	}
+	return r
+}
+
+func (c *Controller) allSources() []*Source {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.sources
+}
+
+// register adds the event handler of a source.
+func (c *Controller) register(s *Source) error {
+	o := informer.HandlerOptions{Name: c.options.Name, MaxPending: c.options.MaxPending}
+	if !c.options.FromEvents {
+		o.OnOverflow = c.enqueueAll
+	}
+	handle := c.mapEvent
+	if s.Primary {
+		handle, o.Resync = c.Deliver, c.options.Resync
+	}
+	kind := new(s.Selection.Kind())
+	handler, err := s.Informer.Handle(func(e informer.Event) {
+		if now := s.Selection.Kind(); now != *kind { // the server has removed the version
+			kind = new(now)
+		}
+		handle(s, kind, e)
+	}, o)
+	s.handler.Store(handler)
+	return err
+}
+
+// flush waits until the primary handlers, or all, have handled the changes that are in the stores.
+func (c *Controller) flush(ctx context.Context, all bool) error {
+	for _, s := range c.allSources() {
+		if h := s.handler.Load(); h != nil && (all || s.Primary) {
+			if err := h.Flush(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Deliver handles an event of a primary source. The events of one key must come in order.
+func (c *Controller) Deliver(s *Source, kind *kube.Kind, e informer.Event) {
+	if !c.inShard(e.Key) {
+		return
+	}
+	passes := c.passesFilter(s, kind, e)
+	cause := causeOf(kind, &e)
+	by := c.throttledAuthor(&cause)
+
+	c.mu.Lock()
+	r := c.resourceOf(s, kind)
+	k := Key{r.name, e.Key}
+	if e.New != nil {
+		known := r.objects[e.Key]
+		r.objects[e.Key] = object{e.New, known.selected || passes, known.reconciled}
+		r.peak = max(r.peak, len(r.objects))
+	}
+	leads := passes && !(c.options.Once && c.inputEnded)
+	var err error
+	if e.New == nil {
+		err = c.removeObject(r, k, cause, leads)
+	} else if c.restore(k, &e, leads) {
+		c.enqueue(k, cause, by)
+	}
+	observers := c.observers
+	c.mu.Unlock()
+
+	if err != nil {
+		c.options.OnProblem(LeftRemovals, err)
+	}
+	for _, o := range observers {
+		if !passes && o.Filtered != nil && o.sees(k.Resource) {
+			o.Filtered(e.Key)
+		}
+	}
+}
+
+func causeOf(kind *kube.Kind, e *informer.Event) observe.Cause {
+	return observe.Cause{
+		Reason: observe.Reason(e.Cause.String()), Received: e.Received, Queued: time.Now(), Merged: e.Merged,
+		Kind: kind, Key: e.Key, Type: e.Type, Old: e.Old, New: e.New,
+	}
+}
+
+// plainCause returns a cause without an object.
+func plainCause(reason observe.Reason) observe.Cause {
+	now := time.Now()
+	return observe.Cause{Reason: reason, Received: now, Queued: now}
+}
+
+// passesFilter asks the filter of a source. An event passes a filter that panics.
+func (c *Controller) passesFilter(s *Source, kind *kube.Kind, e informer.Event) bool {
+	passes := true
+	if s.Filter != nil {
+		err := Protect(kind, e, func(*Secrets) error { passes = s.Filter(kind, e); return nil })
+		if err != nil {
+			c.options.OnProblem("filter failed", err)
+		}
+	}
+	return passes
+}
+
+// Protect calls a function of the user for an event. It returns a panic as an error. The error names
+// the object, and hides its values if it is a Secret.
+func Protect(kind *kube.Kind, e informer.Event, f func(read *Secrets) error) (err error) {
+	var read Secrets
+	defer func() {
+		if value := recover(); value != nil {
+			err = fmt.Errorf("panic: %v\n%s", value, debug.Stack())
+		}
+		if err != nil {
+			read.Add(kind, e.Old, e.New)
+			err = fmt.Errorf("%s %s: %w", kind.GVK.Kind, e.Key, read.Hide(err))
+		}
+	}()
+	return f(&read)
+}
+
+// mapEvent handles an event of a source with a mapping.
+func (c *Controller) mapEvent(s *Source, kind *kube.Kind, e informer.Event) {
+	if !c.passesFilter(s, kind, e) {
+		return
+	}
+	keys, err := s.keysOf(kind, e)
+	cause := causeOf(kind, &e)
+	c.mu.Lock()
+	for _, k := range keys {
+		if c.covers(k) {
+			c.enqueue(k, cause, foreign)
+		}
+	}
+	c.mu.Unlock()
+	if err != nil {
+		if e.Cause != watch.CauseInitial { // at the start all keys are queued
+			c.enqueueAll()
+		}
+		c.options.OnProblem("mapping failed, reconciling all keys", err)
+	}
+}
+
+// keysOf maps both states of an event. After an error the keys are incomplete.
+func (s *Source) keysOf(kind *kube.Kind, e informer.Event) (keys []Key, err error) {
+	for _, state := range [...]*watch.Object{e.Old, e.New} {
+		if state == nil {
+			continue
+		}
+		failure := Protect(kind, e, func(read *Secrets) error {
+			some, err := s.Map(state, read)
+			keys = append(keys, some...)
+			return err
+		})
+		if failure != nil {
+			err = failure
+		}
+	}
+	slices.SortFunc(keys, func(a, b Key) int { return a.Compare(b.Key) })
+	return slices.Compact(keys), err
+}
+
+// covers reports whether a primary source would have the object of a key. Other keys must not be
+// reconciled: their objects would seem to be absent. The caller holds mu.
+func (c *Controller) covers(k Key) bool {
+	return c.inShard(k.Key) && c.resources[k.Resource].sourceOf(k.Key) != nil
+}
+
+func (c *Controller) inShard(k key.Key) bool { return c.options.InShard == nil || c.options.InShard(k) }
+
+// enqueueAll queues every key that may have read a state which no mapping has seen. Keys without an
+// object are among the entries: see sweepEntries.
+func (c *Controller) enqueueAll() {
+	cause := plainCause(observe.ReasonOverflow)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for k := range c.entries {
+		if c.objectOf(k) == nil {
+			c.enqueue(k, cause, foreign)
+		}
+	}
+	for _, r := range c.resources {
+		for k, o := range r.objects {
+			if o.selected {
+				c.enqueue(Key{r.name, k}, cause, foreign)
+			}
+		}
+	}
+}
+
+// objectOf returns the object of a key as of the last event, or nil. The caller holds mu.
+func (c *Controller) objectOf(k Key) *watch.Object {
+	return c.resources[k.Resource].objects[k.Key].Object
+}
+
+// Errors of Enqueue.
+var (
+	ErrOutsideSelection = errors.New("outside of the controller's selection")
+	ErrNotWorking       = errors.New("this process does not work on the key")
+)
+
+// Enqueue reconciles a key, after a delay if that is positive.
+func (c *Controller) Enqueue(k Key, after time.Duration) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.covers(k) {
+		return fmt.Errorf("%s: %w", k, ErrOutsideSelection)
+	}
+	if t := c.shardOf(k).term; t == nil || t.phase > working {
+		return fmt.Errorf("%s: %w", k, ErrNotWorking)
+	}
+	n := c.entryOf(k)
+	c.addCause(n, plainCause(observe.ReasonProgram))
+	n.woken = true
+	c.queue.AddAfter(k, after)
+	c.settle(k, n)
+	return nil
+}

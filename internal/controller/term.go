@@ -1,0 +1,316 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+)
+
+// shard is a part of the keys. Without Options.Replicas there is one, with a term as long as Run.
+type shard struct {
+	term *term // nil while this process stands by
+	// continuous is set if no other process has worked since this one last did.
+	continuous bool
+	// unmapped is set until remapObjects has served the term.
+	unmapped bool
+	// worked is how long other processes were seen working, and lastWorked when.
+	worked     time.Duration
+	lastWorked time.Time
+}
+
+// term is one uninterrupted right to work on a shard.
+type term struct {
+	lease    *kube.Term                      // nil without Options.Replicas
+	afterEnd func(func()) (stop func() bool) // context.AfterFunc for the lease
+	ended    chan struct{}                   // closed when lead has returned
+	progress chan struct{}                   // wakes handOver
+
+	phase     phase
+	running   int          // reconciles that have entered it
+	awaited   map[Key]bool // the keys that handOver waits for
+	overdue   bool         // handOver has taken DrainTimeout
+	unflushed bool         // a slow handler may not have delivered all removals
+}
+
+// phase says which reconciles a term allows.
+type phase uint8
+
+const (
+	catchingUp  phase = iota // none: the caches may be older than the term
+	working                  // all
+	handingOver              // those that a successor cannot see: see mustFinish
+	closed                   // none
+)
+
+func (t *term) valid() bool { return t.lease == nil || t.lease.Valid() }
+
+const (
+	// A standby forgets a change when others have worked for keepWorked since, or after keepAtMost.
+	keepWorked = time.Minute
+	keepAtMost = time.Hour
+	// failingLimit is how long a holder's watch may fail before it offers its Leases to others.
+	failingLimit = 15 * time.Second
+	// catchUpGrace is how long a term may still catch up when it is asked to end.
+	catchUpGrace = 2 * time.Second
+)
+
+func (c *Controller) shardOf(k Key) *shard {
+	if len(c.shards) == 1 {
+		return &c.shards[0]
+	}
+	return &c.shards[c.options.Replicas.ShardOf(k.Key)]
+}
+
+// lead is one term of a Lease. ctx ends if the Lease is lost. The Lease is released when lead returns.
+func (c *Controller) lead(ctx context.Context, lease *kube.Term) {
+	t := &term{
+		lease: lease, ended: make(chan struct{}), progress: make(chan struct{}, 1),
+		afterEnd: func(f func()) func() bool { return context.AfterFunc(ctx, f) },
+	}
+	s := &c.shards[lease.Shard]
+	c.mu.Lock()
+	s.continuous = s.continuous && lease.Resumed
+	if isClosed(c.stopped) || !t.valid() {
+		c.mu.Unlock()
+		return
+	}
+	s.term = t
+	c.mu.Unlock()
+	defer c.endTerm(s, t)
+
+	catching, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	caughtUp := make(chan bool, 1)
+	c.launch(func(context.Context) { caughtUp <- c.catchUp(catching) == nil && c.takeOver(s, t) })
+	select {
+	case <-lease.Ending():
+	case <-c.stopped:
+	case <-ctx.Done():
+		return
+	}
+	select {
+	case ok := <-caughtUp:
+		if ok {
+			c.handOver(ctx, t)
+		}
+	case <-time.After(catchUpGrace):
+	case <-ctx.Done():
+	}
+	c.closeTerm(t)
+}
+
+// catchUp makes all stores at least as new as this call, and waits for the primary handlers. The
+// version of a quiet kind does not advance, so only a consistent list can show that.
+func (c *Controller) catchUp(ctx context.Context) error {
+	informers := c.informers()
+	errs := make([]error, len(informers))
+	var listing sync.WaitGroup
+	for i, s := range informers {
+		listing.Go(func() { errs[i] = s.Informer.Refresh(ctx) })
+	}
+	listing.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	return c.flush(ctx, false)
+}
+
+// takeOver begins the work of a term: the changes that the process has kept, and all objects as after a
+// restart. It returns false if the term has ended.
+func (c *Controller) takeOver(s *shard, t *term) bool {
+	type existing struct {
+		source *Source
+		kind   *kube.Kind
+		object *watch.Object
+	}
+	var objects []existing
+	c.mu.Lock()
+	if s.term != t || t.phase != catchingUp {
+		c.mu.Unlock()
+		return false
+	}
+	for k, n := range c.entries {
+		if c.shardOf(k) != s {
+			continue
+		}
+		if !s.continuous {
+			c.inherit(k, n, t.lease.Released)
+		}
+		for _, gone := range n.removals {
+			gone.ours = true
+		}
+		if n.woken = n.hasWork(); n.woken {
+			c.queue.Add(k)
+		}
+		c.settle(k, n)
+	}
+	for _, r := range c.resources {
+		for k, o := range r.objects {
+			if c.shardOf(Key{r.name, k}) == s {
+				objects = append(objects, existing{r.sourceOf(k), r.kind, o.Object})
+			}
+		}
+	}
+	t.phase, s.continuous, s.unmapped = working, true, true
+	c.mu.Unlock()
+	signal(c.remaps)
+
+	for _, o := range objects {
+		e := initialEvent(o.object)
+		if o.source != nil && c.passesFilter(o.source, o.kind, e) {
+			c.enqueueTakeover(Key{o.kind.String(), e.Key}, causeOf(o.kind, &e), true)
+		}
+	}
+	return true
+}
+
+func initialEvent(o *watch.Object) informer.Event {
+	return informer.Event{Type: watch.EventAdded, Key: o.Key(), New: o, Cause: watch.CauseInitial, Received: time.Now()}
+}
+
+// enqueueTakeover queues a key if it has an object, or if it has none.
+func (c *Controller) enqueueTakeover(k Key, cause observe.Cause, hasObject bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.covers(k) && (c.objectOf(k) != nil) == hasObject {
+		cause.Reason = observe.ReasonTakeover
+		c.enqueue(k, cause, foreign)
+	}
+}
+
+// inherit prepares an entry whose work another process may have done. released is when that process
+// ended its hand-over, or zero. The caller holds mu.
+func (c *Controller) inherit(k Key, n *entry, released time.Time) {
+	if c.objectOf(k) != nil { // a clean-up by name would hit an object that the other process has reconciled
+		n.removals = nil
+	}
+	if !released.IsZero() && c.objectOf(k) != nil {
+		n.causes = slices.DeleteFunc(n.causes, func(cause observe.Cause) bool {
+			return cause.IsChange() && cause.Queued.Before(released.Add(-echo))
+		})
+	}
+	rename := func(causes []observe.Cause) {
+		for i := range causes {
+			if causes[i].IsChange() {
+				causes[i].Reason = observe.ReasonTakeover
+			}
+		}
+	}
+	rename(n.causes)
+	for _, gone := range n.removals {
+		rename(gone.causes)
+	}
+}
+
+// remapObjects maps all related objects after a takeover, until ctx ends. That finds the keys without an
+// object, such as that of an object which Reconcile is to create.
+func (c *Controller) remapObjects(ctx context.Context) {
+	for {
+		select {
+		case <-c.remaps:
+		case <-ctx.Done():
+			return
+		}
+		gained := map[*shard]bool{}
+		c.mu.Lock()
+		for i := range c.shards {
+			gained[&c.shards[i]], c.shards[i].unmapped = c.shards[i].unmapped, false
+		}
+		c.mu.Unlock()
+		for _, s := range c.allSources() {
+			if s.Map == nil {
+				continue
+			}
+			kind := new(s.Selection.Kind())
+			for o := range s.Informer.Store().All() {
+				if ctx.Err() != nil {
+					return
+				}
+				e := initialEvent(o)
+				keys, _ := s.keysOf(kind, e) // the handler has reported the error
+				for _, k := range keys {
+					if gained[c.shardOf(k)] {
+						c.enqueueTakeover(k, causeOf(kind, &e), false)
+					}
+				}
+			}
+		}
+	}
+}
+
+// monitorReplica tells Options.Replicas whether the caches follow the server, and forgets the changes that
+// other processes have handled, until ctx ends.
+func (c *Controller) monitorReplica(ctx context.Context) {
+	select {
+	case <-c.synced:
+	case <-ctx.Done():
+		return
+	}
+	hurried := false
+	for second := 0; ; second++ {
+		failing, problem := c.failingInformers()
+		c.member.SetReady(problem)
+		needed := problem != nil && slices.ContainsFunc(c.options.Replicas.Status().Leases, func(l kube.LeaseStatus) bool {
+			return l.Reason == "NotSynced" && !l.Working
+		})
+		if needed && !hurried { // the server answers for the Lease, so a pause of a watch may be too long
+			for _, i := range failing {
+				c.launch(func(ctx context.Context) { _ = i.Refresh(ctx) }) // the status has the result
+			}
+		}
+		hurried = needed
+		if second%5 == 0 {
+			c.forgetHandled(5 * time.Second)
+		}
+		if sleep.For(ctx, time.Second) != nil {
+			return
+		}
+	}
+}
+
+// failingInformers returns those that keep this process from working, and the reason of one.
+func (c *Controller) failingInformers() (failing []*informer.Informer, problem error) {
+	c.mu.Lock()
+	holds := slices.ContainsFunc(c.shards, func(s shard) bool { return s.term != nil })
+	c.mu.Unlock()
+	for _, s := range c.informers() {
+		if status := s.Informer.Status().Reflector; status.Reason != nil && (!holds || time.Since(status.Failing) >= failingLimit) {
+			failing, problem = append(failing, s.Informer), fmt.Errorf("%s: %w", s.Selection, status.Reason)
+		}
+	}
+	return failing, problem
+}
+
+// forgetHandled drops the changes that other processes have had time for. interval is the time since
+// the last call.
+func (c *Controller) forgetHandled(interval time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	standsBy := false
+	for i := range c.shards {
+		s, last := &c.shards[i], c.options.Replicas.LastWorked(i)
+		if s.term == nil && last.After(s.lastWorked) {
+			s.worked += interval
+		}
+		s.lastWorked, standsBy = last, standsBy || s.term == nil
+	}
+	if !standsBy {
+		return
+	}
+	for k, n := range c.entries {
+		s := c.shardOf(k)
+		if s.term == nil && n.running == nil && (s.worked-n.worked > keepWorked || time.Since(n.changed) > keepAtMost && !n.hasOurRemovals()) {
+			n.removals, n.causes = nil, nil
+			c.settle(k, n)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package reflector
+
+import "context"
+
+// refreshes has the calls of Refresh that wait. Guarded by Reflector.mu.
+type refreshes struct {
+	next      chan struct{}      // of calls whose list has not begun, or nil
+	served    []chan struct{}    // of calls that the next complete list ends
+	interrupt context.CancelFunc // ends the request or pause of Run; nil before Run
+}
+
+// Refresh waits for a consistent list that begins after the call. It ends the watch or the pause for
+// that. Calls during such a list share the next one. It returns the cause of ctx, or ErrStopped.
+func (r *Reflector) Refresh(ctx context.Context) error {
+	r.mu.Lock()
+	f := &r.refresh
+	if f.next == nil {
+		f.next = make(chan struct{})
+	}
+	listed := f.next
+	if f.interrupt != nil && (len(f.served) == 0 || !r.status.Retry.IsZero()) {
+		f.interrupt()
+	}
+	r.mu.Unlock()
+	select {
+	case <-listed:
+		return nil
+	case <-r.stopped:
+		return ErrStopped
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// untilRefresh returns a context that Refresh ends. A consistent list must follow the call.
+func (r *Reflector) untilRefresh(ctx context.Context) context.Context {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f := &r.refresh
+	if f.next != nil {
+		f.served, f.next = append(f.served, f.next), nil
+	}
+	ctx, f.interrupt = context.WithCancel(ctx)
+	return ctx
+}
+
+// endRefresh is called after a complete list.
+func (r *Reflector) endRefresh() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f := &r.refresh
+	for _, listed := range f.served {
+		close(listed)
+	}
+	if f.served = nil; f.next != nil {
+		f.interrupt()
+	}
+}

@@ -1,0 +1,166 @@
+package kube
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
+	operators "k8s.io/apimachinery/pkg/selection"
+
+	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
+)
+
+// selection has the parsed selectors of a Source.
+type selection struct {
+	labels labels.Selector // nil without one
+	// byKey are the terms of the field selector about name and namespace, byContent the others.
+	byKey, byContent fields.Requirements
+}
+
+const (
+	nameField      = "metadata.name"
+	namespaceField = "metadata.namespace"
+)
+
+// parseSelection ignores invalid selectors, which the server refuses.
+func parseSelection(o SourceOptions) (s selection) {
+	if parsed, err := labels.Parse(o.LabelSelector); err == nil && !parsed.Empty() {
+		s.labels = parsed
+	}
+	parsed, err := fields.ParseSelector(o.FieldSelector)
+	if err != nil {
+		return s
+	}
+	for _, term := range parsed.Requirements() {
+		if term.Field == nameField || term.Field == namespaceField {
+			s.byKey = append(s.byKey, term)
+		} else {
+			s.byContent = append(s.byContent, term)
+		}
+	}
+	return s
+}
+
+func satisfies(term fields.Requirement, value string) bool {
+	return (value == term.Value) != (term.Operator == operators.NotEquals)
+}
+
+// Options returns the options of the Source.
+func (s *Source) Options() SourceOptions { return s.options }
+
+// Name is like String, with version and selectors: `pods in namespace "default" (v1, app=web)`.
+func (s *Source) Name() string {
+	details := s.Kind().GVR.GroupVersion().String()
+	for _, selector := range []string{s.options.LabelSelector, s.options.FieldSelector} {
+		if selector != "" {
+			details += ", " + selector
+		}
+	}
+	return fmt.Sprintf("%s (%s)", s, details)
+}
+
+// Covers reports whether the Source can select an object with this key.
+func (s *Source) Covers(k key.Key) bool {
+	for _, term := range s.selection.byKey {
+		if term.Field == nameField && !satisfies(term, k.Name) {
+			return false
+		}
+	}
+	return s.CoversNamespace(k.Namespace)
+}
+
+// CoversNamespace reports whether the Source can select objects of a namespace.
+func (s *Source) CoversNamespace(namespace string) bool {
+	for _, term := range s.selection.byKey {
+		if term.Field == namespaceField && !satisfies(term, namespace) {
+			return false
+		}
+	}
+	return (s.namespace == "" || s.namespace == namespace) && (s.shard() == nil || s.shard().has(namespace))
+}
+
+// SelectsByContent reports whether the selectors may leave out an object whose key the Source covers.
+func (s *Source) SelectsByContent() bool {
+	return s.selection.labels != nil || len(s.selection.byContent) > 0
+}
+
+// Selects reports whether the Source selects an object. certain is false if the object lacks a field
+// of the field selector: only the server knows its value then.
+func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
+	if !s.Covers(object.Key()) || s.selection.labels != nil && !s.selection.labels.Matches(LabelsOf(object)) {
+		return false, true
+	}
+	var decoded unstructured.Unstructured
+	certain = len(s.selection.byContent) == 0 || s.Kind().Decode(object, &decoded) == nil
+	for _, term := range s.selection.byContent {
+		value, found, _ := unstructured.NestedFieldNoCopy(decoded.Object, strings.Split(term.Field, ".")...)
+		if found && !satisfies(term, fmt.Sprint(value)) {
+			return false, true
+		}
+		certain = certain && found
+	}
+	return true, certain
+}
+
+// Lookup asks the server for the UID of an object, whether the selectors match it or not. It needs
+// only the right to list, and does not wait for the rate limit. Errors: a *watch.Error, or the cause of ctx.
+func (s *Source) Lookup(ctx context.Context, k key.Key) (uid string, exists bool, err error) {
+	if len(content.IsPathSegmentName(k.Name))+len(content.IsPathSegmentName(k.Namespace)) > 0 {
+		return "", false, nil
+	}
+	one := s.client.Source(s.Kind(), SourceOptions{Namespace: k.Namespace, MaxObject: s.options.MaxObject})
+	b, err := one.open(ctx, "look up", url.Values{"fieldSelector": {fields.OneTermEqualSelector(nameField, k.Name).String()}})
+	if isKindMissing(err) { // its objects were deleted with its definition
+		return "", false, nil
+	}
+	if err != nil {
+		return "", false, err
+	}
+	list := newListStream(b, one.reading)
+	defer list.Close()
+	for {
+		object, err := list.Next()
+		switch {
+		case err == io.EOF:
+			return uid, exists, nil
+		case err != nil:
+			return "", false, err
+		case object.Key() == k:
+			uid, exists = strings.Clone(object.UID()), true
+		}
+	}
+}
+
+// isKindMissing reports whether the server has a kind in no version.
+func isKindMissing(err error) bool {
+	e, ok := err.(*watch.Error)
+	if !ok {
+		return false
+	}
+	_, otherVersion := e.Err.(*NoKindError)
+	return e.Kind == watch.KindNotFound && !otherVersion
+}
+
+// LabelsOf returns the labels of an object for a selector. It does not decode the object.
+func LabelsOf(object *watch.Object) labels.Labels { return objectLabels{object} }
+
+type objectLabels struct{ *watch.Object }
+
+func (o objectLabels) Lookup(name string) (string, bool) { return o.Label(name) }
+
+func (o objectLabels) Has(name string) bool {
+	_, ok := o.Label(name)
+	return ok
+}
+
+func (o objectLabels) Get(name string) string {
+	value, _ := o.Label(name)
+	return value
+}

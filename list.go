@@ -1,0 +1,228 @@
+package hark
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"reflect"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informers"
+	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// List returns the watched objects that match all options, in no particular order. The caller may
+// modify them unless Options.ReadOnly is set.
+//
+// The error wraps ErrNotWatched, ErrNotSynced, or ErrOutsideSelection for a namespace that is not
+// watched. It may name an unknown index. If an object that may match cannot be decoded or indexed,
+// List returns the others and an error.
+func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
+	kind, err := c.findSynced(reflect.TypeFor[T]())
+	if err != nil {
+		return nil, err
+	}
+	q := query{kind: kind}
+	for _, option := range options {
+		option(&q)
+	}
+	if q.err != nil {
+		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, q.err)
+	}
+	var objects []*T
+	for _, raw := range q.run() {
+		object, err := decode[T](c, kind, raw)
+		if q.err = cmp.Or(q.err, err); err == nil {
+			objects = append(objects, object)
+		}
+	}
+	return objects, q.err
+}
+
+// ListOption selects objects for List.
+type ListOption func(*query)
+
+// query is one call of List.
+type query struct {
+	kind             *cachedKind
+	conditions       []func(*watch.Object) bool // they decode nothing
+	fields           []fieldValue
+	owner, namespace string // for the choice of an index
+	err              error
+}
+
+type fieldValue struct {
+	index *Index
+	value string
+}
+
+// InNamespace selects the objects of a namespace. "" selects all, as does any for a cluster-scoped kind.
+func InNamespace(namespace string) ListOption {
+	return func(q *query) {
+		if namespace == "" || !q.kind.kind.Namespaced {
+			return
+		}
+		if !slices.ContainsFunc(q.kind.informers, func(i *informers.Shared) bool { return i.Source.CoversNamespace(namespace) }) {
+			q.err = fmt.Errorf("namespace %q: %w", namespace, ErrOutsideSelection)
+		}
+		q.namespace = namespace
+		q.conditions = append(q.conditions, func(o *watch.Object) bool { return o.Key().Namespace == namespace })
+	}
+}
+
+// MatchingLabels selects the objects that have all these labels; an empty set selects all.
+func MatchingLabels(set map[string]string) ListOption {
+	return MatchingLabelsSelector(labels.SelectorFromSet(set))
+}
+
+// MatchingLabelsSelector selects objects by a selector, such as a Deployment's: see
+// metav1.LabelSelectorAsSelector.
+func MatchingLabelsSelector(selector labels.Selector) ListOption {
+	return func(q *query) {
+		q.conditions = append(q.conditions, func(o *watch.Object) bool { return selector.Matches(kube.LabelsOf(o)) })
+	}
+}
+
+// ControlledBy selects the objects whose controlling owner is this one. It is fast for kinds
+// that the controller Owns.
+func ControlledBy(owner metav1.Object) ListOption {
+	return func(q *query) {
+		InNamespace(owner.GetNamespace())(q) // owners in other namespaces are invalid
+		uid := string(owner.GetUID())
+		q.owner = uid
+		q.conditions = append(q.conditions, func(o *watch.Object) bool { return uid != "" && o.OwnerUID() == uid })
+	}
+}
+
+// MatchingField selects the objects that have a value in an index of Options.Indexes.
+func MatchingField(index, value string) ListOption {
+	return func(q *query) {
+		i := slices.IndexFunc(q.kind.indexes, func(i Index) bool { return i.name == index })
+		if i < 0 {
+			q.err = fmt.Errorf("there is no index %q: add hark.IndexField to Options.Indexes", index)
+			return
+		}
+		q.fields = append(q.fields, fieldValue{&q.kind.indexes[i], value})
+	}
+}
+
+// run returns the objects that match, each once.
+func (q *query) run() (found []*watch.Object) {
+	places := map[key.Key]int{} // in found
+	for _, i := range q.kind.informers {
+		for raw := range q.candidates(i.Store()) {
+			switch at, known := places[raw.Key()]; {
+			case !q.matches(raw, q.fields[min(1, len(q.fields)):]):
+			case !known:
+				if len(q.kind.informers) > 1 {
+					places[raw.Key()] = len(found)
+				}
+				found = append(found, raw)
+			case isNewer(raw, found[at]):
+				found[at] = raw
+			}
+		}
+		if len(q.fields) > 0 {
+			for raw := range i.Store().Indexed(q.fields[0].index.id, unindexed) {
+				if q.matches(raw, q.fields) { // it sets the error if the function fails again
+					found = append(found, raw)
+				}
+			}
+		}
+	}
+	return found
+}
+
+// candidates returns the objects that the best index finds. They have the value of the first field.
+func (q *query) candidates(store *informer.Store) iter.Seq[*watch.Object] {
+	switch {
+	case len(q.fields) > 0:
+		return store.Indexed(q.fields[0].index.id, q.fields[0].value)
+	case q.owner != "" && q.kind.owned:
+		return store.Indexed(ownerIndex, q.owner)
+	case q.namespace != "":
+		return store.Indexed(namespaceIndex, q.namespace)
+	}
+	return store.All()
+}
+
+// matches checks the conditions and some fields.
+func (q *query) matches(raw *watch.Object, fields []fieldValue) bool {
+	for _, holds := range q.conditions {
+		if !holds(raw) {
+			return false
+		}
+	}
+	for _, f := range fields {
+		values, err := f.index.values(&q.kind.kind, raw)
+		if q.err = cmp.Or(q.err, err); !slices.Contains(values, f.value) {
+			return false
+		}
+	}
+	return true
+}
+
+// Index finds the objects of one kind by a value: see IndexField and MatchingField.
+type Index struct {
+	name   string
+	id     string // its name in an informer, which controllers may share
+	goType reflect.Type
+	values func(*kube.Kind, *watch.Object) ([]string, error)
+}
+
+// IndexField makes an index of the objects of type T, which the controller must watch. values returns
+// the values of an object for MatchingField. They must depend on the object alone. values must not
+// modify the object. If it panics, a List that uses the index returns an error.
+func IndexField[T any](name string, values func(object *T) []string) Index {
+	return Index{name: name, goType: reflect.TypeFor[T](), values: func(kind *kube.Kind, raw *watch.Object) (result []string, err error) {
+		err = controller.Protect(kind, informer.Event{Key: raw.Key(), New: raw}, func(*controller.Secrets) error {
+			object, err := kube.View[T](*kind, raw)
+			if err == nil {
+				result = values(object)
+			}
+			return err
+		})
+		if err != nil {
+			return nil, fmt.Errorf("hark: index %q: %w", name, err)
+		}
+		return result, nil
+	}}
+}
+
+// unindexed is the index value of objects whose values are unknown.
+const unindexed = "\x00unindexed"
+
+// function returns the index as an informer takes it.
+func (i Index) function(kind *kube.Kind) informer.IndexFunc {
+	return func(dst []string, raw *watch.Object) ([]string, error) {
+		values, err := i.values(kind, raw)
+		if err != nil {
+			return append(dst, unindexed), nil
+		}
+		return append(dst, values...), nil
+	}
+}
+
+// All informers have namespaceIndex, and those of kinds that a controller Owns have ownerIndex.
+const (
+	namespaceIndex = "namespace"
+	ownerIndex     = "owner"
+)
+
+func byNamespace(dst []string, raw *watch.Object) ([]string, error) {
+	return append(dst, raw.Key().Namespace), nil
+}
+
+func byOwner(dst []string, raw *watch.Object) ([]string, error) {
+	if uid := raw.OwnerUID(); uid != "" {
+		dst = append(dst, uid)
+	}
+	return dst, nil
+}

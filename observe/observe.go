@@ -1,0 +1,128 @@
+// Package observe is the interface between a controller and its observers: dashboard, metrics,
+// traces and recordings. Observers import this package. The controller imports none of them.
+//
+//	hark.Options[appsv1.Deployment]{Observers: []observe.Observer{board, collector}, …}
+package observe
+
+import (
+	"context"
+	"time"
+
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/worker"
+)
+
+// Observer observes controllers. One Observer may serve several of them.
+type Observer interface {
+	// Attach is called once for each controller, when that is created.
+	Attach(Controller) Hooks
+}
+
+// Hooks are the functions that a controller calls, as httptrace.ClientTrace has those of a
+// request. Each may be nil. They must be safe for concurrent use and must not panic.
+//
+// The controller holds no lock during a call. A hook that blocks stops the worker or handler that
+// called it. It does not delay the end of a Lease.
+type Hooks struct {
+	// Run runs beside the controller. It must return when ctx ends, after the last reconcile.
+	Run func(ctx context.Context)
+	// Informer is called once for each informer of the controller. It may add handlers.
+	// Controllers may share an informer.
+	Informer func(*kube.Source, *informer.Informer)
+	// Filtered is called when a filter has dropped a change of the object with this key.
+	Filtered func(key.Key)
+	// Started is called before a reconcile. It returns ctx, or a context derived from it.
+	Started func(ctx context.Context, r *Reconcile) context.Context
+	// Ended is called once for each Started, with the reconcile's context. The calls for one
+	// key are in order. The Outcome is worker.Skipped if the reconcile did not take place.
+	Ended func(ctx context.Context, r *Reconcile)
+}
+
+// Controller is a controller as observers see it. Its methods are safe for concurrent use.
+type Controller interface {
+	// Status returns the current state. Its cost does not grow with the number of keys.
+	Status() Status
+	// Keys returns all keys but the idle ones of this process. Queued keys are in their order.
+	Keys() []KeyStatus
+	// Objects iterates over the keys of all objects of the controller's own kind.
+	Objects(yield func(key.Key) bool)
+	// Object returns the newest version of such an object, and whether the controller has it.
+	Object(key.Key) (*watch.Object, bool)
+	// Requeue reconciles a key soon. It returns an error if this process does not work on it.
+	Requeue(key.Key) error
+}
+
+// Reconcile is one call of the user's function. Observers must not modify it.
+type Reconcile struct {
+	// Run has the key as Item. Before the end only Item, Started and Tries are set. The text
+	// of Err hides the values of Secrets, as a best effort.
+	worker.Run[key.Key]
+	Kind *kube.Kind
+	// Object is nil if Absence is set.
+	Object  *watch.Object
+	Absence Absence
+	// Last is the last known state of a Deleted or Unselected object.
+	Last *watch.Object
+	// Causes since the last success, the oldest first: eight at most. Further ones are merged
+	// into the last.
+	Causes []Cause
+}
+
+// Absence says why a key has no object.
+type Absence uint8
+
+const (
+	// Present: the key has an object.
+	Present Absence = iota
+	// NotFound: a mapping or the program has named the key, and the cache has no such object.
+	// The object may be so new that the cache does not have it yet.
+	NotFound
+	// Deleted: the object was deleted. A new object may have its name.
+	Deleted
+	// Unselected: the object exists, but the controller's selectors no longer match it.
+	Unselected
+)
+
+// String returns present, not found, deleted or unselected.
+func (a Absence) String() string {
+	return map[Absence]string{Present: "present", NotFound: "not found", Deleted: "deleted", Unselected: "unselected"}[a]
+}
+
+// Reason is the type of a Cause.
+type Reason string
+
+// The first four reasons are those of watch.Cause.
+const (
+	ReasonInitial  Reason = "initial"
+	ReasonWatch    Reason = "watch"
+	ReasonRelist   Reason = "relist"
+	ReasonResync   Reason = "resync"
+	ReasonTakeover Reason = "takeover" // this process has taken a Lease; another may have handled the change
+	ReasonOverflow Reason = "overflow" // a change could not be mapped to its keys, so all are reconciled
+	ReasonRequeue  Reason = "requeue"  // the last reconcile has returned RequeueAfter
+	ReasonProgram  Reason = "program"  // Enqueue, Unpark or Requeue was called
+)
+
+// Cause is a reason for a reconcile, such as the change of an object.
+type Cause struct {
+	Reason Reason
+	// Received is when the informer had the change, and Queued when the controller had it.
+	Received, Queued time.Time
+	// Merged is the number of earlier causes that this one stands for.
+	Merged int
+	// Tried is set if an earlier, failed reconcile had this cause too.
+	Tried bool
+
+	// Kind, Key and Type describe the changed object. They are zero without one.
+	Kind *kube.Kind
+	Key  key.Key
+	Type watch.EventType
+	// Old and New are those of informer.Event. Both are nil while too many changes wait.
+	Old, New *watch.Object
+}
+
+// IsChange reports whether the cause is a change that happened while the controller worked.
+func (c *Cause) IsChange() bool { return c.Reason == ReasonWatch || c.Reason == ReasonRelist }

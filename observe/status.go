@@ -1,0 +1,91 @@
+package observe
+
+import (
+	"time"
+
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// Status is the state of a controller.
+type Status struct {
+	// Name of the controller, and of its event handlers.
+	Name string
+	// Kind of the objects that it reconciles. It is a guess until the server has confirmed it.
+	Kind kube.Kind
+	// FieldManager is the name under which it writes.
+	FieldManager string
+	// Synced is set once it has seen all objects. Until then Waiting says what is missing.
+	Synced  bool
+	Waiting string
+	// Informers are all that it uses. Those of its own kind come first.
+	Informers []Informer
+	// Replicas says which processes work. It has no Leases if this process works alone. A Lease
+	// whose term still waits for current caches is not Working, with the reason CatchingUp.
+	Replicas kube.ReplicasStatus
+
+	Queue workqueue.Stats
+	// Counts are those of the reconciles that have ended.
+	Counts worker.Counts
+	// Workers is the limit of reconciles at a time. Running has the start of each current one.
+	Workers int
+	Running []time.Time
+	// Parked is the number of parked keys.
+	Parked int
+}
+
+// Informer is the state of one informer.
+type Informer struct {
+	// Name has the kind and the selection: "deployments.apps in all namespaces (apps/v1)".
+	Name    string
+	Kind    kube.Kind
+	Options kube.SourceOptions
+	informer.Status
+}
+
+// State is the state of a key.
+type State string
+
+// The states of a key.
+const (
+	Running   State = "running"
+	Queued    State = "queued"
+	Retrying  State = "retrying"  // failed, and waits for its next try
+	Parked    State = "parked"    // failed, and is not tried again before its object or a related one changes
+	Scheduled State = "scheduled" // will be queued later
+	Skipped   State = "skipped"   // never queued: a filter has dropped all of its changes
+	Elsewhere State = "elsewhere" // this process does not work on it
+)
+
+// KeyStatus is a key and its state.
+type KeyStatus struct {
+	Key   key.Key
+	State State
+	// Since is when the State began, or zero.
+	Since time.Time
+	// Tries is the number of reconciles since the last success. Error is that of the last one.
+	Tries int
+	Error string
+	// Next is when a key that is Retrying or Scheduled is queued.
+	Next time.Time
+	// Cause is the newest cause of the current or the next reconcile, or nil.
+	Cause *Cause
+	// Holder is the other process that holds the Lease of a key that is Elsewhere, or "".
+	Holder string
+	// Loop is nil unless the key is in a hot loop.
+	Loop *Loop
+}
+
+// Loop is a hot loop: each reconcile of a key makes a change that causes the next one.
+type Loop struct {
+	// Runs is the number of such reconciles from Since on.
+	Runs  int
+	Since time.Time
+	// Certain is set if managedFields prove that the controller made the last change.
+	Certain bool
+	// Delay is how long the controller's own changes wait; 0 if it only reports the loop.
+	Delay time.Duration
+}

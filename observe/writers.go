@@ -1,0 +1,72 @@
+package observe
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/diff"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// Writers returns the entries of managedFields whose managers made the change. It returns none if
+// managedFields do not show them, as for a deletion or a removed field. It decodes the metadata.
+//
+// An entry has the time of its manager's last write, in seconds
+// (https://kubernetes.io/docs/reference/using-api/server-side-apply/). So a second write within
+// a second may change no entry. Writers then returns the newest entries, and certain is false.
+func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
+	if c.New == nil || c.Old != nil && c.Old.Deleting() != c.New.Deleting() {
+		return nil, false
+	}
+	before, after := managedFields(c.Old), managedFields(c.New)
+	var changed, newest []metav1.ManagedFieldsEntry
+	removed := len(after) < len(before)
+	for _, e := range after {
+		i := slices.IndexFunc(before, func(b metav1.ManagedFieldsEntry) bool {
+			return b.Manager == e.Manager && b.Operation == e.Operation && b.Subresource == e.Subresource && b.APIVersion == e.APIVersion
+		})
+		switch {
+		case i < 0 || !e.Time.Equal(before[i].Time) || hasMore(e.FieldsV1, before[i].FieldsV1):
+			changed = append(changed, e)
+		case hasMore(before[i].FieldsV1, e.FieldsV1):
+			removed = true
+		case len(newest) == 0 || newest[0].Time.Before(e.Time):
+			newest = append(newest[:0], e)
+		case e.Time.Equal(newest[0].Time):
+			newest = append(newest, e)
+		}
+	}
+	if len(changed) > 0 || removed {
+		return changed, len(changed) > 0
+	}
+	return newest, false
+}
+
+// managedFields returns none for nil, and for an object that cannot be decoded.
+func managedFields(o *watch.Object) []metav1.ManagedFieldsEntry {
+	metadata, err := kube.As[metav1.PartialObjectMetadata](o)
+	if err != nil {
+		return nil
+	}
+	return metadata.ManagedFields
+}
+
+// hasMore reports whether a has a field that b lacks.
+func hasMore(a, b *metav1.FieldsV1) bool {
+	if a == nil || b == nil {
+		return a != nil
+	}
+	rawA, _ := a.MarshalJSON() // it only returns the bytes
+	rawB, _ := b.MarshalJSON()
+	if slices.Equal(rawA, rawB) {
+		return false
+	}
+	known := diff.Managed(rawB)
+	slices.Sort(known)
+	return slices.ContainsFunc(diff.Managed(rawA), func(field string) bool {
+		_, found := slices.BinarySearch(known, field)
+		return !found
+	})
+}
