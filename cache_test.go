@@ -14,10 +14,12 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -60,6 +62,9 @@ func selects(t *testing.T, watch hark.Watch) {
 		"a selector":            {[]hark.ListOption{hark.MatchingLabelsSelector(selector)}, "default/a, default/b, other/a"},
 		"an owner":              {[]hark.ListOption{hark.ControlledBy(owner)}, "default/c"},
 		"no owner":              {[]hark.ListOption{hark.ControlledBy(configMap("stranger"))}, ""}, // an object without a UID was never created
+		"two fields":            {[]hark.ListOption{hark.MatchingField("initial", "g"), hark.MatchingField("initial", "r")}, ""},
+		"two namespaces":        {[]hark.ListOption{hark.InNamespace("default"), hark.InNamespace("other")}, ""},
+		"two owners":            {[]hark.ListOption{hark.ControlledBy(configMap("stranger")), hark.ControlledBy(owner)}, ""},
 		"an index":              {[]hark.ListOption{hark.MatchingField("initial", "g")}, "default/c"},
 		"an index, a namespace": {[]hark.ListOption{hark.MatchingField("initial", "r"), hark.InNamespace("other")}, "other/a"},
 	}
@@ -69,7 +74,7 @@ func selects(t *testing.T, watch hark.Watch) {
 	<-c.Synced()
 	for what, input := range inputs {
 		var got []string
-		for s := range hark.List[corev1.Secret](c.Cache(), input.options...) {
+		for _, s := range list[corev1.Secret](t, c.Cache(), input.options...) {
 			got = append(got, s.Namespace+"/"+s.Name)
 		}
 		slices.Sort(got)
@@ -77,10 +82,10 @@ func selects(t *testing.T, watch hark.Watch) {
 			t.Errorf("%s: %s; want %s", what, text, input.want)
 		}
 	}
-	if s := hark.Get[corev1.Secret](c.Cache(), key.Key{Namespace: "other", Name: "a"}); s == nil || s.Labels["team"] != "red" {
+	if s, _ := hark.Get[corev1.Secret](c.Cache(), key.Key{Namespace: "other", Name: "a"}); s == nil || s.Labels["team"] != "red" {
 		t.Errorf("Get = %v", s)
 	}
-	if s := hark.Get[corev1.Secret](c.Cache(), key.Key{Namespace: "other", Name: "b"}); s != nil {
+	if s, _ := hark.Get[corev1.Secret](c.Cache(), key.Key{Namespace: "other", Name: "b"}); s != nil {
 		t.Errorf("Get = %v; want nil", s)
 	}
 }
@@ -111,12 +116,12 @@ func TestWatches_waitsForTheKind(t *testing.T) {
 		up := w.GoDown()
 		var log strings.Builder
 		var seen lines
-		widgets := hark.Watches(func(_ *hark.Cache, o *widget) []key.Key { return []key.Key{{Namespace: o.Namespace, Name: "a"}} })
+		widgets := watches(func(_ *hark.Cache, o *widget) []key.Key { return []key.Key{{Namespace: o.Namespace, Name: "a"}} })
 		widgets.GVK = widgetGVK
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
 			Logger: slog.New(slog.NewTextHandler(&log, nil)), Watches: []hark.Watch{widgets},
 			Reconcile: func(_ context.Context, c *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				for o := range hark.List[widget](c) {
+				for _, o := range list[widget](t, c) {
 					seen.add(fmt.Sprintf("%s %s %d", k.Name, o.Name, o.Spec.Size))
 				}
 				return hark.Result{}, nil
@@ -135,48 +140,6 @@ func TestWatches_waitsForTheKind(t *testing.T) {
 		must(t, w.Create(t.Context(), newWidget("one", int64(1))))
 		settle(time.Second)
 		seen.want(t, "a one 1")
-	})
-}
-
-// TestList_failsTheRunAtAnUndecodableObject checks that Reconcile cannot act on an incomplete list.
-func TestList_failsTheRunAtAnUndecodableObject(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
-		must(t, w.Create(t.Context(), configMap("a")))
-		must(t, w.Create(t.Context(), newWidget("one", int64(1))))
-		bad := newWidget("bad", "big")
-		must(t, w.Create(t.Context(), bad))
-		widgets := hark.Watches[widget](nil)
-		widgets.GVK = widgetGVK
-		var log strings.Builder
-		var seen lines
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Logger: slog.New(slog.NewTextHandler(&log, nil)), Watches: []hark.Watch{widgets}, MaxTries: 1,
-			Indexes: []hark.Index{hark.IndexField("size", func(o *widget) []string { return []string{fmt.Sprint(o.Spec.Size)} })},
-			Reconcile: func(ctx context.Context, c *hark.Cache, _ key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				for o := range hark.List[widget](c, hark.MatchingField("size", "1")) {
-					seen.add(o.Name)
-				}
-				seen.add(fmt.Sprintf("ended %t", ctx.Err() != nil))
-				return hark.Result{}, nil
-			}})
-		start(t, c)
-		settle(time.Second)
-		seen.want(t, "ended true, one")
-		if parked := c.Parked(); len(parked) != 1 || !strings.Contains(parked[0].Err.Error(), "default/bad") {
-			t.Errorf("parked %v; want the key, with an error that names the object", parked)
-		}
-		for range hark.List[widget](c.Cache()) { // outside of Reconcile the error is only logged
-		}
-		if n := strings.Count(log.String(), `msg="object cannot be decoded"`); n != 1 {
-			t.Errorf("%d lines; want 1 in:\n%s", n, log.String())
-		}
-		must(t, w.Change(t.Context(), bad, func() { bad.Object["spec"] = map[string]any{"size": int64(2)} }))
-		settle(time.Second)
-		c.Unpark(key.Key{Namespace: "default", Name: "a"})
-		settle(time.Second)
-		seen.want(t, "ended false, one")
 	})
 }
 
@@ -280,7 +243,7 @@ func TestWatches_filterUpdates(t *testing.T) {
 		filled := func(_, new *corev1.Secret) bool { return len(new.Data) > 0 }
 		var seen lines
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
-			Watches: []hark.Watch{hark.Watches(to("all")), hark.Watches(to("some"), relabelled, filled), hark.Owns(relabelled)},
+			Watches: []hark.Watch{watches(to("all")), watches(to("some"), relabelled, filled), hark.Owns(relabelled)},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(k.Name)
 				return hark.Result{}, nil
@@ -343,7 +306,7 @@ func TestNew_panicsAtMistakes(t *testing.T) {
 	inputs := map[string]hark.Options[corev1.ConfigMap]{
 		"Reconcile is missing":                 {},
 		"Owns or Watches":                      {Reconcile: nothing, Watches: []hark.Watch{{}}},
-		"give both the same Namespace":         {Reconcile: nothing, LabelSelector: "a=b", Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
+		"its own Go type":                      {Reconcile: nothing, GVK: widgetGVK, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
 		"add hark.Watches[v1.Pod](nil) to Opt": {Reconcile: nothing, Indexes: []hark.Index{hark.IndexField("node", func(*corev1.Pod) []string { return nil })}},
 	}
 	for want, o := range inputs {
@@ -356,4 +319,105 @@ func TestNew_panicsAtMistakes(t *testing.T) {
 			hark.New(nil, o)
 		}()
 	}
+}
+
+func TestCache_tellsUnknownFromAbsent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+		must(t, w.Create(t.Context(), newWidget("one", int64(1))))
+		must(t, w.Create(t.Context(), newWidget("a", "big")))
+		widgets, secrets := hark.Watches[widget](nil), hark.Watches[corev1.Secret](nil)
+		widgets.GVK, secrets.LabelSelector = widgetGVK, "team=red"
+		controller := hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Logger: quiet, Reconcile: nothing, Namespaces: []string{"default"}, Watches: []hark.Watch{widgets, secrets},
+			Indexes: []hark.Index{hark.IndexField("size", func(o *widget) []string { return []string{fmt.Sprint(o.Spec.Size)} })}})
+		c := controller.Cache()
+		errorOf := func(_ any, err error) error { return err }
+		early := errorOf(hark.Get[corev1.ConfigMap](c, keyA))
+		start(t, controller)
+		<-controller.Synced()
+		if err := errorOf(hark.Get[corev1.ConfigMap](c, keyA)); !apierrors.IsNotFound(err) {
+			t.Errorf("Get of a missing object: %v", err)
+		}
+		for i, tc := range []struct {
+			err  error
+			want string
+		}{
+			{early, "not synced"},
+			{errorOf(hark.Get[corev1.Pod](c, keyA)), "add hark.Watches[v1.Pod]"},
+			{errorOf(hark.List[corev1.Pod](c)), "add hark.Watches[v1.Pod]"},
+			{errorOf(hark.Get[corev1.ConfigMap](c, key.Key{Namespace: "other", Name: "a"})), "outside"},
+			{errorOf(hark.Get[corev1.ConfigMap](c, key.Key{Name: "a"})), "no namespace"},
+			{errorOf(hark.List[corev1.ConfigMap](c, hark.InNamespace("other"))), "outside"},
+			{errorOf(hark.Get[corev1.Secret](c, keyA)), "outside"},
+			{errorOf(hark.Get[widget](c, keyA)), "decode default/a"},
+			{errorOf(hark.List[widget](c)), "decode default/a"},
+			{errorOf(hark.List[widget](c, hark.MatchingField("size", "1"))), "decode default/a"},
+			{errorOf(hark.List[widget](c, hark.MatchingField("color", "red"))), "no index"},
+			{controller.Enqueue(key.Key{Namespace: "other", Name: "a"}, 0), "outside"},
+			{c.Observe(configMap("a")), "no resourceVersion"},
+			{c.Observe(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "a", ResourceVersion: "9"}}), "does not watch"},
+		} {
+			if !strings.Contains(fmt.Sprint(tc.err), tc.want) || apierrors.IsNotFound(tc.err) {
+				t.Errorf("case %d: %v; want %s", i, tc.err, tc.want)
+			}
+		}
+	})
+}
+
+func TestObserve_takesOnlySelectedObjects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		secrets := hark.Watches[corev1.Secret](nil)
+		secrets.LabelSelector, secrets.FieldSelector = "team=red", "type=Opaque"
+		c := hark.New(newWorld(t).client, hark.Options[corev1.ConfigMap]{
+			Logger: quiet, Reconcile: nothing, Namespaces: []string{"default"}, Watches: []hark.Watch{secrets}})
+		start(t, c)
+		<-c.Synced()
+		for _, s := range [][4]string{{"a", "default", "red", "Opaque"}, {"b", "other", "red", "Opaque"}, {"c", "default", "blue", "Opaque"}, {"d", "default", "red", "x"}} {
+			must(t, c.Cache().Observe(applycorev1.Secret(s[0], s[1]).WithResourceVersion("1000000").
+				WithLabels(map[string]string{"team": s[2]}).WithType(corev1.SecretType(s[3]))))
+		}
+		if found := list[corev1.Secret](t, c.Cache()); len(found) != 1 || found[0].Name != "a" {
+			t.Errorf("List = %v; want only a", found)
+		}
+	})
+}
+
+// The controller has the Secrets of its two namespaces, and the red ones of one of these and of a third.
+func TestNamespaces_needNoRequestForAllOfThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for _, namespace := range []string{"a", "b", "c", "d"} {
+			must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
+			must(t, w.Create(t.Context(), secret(namespace, "s", "red")))
+		}
+		shared := hark.Watches[corev1.Secret](nil)
+		shared.Namespaces, shared.LabelSelector = []string{"b", "c"}, "team=red"
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.Secret]{Logger: quiet, Namespaces: []string{"a", "b", "a"}, Watches: []hark.Watch{shared},
+			Reconcile: func(_ context.Context, c *hark.Cache, k key.Key, _ *corev1.Secret) (hark.Result, error) {
+				_, err := hark.Get[corev1.Secret](c, key.Key{Namespace: "c", Name: "s"})
+				seen.add(fmt.Sprint(k, len(list[corev1.Secret](t, c)), err))
+				return hark.Result{}, nil
+			}}))
+		settle(time.Second)
+		seen.want(t, "a/s 3 <nil>, b/s 3 <nil>")
+		for _, r := range w.Requests() {
+			if r.Resource == "secrets" && r.Namespace == "" {
+				t.Errorf("a request needs a ClusterRole: %s", r.Path)
+			}
+		}
+	})
+}
+
+func TestRun_rejectsTwoControllersOfOneName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, o := newWorld(t), hark.Options[corev1.ConfigMap]{Reconcile: nothing}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := hark.Run(ctx, hark.New(w.client, o), hark.New(w.client, o)); !strings.Contains(fmt.Sprint(err), "Options.Name") {
+			t.Errorf("Run = %v", err)
+		}
+	})
 }

@@ -1,8 +1,13 @@
 package hark_test
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -11,18 +16,20 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/workqueue"
 )
 
 var keyA = key.Key{Namespace: "default", Name: "a"}
 
 // The filter is busy while a value goes from 1 to 2 and back. A reconcile reads the 2.
 func TestFilter_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	belowAndAtTheBound(t, func(t *testing.T, maxPending int) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a", "n", "1")))
 		var last atomic.Value
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, MaxPending: maxPending,
 			Filter: func(old, new *corev1.ConfigMap) bool {
 				time.Sleep(time.Minute)
 				return old.Data["n"] != new.Data["n"]
@@ -34,13 +41,234 @@ func TestFilter_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
 		start(t, c)
 		for i, n := range []string{"1", "2", "1"} {
 			settle(time.Second)
-			c.Enqueue(keyA, 0)
+			must(t, c.Enqueue(keyA, 0))
 			settle(time.Second)
 			must(t, w.Update(t.Context(), configMap("a", "n", n, "other", fmt.Sprint(i))))
 		}
 		settle(time.Hour)
 		if last.Load() != "1" {
 			t.Errorf("the last reconcile saw %s; want 1", last.Load())
+		}
+	})
+}
+
+func belowAndAtTheBound(t *testing.T, test func(t *testing.T, maxPending int)) {
+	for _, maxPending := range []int{0, -1} {
+		t.Run(fmt.Sprint("MaxPending ", maxPending), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, maxPending) })
+		})
+	}
+}
+
+// countSecrets returns a Reconcile that stores the number of Secrets under its key.
+func countSecrets(counts *sync.Map) hark.Reconcile[corev1.ConfigMap] {
+	return func(_ context.Context, c *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		secrets, err := hark.List[corev1.Secret](c, hark.MatchingLabels(map[string]string{"team": k.Name}))
+		counts.Store(k.Name, len(secrets))
+		return hark.Result{}, err
+	}
+}
+
+func wantCount(t *testing.T, counts *sync.Map, name string, want int) {
+	t.Helper()
+	if got, _ := counts.Load(name); got != want {
+		t.Errorf("the last reconcile of %s counted %v; want %d", name, got, want)
+	}
+}
+
+func toTeam(_ *hark.Cache, s *corev1.Secret) []key.Key {
+	return []key.Key{{Namespace: "default", Name: s.Labels["team"]}}
+}
+
+// The mapping is busy while a Secret is created, counted and deleted. Only the key a has an object.
+func TestWatches_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
+	belowAndAtTheBound(t, func(t *testing.T, maxPending int) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var counts sync.Map
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, MaxPending: maxPending, Reconcile: countSecrets(&counts),
+			Watches: []hark.Watch{watches(func(c *hark.Cache, s *corev1.Secret) []key.Key {
+				time.Sleep(time.Minute)
+				return toTeam(c, s)
+			})}})
+		start(t, c)
+		<-c.Synced()
+		must(t, w.Create(t.Context(), secret("default", "busy", "other")))
+		for _, name := range []string{"a", "b"} {
+			must(t, w.Create(t.Context(), secret("default", name, name)))
+			settle(time.Second)
+			must(t, c.Enqueue(key.Key{Namespace: "default", Name: name}, 0))
+			settle(10 * time.Second)
+			wantCount(t, &counts, name, 1)
+			must(t, w.Delete(t.Context(), secret("default", name, name)))
+		}
+		settle(time.Hour)
+		wantCount(t, &counts, "a", 0)
+		wantCount(t, &counts, "b", 0)
+	})
+}
+
+func TestWatches_reconcilesAllKeysIfAMappingFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var counts sync.Map
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: countSecrets(&counts),
+			Watches: []hark.Watch{hark.Watches(func(*hark.Cache, *corev1.Secret) ([]key.Key, error) { return nil, errors.New("no") })}}))
+		settle(time.Second)
+		must(t, w.Create(t.Context(), secret("default", "s", "a")))
+		settle(time.Second)
+		wantCount(t, &counts, "a", 1)
+	})
+}
+
+// No event follows for the observed Secret: it is deleted before the next list.
+func TestObserve_isUndoneByAReconcileAfterARelist(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var counts sync.Map
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: countSecrets(&counts), Watches: []hark.Watch{watches(toTeam)}})
+		start(t, c)
+		settle(time.Minute)
+		lift := w.Inject(harktest.Fault{Resource: "secrets", Code: 410})
+		w.CloseWatches()
+		settle(time.Second)
+		s := secret("default", "s", "a")
+		must(t, w.Create(t.Context(), s))
+		must(t, c.Cache().Observe(s))
+		must(t, c.Enqueue(keyA, 0))
+		settle(time.Second)
+		wantCount(t, &counts, "a", 1)
+		must(t, w.Delete(t.Context(), s))
+		lift()
+		settle(time.Minute)
+		wantCount(t, &counts, "a", 0)
+	})
+}
+
+// describe says what a reconcile has got: "a deleted old". The last word is the object's value "v".
+func describe(c *hark.Cache, k key.Key, m *corev1.ConfigMap) string {
+	last, why := hark.LastState[corev1.ConfigMap](c)
+	return strings.TrimSpace(fmt.Sprint(k.Name, " ", why, " ", cmp.Or(m, last, configMap("")).Data["v"]))
+}
+
+func TestLastState_staysThroughRetriesAndRecreation(t *testing.T) {
+	for _, failure := range []error{errors.New("no"), hark.Permanent(errors.New("no"))} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			must(t, w.Create(t.Context(), configMap("a", "v", "old")))
+			var seen lines
+			var n atomic.Int32
+			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Backoff: workqueue.Backoff{Base: time.Minute},
+				Reconcile: func(_ context.Context, c *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+					if seen.add(fmt.Sprint(n.Add(1), " ", describe(c, k, m))); n.Load() == 2 {
+						return hark.Result{}, failure
+					}
+					return hark.Result{}, nil
+				}}))
+			settle(time.Second)
+			must(t, w.Delete(t.Context(), configMap("a")))
+			settle(time.Second)
+			must(t, w.Create(t.Context(), configMap("a", "v", "new")))
+			settle(time.Hour)
+			seen.want(t, "1 a present old, 2 a deleted old, 3 a deleted old, 4 a present new")
+		})
+	}
+}
+
+func TestLastState_tellsDeletedFromUnselected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for _, name := range []string{"a", "b"} {
+			m := configMap(name, "v", "1")
+			m.Labels = map[string]string{"team": "red"}
+			must(t, w.Create(t.Context(), m))
+		}
+		var seen lines
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, LabelSelector: "team=red",
+			Reconcile: func(_ context.Context, c *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(describe(c, k, m))
+				return hark.Result{}, nil
+			}})
+		start(t, c)
+		settle(time.Second)
+		seen.want(t, "a present 1, b present 1")
+		lift := w.Inject(harktest.Fault{Verb: "list", Code: 503})
+		must(t, w.Update(t.Context(), configMap("a")))
+		must(t, w.Delete(t.Context(), configMap("b")))
+		settle(time.Second)
+		seen.want(t, "") // it is not known yet
+		lift()
+		settle(time.Minute)
+		seen.want(t, "a unselected 1, b deleted 1")
+		must(t, c.Enqueue(keyA, 0))
+		must(t, c.Enqueue(key.Key{Namespace: "default", Name: "c"}, 0))
+		settle(time.Second)
+		if seen.want(t, "c not found"); c.Status().Counts.Runs != 5 {
+			t.Errorf("%d reconciles are counted; want 5", c.Status().Counts.Runs)
+		}
+	})
+}
+
+func TestMaxTries_countsTheFailuresOfAPauseOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Logger: quiet, MaxTries: 2, Backoff: workqueue.Backoff{Base: time.Minute}, Reconcile: writesToANilMap})
+		start(t, c)
+		settle(time.Millisecond)
+		must(t, w.Update(t.Context(), configMap("a", "v", "2")))
+		if settle(time.Second); len(c.Parked()) != 0 {
+			t.Error("the key is parked within its first pause")
+		}
+		if settle(time.Minute); len(c.Parked()) != 1 || c.Parked()[0].Tries != 3 {
+			t.Errorf("parked: %v; want the key after 3 tries", c.Parked())
+		}
+	})
+}
+
+func TestParked_keepsALimitedNumberOfDeletedObjects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+			Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (hark.Result, error) {
+				return hark.Result{}, hark.Permanent(errors.New("no"))
+			}})
+		start(t, c)
+		<-c.Synced()
+		for i := range 1200 {
+			must(t, w.Create(t.Context(), configMap(fmt.Sprint("m", i))))
+			must(t, w.Delete(t.Context(), configMap(fmt.Sprint("m", i))))
+			synctest.Wait()
+		}
+		if n := c.Status().Parked; n != 1000 {
+			t.Errorf("%d keys are parked; want 1000", n)
+		}
+	})
+}
+
+func TestController_hidesSecretsInPanics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		must(t, w.Create(t.Context(), secret("default", "a", "swordfish-1234")))
+		leak := func(c *hark.Cache) error {
+			s, _ := hark.Get[corev1.Secret](c, keyA)
+			panic(fmt.Errorf("cannot log in with %s", s.Data["for"]))
+		}
+		var log strings.Builder
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)), MaxTries: 1,
+			Watches: []hark.Watch{hark.Watches[corev1.Secret](nil),
+				hark.Watches(func(c *hark.Cache, _ *corev1.ConfigMap) ([]key.Key, error) { return nil, leak(c) })},
+			Reconcile: func(_ context.Context, c *hark.Cache, _ key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				return hark.Result{}, leak(c)
+			}})
+		start(t, c)
+		settle(time.Second)
+		if text := log.String() + c.Parked()[0].Err.Error(); strings.Contains(text, "swordfish") || strings.Count(text, "cannot log in") != 3 {
+			t.Errorf("want both panics without the value in:\n%s", text)
 		}
 	})
 }

@@ -23,7 +23,6 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/worker"
 )
 
 // world is a server in memory and a client, for a synctest bubble.
@@ -73,6 +72,21 @@ func settle(d time.Duration) {
 	synctest.Wait()
 }
 
+// list is hark.List where no error is expected.
+func list[T any](t *testing.T, c *hark.Cache, options ...hark.ListOption) []*T {
+	t.Helper()
+	objects, err := hark.List[T](c, options...)
+	if err != nil {
+		t.Error(err)
+	}
+	return objects
+}
+
+// watches is hark.Watches for a mapping that does not fail.
+func watches[T any](keys func(*hark.Cache, *T) []key.Key, filters ...func(old, new *T) bool) hark.Watch {
+	return hark.Watches(func(c *hark.Cache, object *T) ([]key.Key, error) { return keys(c, object), nil }, filters...)
+}
+
 // must fails the test if err is not nil.
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -97,7 +111,7 @@ func everyKeyIsRun(t *testing.T, seed uint64, compact bool) {
 		w := newWorld(t)
 		r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[key.Key]string{}, running: map[key.Key]bool{}}
 		stop := start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Namespace: "default", Reconcile: r.reconcile, Workers: 4, Logger: quiet, Compact: compact,
+			Namespaces: []string{"default"}, Reconcile: r.reconcile, Workers: 4, Logger: quiet, Compact: compact,
 		}))
 		want := map[key.Key]string{}
 		for n := range 2000 {
@@ -194,7 +208,7 @@ func TestRun_sharesAWatch(t *testing.T) {
 			return hark.New(w.client, hark.Options[corev1.ConfigMap]{
 				Name: name, Logger: quiet, Indexes: []hark.Index{hark.IndexField("value", value)},
 				Reconcile: func(_ context.Context, c *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-					for m := range hark.List[corev1.ConfigMap](c, hark.MatchingField("value", k.Name)) {
+					for _, m := range list[corev1.ConfigMap](t, c, hark.MatchingField("value", k.Name)) {
 						seen.add(name + " " + k.Name + " " + m.Data["color"])
 					}
 					return hark.Result{}, nil
@@ -244,7 +258,7 @@ func TestRun_namesTheControllerThatFailed(t *testing.T) {
 			}})
 		other := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "other", Logger: quiet, Reconcile: nothing})
 		err := hark.Run(ctx, stuck, other)
-		if _, ok := errors.AsType[*worker.DrainError[key.Key]](err); !ok || !strings.Contains(err.Error(), "controller stuck") || strings.Contains(err.Error(), "other") {
+		if !errors.Is(err, hark.ErrUnfinished) || !strings.Contains(err.Error(), "controller stuck") || strings.Contains(err.Error(), "other") {
 			t.Errorf("Run = %v; want the run that did not end, and nothing of the other controller", err)
 		}
 		if err := hark.Run(t.Context(), other); err == nil || !strings.Contains(err.Error(), "has run already") {
@@ -264,7 +278,7 @@ func TestOwns_runsTheOwner(t *testing.T) {
 			Watches: []hark.Watch{hark.Owns[corev1.Secret]()}, Workers: 1, Logger: quiet,
 			Reconcile: func(_ context.Context, c *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				owned := 0
-				for range hark.List[corev1.Secret](c, hark.ControlledBy(m)) {
+				for range list[corev1.Secret](t, c, hark.ControlledBy(m)) {
 					owned++
 				}
 				seen.add(fmt.Sprintf("%s %d", k.Name, owned))
@@ -303,7 +317,7 @@ func TestWatches_ofOneKindAddUp(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("user", "needs", "base", "secret", "token")))
 		users := func(field string) func(*hark.Cache, metav1.Object) []key.Key {
 			return func(c *hark.Cache, o metav1.Object) (keys []key.Key) {
-				for m := range hark.List[corev1.ConfigMap](c, hark.MatchingField(field, o.GetName())) {
+				for _, m := range list[corev1.ConfigMap](t, c, hark.MatchingField(field, o.GetName())) {
 					keys = append(keys, key.Key{Namespace: m.Namespace, Name: m.Name})
 				}
 				return keys
@@ -318,9 +332,9 @@ func TestWatches_ofOneKindAddUp(t *testing.T) {
 			Filter:  func(_, new *corev1.ConfigMap) bool { return new.Name != "base" },
 			Indexes: []hark.Index{index("needs"), index("secret")},
 			Watches: []hark.Watch{
-				hark.Watches(func(c *hark.Cache, m *corev1.ConfigMap) []key.Key { return users("needs")(c, m) }),
+				watches(func(c *hark.Cache, m *corev1.ConfigMap) []key.Key { return users("needs")(c, m) }),
 				hark.Owns[corev1.Secret](),
-				hark.Watches(func(c *hark.Cache, s *corev1.Secret) []key.Key { return users("secret")(c, s) }),
+				watches(func(c *hark.Cache, s *corev1.Secret) []key.Key { return users("secret")(c, s) }),
 			},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(k.Name)
@@ -384,7 +398,7 @@ func TestPermanentErrorParksTheKeyUntilItChanges(t *testing.T) {
 		start(t, c)
 		settle(time.Hour)
 		parked := c.Parked()
-		if runs != 1 || len(parked) != 1 || parked[0].Item.Name != "bad" || len(c.Status().Parked) != 1 {
+		if runs != 1 || len(parked) != 1 || parked[0].Item.Name != "bad" || c.Status().Parked != 1 {
 			t.Fatalf("%d runs, parked %+v; want one run, and the key parked", runs, parked)
 		}
 		if !c.Unpark(parked[0].Item) {
@@ -414,7 +428,7 @@ func TestUnstructuredObjectsOfAGivenKind(t *testing.T) {
 		if color, _, _ := unstructured.NestedString(seen.Object, "data", "color"); color != "red" || seen.GetKind() != "ConfigMap" {
 			t.Errorf("saw %v", seen)
 		}
-		if found := hark.Get[unstructured.Unstructured](c.Cache(), key.Key{Namespace: "default", Name: "a"}); !reflect.DeepEqual(found, seen) {
+		if found, _ := hark.Get[unstructured.Unstructured](c.Cache(), key.Key{Namespace: "default", Name: "a"}); !reflect.DeepEqual(found, seen) {
 			t.Errorf("Get = %v; want what Reconcile saw", found)
 		}
 	})
@@ -428,7 +442,7 @@ func TestReadOnlyControllersShareADecodedObject(t *testing.T) {
 			w := newWorld(t)
 			must(t, w.Create(t.Context(), configMap("a", "color", "red")))
 			var seen []*corev1.ConfigMap
-			c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespace: "default", ReadOnly: readOnly, Logger: quiet,
+			c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, ReadOnly: readOnly, Logger: quiet,
 				Reconcile: func(_ context.Context, _ *hark.Cache, _ key.Key, m *corev1.ConfigMap) (hark.Result, error) {
 					seen = append(seen, m)
 					return hark.Result{}, nil
@@ -496,7 +510,7 @@ func TestRun_rejectsInvalidSelections(t *testing.T) {
 		for want, o := range map[string]hark.Options[corev1.ConfigMap]{
 			`label selector "a in (b" of v1.ConfigMap`:       {LabelSelector: "a in (b"},
 			`field selector "spec.nodeName" of v1.Pod`:       {Watches: []hark.Watch{pods}},
-			`namespace "shop,team" of v1.ConfigMap: a lower`: {Namespace: "shop,team"},
+			`namespace "shop,team" of v1.ConfigMap: a lower`: {Namespaces: []string{"shop,team"}},
 		} {
 			o.Logger, o.Reconcile = quiet, nothing
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -561,7 +575,7 @@ func TestResync_runsKeysThatAreNotParked(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("good")))
 		must(t, w.Create(t.Context(), configMap("bad")))
 		runs := map[string]int{}
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespace: "default", Logger: quiet, Resync: time.Minute, Workers: 1,
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Logger: quiet, Resync: time.Minute, Workers: 1,
 			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				runs[k.Name]++
 				if k.Name == "bad" {
@@ -576,26 +590,13 @@ func TestResync_runsKeysThatAreNotParked(t *testing.T) {
 	})
 }
 
-func TestCache_isEmptyWithoutRun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := hark.New(newWorld(t).client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing})
-		must(t, c.Cache().Observe(configMap("a")))
-		for m := range hark.List[corev1.ConfigMap](c.Cache()) {
-			t.Errorf("List finds %s", m.Name)
-		}
-		if m := hark.Get[corev1.ConfigMap](c.Cache(), key.Key{Namespace: "default", Name: "a"}); m != nil || len(c.Status().Informers) != 0 {
-			t.Errorf("Get = %v, informers %v", m, c.Status().Informers)
-		}
-	})
-}
-
 func TestWatches_logsAPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}}))
 		var log strings.Builder
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)), Reconcile: nothing,
-			Watches: []hark.Watch{hark.Watches(func(*hark.Cache, *corev1.Secret) []key.Key { panic("no keys today") })}}))
+			Watches: []hark.Watch{watches(func(*hark.Cache, *corev1.Secret) []key.Key { panic("no keys today") })}}))
 		synctest.Wait()
 		if !strings.Contains(log.String(), "no keys today") {
 			t.Errorf("log: %s", log.String())
@@ -609,7 +610,7 @@ func TestController_waitsUntilTheServerIsUp(t *testing.T) {
 		up := w.GoDown()
 		var log strings.Builder
 		runs := 0
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespace: "default", Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Logger: slog.New(slog.NewTextHandler(&log, nil)),
 			Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (hark.Result, error) {
 				runs++
 				return hark.Result{}, nil
@@ -668,7 +669,7 @@ func TestController_logsTheStackOfAPanic(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("a")))
 		var log strings.Builder
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Namespace: "default", MaxTries: 1, Logger: slog.New(slog.NewTextHandler(&log, nil)), Reconcile: writesToANilMap}))
+			Namespaces: []string{"default"}, MaxTries: 1, Logger: slog.New(slog.NewTextHandler(&log, nil)), Reconcile: writesToANilMap}))
 		synctest.Wait()
 		if !strings.Contains(log.String(), "assignment to entry in nil map") || !strings.Contains(log.String(), "hark_test.writesToANilMap") {
 			t.Errorf("want the panic and its stack in:\n%s", log.String())

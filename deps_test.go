@@ -19,10 +19,10 @@ var layers = [][]string{
 	{"internal/delta", "internal/store", "workqueue", "internal/reflector", "internal/lease"},
 	{"informer", "worker"},
 	{"kube"},
-	{"internal/informers"},
-	{"dash"},
+	{"internal/informers", "observe"},
+	{"internal/controller"},
 	{""},
-	{"harktest", "record"},
+	{"dash", "harktest", "record"},
 	{"cmd", "lessons"},
 }
 

@@ -73,7 +73,7 @@ func TestProbes_showWhichKindIsMissing(t *testing.T) {
 		time.Sleep(time.Minute)
 		answer := httptest.NewRecorder()
 		hark.Probes(controller).ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/readyz", nil))
-		if want := `example: waiting for Widget.example.com: `; !strings.HasPrefix(answer.Body.String(), want) || !strings.Contains(answer.Body.String(), "the server doesn't have") {
+		if want := `example: waiting for the first list of Widget.example.com: `; !strings.HasPrefix(answer.Body.String(), want) || !strings.Contains(answer.Body.String(), "the server doesn't have") {
 			t.Errorf("/readyz: %s; want %s and the reason", answer.Body, want)
 		}
 		stop()
@@ -92,7 +92,7 @@ func TestProbes_showThatExistingObjectsAreHandled(t *testing.T) {
 			time.Sleep(time.Minute)
 			return nil
 		}
-		controller := hark.New(client, hark.Options[corev1.Pod]{Name: "example", Watches: []hark.Watch{hark.Watches[corev1.Namespace](slow)},
+		controller := hark.New(client, hark.Options[corev1.Pod]{Name: "example", Watches: []hark.Watch{watches(slow)},
 			Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.Pod) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})

@@ -70,7 +70,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 		replicas, err := kube.NewReplicas(client, kube.ReplicasOptions{Namespace: "default", Name: "x", Shards: shards, Logger: quiet})
 		must(t, err)
 		return process{replicas, network, start(t, hark.New(client, hark.Options[corev1.ConfigMap]{
-			Namespace: "default", Reconcile: r.reconcile, Workers: 4, Logger: quiet, Replicas: replicas,
+			Namespaces: []string{"default"}, Reconcile: r.reconcile, Workers: 4, Logger: quiet, Replicas: replicas,
 			Backoff: workqueue.Backoff{Base: 10 * time.Millisecond, Max: 10 * time.Second},
 		}))}
 	}
@@ -151,7 +151,7 @@ func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 			replicas, err := kube.NewReplicas(w.client, kube.ReplicasOptions{Namespace: "default", Name: "x", Identity: name, Logger: quiet})
 			must(t, err)
 			return start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-				Namespace: "default", Logger: quiet, Replicas: replicas,
+				Namespaces: []string{"default"}, Logger: quiet, Replicas: replicas,
 				Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
 					seen.add(fmt.Sprintf("%s %s %t", name, k.Name, m != nil))
 					return hark.Result{}, nil
@@ -177,7 +177,7 @@ func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 }
 
 // TestReplicas_serveSeveralControllers hands two controllers over together, when the last run of both
-// has ended. The next process needs no new list.
+// has ended.
 func TestReplicas_serveSeveralControllers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -216,9 +216,6 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 		launch("two")
 		settle(time.Second)
 		seen.want(t, "one ConfigMap")
-		for _, resource := range []string{"configmaps", "secrets"} {
-			w.Inject(harktest.Fault{Resource: resource, Code: 503})
-		}
 		stop()
 		settle(5 * time.Second)
 		seen.want(t, "")
@@ -239,7 +236,7 @@ func TestReplicas_keepWhatWaitsWhileSuspended(t *testing.T) {
 		must(t, err)
 		var seen lines
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Namespace: "default", Logger: quiet, Replicas: replicas, Workers: 1,
+			Namespaces: []string{"default"}, Logger: quiet, Replicas: replicas, Workers: 1,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprintf("%s %t", k.Name, m != nil))
 				if k.Name == "slow" && len(m.Data) == 0 {
@@ -284,7 +281,7 @@ func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
 			replicas, err := kube.NewReplicas(w.client, kube.ReplicasOptions{Name: "x", Identity: name, Shards: 6, Logger: quiet})
 			must(t, err)
 			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-				Namespace: "default", Logger: quiet, Replicas: replicas, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+				Namespaces: []string{"default"}, Logger: quiet, Replicas: replicas, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 				Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 					mu.Lock()
 					defer mu.Unlock()

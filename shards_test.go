@@ -54,7 +54,7 @@ func shardsRunEachObject(t *testing.T, selects bool) {
 			Logger: quiet, FieldSelector: "metadata.name=m",
 			Watches: []hark.Watch{
 				hark.Owns[corev1.Secret](),
-				hark.Watches(func(_ *hark.Cache, n *corev1.Namespace) []key.Key { // all shards receive Namespaces
+				watches(func(_ *hark.Cache, n *corev1.Namespace) []key.Key { // all shards receive Namespaces
 					if n.Labels["team"] == "" {
 						return nil
 					}
@@ -127,8 +127,8 @@ func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
 				}
 				var seen lines
 				c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
-					Logger: quiet, Namespace: "shop", Replicas: replicas,
-					Watches: []hark.Watch{hark.Watches(func(_ *hark.Cache, n *corev1.Namespace) []key.Key {
+					Logger: quiet, Namespaces: []string{"shop"}, Replicas: replicas,
+					Watches: []hark.Watch{watches(func(_ *hark.Cache, n *corev1.Namespace) []key.Key {
 						return []key.Key{{Namespace: n.Name, Name: "m"}}
 					})},
 					Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
@@ -163,7 +163,7 @@ func TestOwns_runsOnlySelectedOwners(t *testing.T) {
 		}
 		var seen lines
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Logger: quiet, Namespace: "default", LabelSelector: "team=red", Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+			Logger: quiet, Namespaces: []string{"default"}, LabelSelector: "team=red", Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprintf("%s %t", k.Name, m != nil))
 				return hark.Result{}, nil

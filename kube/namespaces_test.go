@@ -3,9 +3,12 @@ package kube_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
+	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,7 +39,7 @@ func TestShards_receiveEachNamespaceOnce(t *testing.T) {
 		}
 	}
 	if received[true]*2 > received[false] {
-		t.Errorf("%d objects are received where the server selects, %d elsewhere; want less than half of them", received[true], received[false])
+		t.Errorf("%d bytes are received where the server selects, %d elsewhere; want less than half of them", received[true], received[false])
 	}
 }
 
@@ -57,10 +60,13 @@ func shards(t *testing.T, server *harktest.Server) int {
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	var mu sync.Mutex
-	events, changes := map[key.Key][]watch.EventType{}, 0
+	events := map[key.Key][]watch.EventType{}
+	var received atomic.Int64
+	config := server.Config()
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return configMapCounter{next, &received} })
 	var stores []*informer.Store
 	for number := range n {
-		client, err := kube.New(server.Config(), kube.Options{Shard: number, Shards: n})
+		client, err := kube.New(config, kube.Options{Shard: number, Shards: n})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,11 +75,6 @@ func shards(t *testing.T, server *harktest.Server) int {
 			t.Fatal(err)
 		}
 		source := client.Source(kind, kube.SourceOptions{})
-		source.OnReceive(func(uint64, []metav1.ManagedFieldsEntry) {
-			mu.Lock()
-			defer mu.Unlock()
-			changes++
-		})
 		i := informer.New(source, informer.Options{})
 		stores = append(stores, i.Store())
 		if _, err := i.Handle(func(e informer.Event) {
@@ -115,7 +116,7 @@ func shards(t *testing.T, server *harktest.Server) int {
 			t.Errorf("a store still has %d objects", s.Len())
 		}
 	}
-	return changes
+	return int(received.Load())
 }
 
 func TestNew_rejectsAnInvalidShard(t *testing.T) {
@@ -125,4 +126,26 @@ func TestNew_rejectsAnInvalidShard(t *testing.T) {
 			t.Errorf("%+v is accepted", o)
 		}
 	}
+}
+
+// configMapCounter counts the bytes of all responses about ConfigMaps.
+type configMapCounter struct {
+	next  http.RoundTripper
+	bytes *atomic.Int64
+}
+
+func (c configMapCounter) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := c.next.RoundTrip(r)
+	if err == nil && strings.HasSuffix(r.URL.Path, "/configmaps") {
+		response.Body = struct {
+			io.Reader
+			io.Closer
+		}{io.TeeReader(response.Body, c), response.Body}
+	}
+	return response, err
+}
+
+func (c configMapCounter) Write(p []byte) (int, error) {
+	c.bytes.Add(int64(len(p)))
+	return len(p), nil
 }

@@ -41,18 +41,15 @@ func run(ctx context.Context, config *rest.Config) error {
 		Name:    "count-pods",
 		Watches: []hark.Watch{hark.Watches[corev1.Pod](deploymentOf)},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k key.Key, d *appsv1.Deployment) (hark.Result, error) {
-			if d == nil { // it was deleted
+			if d == nil { // hark.LastState says why
 				return hark.Result{}, nil
 			}
-			pods := 0
-			for range hark.List[corev1.Pod](c, hark.InNamespace(k.Namespace), hark.MatchingLabels(d.Spec.Selector.MatchLabels)) {
-				pods++
+			pods, err := hark.List[corev1.Pod](c, hark.InNamespace(k.Namespace), hark.MatchingLabels(d.Spec.Selector.MatchLabels))
+			if err != nil || d.Annotations["pods"] == strconv.Itoa(len(pods)) {
+				return hark.Result{}, err
 			}
-			if d.Annotations["pods"] == strconv.Itoa(pods) {
-				return hark.Result{}, nil
-			}
-			metav1.SetMetaDataAnnotation(&d.ObjectMeta, "pods", strconv.Itoa(pods))
-			_, err := api.Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{})
+			metav1.SetMetaDataAnnotation(&d.ObjectMeta, "pods", strconv.Itoa(len(pods)))
+			_, err = api.Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{})
 			return hark.Result{}, err // after an error, such as a conflict, it runs again
 		},
 	}).Run(ctx)
@@ -60,6 +57,6 @@ func run(ctx context.Context, config *rest.Config) error {
 
 // deploymentOf returns the Deployment to look at when a Pod changes: by convention, its label
 // "app". Other mappings can look up objects in the cache, as Reconcile does.
-func deploymentOf(_ *hark.Cache, pod *corev1.Pod) []key.Key {
-	return []key.Key{{Namespace: pod.Namespace, Name: pod.Labels["app"]}}
+func deploymentOf(_ *hark.Cache, pod *corev1.Pod) ([]key.Key, error) {
+	return []key.Key{{Namespace: pod.Namespace, Name: pod.Labels["app"]}}, nil
 }

@@ -26,8 +26,10 @@ func New(client *kube.Client, api kubernetes.Interface) *hark.Controller[corev1.
 		FieldSelector: "metadata.name=" + name,
 		Watches:       []hark.Watch{hark.Watches[corev1.Service](toSummary), hark.Watches[corev1.Pod](toSummary)},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k key.Key, summary *corev1.ConfigMap) (hark.Result, error) {
-			data := readyPods(c, k.Namespace)
-			var err error
+			data, err := readyPods(c, k.Namespace)
+			if err != nil {
+				return hark.Result{}, err
+			}
 			if summary == nil {
 				summary = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
 				_, err = api.CoreV1().ConfigMaps(k.Namespace).Create(ctx, summary, metav1.CreateOptions{})
@@ -41,26 +43,31 @@ func New(client *kube.Client, api kubernetes.Interface) *hark.Controller[corev1.
 }
 
 // toSummary returns the key of the ConfigMap for an object.
-func toSummary[O metav1.Object](_ *hark.Cache, object O) []key.Key {
-	return []key.Key{{Namespace: object.GetNamespace(), Name: name}}
+func toSummary[O metav1.Object](_ *hark.Cache, object O) ([]key.Key, error) {
+	return []key.Key{{Namespace: object.GetNamespace(), Name: name}}, nil
 }
 
 // readyPods returns the number of ready Pods of each Service that selects Pods.
-func readyPods(c *hark.Cache, namespace string) map[string]string {
+func readyPods(c *hark.Cache, namespace string) (map[string]string, error) {
 	data := map[string]string{}
-	for service := range hark.List[corev1.Service](c, hark.InNamespace(namespace)) {
+	services, err := hark.List[corev1.Service](c, hark.InNamespace(namespace))
+	for _, service := range services {
 		if len(service.Spec.Selector) == 0 {
 			continue
 		}
+		pods, err := hark.List[corev1.Pod](c, hark.InNamespace(namespace), hark.MatchingLabels(service.Spec.Selector))
+		if err != nil {
+			return nil, err
+		}
 		ready := 0
-		for pod := range hark.List[corev1.Pod](c, hark.InNamespace(namespace), hark.MatchingLabels(service.Spec.Selector)) {
+		for _, pod := range pods {
 			if slices.ContainsFunc(pod.Status.Conditions, isReady) {
 				ready++
 			}
 		}
 		data[service.Name] = strconv.Itoa(ready)
 	}
-	return data
+	return data, err
 }
 
 func isReady(c corev1.PodCondition) bool {

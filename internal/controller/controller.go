@@ -68,6 +68,12 @@ type Options struct {
 	Restore map[Key]Failure
 }
 
+// Some first arguments of Options.OnProblem.
+const (
+	LeftRemovals = "deletions were not reconciled" // with an *UnfinishedError
+	LookupFailed = "cannot tell whether an object exists, retrying"
+)
+
 // Controller reconciles the keys of its sources. It is safe for concurrent use.
 type Controller struct {
 	options Options

@@ -72,7 +72,7 @@ func (c *Controller) isParked(k Key, n *entry) bool { return !n.woken && c.pool.
 // enqueue adds a cause to a key, and queues the key if this process works on it.
 func (c *Controller) enqueue(k Key, cause observe.Cause, by author) {
 	t := c.shardOf(k).term
-	if t == nil || t.phase == catchingUp || t.phase == closed {
+	if t == nil || t.phase == catchingUp || t.phase == closed || t.phase == handingOver && c.member == nil {
 		// The next term reconciles all objects. It needs only what it cannot see in them.
 		if c.member != nil && cause.IsChange() && (c.options.EdgeTriggered || c.objectOf(k) == nil) {
 			n := c.entryOf(k)
@@ -125,7 +125,7 @@ func appendCauses(causes []observe.Cause, more ...observe.Cause) []observe.Cause
 		}
 		last := &causes[maxCauses-1]
 		next.Merged += 1 + last.Merged
-		if next.Type == watch.EventModified && next.Kind == last.Kind && next.Key == last.Key && next.New != nil && last.New != nil {
+		if next.Type == watch.EventModified && next.New != nil && last.New != nil && next.Key == last.Key && *next.Kind == *last.Kind {
 			next.Type, next.Old = last.Type, last.Old
 		}
 		*last = next

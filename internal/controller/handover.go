@@ -12,9 +12,6 @@ import (
 	"github.com/gocampus/hark/worker"
 )
 
-// LeftRemovals is the first argument of Options.OnProblem for work that may be lost.
-const LeftRemovals = "deletions were not reconciled"
-
 // ErrUnfinished is wrapped by an *UnfinishedError.
 var ErrUnfinished = errors.New("work is unfinished")
 

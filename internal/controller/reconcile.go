@@ -192,7 +192,7 @@ func (c *Controller) endReconcile(run worker.Run[Key]) {
 		return
 	}
 	if r.lookupErr != nil && !isClosed(c.stopped) {
-		c.options.OnProblem("cannot tell whether an object exists, retrying", r.lookupErr)
+		c.options.OnProblem(LookupFailed, r.lookupErr)
 	}
 	for _, o := range r.observers {
 		if o.Ended != nil && o.sees(r.Key.Resource) {

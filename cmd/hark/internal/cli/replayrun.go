@@ -75,7 +75,7 @@ func (p *runPlan) replay(ctx context.Context, r *replaying) error {
 	}
 	defer stopSharing()
 	feed := &replayFeed{replaying: r}
-	err = p.operate(ctx, cancel, announce, feed)
+	err = p.operate(ctx, cancel, announce, feed.feed)
 	if feed.damage != nil && context.Cause(ctx) == nil {
 		return feed.damage // parked keys were reported before
 	}
@@ -89,27 +89,29 @@ type replayFeed struct {
 	damage  error        // the error at the end of a damaged recording; earlier changes are run
 }
 
-// Run implements engine.Feed. It is synced when each stream has had a change after
+// feed delivers the changes. It is synced when each stream has had a change after
 // its initial state, or when the recording ends.
-func (f *replayFeed) Run(ctx context.Context, sink engine.Sink) error {
+func (f *replayFeed) feed(ctx context.Context, runs *engine.Engine) error {
 	f.changed = map[int]bool{}
-	synced := false
+	synced, source := false, runs.Source(nil, nil)
 	err := f.run(ctx, func(e record.Event, before *record.Event) error {
 		if e.Cause != watch.CauseInitial {
 			f.changed[e.Stream] = true
 		}
 		if !synced && len(f.changed) == len(f.recording.Streams()) {
 			synced = true
-			sink.Synced()
+			_ = runs.Sync(ctx) // there is no informer to wait for
 		}
-		sink.Tell(engine.Event{Event: informerEvent(e, before), Kind: f.recording.Streams()[e.Stream].Kind, Time: e.Time})
+		event := informerEvent(e, before)
+		event.Received = e.Time
+		runs.Deliver(source, &f.recording.Streams()[e.Stream].Kind, event)
 		return nil
 	})
 	if damage, ok := errors.AsType[*record.DamageError](err); ok && damage != nil {
 		f.damage, err = err, nil
 	}
 	if err == nil && !synced {
-		sink.Synced()
+		return runs.Sync(ctx)
 	}
 	return err
 }

@@ -11,8 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/when"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -40,8 +42,8 @@ const defaultFieldManager = "hark-run"
 
 // The values of --on, and their event types.
 var (
-	onWords = []string{"add", "update", "delete"}
-	onTypes = []watch.EventType{watch.EventAdded, watch.EventModified, watch.EventDeleted}
+	onWords = []string{"add", "update", "delete", "unselect"}
+	onTypes = []watch.EventType{watch.EventAdded, watch.EventModified, watch.EventDeleted, hook.Unselected}
 )
 
 // newRun is "hark run".
@@ -86,8 +88,8 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	flags.DurationVar(&f.resync, "resync", 0, "")
 	flags.DurationVar(&f.debounce, "debounce", 0, "")
 	flags.StringVar(&f.fairBy, "fair-by", "", "")
-	flags.StringSliceVar(&f.on, "on", onWords, "")
-	flags.Lookup("on").DefValue = "" // which is all
+	flags.StringSliceVar(&f.on, "on", onWords[:3:3], "")
+	flags.Lookup("on").DefValue = "" // the help names it
 	flags.StringVar(&f.when, "when", "", "")
 	flags.BoolVar(&f.once, "once", false, "")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "")
@@ -105,10 +107,9 @@ func (f *runFlags) add(cmd *cobra.Command) {
 // options returns the engine's options that depend only on the flags. finite means
 // that the command ends by itself.
 func (f *runFlags) options(cmd *cobra.Command, finite bool) (engine.Options, error) {
-	o := engine.Options{
-		Workers: f.workers, Timeout: f.timeout, Grace: f.grace, MaxTries: f.maxTries, Debounce: f.debounce,
-		Finite: finite, Once: f.once, FieldManager: f.fieldManager, Named: cmd.Flags().Changed("field-manager"),
-	}
+	o := engine.Options{Finite: finite, Options: controller.Options{
+		Workers: f.workers, Timeout: f.timeout, DrainTimeout: f.grace, MaxTries: f.maxTries, Debounce: f.debounce, Resync: f.resync, Once: f.once,
+	}}
 	if finite && !cmd.Flags().Changed("max-tries") {
 		o.MaxTries = finiteTries
 	}
@@ -119,12 +120,14 @@ func (f *runFlags) options(cmd *cobra.Command, finite bool) (engine.Options, err
 	if o.Backoff, err = parseBackoff(f.backoff); err != nil {
 		return o, err
 	}
-	if o.Loop, err = parseLoop(f.hotLoop); err != nil {
+	if o.Loops, err = parseLoop(f.hotLoop); err != nil {
 		return o, err
 	}
 	if o.On, err = parseOn(f.on); err != nil {
 		return o, err
 	}
+	o.Loops.FieldManager, o.Loops.Named = f.fieldManager, cmd.Flags().Changed("field-manager")
+	o.EdgeTriggered = !o.On[watch.EventAdded] || strings.Contains(f.when, "old")
 	switch f.fairBy {
 	case "":
 	case "namespace":
@@ -183,17 +186,17 @@ func parseBackoff(value string) (workqueue.Backoff, error) {
 }
 
 // parseLoop reads RUNS/TIME, or 0.
-func parseLoop(value string) (engine.Loop, error) {
+func parseLoop(value string) (controller.LoopOptions, error) {
 	if value == "0" {
-		return engine.Loop{}, nil
+		return controller.LoopOptions{}, nil
 	}
 	runs, window, both := strings.Cut(value, "/")
 	n, err := strconv.Atoi(runs)
 	d, windowErr := time.ParseDuration(window)
 	if !both || err != nil || windowErr != nil || n < 1 || n > 1000 || d <= 0 {
-		return engine.Loop{}, fmt.Errorf("--hot-loop must be runs and a time such as 10/10s, or 0, not %q", value)
+		return controller.LoopOptions{}, fmt.Errorf("--hot-loop must be runs and a time such as 10/10s, or 0, not %q", value)
 	}
-	return engine.Loop{Runs: n, Window: d}, nil
+	return controller.LoopOptions{Runs: n, Window: d}, nil
 }
 
 // parseOn reads the types of changes.

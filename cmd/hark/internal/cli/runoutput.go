@@ -9,15 +9,20 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/diff"
 	"github.com/gocampus/hark/internal/redact"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/worker"
 )
 
 // runOutput prints the results of runs, and passes on the programs' output: stdout
@@ -26,6 +31,8 @@ type runOutput struct {
 	plan *watchPlan
 	// failed ends the command when standard output cannot be written.
 	failed context.CancelCauseFunc
+	loops  controller.LoopOptions
+	left   atomic.Bool // a hand-over has left changes
 
 	mu      sync.Mutex // guards the fields below
 	said    map[string]bool
@@ -89,23 +96,29 @@ func withPrefix(prefix string, lines []byte, onTerminal bool) []byte {
 }
 
 // outcomes are the results of a run.
-var outcomes = map[engine.Outcome]text.Message{
-	engine.Done: text.RunDone, engine.Requeued: text.RunRequeued, engine.Retried: text.RunFailed, engine.Again: text.RunAgain,
-	engine.Parked: text.RunParked, engine.Interrupted: text.RunBroken, engine.Suspended: text.RunSuspended,
+var outcomes = map[worker.Outcome]text.Message{
+	worker.Succeeded: text.RunDone, worker.Requeued: text.RunRequeued, worker.Retried: text.RunFailed,
+	worker.Parked: text.RunParked, worker.Interrupted: text.RunBroken,
 }
 
 // run prints the result of a run. A successful run that has printed something gets
 // no further line.
-func (o *runOutput) run(r engine.Run) {
+func (o *runOutput) run(r *controller.Reconcile) {
 	key := r.Key.String()
 	o.mu.Lock()
 	printed := o.printed[key]
 	delete(o.printed, key)
 	o.mu.Unlock()
-	if printed && (r.Outcome == engine.Done || r.Outcome == engine.Requeued) {
+	outcome := outcomes[r.Outcome]
+	switch {
+	case printed && r.Err == nil:
 		return
+	case errors.Is(r.Err, kube.ErrLeaseLost):
+		outcome = text.RunSuspended
+	case r.Outcome == worker.Retried && errors.Is(r.Err, hook.ErrAgain):
+		outcome = text.RunAgain
 	}
-	line := o.plan.session.say(outcomes[r.Outcome], "run", o.label(key, r.Type, r.Attempt), "took", rounded(r.Took).String(),
+	line := o.plan.session.say(outcome, "run", o.label(key, engine.TypeOf(r), r.Tries), "took", rounded(r.Duration).String(),
 		"pause", rounded(r.Next).String(), "reason", reason(r.Err))
 	o.plan.line(text.Printable(oneLine(line)))
 }
@@ -131,18 +144,28 @@ func reason(err error) string {
 }
 
 // loop reports a hot loop, with the fields that keep changing.
-func (o *runOutput) loop(l engine.HotLoop) {
+func (o *runOutput) loop(r *hook.Request, l *observe.Loop) {
 	say := o.plan.session.say
-	block := []byte(say(text.HotLoop, "key", text.Printable(l.Key.String()), "runs", strconv.Itoa(l.Loop.Runs),
-		"window", l.Loop.Window.String(), "pause", l.Penalty.String()) + "\n")
-	for _, change := range masked(l.Request, l.Changes) {
-		block = printer.AppendChange(block, change)
-	}
+	block := []byte(say(text.HotLoop, "key", text.Printable(r.Key.String()), "runs", strconv.Itoa(o.loops.Runs),
+		"window", o.loops.Window.String(), "pause", l.Delay.String()) + "\n")
+	block = appendChanges(block, r)
 	try := say(text.TryHotLoop)
-	if !l.Sure {
+	if !l.Certain {
 		try = say(text.TryFieldManager)
 	}
 	o.plan.line(string(block) + "try: " + try)
+}
+
+// appendChanges appends a line for each changed field of a request.
+func appendChanges(block []byte, r *hook.Request) []byte {
+	for _, c := range r.Causes {
+		if c.Diff != nil {
+			for _, change := range masked(r, *c.Diff) {
+				block = printer.AppendChange(block, change)
+			}
+		}
+	}
+	return block
 }
 
 // masked redacts the changed values of a Secret.
@@ -185,11 +208,26 @@ func (o *runOutput) first(complaint string) bool {
 }
 
 // whenError prints an error of --when once.
-func (o *runOutput) whenError(k engine.Key, err error) {
+func (o *runOutput) whenError(k controller.Key, err error) {
 	if o.first("when: " + err.Error()) {
 		line := o.plan.session.say(text.WhenFailed, "key", k.String(), "reason", err.Error())
 		o.plan.line(text.Printable(oneLine(line)) + "\ntry: " + o.plan.session.say(text.TryWhen))
 	}
+}
+
+// problem prints a failure of the controller outside of a run.
+func (o *runOutput) problem(what string, err error) {
+	say, line := o.plan.session.say, what+": "+err.Error()
+	if unfinished, ok := errors.AsType[*controller.UnfinishedError](err); ok {
+		o.left.Store(true)
+		keys := fmt.Sprint(unfinished.Left[:min(len(unfinished.Left), maxListed)])
+		line = say(text.ChangesLeft, "keys", keys[1:len(keys)-1], "number", strconv.Itoa(len(unfinished.Left)))
+	} else if !o.first(line) {
+		return
+	} else if what == controller.LookupFailed {
+		line = say(text.LookupFailed, "reason", err.Error())
+	}
+	o.plan.line(text.Printable(oneLine(line)))
 }
 
 // saveError prints an error of the state file once.
@@ -203,7 +241,7 @@ func (o *runOutput) saveError(err error) {
 const maxListed = 20
 
 // summary prints how many objects had which result.
-func (o *runOutput) summary(s *engine.Summary, dry bool) {
+func (o *runOutput) summary(s *controller.Summary, dry bool) {
 	say := o.plan.session.say
 	counts := []string{say(text.CountDone, "number", strconv.Itoa(s.Done))}
 	for _, c := range [...]struct {
@@ -225,14 +263,14 @@ func (o *runOutput) summary(s *engine.Summary, dry bool) {
 }
 
 // list returns a line for each object, each after a line end.
-func (o *runOutput) list(m text.Message, troubles []engine.Trouble) string {
+func (o *runOutput) list(m text.Message, troubles []controller.Failure) string {
 	var lines strings.Builder
 	for i, t := range troubles {
 		if i == maxListed {
 			lines.WriteString("\n" + o.plan.session.say(text.SummaryMore, "number", strconv.Itoa(len(troubles)-maxListed)))
 			break
 		}
-		line := o.plan.session.say(m, "key", t.Key.String(), "tries", strconv.Itoa(t.Tries), "reason", t.Err)
+		line := o.plan.session.say(m, "key", t.Key.String(), "tries", strconv.Itoa(t.Tries), "reason", t.Error)
 		lines.WriteString("\n  " + text.Printable(oneLine(line)))
 	}
 	return lines.String()
@@ -261,14 +299,7 @@ func (d *dryRun) Run(_ context.Context, r *hook.Request) (hook.Result, error) {
 	session := d.output.plan.session
 	line := session.say(text.WouldRun, "key", r.Key.String(), "command", strings.Join(words, " "), "causes", session.lang.List(causes))
 	block := []byte("[" + time.Now().Format(clock) + "] " + text.Printable(line) + "\n")
-	for _, c := range r.Causes {
-		if c.Diff != nil {
-			for _, change := range masked(r, *c.Diff) {
-				block = printer.AppendChange(block, change)
-			}
-		}
-	}
-	if _, err := session.out.Write(block); err != nil {
+	if _, err := session.out.Write(appendChanges(block, r)); err != nil {
 		d.output.failed(fmt.Errorf("standard output: %w", err))
 	}
 	return hook.Result{}, nil

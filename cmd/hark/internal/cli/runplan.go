@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/tracing"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -35,7 +36,6 @@ type runPlan struct {
 	judged   bool             // the engine has ended, and verdict says how
 
 	replicas *kube.Replicas // nil without --leader-elect
-	ready    func()         // to be called when all objects are known
 }
 
 // runProgram checks the flags and arguments, then runs the program until ctx ends.
@@ -113,7 +113,7 @@ func (s *session) planProgram(cmd *cobra.Command, f *runFlags, program []string,
 		return nil, err
 	}
 	watching.timed = true
-	plan := &runPlan{watchPlan: watching, run: f, command: command, options: options, unlock: func() {}, ready: func() {}}
+	plan := &runPlan{watchPlan: watching, run: f, command: command, options: options, unlock: func() {}}
 	return plan, plan.readState()
 }
 
@@ -143,26 +143,23 @@ func (p *runPlan) work(ctx context.Context) error {
 	p.health.note(p.session.say(text.ListingObjects))
 	p.recording = p.run.recording
 	return p.recorded(ctx, found, func(ctx context.Context, found []foundTarget) error {
-		return p.replicated(ctx, func() error {
-			return p.operate(ctx, cancel, func() { p.announce(found) }, &liveFeed{plan: p, found: found})
-		})
+		return p.operate(ctx, cancel, func() { p.announce(found) }, (&liveFeed{plan: p, found: found}).feed)
 	})
 }
 
 // operate runs the program for the changes of a feed.
-func (p *runPlan) operate(ctx context.Context, cancel context.CancelCauseFunc, announce func(), feed engine.Feed) error {
-	p.output = &runOutput{plan: p.watchPlan, failed: cancel, printed: map[string]bool{}}
+func (p *runPlan) operate(ctx context.Context, cancel context.CancelCauseFunc, announce func(), feed func(context.Context, *engine.Engine) error) error {
+	p.output = &runOutput{plan: p.watchPlan, failed: cancel, loops: p.options.Loops, printed: map[string]bool{}}
 	program, closeProgram := p.program()
-	var endTraces func()
-	p.options.Program, endTraces = tracing.Program(program, p.session.Getenv, func(err error) {
+	traces, endTraces := tracing.Observer(p.session.Getenv, func(err error) {
 		p.say(text.TracesFailed, "reason", err.Error())
 	})
 	defer endTraces()
-	p.options.OnRun, p.options.OnLoop = p.output.run, p.output.loop
+	p.options.Program, p.options.Name = program, strings.ToValidUTF8(filepath.Base(p.command.Path), "\uFFFD")
+	p.options.OnEnd, p.options.OnLoop, p.options.OnProblem = p.output.run, p.output.loop, p.output.problem
 	p.options.OnWhenError, p.options.OnSaveError = p.output.whenError, p.output.saveError
 	announce()
 	if p.board != nil && p.board.Dashboard != nil {
-		p.options.Dash = p.board.Dashboard
 		if p.client != nil {
 			go p.board.AskServer(ctx, p.client)
 		}
@@ -170,8 +167,13 @@ func (p *runPlan) operate(ctx context.Context, cancel context.CancelCauseFunc, a
 	}
 	said := p.sayEnding(ctx)
 	runs := engine.New(p.options)
-	p.health.runs(runs)
-	summary, err := runs.Run(ctx, feed)
+	if traces != nil {
+		runs.Attach(traces, "")
+	}
+	p.health.observe(runs)
+	leaveElection := p.joinElection(ctx)
+	summary, err := runs.Run(ctx, func(ctx context.Context) error { return feed(ctx, runs) })
+	unreleased := leaveElection()
 	closeProgram()
 	said() // the message must come before the summary
 	if err == nil || summary.Runs > 0 {
@@ -181,10 +183,7 @@ func (p *runPlan) operate(ctx context.Context, cancel context.CancelCauseFunc, a
 	if failed := p.session.out.failed(); err == nil && !readerGone(failed) {
 		err = failed
 	}
-	if err != nil {
-		return err
-	}
-	return p.verdict(&summary)
+	return cmp.Or(err, p.verdict(&summary), unreleased)
 }
 
 // sayEnding prints, when ctx ends, that the end has begun because of Ctrl+C or
@@ -234,14 +233,16 @@ func (p *runPlan) announce(found []foundTarget) {
 	}
 }
 
-// verdict returns an error if objects are not done at the end. With replicas it
-// returns none, because another process handles them.
-func (p *runPlan) verdict(s *engine.Summary) error {
+// verdict returns an error if objects are not done at the end. With replicas only
+// changes count that the next process may not see.
+func (p *runPlan) verdict(s *controller.Summary) error {
 	switch {
-	case s.Clean() || p.replicas != nil:
-		return nil
 	case !s.Complete:
 		return p.incomplete()
+	case p.replicas != nil && p.output.left.Load():
+		return newFailure(p.session.say(text.HandOverFailed), p.session.say(text.TryLongerGrace), nil)
+	case s.Clean() || p.replicas != nil:
+		return nil
 	}
 	f := p.undone(p.session.say(text.NotAllDone, "left", strconv.Itoa(s.Undone()), "objects", strconv.Itoa(s.Undone()+s.Done)))
 	switch troubles := slices.Concat(s.ParkedKeys, s.FailingKeys); {
@@ -275,37 +276,37 @@ type liveFeed struct {
 	found []foundTarget
 }
 
-func (f *liveFeed) Run(ctx context.Context, sink engine.Sink) error {
+func (f *liveFeed) feed(ctx context.Context, runs *engine.Engine) error {
 	p := f.plan
 	var left atomic.Int64 // targets whose existing objects have not all arrived
 	left.Store(int64(len(f.found)))
 	var kinds sync.Map // that have objects
 	options := p.following()
 	options.Say = func(line string) { p.health.note(line); p.line(line) }
-	options.Resync, options.KeepManagedFields = p.run.resync, true
+	options.KeepManagedFields = true
 	if p.run.once {
 		options.Tries = finiteTries
 	}
 	// JSON, as the server writes it. Protobuf would lose fields that this program's
 	// client-go does not know, and a program may write back its input.
 	options.JSON = true
-	options.Handle = func(kind kube.Kind, e informer.Event) {
-		kinds.Store(kind, true)
-		sink.Tell(engine.Event{Event: e, Kind: kind, Time: time.Now()})
-	}
+	options.Handle = func(kind kube.Kind, _ informer.Event) { kinds.Store(kind, true) }
 	options.Ready = func() {
 		if left.Add(-1) == 0 {
 			f.sayUnselected(&kinds)
-			sink.Synced()
-			p.ready()
-			p.health.synced()
+			_ = runs.Sync(ctx) // it fails only at the end
 		}
 		if p.session.hooks.ready != nil {
 			p.session.hooks.ready()
 		}
 	}
-	if e, ok := sink.(*engine.Engine); ok {
-		options.Show = e.Show
+	var shown sync.Map // resources on the dashboard
+	options.Attach = func(source *kube.Source, i *informer.Informer) error {
+		resource := source.Kind().String()
+		if _, known := shown.LoadOrStore(resource, true); !known && p.board.Dashboard != nil {
+			runs.Attach(p.board.Dashboard, resource)
+		}
+		return runs.AddSource(runs.Source(source, i))
 	}
 	err := follow.New(options).Run(ctx, p.followed(f.found))
 	if refused, ok := errors.AsType[*follow.RefusedError](err); ok && refused.Err.Kind == watch.KindUnavailable {

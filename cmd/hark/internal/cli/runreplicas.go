@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"regexp"
@@ -21,7 +20,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/lease"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/telemetry/metrics"
 )
 
 // replicaFlags are the flags of "hark run" for several processes with one command. They
@@ -117,8 +115,6 @@ func (p *runPlan) electing() error {
 		return usageError(err.Error(), "")
 	}
 	p.replicas, p.options.Replicas = replicas, replicas
-	p.ready = replicas.Await()
-	p.health.export(metrics.Replicas(replicas))
 	return nil
 }
 
@@ -131,13 +127,13 @@ func slug(words string) string {
 	return strings.TrimSuffix(slug[:min(len(slug), 40)], "-")
 }
 
-// replicated does the work while this process takes part in the leader election.
-func (p *runPlan) replicated(ctx context.Context, work func() error) error {
+// joinElection takes part in the leader election until ctx ends or stop is called. stop waits for the
+// release of the Leases, and returns its error.
+func (p *runPlan) joinElection(ctx context.Context) (stop func() error) {
 	if p.replicas == nil {
-		return work()
+		return func() error { return nil }
 	}
 	taking, leave := context.WithCancel(ctx)
-	defer leave()
 	ended := make(chan struct{})
 	var unreleased error
 	var running sync.WaitGroup
@@ -149,11 +145,12 @@ func (p *runPlan) replicated(ctx context.Context, work func() error) error {
 	running.Go(func() { p.sayReplicas(taking, changed, ended) })
 	working, finish := context.WithCancel(context.WithoutCancel(ctx))
 	running.Go(func() { process.Watchdog(working, p.run.replicas.spare()*4/5) })
-	err := work()
-	finish()
-	leave()
-	running.Wait()
-	return errors.Join(err, unreleased)
+	return func() error {
+		finish()
+		leave()
+		running.Wait()
+		return unreleased
+	}
 }
 
 // sayReplicas prints which process works, or why none does, until ended is closed. It

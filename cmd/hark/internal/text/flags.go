@@ -45,7 +45,7 @@ var flags = map[string]Message{
 	"resync":             message("Run again for every object at this interval, such as 10m; 0 means never", "每隔多久对所有对象再运行一次，如 10m；0 表示从不"),
 	"debounce":           message("Wait until an object has not changed for this time, such as 200ms, but at most ten times as long", "对象在此时间内没有新变化才运行，如 200ms；最多等待十倍时间"),
 	"fair-by":            message("Take turns by namespace, so that a busy namespace does not delay others", "各命名空间轮流运行，繁忙的命名空间不会拖慢其他命名空间"),
-	"on":                 message("Types of changes that cause runs; by default all", "哪些变化会引起运行；默认为全部"),
+	"on":                 message("Types of changes that cause runs; by default all but unselect", "哪些变化会引起运行；默认为 unselect 以外的全部"),
 	"when":               message("CEL expression over object and old: which changes cause runs", "针对 object 和 old 的 CEL 表达式：哪些变化会引起运行"),
 	"once":               message("Handle the existing objects, with retries, then end", "处理现有对象（含重试）后结束"),
 	"dry-run":            message("Print what would run and why, but run nothing", "只显示会运行什么、为什么，并不运行"),

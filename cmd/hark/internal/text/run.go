@@ -62,8 +62,8 @@ stdout 的最后一行可以是 {"requeueAfter":"30s"} 或 {"park":"原因"}；�
 	RunningAll       = message("Running {command} for changes of {kinds} in all namespaces, Ctrl+C to end", "所有命名空间的 {kinds} 每次变化都运行 {command}，Ctrl+C 结束")
 	RunningCluster   = message("Running {command} for changes of {kinds}, Ctrl+C to end", "{kinds} 每次变化都运行 {command}，Ctrl+C 结束")
 
-	RunEnding = message("Ending: no new runs start, current runs may take up to {grace}; Ctrl+C again kills them", "正在结束：不再处理新的对象，进行中的运行最多再持续 {grace}；再按 Ctrl+C 立即终止它们")
-	RunTimeUp = message("Time is up: no new runs start, current runs may take up to {grace}", "时间已到：不再处理新的对象，进行中的运行最多再持续 {grace}")
+	RunEnding = message("Ending: current runs and waiting deletions may take up to {grace}; Ctrl+C again kills them", "正在结束：进行中的运行和待处理的删除最多再持续 {grace}；再按 Ctrl+C 立即终止它们")
+	RunTimeUp = message("Time is up: current runs and waiting deletions may take up to {grace}", "时间已到：进行中的运行和待处理的删除最多再持续 {grace}")
 
 	// {run} is an object, the type of its change and, from the second on, RunTry.
 	RunTry       = message(", try {attempt}", "，第 {attempt} 次")
@@ -98,6 +98,10 @@ stdout 的最后一行可以是 {"requeueAfter":"30s"} 或 {"park":"原因"}；�
 	SummaryMore    = message("  and {number} more", "  还有 {number} 个")
 
 	NotAllDone       = message("{left} of {objects} {objects:object|objects} {left:is|are} not done", "{objects} 个对象中有 {left} 个没有完成")
+	ChangesLeft      = message("Not run, and the next process may not see the change: {keys} ({number} in all)", "以下对象的变化没有处理，下一个进程可能看不到：{keys}（共 {number} 个）")
+	HandOverFailed   = message("some changes were not run before the hand-over", "交接之前有些变化没有处理")
+	TryLongerGrace   = message("fix failing runs, or give a longer --grace; only a finalizer guarantees a clean-up", "修好失败的运行，或加大 --grace；只有 finalizer 能保证完成清理")
+	LookupFailed     = message("Cannot tell whether an object was deleted, retrying: {reason}", "无法确认对象是否已删除，稍后重试：{reason}")
 	RunIncomplete    = message("hark ended before it had listed all objects: some were not run", "hark 还没有列出全部对象就结束了：有些对象没有运行")
 	ReplayIncomplete = message("hark ended before the end of the recording: some changes were not run", "hark 在录制播放完毕之前就结束了：有些变化没有处理")
 	TryMend          = message("fix the program, then run it again", "修好程序，再重新运行")

@@ -1,3 +1,5 @@
+// Package engine runs a program as a controller. It is the tool's face of package controller: it turns
+// reconciles into requests, applies --on and --when, and saves the state file.
 package engine
 
 import (
@@ -6,152 +8,165 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/tracing"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/worker"
-	"github.com/gocampus/hark/workqueue"
 )
 
-// Engine runs a program for the changes of a feed. Use New to make one.
-type Engine struct {
-	options Options
-	queue   *workqueue.Queue[Key]
-	pool    *worker.Pool[Key]
-	saver   saver
-	end     context.CancelCauseFunc // set by Run
-
-	mu        sync.Mutex // guards the fields below
-	ledger    ledger
-	outcomes  [Suspended + 1]uint64         // number of runs that have ended, by Outcome
-	done      int                           // removed objects whose last run succeeded
-	named     bool                          // the program writes under its field manager's name
-	owed      map[Key]Kept                  // from Options.State, until their objects arrive
-	gone      map[Key]Trouble               // parked keys of deleted objects
-	deletions []deletion                    // the oldest first; see Options.Replicas
-	shown     map[string]*shown             // by resource
-	informers map[string]*informer.Informer // by selection
-	synced    bool                          // all existing objects have arrived
-	last      bool                          // no more events will arrive
+// Program handles one object. It must be safe for concurrent use, and end soon after ctx.
+type Program interface {
+	// Run returns hook.ErrAgain to be run again without a failure, and a
+	// *hook.ParkError to park the key. Any other error is a failure.
+	Run(ctx context.Context, r *hook.Request) (hook.Result, error)
 }
 
-// errDone is the cause of the context when all work is done.
-var errDone = errors.New("engine: all is done")
+// Options of an Engine. Program and the functions whose names begin with On are required.
+type Options struct {
+	// Options of the controller. The engine sets Reconcile, FromEvents, Ignore and Restore.
+	controller.Options
+	Program Program
+	// On has the types of changes that cause runs.
+	On map[watch.EventType]bool
+	// When selects the changes that cause runs, by the states after and before. A state is nil if
+	// the object does not exist. A nil When selects all.
+	When func(object, old map[string]any) (bool, error)
+	// Finite means that the engine ends by itself. RequeueAfter is then ignored and every try counts
+	// for MaxTries, so that no program can keep the engine running.
+	Finite bool
+	// State is the state that an earlier engine saved, or nil.
+	State *State
+	// Save is called with the changed state, at most once a second and at the end. It may be nil.
+	Save func(*State) error
 
-// errPanicked is wrapped by the cause of the context after a panic.
+	// OnLoop is called when a hot loop begins or gets a longer delay.
+	OnLoop      func(*hook.Request, *observe.Loop)
+	OnWhenError func(controller.Key, error)
+	OnSaveError func(error)
+}
+
+// Engine runs a program for the changes of its sources.
+type Engine struct {
+	*controller.Controller
+	options Options
+	fail    context.CancelCauseFunc // set by Run
+}
+
+// errPanicked is wrapped by the error of Run after a panic, which is a bug of the tool.
 var errPanicked = errors.New("engine: a run panicked")
 
 // New returns an engine. It does nothing before Run.
 func New(o Options) *Engine {
-	o.Finite = o.Finite || o.Once
-	e := &Engine{options: o, ledger: ledger{entries: map[Key]*entry{}}, named: o.Named, owed: o.State.byKey(), gone: map[Key]Trouble{},
-		shown: map[string]*shown{}, informers: map[string]*informer.Informer{}}
-	queue := workqueue.Options[Key]{Backoff: o.Backoff, Times: true} // for Status and Options.Dash
-	if o.FairByNamespace {
-		queue.Lane = func(k Key) string { return k.Namespace }
+	e := &Engine{options: o}
+	core := o.Options
+	core.Reconcile, core.FromEvents, core.Restore, core.Loops.Throttle = e.reconcile, true, o.State.failures(), true
+	core.Ignore = map[observe.Absence]bool{observe.Deleted: !o.On[watch.EventDeleted], observe.Unselected: !o.On[hook.Unselected]}
+	core.OnEnd = func(r *controller.Reconcile) {
+		if p, ok := errors.AsType[*worker.PanicError](r.Err); ok {
+			e.fail(fmt.Errorf("%w: %v\n%s", errPanicked, r.Err, p.Stack))
+		}
+		o.OnEnd(r)
 	}
-	e.queue = workqueue.New(queue)
-	grace := o.Grace
-	if grace <= 0 {
-		grace = -1 // 0 would mean the default
-	}
-	e.pool = worker.New(e.queue, e.run, worker.Options[Key]{
-		Workers: o.Workers, Timeout: o.Timeout, DrainTimeout: grace,
-		OnEnd: e.ended,
-	})
-	e.saver = saver{save: o.Save, failed: o.OnSaveError, changed: make(chan struct{}, 1)}
+	e.Controller = controller.New(core)
 	return e
 }
 
-// Run works until ctx ends; then current runs may go on for Options.Grace. With
-// Once, or when the feed ends, Run returns once all work is done. The summary is
-// always complete. Run returns errors of the feed and of the last Save.
-func (e *Engine) Run(ctx context.Context, feed Feed) (Summary, error) {
-	ctx, e.end = context.WithCancelCause(ctx)
-	defer e.end(nil)
-	var beside sync.WaitGroup
-	var feedErr error
-	beside.Go(func() { feedErr = e.listen(ctx, feed) })
-	if e.options.Replicas != nil {
-		beside.Go(func() { e.takeOver(ctx) })
-	}
-	saving, stopSaving := context.WithCancel(context.WithoutCancel(ctx))
-	defer stopSaving()
+// Source returns a source with the engine's filter. For a recording both arguments are nil.
+func (e *Engine) Source(selection *kube.Source, i *informer.Informer) *controller.Source {
+	return &controller.Source{Informer: i, Selection: selection, Primary: true, Filter: e.selects}
+}
+
+// Run is controller.Controller.Run. It returns the errors of the feed and of the last Save. The
+// summary has the unfinished work.
+func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (controller.Summary, error) {
+	ctx, e.fail = context.WithCancelCause(ctx)
+	defer e.fail(nil)
+	var saving sync.WaitGroup
 	if e.options.Save != nil {
-		beside.Go(func() { e.saver.run(saving, e.state) })
+		restored := e.Failures()
+		saving.Go(func() { e.saveChanges(ctx, restored) })
 	}
-	_ = e.pool.Run(ctx) // the summary has the unfinished keys
-	e.end(errDone)
-	e.queue.ShutDown()
-	stopSaving()
-	beside.Wait()
-	err := feedErr
+	var err error
+	ended := false
+	_ = e.Controller.Run(ctx, func(running context.Context) error {
+		result := feed(running)
+		if ctx.Err() == nil && running.Err() == nil {
+			err, ended = result, result == nil
+		}
+		return result
+	})
 	if cause := context.Cause(ctx); errors.Is(cause, errPanicked) {
 		err = errors.Join(cause, err)
 	}
-	if e.options.Save != nil {
-		err = errors.Join(err, e.options.Save(e.state()))
+	e.fail(nil)
+	if saving.Wait(); e.options.Save != nil {
+		err = errors.Join(err, e.options.Save(stateOf(e.Failures())))
 	}
-	return e.summary(), err
+	summary := e.Summary()
+	if e.options.Finite && !e.options.Once {
+		summary.Complete = ended
+	}
+	return summary, err
 }
 
-// ended is called after each run. A panic is a bug of the engine or of
-// Options.Program. It ends the engine, because retries would not help.
-func (e *Engine) ended(r worker.Run[Key]) {
-	e.recordRun(r)
-	if p, ok := errors.AsType[*worker.PanicError](r.Err); ok {
-		e.end(fmt.Errorf("%w: %v\n%s", errPanicked, p.Value, p.Stack))
+// selects reports whether a change causes a run.
+func (e *Engine) selects(kind *kube.Kind, event informer.Event) bool {
+	if on := e.options.On; !on[event.Type] && !(event.Type == watch.EventDeleted && on[hook.Unselected]) {
+		return false
 	}
-	e.endIfIdle()
+	if e.options.When == nil {
+		return true
+	}
+	decoded := decoder{kind: kind}
+	object, err := decoded.object(event.New)
+	old, oldErr := decoded.object(event.Old)
+	if err != nil || oldErr != nil {
+		return true // the run reports the error
+	}
+	selected, err := e.options.When(object, old)
+	if err != nil {
+		e.options.OnWhenError(controller.Key{Resource: kind.String(), Key: event.Key}, err)
+	}
+	return selected
 }
 
-// listen runs the feed. Its error counts only while the engine is working.
-func (e *Engine) listen(ctx context.Context, feed Feed) error {
-	err := feed.Run(ctx, e)
-	switch {
-	case ctx.Err() != nil:
-		return nil
-	case err != nil:
-		e.end(err)
-		return err
+// reconcile runs the program, and gives its errors the meanings of package worker.
+func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (worker.Result, error) {
+	request, err := e.request(ctx, r)
+	if err != nil {
+		return worker.Result{}, worker.Permanent(err)
 	}
-	e.mu.Lock()
-	e.last = true
-	e.mu.Unlock()
-	e.endIfIdle()
-	return nil
+	if request.TraceParent = tracing.Parent(ctx); r.Loop != nil {
+		e.options.OnLoop(request, r.Loop)
+	}
+	result, err := e.options.Program.Run(ctx, request)
+	if e.options.Finite {
+		result.RequeueAfter = 0
+	}
+	switch _, parks := errors.AsType[*hook.ParkError](err); {
+	case err == nil:
+	case errors.Is(context.Cause(ctx), worker.ErrTimeout):
+		text := "timed out after " + e.options.Timeout.String()
+		if errors.Is(err, hook.ErrSilent) {
+			text += ": " + hook.ErrSilent.Error()
+		}
+		err = &markedError{errors.New(text), worker.ErrTimeout}
+	case parks && ctx.Err() == nil:
+		err = worker.Permanent(err)
+	case errors.Is(err, hook.ErrAgain) && !e.options.Finite:
+		err = &markedError{err, worker.ErrAgain}
+	}
+	return worker.Result{RequeueAfter: result.RequeueAfter}, err
 }
 
-// Synced implements Sink.
-func (e *Engine) Synced() {
-	e.mu.Lock()
-	e.synced = true
-	clear(e.owed) // of objects that exist no more
-	e.mu.Unlock()
-	e.saver.touch()
-	e.endIfIdle()
+// markedError wraps a second error, which its text does not name.
+type markedError struct {
+	error
+	mark error
 }
 
-// endIfIdle ends the engine if nothing is left to do and the feed has ended. A key
-// to run again enters the queue before its run is counted as ended.
-func (e *Engine) endIfIdle() {
-	e.mu.Lock()
-	ends := e.last || e.synced && e.options.Once
-	e.mu.Unlock()
-	if s := e.queue.Stats(); ends && s.Queued+s.Delayed+s.Processing == 0 {
-		e.end(errDone)
-	}
-}
-
-// sweep removes a deleted object without remaining work. The caller holds mu.
-func (e *Engine) sweep(k Key) {
-	if n := e.ledger.entries[k]; n != nil && n.object == nil && !n.owed() && n.running == 0 {
-		e.forget(k)
-	}
-}
-
-// forget removes an object from the ledger. The caller holds mu.
-func (e *Engine) forget(k Key) {
-	if last := e.ledger.entries[k].outcome; last == Done || last == Requeued {
-		e.done++
-	}
-	delete(e.ledger.entries, k)
-}
+func (e *markedError) Unwrap() []error { return []error{e.error, e.mark} }

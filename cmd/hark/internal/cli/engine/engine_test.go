@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -58,7 +59,7 @@ func expectRequests(t *testing.T, runs []*hook.Request, want ...string) {
 
 func TestARunGetsItsCauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{}, nil)
+		w := begin(t, settings{}, nil)
 		w.deliver(pods, "a", watch.CauseInitial)
 		synctest.Wait()
 		w.set(pods, "a")
@@ -68,15 +69,12 @@ func TestARunGetsItsCauses(t *testing.T) {
 			"ADDED pods/default/a #1 [ADDED initial 1]",
 			"MODIFIED pods/default/a #1 [MODIFIED watch 2 spec 1→2]",
 			"DELETED pods/default/a #1 last [DELETED watch 2]")
-		if n := len(w.engine.ledger.entries); n != 0 {
-			t.Errorf("%d objects are remembered; want none", n)
-		}
 	})
 }
 
 func TestChangesDuringARunAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{}, func(context.Context, *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{}, func(context.Context, *hook.Request) (hook.Result, error) {
 			time.Sleep(time.Second)
 			return hook.Result{}, nil
 		})
@@ -88,10 +86,10 @@ func TestChangesDuringARunAreMerged(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		runs := w.expectRuns(2)
 		r := runs[1]
-		if len(r.Causes) != maxCauses || r.Merged != 19 {
-			t.Errorf("%d causes, merged %d; want %d and 19", len(r.Causes), r.Merged, maxCauses)
+		if len(r.Causes) != 8 || r.Merged != 19 {
+			t.Errorf("%d causes, merged %d; want %d and 19", len(r.Causes), r.Merged, 8)
 		}
-		last := (*r.Causes[maxCauses-1].Diff)[0]
+		last := (*r.Causes[8-1].Diff)[0]
 		if first := (*r.Causes[0].Diff)[0]; first.Old != int64(1) || last.Old != int64(8) || last.New != int64(21) {
 			t.Errorf("the diffs go from %v to %v→%v; want 1 to 8→21", first.Old, last.Old, last.New)
 		}
@@ -104,16 +102,16 @@ func TestChangesDuringARunAreMerged(t *testing.T) {
 func TestARetryAlsoGetsNewChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mended atomic.Bool
-		w := begin(t, Options{Backoff: workqueue.Backoff{Base: time.Minute}}, func(context.Context, *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{Backoff: workqueue.Backoff{Base: time.Minute}}, func(context.Context, *hook.Request) (hook.Result, error) {
 			if !mended.Load() {
 				return hook.Result{}, errWrong
 			}
 			return hook.Result{}, nil
 		})
-		w.sink.Synced()
+		w.synced()
 		w.set(pods, "a")
 		synctest.Wait()
-		if s := w.engine.summary(); len(s.FailingKeys) != 1 || s.FailingKeys[0].Err != errWrong.Error() || s.Clean() {
+		if s := w.engine.Summary(); len(s.FailingKeys) != 1 || s.FailingKeys[0].Error != errWrong.Error() || s.Clean() {
 			t.Errorf("summary %+v; want one that fails", s)
 		}
 		w.set(pods, "a") // a change is run at once
@@ -132,7 +130,7 @@ func TestARetryAlsoGetsNewChanges(t *testing.T) {
 
 func TestAnIgnoredDeletionEndsTheRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{
+		w := begin(t, settings{
 			Backoff: workqueue.Backoff{Base: time.Minute},
 			When:    func(object, _ map[string]any) (bool, error) { return object != nil, nil },
 		}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
@@ -141,13 +139,13 @@ func TestAnIgnoredDeletionEndsTheRetries(t *testing.T) {
 			}
 			return hook.Result{}, errWrong
 		})
-		w.sink.Synced()
+		w.synced()
 		w.set(pods, "a")
 		w.set(pods, "slow")
 		synctest.Wait()
 		w.remove(pods, "a")
 		w.remove(pods, "slow") // during its run
-		if s := w.engine.summary(); len(s.FailingKeys) != 0 {
+		if s := w.engine.Summary(); len(s.FailingKeys) != 0 {
 			t.Errorf("%+v is said to fail; want nothing", s.FailingKeys)
 		}
 		time.Sleep(time.Hour)
@@ -161,7 +159,7 @@ func TestAnIgnoredDeletionEndsTheRetries(t *testing.T) {
 func TestOutcomesFollowFromTheResultOfTheProgram(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tries := map[string]int{}
-		w := begin(t, Options{MaxTries: 3, Workers: 1}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{MaxTries: 3, Workers: 1}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
 			tries[r.Key.Name]++
 			switch r.Key.Name {
 			case "fails":
@@ -189,21 +187,21 @@ func TestOutcomesFollowFromTheResultOfTheProgram(t *testing.T) {
 			t.Errorf("runs (-want +got):\n%s", d)
 		}
 		status := w.engine.Status()
-		if r := status.Workers; r.Succeeded != 2 || r.Requeued != 7 || r.Failures != 4 || r.Parked != 2 || len(status.Parked) != 2 {
+		if r := status.Counts; r.Succeeded != 2 || r.Requeued != 2 || r.Failures != 4 || r.Parked != 2 || status.Parked != 2 {
 			t.Errorf("status %+v", status)
 		}
 		s := w.end()
 		if s.Runs != 13 || s.Done != 2 || s.Undone() != 2 || s.Clean() {
 			t.Errorf("summary %+v", s)
 		}
-		outcomes := map[Outcome]int{}
+		outcomes := map[worker.Outcome]int{}
 		for _, r := range w.outcomes() {
 			outcomes[r.Outcome]++
 		}
-		if d := cmp.Diff(map[Outcome]int{Done: 2, Requeued: 2, Again: 5, Retried: 2, Parked: 2}, outcomes); d != "" {
+		if d := cmp.Diff(map[worker.Outcome]int{worker.Succeeded: 2, worker.Requeued: 2, worker.Retried: 7, worker.Parked: 2}, outcomes); d != "" {
 			t.Errorf("outcomes (-want +got):\n%s", d)
 		}
-		if len(s.ParkedKeys) != 2 || s.ParkedKeys[0].Tries != 3 || s.ParkedKeys[0].Err != errWrong.Error() || s.ParkedKeys[1].Err != "no such team" {
+		if len(s.ParkedKeys) != 2 || s.ParkedKeys[0].Tries != 3 || s.ParkedKeys[0].Error != errWrong.Error() || s.ParkedKeys[1].Error != "no such team" {
 			t.Errorf("parked %+v", s.ParkedKeys)
 		}
 	})
@@ -211,7 +209,7 @@ func TestOutcomesFollowFromTheResultOfTheProgram(t *testing.T) {
 
 func TestAParkedKeyRunsAgainWhenItsObjectChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
 			return hook.Result{}, &hook.ParkError{Reason: "no"}
 		})
 		w.set(pods, "a")
@@ -222,15 +220,15 @@ func TestAParkedKeyRunsAgainWhenItsObjectChanges(t *testing.T) {
 		expectRequests(t, w.expectRuns(2)[1:], "MODIFIED pods/default/a #1 [MODIFIED watch 2 spec 1→2]")
 		w.remove(pods, "a")
 		w.expectRuns(3)
-		if s := w.end(); len(s.ParkedKeys) != 1 || len(w.engine.ledger.entries) != 0 {
-			t.Errorf("parked %+v, %d objects remembered", s.ParkedKeys, len(w.engine.ledger.entries))
+		if s := w.end(); len(s.ParkedKeys) != 1 {
+			t.Errorf("parked %+v", s.ParkedKeys)
 		}
 	})
 }
 
 func TestAFailingKeyDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{Workers: 1, Backoff: workqueue.Backoff{Base: time.Second}}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{Workers: 1, Backoff: workqueue.Backoff{Base: time.Second}}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
 			if r.Key.Name == "bad" {
 				return hook.Result{}, errWrong
 			}
@@ -251,7 +249,7 @@ func TestAFailingKeyDelaysNoOther(t *testing.T) {
 
 func TestKeysOfDifferentKindsWithOneNameAreDifferent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{Workers: 4}, func(context.Context, *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{Workers: 4}, func(context.Context, *hook.Request) (hook.Result, error) {
 			time.Sleep(time.Second)
 			return hook.Result{}, nil
 		})
@@ -266,7 +264,7 @@ func TestKeysOfDifferentKindsWithOneNameAreDifferent(t *testing.T) {
 
 func TestOnceEndsWhenExistingKeysAreDoneOrParked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{Once: true, MaxTries: 2}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{Once: true, MaxTries: 2}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
 			switch {
 			case r.Key.Name == "bad":
 				return hook.Result{}, errWrong
@@ -281,7 +279,7 @@ func TestOnceEndsWhenExistingKeysAreDoneOrParked(t *testing.T) {
 			w.deliver(pods, name, watch.CauseInitial)
 		}
 		synctest.Wait()
-		w.sink.Synced()
+		w.synced()
 		w.set(pods, "good") // after the list, so once ignores it
 		s := w.finished()
 		if s.Runs != 6 || len(s.ParkedKeys) != 1 || s.Done != 3 || w.err != nil {
@@ -292,8 +290,8 @@ func TestOnceEndsWhenExistingKeysAreDoneOrParked(t *testing.T) {
 
 func TestOnceEndsAtOnceWithoutObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{Once: true}, nil)
-		w.sink.Synced()
+		w := begin(t, settings{Once: true}, nil)
+		w.synced()
 		if s := w.finished(); s.Runs != 0 || !s.Clean() {
 			t.Errorf("summary %+v", s)
 		}
@@ -303,7 +301,7 @@ func TestOnceEndsAtOnceWithoutObjects(t *testing.T) {
 func TestKeysAreRunAfterTheEndOfAFeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tries := 0
-		w := begin(t, Options{Workers: 1}, func(context.Context, *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{Workers: 1}, func(context.Context, *hook.Request) (hook.Result, error) {
 			if tries++; tries < 4 {
 				return hook.Result{}, errWrong
 			}
@@ -319,7 +317,7 @@ func TestKeysAreRunAfterTheEndOfAFeed(t *testing.T) {
 
 func TestAFeedThatFailsEndsTheEngine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{}, nil)
+		w := begin(t, settings{}, nil)
 		w.feed <- errWrong
 		if w.finished(); w.err != errWrong {
 			t.Errorf("error %v; want the feed's", w.err)
@@ -329,7 +327,7 @@ func TestAFeedThatFailsEndsTheEngine(t *testing.T) {
 
 func TestRunsMayFinishWithinTheGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{Grace: time.Minute}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{Grace: time.Minute}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
 			wait := 30 * time.Second
 			if r.Key.Name == "long" {
 				wait = time.Hour
@@ -355,7 +353,7 @@ func TestRunsMayFinishWithinTheGracePeriod(t *testing.T) {
 
 func TestARunThatTakesTooLongIsAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{Timeout: time.Minute, MaxTries: 1}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{Timeout: time.Minute, MaxTries: 1}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
 			if left := time.Until(time.Time(*r.Deadline)); left != time.Minute {
 				t.Errorf("the deadline is in %s; want a minute", left)
 			}
@@ -364,7 +362,7 @@ func TestARunThatTakesTooLongIsAFailure(t *testing.T) {
 		})
 		w.set(pods, "a")
 		time.Sleep(2 * time.Minute)
-		if s := w.end(); len(s.ParkedKeys) != 1 || s.ParkedKeys[0].Err != "timed out after 1m0s" {
+		if s := w.end(); len(s.ParkedKeys) != 1 || s.ParkedKeys[0].Error != "timed out after 1m0s" {
 			t.Errorf("summary %+v", s)
 		}
 	})
@@ -372,7 +370,7 @@ func TestARunThatTakesTooLongIsAFailure(t *testing.T) {
 
 func TestOnlySelectedChangesCauseRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{
+		w := begin(t, settings{
 			On: map[watch.EventType]bool{watch.EventModified: true},
 			When: func(object, old map[string]any) (bool, error) {
 				if object["wrong"] != nil {
@@ -399,20 +397,17 @@ func TestOnlySelectedChangesCauseRuns(t *testing.T) {
 
 func TestAnIgnoredDeletionRemovesAQueuedRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{On: map[watch.EventType]bool{watch.EventAdded: true}, Debounce: time.Second}, nil)
+		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventAdded: true}, Debounce: time.Second}, nil)
 		w.set(pods, "a")
 		w.remove(pods, "a")
 		time.Sleep(time.Minute)
 		w.expectRuns(0)
-		if n := len(w.engine.ledger.entries); n != 0 {
-			t.Errorf("%d objects are remembered; want none", n)
-		}
 	})
 }
 
 func TestDebounceHasALimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{Debounce: time.Second}, nil)
+		w := begin(t, settings{Debounce: time.Second}, nil)
 		w.deliver(pods, "old", watch.CauseInitial)
 		w.expectRuns(1) // without a delay
 		start := time.Now()
@@ -436,7 +431,7 @@ func TestDebounceHasALimit(t *testing.T) {
 func TestResyncRunsOnlyIdleKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var fails atomic.Bool
-		w := begin(t, Options{Backoff: workqueue.Backoff{Base: time.Hour}}, func(context.Context, *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{Backoff: workqueue.Backoff{Base: time.Hour}}, func(context.Context, *hook.Request) (hook.Result, error) {
 			if fails.Load() {
 				return hook.Result{}, errWrong
 			}
@@ -454,7 +449,7 @@ func TestResyncRunsOnlyIdleKeys(t *testing.T) {
 
 func TestAnObjectThatCannotBeReadIsParked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{}, nil)
+		w := begin(t, settings{}, nil)
 		broken := pods
 		broken.GVK = schema.GroupVersionKind{} // its items have no kind either
 		w.set(broken, "a")
@@ -467,14 +462,14 @@ func TestAnObjectThatCannotBeReadIsParked(t *testing.T) {
 
 func TestSummary_countsObjectsThatOnceDidNotRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{Once: true, Workers: 2, Grace: time.Minute}, func(context.Context, *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{Once: true, Workers: 2, Grace: time.Minute}, func(context.Context, *hook.Request) (hook.Result, error) {
 			time.Sleep(time.Second)
 			return hook.Result{}, nil
 		})
 		for _, name := range []string{"a", "b", "c"} {
 			w.deliver(pods, name, watch.CauseInitial)
 		}
-		w.sink.Synced()
+		w.synced()
 		synctest.Wait()
 		if s := w.end(); s.Done != 2 || s.NotRun != 1 || s.Clean() {
 			t.Errorf("summary %+v; want 2 done and 1 not run", s)
@@ -483,7 +478,7 @@ func TestSummary_countsObjectsThatOnceDidNotRun(t *testing.T) {
 }
 
 func TestSummary_isIncompleteBeforeTheEndOfTheList(t *testing.T) {
-	for _, o := range []Options{{}, {Once: true}, {Finite: true}} {
+	for _, o := range []settings{{}, {Once: true}, {Finite: true}} {
 		synctest.Test(t, func(t *testing.T) {
 			w := begin(t, o, nil)
 			w.deliver(pods, "a", watch.CauseInitial)
@@ -497,8 +492,8 @@ func TestSummary_isIncompleteBeforeTheEndOfTheList(t *testing.T) {
 
 func TestSummary_countsADeletedObjectOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{}, nil)
-		w.sink.Synced()
+		w := begin(t, settings{}, nil)
+		w.synced()
 		for _, name := range []string{"a", "b"} {
 			w.set(pods, name)
 			synctest.Wait()
@@ -513,7 +508,7 @@ func TestSummary_countsADeletedObjectOnce(t *testing.T) {
 
 func TestFinite_endsDespiteConstantRequeues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{Finite: true, MaxTries: 4}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{Finite: true, MaxTries: 4}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
 			if r.Key.Name == "again" {
 				return hook.Result{}, hook.ErrAgain
 			}
@@ -532,11 +527,36 @@ func TestFinite_endsDespiteConstantRequeues(t *testing.T) {
 
 func TestEngine_endsWithTheStackOfAPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, Options{}, func(context.Context, *hook.Request) (hook.Result, error) { panic("no answer") })
+		w := begin(t, settings{}, func(context.Context, *hook.Request) (hook.Result, error) { panic("no answer") })
 		w.deliver(pods, "a", watch.CauseInitial)
 		w.finished()
 		if w.err == nil || !strings.Contains(w.err.Error(), "no answer") || !strings.Contains(w.err.Error(), "engine_test.go") {
 			t.Errorf("Run = %v; want the panic and its stack", w.err)
 		}
 	})
+}
+
+func TestEngine_retriesADeletionBeforeANewObjectOfItsName(t *testing.T) {
+	for _, on := range []map[watch.EventType]bool{nil, {watch.EventDeleted: true}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := begin(t, settings{On: on, Backoff: workqueue.Backoff{Base: time.Minute}}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
+				if r.Type == watch.EventDeleted && r.Attempt == 1 {
+					return hook.Result{}, errWrong
+				}
+				return hook.Result{}, nil
+			})
+			w.set(pods, "a")
+			synctest.Wait()
+			before := len(w.requests())
+			w.remove(pods, "a")
+			synctest.Wait()
+			w.set(pods, "a")
+			time.Sleep(time.Hour)
+			want := []string{"DELETED pods/default/a #1 last [DELETED watch 1]", "DELETED pods/default/a #2 last [DELETED watch 1]"}
+			if on == nil {
+				want = append(want, "ADDED pods/default/a #1 [ADDED watch 2]")
+			}
+			expectRequests(t, w.requests()[before:], want...)
+		})
+	}
 }

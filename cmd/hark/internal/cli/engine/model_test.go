@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -76,7 +77,7 @@ func (s *seen) end(r *hook.Request, err error) {
 
 func model(t *testing.T, random *rand.Rand) {
 	s := &seen{random: rand.New(rand.NewPCG(random.Uint64(), 2)), running: map[hook.Key]bool{}, good: map[hook.Key]any{}}
-	options := Options{Workers: 3, Backoff: workqueue.Backoff{Max: 10 * time.Second}, FairByNamespace: random.IntN(2) == 0}
+	options := settings{Workers: 3, Backoff: workqueue.Backoff{Max: 10 * time.Second}, FairByNamespace: random.IntN(2) == 0}
 	if random.IntN(2) == 0 {
 		options.Debounce = 50 * time.Millisecond
 	}
@@ -89,7 +90,7 @@ func model(t *testing.T, random *rand.Rand) {
 	kinds := []kube.Kind{pods, widgets}
 	for range 400 {
 		kind, name := kinds[random.IntN(2)], fmt.Sprint("k", random.IntN(8))
-		if k := (Key{kind.String(), keyOf(name)}); w.states[k] != nil && random.IntN(8) == 0 {
+		if k := (controller.Key{Resource: kind.String(), Key: keyOf(name)}); w.states[k] != nil && random.IntN(8) == 0 {
 			w.remove(kind, name)
 		} else {
 			w.set(kind, name)

@@ -13,39 +13,50 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/worker"
 )
 
-// replica starts a process that competes for the Lease x. The function stop ends it.
-func replica(t *testing.T, server *harktest.Server) (r *kube.Replicas, stop func()) {
+// replica starts an engine that competes for the Lease x.
+func replica(t *testing.T, server *harktest.Server, s settings, work func(context.Context, *hook.Request) (hook.Result, error)) *world {
 	t.Helper()
 	client, err := kube.New(server.Config(), kube.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err = kube.NewReplicas(client, kube.ReplicasOptions{Namespace: "default", Name: "x", Logger: slog.New(slog.DiscardHandler)})
+	s.Replicas, err = kube.NewReplicas(client, kube.ReplicasOptions{Namespace: "default", Name: "x", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		if err := r.Run(ctx); err != nil {
-			t.Error(err)
-		}
-	}()
-	stop = func() { cancel(); <-ended }
-	t.Cleanup(stop)
+	w := begin(t, s, work)
+	w.synced()
 	time.Sleep(time.Second)
-	return r, stop
+	return w
+}
+
+// The first process handles one update long before its end, and has another one waiting.
+func TestEngine_runsEachUpdateOnceInAHandOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		s := settings{On: map[watch.EventType]bool{watch.EventModified: true}, Debounce: 10 * time.Second, Grace: time.Minute}
+		first, second := replica(t, server, s, nil), replica(t, server, s, nil)
+		for _, name := range []string{"old", "old", "waits", "waits"} {
+			time.Sleep(10 * time.Second)
+			first.set(pods, name)
+			second.set(pods, name)
+		}
+		time.Sleep(5 * time.Second)
+		first.end()
+		time.Sleep(time.Minute)
+		first.expectRuns(2)
+		second.expectRuns(0)
+	})
 }
 
 func TestEngine_runsKeysOfAStoppedProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		_, stopOther := replica(t, server)
-		own, _ := replica(t, server)
-		w := begin(t, Options{Replicas: own}, nil)
+		other := replica(t, server, settings{}, nil)
+		w := replica(t, server, settings{}, nil)
 		w.deliver(pods, "changed", watch.CauseInitial)
 		w.deliver(pods, "quiet", watch.CauseInitial)
 		for _, name := range []string{"long gone", "gone"} {
@@ -57,17 +68,14 @@ func TestEngine_runsKeysOfAStoppedProcess(t *testing.T) {
 		w.set(pods, "just gone")
 		w.remove(pods, "just gone")
 		w.expectRuns(0)
-		if n := len(w.engine.ledger.entries); n != 3 {
-			t.Errorf("%d objects are remembered; want 3", n)
-		}
-		stopOther()
+		other.end()
 		time.Sleep(time.Second)
 		runs := w.expectRuns(3)
 		slices.SortFunc(runs, func(a, b *hook.Request) int { return len(a.Key.Name) - len(b.Key.Name) })
 		expectRequests(t, runs,
-			"ADDED pods/default/quiet #1 [ADDED initial 2]",
-			"ADDED pods/default/changed #1 merged 1 [ADDED watch 5]",
-			"DELETED pods/default/just gone #1 merged 1 last [DELETED watch 6]")
+			"ADDED pods/default/quiet #1 [ADDED takeover 2]",
+			"ADDED pods/default/changed #1 [ADDED takeover 5]",
+			"DELETED pods/default/just gone #1 last [DELETED takeover 6]")
 		if s := w.end(); s.Done != 3 || s.Undone() != 0 {
 			t.Errorf("the summary is %+v", s)
 		}
@@ -77,8 +85,7 @@ func TestEngine_runsKeysOfAStoppedProcess(t *testing.T) {
 func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		own, _ := replica(t, server)
-		w := begin(t, Options{Replicas: own, MaxTries: 1}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
+		w := replica(t, server, settings{MaxTries: 1}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
 			if r.Key.Name == "parked" {
 				return hook.Result{}, errWrong
 			}
@@ -93,7 +100,7 @@ func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
 		w.set(pods, "late")
 		w.expectRuns(2)
 		ends := w.outcomes()
-		if last := ends[len(ends)-1]; len(ends) != 2 || last.Outcome != Suspended || !errors.Is(last.Err, kube.ErrLeaseLost) {
+		if last := ends[len(ends)-1]; len(ends) != 2 || last.Outcome != worker.Interrupted || !errors.Is(last.Err, kube.ErrLeaseLost) {
 			t.Errorf("the runs ended with %+v", ends)
 		}
 		w.does(nil)

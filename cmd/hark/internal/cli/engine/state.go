@@ -1,14 +1,14 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/key"
-	"github.com/gocampus/hark/watch"
 )
 
 // State is what an engine saves: the keys whose last run did not succeed.
@@ -65,107 +65,48 @@ type Kept struct {
 	Parked time.Time `json:"parked,omitzero"`
 }
 
-// byKey returns the state as a map. The state may be nil.
-func (s *State) byKey() map[Key]Kept {
-	keys := map[Key]Kept{}
-	if s != nil {
-		for _, kept := range s.Keys {
-			keys[Key{kept.Resource, key.Key{Namespace: kept.Namespace, Name: kept.Name}}] = kept
+// failures returns the state as the controller takes it. The state may be nil.
+func (s *State) failures() map[controller.Key]controller.Failure {
+	if s == nil {
+		return nil
+	}
+	all := map[controller.Key]controller.Failure{}
+	for _, kept := range s.Keys {
+		k := controller.Key{Resource: kept.Resource, Key: key.Key{Namespace: kept.Namespace, Name: kept.Name}}
+		all[k] = controller.Failure{
+			Key: k, ResourceVersion: kept.ResourceVersion, Tries: kept.Tries, Failures: kept.Failures, Error: kept.Error, Parked: kept.Parked,
 		}
 	}
-	return keys
+	return all
 }
 
-// maxRestored limits the failures that are restored for the backoff, which reaches
-// its maximum long before.
-const maxRestored = 32
-
-// kept returns, once, the saved state of an object. The caller holds mu.
-func (e *Engine) kept(k Key, event *Event) (Kept, bool) {
-	kept, ok := e.owed[k]
-	if !ok || event.Cause != watch.CauseInitial {
-		return Kept{}, false
-	}
-	delete(e.owed, k)
-	return kept, true
-}
-
-// restore applies the saved state of an object, and reports whether the key stays
-// parked because no relevant change has happened since.
-func (n *entry) restore(kept Kept, event *Event, matches bool) (parked bool) {
-	unchanged := !matches || event.New != nil && event.New.ResourceVersion() == kept.ResourceVersion
-	switch {
-	case kept.Parked.IsZero():
-		n.restored = true
-		n.tries, n.failures, n.err = kept.Tries, kept.Failures, kept.Error
-	case unchanged:
-		n.tries, n.failures, n.err = kept.Tries, kept.Failures, kept.Error
-		n.parked = &parking{since: kept.Parked}
-	}
-	return n.parked != nil
-}
-
-// state returns the state to save, ordered by key.
-func (e *Engine) state() *State {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+func stateOf(failures []controller.Failure) *State {
 	s := &State{Keys: []Kept{}}
-	for k, n := range e.ledger.entries {
-		if n.parked == nil && n.tries == 0 && !n.restored || n.object == nil {
-			continue // a deleted object causes no event after a restart
-		}
-		kept := Kept{
-			Resource: k.Resource, Namespace: k.Namespace, Name: k.Name, ResourceVersion: n.object.ResourceVersion(),
-			Tries: n.tries, Failures: n.failures, Error: n.err,
-		}
-		if n.parked != nil {
-			kept.Parked = n.parked.since
-		}
-		s.Keys = append(s.Keys, kept)
+	for _, f := range failures {
+		s.Keys = append(s.Keys, Kept{
+			Resource: f.Key.Resource, Namespace: f.Key.Namespace, Name: f.Key.Name, ResourceVersion: f.ResourceVersion,
+			Tries: f.Tries, Failures: f.Failures, Error: clip(f.Error), Parked: f.Parked,
+		})
 	}
-	for _, kept := range e.owed { // their objects have not arrived yet
-		s.Keys = append(s.Keys, kept)
-	}
-	slices.SortFunc(s.Keys, func(a, b Kept) int {
-		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
-	})
 	return s
 }
 
-// saver saves the state shortly after each change.
-type saver struct {
-	save    func(*State) error
-	failed  func(error)
-	changed chan struct{} // room for one
-}
-
-// savePause is how long changes are collected before a save.
-const savePause = time.Second
-
-// touch marks the state as changed. It does not block.
-func (s *saver) touch() {
-	select {
-	case s.changed <- struct{}{}:
-	default:
+// saveChanges saves the state each second if it differs from saved, until ctx ends.
+func (e *Engine) saveChanges(ctx context.Context, saved []controller.Failure) {
+	for sleep.For(ctx, time.Second) == nil {
+		now := e.Failures()
+		if slices.Equal(now, saved) {
+			continue
+		}
+		if err := e.options.Save(stateOf(now)); err != nil {
+			e.options.OnSaveError(err)
+			continue
+		}
+		saved = now
 	}
 }
 
-// run saves until ctx ends.
-func (s *saver) run(ctx context.Context, state func() *State) {
-	for {
-		select {
-		case <-s.changed:
-		case <-ctx.Done():
-			return
-		}
-		if sleep.For(ctx, savePause) != nil {
-			return
-		}
-		if err := s.save(state()); err != nil {
-			if s.failed != nil {
-				s.failed(err)
-			}
-			s.touch()
-		}
-	}
-}
+// maxError is the number of bytes that are kept of an error.
+const maxError = 512
+
+func clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxError)], "") }

@@ -23,7 +23,7 @@ func failing(context.Context, *hook.Request) (hook.Result, error) { return hook.
 
 func TestParkedKeysAndFailuresSurviveARestart(t *testing.T) {
 	var kept *State
-	options := Options{MaxTries: 5, Backoff: workqueue.Backoff{Base: time.Hour, Max: 100 * time.Hour}, Save: func(s *State) error { kept = s; return nil }}
+	options := settings{MaxTries: 5, Backoff: workqueue.Backoff{Base: time.Hour, Max: 100 * time.Hour}, Save: func(s *State) error { kept = s; return nil }}
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, options, func(_ context.Context, r *hook.Request) (hook.Result, error) {
 			if r.Key.Name != "fails" {
@@ -53,7 +53,7 @@ func TestParkedKeysAndFailuresSurviveARestart(t *testing.T) {
 		w.version = 9
 		w.remove(pods, "changes")
 		w.deliver(pods, "fails", watch.CauseInitial)
-		w.sink.Synced()
+		w.synced()
 		synctest.Wait()
 		var requests []string
 		for _, r := range w.requests() {
@@ -86,15 +86,15 @@ func TestARestartKeepsStateForKeysThatNeedAChange(t *testing.T) {
 		{Resource: "pods", Namespace: "default", Name: "fails", ResourceVersion: "7", Tries: 2, Failures: 2, Error: "no"},
 		{Resource: "pods", Namespace: "default", Name: "parked", ResourceVersion: "8", Tries: 1, Failures: 1, Error: "no", Parked: parked},
 	}}
-	options := Options{On: map[watch.EventType]bool{watch.EventModified: true}, State: kept, Save: func(s *State) error { kept = s; return nil }}
+	options := settings{On: map[watch.EventType]bool{watch.EventModified: true}, State: kept, Save: func(s *State) error { kept = s; return nil }}
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, options, nil)
 		w.deliver(pods, "fails", watch.CauseInitial)
 		w.deliver(pods, "parked", watch.CauseInitial)
 		w.deliver(pods, "well", watch.CauseInitial)
-		w.sink.Synced()
+		w.synced()
 		expectRequests(t, w.expectRuns(1), "ADDED pods/default/fails #3 [ADDED initial 1]")
-		if s := w.end(); len(s.ParkedKeys) != 1 || s.ParkedKeys[0].Since != parked {
+		if s := w.end(); len(s.ParkedKeys) != 1 || s.ParkedKeys[0].Parked != parked {
 			t.Errorf("summary %+v; want one that is still parked", s)
 		}
 	})
@@ -105,7 +105,7 @@ func TestARestartKeepsStateForKeysThatNeedAChange(t *testing.T) {
 
 func TestRetryParked_runsObjectsThatHaveNotChanged(t *testing.T) {
 	var kept *State
-	options := Options{
+	options := settings{
 		On:    map[watch.EventType]bool{watch.EventModified: true}, // an existing object causes no run
 		State: &State{Keys: []Kept{{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "1", Tries: 5, Failures: 5, Parked: time.Unix(1, 0)}}},
 		Save:  func(s *State) error { kept = s; return nil },
@@ -114,7 +114,7 @@ func TestRetryParked_runsObjectsThatHaveNotChanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, options, nil)
 		w.deliver(pods, "a", watch.CauseInitial)
-		w.sink.Synced()
+		w.synced()
 		expectRequests(t, w.expectRuns(1), "ADDED pods/default/a #1 [ADDED initial 1]")
 		if s := w.end(); !s.Clean() || s.Done != 1 {
 			t.Errorf("summary %+v; want 1 done", s)
@@ -147,7 +147,7 @@ func TestAFailedSaveIsReportedAndRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		saves, complaints := 0, 0
 		full := errors.New("no space left")
-		w := begin(t, Options{
+		w := begin(t, settings{
 			Save: func(*State) error { saves++; return full }, OnSaveError: func(error) { complaints++ },
 		}, failing)
 		w.set(pods, "a")

@@ -16,10 +16,14 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/diff"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 func TestMain(m *testing.M) {
@@ -47,29 +51,71 @@ func kind(group, name, resource string) kube.Kind {
 // world is the feed and the program of an engine, for a test.
 type world struct {
 	t      *testing.T
-	sink   Sink
+	source *controller.Source
 	engine *Engine
 	cancel context.CancelCauseFunc
 	ended  chan struct{}
 	feed   chan error // ends the feed
-	result Summary
+	result controller.Summary
 	err    error
 
 	delivering sync.Mutex // guards the fields below; held while an event is delivered
 	version    int
-	states     map[Key]*watch.Object
+	states     map[controller.Key]*watch.Object
 
 	mu    sync.Mutex // guards the fields below
 	runs  []*hook.Request
-	ends  []Run
-	loops []HotLoop
+	ends  []*controller.Reconcile
+	loops []hotLoop
 	when  []error
 	work  func(ctx context.Context, r *hook.Request) (hook.Result, error)
 }
 
-// Run implements Feed.
-func (w *world) Run(ctx context.Context, sink Sink) error {
-	w.sink = sink
+// settings are the options that tests vary.
+type settings struct {
+	Workers, MaxTries                    int
+	Timeout, Grace, Debounce             time.Duration
+	Backoff                              workqueue.Backoff
+	FairByNamespace, Finite, Once, Named bool
+	On                                   map[watch.EventType]bool
+	When                                 func(object, old map[string]any) (bool, error)
+	State                                *State
+	Save                                 func(*State) error
+	OnSaveError                          func(error)
+	Loop                                 controller.LoopOptions
+	Replicas                             *kube.Replicas
+}
+
+func (s settings) options() Options {
+	s.Loop.FieldManager, s.Loop.Named = "hark-run", s.Named
+	if s.On == nil {
+		s.On = map[watch.EventType]bool{watch.EventAdded: true, watch.EventModified: true, watch.EventDeleted: true}
+	}
+	return Options{
+		Options: controller.Options{
+			Workers: s.Workers, MaxTries: s.MaxTries, Timeout: s.Timeout, DrainTimeout: s.Grace, Debounce: s.Debounce, Backoff: s.Backoff,
+			FairByNamespace: s.FairByNamespace, Once: s.Once, Loops: s.Loop, Replicas: s.Replicas, EdgeTriggered: !s.On[watch.EventAdded],
+			OnProblem: func(string, error) {},
+		},
+		On: s.On, When: s.When, Finite: s.Finite || s.Once, State: s.State, Save: s.Save, OnSaveError: s.OnSaveError,
+	}
+}
+
+// hotLoop is a call of OnLoop.
+type hotLoop struct {
+	*observe.Loop
+	Changes []diff.Change
+}
+
+func (w *world) synced() { _ = w.engine.Sync(w.t.Context()) }
+
+func (w *world) tell(k kube.Kind, event informer.Event) {
+	event.Received = time.Now()
+	w.engine.Deliver(w.source, &k, event)
+}
+
+// waitForEnd is the feed.
+func (w *world) waitForEnd(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -93,22 +139,30 @@ func (p program) Run(ctx context.Context, r *hook.Request) (hook.Result, error) 
 }
 
 // begin starts an engine in a synctest bubble.
-func begin(t *testing.T, o Options, work func(context.Context, *hook.Request) (hook.Result, error)) *world {
+func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error)) *world {
 	t.Helper()
-	w := &world{t: t, work: work, states: map[Key]*watch.Object{}, ended: make(chan struct{}), feed: make(chan error, 1)}
+	w := &world{t: t, work: work, states: map[controller.Key]*watch.Object{}, ended: make(chan struct{}), feed: make(chan error, 1)}
+	o := s.options()
 	o.Program = program{w}
-	o.OnRun = func(r Run) { w.mu.Lock(); defer w.mu.Unlock(); w.ends = append(w.ends, r) }
-	o.OnLoop = func(l HotLoop) { w.mu.Lock(); defer w.mu.Unlock(); w.loops = append(w.loops, l) }
-	o.OnWhenError = func(_ Key, err error) { w.mu.Lock(); defer w.mu.Unlock(); w.when = append(w.when, err) }
-	if o.FieldManager == "" {
-		o.FieldManager = "hark-run"
+	o.OnEnd = func(r *controller.Reconcile) { w.mu.Lock(); defer w.mu.Unlock(); w.ends = append(w.ends, r) }
+	o.OnLoop = func(r *hook.Request, l *observe.Loop) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.loops = append(w.loops, hotLoop{l, *r.Causes[0].Diff})
 	}
+	o.OnWhenError = func(_ controller.Key, err error) { w.mu.Lock(); defer w.mu.Unlock(); w.when = append(w.when, err) }
 	w.engine = New(o)
+	w.source = w.engine.Source(nil, nil)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	w.cancel = cancel
 	go func() {
 		defer close(w.ended)
-		w.result, w.err = w.engine.Run(ctx, w)
+		var electing sync.WaitGroup
+		defer electing.Wait()
+		if s.Replicas != nil {
+			electing.Go(func() { _ = s.Replicas.Run(ctx) })
+		}
+		w.result, w.err = w.engine.Run(ctx, w.waitForEnd)
 	}()
 	synctest.Wait()
 	t.Cleanup(func() { w.end() })
@@ -116,14 +170,14 @@ func begin(t *testing.T, o Options, work func(context.Context, *hook.Request) (h
 }
 
 // end stops the engine as Ctrl+C does, and returns its summary.
-func (w *world) end() Summary {
+func (w *world) end() controller.Summary {
 	w.cancel(nil)
 	<-w.ended
 	return w.result
 }
 
 // finished waits until the engine ends by itself.
-func (w *world) finished() Summary {
+func (w *world) finished() controller.Summary {
 	<-w.ended
 	return w.result
 }
@@ -138,7 +192,11 @@ func (w *world) deliver(k kube.Kind, name string, cause watch.Cause, fields ...m
 	w.delivering.Lock()
 	defer w.delivering.Unlock()
 	w.version++
-	metadata := map[string]any{"namespace": "default", "name": name, "resourceVersion": strconv.Itoa(w.version), "uid": name}
+	uid := name + strconv.Itoa(w.version)
+	if old := w.states[controller.Key{Resource: k.String(), Key: keyOf(name)}]; old != nil {
+		uid = old.UID()
+	}
+	metadata := map[string]any{"namespace": "default", "name": name, "resourceVersion": strconv.Itoa(w.version), "uid": uid}
 	object := map[string]any{"metadata": metadata, "spec": w.version}
 	for _, some := range fields {
 		for field, value := range some {
@@ -158,31 +216,31 @@ func (w *world) deliver(k kube.Kind, name string, cause watch.Cause, fields ...m
 		w.t.Fatal(err)
 	}
 	state := (*watch.Object)(scanned)
-	id := Key{k.String(), keyOf(name)}
+	id := controller.Key{Resource: k.String(), Key: keyOf(name)}
 	event := informer.Event{Type: watch.EventModified, Key: id.Key, Old: w.states[id], New: state, Cause: cause}
 	if event.Old == nil {
 		event.Type = watch.EventAdded
 	}
 	w.states[id] = state
-	w.sink.Tell(Event{event, k, time.Now()})
+	w.tell(k, event)
 }
 
 func (w *world) remove(k kube.Kind, name string) {
 	w.delivering.Lock()
 	defer w.delivering.Unlock()
-	id := Key{k.String(), keyOf(name)}
+	id := controller.Key{Resource: k.String(), Key: keyOf(name)}
 	event := informer.Event{Type: watch.EventDeleted, Key: id.Key, Old: w.states[id], Cause: watch.CauseWatch}
 	delete(w.states, id)
-	w.sink.Tell(Event{event, k, time.Now()})
+	w.tell(k, event)
 }
 
 // resync delivers the current state again.
 func (w *world) resync(k kube.Kind, name string) {
 	w.delivering.Lock()
 	defer w.delivering.Unlock()
-	id := Key{k.String(), keyOf(name)}
+	id := controller.Key{Resource: k.String(), Key: keyOf(name)}
 	state := w.states[id]
-	w.sink.Tell(Event{informer.Event{Type: watch.EventModified, Key: id.Key, Old: state, New: state, Cause: watch.CauseResync}, k, time.Now()})
+	w.tell(k, informer.Event{Type: watch.EventModified, Key: id.Key, Old: state, New: state, Cause: watch.CauseResync})
 }
 
 // does replaces the program's function.
@@ -199,10 +257,10 @@ func (w *world) requests() []*hook.Request {
 	return append([]*hook.Request(nil), w.runs...)
 }
 
-func (w *world) outcomes() []Run {
+func (w *world) outcomes() []*controller.Reconcile {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return append([]Run(nil), w.ends...)
+	return append([]*controller.Reconcile(nil), w.ends...)
 }
 
 // expectRuns waits until all goroutines are blocked, and checks the number of runs.

@@ -7,7 +7,6 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -48,8 +47,6 @@ type Options struct {
 	// Handle receives the events instead of Printer and Out, one at a time for each
 	// target.
 	Handle func(kube.Kind, informer.Event)
-	// Resync is the interval at which Handle gets all objects again; 0 means never.
-	Resync time.Duration
 	// JSON asks for JSON; see kube.SourceOptions.
 	JSON bool
 	// Record is also called with each event, for a recording. It may be nil. JSON
@@ -74,6 +71,8 @@ type Options struct {
 	// Waiting is the number of events of a target that may wait for Out before
 	// changes of one object are merged; 0 means DefaultWaiting.
 	Waiting int
+	// Attach is called for each informer before that runs. It may be nil.
+	Attach func(*kube.Source, *informer.Informer) error
 	// Show is called for each informer before that runs. The function that it returns runs
 	// beside the informer. It may be nil.
 	Show func(kube.Kind, kube.SourceOptions, *informer.Informer) func(context.Context)
@@ -184,8 +183,11 @@ func (f *Follower) follow(ctx context.Context, cancel context.CancelCauseFunc, t
 		stream.tap = f.options.Record.Tap(kind, choice)
 	}
 	registration, err := i.Handle(stream.event, informer.HandlerOptions{
-		Name: kind.String(), MaxPending: f.options.Waiting, Resync: f.options.Resync,
+		Name: kind.String(), MaxPending: f.options.Waiting,
 	})
+	if err == nil && f.options.Attach != nil {
+		err = f.options.Attach(source, i)
+	}
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,9 @@ import (
 // Schema names the format of a request.
 const Schema = "hark.run/v1"
 
+// Unselected is the type of a request for an object that exists, but has left the selectors.
+const Unselected watch.EventType = "UNSELECTED"
+
 // Key identifies one object. A program never runs twice at once for the same key.
 type Key struct {
 	APIVersion string `json:"apiVersion"`
@@ -35,8 +38,8 @@ func (k Key) String() string {
 // Cause is a change, or another reason for a run.
 type Cause struct {
 	Type watch.EventType `json:"type"`
-	// Cause is initial, watch, relist or resync for a change, and requeue if the
-	// program asked for the run.
+	// Cause is initial, watch, relist or resync for a change, takeover if another process may
+	// have handled it, and requeue if the program or a person asked for the run.
 	Cause           string `json:"cause"`
 	ResourceVersion string `json:"resourceVersion"`
 	Time            Time   `json:"time"` // when it arrived

@@ -1,0 +1,202 @@
+package hark_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+)
+
+// replica is a process with a Lease.
+type replica struct {
+	*hark.Controller[corev1.ConfigMap]
+	stop func() error
+	seen lines // see describe
+	// cut is a resource whose new requests fail.
+	cut atomic.Value
+}
+
+type roundTripFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// startReplica starts a process that also reads Secrets, and lets a second pass.
+func startReplica(t *testing.T, w world, shards int, cut string, o hark.Options[corev1.ConfigMap]) *replica {
+	r := &replica{}
+	r.cut.Store(cut)
+	config := w.Config()
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return roundTripFunc(func(request *http.Request) (*http.Response, error) {
+			if path.Base(request.URL.Path) == r.cut.Load() {
+				return nil, errors.New("no route")
+			}
+			return next.RoundTrip(request)
+		})
+	})
+	client, err := kube.New(config, kube.Options{})
+	must(t, err)
+	o.Logger, o.Watches = cmp.Or(o.Logger, quiet), append(o.Watches, hark.Watches[corev1.Secret](nil))
+	o.Replicas, err = kube.NewReplicas(client, kube.ReplicasOptions{Name: "x", Shards: shards, Logger: o.Logger})
+	must(t, err)
+	work := o.Reconcile
+	o.Reconcile = func(ctx context.Context, c *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+		r.seen.add(describe(c, k, m))
+		return work(ctx, c, k, m)
+	}
+	r.Controller = hark.New(client, o)
+	r.stop = start(t, r.Controller)
+	settle(time.Second)
+	return r
+}
+
+var idle = hark.Options[corev1.ConfigMap]{Reconcile: nothing}
+
+// The standby's watches deliver nothing, and report no failure.
+func TestTerm_beginsWithCurrentCaches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for _, name := range []string{"again", "changed", "gone"} {
+			must(t, w.Create(t.Context(), configMap(name, "v", "old")))
+		}
+		leader := startReplica(t, w, 1, "", idle)
+		w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 1, AfterEvents: 4, DropEvents: 100})
+		must(t, w.Create(t.Context(), secret("default", "first", "changed")))
+		w.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", Times: 1, AfterEvents: 1, DropEvents: 100})
+		var counts sync.Map
+		standby := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts)})
+		must(t, w.Delete(t.Context(), configMap("again")))
+		must(t, w.Create(t.Context(), configMap("again", "v", "new")))
+		must(t, w.Update(t.Context(), configMap("changed", "v", "new")))
+		must(t, w.Delete(t.Context(), configMap("gone")))
+		must(t, w.Create(t.Context(), secret("default", "second", "changed")))
+		settle(time.Second)
+		if len(list[corev1.Secret](t, standby.Cache())) != 1 {
+			t.Fatal("the standby is not behind")
+		}
+		must(t, leader.stop())
+		settle(time.Second)
+		standby.seen.want(t, "again present new, changed present new, gone deleted old")
+		wantCount(t, &counts, "changed", 2)
+	})
+}
+
+func TestTerm_goesToAReplicaThatCanSync(t *testing.T) {
+	for _, shards := range []int{1, 4} {
+		for _, cutAtStart := range []string{"secrets", ""} {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				broken := startReplica(t, w, shards, cutAtStart, idle)
+				broken.cut.Store("secrets")
+				w.CloseWatches()
+				settle(time.Minute)
+				if holds := broken.Status().Replicas.Leases[0].Working; holds != (cutAtStart == "") {
+					t.Errorf("alone, with %q cut at the start: it works: %t", cutAtStart, holds)
+				}
+				healthy := startReplica(t, w, shards, "", idle)
+				settle(10 * time.Second)
+				for _, name := range []string{"a", "b", "c", "d"} {
+					must(t, w.Create(t.Context(), configMap(name)))
+				}
+				settle(time.Second)
+				healthy.seen.want(t, "a present, b present, c present, d present")
+			})
+		}
+	}
+}
+
+// The next process starts after the deletions, so only the first one knows them.
+func TestHandOver_reconcilesDeletionsOrSaysSo(t *testing.T) {
+	for name, tc := range map[string]struct {
+		shards int
+		drain  time.Duration
+		want   error
+	}{"rollout": {1, 0, nil}, "scale-up": {4, time.Second, nil}, "too slow": {1, time.Second, hark.ErrUnfinished}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				var deleted atomic.Int32
+				o := hark.Options[corev1.ConfigMap]{DrainTimeout: tc.drain,
+					Reconcile: func(_ context.Context, _ *hark.Cache, _ key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+						if m == nil {
+							time.Sleep(time.Second)
+							deleted.Add(1)
+						}
+						return hark.Result{}, nil
+					}}
+				first := startReplica(t, w, tc.shards, "", o)
+				for i := range 40 {
+					must(t, w.Create(t.Context(), configMap(fmt.Sprint("m", i))))
+					must(t, w.Delete(t.Context(), configMap(fmt.Sprint("m", i))))
+				}
+				startReplica(t, w, tc.shards, "", o)
+				if tc.shards > 1 {
+					settle(time.Minute)
+				}
+				if err := first.stop(); !errors.Is(err, tc.want) || (deleted.Load() == 40) != (err == nil) {
+					t.Errorf("Run = %v after %d of 40 deletions; want %v", err, deleted.Load(), tc.want)
+				}
+			})
+		})
+	}
+}
+
+// Nobody works for ten minutes. The key "s" has no object: only a mapping names it.
+func TestTerm_reconcilesKeysWithoutObjects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		must(t, w.Create(t.Context(), secret("default", "s", "s")))
+		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 403})
+		r := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{watches(toTeam)}})
+		if err := r.Enqueue(keyA, 0); !errors.Is(err, hark.ErrNotWorking) {
+			t.Errorf("Enqueue on a standby = %v", err)
+		}
+		must(t, w.Delete(t.Context(), configMap("a")))
+		if settle(10 * time.Minute); r.Status().Counts.Runs != 0 {
+			t.Errorf("a standby counts %d reconciles", r.Status().Counts.Runs)
+		}
+		lift()
+		settle(time.Minute)
+		r.seen.want(t, "a deleted, s not found")
+	})
+}
+
+type hooks observe.Hooks
+
+func (h hooks) Attach(observe.Controller) observe.Hooks { return observe.Hooks(h) }
+
+func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
+	for _, hook := range []string{"Started", "Ended"} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			must(t, w.Create(t.Context(), configMap("a")))
+			blocked := hooks{Ended: func(context.Context, *observe.Reconcile) { time.Sleep(time.Hour) }}
+			want := "a present"
+			if hook == "Started" {
+				blocked, want = hooks{Started: func(ctx context.Context, _ *observe.Reconcile) context.Context { time.Sleep(time.Hour); return ctx }}, ""
+			}
+			leader := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: nothing, Observers: []observe.Observer{blocked}})
+			standby := startReplica(t, w, 1, "", idle)
+			go func() { _ = leader.stop() }()
+			settle(time.Second)
+			standby.seen.want(t, "a present")
+			settle(2 * time.Hour)
+			leader.seen.want(t, want)
+		})
+	}
+}
