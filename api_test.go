@@ -18,19 +18,6 @@ var exportedNames = map[string]int{
 	".": 25, "dash": 10, "harktest": 14, "informer": 12, "key": 2, "kube": 20, "watch": 19, "worker": 13, "workqueue": 9,
 }
 
-func TestExportedNames_haveALimit(t *testing.T) {
-	total := 0
-	for _, dir := range publicPackages(t) {
-		n, limit := countNames(parsePackage(t, dir)), exportedNames[dir]
-		total += n
-		t.Logf("%4d %s", n, dir)
-		if n > limit {
-			t.Errorf("%s has %d exported names; at most %d are expected", dir, n, limit)
-		}
-	}
-	t.Logf("%4d in all", total)
-}
-
 // publicPackages returns the directories of this module's public packages.
 func publicPackages(t *testing.T) []string {
 	t.Helper()

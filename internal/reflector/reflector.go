@@ -135,7 +135,7 @@ func (l *loop) step(ctx context.Context, in input) {
 		l.step(ctx, input{kind: contradicted})
 	case quiet:
 		l.count() // only numbers have changed
-	case l.failure != nil: // the next step publishes the state with its reason
+	case l.failure != nil && l.m.phase == watch.PhaseWatching: // the next step publishes Synced with the reason
 	default:
 		if news && !l.faulted && l.m.phase == watch.PhaseWatching {
 			l.recovered()
