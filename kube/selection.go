@@ -55,6 +55,9 @@ func satisfies(term fields.Requirement, value string) bool {
 // Options returns the options of the Source.
 func (s *Source) Options() SourceOptions { return s.options }
 
+// Client returns the client that has made the Source.
+func (s *Source) Client() *Client { return s.client }
+
 // Name is like String, with version and selectors: `pods in namespace "default" (v1, app=web)`.
 func (s *Source) Name() string {
 	details := s.Kind().GVR.GroupVersion().String()
