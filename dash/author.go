@@ -11,8 +11,8 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// author returns the field manager that made changes, or "" if it is not known. writers are the
-// newest entries of managedFields. If there are several, the author is the one that owns the first
+// author returns the field manager that made changes, or "" if it is not known. writers are
+// those of Cause.Writers. If there are several, the author is the one that owns the first
 // changed field. A pod is bound to a node without an entry.
 func author(kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []dashapi.FieldChange) string {
 	if len(changes) > 0 && changes[0].Path == "spec.nodeName" && kind.GVK.GroupKind() == (schema.GroupKind{Kind: "Pod"}) {
@@ -36,19 +36,6 @@ func author(kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []dash
 		}
 	}
 	return ""
-}
-
-// newestOf returns the entries with the newest time.
-func newestOf(entries []metav1.ManagedFieldsEntry) (newest []metav1.ManagedFieldsEntry) {
-	for _, e := range entries {
-		if len(newest) > 0 && newest[0].Time.Before(e.Time) {
-			newest = nil
-		}
-		if len(newest) == 0 || !e.Time.Before(newest[0].Time) {
-			newest = append(newest, e)
-		}
-	}
-	return newest
 }
 
 // owned returns the length of the longest path that path has in common with one of the fields:

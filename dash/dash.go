@@ -16,8 +16,11 @@ import (
 	"k8s.io/apimachinery/pkg/version"
 	"k8s.io/client-go/discovery"
 
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/redact"
+	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 )
 
 // Options of a Dashboard. The zero value is ready to use.
@@ -32,7 +35,8 @@ type Options struct {
 }
 
 // Dashboard shows controllers and informers. It is an http.Handler for the page
-// and its data. It is safe for concurrent use, and a nil *Dashboard records nothing.
+// and its data. It is also an observe.Observer. It is safe for concurrent use, and a nil
+// *Dashboard records nothing.
 type Dashboard struct {
 	options Options
 	token   string
@@ -41,10 +45,8 @@ type Dashboard struct {
 	marker  *redact.Marker
 	size    atomic.Int32 // of controllers
 
-	arrivals arrivals
-
 	mu          sync.Mutex // guards the fields below
-	controllers []*Recorder
+	controllers []*recorder
 	informers   []*informerView
 	server      string // its version, once it is known
 }
@@ -57,9 +59,8 @@ func New(o Options) *Dashboard {
 	return &Dashboard{options: o, token: rand.Text(), marker: redact.NewMarker(), started: time.Now(), turns: make(chan struct{}, maxBuilding)}
 }
 
-// AskServer asks the API server for its version, which the page shows. hark.Run
-// calls it for controllers with hark.Options.Dash. If the request fails, the page
-// shows no version.
+// AskServer asks the API server for its version, which the page shows. A dashboard with a
+// controller asks by itself. If the request fails, the page shows no version.
 func (d *Dashboard) AskServer(ctx context.Context, client *kube.Client) {
 	api, err := discovery.NewDiscoveryClientForConfigAndClient(client.Config(), client.HTTP())
 	if err != nil {
@@ -79,23 +80,44 @@ func (d *Dashboard) AskServer(ctx context.Context, client *kube.Client) {
 // from its own address: "http://HOST/#token=TOKEN".
 func (d *Dashboard) Token() string { return d.token }
 
-// Add shows a controller and returns its Recorder, which is nil for a nil Dashboard. name is also
-// that of the controller's event handlers: see informer.HandlerOptions.
-func (d *Dashboard) Add(name string, c Controller) *Recorder {
+// Attach implements observe.Observer. A second controller of one name is shown as NAME-2.
+func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 	if d == nil {
-		return nil
+		return observe.Hooks{}
 	}
+	r, clients := d.add(c.Status().Name, c), make(chan *kube.Client, 1)
+	return observe.Hooks{
+		Started: r.runStarted, Ended: r.runEnded, Filtered: r.filtered,
+		Informer: func(s *kube.Source, _ *informer.Informer) {
+			select {
+			case clients <- s.Client():
+			default:
+			}
+		},
+		Run: func(ctx context.Context) {
+			var sampling sync.WaitGroup
+			defer sampling.Wait()
+			sampling.Go(func() { r.takeSamples(ctx) })
+			select {
+			case client := <-clients:
+				d.AskServer(ctx, client)
+			case <-ctx.Done():
+			}
+		},
+	}
+}
+
+func (d *Dashboard) add(name string, c observe.Controller) *recorder {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	taken := func(name string) bool {
-		return slices.ContainsFunc(d.controllers, func(r *Recorder) bool { return r.name == name })
+		return slices.ContainsFunc(d.controllers, func(r *recorder) bool { return r.name == name })
 	}
 	unique := name
 	for n := 2; taken(unique); n++ {
 		unique = name + "-" + strconv.Itoa(n)
 	}
-	r := newRecorder(d, unique, c)
-	r.handlers = name
+	r := &recorder{board: d, name: unique, controller: c, keys: map[key.Key]*memory{}}
 	d.controllers = append(d.controllers, r)
 	d.size.Add(1)
 	return r

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/internal/dashapi"
@@ -21,35 +20,31 @@ const (
 	maxValue  = 400 // bytes of a value in it
 )
 
-// differences returns who made a change, and the changed fields. The first call compares the
-// two versions, if they are still remembered.
-func (r *Recorder) differences(c *change) (by string, changes []dashapi.FieldChange) {
-	r.lock()
-	by, writers, known, v := c.by, c.writers, c.diff, r.versionsOf(c)
+// describe returns the document of a change. The first call adds the author and the changed
+// fields, if the versions are still remembered.
+func (r *recorder) describe(c *change) dashapi.Cause {
+	r.mu.Lock()
+	shown, v := c.Cause, c.versions
 	r.mu.Unlock()
-	switch {
-	case known != nil:
-		return by, known
-	case v.old == nil || v.new == nil:
-		return author(c.kind, writers, nil), nil
+	if v == nil {
+		return shown
 	}
-	made, entries := compare(c.kind, v.old, v.new)
-	if len(writers) == 0 {
-		writers = newestOf(entries)
+	if v.Old != nil {
+		shown.Diff = compare(v.Kind, v.Old, v.New)
 	}
-	r.lock()
+	writers, _ := v.Writers()
+	shown.By = author(v.Kind, writers, shown.Diff)
+	r.mu.Lock()
 	defer r.mu.Unlock()
-	c.by, c.diff = author(c.kind, writers, made), made
-	return c.by, made
+	c.By, c.Diff, c.versions = shown.By, shown.Diff, nil
+	return shown
 }
 
-// compare returns the fields that differ between two versions, and the managedFields of the second
-// one if it has any. It returns nothing if a version cannot be decoded.
-func compare(kind *kube.Kind, from, to *watch.Object) (changes []dashapi.FieldChange, writers []metav1.ManagedFieldsEntry) {
-	changes = []dashapi.FieldChange{}
+// compare returns the fields that differ between two versions, or none if one cannot be decoded.
+func compare(kind *kube.Kind, from, to *watch.Object) (changes []dashapi.FieldChange) {
 	var old, new unstructured.Unstructured
 	if kind.Decode(from, &old) != nil || kind.Decode(to, &new) != nil {
-		return changes, nil
+		return nil
 	}
 	if redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
 		redact.Pair(old.Object, new.Object)
@@ -69,7 +64,7 @@ func compare(kind *kube.Kind, from, to *watch.Object) (changes []dashapi.FieldCh
 		}
 		changes = append(changes, change)
 	}
-	return changes, new.GetManagedFields()
+	return changes
 }
 
 // weight sorts timestamps, generations and conditions to the end, because people

@@ -3,20 +3,20 @@
 //	board := dash.New(dash.Options{})
 //	server := &http.Server{Addr: "127.0.0.1:8088", Handler: board, ReadTimeout: 10 * time.Second}
 //	go server.ListenAndServe()
-//	controller := hark.New(client, hark.Options[appsv1.Deployment]{Dash: board, …})
+//	controller := hark.New(client, hark.Options[appsv1.Deployment]{Observers: []observe.Observer{board}, …})
 //
 // The Dashboard is read-only unless Options.Actions is set. It answers only requests to an IP
 // address, to localhost or to Options.Hosts. Pages of other sites cannot read it. Its page
-// loads nothing from other sites. It hides the values of Secrets in objects, in changes, and in
-// the errors of runs that follow a change of a Secret, or read one by hark.Get or hark.List.
+// loads nothing from other sites. It hides the values of Secrets in objects and in changes. The
+// controller hides them in errors, as a best effort.
+//
+// A Dashboard knows only the runs of its own process. With replicas it names the processes that
+// work on the other keys.
 //
 // Programs can read the same data as JSON, for example from /api/state. This command describes
 // the documents:
 //
 //	go doc github.com/gocampus/hark/internal/dashapi
 //
-// # Other controllers and informers
-//
-// Dashboard.Add shows any type that implements Controller. The type records its runs in the
-// Recorder that Add returns. ShowInformer shows an informer without a controller.
+// ShowInformer shows an informer without a controller.
 package dash

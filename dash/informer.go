@@ -10,18 +10,19 @@ import (
 
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
 // informerView is an informer that no controller uses.
 type informerView struct {
-	status  func() InformerStatus
+	status  func() observe.Informer
 	samples samples
 }
 
 // ShowInformer shows an informer that no controller uses, until ctx ends. status
 // returns its state.
-func (d *Dashboard) ShowInformer(ctx context.Context, status func() InformerStatus) {
+func (d *Dashboard) ShowInformer(ctx context.Context, status func() observe.Informer) {
 	if d == nil {
 		return
 	}
@@ -48,7 +49,7 @@ func (d *Dashboard) ShowInformer(ctx context.Context, status func() InformerStat
 }
 
 // informerOf converts the state of an informer for the documents.
-func informerOf(status InformerStatus) dashapi.Informer {
+func informerOf(status observe.Informer) dashapi.Informer {
 	kind, s := status.Kind, status.Status
 	r := s.Reflector
 	i := dashapi.Informer{

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/observe"
 )
 
 // query are the parameters of /api/keys.
@@ -35,11 +36,21 @@ const (
 	maxLimit     = 500
 )
 
-// done is the state of an object whose key is not in the queue.
-const done = "done"
+// The states of a key: see dashapi.Key.
+const (
+	running   = string(observe.Running)
+	queued    = string(observe.Queued)
+	retrying  = string(observe.Retrying)
+	parked    = string(observe.Parked)
+	scheduled = string(observe.Scheduled)
+	skipped   = string(observe.Skipped)
+	elsewhere = string(observe.Elsewhere)
+	done      = "done"
+	abandoned = "abandoned"
+)
 
 var (
-	allStates = []string{Running, Queued, Retrying, Parked, Scheduled, done, Skipped}
+	allStates = []string{running, queued, retrying, parked, scheduled, done, skipped, elsewhere}
 	allSorts  = []string{"urgency", "age", "tries", "duration", "next", "key"}
 )
 
@@ -104,7 +115,7 @@ func (p *place) compare(other *place) int {
 }
 
 // urgency sorts the states that need attention to the top.
-var urgency = map[string]float64{Parked: 0, Retrying: 1, Running: 2, Queued: 3}
+var urgency = map[string]float64{parked: 0, retrying: 1, running: 2, queued: 3}
 
 // place returns the position of a key.
 func (q *query) place(controller string, k *entry) place {
@@ -135,7 +146,7 @@ func (q *query) place(controller string, k *entry) place {
 // row is a key with its position.
 type row struct {
 	place
-	recorder *Recorder
+	recorder *recorder
 	entry    entry
 }
 
@@ -204,13 +215,13 @@ func (d *Dashboard) keys(q query) dashapi.KeyList {
 }
 
 // each calls see for all keys of a controller.
-func (r *Recorder) each(see func(*entry)) {
+func (r *recorder) each(see func(*entry)) {
 	v := r.view()
 	for i := range v.keys {
 		see(&v.keys[i])
 	}
 	var k entry
-	for name := range r.controller.Objects {
+	for _, name := range v.objects {
 		if _, known := v.places[name]; known {
 			continue
 		}
@@ -221,18 +232,27 @@ func (r *Recorder) each(see func(*entry)) {
 
 // idle is the state of an object whose key is not in the queue.
 func (v *view) idle(name key.Key) entry {
-	k := entry{name, dashapi.Key{Kind: v.status.ObjectKind, State: done}}
+	k := entry{name: name, Key: dashapi.Key{Kind: v.status.ObjectKind, State: done}}
 	if v.status.State == notStarted {
-		k.State = Queued
+		k.State = queued
 	}
 	if last := v.ended[name]; last != nil {
-		k.Since, k.Duration = last.ended(), last.Duration.Seconds()
+		k.Since, k.Duration = last.Ended, last.Duration
+	}
+	return k
+}
+
+// gone is the state of a key that has only remembered runs.
+func (v *view) gone(name key.Key) entry {
+	k := v.idle(name)
+	if last := v.ended[name]; last.failed {
+		k.State, k.Error = abandoned, last.Error
 	}
 	return k
 }
 
 // see counts a key, and adds it to the page if it matches the query.
-func (s *search) see(r *Recorder, k *entry) {
+func (s *search) see(r *recorder, k *entry) {
 	s.list.Total++
 	if !s.namespaces[k.name.Namespace] && k.name.Namespace != "" {
 		s.namespaces[k.name.Namespace] = true
@@ -262,10 +282,10 @@ func (s *search) see(r *Recorder, k *entry) {
 }
 
 // seeDeleted finds keys whose objects do not exist any more, but whose runs are remembered.
-func (s *search) seeDeleted(r *Recorder) {
+func (s *search) seeDeleted(r *recorder) {
 	v := r.view()
 	for name := range v.ended {
-		k := v.idle(name)
+		k := v.gone(name)
 		if _, known := v.places[name]; known || !s.contains(&k) {
 			continue
 		}
@@ -287,10 +307,15 @@ func (s *search) contains(k *entry) bool {
 }
 
 // complete adds the ID and the cause, which only the keys on the page need.
-func (r *Recorder) complete(k entry) dashapi.Key {
+func (r *recorder) complete(k entry) dashapi.Key {
 	k.ID = r.id(k.name)
-	if causes := r.newest(&k); len(causes) > 0 {
-		k.Cause = new(r.showCause(causes[len(causes)-1]))
+	m, due := r.recall(k.name), k.State == queued || k.State == running
+	switch last := m.lastRun(); {
+	case k.State == elsewhere:
+	case k.cause != nil && (due || !k.cause.Tried):
+		k.Cause = new(r.describe(m.changeOf(*k.cause, k.Since)))
+	case !due && last != nil && len(last.changes) > 0:
+		k.Cause = new(r.describe(last.changes[len(last.changes)-1]))
 	}
 	return k.Key
 }

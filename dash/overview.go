@@ -12,7 +12,7 @@ import (
 
 // all returns the controllers and informers, in the order in which they were
 // added.
-func (d *Dashboard) all() ([]*Recorder, []*informerView) {
+func (d *Dashboard) all() ([]*recorder, []*informerView) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.controllers), slices.Clone(d.informers)
@@ -84,25 +84,19 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 }
 
 // status completes the status of a controller. ids are those of informers, by identity.
-func (r *Recorder) status(now time.Time, ids map[string]string) dashapi.Controller {
+func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controller {
 	v := r.view()
 	c := v.status
-	for i := range v.keys {
-		k := &v.keys[i]
-		count(&c.Keys, k.State)
-		if k.State == Queued && (c.OldestQueued.IsZero() || k.Since.Before(c.OldestQueued)) {
-			c.OldestQueued = k.Since
-		}
-	}
+	c.Counts = r.totals(c.Keys.Queued)
 	informers := r.informers()
-	if c.State == notStarted && len(informers) > 0 {
+	if c.State == notStarted && len(informers) > 0 && len(c.Leases) == 0 {
 		c.Keys.Queued = max(c.Keys.Queued, informers[0].Objects)
 	}
 	c.Handlers = []dashapi.Handler{}
 	for _, i := range informers {
 		h := dashapi.Handler{Informer: ids[identity(&i)], Synced: i.Synced}
 		for _, other := range i.Handlers {
-			if other.Controller == r.handlers {
+			if other.Controller == v.handlers {
 				h.Pending, h.Delivered, h.Panics = h.Pending+other.Pending, h.Delivered+other.Delivered, h.Panics+other.Panics
 			}
 		}
@@ -121,7 +115,7 @@ func (r *Recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 			Failures: rate(c.Counts.Failures, before.counts.Failures, elapsed),
 		}
 	}
-	r.lock()
+	r.mu.Lock()
 	c.LastHandled = r.handled
 	stopped := r.stopped
 	r.mu.Unlock()
@@ -158,32 +152,34 @@ func behind(list []sample, c *dashapi.Controller, now time.Time) bool {
 	if i := len(list) - int(window/step); i > 0 {
 		before = list[i].counts
 	}
-	return c.Counts.Queued-before.Queued > c.Counts.Runs-before.Runs
+	return c.Counts.Queued+before.Runs > c.Counts.Runs+before.Queued
 }
 
 // count counts a key in a state.
 func count(c *dashapi.KeyCounts, state string) {
 	switch state {
-	case Running:
+	case running:
 		c.Running++
-	case Queued:
+	case queued:
 		c.Queued++
-	case Retrying:
+	case retrying:
 		c.Retrying++
-	case Parked:
+	case parked:
 		c.Parked++
-	case Scheduled:
+	case scheduled:
 		c.Scheduled++
 	case done:
 		c.Done++
-	case Skipped:
+	case skipped:
 		c.Skipped++
+	case elsewhere:
+		c.Elsewhere++
 	}
 }
 
 // lastRuns returns the last runs of all keys.
-func (r *Recorder) lastRuns() []dashapi.Run {
-	r.lock()
+func (r *recorder) lastRuns() []dashapi.Run {
+	r.mu.Lock()
 	last := slices.Clone(r.last)
 	r.mu.Unlock()
 	var runs []dashapi.Run
@@ -200,11 +196,11 @@ const settled = 5 * time.Second
 // urgent are the codes of Attention, the worst first.
 var urgent = []string{
 	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent",
-	notStarted, "behind", "overrun", "panic", Parked, Retrying, "loop",
+	noWorker, "behind", "overrun", "panic", parked, retrying, "loop",
 }
 
 // attention returns the problems, the worst first.
-func (d *Dashboard) attention(s *dashapi.Status, controllers []*Recorder) []dashapi.Attention {
+func (d *Dashboard) attention(s *dashapi.Status, controllers []*recorder) []dashapi.Attention {
 	list := []dashapi.Attention{}
 	for _, i := range s.Informers {
 		if heals := i.State == "throttled" || i.State == "unreachable" || i.State == "silent"; inTrouble(&i) && (!heals || s.Time.Sub(i.Since) >= settled) {
@@ -226,6 +222,9 @@ func (d *Dashboard) attention(s *dashapi.Status, controllers []*Recorder) []dash
 		}
 	}
 	for _, c := range s.Controllers {
+		if c.State != "stopped" {
+			list = append(list, leaseProblems(&c, s.Time)...)
+		}
 		if c.State == "behind" {
 			list = append(list, dashapi.Attention{Code: c.State, Controllers: []string{c.Name}, Keys: c.Keys.Queued, Since: c.OldestQueued, PerSecond: &c.PerSecond})
 		}
@@ -249,13 +248,13 @@ func uses(c *dashapi.Controller, informer string) bool {
 
 // failing groups the failing keys into parked, retrying and panic. Each group has
 // its most frequent error.
-func failing(controllers []*Recorder) []dashapi.Attention {
+func failing(controllers []*recorder) []dashapi.Attention {
 	groups, same := map[string]*dashapi.Attention{}, map[[2]string]int{}
 	for _, r := range controllers {
 		for _, k := range r.view().keys {
 			code := k.State
 			switch {
-			case code != Parked && code != Retrying:
+			case code != parked && code != retrying:
 				continue
 			case strings.HasPrefix(k.Error, panicked):
 				code = "panic"
@@ -273,7 +272,9 @@ func failing(controllers []*Recorder) []dashapi.Attention {
 			if k.Since.Before(a.Since) {
 				a.Since = k.Since
 			}
-			same[[2]string{code, k.Error}]++
+			if same[[2]string{code, k.Error}]++; same[[2]string{code, k.Error}] == 1 {
+				a.Different++
+			}
 			if n := same[[2]string{code, k.Error}]; n > a.Same {
 				a.Error, a.Same = k.Error, n
 			}
@@ -290,12 +291,30 @@ func failing(controllers []*Recorder) []dashapi.Attention {
 var panicked = strings.TrimSuffix((&worker.PanicError{}).Error(), "<nil>")
 
 // loops returns the keys that are in a loop.
-func (r *Recorder) loops(now time.Time) []dashapi.Attention {
+func (r *recorder) loops(now time.Time) []dashapi.Attention {
 	var list []dashapi.Attention
-	for k := range r.view().ended {
-		if l := r.inLoop(k, r.view().status.Manager, now); l != nil {
-			list = append(list, dashapi.Attention{Code: "loop", Key: r.id(k), Field: l.Field, Runs: l.Runs, Since: l.Since})
+	for _, k := range r.view().keys {
+		if l := r.loopOf(&k, now); l != nil {
+			list = append(list, dashapi.Attention{Code: "loop", Key: r.id(k.name), Field: l.Field, Runs: l.Runs, Since: l.Since})
 		}
 	}
 	return list
+}
+
+// loopOf returns the hot loop of a key, or nil.
+func (r *recorder) loopOf(k *entry, now time.Time) *dashapi.Loop {
+	if k.loop == nil {
+		return nil
+	}
+	minutes := max(now.Sub(k.loop.Since), time.Second).Minutes()
+	l := &dashapi.Loop{Runs: max(1, int(float64(k.loop.Runs)/minutes)), Since: k.loop.Since}
+	for _, run := range slices.Backward(r.recall(k.name).runs) {
+		for _, c := range run.changes {
+			if fields := r.describe(c).Diff; len(fields) > 0 {
+				l.Field = fields[0].Path
+				return l
+			}
+		}
+	}
+	return l
 }

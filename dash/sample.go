@@ -41,12 +41,9 @@ func (s *samples) all() []sample {
 	return s.list[:len(s.list):len(s.list)]
 }
 
-// Run takes samples for the rates and the history until ctx ends. From then on the controller
+// takeSamples takes samples for the rates and the history until ctx ends. From then on the controller
 // is shown as stopped.
-func (r *Recorder) Run(ctx context.Context) {
-	if r == nil {
-		return
-	}
+func (r *recorder) takeSamples(ctx context.Context) {
 	ticker := time.NewTicker(step)
 	defer ticker.Stop()
 	for {
@@ -62,13 +59,25 @@ func (r *Recorder) Run(ctx context.Context) {
 	}
 }
 
-func (r *Recorder) sample() sample {
-	status := r.controller.Status()
-	s := sample{time: time.Now(), depth: status.Queued, counts: countsOf(&status), events: map[string]uint64{}}
+func (r *recorder) sample() sample {
+	s := sample{time: time.Now(), events: map[string]uint64{}}
+	if r.controller.Status().Queue.Queued > 0 { // the queue may have keys of other kinds too
+		s.depth = r.view().status.Keys.Queued
+	}
+	s.counts = r.totals(s.depth)
 	for _, i := range r.informers() {
 		s.events[identity(&i)] = i.Counts.Events
 	}
 	return s
+}
+
+// totals returns the counts since the start. depth is the number of queued keys.
+func (r *recorder) totals(depth int) dashapi.ControllerCounts {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	counts := r.counts
+	counts.Queued = r.started + uint64(depth)
+	return counts
 }
 
 // rate returns the growth of a count per second. An elapsed time below half a step

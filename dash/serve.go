@@ -217,14 +217,17 @@ func (d *Dashboard) requeueKey(id string) string {
 	}
 	v := r.view()
 	if i, ok := v.places[k]; ok {
-		if state := v.keys[i].State; state == Queued || state == Running {
+		if state := v.keys[i].State; state == queued || state == running {
 			return state
 		}
 	} else if _, exists := r.controller.Object(k); !exists {
 		return "unknown"
 	}
-	r.note(&note{key: k, change: change{why: "manual", time: time.Now()}})
-	r.controller.Requeue(k)
+	r.update(k, func(m *memory) { m.manual = true })
+	if r.controller.Requeue(k) != nil {
+		r.update(k, func(m *memory) { m.manual = false })
+		return elsewhere
+	}
 	r.renew()
 	return ""
 }

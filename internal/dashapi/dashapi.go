@@ -53,7 +53,7 @@ type Attention struct {
 	// Code says what is wrong:
 	//
 	//   - with an informer: forbidden, unauthorized, missing, throttled, unreachable, silent
-	//   - with a controller: not-started, behind, overrun
+	//   - with a controller: no-worker, behind, overrun
 	//   - with failing keys: panic, parked, retrying
 	//   - with one key: loop
 	Code        string   `json:"code"`
@@ -61,10 +61,14 @@ type Attention struct {
 	Controllers []string `json:"controllers,omitempty"`
 	// Keys is the number of keys that fail, or that wait for the informer or controller.
 	Keys int `json:"keys,omitempty"`
-	// Error is the most frequent error. Same is the number of keys that have it.
-	Error string    `json:"error,omitempty"`
-	Same  int       `json:"same,omitempty"`
-	Since time.Time `json:"since,omitzero"`
+	// Leases and Reason are set for no-worker: no process is known to work with these Leases.
+	Leases []string `json:"leases,omitempty"`
+	Reason string   `json:"reason,omitempty"`
+	// Error is the most frequent of Different errors. Same is the number of keys that have it.
+	Different int       `json:"different,omitempty"`
+	Error     string    `json:"error,omitempty"`
+	Same      int       `json:"same,omitempty"`
+	Since     time.Time `json:"since,omitzero"`
 	// PerSecond is set for a controller that is behind.
 	PerSecond *Rates `json:"perSecond,omitempty"`
 	// Key is set if only one key fails, and for a loop. Field and Runs are set for a
@@ -144,8 +148,14 @@ type Controller struct {
 	Kind string `json:"kind"`
 	// ObjectKind is the kind of its objects: "Deployment".
 	ObjectKind string `json:"objectKind"`
-	// State is not-started, idle, keeping-up, behind or stopped.
+	// State is not-started, idle, keeping-up, behind or stopped. If this process works with none
+	// of its Leases, it is standby, or no-worker if no other process is known to work either.
 	State string `json:"state"`
+	// Identity is the name of this process in the Leases. Others are the other processes that work.
+	// All documents know only the runs and failures of this process.
+	Identity string   `json:"identity,omitempty"`
+	Leases   []Lease  `json:"leases,omitempty"`
+	Others   []string `json:"others,omitempty"`
 	// WaitsFor has the informers whose first list the controller waits for.
 	WaitsFor []string `json:"waitsFor,omitempty"`
 	// Manager is the field manager of the program's writes.
@@ -161,6 +171,16 @@ type Controller struct {
 	Counts      ControllerCounts `json:"counts"`
 }
 
+// Lease is a kube.LeaseStatus.
+type Lease struct {
+	Lease   string    `json:"lease"`
+	Holder  string    `json:"holder,omitempty"`
+	Since   time.Time `json:"since,omitzero"`
+	Working bool      `json:"working"`
+	Reason  string    `json:"reason,omitempty"`
+	Message string    `json:"message,omitempty"`
+}
+
 // KeyCounts are numbers of keys by state.
 type KeyCounts struct {
 	Running   int `json:"running"`
@@ -170,6 +190,7 @@ type KeyCounts struct {
 	Scheduled int `json:"scheduled"`
 	Done      int `json:"done,omitempty"`
 	Skipped   int `json:"skipped,omitempty"`
+	Elsewhere int `json:"elsewhere,omitempty"`
 }
 
 // ControllerCounts are counts since the controller was made.
@@ -199,8 +220,10 @@ type Key struct {
 	// ID is CONTROLLER/NAMESPACE/NAME, with "-" for no namespace.
 	ID   string `json:"id"`
 	Kind string `json:"kind"`
-	// State is running, queued, retrying, parked, scheduled, skipped or done: see the
-	// constants of package dash.
+	// Holder is the process that has the Lease of a key that is elsewhere, or "".
+	Holder string `json:"holder,omitempty"`
+	// State is done or an observe.State. It is abandoned if the last run has failed, the object is
+	// gone, and this process does not try again.
 	State string    `json:"state"`
 	Since time.Time `json:"since,omitzero"`
 	// Tries since the last success.
@@ -267,7 +290,6 @@ type Stale struct {
 
 // Dropped are changes that a filter has dropped.
 type Dropped struct {
-	By    string    `json:"by"`
 	Count int       `json:"count"`
 	Last  time.Time `json:"last"`
 }
@@ -296,6 +318,8 @@ type Run struct {
 	// Waited is how long the key was queued, Duration how long it ran, in seconds.
 	Waited   float64 `json:"waited,omitempty"`
 	Duration float64 `json:"duration,omitempty"`
+	// Absence says why the run had no object: deleted, unselected or "not found".
+	Absence string `json:"absence,omitempty"`
 	// Outcome is succeeded, requeued, retried, parked or interrupted.
 	Outcome string  `json:"outcome,omitempty"`
 	Error   string  `json:"error,omitempty"`
@@ -306,14 +330,14 @@ type Run struct {
 // Cause is why a key ran.
 type Cause struct {
 	// Type is initial, watch, relist or resync for an event of an object. Other
-	// types are retry, after, manual and program.
+	// types are retry, after, manual, program, takeover and overflow: see observe.Reason.
 	Type string `json:"type"`
 	// Backoff is the pause before a retry. After is the pause that the previous run
 	// asked for. Both are in seconds.
 	Backoff float64 `json:"backoff,omitempty"`
 	After   float64 `json:"after,omitempty"`
 
-	// Event is added, modified or deleted.
+	// Event is added, modified, deleted or unselected.
 	Event     string `json:"event,omitempty"`
 	Kind      string `json:"kind,omitempty"`
 	Namespace string `json:"namespace,omitempty"`
@@ -347,7 +371,7 @@ type Requeued struct {
 	Left     []LeftKey `json:"left,omitempty"`
 }
 
-// LeftKey is a key that was not requeued: running, queued or unknown.
+// LeftKey is a key that was not requeued: running, queued, elsewhere or unknown.
 type LeftKey struct {
 	Key string `json:"key"`
 	Why string `json:"why"`

@@ -1,6 +1,7 @@
 // Package metrics exports the state of controllers to Prometheus.
 //
-//	registry.MustRegister(metrics.New(controllers...), metrics.Replicas(replicas))
+//	collector := metrics.New() // for hark.Options.Observers
+//	registry.MustRegister(collector)
 //	config = metrics.CountRequests(config, registry)
 //
 // The names are those of controller-runtime and client-go, so existing dashboards and alerts
@@ -37,7 +38,7 @@
 //	hark_informer_last_event_timestamp_seconds{informer}
 //	hark_handler_pending_events{informer,handler}
 //
-// Replicas exports leader_election_master_status and these metrics of the same Leases. All
+// Controllers with Replicas have leader_election_master_status and these metrics. All
 // processes know all Leases:
 //
 //	hark_lease_holder_info{name,holder}                1 for the process that holds the Lease

@@ -1,43 +1,58 @@
 package metrics
 
 import (
-	"maps"
+	"context"
 	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/worker"
 )
 
-// Collector reads the state of controllers when Prometheus asks. Between two requests it
-// costs nothing.
+// Collector is an observe.Observer and a prometheus.Collector. It reads the state of its controllers
+// when Prometheus asks, and costs nothing in between. It is safe for concurrent use.
 type Collector struct {
-	controllers []controller
+	mu          sync.Mutex
+	controllers []*controller
 }
 
 type controller struct {
-	name   string
-	synced <-chan struct{}
-	status func() hark.Status
+	observe.Controller
+	name    string
+	stopped atomic.Bool
 }
 
-// New returns a collector for controllers with different names.
-func New(controllers ...hark.Runnable) *Collector {
-	c := &Collector{}
-	for _, r := range controllers {
-		c.controllers = append(c.controllers, controller{r.Name(), r.Synced(), r.Status})
+// New returns a collector without controllers. Add it to their Observers, and register it once.
+func New() *Collector { return &Collector{} }
+
+// Attach implements observe.Observer. A controller replaces a stopped one of its name. Otherwise
+// the second controller of one name has the label NAME-2.
+func (c *Collector) Attach(to observe.Controller) observe.Hooks {
+	name := label(to.Status().Name)
+	added := &controller{Controller: to, name: name}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	sameName := func(other *controller) bool { return other.name == added.name }
+	for n := 2; slices.ContainsFunc(c.controllers, func(other *controller) bool { return sameName(other) && !other.stopped.Load() }); n++ {
+		added.name = name + "-" + strconv.Itoa(n)
 	}
-	return c
+	c.controllers = append(slices.DeleteFunc(c.controllers, sameName), added)
+	return observe.Hooks{Run: func(ctx context.Context) {
+		<-ctx.Done()
+		added.stopped.Store(true)
+	}}
 }
 
-// NewFunc returns a collector for a controller that is not a hark.Runnable. The channel synced is
-// closed when the first lists are complete. status must be safe for concurrent use.
-func NewFunc(name string, synced <-chan struct{}, status func() hark.Status) *Collector {
-	return &Collector{controllers: []controller{{name, synced, status}}}
-}
+// label returns a text as Prometheus accepts it.
+func label(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
 
 // metric describes a metric and its type.
 type metric struct {
@@ -89,13 +104,12 @@ var all = []metric{
 	depth, adds, retries, waits, works, unfinished, longest,
 	synced, oldest, parked, failing,
 	objects, events, relists, troubles, lastEvent, pending,
+	master, holder, acquired, reason,
 }
 
 // Describe implements prometheus.Collector.
-func (c *Collector) Describe(descriptions chan<- *prometheus.Desc) { describe(descriptions, all) }
-
-func describe(descriptions chan<- *prometheus.Desc, metrics []metric) {
-	for _, m := range metrics {
+func (c *Collector) Describe(descriptions chan<- *prometheus.Desc) {
+	for _, m := range all {
 		descriptions <- m.Desc
 	}
 }
@@ -109,63 +123,66 @@ func seconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
 
 // Collect implements prometheus.Collector.
 func (c *Collector) Collect(out chan<- prometheus.Metric) {
-	informers := map[string]informer.Status{} // controllers share them
-	for _, controller := range c.controllers {
-		status := controller.status()
-		maps.Copy(informers, status.Informers)
-		controller.collect(out, &status)
+	c.mu.Lock()
+	controllers := slices.Clone(c.controllers)
+	c.mu.Unlock()
+	informers := map[string]informer.Status{} // controllers share them, and Leases too
+	leases := map[string]kube.LeaseStatus{}
+	for _, controller := range controllers {
+		status := controller.Status()
+		collectController(out, controller.name, &status)
+		for _, i := range status.Informers {
+			name := label(i.Name) // of several with one name the last counts, but it hides no failures
+			i.Reflector.Failures = max(i.Reflector.Failures, informers[name].Reflector.Failures)
+			informers[name] = i.Status
+		}
+		for _, l := range status.Replicas.Leases {
+			if name := label(l.Lease); !leases[name].Working {
+				leases[name] = l
+			}
+		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(informers)) {
-		collectInformer(out, name, informers[name])
+	for name, status := range informers {
+		collectInformer(out, name, status)
 	}
+	collectLeases(out, leases)
 }
 
-func (c *controller) collect(out chan<- prometheus.Metric, status *hark.Status) {
-	name, w, q := c.name, &status.Workers, &status.Queue
+func collectController(out chan<- prometheus.Metric, name string, status *observe.Status) {
+	w, q := &status.Counts, &status.Queue
 	send := func(m metric, value float64, labels ...string) { send(out, m, value, labels...) }
 	send(reconciles, float64(w.Succeeded), name, "success")
-	send(reconciles, float64(w.Requeued), name, "requeue_after")
+	send(reconciles, float64(w.Runs-w.Succeeded-w.Failures), name, "requeue_after") // also worker.ErrAgain
 	send(reconciles, float64(w.Failures), name, "error")
 	send(failures, float64(w.Failures), name)
 	send(terminal, float64(w.Parked), name)
 	send(panics, float64(w.Panics), name)
 	send(timeouts, float64(w.Timeouts), name)
-	send(workers, float64(w.Workers), name)
-	send(active, float64(len(w.Running)), name)
+	send(workers, float64(status.Workers), name)
+	send(active, float64(len(status.Running)), name)
 	out <- histogram(durations, &w.Durations, name)
 
-	send(depth, float64(q.Stats.Queued), name, name)
-	send(adds, float64(q.Stats.Added), name, name)
-	send(retries, float64(q.Stats.Retries), name, name)
+	send(depth, float64(q.Queued), name, name)
+	send(adds, float64(q.Added), name, name)
+	send(retries, float64(q.Retries), name, name)
 	out <- histogram(waits, &w.Waits, name, name)
 	out <- histogram(works, &w.Durations, name, name)
 	now, sum, most := time.Now(), 0.0, 0.0
-	for _, r := range w.Running {
-		running := now.Sub(r.Started).Seconds()
+	for _, started := range status.Running {
+		running := now.Sub(started).Seconds()
 		sum, most = sum+running, max(most, running)
 	}
 	send(unfinished, sum, name, name)
 	send(longest, most, name, name)
 
-	isSynced := 0.0
-	select {
-	case <-c.synced:
-		isSynced = 1
-	default:
-	}
-	send(synced, isSynced, name)
-	waited, retrying := 0.0, 0
-	for i := range q.Queued {
-		waited = max(waited, now.Sub(q.Queued[i].Queued).Seconds())
-	}
-	for i := range q.Delayed {
-		if q.Delayed[i].Failures > 0 {
-			retrying++
-		}
+	send(synced, oneIf(status.Synced), name)
+	waited := 0.0
+	if !q.OldestQueued.IsZero() {
+		waited = now.Sub(q.OldestQueued).Seconds()
 	}
 	send(oldest, waited, name)
-	send(failing, float64(retrying), name)
-	send(parked, float64(len(status.Parked)), name)
+	send(failing, float64(q.Retrying), name)
+	send(parked, float64(status.Parked), name)
 }
 
 func collectInformer(out chan<- prometheus.Metric, name string, status informer.Status) {
@@ -179,7 +196,7 @@ func collectInformer(out chan<- prometheus.Metric, name string, status informer.
 	}
 	waiting := map[string]int{} // handlers can have the same name
 	for _, h := range status.Handlers {
-		waiting[h.Name] += h.Pending
+		waiting[label(h.Name)] += h.Pending
 	}
 	for handler, n := range waiting {
 		send(pending, float64(n), name, handler)
@@ -194,4 +211,11 @@ func histogram(m metric, h *worker.Histogram, labels ...string) prometheus.Metri
 		}
 	}
 	return prometheus.MustNewConstHistogram(m.Desc, count, h.Sum.Seconds(), buckets, labels...)
+}
+
+func oneIf(set bool) float64 {
+	if set {
+		return 1
+	}
+	return 0
 }

@@ -1,24 +1,26 @@
 // Package tracing makes an OpenTelemetry span of each run of a controller.
 //
-//	Reconcile: tracing.Reconcile("summary", reconcile),
+//	Observers: []observe.Observer{tracing.New(provider)},
 //
-// The function's context carries the span, so that requests made with it belong to it.
-// Without a tracer provider (otel.SetTracerProvider) nothing is recorded.
+// The reconcile's context carries the span, so that requests made with it belong to it.
 package tracing
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"strings"
 
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
-	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/internal/redact"
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/worker"
 )
 
 // Annotation holds the W3C trace context of the last change of an object. Programs that set
@@ -27,34 +29,71 @@ const Annotation = "hark.gocampus.github.io/traceparent"
 
 const scope = "github.com/gocampus/hark/telemetry/tracing"
 
-// Reconcile returns a function that calls reconcile within a span named "reconcile NAME". The
-// span is linked to the trace in the object's Annotation.
-func Reconcile[T any](name string, reconcile hark.Reconcile[T]) hark.Reconcile[T] {
-	tracer := otel.GetTracerProvider().Tracer(scope) // delegates to a provider that is set later
-	return func(ctx context.Context, cache *hark.Cache, k key.Key, object *T) (hark.Result, error) {
-		options := []trace.SpanStartOption{trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(
-			attribute.String("hark.controller", name),
-			attribute.String("k8s.namespace.name", k.Namespace),
-			attribute.String("k8s.object.name", k.Name),
-		)}
-		if object != nil {
-			if m, err := meta.Accessor(object); err == nil {
-				options = append(options, trace.WithAttributes(attribute.String("k8s.object.resource_version", m.GetResourceVersion())))
-				options = append(options, trace.WithLinks(Links(m.GetAnnotations())...))
-			}
+// Observer is an observe.Observer that makes a span named "reconcile NAME" of each reconcile. The span
+// has an event for each cause, and is linked to the trace in the object's Annotation.
+type Observer struct{ tracer trace.Tracer }
+
+// New returns an Observer. A nil provider means that of otel.SetTracerProvider, also if it is set later.
+func New(provider trace.TracerProvider) *Observer {
+	if provider == nil {
+		provider = otel.GetTracerProvider()
+	}
+	return &Observer{provider.Tracer(scope)}
+}
+
+// spanKey finds the span of an Observer. A later observer may put its own span into the context.
+type spanKey struct{ *Observer }
+
+// Attach implements observe.Observer.
+func (o *Observer) Attach(c observe.Controller) observe.Hooks {
+	name := c.Status().Name
+	return observe.Hooks{
+		Started: func(ctx context.Context, r *observe.Reconcile) context.Context { return o.startSpan(ctx, name, r) },
+		Ended:   o.endSpan,
+	}
+}
+
+func (o *Observer) startSpan(ctx context.Context, name string, r *observe.Reconcile) context.Context {
+	k := r.Item.Clone()
+	options := []trace.SpanStartOption{trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(
+		attribute.String("hark.controller", name),
+		attribute.String("k8s.resource", r.Kind.String()),
+		attribute.String("k8s.namespace.name", k.Namespace),
+		attribute.String("k8s.object.name", k.Name),
+		attribute.Int("hark.attempt", r.Tries),
+	)}
+	if r.Object == nil {
+		options = append(options, trace.WithAttributes(attribute.Stringer("hark.absence", r.Absence)))
+	} else if m, err := kube.As[metav1.PartialObjectMetadata](r.Object); err == nil {
+		options = append(options, trace.WithLinks(Links(m.Annotations)...),
+			trace.WithAttributes(attribute.String("k8s.object.resource_version", m.ResourceVersion)))
+	}
+	ctx, span := o.tracer.Start(ctx, "reconcile "+name, options...)
+	for _, c := range r.Causes {
+		attributes := []attribute.KeyValue{attribute.String("hark.cause", string(c.Reason))}
+		if c.Kind != nil {
+			attributes = append(attributes, attribute.String("hark.object", c.Kind.String()+"/"+c.Key.String()))
 		}
-		ctx, span := tracer.Start(ctx, "reconcile "+name, options...)
-		defer span.End()
-		result, err := reconcile(ctx, cache, k, object)
-		switch {
-		case err != nil:
-			shown := redact.Error(ctx, err)
-			span.RecordError(shown)
-			span.SetStatus(codes.Error, shown.Error())
-		case result.RequeueAfter > 0:
-			span.SetAttributes(attribute.String("hark.requeue_after", result.RequeueAfter.String()))
+		if object := cmp.Or(c.New, c.Old); object != nil {
+			attributes = append(attributes, attribute.String("k8s.object.resource_version", object.ResourceVersion()))
 		}
-		return result, err
+		span.AddEvent(cmp.Or(string(c.Type), string(c.Reason)), trace.WithTimestamp(c.Received), trace.WithAttributes(attributes...))
+	}
+	return context.WithValue(ctx, spanKey{o}, span)
+}
+
+func (o *Observer) endSpan(ctx context.Context, r *observe.Reconcile) {
+	span := ctx.Value(spanKey{o}).(trace.Span)
+	defer span.End()
+	span.SetAttributes(attribute.Stringer("hark.outcome", r.Outcome))
+	switch {
+	case r.Outcome == worker.Skipped:
+	case r.Err != nil && !errors.Is(r.Err, worker.ErrAgain):
+		text := strings.ToValidUTF8(r.Err.Error(), "\uFFFD") // OTLP would refuse the whole batch
+		span.RecordError(errors.New(text))
+		span.SetStatus(codes.Error, text)
+	case r.Next > 0:
+		span.SetAttributes(attribute.Stringer("hark.requeue_after", r.Next))
 	}
 }
 

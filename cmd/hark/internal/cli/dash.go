@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/dash"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -101,19 +102,19 @@ func (b *board) showMissing(ctx context.Context, resource, namespace string, rea
 	if b == nil {
 		return
 	}
-	missing := dash.InformerStatus{
+	missing := observe.Informer{
 		Kind:    kube.Kind{GVR: schema.ParseGroupResource(resource).WithVersion(""), Namespaced: true},
 		Options: kube.SourceOptions{Namespace: namespace},
 		Status: informer.Status{Reflector: watch.Status{
 			Phase: watch.PhaseWaiting, Failing: time.Now(), Reason: &watch.Error{Kind: watch.KindNotFound, Message: reason.Error()},
 		}},
 	}
-	b.ShowInformer(ctx, func() dash.InformerStatus { return missing })
+	b.ShowInformer(ctx, func() observe.Informer { return missing })
 }
 
 // show returns a function that shows an informer.
 func (b *board) show(kind kube.Kind, o kube.SourceOptions, i *informer.Informer) func(context.Context) {
 	return func(ctx context.Context) {
-		b.ShowInformer(ctx, func() dash.InformerStatus { return dash.InformerStatus{Kind: kind, Options: o, Status: i.Status()} })
+		b.ShowInformer(ctx, func() observe.Informer { return observe.Informer{Kind: kind, Options: o, Status: i.Status()} })
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 )
 
 const (
@@ -57,9 +58,9 @@ func (p *play) controller(ctx context.Context, h *helpers) error {
 	p.screen.stamped(text.DemoControllerStarts)
 	s := &scaler{play: p, kind: kind, scaled: map[key.Key]bool{}}
 	scaling := hark.New(p.client, hark.Options[appsv1.Deployment]{
-		Name: "three-replicas", Namespace: namespace, Reconcile: s.reconcile,
-		Dash:   p.options.Dash,
-		Logger: slog.New(slog.DiscardHandler), // the screen shows the runs
+		Name: "three-replicas", Namespaces: []string{namespace}, Reconcile: s.reconcile,
+		Observers: []observe.Observer{p.options.Dash},
+		Logger:    slog.New(slog.DiscardHandler), // the screen shows the runs
 	})
 	h.start(ctx, scaling.Run)
 	return p.await(ctx, ready)

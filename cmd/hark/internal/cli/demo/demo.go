@@ -17,6 +17,7 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 )
 
 // Options configures a demo. Out is required.
@@ -230,7 +231,7 @@ func (p *play) show(ctx context.Context, h *helpers, kind kube.Kind, printing pr
 		Out: p.screen, Say: p.screen.line, Lang: p.options.Lang, Ready: func() { close(ready) },
 		Show: func(kind kube.Kind, o kube.SourceOptions, i *informer.Informer) func(context.Context) {
 			return func(ctx context.Context) {
-				p.options.Dash.ShowInformer(ctx, func() dash.InformerStatus { return dash.InformerStatus{Kind: kind, Options: o, Status: i.Status()} })
+				p.options.Dash.ShowInformer(ctx, func() observe.Informer { return observe.Informer{Kind: kind, Options: o, Status: i.Status()} })
 			}
 		},
 		Printed: func(e informer.Event) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -35,10 +36,10 @@ func (p *play) runFailing(ctx context.Context) error {
 		}
 	}
 	return hark.New(p.client, hark.Options[corev1.ConfigMap]{
-		Name: "check-settings", Namespace: namespace, Reconcile: checkSettings,
-		Backoff: workqueue.Backoff{Base: time.Second, Max: time.Minute},
-		Dash:    p.options.Dash,
-		Logger:  slog.New(slog.DiscardHandler), // the dashboard shows the errors
+		Name: "check-settings", Namespaces: []string{namespace}, Reconcile: checkSettings,
+		Backoff:   workqueue.Backoff{Base: time.Second, Max: time.Minute},
+		Observers: []observe.Observer{p.options.Dash},
+		Logger:    slog.New(slog.DiscardHandler), // the dashboard shows the errors
 	}).Run(ctx)
 }
 
@@ -46,8 +47,12 @@ func checkSettings(_ context.Context, c *hark.Cache, k key.Key, settings *corev1
 	if settings == nil {
 		return hark.Result{}, nil
 	}
-	if needed := settings.Data[needsField]; needed != "" && hark.Get[corev1.ConfigMap](c, key.Key{Namespace: k.Namespace, Name: needed}) == nil {
-		return hark.Result{}, fmt.Errorf("%s needs the ConfigMap %q, which does not exist", k, needed)
+	if needed := settings.Data[needsField]; needed != "" {
+		if _, err := hark.Get[corev1.ConfigMap](c, key.Key{Namespace: k.Namespace, Name: needed}); apierrors.IsNotFound(err) {
+			return hark.Result{}, fmt.Errorf("%s needs the ConfigMap %q, which does not exist", k, needed)
+		} else if err != nil {
+			return hark.Result{}, err
+		}
 	}
 	if workers := settings.Data[workersField]; workers != "" {
 		if _, err := strconv.Atoi(workers); err != nil {

@@ -1,75 +1,76 @@
-// Package tracing makes an OpenTelemetry span of each run of a program. Without an endpoint
-// in the environment it does nothing.
+// Package tracing sends the spans of "hark run" to the OpenTelemetry endpoint in the environment.
 package tracing
 
 import (
 	"context"
+	"fmt"
+	"net/url"
+	"strings"
+	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/codes"
-	"go.opentelemetry.io/otel/propagation"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
-	"go.opentelemetry.io/otel/trace"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
-	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/observe"
 	telemetry "github.com/gocampus/hark/telemetry/tracing"
 )
 
 // flushTimeout limits how long the last spans may delay the end of the command.
 const flushTimeout = 5 * time.Second
 
-// Program returns a program whose runs are traced, if the environment has an endpoint:
-// OTEL_EXPORTER_OTLP_ENDPOINT or OTEL_EXPORTER_OTLP_TRACES_ENDPOINT. stop sends the last
-// spans. failed is called when the endpoint does not take spans, at most once.
-func Program(next engine.Program, getenv func(string) string, failed func(error)) (program engine.Program, stop func()) {
-	to := endpoint(getenv)
+// Observer returns an observer that sends spans by OTLP over HTTP. It returns nil unless getenv has
+// OTEL_EXPORTER_OTLP_ENDPOINT or OTEL_EXPORTER_OTLP_TRACES_ENDPOINT. The other OTEL_ variables are those
+// of the process. stop sends the last spans. failed is called with the first error.
+func Observer(getenv func(string) string, failed func(error)) (o observe.Observer, stop func()) {
+	to := getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")
+	if base := getenv("OTEL_EXPORTER_OTLP_ENDPOINT"); to == "" && base != "" {
+		to = strings.TrimSuffix(base, "/") + "/v1/traces"
+	}
 	if to == "" {
-		return next, func() {}
+		return nil, func() {}
 	}
-	from, err := resource.New(context.Background(), resource.WithAttributes(attribute.String("service.name", "hark")), resource.WithFromEnv())
+	if u, err := url.Parse(to); err != nil || u.Host == "" {
+		failed(fmt.Errorf("the endpoint must be a URL such as http://localhost:4318, not %q", to))
+		return nil, func() {}
+	}
+	ctx := context.Background()
+	sender, err := otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(to))
 	if err != nil {
-		failed(err) // the rest of the resource is usable
+		failed(err)
+		return nil, func() {}
 	}
-	provider := sdk.NewTracerProvider(sdk.WithResource(from), sdk.WithBatcher(&exporter{to: to, headers: headers(getenv), failed: failed}))
-	return &traced{next, provider.Tracer("github.com/gocampus/hark/cmd/hark")}, func() {
-		ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+	e := &exporter{SpanExporter: sender, failed: failed}
+	from, err := resource.New(ctx, resource.WithAttributes(attribute.String("service.name", "hark")), resource.WithFromEnv())
+	e.report(err) // the rest of the resource is usable
+	provider := sdk.NewTracerProvider(sdk.WithResource(from), sdk.WithBatcher(e))
+	return telemetry.New(provider), func() {
+		ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 		defer cancel()
-		_ = provider.Shutdown(ctx) // the exporter has reported its errors
+		e.report(provider.Shutdown(ctx))
 	}
 }
 
-type traced struct {
-	next   engine.Program
-	tracer trace.Tracer
+// Parent returns the value of TRACEPARENT for the span of ctx, or "".
+func Parent(ctx context.Context) string { return telemetry.Annotate(ctx, nil)[telemetry.Annotation] }
+
+// exporter reports the first error. The SDK would log all of them.
+type exporter struct {
+	sdk.SpanExporter
+	failed func(error)
+	once   sync.Once
 }
 
-// Run implements engine.Program. The span has an event for each change that caused the run.
-func (t *traced) Run(ctx context.Context, r *hook.Request) (hook.Result, error) {
-	object := unstructured.Unstructured{Object: r.Object}
-	ctx, span := t.tracer.Start(ctx, "run "+r.Key.Resource, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithLinks(telemetry.Links(object.GetAnnotations())...), trace.WithAttributes(
-		attribute.String("k8s.resource", r.Key.Resource),
-		attribute.String("k8s.namespace.name", r.Key.Namespace),
-		attribute.String("k8s.object.name", r.Key.Name),
-		attribute.Int("hark.attempt", r.Attempt),
-	))
-	defer span.End()
-	for _, c := range r.Causes {
-		span.AddEvent(string(c.Type), trace.WithTimestamp(time.Time(c.Time)), trace.WithAttributes(
-			attribute.String("hark.cause", c.Cause),
-			attribute.String("k8s.object.resource_version", c.ResourceVersion),
-			attribute.Bool("hark.own", c.Own),
-		))
-	}
-	carrier := propagation.MapCarrier{}
-	propagation.TraceContext{}.Inject(ctx, carrier)
-	r.TraceParent = carrier["traceparent"]
-	result, err := t.next.Run(ctx, r)
+// ExportSpans implements sdk.SpanExporter.
+func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
+	e.report(e.SpanExporter.ExportSpans(ctx, spans))
+	return nil
+}
+
+func (e *exporter) report(err error) {
 	if err != nil {
-		span.SetStatus(codes.Error, err.Error())
+		e.once.Do(func() { e.failed(err) })
 	}
-	return result, err
 }
