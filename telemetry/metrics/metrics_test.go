@@ -19,7 +19,9 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/telemetry/metrics"
+	"github.com/gocampus/hark/worker"
 )
 
 func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
@@ -35,8 +37,9 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		collector := metrics.New()
 		controller := hark.New(client, hark.Options[corev1.ConfigMap]{
-			Name: "example", Workers: 3, Timeout: time.Second,
+			Name: "example", Workers: 3, Timeout: time.Second, Observers: []observe.Observer{collector},
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				time.Sleep(3 * time.Millisecond)
 				switch k.Name {
@@ -53,7 +56,7 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 				return hark.Result{}, nil
 			},
 		})
-		registry.MustRegister(metrics.New(controller))
+		registry.MustRegister(collector)
 		expect(t, registry, "hark_controller_synced", `hark_controller_synced{controller="example"} 0`)
 
 		ctx, stop := context.WithCancel(t.Context())
@@ -63,8 +66,8 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		status := controller.Status()
-		if status.Workers.Failures < 4 {
-			t.Errorf("%d failures; want some of bad, one of hopeless, one of slow", status.Workers.Failures)
+		if status.Counts.Failures < 4 {
+			t.Errorf("%d failures; want some of bad, one of hopeless, one of slow", status.Counts.Failures)
 		}
 		expect(t, registry, "hark_controller_synced", `hark_controller_synced{controller="example"} 1`)
 		expect(t, registry, "controller_runtime_terminal_reconcile_errors_total", `controller_runtime_terminal_reconcile_errors_total{controller="example"} 2`)
@@ -102,7 +105,7 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 	})
 }
 
-func TestReplicas_exportTheHolderOfEachLease(t *testing.T) {
+func TestCollector_exportsTheHolderOfEachLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		start := func(identity string) (registry *prometheus.Registry, stop func()) {
@@ -115,7 +118,9 @@ func TestReplicas_exportTheHolderOfEachLease(t *testing.T) {
 				t.Fatal(err)
 			}
 			registry = prometheus.NewPedanticRegistry()
-			registry.MustRegister(metrics.Replicas(replicas))
+			collector := metrics.New()
+			registry.MustRegister(collector)
+			first, second := newController(client, "first", replicas, collector), newController(client, "second", replicas, collector)
 			expect(t, registry, "leader_election_master_status",
 				`leader_election_master_status{name="x"} 0`, `leader_election_master_status{name="x-1"} 0`)
 			expect(t, registry, "hark_lease_status_reason",
@@ -123,7 +128,7 @@ func TestReplicas_exportTheHolderOfEachLease(t *testing.T) {
 			expect(t, registry, "hark_lease_holder_info")
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error)
-			go func() { done <- replicas.Run(ctx) }()
+			go func() { done <- hark.Run(ctx, first, second) }()
 			return registry, func() {
 				cancel()
 				<-done
@@ -152,6 +157,48 @@ func TestReplicas_exportTheHolderOfEachLease(t *testing.T) {
 			`hark_lease_status_reason{name="x",reason="Forbidden"} 1`, `hark_lease_status_reason{name="x-1",reason="Forbidden"} 1`)
 		if problems, err := testutil.GatherAndLint(b); err != nil || len(problems) > 0 {
 			t.Errorf("%v %v", problems, err)
+		}
+	})
+}
+
+// newController returns a controller whose first reconcile asks for a retry.
+func newController(client *kube.Client, name string, replicas *kube.Replicas, o observe.Observer) *hark.Controller[corev1.ConfigMap] {
+	next := worker.ErrAgain
+	return hark.New(client, hark.Options[corev1.ConfigMap]{
+		Name: name, Workers: 1, Replicas: replicas, Observers: []observe.Observer{o},
+		Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (_ hark.Result, err error) {
+			err, next = next, nil
+			return hark.Result{}, err
+		},
+	})
+}
+
+func TestCollector_countsRetriesOfControllersWithOneName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		if err := server.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}); err != nil {
+			t.Fatal(err)
+		}
+		registry, collector := prometheus.NewPedanticRegistry(), metrics.New()
+		registry.MustRegister(collector)
+		for range 2 { // the second pair replaces the stopped one
+			ctx, stop := context.WithCancel(t.Context())
+			var want []string
+			for _, label := range []string{"x", "x-2"} {
+				client, err := kube.New(server.Config(), kube.Options{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				c := newController(client, "x", nil, collector)
+				go func() { _ = c.Run(ctx) }()
+				for _, result := range []string{`"error"} 0`, `"requeue_after"} 1`, `"success"} 1`} {
+					want = append(want, `controller_runtime_reconcile_total{controller="`+label+`",result=`+result)
+				}
+			}
+			time.Sleep(time.Minute)
+			expect(t, registry, "controller_runtime_reconcile_total", want...)
+			stop()
+			time.Sleep(time.Minute)
 		}
 	})
 }

@@ -2,14 +2,13 @@ package tracing_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/codes"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
@@ -21,76 +20,56 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/telemetry/tracing"
 )
 
-func TestReconcile_makesASpanThatIsLinkedToTheChange(t *testing.T) {
-	var within trace.SpanContext
-	fail := errors.New("no room")
-	reconcile := tracing.Reconcile("example", func(ctx context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-		within = trace.SpanContextFromContext(ctx)
-		if k.Name == "bad" {
-			return hark.Result{}, fail
+func TestObserver_makesLinkedSpansWithoutValuesOfSecrets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		spans := tracetest.NewSpanRecorder()
+		provider := sdk.NewTracerProvider(sdk.WithSpanProcessor(spans))
+		changing, change := provider.Tracer("test").Start(t.Context(), "change")
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		if err := server.Create(t.Context(), &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", Annotations: tracing.Annotate(changing, nil)},
+			Data:       map[string][]byte{"password": []byte("hunter22")},
+		}); err != nil {
+			t.Fatal(err)
 		}
-		return hark.Result{RequeueAfter: time.Minute}, nil
+		client, err := kube.New(server.Config(), kube.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		var within []trace.SpanContext
+		err = hark.New(client, hark.Options[corev1.Secret]{
+			Name: "example", Logger: slog.New(slog.DiscardHandler), Observers: []observe.Observer{tracing.New(provider)},
+			Reconcile: func(ctx context.Context, _ *hark.Cache, _ key.Key, s *corev1.Secret) (hark.Result, error) {
+				old := string(s.Data["password"])
+				s.Data["password"] = []byte("a-new-one") // it may modify its object
+				err := fmt.Errorf("neither %s nor %s", old, s.Data["password"])
+				switch within = append(within, trace.SpanContextFromContext(ctx)); len(within) {
+				case 1:
+					return hark.Result{}, err
+				case 2:
+					panic(err)
+				}
+				return hark.Result{}, nil
+			},
+		}).Run(ctx)
+		if err != nil || len(spans.Ended()) != 3 {
+			t.Fatalf("%d spans, %v; want 3", len(spans.Ended()), err)
+		}
+		for i, s := range spans.Ended() {
+			if s.Name() != "reconcile example" || !s.SpanContext().Equal(within[i]) || s.Events()[0].Name != "ADDED" ||
+				len(s.Links()) != 1 || s.Links()[0].SpanContext.SpanID() != change.SpanContext().SpanID() {
+				t.Errorf("span %+v; want that of the reconcile, with its cause and a link", s)
+			}
+			got, failed := fmt.Sprint(s.Status(), s.Events()), i < 2
+			if (s.Status().Code == codes.Error) != failed || strings.Contains(got, "hunter22") || strings.Contains(got, "neither REDACTED nor REDACTED") != failed {
+				t.Errorf("span %d: %s", i, got)
+			}
+		}
 	})
-	k := key.Key{Namespace: "default", Name: "a"}
-	if _, err := reconcile(t.Context(), nil, k, nil); err != nil || within.IsValid() {
-		t.Fatalf("without a provider: %v, span %v; want neither", err, within)
-	}
-
-	spans := tracetest.NewSpanRecorder()
-	provider := sdk.NewTracerProvider(sdk.WithSpanProcessor(spans))
-	otel.SetTracerProvider(provider)
-	ctx, change := provider.Tracer("test").Start(t.Context(), "change")
-	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "7", Annotations: tracing.Annotate(ctx, nil)}}
-	change.End()
-	if _, err := reconcile(t.Context(), nil, k, object); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := reconcile(t.Context(), nil, key.Key{Namespace: "default", Name: "bad"}, nil); !errors.Is(err, fail) {
-		t.Fatal(err)
-	}
-	ended := spans.Ended()
-	if len(ended) != 3 {
-		t.Fatalf("%d spans; want 3", len(ended))
-	}
-	good, bad := ended[1], ended[2]
-	if good.Name() != "reconcile example" || len(good.Links()) != 1 || good.Links()[0].SpanContext.SpanID() != change.SpanContext().SpanID() {
-		t.Errorf("span %s with links %v; want one to %v", good.Name(), good.Links(), change.SpanContext())
-	}
-	if bad.Status().Code != codes.Error || bad.Status().Description != "no room" || bad.SpanContext().SpanID() != within.SpanID() {
-		t.Errorf("status %v of span %v; want the error, within %v", bad.Status(), bad.SpanContext(), within)
-	}
-}
-
-func TestReconcile_hidesValuesOfSecrets(t *testing.T) {
-	spans := tracetest.NewSpanRecorder()
-	otel.SetTracerProvider(sdk.NewTracerProvider(sdk.WithSpanProcessor(spans)))
-	server := harktest.Start(t)
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}, Data: map[string][]byte{"password": []byte("hunter22")}}
-	if err := server.Create(t.Context(), secret); err != nil {
-		t.Fatal(err)
-	}
-	client, err := kube.New(server.Config(), kube.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(t.Context())
-	controller := hark.New(client, hark.Options[corev1.Secret]{
-		Logger: slog.New(slog.DiscardHandler),
-		Reconcile: tracing.Reconcile("example", func(_ context.Context, _ *hark.Cache, _ key.Key, s *corev1.Secret) (hark.Result, error) {
-			defer stop()
-			old := string(s.Data["password"])
-			s.Data["password"] = []byte("a-new-one") // it may modify its object
-			return hark.Result{}, fmt.Errorf("cannot log in with %s nor %s", old, s.Data["password"])
-		}),
-	})
-	if err := controller.Run(ctx); err != nil {
-		t.Fatal(err)
-	}
-	ended := spans.Ended()[0]
-	if got := fmt.Sprint(ended.Status(), ended.Events()); strings.Contains(got, "hunter22") || !strings.Contains(got, "cannot log in with REDACTED nor REDACTED") {
-		t.Errorf("got %s", got)
-	}
 }
