@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,32 +29,40 @@ import (
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
 
 // world has a server and a dashboard. The field data.do of a ConfigMap controls its runs: see
 // reconcile.
 type world struct {
-	t      *testing.T
-	server *harktest.Server
-	board  *dash.Dashboard
-	let    chan struct{} // closing it ends the runs with data.do=wait
+	t        *testing.T
+	server   *harktest.Server
+	board    *dash.Dashboard
+	replicas *kube.ReplicasOptions
+	let      chan struct{} // closing it ends the runs with data.do=wait
 }
 
 func newWorld(t *testing.T, o dash.Options, objects ...harktest.Object) *world {
 	t.Helper()
 	w := &world{t: t, server: harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true}), board: dash.New(o), let: make(chan struct{})}
-	objects = append([]harktest.Object{&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}}, objects...)
-	for _, o := range objects {
-		if err := w.server.Create(t.Context(), o); err != nil {
-			t.Fatal(err)
-		}
-	}
+	w.create(shop())
+	w.create(objects...)
 	return w
 }
 
+func shop() *corev1.Namespace { return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}} }
+
+func (w *world) create(objects ...harktest.Object) {
+	for _, o := range objects {
+		if err := w.server.Create(w.t.Context(), o); err != nil {
+			w.t.Fatal(err)
+		}
+	}
+}
+
 // run runs a controller until the test ends.
-func run[T any](w *world, o hark.Options[T]) {
+func run[T any](w *world, o hark.Options[T]) (end func()) {
 	w.t.Helper()
 	config := w.server.Config()
 	config.UserAgent = "tester/1.0"
@@ -62,15 +71,23 @@ func run[T any](w *world, o hark.Options[T]) {
 		w.t.Fatal(err)
 	}
 	w.t.Cleanup(client.CloseIdle)
-	o.Dash, o.Logger, o.Backoff = w.board, slog.New(slog.DiscardHandler), workqueue.Backoff{Base: time.Minute, Max: time.Minute}
+	o.Observers, o.Logger, o.Backoff = []observe.Observer{w.board}, slog.New(slog.DiscardHandler), workqueue.Backoff{Base: time.Minute, Max: time.Minute}
+	if w.replicas != nil {
+		w.replicas.Logger = o.Logger
+		if o.Replicas, err = kube.NewReplicas(client, *w.replicas); err != nil {
+			w.t.Fatal(err)
+		}
+	}
 	c := hark.New(client, o)
 	ctx, stop := context.WithCancel(w.t.Context())
 	done := make(chan error, 1)
 	go func() { done <- c.Run(ctx) }()
-	w.t.Cleanup(func() {
+	end = sync.OnceFunc(func() {
 		stop()
 		<-done
 	})
+	w.t.Cleanup(end)
+	return end
 }
 
 // settings returns the options of a controller of ConfigMaps.
@@ -378,7 +395,7 @@ func TestDashboard_explainsInvalidRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("a", ""))
 		o := w.settings()
-		o.Namespace = "shop"
+		o.Namespaces = []string{"shop"}
 		run(w, o)
 		settle(time.Second)
 		for path, want := range map[string]string{
@@ -558,6 +575,10 @@ func TestDashboard_findsTheKeyThatRunsInALoop(t *testing.T) {
 			return hark.Result{}, err
 		}
 		run(w, o)
+		settle(39 * time.Second)
+		if l := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Loop; l == nil || l.Runs < 28 || l.Runs > 32 {
+			t.Errorf("a young loop: %+v; want 30 runs a minute", l)
+		}
 		settle(5 * time.Minute)
 		state := get[dashapi.Status](w, "/api/state")
 		if len(state.Attention) != 1 || state.Attention[0].Key != "settings/shop/a" || state.Attention[0].Field != "data.seen" ||
@@ -621,7 +642,7 @@ func TestDashboard_hidesValuesOfSecretsThatAreRead(t *testing.T) {
 		o := w.settings()
 		o.Watches = []hark.Watch{hark.Watches[corev1.Secret](nil)}
 		o.Reconcile = func(_ context.Context, c *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			login := hark.Get[corev1.Secret](c, key.Key{Namespace: k.Namespace, Name: "login"})
+			login, _ := hark.Get[corev1.Secret](c, key.Key{Namespace: k.Namespace, Name: "login"})
 			return hark.Result{}, hark.Permanent(errors.New("login with " + string(login.Data["password"]) + " failed"))
 		}
 		run(w, o)
@@ -681,7 +702,7 @@ func TestDashboard_showsChangesThatAFilterDropped(t *testing.T) {
 			settle(time.Second)
 		}
 		k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a")
-		if k.Dropped == nil || k.Dropped.By != "Options.Filter" || k.Dropped.Count != 3 || len(k.Runs) != 1 {
+		if k.Dropped == nil || k.Dropped.Count != 3 || len(k.Runs) != 1 {
 			t.Errorf("dropped %+v, runs %+v; want 3 dropped changes and one run", k.Dropped, k.Runs)
 		}
 	})
@@ -730,6 +751,62 @@ func TestDashboard_findsAControllerThatHangs(t *testing.T) {
 		c := get[dashapi.Status](w, "/api/state").Controllers[0]
 		if c.Keys.Running != 2 || c.Keys.Queued != 1 || c.State != "behind" {
 			t.Errorf("%+v; want behind, with 2 running keys and one queued", c)
+		}
+	})
+}
+
+func TestDashboard_countsDifferentPanicsAndHidesTheirSecrets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, dash.Options{}, configMap("a", ""), configMap("b", ""), &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "login"}, Data: map[string][]byte{"password": []byte("hunter22")},
+		})
+		o := w.settings()
+		o.Watches = []hark.Watch{hark.Watches[corev1.Secret](nil)}
+		o.Reconcile = func(_ context.Context, c *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			login, _ := hark.Get[corev1.Secret](c, key.Key{Namespace: "shop", Name: "login"})
+			panic(k.Name + " rejects " + string(login.Data["password"]))
+		}
+		run(w, o)
+		settle(time.Second)
+		for _, path := range []string{"/api/keys/settings/shop/a", "/api/keys", "/api/state"} {
+			if body := w.request(http.MethodGet, path, "").Body.String(); strings.Contains(body, "hunter22") || !strings.Contains(body, "rejects REDACTED") {
+				t.Errorf("%s: %s; want the panic without the password", path, body)
+			}
+		}
+		if a := get[dashapi.Status](w, "/api/state").Attention; len(a) != 1 || a[0].Code != "panic" || a[0].Different != 2 {
+			t.Errorf("attention %+v; want 2 different panics", a)
+		}
+	})
+}
+
+func TestDashboard_namesEachNamespace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, dash.Options{})
+		o := w.settings()
+		o.Namespaces = []string{"a", "b", "c"}
+		run(w, o)
+		settle(time.Second)
+		s := get[dashapi.Status](w, "/api/state")
+		for i, name := range o.Namespaces {
+			if want := "configmaps (namespace " + name + ")"; s.Informers[i].ID != want || s.Controllers[0].Handlers[i].Informer != want {
+				t.Errorf("%+v; want %s", s, want)
+			}
+		}
+	})
+}
+
+func TestDashboard_tellsLeavingTheSelectionFromDeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := configMap("a", "")
+		w := newWorld(t, dash.Options{}, m)
+		o := w.settings()
+		o.LabelSelector = "!ignored"
+		run(w, o)
+		settle(time.Second)
+		w.patch(m, "alice", `{"metadata":{"labels":{"ignored":"yes"}}}`)
+		settle(time.Second)
+		if r := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Runs[0]; r.Absence != "unselected" || r.Causes[0].Event != "unselected" {
+			t.Errorf("%+v; want unselected", r)
 		}
 	})
 }

@@ -12,12 +12,13 @@ import (
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
 // many is a controller with many keys. Every tenth is parked, and every third is queued.
 type many struct {
-	keys    []KeyStatus
+	keys    []observe.KeyStatus
 	objects []key.Key
 }
 
@@ -27,23 +28,22 @@ func newMany(n int) *many {
 	for i := range n {
 		k := key.Key{Namespace: fmt.Sprintf("ns-%d", i%10), Name: fmt.Sprintf("object-%d", i*7919%n)}
 		m.objects = append(m.objects, k)
-		switch s := (KeyStatus{Key: k, Since: start.Add(time.Duration(i*31%97) * time.Second), Tries: i % 7}); {
+		switch s := (observe.KeyStatus{Key: k, Since: start.Add(time.Duration(i*31%97) * time.Second), Tries: i % 7}); {
 		case i%10 == 0:
-			s.State, s.Error = Parked, "broken"
+			s.State, s.Error = observe.Parked, "broken"
 			m.keys = append(m.keys, s)
 		case i%3 == 0:
-			s.State = Queued
+			s.State = observe.Queued
 			m.keys = append(m.keys, s)
 		}
 	}
 	return m
 }
 
-func (m *many) Status() ControllerStatus {
-	return ControllerStatus{Started: true, Kind: kube.Kind{GVK: schema.GroupVersionKind{Kind: "Widget"}}}
+func (m *many) Status() observe.Status {
+	return observe.Status{Name: "many", Synced: true, Kind: kube.Kind{GVK: schema.GroupVersionKind{Kind: "Widget"}}}
 }
-func (m *many) Informers() []InformerStatus { return nil }
-func (m *many) Keys() []KeyStatus           { return slices.Clone(m.keys) }
+func (m *many) Keys() []observe.KeyStatus { return slices.Clone(m.keys) }
 func (m *many) Objects(yield func(key.Key) bool) {
 	for _, k := range m.objects {
 		if !yield(k) {
@@ -52,10 +52,10 @@ func (m *many) Objects(yield func(key.Key) bool) {
 	}
 }
 func (m *many) Object(key.Key) (*watch.Object, bool) { return nil, false }
-func (m *many) Requeue(key.Key)                      {}
+func (m *many) Requeue(key.Key) error                { return nil }
 
-// list returns the keys for the parameters of a request.
-func list(t *testing.T, d *Dashboard, parameters string) dashapi.KeyList {
+// listKeys returns the keys for the parameters of a request.
+func listKeys(t *testing.T, d *Dashboard, parameters string) dashapi.KeyList {
 	t.Helper()
 	values, err := url.ParseQuery(parameters)
 	if err != nil {
@@ -70,18 +70,18 @@ func list(t *testing.T, d *Dashboard, parameters string) dashapi.KeyList {
 
 func TestKeys_pagesHaveEachKeyOnceAndInOrder(t *testing.T) {
 	d := New(Options{})
-	d.Add("a", newMany(500))
-	d.Add("b", newMany(300))
+	d.add("a", newMany(500))
+	d.add("b", newMany(300))
 	for _, sort := range allSorts {
 		for _, desc := range []string{"", "1"} {
-			whole := list(t, d, "limit=500&sort="+sort+"&desc="+desc)
-			rest := list(t, d, "limit=500&sort="+sort+"&desc="+desc+"&after="+whole.Next)
+			whole := listKeys(t, d, "limit=500&sort="+sort+"&desc="+desc)
+			rest := listKeys(t, d, "limit=500&sort="+sort+"&desc="+desc+"&after="+whole.Next)
 			var want, got []string
 			for _, k := range append(whole.Keys, rest.Keys...) {
 				want = append(want, k.ID)
 			}
 			for after := ""; ; {
-				page := list(t, d, "limit=37&sort="+sort+"&desc="+desc+"&after="+after)
+				page := listKeys(t, d, "limit=37&sort="+sort+"&desc="+desc+"&after="+after)
 				for _, k := range page.Keys {
 					got = append(got, k.ID)
 				}
@@ -99,15 +99,15 @@ func TestKeys_pagesHaveEachKeyOnceAndInOrder(t *testing.T) {
 
 func TestKeys_countsMatchTheFilteredLists(t *testing.T) {
 	d := New(Options{})
-	d.Add("a", newMany(1000))
+	d.add("a", newMany(1000))
 	filters := "&namespace=ns-0&q=OBJECT-1&kind=Widget&controller=a"
-	all := list(t, d, filters)
-	for state, count := range map[string]int{Parked: all.Counts.Parked, Queued: all.Counts.Queued, done: all.Counts.Done} {
-		if page := list(t, d, "state="+state+filters); page.Matched != count || page.Counts != all.Counts || page.Total != 1000 {
+	all := listKeys(t, d, filters)
+	for state, count := range map[string]int{parked: all.Counts.Parked, queued: all.Counts.Queued, done: all.Counts.Done} {
+		if page := listKeys(t, d, "state="+state+filters); page.Matched != count || page.Counts != all.Counts || page.Total != 1000 {
 			t.Errorf("state %s: %d match, counts %+v; want %d matches", state, page.Matched, page.Counts, count)
 		}
 	}
-	if all.Matched == 0 || list(t, d, "q=broken").Matched != 100 || list(t, d, "controller=b").Matched != 0 {
+	if all.Matched == 0 || listKeys(t, d, "q=broken").Matched != 100 || listKeys(t, d, "controller=b").Matched != 0 {
 		t.Errorf("%d match; want some, 100 for q=broken and none for controller=b", all.Matched)
 	}
 }
@@ -117,7 +117,7 @@ func TestKeys_allocatesLittleForIdleKeys(t *testing.T) {
 	d := New(Options{})
 	m := newMany(100_000)
 	m.keys = m.keys[:100]
-	d.Add("a", m)
+	d.add("a", m)
 	q, _ := parseQuery(url.Values{})
 	if allocations := testing.AllocsPerRun(3, func() { d.keys(q) }); allocations > 5000 {
 		t.Errorf("%.0f allocations for a page of 100,000 keys; want at most 5,000", allocations)
@@ -132,7 +132,7 @@ func BenchmarkKeys(b *testing.B) {
 			if !waiting {
 				m.keys = m.keys[:100]
 			}
-			r := d.Add("a", m)
+			r := d.add("a", m)
 			q, _ := parseQuery(url.Values{"q": {"object-99"}})
 			for b.Loop() {
 				r.renew()

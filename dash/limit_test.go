@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark/dash"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -23,13 +24,12 @@ type largeObjects struct {
 	open  chan struct{}
 }
 
-func (*largeObjects) Status() dash.ControllerStatus {
-	return dash.ControllerStatus{Kind: kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap")}}
+func (*largeObjects) Status() observe.Status {
+	return observe.Status{Name: "large", Synced: true, Kind: kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap")}}
 }
-func (*largeObjects) Informers() []dash.InformerStatus { return nil }
-func (*largeObjects) Keys() []dash.KeyStatus           { return nil }
-func (*largeObjects) Objects(func(key.Key) bool)       {}
-func (*largeObjects) Requeue(key.Key)                  {}
+func (*largeObjects) Keys() []observe.KeyStatus  { return nil }
+func (*largeObjects) Objects(func(key.Key) bool) {}
+func (*largeObjects) Requeue(key.Key) error      { return nil }
 func (c *largeObjects) Object(k key.Key) (*watch.Object, bool) {
 	c.reads.Add(1)
 	<-c.open
@@ -40,7 +40,7 @@ func (c *largeObjects) Object(k key.Key) (*watch.Object, bool) {
 func TestDashboard_limitsParallelRequestsAndTheirSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		board, c := dash.New(dash.Options{}), &largeObjects{open: make(chan struct{})}
-		board.Add("large", c)
+		board.Attach(c)
 		var requests sync.WaitGroup
 		for range 10 {
 			requests.Go(func() {

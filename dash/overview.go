@@ -54,16 +54,14 @@ func identity(s *dashapi.Informer) string { return s.Resource + " " + s.Version 
 func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids map[string]string) {
 	controllers, informers := d.all()
 	list, ids = []dashapi.Informer{}, map[string]string{}
-	taken := map[string]bool{}
+	ofResource := map[string]int{}
 	add := func(s dashapi.Informer, samples []sample) {
 		identity := identity(&s)
 		if ids[identity] != "" {
 			return
 		}
-		if taken[s.ID] {
-			s.ID += " (" + s.Scope + ")"
-		}
-		ids[identity], taken[s.ID] = s.ID, true
+		ids[identity] = s.ID
+		ofResource[s.Resource]++
 		if before, ok := recent(samples, now); ok {
 			s.EventsPerSecond = rate(s.Counts.Events, before.events[identity], now.Sub(before.time))
 		}
@@ -79,6 +77,12 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 		s := informerOf(l.status())
 		s.Handlers = []dashapi.Handler{} // these handlers belong to no controller
 		add(s, l.samples.all())
+	}
+	for i := range list {
+		if s := &list[i]; ofResource[s.Resource] > 1 {
+			s.ID += " (" + s.Scope + ")"
+			ids[identity(s)] = s.ID
+		}
 	}
 	return list, ids
 }

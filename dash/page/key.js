@@ -11,7 +11,7 @@ export function keyView(k, mayRequeue) {
   return html`${crumbs(controller)}
     <div class="row"><h1 tabindex="-1">${title(k.id)}</h1><span class="soft">${k.kind}</span>${!deleted && word(k.state)}
       <span class="push row"><button data-do="copy">${t('copyLink')}</button>
-        ${mayRequeue && !deleted && !/^(queued|running)$/.test(k.state) && html`<button class="main" data-do="requeueOne" data-id="${k.id}"
+        ${mayRequeue && !deleted && !/^(queued|running|elsewhere|abandoned)$/.test(k.state) && html`<button class="main" data-do="requeueOne" data-id="${k.id}"
           data-state="${k.state}">${t('requeue')}</button>`}</span></div>
     <div class="answer ${edge}-edge"><p><b>${answer(k, controller, mayRequeue)}</b></p>${k.error && html`<code>${k.error}</code>`}
       ${k.stale?.map(s => html`<p class="soft">${t('stale', { informer: html`<a href="${link('informers')}">${s.informer}</a>`, age: age(s.since, k) })}</p>`)}</div>
@@ -36,15 +36,17 @@ function answer(k, controller, mayRequeue) {
   const values = { age: age(k.since, k), due: k.next && until(k.next, k), n: k.tries, byHand: mayRequeue && t('orByHand') };
   if (k.loop) return t('isLoop', { n: k.loop.runs, field: html`<code>${k.loop.field}</code>` });
   switch (k.state) {
-    case 'done': return t(!k.object ? 'isDeleted' : k.since ? 'isDone' : 'isLongDone', values);
+    case 'done': return t(!k.object ? { deleted: 'isDeleted', unselected: 'isUnselected' }[k.runs[0]?.absence] || 'isAbsent' : k.since ? 'isDone' : 'isLongDone', values);
     case 'running': return t(k.tries ? 'isRunningAgain' : 'isRunning', values);
     case 'queued':
       if (k.waitsFor) return t('isBlocked', { controller, informer: html`<a href="${link('informers')}">${k.waitsFor.join(', ')}</a>` });
       return t(k.ahead ? 'isQueuedBehind' : 'isQueued', { ...values, n: k.ahead });
     case 'retrying': return t('isRetrying', values);
+    case 'elsewhere': return t(k.holder ? 'isElsewhere' : 'isVacant', k);
+    case 'abandoned': return t('isAbandoned');
     case 'parked': return t('isParked', values);
     case 'scheduled': return t('isScheduled', values);
-    case 'skipped': return k.dropped?.by ? t('isDropped', { n: k.dropped.count, filter: html`<code>${k.dropped.by}</code>` }) : t('isSkipped');
+    case 'skipped': return k.dropped ? t('isDropped', { n: k.dropped.count }) : t('isSkipped');
     default: return name(k.state);
   }
 }
@@ -63,11 +65,12 @@ function steps(k) {
     if (k.state === 'running') Object.assign(last, { icon: 'running', title: t('running'), detail: lasting });
     if (k.state === 'queued') Object.assign(last, { icon: 'queued', title: t('queued'), detail: lasting });
     if (k.waitsFor) done.push({ icon: 'not-started', title: t('not-started'), detail: t('waitsFor', { informer: k.waitsFor.join(', ') }) });
-    if (k.state === 'skipped') done.push({ icon: 'skipped', title: t('dropped'), detail: k.dropped?.by });
+    if (k.state === 'skipped') done.push({ icon: 'skipped', title: t('dropped') });
     return [...done, ...toCome([...way.slice(reached.length), 'succeeded'])];
   }
 
   if (k.tries) done.push({ icon: 'failed', title: t('failed'), detail: t('times', { n: k.tries }) });
+  else if (k.error) done.push({ icon: 'failed', title: t('failed') });
   else done.push({ icon: 'done', title: t('succeeded'), detail: after(times.ended) });
   if (k.state === 'running' || k.state === 'queued') done.push({ icon: k.state, title: name(k.state), detail: lasting });
   if (k.next) done.push({ icon: k.state, title: t('nextRun'), detail: t('in', { due: until(k.next, k) }) });

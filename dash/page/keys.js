@@ -5,7 +5,7 @@ import { number, t } from './text.js';
 import { age, because, cell, cut, icon, keyLink, link, name, span, title, until, word } from './parts.js';
 
 export const pageSize = 50;
-const states = ['running', 'queued', 'retrying', 'parked', 'scheduled', 'done', 'skipped'];
+const states = ['running', 'queued', 'retrying', 'parked', 'scheduled', 'done', 'skipped', 'elsewhere'];
 
 export const picked = new Map(); // the states of keys whose boxes are checked, by id
 
@@ -68,7 +68,7 @@ function table(rows, data, filters, mayRequeue) {
       <td class="c-state">${k.left ? html`<span class="soft">${t('left')}</span>` : word(k.state)}</td>
       ${cell('age', !k.left && k.since && age(k.since, data))}
       <td class="c-key name cut">${keyLink(k.id)}</td><td class="c-kind soft">${k.kind}</td>
-      <td class="wide">${k.error ? cut(k.error) : html`<span class="soft cut">${because(k.cause)}</span>`}</td>
+      <td class="wide">${k.error ? cut(k.error) : html`<span class="soft cut">${k.holder ? t('heldBy', k) : because(k.cause)}</span>`}</td>
       ${cell('tries', k.tries || '')}${cell('duration', k.duration && span(k.duration))}${cell('next', k.next && until(k.next, data))}</tr>`)}</tbody></table>`;
 }
 

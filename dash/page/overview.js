@@ -5,8 +5,9 @@ import { number, t } from './text.js';
 import { age, because, cell, clock, cut, icon, keyLink, link, name, outcome, rate, span, title, tone, word } from './parts.js';
 
 export function overview(state, mayRequeue) {
+  const others = [...new Set(state.controllers.flatMap(c => c.others || []))];
   return html`<h1 class="hidden" tabindex="-1">${t('overview')}</h1>
-    <section>${attention(state, mayRequeue)}</section>
+    <section>${attention(state, mayRequeue)}${others.length > 0 && html`<p class="soft">${t('othersWork', { others: list(others), o: others.length })}</p>`}</section>
     <section><h2>${t(state.controllers.length ? 'flow' : 'informers')}</h2>${flow(state)}</section>
     ${state.controllers.length > 0 && html`<section><h2>${t('lastRuns')}</h2>
       ${state.runs?.length ? lastRuns(state) : html`<p class="soft">${t('noRuns')}</p>`}</section>`}`;
@@ -20,7 +21,7 @@ function attention(state, mayRequeue) {
   return html`<h2>${t('attention')} <span class="soft">${alerts.length}</span></h2>
     <ul class="alerts">${alerts.map(alert => {
       const { heading, why, to } = explain(alert, state);
-      return html`<li data-key="${alert.code} ${alert.informer || alert.key || alert.controllers}">
+      return html`<li data-key="${alert.code} ${alert.reason} ${alert.informer || alert.key || alert.controllers}">
         <span class="${tone(alert.code)}">${icon(alert.code)}</span>
         <a href="${to}">${heading}</a>
         <span class="soft why">${why}</span>
@@ -32,8 +33,10 @@ function attention(state, mayRequeue) {
 function calm(state) {
   const listing = state.informers?.length && state.informers.every(i => i.state === 'listing');
   if (listing) return html`<p class="calm">${icon('listing')} ${t('starting')}</p>`;
+  const shares = state.controllers.some(c => c.others);
+  if (shares && state.controllers.every(c => c.state === 'standby')) return html`<p class="calm">${icon('standby')} ${t('standsBy')}</p>`;
   const last = state.controllers.map(c => c.lastHandled || '').sort().at(-1);
-  return html`<p class="calm">${icon('done')} ${t('allWell')}${t('space')}${last && t('lastChange', { age: age(last, state) })}</p>`;
+  return html`<p class="calm">${icon('done')} ${t(shares ? 'wellHere' : 'allWell')}${t('space')}${last && t('lastChange', { age: age(last, state) })}</p>`;
 }
 
 // explain returns the heading of an alert, its consequence or cause, and where to read more.
@@ -44,7 +47,8 @@ function explain(alert, state) {
     informer: alert.informer, state: html`<span class="lower">${name(alert.code)}</span>`, n: alert.keys || alert.runs,
     controllers: list(names), c: names.length, time: alert.since && clock(alert.since),
   };
-  const error = alert.error && cut(alert.same > 1 ? `${alert.same} × ${alert.error}` : alert.error);
+  const sample = alert.same > 1 ? `${alert.same} × ${alert.error}` : alert.error;
+  const error = alert.different > 1 ? html`<span class="cut" title="${sample}">${t('differentErrors', { n: alert.different, error: sample })}</span>` : sample && cut(sample);
   switch (alert.code) {
     case 'parked':
     case 'retrying':
@@ -60,8 +64,10 @@ function explain(alert, state) {
       });
       return { heading: t('fallsBehind', values), why, to: link('keys', { state: 'queued', controller: names[0] }) };
     }
-    case 'not-started':
-      return { heading: t('blocks', values), why: error, to: link('informers') };
+    case 'no-worker': {
+      const n = alert.leases.length, all = some[0].leases.length;
+      return { heading: t(n < all ? 'nobodyWorksOn' : 'nobodyWorks', { ...values, n, all }), why: error, to: link('keys', { state: 'elsewhere', controller: names[0] }) };
+    }
     case 'overrun':
       return { heading: t('overrun', values), why: t('overrunWhy', values), to: link('informers') };
     default: { // an informer that receives nothing
@@ -120,9 +126,10 @@ function controller(c, state) {
   return html`<div class="controller ${tone(verdict)}-edge" data-key="${c.name}" data-controller="${c.name}">
     <div class="row"><h4>${c.name}</h4>
       <span class="soft">${c.kind !== c.name && (c.objectKind || c.kind)} <span class="from">${t('from', { informers: list(c.handlers.map(h => h.informer)) })}</span></span>
-      ${['retrying', 'parked', 'scheduled'].map(state => c.keys[state] > 0 && html`<a href="${keys(state)}">
+      ${['retrying', 'parked', 'scheduled', 'elsewhere'].map(state => c.keys[state] > 0 && html`<a href="${keys(state)}">
         ${word(state, html`${number(c.keys[state])} <span class="lower">${name(state)}</span>`)}</a>`)}
-      <span class="push">${word(verdict, waits ? t('waitsFor', { informer: list(c.waitsFor) }) : name(c.state))}</span></div>
+      <span class="push">${word(verdict, waits ? t('waitsFor', { informer: list(c.waitsFor) })
+        : c.state === 'standby' ? t('standbyFor', { others: list(c.others), o: c.others.length }) : name(c.state))}</span></div>
     <dl class="gauges">
       ${gauge('depth', html`<a href="${keys('queued')}">${number(queued)}</a> ${spark(c.history?.depth, t('depth'))}`)}
       ${gauge('oldest', c.oldestQueued ? age(c.oldestQueued, state) : '–')}

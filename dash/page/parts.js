@@ -53,6 +53,8 @@ const shapes = {
   forbidden: `${circle}M5 8h6`,
   silent: 'M1.5 8h3M11.5 8h3M6 6l4 4M10 6l-4 4',
   idle: dot,
+  standby: 'M5.5 4v8M10.5 4v8',
+  elsewhere: 'M2.5 8h10M9 4.5L12.5 8 9 11.5',
   'keeping-up': check,
   behind: 'M2.5 12l4-3.5 2.5 2L13.5 4M13.5 8V4h-4',
   'not-started': `${circle}M5 8h6`,
@@ -65,6 +67,7 @@ const solid = new Set(['running', 'parked', 'live']);
 
 // tones of what is not well. Red: somebody has to act. Amber: it may heal by itself.
 const tones = {
+  'no-worker': 'bad', abandoned: 'bad',
   parked: 'bad', failed: 'bad', forbidden: 'bad', unauthorized: 'bad', missing: 'bad', silent: 'bad', unreachable: 'bad',
   panic: 'bad', 'not-started': 'bad', retrying: 'warn', throttled: 'warn', loop: 'warn', behind: 'warn', overrun: 'warn',
 };
@@ -79,7 +82,7 @@ export const name = state => has(state) ? t(state) : state;
 
 // outcome is the result of a run in a word.
 export const outcome = run => !run.error ? word('done', t('succeeded'))
-  : run.try ? word('failed', t('failedTry', { n: run.try })) : word('failed');
+  : run.outcome === 'interrupted' ? word('stopped', t('interrupted')) : run.try ? word('failed', t('failedTry', { n: run.try })) : word('failed');
 
 // split returns the parts of a key's id, CONTROLLER/NAMESPACE/NAME. The controller's name may have slashes.
 export function split(id) {
@@ -125,7 +128,7 @@ export function because(cause) {
 
 // change says what happened to an object, and who changed it if that is known.
 export function change({ event, kind, name, by }) {
-  const text = event === 'added' ? 'created' : event === 'deleted' ? 'deleted' : by ? 'changedBy' : 'changed';
+  const text = event === 'added' ? 'created' : event === 'deleted' || event === 'unselected' ? event : by ? 'changedBy' : 'changed';
   return t(text, { object: html`${kind} <b>${name}</b>`, who: html`<b>${by}</b>` });
 }
 

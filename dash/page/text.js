@@ -31,6 +31,11 @@ const texts = {
   scheduled: ['Scheduled', '已安排'],
   done: ['Done', '已完成'],
   skipped: ['Not queued', '未入队'],
+  elsewhere: ['Not handled here', '非本进程处理'],
+  abandoned: ['Given up', '已放弃'],
+  standby: ['Standing by', '待命中'],
+  standbyFor: ['Standing by: {others} {o:works|work}', '待命中：{others} 在工作'],
+  'no-worker': ['Not working', '未在工作'],
   watching: ['Watching', '监听中'],
   listing: ['Listing', '正在列出'],
   stopped: ['Stopped', '已停止'],
@@ -49,6 +54,14 @@ const texts = {
   // What needs attention
   attention: ['Needs attention', '需要处理'],
   allWell: ['Nothing needs attention.', '一切正常，没有需要处理的问题。'],
+  othersWork: [
+    'This page does not show the runs and failures of {others}. Look at {o:its dashboard|their dashboards}.',
+    '本页不显示 {others} 的运行和失败情况，请查看对方的仪表盘。'],
+  standsBy: ['This process is standing by.', '本进程正在待命。'],
+  wellHere: ['The keys of this process have no problems.', '本进程负责的 key 没有问题。'],
+  nobodyWorks: ['{controllers}: no process is known to work', '{controllers}：未发现正在工作的进程'],
+  nobodyWorksOn: ['{controllers}: no process is known to work on {n} of {all} shards', '{controllers}：{all} 个分片中有 {n} 个未发现工作进程'],
+  differentErrors: ['{n} different errors, such as {error}', '{n} 种不同的错误，例如 {error}'],
   lastChange: ['The last change was handled {age} ago.', '最近一次变化已在 {age} 前处理完。'],
   starting: ['The informers are listing their objects.', 'Informer 正在列出对象。'],
   informerIs: ['{informer}: {state}', '{informer}：{state}'],
@@ -69,8 +82,8 @@ const texts = {
   'panic.many': ['{n} {n:key panics|keys panic} when {n:it runs|they run}', '{n} 个 key 运行时发生 panic'],
   loops: ['{key} runs in a loop', '{key} 在循环运行'],
   loopsWhy: [
-    '{n} runs in the last minute: each changes {field}, which leads to the next',
-    '最近一分钟运行了 {n} 次：每次都修改 {field}，又触发下一次'],
+    '{n} {n:run|runs} a minute: each changes {field}, which leads to the next',
+    '每分钟运行 {n} 次：每次都修改 {field}，又触发下一次'],
 
   // From the API server to the workers
   flow: ['From the API server to the workers', '从 API server 到 worker'],
@@ -110,6 +123,10 @@ const texts = {
   changed: ['{object} changed', '{object} 有变化'],
   created: ['{object} created', '{object} 已创建'],
   deleted: ['{object} deleted', '{object} 已删除'],
+  unselected: ['{object} no longer matches the selectors', '{object} 不再匹配选择器'],
+  interrupted: ['Interrupted', '被中断'],
+  takeover: ['This process took over', '本进程接手'],
+  overflow: ['A change could not be mapped, so all keys run', '有变化无法映射到 key，因此全部运行'],
   merged: ['{n} changes as one', '{n} 次变化合并处理'],
   initial: ['Existed when the controller started', '控制器启动时已存在'],
   relist: ['Found by a new list', '重新列出时发现'],
@@ -148,6 +165,12 @@ const texts = {
   // One key
   isDone: ['Reconciled {age} ago, with its newest version.', '{age} 前已按最新版本调谐。'],
   isDeleted: ['The object was deleted. The last run was {age} ago.', '对象已删除，上次运行在 {age} 前。'],
+  isUnselected: ['The object no longer matches the selectors. The last run was {age} ago.', '对象不再匹配选择器，上次运行在 {age} 前。'],
+  isAbsent: ['The cache has no such object. The last run was {age} ago.', '缓存中没有该对象，上次运行在 {age} 前。'],
+  isAbandoned: ['Not reconciled: the last run failed, and this process does not try again.', '尚未调谐：上次运行失败，本进程不再重试。'],
+  isElsewhere: ['{holder} holds the Lease of this key. Its dashboard shows the result.', '该 key 的 Lease 由 {holder} 持有，结果请看它的仪表盘。'],
+  isVacant: ['No process is known to work on this key. The overview says why.', '未发现处理该 key 的进程，原因见概览。'],
+  heldBy: ['Held by {holder}', '由 {holder} 负责'],
   isLongDone: ['Reconciled. Its last run is too long ago to be remembered.', '已调谐。上次运行距今太久，没有保留记录。'],
   isRunning: ['Being reconciled now, for {age}.', '正在调谐，已运行 {age}。'],
   isRunningAgain: [
@@ -170,11 +193,11 @@ const texts = {
   isScheduled: ['Reconciled. Its last run asked for another one, in {due}.', '已调谐。上次运行要求 {due} 后再运行一次。'],
   isSkipped: ['Never queued: no change of it led to a run.', '从未入队：它的变化都没有触发运行。'],
   isDropped: [
-    'Never queued: the filter {filter} dropped {n:its only change|all of its {n} changes}.',
-    '从未入队：它的 {n} 次变化都被过滤条件 {filter} 丢弃。'],
+    'Never queued: a filter dropped {n:its only change|all of its {n} changes}.',
+    '从未入队：它的 {n} 次变化都被过滤条件丢弃。'],
   isLoop: [
-    'Runs in a loop: {n} times in the last minute. Each run changes {field}, which leads to the next.',
-    '在循环运行：最近一分钟运行了 {n} 次。每次都修改 {field}，又触发下一次。'],
+    'Runs in a loop: {n} {n:time|times} a minute. Each run changes {field}, which leads to the next.',
+    '在循环运行：每分钟运行 {n} 次。每次都修改 {field}，又触发下一次。'],
   stale: ['Changes of {informer} have not been seen for {age}: this may be out of date.', '已有 {age} 收不到 {informer} 的变化，以上内容可能已过时。'],
   notSynced: ['{key} is not known yet: its informer is still listing.', '暂时查不到 {key}：informer 还在列出对象。'],
   notWatched: ['{key} is not among the objects that this program watches.', '本程序没有监听 {key}。'],
@@ -196,7 +219,7 @@ const texts = {
   newestFirst: ['newest first', '最新的在前'],
   object: ['Object', '对象'],
   asStored: ['as stored, version {version}', '本地缓存，版本 {version}'],
-  noObject: ['It does not exist any more.', '对象已不存在。'],
+  noObject: ['It is not in the cache.', '缓存中没有该对象。'],
   redacted: [
     'Values of Secrets are never shown. The code behind REDACTED/ differs when the value does.',
     'Secret 的值从不显示。REDACTED/ 后的代码随值变化。'],

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -275,16 +276,9 @@ func (s *session) overview(st *dashapi.Status, failing []dashapi.Key) []string {
 		head = append(head, s.say(text.DashServer, "version", st.Server))
 	}
 	lines := []string{strings.Join(append(head, st.Time.Local().Format(clock)), "  "), ""}
-	if len(st.Attention) == 0 {
-		lines = append(lines, s.say(text.DashAllWell))
-	}
-	var rows [][]string
-	for _, a := range st.Attention {
-		rows = append(rows, []string{"! " + s.attention(&a), age(a.Since, st.Time), oneLine(a.Error)})
-	}
-	lines = append(append(lines, columns(rows)...), "")
+	lines = append(append(lines, s.verdict(st)...), "")
 
-	rows = [][]string{s.heads(text.HeadController, text.HeadState, text.HeadQueued, text.HeadOldest, text.HeadRunning, text.HeadRetrying,
+	rows := [][]string{s.heads(text.HeadController, text.HeadState, text.HeadQueued, text.HeadOldest, text.HeadRunning, text.HeadRetrying,
 		text.HeadParked, text.HeadScheduled, text.HeadRuns, text.HeadHandled)}
 	for _, c := range st.Controllers {
 		rows = append(rows, []string{
@@ -317,6 +311,37 @@ func (s *session) overview(st *dashapi.Status, failing []dashapi.Key) []string {
 	return append(append(lines, ""), columns(rows)...)
 }
 
+// verdict says what needs attention, and which other processes work.
+func (s *session) verdict(st *dashapi.Status) []string {
+	var rows [][]string
+	for _, a := range st.Attention {
+		reason := oneLine(a.Error)
+		if a.Different > 1 {
+			reason = s.say(text.DashDifferent, "count", fmt.Sprint(a.Different), "error", reason)
+		}
+		rows = append(rows, []string{"! " + s.attention(&a), age(a.Since, st.Time), reason})
+	}
+	var others []string
+	calm := text.DashStandsBy
+	for _, c := range st.Controllers {
+		if others = append(others, c.Others...); c.State != "standby" {
+			calm = text.DashWellHere
+		}
+	}
+	if len(others) == 0 {
+		calm = text.DashAllWell
+	}
+	lines := columns(rows)
+	if len(lines) == 0 {
+		lines = append(lines, s.say(calm))
+	}
+	if len(others) > 0 {
+		slices.Sort(others)
+		lines = append(lines, s.say(text.DashOthersWork, "others", strings.Join(slices.Compact(others), ", ")))
+	}
+	return lines
+}
+
 func (s *session) heads(heads ...text.Message) []string {
 	var row []string
 	for _, m := range heads {
@@ -337,7 +362,7 @@ func (s *session) stateWord(code string) string {
 // states of informers.
 var problems = map[string]text.Message{
 	"parked": text.AttentionParked, "retrying": text.AttentionRetrying, "panic": text.AttentionPanic,
-	"behind": text.AttentionBehind, "overrun": text.AttentionOverrun, "loop": text.AttentionLoop,
+	"behind": text.AttentionBehind, "overrun": text.AttentionOverrun, "loop": text.AttentionLoop, "no-worker": text.AttentionNoWorker,
 }
 
 // problemsOfOne are the texts for a problem of a single key.
@@ -355,15 +380,15 @@ func (s *session) attention(a *dashapi.Attention) string {
 	if one, ok := problemsOfOne[a.Code]; ok && a.Key != "" {
 		m = one
 	}
-	return s.say(m, "keys", fmt.Sprint(a.Keys), "controllers", strings.Join(a.Controllers, ", "), "key", a.Key,
+	return s.say(m, "keys", fmt.Sprint(a.Keys), "controllers", strings.Join(a.Controllers, ", "), "key", a.Key, "leases", strings.Join(a.Leases, ", "),
 		"runs", fmt.Sprint(a.Runs), "field", a.Field, "informer", a.Informer, "state", s.stateWord(a.Code))
 }
 
 // keyPage writes the details of a key. again says when a parked one runs again.
 func (s *session) keyPage(k *dashapi.KeyDetails, again string) []string {
 	state := k.State
-	if state == "done" && k.Object == nil {
-		state = "deleted"
+	if state == "done" && k.Object == nil && len(k.Runs) > 0 {
+		state = cmp.Or(k.Runs[0].Absence, "not found")
 	}
 	lines := []string{strings.Join([]string{k.ID, k.Kind, s.stateWord(state), age(k.Since, k.Time)}, "  ")}
 	facts := [][]string{}
@@ -372,6 +397,7 @@ func (s *session) keyPage(k *dashapi.KeyDetails, again string) []string {
 			facts = append(facts, []string{s.say(name), oneLine(value)})
 		}
 	}
+	fact(text.HeadHolder, k.Holder)
 	fact(text.HeadError, k.Error)
 	if k.Tries > 0 {
 		fact(text.HeadTries, fmt.Sprint(k.Tries))
@@ -388,7 +414,7 @@ func (s *session) keyPage(k *dashapi.KeyDetails, again string) []string {
 		fact(text.HeadStale, stale.Informer+" "+age(stale.Since, k.Time))
 	}
 	if k.Dropped != nil {
-		fact(text.HeadDropped, fmt.Sprintf("%d (%s)", k.Dropped.Count, k.Dropped.By))
+		fact(text.HeadDropped, fmt.Sprint(k.Dropped.Count))
 	}
 	if k.Loop != nil {
 		fact(text.HeadLoop, s.say(text.AttentionLoop, "key", k.ID, "runs", fmt.Sprint(k.Loop.Runs), "field", k.Loop.Field))

@@ -24,21 +24,24 @@ import (
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
 // shownKeys is a controller with fixed keys.
-type shownKeys struct{ keys []dash.KeyStatus }
+type shownKeys struct {
+	keys   []observe.KeyStatus
+	leases []kube.LeaseStatus
+}
 
-func (c shownKeys) Status() dash.ControllerStatus {
-	return dash.ControllerStatus{Started: true, Workers: 2, Kind: kube.Kind{
+func (c shownKeys) Status() observe.Status {
+	return observe.Status{Name: "rollout", Synced: true, Workers: 2, Replicas: kube.ReplicasStatus{Identity: "a", Leases: c.leases}, Kind: kube.Kind{
 		GVR: corev1.SchemeGroupVersion.WithResource("configmaps"), GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
 	}}
 }
-func (c shownKeys) Informers() []dash.InformerStatus { return nil }
-func (c shownKeys) Keys() []dash.KeyStatus           { return c.keys }
-func (c shownKeys) Objects(func(key.Key) bool)       {}
-func (c shownKeys) Requeue(key.Key)                  {}
+func (c shownKeys) Keys() []observe.KeyStatus  { return c.keys }
+func (c shownKeys) Objects(func(key.Key) bool) {}
+func (c shownKeys) Requeue(key.Key) error      { return nil }
 func (c shownKeys) Object(k key.Key) (*watch.Object, bool) {
 	object, err := kube.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: k.Name}})
 	return object, err == nil
@@ -49,10 +52,10 @@ func dashboard(t *testing.T, actions bool) (addr string) {
 	t.Helper()
 	board := dash.New(dash.Options{Program: "web-operator", Actions: actions})
 	since := time.Now().Add(-time.Hour)
-	board.Add("rollout", shownKeys{[]dash.KeyStatus{
-		{Key: key.Key{Namespace: "shop", Name: "checkout"}, State: dash.Parked, Since: since, Tries: 3, Error: "spec.image: Required value"},
-		{Key: key.Key{Namespace: "shop", Name: "cart"}, State: dash.Queued, Since: since},
-		{Key: key.Key{Namespace: "data", Name: "cart"}, State: dash.Queued, Since: since},
+	board.Attach(shownKeys{keys: []observe.KeyStatus{
+		{Key: key.Key{Namespace: "shop", Name: "checkout"}, State: observe.Parked, Since: since, Tries: 3, Error: "spec.image: Required value"},
+		{Key: key.Key{Namespace: "shop", Name: "cart"}, State: observe.Queued, Since: since},
+		{Key: key.Key{Namespace: "data", Name: "cart"}, State: observe.Queued, Since: since},
 	}})
 	server := httptest.NewServer(board)
 	t.Cleanup(server.Close)
@@ -265,5 +268,31 @@ func TestTop_goesOnAfterALostConnection(t *testing.T) {
 	_, _ = io.Copy(io.Discard, lines)
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Error(err)
+	}
+}
+
+func TestInspect_saysWhoWorks(t *testing.T) {
+	foreign := []observe.KeyStatus{{Key: key.Key{Name: "x"}, State: observe.Elsewhere, Holder: "b"}}
+	standby := shownKeys{foreign, []kube.LeaseStatus{{Holder: "b"}}}
+	for _, c := range []struct {
+		shown shownKeys
+		args  string
+		want  []string
+	}{
+		{standby, "", []string{"is standing by", "Working elsewhere: b", "rollout +standing by"}},
+		{standby, "--lang zh", []string{"本进程正在待命", "b 正在工作"}},
+		{standby, "x", []string{"not handled here", "HELD BY +b"}},
+		{shownKeys{foreign, []kube.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
+		{shownKeys{leases: []kube.LeaseStatus{{Lease: "shop/l", Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no process .* shop/l .*no right"}},
+		{shownKeys{keys: []observe.KeyStatus{{State: observe.Parked, Error: "x"}, {State: observe.Parked, Error: "y"}}}, "", []string{"2 different errors"}},
+	} {
+		board := dash.New(dash.Options{})
+		board.Attach(c.shown)
+		server := httptest.NewServer(board)
+		got := run(t.Context(), nil, append([]string{"hark", "inspect", server.URL}, strings.Fields(c.args)...)...)
+		server.Close()
+		if inOrder(got.out, c.want) != "" || strings.Contains(got.out, "Nothing needs attention") {
+			t.Errorf("want %q in\n%s", c.want, got)
+		}
 	}
 }

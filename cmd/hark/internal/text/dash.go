@@ -53,6 +53,11 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。`)
 	DashAllWell = message("Nothing needs attention.", "没有需要处理的问题。")
 	DashGap     = message("… {runs} more {runs:try|tries}", "……另有 {runs} 次尝试")
 
+	DashStandsBy   = message("This process is standing by.", "本进程正在待命。")
+	DashWellHere   = message("The keys of this process have no problems.", "本进程负责的 key 没有问题。")
+	DashOthersWork = message("Working elsewhere: {others}. Their runs and failures are not shown here.", "{others} 正在工作，其运行和失败情况不在此显示。")
+	DashDifferent  = message("{count} different errors, such as {error}", "{count} 种不同的错误，例如 {error}")
+
 	AgainIfChanged = message("when its object or a related one changes; to run it by hand, start hark with --dash-actions, or set dash.Options.Actions", "对象或相关对象变化后；若要手动运行，请在启动 hark 时加上 --dash-actions，或设置 dash.Options.Actions")
 	AgainByHand    = message("when its object or a related one changes, or by hand: {url}", "对象或相关对象变化后，或在此手动运行：{url}")
 
@@ -65,6 +70,7 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。`)
 	AttentionPanic    = message("{keys} {keys:key|keys} panicked", "{keys} 个 key 运行时 panic")
 	AttentionBehind   = message("{controllers} is falling behind, {keys} {keys:key waits|keys wait}", "{controllers} 出现积压，{keys} 个 key 在等待")
 	AttentionOverrun  = message("{controllers} is slow, {keys} {keys:event waits|events wait}", "{controllers} 处理太慢，{keys} 个事件在等待")
+	AttentionNoWorker = message("{controllers}: no process is known to work with {leases}", "{controllers}：未发现持有 {leases} 并在工作的进程")
 	AttentionLoop     = message("{key} runs in a loop: {runs} {runs:run|runs} a minute, each changes {field}", "{key} 在循环运行：每分钟 {runs} 次，每次都修改 {field}")
 
 	HeadController = message("CONTROLLER", "控制器")
@@ -91,6 +97,7 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。`)
 	HeadWaitsFor   = message("WAITS FOR", "等待")
 	HeadStale      = message("NO CHANGES OF", "收不到变化")
 	HeadDropped    = message("DROPPED", "已过滤")
+	HeadHolder     = message("HELD BY", "持有者")
 	HeadLoop       = message("LOOP", "循环")
 	HeadTime       = message("TIME", "时间")
 	HeadTry        = message("TRY", "次数")
@@ -115,6 +122,10 @@ var dashStates = map[string]Message{
 	"idle":         message("idle", "空闲"),
 	"keeping-up":   message("keeping up", "处理及时"),
 	"behind":       message("falling behind", "出现积压"),
+	"standby":      message("standing by", "待命中"),
+	"no-worker":    message("not working", "未在工作"),
+	"elsewhere":    message("not handled here", "非本进程处理"),
+	"abandoned":    message("given up", "已放弃"),
 	"running":      message("running", "运行中"),
 	"queued":       message("queued", "排队中"),
 	"retrying":     message("retrying", "重试中"),
@@ -133,6 +144,10 @@ var dashStates = map[string]Message{
 	"after":        message("asked for by the last run, after", "上次运行要求，间隔"),
 	"manual":       message("requeued by hand", "手动重新入队"),
 	"program":      message("asked for by the program", "程序要求"),
+	"takeover":     message("this process took over", "本进程接手"),
+	"overflow":     message("a change could not be mapped, so all keys run", "有变化无法映射到 key，因此全部运行"),
+	"unselected":   message("no longer selected", "不再匹配选择器"),
+	"not found":    message("not in the cache", "不在缓存中"),
 	"added":        message("added", "已创建"),
 	"modified":     message("modified", "已修改"),
 	"deleted":      message("deleted", "已删除"),
