@@ -12,11 +12,6 @@ import (
 	"testing"
 )
 
-// exportedNames is the number of lines that "go doc -short" may print for each public package.
-// Export only what users call, and raise a number only for that.
-var exportedNames = map[string]int{
-	".": 25, "dash": 10, "harktest": 14, "informer": 12, "key": 2, "kube": 20, "watch": 19, "worker": 13, "workqueue": 9,
-}
 
 // publicPackages returns the directories of this module's public packages.
 func publicPackages(t *testing.T) []string {

@@ -82,7 +82,7 @@ type Controller struct {
 	member  *kube.Member  // nil without Options.Replicas
 	synced  chan struct{} // closed by Sync
 	idle    chan struct{} // has a value when the input has ended and all work is done
-	stopped chan struct{} // closed when Run begins to end
+	stopped <-chan struct{} // closed when Run begins to end; nil before Run
 	expired chan struct{} // closed DrainTimeout later
 	sweeps  chan struct{} // wakes sweepEntries
 	remaps  chan struct{} // wakes remapObjects
@@ -111,7 +111,7 @@ type Controller struct {
 func New(o Options) *Controller {
 	c := &Controller{
 		options: o, named: o.Loops.Named, resources: map[string]*resource{}, entries: map[Key]*entry{},
-		synced: make(chan struct{}), stopped: make(chan struct{}), expired: make(chan struct{}),
+		synced: make(chan struct{}), expired: make(chan struct{}),
 		idle: make(chan struct{}, 1), sweeps: make(chan struct{}, 1), remaps: make(chan struct{}, 1),
 	}
 	queue := workqueue.Options[Key]{Backoff: o.Backoff, Times: true}
@@ -140,8 +140,11 @@ func New(o Options) *Controller {
 func (c *Controller) Run(ctx context.Context, feed func(context.Context) error) error {
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
+	ctx, beginEnd := context.WithCancel(ctx)
+	defer beginEnd()
 	var goroutines sync.WaitGroup
 	c.mu.Lock()
+	c.stopped = ctx.Done()
 	c.launch = func(f func(context.Context)) { goroutines.Go(func() { f(running) }) }
 	for _, o := range c.observers {
 		c.launchObserver(o)
@@ -170,7 +173,7 @@ func (c *Controller) Run(ctx context.Context, feed func(context.Context) error) 
 	case <-c.idle:
 	case err = <-failed:
 	}
-	close(c.stopped)
+	beginEnd()
 	deadline := time.AfterFunc(c.options.DrainTimeout, func() {
 		close(c.expired)
 		interrupt()

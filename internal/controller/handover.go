@@ -60,7 +60,7 @@ func (c *Controller) delaysHandOver(t *term, k Key, n *entry) bool {
 	if n.running != nil && n.running.entered {
 		return true
 	}
-	failing := c.queue.NumRequeues(k) > 0
+	failing := c.queue.NumRequeues(k) > 0 && (len(n.removals) == 0 || n.removals[0].tried)
 	return c.mustFinish(n) && !c.isParked(k, n) && !(failing && (t.overdue || c.member == nil)) && (!t.overdue || n.hasOurRemovals())
 }
 
@@ -167,6 +167,9 @@ func (c *Controller) yieldKey(k Key, n *entry) {
 	if isClosed(c.stopped) {
 		return
 	}
+	if c.isParked(k, n) {
+		n.removals = nil // it was given up
+	}
 	c.pool.Forget(k)
 	n.requeue, n.loop, n.worked = false, loop{}, c.shardOf(k).worked
 	if c.objectOf(k) != nil {
@@ -177,7 +180,7 @@ func (c *Controller) yieldKey(k Key, n *entry) {
 // leftKeys returns the keys of a shard whose work a successor may not see. The caller holds mu.
 func (c *Controller) leftKeys(s *shard) (left []Key) {
 	for k, n := range c.entries {
-		if c.shardOf(k) == s && (n.hasOurRemovals() || s.term != nil && s.continuous && c.mustFinish(n)) && (c.member != nil || !c.isParked(k, n)) {
+		if c.shardOf(k) == s && (n.hasOurRemovals() || s.term != nil && s.continuous && c.mustFinish(n)) && !c.isParked(k, n) {
 			left = append(left, k)
 		}
 	}

@@ -86,7 +86,10 @@ func (c *Controller) beginReconcile(k Key) (*Reconcile, []observer) {
 		return nil, nil
 	}
 	defer c.settle(k, n)
-	c.dropObsoleteRemovals(k, n)
+	for c.firstRemovalIsObsolete(k, n) {
+		n.removals = slices.Delete(n.removals, 0, 1)
+		c.pool.Forget(k)
+	}
 	if !n.hasWork() || c.isParked(k, n) || !(t.phase == working || t.phase == handingOver && c.mustFinish(n)) || !t.valid() {
 		return nil, nil
 	}
@@ -120,20 +123,17 @@ func (c *Controller) beginReconcile(k Key) (*Reconcile, []observer) {
 	return r, c.observers
 }
 
-// dropObsoleteRemovals drops those whose object is selected again, and a successful one that would
-// keep a new object waiting. The caller holds mu.
-func (c *Controller) dropObsoleteRemovals(k Key, n *entry) {
-	for len(n.removals) > 0 {
-		gone, next := n.removals[0], c.objectOf(k)
-		if len(n.removals) > 1 {
-			next = n.removals[1].last
-		}
-		if next == nil || !gone.done && (gone.last == nil || gone.last.UID() == "" || gone.last.UID() != next.UID()) {
-			return
-		}
-		n.removals = slices.Delete(n.removals, 0, 1)
-		c.pool.Forget(k)
+// firstRemovalIsObsolete reports whether its object is selected again, or whether it has succeeded and
+// would keep a new object waiting. The caller holds mu.
+func (c *Controller) firstRemovalIsObsolete(k Key, n *entry) bool {
+	if len(n.removals) == 0 {
+		return false
 	}
+	gone, next := n.removals[0], c.objectOf(k)
+	if len(n.removals) > 1 {
+		next = n.removals[1].last
+	}
+	return next != nil && (gone.done || gone.last != nil && gone.last.UID() != "" && gone.last.UID() == next.UID())
 }
 
 // readStore replaces Object by its newest version. It returns false if the store has another object,
@@ -160,7 +160,12 @@ func (c *Controller) explainAbsence(ctx context.Context, r *Reconcile) error {
 		if uid, exists, err = s.Selection.Lookup(ctx, r.Item); err != nil {
 			return err
 		}
+		if err := c.flush(ctx, false); err != nil { // the object may have come back
+			return err
+		}
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	switch {
 	case r.removal == nil:
 		r.Absence, r.dropped = observe.NotFound, exists || c.options.FromEvents
@@ -170,7 +175,7 @@ func (c *Controller) explainAbsence(ctx context.Context, r *Reconcile) error {
 	default:
 		r.Absence = observe.Deleted
 	}
-	r.dropped = c.options.Ignore[r.Absence]
+	r.dropped = c.options.Ignore[r.Absence] || c.firstRemovalIsObsolete(r.Key, r.entry)
 	return nil
 }
 

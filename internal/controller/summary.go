@@ -86,6 +86,8 @@ type Summary struct {
 	Done, Interrupted, NotRun int
 	// ParkedKeys are not retried, and FailingKeys wait for a retry. Both are sorted.
 	ParkedKeys, FailingKeys []Failure
+	// ParkedRemovals is the number of ParkedKeys that have no object.
+	ParkedRemovals int
 	// Complete is set if the controller has seen all objects.
 	Complete bool
 }
@@ -103,6 +105,7 @@ func (c *Controller) Summary() Summary {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := Summary{Runs: int(c.pool.Stats().Runs), Done: c.finished, ParkedKeys: slices.Clone(c.abandoned), Complete: isClosed(c.synced) || c.inputEnded}
+	s.ParkedRemovals = len(c.abandoned)
 	undone := map[Key]bool{}
 	for k, n := range c.entries {
 		isNews := func(cause observe.Cause) bool {
@@ -111,6 +114,7 @@ func (c *Controller) Summary() Summary {
 		switch run, failed := c.pool.Failure(k); {
 		case run.Outcome == worker.Parked:
 			s.ParkedKeys = append(s.ParkedKeys, failureOf(run))
+			s.ParkedRemovals += min(1, len(n.removals))
 		case n.interrupted:
 			s.Interrupted++
 		case failed && run.Tries > 0:

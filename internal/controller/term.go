@@ -85,6 +85,7 @@ func (c *Controller) lead(ctx context.Context, lease *kube.Term) {
 	}
 	s.term = t
 	c.mu.Unlock()
+	defer c.closeTerm(t) // also a lost Lease is not released before the last reconcile has ended
 	defer c.endTerm(s, t)
 
 	catching, giveUp := context.WithCancel(ctx)

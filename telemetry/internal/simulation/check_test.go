@@ -224,11 +224,21 @@ func (h *history) checkFigures(v violations, source, replica string, got figures
 func (h *history) checkStop(replica string, stop *incident, err error, hasWarned, unfinished bool) {
 	switch took := stop.to - stop.from; {
 	case h.happened(stop.from-recoveryTime, stop.to, watchFault, linkFault):
-	case hasWarned != unfinished:
+	case hasWarned != unfinished && (hasWarned || took < h.DrainTimeout): // else reconciles were interrupted
 		h.violations.add("wrong result of Run", "%s returned %v; it warned of deletions: %t", replica, err, hasWarned)
 	case took > h.DrainTimeout+startTime:
 		h.violations.add("slow stop", "%s took %v", replica, took)
-	case err != nil && took < h.DrainTimeout:
+	case err != nil && took < h.DrainTimeout && !(h.Shards == 0 && h.failedSince(replica, stop.from)): // alone, it waits for no retry
 		h.violations.add("stop gave up early", "%s returned %v after %v", replica, err, took)
 	}
+}
+
+// failedSince reports whether a replica's last reconcile of a removal has failed, about the time from or later.
+func (h *history) failedSince(replica string, from time.Duration) bool {
+	for i := range h.reconciles {
+		if r := h.lastReconcile(i); r.replica == replica && r.presence != present && !r.handled() && r.at >= from-startTime-h.LongReconcile {
+			return true
+		}
+	}
+	return false
 }

@@ -239,7 +239,7 @@ func (p *runPlan) verdict(s *controller.Summary) error {
 	switch {
 	case !s.Complete:
 		return p.incomplete()
-	case p.replicas != nil && p.output.left.Load():
+	case p.replicas != nil && (p.output.left.Load() || s.ParkedRemovals > 0):
 		return newFailure(p.session.say(text.HandOverFailed), p.session.say(text.TryLongerGrace), nil)
 	case s.Clean() || p.replicas != nil:
 		return nil
