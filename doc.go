@@ -24,6 +24,7 @@
 //	workqueue  holds the keys that need work, with delays and backoff
 //	worker     runs a function for every item of a work queue
 //	kube       connects to a server, lists, watches and decodes
+//	observe    the interface of dashboards, metrics, traces and recordings
 //	dash       shows controllers in a browser
 //	harktest   an in-process API server for tests
 //
@@ -42,4 +43,5 @@
 //	delta      the events that wait for a handler
 //	informers  informers that controllers share
 //	lease      decides which process may work
+//	controller joins all of these, for Controller and for "hark run"
 package hark
