@@ -416,7 +416,7 @@ func TestAttach_recordsAllEvents(t *testing.T) {
 		i := informer.New(player.Source(0), informer.Options{})
 		out := &memory{}
 		r := must(New(out, Options{}))(t)
-		must(r.Attach(i, pods, kube.SourceOptions{}))(t)
+		must(r.AddInformer(i, pods, kube.SourceOptions{}))(t)
 		go func() { _ = i.Run(t.Context()) }()
 		go func() { _ = r.Run(t.Context()) }()
 		time.Sleep(time.Minute)
@@ -440,7 +440,7 @@ func TestAttach_recordsAllEvents(t *testing.T) {
 		if len(got) != 4 || got[3] != "0 MODIFIED watch p0@9" || err != io.EOF || !in.Ended() {
 			t.Errorf("%q, %v", got, err)
 		}
-		if _, err := r.Attach(i, pods, kube.SourceOptions{}); err != nil {
+		if _, err := r.AddInformer(i, pods, kube.SourceOptions{}); err != nil {
 			t.Errorf("attaching to an informer that runs: %v", err)
 		}
 	})

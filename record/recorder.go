@@ -86,6 +86,8 @@ type Recorder struct {
 	marker  *redact.Marker
 	encoder *zstd.Encoder
 	failed  chan struct{} // closed with failure
+	// observed has, for each informer of a controller, the function that adds it once.
+	observed sync.Map
 
 	mu     sync.Mutex // held while the file is written, to keep the order
 	out    *part

@@ -41,10 +41,10 @@ type Handlers interface {
 // merged. The recording contains the number of merged changes.
 const waiting = 1 << 14
 
-// Attach records the events of an informer, beginning with the objects that exist.
-// Pass the kind and options of the informer's source, and run the Recorder. Attach
+// AddInformer records the events of an informer, beginning with the objects that exist.
+// Pass the kind and options of the informer's source, and run the Recorder. AddInformer
 // returns the error of Handle.
-func (r *Recorder) Attach(i Handlers, kind kube.Kind, o kube.SourceOptions) (*informer.Registration, error) {
+func (r *Recorder) AddInformer(i Handlers, kind kube.Kind, o kube.SourceOptions) (*informer.Registration, error) {
 	t := r.Tap(kind, o)
 	known := make(chan struct{}) // registration is set
 	var registration *informer.Registration
