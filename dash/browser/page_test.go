@@ -96,7 +96,8 @@ func TestViews_areAccessible(t *testing.T) {
 
 func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 	s := trouble()
-	s.keys = append(s.keys, object{"id": "rollout/shop/checkout-deleted", "kind": "Deployment", "state": "done", "since": at(9), "object": nil})
+	s.keys = append(s.keys, object{"id": "rollout/shop/checkout-deleted", "kind": "Deployment", "state": "done", "since": at(9), "object": nil,
+		"runs": []object{{"started": at(9), "absence": "deleted"}}})
 	srv := serve(t, s)
 	p := open(t, srv.URL, desktop)
 	p.click("main a[href='#/keys?state=retrying']")
@@ -114,11 +115,11 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 		"#/keys/rollout/shop/checkout-running":     "Being reconciled now, for",
 		"#/keys/rollout/payments/ledger-queued":    "; 12 keys are ahead of it.",
 		"#/keys/certificates/shop/checkout-queued": "the workers of certificates have not started, because they wait for the informer ingresses.networking.k8s.io.",
-		"#/keys/rollout/shop/checkout-queued":      "Runs in a loop: 41 times in the last minute.",
+		"#/keys/rollout/shop/checkout-queued":      "Runs in a loop: 41 times a minute.",
 		"#/keys/rollout/shop/checkout-scheduled":   "Reconciled. Its last run asked for another one, in",
 		"#/keys/rollout/shop/checkout-done":        "ago, with its newest version.",
 		"#/keys/rollout/shop/checkout-deleted":     "The object was deleted. The last run was",
-		"#/keys/rollout/shop/checkout-skipped":     "the filter --when dropped all of its 12 changes.",
+		"#/keys/rollout/shop/checkout-skipped":     "a filter dropped all of its 12 changes.",
 	} {
 		p.visit(hash)
 		p.says(".answer", answer)
@@ -312,4 +313,36 @@ func TestKeyboard(t *testing.T) {
 	p.click("dialog button")
 	p.press("1")
 	p.says("h1", "Keys")
+}
+
+func TestOverview_saysWhoWorks(t *testing.T) {
+	for state, want := range map[string][2]string{
+		"standby":   {"Standing by: pod-b works", "待命中：pod-b 在工作"},
+		"idle":      {"does not show the runs and failures of pod-b", "本页不显示 pod-b"},
+		"no-worker": {"no process is known to work", "未发现正在工作的进程"},
+	} {
+		t.Run(state, func(t *testing.T) {
+			s := calm()
+			c := s.state["controllers"].([]object)[0]
+			c["state"], c["leases"], c["others"], c["keys"] = state, []object{{"lease": "shop/l"}}, []string{"pod-b"}, object{"elsewhere": 1}
+			s.state["controllers"] = []object{c}
+			s.keys = []object{{"id": "rollout/shop/x", "kind": "Deployment", "state": "elsewhere", "holder": "pod-b"}}
+			if state == "no-worker" {
+				delete(c, "others")
+				s.state["attention"] = []object{{"code": state, "controllers": []any{c["name"]}, "leases": []string{"shop/l"}, "error": "leases is forbidden"}}
+			}
+			p := open(t, serve(t, s).URL, view{})
+			for i, language := range []string{"en", "zh"} {
+				p.look(view{1300, 600, language, "light"})
+				p.visit("#/")
+				p.says("main", want[i])
+				p.picture(state + "-" + language)
+				if text := p.text("main"); strings.Contains(text, "Nothing needs attention") || strings.Contains(text, "一切正常") {
+					t.Errorf("the page says that all is well:\n%s", text)
+				}
+				p.visit("#/keys")
+				p.says("tbody", "pod-b")
+			}
+		})
+	}
 }

@@ -250,7 +250,7 @@ func trouble() scene {
 	add(58, "certificates", "Certificate", "queued", object{"cause": object{"type": "initial"}, "waitsFor": []string{"ingresses.networking.k8s.io"}})
 	add(41, "rollout", "Deployment", "scheduled", object{"next": at(-100), "cause": object{"type": "after"}})
 	add(320, "rollout", "Deployment", "done", object{"cause": object{"type": "resync"}})
-	add(1, "rollout", "Deployment", "skipped", object{"dropped": object{"by": "--when", "count": 12, "last": at(90)}})
+	add(1, "rollout", "Deployment", "skipped", object{"dropped": object{"count": 12, "last": at(90)}})
 	keys[slices.IndexFunc(keys, func(k object) bool { return k["state"] == "queued" })]["loop"] = object{"field": loopField, "runs": 41, "since": at(190)}
 	id := func(state string) string {
 		return keys[slices.IndexFunc(keys, func(k object) bool { return k["state"] == state })]["id"].(string)

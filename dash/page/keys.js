@@ -23,7 +23,8 @@ export function keysView({ data, url }, filters, state, mayRequeue) {
       ${choice('controller', t('allControllers'), state.controllers.map(c => c.name), filters)}
       <span class="push">${mayRequeue ? requeueButton(data, filters)
         : !state.actions?.length && html`<span class="soft">${t('readOnly', { flag: html`<code>--dash-actions</code>`, option: html`<code>dash.Options.Actions</code>` })}</span>`}</span></div>
-    <nav class="chips" aria-label="${t('state')}">${['', ...states].map(name => chip(name, data, filters))}</nav>
+    <nav class="chips" aria-label="${t('state')}">${['', ...states].filter(name => name !== 'elsewhere' || state.controllers.some(c => c.leases))
+      .map(name => chip(name, data, filters))}</nav>
     ${rows.length ? html`${table(rows, data, filters, mayRequeue)}${pages(data, filters)}`
       : html`<p class="empty">${data.total ? html`${t('noMatch')} <a href="${link('keys')}">${t('clear')}</a>` : t('noKeys')}</p>`}`;
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/gocampus/hark/dash"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/observe"
 )
 
 func TestOutput_hasNoEscapeSequencesOfATenant(t *testing.T) {
@@ -33,7 +34,7 @@ func TestOutput_hasNoEscapeSequencesOfATenant(t *testing.T) {
 		check(format, hark.out.String())
 	}
 	board := dash.New(dash.Options{Program: name})
-	board.Add(name, shownKeys{[]dash.KeyStatus{{Key: key.Key{Namespace: "a", Name: name}, State: dash.Parked, Error: name}}})
+	board.Attach(shownKeys{name: name, keys: []observe.KeyStatus{{Key: key.Key{Namespace: "a", Name: name}, State: observe.Parked, Error: name}}})
 	server := httptest.NewServer(board)
 	defer server.Close()
 	recording := filepath.Join(t.TempDir(), "roles")

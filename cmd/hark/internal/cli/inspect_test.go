@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,12 +31,13 @@ import (
 
 // shownKeys is a controller with fixed keys.
 type shownKeys struct {
+	name   string
 	keys   []observe.KeyStatus
 	leases []kube.LeaseStatus
 }
 
 func (c shownKeys) Status() observe.Status {
-	return observe.Status{Name: "rollout", Synced: true, Workers: 2, Replicas: kube.ReplicasStatus{Identity: "a", Leases: c.leases}, Kind: kube.Kind{
+	return observe.Status{Name: cmp.Or(c.name, "rollout"), Synced: true, Workers: 2, Replicas: kube.ReplicasStatus{Identity: "a", Leases: c.leases}, Kind: kube.Kind{
 		GVR: corev1.SchemeGroupVersion.WithResource("configmaps"), GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
 	}}
 }
@@ -273,7 +275,7 @@ func TestTop_goesOnAfterALostConnection(t *testing.T) {
 
 func TestInspect_saysWhoWorks(t *testing.T) {
 	foreign := []observe.KeyStatus{{Key: key.Key{Name: "x"}, State: observe.Elsewhere, Holder: "b"}}
-	standby := shownKeys{foreign, []kube.LeaseStatus{{Holder: "b"}}}
+	standby := shownKeys{keys: foreign, leases: []kube.LeaseStatus{{Holder: "b"}}}
 	for _, c := range []struct {
 		shown shownKeys
 		args  string
@@ -282,7 +284,7 @@ func TestInspect_saysWhoWorks(t *testing.T) {
 		{standby, "", []string{"is standing by", "Working elsewhere: b", "rollout +standing by"}},
 		{standby, "--lang zh", []string{"本进程正在待命", "b 正在工作"}},
 		{standby, "x", []string{"not handled here", "HELD BY +b"}},
-		{shownKeys{foreign, []kube.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
+		{shownKeys{keys: foreign, leases: []kube.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
 		{shownKeys{leases: []kube.LeaseStatus{{Lease: "shop/l", Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no process .* shop/l .*no right"}},
 		{shownKeys{keys: []observe.KeyStatus{{State: observe.Parked, Error: "x"}, {State: observe.Parked, Error: "y"}}}, "", []string{"2 different errors"}},
 	} {
