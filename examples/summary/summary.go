@@ -15,14 +15,16 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 )
 
 const name = "summary"
 
 // New returns the controller. It writes with api.
-func New(client *kube.Client, api kubernetes.Interface) *hark.Controller[corev1.ConfigMap] {
+func New(client *kube.Client, api kubernetes.Interface, observers ...observe.Observer) *hark.Controller[corev1.ConfigMap] {
 	return hark.New(client, hark.Options[corev1.ConfigMap]{
 		Name:          name,
+		Observers:     observers,
 		FieldSelector: "metadata.name=" + name,
 		Watches:       []hark.Watch{hark.Watches[corev1.Service](toSummary), hark.Watches[corev1.Pod](toSummary)},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k key.Key, summary *corev1.ConfigMap) (hark.Result, error) {

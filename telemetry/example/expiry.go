@@ -12,13 +12,14 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 )
 
 // newExpiry returns a controller that deletes Secrets at the time in their
 // annotation "expires", such as 2026-01-02T15:04:05Z.
-func newExpiry(client *kube.Client, api kubernetes.Interface) *hark.Controller[corev1.Secret] {
+func newExpiry(client *kube.Client, api kubernetes.Interface, observers ...observe.Observer) *hark.Controller[corev1.Secret] {
 	return hark.New(client, hark.Options[corev1.Secret]{
-		Name: "expiry",
+		Name: "expiry", Observers: observers,
 		Reconcile: func(ctx context.Context, _ *hark.Cache, k key.Key, s *corev1.Secret) (hark.Result, error) {
 			if s == nil || s.Annotations["expires"] == "" {
 				return hark.Result{}, nil

@@ -47,7 +47,7 @@ func run(ctx context.Context, listen string) error {
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	controllers, err := newControllers(metrics.CountRequests(cfg, registry))
+	controllers, err := newControllers(cfg, registry)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,6 @@ func run(ctx context.Context, listen string) error {
 
 // handler serves the probes of a Pod and the metrics that the board and the alerts in deploy/ use.
 func handler(registry *prometheus.Registry, controllers []hark.Runnable) http.Handler {
-	registry.MustRegister(metrics.New(controllers...))
 	mux := http.NewServeMux()
 	mux.Handle("/", hark.Probes(controllers...))
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
@@ -76,8 +75,8 @@ func handler(registry *prometheus.Registry, controllers []hark.Runnable) http.Ha
 
 // newControllers returns the controllers. They share a client, and so their
 // watches.
-func newControllers(cfg *rest.Config) ([]hark.Runnable, error) {
-	client, err := kube.New(cfg, kube.Options{})
+func newControllers(cfg *rest.Config, registry *prometheus.Registry) ([]hark.Runnable, error) {
+	client, err := kube.New(metrics.CountRequests(cfg, registry), kube.Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -85,5 +84,7 @@ func newControllers(cfg *rest.Config) ([]hark.Runnable, error) {
 	if err != nil {
 		return nil, err
 	}
-	return []hark.Runnable{summary.New(client, api), newExpiry(client, api)}, nil
+	collector := metrics.New()
+	registry.MustRegister(collector)
+	return []hark.Runnable{summary.New(client, api, collector), newExpiry(client, api, collector)}, nil
 }

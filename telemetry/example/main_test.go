@@ -15,7 +15,6 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/telemetry/metrics"
 )
 
 func TestOperator_isReadyAndCounts(t *testing.T) {
@@ -30,7 +29,7 @@ func TestOperator_isReadyAndCounts(t *testing.T) {
 			}
 		}
 		registry := prometheus.NewRegistry()
-		controllers, err := newControllers(metrics.CountRequests(server.Config(), registry))
+		controllers, err := newControllers(server.Config(), registry)
 		if err != nil {
 			t.Fatal(err)
 		}
