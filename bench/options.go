@@ -28,7 +28,7 @@ func parse(args []string) (*options, error) {
 	real := flags.Bool("real", false, "also measure with a real API server, which is built the first time")
 	rounds := flags.Int("rounds", 0, "how many times each side is measured; 0 means 3, or 1 with -quick")
 	match := flags.String("rows", "", "measure only the groups of rows that match this regular expression")
-	sides := flags.String("sides", strings.Join(rows.Sides, ","), "the sides to measure; the side floor only reads the stream and drops it. Suffixes change how a side reads: +http1, +plain, +list. The suffix +dash records for the dashboard")
+	sides := flags.String("sides", strings.Join(rows.Sides, ","), "the sides to measure; the side floor only reads the stream and drops it. Suffixes change how a side reads: +http1, +plain, +list. +controller runs a whole controller, and +dash one with a dashboard")
 	profiles := flags.String("profiles", "", "write CPU profiles into this directory")
 	doc := flags.String("doc", "", "replace the table in this document by the measured rows")
 	_ = flags.Parse(args) // it exits on errors

@@ -46,11 +46,11 @@ func work(ctx context.Context, args []string) error {
 		return err
 	}
 	return hark.New(client, hark.Options[corev1.ConfigMap]{
-		Namespace: "default",
-		Workers:   workers,
-		Replicas:  replicas,
-		Logger:    quiet,
-		ReadOnly:  true,
+		Namespaces: []string{"default"},
+		Workers:    workers,
+		Replicas:   replicas,
+		Logger:     quiet,
+		ReadOnly:   true,
 		Reconcile: func(ctx context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			start := time.Now()
 			select {

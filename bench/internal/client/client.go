@@ -9,7 +9,7 @@
 //
 // By default all sides use a streaming list, HTTP/2 and gzip. "+http1" and "+plain" (no
 // gzip) after a name change that. Hark also has the suffixes "+list" (LIST and WATCH instead
-// of a streaming list) and "+dash", which records changes and runs for the dashboard.
+// of a streaming list), "+controller" (a whole hark.Controller) and "+dash" (one with a dashboard).
 package client
 
 import (

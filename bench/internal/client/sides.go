@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -22,13 +22,14 @@ import (
 	"k8s.io/client-go/tools/cache"
 	clientqueue "k8s.io/client-go/util/workqueue"
 
+	controller "github.com/gocampus/hark"
 	"github.com/gocampus/hark/bench/internal/apiserver"
 	"github.com/gocampus/hark/bench/internal/input"
 	"github.com/gocampus/hark/dash"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -106,29 +107,22 @@ func hark(f *follower) error {
 	if err != nil {
 		return err
 	}
+	if strings.Contains(f.job.Side, "+controller") || strings.Contains(f.job.Side, "+dash") {
+		startController(f, client)
+		return nil
+	}
 	o := informer.Options{Compact: strings.HasPrefix(f.job.Side, "hark-compact")}
 	o.Reflector.NoStreaming = strings.Contains(f.job.Side, "+list")
 	source := client.Source(f.job.Kind, kube.SourceOptions{})
-	var record *dash.Recorder // nil records nothing
-	if strings.Contains(f.job.Side, "+dash") {
-		board := dash.New(dash.Options{})
-		source.OnReceive(board.Received)
-		record = board.Add("bench", nil)
-	}
 	objects := informer.New(source, o)
 	q := workqueue.New(workqueue.Options[key.Key]{})
 	if _, err := objects.Handle(func(e informer.Event) {
 		f.handled()
-		record.Changed(&f.job.Kind, &e, e.Key)
 		q.Add(e.Key)
 	}, informer.HandlerOptions{Quick: true}); err != nil {
 		return err
 	}
-	later := time.Now().Add(24 * time.Hour) // a worker.Pool reads the clock with and without a dashboard
-	read := func(k key.Key) error {
-		record.Ended(worker.Run[key.Key]{Item: k, Started: later, Outcome: worker.Succeeded})
-		return nil
-	}
+	read := func(key.Key) error { return nil }
 	if strings.HasPrefix(f.job.Side, "hark-read") {
 		read = func(k key.Key) error {
 			object, ok := objects.Store().Get(k)
@@ -142,6 +136,31 @@ func hark(f *follower) error {
 	go work(f, q, f.job.Server.Last, read)
 	go func() { _ = objects.Run(context.Background()) }() // it ends with the process
 	return nil
+}
+
+// startController starts a whole controller that decodes the metadata of each object.
+func startController(f *follower, client *kube.Client) {
+	o := controller.Options[metav1.PartialObjectMetadata]{
+		GVK: f.job.Kind.GVK, Workers: 1, Compact: strings.HasPrefix(f.job.Side, "hark-compact"), Logger: slog.New(slog.DiscardHandler),
+		Observers: []observe.Observer{f},
+		Reconcile: func(_ context.Context, _ *controller.Cache, k key.Key, _ *metav1.PartialObjectMetadata) (controller.Result, error) {
+			f.worked(k == f.job.Server.Last)
+			return controller.Result{}, nil
+		},
+	}
+	if strings.Contains(f.job.Side, "+dash") {
+		o.Observers = append(o.Observers, dash.New(dash.Options{}))
+	}
+	go func() { panic(controller.New(client, o).Run(context.Background())) }() // it returns only if it cannot start
+}
+
+// Attach implements observe.Observer. It counts the events.
+func (f *follower) Attach(observe.Controller) observe.Hooks {
+	return observe.Hooks{Informer: func(_ *kube.Source, i *informer.Informer) {
+		if _, err := i.Handle(func(informer.Event) { f.handled() }, informer.HandlerOptions{Quick: true}); err != nil {
+			panic(err)
+		}
+	}}
 }
 
 func harkIdle(config *rest.Config) error {
