@@ -80,8 +80,8 @@ type Term struct {
 	// Resumed is set if this process had the previous term and has kept the Lease, but
 	// renewed it late. No other process can have worked on the shard since.
 	Resumed bool
-	// Released is the local time at which this process saw the previous holder release
-	// the Lease. It is zero if the Lease expired, or if that holder was not ready or not
+	// Released is when the previous holder released the Lease by its clock, or when this process
+	// saw that if it is earlier. It is zero if the Lease expired, or if that holder was not ready or not
 	// working. It is also zero unless this process saw that holder within RenewDeadline
 	// before: the release may be much older then.
 	Released time.Time
@@ -136,7 +136,7 @@ func (s *shard) observeHolder(now time.Time, before lease.Record) {
 	case record.Holder == before.Holder:
 		s.lastWorked = now
 	case record.Released() && before.State != lease.NotReady && now.Sub(s.renewalSeen) < s.times.Deadline:
-		s.released = now
+		s.released = earliest(now, record.Renewed) // without a watch the record comes late
 	}
 	s.renewalSeen = now
 }

@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -19,14 +22,14 @@ func TestRun_handsOverToTheProcessThatStandsBy(t *testing.T) {
 	c.createConfigMap("a", "1")
 	command := []string{"configmaps", "--leader-elect", "--", program(t, "env")}
 	first := c.run(command...)
-	first.prints("configmaps/default/a initial")
+	first.prints("configmaps/default/a takeover")
 	first.says("held by this process since ")
 	second := c.run(command...).listens(1)
 	second.says(", standing by")
 	if code := first.interrupt(); code != exitDone {
 		t.Errorf("exit %d; want 0\n%s", code, first.err)
 	}
-	second.prints("configmaps/default/a initial")
+	second.prints("configmaps/default/a takeover")
 	second.says("held by this process since ")
 	lease := regexp.MustCompile(`Lease (default/hark-configmaps-\S+-[0-9a-f]{8}): released, another process may work\n`)
 	named := lease.FindStringSubmatch(first.err.String())
@@ -175,7 +178,7 @@ func TestRun_servesTheMetricsOfTheBoard(t *testing.T) {
 		"controller_runtime_reconcile_errors_total" + self + "} 1",
 		"controller_runtime_max_concurrent_reconciles" + self + "} 2",
 		"hark_parked_keys" + self + "} 1",
-		`hark_informer_objects{informer="configmaps"} 3`,
+		`hark_informer_objects{informer="configmaps in namespace \"default\" (v1)"} 3`,
 	} {
 		if !strings.Contains(scraped, want+"\n") {
 			t.Errorf("/metrics lacks %s", want)
@@ -227,4 +230,18 @@ func TestRun_endsRunsWithoutTheLease(t *testing.T) {
 	hark.says("this process does not work: the store is away\n")
 	lift()
 	hark.until(hark.out, "a second run", func(out string) bool { return strings.Count(out, "| begun\n") == 2 })
+}
+
+func TestRun_saysThatAHandOverHasLeftDeletions(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	c.createConfigMap("fails", "1")
+	r := c.run("configmaps", "--leader-elect", "--grace", "100ms", "--", program(t, "by-name"))
+	r.says("configmaps/default/fails ADDED")
+	if err := c.Delete(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "fails"}}); err != nil {
+		t.Fatal(err)
+	}
+	r.says("configmaps/default/fails DELETED")
+	if code := r.interrupt(); code != exitError || !strings.Contains(r.err.String(), "may not see the change: configmaps/default/fails") {
+		t.Errorf("exit %d; want 1, and the object in:\n%s", code, r.err)
+	}
 }

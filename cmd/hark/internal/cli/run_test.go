@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -333,5 +334,25 @@ func TestCompletion_offersTypesThenFilesForRun(t *testing.T) {
 	after := run(t.Context(), nil, "hark", "__complete", "run", at, "pods", "--", "./scr").out
 	if !strings.HasPrefix(after, ":0\n") { // means: complete file names
 		t.Errorf("after --: %q", after)
+	}
+}
+
+func TestRun_doesNotTakeAnUnselectedObjectForDeleted(t *testing.T) {
+	for on, want := range map[string]string{"delete": "", "delete,unselect": "UNSELECTED"} {
+		c := newCluster(t, harktest.Options{})
+		c.createConfigMap("leaves", "1")
+		c.createConfigMap("goes", "1")
+		r := c.run("configmaps", "-l", "!skip", "--on", on, "--workers", "1", "--", program(t, "env")).listens(1)
+		leaves := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "leaves", Labels: map[string]string{"skip": ""}}}
+		goes := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "goes"}}
+		if err := errors.Join(c.Update(t.Context(), leaves), c.Delete(t.Context(), goes)); err != nil {
+			t.Fatal(err)
+		}
+		r.prints("configmaps/default/goes DELETED")
+		code := r.interrupt()
+		_, after, _ := strings.Cut(r.out.String(), "default/leaves ")
+		if got, _, _ := strings.Cut(after, " "); got != want || code != exitDone {
+			t.Errorf("--on %s: exit %d and type %q; want 0 and %q", on, code, got, want)
+		}
 	}
 }
