@@ -123,7 +123,7 @@ var flagValues = map[string]string{
 	"server": "URL", "proxy-url": "URL",
 	"record": "FILE", "redact": "PATH", "rotate": "SIZE", "keep": "N", "speed": "1|10|max", "from": "TIME", "to": "TIME",
 	"workers": "N", "timeout": "DURATION", "max-tries": "N", "backoff": "MIN..MAX", "resync": "DURATION",
-	"debounce": "DURATION", "fair-by": "namespace", "on": "add,update,delete", "when": "EXPR", "state": "PATH",
+	"debounce": "DURATION", "fair-by": "namespace", "on": "add,update,delete,unselect", "when": "EXPR", "state": "PATH",
 	"grace": "DURATION", "field-manager": "NAME", "hot-loop": "RUNS/TIME",
 	"health": "HOST:PORT", "image": "IMAGE", "name": "NAME", "replicas": "N", "shards": "N", "leader-elect-lease-duration": "DURATION", "leader-elect-renew-deadline": "DURATION",
 	"leader-elect-retry-period": "DURATION", "leader-elect-resource-name": "NAME", "leader-elect-resource-namespace": "NS",

@@ -132,7 +132,7 @@ func TestOneInterruptLetsRunsFinish(t *testing.T) {
 	hark := c.separate("patient")
 	line := hark.line()
 	signalTo(t, hark.cmd, os.Interrupt)
-	hark.says("Ending: no new runs start, current runs may take up to 30s; Ctrl+C again kills them\n")
+	hark.says("Ending: current runs and waiting deletions may take up to 30s; Ctrl+C again kills them\n")
 	_ = line.Close()
 	if err := hark.cmd.Wait(); err != nil {
 		t.Errorf("hark ended with %v\n%s", err, hark.err)
@@ -148,7 +148,7 @@ func TestASecondInterruptKillsProgramsAndTheirChildren(t *testing.T) {
 	hark := c.separate("ignoresTerm")
 	first, second := hark.line(), hark.line()
 	signalTo(t, hark.cmd, syscall.SIGTERM)
-	hark.says("Ending: no new runs start, current runs may take up to 30s; Ctrl+C again kills them\n")
+	hark.says("Ending: current runs and waiting deletions may take up to 30s; Ctrl+C again kills them\n")
 	signalTo(t, hark.cmd, os.Interrupt)
 	if code := exitCode(t, hark.cmd.Wait()); code != exitInterrupted {
 		t.Errorf("exit %d; want %d\n%s", code, exitInterrupted, hark.err)
