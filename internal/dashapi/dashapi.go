@@ -103,7 +103,7 @@ type Informer struct {
 	LastEvent       time.Time `json:"lastEvent,omitzero"`
 	ResourceVersion string    `json:"resourceVersion,omitempty"`
 	Objects         int       `json:"objects"`
-	// Bytes is the size of the objects without managedFields. With Compact they take
+	// Bytes is the size of the objects. With Compact they take
 	// less memory.
 	Bytes           int            `json:"bytes"`
 	EventsPerSecond float64        `json:"eventsPerSecond"`

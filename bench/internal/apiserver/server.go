@@ -112,7 +112,27 @@ const waiting = 100
 // second.
 const Idle = "idle"
 
+// discover answers the requests with which a controller finds its kind.
+func (s *server) discover(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Type", "application/json")
+	kind := s.set.Kind
+	switch version := kind.GVK.GroupVersion(); {
+	case r.URL.Path == "/api" && version.Group == "":
+		fmt.Fprint(w, `{"versions":["v1"]}`)
+	case r.URL.Path == "/apis" && version.Group != "":
+		fmt.Fprintf(w, `{"groups":[{"name":%q,"versions":[{"groupVersion":%q,"version":%q}]}]}`, version.Group, version, version.Version)
+	case strings.HasSuffix(r.URL.Path, version.String()):
+		fmt.Fprintf(w, `{"groupVersion":%q,"resources":[{"name":%q,"kind":%q,"namespaced":true,"verbs":["list","watch"]}]}`, version, kind.GVR.Resource, kind.GVK.Kind)
+	default:
+		fmt.Fprint(w, "{}")
+	}
+}
+
 func (s *server) serve(w http.ResponseWriter, r *http.Request) {
+	if !strings.HasSuffix(r.URL.Path, "/"+s.set.Kind.GVR.Resource) {
+		s.discover(w, r)
+		return
+	}
 	query := r.URL.Query()
 	zipped := strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")
 	if watch := query.Get("watch"); watch != "1" && watch != "true" {
