@@ -24,16 +24,8 @@
 //	workqueue  holds the keys that need work, with delays and backoff
 //	worker     runs a function for every item of a work queue
 //	kube       connects to a server, lists, watches and decodes
-//	observe    the interface of dashboards, metrics, traces and recordings
-//	dash       shows controllers in a browser
+//	observe    the interface of observers; dash, metrics, tracing and record are below it
 //	harktest   an in-process API server for tests
-//
-// These packages are modules of their own:
-//
-//	record     records and replays changes
-//	telemetry  exports metrics and traces
-//	envtest    replaces the binaries of envtest
-//	cluster    starts a real control plane
 //
 // Internal packages, in the order of the path:
 //

@@ -3,7 +3,7 @@ package informer
 import (
 	"testing"
 
-	"github.com/gocampus/hark/internal/watchtest"
+	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )

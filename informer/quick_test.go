@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/delta"
-	"github.com/gocampus/hark/internal/watchtest"
+	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -24,7 +24,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/flaky"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 )

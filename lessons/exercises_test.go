@@ -10,7 +10,7 @@ import (
 )
 
 // The tests of the exercises must fail with the original solution.go, and pass with a correct one.
-// The exercises are a module of their own, so that "go test ./..." does not run them.
+// They have a build tag, so that "go test ./..." does not run them.
 func TestExercises_failUntilTheyAreSolved(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiles the exercises")
@@ -32,7 +32,7 @@ func TestExercises_failUntilTheyAreSolved(t *testing.T) {
 		t.Fatal(err)
 	}
 	run := func(args ...string) (string, error) {
-		cmd := exec.Command("go", append([]string{"test"}, args...)...)
+		cmd := exec.Command("go", append([]string{"test", "-tags", "exercise"}, args...)...)
 		cmd.Dir = "exercises"
 		out, err := cmd.CombinedOutput()
 		return string(out), err

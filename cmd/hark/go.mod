@@ -2,21 +2,15 @@ module github.com/gocampus/hark/cmd/hark
 
 go 1.26.0
 
-require (
-	github.com/gocampus/hark v0.0.0
-	github.com/gocampus/hark/record v0.0.0
-)
+require github.com/gocampus/hark v0.0.0
 
 replace (
 	github.com/gocampus/hark => ../..
 	github.com/gocampus/hark/envtest => ../../envtest
-	github.com/gocampus/hark/record => ../../record
-	github.com/gocampus/hark/telemetry => ../../telemetry
 )
 
 require (
 	github.com/gocampus/hark/envtest v0.0.0-00010101000000-000000000000
-	github.com/gocampus/hark/telemetry v0.0.0-00010101000000-000000000000
 	github.com/gofrs/flock v0.12.1
 	github.com/google/cel-go v0.29.2
 	github.com/google/go-cmp v0.7.0

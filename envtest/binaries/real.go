@@ -15,7 +15,7 @@ import (
 
 // errNoReal explains how to get the real programs.
 var errNoReal = errors.New("HARK_ENVTEST=real: no real kube-apiserver or etcd was found. Set HARK_ENVTEST_ASSETS to a directory that has them, " +
-	"or build it: go run github.com/gocampus/hark/cluster/cmd/hark-cluster build")
+	"or build it: go run github.com/gocampus/hark/test/cluster/cmd/hark-cluster build")
 
 // CheckReal returns an error if HARK_ENVTEST=real is set and a real program is
 // missing.

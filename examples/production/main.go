@@ -1,7 +1,7 @@
 // Command example is an operator as in production: two controllers with health checks, metrics
 // and a clean stop.
 //
-//	go run ./telemetry/example -listen localhost:8080
+//	go run ./examples/production -listen localhost:8080
 package main
 
 import (
@@ -25,7 +25,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/examples/summary"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/telemetry/metrics"
+	"github.com/gocampus/hark/observe/metrics"
 )
 
 func main() {
@@ -65,7 +65,7 @@ func run(ctx context.Context, listen string) error {
 	return hark.Run(ctx, controllers...)
 }
 
-// handler serves the probes of a Pod and the metrics that the board and the alerts in deploy/ use.
+// handler serves the probes of a Pod and the metrics that the board and the alerts in observe/metrics use.
 func handler(registry *prometheus.Registry, controllers []hark.Runnable) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", hark.Probes(controllers...))

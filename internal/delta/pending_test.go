@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/gocampus/hark/internal/watchtest"
+	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unsafe"
 
-	"github.com/gocampus/hark/internal/podgen"
+	"github.com/gocampus/hark/internal/testing/podgen"
 	"github.com/gocampus/hark/internal/wire"
 )
 

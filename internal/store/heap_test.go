@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/gocampus/hark/internal/podgen"
+	"github.com/gocampus/hark/internal/testing/podgen"
 	"github.com/gocampus/hark/internal/wire"
 )
 

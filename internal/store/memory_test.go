@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gocampus/hark/internal/watchtest"
+	"github.com/gocampus/hark/internal/testing/watchtest"
 )
 
 // TestRemovingMostObjectsFreesTheirMemory is case C21.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/gocampus/hark/internal/podgen"
+	"github.com/gocampus/hark/internal/testing/podgen"
 )
 
 // podOf returns pod number i as an uncompacted object.

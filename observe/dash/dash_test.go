@@ -24,12 +24,12 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/dash"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/workqueue"
 )
 

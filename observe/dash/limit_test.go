@@ -11,10 +11,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/gocampus/hark/dash"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gocampus/hark/internal/watchtest"
+	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"

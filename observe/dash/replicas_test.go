@@ -9,10 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gocampus/hark/dash"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe/dash"
 )
 
 // replica starts a process with its own dashboard.

@@ -1,4 +1,4 @@
-# Prometheus alert rules for controllers with the metrics of package telemetry/metrics, and for hark run --health.
+# Prometheus alert rules for controllers with the metrics of package observe/metrics, and for hark run --health.
 groups:
 - name: hark
   rules:

@@ -16,7 +16,7 @@ var (
 	described  = regexp.MustCompile(`fqName: "([a-z_]+)"`)
 )
 
-// The dashboard and the alerts in deploy/ must use only existing metrics.
+// The dashboard and the alerts must use only existing metrics.
 func TestDeploy_usesExistingMetrics(t *testing.T) {
 	known := []string{"rest_client_requests_total"}
 	for _, m := range all {
@@ -41,7 +41,7 @@ func boardQueries(t *testing.T) (queries []string) {
 			Targets []struct{ Expr string }
 		}
 	}
-	text, err := os.ReadFile("../../deploy/grafana.json")
+	text, err := os.ReadFile("grafana.json")
 	if err == nil {
 		err = json.Unmarshal(text, &board)
 	}
@@ -62,7 +62,7 @@ func alertQueries(t *testing.T) (queries []string) {
 			Rules []struct{ Alert, Expr string }
 		}
 	}
-	text, err := os.ReadFile("../../deploy/alerts.yaml")
+	text, err := os.ReadFile("alerts.yaml")
 	if err == nil {
 		err = yaml.Unmarshal(text, &rules)
 	}

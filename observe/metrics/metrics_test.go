@@ -20,7 +20,7 @@ import (
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/telemetry/metrics"
+	"github.com/gocampus/hark/observe/metrics"
 	"github.com/gocampus/hark/worker"
 )
 

@@ -8,7 +8,7 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/telemetry/metrics"
+	"github.com/gocampus/hark/observe/metrics"
 )
 
 func TestCountRequests_letsClientGoReachTheTransport(t *testing.T) {

@@ -27,7 +27,7 @@ import (
 // it with Annotate link their trace to the runs that the change causes.
 const Annotation = "hark.gocampus.github.io/traceparent"
 
-const scope = "github.com/gocampus/hark/telemetry/tracing"
+const scope = "github.com/gocampus/hark/observe/tracing"
 
 // Observer is an observe.Observer that makes a span named "reconcile NAME" of each reconcile. The span
 // has an event for each cause, and is linked to the trace in the object's Annotation.

@@ -21,7 +21,7 @@ import (
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/telemetry/tracing"
+	"github.com/gocampus/hark/observe/tracing"
 )
 
 func TestObserver_makesLinkedSpansWithoutValuesOfSecrets(t *testing.T) {

@@ -14,11 +14,11 @@ import (
 	"strconv"
 	"syscall"
 
-	"github.com/gocampus/hark/bench/internal/apiserver"
-	"github.com/gocampus/hark/bench/internal/client"
-	"github.com/gocampus/hark/bench/internal/input"
-	"github.com/gocampus/hark/bench/internal/report"
-	"github.com/gocampus/hark/bench/internal/rows"
+	"github.com/gocampus/hark/test/bench/internal/apiserver"
+	"github.com/gocampus/hark/test/bench/internal/client"
+	"github.com/gocampus/hark/test/bench/internal/input"
+	"github.com/gocampus/hark/test/bench/internal/report"
+	"github.com/gocampus/hark/test/bench/internal/rows"
 )
 
 func main() {

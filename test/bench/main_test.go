@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gocampus/hark/bench/internal/client"
-	"github.com/gocampus/hark/bench/internal/report"
-	"github.com/gocampus/hark/bench/internal/rows"
+	"github.com/gocampus/hark/test/bench/internal/client"
+	"github.com/gocampus/hark/test/bench/internal/report"
+	"github.com/gocampus/hark/test/bench/internal/rows"
 )
 
 // TestMain also runs the test binary as the processes of the benchmark.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gocampus/hark/bench/internal/report"
-	"github.com/gocampus/hark/bench/internal/rows"
+	"github.com/gocampus/hark/test/bench/internal/report"
+	"github.com/gocampus/hark/test/bench/internal/rows"
 )
 
 // options are the parsed arguments. All mistakes in them are reported before the

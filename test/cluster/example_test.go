@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/gocampus/hark/cluster"
+	"github.com/gocampus/hark/test/cluster"
 )
 
 func ExampleNew() {

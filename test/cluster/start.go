@@ -53,5 +53,5 @@ func withTestDeadline(t testing.TB) (context.Context, context.CancelFunc) {
 	}
 	return context.WithDeadlineCause(t.Context(), deadline.Add(-testMargin), fmt.Errorf(
 		"the test reached its deadline: increase -timeout, or first run go run %s build",
-		"github.com/gocampus/hark/cluster/cmd/hark-cluster"))
+		"github.com/gocampus/hark/test/cluster/cmd/hark-cluster"))
 }

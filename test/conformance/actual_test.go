@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/gocampus/hark/cluster"
+	"github.com/gocampus/hark/test/cluster"
 )
 
 // kubeconfigVariable selects an existing control plane for the comparison, instead of a new one.

@@ -27,7 +27,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
-	"github.com/gocampus/hark/cluster"
+	"github.com/gocampus/hark/test/cluster"
 )
 
 // fleetTime is the duration of a test. For a long one:
@@ -120,7 +120,7 @@ func buildHark(t *testing.T) string {
 	}
 	path := filepath.Join(t.TempDir(), "hark")
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", path, "./cmd/hark")
-	build.Dir = ".."
+	build.Dir = "../.."
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

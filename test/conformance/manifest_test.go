@@ -25,8 +25,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"sigs.k8s.io/yaml"
 
-	"github.com/gocampus/hark/cluster"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/test/cluster"
 )
 
 // auditPolicy logs the requests of the manifest's account.

@@ -18,7 +18,7 @@ import (
 // server's table.
 func TestPodStatus_isWhatTheRealServerPrints(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../internal/podstatus/testdata/pods.yaml")
+	text, err := os.ReadFile("../../internal/podstatus/testdata/pods.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export GOWORK=off
-govulncheck=$(go tool -n -modfile=tools/go.mod govulncheck)
+govulncheck=$(go tool -n -modfile=.ci/tools.mod govulncheck)
 report=$(mktemp)
 trap 'rm -f "$report"' EXIT
 for module in "$@"; do

@@ -14,11 +14,11 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/dash"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/telemetry/metrics"
+	"github.com/gocampus/hark/observe/dash"
+	"github.com/gocampus/hark/observe/metrics"
 	"github.com/gocampus/hark/workqueue"
 )
 

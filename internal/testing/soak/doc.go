@@ -1,8 +1,8 @@
 // Package soak is a test. It changes objects on an API server at random, with random faults, and
-// compares informers and their handlers with a model. telemetry/internal/simulation tests controllers.
+// compares informers and their handlers with a model. internal/testing/simulation tests controllers.
 //
 //	make soak SOAK=10m
-//	go test ./internal/soak -v -args -seed 42 -episodes 1
+//	go test ./internal/testing/soak -v -args -seed 42 -episodes 1
 //
 // An episode is one server with its clients, in virtual time. In every other episode the server also
 // has faults that a client cannot notice, such as a missing event; then all informers list again at

@@ -10,7 +10,7 @@ import (
 
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/key"
-	"github.com/gocampus/hark/record"
+	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"

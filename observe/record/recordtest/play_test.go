@@ -23,7 +23,7 @@ import (
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/record"
+	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/worker"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/record"
+	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -30,8 +30,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/gocampus/hark/bench/internal/report"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/test/bench/internal/report"
 )
 
 const (

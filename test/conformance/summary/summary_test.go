@@ -9,8 +9,8 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
-	"github.com/gocampus/hark/conformance/summary"
 	"github.com/gocampus/hark/examples/summary/summarytest"
+	"github.com/gocampus/hark/test/conformance/summary"
 )
 
 func TestSummary(t *testing.T) {

@@ -2,7 +2,7 @@
 // be installed. It commits their go.mod files without replacements, and tags that
 // commit for each module.
 //
-//	go run ./tools/tag v0.1.0
+//	go run ./test/tools/tag v0.1.0
 //	git push origin $(git tag --points-at v0.1.0)
 //
 // The branch does not change. With -proxy DIR it also writes the modules to a
@@ -31,7 +31,7 @@ const root = "github.com/gocampus/hark"
 
 // folders lists the released modules. A module comes after the modules that it
 // requires.
-var folders = []string{".", "telemetry", "record", "envtest", "cmd/hark"}
+var folders = []string{".", "envtest", "cmd/hark"}
 
 func main() {
 	log.SetFlags(0)

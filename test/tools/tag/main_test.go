@@ -11,7 +11,7 @@ import (
 )
 
 func TestFolders_areTheModulesOfTheWorkspaceInOrder(t *testing.T) {
-	data, err := os.ReadFile("../../go.work")
+	data, err := os.ReadFile("../../../go.work")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,13 +20,13 @@ func TestFolders_areTheModulesOfTheWorkspaceInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, use := range work.Use {
-		if folder := path.Clean(use.Path); folder != "tools" && !slices.Contains(folders, folder) {
+		if folder := path.Clean(use.Path); folder != "test" && !slices.Contains(folders, folder) {
 			t.Errorf("%s is in go.work, but gets no tag", folder)
 		}
 	}
 	tagged := map[string]bool{}
 	for _, folder := range folders {
-		file := filepath.Join("../..", folder, "go.mod")
+		file := filepath.Join("../../..", folder, "go.mod")
 		data, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -19,7 +19,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/renew"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/telemetry/metrics"
+	"github.com/gocampus/hark/observe/metrics"
 )
 
 // connection holds the flags that select a cluster.

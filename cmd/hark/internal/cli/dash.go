@@ -13,10 +13,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/dash"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/watch"
 )
 

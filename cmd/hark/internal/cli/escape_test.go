@@ -9,10 +9,10 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/gocampus/hark/dash"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
 )
 
 func TestOutput_hasNoEscapeSequencesOfATenant(t *testing.T) {

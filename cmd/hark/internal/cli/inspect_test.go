@@ -20,12 +20,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/gocampus/hark/dash"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/watch"
 )
 

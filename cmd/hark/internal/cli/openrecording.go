@@ -7,7 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/record"
+	"github.com/gocampus/hark/observe/record"
 )
 
 // openedRecording is an open recording: a file with its parts, or standard input.

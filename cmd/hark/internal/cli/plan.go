@@ -19,7 +19,7 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/record"
+	"github.com/gocampus/hark/observe/record"
 )
 
 // watchPlan is a "hark watch" whose flags and arguments have been checked.

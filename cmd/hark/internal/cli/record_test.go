@@ -25,7 +25,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/record"
+	"github.com/gocampus/hark/observe/record"
 )
 
 // shop creates the initial objects, with a Secret.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/record"
+	"github.com/gocampus/hark/observe/record"
 )
 
 // recorded runs a function and records meanwhile, if that was requested. When the

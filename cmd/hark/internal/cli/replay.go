@@ -16,7 +16,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/record"
+	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
 )
 

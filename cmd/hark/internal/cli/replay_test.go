@@ -9,7 +9,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/record"
+	"github.com/gocampus/hark/observe/record"
 )
 
 // stampedLines records when lines are written.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/record"
+	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
 )
 

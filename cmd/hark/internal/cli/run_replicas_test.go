@@ -185,7 +185,7 @@ func TestRun_servesTheMetricsOfTheBoard(t *testing.T) {
 		}
 	}
 	for _, file := range []string{"grafana.json", "alerts.yaml"} {
-		text, err := os.ReadFile("../../../../deploy/" + file)
+		text, err := os.ReadFile("../../../../observe/metrics/" + file)
 		if err != nil {
 			t.Fatal(err)
 		}

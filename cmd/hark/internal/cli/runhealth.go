@@ -14,7 +14,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/probes"
-	"github.com/gocampus/hark/telemetry/metrics"
+	"github.com/gocampus/hark/observe/metrics"
 )
 
 // health has the state of the process for probes and Prometheus. Its methods do nothing

@@ -13,8 +13,8 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/record"
-	"github.com/gocampus/hark/record/recordtest"
+	"github.com/gocampus/hark/observe/record"
+	"github.com/gocampus/hark/observe/record/recordtest"
 )
 
 // recordings holds the recordings among the files for a server.

@@ -31,9 +31,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
 
-	"github.com/gocampus/hark/bench/internal/apiserver"
-	"github.com/gocampus/hark/bench/internal/report"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/test/bench/internal/apiserver"
+	"github.com/gocampus/hark/test/bench/internal/report"
 )
 
 // Job describes the work of a side. It syncs with the objects of a server, and

@@ -23,13 +23,13 @@ import (
 	clientqueue "k8s.io/client-go/util/workqueue"
 
 	controller "github.com/gocampus/hark"
-	"github.com/gocampus/hark/bench/internal/apiserver"
-	"github.com/gocampus/hark/bench/internal/input"
-	"github.com/gocampus/hark/dash"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
+	"github.com/gocampus/hark/test/bench/internal/apiserver"
+	"github.com/gocampus/hark/test/bench/internal/input"
 	"github.com/gocampus/hark/workqueue"
 )
 

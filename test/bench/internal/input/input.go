@@ -13,7 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/podgen"
+	"github.com/gocampus/hark/internal/testing/podgen"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 )

@@ -15,10 +15,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/gocampus/hark/bench/internal/apiserver"
-	"github.com/gocampus/hark/bench/internal/client"
-	"github.com/gocampus/hark/bench/internal/input"
-	"github.com/gocampus/hark/cluster"
+	"github.com/gocampus/hark/test/bench/internal/apiserver"
+	"github.com/gocampus/hark/test/bench/internal/client"
+	"github.com/gocampus/hark/test/bench/internal/input"
+	"github.com/gocampus/hark/test/cluster"
 )
 
 // writers is the number of concurrent requests to the real API server.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gocampus/hark/bench/internal/client"
-	"github.com/gocampus/hark/bench/internal/report"
+	"github.com/gocampus/hark/test/bench/internal/client"
+	"github.com/gocampus/hark/test/bench/internal/report"
 )
 
 // Scale is how much is done.

@@ -15,9 +15,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gocampus/hark/bench/internal/client"
-	"github.com/gocampus/hark/bench/internal/input"
-	"github.com/gocampus/hark/bench/internal/report"
+	"github.com/gocampus/hark/test/bench/internal/client"
+	"github.com/gocampus/hark/test/bench/internal/input"
+	"github.com/gocampus/hark/test/bench/internal/report"
 )
 
 // Runner runs jobs, each in a process of its own.

@@ -15,7 +15,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/gocampus/hark/cluster"
+	"github.com/gocampus/hark/test/cluster"
 )
 
 // The exit codes are those of the hark command.

@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/gocampus/hark/cluster"
+	"github.com/gocampus/hark/test/cluster"
 )
 
 type result struct {

@@ -12,12 +12,12 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/dash"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
 )
 
 // Options configures a demo. Out is required.

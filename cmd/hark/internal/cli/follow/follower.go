@@ -12,7 +12,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/record"
+	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -15,7 +15,7 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/gocampus/hark/observe"
-	telemetry "github.com/gocampus/hark/telemetry/tracing"
+	telemetry "github.com/gocampus/hark/observe/tracing"
 )
 
 // flushTimeout limits how long the last spans may delay the end of the command.
