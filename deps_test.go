@@ -22,7 +22,7 @@ var layers = [][]string{
 	{"internal/informers", "observe"},
 	{"internal/controller"},
 	{""},
-	{"dash", "harktest", "record"},
+	{"harktest"},
 	{"cmd", "lessons"},
 }
 
@@ -100,8 +100,8 @@ func level(dir string) int {
 	return len(layers)
 }
 
-// imports returns the imports of dir and of the directories below it, without tests. For the root it
-// returns only its own.
+// imports returns the imports of dir and of the directories below it, without tests. For the root and observe it
+// returns only their own.
 func imports(t *testing.T, dir string) []string {
 	t.Helper()
 	var out []string
@@ -109,7 +109,7 @@ func imports(t *testing.T, dir string) []string {
 		if err != nil || !d.IsDir() {
 			return err
 		}
-		if dir == "." && path != "." || d.Name() == "testdata" {
+		if (dir == "." || dir == "observe") && path != dir || d.Name() == "testdata" {
 			return fs.SkipDir
 		}
 		p, err := build.ImportDir(path, 0)
