@@ -12,7 +12,6 @@ import (
 	"testing"
 )
 
-
 // publicPackages returns the directories of this module's public packages.
 func publicPackages(t *testing.T) []string {
 	t.Helper()

@@ -36,6 +36,7 @@ type Cache struct {
 	kinds     []*cachedKind // the controller's own kind is the first
 	connected chan struct{} // closed when the kinds have their informers
 	readOnly  bool
+	only      schema.GroupVersionKind // set by OfKind
 
 	// Of one reconcile, or of one call of a mapping.
 	secrets *controller.Secrets
@@ -43,7 +44,7 @@ type Cache struct {
 	last    any // a *T, or nil
 }
 
-// cachedKind is one Go type that a controller watches.
+// cachedKind is one kind that a controller watches with one Go type.
 type cachedKind struct {
 	goType  reflect.Type
 	gvk     schema.GroupVersionKind
@@ -70,33 +71,57 @@ func newCache[T any](controller string, o *Options[T]) *Cache {
 		if w.dropManagedFields = o.DropManagedFields; len(w.Namespaces) == 0 {
 			w.Namespaces = o.Namespaces
 		}
-		k, err := c.find(w.goType)
-		if err != nil {
-			k = &cachedKind{goType: w.goType, gvk: w.GVK}
-			c.kinds = append(c.kinds, k)
+		if slices.ContainsFunc(c.kinds, func(k *cachedKind) bool { return k.goType == w.goType && k.gvk.Empty() != w.GVK.Empty() }) {
+			panic(fmt.Sprintf("hark: %s is watched with and without a GVK: set it everywhere or nowhere", w.goType))
 		}
-		if k.gvk != w.GVK {
-			panic(fmt.Sprintf("hark: %s is watched with two GVKs: give each kind its own Go type", w.goType))
+		at := slices.IndexFunc(c.kinds, func(k *cachedKind) bool { return k.goType == w.goType && k.gvk == w.GVK })
+		if at < 0 {
+			at, c.kinds = len(c.kinds), append(c.kinds, &cachedKind{goType: w.goType, gvk: w.GVK})
 		}
+		k := c.kinds[at]
 		k.watches, k.owned = append(k.watches, w), k.owned || w.owns
 	}
 	for _, i := range o.Indexes {
-		k, err := c.find(i.goType)
-		if err != nil {
+		if _, err := c.find(i.goType); errors.Is(err, ErrNotWatched) {
 			panic(err)
 		}
 		i.id = fmt.Sprintf("%q %s %q", controller, i.goType, i.name)
-		k.indexes = append(k.indexes, i)
+		for _, k := range c.kinds {
+			if k.goType == i.goType {
+				k.indexes = append(k.indexes, i)
+			}
+		}
 	}
 	return c
 }
 
+// OfKind returns the part of the cache with one kind. Get and List need it for a Go type that is
+// watched with several GVKs, such as unstructured.Unstructured. Without it they return an error.
+func (c *Cache) OfKind(gvk schema.GroupVersionKind) *Cache {
+	part := *c
+	part.only = gvk
+	return &part
+}
+
 // find returns the kind with a Go type.
-func (c *Cache) find(t reflect.Type) (*cachedKind, error) {
+func (c *Cache) find(t reflect.Type) (found *cachedKind, err error) {
+	if !c.only.Empty() && !isClosed(c.connected) { // Run still sets the GVKs
+		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
+	}
 	for _, k := range c.kinds {
-		if k.goType == t {
-			return k, nil
+		switch {
+		case k.goType != t || !c.only.Empty() && k.gvk != c.only:
+		case found != nil:
+			return nil, fmt.Errorf("hark: %s is watched as %q and as %q: choose one with Cache.OfKind", t, found.gvk, k.gvk)
+		default:
+			found = k
 		}
+	}
+	switch {
+	case found != nil:
+		return found, nil
+	case !c.only.Empty():
+		return nil, fmt.Errorf("hark: %w: add hark.Watches[%s](nil) with the GVK %q to Options.Watches", ErrNotWatched, t, c.only)
 	}
 	return nil, fmt.Errorf("hark: %w: add hark.Watches[%s](nil) to Options.Watches", ErrNotWatched, t)
 }
@@ -194,9 +219,9 @@ func decodeMetadata[T any](raw *watch.Object) *T {
 // the write before the watch delivers it. It ignores a response that is older than the last event, or
 // outside of the selection.
 //
-// object is a pointer to a watched type, or to another type with the apiVersion and kind of one.
+// object is a pointer to a watched type, or to another type of a watched kind.
 // Otherwise the error wraps ErrNotWatched. Observe also fails for an object without a name or a
-// resourceVersion.
+// resourceVersion. A kind that is watched as metav1.PartialObjectMetadata keeps only the metadata.
 func (c *Cache) Observe(object any) error {
 	encoded, err := kube.Encode(object)
 	if err != nil {
@@ -208,23 +233,45 @@ func (c *Cache) Observe(object any) error {
 	if !isClosed(c.connected) {
 		return nil // the first list will have the object
 	}
-	var gvk schema.GroupVersionKind
-	if named, err := kube.As[metav1.TypeMeta](encoded); err == nil {
-		gvk = named.GroupVersionKind()
+	metadata, err := kube.As[metav1.PartialObjectMetadata](encoded)
+	if err != nil {
+		return fmt.Errorf("hark: observe: %w", err)
 	}
-	_, partial := object.(*metav1.PartialObjectMetadata)
+	goType, gvk := reflect.Indirect(reflect.ValueOf(object)).Type(), metadata.GroupVersionKind()
+	if gvk.Empty() || gvk.Group == metav1.GroupName { // typed and metadata clients do not name the kind
+		if gvk, err = c.gvkOf(goType); err != nil {
+			return err
+		}
+	}
+	partial := kube.SourceOptions{}.For(goType).MetadataOnly
 	err = fmt.Errorf("hark: observe %T: %w", object, ErrNotWatched)
 	for _, k := range c.kinds {
-		sameType := reflect.PointerTo(k.goType) == reflect.TypeOf(object)
-		if !(gvk == k.gvk && (sameType || !partial) || gvk.Empty() && sameType) {
+		kept, metadataOnly := encoded, k.informers[0].Source.Options().MetadataOnly
+		if k.gvk != gvk || partial && !metadataOnly {
 			continue
 		}
-		err = nil
+		if err = nil; metadataOnly {
+			if kept, err = kube.Encode(metadata); err != nil {
+				return fmt.Errorf("hark: observe: %w", err)
+			}
+		}
 		for _, i := range k.informers {
 			if selected, certain := i.Source.Selects(encoded); selected && certain {
-				i.Observe(encoded)
+				i.Observe(kept)
 			}
 		}
 	}
 	return err
+}
+
+// gvkOf returns the kind of a Go type that is watched, or in the client's scheme.
+func (c *Cache) gvkOf(t reflect.Type) (schema.GroupVersionKind, error) {
+	k, err := c.find(t)
+	if err == nil {
+		return k.gvk, nil
+	}
+	if gvk, unknown := c.kinds[0].informers[0].Source.Client().GVKFor(reflect.New(t).Interface()); unknown == nil && errors.Is(err, ErrNotWatched) {
+		return gvk, nil
+	}
+	return schema.GroupVersionKind{}, err
 }

@@ -306,7 +306,7 @@ func TestNew_panicsAtMistakes(t *testing.T) {
 	inputs := map[string]hark.Options[corev1.ConfigMap]{
 		"Reconcile is missing":                 {},
 		"Owns or Watches":                      {Reconcile: nothing, Watches: []hark.Watch{{}}},
-		"its own Go type":                      {Reconcile: nothing, GVK: widgetGVK, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
+		"with and without a GVK":               {Reconcile: nothing, GVK: widgetGVK, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
 		"add hark.Watches[v1.Pod](nil) to Opt": {Reconcile: nothing, Indexes: []hark.Index{hark.IndexField("node", func(*corev1.Pod) []string { return nil })}},
 	}
 	for want, o := range inputs {

@@ -124,7 +124,7 @@ type Controller[T any] struct {
 }
 
 // New returns a controller. It does nothing before Run. New panics if Reconcile is missing, if an
-// index is for a type that is not watched, or if one Go type is watched with two GVKs.
+// index is for a type that is not watched, or if one Go type is watched both with and without a GVK.
 func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	if o.Reconcile == nil {
 		panic("hark: Options.Reconcile is missing")

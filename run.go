@@ -75,10 +75,10 @@ func Run(ctx context.Context, controllers ...Runnable) error {
 	defer informing.Wait()
 	defer stop()
 	set := &informers.Set{
-		Configure: func(kind kube.Kind) informer.Options {
+		Configure: func(source *kube.Source) informer.Options {
 			o := informer.Options{Indexes: map[string]informer.IndexFunc{namespaceIndex: byNamespace}}
 			for _, c := range controllers {
-				c.untyped().configure(kind, &o)
+				c.untyped().configure(source, &o)
 			}
 			return o
 		},
@@ -133,10 +133,12 @@ func (r *runner) setMissing(k *cachedKind, reason error) {
 	r.core.SetMissing(kube.Kind{GVK: k.gvk, GVR: resource, Namespaced: true}, k.watches[0].selections()[0], reason)
 }
 
-// configure adds this controller's options for the informers of a kind.
-func (r *runner) configure(kind kube.Kind, o *informer.Options) {
+// configure adds this controller's options for the informer of a source.
+func (r *runner) configure(source *kube.Source, o *informer.Options) {
+	kind, has := source.Kind(), source.Options()
 	for _, k := range r.cache.kinds {
-		if k.gvk != kind.GVK {
+		needs := kube.SourceOptions{}.For(k.goType)
+		if k.gvk != kind.GVK || needs.MetadataOnly != has.MetadataOnly || kind.Protobuf && needs.JSON != has.JSON {
 			continue
 		}
 		o.Compact = o.Compact || r.compact

@@ -31,7 +31,7 @@ type Watch struct {
 	LabelSelector string
 	FieldSelector string
 	// GVK is needed for types that the client's scheme does not have, such as
-	// unstructured.Unstructured.
+	// unstructured.Unstructured. One type may be watched with several GVKs: see Cache.OfKind.
 	GVK schema.GroupVersionKind
 
 	goType  reflect.Type
@@ -91,8 +91,8 @@ func (w *Watch) selections() (all []kube.SourceOptions) {
 	}
 	for _, namespace := range namespaces {
 		all = append(all, kube.SourceOptions{
-			Namespace: namespace, LabelSelector: w.LabelSelector, FieldSelector: w.FieldSelector, KeepManagedFields: !w.dropManagedFields,
-		})
+			Namespace: namespace, LabelSelector: w.LabelSelector, FieldSelector: w.FieldSelector, DropManagedFields: w.dropManagedFields,
+		}.For(w.goType))
 	}
 	return all
 }

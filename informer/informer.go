@@ -158,7 +158,7 @@ type Status struct {
 
 	// Objects is the number of objects in the Store.
 	Objects int
-	// Bytes is the size of the objects without managedFields. A compact store takes less memory.
+	// Bytes is the size of the objects. A compact store takes less memory.
 	Bytes int
 	// Observed is the number of objects from Informer.Observe that the watch has not
 	// delivered yet.

@@ -15,12 +15,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// As decodes an object into a new T, such as corev1.Pod. For an object in JSON, T may be any
-// struct with JSON tags. The object must be of T's kind. The caller may modify the result.
-// The error names the object.
+// As decodes an object into a new T, such as corev1.Pod. The object must be of T's kind. The caller
+// may modify the result, which shares no memory with the object. The error names the object.
 //
-// Strings of the result may keep the object's bytes in memory: use strings.Clone for a string
-// that outlives the result.
+// For an object in JSON, T may be any struct with JSON tags. For one in protobuf, types without
+// generated code are an error. SourceOptions.For chooses the right format.
 func As[T any](obj *watch.Object) (*T, error) {
 	into := new(T)
 	if err := decode((*wire.Object)(obj), schema.GroupVersionKind{}, into); err != nil {
@@ -34,7 +33,7 @@ func As[T any](obj *watch.Object) (*T, error) {
 // struct with JSON tags. Decode replaces its content, and sets apiVersion and kind.
 //
 // An Unstructured of a built-in kind has only the fields that this program's client-go knows,
-// unless SourceOptions.JSON is set.
+// unless the Source reads JSON: see SourceOptions.For.
 func (k Kind) Decode(obj *watch.Object, into any) error {
 	return decode((*wire.Object)(obj), k.GVK, into)
 }
@@ -104,7 +103,7 @@ func decodeUnstructured(obj *wire.Object, gvk schema.GroupVersionKind, into *uns
 	if err := decodeTyped(obj, &into.Object); err != nil {
 		return err
 	}
-	if into.GetKind() == "" || into.GetAPIVersion() == "" { // an item of a list
+	if into.GetKind() == "" || into.GetAPIVersion() == "" || into.GetKind() == metadataKind { // an item of a list, or only metadata
 		if gvk.Empty() {
 			return errNoKind
 		}

@@ -84,6 +84,9 @@ func reorder(raw []byte, gvk schema.GroupVersionKind) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if kind == metadataKind {
+		apiVersion, kind = gvk.ToAPIVersionAndKind()
+	}
 	document := append(head(apiVersion, kind, rest.Len()), rest.Bytes()...)
 	return append(document, '}'), nil
 }

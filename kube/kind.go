@@ -3,6 +3,7 @@ package kube
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"regexp"
 	"slices"
 
@@ -156,11 +157,7 @@ func (c *Client) otherVersion(ctx context.Context, gone Kind) (Kind, bool) {
 // protobuf.
 func hasProtobuf(gvk schema.GroupVersionKind) bool {
 	object, err := scheme.Scheme.New(gvk)
-	if err != nil {
-		return false
-	}
-	_, ok := object.(protobufDecoder)
-	return ok
+	return err == nil && isGenerated(reflect.TypeOf(object).Elem())
 }
 
 // resolve finds a kind as kubectl does: by resource, version and group, by resource and

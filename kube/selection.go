@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	operators "k8s.io/apimachinery/pkg/selection"
 
+	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
@@ -66,6 +67,9 @@ func (s *Source) Name() string {
 			details += ", " + selector
 		}
 	}
+	if s.options.MetadataOnly {
+		details += ", metadata only"
+	}
 	return fmt.Sprintf("%s (%s)", s, details)
 }
 
@@ -100,6 +104,9 @@ func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
 	if !s.Covers(object.Key()) || s.selection.labels != nil && !s.selection.labels.Matches(LabelsOf(object)) {
 		return false, true
 	}
+	if s.options.MetadataOnly && (*wire.Object)(object).Encoding() == wire.Protobuf { // missing fields would read as zero
+		return true, len(s.selection.byContent) == 0
+	}
 	var decoded unstructured.Unstructured
 	certain = len(s.selection.byContent) == 0 || s.Kind().Decode(object, &decoded) == nil
 	for _, term := range s.selection.byContent {
@@ -118,7 +125,14 @@ func (s *Source) Lookup(ctx context.Context, k key.Key) (uid string, exists bool
 	if len(content.IsPathSegmentName(k.Name))+len(content.IsPathSegmentName(k.Namespace)) > 0 {
 		return "", false, nil
 	}
-	one := s.client.Source(s.Kind(), SourceOptions{Namespace: k.Namespace, MaxObject: s.options.MaxObject})
+	whole := s.lookupWhole.Load()
+	defer func() {
+		if err != nil {
+			s.lookupWhole.Store(!whole)
+		}
+	}()
+	one := s.client.Source(s.Kind(), SourceOptions{Namespace: k.Namespace, MaxObject: s.options.MaxObject, MetadataOnly: true})
+	one.jsonOnly.Store(whole || s.jsonOnly.Load())
 	b, err := one.open(ctx, "look up", url.Values{"fieldSelector": {fields.OneTermEqualSelector(nameField, k.Name).String()}})
 	if isKindMissing(err) { // its objects were deleted with its definition
 		return "", false, nil

@@ -364,7 +364,7 @@ func TestBothEncodingsDecodeToTheSame(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
-			source := client.Source(kind, SourceOptions{JSON: encoding == wire.JSON, KeepManagedFields: true, FieldSelector: "metadata.name=" + name})
+			source := client.Source(kind, SourceOptions{JSON: encoding == wire.JSON, FieldSelector: "metadata.name=" + name})
 			all, _ := items(t, source, watch.ListOptions{})
 			got := &unstructured.Unstructured{}
 			if err := kind.Decode(all[0], got); err != nil {

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"net/url"
+	"reflect"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -23,9 +25,9 @@ type SourceOptions struct {
 	// LabelSelector and FieldSelector in the API's text form; "" selects all.
 	LabelSelector string
 	FieldSelector string
-	// KeepManagedFields keeps metadata.managedFields, often half of an object. By default
-	// they are removed.
-	KeepManagedFields bool
+	// DropManagedFields removes metadata.managedFields, often half of an object. Do not set it
+	// if you use client-go's Extract functions: the next Apply would erase fields.
+	DropManagedFields bool
 	// MaxObject limits the bytes of one object; 0 means 16 MiB.
 	MaxObject int
 	// AnyVersion continues with another version of the kind if the server removes
@@ -35,6 +37,18 @@ type SourceOptions struct {
 	// JSON asks for JSON instead of protobuf. Go types without generated code need it for
 	// built-in kinds. Custom resources are always in JSON.
 	JSON bool
+	// MetadataOnly asks for objects as metav1.PartialObjectMetadata. A server that cannot
+	// do that sends whole objects.
+	MetadataOnly bool
+}
+
+// For returns o with the wire format for objects that are decoded into t, which is not a pointer
+// type. Generated API types get protobuf, and metav1.PartialObjectMetadata gets only metadata. All
+// other types, such as unstructured.Unstructured, get JSON, which has all fields of the server.
+func (o SourceOptions) For(t reflect.Type) SourceOptions {
+	o.JSON = o.JSON || !isGenerated(t)
+	o.MetadataOnly = t == reflect.TypeFor[metav1.PartialObjectMetadata]()
+	return o
 }
 
 // Source lists and watches the objects of one kind. It implements watch.Source.
@@ -45,7 +59,8 @@ type Source struct {
 	options        SourceOptions
 	reading        wire.Options
 	selection      selection
-	jsonOnly       atomic.Bool // the server refused protobuf
+	jsonOnly       atomic.Bool // the server refused protobuf or metadata only
+	lookupWhole    atomic.Bool // each failure of Lookup changes the format of the next one
 	readable       atomic.Bool // an object was read, so the encoding works
 	lists, watches fallback
 }
@@ -58,9 +73,9 @@ func (c *Client) Source(kind Kind, o SourceOptions) *Source {
 		client:    c,
 		options:   o,
 		selection: parseSelection(o),
-		reading:   wire.Options{MaxObject: o.MaxObject, KeepManagedFields: o.KeepManagedFields},
+		reading:   wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},
 	}
-	if kind.Protobuf {
+	if kind.Protobuf && !o.MetadataOnly {
 		s.reading.Kind = kind.GVK.Kind
 	}
 	if kind.Namespaced {
@@ -172,7 +187,7 @@ func (s *Source) openVersion(ctx context.Context, r request, kind Kind, paramete
 		target := target
 		target.RawQuery = parameters.Encode()
 		b, err := s.client.open(ctx, r, &target, accept)
-		if accept == acceptBoth && isEncodingRefused(err) {
+		if accept != acceptJSON && isEncodingRefused(err) {
 			s.jsonOnly.Store(true)
 			b, err = s.client.open(ctx, r, &target, acceptJSON)
 		}
@@ -181,7 +196,7 @@ func (s *Source) openVersion(ctx context.Context, r request, kind Kind, paramete
 		}
 		return b, err
 	}
-	f, accept := &s.lists, s.accept(kind)
+	f, accept := &s.lists, s.accept(kind, r.verb)
 	if r.verb == "watch" {
 		f = &s.watches
 	}
@@ -212,12 +227,27 @@ func (s *Source) openVersion(ctx context.Context, r request, kind Kind, paramete
 	return b, nil
 }
 
-func (s *Source) accept(kind Kind) string {
-	if kind.Protobuf && !s.options.JSON && !s.jsonOnly.Load() {
-		return acceptBoth
+// accept returns the Accept header of a request.
+func (s *Source) accept(kind Kind, verb string) string {
+	if s.jsonOnly.Load() {
+		return acceptJSON
 	}
-	return acceptJSON
+	whole := acceptJSON
+	if kind.Protobuf && !s.options.JSON {
+		whole = acceptBoth
+	}
+	if !s.options.MetadataOnly {
+		return whole
+	}
+	as := metadataKind + "List"
+	if verb == "watch" {
+		as = metadataKind
+	}
+	return strings.ReplaceAll(whole+",", ",", ";as="+as+";g=meta.k8s.io;v=v1,") + whole
 }
+
+// metadataKind is the kind that objects name under MetadataOnly.
+const metadataKind = "PartialObjectMetadata"
 
 // listParameters are the query parameters of a list. The server refuses a resourceVersion
 // beside a continue token.

@@ -39,19 +39,19 @@ func TestAListReadsItemsAndMetadataInBothEncodings(t *testing.T) {
 	})
 }
 
-func TestList_removesManagedFieldsByDefault(t *testing.T) {
+func TestList_keepsManagedFieldsByDefault(t *testing.T) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", wire.ContentTypeProtobuf)
 		w.Write(encode(t, wire.ContentTypeProtobuf, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 	})
 	for _, keep := range []bool{false, true} {
-		got, _ := items(t, client.Source(podKind, SourceOptions{KeepManagedFields: keep}), watch.ListOptions{})
+		got, _ := items(t, client.Source(podKind, SourceOptions{DropManagedFields: !keep}), watch.ListOptions{})
 		decoded, err := As[corev1.Pod](got[0])
 		if err != nil {
 			t.Fatal(err)
 		}
 		if has := len(decoded.ManagedFields) > 0; has != keep {
-			t.Errorf("KeepManagedFields %v: managedFields are there: %v", keep, has)
+			t.Errorf("keep %v: managedFields are there: %v", keep, has)
 		}
 	}
 }

@@ -2,13 +2,13 @@ package kube
 
 import (
 	"errors"
+	"reflect"
 	"sync"
-	"unsafe"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/kube/internal/protobuf"
 )
 
 // protobufDecoder is implemented by the generated API types.
@@ -19,32 +19,26 @@ func decodeTyped(obj *wire.Object, into any) error {
 	if obj.Encoding() == wire.JSON {
 		return withCopy(obj, func(raw []byte) error { return json.Unmarshal(raw, into) })
 	}
-	decoder, ok := into.(protobufDecoder)
-	if !ok {
-		return errors.New("this type cannot be decoded from protobuf; set SourceOptions.JSON")
+	if !isGenerated(reflect.TypeOf(into).Elem()) {
+		return errors.New("this type cannot be decoded from protobuf; use SourceOptions.For or set SourceOptions.JSON")
 	}
-	if decodeFast(obj, into) {
-		return nil
-	}
-	return withCopy(obj, decoder.Unmarshal)
+	return withCopy(obj, into.(protobufDecoder).Unmarshal)
 }
 
-// decodeFast decodes without a copy of each string: see package protobuf. If it cannot, it
-// returns false and into stays zero.
-func decodeFast(obj *wire.Object, into any) (done bool) {
-	prefix := obj.Prefix() // it never changes
-	switch len(prefix) {
-	case obj.Size():
-		return protobuf.Decode(prefix, prefix, into)
-	case 0:
-		text := textOf(obj.AppendBytes(nil))
-		return protobuf.Decode(text, text, into)
+// isGenerated reports whether t is a whole API object with its own Unmarshal. A method that is
+// promoted from an embedded field would read the wrong message, or fill only that field. TypeMeta
+// and ObjectMeta both have the method, so a struct that embeds both inherits none.
+func isGenerated(t reflect.Type) bool {
+	if _, ok := reflect.Zero(reflect.PointerTo(t)).Interface().(protobufDecoder); !ok || t.Kind() != reflect.Struct {
+		return false
 	}
-	_ = withCopy(obj, func(raw []byte) error {
-		done = protobuf.Decode(textOf(raw), prefix, into)
-		return nil
-	})
-	return done
+	embedded := 0
+	for f := range t.Fields() {
+		if f.Anonymous && (f.Type == reflect.TypeFor[metav1.TypeMeta]() || f.Type == reflect.TypeFor[metav1.ObjectMeta]()) {
+			embedded++
+		}
+	}
+	return embedded == 2
 }
 
 // decodeBuffers are for withCopy.
@@ -64,6 +58,3 @@ func withCopy(obj *wire.Object, decode func(raw []byte) error) error {
 	}
 	return err
 }
-
-// textOf returns bytes as a string without a copy. It changes when raw does.
-func textOf(raw []byte) string { return unsafe.String(unsafe.SliceData(raw), len(raw)) }

@@ -3,6 +3,7 @@ package kube
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"weak"
@@ -11,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	apiruntime "k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -73,18 +75,8 @@ func manyPods() []*corev1.Pod {
 func TestAs_decodesEachFormOfAStoredObject(t *testing.T) {
 	pods := manyPods()
 	whole, split, compact := keptPods(t, pods...)
-	seen := map[string]int{}
 	for form, objects := range map[string][]*watch.Object{"whole": whole, "split": split, "compact": compact} {
 		for i, o := range objects {
-			kept := (*wire.Object)(o)
-			switch n := len(kept.Prefix()); {
-			case n == 0:
-				seen["compact"]++
-			case n < kept.Size():
-				seen["split"]++
-			default:
-				seen["whole"]++
-			}
 			got, err := As[corev1.Pod](o)
 			if err != nil {
 				t.Fatal(err)
@@ -101,40 +93,20 @@ func TestAs_decodesEachFormOfAStoredObject(t *testing.T) {
 			}
 		}
 	}
-	if seen["whole"] == 0 || seen["split"] == 0 || seen["compact"] == 0 {
-		t.Errorf("forms that were decoded: %v; want all three", seen)
-	}
 }
 
-// splitPod returns an object in two pieces, and the same one compacted.
-func splitPod(t testing.TB) (split, compact *watch.Object) {
-	t.Helper()
-	_, splits, compacts := keptPods(t, manyPods()...)
-	for i, o := range splits {
-		kept := (*wire.Object)(o)
-		if n := len(kept.Prefix()); n > 0 && n < kept.Size() {
-			return o, compacts[i]
-		}
+func TestAs_keepsNoBytesOfTheObjectAlive(t *testing.T) {
+	raw := (*wire.Object)(object(t, wire.Protobuf, pod("a", "7"))).AppendBytes(nil)
+	watched := weak.Make(&raw[0])
+	o, err := wire.NewObject(wire.Protobuf, raw)
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("no object has its end apart")
-	return nil, nil
-}
-
-func TestAResultDoesNotKeepTheObjectAlive(t *testing.T) {
-	split, compact := splitPod(t)
-	watched := []weak.Pointer[watch.Object]{weak.Make(split), weak.Make(compact)}
-	var held []*corev1.Pod
-	for _, o := range []*watch.Object{split, compact} {
-		p, err := As[corev1.Pod](o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		held = append(held, p)
-	}
-	split, compact = nil, nil
-	collected(t, "the objects", func() bool { return watched[0].Value() == nil && watched[1].Value() == nil })
-	if diff := cmp.Diff(held[0], held[1]); diff != "" {
-		t.Errorf("split against compact, with the objects gone (-split +compact):\n%s", diff)
+	k := o.Key()
+	p, err := As[corev1.Pod]((*watch.Object)(o))
+	collected(t, "the bytes", func() bool { return watched.Value() == nil })
+	if err != nil || p.Name != k.Name {
+		t.Errorf("As = %v, %v; want %s", p, err, k)
 	}
 }
 
@@ -166,33 +138,23 @@ func TestAs_ofABorrowedObjectStaysValid(t *testing.T) {
 	}
 }
 
-func TestAs_usesTheGeneratedDecoderForUnusualObjects(t *testing.T) {
-	usual := (*wire.Object)(object(t, wire.Protobuf, pod("a", "7"))).AppendBytes(nil)
-	group := append(usual, 0xc3, 0x3e, 0xc4, 0x3e) // field 1000, an empty group
-	got, err := As[corev1.Pod](keep(t, wire.Protobuf, group))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(got, wantPod()); diff != "" {
-		t.Errorf("As (-got +want):\n%s", diff)
+func TestDecode_refusesProtobufForTypesWithoutGeneratedCode(t *testing.T) {
+	type ownPod corev1.Pod
+	for _, into := range []any{
+		new(struct{ metav1.ObjectMeta }), new(struct{ metav1.TypeMeta }), new(struct{ corev1.Pod }), new(struct{ *corev1.Pod }),
+		new(struct{ metav1.PartialObjectMetadata }), new(ownPod), new(metav1.ObjectMeta), new(corev1.PodSpec), new(map[string]any),
+	} {
+		err := podKind.Decode(object(t, wire.Protobuf, pod("a", "7")), into)
+		if err == nil || !strings.Contains(err.Error(), "SourceOptions.For") || !(SourceOptions{}).For(reflect.TypeOf(into).Elem()).JSON {
+			t.Errorf("%T: %v; want an error, and JSON from For", into, err)
+		}
 	}
 }
 
-// labelled is a type of a user's own that reads protobuf.
-type labelled struct{ pod corev1.Pod }
-
-func (l *labelled) Unmarshal(raw []byte) error {
-	err := l.pod.Unmarshal(raw)
-	clear(raw) // it is the decoder's
-	return err
-}
-
-func TestAs_passesACopyOfTheBytesToCustomTypes(t *testing.T) {
-	kept := object(t, wire.Protobuf, pod("a", "7"))
-	for range 2 {
-		got, err := As[labelled](kept)
-		if err != nil || got.pod.Name != "a" {
-			t.Errorf("As = %v, %v; want the pod a", got, err)
+func TestSourceOptions_ForKeepsProtobufForAllBuiltInKinds(t *testing.T) {
+	for gvk, goType := range scheme.Scheme.AllKnownTypes() {
+		if _, isObject := goType.FieldByName("ObjectMeta"); isObject && strings.HasPrefix(goType.PkgPath(), "k8s.io/api/") && (SourceOptions{}).For(goType).JSON {
+			t.Errorf("%s is read in JSON", gvk)
 		}
 	}
 }

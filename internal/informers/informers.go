@@ -15,7 +15,7 @@ import (
 // Set has one informer for each client, kind and selection. It is safe for concurrent use.
 type Set struct {
 	// Configure returns the options of a new informer, and Start runs it. Both are called under the lock.
-	Configure func(kube.Kind) informer.Options
+	Configure func(*kube.Source) informer.Options
 	Start     func(*informer.Informer)
 
 	mu     sync.Mutex
@@ -42,6 +42,7 @@ func (s *Set) For(client *kube.Client, kind kube.Kind, o kube.SourceOptions) *Sh
 	if !kind.Namespaced {
 		o.Namespace = ""
 	}
+	o.JSON = o.JSON && kind.Protobuf // other kinds have no choice
 	if selector, err := labels.Parse(o.LabelSelector); err == nil {
 		o.LabelSelector = selector.String()
 	}
@@ -50,7 +51,8 @@ func (s *Set) For(client *kube.Client, kind kube.Kind, o kube.SourceOptions) *Sh
 	if known := s.shared[selection{client, kind, o}]; known != nil {
 		return known
 	}
-	shared, options := &Shared{Source: client.Source(kind, o), changed: make(chan struct{})}, s.Configure(kind)
+	shared := &Shared{Source: client.Source(kind, o), changed: make(chan struct{})}
+	options := s.Configure(shared.Source)
 	options.Reflector.OnStatus = func(watch.Status) {
 		shared.mu.Lock()
 		defer shared.mu.Unlock()

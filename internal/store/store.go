@@ -133,7 +133,7 @@ func (s *Store) index(name string) int {
 // Stats are the numbers of a store.
 type Stats struct {
 	Objects int
-	// Bytes is the size of the objects without managedFields. A compact store takes less memory.
+	// Bytes is the size of the objects. A compact store takes less memory.
 	Bytes int
 	// Observed is the number of responses to writes that the watch has not delivered yet.
 	Observed int

@@ -179,15 +179,6 @@ func (o *Object) pieces(yield func(string) bool) {
 	}
 }
 
-// Prefix returns the beginning of the object's bytes that is in one piece and never changes. It
-// is "" for a borrowed or compacted object.
-func (o *Object) Prefix() string {
-	if o.patched || o.borrowed {
-		return ""
-	}
-	return o.data
-}
-
 // Label returns the value of a label, and whether the object has it.
 func (o *Object) Label(name string) (string, bool) { return o.find(metaLabels, name) }
 

@@ -87,7 +87,7 @@ func (o *Options) Choice(name string) kube.SourceOptions {
 		LabelSelector: o.LabelSelector,
 		FieldSelector: fieldSelector(o.FieldSelector, name),
 
-		KeepManagedFields: o.KeepManagedFields, JSON: o.JSON,
+		DropManagedFields: !o.KeepManagedFields, JSON: o.JSON,
 	}
 }
 
