@@ -7,36 +7,99 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
-// target is one argument of the command: all objects of a type, or the one with
-// that name.
-type target struct{ kind, name string }
+// target is one type of the command, with the name and the options of its argument.
+type target struct {
+	kind, name string
+	// These replace the flags unless they are "". namespaces is sorted and joined by commas.
+	namespaces, selector, fieldSelector string
+}
+
+// everyNamespace is the value of :n= for all namespaces. No namespace can have this name.
+const everyNamespace = "ALL"
+
+// String returns the target as an argument.
+func (t target) String() string {
+	arg := t.kind
+	for _, part := range [][2]string{{"/", t.name}, {":n=", t.namespaces}, {":l=", t.selector}, {":f=", t.fieldSelector}} {
+		if part[1] != "" {
+			arg += part[0] + part[1]
+		}
+	}
+	return arg
+}
 
 // noResource is kubectl's sentence for no arguments at all.
 type noResource struct{}
 
 func (noResource) Error() string { return "Required resource not specified." }
 
-// parseTargets reads TYPE[,TYPE…] [NAME…] or TYPE/NAME….
+// parseTargets reads TYPE[,TYPE…] [NAME…] or, if an argument has a slash or an option, one
+// TYPE[/NAME][:n=NS,…][:l=SELECTOR][:f=SELECTOR] in each argument.
 func parseTargets(args []string) ([]target, error) {
 	if len(args) == 0 {
 		return nil, noResource{}
 	}
-	slashed := 0
+	if !slices.ContainsFunc(args, func(arg string) bool { return strings.Contains(arg, "/") || optionStart.MatchString(arg) }) {
+		return typesAndNames(args[0], args[1:])
+	}
+	var out []target
 	for _, arg := range args {
-		if strings.Contains(arg, "/") {
-			slashed++
+		head, options, err := cutOptions(arg)
+		if err != nil {
+			return nil, fmt.Errorf("%q: %w", arg, err)
+		}
+		some, err := typesAndNames(head, nil)
+		if strings.Contains(head, "/") {
+			some, err = slashedTargets([]string{head})
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range some {
+			options.kind, options.name = t.kind, t.name
+			out = append(out, options)
 		}
 	}
-	switch slashed {
-	case 0:
-		return typesAndNames(args[0], args[1:])
-	case len(args):
-		return slashedTargets(args)
+	return unique(out), nil
+}
+
+// optionStart needs the equals sign, because names such as system:node have colons.
+var optionStart = regexp.MustCompile(`:[a-zA-Z-]+=`)
+
+// cutOptions returns an argument without its options, and a target that has only these.
+func cutOptions(arg string) (head string, t target, err error) {
+	parts := optionStart.Split(arg, -1)
+	options := map[string]*string{":n=": &t.namespaces, ":l=": &t.selector, ":f=": &t.fieldSelector}
+	for i, name := range optionStart.FindAllString(arg, -1) {
+		switch value := options[name]; {
+		case value == nil:
+			return "", t, fmt.Errorf("unknown option %s; use :n=NAMESPACES, :l=SELECTOR or :f=FIELD-SELECTOR", name)
+		case *value != "" || parts[i+1] == "":
+			return "", t, fmt.Errorf("give %s once, with a value", name)
+		default:
+			*value = parts[i+1]
+		}
 	}
-	return nil, errors.New("there is no need to specify a resource type as a separate argument when passing arguments in resource/name form (e.g. 'pod/tmp' instead of 'pod pod/tmp')")
+	if t.namespaces != "" && t.namespaces != everyNamespace {
+		names := strings.Split(t.namespaces, ",")
+		for _, name := range names {
+			if len(validation.IsDNS1123Label(name)) > 0 {
+				return "", t, fmt.Errorf("invalid namespace %q", name)
+			}
+		}
+		t.namespaces = strings.Join(sets.List(sets.New(names...)), ",")
+	}
+	if _, err = labels.Parse(t.selector); err == nil {
+		_, err = fields.ParseSelector(t.fieldSelector)
+	}
+	return parts[0], t, err
 }
 
 func typesAndNames(list string, names []string) ([]target, error) {
@@ -55,7 +118,7 @@ func typesAndNames(list string, names []string) ([]target, error) {
 			case strings.Contains(name, ","):
 				return nil, fmt.Errorf("a name has no comma, names are separated by spaces: %q", name)
 			}
-			out = append(out, target{kind, name})
+			out = append(out, target{kind: kind, name: name})
 		}
 	}
 	return unique(out), nil
@@ -71,7 +134,7 @@ func slashedTargets(args []string) ([]target, error) {
 		case strings.Contains(kind, ","):
 			return nil, fmt.Errorf("arguments in resource/name form may not have more than one resource, got %q", arg)
 		}
-		out = append(out, target{kind, name})
+		out = append(out, target{kind: kind, name: name})
 	}
 	return unique(out), nil
 }

@@ -30,7 +30,7 @@ func (w *watchFlags) addCompletions(cmd *cobra.Command) {
 		return w.completeArgument(cmd.Context(), args, typed)
 	}
 	completeFlag(cmd, "namespace", func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-		return w.objectNames(cmd.Context(), namespacesResource, "", typed), cobra.ShellCompDirectiveNoFileComp
+		return w.namespaceLists(cmd.Context(), typed), cobra.ShellCompDirectiveNoFileComp
 	})
 	completePaths(cmd, "kubeconfig", "client-certificate", "client-key", "certificate-authority")
 	for flag, choices := range map[string]func(*api.Config) []string{
@@ -59,17 +59,25 @@ func completePaths(cmd *cobra.Command, flags ...string) {
 
 var namespacesResource = schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}
 
-// completeArgument completes TYPE, TYPE,TYPE, TYPE NAME and TYPE/NAME. After an
+// namespaceLists completes the last namespace of a list.
+func (w *watchFlags) namespaceLists(ctx context.Context, typed string) []string {
+	last := strings.LastIndexAny(typed, ",=") + 1
+	return prefixed(typed[:last], w.objectNames(ctx, namespacesResource, "", typed[last:]))
+}
+
+// completeArgument completes TYPE, TYPE,TYPE, TYPE NAME, TYPE/NAME and :n=NS. After an
 // error, such as an unreachable server, it offers nothing.
 func (w *watchFlags) completeArgument(ctx context.Context, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 	kind, name, slashed := strings.Cut(typed, "/")
-	switch {
+	switch options := optionStart.FindAllString(typed, -1); {
+	case len(options) > 0 && options[len(options)-1] == ":n=":
+		return w.namespaceLists(ctx, typed), cobra.ShellCompDirectiveNoFileComp
 	case slashed:
 		return prefixed(kind+"/", w.namesOf(ctx, kind, name)), cobra.ShellCompDirectiveNoFileComp
-	case len(args) == 0:
+	case len(args) == 0 || strings.ContainsAny(args[0], "/="):
 		comma := strings.LastIndexByte(typed, ',') + 1
 		return prefixed(typed[:comma], w.kinds(typed[comma:])), cobra.ShellCompDirectiveNoFileComp
-	case strings.Contains(args[0], ",") || strings.Contains(args[0], "/"):
+	case strings.Contains(args[0], ","):
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	return w.namesOf(ctx, args[0], typed), cobra.ShellCompDirectiveNoFileComp
@@ -114,10 +122,16 @@ func (w *watchFlags) namesOf(ctx context.Context, kind, typed string) []string {
 	if err != nil {
 		return nil
 	}
+	namespaces := append([]string{namespace}, w.connection.namespaces...)
 	if !found.Namespaced {
-		namespace = ""
+		namespaces = []string{""}
 	}
-	return w.objectNames(ctx, found.GVR, namespace, typed)
+	var names []string
+	for _, namespace := range slices.Compact(namespaces) {
+		names = append(names, w.objectNames(ctx, found.GVR, namespace, typed)...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // objectNames lists only metadata, and limits the number of objects.

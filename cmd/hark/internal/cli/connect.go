@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http/httptrace"
 	"os"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +28,7 @@ import (
 type connection struct {
 	session    *session
 	kubeconfig string
+	namespaces []string // of --namespace, sorted; the first is in overrides
 	overrides  clientcmd.ConfigOverrides
 	metrics    prometheus.Registerer // counts the requests of client; nil counts none
 	resolved   *rest.Config          // the last result of config, without hark's own settings
@@ -45,17 +48,35 @@ func newConnection(s *session, cmd *cobra.Command) *connection {
 	names.ClusterOverrideFlags.APIServer.ShortName = "s"
 	names.AuthOverrideFlags.Username.LongName = "" // no server takes passwords
 	names.AuthOverrideFlags.Password.LongName = ""
+	names.ContextOverrideFlags.Namespace.LongName = ""
+	cmd.Flags().FuncP("namespace", "n", "", c.addNamespaces)
 	set := pflag.NewFlagSet("connection", pflag.ContinueOnError)
 	clientcmd.BindOverrideFlags(&c.overrides, set, names)
 	set.StringVar(&c.kubeconfig, "kubeconfig", "", "")
 	set.VisitAll(func(flag *pflag.Flag) {
 		flag.Annotations = map[string][]string{connectionFlag: {}}
-		if flag.Name == "namespace" { // as usual as the command's own
-			flag.Annotations = nil
-		}
 		cmd.Flags().AddFlag(flag)
 	})
 	return c
+}
+
+// addNamespaces takes one value of --namespace. The order of the names has no effect, so
+// processes with the same set find the same Lease.
+func (c *connection) addNamespaces(list string) error {
+	if list == "" { // as for kubectl
+		return nil
+	}
+	for name := range strings.SplitSeq(list, ",") {
+		name, err := clientcmd.RemoveNamespacesPrefix(strings.TrimSpace(name))
+		if err != nil || name == "" {
+			return errors.New("a namespace may not be empty")
+		}
+		c.namespaces = append(c.namespaces, name)
+	}
+	slices.Sort(c.namespaces)
+	c.namespaces = slices.Compact(c.namespaces)
+	c.overrides.Context.Namespace = c.namespaces[0]
+	return nil
 }
 
 // loader reads the kubeconfig and applies the flags to it.
@@ -90,8 +111,10 @@ func (c *connection) config() (*rest.Config, string, error) {
 	if err != nil {
 		return nil, "", &configError{err}
 	}
-	if wrong := content.IsPathSegmentName(namespace); len(wrong) > 0 {
-		return nil, "", usageError(fmt.Sprintf("invalid namespace %q: %v", namespace, wrong), "kubectl get namespaces")
+	for _, namespace := range append([]string{namespace}, c.namespaces...) {
+		if wrong := content.IsPathSegmentName(namespace); len(wrong) > 0 {
+			return nil, "", usageError(fmt.Sprintf("invalid namespace %q: %v", namespace, wrong), "kubectl get namespaces")
+		}
 	}
 	if raw, err := loader.RawConfig(); err == nil && c.overrides.CurrentContext == "" {
 		c.overrides.CurrentContext = raw.CurrentContext // even if the kubeconfig changes later

@@ -67,10 +67,10 @@ func TestTheLocaleChoosesTheLanguageOfHelp(t *testing.T) {
 func TestArgumentsBecomeTargets(t *testing.T) {
 	for args, want := range map[string][]target{
 		"pods":                       {{kind: "pods"}},
-		"pods tmp":                   {{"pods", "tmp"}},
+		"pods tmp":                   {{kind: "pods", name: "tmp"}},
 		"pods,deployments.v1.apps":   {{kind: "pods"}, {kind: "deployments.v1.apps"}},
-		"pods,svc a b":               {{"pods", "a"}, {"pods", "b"}, {"svc", "a"}, {"svc", "b"}},
-		"pod/tmp deploy/web pod/tmp": {{"pod", "tmp"}, {"deploy", "web"}},
+		"pods,svc a b":               {{kind: "pods", name: "a"}, {kind: "pods", name: "b"}, {kind: "svc", name: "a"}, {kind: "svc", name: "b"}},
+		"pod/tmp deploy/web pod/tmp": {{kind: "pod", name: "tmp"}, {kind: "deploy", name: "web"}},
 		"pods,pods":                  {{kind: "pods"}},
 	} {
 		got, err := parseTargets(strings.Fields(args))

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -149,6 +150,9 @@ func (f *manifestFlags) arguments(cmd *cobra.Command, types, program []string) [
 		}
 		args = append(args, "--"+flag.Name+"="+value)
 	})
+	if namespaces := f.run.watching.connection.namespaces; len(namespaces) > 1 { // one is the pod's own
+		args = append(args, "--namespace="+strings.Join(namespaces, ","))
+	}
 	args = append(args, "--leader-elect", "--leader-elect-resource-name="+f.name, fmt.Sprintf("--health=:%d", f.healthPort()), "--")
 	args = append(args, program...)
 	for i, arg := range args {
@@ -173,7 +177,9 @@ func (d *deployment) meta() metav1.ObjectMeta {
 
 // documents returns the objects as YAML.
 func (d *deployment) documents(s *session, found []foundTarget, args []string) ([]byte, error) {
-	own, everywhere := d.rights(found)
+	rights := d.rights(found)
+	everywhere := rights[metav1.NamespaceAll]
+	delete(rights, metav1.NamespaceAll)
 	objects := []runtime.Object{&corev1.ServiceAccount{TypeMeta: kindOf("v1", "ServiceAccount"), ObjectMeta: d.meta()}}
 	for _, name := range d.leases() {
 		lease := &coordinationv1.Lease{TypeMeta: kindOf("coordination.k8s.io/v1", "Lease"), ObjectMeta: d.meta()}
@@ -182,14 +188,21 @@ func (d *deployment) documents(s *session, found []foundTarget, args []string) (
 	}
 	const rbac = "rbac.authorization.k8s.io/v1"
 	account := []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: d.namespace, Name: d.name}}
-	objects = append(objects,
-		&rbacv1.Role{TypeMeta: kindOf(rbac, "Role"), ObjectMeta: d.meta(), Rules: own},
-		&rbacv1.RoleBinding{
-			TypeMeta: kindOf(rbac, "RoleBinding"), ObjectMeta: d.meta(), Subjects: account,
-			RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: d.name},
-		})
+	fullName := "hark:" + d.namespace + ":" + d.name // unique outside of its namespace
+	for _, namespace := range slices.Sorted(maps.Keys(rights)) {
+		meta := d.meta()
+		if namespace != d.namespace {
+			meta.Namespace, meta.Name = namespace, fullName
+		}
+		objects = append(objects,
+			&rbacv1.Role{TypeMeta: kindOf(rbac, "Role"), ObjectMeta: meta, Rules: rights[namespace]},
+			&rbacv1.RoleBinding{
+				TypeMeta: kindOf(rbac, "RoleBinding"), ObjectMeta: meta, Subjects: account,
+				RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: meta.Name},
+			})
+	}
 	if len(everywhere) > 0 {
-		meta := metav1.ObjectMeta{Name: "hark:" + d.namespace + ":" + d.name, Labels: d.labels}
+		meta := metav1.ObjectMeta{Name: fullName, Labels: d.labels}
 		objects = append(objects,
 			&rbacv1.ClusterRole{TypeMeta: kindOf(rbac, "ClusterRole"), ObjectMeta: meta, Rules: everywhere},
 			&rbacv1.ClusterRoleBinding{
@@ -249,10 +262,10 @@ func (d *deployment) leases() []string {
 	return names
 }
 
-// rights returns the smallest set of RBAC rules for hark: those in the namespace,
-// and those in the cluster.
-func (d *deployment) rights(found []foundTarget) (own, everywhere []rbacv1.PolicyRule) {
-	own = []rbacv1.PolicyRule{{
+// rights returns the smallest set of RBAC rules for hark by namespace; "" is the cluster.
+func (d *deployment) rights(found []foundTarget) map[string][]rbacv1.PolicyRule {
+	rules := map[string][]rbacv1.PolicyRule{}
+	rules[d.namespace] = []rbacv1.PolicyRule{{
 		APIGroups: []string{coordinationv1.GroupName}, Resources: []string{"leases"}, ResourceNames: d.leases(),
 		Verbs: []string{"get", "list", "watch", "update"},
 	}}
@@ -263,13 +276,9 @@ func (d *deployment) rights(found []foundTarget) (own, everywhere []rbacv1.Polic
 		if f.target.name != "" {
 			rule.ResourceNames = []string{f.target.name}
 		}
-		if f.kind.Namespaced && !d.run.watching.allNamespaces {
-			own = append(own, rule)
-		} else {
-			everywhere = append(everywhere, rule)
-		}
+		rules[f.Namespace] = append(rules[f.Namespace], rule)
 	}
-	return own, everywhere
+	return rules
 }
 
 // budget allows the nodes to be drained one pod at a time.

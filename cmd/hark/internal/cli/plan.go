@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,8 +31,8 @@ type watchPlan struct {
 	printing printer.Options
 
 	client    *kube.Client
-	namespace string // "" for all
-	home      string // the namespace without --all-namespaces
+	namespace string // those of the flags, joined by commas; "" for all
+	home      string // the first namespace, without --all-namespaces
 
 	recording  *recordFlags // nil for a command that does not record
 	recordOnly bool         // nothing is printed
@@ -88,7 +89,13 @@ func (p *watchPlan) look(ctx context.Context) ([]foundTarget, error) {
 	if err != nil {
 		return nil, err
 	}
-	return found, p.checkNamespace(ctx, found)
+	checked := map[string]bool{"": true, metav1.NamespaceDefault: true}
+	for _, f := range found {
+		if !checked[f.Namespace] && err == nil {
+			checked[f.Namespace], err = true, p.checkNamespace(ctx, f.Namespace)
+		}
+	}
+	return found, err
 }
 
 func (p *watchPlan) connect() error {
@@ -96,16 +103,17 @@ func (p *watchPlan) connect() error {
 	if err != nil {
 		return err
 	}
-	p.client, p.namespace, p.home = client, namespace, namespace
+	p.client, p.namespace, p.home = client, cmp.Or(strings.Join(p.flags.connection.namespaces, ","), namespace), namespace
 	if p.flags.allNamespaces {
 		p.namespace = ""
 	}
 	return nil
 }
 
-// foundTarget is a target and its kind, or the error if the server does not have the
+// foundTarget is a target in one namespace, and its kind, or the error if the server does not have the
 // kind yet.
 type foundTarget struct {
+	follow.Selection
 	target  target
 	kind    kube.Kind
 	missing *kube.NoKindError
@@ -115,6 +123,7 @@ type foundTarget struct {
 // ("po", "pods"), it is watched once.
 func (p *watchPlan) find(ctx context.Context) ([]foundTarget, error) {
 	var out []foundTarget
+	taken := follow.Selections{}
 	for _, t := range p.targets {
 		kind, err := p.resolve(ctx, t.kind)
 		missing, isMissing := errors.AsType[*kube.NoKindError](err)
@@ -122,7 +131,9 @@ func (p *watchPlan) find(ctx context.Context) ([]foundTarget, error) {
 		case isMissing && t.kind == "all": // kubectl get has this word for several types
 			return nil, newFailure(missing.Error(), p.session.say(text.TryTypes, "command", p.session.command), err)
 		case isMissing && p.waitsFor(t.kind, missing):
-			out = append(out, foundTarget{target: t, missing: missing})
+			for _, s := range p.selections(t, true) {
+				out = append(out, foundTarget{Selection: s, target: t, missing: missing})
+			}
 			continue
 		case err != nil:
 			return nil, err
@@ -130,12 +141,32 @@ func (p *watchPlan) find(ctx context.Context) ([]foundTarget, error) {
 			return nil, &failure{code: exitError, try: p.session.say(text.TryWatchable), message: fmt.Sprintf(
 				"Error from server (MethodNotAllowed): the server does not allow this method on the requested resource: watch %s", kind)}
 		}
-		same := func(f foundTarget) bool { return f.kind == kind && f.target.name == t.name }
-		if !slices.ContainsFunc(out, same) {
-			out = append(out, foundTarget{target: t, kind: kind})
+		for _, s := range p.selections(t, kind.Namespaced) {
+			added, err := taken.Add(kind, s)
+			if err != nil {
+				return nil, usageError(err.Error(), p.session.command+" watch --help")
+			}
+			if added {
+				out = append(out, foundTarget{Selection: s, target: t, kind: kind})
+			}
 		}
 	}
 	return out, nil
+}
+
+// selections applies the flags to a target, and returns one selection for each namespace.
+func (p *watchPlan) selections(t target, namespaced bool) (all []follow.Selection) {
+	s := follow.Selection{Name: t.name, LabelSelector: t.selector, FieldSelector: cmp.Or(t.fieldSelector, p.flags.fieldSelector)}
+	if t.name == "" {
+		s.LabelSelector = cmp.Or(t.selector, p.flags.selector)
+	}
+	if !namespaced || t.namespaces == everyNamespace {
+		return []follow.Selection{s}
+	}
+	for s.Namespace = range strings.SplitSeq(cmp.Or(t.namespaces, p.namespace), ",") {
+		all = append(all, s)
+	}
+	return all
 }
 
 // waitsFor reports whether to wait for an unknown type: with --wait, or if its
@@ -152,30 +183,29 @@ func (p *watchPlan) resolve(ctx context.Context, kind string) (kube.Kind, error)
 
 // checkNamespace rejects a namespace that does not exist, or waits for it with
 // --wait. Without permission to read the namespace it reports nothing.
-func (p *watchPlan) checkNamespace(ctx context.Context, found []foundTarget) error {
-	namespaced := func(f foundTarget) bool { return f.missing != nil || f.kind.Namespaced }
-	if p.namespace == "" || p.namespace == metav1.NamespaceDefault || p.flags.connection.inPod() || !slices.ContainsFunc(found, namespaced) {
+func (p *watchPlan) checkNamespace(ctx context.Context, namespace string) error {
+	if p.flags.connection.inPod() {
 		return nil
 	}
-	err := p.getNamespace(ctx)
+	err := p.getNamespace(ctx, namespace)
 	if !apierrors.IsNotFound(err) || !p.flags.wait {
 		return err
 	}
-	p.say(text.WaitingForNamespace, "namespace", p.namespace)
-	err = p.poll(ctx, func() bool { return p.getNamespace(ctx) == nil })
+	p.say(text.WaitingForNamespace, "namespace", namespace)
+	err = p.poll(ctx, func() bool { return p.getNamespace(ctx, namespace) == nil })
 	if err == nil {
-		p.say(text.NamespaceAppeared, "namespace", p.namespace)
+		p.say(text.NamespaceAppeared, "namespace", namespace)
 	}
 	return err
 }
 
-func (p *watchPlan) getNamespace(ctx context.Context) error {
+func (p *watchPlan) getNamespace(ctx context.Context, namespace string) error {
 	_, err := briefly(ctx, p.client, p.flags.connection.patience(), func(ctx context.Context) (any, error) {
 		clients, err := kubernetes.NewForConfigAndClient(p.client.Config(), p.client.HTTP())
 		if err != nil {
 			return nil, err
 		}
-		return clients.CoreV1().Namespaces().Get(ctx, p.namespace, metav1.GetOptions{})
+		return clients.CoreV1().Namespaces().Get(ctx, namespace, metav1.GetOptions{})
 	})
 	if apierrors.IsForbidden(err) {
 		return nil
@@ -202,8 +232,7 @@ func (p *watchPlan) poll(ctx context.Context, done func() bool) error {
 // following returns the options that all commands share.
 func (p *watchPlan) following() follow.Options {
 	return follow.Options{
-		Client: p.client, Namespace: p.namespace, LabelSelector: p.flags.selector, FieldSelector: p.flags.fieldSelector,
-		NoWait: p.flags.noWait, Lang: p.session.lang, Say: p.line,
+		Client: p.client, NoWait: p.flags.noWait, Lang: p.session.lang, Say: p.line,
 		Reflector: p.session.hooks.reflector, Ready: p.session.hooks.ready, Record: p.recorder,
 	}
 }
@@ -215,18 +244,17 @@ func (p *watchPlan) follow(ctx context.Context, found []foundTarget) error {
 			p.printing.Kinds = append(p.printing.Kinds, follow.PrintedKind(f.kind))
 		}
 	}
-	p.printing.ShowKind = len(found) > 1
+	p.printing.ShowKind = slices.ContainsFunc(found, func(f foundTarget) bool { return f.target != found[0].target })
 	p.banner(found)
 	options := p.following()
-	options.Printer, options.Out, options.KeepManagedFields = printer.New(p.printing), p.session.out, p.flags.managedFields
+	options.Printer, options.Out, options.HideManagedFields = printer.New(p.printing), p.session.out, !p.flags.managedFields
 	if p.board != nil && p.board.Dashboard != nil {
 		options.Show = p.board.show
 		go p.board.AskServer(ctx, p.client)
 		p.say(text.Dashboard, "url", p.board.url)
 	}
-	if p.recorder != nil {
-		options.JSON = true // is recorded as the server wrote it
-	}
+	// Protobuf would lose the fields that this program's client-go does not know.
+	options.JSON = p.recorder != nil || p.printing.Diff || p.printing.Format == printer.JSON || p.printing.Format == printer.YAML
 	if p.recordOnly {
 		options.Handle = func(kube.Kind, informer.Event) {}
 	}
@@ -240,7 +268,7 @@ func (p *watchPlan) follow(ctx context.Context, found []foundTarget) error {
 func (p *watchPlan) followed(found []foundTarget) []follow.Target {
 	var targets []follow.Target
 	for _, f := range found {
-		targets = append(targets, follow.Target{Name: f.target.name, Resolve: p.kindOf(f), AnyVersion: !hasVersion(f.target.kind)})
+		targets = append(targets, follow.Target{Selection: f.Selection, Resolve: p.kindOf(f), AnyVersion: !hasVersion(f.target.kind)})
 	}
 	return targets
 }
@@ -256,7 +284,7 @@ func (p *watchPlan) kindOf(f foundTarget) func(context.Context) (kube.Kind, erro
 		p.health.note(waiting)
 		missing, found := context.WithCancel(ctx)
 		defer found()
-		go p.board.showMissing(missing, f.target.kind, p.namespace, f.missing)
+		go p.board.showMissing(missing, f.target.kind, f.Namespace, f.missing)
 		var kind kube.Kind
 		err := p.poll(ctx, func() bool {
 			var err error
@@ -285,19 +313,18 @@ func (p *watchPlan) banner(found []foundTarget) {
 	}
 }
 
-// named lists the targets, and reports whether any of them is namespaced.
+// named lists the targets, and reports whether any of them uses the namespaces of the flags.
 func (p *watchPlan) named(found []foundTarget) (list string, namespaced bool) {
 	var kinds []string
 	for _, f := range found {
-		name := f.kind.GVK.Kind
-		if f.missing != nil {
-			name = f.target.kind
+		t := f.target
+		if f.missing == nil {
+			t.kind = f.kind.GVK.Kind
 		}
-		if f.target.name != "" {
-			name += "/" + f.target.name
+		if !slices.Contains(kinds, t.String()) {
+			kinds = append(kinds, t.String())
 		}
-		kinds = append(kinds, name)
-		namespaced = namespaced || f.missing != nil || f.kind.Namespaced
+		namespaced = namespaced || t.namespaces == "" && (f.missing != nil || f.kind.Namespaced)
 	}
 	return text.Printable(p.session.lang.List(kinds)), namespaced
 }

@@ -55,11 +55,10 @@ func (p *watchPlan) recorded(ctx context.Context, found []foundTarget, do func(c
 
 // streams returns the streams that are known from the beginning.
 func (p *watchPlan) streams(found []foundTarget) []record.Stream {
-	options := p.following()
 	var streams []record.Stream
 	for _, f := range found {
 		if f.missing == nil {
-			streams = append(streams, record.StreamOf(f.kind, options.Choice(f.target.name)))
+			streams = append(streams, record.StreamOf(f.kind, f.SourceOptions()))
 		}
 	}
 	return streams

@@ -283,7 +283,6 @@ func (f *liveFeed) feed(ctx context.Context, runs *engine.Engine) error {
 	var kinds sync.Map // that have objects
 	options := p.following()
 	options.Say = func(line string) { p.health.note(line); p.line(line) }
-	options.KeepManagedFields = true
 	if p.run.once {
 		options.Tries = finiteTries
 	}
@@ -320,11 +319,14 @@ func (f *liveFeed) feed(ctx context.Context, runs *engine.Engine) error {
 func (f *liveFeed) sayUnselected(kinds *sync.Map) {
 	p := f.plan
 	selector := cmp.Or(p.flags.selector, p.flags.fieldSelector)
-	if selector == "" || len(f.found) < 2 {
+	if selector == "" || len(p.targets) < 2 {
 		return
 	}
 	for _, found := range f.found {
-		if _, has := kinds.Load(found.kind); !has && found.missing == nil {
+		if selector != cmp.Or(found.LabelSelector, found.FieldSelector) {
+			continue
+		}
+		if _, has := kinds.LoadOrStore(found.kind, true); !has && found.missing == nil {
 			p.line(p.session.say(text.NoneSelected, "kind", found.kind.GVK.Kind, "selector", selector) + "\ntry: " + p.session.say(text.TryOneType))
 		}
 	}

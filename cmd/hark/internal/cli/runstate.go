@@ -75,7 +75,7 @@ func (p *runPlan) stateError(err error) error {
 func (p *runPlan) scope() engine.Scope {
 	var types []string
 	for _, t := range p.targets {
-		types = append(types, strings.TrimSuffix(t.kind+"/"+t.name, "/"))
+		types = append(types, t.String())
 	}
 	slices.Sort(types)
 	return engine.Scope{

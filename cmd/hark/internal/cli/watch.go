@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -119,13 +120,12 @@ func (w *watchFlags) targets(args []string) ([]target, error) {
 	if _, err := fields.ParseSelector(w.fieldSelector); err != nil {
 		return nil, fmt.Errorf("--field-selector: %w", err)
 	}
-	named := targets[0].name != ""
 	switch {
-	case named && w.allNamespaces:
+	case w.allNamespaces && slices.ContainsFunc(targets, func(t target) bool { return t.name != "" && t.namespaces == "" }):
 		return nil, errors.New("a resource cannot be retrieved by name across all namespaces")
 	case w.wait && w.noWait:
 		return nil, errors.New("--wait and --no-wait exclude each other")
-	case named && w.selector != "":
+	case w.selector != "" && !slices.ContainsFunc(targets, func(t target) bool { return t.name == "" }):
 		return nil, errors.New("name cannot be provided when a selector is specified")
 	}
 	return targets, nil

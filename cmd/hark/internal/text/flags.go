@@ -63,7 +63,7 @@ var flags = map[string]Message{
 	"image":                           message("Image that contains hark and CMD", "含有 hark 和 CMD 的镜像"),
 	"name":                            message("Name of all objects; by default that of CMD", "所有对象的名字；默认取自 CMD"),
 	"replicas":                        message("Number of pods", "Pod 的数量"),
-	"manifest namespace":              message("Namespace of all objects; by default that of the context", "所有对象所在的命名空间；默认用 context 中的"),
+	"manifest namespace":              message("Namespaces to watch; the pods run in the alphabetically first. By default that of the context", "要监听的命名空间，Pod 部署在按字母排序的第一个里；默认用 context 中的"),
 	"health":                          message("Serve /healthz, /readyz and /metrics at this address, such as :8080; hark is ready when all objects are known", "在此地址（如 :8080）提供 /healthz、/readyz 和 /metrics；列出全部对象后即为就绪"),
 	"leader-elect":                    message("Only one of the processes with this command works; the others stand by", "运行此命令的多个进程中只有一个工作，其余待命"),
 	"shards":                          message("Divide the objects into N parts for all processes with this command; use at least twice their number", "把对象分成 N 份，由运行此命令的所有进程分担；N 至少取进程数的两倍"),
@@ -73,7 +73,7 @@ var flags = map[string]Message{
 	"leader-elect-resource-name":      message("Name of the Lease; by default it depends on types, selectors and CMD", "Lease 的名字；默认由资源类型、选择器和 CMD 得出"),
 	"leader-elect-resource-namespace": message("Namespace of the Lease; by default that of the pod, of --namespace or of the context", "Lease 所在的命名空间；默认用 Pod 自己的，其次是 --namespace 或 context 中的"),
 
-	"namespace":             message("Namespace; by default that of the context", "命名空间；默认用 context 中的"),
+	"namespace":             message("Namespaces, repeated or joined by commas; by default that of the context", "命名空间，可重复指定或用逗号分隔；默认用 context 中的"),
 	"kubeconfig":            message("Path of the kubeconfig file", "kubeconfig 文件的路径"),
 	"context":               message("Context of the kubeconfig", "使用 kubeconfig 中的哪个 context"),
 	"cluster":               message("Cluster of the kubeconfig", "使用 kubeconfig 中的哪个 cluster"),

@@ -36,6 +36,9 @@ also have "deleting".
 Each kind has its own watch, so there is no order between kinds: pods can be printed
 before their Deployment.
 
+An argument can have its own name, namespaces (or ALL), label and field selector:
+TYPE[/NAME][:n=NS,...][:l=SEL][:f=SEL], as in "pods:l=app=web secrets/tls:n=infra".
+
 TYPE is written as for kubectl: pods, po, deploy, deployments.v1.apps. An unknown type
 is an error. With --wait, or if TYPE contains its group (widgets.example.com), hark
 waits for the type. It also waits for a NAME that does not exist, and for permissions.
@@ -52,6 +55,9 @@ managedFields, unless --show-managed-fields is given.`,
 消息。已标记删除的对象，末尾再加上 deleting。
 
 各个类型分别监听，彼此之间没有先后顺序：Pod 可能先于它所属的 Deployment 显示。
+
+每个参数可以单独指定名称、命名空间（ALL 表示全部）、标签选择器和字段选择器：
+TYPE[/NAME][:n=NS,...][:l=SEL][:f=SEL]，例如 "pods:l=app=web secrets/tls:n=infra"。
 
 类型的写法与 kubectl 相同：pods、po、deploy、deployments.v1.apps。API server
 上没有的类型会报错；但写全组名（widgets.example.com）或加上 --wait 时，会一直等到它出现。

@@ -108,7 +108,7 @@ stdout 的最后一行可以是 {"requeueAfter":"30s"} 或 {"park":"原因"}；�
 	TryRetryParked   = message("fix the program, then run it again with --retry-parked", "修好程序，再加上 --retry-parked 重新运行")
 
 	NoneSelected = message("no {kind} matches {selector}: the selector is for all types", "没有符合 {selector} 的 {kind}：选择器对所有类型都有效")
-	TryOneType   = message("a hark run for each type, with its own selector", "每种类型单独用一个 hark run，各用各的选择器")
+	TryOneType   = message("give each type its own selector: TYPE:l=SELECTOR", "给每种类型单独指定选择器：TYPE:l=SELECTOR")
 
 	StateInUse    = message("--state {file} is in use by process {process}", "--state {file} 正被进程 {process} 使用")
 	TryOwnState   = message("a file of its own for each hark run", "每个 hark run 各用一个文件")

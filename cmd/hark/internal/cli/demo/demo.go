@@ -227,7 +227,7 @@ func (p *play) show(ctx context.Context, h *helpers, kind kube.Kind, printing pr
 	ready := make(chan struct{})
 	printing.Color, printing.Lang = p.options.Color, p.options.Lang
 	f := follow.New(follow.Options{
-		Client: p.client, Namespace: namespace, Printer: printer.New(printing),
+		Client: p.client, Printer: printer.New(printing),
 		Out: p.screen, Say: p.screen.line, Lang: p.options.Lang, Ready: func() { close(ready) },
 		Show: func(kind kube.Kind, o kube.SourceOptions, i *informer.Informer) func(context.Context) {
 			return func(ctx context.Context) {
@@ -241,7 +241,7 @@ func (p *play) show(ctx context.Context, h *helpers, kind kube.Kind, printing pr
 			p.audience.saw(e)
 		},
 	})
-	target := follow.Target{Resolve: func(context.Context) (kube.Kind, error) { return kind, nil }}
+	target := follow.Target{Selection: follow.Selection{Namespace: namespace}, Resolve: func(context.Context) (kube.Kind, error) { return kind, nil }}
 	h.start(ctx, func(ctx context.Context) error { return f.Run(ctx, []follow.Target{target}) })
 	if err := p.await(ctx, ready); err != nil {
 		return err

@@ -23,8 +23,7 @@ const DefaultWaiting = 1 << 14
 type Target struct {
 	// Resolve returns the kind. It may wait for it, and is called once.
 	Resolve func(context.Context) (kube.Kind, error)
-	// Name of a single object to watch; "" watches all.
-	Name string
+	Selection
 	// AnyVersion continues with another version of the kind when the server no
 	// longer serves the first one.
 	AnyVersion bool
@@ -33,12 +32,8 @@ type Target struct {
 // Options configures a Follower. It needs a Client, and either Printer and Out or
 // Handle.
 type Options struct {
-	Client *kube.Client
-	// Namespace to watch; "" watches all. It is ignored for cluster-scoped kinds.
-	Namespace string
-	// LabelSelector and FieldSelector in the server's syntax.
-	LabelSelector, FieldSelector string
-	Printer                      *printer.Printer
+	Client  *kube.Client
+	Printer *printer.Printer
 	// Out receives one Write for each event.
 	Out io.Writer
 	// Say is called with each line about a connection. It must be safe for
@@ -66,8 +61,8 @@ type Options struct {
 	// Tries is how often a target's first list may fail before Run returns a
 	// *RefusedError; 0 means no limit.
 	Tries int
-	// KeepManagedFields keeps metadata.managedFields, which are removed by default.
-	KeepManagedFields bool
+	// HideManagedFields leaves metadata.managedFields out of the output. Without Show they are not stored.
+	HideManagedFields bool
 	// Waiting is the number of events of a target that may wait for Out before
 	// changes of one object are merged; 0 means DefaultWaiting.
 	Waiting int
@@ -80,17 +75,6 @@ type Options struct {
 	Reflector watch.ReflectorOptions
 }
 
-// Choice returns the source options for a target with that name.
-func (o *Options) Choice(name string) kube.SourceOptions {
-	return kube.SourceOptions{
-		Namespace:     o.Namespace,
-		LabelSelector: o.LabelSelector,
-		FieldSelector: fieldSelector(o.FieldSelector, name),
-
-		DropManagedFields: !o.KeepManagedFields, JSON: o.JSON,
-	}
-}
-
 // Follower watches targets and prints their events.
 type Follower struct {
 	options Options
@@ -99,13 +83,7 @@ type Follower struct {
 	mu     sync.Mutex // one event at a time: it is held while Out and Record write
 	buffer []byte
 	merged bool // it was said that changes are merged
-	taken  map[taken]bool
-}
-
-// taken identifies a resolved target.
-type taken struct {
-	kind kube.Kind
-	name string
+	taken  Selections
 }
 
 // New returns a Follower. It does nothing before Run.
@@ -119,7 +97,7 @@ func New(o Options) *Follower {
 	if o.Say == nil {
 		o.Say = func(string) {}
 	}
-	return &Follower{options: o, taken: map[taken]bool{}}
+	return &Follower{options: o, taken: Selections{}}
 }
 
 // Run follows the targets until ctx ends, and returns its cause. It ends earlier,
@@ -163,11 +141,18 @@ func (f *Follower) follow(ctx context.Context, cancel context.CancelCauseFunc, t
 	if err != nil {
 		return err
 	}
-	if !f.take(taken{kind, target.Name}) {
+	f.mu.Lock()
+	added, err := f.taken.Add(kind, target.Selection)
+	f.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	if !added {
 		f.synced.Add(1)
 		return nil // two targets that turned out to be one
 	}
-	choice := f.options.Choice(target.Name)
+	choice := target.SourceOptions()
+	choice.JSON, choice.DropManagedFields = f.options.JSON, f.options.HideManagedFields && f.options.Show == nil
 	read := choice
 	read.AnyVersion = target.AnyVersion
 	source := f.options.Client.Source(kind, read)
@@ -209,18 +194,6 @@ func (f *Follower) follow(ctx context.Context, cancel context.CancelCauseFunc, t
 		return nil // Follower.Run returns the cause
 	}
 	return err
-}
-
-// take registers a target, and returns false if the same target is already
-// followed.
-func (f *Follower) take(what taken) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.taken[what] {
-		return false
-	}
-	f.taken[what] = true
-	return true
 }
 
 // fieldSelector adds the target's name to the user's selector.

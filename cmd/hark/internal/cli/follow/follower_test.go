@@ -54,7 +54,7 @@ func begin(t *testing.T, o Options) *following {
 	}
 	var mu sync.Mutex
 	var said strings.Builder
-	o.Client, o.Namespace = client, "default"
+	o.Client = client
 	o.Say = func(line string) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -67,6 +67,7 @@ func begin(t *testing.T, o Options) *following {
 		return said.String()
 	}}
 	target := Target{Resolve: func(ctx context.Context) (kube.Kind, error) { return client.Resolve(ctx, "configmaps") }}
+	target.Namespace = "default"
 	go func() { f.done <- New(o).Run(ctx, []Target{target}) }()
 	t.Cleanup(client.CloseIdle)
 	return f

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"time"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/informer"
@@ -28,7 +30,7 @@ type stream struct {
 func (f *Follower) stream(kind kube.Kind, source *kube.Source, name string, cancel context.CancelCauseFunc) *stream {
 	return &stream{
 		follower: f, kind: kind, source: source, name: name, cancel: cancel,
-		link: link{kind: kind, namespace: f.options.Namespace, lang: f.options.Lang},
+		link: link{kind: kind, namespace: source.Options().Namespace, lang: f.options.Lang},
 	}
 }
 
@@ -47,6 +49,9 @@ func (s *stream) event(e informer.Event) {
 		return
 	}
 	event := Printed(f.options.Printer, s.kind, e, now)
+	if f.options.HideManagedFields {
+		unstructured.RemoveNestedField(event.Object, "metadata", "managedFields")
+	}
 	if event.Err != nil {
 		f.say(text.Undecodable, "kind", s.kind.GVK.Kind, "key", e.Key.String(), "reason", event.Err.Error())
 	}
