@@ -23,6 +23,10 @@ help: ## what each target does
 test: ## every test, once
 	$(GO) test $(PACKAGES)
 
+.PHONY: oldest
+oldest: ## the library's tests with the versions in go.mod, the oldest that it supports
+	GOWORK=off $(GO) test ./...
+
 race: ## every test under the race detector
 	$(GO) test -race $(PACKAGES)
 

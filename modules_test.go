@@ -31,7 +31,7 @@ func TestAddingHarkMovesNoOtherRequirement(t *testing.T) {
 			t.Fatalf("go %v: %v\n%s", args, err, out)
 		}
 	}
-	write("go.mod", "module example.com/small\n\ngo 1.26.0\n\nrequire k8s.io/client-go v0.36.8\n")
+	write("go.mod", "module example.com/small\n\ngo 1.26.0\n\nrequire k8s.io/client-go v0.36.0\n")
 	write("main.go", "package main\n\nimport _ \"k8s.io/client-go/kubernetes\"\n\nfunc main() {}\n")
 	run("mod", "tidy")
 	before := requirements(t, dir)
