@@ -9,6 +9,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/controller"
@@ -219,9 +220,10 @@ func decodeMetadata[T any](raw *watch.Object) *T {
 // the write before the watch delivers it. It ignores a response that is older than the last event, or
 // outside of the selection.
 //
-// object is a pointer to a watched type, or to another type of a watched kind.
+// object is a pointer to a watched type, or to another type with the apiVersion and kind of one.
 // Otherwise the error wraps ErrNotWatched. Observe also fails for an object without a name or a
-// resourceVersion. A kind that is watched as metav1.PartialObjectMetadata keeps only the metadata.
+// resourceVersion. A kind that is watched as metav1.PartialObjectMetadata takes any type, and keeps
+// only the metadata. One that is watched as Unstructured takes no other type, which might lack fields.
 func (c *Cache) Observe(object any) error {
 	encoded, err := kube.Encode(object)
 	if err != nil {
@@ -243,11 +245,12 @@ func (c *Cache) Observe(object any) error {
 			return err
 		}
 	}
-	partial := kube.SourceOptions{}.For(goType).MetadataOnly
+	whole := gvk == metadata.GroupVersionKind() && !kube.SourceOptions{}.For(goType).MetadataOnly
 	err = fmt.Errorf("hark: observe %T: %w", object, ErrNotWatched)
 	for _, k := range c.kinds {
 		kept, metadataOnly := encoded, k.informers[0].Source.Options().MetadataOnly
-		if k.gvk != gvk || partial && !metadataOnly {
+		fits := k.goType == goType || metadataOnly || whole && k.goType != reflect.TypeFor[unstructured.Unstructured]()
+		if k.gvk != gvk || !fits {
 			continue
 		}
 		if err = nil; metadataOnly {

@@ -133,7 +133,13 @@ func TestGet_hasFieldsThatClientGoDoesNotKnow(t *testing.T) {
 		})
 		want, err := dynamic.NewForConfigOrDie(config).Resource(configMapGVR).Namespace("default").Get(t.Context(), "a", metav1.GetOptions{})
 		must(t, err)
-		tree, _ := startReader[unstructured.Unstructured](t, config, informer.Options{}).read(t)
+		r, typed := startReader[unstructured.Unstructured](t, config, informer.Options{}), configMap("a")
+		tree, _ := r.read(t)
+		typed.SetGroupVersionKind(configMapGVK)
+		typed.ResourceVersion = "1000000"
+		if err := r.cache.Observe(typed); !errors.Is(err, hark.ErrNotWatched) {
+			t.Errorf("Observe of a type with fewer fields: %v", err)
+		}
 		wantEqual(t, tree, want)
 		small, _ := startReader[withMetadata](t, config, informer.Options{}).read(t)
 		large, _ := startReader[withAPIType](t, config, informer.Options{}).read(t)

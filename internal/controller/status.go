@@ -126,7 +126,8 @@ func (v view) Status() observe.Status {
 	}
 	if v.resource != "" {
 		s.Name = v.resource
-		s.Synced = s.Synced || c.member == nil && len(s.Informers) > 0 && s.Informers[0].Reflector.Synced
+		s.Synced = s.Synced || c.member == nil && len(s.Informers) > 0 &&
+			!slices.ContainsFunc(s.Informers, func(i observe.Informer) bool { return !i.Reflector.Synced })
 	}
 	if !s.Synced {
 		s.Waiting = waitingFor(s.Informers)
