@@ -15,7 +15,7 @@ MODULES :=
 BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
-.PHONY: help test simulate race check fmt vet staticcheck tidy vuln cross fuzz soak bench bench-quick bench-go bench-replicas images build release install demo cluster conformance browser suites suites-quick
+.PHONY: help test simulate race check fmt vet staticcheck tidy vuln cross fuzz soak bench bench-quick bench-go bench-replicas images build release install demo cluster compat compat-quick conformance browser suites suites-quick
 
 help: ## what each target does
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
@@ -75,6 +75,12 @@ cluster: ## tests of the cluster module: a real control plane, built when it is 
 
 conformance: ## harktest against a real control plane, which is built when it is first needed
 	cd test/conformance && $(GO) test -count=1 -timeout 60m ./...
+
+compat: ## Hark beside client-go, with old servers and proxies, which it installs; RUN=Real/steady/nginx runs some
+	GO="$(GO)" RUN="$(RUN)" internal/compat/run.sh
+
+compat-quick: ## the same with one old server and no proxy
+	GO="$(GO)" RUN="$(RUN)" internal/compat/run.sh quick
 
 browser: ## tests of the dashboard's page; they need Chromium, and npm for axe-core
 	cd test/browser && $(GO) test -count=1 -timeout 20m ./...
