@@ -41,7 +41,7 @@ func (m *machine) fail(err *watch.Error, now time.Time, out *effects) {
 // expected reports whether another request takes the place of the failed one. Only the failure of
 // that request is reported.
 func (m *machine) expected(err *watch.Error, now time.Time) bool {
-	return m.phase == watch.PhaseChecking || m.fallsBack(err) || m.pagingFails(err) || isCut(err) && m.lasted(now, shortWatch)
+	return m.phase == watch.PhaseChecking || m.fallsBack(err) || m.pagingFails(err) || isCut(err) && m.mayEnd(now)
 }
 
 // pagingFails reports whether err ends a list after its first page, and a list without pages
@@ -99,7 +99,7 @@ func (m *machine) failWatch(err *watch.Error, now time.Time, out *effects) {
 // again makes the request after a watch: at once if the watch was healthy, else after a
 // pause. If a list is planned for later, it may come earlier now.
 func (m *machine) again(err *watch.Error, now time.Time, out *effects) {
-	healthy := m.lasted(now, healthyWatch) || isCut(err) && m.lasted(now, shortWatch)
+	healthy := m.lasted(now) || isCut(err) && m.mayEnd(now)
 	if healthy {
 		m.watchWorks()
 	}

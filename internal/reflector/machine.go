@@ -47,6 +47,8 @@ type machine struct {
 	refusal *watch.Error
 	// polling is set while lists work and watches do not. A list then follows each failed watch.
 	polling bool
+	// opened is when the running request was sent.
+	opened time.Time
 	// answered is when the server answered the running watch.
 	answered time.Time
 	// progress is set when the running watch has delivered an event.
@@ -195,7 +197,7 @@ func (m *machine) open(now time.Time, out *effects) {
 // ends after limit.
 func (m *machine) request(phase watch.Phase, now time.Time, idle, limit time.Duration) {
 	m.phase, m.answered, m.progress = phase, time.Time{}, false
-	m.limit = now.Add(limit)
+	m.opened, m.limit = now, now.Add(limit)
 	m.extend(now, idle)
 }
 

@@ -115,7 +115,7 @@ func (l *loop) step(ctx context.Context, in input) {
 	now := time.Now()
 	l.faulted = false
 	news := in.kind == received || in.kind == pageEnded && l.m.phase != watch.PhaseChecking && !l.m.polling ||
-		in.kind == closed && l.m.lasted(now, shortWatch)
+		in.kind == closed && l.m.mayEnd(now)
 	l.observe(in, now)
 	var out effects
 	l.m.step(in, now, &out)

@@ -127,6 +127,10 @@ func (l *loop) openList(ctx context.Context, o watch.ListOptions) {
 func (l *loop) openWatch(ctx context.Context, o watch.WatchOptions) {
 	ctx = l.newRequest(ctx)
 	l.counts.Watches++
+	if l.m.synced && !l.synced() { // a proxy may hold the response back until the first event
+		l.recovered()
+		l.show()
+	}
 	l.stream, l.failure = l.r.source.Watch(ctx, o)
 	if l.stream == nil && l.failure == nil {
 		l.failure = errNoAnswer

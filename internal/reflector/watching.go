@@ -103,7 +103,7 @@ func (m *machine) ended(now time.Time, out *effects) {
 		m.listInstead(now, out)
 		return
 	}
-	if !m.progress && !m.lasted(now, shortWatch) {
+	if !m.progress && !m.mayEnd(now) {
 		out.add(effect{kind: complain, err: errEnded})
 	}
 	m.again(errEnded, now, out)
@@ -112,17 +112,20 @@ func (m *machine) ended(now time.Time, out *effects) {
 // errEnded is the reason for a pause after a short watch without events.
 var errEnded = &watch.Error{Kind: watch.KindUnavailable, Message: "the server ended the watch before the first event"}
 
-// lasted reports whether the running watch has stayed open for a time.
-func (m *machine) lasted(now time.Time, least time.Duration) bool {
-	return m.phase == watch.PhaseWatching && !m.answered.IsZero() && now.Sub(m.answered) >= least
+// lasted reports whether the running watch has stayed open for long enough that the next one
+// may start at once.
+func (m *machine) lasted(now time.Time) bool {
+	return m.phase == watch.PhaseWatching && !m.answered.IsZero() && now.Sub(m.answered) >= healthyWatch
 }
 
-// A watch counts as healthy after healthyWatch, or after shortWatch if it ends without an error
-// from the server.
-const (
-	healthyWatch = 5 * time.Second
-	shortWatch   = time.Second
-)
+// healthyWatch is how long a watch must stay open to count as healthy.
+const healthyWatch = 5 * time.Second
+
+// mayEnd is like lasted for a watch that ends without an error from the server. As in client-go, a
+// second since the request is enough.
+func (m *machine) mayEnd(now time.Time) bool {
+	return m.phase == watch.PhaseWatching && !m.answered.IsZero() && now.Sub(m.opened) >= time.Second
+}
 
 // expired handles a deadline that has passed.
 func (m *machine) expired(now time.Time, out *effects) {
