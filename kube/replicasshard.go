@@ -166,9 +166,11 @@ func (s *shard) unreleased() error {
 func (s *shard) send(ctx context.Context, request lease.Request, base *coordinationv1.Lease) {
 	ctx, cancel := context.WithTimeout(ctx, s.times.Deadline)
 	defer cancel()
+	sent := time.Now()
 	object, err := s.client.do(ctx, s.name, request, base)
 	s.change(func(now time.Time) {
 		if err == nil {
+			s.machine.SetLatency(now.Sub(sent))
 			s.machine.Answered(now, request, recordOf(object))
 			s.setObject(object)
 			s.err, s.answered = nil, request.Sent
@@ -178,6 +180,7 @@ func (s *shard) send(ctx context.Context, request lease.Request, base *coordinat
 			s.machine.Refused(request)
 			return
 		}
+		s.machine.SetLatency(0)
 		current := s.machine.Failed(request) || request.Action == lease.Read && !request.Sent.Before(s.answered)
 		deleted := isGone(err) && !request.Record.Missing // else the namespace does not exist
 		if current && !deleted && ctx.Err() != context.Canceled {

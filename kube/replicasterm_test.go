@@ -162,7 +162,7 @@ func TestTerm_staysValidDuringALongHandOver(t *testing.T) {
 		a := f.start("a", 62*time.Second, flaky.Options{})
 		time.Sleep(time.Second)
 		b := f.add("b", nil)
-		time.Sleep(10 * time.Second)
+		time.Sleep(time.Until(start.Add(11500 * time.Millisecond))) // between two renewals
 		go func() { _ = a.stop() }()
 		term := f.termsOf("a")[0]
 		<-term.Ending()

@@ -121,6 +121,7 @@ type Machine struct {
 	agreedFrom time.Time // when the last request was sent whose response had this process's layout
 
 	delay    time.Duration // see SetDelay
+	latency  time.Duration // see SetLatency
 	asking   bool          // see Want
 	notReady bool          // see SetReady
 	working  bool          // see SetWorking
@@ -159,6 +160,15 @@ func (m *Machine) Answered(now time.Time, request Request, r Record) {
 		m.adopt(now, r)
 	}
 	m.agree(request.Sent, r)
+}
+
+// SetLatency sets how long the last successful request took. From Retry on, the machine waits
+// longer before it repeats a request. Otherwise a slow server would get each one several times.
+func (m *Machine) SetLatency(d time.Duration) {
+	m.latency = 0
+	if d >= m.times.Retry {
+		m.latency = min(d, m.times.Deadline/2)
+	}
 }
 
 // isNewest reports whether r has the version of the known record.
@@ -247,7 +257,7 @@ const released = time.Second
 // only an input can change the result.
 func (m *Machine) Next(now time.Time) (Request, time.Time) {
 	action, at := m.writeDue(now)
-	if again := m.written.Add(m.times.Retry); action != None && m.pending.Action != None && at.Before(again) {
+	if again := m.written.Add(m.times.Retry + m.latency); action != None && m.pending.Action != None && at.Before(again) {
 		at = again
 	}
 	if action != None && !now.Before(at) {
@@ -329,14 +339,14 @@ func (m *Machine) writeDue(now time.Time) (Action, time.Time) {
 	case m.Holds(now) && marked != m.notReady: // not at once: a webhook may remove the mark each time
 		return Acquire, m.renewed.Add(m.times.Retry / 4)
 	case m.Holds(now):
-		return Acquire, m.holdsFrom.Add(m.times.Deadline / 2)
+		return Acquire, m.holdsFrom.Add(min(m.times.Retry+m.latency, m.times.Deadline/2))
 	case m.Mine():
 		return Acquire, m.renewed.Add(m.times.Retry)
 	case m.draining, m.notReady:
 		return None, time.Time{}
 	case m.record.Wanted != "", m.record.Missing, m.Expired(now):
 	case marked:
-		return Ask, m.observed.Add(m.delay)
+		return Ask, m.observed.Add(min(m.delay, m.times.Retry/2)) // before the next renewal
 	case m.asking:
 		return Ask, now
 	}
@@ -350,7 +360,7 @@ func (m *Machine) readDue(now time.Time) (at time.Time, ok bool) {
 	switch {
 	case m.mustRead:
 	case m.pending.Action != None && m.Mine(): // the response may be lost
-		at = m.pending.Sent.Add(m.times.Retry)
+		at = m.pending.Sent.Add(m.times.Retry + m.latency)
 	case m.Mine():
 		return at, false
 	case m.record.Wanted == m.identity && (m.record.State != "" || now.Sub(m.written) < m.times.Deadline):
@@ -361,7 +371,7 @@ func (m *Machine) readDue(now time.Time) (at time.Time, ok bool) {
 			at = agree
 		}
 	}
-	if next := m.read.Add(pause); at.Before(next) {
+	if next := m.read.Add(max(pause, m.latency)); at.Before(next) {
 		at = next
 	}
 	return at, true

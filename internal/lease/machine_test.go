@@ -49,7 +49,7 @@ func holder(t *testing.T) (Machine, Record) {
 
 func TestMachine_countsFromTheTimeOfTheRequest(t *testing.T) {
 	m, _ := holder(t)
-	if _, next := m.nextWatched(at(1)); next != at(5) {
+	if _, next := m.nextWatched(at(1)); next != at(2) {
 		t.Errorf("renews at %v", next)
 	}
 	acquire(t, &m, at(5), at(6.9))
