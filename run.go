@@ -18,6 +18,7 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -211,6 +212,7 @@ func (r *runner) logStatus(ctx context.Context, shared *informers.Shared) {
 		switch {
 		case ctx.Err() != nil:
 			return
+		case isRoutine(status):
 		case status.Reason != nil:
 			log(status.Reason)
 		default:
@@ -225,6 +227,12 @@ func (r *runner) logStatus(ctx context.Context, shared *informers.Shared) {
 			}
 		}
 	}
+}
+
+// isRoutine reports whether healthy servers fail in this way, too: versions expire, and a watch cache
+// that starts asks for a pause.
+func isRoutine(s watch.Status) bool {
+	return s.Reason != nil && s.Failures < 3 && (s.Reason.Kind == watch.KindExpired || s.Reason.Kind == watch.KindTooManyRequests)
 }
 
 // failureLogger returns a function that logs each new reason why a watch fails, and its recovery.

@@ -35,6 +35,8 @@ func (l *link) next(now watch.Status) []said {
 		return []said{{text.Connected, []string{"kind", l.kind.GVK.Kind}}}
 	case !worthSaying(now), now.Reason.Kind == watch.KindObject: // see stream.badObject
 		return nil
+	case now.Reason.Kind == watch.KindExpired && l.kind.GVK.Kind == "Event": // without bookmarks each quiet watch expires
+		return nil
 	}
 	why := reasonOf(now.Reason, l.lang)
 	if l.troubles[why.kind] {
