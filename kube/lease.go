@@ -16,6 +16,7 @@ import (
 
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/lease"
+	"github.com/gocampus/hark/watch"
 )
 
 var leaseKind = Kind{
@@ -63,7 +64,7 @@ func (c *leaseClient) informer(name string) *informer.Informer {
 	return informer.New(c.client.Source(leaseKind, SourceOptions{
 		Namespace:     c.namespace,
 		FieldSelector: "metadata.name=" + name,
-	}), informer.Options{})
+	}), informer.Options{Reflector: watch.ReflectorOptions{NoStreaming: true}}) // without permission each try is one request
 }
 
 // do sends a request for a Lease. It returns the resulting Lease, or nil if the

@@ -276,7 +276,7 @@ func TestReplicas_useTheClientsTransportWithoutItsRateLimit(t *testing.T) {
 			t.Errorf("%s uses %s", r.URL, r.Proto)
 		}
 		read.CompareAndSwap(false, strings.HasSuffix(r.URL.Path, "/x"))
-		watched.CompareAndSwap(false, r.URL.Query().Has("watch"))
+		watched.CompareAndSwap(false, r.URL.Query().Has("fieldSelector"))
 		if read.Load() && watched.Load() {
 			cancel()
 		}
