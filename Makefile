@@ -8,7 +8,7 @@ SEED     ?= 0
 PACKAGES ?= ./... ./cmd/hark/...
 # Modules of the workspace (go.work). The pattern "work" names the packages of all of them, and
 # "./..." only those of the root module.
-WORKSPACE := . cmd/hark envtest test
+WORKSPACE := . cmd/hark cmd/hark-apiserver harktest/apiserver test
 # Modules with a go.work of their own.
 MODULES :=
 # Without grpc's pages of traces the linker drops methods that nothing calls: hark gets half as big.

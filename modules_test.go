@@ -65,3 +65,43 @@ func requirements(t *testing.T, dir string) map[string]string {
 	}
 	return versions
 }
+
+// goList returns the lines that go list prints for the workspace.
+func goList(t *testing.T, args ...string) []string {
+	t.Helper()
+	if _, err := os.Stat("cmd/hark/go.mod"); err != nil || os.Getenv("GOWORK") == "off" {
+		t.Skip("needs the workspace")
+	}
+	cmd := exec.Command("go", append([]string{"list"}, args...)...)
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	if err != nil || len(out) == 0 {
+		t.Fatalf("go list %v: %q, %v", args, out, err)
+	}
+	return strings.Split(strings.TrimSpace(string(out)), "\n")
+}
+
+func TestTheToolAndMakeTestCompileNothingOfKubeAPIServer(t *testing.T) {
+	for _, pkg := range goList(t, "-deps", "-test", "-tags=exercise", "./...", "./cmd/hark/...") {
+		for _, heavy := range []string{"k8s.io/apiserver/", "k8s.io/apiextensions-apiserver/", "k8s.io/kubernetes/"} {
+			if strings.HasPrefix(pkg, heavy) {
+				t.Fatalf("%s is compiled", pkg)
+			}
+		}
+	}
+}
+
+// Users can upgrade one module alone. That breaks a module that imports its internal packages.
+func TestImportableModulesUseOnlyTheirOwnInternalPackages(t *testing.T) {
+	for _, line := range goList(t, "-m", "-f={{.Path}} {{.Dir}}") {
+		path, dir, _ := strings.Cut(line, " ")
+		if path == module || path == module+"/test" || strings.HasPrefix(path, module+"/cmd/") {
+			continue
+		}
+		for _, imported := range imports(t, dir) {
+			if strings.Contains(imported+"/", "/internal/") && !strings.HasPrefix(imported, path+"/") {
+				t.Errorf("%s imports %s", path, imported)
+			}
+		}
+	}
+}

@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../../examples"
 dir=$(mktemp -d)
 export KUBECONFIG=$dir/config
-hark apiserver --story --kubeconfig-out "$KUBECONFIG" >"$dir/log" 2>&1 &
+hark-apiserver --story --kubeconfig-out "$KUBECONFIG" >"$dir/log" 2>&1 &
 server=$!
 trap 'kill $server; wait $server || true; rm -r "$dir"' EXIT
 until grep -q kubeconfig "$dir/log"; do sleep 0.1; done

@@ -1,7 +1,7 @@
 // Suites runs controller-runtime's own tests on harktest and on a real API
 // server, and prints how many pass on each.
 //
-//	go run ./suites [-quick] [-run REGEXP] [-folder DIR] [-real DIR]
+//	go run ./test/suites [-quick] [-run REGEXP] [-folder DIR] [-real DIR]
 //
 // The last line says how many of the tests that pass on the real server pass on harktest
 // too. The exit status is 1 if fewer than 99.5 % do, or if a suite has fewer than its
@@ -19,16 +19,11 @@ import (
 	"path/filepath"
 	"regexp"
 	"syscall"
-
-	"github.com/gocampus/hark/envtest/binaries"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if binaries.Called(os.Args) != "" { // a test started it as its API server
-		os.Exit(binaries.Run(ctx, os.Args, os.Stdout, os.Stderr))
-	}
 	var o options
 	flag.BoolVar(&o.quick, "quick", false, "run only the suites that take seconds")
 	flag.StringVar(&o.filter, "run", "", "run only the suites whose names match this `regexp`")
@@ -70,7 +65,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		return err
 	}
 	fake := filepath.Join(o.folder, "harktest")
-	if err := binaries.Make(fake); err != nil {
+	if _, err := output(ctx, ".", "go", "run", "github.com/gocampus/hark/cmd/hark-apiserver", "envtest", "path", "--dir", fake); err != nil {
 		return err
 	}
 	if o.real != "" {

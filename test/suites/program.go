@@ -96,7 +96,7 @@ func output(ctx context.Context, folder, name string, args ...string) (string, e
 	return string(out), nil
 }
 
-// run runs the tests with the programs in the folder assets, which Make has
+// run runs the tests with the programs in the folder assets, which hark-apiserver has
 // created. Failed tests are not an error. If real is set, the tests use the real
 // programs in that folder. Their result is saved beside the test program and used
 // again.

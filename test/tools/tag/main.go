@@ -31,7 +31,7 @@ const root = "github.com/gocampus/hark"
 
 // folders lists the released modules. A module comes after the modules that it
 // requires.
-var folders = []string{".", "envtest", "cmd/hark"}
+var folders = []string{".", "harktest/apiserver", "cmd/hark", "cmd/hark-apiserver"}
 
 func main() {
 	log.SetFlags(0)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/console"
 )
 
 // failure is an error for the user: message, advice and exit code.
@@ -46,7 +47,7 @@ func (s *session) finish(err error) int {
 	failed, isFailure := errors.AsType[*failure](err)
 	switch {
 	case isFailure && failed.undone:
-	case readerGone(s.out.failed()) || readerGone(err):
+	case console.ReaderGone(s.out.failed()) || console.ReaderGone(err):
 		return exitDone // the reader of the output has closed it
 	case err == nil:
 		err = s.out.failed()

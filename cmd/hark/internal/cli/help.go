@@ -127,7 +127,7 @@ var flagValues = map[string]string{
 	"grace": "DURATION", "field-manager": "NAME", "hot-loop": "RUNS/TIME",
 	"health": "HOST:PORT", "image": "IMAGE", "name": "NAME", "replicas": "N", "shards": "N", "leader-elect-lease-duration": "DURATION", "leader-elect-renew-deadline": "DURATION",
 	"leader-elect-retry-period": "DURATION", "leader-elect-resource-name": "NAME", "leader-elect-resource-namespace": "NS",
-	"addr": "HOST:PORT", "dash": "HOST:PORT", "dash-host": "NAME", "dir": "PATH", "kubeconfig-out": "PATH", "load": "PATH",
+	"dash": "HOST:PORT", "dash-host": "NAME",
 }
 
 func (s *session) flagRow(cmd *cobra.Command, flag *pflag.Flag) [2]string {

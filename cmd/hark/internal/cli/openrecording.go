@@ -87,3 +87,11 @@ func (s *session) damaged(err error) error {
 	}
 	return newFailure(s.say(text.RecordingDamage, "reason", err.Error()), s.say(text.TryWhole, "file", shellWord(name), "offset", offset), err)
 }
+
+// standardInput is the file name for standard input.
+const standardInput = "-"
+
+// unreadable returns the failure for a file that cannot be read.
+func (s *session) unreadable(path string, err error) *failure {
+	return newFailure(err.Error(), s.say(text.TryFile, "file", shellWord(path)), err)
+}

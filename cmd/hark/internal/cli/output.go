@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/console"
 )
 
 // note writes a line to standard error and ignores errors.
@@ -37,3 +38,6 @@ func (o *output) failed() error {
 	defer o.mu.Unlock()
 	return o.err
 }
+
+// shellWord quotes a word for a shell.
+func shellWord(word string) string { return console.Quote(word) }

@@ -20,8 +20,6 @@ import (
 	"github.com/klauspost/compress/zstd"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/informers"
-	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/harktest"
@@ -412,9 +410,6 @@ func TestErrorsOfRecordingsSuggestAFix(t *testing.T) {
 		"record show " + taken + " pods":          "is not a recording",
 		"replay nothing-here":                     "nothing-here: ",
 		"replay " + taken:                         taken + " is not a recording: ",
-		"apiserver --replay":                      "--replay needs a recording",
-		"apiserver --replay --speed -1":           "--speed must be a number",
-		"apiserver --replay --load " + taken:      "try: ",
 	} {
 		for _, lang := range []string{"en", "zh"} {
 			got := run(t.Context(), nil, append([]string{"hark", "--lang", lang}, strings.Fields(args)...)...)
@@ -433,57 +428,6 @@ func TestErrorsOfRecordingsSuggestAFix(t *testing.T) {
 	}
 }
 
-func TestAServerReplaysARecordingToAnInformerOfClientGo(t *testing.T) {
-	c := newCluster(t, harktest.Options{})
-	path := c.record()
-	if got := run(t.Context(), nil, "hark", "apiserver", "--load", path); got.code != exitUsage || !strings.Contains(got.err, "is a recording\ntry: hark apiserver --load "+path+" --replay") {
-		t.Errorf("without --replay: %s", got)
-	}
-	_, ready := serves(t, "--load", path, "--replay")
-	if ready.Loaded != 2 {
-		t.Errorf("%d objects loaded; want 2", ready.Loaded)
-	}
-	api := clientOf(t, ready.Kubeconfig)
-	// An informer reaches the final state, whenever it starts.
-	factory := informers.NewSharedInformerFactory(api, 0)
-	ended := make(chan struct{})
-	once := sync.OnceFunc(func() { close(ended) })
-	handle := func(object any) {
-		if p, ok := object.(*corev1.Pod); ok && p.Name == "first" && p.Status.Phase == corev1.PodFailed {
-			once()
-		}
-	}
-	pods := factory.Core().V1().Pods().Informer()
-	if _, err := pods.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: handle, UpdateFunc: func(_, o any) { handle(o) }}); err != nil {
-		t.Fatal(err)
-	}
-	factory.StartWithContext(t.Context())
-	select {
-	case <-ended:
-	case <-time.After(patience):
-		t.Fatalf("the informer has %v", pods.GetStore().ListKeys())
-	}
-	// The server's history has all changes in order.
-	watching, err := api.CoreV1().Pods("default").Watch(t.Context(), metav1.ListOptions{ResourceVersion: "1"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer watching.Stop()
-	var seen []string
-	for len(seen) < 6 {
-		event, ok := <-watching.ResultChan()
-		if !ok {
-			break
-		}
-		p, _ := event.Object.(*corev1.Pod)
-		seen = append(seen, fmt.Sprintf("%s %s %s", event.Type, p.Name, p.Status.Phase))
-	}
-	want := []string{"ADDED first Pending", "ADDED tmp Pending", "MODIFIED tmp Pending", "MODIFIED tmp Running", "DELETED tmp Running", "MODIFIED first Failed"}
-	if d := gocmp.Diff(want, seen); d != "" {
-		t.Errorf("-want +got:\n%s", d)
-	}
-}
-
 func TestTheFlagsOfRecordShowAreInTheCatalogue(t *testing.T) {
 	s := newSession(Process{Args: []string{"hark"}, Getenv: environment(nil).get})
 	cmd, _, err := newRoot(s).Find([]string{"record", "show"})
@@ -496,9 +440,9 @@ func TestTheFlagsOfRecordShowAreInTheCatalogue(t *testing.T) {
 		}
 	}
 	for _, lang := range []string{"en", "zh"} {
-		for _, command := range []string{"record", "record show", "replay", "apiserver"} {
+		for _, command := range []string{"record", "record show", "replay"} {
 			got := run(t.Context(), nil, append(append([]string{"hark"}, strings.Fields(command)...), "--help", "--lang", lang)...)
-			if got.code != exitDone || command != "apiserver" && strings.ContainsAny(got.out, "{}") || !strings.Contains(got.out, "hark "+command) {
+			if got.code != exitDone || strings.ContainsAny(got.out, "{}") || !strings.Contains(got.out, "hark "+command) {
 				t.Errorf("help of %s in %s: %s", command, lang, got)
 			}
 		}

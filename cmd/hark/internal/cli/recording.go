@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/discovery"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/console"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe/record"
 )
@@ -78,7 +79,7 @@ func (p *watchPlan) recordEnded(ctx context.Context, err, broken error) error {
 	if ended := p.session.ended(ctx, err); ended != nil && !errors.Is(ended, broken) {
 		return ended
 	}
-	if readerGone(broken) {
+	if console.ReaderGone(broken) {
 		return broken
 	}
 	return p.recording.failure(p.session, broken)

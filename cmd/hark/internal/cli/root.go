@@ -58,7 +58,7 @@ func newRoot(s *session) *cobra.Command {
 		return usageError(err.Error(), s.tryHelp(cmd))
 	})
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { s.help(cmd) })
-	root.AddCommand(newWatch(s), newRun(s), newManifest(s), newRecord(s), newReplay(s), newDemo(s), newTop(s), newInspect(s), newAPIServer(s), newEnvtest(s), newVersion(s), newCompletion(s))
+	root.AddCommand(newWatch(s), newRun(s), newManifest(s), newRecord(s), newReplay(s), newDemo(s), newTop(s), newInspect(s), newMoved(s, "apiserver", "hark-apiserver"), newMoved(s, "envtest", "hark-apiserver envtest"), newVersion(s), newCompletion(s))
 	root.SetHelpCommand(newHelp(s))
 	return root
 }
@@ -119,4 +119,18 @@ func (s *session) noArguments(cmd *cobra.Command, args []string) error {
 	}
 	message := s.say(text.TooMany, "command", cmd.CommandPath(), "value", strings.Join(args, " "))
 	return usageError(message, s.tryHelp(cmd))
+}
+
+// newMoved is a hidden command that names its counterpart in the program hark-apiserver.
+func newMoved(s *session, name, counterpart string) *cobra.Command {
+	return &cobra.Command{
+		Use: name, Short: s.say(text.Moved), Hidden: true, DisableFlagParsing: true,
+		RunE: func(_ *cobra.Command, args []string) error {
+			line := counterpart
+			for _, arg := range args {
+				line += " " + shellWord(arg)
+			}
+			return usageError(s.say(text.Moved), s.say(text.TryMoved, "command", line))
+		},
+	}
 }

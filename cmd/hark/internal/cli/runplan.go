@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/tracing"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/console"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -180,7 +181,7 @@ func (p *runPlan) operate(ctx context.Context, cancel context.CancelCauseFunc, a
 		p.output.summary(&summary, p.run.dryRun)
 	}
 	p.judged = true
-	if failed := p.session.out.failed(); err == nil && !readerGone(failed) {
+	if failed := p.session.out.failed(); err == nil && !console.ReaderGone(failed) {
 		err = failed
 	}
 	return cmp.Or(err, p.verdict(&summary), unreleased)

@@ -13,6 +13,8 @@ import (
 	"os/signal"
 	"syscall"
 	"testing"
+
+	"github.com/gocampus/hark/internal/console"
 )
 
 func init() {
@@ -40,7 +42,7 @@ func writer() int {
 	defer stop()
 	for ctx.Err() == nil {
 		if _, err := fmt.Println("line"); err != nil {
-			if readerGone(err) {
+			if console.ReaderGone(err) {
 				return 7
 			}
 			return 8

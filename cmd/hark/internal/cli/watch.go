@@ -13,6 +13,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/console"
 )
 
 // watchFlags are the flags of "hark watch".
@@ -146,7 +147,7 @@ func (s *session) limited(cmd *cobra.Command, limit time.Duration) (context.Cont
 		message := s.say(text.BadFor, "value", fmt.Sprint(limit))
 		return nil, nil, usageError(message, s.tryHelp(cmd))
 	}
-	ctx, unread := s.whileRead(cmd.Context())
+	ctx, unread := console.WhileRead(cmd.Context(), s.Out)
 	if limit == 0 {
 		return ctx, unread, nil
 	}

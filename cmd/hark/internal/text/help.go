@@ -93,65 +93,6 @@ kubectl from another terminal.`,
 # 演完即止
 {command} demo --for 25s`)
 
-	APIServerShort = message("Run an API server in memory", "运行内存中的 API server")
-	APIServerLong  = message(`Run a Kubernetes API server in memory, for tests and experiments with kubectl or any
-other client. It starts at once and needs no other programs. Its objects are lost when
-it ends.
-
-Schemas of custom resources, webhooks and admission policies apply as in a cluster.
-Objects of --load are stored unchecked.
-
-The server listens only on this machine, over HTTPS. Requests need the token from the
-kubeconfig, which only you can read. When the server is ready it prints a line, or with
--o json a document with its URL and the path of the kubeconfig. If stdout is a pipe, the
-server ends with the reader of the pipe. --kubeconfig-out replaces an existing file only
-if it is empty or was written by hark.
-
-Without --story, pods stay Pending and Deployments have no pods, as with a real API
-server that runs alone.`,
-		`在内存中运行一个 Kubernetes API server，可用 kubectl 和任何语言的客户端做测试和实验。
-立即就绪，无需其他程序。对象只在内存中，进程结束后丢失。
-
-自定义资源的 schema、webhook 和准入策略与集群中一样生效；--load 载入的对象不做检查。
-
-它只监听本机，使用 HTTPS。访问需要 kubeconfig 里的令牌，该文件只有你能读取。
-就绪后在 stdout 输出一行；用 -o json 时是一个 JSON 文档，含 URL 和 kubeconfig 路径。
-stdout 是管道时，读取方结束，API server 随之结束。
---kubeconfig-out 指定的文件若已存在，仅当它是空文件或由 hark 写出时才会被替换。
-
-不加 --story 时不会自动发生任何事，与单独运行的真实 API server 相同：
-Pod 一直是 Pending，Deployment 没有 Pod。`)
-	APIServerExamples = message(`# Until Ctrl+C, with a simulated scheduler and kubelets
-{command} apiserver --story
-# With initial objects, at a fixed port
-{command} apiserver --load objects.yaml --addr 127.0.0.1:8001
-# Run a script when the server is ready; the server ends with the script
-{command} apiserver -o json | { read -r ready; ./script "$ready"; }`,
-		`# 直到 Ctrl+C，并模拟调度器和 kubelet
-{command} apiserver --story
-# 预先载入对象，使用固定端口
-{command} apiserver --load objects.yaml --addr 127.0.0.1:8001
-# API server 就绪后运行脚本，脚本结束则它也结束
-{command} apiserver -o json | { read -r ready; ./script "$ready"; }`)
-
-	EnvtestShort = message("Test operators without etcd and kube-apiserver", "无需 etcd 和 kube-apiserver 即可测试 operator")
-	EnvtestLong  = message(`Run the tests of an operator without etcd and kube-apiserver. Tests that use
-controller-runtime's envtest start these two programs from the directory in
-KUBEBUILDER_ASSETS. "hark envtest path" prints a directory with two programs of the same
-names, which are an API server in memory. Nothing is downloaded, and the server is ready
-in a fraction of a second.
-
-Custom resources are validated by their schemas, and webhooks are called. These parts
-are missing: permissions (RBAC), validation of all fields of built-in kinds, aggregated
-API servers. Before a release, run the tests with the real programs, too.`,
-		`测试 operator，无需 etcd 和 kube-apiserver。使用 controller-runtime envtest 的测试会从
-KUBEBUILDER_ASSETS 指定的目录启动这两个程序。"hark envtest path" 输出一个目录，其中的同名程序
-是内存中的 API server：无需下载，不到一秒就绪。
-
-自定义资源按 schema 校验，webhook 会被调用。不包含：权限（RBAC）、内置类型全部字段的校验、
-聚合 API server。发布之前，请再用真实的程序运行一遍测试。`)
-	EnvtestPathShort = message("Create the programs and print their directory, for KUBEBUILDER_ASSETS", "生成程序并输出其目录，用于 KUBEBUILDER_ASSETS")
-
 	VersionShort = message("Print the version", "显示版本")
 
 	CompletionShort = message("Print the completion script of a shell", "输出 shell 补全脚本")

@@ -2,7 +2,8 @@ package text
 
 import (
 	"fmt"
-	"strings"
+
+	"github.com/gocampus/hark/internal/console"
 )
 
 // Lang is a language of the catalogue. The zero value is invalid.
@@ -18,8 +19,8 @@ const (
 // ParseLang parses the value of a --lang flag: "en", "zh", or a locale of one of
 // them ("zh_CN.UTF-8", "en-GB").
 func ParseLang(value string) (Lang, error) {
-	if lang, ok := languageOf(value); ok {
-		return lang, nil
+	if lang := console.Language(value); lang != "" {
+		return Lang(lang), nil
 	}
 	return "", fmt.Errorf("invalid language %q: want en or zh", value)
 }
@@ -28,31 +29,5 @@ func ParseLang(value string) (Lang, error) {
 // language of the first non-empty variable among LC_ALL, LC_MESSAGES and LANG,
 // else English.
 func Detect(flag string, getenv func(string) string) Lang {
-	if lang, ok := languageOf(flag); ok {
-		return lang
-	}
-	for _, name := range [...]string{"LC_ALL", "LC_MESSAGES", "LANG"} {
-		value := getenv(name)
-		if value == "" {
-			continue
-		}
-		if lang, ok := languageOf(value); ok {
-			return lang
-		}
-		return English // the user has another language, or "C"
-	}
-	return English
-}
-
-// languageOf returns the language of a locale such as zh_CN.UTF-8.
-func languageOf(locale string) (Lang, bool) {
-	language, _, _ := strings.Cut(strings.ToLower(locale), ".")
-	language, _, _ = strings.Cut(language, "@")
-	language, _, _ = strings.Cut(language, "_")
-	language, _, _ = strings.Cut(language, "-")
-	switch lang := Lang(language); lang {
-	case English, Chinese:
-		return lang, true
-	}
-	return "", false
+	return Lang(console.DetectLanguage(flag, getenv))
 }

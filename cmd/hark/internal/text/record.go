@@ -74,7 +74,7 @@ objects. Its KUBECONFIG leads to no cluster, unless --context or --kubeconfig na
 # Run a program, as hark run does
 {command} replay pods.hark --speed max -- ./script
 # Serve it to any client
-{command} apiserver --load pods.hark --replay`,
+hark-apiserver --load pods.hark --replay`,
 		`# 不停顿地播放，并显示改了哪些字段
 {command} replay pods.hark --speed max --diff
 # 其中两分钟，十倍速，输出 JSON
@@ -82,7 +82,7 @@ objects. Its KUBECONFIG leads to no cluster, unless --context or --kubeconfig na
 # 运行程序，与 hark run 相同
 {command} replay pods.hark --speed max -- ./script
 # 作为 API server，供任何客户端使用
-{command} apiserver --load pods.hark --replay`)
+hark-apiserver --load pods.hark --replay`)
 
 	Recording       = message("Recording {kinds} events to {file}, Ctrl+C to quit", "录制 {kinds} 事件到 {file}，Ctrl+C 退出")
 	AlsoRecording   = message("Recording to {file}", "录制到 {file}")
@@ -116,9 +116,6 @@ objects. Its KUBECONFIG leads to no cluster, unless --context or --kubeconfig na
 	RecordingDamage = message("the recording is damaged: {reason}", "录制文件已损坏，无法继续读取：{reason}")
 	TryWhole        = message("zstd -t {file}; everything before byte {offset} was read", "zstd -t {file}；第 {offset} 字节之前的内容已读出")
 	Replaying       = message("Replaying {kinds} events of {time} from {file}, Ctrl+C to quit", "重放 {file} 中 {time} 的 {kinds} 事件，Ctrl+C 退出")
-	IsRecording     = message("{file} is a recording", "{file} 是录制文件")
-	TryReplay       = message("{command} --load {file} --replay", "{command} --load {file} --replay")
-	NothingToReplay = message("--replay needs a recording: --load FILE", "--replay 需要录制文件：--load FILE")
 	NoSuchObject    = message("the recording has no {name}", "录制中没有 {name}")
 
 	ShowHead     = message("{file}: recorded {from} to {to} ({time})", "{file}：录制于 {from} 至 {to}（{time}）")

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"sync"
+
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/console"
+	"github.com/gocampus/hark/observe/record"
+	"github.com/gocampus/hark/observe/record/recordtest"
+)
+
+// recordings holds the recordings among the files for a server.
+type recordings struct {
+	session *session
+	flags   *serverFlags
+
+	others []string // files that are no recordings
+	shows  []*show
+}
+
+// show is one recording with its stage.
+type show struct {
+	stage  *recordtest.Stage
+	player *record.Player
+	cancel context.CancelCauseFunc // set while it plays
+}
+
+// open finds the recordings among the files and reads them.
+func (r *recordings) open(server *harktest.Server) error {
+	s := r.session
+	for _, path := range r.flags.load {
+		is, err := isRecording(path)
+		switch {
+		case err != nil:
+			return s.unreadable(path, err)
+		case !is:
+			r.others = append(r.others, path)
+		case !r.flags.replay:
+			try := "hark-apiserver --load " + console.Quote(path) + " --replay"
+			return usageError(s.say("%v is a recording", "%v 是录制文件", path), try)
+		default:
+			if err := r.add(server, path); err != nil {
+				return err
+			}
+		}
+	}
+	if r.flags.replay && len(r.shows) == 0 {
+		return usageError(s.say("--replay needs a recording: --load FILE", "--replay 需要录制文件：--load FILE"), tryHelp)
+	}
+	return nil
+}
+
+// add reads a recording. It reports damage and uses the events before it.
+func (r *recordings) add(server *harktest.Server, path string) error {
+	s := r.session
+	recording, err := record.Load(path, record.LoadOptions{})
+	if err != nil {
+		return s.unreadable(path, err)
+	}
+	if damage := recording.Damage; damage != nil {
+		if !damage.Cut {
+			return newFailure(damage.Error(), "zstd -t "+console.Quote(path))
+		}
+		fmt.Fprintln(s.err, s.say("the recording ends here, the file is incomplete (byte %v): %v", "录制到此为止，文件不完整（第 %v 字节处）：%v", damage.Offset, path))
+	}
+	on := &show{stage: recordtest.NewStage(server, recording)}
+	on.player = record.NewPlayer(recording, record.PlayerOptions{Speed: r.flags.pace, OnEvents: func(events []record.Event) {
+		if err := on.stage.Apply(events); err != nil {
+			on.cancel(fmt.Errorf("replay: %w", err))
+		}
+	}})
+	r.shows = append(r.shows, on)
+	return nil
+}
+
+// load stores the initial states.
+func (r *recordings) load() (objects int, err error) {
+	for _, on := range r.shows {
+		n, err := on.stage.Load()
+		if objects += n; err != nil {
+			return objects, fmt.Errorf("replay: %w", err)
+		}
+	}
+	return objects, nil
+}
+
+// play plays all recordings at the same time. It returns nil at their end, or when
+// ctx ends.
+func (r *recordings) play(ctx context.Context) error {
+	errs := make([]error, len(r.shows))
+	var playing sync.WaitGroup
+	for i, on := range r.shows {
+		playing.Go(func() {
+			playing, cancel := context.WithCancelCause(ctx)
+			defer cancel(nil)
+			on.cancel = cancel
+			if err := on.player.Run(playing); ctx.Err() == nil {
+				errs[i] = cmp.Or(err, context.Cause(playing)) // also of its last event
+			}
+		})
+	}
+	playing.Wait()
+	return errors.Join(errs...)
+}
+
+// isRecording checks the beginning of a file. Standard input is never a recording.
+func isRecording(path string) (bool, error) {
+	if path == standardInput {
+		return false, nil
+	}
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() {
+		if errors.Is(err, fs.ErrNotExist) {
+			return false, nil // its parts may exist; loading reports a missing file
+		}
+		return false, err
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = file.Close() }() // it was only read
+	begin := make([]byte, 32)
+	n, err := io.ReadFull(file, begin)
+	if err != nil && err != io.EOF && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return false, err
+	}
+	return bytes.HasPrefix(begin[:n], []byte{0x28, 0xb5, 0x2f, 0xfd}) || bytes.HasPrefix(begin[:n], []byte(`{"schema":"hark.record/`)), nil
+}

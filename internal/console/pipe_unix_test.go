@@ -1,0 +1,57 @@
+//go:build unix
+
+package console
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+)
+
+func TestReaderCheck_noticesAClosedPipeWithoutAWrite(t *testing.T) {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+	ctx, stop := WhileRead(t.Context(), writer)
+	defer stop()
+	_ = reader.Close()
+	select {
+	case <-ctx.Done():
+	case <-time.After(30 * time.Second):
+		t.Fatal("not noticed")
+	}
+	if context.Cause(ctx) != errReaderLeft {
+		t.Errorf("cause %v; want %v", context.Cause(ctx), errReaderLeft)
+	}
+}
+
+func TestReaderCheck_leavesNothing(t *testing.T) {
+	defer goleak.VerifyNone(t)
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	defer writer.Close()
+	_, stop := WhileRead(t.Context(), writer)
+	stop()
+	file, err := os.Create(filepath.Join(t.TempDir(), "file"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	ctx, stop := WhileRead(t.Context(), file)
+	if ctx.Err() != nil {
+		t.Error("a file has lost its reader")
+	}
+	stop()
+	if _, err := writer.WriteString("x"); err != nil {
+		t.Errorf("the pipe was harmed: %v", err)
+	}
+}

@@ -1,0 +1,18 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+
+	"golang.org/x/sys/windows"
+)
+
+// ReaderGone reports whether an error means that the output has lost its reader.
+func ReaderGone(err error) bool {
+	return errors.Is(err, windows.ERROR_BROKEN_PIPE) || errors.Is(err, windows.ERROR_NO_DATA) || errors.Is(err, io.ErrClosedPipe)
+}
+
+// readerLeft does nothing here. A failed write shows that the reader is gone.
+func readerLeft(context.Context, *os.File) bool { return false }
