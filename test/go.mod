@@ -9,10 +9,9 @@ require (
 	github.com/chromedp/chromedp v0.24.2
 	github.com/go-logr/logr v1.4.3
 	github.com/gocampus/hark v0.0.0
+	github.com/gofrs/flock v0.12.1
 	github.com/google/go-cmp v0.7.0
-	go.uber.org/goleak v1.3.0
 	golang.org/x/mod v0.44.0
-	golang.org/x/sys v0.51.0
 	google.golang.org/protobuf v1.36.12
 	k8s.io/api v0.37.2
 	k8s.io/apimachinery v0.37.2
@@ -92,6 +91,7 @@ require (
 	golang.org/x/net v0.65.0 // indirect
 	golang.org/x/oauth2 v0.36.0 // indirect
 	golang.org/x/sync v0.25.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
 	golang.org/x/term v0.49.0 // indirect
 	golang.org/x/text v0.45.0 // indirect
 	golang.org/x/time v0.15.0 // indirect

@@ -1,18 +1,25 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
+	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
 )
 
 // BuildOptions configures Build. The zero value works.
 type BuildOptions struct {
-	// Progress receives lines about the progress, if something must be built.
-	// Default none.
+	// Progress receives the output of the go command. Default os.Stderr.
 	Progress io.Writer
 	// CacheDir holds a directory of binaries for each version. Default hark/cluster
 	// in os.UserCacheDir.
@@ -43,48 +50,31 @@ func (o BuildOptions) BinDir() (string, error) {
 	return filepath.Join(root, hostKey()), nil
 }
 
-// Build builds the missing binaries among kube-apiserver, kube-controller-manager,
-// kube-scheduler, etcd and kwok, and returns their directory. The go command
-// fetches the sources as modules and verifies them against the go.sum files in
-// this package. The first build takes about ten minutes on two cores; later calls
-// return at once.
-//
-// One process builds at a time, and others wait for it. Each binary appears under
-// its name only when it is complete. An interrupted build keeps the finished ones.
-//
-// Build returns a *BuildError if the go command fails, or the cause of ctx. It is
-// safe for concurrent use.
+// Build builds etcd and kube-apiserver if they are missing, and returns their directory. One
+// process builds at a time. Build fails if the go command fails or ctx ends; finished binaries stay.
 func Build(ctx context.Context, o BuildOptions) (dir string, err error) {
-	return build(ctx, o, allBinaries)
+	return build(ctx, o, serverBinaries)
 }
 
-// build is Build for some of the binaries.
 func build(ctx context.Context, o BuildOptions, wanted []binary) (string, error) {
 	dir, err := o.BinDir()
-	if err != nil {
-		return "", err
-	}
-	if len(missing(dir, wanted)) == 0 {
-		return dir, nil
+	if err != nil || len(missing(dir, wanted)) == 0 {
+		return dir, err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", fmt.Errorf("cluster: cache directory: %w", err)
 	}
-	report := newProgress(o.Progress)
-	lock, err := waitLock(ctx, filepath.Join(dir, "lock"), func() {
-		report.printf("another process is building in %s; waiting for it", dir)
-	})
-	if err != nil {
+	o.Progress = cmp.Or(o.Progress, io.Writer(os.Stderr))
+	fmt.Fprintln(o.Progress, "cluster: the first build takes about 10 minutes on 2 cores:", dir)
+	lock := flock.New(filepath.Join(dir, "lock"))
+	if _, err := lock.TryLockContext(ctx, 100*time.Millisecond); err != nil {
 		return "", fmt.Errorf("cluster: waiting for the build lock: %w", err)
 	}
-	defer lock.release()
-	todo := missing(dir, wanted) // another process may have built them meanwhile
-	if len(todo) == 0 {
-		return dir, nil
-	}
-	b := builder{goCommand: goCommand{path: o.Go}, dir: dir, report: report}
-	if err := b.all(ctx, todo); err != nil {
-		return "", err
+	defer lock.Close()
+	for _, target := range missing(dir, wanted) { // another process may have built some meanwhile
+		if err := o.buildBinary(ctx, dir, target); err != nil {
+			return "", fmt.Errorf("cluster: building %s: %w", target.name, cmp.Or(context.Cause(ctx), err))
+		}
 	}
 	return dir, nil
 }
@@ -92,92 +82,46 @@ func build(ctx context.Context, o BuildOptions, wanted []binary) (string, error)
 // missing returns the wanted binaries that dir lacks.
 func missing(dir string, wanted []binary) []binary {
 	return slices.DeleteFunc(slices.Clone(wanted), func(b binary) bool {
-		return isFile(filepath.Join(dir, b.name)) &&
-			(b.name != kwokBinary.name || isFile(filepath.Join(dir, stagesFile)))
+		_, err := os.Stat(filepath.Join(dir, b.name))
+		return err == nil
 	})
 }
 
-func isFile(name string) bool {
-	info, err := os.Stat(name)
-	return err == nil && info.Mode().IsRegular()
-}
-
-// builder builds into a cache directory. It holds the directory's lock.
-type builder struct {
-	goCommand goCommand
-	dir       string
-	report    *progress
-}
-
-// all builds the binaries one after the other.
-func (b *builder) all(ctx context.Context, todo []binary) error {
-	b.report.printf("building a control plane into %s (a first build takes about 10 minutes on 2 cores)", b.dir)
-	if err := b.removeLeftovers(); err != nil {
+// buildBinary builds a binary in a temporary directory and moves it into dir.
+func (o BuildOptions) buildBinary(ctx context.Context, dir string, target binary) error {
+	work := filepath.Join(dir, "work")
+	defer os.RemoveAll(work)
+	if err := errors.Join(os.RemoveAll(work), os.Mkdir(work, 0o755), writeRecipe(target.recipe, work)); err != nil {
 		return err
 	}
-	for i, target := range todo {
-		b.report.begin(fmt.Sprintf("%s %s (%d of %d)", target.name, target.version(), i+1, len(todo)))
-		err := b.one(ctx, target)
-		b.report.end(err)
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// removeLeftovers removes the temporary files of killed builders.
-func (b *builder) removeLeftovers() error {
-	old, err := filepath.Glob(filepath.Join(b.dir, "work-*"))
-	if err != nil {
-		return fmt.Errorf("cluster: %w", err)
-	}
-	for _, dir := range old {
-		if err := os.RemoveAll(dir); err != nil {
-			return fmt.Errorf("cluster: an earlier build's files: %w", err)
-		}
-	}
-	return nil
-}
-
-// one builds a binary in a temporary directory and moves it into place.
-func (b *builder) one(ctx context.Context, target binary) (err error) {
-	work, err := os.MkdirTemp(b.dir, "work-")
-	if err != nil {
-		return fmt.Errorf("cluster: build directory: %w", err)
-	}
-	defer os.RemoveAll(work)
-	if err := writeRecipe(target.recipe, work); err != nil {
-		return fmt.Errorf("cluster: recipe: %w", err)
-	}
 	out := filepath.Join(work, "out")
-	if err := b.goCommand.run(ctx, work, target.name, target.args(out), b.report.line); err != nil {
+	if err := o.goCommand(ctx, work, target.args(out)...).Run(); err != nil {
 		return err
 	}
 	if target.name == kwokBinary.name {
-		if err := b.stages(ctx, work); err != nil {
+		module, err := o.goCommand(ctx, work, "list", "-m", "-f={{.Dir}}", kwokModule).Output()
+		if err != nil {
+			return err
+		}
+		stages, err := joinStages(filepath.Join(strings.TrimSpace(string(module)), "kustomize", "stage"))
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(dir, stagesFile), stages, 0o644); err != nil {
 			return err
 		}
 	}
-	return install(out, filepath.Join(b.dir, target.name))
+	return os.Rename(out, filepath.Join(dir, target.name))
 }
 
-// stages joins the YAML files of kwok's module that make nodes ready and pods run.
-// The binary does not contain them.
-func (b *builder) stages(ctx context.Context, work string) error {
-	module, err := b.goCommand.output(ctx, work, kwokBinary.name, "list", "-m", "-f={{.Dir}}", kwokModule)
-	if err != nil {
-		return err
-	}
-	joined, err := joinStages(filepath.Join(module, "kustomize", "stage"))
-	if err != nil {
-		return fmt.Errorf("cluster: kwok's stages: %w", err)
-	}
-	file := filepath.Join(work, stagesFile)
-	if err := os.WriteFile(file, joined, 0o644); err != nil {
-		return fmt.Errorf("cluster: kwok's stages: %w", err)
-	}
-	return install(file, filepath.Join(b.dir, stagesFile))
+// goCommand overrides the user's settings that would change the binaries.
+func (o BuildOptions) goCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, cmp.Or(o.Go, "go"), args...)
+	cmd.Dir, cmd.Stderr, cmd.WaitDelay = dir, o.Progress, 5*time.Second
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it removes its temporary files
+	cmd.Env = append(cmd.Environ(), "GOFLAGS=-mod=readonly", "GOWORK=off", "GO111MODULE=on", "CGO_ENABLED=0",
+		"GOOS="+runtime.GOOS, "GOARCH="+runtime.GOARCH)
+	return cmd
 }
 
 // joinStages reads the stages without delays: nodes are ready and pods run as soon
@@ -202,22 +146,4 @@ func joinStages(dir string) ([]byte, error) {
 		joined = append(joined, '\n')
 	}
 	return joined, nil
-}
-
-// install syncs a file and moves it into the cache, so that a file in the cache is
-// complete even after a power failure.
-func install(from, to string) error {
-	file, err := os.Open(from)
-	if err != nil {
-		return fmt.Errorf("cluster: built file: %w", err)
-	}
-	err = file.Sync()
-	_ = file.Close() // it was only read
-	if err != nil {
-		return fmt.Errorf("cluster: built file: %w", err)
-	}
-	if err := os.Rename(from, to); err != nil {
-		return fmt.Errorf("cluster: built file: %w", err)
-	}
-	return nil
 }

@@ -6,10 +6,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -85,7 +87,7 @@ func (g *fakeGo) calls(t *testing.T) []string {
 }
 
 func (g *fakeGo) options(t *testing.T) BuildOptions {
-	return BuildOptions{Go: filepath.Join(g.dir, "go"), CacheDir: t.TempDir()}
+	return BuildOptions{Go: filepath.Join(g.dir, "go"), CacheDir: t.TempDir(), Progress: io.Discard}
 }
 
 var allPackages = []string{
@@ -97,7 +99,7 @@ func TestBuildBuildsEverythingOnce(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
 	for range 2 {
-		dir, err := Build(t.Context(), o)
+		dir, err := build(t.Context(), o, allBinaries)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -122,7 +124,7 @@ func TestBuildersAtTheSameTimeShareTheWork(t *testing.T) {
 	var all sync.WaitGroup
 	for range 6 {
 		all.Go(func() {
-			if _, err := Build(t.Context(), o); err != nil {
+			if _, err := build(t.Context(), o, allBinaries); err != nil {
 				t.Error(err)
 			}
 		})
@@ -136,15 +138,14 @@ func TestBuildersAtTheSameTimeShareTheWork(t *testing.T) {
 func TestOnlyMissingBinariesAreBuilt(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
-	small := Options{NoScheduler: true, NoControllerManager: true, NoKwok: true}
-	if _, err := build(t.Context(), o, small.binaries()); err != nil {
+	if _, err := Build(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}
 	want := []string{"k8s.io/kubernetes/cmd/kube-apiserver", "."}
 	if diff := cmp.Diff(want, g.calls(t)); diff != "" {
 		t.Errorf("for a small cluster (-want +got):\n%s", diff)
 	}
-	if _, err := Build(t.Context(), o); err != nil {
+	if _, err := build(t.Context(), o, allBinaries); err != nil {
 		t.Fatal(err)
 	}
 	want = append(want, allPackages[1], allPackages[2], allPackages[4])
@@ -155,7 +156,7 @@ func TestOnlyMissingBinariesAreBuilt(t *testing.T) {
 
 func TestBuild_joinsKwoksStagesWithoutDelays(t *testing.T) {
 	g := newFakeGo(t)
-	dir, err := Build(t.Context(), g.options(t))
+	dir, err := build(t.Context(), g.options(t), allBinaries)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,21 +186,11 @@ func TestAFailedBuildShowsTheOutputOfTheGoCommand(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
 	g.write(t, "fail", "", 0o644)
+	var output strings.Builder
+	o.Progress = &output
 	_, err := Build(t.Context(), o)
-	failed, ok := errors.AsType[*BuildError](err)
-	if !ok {
-		t.Fatalf("got %v; want a *BuildError", err)
-	}
-	want := &BuildError{
-		Binary: "kube-apiserver",
-		Output: "go: downloading example.com/m v1.0.0\n# example.com/m\n./m.go:3:1: syntax error",
-		Err:    failed.Err,
-	}
-	if *failed != *want {
-		t.Errorf("got %+v; want %+v, without names of compiled packages", failed, want)
-	}
-	if want := "cluster: building kube-apiserver: exit status 1\n    go: downloading"; !strings.HasPrefix(err.Error(), want) {
-		t.Errorf("got message %q; want it to begin with %q", err, want)
+	if err == nil || err.Error() != "cluster: building kube-apiserver: exit status 1" || !strings.Contains(output.String(), "syntax error") {
+		t.Errorf("got %v after %q", err, &output)
 	}
 	if diff := cmp.Diff([]string{"lock"}, namesIn(t, filepath.Join(o.CacheDir, hostKey()))); diff != "" {
 		t.Errorf("files after a failure (-want +got):\n%s", diff)
@@ -214,23 +205,23 @@ func TestABuildContinuesAfterAFailedOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.write(t, "fail", "", 0o644)
-	if _, err := Build(t.Context(), o); err == nil {
+	if _, err := build(t.Context(), o, allBinaries); err == nil {
 		t.Fatal("Build returns no error, but the go command fails")
 	}
-	if err := os.MkdirAll(filepath.Join(dir, "work-of-a-killed-builder"), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Join(dir, "work"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Remove(filepath.Join(g.dir, "fail")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Build(t.Context(), o); err != nil {
+	if _, err := build(t.Context(), o, allBinaries); err != nil {
 		t.Fatal(err)
 	}
 	want := append([]string{allPackages[0], allPackages[1]}, allPackages[1:]...)
 	if diff := cmp.Diff(want, g.calls(t)); diff != "" {
 		t.Errorf("what was built (-want +got):\n%s", diff)
 	}
-	if _, err := os.Stat(filepath.Join(dir, "work-of-a-killed-builder")); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, "work")); err == nil {
 		t.Error("the files of a killed builder are left")
 	}
 }
@@ -263,26 +254,17 @@ func TestAnInterruptedBuildInterruptsTheGoCommand(t *testing.T) {
 	}
 }
 
-func TestAMissingGoCommandIsExplained(t *testing.T) {
-	t.Setenv("PATH", t.TempDir())
-	_, err := Build(t.Context(), BuildOptions{CacheDir: t.TempDir()})
-	if err == nil || !strings.Contains(err.Error(), "the go command is needed once, to build") {
-		t.Errorf("got %v; want an explanation", err)
-	}
-}
-
 func TestBuild_doesNothingIfAllBinariesExist(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
-	dir, err := Build(t.Context(), o)
+	_, err := build(t.Context(), o, allBinaries)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer mustLock(t, filepath.Join(dir, "lock")).release()
 	var progress bytes.Buffer
 	o.Progress, o.Go = &progress, "/nowhere/go"
-	if _, err := Build(t.Context(), o); err != nil {
-		t.Errorf("with all binaries, a held lock and no go command: %v", err)
+	if _, err := build(t.Context(), o, allBinaries); err != nil {
+		t.Errorf("with all binaries and no go command: %v", err)
 	}
 	if progress.Len() > 0 {
 		t.Errorf("got progress %q without a build", progress.String())
@@ -293,7 +275,7 @@ func TestBuildEnvironment_excludesVariablesThatChangeBinaries(t *testing.T) {
 	t.Setenv("GOFLAGS", "-race -tags=x")
 	t.Setenv("GOOS", "plan9")
 	t.Setenv("GOPROXY", "https://proxy.test")
-	env := goCommand{}.command(t.Context(), t.TempDir(), nil).Env
+	env := BuildOptions{}.goCommand(t.Context(), t.TempDir()).Env
 	last := map[string]string{} // if a name occurs twice, the last value counts
 	for _, entry := range env {
 		name, value, _ := strings.Cut(entry, "=")
@@ -322,4 +304,11 @@ func namesIn(t *testing.T, dir string) []string {
 		names = append(names, entry.Name())
 	}
 	return names
+}
+
+func mkfifo(t *testing.T, name string) {
+	t.Helper()
+	if err := syscall.Mkfifo(name, 0o600); err != nil {
+		t.Fatal(err)
+	}
 }

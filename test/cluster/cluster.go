@@ -5,204 +5,169 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"sync"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	"sigs.k8s.io/controller-runtime/pkg/envtest"
 )
 
-// Cluster is a running control plane. Its methods are safe for concurrent use.
+// timeout limits each step of a start or stop, without the build.
+const timeout = 2 * time.Minute
+
+// Options configures a Cluster. The zero value gives etcd and kube-apiserver alone.
+type Options struct {
+	// Build configures the build of missing binaries.
+	Build BuildOptions
+	// Nodes is the number of kwok nodes. With nodes, the scheduler and the controllers run too.
+	Nodes int
+	// APIServerArgs override the flags of kube-apiserver. Each has the form --name=value.
+	APIServerArgs []string
+}
+
+// Cluster is a running control plane. Its methods are not safe for concurrent use.
 type Cluster struct {
-	options   Options
-	bin       string // directory of the binaries
-	dir       *runDir
-	port      *port
-	authority *authority
-	admin     credential
-
-	// turn has one element. Take it before starting or stopping servers.
-	turn chan struct{}
-
-	done    chan struct{} // closed with failure
-	closing chan struct{} // closed by Close
-
-	mu        sync.Mutex // guards the fields below
-	processes map[string]*process
-	closed    bool
-	failure   error
+	plane       envtest.ControlPlane
+	dir         string   // certificates, kubeconfig and log
+	log         *os.File // of all servers
+	admin       *rest.Config
+	client      *kubernetes.Clientset
+	controllers []*exec.Cmd
 }
 
-// ErrClosed is returned by methods that start or stop servers after Close.
-var ErrClosed = errors.New("cluster: closed")
+// Start is New for a test, which fails after an error. The cluster ends with the test.
+func Start(t testing.TB, o Options) *Cluster {
+	t.Helper()
+	c, err := New(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return c
+}
 
-// New builds the missing binaries, starts a control plane with an empty store, and
-// returns when it is ready: the API server answers and applies RBAC, the system
-// namespaces exist, and the nodes accept pods. ctx and Options.StartTimeout limit
-// the start. Use Close to stop the cluster.
-//
-// New returns a *BuildError, a *ServerError with the log of the server, or the
-// cause of ctx. After an error nothing is left running.
+// New builds the missing binaries, and starts a control plane. It returns when the API server is
+// ready and the nodes accept pods. The error of a failed start has the end of the servers' log.
 func New(ctx context.Context, o Options) (*Cluster, error) {
-	o = o.withDefaults()
-	bin, err := build(ctx, o.Build, o.binaries())
+	wanted := serverBinaries
+	if o.Nodes > 0 {
+		wanted = allBinaries
+	}
+	bin, err := build(ctx, o.Build, wanted)
 	if err != nil {
 		return nil, err
 	}
-	c, err := prepare(o, bin)
-	if err != nil {
+	c := &Cluster{}
+	if c.dir, err = os.MkdirTemp("", "hark-cluster-"); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, o.StartTimeout,
-		fmt.Errorf("not ready within %v", o.StartTimeout))
-	defer cancel()
-	if err := c.start(ctx); err != nil {
-		return nil, errors.Join(err, c.Close())
+	if c.log, err = os.Create(c.LogPath()); err != nil {
+		return nil, errors.Join(err, os.RemoveAll(c.dir))
+	}
+	if err = c.startServers(ctx, bin, o.APIServerArgs); err == nil && o.Nodes > 0 {
+		err = c.startNodes(ctx, bin, o.Nodes)
+	}
+	if err != nil {
+		log, _ := os.ReadFile(c.LogPath())
+		return nil, errors.Join(fmt.Errorf("cluster: %w\n%s", err, log[max(0, len(log)-8192):]), c.Close())
 	}
 	return c, nil
 }
 
-// prepare creates everything that the servers need to start.
-func prepare(o Options, bin string) (c *Cluster, err error) {
-	c = &Cluster{
-		options: o, bin: bin,
-		turn:      make(chan struct{}, 1),
-		processes: map[string]*process{},
-		done:      make(chan struct{}),
-		closing:   make(chan struct{}),
+func (c *Cluster) startServers(ctx context.Context, bin string, args []string) error {
+	c.plane.Etcd = &envtest.Etcd{
+		Path: filepath.Join(bin, etcdBinary.name), Err: c.log, StartTimeout: timeout, StopTimeout: timeout,
 	}
-	if c.authority, err = newAuthority(); err != nil {
-		return nil, fmt.Errorf("cluster: certificate authority: %w", err)
+	c.plane.APIServer = &envtest.APIServer{
+		Path: filepath.Join(bin, apiserverBinary.name), Err: c.log, StartTimeout: timeout, StopTimeout: timeout,
+		CertDir: c.dir, // a restart keeps the certificates
 	}
-	c.admin = c.mustIssue(adminUser, []string{adminGroup})
-	if o.LogDir != "" {
-		if err := os.MkdirAll(o.LogDir, 0o755); err != nil {
-			return nil, fmt.Errorf("cluster: log directory: %w", err)
-		}
+	flags := c.plane.APIServer.Configure().
+		Set("advertise-address", "127.0.0.1").Set("endpoint-reconciler-type", "none"). // needs no route
+		Set("shutdown-watch-termination-grace-period", "2s")
+	for _, arg := range args {
+		name, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
+		flags.Set(name, value)
 	}
-	if c.dir, err = newRunDir(o.TempDir); err != nil {
-		return nil, err
-	}
-	if c.port, err = reservePort(); err != nil {
-		return nil, errors.Join(err, c.dir.remove())
-	}
-	if err := errors.Join(c.authority.writeFiles(c.dir.path), c.writeKubeconfigs()); err != nil {
-		return nil, errors.Join(err, c.Close())
-	}
-	return c, nil
-}
-
-// start starts the servers and waits until they are ready.
-func (c *Cluster) start(ctx context.Context) error {
-	if err := c.take(ctx); err != nil {
+	if err := c.plane.Start(); err != nil {
 		return err
 	}
-	defer c.give()
-	if err := c.launch(etcdBinary, etcdArgs()); err != nil {
-		return err
-	}
-	if err := c.launchAPIServer(ctx); err != nil {
-		return err
-	}
-	for _, client := range []struct {
-		omit   bool
-		binary binary
-		args   []string
-	}{
-		{c.options.NoControllerManager, managerBinary, managerArgs(c.options)},
-		{c.options.NoScheduler, schedulerBinary, schedulerArgs(c.options)},
-		{c.options.NoKwok, kwokBinary, kwokArgs(c.bin)},
-	} {
-		if client.omit {
-			continue
-		}
-		if err := c.launch(client.binary, client.args); err != nil {
-			return err
-		}
-	}
-	return c.createNodes(ctx)
-}
-
-// take waits for the turn to start or end servers.
-func (c *Cluster) take(ctx context.Context) error {
-	select {
-	case c.turn <- struct{}{}:
-		return nil
-	case <-c.closing:
-		return ErrClosed
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-func (c *Cluster) give() { <-c.turn }
-
-// launch starts a server. If it ends unexpectedly, the cluster is broken.
-func (c *Cluster) launch(b binary, args []string) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
-		return ErrClosed
-	}
-	p, err := startProcess(command{
-		name: b.name, path: filepath.Join(c.bin, b.name), args: args,
-		dir: c.dir.path, log: filepath.Join(c.LogDir(), b.name+".log"),
-	}, func(p *process) { c.fail(p.failure()) })
+	kubeconfig, err := c.Kubeconfig("admin", "system:masters")
 	if err != nil {
 		return err
 	}
-	c.processes[b.name] = p
-	return nil
-}
-
-// fail keeps the first failure.
-func (c *Cluster) fail(err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.failure != nil || c.closed {
-		return
+	if c.admin, err = clientcmd.RESTConfigFromKubeConfig(kubeconfig); err != nil {
+		return err
 	}
-	c.failure = err
-	close(c.done)
-}
-
-// Done returns a channel that is closed when a server ends unexpectedly. Err then
-// returns the reason, and the cluster cannot be used any more. Close does not
-// close the channel.
-func (c *Cluster) Done() <-chan struct{} { return c.done }
-
-// Err returns the *ServerError of the first server that ended unexpectedly, or
-// nil.
-func (c *Cluster) Err() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.failure
-}
-
-// LogDir returns the directory with a log of each server, such as kube-apiserver.log.
-func (c *Cluster) LogDir() string {
-	if c.options.LogDir != "" {
-		return c.options.LogDir
+	c.admin.QPS, c.admin.Host = -1, strings.TrimSuffix(c.admin.Host, "/")
+	if c.client, err = kubernetes.NewForConfig(c.admin); err != nil {
+		return err
 	}
-	return c.dir.path
+	return errors.Join(os.WriteFile(c.KubeconfigPath(), kubeconfig, 0o600), poll(ctx, c.checkReady))
 }
 
-// Close kills the servers, waits for them and removes the run directory. Methods
-// that wait for a server return. Further calls have no effect. Close returns the
-// error of the removal.
+func (c *Cluster) checkReady(ctx context.Context) error {
+	return errors.Join(
+		c.client.RESTClient().Get().AbsPath("/readyz").Do(ctx).Error(),
+		c.client.RESTClient().Get().AbsPath("/api/v1/namespaces/default").Do(ctx).Error())
+}
+
+// poll calls check until it returns nil.
+func poll(ctx context.Context, check func(context.Context) error) error {
+	var last error
+	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, timeout, true, func(ctx context.Context) (bool, error) {
+		last = check(ctx)
+		return last == nil, nil
+	})
+	return errors.Join(err, last)
+}
+
+// Config returns a new configuration for the administrator, without rate limits.
+func (c *Cluster) Config() *rest.Config { return rest.CopyConfig(c.admin) }
+
+// KubeconfigPath returns the administrator's kubeconfig file, which exists until Close.
+func (c *Cluster) KubeconfigPath() string { return filepath.Join(c.dir, "kubeconfig") }
+
+// LogPath returns the log file of the servers, which exists until Close.
+func (c *Cluster) LogPath() string { return filepath.Join(c.dir, "log") }
+
+// Kubeconfig returns a kubeconfig for a user, to whom RBAC applies. It fails if no certificate can
+// be issued.
+func (c *Cluster) Kubeconfig(name string, groups ...string) ([]byte, error) {
+	user, err := c.plane.AddUser(envtest.User{Name: name, Groups: groups}, &rest.Config{})
+	if err != nil {
+		return nil, err
+	}
+	return user.KubeConfig()
+}
+
+// RestartAPIServer restarts the API server with the same port, store and certificates. Watches from
+// older versions then get 410 Gone. It fails if the server does not become ready.
+func (c *Cluster) RestartAPIServer(ctx context.Context) error {
+	if err := c.plane.APIServer.Stop(); err != nil {
+		return err
+	}
+	if err := c.plane.APIServer.Start(); err != nil {
+		return err
+	}
+	return poll(ctx, c.checkReady)
+}
+
+// Close ends the servers and removes their files. It returns the errors of both.
 func (c *Cluster) Close() error {
-	c.mu.Lock()
-	if c.closed {
-		c.mu.Unlock()
-		return nil
+	for _, cmd := range c.controllers {
+		_ = cmd.Process.Kill() // fails only if it has ended
+		_ = cmd.Wait()
 	}
-	c.closed = true
-	processes := c.processes
-	c.processes = nil
-	c.mu.Unlock()
-	close(c.closing)
-	var killed sync.WaitGroup
-	for _, p := range processes {
-		killed.Go(p.kill)
-	}
-	killed.Wait()
-	c.port.release()
-	return c.dir.remove()
+	return errors.Join(c.plane.Stop(), c.log.Close(), os.RemoveAll(c.dir))
 }

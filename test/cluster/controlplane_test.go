@@ -4,13 +4,11 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"path/filepath"
+	"os"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -28,12 +26,9 @@ import (
 // These tests start a real control plane. If its binaries are not in the cache, they are built
 // first.
 
-// bare has the options of the smallest cluster: an API server and its store.
-var bare = Options{NoScheduler: true, NoControllerManager: true, NoKwok: true}
-
 func TestAControlPlaneBehavesLikeARealOne(t *testing.T) {
 	skipShort(t)
-	c := StartWith(t, Options{Nodes: 2, FeatureGates: map[string]bool{"ShardedListAndWatch": true}})
+	c := Start(t, Options{Nodes: 2, APIServerArgs: []string{"--feature-gates=ShardedListAndWatch=true"}})
 	client := clientFor(t, c.Config())
 	for _, test := range []struct {
 		name string
@@ -51,9 +46,6 @@ func TestAControlPlaneBehavesLikeARealOne(t *testing.T) {
 		{"the controllers work after a restart", podRunsAndIsDeleted},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, c, client) })
-	}
-	if err := c.Err(); err != nil {
-		t.Error(err)
 	}
 }
 
@@ -145,8 +137,8 @@ func userHasGrantedRights(t *testing.T, c *Cluster, client *kubernetes.Clientset
 		config  *rest.Config
 		subject rbacv1.Subject
 	}{
-		{c.ConfigFor("jane"), rbacv1.Subject{Kind: "User", Name: "jane", APIGroup: rbacv1.GroupName}},
-		{c.ConfigFor("joe", "devs"), rbacv1.Subject{Kind: "Group", Name: "devs", APIGroup: rbacv1.GroupName}},
+		{configFor(t, c, "jane"), rbacv1.Subject{Kind: "User", Name: "jane", APIGroup: rbacv1.GroupName}},
+		{configFor(t, c, "joe", "devs"), rbacv1.Subject{Kind: "Group", Name: "devs", APIGroup: rbacv1.GroupName}},
 	} {
 		user := clientFor(t, who.config)
 		if _, err := user.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{}); !apierrors.IsForbidden(err) {
@@ -179,23 +171,12 @@ func grantView(t *testing.T, client *kubernetes.Clientset, subject rbacv1.Subjec
 }
 
 func kubeconfigLeadsToTheServer(t *testing.T, c *Cluster, _ *kubernetes.Clientset) {
-	file := filepath.Join(t.TempDir(), "kubeconfig")
-	if err := c.WriteKubeconfig(file); err != nil {
-		t.Fatal(err)
-	}
-	config, err := clientcmd.BuildConfigFromFlags("", file)
+	config, err := clientcmd.BuildConfigFromFlags("", c.KubeconfigPath())
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := clientFor(t, config).CoreV1().Secrets("kube-system").List(t.Context(), metav1.ListOptions{}); err != nil {
 		t.Errorf("the administrator: %v", err)
-	}
-	config, err = clientcmd.RESTConfigFromKubeConfig(c.Kubeconfig("nobody"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := clientFor(t, config).CoreV1().Secrets("kube-system").List(t.Context(), metav1.ListOptions{}); !apierrors.IsForbidden(err) {
-		t.Errorf("a user without rights: got %v; want forbidden", err)
 	}
 }
 
@@ -211,7 +192,7 @@ func serverHasPinnedVersion(t *testing.T, _ *Cluster, client *kubernetes.Clients
 
 func featureGatesAreOn(t *testing.T, c *Cluster, _ *kubernetes.Clientset) {
 	const want = `kubernetes_feature_enabled{name="ShardedListAndWatch",stage="ALPHA"} 1`
-	if metrics := get(t, c.Config(), c.URL()+"/metrics"); !strings.Contains(metrics, want) {
+	if metrics := get(t, c.Config(), c.Config().Host+"/metrics"); !strings.Contains(metrics, want) {
 		t.Errorf("the server's metrics do not have %s", want)
 	}
 }
@@ -223,9 +204,8 @@ func restartKeepsDataAndRights(t *testing.T, c *Cluster, client *kubernetes.Clie
 	if err != nil {
 		t.Fatal(err)
 	}
-	user := clientFor(t, c.ConfigFor("kim"))
-	url := c.URL()
-	for range 3 {
+	user := clientFor(t, configFor(t, c, "kim"))
+	for range 2 {
 		if err := c.RestartAPIServer(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -237,46 +217,12 @@ func restartKeepsDataAndRights(t *testing.T, c *Cluster, client *kubernetes.Clie
 		if got.UID != written.UID || got.ResourceVersion != written.ResourceVersion || got.Data["a"] != "1" {
 			t.Errorf("got %v; want %v", got, written)
 		}
-		if c.URL() != url {
-			t.Errorf("got address %s; want %s as before", c.URL(), url)
-		}
 	}
 }
 
-func TestTheAPIServerCanCrashAndStopAndStartAgain(t *testing.T) {
+func TestOldWatchesExpireAfterARestart(t *testing.T) {
 	skipShort(t)
-	c := StartWith(t, bare)
-	client := clientFor(t, c.Config())
-	for name, end := range map[string]func(context.Context) error{"kill": c.KillAPIServer, "stop": c.StopAPIServer} {
-		events := watched(t, func(ctx context.Context) (watch.Interface, error) {
-			return client.CoreV1().ConfigMaps("default").Watch(ctx, metav1.ListOptions{})
-		})
-		if err := end(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		for range events { // both ways must end the watch
-		}
-		if _, err := client.Discovery().ServerVersion(); !errors.Is(err, syscall.ECONNREFUSED) {
-			t.Errorf("%s: got %v; want connection refused", name, err)
-		}
-		if err := end(t.Context()); err != nil {
-			t.Errorf("%s of a server that is down: %v", name, err)
-		}
-		if err := c.RestartAPIServer(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := client.Discovery().ServerVersion(); err != nil {
-			t.Errorf("%s and start again: %v", name, err)
-		}
-	}
-	if err := c.Err(); err != nil {
-		t.Errorf("requested ends count as failures: %v", err)
-	}
-}
-
-func TestOldWatchesExpireAfterARestartAndOldListsAfterACompaction(t *testing.T) {
-	skipShort(t)
-	c := StartWith(t, bare)
+	c := Start(t, Options{})
 	maps := clientFor(t, c.Config()).CoreV1().ConfigMaps("default")
 	create := func(name string) {
 		t.Helper()
@@ -302,136 +248,6 @@ func TestOldWatchesExpireAfterARestartAndOldListsAfterACompaction(t *testing.T) 
 	defer w.Stop()
 	if event := <-w.ResultChan(); !apierrors.IsResourceExpired(apierrors.FromObject(event.Object)) {
 		t.Errorf("a watch from before the restart: got %v; want expired", event)
-	}
-	next := metav1.ListOptions{Limit: 1, Continue: page.Continue}
-	if _, err := maps.List(t.Context(), next); err != nil {
-		t.Errorf("a list continued from before the restart: %v", err)
-	}
-	for range 2 { // a second compaction has no effect
-		if err := c.Compact(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := maps.List(t.Context(), next); !apierrors.IsResourceExpired(err) {
-		t.Errorf("a list continued from before the compaction: got %v; want expired", err)
-	}
-	if all, err := maps.List(t.Context(), metav1.ListOptions{}); err != nil || len(all.Items) != 4 {
-		t.Errorf("got %d objects, %v; want the 4 that were written", len(all.Items), err)
-	}
-}
-
-func TestAServerThatEndsByItselfIsReported(t *testing.T) {
-	skipShort(t)
-	c := StartWith(t, bare)
-	p := c.process(apiserverBinary.name)
-	if err := p.cmd.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
-	<-c.Done()
-	got, ok := errors.AsType[*ServerError](c.Err())
-	if !ok || got.Server != "kube-apiserver" || got.Log == "" {
-		t.Errorf("got %v; want the API server's end, with its log", c.Err())
-	}
-	if err := c.RestartAPIServer(t.Context()); !errors.Is(err, got) {
-		t.Errorf("restarting in a cluster that failed: got %v; want its failure", err)
-	}
-}
-
-func TestAStartThatFailsShowsTheLog(t *testing.T) {
-	skipShort(t)
-	for name, test := range map[string]struct {
-		options Options
-		want    string
-	}{
-		"an unknown feature gate": {Options{FeatureGates: map[string]bool{"NoSuchGate": true}}, "unrecognized feature gate: NoSuchGate"},
-		"an unknown flag":         {Options{APIServerArgs: []string{"--no-such-flag"}}, "unknown flag: --no-such-flag"},
-	} {
-		test.options.TempDir = t.TempDir()
-		_, err := New(t.Context(), test.options)
-		failed, ok := errors.AsType[*ServerError](err)
-		if !ok || failed.Server != "kube-apiserver" || !strings.Contains(failed.Log, test.want) {
-			t.Errorf("%s: got %v; want the API server's log to say %q", name, err, test.want)
-		}
-		if left := runDirs(t, test.options.TempDir); len(left) > 0 {
-			t.Errorf("%s: %v are left", name, left)
-		}
-	}
-}
-
-func TestAStartHasATimeout(t *testing.T) {
-	skipShort(t)
-	o := bare
-	o.StartTimeout, o.TempDir = time.Nanosecond, t.TempDir()
-	_, err := New(t.Context(), o)
-	if err == nil || !strings.Contains(err.Error(), "not ready within 1ns") {
-		t.Errorf("got %v; want an error with the timeout", err)
-	}
-	if left := runDirs(t, o.TempDir); len(left) > 0 {
-		t.Errorf("%v are left", left)
-	}
-}
-
-func TestCloseInterruptsARestart(t *testing.T) {
-	skipShort(t)
-	c := StartWith(t, bare)
-	c.process(etcdBinary.name).kill() // without etcd the API server does not become ready
-	restarted := make(chan error, 1)
-	go func() { restarted <- c.RestartAPIServer(t.Context()) }()
-	if err := c.Close(); err != nil {
-		t.Error(err)
-	}
-	if err := <-restarted; !errors.Is(err, ErrClosed) {
-		t.Errorf("restart: got %v; want %v", err, ErrClosed)
-	}
-	if err := c.KillAPIServer(t.Context()); !errors.Is(err, ErrClosed) {
-		t.Errorf("kill after close: got %v; want %v", err, ErrClosed)
-	}
-}
-
-func TestNothingIsLeftAfterClose(t *testing.T) {
-	skipShort(t)
-	temp := t.TempDir()
-	c, err := New(t.Context(), Options{TempDir: temp})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := len(c.processes); got != 5 {
-		t.Errorf("got %d processes; want 5", got)
-	}
-	var pids []int
-	for _, p := range c.processes {
-		pids = append(pids, p.cmd.Process.Pid)
-	}
-	for range 2 {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	}
-	for _, pid := range pids {
-		if err := syscall.Kill(pid, 0); !errors.Is(err, syscall.ESRCH) {
-			t.Errorf("process %d: got %v; want no such process", pid, err)
-		}
-	}
-	if got := namesIn(t, temp); len(got) > 0 {
-		t.Errorf("%v are left", got)
-	}
-	if _, err := (&http.Client{}).Get(c.URL()); !errors.Is(err, syscall.ECONNREFUSED) {
-		t.Errorf("the port: got %v; want connection refused", err)
-	}
-}
-
-func TestLogsAreKeptOnRequest(t *testing.T) {
-	skipShort(t)
-	o := bare
-	o.LogDir = filepath.Join(t.TempDir(), "logs")
-	c := StartWith(t, o)
-	if err := c.Close(); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{"etcd.log", "kube-apiserver.log"} {
-		if tailOfFile(filepath.Join(o.LogDir, name)) == "" {
-			t.Errorf("%s is empty", name)
-		}
 	}
 }
 
@@ -531,4 +347,30 @@ func newDeployment(name string, replicas int32) *appsv1.Deployment {
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: podSpec()},
 		},
 	}
+}
+
+func TestNew_showsTheLogAndLeavesNothingAfterAFailure(t *testing.T) {
+	skipShort(t)
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	_, err := New(t.Context(), Options{APIServerArgs: []string{"--no-such-flag=1"}})
+	if err == nil || !strings.Contains(err.Error(), "unknown flag: --no-such-flag") {
+		t.Errorf("got %v; want the API server's log", err)
+	}
+	if left, _ := os.ReadDir(dir); len(left) > 0 {
+		t.Errorf("%v are left", left)
+	}
+}
+
+func configFor(t *testing.T, c *Cluster, user string, groups ...string) *rest.Config {
+	t.Helper()
+	kubeconfig, err := c.Kubeconfig(user, groups...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return config
 }

@@ -3,37 +3,36 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"os/exec"
+	"path/filepath"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 )
 
-// createNodes creates the nodes and waits until they accept pods. kwok makes them
-// ready, and the controllers remove the taint of a new node.
-func (c *Cluster) createNodes(ctx context.Context) error {
-	if c.options.Nodes == 0 {
-		return nil
+// startNodes starts the controllers, creates the nodes and waits until they accept pods. kwok makes
+// them ready, and the controllers remove the taint of a new node.
+func (c *Cluster) startNodes(ctx context.Context, bin string, count int) error {
+	for name, args := range map[string][]string{
+		managerBinary.name:   {"--leader-elect=false", "--secure-port=0", "--kube-api-qps=500", "--kube-api-burst=500"},
+		schedulerBinary.name: {"--leader-elect=false", "--secure-port=0"},
+		kwokBinary.name:      {"--manage-all-nodes=true", "--node-lease-duration-seconds=40", "--config=" + filepath.Join(bin, stagesFile)},
+	} {
+		cmd := exec.Command(filepath.Join(bin, name), append(args, "--kubeconfig="+c.KubeconfigPath())...)
+		cmd.Env, cmd.Stderr = []string{"HOME=" + c.dir}, c.log
+		if err := cmd.Start(); err != nil {
+			return err
+		}
+		c.controllers = append(c.controllers, cmd)
 	}
-	config := c.Config()
-	transport, err := rest.HTTPClientFor(config)
-	if err != nil {
-		return fmt.Errorf("cluster: %w", err)
-	}
-	defer transport.CloseIdleConnections()
-	client, err := kubernetes.NewForConfigAndClient(config, transport)
-	if err != nil {
-		return fmt.Errorf("cluster: %w", err)
-	}
-	for i := range c.options.Nodes {
-		if _, err := client.CoreV1().Nodes().Create(ctx, newNode(i), metav1.CreateOptions{}); err != nil {
-			return fmt.Errorf("cluster: node: %w", err)
+	for i := range count {
+		if _, err := c.client.CoreV1().Nodes().Create(ctx, newNode(i), metav1.CreateOptions{}); err != nil {
+			return fmt.Errorf("node: %w", err)
 		}
 	}
-	return c.await(ctx, kwokBinary.name, func(ctx context.Context) error {
-		nodes, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	return poll(ctx, func(ctx context.Context) error {
+		nodes, err := c.client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
 		}

@@ -66,7 +66,8 @@ var (
 	etcdBinary      = binary{name: "etcd", recipe: "etcd", pkg: "."}
 	kwokBinary      = binary{name: "kwok", recipe: "kwok", pkg: kwokModule + "/cmd/kwok"}
 
-	allBinaries = []binary{apiserverBinary, managerBinary, schedulerBinary, etcdBinary, kwokBinary}
+	serverBinaries = []binary{apiserverBinary, etcdBinary}
+	allBinaries    = []binary{apiserverBinary, managerBinary, schedulerBinary, etcdBinary, kwokBinary}
 )
 
 const kwokModule = "sigs.k8s.io/kwok"
@@ -92,18 +93,6 @@ func kubernetesBinary(name string) binary {
 func (b binary) args(out string) []string {
 	ldflags := strings.Join(append([]string{"-s", "-w"}, b.ldflags...), " ")
 	return []string{"build", "-v", "-trimpath", "-buildvcs=false", "-ldflags=" + ldflags, "-o", out, b.pkg}
-}
-
-// version of the release that b belongs to.
-func (b binary) version() string {
-	v := BuiltVersions()
-	switch b.recipe {
-	case "etcd":
-		return v.Etcd
-	case "kwok":
-		return v.Kwok
-	}
-	return v.Kubernetes
 }
 
 // cacheKey names the directory of the binaries. It depends on everything that

@@ -122,29 +122,3 @@ func TestARecipeIsWrittenAsAModule(t *testing.T) {
 		}
 	}
 }
-
-// The recipe is a module of its own. Programs that import this package must not need the modules of
-// a control plane.
-func TestTheModuleDoesNotRequireTheServers(t *testing.T) {
-	data, err := os.ReadFile("go.mod")
-	if err != nil {
-		t.Fatal(err)
-	}
-	direct, _, _ := strings.Cut(string(data), ")")
-	var got []string
-	for _, m := range regexp.MustCompile(`(?m)^\t(\S+) v`).FindAllStringSubmatch(direct, -1) {
-		got = append(got, m[1])
-	}
-	want := []string{
-		"github.com/google/go-cmp", "go.uber.org/goleak", // for tests
-		"golang.org/x/sys", "k8s.io/api", "k8s.io/apimachinery", "k8s.io/client-go",
-	}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("direct requirements (-want +got):\n%s", diff)
-	}
-	for _, heavy := range []string{"k8s.io/kubernetes", "go.etcd.io/", "sigs.k8s.io/kwok", "replace"} {
-		if strings.Contains(string(data), heavy) {
-			t.Errorf("go.mod has %s", heavy)
-		}
-	}
-}

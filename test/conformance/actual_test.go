@@ -21,15 +21,12 @@ import (
 // restart it.
 const kubeconfigVariable = "HARK_CONFORMANCE_KUBECONFIG"
 
-// noControllers has the options of an API server to which only the scenarios write.
-var noControllers = cluster.Options{NoScheduler: true, NoControllerManager: true, NoKwok: true}
-
 // realServer returns the server with the correct responses.
 func realServer(t *testing.T) *server {
 	t.Helper()
 	path := os.Getenv(kubeconfigVariable)
 	if path == "" {
-		c := cluster.StartWith(t, noControllers)
+		c := cluster.Start(t, cluster.Options{})
 		return serverOf(t, c.Config(), c.KubeconfigPath())
 	}
 	config, err := clientcmd.BuildConfigFromFlags("", path)
@@ -42,9 +39,9 @@ func realServer(t *testing.T) *server {
 // compactingServer returns a real server whose history can be compacted.
 func compactingServer(t *testing.T) *server {
 	t.Helper()
-	o := noControllers
+	o := cluster.Options{}
 	o.APIServerArgs = []string{"--etcd-compaction-interval=1s"}
-	c := cluster.StartWith(t, o)
+	c := cluster.Start(t, o)
 	s := serverOf(t, c.Config(), c.KubeconfigPath())
 	s.compact = func(ctx context.Context) error {
 		if err := s.awaitCompaction(ctx); err != nil {

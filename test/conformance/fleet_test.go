@@ -86,7 +86,7 @@ type note struct {
 func newFleet(t *testing.T, flags ...string) *fleet {
 	seed := cmp.Or(*fleetSeed, rand.Uint64())
 	t.Logf("-fleet-seed %d", seed)
-	c := cluster.StartWith(t, noControllers)
+	c := cluster.Start(t, cluster.Options{})
 	client, err := kubernetes.NewForConfig(c.Config())
 	must(t, err)
 	f := &fleet{

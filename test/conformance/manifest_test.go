@@ -43,10 +43,10 @@ func TestManifest_hasTheLeastRights(t *testing.T) {
 	must(t, linkKubectl(dir))
 	policy, audit := filepath.Join(dir, "policy"), filepath.Join(dir, "audit")
 	must(t, os.WriteFile(policy, []byte(auditPolicy), 0o600))
-	o := noControllers
+	o := cluster.Options{}
 	o.APIServerArgs = []string{"--audit-policy-file=" + policy, "--audit-log-path=" + audit}
-	o.FeatureGates = map[string]bool{"WatchList": false} // otherwise the command would need no right to list
-	c := cluster.StartWith(t, o)
+	o.APIServerArgs = append(o.APIServerArgs, "--feature-gates=WatchList=false") // otherwise the command would need no right to list
+	c := cluster.Start(t, o)
 
 	call := func(kubeconfig, name string, in []byte, args ...string) []byte {
 		t.Helper()
@@ -105,7 +105,9 @@ func TestManifest_hasTheLeastRights(t *testing.T) {
 	args[slices.Index(args, "--health=:8080")] = "--health=" + health
 	account := filepath.Join(dir, "account")
 	groups := []string{"system:serviceaccounts", "system:serviceaccounts:default"}
-	must(t, os.WriteFile(account, c.Kubeconfig("system:serviceaccount:default:sync", groups...), 0o600))
+	credentials, err := c.Kubeconfig("system:serviceaccount:default:sync", groups...)
+	must(t, err)
+	must(t, os.WriteFile(account, credentials, 0o600))
 	run := exec.CommandContext(t.Context(), hark, args...)
 	run.Env = append(os.Environ(), "KUBECONFIG="+account, "POD_NAME=sync-0")
 	var out, said bytes.Buffer

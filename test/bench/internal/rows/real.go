@@ -30,7 +30,6 @@ func (r *Runner) real(ctx context.Context, s Scale) (samples, error) {
 	defer cancel()
 	fmt.Fprintln(r.Log, "# starting a control plane")
 	c, err := cluster.New(ctx, cluster.Options{
-		NoScheduler: true, NoControllerManager: true, NoKwok: true,
 		APIServerArgs: []string{"--disable-admission-plugins=ServiceAccount,Priority"}, // the objects that they require do not exist
 		Build:         cluster.BuildOptions{Progress: r.Log},
 	})
