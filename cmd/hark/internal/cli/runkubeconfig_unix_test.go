@@ -109,7 +109,7 @@ func TestRun_programGetsNewCredentialsButNoOtherContext(t *testing.T) {
 	programConfig(t, hark)
 	c.editKubeconfig(func(k *api.Config) {
 		k.CurrentContext = "prod"
-		k.AuthInfos[k.Contexts[ownContext].AuthInfo] = &api.AuthInfo{Token: "renewed"}
+		k.AuthInfos[k.Contexts["harktest"].AuthInfo] = &api.AuthInfo{Token: "renewed"}
 	})
 	waitUntil(t, "the new token", func() bool {
 		config, _ := programConfig(t, hark)
