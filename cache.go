@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/informers"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
@@ -26,9 +26,9 @@ var (
 	// ErrNotWatched: the controller does not watch the type.
 	ErrNotWatched = errors.New("the controller does not watch this type")
 	// ErrNotSynced: the first list of the type is not complete. It does not occur in Reconcile.
-	ErrNotSynced = errors.New("the cache is not synced yet")
+	ErrNotSynced = factory.ErrNotSynced
 	// ErrOutsideSelection: the namespaces or selectors leave the object out, if it exists.
-	ErrOutsideSelection = controller.ErrOutsideSelection
+	ErrOutsideSelection = factory.ErrOutsideSelection
 )
 
 // Cache has the objects of all kinds that a controller watches. Get and List read it
@@ -55,7 +55,7 @@ type cachedKind struct {
 
 	// Set before Cache.connected is closed.
 	kind      kube.Kind
-	informers []*informers.Shared // their selections may overlap
+	informers []*factory.Shared // their selections may overlap
 }
 
 func newCache[T any](controller string, o *Options[T]) *Cache {
@@ -85,6 +85,9 @@ func newCache[T any](controller string, o *Options[T]) *Cache {
 	for _, i := range o.Indexes {
 		if _, err := c.find(i.goType); errors.Is(err, ErrNotWatched) {
 			panic(err)
+		}
+		if slices.ContainsFunc(k.indexes, func(other Index) bool { return other.name == i.name }) {
+			panic(fmt.Sprintf("hark: %s has two indexes named %q", i.goType, i.name))
 		}
 		i.id = fmt.Sprintf("%q %s %q", controller, i.goType, i.name)
 		for _, k := range c.kinds {
@@ -130,7 +133,7 @@ func (c *Cache) find(t reflect.Type) (found *cachedKind, err error) {
 // findSynced is like find, for a kind that can be read.
 func (c *Cache) findSynced(t reflect.Type) (*cachedKind, error) {
 	k, err := c.find(t)
-	if err == nil && (!isClosed(c.connected) || slices.ContainsFunc(k.informers, func(i *informers.Shared) bool { return !isClosed(i.Synced()) })) {
+	if err == nil && (!isClosed(c.connected) || slices.ContainsFunc(k.informers, func(i *factory.Shared) bool { return !isClosed(i.Synced()) })) {
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
 	}
 	return k, err
@@ -158,14 +161,20 @@ func (c *Cache) queueKey(k key.Key) controller.Key {
 	return controller.Key{Resource: c.kinds[0].kind.String(), Key: c.kinds[0].scoped(k).Clone()}
 }
 
-// newest returns the newest version of an object in any store, or nil.
-func (k *cachedKind) newest(name key.Key) (newest *watch.Object) {
+// newest returns the newest version of an object in any store. The errors are those of Get.
+func (k *cachedKind) newest(name key.Key) (newest *watch.Object, failure error) {
 	for _, i := range k.informers {
-		if o, ok := i.Store().Get(name); ok && isNewer(o, newest) {
+		switch o, err := i.Get(name); {
+		case err == nil && isNewer(o, newest):
 			newest = o
+		case !apierrors.IsNotFound(failure):
+			failure = err
 		}
 	}
-	return newest
+	if newest != nil {
+		return newest, nil
+	}
+	return nil, failure
 }
 
 func isNewer(o, than *watch.Object) bool {
@@ -182,17 +191,11 @@ func Get[T any](c *Cache, k key.Key) (*T, error) {
 	if err != nil {
 		return nil, err
 	}
-	k = kind.scoped(k)
-	if raw := kind.newest(k); raw != nil {
-		return decode[T](c, kind, raw)
+	raw, err := kind.newest(k)
+	if err != nil {
+		return nil, err
 	}
-	if kind.kind.Namespaced && k.Namespace == "" {
-		return nil, fmt.Errorf("hark: get %s %s: the key has no namespace", kind.kind, k)
-	}
-	if slices.ContainsFunc(kind.informers, func(i *informers.Shared) bool { return i.Source.Covers(k) && !i.Source.SelectsByContent() }) {
-		return nil, apierrors.NewNotFound(kind.kind.GVR.GroupResource(), k.Name)
-	}
-	return nil, fmt.Errorf("hark: get %s %s: %w", kind.kind, k, ErrOutsideSelection)
+	return decode[T](c, kind, raw)
 }
 
 func decode[T any](c *Cache, k *cachedKind, raw *watch.Object) (*T, error) {

@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/redact"
 	"github.com/gocampus/hark/key"
@@ -110,6 +111,9 @@ type Options[T any] struct {
 	// others stand by. Nil means that this process works alone. Run also runs the Replicas.
 	// Controllers that share one must be passed to the same Run.
 	Replicas *kube.Replicas
+	// Factory shares the controller's informers with its other users. It must have the same client. Run
+	// also runs it. Nil means one factory for the controllers of a Run, with the Logger of the first.
+	Factory *factory.Factory
 	// Observers, such as a dashboard, metrics, traces or a recording. Controllers may share them.
 	Observers []observe.Observer
 	// Logger for changes of state and failures; nil means slog.Default().
@@ -124,7 +128,8 @@ type Controller[T any] struct {
 }
 
 // New returns a controller. It does nothing before Run. New panics if Reconcile is missing, if an
-// index is for a type that is not watched, or if one Go type is watched both with and without a GVK.
+// index is given twice or for a type that is not watched, or if one Go type is watched both with and
+// without a GVK.
 func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	if o.Reconcile == nil {
 		panic("hark: Options.Reconcile is missing")
@@ -132,7 +137,8 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	c := &Controller[T]{reconcile: o.Reconcile}
 	r := &c.runner
 	r.name, r.client, r.replicas, r.compact = cmp.Or(o.Name, reflect.TypeFor[T]().Name()), client, o.Replicas, o.Compact
-	r.log = cmp.Or(o.Logger, slog.Default()).With("controller", r.name)
+	r.factory, r.logger = o.Factory, cmp.Or(o.Logger, slog.Default())
+	r.log = r.logger.With("controller", r.name)
 	r.cache = newCache(r.name, &o)
 
 	loops := controller.LoopOptions{Named: true}

@@ -508,9 +508,9 @@ func TestRun_rejectsInvalidSelections(t *testing.T) {
 		pods := hark.Watches[corev1.Pod](nil)
 		pods.FieldSelector = "spec.nodeName"
 		for want, o := range map[string]hark.Options[corev1.ConfigMap]{
-			`label selector "a in (b" of v1.ConfigMap`:       {LabelSelector: "a in (b"},
-			`field selector "spec.nodeName" of v1.Pod`:       {Watches: []hark.Watch{pods}},
-			`namespace "shop,team" of v1.ConfigMap: a lower`: {Namespaces: []string{"shop,team"}},
+			`v1.ConfigMap: label selector "a in (b"`:       {LabelSelector: "a in (b"},
+			`v1.Pod: field selector "spec.nodeName"`:       {Watches: []hark.Watch{pods}},
+			`v1.ConfigMap: namespace "shop,team": a lower`: {Namespaces: []string{"shop,team"}},
 		} {
 			o.Logger, o.Reconcile = quiet, nothing
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -650,7 +650,7 @@ func logsFailures(t *testing.T, resource string, shared bool) {
 	done := make(chan error)
 	go func() { done <- hark.Run(ctx, controllers...) }()
 	settle(8 * time.Second)
-	failed := fmt.Sprintf(`msg="watch failed, retrying" controller=ConfigMap watch="%s in all namespaces (v1)" reason="list %s in all namespaces: no permission`, resource, resource)
+	failed := fmt.Sprintf(`msg="watch failed, retrying" watch="%s in all namespaces (v1)" reason="list %s in all namespaces: no permission`, resource, resource)
 	if n := strings.Count(log.String(), failed); n != 1 || strings.Contains(log.String(), "controller started") {
 		t.Errorf("%d lines with %s; want 1 in:\n%s", n, failed, log.String())
 	}

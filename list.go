@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/informers"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -69,7 +69,7 @@ func InNamespace(namespace string) ListOption {
 		if namespace == "" || !q.kind.kind.Namespaced {
 			return
 		}
-		if !slices.ContainsFunc(q.kind.informers, func(i *informers.Shared) bool { return i.Source.CoversNamespace(namespace) }) {
+		if !slices.ContainsFunc(q.kind.informers, func(i *factory.Shared) bool { return i.Source.CoversNamespace(namespace) }) {
 			q.err = fmt.Errorf("namespace %q: %w", namespace, ErrOutsideSelection)
 		}
 		q.namespace = namespace
@@ -130,7 +130,7 @@ func (q *query) run() (found []*watch.Object) {
 			}
 		}
 		if len(q.fields) > 0 {
-			for raw := range i.Store().Indexed(q.fields[0].index.id, unindexed) {
+			for raw := range i.Store().Unindexed(q.fields[0].index.id) {
 				if q.matches(raw, q.fields) { // it sets the error if the function fails again
 					found = append(found, raw)
 				}
@@ -148,7 +148,7 @@ func (q *query) candidates(store *informer.Store) iter.Seq[*watch.Object] {
 	case q.owner != "" && q.kind.owned:
 		return store.Indexed(ownerIndex, q.owner)
 	case q.namespace != "":
-		return store.Indexed(namespaceIndex, q.namespace)
+		return store.Indexed(factory.NamespaceIndex, q.namespace)
 	}
 	return store.All()
 }
@@ -196,29 +196,25 @@ func IndexField[T any](name string, values func(object *T) []string) Index {
 	}}
 }
 
-// unindexed is the index value of objects whose values are unknown.
-const unindexed = "\x00unindexed"
-
-// function returns the index as an informer takes it.
-func (i Index) function(kind *kube.Kind) informer.IndexFunc {
-	return func(dst []string, raw *watch.Object) ([]string, error) {
-		values, err := i.values(kind, raw)
-		if err != nil {
-			return append(dst, unindexed), nil
-		}
-		return append(dst, values...), nil
+// addIndexes adds the indexes of a kind to one of its informers.
+func (k *cachedKind) addIndexes(to *factory.Shared) error {
+	if k.owned {
+		_ = to.AddIndex(ownerIndex, byOwner) // another controller may have added it
 	}
+	for _, i := range k.indexes {
+		err := to.AddIndex(i.id, func(dst []string, raw *watch.Object) ([]string, error) {
+			values, err := i.values(&k.kind, raw)
+			return append(dst, values...), err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// All informers have namespaceIndex, and those of kinds that a controller Owns have ownerIndex.
-const (
-	namespaceIndex = "namespace"
-	ownerIndex     = "owner"
-)
-
-func byNamespace(dst []string, raw *watch.Object) ([]string, error) {
-	return append(dst, raw.Key().Namespace), nil
-}
+// ownerIndex is the name of the index of kinds that a controller Owns.
+const ownerIndex = "hark owner"
 
 func byOwner(dst []string, raw *watch.Object) ([]string, error) {
 	if uid := raw.OwnerUID(); uid != "" {

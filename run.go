@@ -1,6 +1,7 @@
 package hark
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,19 +9,14 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/informers"
-	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/worker"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // Runnable is a Controller of any type.
@@ -38,7 +34,9 @@ type runner struct {
 	client   *kube.Client
 	replicas *kube.Replicas // may be nil
 	compact  bool
-	log      *slog.Logger
+	factory  *factory.Factory // nil before Run, unless the user has given one
+	logger   *slog.Logger     // the user's
+	log      *slog.Logger     // with the name
 	cache    *Cache
 	core     *controller.Controller
 	started  atomic.Bool
@@ -75,15 +73,8 @@ func Run(ctx context.Context, controllers ...Runnable) error {
 	var informing, working sync.WaitGroup
 	defer informing.Wait()
 	defer stop()
-	set := &informers.Set{
-		Configure: func(source *kube.Source) informer.Options {
-			o := informer.Options{Indexes: map[string]informer.IndexFunc{namespaceIndex: byNamespace}}
-			for _, c := range controllers {
-				c.untyped().configure(source, &o)
-			}
-			return o
-		},
-		Start: func(i *informer.Informer) { informing.Go(func() { _ = i.Run(watching) }) }, // it ends only with watching
+	for _, f := range assignFactories(ctx, controllers) {
+		informing.Go(func() { _ = f.Run(watching) }) // the user may run it already
 	}
 	replicas := map[*kube.Replicas]bool{nil: true}
 	errs := make([]error, 2*len(controllers))
@@ -93,13 +84,39 @@ func Run(ctx context.Context, controllers ...Runnable) error {
 			working.Go(func() { errs[len(controllers)+i] = r.Run(ctx) })
 		}
 		working.Go(func() {
-			if err := c.untyped().run(ctx, set); err != nil {
+			if err := c.untyped().run(ctx); err != nil {
 				errs[i] = withName(c, err)
 			}
 		})
 	}
 	working.Wait()
 	return errors.Join(errs...)
+}
+
+// assignFactories gives the controllers without a factory one for each client. It returns all factories.
+func assignFactories(ctx context.Context, controllers []Runnable) (all []*factory.Factory) {
+	byClient := map[*kube.Client]*factory.Factory{}
+	compact := slices.ContainsFunc(controllers, func(c Runnable) bool { return c.untyped().compact })
+	for _, c := range controllers {
+		r := c.untyped()
+		if r.factory == nil && byClient[r.client] == nil {
+			byClient[r.client] = factory.New(r.client, factory.Options{Compact: compact, Logger: slog.New(logUntil{r.logger.Handler(), ctx.Done()})})
+		}
+		if r.factory = cmp.Or(r.factory, byClient[r.client]); !slices.Contains(all, r.factory) {
+			all = append(all, r.factory)
+		}
+	}
+	return all
+}
+
+// logUntil logs until a channel is closed. Watches often fail while a program ends with its server.
+type logUntil struct {
+	slog.Handler
+	end <-chan struct{}
+}
+
+func (l logUntil) Enabled(ctx context.Context, level slog.Level) bool {
+	return !isClosed(l.end) && l.Handler.Enabled(ctx, level)
 }
 
 func withName(c Runnable, err error) error {
@@ -113,8 +130,10 @@ func (r *runner) prepare() error {
 	}
 	for _, k := range r.cache.kinds {
 		for _, w := range k.watches {
-			if err := w.validate(); err != nil {
-				return err
+			for _, o := range w.selections() {
+				if err := o.Validate(); err != nil {
+					return fmt.Errorf("%s: %w", k.goType, err)
+				}
 			}
 		}
 		if k.gvk.Empty() {
@@ -134,48 +153,30 @@ func (r *runner) setMissing(k *cachedKind, reason error) {
 	r.core.SetMissing(kube.Kind{GVK: k.gvk, GVR: resource, Namespaced: true}, k.watches[0].selections()[0], reason)
 }
 
-// configure adds this controller's options for the informer of a source.
-func (r *runner) configure(source *kube.Source, o *informer.Options) {
-	kind, has := source.Kind(), source.Options()
-	for _, k := range r.cache.kinds {
-		needs := kube.SourceOptions{}.For(k.goType)
-		if k.gvk != kind.GVK || needs.MetadataOnly != has.MetadataOnly || kind.Protobuf && needs.JSON != has.JSON {
-			continue
-		}
-		o.Compact = o.Compact || r.compact
-		if k.owned {
-			o.Indexes[ownerIndex] = byOwner
-		}
-		for _, i := range k.indexes {
-			o.Indexes[i.id] = i.function(&kind)
-		}
-	}
-}
-
-func (r *runner) run(ctx context.Context, set *informers.Set) error {
-	var logging sync.WaitGroup
-	defer logging.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+func (r *runner) run(ctx context.Context) error {
 	err := r.core.Run(ctx, func(running context.Context) error {
 		var finding sync.WaitGroup
 		for _, k := range r.cache.kinds {
-			finding.Go(func() { r.findKind(ctx, k) })
+			finding.Go(func() {
+				var err error
+				if k.kind, err = r.factory.WaitKind(ctx, k.gvk, func(reason error) { r.setMissing(k, reason) }); err == nil {
+					r.setMissing(k, nil)
+				}
+			})
 		}
 		if finding.Wait(); ctx.Err() != nil {
 			return nil
 		}
-		for _, source := range r.cache.connect(r.client, set) {
+		sources, err := r.cache.connect(r.factory)
+		if err != nil {
+			return err
+		}
+		for _, source := range sources {
 			if err := r.core.AddSource(source); err != nil {
 				return err
 			}
 		}
 		close(r.cache.connected)
-		for _, k := range r.cache.kinds {
-			for _, shared := range k.informers {
-				logging.Go(func() { r.logStatus(ctx, shared) })
-			}
-		}
 		if r.core.Sync(running) == nil {
 			r.log.Info("controller started")
 		}
@@ -186,68 +187,6 @@ func (r *runner) run(ctx context.Context, set *informers.Set) error {
 		return fmt.Errorf("%w while %s", context.Cause(ctx), status.Waiting)
 	}
 	return err
-}
-
-// findKind asks the server for a kind until it has it, or ctx ends.
-func (r *runner) findKind(ctx context.Context, k *cachedKind) {
-	pauses := workqueue.Backoff{Base: 800 * time.Millisecond, Max: 30 * time.Second}
-	log := r.failureLogger(k.gvk.GroupKind().String())
-	for failures := 1; ; failures++ {
-		var err error
-		if k.kind, err = r.client.KindFor(ctx, k.gvk); ctx.Err() != nil {
-			return
-		}
-		r.setMissing(k, err)
-		if log(err); err == nil || sleep.For(ctx, pauses.Delay(failures)) != nil {
-			return
-		}
-	}
-}
-
-// logStatus logs the failures of an informer until ctx ends, and a first list that takes long.
-func (r *runner) logStatus(ctx context.Context, shared *informers.Shared) {
-	log, slow := r.failureLogger(shared.Source.Name()), time.After(10*time.Second)
-	for {
-		changed, status := shared.StatusChanged(), shared.Status().Reflector
-		switch {
-		case ctx.Err() != nil:
-			return
-		case isRoutine(status):
-		case status.Reason != nil:
-			log(status.Reason)
-		default:
-			log(nil) // a nil *watch.Error is not a nil error
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		case <-slow:
-			if !status.Synced && status.Reason == nil {
-				r.log.Info("still waiting for the first list", "watch", shared.Source.Name(), "phase", status.Phase)
-			}
-		}
-	}
-}
-
-// isRoutine reports whether healthy servers fail in this way, too: versions expire, and a watch cache
-// that starts asks for a pause.
-func isRoutine(s watch.Status) bool {
-	return s.Reason != nil && s.Failures < 3 && (s.Reason.Kind == watch.KindExpired || s.Reason.Kind == watch.KindTooManyRequests)
-}
-
-// failureLogger returns a function that logs each new reason why a watch fails, and its recovery.
-func (r *runner) failureLogger(watch string) func(error) {
-	reason := ""
-	return func(err error) {
-		switch {
-		case err != nil && err.Error() != reason:
-			reason = err.Error()
-			r.log.Warn("watch failed, retrying", "watch", watch, "reason", reason)
-		case err == nil && reason != "":
-			reason = ""
-			r.log.Info("watch recovered", "watch", watch)
-		}
-	}
 }
 
 // logReconcile logs a failed reconcile, with the stack of a panic.

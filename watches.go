@@ -1,20 +1,18 @@
 package hark
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/fields"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/informers"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
@@ -67,22 +65,6 @@ func allOf[T any](filters ...func(old, new *T) bool) filter {
 	}
 }
 
-// validate checks what the server would refuse again and again, or never match.
-func (w *Watch) validate() error {
-	if _, err := labels.Parse(w.LabelSelector); err != nil {
-		return fmt.Errorf("label selector %q of %s: %w", w.LabelSelector, w.goType, err)
-	}
-	if _, err := fields.ParseSelector(w.FieldSelector); err != nil {
-		return fmt.Errorf("field selector %q of %s: %w", w.FieldSelector, w.goType, err)
-	}
-	for _, namespace := range w.Namespaces {
-		if wrong := validation.IsDNS1123Label(namespace); namespace != "" && len(wrong) > 0 {
-			return fmt.Errorf("namespace %q of %s: %s", namespace, w.goType, wrong[0])
-		}
-	}
-	return nil
-}
-
 // selections returns the options of its informers: one for each namespace.
 func (w *Watch) selections() (all []kube.SourceOptions) {
 	namespaces := w.Namespaces
@@ -98,14 +80,20 @@ func (w *Watch) selections() (all []kube.SourceOptions) {
 }
 
 // connect gives the kinds their informers, and returns the sources of the controller.
-func (c *Cache) connect(client *kube.Client, set *informers.Set) (sources []*controller.Source) {
+func (c *Cache) connect(f *factory.Factory) (sources []*controller.Source, err error) {
 	for _, k := range c.kinds {
-		own := make([][]*informers.Shared, len(k.watches))
+		own := make([][]*factory.Shared, len(k.watches))
 		for i, w := range k.watches {
 			for _, o := range w.selections() {
-				shared := set.For(client, k.kind, o)
+				shared, err := f.Untyped(k.kind, o)
+				if err != nil {
+					return nil, err
+				}
 				if own[i] = append(own[i], shared); !slices.Contains(k.informers, shared) {
 					k.informers = append(k.informers, shared)
+					if err := k.addIndexes(shared); err != nil {
+						return nil, err
+					}
 				}
 			}
 		}
@@ -121,16 +109,16 @@ func (c *Cache) connect(client *kube.Client, set *informers.Set) (sources []*con
 			}
 		}
 	}
-	return sources
+	return sources, nil
 }
 
 // mapper returns a mapping for the controller, or nil. It ignores objects outside of only, unless that is nil.
-func (c *Cache) mapper(k *cachedKind, keys mapping, only []*informers.Shared) controller.MapFunc {
+func (c *Cache) mapper(k *cachedKind, keys mapping, only []*factory.Shared) controller.MapFunc {
 	if keys == nil {
 		return nil
 	}
 	return func(raw *watch.Object, read *controller.Secrets) (mapped []controller.Key, err error) {
-		selects := func(i *informers.Shared) bool { selected, _ := i.Source.Selects(raw); return selected }
+		selects := func(i *factory.Shared) bool { selected, _ := i.Source.Selects(raw); return selected }
 		if only != nil && !slices.ContainsFunc(only, selects) {
 			return nil, nil
 		}
@@ -195,7 +183,7 @@ func ownerKey(c *Cache, _ kube.Kind, raw *watch.Object) ([]key.Key, error) {
 	if main.kind.Namespaced {
 		k.Namespace = raw.Key().Namespace
 	}
-	if main.informers[0].Source.SelectsByContent() && main.newest(k) == nil { // the owner may exist
+	if _, err := main.newest(k); errors.Is(err, ErrOutsideSelection) { // the owner may exist
 		return nil, nil
 	}
 	return []key.Key{k}, nil

@@ -28,6 +28,8 @@ func (a *applier) Begin(newest bool) {
 
 // Put implements reflector.Sink.
 func (a *applier) Put(object *wire.Object) (stale bool) {
+	a.informer.writing.RLock()
+	defer a.informer.writing.RUnlock()
 	plan := a.writer.Prepare(object, true)
 	if plan.Outcome == store.Stored && a.held.take(plan.Old, plan.New) {
 		return plan.Old != nil
@@ -46,6 +48,8 @@ func (a *applier) listCause() watch.Cause {
 
 // Apply implements reflector.Sink.
 func (a *applier) Apply(t watch.EventType, object *wire.Object) (follows bool) {
+	a.informer.writing.RLock()
+	defer a.informer.writing.RUnlock()
 	switch t {
 	case watch.EventAdded, watch.EventModified:
 		return a.change(t, object)
@@ -100,6 +104,8 @@ func (a *applier) delete(final *wire.Object) (follows bool) {
 
 // Commit implements reflector.Sink.
 func (a *applier) Commit(version wire.Version, keep bool) {
+	a.informer.writing.RLock()
+	defer a.informer.writing.RUnlock()
 	cause := a.listCause()
 	for _, object := range a.held.end() {
 		a.put(a.writer.Prepare(object, true), cause)
@@ -139,7 +145,11 @@ func (a *applier) sweep(k key.Key, cause watch.Cause) {
 }
 
 // Advance implements reflector.Sink.
-func (a *applier) Advance(version wire.Version) { a.writer.Advance(version) }
+func (a *applier) Advance(version wire.Version) {
+	a.informer.writing.RLock()
+	defer a.informer.writing.RUnlock()
+	a.writer.Advance(version)
+}
 
 // Flush implements reflector.Sink. It calls the quick handlers and wakes the others.
 func (a *applier) Flush() {

@@ -1,5 +1,6 @@
 // Package informer keeps a local copy of the objects of one kind, and calls handlers when they
-// change.
+// change. It works on any watch.Source and decodes nothing. For shared informers of Go types, begin with
+// package [github.com/gocampus/hark/informer/factory].
 //
 // All handlers of an Informer share one list and one watch. Each has its own queue and
 // goroutine, so a slow handler delays no other. The queue has a bound: see

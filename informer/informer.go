@@ -37,6 +37,9 @@ type Informer struct {
 	reflector *reflector.Reflector
 	apply     *applier
 
+	// writing is shared by all that change the store. AddIndex holds it alone. It is taken before mu.
+	writing sync.RWMutex
+
 	// mu is held while a change is stored and passed to the handlers. So a new handler gets
 	// each change exactly once: with the store's objects, or as an event.
 	mu       sync.Mutex
@@ -74,7 +77,17 @@ func (i *Informer) Store() *Store { return &i.store }
 // is older than the last event, and returns false. Handlers get the write from the
 // watch. kube.Encode makes object from the response of a typed client.
 func (i *Informer) Observe(object *watch.Object) bool {
+	i.writing.RLock()
+	defer i.writing.RUnlock()
 	return i.apply.writer.Observe((*wire.Object)(object))
+}
+
+// AddIndex adds an index to the Store, before or during Run. Changes wait until the existing objects are
+// indexed. It returns an error if the name is taken.
+func (i *Informer) AddIndex(name string, values IndexFunc) error {
+	i.writing.Lock()
+	defer i.writing.Unlock()
+	return i.apply.writer.AddIndex(name, values.ofWire)
 }
 
 // Run lists and watches until ctx ends, and returns its cause after the last call of a handler has

@@ -30,6 +30,20 @@ const (
 	namespaceField = "metadata.namespace"
 )
 
+// Validate returns an error if the namespace or a selector is malformed.
+func (o SourceOptions) Validate() error {
+	if _, err := labels.Parse(o.LabelSelector); err != nil {
+		return fmt.Errorf("label selector %q: %w", o.LabelSelector, err)
+	}
+	if _, err := fields.ParseSelector(o.FieldSelector); err != nil {
+		return fmt.Errorf("field selector %q: %w", o.FieldSelector, err)
+	}
+	if wrong := content.IsDNS1123Label(o.Namespace); o.Namespace != "" && len(wrong) > 0 {
+		return fmt.Errorf("namespace %q: %s", o.Namespace, wrong[0])
+	}
+	return nil
+}
+
 // parseSelection ignores invalid selectors, which the server refuses.
 func parseSelection(o SourceOptions) (s selection) {
 	if parsed, err := labels.Parse(o.LabelSelector); err == nil && !parsed.Empty() {

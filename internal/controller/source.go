@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -288,18 +289,15 @@ func (c *Controller) objectOf(k Key) *watch.Object {
 	return c.resources[k.Resource].objects[k.Key].Object
 }
 
-// Errors of Enqueue.
-var (
-	ErrOutsideSelection = errors.New("outside of the controller's selection")
-	ErrNotWorking       = errors.New("this process does not work on the key")
-)
+// ErrNotWorking is an error of Enqueue.
+var ErrNotWorking = errors.New("this process does not work on the key")
 
 // Enqueue reconciles a key, after a delay if that is positive.
 func (c *Controller) Enqueue(k Key, after time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.covers(k) {
-		return fmt.Errorf("%s: %w", k, ErrOutsideSelection)
+		return fmt.Errorf("%s: %w", k, factory.ErrOutsideSelection)
 	}
 	if t := c.shardOf(k).term; t == nil || t.phase > working {
 		return fmt.Errorf("%s: %w", k, ErrNotWorking)

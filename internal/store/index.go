@@ -11,9 +11,47 @@ import (
 )
 
 // IndexFunc appends to dst the values under which an index keeps the object, and returns the
-// result. It is called without a lock. If it fails or panics, the object is missing in that
-// index, and Stats counts the failure.
+// result. It is called without a lock. If it fails or panics, the object is kept under
+// Unindexed, and Stats counts the failure.
 type IndexFunc func(dst []string, object *wire.Object) ([]string, error)
+
+// Unindexed is the value of the objects for which an IndexFunc has failed.
+const Unindexed = "\x00unindexed"
+
+// AddIndex adds an index of the present and all later objects. It fails if the name is taken. No other
+// method of the Writer may run meanwhile, and no Plan may wait.
+func (w *Writer) AddIndex(name string, values IndexFunc) error {
+	s := w.store
+	if slices.ContainsFunc(s.indexes, func(x *index) bool { return x.name == name }) {
+		return fmt.Errorf("there is an index %q already", name)
+	}
+	x := &index{name: name, values: values, sets: map[string]*set{}}
+	var failures []error
+	compute := func(object *wire.Object) []string {
+		values, err := x.compute(nil, object)
+		if err != nil {
+			failures = append(failures, err)
+		}
+		return values
+	}
+	for _, r := range s.records { // readers use neither x nor under
+		for _, value := range compute(r.object) {
+			r.under = append(r.under, x.add(r, value))
+		}
+	}
+	observed := map[*observation][]string{}
+	for _, e := range s.overlay.entries {
+		observed[e] = compute(e.object)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for e, values := range observed {
+		e.indexed = append(e.indexed, values)
+	}
+	s.indexes, w.scratch = append(s.indexes, x), append(w.scratch, nil)
+	s.countFailures(failures)
+	return nil
+}
 
 // index is one index: value → records.
 type index struct {
@@ -34,12 +72,12 @@ type set struct {
 func (x *index) compute(dst []string, object *wire.Object) (values []string, err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			values, err = nil, fmt.Errorf("store: index %q panicked at %s: %v\n%s", x.name, object.Key(), r, debug.Stack())
+			values, err = []string{Unindexed}, fmt.Errorf("store: index %q panicked at %s: %v\n%s", x.name, object.Key(), r, debug.Stack())
 		}
 	}()
 	values, err = x.values(dst[:0], object)
 	if err != nil {
-		return nil, fmt.Errorf("store: index %q at %s: %w", x.name, object.Key(), err)
+		return []string{Unindexed}, fmt.Errorf("store: index %q at %s: %w", x.name, object.Key(), err)
 	}
 	slices.Sort(values)
 	return slices.Compact(values), nil

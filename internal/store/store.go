@@ -122,6 +122,8 @@ func (s *Store) members(i int, value string) []*wire.Object {
 
 // index returns the number of an index.
 func (s *Store) index(name string) int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
 	for i, x := range s.indexes {
 		if x.name == name {
 			return i

@@ -240,6 +240,8 @@ func compare(t *testing.T, s *Store, model map[key.Key]*wire.Object, colors map[
 		if rv := o.ResourceVersion(); rv[len(rv)-1] < '8' {
 			want["digit "+rv[len(rv)-1:]] = append(want["digit "+rv[len(rv)-1:]], text)
 			want["digit all"] = append(want["digit all"], text)
+		} else {
+			want["digit "+Unindexed] = append(want["digit "+Unindexed], text)
 		}
 	}
 	got := map[string][]string{}

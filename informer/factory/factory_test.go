@@ -1,0 +1,159 @@
+package factory_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/kube"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func configMap(namespace, name, color string) *corev1.ConfigMap {
+	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"color": color}}}
+}
+
+// withFactory runs a test in virtual time, with a factory for the namespace default.
+func withFactory(t *testing.T, test func(*testing.T, *harktest.Server, *kube.Client, *factory.Factory)) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		must(0, server.Put(configMap("default", "a", "red"), configMap("kube-system", "a", "red")))
+		client := must(kube.New(server.Config(), kube.Options{}))
+		test(t, server, client, factory.New(client, factory.Options{Namespace: "default", Resync: time.Hour, Logger: slog.New(slog.DiscardHandler)}))
+	})
+}
+
+// start calls run until the end of the test.
+func start(t *testing.T, run func(context.Context) error) {
+	var running sync.WaitGroup
+	running.Go(func() { must(0, run(t.Context())) })
+	t.Cleanup(running.Wait)
+	synctest.Wait()
+}
+
+func TestHandler_getsTypedEvents(t *testing.T) {
+	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *factory.Factory) {
+		var got []string
+		keys := 0
+		must(must(factory.For[corev1.ConfigMap](t.Context(), f)).AddHandler(factory.Handler[corev1.ConfigMap]{
+			OnAdd: func(m *corev1.ConfigMap) {
+				got = append(got, "add "+m.Labels["color"])
+				m.Labels["color"] = "changed by a handler"
+			},
+			OnUpdate: func(old, new *corev1.ConfigMap) { got = append(got, old.Labels["color"]+">"+new.Labels["color"]) },
+			OnDelete: func(m *corev1.ConfigMap) { got = append(got, "delete "+m.Labels["color"]) },
+			OnKey:    func(key.Key) { keys++ },
+		}))
+		start(t, f.Run)
+		must(0, server.Update(t.Context(), configMap("default", "a", "blue")))
+		time.Sleep(time.Hour + time.Second)
+		lift := server.Inject(harktest.Fault{Verb: "watch", Code: 410}) // only a list shows the deletion
+		server.CloseWatches()
+		synctest.Wait()
+		must(0, server.Drop(configMap("default", "a", "")))
+		time.Sleep(time.Minute)
+		lift()
+		synctest.Wait()
+		if want := "add red, red>blue, blue>blue, delete blue"; strings.Join(got, ", ") != want || keys != 4 {
+			t.Errorf("got %q and %d keys; want %s", got, keys, want)
+		}
+	})
+}
+
+func TestFactory_sharesOneWatchWithAController(t *testing.T) {
+	withFactory(t, func(t *testing.T, server *harktest.Server, client *kube.Client, f *factory.Factory) {
+		var calls atomic.Int32
+		count := factory.Handler[corev1.ConfigMap]{OnKey: func(key.Key) { calls.Add(1) }}
+		must(must(factory.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
+		start(t, hark.New(client, hark.Options[corev1.ConfigMap]{Factory: f, Namespaces: []string{"default"},
+			Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (hark.Result, error) {
+				calls.Add(1)
+				return hark.Result{}, nil
+			}}).Run)
+		must(must(factory.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
+		synctest.Wait()
+		requests := slices.DeleteFunc(server.Requests(), func(r harktest.Request) bool { return r.Resource != "configmaps" })
+		if calls.Load() != 3 || len(requests) != 1 {
+			t.Errorf("%d users got the object, with %d requests; want 3 and 1", calls.Load(), len(requests))
+		}
+	})
+}
+
+func TestInformer_reads(t *testing.T) {
+	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *factory.Factory) {
+		maps := must(factory.For[corev1.ConfigMap](t.Context(), f))
+		_, early := maps.Get(key.Key{Namespace: "default", Name: "a"})
+		start(t, f.Run)
+		_, missing := maps.Get(key.Key{Namespace: "default", Name: "b"})
+		_, outside := maps.Get(key.Key{Namespace: "kube-system", Name: "a"})
+		_, outsideList := maps.List("kube-system", nil)
+		if !errors.Is(early, factory.ErrNotSynced) || !apierrors.IsNotFound(missing) ||
+			!errors.Is(outside, factory.ErrOutsideSelection) || !errors.Is(outsideList, factory.ErrOutsideSelection) {
+			t.Errorf("errors: %v; %v; %v; %v", early, missing, outside, outsideList)
+		}
+		initial := func(m *corev1.ConfigMap) []string { return []string{m.Labels["color"][:1]} }
+		must(0, server.Put(configMap("default", "b", "rose"), configMap("default", "c", "blue")))
+		byInitial := must(maps.AddIndex("initial", initial)) // while the changes arrive
+		synctest.Wait()
+		red := must(maps.List("default", labels.SelectorFromSet(labels.Set{"color": "red"})))
+		if all, r := must(maps.List("", nil)), must(byInitial.List("r")); len(all) != 3 || len(r) != 2 || len(red) != 1 {
+			t.Errorf("%d objects, %d with r, %d red; want 3, 2, 1", len(all), len(r), len(red))
+		}
+		if _, err := maps.AddIndex("initial", initial); err == nil {
+			t.Error("a second index of the same name is accepted")
+		}
+		must(0, server.Put(configMap("default", "a", ""))) // initial panics
+		synctest.Wait()
+		if r, err := byInitial.List("r"); len(r) != 1 || !strings.Contains(fmt.Sprint(err), "lacks default/a") {
+			t.Errorf("List = %d objects, %v; want one and an error", len(r), err)
+		}
+	})
+}
+
+func TestFactory_saysWhatIsMissing(t *testing.T) {
+	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *factory.Factory) {
+		server.Inject(harktest.Fault{Resource: "pods", Code: 403, Message: "no pods for you"})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		go func() { _ = f.Run(ctx) }()
+		must(factory.For[corev1.Pod](ctx, f))
+		_, unknownType := factory.For[struct{}](ctx, f)
+		_, selector := factory.Select[corev1.Pod](ctx, f, schema.GroupVersionKind{}, kube.SourceOptions{LabelSelector: "a in ("})
+		_, unknownKind := factory.Select[struct{}](ctx, f, schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}, kube.SourceOptions{})
+		synctest.Wait()
+		_, late := factory.For[corev1.Secret](t.Context(), f)
+		for want, err := range map[string]error{
+			"not an API type": unknownType, "label selector": selector, "Widget": unknownKind, "no pods for you": f.WaitSync(ctx),
+			informer.ErrStopped.Error(): late, "twice": f.Run(ctx),
+		} {
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%v; want %s", err, want)
+			}
+		}
+	})
+}
