@@ -1,15 +1,20 @@
 package hark_test
 
 import (
+	"flag"
 	"go/ast"
 	"go/doc"
 	"go/parser"
+	"go/printer"
 	"go/token"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 )
 
 // publicPackages returns the directories of this module's public packages.
@@ -63,14 +68,65 @@ func parsePackage(t *testing.T, dir string) *doc.Package {
 	return p
 }
 
-// countNames counts what go doc lists: functions, types, and declarations of constants and
-// variables.
-func countNames(p *doc.Package) int {
-	n := len(p.Consts) + len(p.Vars) + len(p.Funcs) + len(p.Types)
-	for _, t := range p.Types {
-		n += len(t.Consts) + len(t.Vars) + len(t.Funcs)
+var update = flag.Bool("update", false, "write docs/api.txt")
+
+// TestAPI_isListed makes each change of the API a change of docs/api.txt, which reviewers see.
+func TestAPI_isListed(t *testing.T) {
+	var lines []string
+	for _, dir := range publicPackages(t) {
+		p := parsePackage(t, dir)
+		for _, line := range declarations(p) {
+			lines = append(lines, p.Name+": "+line+"\n")
+		}
 	}
-	return n
+	slices.Sort(lines)
+	got := strings.Join(lines, "")
+	if *update {
+		must(t, os.WriteFile("docs/api.txt", []byte(got), 0o644))
+	}
+	want, err := os.ReadFile("docs/api.txt")
+	if diff := cmp.Diff(string(want), got); err != nil || diff != "" {
+		t.Errorf("the API has changed. If that is intended: go test . -run TestAPI -update\n%s", diff)
+	}
+}
+
+// declarations returns a line for each exported name, field and method.
+func declarations(p *doc.Package) (lines []string) {
+	add := func(prefix string, node any) {
+		var text strings.Builder
+		_ = printer.Fprint(&text, token.NewFileSet(), node)
+		lines = append(lines, prefix+strings.Join(strings.Fields(text.String()), " "))
+	}
+	functions, values := p.Funcs, slices.Concat(p.Consts, p.Vars)
+	for _, t := range p.Types {
+		functions, values = slices.Concat(functions, t.Funcs, t.Methods), slices.Concat(values, t.Consts, t.Vars)
+		spec := *t.Decl.Specs[0].(*ast.TypeSpec)
+		var members []*ast.Field
+		switch body := spec.Type.(type) {
+		case *ast.StructType:
+			members, spec.Type = body.Fields.List, ast.NewIdent("struct")
+		case *ast.InterfaceType:
+			members, spec.Type = body.Methods.List, ast.NewIdent("interface")
+		}
+		add("type ", &spec)
+		for _, m := range members {
+			if len(m.Names) == 0 {
+				add("type "+t.Name+" embeds ", m.Type)
+			}
+			for _, name := range m.Names {
+				add("type "+t.Name+"."+name.Name+" ", m.Type)
+			}
+		}
+	}
+	for _, f := range functions {
+		add("", f.Decl)
+	}
+	for _, v := range values {
+		for _, name := range v.Names {
+			lines = append(lines, v.Decl.Tok.String()+" "+name)
+		}
+	}
+	return lines
 }
 
 // TestExportedNames_hideInternalTypes checks that users can look up every type with go doc.
@@ -86,7 +142,7 @@ func TestExportedNames_hideInternalTypes(t *testing.T) {
 		check := func(name string, decl ast.Node) {
 			ast.Inspect(decl, func(n ast.Node) bool {
 				if selector, ok := n.(*ast.SelectorExpr); ok {
-					if from, ok := selector.X.(*ast.Ident); ok && internal[from.Name] && name != "Object" {
+					if from, ok := selector.X.(*ast.Ident); ok && internal[from.Name] && name != "Object" && name != "Key" {
 						t.Errorf("%s: %s shows %s.%s", dir, name, from.Name, selector.Sel)
 					}
 				}

@@ -15,7 +15,6 @@ import (
 	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -149,7 +148,7 @@ func isClosed(c <-chan struct{}) bool {
 }
 
 // scoped removes the namespace from a key of a cluster-scoped kind, as controller-runtime does.
-func (k *cachedKind) scoped(name key.Key) key.Key {
+func (k *cachedKind) scoped(name Key) Key {
 	if !k.kind.Namespaced {
 		name.Namespace = ""
 	}
@@ -157,12 +156,12 @@ func (k *cachedKind) scoped(name key.Key) key.Key {
 }
 
 // queueKey returns a key of the controller's own kind for the queue. It keeps no object in memory.
-func (c *Cache) queueKey(k key.Key) controller.Key {
+func (c *Cache) queueKey(k Key) controller.Key {
 	return controller.Key{Resource: c.kinds[0].kind.String(), Key: c.kinds[0].scoped(k).Clone()}
 }
 
 // newest returns the newest version of an object in any store. The errors are those of Get.
-func (k *cachedKind) newest(name key.Key) (newest *watch.Object, failure error) {
+func (k *cachedKind) newest(name Key) (newest *watch.Object, failure error) {
 	for _, i := range k.informers {
 		switch o, err := i.Get(name); {
 		case err == nil && isNewer(o, newest):
@@ -186,7 +185,7 @@ func isNewer(o, than *watch.Object) bool {
 // If the object does not exist, apierrors.IsNotFound reports true for the error. Under a selector the
 // cache cannot know that, and the error wraps ErrOutsideSelection. Other errors wrap ErrNotWatched or
 // ErrNotSynced, or say that the object cannot be decoded.
-func Get[T any](c *Cache, k key.Key) (*T, error) {
+func Get[T any](c *Cache, k Key) (*T, error) {
 	kind, err := c.findSynced(reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err

@@ -23,7 +23,6 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/key"
 )
 
 func secret(namespace, name, team string) *corev1.Secret {
@@ -82,10 +81,10 @@ func selects(t *testing.T, watch hark.Watch) {
 			t.Errorf("%s: %s; want %s", what, text, input.want)
 		}
 	}
-	if s, _ := hark.Get[corev1.Secret](c.Cache(), key.Key{Namespace: "other", Name: "a"}); s == nil || s.Labels["team"] != "red" {
+	if s, _ := hark.Get[corev1.Secret](c.Cache(), hark.Key{Namespace: "other", Name: "a"}); s == nil || s.Labels["team"] != "red" {
 		t.Errorf("Get = %v", s)
 	}
-	if s, _ := hark.Get[corev1.Secret](c.Cache(), key.Key{Namespace: "other", Name: "b"}); s != nil {
+	if s, _ := hark.Get[corev1.Secret](c.Cache(), hark.Key{Namespace: "other", Name: "b"}); s != nil {
 		t.Errorf("Get = %v; want nil", s)
 	}
 }
@@ -116,11 +115,11 @@ func TestWatches_waitsForTheKind(t *testing.T) {
 		up := w.GoDown()
 		var log strings.Builder
 		var seen lines
-		widgets := watches(func(_ *hark.Cache, o *widget) []key.Key { return []key.Key{{Namespace: o.Namespace, Name: "a"}} })
+		widgets := watches(func(_ *hark.Cache, o *widget) []hark.Key { return []hark.Key{{Namespace: o.Namespace, Name: "a"}} })
 		widgets.GVK = widgetGVK
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
 			Logger: slog.New(slog.NewTextHandler(&log, nil)), Watches: []hark.Watch{widgets},
-			Reconcile: func(_ context.Context, c *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				for _, o := range list[widget](t, c) {
 					seen.add(fmt.Sprintf("%s %s %d", k.Name, o.Name, o.Spec.Size))
 				}
@@ -151,7 +150,7 @@ func TestOwns_runsAClusterScopedOwner(t *testing.T) {
 		must(t, w.Create(t.Context(), node))
 		var seen lines
 		start(t, hark.New(w.client, hark.Options[corev1.Node]{Logger: quiet, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()},
-			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, n *corev1.Node) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, n *corev1.Node) (hark.Result, error) {
 				seen.add(fmt.Sprintf("%s %t", k, n != nil))
 				return hark.Result{}, nil
 			}}))
@@ -170,7 +169,7 @@ func TestGenerationChanged_ignoresStatus(t *testing.T) {
 		w := newWorld(t)
 		var seen lines
 		start(t, hark.New(w.client, hark.Options[appsv1.Deployment]{Logger: quiet, Filter: hark.GenerationChanged[appsv1.Deployment],
-			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, d *appsv1.Deployment) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
 				seen.add(fmt.Sprint(d != nil && d.DeletionTimestamp == nil))
 				return hark.Result{}, nil
 			}}))
@@ -217,7 +216,7 @@ func TestFilter_doesNotDropDeletions(t *testing.T) {
 		var seen lines
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
 			Logger: quiet, Filter: func(_, _ *corev1.ConfigMap) bool { return false },
-			Reconcile: func(_ context.Context, _ *hark.Cache, _ key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprint(m != nil && m.DeletionTimestamp == nil))
 				return hark.Result{}, nil
 			}}))
@@ -236,15 +235,15 @@ func TestFilter_doesNotDropDeletions(t *testing.T) {
 func TestWatches_filterUpdates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		to := func(name string) func(*hark.Cache, *corev1.Secret) []key.Key {
-			return func(*hark.Cache, *corev1.Secret) []key.Key { return []key.Key{{Namespace: "default", Name: name}} }
+		to := func(name string) func(*hark.Cache, *corev1.Secret) []hark.Key {
+			return func(*hark.Cache, *corev1.Secret) []hark.Key { return []hark.Key{{Namespace: "default", Name: name}} }
 		}
 		relabelled := func(old, new *corev1.Secret) bool { return !maps.Equal(old.Labels, new.Labels) }
 		filled := func(_, new *corev1.Secret) bool { return len(new.Data) > 0 }
 		var seen lines
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
 			Watches: []hark.Watch{watches(to("all")), watches(to("some"), relabelled, filled), hark.Owns(relabelled)},
-			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(k.Name)
 				return hark.Result{}, nil
 			}}))
@@ -282,7 +281,7 @@ func TestFilter_doesNotStopAResync(t *testing.T) {
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
 			Logger: slog.New(slog.NewTextHandler(&log, nil)), Resync: time.Minute,
 			Filter: func(_, new *corev1.ConfigMap) bool { return new.Data["panic"] == "" || panicsWith("no filter today") },
-			Reconcile: func(_ context.Context, _ *hark.Cache, _ key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add("run")
 				return hark.Result{}, nil
 			}}))
@@ -347,15 +346,15 @@ func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 			{early, "not synced"},
 			{errorOf(hark.Get[corev1.Pod](c, keyA)), "add hark.Watches[v1.Pod]"},
 			{errorOf(hark.List[corev1.Pod](c)), "add hark.Watches[v1.Pod]"},
-			{errorOf(hark.Get[corev1.ConfigMap](c, key.Key{Namespace: "other", Name: "a"})), "outside"},
-			{errorOf(hark.Get[corev1.ConfigMap](c, key.Key{Name: "a"})), "no namespace"},
+			{errorOf(hark.Get[corev1.ConfigMap](c, hark.Key{Namespace: "other", Name: "a"})), "outside"},
+			{errorOf(hark.Get[corev1.ConfigMap](c, hark.Key{Name: "a"})), "no namespace"},
 			{errorOf(hark.List[corev1.ConfigMap](c, hark.InNamespace("other"))), "outside"},
 			{errorOf(hark.Get[corev1.Secret](c, keyA)), "outside"},
 			{errorOf(hark.Get[widget](c, keyA)), "decode default/a"},
 			{errorOf(hark.List[widget](c)), "decode default/a"},
 			{errorOf(hark.List[widget](c, hark.MatchingField("size", "1"))), "decode default/a"},
 			{errorOf(hark.List[widget](c, hark.MatchingField("color", "red"))), "no index"},
-			{controller.Enqueue(key.Key{Namespace: "other", Name: "a"}, 0), "outside"},
+			{controller.Enqueue(hark.Key{Namespace: "other", Name: "a"}, 0), "outside"},
 			{c.Observe(configMap("a")), "no resourceVersion"},
 			{c.Observe(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "a", ResourceVersion: "9"}}), "does not watch"},
 		} {
@@ -396,8 +395,8 @@ func TestNamespaces_needNoRequestForAllOfThem(t *testing.T) {
 		shared.Namespaces, shared.LabelSelector = []string{"b", "c"}, "team=red"
 		var seen lines
 		start(t, hark.New(w.client, hark.Options[corev1.Secret]{Logger: quiet, Namespaces: []string{"a", "b", "a"}, Watches: []hark.Watch{shared},
-			Reconcile: func(_ context.Context, c *hark.Cache, k key.Key, _ *corev1.Secret) (hark.Result, error) {
-				_, err := hark.Get[corev1.Secret](c, key.Key{Namespace: "c", Name: "s"})
+			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.Secret) (hark.Result, error) {
+				_, err := hark.Get[corev1.Secret](c, hark.Key{Namespace: "c", Name: "s"})
 				seen.add(fmt.Sprint(k, len(list[corev1.Secret](t, c)), err))
 				return hark.Result{}, nil
 			}}))

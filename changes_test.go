@@ -17,11 +17,10 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/workqueue"
 )
 
-var keyA = key.Key{Namespace: "default", Name: "a"}
+var keyA = hark.Key{Namespace: "default", Name: "a"}
 
 // The filter is busy while a value goes from 1 to 2 and back. A reconcile reads the 2.
 func TestFilter_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
@@ -34,7 +33,7 @@ func TestFilter_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
 				time.Sleep(time.Minute)
 				return old.Data["n"] != new.Data["n"]
 			},
-			Reconcile: func(_ context.Context, _ *hark.Cache, _ key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				last.Store(m.Data["n"])
 				return hark.Result{}, nil
 			}})
@@ -62,7 +61,7 @@ func belowAndAtTheBound(t *testing.T, test func(t *testing.T, maxPending int)) {
 
 // countSecrets returns a Reconcile that stores the number of Secrets under its key.
 func countSecrets(counts *sync.Map) hark.Reconcile[corev1.ConfigMap] {
-	return func(_ context.Context, c *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+	return func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 		secrets, err := hark.List[corev1.Secret](c, hark.MatchingLabels(map[string]string{"team": k.Name}))
 		counts.Store(k.Name, len(secrets))
 		return hark.Result{}, err
@@ -76,8 +75,8 @@ func wantCount(t *testing.T, counts *sync.Map, name string, want int) {
 	}
 }
 
-func toTeam(_ *hark.Cache, s *corev1.Secret) []key.Key {
-	return []key.Key{{Namespace: "default", Name: s.Labels["team"]}}
+func toTeam(_ *hark.Cache, s *corev1.Secret) []hark.Key {
+	return []hark.Key{{Namespace: "default", Name: s.Labels["team"]}}
 }
 
 // The mapping is busy while a Secret is created, counted and deleted. Only the key a has an object.
@@ -87,7 +86,7 @@ func TestWatches_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("a")))
 		var counts sync.Map
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, MaxPending: maxPending, Reconcile: countSecrets(&counts),
-			Watches: []hark.Watch{watches(func(c *hark.Cache, s *corev1.Secret) []key.Key {
+			Watches: []hark.Watch{watches(func(c *hark.Cache, s *corev1.Secret) []hark.Key {
 				time.Sleep(time.Minute)
 				return toTeam(c, s)
 			})}})
@@ -97,7 +96,7 @@ func TestWatches_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
 		for _, name := range []string{"a", "b"} {
 			must(t, w.Create(t.Context(), secret("default", name, name)))
 			settle(time.Second)
-			must(t, c.Enqueue(key.Key{Namespace: "default", Name: name}, 0))
+			must(t, c.Enqueue(hark.Key{Namespace: "default", Name: name}, 0))
 			settle(10 * time.Second)
 			wantCount(t, &counts, name, 1)
 			must(t, w.Delete(t.Context(), secret("default", name, name)))
@@ -114,7 +113,7 @@ func TestWatches_reconcilesAllKeysIfAMappingFails(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("a")))
 		var counts sync.Map
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: countSecrets(&counts),
-			Watches: []hark.Watch{hark.Watches(func(*hark.Cache, *corev1.Secret) ([]key.Key, error) { return nil, errors.New("no") })}}))
+			Watches: []hark.Watch{hark.Watches(func(*hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errors.New("no") })}}))
 		settle(time.Second)
 		must(t, w.Create(t.Context(), secret("default", "s", "a")))
 		settle(time.Second)
@@ -148,7 +147,7 @@ func TestObserve_isUndoneByAReconcileAfterARelist(t *testing.T) {
 }
 
 // describe says what a reconcile has got: "a deleted old". The last word is the object's value "v".
-func describe(c *hark.Cache, k key.Key, m *corev1.ConfigMap) string {
+func describe(c *hark.Cache, k hark.Key, m *corev1.ConfigMap) string {
 	last, why := hark.LastState[corev1.ConfigMap](c)
 	return strings.TrimSpace(fmt.Sprint(k.Name, " ", why, " ", cmp.Or(m, last, configMap("")).Data["v"]))
 }
@@ -161,7 +160,7 @@ func TestLastState_staysThroughRetriesAndRecreation(t *testing.T) {
 			var seen lines
 			var n atomic.Int32
 			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Backoff: workqueue.Backoff{Base: time.Minute},
-				Reconcile: func(_ context.Context, c *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 					if seen.add(fmt.Sprint(n.Add(1), " ", describe(c, k, m))); n.Load() == 2 {
 						return hark.Result{}, failure
 					}
@@ -187,7 +186,7 @@ func TestLastState_tellsDeletedFromUnselected(t *testing.T) {
 		}
 		var seen lines
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, LabelSelector: "team=red",
-			Reconcile: func(_ context.Context, c *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(describe(c, k, m))
 				return hark.Result{}, nil
 			}})
@@ -203,7 +202,7 @@ func TestLastState_tellsDeletedFromUnselected(t *testing.T) {
 		settle(time.Minute)
 		seen.want(t, "a unselected 1, b deleted 1")
 		must(t, c.Enqueue(keyA, 0))
-		must(t, c.Enqueue(key.Key{Namespace: "default", Name: "c"}, 0))
+		must(t, c.Enqueue(hark.Key{Namespace: "default", Name: "c"}, 0))
 		settle(time.Second)
 		if seen.want(t, "c not found"); c.Status().Counts.Runs != 5 {
 			t.Errorf("%d reconciles are counted; want 5", c.Status().Counts.Runs)
@@ -233,7 +232,7 @@ func TestParked_keepsALimitedNumberOfDeletedObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
-			Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, hark.Permanent(errors.New("no"))
 			}})
 		start(t, c)
@@ -261,8 +260,8 @@ func TestController_hidesSecretsInPanics(t *testing.T) {
 		var log strings.Builder
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)), MaxTries: 1,
 			Watches: []hark.Watch{hark.Watches[corev1.Secret](nil),
-				hark.Watches(func(c *hark.Cache, _ *corev1.ConfigMap) ([]key.Key, error) { return nil, leak(c) })},
-			Reconcile: func(_ context.Context, c *hark.Cache, _ key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				hark.Watches(func(c *hark.Cache, _ *corev1.ConfigMap) ([]hark.Key, error) { return nil, leak(c) })},
+			Reconcile: func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, leak(c)
 			}})
 		start(t, c)

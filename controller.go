@@ -14,19 +14,22 @@ import (
 	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/redact"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
+// Key is the namespace and name of an object: see watch.Key.
+type Key = watch.Key
+
 // Result of a successful reconcile. RequeueAfter asks for another one later.
-type Result = worker.Result
+type Result = workqueue.Result
 
 // Permanent marks an error that a retry cannot cure. The key is parked: it is reconciled again when
 // its object or a related one changes, or when Unpark is called.
-func Permanent(err error) error { return worker.Permanent(err) }
+func Permanent(err error) error { return workqueue.Permanent(err) }
 
 // Reconcile brings the cluster to the state that an object describes.
 //
@@ -34,7 +37,7 @@ func Permanent(err error) error { return worker.Permanent(err) }
 // LastState says why: nil alone does not mean deleted. c has the objects of all kinds that the
 // controller watches. Reconciles of one key never overlap. After an error or a panic the key is
 // retried with a growing pause.
-type Reconcile[T any] func(ctx context.Context, c *Cache, k key.Key, object *T) (Result, error)
+type Reconcile[T any] func(ctx context.Context, c *Cache, k Key, object *T) (Result, error)
 
 // The results of LastState: see observe.Absence.
 const (
@@ -92,7 +95,7 @@ type Options[T any] struct {
 	MaxPending int
 	// Backoff after failures; the zero value is 10 ms, doubled up to 1000 s.
 	Backoff workqueue.Backoff
-	// Workers, Timeout and MaxTries are those of worker.Options.
+	// Workers, Timeout and MaxTries are those of workqueue.PoolOptions.
 	Workers  int
 	Timeout  time.Duration
 	MaxTries int
@@ -110,7 +113,7 @@ type Options[T any] struct {
 	// Replicas divides the keys among several processes, or lets one of them work while the
 	// others stand by. Nil means that this process works alone. Run also runs the Replicas.
 	// Controllers that share one must be passed to the same Run.
-	Replicas *kube.Replicas
+	Replicas *replicas.Elector
 	// Factory shares the controller's informers with its other users. It must have the same client. Run
 	// also runs it. Nil means one factory for the controllers of a Run, with the Logger of the first.
 	Factory *factory.Factory
@@ -136,7 +139,7 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	}
 	c := &Controller[T]{reconcile: o.Reconcile}
 	r := &c.runner
-	r.name, r.client, r.replicas, r.compact = cmp.Or(o.Name, reflect.TypeFor[T]().Name()), client, o.Replicas, o.Compact
+	r.name, r.client, r.elector, r.compact = cmp.Or(o.Name, reflect.TypeFor[T]().Name()), client, o.Replicas, o.Compact
 	r.factory, r.logger = o.Factory, cmp.Or(o.Logger, slog.Default())
 	r.log = r.logger.With("controller", r.name)
 	r.cache = newCache(r.name, &o)
@@ -150,7 +153,7 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 		Name: r.name, Reconcile: c.decodeAndReconcile, OnEnd: r.logReconcile,
 		OnProblem: func(what string, err error) { r.log.Warn(what, "error", err) },
 		Workers:   o.Workers, Timeout: o.Timeout, MaxTries: o.MaxTries, DrainTimeout: cmp.Or(o.DrainTimeout, 30*time.Second),
-		Backoff: o.Backoff, Resync: o.Resync, MaxPending: o.MaxPending, Replicas: o.Replicas, InShard: client.InShard, Loops: loops,
+		Backoff: o.Backoff, Resync: o.Resync, MaxPending: o.MaxPending, Replicas: o.Replicas, InPartition: client.InPartition, Loops: loops,
 	})
 	for _, observer := range o.Observers {
 		r.core.Attach(observer, "")
@@ -204,7 +207,7 @@ var ErrNotWorking = controller.ErrNotWorking
 
 // Enqueue reconciles a key, after a delay if that is positive. It does not pass the key to another
 // process. The error wraps ErrNotWorking, ErrOutsideSelection, or before Synced ErrNotSynced.
-func (c *Controller[T]) Enqueue(k key.Key, after time.Duration) error {
+func (c *Controller[T]) Enqueue(k Key, after time.Duration) error {
 	err := ErrNotSynced
 	if r := &c.runner; isClosed(r.cache.connected) {
 		err = r.core.Enqueue(r.cache.queueKey(k), after)
@@ -217,10 +220,10 @@ func (c *Controller[T]) Enqueue(k key.Key, after time.Duration) error {
 
 // Parked returns the last reconcile of each parked key, the oldest first. Of parked keys without an
 // object the controller keeps the newest 1,000.
-func (c *Controller[T]) Parked() []worker.Run[key.Key] { return c.runner.core.Parked() }
+func (c *Controller[T]) Parked() []workqueue.Attempt[Key] { return c.runner.core.Parked() }
 
 // Unpark reconciles a parked key again, and reports whether it was parked.
-func (c *Controller[T]) Unpark(k key.Key) bool {
+func (c *Controller[T]) Unpark(k Key) bool {
 	r := &c.runner
 	return isClosed(r.cache.connected) && r.core.Unpark(r.cache.queueKey(k))
 }

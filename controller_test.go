@@ -21,7 +21,6 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -83,8 +82,8 @@ func list[T any](t *testing.T, c *hark.Cache, options ...hark.ListOption) []*T {
 }
 
 // watches is hark.Watches for a mapping that does not fail.
-func watches[T any](keys func(*hark.Cache, *T) []key.Key, filters ...func(old, new *T) bool) hark.Watch {
-	return hark.Watches(func(c *hark.Cache, object *T) ([]key.Key, error) { return keys(c, object), nil }, filters...)
+func watches[T any](keys func(*hark.Cache, *T) []hark.Key, filters ...func(old, new *T) bool) hark.Watch {
+	return hark.Watches(func(c *hark.Cache, object *T) ([]hark.Key, error) { return keys(c, object), nil }, filters...)
 }
 
 // must fails the test if err is not nil.
@@ -109,11 +108,11 @@ func everyKeyIsRun(t *testing.T, seed uint64, compact bool) {
 	synctest.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		w := newWorld(t)
-		r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[key.Key]string{}, running: map[key.Key]bool{}}
+		r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[hark.Key]string{}, running: map[hark.Key]bool{}}
 		stop := start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
 			Namespaces: []string{"default"}, Reconcile: r.reconcile, Workers: 4, Logger: quiet, Compact: compact,
 		}))
-		want := map[key.Key]string{}
+		want := map[hark.Key]string{}
 		for n := range 2000 {
 			name := fmt.Sprintf("m%d", rng.IntN(20))
 			mutate(t, w, rng, name, n, want)
@@ -145,9 +144,9 @@ func everyKeyIsRun(t *testing.T, seed uint64, compact bool) {
 	})
 }
 
-func mutate(t *testing.T, w world, rng *rand.Rand, name string, n int, want map[key.Key]string) {
+func mutate(t *testing.T, w world, rng *rand.Rand, name string, n int, want map[hark.Key]string) {
 	t.Helper()
-	k := key.Key{Namespace: "default", Name: name}
+	k := hark.Key{Namespace: "default", Name: name}
 	m := configMap(name, "n", fmt.Sprint(n))
 	switch version, exists := want[k]; {
 	case !exists || version == "":
@@ -166,14 +165,14 @@ func mutate(t *testing.T, w world, rng *rand.Rand, name string, n int, want map[
 type recorder struct {
 	mu       sync.Mutex
 	rng      *rand.Rand
-	running  map[key.Key]bool
-	done     map[key.Key]string // the version of the last successful run
+	running  map[hark.Key]bool
+	done     map[hark.Key]string // the version of the last successful run
 	problems []string
 	runs     int
 	failures int
 }
 
-func (r *recorder) reconcile(ctx context.Context, _ *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+func (r *recorder) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 	r.mu.Lock()
 	if r.running[k] {
 		r.problems = append(r.problems, fmt.Sprintf("two runs of %s at once", k))
@@ -207,7 +206,7 @@ func TestRun_sharesAWatch(t *testing.T) {
 		controller := func(name string, value func(m *corev1.ConfigMap) []string) *hark.Controller[corev1.ConfigMap] {
 			return hark.New(w.client, hark.Options[corev1.ConfigMap]{
 				Name: name, Logger: quiet, Indexes: []hark.Index{hark.IndexField("value", value)},
-				Reconcile: func(_ context.Context, c *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 					for _, m := range list[corev1.ConfigMap](t, c, hark.MatchingField("value", k.Name)) {
 						seen.add(name + " " + k.Name + " " + m.Data["color"])
 					}
@@ -251,7 +250,7 @@ func TestRun_namesTheControllerThatFailed(t *testing.T) {
 			cancel()
 		}()
 		stuck := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "stuck", Logger: quiet, DrainTimeout: time.Second,
-			Reconcile: func(ctx context.Context, _ *hark.Cache, _ key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				close(entered)
 				<-ctx.Done()
 				return hark.Result{}, ctx.Err()
@@ -276,7 +275,7 @@ func TestOwns_runsTheOwner(t *testing.T) {
 		var seen lines
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
 			Watches: []hark.Watch{hark.Owns[corev1.Secret]()}, Workers: 1, Logger: quiet,
-			Reconcile: func(_ context.Context, c *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				owned := 0
 				for range list[corev1.Secret](t, c, hark.ControlledBy(m)) {
 					owned++
@@ -315,10 +314,10 @@ func TestWatches_ofOneKindAddUp(t *testing.T) {
 		base := configMap("base")
 		must(t, w.Create(t.Context(), base))
 		must(t, w.Create(t.Context(), configMap("user", "needs", "base", "secret", "token")))
-		users := func(field string) func(*hark.Cache, metav1.Object) []key.Key {
-			return func(c *hark.Cache, o metav1.Object) (keys []key.Key) {
+		users := func(field string) func(*hark.Cache, metav1.Object) []hark.Key {
+			return func(c *hark.Cache, o metav1.Object) (keys []hark.Key) {
 				for _, m := range list[corev1.ConfigMap](t, c, hark.MatchingField(field, o.GetName())) {
-					keys = append(keys, key.Key{Namespace: m.Namespace, Name: m.Name})
+					keys = append(keys, hark.Key{Namespace: m.Namespace, Name: m.Name})
 				}
 				return keys
 			}
@@ -332,11 +331,11 @@ func TestWatches_ofOneKindAddUp(t *testing.T) {
 			Filter:  func(_, new *corev1.ConfigMap) bool { return new.Name != "base" },
 			Indexes: []hark.Index{index("needs"), index("secret")},
 			Watches: []hark.Watch{
-				watches(func(c *hark.Cache, m *corev1.ConfigMap) []key.Key { return users("needs")(c, m) }),
+				watches(func(c *hark.Cache, m *corev1.ConfigMap) []hark.Key { return users("needs")(c, m) }),
 				hark.Owns[corev1.Secret](),
-				watches(func(c *hark.Cache, s *corev1.Secret) []key.Key { return users("secret")(c, s) }),
+				watches(func(c *hark.Cache, s *corev1.Secret) []hark.Key { return users("secret")(c, s) }),
 			},
-			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(k.Name)
 				return hark.Result{}, nil
 			},
@@ -388,7 +387,7 @@ func TestPermanentErrorParksTheKeyUntilItChanges(t *testing.T) {
 		must(t, w.Create(t.Context(), m))
 		runs := 0
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
-			Reconcile: func(_ context.Context, _ *hark.Cache, _ key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				runs++
 				if m.Data["is"] == "bad" {
 					return hark.Result{}, hark.Permanent(errors.New("it is bad"))
@@ -419,7 +418,7 @@ func TestUnstructuredObjectsOfAGivenKind(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("a", "color", "red")))
 		var seen *unstructured.Unstructured
 		c := hark.New(w.client, hark.Options[unstructured.Unstructured]{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"), Logger: quiet,
-			Reconcile: func(_ context.Context, _ *hark.Cache, _ key.Key, u *unstructured.Unstructured) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, u *unstructured.Unstructured) (hark.Result, error) {
 				seen = u
 				return hark.Result{}, nil
 			}})
@@ -428,7 +427,7 @@ func TestUnstructuredObjectsOfAGivenKind(t *testing.T) {
 		if color, _, _ := unstructured.NestedString(seen.Object, "data", "color"); color != "red" || seen.GetKind() != "ConfigMap" {
 			t.Errorf("saw %v", seen)
 		}
-		if found, _ := hark.Get[unstructured.Unstructured](c.Cache(), key.Key{Namespace: "default", Name: "a"}); !reflect.DeepEqual(found, seen) {
+		if found, _ := hark.Get[unstructured.Unstructured](c.Cache(), hark.Key{Namespace: "default", Name: "a"}); !reflect.DeepEqual(found, seen) {
 			t.Errorf("Get = %v; want what Reconcile saw", found)
 		}
 	})
@@ -443,13 +442,13 @@ func TestReadOnlyControllersShareADecodedObject(t *testing.T) {
 			must(t, w.Create(t.Context(), configMap("a", "color", "red")))
 			var seen []*corev1.ConfigMap
 			c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, ReadOnly: readOnly, Logger: quiet,
-				Reconcile: func(_ context.Context, _ *hark.Cache, _ key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 					seen = append(seen, m)
 					return hark.Result{}, nil
 				}})
 			start(t, c)
 			synctest.Wait()
-			c.Enqueue(key.Key{Namespace: "default", Name: "a"}, 0)
+			c.Enqueue(hark.Key{Namespace: "default", Name: "a"}, 0)
 			synctest.Wait()
 			if len(seen) != 2 || (seen[0] == seen[1]) != readOnly {
 				t.Fatalf("read only %t: %d runs saw %p", readOnly, len(seen), seen)
@@ -470,7 +469,7 @@ func TestRun_returnsTheReasonIfCachesAreNotSynced(t *testing.T) {
 		var log strings.Builder
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
 			Logger: slog.New(slog.NewTextHandler(&log, nil)),
-			Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, errors.New("ran before the caches were synced")
 			}})
 		stop := start(t, c)
@@ -492,7 +491,7 @@ func TestKindThatTheServerLacksIsAnErrorAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		err := hark.New(w.client, hark.Options[unstructured.Unstructured]{Logger: quiet,
-			Reconcile: func(context.Context, *hark.Cache, key.Key, *unstructured.Unstructured) (hark.Result, error) {
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *unstructured.Unstructured) (hark.Result, error) {
 				return hark.Result{}, nil
 			}}).Run(t.Context())
 		if err == nil || !strings.Contains(err.Error(), "Unstructured") {
@@ -549,7 +548,7 @@ func TestRun_isQuietAtTheEnd(t *testing.T) {
 		ended := make(chan error)
 		go func() {
 			ended <- hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)),
-				Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (hark.Result, error) {
+				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 					<-end
 					return hark.Result{}, nil
 				}}).Run(ctx)
@@ -565,7 +564,7 @@ func TestRun_isQuietAtTheEnd(t *testing.T) {
 	})
 }
 
-func nothing(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (hark.Result, error) {
+func nothing(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 	return hark.Result{}, nil
 }
 
@@ -576,7 +575,7 @@ func TestResync_runsKeysThatAreNotParked(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("bad")))
 		runs := map[string]int{}
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Logger: quiet, Resync: time.Minute, Workers: 1,
-			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				runs[k.Name]++
 				if k.Name == "bad" {
 					return hark.Result{}, hark.Permanent(errors.New("it is bad"))
@@ -596,7 +595,7 @@ func TestWatches_logsAPanic(t *testing.T) {
 		must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}}))
 		var log strings.Builder
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)), Reconcile: nothing,
-			Watches: []hark.Watch{watches(func(*hark.Cache, *corev1.Secret) []key.Key { panic("no keys today") })}}))
+			Watches: []hark.Watch{watches(func(*hark.Cache, *corev1.Secret) []hark.Key { panic("no keys today") })}}))
 		synctest.Wait()
 		if !strings.Contains(log.String(), "no keys today") {
 			t.Errorf("log: %s", log.String())
@@ -611,7 +610,7 @@ func TestController_waitsUntilTheServerIsUp(t *testing.T) {
 		var log strings.Builder
 		runs := 0
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Logger: slog.New(slog.NewTextHandler(&log, nil)),
-			Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				runs++
 				return hark.Result{}, nil
 			}}))
@@ -677,7 +676,7 @@ func TestController_logsTheStackOfAPanic(t *testing.T) {
 	})
 }
 
-func writesToANilMap(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (hark.Result, error) {
+func writesToANilMap(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 	var counts map[string]int
 	//lint:ignore SA5000 the test needs this panic
 	counts["a"]++

@@ -11,119 +11,84 @@ import (
 
 const module = "github.com/gocampus/hark"
 
-// layers is the order of the packages. Each may import packages of earlier lines only.
+// layers is the order of all packages. Each may import packages of earlier lines only. A name with
+// "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
-	{"key", "internal/bounded", "internal/renew", "internal/sleep"},
+	{"workqueue", "internal/key", "internal/lease", "internal/atomicfile", "internal/bounded", "internal/diff",
+		"internal/podstatus", "internal/probes", "internal/redact", "internal/renew", "internal/sleep", "internal/dashapi"},
 	{"internal/wire"},
 	{"watch"},
-	{"internal/delta", "internal/store", "workqueue", "internal/reflector", "internal/lease"},
-	{"informer", "worker"},
+	{"internal/delta", "internal/store", "internal/reflector"},
+	{"informer"},
 	{"kube"},
-	{"internal/informers", "observe"},
+	{"informer/factory", "replicas"},
+	{"observe"},
 	{"internal/controller"},
-	{""},
-	{"harktest"},
-	{"cmd", "lessons"},
+	{"."},
+	{"harktest/...", "observe/dash/...", "observe/metrics", "observe/tracing", "observe/record"},
+	{"observe/record/recordtest", "internal/testing/...", "internal/compat", "envtest/..."},
+	{"cmd/...", "examples/...", "lessons/..."},
+	{"test/..."},
 }
 
-// stages are the packages that import neither Kubernetes libraries nor HTTP.
-var stages = []string{"key", "internal/wire", "watch", "internal/delta", "internal/store", "internal/reflector", "informer", "workqueue", "worker", "internal/lease"}
+// plain are the packages that know neither Kubernetes' libraries, nor the network, files or logs.
+var plain = []string{
+	"internal/key", "internal/wire", "watch", "internal/delta", "internal/store", "internal/reflector", "informer", "workqueue", "internal/lease",
+}
 
-// forbidden are the prefixes of packages that stages must not import.
-var forbidden = []string{"k8s.io/", "sigs.k8s.io/", "net/http", "net", "log", "log/slog", "os", "github.com/spf13/", module + "/kube", module + "/harktest", module + "/cmd"}
-
-func TestStagesImportOnlyDownwardsAndNothingOfKubernetes(t *testing.T) {
-	for _, stage := range stages {
-		for _, imported := range imports(t, stage) {
-			for _, bad := range forbidden {
-				if imported == bad || strings.HasSuffix(bad, "/") && strings.HasPrefix(imported, bad) {
-					t.Errorf("%s imports %s", stage, imported)
-				}
+// layerOf returns the line and the entry of a package in layers, or -1.
+func layerOf(dir string) (line int, entry string) {
+	for line, entries := range layers {
+		for _, entry := range entries {
+			if tree, ok := strings.CutSuffix(entry, "..."); entry == dir || ok && strings.HasPrefix(dir+"/", tree) {
+				return line, entry
 			}
-			if own, ok := strings.CutPrefix(imported, module+"/"); ok && level(own) >= level(stage) {
-				t.Errorf("%s imports %s, which is not below it", stage, own)
+		}
+	}
+	return -1, ""
+}
+
+func TestImports_followTheLayers(t *testing.T) {
+	library, _ := layerOf(".")
+	for dir, imports := range importsByPackage(t) {
+		line, entry := layerOf(dir)
+		if line < 0 {
+			t.Errorf("%s has no place in layers", dir)
+			continue
+		}
+		for _, imported := range imports {
+			own, isOwn := strings.CutPrefix(imported, module)
+			first, _, _ := strings.Cut(imported, "/")
+			other, otherEntry := layerOf(filepath.ToSlash(filepath.Clean("." + own)))
+			switch {
+			case isOwn && (other >= line && otherEntry != entry || slices.Contains(plain, dir) && otherEntry == "workqueue"):
+				t.Errorf("%s imports %s, which is not below it", dir, imported)
+			case isOwn:
+			case slices.Contains(plain, dir) && (strings.Contains(first, ".") || first == "net" || first == "log" || first == "os"):
+				t.Errorf("%s imports %s, but must stay plain", dir, imported)
+			case line <= library && strings.Contains(first, ".") && !strings.HasSuffix(first, "k8s.io") && first != "golang.org":
+				t.Errorf("%s imports %s, for which every user of the library would pay", dir, imported)
 			}
 		}
 	}
 }
 
-func TestInformerAndWorkerDoNotImportEachOther(t *testing.T) {
-	for a, others := range map[string][]string{
-		"informer":  {"worker", "workqueue"},
-		"worker":    {"informer", "internal/reflector", "internal/store", "internal/delta", "internal/wire", "watch"},
-		"workqueue": {"informer", "internal/reflector", "internal/store", "internal/delta", "internal/wire", "watch", "worker"},
-	} {
-		for _, other := range others {
-			if slices.Contains(imports(t, a), module+"/"+other) {
-				t.Errorf("%s imports %s", a, other)
-			}
-		}
-	}
-}
-
-// TestTheLibraryDoesNotPayForTheTool checks that the library imports no package for the command line.
-func TestTheLibraryDoesNotPayForTheTool(t *testing.T) {
-	seen := map[string]bool{}
-	var visit func(string)
-	visit = func(dir string) {
-		if seen[dir] {
-			return
-		}
-		seen[dir] = true
-		for _, imported := range imports(t, dir) {
-			if strings.HasPrefix(imported, "github.com/spf13/cobra") || strings.HasPrefix(imported, "k8s.io/cli-runtime") ||
-				strings.HasPrefix(imported, "github.com/klauspost/") || strings.Contains(imported, "/cel-go/") {
-				t.Errorf("%s imports %s", dir, imported)
-			}
-			if own, ok := strings.CutPrefix(imported, module+"/"); ok {
-				visit(own)
-			}
-		}
-	}
-	visit("kube")
-	visit("worker")
-	visit("workqueue")
-	visit(".")
-	if len(seen) < 8 {
-		t.Fatalf("saw only %v", seen)
-	}
-}
-
-func level(dir string) int {
-	for i, layer := range layers {
-		for _, p := range layer {
-			if dir == p || p != "" && strings.HasPrefix(dir, p+"/") {
-				return i
-			}
-		}
-	}
-	return len(layers)
-}
-
-// imports returns the imports of dir and of the directories below it, without tests. For the root and observe it
-// returns only their own.
-func imports(t *testing.T, dir string) []string {
-	t.Helper()
-	var out []string
-	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+// importsByPackage returns the imports of the packages of all modules, without tests.
+func importsByPackage(t *testing.T) map[string][]string {
+	all := map[string][]string{}
+	must(t, filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() {
 			return err
 		}
-		if (dir == "." || dir == "observe") && path != dir || d.Name() == "testdata" {
+		if slices.Contains([]string{"testdata", "node_modules", ".git"}, d.Name()) {
 			return fs.SkipDir
 		}
 		p, err := build.ImportDir(path, 0)
 		if _, none := err.(*build.NoGoError); none {
 			return nil
 		}
-		if err != nil {
-			return err
-		}
-		out = append(out, p.Imports...)
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
+		all[filepath.ToSlash(path)] = p.Imports
+		return err
+	}))
+	return all
 }

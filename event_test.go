@@ -18,7 +18,6 @@ import (
 
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -105,11 +104,11 @@ func TestEventNeedsNoDecodeAndFewAllocations(t *testing.T) {
 	const events = 5000
 	gate, body := updates(t, events)
 	i := informer.New(bytesSource{io.MultiReader(body...)}, informer.Options{})
-	queue := workqueue.New(workqueue.Options[key.Key]{})
+	queue := workqueue.New(workqueue.Options[watch.Key]{})
 	if _, err := i.Handle(func(e informer.Event) { queue.Add(e.Key) }, informer.HandlerOptions{Quick: true}); err != nil {
 		t.Fatal(err)
 	}
-	runs := make(chan key.Key, 1024)
+	runs := make(chan watch.Key, 1024)
 	go work(queue, runs)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
@@ -132,7 +131,7 @@ func TestEventNeedsNoDecodeAndFewAllocations(t *testing.T) {
 }
 
 // work takes keys as a worker does.
-func work(queue *workqueue.Queue[key.Key], runs chan<- key.Key) {
+func work(queue *workqueue.Queue[watch.Key], runs chan<- watch.Key) {
 	for {
 		k, shutdown := queue.Get()
 		if shutdown {
@@ -221,11 +220,11 @@ func mallocs() uint64 {
 func BenchmarkEvent(b *testing.B) {
 	g, body := updates(b, b.N)
 	i := informer.New(bytesSource{io.MultiReader(body...)}, informer.Options{})
-	queue := workqueue.New(workqueue.Options[key.Key]{})
+	queue := workqueue.New(workqueue.Options[watch.Key]{})
 	if _, err := i.Handle(func(e informer.Event) { queue.Add(e.Key) }, informer.HandlerOptions{}); err != nil {
 		b.Fatal(err)
 	}
-	go work(queue, make(chan key.Key))
+	go work(queue, make(chan watch.Key))
 	ctx, cancel := context.WithCancel(b.Context())
 	done := make(chan error)
 	go func() { done <- i.Run(ctx) }()

@@ -13,7 +13,6 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -28,7 +27,7 @@ func atLeastThree(ctx context.Context, cfg *rest.Config, namespace string) error
 	controller := hark.New(client, hark.Options[appsv1.Deployment]{
 		Name:       "at-least-three",
 		Namespaces: []string{namespace},
-		Reconcile: func(ctx context.Context, _ *hark.Cache, k key.Key, d *appsv1.Deployment) (hark.Result, error) {
+		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
 			if d == nil || *d.Spec.Replicas >= 3 { // d is nil after a deletion
 				return hark.Result{}, nil
 			}

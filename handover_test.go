@@ -17,9 +17,9 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
 )
 
 // replica is a process with a Lease.
@@ -51,10 +51,10 @@ func startReplica(t *testing.T, w world, shards int, cut string, o hark.Options[
 	client, err := kube.New(config, kube.Options{})
 	must(t, err)
 	o.Logger, o.Watches = cmp.Or(o.Logger, quiet), append(o.Watches, hark.Watches[corev1.Secret](nil))
-	o.Replicas, err = kube.NewReplicas(client, kube.ReplicasOptions{Name: "x", Shards: shards, Logger: o.Logger})
+	o.Replicas, err = replicas.New(client, replicas.Options{Name: "x", Shards: shards, Logger: o.Logger})
 	must(t, err)
 	work := o.Reconcile
-	o.Reconcile = func(ctx context.Context, c *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+	o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 		r.seen.add(describe(c, k, m))
 		return work(ctx, c, k, m)
 	}
@@ -131,7 +131,7 @@ func TestHandOver_reconcilesDeletionsOrSaysSo(t *testing.T) {
 				w := newWorld(t)
 				var deleted atomic.Int32
 				o := hark.Options[corev1.ConfigMap]{DrainTimeout: tc.drain,
-					Reconcile: func(_ context.Context, _ *hark.Cache, _ key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+					Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 						if m == nil {
 							time.Sleep(time.Second)
 							deleted.Add(1)

@@ -13,7 +13,6 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -115,7 +114,7 @@ func MatchingField(index, value string) ListOption {
 
 // run returns the objects that match, each once.
 func (q *query) run() (found []*watch.Object) {
-	places := map[key.Key]int{} // in found
+	places := map[Key]int{} // in found
 	for _, i := range q.kind.informers {
 		for raw := range q.candidates(i.Store()) {
 			switch at, known := places[raw.Key()]; {

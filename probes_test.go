@@ -15,7 +15,6 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -28,7 +27,7 @@ func TestProbes_showWhyAControllerIsNotReady(t *testing.T) {
 			t.Fatal(err)
 		}
 		controller := hark.New(client, hark.Options[corev1.Pod]{Name: "example",
-			Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.Pod) (hark.Result, error) {
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Pod) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
 		get := func(path string, code int, text string) {
@@ -64,7 +63,7 @@ func TestProbes_showWhichKindIsMissing(t *testing.T) {
 		}
 		controller := hark.New(client, hark.Options[unstructured.Unstructured]{
 			Name: "example", GVK: schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"},
-			Reconcile: func(context.Context, *hark.Cache, key.Key, *unstructured.Unstructured) (hark.Result, error) {
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *unstructured.Unstructured) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
 		ctx, stop := context.WithCancel(t.Context())
@@ -88,12 +87,12 @@ func TestProbes_showThatExistingObjectsAreHandled(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		slow := func(*hark.Cache, *corev1.Namespace) []key.Key {
+		slow := func(*hark.Cache, *corev1.Namespace) []hark.Key {
 			time.Sleep(time.Minute)
 			return nil
 		}
 		controller := hark.New(client, hark.Options[corev1.Pod]{Name: "example", Watches: []hark.Watch{watches(slow)},
-			Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.Pod) (hark.Result, error) {
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Pod) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
 		ctx, stop := context.WithCancel(t.Context())

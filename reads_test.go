@@ -26,14 +26,13 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 )
 
 var (
 	configMapGVK = corev1.SchemeGroupVersion.WithKind("ConfigMap")
 	configMapGVR = corev1.SchemeGroupVersion.WithResource("configmaps")
-	defaultA     = key.Key{Namespace: "default", Name: "a"}
+	defaultA     = hark.Key{Namespace: "default", Name: "a"}
 )
 
 // reader reads ConfigMaps as T with a controller and with a plain informer.
@@ -48,7 +47,7 @@ func startReader[T any](t *testing.T, config *rest.Config, o informer.Options) r
 	must(t, err)
 	t.Cleanup(client.CloseIdle)
 	c := hark.New(client, hark.Options[T]{GVK: configMapGVK, Compact: o.Compact, Logger: quiet,
-		Reconcile: func(context.Context, *hark.Cache, key.Key, *T) (hark.Result, error) { return hark.Result{}, nil }})
+		Reconcile: func(context.Context, *hark.Cache, hark.Key, *T) (hark.Result, error) { return hark.Result{}, nil }})
 	start(t, c)
 	kind, err := client.KindFor(t.Context(), configMapGVK)
 	must(t, err)

@@ -16,8 +16,8 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/flaky"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -53,11 +53,11 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	shards := 1 + rng.IntN(maxShards)
 	w := newWorld(t)
-	r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[key.Key]string{}, running: map[key.Key]bool{}}
+	r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[hark.Key]string{}, running: map[hark.Key]bool{}}
 	type process struct {
-		replicas *kube.Replicas
-		network  *flaky.Network
-		stop     func() error
+		elector *replicas.Elector
+		network *flaky.Network
+		stop    func() error
 	}
 	launch := func() process {
 		network := flaky.New(flaky.Options{Seed: rng.Uint64(), Delay: time.Duration(rng.IntN(300)+1) * time.Millisecond, Loss: 0.1})
@@ -67,10 +67,10 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 		client, err := kube.New(config, kube.Options{})
 		must(t, err)
 		t.Cleanup(client.CloseIdle)
-		replicas, err := kube.NewReplicas(client, kube.ReplicasOptions{Namespace: "default", Name: "x", Shards: shards, Logger: quiet})
+		elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: shards, Logger: quiet})
 		must(t, err)
-		return process{replicas, network, start(t, hark.New(client, hark.Options[corev1.ConfigMap]{
-			Namespaces: []string{"default"}, Reconcile: r.reconcile, Workers: 4, Logger: quiet, Replicas: replicas,
+		return process{elector, network, start(t, hark.New(client, hark.Options[corev1.ConfigMap]{
+			Namespaces: []string{"default"}, Reconcile: r.reconcile, Workers: 4, Logger: quiet, Replicas: elector,
 			Backoff: workqueue.Backoff{Base: 10 * time.Millisecond, Max: 10 * time.Second},
 		}))}
 	}
@@ -79,7 +79,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 		processes[i] = launch()
 	}
 	var pending sync.WaitGroup
-	want := map[key.Key]string{}
+	want := map[hark.Key]string{}
 	for n := range 600 {
 		if n == 400 { // from now on all processes run, and notice every deletion
 			pending.Wait()
@@ -113,7 +113,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 	least, most := shards, 0
 	for _, p := range processes {
 		working := 0
-		for _, l := range p.replicas.Status().Leases {
+		for _, l := range p.elector.Status().Leases {
 			if l.Working {
 				working++
 			}
@@ -123,7 +123,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 	if most > least+1 {
 		t.Errorf("of %d shards and %d processes, one has %d and another one %d", shards, len(processes), least, most)
 		for _, p := range processes {
-			t.Logf("%+v", p.replicas.Status())
+			t.Logf("%+v", p.elector.Status())
 		}
 	}
 	settle(time.Minute) // longer than the remaining backoffs
@@ -148,11 +148,11 @@ func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("b")))
 		var seen lines
 		launch := func(name string) (stop func() error) {
-			replicas, err := kube.NewReplicas(w.client, kube.ReplicasOptions{Namespace: "default", Name: "x", Identity: name, Logger: quiet})
+			elector, err := replicas.New(w.client, replicas.Options{Namespace: "default", Name: "x", Identity: name, Logger: quiet})
 			must(t, err)
 			return start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-				Namespaces: []string{"default"}, Logger: quiet, Replicas: replicas,
-				Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				Namespaces: []string{"default"}, Logger: quiet, Replicas: elector,
+				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 					seen.add(fmt.Sprintf("%s %s %t", name, k.Name, m != nil))
 					return hark.Result{}, nil
 				}}))
@@ -185,17 +185,17 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 		must(t, w.Create(t.Context(), secret("default", "s", "red")))
 		var seen lines
 		launch := func(name string) (stop context.CancelFunc) {
-			replicas, err := kube.NewReplicas(w.client, kube.ReplicasOptions{Name: "x", Identity: name, Logger: quiet})
+			elector, err := replicas.New(w.client, replicas.Options{Name: "x", Identity: name, Logger: quiet})
 			must(t, err)
 			maps := hark.New(w.client, hark.Options[corev1.ConfigMap]{
-				Logger: quiet, Replicas: replicas, FieldSelector: "metadata.name=m",
-				Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (hark.Result, error) {
+				Logger: quiet, Replicas: elector, FieldSelector: "metadata.name=m",
+				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 					seen.add(name + " ConfigMap")
 					return hark.Result{}, nil
 				}})
 			secrets := hark.New(w.client, hark.Options[corev1.Secret]{
-				Logger: quiet, Replicas: replicas,
-				Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.Secret) (hark.Result, error) {
+				Logger: quiet, Replicas: elector,
+				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Secret) (hark.Result, error) {
 					time.Sleep(10 * time.Second)
 					seen.add(name + " Secret")
 					return hark.Result{}, nil
@@ -232,12 +232,12 @@ func TestReplicas_keepWhatWaitsWhileSuspended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("gone")))
-		replicas, err := kube.NewReplicas(w.client, kube.ReplicasOptions{Namespace: "default", Name: "x", Logger: quiet})
+		elector, err := replicas.New(w.client, replicas.Options{Namespace: "default", Name: "x", Logger: quiet})
 		must(t, err)
 		var seen lines
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Namespaces: []string{"default"}, Logger: quiet, Replicas: replicas, Workers: 1,
-			Reconcile: func(ctx context.Context, _ *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Namespaces: []string{"default"}, Logger: quiet, Replicas: elector, Workers: 1,
+			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprintf("%s %t", k.Name, m != nil))
 				if k.Name == "slow" && len(m.Data) == 0 {
 					<-ctx.Done()
@@ -276,13 +276,13 @@ func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
 			secrets = append(secrets, secret)
 		}
 		var mu sync.Mutex
-		runs := map[key.Key]string{} // the processes that ran it
+		runs := map[hark.Key]string{} // the processes that ran it
 		for _, name := range []string{"a", "b"} {
-			replicas, err := kube.NewReplicas(w.client, kube.ReplicasOptions{Name: "x", Identity: name, Shards: 6, Logger: quiet})
+			elector, err := replicas.New(w.client, replicas.Options{Name: "x", Identity: name, Shards: 6, Logger: quiet})
 			must(t, err)
 			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-				Namespaces: []string{"default"}, Logger: quiet, Replicas: replicas, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
-				Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				Namespaces: []string{"default"}, Logger: quiet, Replicas: elector, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 					mu.Lock()
 					defer mu.Unlock()
 					runs[k] += name

@@ -16,7 +16,8 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Runnable is a Controller of any type.
@@ -30,16 +31,16 @@ type Runnable interface {
 
 // runner is the part of a Controller that does not depend on its type.
 type runner struct {
-	name     string
-	client   *kube.Client
-	replicas *kube.Replicas // may be nil
-	compact  bool
-	factory  *factory.Factory // nil before Run, unless the user has given one
-	logger   *slog.Logger     // the user's
-	log      *slog.Logger     // with the name
-	cache    *Cache
-	core     *controller.Controller
-	started  atomic.Bool
+	name    string
+	client  *kube.Client
+	elector *replicas.Elector // may be nil
+	compact bool
+	factory *factory.Factory // nil before Run, unless the user has given one
+	logger  *slog.Logger     // the user's
+	log     *slog.Logger     // with the name
+	cache   *Cache
+	core    *controller.Controller
+	started atomic.Bool
 }
 
 // ErrUnfinished is wrapped by the error of Run if work was not done. The error names the keys.
@@ -76,11 +77,11 @@ func Run(ctx context.Context, controllers ...Runnable) error {
 	for _, f := range assignFactories(ctx, controllers) {
 		informing.Go(func() { _ = f.Run(watching) }) // the user may run it already
 	}
-	replicas := map[*kube.Replicas]bool{nil: true}
+	electors := map[*replicas.Elector]bool{nil: true}
 	errs := make([]error, 2*len(controllers))
 	for i, c := range controllers {
-		if r := c.untyped().replicas; !replicas[r] {
-			replicas[r] = true
+		if r := c.untyped().elector; !electors[r] {
+			electors[r] = true
 			working.Go(func() { errs[len(controllers)+i] = r.Run(ctx) })
 		}
 		working.Go(func() {
@@ -195,7 +196,7 @@ func (r *runner) logReconcile(ended *controller.Reconcile) {
 		return
 	}
 	log := r.log.With("key", ended.Item, "tries", ended.Tries, "outcome", ended.Outcome, "error", ended.Err)
-	if p, ok := errors.AsType[*worker.PanicError](ended.Err); ok {
+	if p, ok := errors.AsType[*workqueue.PanicError](ended.Err); ok {
 		log.Error("reconcile panicked", "stack", string(p.Stack))
 		return
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -43,7 +42,7 @@ type Watch struct {
 }
 
 // mapping returns the keys to run for an object.
-type mapping func(*Cache, kube.Kind, *watch.Object) ([]key.Key, error)
+type mapping func(*Cache, kube.Kind, *watch.Object) ([]Key, error)
 
 // filter reports whether an event leads to reconciles.
 type filter func(*kube.Kind, informer.Event) bool
@@ -154,11 +153,11 @@ func Owns[T any](filters ...func(old, new *T) bool) Watch {
 //
 // keys must be safe for concurrent use. If it fails or panics, or the object cannot be decoded, the
 // controller logs that and reconciles all keys.
-func Watches[T any](keys func(c *Cache, object *T) ([]key.Key, error), filters ...func(old, new *T) bool) Watch {
+func Watches[T any](keys func(c *Cache, object *T) ([]Key, error), filters ...func(old, new *T) bool) Watch {
 	w := watchOf[T]()
 	w.filter = allOf(filters...)
 	if keys != nil {
-		w.keys = func(c *Cache, kind kube.Kind, raw *watch.Object) ([]key.Key, error) {
+		w.keys = func(c *Cache, kind kube.Kind, raw *watch.Object) ([]Key, error) {
 			object, err := kube.View[T](kind, raw)
 			if err != nil {
 				return nil, err
@@ -170,7 +169,7 @@ func Watches[T any](keys func(c *Cache, object *T) ([]key.Key, error), filters .
 }
 
 // ownerKey returns the key of the controlling owner, if that has the controller's kind.
-func ownerKey(c *Cache, _ kube.Kind, raw *watch.Object) ([]key.Key, error) {
+func ownerKey(c *Cache, _ kube.Kind, raw *watch.Object) ([]Key, error) {
 	owner, main := (*wire.Object)(raw).Owner(), c.kinds[0]
 	group, _, grouped := strings.Cut(owner.APIVersion, "/")
 	if !grouped {
@@ -179,14 +178,14 @@ func ownerKey(c *Cache, _ kube.Kind, raw *watch.Object) ([]key.Key, error) {
 	if owner.Kind != main.kind.GVK.Kind || group != main.kind.GVK.Group {
 		return nil, nil
 	}
-	k := key.Key{Name: owner.Name}
+	k := Key{Name: owner.Name}
 	if main.kind.Namespaced {
 		k.Namespace = raw.Key().Namespace
 	}
 	if _, err := main.newest(k); errors.Is(err, ErrOutsideSelection) { // the owner may exist
 		return nil, nil
 	}
-	return []key.Key{k}, nil
+	return []Key{k}, nil
 }
 
 // GenerationChanged is a filter for Options, Owns and Watches. It ignores updates of the status

@@ -7,7 +7,6 @@ import (
 	"github.com/gocampus/hark/internal/delta"
 	"github.com/gocampus/hark/internal/store"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -136,7 +135,7 @@ func (a *applier) Commit(version wire.Version, keep bool) {
 	}
 }
 
-func (a *applier) sweep(k key.Key, cause watch.Cause) {
+func (a *applier) sweep(k watch.Key, cause watch.Cause) {
 	i := a.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -11,7 +11,6 @@ import (
 
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -65,7 +64,7 @@ type fold struct {
 	pause time.Duration
 
 	mu      sync.Mutex
-	objects map[key.Key]*watch.Object
+	objects map[watch.Key]*watch.Object
 	highest map[string]uint64 // by UID
 }
 
@@ -74,7 +73,7 @@ func (f *fold) handle(e Event) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.objects == nil {
-		f.objects, f.highest = map[key.Key]*watch.Object{}, map[string]uint64{}
+		f.objects, f.highest = map[watch.Key]*watch.Object{}, map[string]uint64{}
 	}
 	before := f.objects[e.Key]
 	switch {

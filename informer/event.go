@@ -3,7 +3,6 @@ package informer
 import (
 	"time"
 
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -12,7 +11,7 @@ import (
 type Event struct {
 	// Type is watch.EventAdded, EventModified or EventDeleted.
 	Type watch.EventType
-	Key  key.Key
+	Key  watch.Key
 	// Old is the state in this handler's previous event of the object. It is nil for Added.
 	// For Deleted it is the last known state, or nil if the handler never got one.
 	Old *watch.Object

@@ -2,7 +2,7 @@ package informer
 
 import (
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // held has the objects of the running list that are older than the store: the store has a newer
@@ -13,7 +13,7 @@ type held struct {
 	listing bool
 	reached wire.Version // the store's version when the list began
 	gone    wire.Version // the highest version of a deletion since the last complete list
-	objects map[key.Key]*wire.Object
+	objects map[watch.Key]*wire.Object
 }
 
 // begin starts a list. version is the store's version.
@@ -33,7 +33,7 @@ func (h *held) take(old, object *wire.Object) bool {
 		return false
 	}
 	if h.objects == nil {
-		h.objects = map[key.Key]*wire.Object{}
+		h.objects = map[watch.Key]*wire.Object{}
 	}
 	if before := h.objects[k]; before == nil || !object.Version().Older(before.Version()) {
 		h.objects[k] = object
@@ -50,7 +50,7 @@ func (h *held) back(old, object *wire.Object) bool {
 }
 
 // has reports whether the object of a key is held.
-func (h *held) has(k key.Key) bool {
+func (h *held) has(k watch.Key) bool {
 	_, ok := h.objects[k]
 	return ok
 }
@@ -66,7 +66,7 @@ func (h *held) deleted(final *wire.Object) {
 }
 
 // end returns the held objects at the end of the list.
-func (h *held) end() map[key.Key]*wire.Object {
+func (h *held) end() map[watch.Key]*wire.Object {
 	objects := h.objects
 	*h = held{}
 	return objects

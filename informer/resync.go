@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/delta"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -31,7 +30,7 @@ const resyncBatch = 256
 // resync adds all objects to the handler's queue. It holds the informer's lock meanwhile, so that it
 // never adds an outdated version.
 func (r *Registration) resync() {
-	var keys []key.Key
+	var keys []watch.Key
 	for _, object := range r.informer.apply.writer.AllWatched() {
 		keys = append(keys, object.Key())
 	}
@@ -42,7 +41,7 @@ func (r *Registration) resync() {
 	}
 }
 
-func (r *Registration) resyncKeys(keys []key.Key) {
+func (r *Registration) resyncKeys(keys []watch.Key) {
 	i := r.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()

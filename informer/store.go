@@ -6,7 +6,6 @@ import (
 
 	"github.com/gocampus/hark/internal/store"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -32,7 +31,7 @@ func storeOptions(o Options) store.Options {
 }
 
 // Get returns the newest version of an object, and whether it exists.
-func (s *Store) Get(k key.Key) (*watch.Object, bool) {
+func (s *Store) Get(k watch.Key) (*watch.Object, bool) {
 	object, ok := s.store.Get(k)
 	return (*watch.Object)(object), ok
 }

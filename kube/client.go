@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/flowcontrol"
 
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // Options of a Client. The zero value is ready to use.
@@ -29,11 +29,11 @@ type Options struct {
 	RediscoverInterval time.Duration
 	// Scheme maps Go types to kinds. Nil means client-go's scheme with all built-in kinds.
 	Scheme *runtime.Scheme
-	// Shard and Shards select a part of the namespaces for all lists and watches: Shard is
-	// from 0 to Shards-1. A server with the feature ShardedListAndWatch sends no other
-	// objects. Cluster-scoped kinds are always read whole: see InShard. 0 Shards means all
+	// Partition and Partitions select a part of the namespaces for all lists and watches: Partition is
+	// from 0 to Partitions-1. A server with the feature ShardedListAndWatch sends no other
+	// objects. Cluster-scoped kinds are always read whole: see InPartition. 0 Partitions means all
 	// namespaces.
-	Shard, Shards int
+	Partition, Partitions int
 }
 
 const (
@@ -51,7 +51,7 @@ type Client struct {
 	responseTimeout time.Duration
 	scheme          *runtime.Scheme
 	catalog         *catalog
-	shard           *namespaceRange // nil means all namespaces
+	partition       *namespaceRange // nil means all namespaces
 }
 
 // New returns a Client for a configuration. It sends nothing. The Client uses the
@@ -63,7 +63,7 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 	if cfg == nil {
 		return nil, errors.New("kube: no configuration")
 	}
-	shard, err := newNamespaceRange(o.Shard, o.Shards)
+	partition, err := newNamespaceRange(o.Partition, o.Partitions)
 	if err != nil {
 		return nil, err
 	}
@@ -94,21 +94,28 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		responseTimeout: timeout,
 		scheme:          cmp.Or(o.Scheme, scheme.Scheme),
 		catalog:         newCatalog(config, client, timeout, firstPositive(o.RediscoverInterval, defaultRediscoverInterval)),
-		shard:           shard,
+		partition:       partition,
 	}, nil
 }
 
 // Config returns a copy of the configuration, for other clients of the same server.
 func (c *Client) Config() *rest.Config { return rest.CopyConfig(c.config) }
 
+// Unrestricted returns a client with the same connections, without the rate limit and Options.Partition.
+func (c *Client) Unrestricted() *Client {
+	whole := *c
+	whole.limiter, whole.partition = flowcontrol.NewFakeAlwaysRateLimiter(), nil
+	return &whole
+}
+
 // HTTP returns the http.Client, so that a typed clientset can share its connections: see
 // NewForConfigAndClient of client-go. It follows no redirect to another host.
 func (c *Client) HTTP() *http.Client { return c.http }
 
-// InShard reports whether a key belongs to Options.Shard. A cluster-scoped object belongs to
-// the shard of the namespace with its name. A Controller runs only keys of its shard.
-func (c *Client) InShard(k key.Key) bool {
-	return c.shard == nil || c.shard.has(cmp.Or(k.Namespace, k.Name))
+// InPartition reports whether a key belongs to Options.Partition. A cluster-scoped object belongs to
+// the partition of the namespace with its name. A Controller runs only keys of its partition.
+func (c *Client) InPartition(k watch.Key) bool {
+	return c.partition == nil || c.partition.has(cmp.Or(k.Namespace, k.Name))
 }
 
 // CloseIdle closes idle connections. Other clients with the same configuration may share

@@ -30,7 +30,7 @@ func TestClient_worksWithoutEachOptionalPart(t *testing.T) {
 							return next.RoundTrip(r)
 						})
 					})
-					client := connect(t, config, Options{Shards: 2})
+					client := connect(t, config, Options{Partitions: 2})
 					kind, err := client.Resolve(t.Context(), "pods")
 					if err != nil {
 						t.Fatal(err)

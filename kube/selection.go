@@ -14,7 +14,6 @@ import (
 	operators "k8s.io/apimachinery/pkg/selection"
 
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -88,7 +87,7 @@ func (s *Source) Name() string {
 }
 
 // Covers reports whether the Source can select an object with this key.
-func (s *Source) Covers(k key.Key) bool {
+func (s *Source) Covers(k watch.Key) bool {
 	for _, term := range s.selection.byKey {
 		if term.Field == nameField && !satisfies(term, k.Name) {
 			return false
@@ -104,7 +103,7 @@ func (s *Source) CoversNamespace(namespace string) bool {
 			return false
 		}
 	}
-	return (s.namespace == "" || s.namespace == namespace) && (s.shard() == nil || s.shard().has(namespace))
+	return (s.namespace == "" || s.namespace == namespace) && (s.partition() == nil || s.partition().has(namespace))
 }
 
 // SelectsByContent reports whether the selectors may leave out an object whose key the Source covers.
@@ -135,7 +134,7 @@ func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
 
 // Lookup asks the server for the UID of an object, whether the selectors match it or not. It needs
 // only the right to list, and does not wait for the rate limit. Errors: a *watch.Error, or the cause of ctx.
-func (s *Source) Lookup(ctx context.Context, k key.Key) (uid string, exists bool, err error) {
+func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bool, err error) {
 	if len(content.IsPathSegmentName(k.Name))+len(content.IsPathSegmentName(k.Namespace)) > 0 {
 		return "", false, nil
 	}

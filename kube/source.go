@@ -119,10 +119,10 @@ func (s *Source) List(ctx context.Context, o watch.ListOptions) (watch.ListStrea
 	if err != nil {
 		return nil, err
 	}
-	if s.shard() == nil {
+	if s.partition() == nil {
 		return newListStream(b, s.reading), nil
 	}
-	return shardList{newListStream(b, s.reading), s.shard()}, nil
+	return partitionList{newListStream(b, s.reading), s.partition()}, nil
 }
 
 // Watch opens a watch.
@@ -131,18 +131,18 @@ func (s *Source) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream,
 	if err != nil {
 		return nil, err
 	}
-	if s.shard() == nil {
+	if s.partition() == nil {
 		return newStream(b, s.reading), nil
 	}
-	return &shardStream{newStream(b, s.reading), s.shard(), o.SendInitialEvents}, nil
+	return &partitionStream{newStream(b, s.reading), s.partition(), o.SendInitialEvents}, nil
 }
 
-// shard returns the part of the namespaces that is read, or nil for all.
-func (s *Source) shard() *namespaceRange {
+// partition returns the part of the namespaces that is read, or nil for all.
+func (s *Source) partition() *namespaceRange {
 	if !s.Kind().Namespaced {
 		return nil
 	}
-	return s.client.shard
+	return s.client.partition
 }
 
 const (
@@ -295,8 +295,8 @@ func (s *Source) selectors() url.Values {
 	if s.options.FieldSelector != "" {
 		q.Set("fieldSelector", s.options.FieldSelector)
 	}
-	if shard := s.shard(); shard != nil {
-		q.Set("shardSelector", shard.selector())
+	if partition := s.partition(); partition != nil {
+		q.Set("shardSelector", partition.selector())
 	}
 	return q
 }

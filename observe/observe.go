@@ -9,10 +9,9 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Observer observes controllers. One Observer may serve several of them.
@@ -33,11 +32,11 @@ type Hooks struct {
 	// Controllers may share an informer.
 	Informer func(*kube.Source, *informer.Informer)
 	// Filtered is called when a filter has dropped a change of the object with this key.
-	Filtered func(key.Key)
+	Filtered func(watch.Key)
 	// Started is called before a reconcile. It returns ctx, or a context derived from it.
 	Started func(ctx context.Context, r *Reconcile) context.Context
 	// Ended is called once for each Started, with the reconcile's context. The calls for one
-	// key are in order. The Outcome is worker.Skipped if the reconcile did not take place.
+	// key are in order. The Outcome is workqueue.Skipped if the reconcile did not take place.
 	Ended func(ctx context.Context, r *Reconcile)
 }
 
@@ -48,18 +47,18 @@ type Controller interface {
 	// Keys returns all keys but the idle ones of this process. Queued keys are in their order.
 	Keys() []KeyStatus
 	// Objects iterates over the keys of all objects of the controller's own kind.
-	Objects(yield func(key.Key) bool)
+	Objects(yield func(watch.Key) bool)
 	// Object returns the newest version of such an object, and whether the controller has it.
-	Object(key.Key) (*watch.Object, bool)
+	Object(watch.Key) (*watch.Object, bool)
 	// Requeue reconciles a key soon. It returns an error if this process does not work on it.
-	Requeue(key.Key) error
+	Requeue(watch.Key) error
 }
 
 // Reconcile is one call of the user's function. Observers must not modify it.
 type Reconcile struct {
-	// Run has the key as Item. Before the end only Item, Started and Tries are set. The text
+	// Attempt has the key as Item. Before the end only Item, Started and Tries are set. The text
 	// of Err hides the values of Secrets, as a best effort.
-	worker.Run[key.Key]
+	workqueue.Attempt[watch.Key]
 	Kind *kube.Kind
 	// Object is nil if Absence is set.
 	Object  *watch.Object
@@ -118,7 +117,7 @@ type Cause struct {
 
 	// Kind, Key and Type describe the changed object. They are zero without one.
 	Kind *kube.Kind
-	Key  key.Key
+	Key  watch.Key
 	Type watch.EventType
 	// Old and New are those of informer.Event. Both are nil while too many changes wait.
 	Old, New *watch.Object

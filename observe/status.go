@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -25,11 +25,11 @@ type Status struct {
 	Informers []Informer
 	// Replicas says which processes work. It has no Leases if this process works alone. A Lease
 	// whose term still waits for current caches is not Working, with the reason CatchingUp.
-	Replicas kube.ReplicasStatus
+	Replicas replicas.Status
 
 	Queue workqueue.Stats
 	// Counts are those of the reconciles that have ended.
-	Counts worker.Counts
+	Counts workqueue.Counts
 	// Workers is the limit of reconciles at a time. Running has the start of each current one.
 	Workers int
 	Running []time.Time
@@ -62,7 +62,7 @@ const (
 
 // KeyStatus is a key and its state.
 type KeyStatus struct {
-	Key   key.Key
+	Key   watch.Key
 	State State
 	// Since is when the State began, or zero.
 	Since time.Time

@@ -2,7 +2,6 @@ package watch
 
 import (
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 )
 
 // Object is one version of an object, as the server sent it. kube.As decodes it. An Object
@@ -15,7 +14,7 @@ type Object wire.Object
 func (o *Object) Clone() *Object { return (*Object)((*wire.Object)(o).Clone()) }
 
 // Key returns the object's namespace and name.
-func (o *Object) Key() key.Key { return (*wire.Object)(o).Key() }
+func (o *Object) Key() Key { return (*wire.Object)(o).Key() }
 
 // UID returns metadata.uid. An object that is deleted and created again under the same name
 // has another UID.

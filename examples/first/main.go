@@ -15,7 +15,6 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -40,7 +39,7 @@ func run(ctx context.Context, config *rest.Config) error {
 	return hark.New(client, hark.Options[appsv1.Deployment]{
 		Name:    "count-pods",
 		Watches: []hark.Watch{hark.Watches[corev1.Pod](deploymentOf)},
-		Reconcile: func(ctx context.Context, c *hark.Cache, k key.Key, d *appsv1.Deployment) (hark.Result, error) {
+		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
 			if d == nil { // hark.LastState says why
 				return hark.Result{}, nil
 			}
@@ -57,6 +56,6 @@ func run(ctx context.Context, config *rest.Config) error {
 
 // deploymentOf returns the Deployment to look at when a Pod changes: by convention, its label
 // "app". Other mappings can look up objects in the cache, as Reconcile does.
-func deploymentOf(_ *hark.Cache, pod *corev1.Pod) ([]key.Key, error) {
-	return []key.Key{{Namespace: pod.Namespace, Name: pod.Labels["app"]}}, nil
+func deploymentOf(_ *hark.Cache, pod *corev1.Pod) ([]hark.Key, error) {
+	return []hark.Key{{Namespace: pod.Namespace, Name: pod.Labels["app"]}}, nil
 }

@@ -10,7 +10,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 )
@@ -20,7 +19,7 @@ import (
 func newExpiry(client *kube.Client, api kubernetes.Interface, observers ...observe.Observer) *hark.Controller[corev1.Secret] {
 	return hark.New(client, hark.Options[corev1.Secret]{
 		Name: "expiry", Observers: observers,
-		Reconcile: func(ctx context.Context, _ *hark.Cache, k key.Key, s *corev1.Secret) (hark.Result, error) {
+		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, s *corev1.Secret) (hark.Result, error) {
 			if s == nil || s.Annotations["expires"] == "" {
 				return hark.Result{}, nil
 			}

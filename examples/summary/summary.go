@@ -13,7 +13,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 )
@@ -27,7 +26,7 @@ func New(client *kube.Client, api kubernetes.Interface, observers ...observe.Obs
 		Observers:     observers,
 		FieldSelector: "metadata.name=" + name,
 		Watches:       []hark.Watch{hark.Watches[corev1.Service](toSummary), hark.Watches[corev1.Pod](toSummary)},
-		Reconcile: func(ctx context.Context, c *hark.Cache, k key.Key, summary *corev1.ConfigMap) (hark.Result, error) {
+		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, summary *corev1.ConfigMap) (hark.Result, error) {
 			data, err := readyPods(c, k.Namespace)
 			if err != nil {
 				return hark.Result{}, err
@@ -45,8 +44,8 @@ func New(client *kube.Client, api kubernetes.Interface, observers ...observe.Obs
 }
 
 // toSummary returns the key of the ConfigMap for an object.
-func toSummary[O metav1.Object](_ *hark.Cache, object O) ([]key.Key, error) {
-	return []key.Key{{Namespace: object.GetNamespace(), Name: name}}, nil
+func toSummary[O metav1.Object](_ *hark.Cache, object O) ([]hark.Key, error) {
+	return []hark.Key{{Namespace: object.GetNamespace(), Name: name}}, nil
 }
 
 // readyPods returns the number of ready Pods of each Service that selects Pods.

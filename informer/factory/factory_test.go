@@ -23,7 +23,6 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/informer/factory"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -67,7 +66,7 @@ func TestHandler_getsTypedEvents(t *testing.T) {
 			},
 			OnUpdate: func(old, new *corev1.ConfigMap) { got = append(got, old.Labels["color"]+">"+new.Labels["color"]) },
 			OnDelete: func(m *corev1.ConfigMap) { got = append(got, "delete "+m.Labels["color"]) },
-			OnKey:    func(key.Key) { keys++ },
+			OnKey:    func(hark.Key) { keys++ },
 		}))
 		start(t, f.Run)
 		must(0, server.Update(t.Context(), configMap("default", "a", "blue")))
@@ -88,10 +87,10 @@ func TestHandler_getsTypedEvents(t *testing.T) {
 func TestFactory_sharesOneWatchWithAController(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, client *kube.Client, f *factory.Factory) {
 		var calls atomic.Int32
-		count := factory.Handler[corev1.ConfigMap]{OnKey: func(key.Key) { calls.Add(1) }}
+		count := factory.Handler[corev1.ConfigMap]{OnKey: func(hark.Key) { calls.Add(1) }}
 		must(must(factory.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
 		start(t, hark.New(client, hark.Options[corev1.ConfigMap]{Factory: f, Namespaces: []string{"default"},
-			Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				calls.Add(1)
 				return hark.Result{}, nil
 			}}).Run)
@@ -107,10 +106,10 @@ func TestFactory_sharesOneWatchWithAController(t *testing.T) {
 func TestInformer_reads(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *factory.Factory) {
 		maps := must(factory.For[corev1.ConfigMap](t.Context(), f))
-		_, early := maps.Get(key.Key{Namespace: "default", Name: "a"})
+		_, early := maps.Get(hark.Key{Namespace: "default", Name: "a"})
 		start(t, f.Run)
-		_, missing := maps.Get(key.Key{Namespace: "default", Name: "b"})
-		_, outside := maps.Get(key.Key{Namespace: "kube-system", Name: "a"})
+		_, missing := maps.Get(hark.Key{Namespace: "default", Name: "b"})
+		_, outside := maps.Get(hark.Key{Namespace: "kube-system", Name: "a"})
 		_, outsideList := maps.List("kube-system", nil)
 		if !errors.Is(early, factory.ErrNotSynced) || !apierrors.IsNotFound(missing) ||
 			!errors.Is(outside, factory.ErrOutsideSelection) || !errors.Is(outsideList, factory.ErrOutsideSelection) {

@@ -13,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -72,7 +71,7 @@ type Handler[T any] struct {
 	// out of date if only a list has shown the deletion: client-go passes a tombstone then.
 	OnDelete func(last *T)
 	// OnKey is called for each of these events, and decodes nothing. Set it to the Add of a work queue.
-	OnKey func(key.Key)
+	OnKey func(watch.Key)
 	// Options of the handler. A Resync of 0 means that of the factory, and a negative one none.
 	Options informer.HandlerOptions
 }
@@ -126,7 +125,7 @@ func (i *Informer[T]) decode(raw *watch.Object) (*T, error) {
 // Get returns one object from the store. If it does not exist, apierrors.IsNotFound reports true for the
 // error. Under a selector the store cannot know that, and the error wraps ErrOutsideSelection. Other
 // errors wrap ErrNotSynced, or say that the object cannot be decoded.
-func (i *Informer[T]) Get(k key.Key) (*T, error) {
+func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 	raw, err := i.shared.Get(k)
 	if err != nil {
 		return nil, err
@@ -135,7 +134,7 @@ func (i *Informer[T]) Get(k key.Key) (*T, error) {
 }
 
 // Get is Informer.Get without decoding, with the same errors.
-func (s *Shared) Get(k key.Key) (*watch.Object, error) {
+func (s *Shared) Get(k watch.Key) (*watch.Object, error) {
 	if !s.kind.Namespaced {
 		k.Namespace = ""
 	}

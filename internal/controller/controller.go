@@ -6,17 +6,16 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/key"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
 // Key identifies an object of any kind.
 type Key struct {
 	Resource string // as kubectl names it: "pods", "deployments.apps"
-	key.Key
+	watch.Key
 }
 
 // String returns pods/default/web, or nodes/node-1.
@@ -25,14 +24,14 @@ func (k Key) String() string { return k.Resource + "/" + k.Key.String() }
 // Options of a Controller. Reconcile, OnEnd and OnProblem are required.
 type Options struct {
 	Name string
-	// Reconcile does the work for one key. Its errors are those of package worker.
-	Reconcile func(context.Context, *Reconcile) (worker.Result, error)
+	// Reconcile does the work for one key. Its errors are those of package workqueue.
+	Reconcile func(context.Context, *Reconcile) (workqueue.Result, error)
 	// OnEnd is called after each call of Reconcile.
 	OnEnd func(*Reconcile)
 	// OnProblem is called with failures outside of Reconcile: what has failed, and why.
 	OnProblem func(what string, err error)
 
-	// Workers, Timeout and MaxTries are those of worker.Options.
+	// Workers, Timeout and MaxTries are those of workqueue.PoolOptions.
 	Workers  int
 	Timeout  time.Duration
 	MaxTries int
@@ -48,10 +47,10 @@ type Options struct {
 	Resync     time.Duration
 	MaxPending int
 	// Replicas says which keys this process works on; nil means all.
-	Replicas *kube.Replicas
-	// InShard limits the keys further: see kube.Client.InShard. It is called under the lock, and may be nil.
-	InShard func(key.Key) bool
-	Loops   LoopOptions
+	Replicas *replicas.Elector
+	// InPartition limits the keys further: see kube.Client.InPartition. It is called under the lock, and may be nil.
+	InPartition func(watch.Key) bool
+	Loops       LoopOptions
 
 	// FromEvents says that Reconcile reads no store. It gets the state of the last event, and
 	// causes that always have their versions. Work begins before all sources are synced.
@@ -78,14 +77,14 @@ const (
 type Controller struct {
 	options Options
 	queue   *workqueue.Queue[Key]
-	pool    *worker.Pool[Key]
-	member  *kube.Member  // nil without Options.Replicas
-	synced  chan struct{} // closed by Sync
-	idle    chan struct{} // has a value when the input has ended and all work is done
-	stopped <-chan struct{} // closed when Run begins to end; nil before Run
-	expired chan struct{} // closed DrainTimeout later
-	sweeps  chan struct{} // wakes sweepEntries
-	remaps  chan struct{} // wakes remapObjects
+	pool    *workqueue.Pool[Key]
+	member  *replicas.Member // nil without Options.Replicas
+	synced  chan struct{}    // closed by Sync
+	idle    chan struct{}    // has a value when the input has ended and all work is done
+	stopped <-chan struct{}  // closed when Run begins to end; nil before Run
+	expired chan struct{}    // closed DrainTimeout later
+	sweeps  chan struct{}    // wakes sweepEntries
+	remaps  chan struct{}    // wakes remapObjects
 
 	mu         sync.Mutex                  // guards the fields below, and all entries and terms
 	launch     func(func(context.Context)) // starts a goroutine that ends with Run; nil before Run
@@ -119,7 +118,7 @@ func New(o Options) *Controller {
 		queue.Lane = func(k Key) string { return k.Namespace }
 	}
 	c.queue = workqueue.New(queue)
-	c.pool = worker.New(c.queue, c.reconcile, worker.Options[Key]{
+	c.pool = workqueue.NewPool(c.queue, c.reconcile, workqueue.PoolOptions[Key]{
 		Workers: o.Workers, Timeout: o.Timeout, MaxTries: o.MaxTries, DrainTimeout: -1, OnEnd: c.endReconcile,
 	})
 	if o.Replicas == nil {

@@ -13,5 +13,5 @@
 //     with the work that a successor cannot see.
 //
 // One mutex guards the state. Under it the controller calls its queue, its pool, stores and
-// kube.Replicas, none of which calls back. It calls no code of the user and no observer.
+// replicas.Elector, none of which calls back. It calls no code of the user and no observer.
 package controller

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // ErrUnfinished is wrapped by an *UnfinishedError.
@@ -230,7 +230,7 @@ func (c *Controller) unfinished(drained error) *UnfinishedError {
 	if e.Left = slices.Compact(e.Left); len(e.Left) > 0 {
 		c.options.OnProblem(LeftRemovals, &UnfinishedError{Left: e.Left})
 	}
-	if cut, ok := errors.AsType[*worker.DrainError[Key]](drained); ok {
+	if cut, ok := errors.AsType[*workqueue.DrainError[Key]](drained); ok {
 		e.Interrupted = cut.Left
 	}
 	if len(e.Left)+len(e.Interrupted) == 0 {

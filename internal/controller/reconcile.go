@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gocampus/hark/key"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Reconcile is one call of Options.Reconcile.
@@ -35,19 +35,19 @@ type Reconcile struct {
 }
 
 // reconcile is the function of the pool. endReconcile follows.
-func (c *Controller) reconcile(ctx context.Context, k Key) (result worker.Result, err error) {
+func (c *Controller) reconcile(ctx context.Context, k Key) (result workqueue.Result, err error) {
 	r, observers := c.beginReconcile(k)
 	if r == nil {
-		return result, worker.ErrSkipped
+		return result, workqueue.ErrSkipped
 	}
 	if r.term.lease != nil {
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
 		defer cancel(nil)
-		defer r.term.afterEnd(func() { cancel(kube.ErrLeaseLost) })()
+		defer r.term.afterEnd(func() { cancel(replicas.ErrLeaseLost) })()
 	}
 	if r.lookupErr = c.explainAbsence(ctx, r); r.lookupErr != nil || r.dropped {
-		return result, worker.ErrSkipped
+		return result, workqueue.ErrSkipped
 	}
 	c.detectLoop(r)
 	for _, o := range observers {
@@ -57,11 +57,11 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (result worker.Result
 	}
 	r.observers, r.hookCtx = observers, ctx
 	if !c.enterTerm(r) {
-		return result, worker.ErrSkipped
+		return result, workqueue.ErrSkipped
 	}
 	defer func() {
 		if value := recover(); value != nil {
-			err = &worker.PanicError{Value: value, Stack: debug.Stack()}
+			err = &workqueue.PanicError{Value: value, Stack: debug.Stack()}
 		}
 		if err == nil {
 			return
@@ -71,7 +71,7 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (result worker.Result
 			r.Secrets.Add(r.Causes[i].Kind, r.Causes[i].Old, r.Causes[i].New)
 		}
 		if err = r.Secrets.Hide(err); !r.term.valid() {
-			err = fmt.Errorf("%w: %w: %w", worker.ErrInterrupted, kube.ErrLeaseLost, err)
+			err = fmt.Errorf("%w: %w: %w", workqueue.ErrInterrupted, replicas.ErrLeaseLost, err)
 		}
 	}()
 	return c.options.Reconcile(ctx, r)
@@ -115,7 +115,7 @@ func (c *Controller) beginReconcile(k Key) (*Reconcile, []observer) {
 	if len(r.Causes) == 0 {
 		r.Causes = append(r.Causes, plainCause(observe.ReasonRequeue))
 	}
-	if failed, _ := c.pool.Failure(k); failed.Outcome != worker.Parked {
+	if failed, _ := c.pool.Failure(k); failed.Outcome != workqueue.Parked {
 		r.Tries = failed.Tries
 	}
 	r.Tries++
@@ -191,7 +191,7 @@ func (c *Controller) enterTerm(r *Reconcile) bool {
 }
 
 // endReconcile is called by the pool after each call of reconcile.
-func (c *Controller) endReconcile(run worker.Run[Key]) {
+func (c *Controller) endReconcile(run workqueue.Attempt[Key]) {
 	r := c.recordOutcome(run)
 	if r == nil {
 		return
@@ -210,7 +210,7 @@ func (c *Controller) endReconcile(run worker.Run[Key]) {
 }
 
 // recordOutcome updates the entry of a key after a reconcile, which it returns. It returns nil if none began.
-func (c *Controller) recordOutcome(run worker.Run[Key]) *Reconcile {
+func (c *Controller) recordOutcome(run workqueue.Attempt[Key]) *Reconcile {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := run.Item
@@ -220,16 +220,16 @@ func (c *Controller) recordOutcome(run worker.Run[Key]) *Reconcile {
 	}
 	defer c.settle(k, n)
 	r := n.running
-	n.running, r.Run = nil, withPlainKey(run)
+	n.running, r.Attempt = nil, withPlainKey(run)
 	if r.entered {
-		n.ended, n.interrupted = time.Now(), run.Outcome == worker.Interrupted && !errors.Is(run.Err, kube.ErrLeaseLost)
+		n.ended, n.interrupted = time.Now(), run.Outcome == workqueue.Interrupted && !errors.Is(run.Err, replicas.ErrLeaseLost)
 		r.term.running--
 		signal(r.term.progress)
 	}
 	switch {
-	case r.dropped, run.Outcome == worker.Succeeded, run.Outcome == worker.Requeued:
+	case r.dropped, run.Outcome == workqueue.Succeeded, run.Outcome == workqueue.Requeued:
 		c.completeWork(r)
-	case run.Outcome == worker.Parked:
+	case run.Outcome == workqueue.Parked:
 		c.parkWork(r)
 	default:
 		c.returnWork(r)
@@ -245,8 +245,8 @@ func (c *Controller) recordOutcome(run worker.Run[Key]) *Reconcile {
 }
 
 // withPlainKey returns a run with the key alone as its item.
-func withPlainKey(r worker.Run[Key]) worker.Run[key.Key] {
-	return worker.Run[key.Key]{
+func withPlainKey(r workqueue.Attempt[Key]) workqueue.Attempt[watch.Key] {
+	return workqueue.Attempt[watch.Key]{
 		Item: r.Item.Key, Waited: r.Waited, Started: r.Started, Duration: r.Duration, Tries: r.Tries, Failures: r.Failures,
 		Result: r.Result, Err: r.Err, Outcome: r.Outcome, Next: r.Next,
 	}
@@ -254,7 +254,7 @@ func withPlainKey(r worker.Run[Key]) worker.Run[key.Key] {
 
 // completeWork handles a success. The caller holds mu, as for parkWork and returnWork.
 func (c *Controller) completeWork(r *Reconcile) {
-	k, n, again := r.Key, r.entry, r.Outcome == worker.Requeued
+	k, n, again := r.Key, r.entry, r.Outcome == workqueue.Requeued
 	objects := c.resources[k.Resource].objects
 	switch o, exists := objects[k.Key]; {
 	case r.removal != nil:

@@ -11,7 +11,6 @@ import (
 
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/informer/factory"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -39,8 +38,8 @@ type resource struct {
 	name    string
 	kind    *kube.Kind
 	sources []*Source
-	objects map[key.Key]object // as of the last event; a store may be ahead
-	peak    int                // largest len(objects) since the map was made
+	objects map[watch.Key]object // as of the last event; a store may be ahead
+	peak    int                  // largest len(objects) since the map was made
 }
 
 // object is an object of a primary source.
@@ -51,7 +50,7 @@ type object struct {
 }
 
 // sourceOf returns the source that would have the object of a key, or nil.
-func (r *resource) sourceOf(k key.Key) *Source {
+func (r *resource) sourceOf(k watch.Key) *Source {
 	if r == nil {
 		return nil
 	}
@@ -89,7 +88,7 @@ func (c *Controller) resourceOf(s *Source, kind *kube.Kind) *resource {
 	name := kind.String()
 	r := c.resources[name]
 	if r == nil {
-		r = &resource{name: name, objects: map[key.Key]object{}}
+		r = &resource{name: name, objects: map[watch.Key]object{}}
 		c.resources[name] = r
 	}
 	if r.kind = kind; !slices.Contains(r.sources, s) {
@@ -139,7 +138,7 @@ func (c *Controller) flush(ctx context.Context, all bool) error {
 
 // Deliver handles an event of a primary source. The events of one key must come in order.
 func (c *Controller) Deliver(s *Source, kind *kube.Kind, e informer.Event) {
-	if !c.inShard(e.Key) {
+	if !c.inPartition(e.Key) {
 		return
 	}
 	passes := c.passesFilter(s, kind, e)
@@ -259,10 +258,12 @@ func (s *Source) keysOf(kind *kube.Kind, e informer.Event) (keys []Key, err erro
 // covers reports whether a primary source would have the object of a key. Other keys must not be
 // reconciled: their objects would seem to be absent. The caller holds mu.
 func (c *Controller) covers(k Key) bool {
-	return c.inShard(k.Key) && c.resources[k.Resource].sourceOf(k.Key) != nil
+	return c.inPartition(k.Key) && c.resources[k.Resource].sourceOf(k.Key) != nil
 }
 
-func (c *Controller) inShard(k key.Key) bool { return c.options.InShard == nil || c.options.InShard(k) }
+func (c *Controller) inPartition(k watch.Key) bool {
+	return c.options.InPartition == nil || c.options.InPartition(k)
+}
 
 // enqueueAll queues every key that may have read a state which no mapping has seen. Keys without an
 // object are among the entries: see sweepEntries.

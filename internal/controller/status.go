@@ -7,11 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -87,7 +86,7 @@ func (c *Controller) informers() (distinct []*Source) {
 func (c *Controller) Status() observe.Status { return view{c: c}.Status() }
 
 // Parked returns the last reconcile of each parked key, the oldest first.
-func (c *Controller) Parked() (runs []worker.Run[key.Key]) {
+func (c *Controller) Parked() (runs []workqueue.Attempt[watch.Key]) {
 	for _, run := range c.pool.Parked() {
 		runs = append(runs, withPlainKey(run))
 	}
@@ -153,7 +152,7 @@ func waitingFor(informers []observe.Informer) string {
 }
 
 // replicasStatus returns the state of the Leases. The caller holds mu.
-func (c *Controller) replicasStatus() (status kube.ReplicasStatus) {
+func (c *Controller) replicasStatus() (status replicas.Status) {
 	if c.member != nil {
 		status = c.options.Replicas.Status()
 	}
@@ -262,7 +261,7 @@ func (v view) shown() *resource {
 }
 
 // Objects implements observe.Controller.
-func (v view) Objects(yield func(key.Key) bool) {
+func (v view) Objects(yield func(watch.Key) bool) {
 	v.c.mu.Lock()
 	keys := slices.Collect(maps.Keys(v.shown().objects))
 	v.c.mu.Unlock()
@@ -270,7 +269,7 @@ func (v view) Objects(yield func(key.Key) bool) {
 }
 
 // Object implements observe.Controller.
-func (v view) Object(k key.Key) (*watch.Object, bool) {
+func (v view) Object(k watch.Key) (*watch.Object, bool) {
 	v.c.mu.Lock()
 	defer v.c.mu.Unlock()
 	o, ok := v.shown().objects[k]
@@ -278,7 +277,7 @@ func (v view) Object(k key.Key) (*watch.Object, bool) {
 }
 
 // Requeue implements observe.Controller.
-func (v view) Requeue(k key.Key) error {
+func (v view) Requeue(k watch.Key) error {
 	v.c.mu.Lock()
 	resource := v.shown().name
 	v.c.mu.Unlock()

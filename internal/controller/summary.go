@@ -9,7 +9,7 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Failure is a key whose last reconcile has failed.
@@ -17,19 +17,19 @@ type Failure struct {
 	Key Key
 	// ResourceVersion of its object.
 	ResourceVersion string
-	// Tries and Failures are those of worker.Run.
+	// Tries and Failures are those of workqueue.Attempt.
 	Tries, Failures int
 	Error           string
 	// Parked is when the key was parked, or zero if it is retried.
 	Parked time.Time
 }
 
-func failureOf(run worker.Run[Key]) Failure {
+func failureOf(run workqueue.Attempt[Key]) Failure {
 	f := Failure{Key: run.Item, Tries: run.Tries, Failures: run.Failures}
 	if run.Err != nil {
 		f.Error = run.Err.Error()
 	}
-	if run.Outcome == worker.Parked {
+	if run.Outcome == workqueue.Parked {
 		f.Parked = run.Started.Add(run.Duration)
 	}
 	return f
@@ -64,12 +64,12 @@ func (c *Controller) restore(k Key, e *informer.Event, leads bool) bool {
 		return leads
 	}
 	delete(c.options.Restore, k)
-	run := worker.Run[Key]{Item: k, Tries: f.Tries, Failures: f.Failures, Err: errors.New(f.Error), Outcome: worker.Retried}
+	run := workqueue.Attempt[Key]{Item: k, Tries: f.Tries, Failures: f.Failures, Err: errors.New(f.Error), Outcome: workqueue.Retried}
 	if !f.Parked.IsZero() {
 		if leads && e.New.ResourceVersion() != f.ResourceVersion {
 			return true
 		}
-		run.Outcome, run.Started = worker.Parked, f.Parked
+		run.Outcome, run.Started = workqueue.Parked, f.Parked
 	}
 	c.entryOf(k)
 	c.pool.Restore(run)
@@ -112,7 +112,7 @@ func (c *Controller) Summary() Summary {
 			return cause.Kind != nil && cause.Reason != observe.ReasonResync && !n.mayHaveCaused(&cause)
 		}
 		switch run, failed := c.pool.Failure(k); {
-		case run.Outcome == worker.Parked:
+		case run.Outcome == workqueue.Parked:
 			s.ParkedKeys = append(s.ParkedKeys, failureOf(run))
 			s.ParkedRemovals += min(1, len(n.removals))
 		case n.interrupted:

@@ -12,6 +12,7 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -29,7 +30,7 @@ type shard struct {
 
 // term is one uninterrupted right to work on a shard.
 type term struct {
-	lease    *kube.Term                      // nil without Options.Replicas
+	lease    *replicas.Term                  // nil without Options.Replicas
 	afterEnd func(func()) (stop func() bool) // context.AfterFunc for the lease
 	ended    chan struct{}                   // closed when lead has returned
 	progress chan struct{}                   // wakes handOver
@@ -71,7 +72,7 @@ func (c *Controller) shardOf(k Key) *shard {
 }
 
 // lead is one term of a Lease. ctx ends if the Lease is lost. The Lease is released when lead returns.
-func (c *Controller) lead(ctx context.Context, lease *kube.Term) {
+func (c *Controller) lead(ctx context.Context, lease *replicas.Term) {
 	t := &term{
 		lease: lease, ended: make(chan struct{}), progress: make(chan struct{}, 1),
 		afterEnd: func(f func()) func() bool { return context.AfterFunc(ctx, f) },
@@ -260,7 +261,7 @@ func (c *Controller) monitorReplica(ctx context.Context) {
 	for second := 0; ; second++ {
 		failing, problem := c.failingInformers()
 		c.member.SetReady(problem)
-		needed := problem != nil && slices.ContainsFunc(c.options.Replicas.Status().Leases, func(l kube.LeaseStatus) bool {
+		needed := problem != nil && slices.ContainsFunc(c.options.Replicas.Status().Leases, func(l replicas.LeaseStatus) bool {
 			return l.Reason == "NotSynced" && !l.Working
 		})
 		if needed && !hurried { // the server answers for the Lease, so a pause of a watch may be too long

@@ -171,7 +171,7 @@ type Controller struct {
 	Counts      ControllerCounts `json:"counts"`
 }
 
-// Lease is a kube.LeaseStatus.
+// Lease is a replicas.LeaseStatus.
 type Lease struct {
 	Lease   string    `json:"lease"`
 	Holder  string    `json:"holder,omitempty"`

@@ -4,14 +4,13 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
 // Event is an event for a handler: see informer.Event. Its Type is "" for a mark.
 type Event struct {
 	Type              watch.EventType
-	Key               key.Key
+	Key               watch.Key
 	Old, New          *wire.Object
 	Cause             watch.Cause
 	FinalStateUnknown bool
@@ -25,7 +24,7 @@ type Event struct {
 
 // Change is a change of one key in a store.
 type Change struct {
-	Key      key.Key
+	Key      watch.Key
 	Old, New *wire.Object // nil if the object does not exist
 	Cause    watch.Cause
 	Final    *wire.Object // the object of a DELETED event, or nil

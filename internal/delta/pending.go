@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -13,7 +12,7 @@ type entry struct {
 	prev, next   *entry
 	older, newer *entry // of the same key
 
-	key      key.Key
+	key      watch.Key
 	seen     *wire.Object    // the state that the handler has seen before this event
 	now      *wire.Object    // the state after it
 	last     *wire.Object    // the last state of the object in seen, if it is deleted
@@ -35,7 +34,7 @@ type pending struct {
 	head     entry // sentinel
 	length   int   // number of events
 	old      int   // bytes of their versions, without the newest of each key
-	last     map[key.Key]*entry
+	last     map[watch.Key]*entry
 	peak     int  // largest len(last) since the map was made
 	overflow bool // changes were merged since the last mark was popped; then a mark waits
 }
@@ -44,7 +43,7 @@ type pending struct {
 const maxOld = 64 << 20
 
 func newPending(bound int) *pending {
-	p := &pending{bound: bound, last: map[key.Key]*entry{}}
+	p := &pending{bound: bound, last: map[watch.Key]*entry{}}
 	p.head.prev, p.head.next = &p.head, &p.head
 	return p
 }
@@ -205,6 +204,6 @@ func (p *pending) drop(e *entry) {
 		delete(p.last, e.key)
 	}
 	if len(p.last) == 0 && p.peak > 256 { // a Go map never becomes smaller
-		p.last, p.peak = map[key.Key]*entry{}, 0
+		p.last, p.peak = map[watch.Key]*entry{}, 0
 	}
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -219,14 +218,14 @@ type history struct {
 	keys    int
 	p       *pending
 	version int
-	truth   map[key.Key]*wire.Object
-	handled map[key.Key]*wire.Object
+	truth   map[watch.Key]*wire.Object
+	handled map[watch.Key]*wire.Object
 }
 
 func newHistory(t *testing.T, seed uint64, bound int) *history {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	return &history{t: t, rng: rng, keys: 6 + rng.IntN(24), p: newPending(bound),
-		truth: map[key.Key]*wire.Object{}, handled: map[key.Key]*wire.Object{}}
+		truth: map[watch.Key]*wire.Object{}, handled: map[watch.Key]*wire.Object{}}
 }
 
 func (h *history) step() {
@@ -254,7 +253,7 @@ func (h *history) step() {
 	h.check()
 }
 
-func (h *history) change(k key.Key, old, now *wire.Object) {
+func (h *history) change(k watch.Key, old, now *wire.Object) {
 	c := Change{Key: k, Old: old, New: now, Cause: watch.CauseWatch}
 	if now == nil && h.rng.IntN(2) == 0 {
 		c.Final = watchtest.Object(fmt.Sprintf("%s/%s@%d", k.Name, old.UID(), h.version))
@@ -311,7 +310,7 @@ func (h *history) apply(e Event) {
 // check checks the invariants of pending.
 func (h *history) check() {
 	p, n := h.p, 0
-	last := map[key.Key]*entry{}
+	last := map[watch.Key]*entry{}
 	old := 0
 	for e := p.head.next; e != &p.head; e = e.next {
 		if e.mark {
@@ -340,7 +339,7 @@ func (h *history) check() {
 	}
 }
 
-func texts(objects map[key.Key]*wire.Object) map[string]string {
+func texts(objects map[watch.Key]*wire.Object) map[string]string {
 	out := map[string]string{}
 	for k, o := range objects {
 		out[k.String()] = watchtest.Text(o)

@@ -4,7 +4,7 @@ import (
 	"maps"
 
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // overlay has the server's responses to writes that the watch has not delivered yet. Readers see
@@ -15,7 +15,7 @@ import (
 type overlay struct {
 	reached uint64 // the records have, or are getting, every change up to it; 0: unknown
 	lists   uint64 // number of consistent lists that have begun
-	entries map[key.Key]*observation
+	entries map[watch.Key]*observation
 }
 
 type observation struct {
@@ -51,7 +51,7 @@ func (w *Writer) Observe(object *wire.Object) bool {
 		return false
 	}
 	if s.overlay.entries == nil {
-		s.overlay.entries = map[key.Key]*observation{}
+		s.overlay.entries = map[watch.Key]*observation{}
 	}
 	e.lists = s.overlay.lists
 	s.overlay.entries[object.Key()] = e
@@ -76,7 +76,7 @@ func (s *Store) listed(version uint64, consistent bool) {
 	defer s.mu.Unlock()
 	o := &s.overlay
 	o.reached = max(o.reached, version)
-	maps.DeleteFunc(o.entries, func(_ key.Key, e *observation) bool {
+	maps.DeleteFunc(o.entries, func(_ watch.Key, e *observation) bool {
 		return consistent && e.lists < o.lists && e.version > version
 	})
 }
@@ -87,14 +87,14 @@ func (s *Store) settle(version uint64) {
 	if version < o.reached {
 		clear(o.entries) // the server was restored from a backup
 	}
-	maps.DeleteFunc(o.entries, func(_ key.Key, e *observation) bool { return e.version <= version })
+	maps.DeleteFunc(o.entries, func(_ watch.Key, e *observation) bool { return e.version <= version })
 	if len(o.entries) == 0 {
 		o.entries = nil // a Go map never becomes smaller
 	}
 }
 
 // newest returns the version that readers see, or nil.
-func (s *Store) newest(k key.Key) *wire.Object {
+func (s *Store) newest(k watch.Key) *wire.Object {
 	var known *wire.Object
 	if r := s.records[k]; r != nil {
 		known = r.object

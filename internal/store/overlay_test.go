@@ -12,7 +12,7 @@ import (
 
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // reachedStore returns a store at version 5 with o@5.
@@ -145,7 +145,7 @@ func TestIndexFunctionThatFailsAtAnObservationIsCounted(t *testing.T) {
 // write is one write. The object is nil for a deletion.
 type write struct {
 	version int
-	key     key.Key
+	key     watch.Key
 	object  *wire.Object
 }
 
@@ -215,8 +215,8 @@ func (m *observing) write() {
 	m.history = append(m.history, p)
 }
 
-func state(history []write) map[key.Key]*wire.Object {
-	objects := map[key.Key]*wire.Object{}
+func state(history []write) map[watch.Key]*wire.Object {
+	objects := map[watch.Key]*wire.Object{}
 	for _, p := range history {
 		if objects[p.key] = p.object; p.object == nil {
 			delete(objects, p.key)
@@ -304,7 +304,7 @@ func (m *observing) diff() string {
 	return cmp.Diff(expected, got) + cmp.Diff(expectedByIndex, byIndex)
 }
 
-func parities(objects map[key.Key]*wire.Object) map[string][]string {
+func parities(objects map[watch.Key]*wire.Object) map[string][]string {
 	all := map[string][]string{}
 	for _, o := range objects {
 		value := fmt.Sprint(versionOf(o) % 2)

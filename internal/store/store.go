@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // record is the entry of one key.
@@ -31,7 +31,7 @@ type Store struct {
 	mu      sync.RWMutex
 	version wire.Version // records has every change up to it
 	waiting map[*waiter]struct{}
-	records map[key.Key]*record
+	records map[watch.Key]*record
 	overlay overlay
 	peak    int // largest len(records) since the map was made
 	bytes   int // of all objects in records
@@ -42,7 +42,7 @@ type Store struct {
 
 // New returns an empty store and its Writer.
 func New(o Options) (*Store, *Writer) {
-	s := &Store{records: map[key.Key]*record{}}
+	s := &Store{records: map[watch.Key]*record{}}
 	for _, name := range slices.Sorted(maps.Keys(o.Indexes)) {
 		s.indexes = append(s.indexes, &index{name: name, values: o.Indexes[name], sets: map[string]*set{}})
 	}
@@ -54,7 +54,7 @@ func New(o Options) (*Store, *Writer) {
 }
 
 // Get returns the newest version of one object.
-func (s *Store) Get(k key.Key) (*wire.Object, bool) {
+func (s *Store) Get(k watch.Key) (*wire.Object, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	object := s.newest(k)

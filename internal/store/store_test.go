@@ -12,7 +12,7 @@ import (
 
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 )
 
 func TestPutKeepsTheNewestVersion(t *testing.T) {
@@ -76,7 +76,7 @@ func TestEnd_returnsObjectsMissingInAList(t *testing.T) {
 	w.Put(watchtest.Object("a@1"), false) // unchanged
 	w.Put(watchtest.Object("c@5"), false) // changed
 	w.Put(watchtest.Object("d@4"), false) // new
-	if got := w.End(wire.ParseVersion("9")); !slices.Equal(got, []key.Key{watchtest.Key("b")}) {
+	if got := w.End(wire.ParseVersion("9")); !slices.Equal(got, []watch.Key{watchtest.Key("b")}) {
 		t.Errorf("End = %v; want b", got)
 	}
 	if s.Len() != 4 {
@@ -200,8 +200,8 @@ func TestRandomWritesAgreeWithAMap(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		o.Indexes = map[string]IndexFunc{"namespace": Namespace(), "color": Label("color"), "digit": byVersionDigit}
 		s, w := New(o)
-		model := map[key.Key]*wire.Object{}
-		colors := map[key.Key]string{}
+		model := map[watch.Key]*wire.Object{}
+		colors := map[watch.Key]string{}
 		for version := range 20_000 {
 			name := fmt.Sprintf("k%d", rng.IntN(40))
 			k := watchtest.Key(name)
@@ -229,7 +229,7 @@ func TestRandomWritesAgreeWithAMap(t *testing.T) {
 
 func equal(a, b *wire.Object) bool { return a == b || a != nil && b != nil && a.Equal(b) }
 
-func compare(t *testing.T, s *Store, model map[key.Key]*wire.Object, colors map[key.Key]string) {
+func compare(t *testing.T, s *Store, model map[watch.Key]*wire.Object, colors map[watch.Key]string) {
 	t.Helper()
 	want := map[string][]string{}
 	for k, o := range model {

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // shrinkFrom is the size from which shrink copies the maps.
@@ -182,7 +182,7 @@ func (s *Store) countFailures(errs []error) {
 }
 
 // Watched returns the stored version of a key, or nil, without responses from Observe.
-func (w *Writer) Watched(k key.Key) *wire.Object {
+func (w *Writer) Watched(k watch.Key) *wire.Object {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -205,7 +205,7 @@ func (w *Writer) AllWatched() []*wire.Object {
 }
 
 // Delete removes a key and returns its version, or nil.
-func (w *Writer) Delete(k key.Key) *wire.Object {
+func (w *Writer) Delete(k watch.Key) *wire.Object {
 	s := w.store
 	r := s.records[k]
 	if r == nil {
@@ -228,7 +228,7 @@ func (s *Store) shrink() {
 	if s.peak < shrinkFrom || len(s.records) > s.peak/4 {
 		return
 	}
-	records := make(map[key.Key]*record, len(s.records))
+	records := make(map[watch.Key]*record, len(s.records))
 	for k, r := range s.records {
 		records[k] = r
 	}
@@ -252,9 +252,9 @@ func (w *Writer) Begin(consistent bool) {
 
 // End ends a list at a version. It returns the keys that were not in the list. The caller
 // deletes them and calls Advance.
-func (w *Writer) End(version wire.Version) []key.Key {
+func (w *Writer) End(version wire.Version) []watch.Key {
 	w.store.listed(version.Number(), w.consistent)
-	var keys []key.Key
+	var keys []watch.Key
 	for k, r := range w.store.records {
 		if r.round != w.round {
 			keys = append(keys, k)

@@ -4,7 +4,7 @@ import (
 	"hash/maphash"
 	"maps"
 
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/internal/key"
 )
 
 // Compactor stores objects as differences to others. The objects of one owner, such as the pods

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 )
 
 const (
@@ -70,7 +70,7 @@ func play(ctx context.Context, server *harktest.Server, duration time.Duration) 
 // playJob creates a pod, which runs, fails for a moment, runs again and is
 // deleted.
 func playJob(ctx context.Context, server *harktest.Server, job *corev1.Pod, made map[string]time.Time) error {
-	k := key.Key{Namespace: namespace, Name: job.Name}
+	k := watch.Key{Namespace: namespace, Name: job.Name}
 	become := func(phase corev1.PodPhase) error {
 		return server.ChangeStatus(ctx, job, func() { job.Status.Phase = phase })
 	}

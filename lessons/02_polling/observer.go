@@ -13,7 +13,6 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -50,8 +49,8 @@ func newObserver(ctx context.Context, cfg *rest.Config) (*observer, error) {
 }
 
 // version returns the name of a change to a version, and gone the name of a deletion.
-func version(k key.Key, resourceVersion string) string { return k.String() + "@" + resourceVersion }
-func gone(k key.Key) string                            { return k.String() + " gone" }
+func version(k watch.Key, resourceVersion string) string { return k.String() + "@" + resourceVersion }
+func gone(k watch.Key) string                            { return k.String() + " gone" }
 
 func (o *observer) note(change string) {
 	o.mu.Lock()
@@ -63,7 +62,7 @@ func (o *observer) note(change string) {
 func (o *observer) poll(ctx context.Context, period time.Duration) error {
 	tick := time.NewTicker(period)
 	defer tick.Stop()
-	before := map[key.Key]string{}
+	before := map[watch.Key]string{}
 	for {
 		now, err := o.list(ctx)
 		if err != nil {
@@ -89,13 +88,13 @@ func (o *observer) poll(ctx context.Context, period time.Duration) error {
 }
 
 // list returns the version of each pod.
-func (o *observer) list(ctx context.Context) (map[key.Key]string, error) {
+func (o *observer) list(ctx context.Context) (map[watch.Key]string, error) {
 	list, err := o.source.List(ctx, watch.ListOptions{})
 	if err != nil {
 		return nil, err
 	}
 	defer list.Close()
-	versions := map[key.Key]string{}
+	versions := map[watch.Key]string{}
 	for {
 		pod, err := list.Next()
 		if errors.Is(err, io.EOF) {

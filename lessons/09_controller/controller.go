@@ -13,10 +13,8 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -38,8 +36,8 @@ type controller struct {
 	kind        kube.Kind
 	api         appsclient.DeploymentsGetter
 	deployments *informer.Informer
-	queue       *workqueue.Queue[key.Key]
-	workers     *worker.Pool[key.Key]
+	queue       *workqueue.Queue[watch.Key]
+	workers     *workqueue.Pool[watch.Key]
 	print       func(line string)
 }
 
@@ -57,11 +55,11 @@ func newController(ctx context.Context, client *kube.Client, namespace string, p
 	c := &controller{
 		kind:  kind,
 		api:   api.AppsV1(),
-		queue: workqueue.New(workqueue.Options[key.Key]{}),
+		queue: workqueue.New(workqueue.Options[watch.Key]{}),
 		print: print,
 	}
 	c.deployments = informer.New(source, informer.Options{Reflector: watch.ReflectorOptions{OnStatus: c.reportTrouble}})
-	c.workers = worker.New(c.queue, c.reconcile, worker.Options[key.Key]{Workers: workers, OnEnd: c.report})
+	c.workers = workqueue.NewPool(c.queue, c.reconcile, workqueue.PoolOptions[watch.Key]{Workers: workers, OnEnd: c.report})
 	return c, nil
 }
 
@@ -89,20 +87,20 @@ func (c *controller) Run(ctx context.Context) error {
 
 // reconcile brings one Deployment to the wanted state. It does not depend on the
 // event that caused the run.
-func (c *controller) reconcile(ctx context.Context, k key.Key) (worker.Result, error) {
+func (c *controller) reconcile(ctx context.Context, k watch.Key) (workqueue.Result, error) {
 	raw, ok := c.deployments.Store().Get(k)
 	if !ok {
-		return worker.Result{}, nil // deleted, or without the label now: not ours
+		return workqueue.Result{}, nil // deleted, or without the label now: not ours
 	}
 	var d appsv1.Deployment
 	if err := c.kind.Decode(raw, &d); err != nil {
-		return worker.Result{}, worker.Permanent(err)
+		return workqueue.Result{}, workqueue.Permanent(err)
 	}
 	err := scale(ctx, c.api, &d, c.print)
 	if errors.Is(err, errLabel) {
-		err = worker.Permanent(err)
+		err = workqueue.Permanent(err)
 	}
-	return worker.Result{}, err
+	return workqueue.Result{}, err
 }
 
 // reportTrouble prints why the informer cannot list or watch, before each retry.
@@ -113,9 +111,9 @@ func (c *controller) reportTrouble(s watch.Status) {
 }
 
 // report prints failed runs. The pool retries them.
-func (c *controller) report(r worker.Run[key.Key]) {
+func (c *controller) report(r workqueue.Attempt[watch.Key]) {
 	if r.Err != nil {
-		c.print(failure(r.Item.String(), r.Err, r.Outcome == worker.Retried))
+		c.print(failure(r.Item.String(), r.Err, r.Outcome == workqueue.Retried))
 	}
 }
 

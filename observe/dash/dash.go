@@ -18,9 +18,9 @@ import (
 
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/redact"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
 )
 
 // Options of a Dashboard. The zero value is ready to use.
@@ -117,7 +117,7 @@ func (d *Dashboard) add(name string, c observe.Controller) *recorder {
 	for n := 2; taken(unique); n++ {
 		unique = name + "-" + strconv.Itoa(n)
 	}
-	r := &recorder{board: d, name: unique, controller: c, keys: map[key.Key]*memory{}}
+	r := &recorder{board: d, name: unique, controller: c, keys: map[watch.Key]*memory{}}
 	d.controllers = append(d.controllers, r)
 	d.size.Add(1)
 	return r

@@ -26,21 +26,21 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/workqueue"
 )
 
 // world has a server and a dashboard. The field data.do of a ConfigMap controls its runs: see
 // reconcile.
 type world struct {
-	t        *testing.T
-	server   *harktest.Server
-	board    *dash.Dashboard
-	replicas *kube.ReplicasOptions
-	let      chan struct{} // closing it ends the runs with data.do=wait
+	t       *testing.T
+	server  *harktest.Server
+	board   *dash.Dashboard
+	elector *replicas.Options
+	let     chan struct{} // closing it ends the runs with data.do=wait
 }
 
 func newWorld(t *testing.T, o dash.Options, objects ...harktest.Object) *world {
@@ -72,9 +72,9 @@ func run[T any](w *world, o hark.Options[T]) (end func()) {
 	}
 	w.t.Cleanup(client.CloseIdle)
 	o.Observers, o.Logger, o.Backoff = []observe.Observer{w.board}, slog.New(slog.DiscardHandler), workqueue.Backoff{Base: time.Minute, Max: time.Minute}
-	if w.replicas != nil {
-		w.replicas.Logger = o.Logger
-		if o.Replicas, err = kube.NewReplicas(client, *w.replicas); err != nil {
+	if w.elector != nil {
+		w.elector.Logger = o.Logger
+		if o.Replicas, err = replicas.New(client, *w.elector); err != nil {
 			w.t.Fatal(err)
 		}
 	}
@@ -95,7 +95,7 @@ func (w *world) settings() hark.Options[corev1.ConfigMap] {
 	return hark.Options[corev1.ConfigMap]{Name: "settings", Reconcile: w.reconcile}
 }
 
-func (w *world) reconcile(ctx context.Context, _ *hark.Cache, _ key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+func (w *world) reconcile(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 	if m == nil {
 		return hark.Result{}, nil
 	}
@@ -565,7 +565,7 @@ func TestDashboard_findsTheKeyThatRunsInALoop(t *testing.T) {
 			t.Fatal(err)
 		}
 		o := w.settings()
-		o.Reconcile = func(ctx context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		o.Reconcile = func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			if k.Name != "a" {
 				return hark.Result{}, nil
 			}
@@ -598,7 +598,7 @@ func TestDashboard_neverShowsValuesOfSecrets(t *testing.T) {
 			Data:       map[string][]byte{"password": []byte("old-password")},
 		}
 		w := newWorld(t, dash.Options{}, secret)
-		run(w, hark.Options[corev1.Secret]{Name: "secrets", Reconcile: func(_ context.Context, _ *hark.Cache, _ key.Key, s *corev1.Secret) (hark.Result, error) {
+		run(w, hark.Options[corev1.Secret]{Name: "secrets", Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, s *corev1.Secret) (hark.Result, error) {
 			if s == nil {
 				return hark.Result{}, errors.New("it is deleted")
 			}
@@ -641,8 +641,8 @@ func TestDashboard_hidesValuesOfSecretsThatAreRead(t *testing.T) {
 		})
 		o := w.settings()
 		o.Watches = []hark.Watch{hark.Watches[corev1.Secret](nil)}
-		o.Reconcile = func(_ context.Context, c *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			login, _ := hark.Get[corev1.Secret](c, key.Key{Namespace: k.Namespace, Name: "login"})
+		o.Reconcile = func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			login, _ := hark.Get[corev1.Secret](c, hark.Key{Namespace: k.Namespace, Name: "login"})
 			return hark.Result{}, hark.Permanent(errors.New("login with " + string(login.Data["password"]) + " failed"))
 		}
 		run(w, o)
@@ -668,7 +668,7 @@ func TestDashboard_hidesOldValuesOfSecrets(t *testing.T) {
 					Data:       map[string][]byte{"password": []byte("old-password")},
 				}
 				w := newWorld(t, dash.Options{}, secret)
-				run(w, hark.Options[corev1.Secret]{Name: "secrets", Reconcile: func(_ context.Context, _ *hark.Cache, _ key.Key, s *corev1.Secret) (hark.Result, error) {
+				run(w, hark.Options[corev1.Secret]{Name: "secrets", Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, s *corev1.Secret) (hark.Result, error) {
 					if s == nil {
 						return hark.Result{}, nil
 					}
@@ -716,7 +716,7 @@ func TestDashboard_findsAControllerThatFallsBehind(t *testing.T) {
 		}
 		w := newWorld(t, dash.Options{}, objects...)
 		o := w.settings()
-		o.Reconcile = func(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (hark.Result, error) {
+		o.Reconcile = func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 			time.Sleep(20 * time.Second)
 			return hark.Result{}, nil
 		}
@@ -762,8 +762,8 @@ func TestDashboard_countsDifferentPanicsAndHidesTheirSecrets(t *testing.T) {
 		})
 		o := w.settings()
 		o.Watches = []hark.Watch{hark.Watches[corev1.Secret](nil)}
-		o.Reconcile = func(_ context.Context, c *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			login, _ := hark.Get[corev1.Secret](c, key.Key{Namespace: "shop", Name: "login"})
+		o.Reconcile = func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			login, _ := hark.Get[corev1.Secret](c, hark.Key{Namespace: "shop", Name: "login"})
 			panic(k.Name + " rejects " + string(login.Data["password"]))
 		}
 		run(w, o)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/internal/redact"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -20,7 +19,7 @@ import (
 // noNamespace stands for the namespace of a cluster-scoped object in an ID.
 const noNamespace = "-"
 
-func (r *recorder) id(k key.Key) string {
+func (r *recorder) id(k watch.Key) string {
 	namespace := k.Namespace
 	if namespace == "" {
 		namespace = noNamespace
@@ -29,13 +28,13 @@ func (r *recorder) id(k key.Key) string {
 }
 
 // find returns the controller and the key that an ID names.
-func (d *Dashboard) find(id string) (*recorder, key.Key, error) {
+func (d *Dashboard) find(id string) (*recorder, watch.Key, error) {
 	parts := strings.Split(id, "/") // a controller's name may have slashes
 	n := len(parts)
 	if n < 3 || parts[n-1] == "" || parts[n-2] == "" {
-		return nil, key.Key{}, fmt.Errorf("%q is no key: want CONTROLLER/NAMESPACE/NAME, with %s for no namespace", id, noNamespace)
+		return nil, watch.Key{}, fmt.Errorf("%q is no key: want CONTROLLER/NAMESPACE/NAME, with %s for no namespace", id, noNamespace)
 	}
-	k := key.Key{Namespace: parts[n-2], Name: parts[n-1]}
+	k := watch.Key{Namespace: parts[n-2], Name: parts[n-1]}
 	if k.Namespace == noNamespace {
 		k.Namespace = ""
 	}
@@ -49,7 +48,7 @@ func (d *Dashboard) find(id string) (*recorder, key.Key, error) {
 }
 
 // details returns the document of /api/keys/ID. The error says why there is no such key.
-func (d *Dashboard) details(r *recorder, k key.Key) (*dashapi.KeyDetails, error) {
+func (d *Dashboard) details(r *recorder, k watch.Key) (*dashapi.KeyDetails, error) {
 	now := time.Now()
 	_, ids := d.informerList(now)
 	status := r.status(now, ids)
@@ -99,7 +98,7 @@ type unknown struct{ code, text string }
 func (e *unknown) Error() string { return e.text }
 
 // whyUnknown says why a controller does not have an object.
-func (r *recorder) whyUnknown(k key.Key, status *dashapi.Controller) error {
+func (r *recorder) whyUnknown(k watch.Key, status *dashapi.Controller) error {
 	var scopes []string
 	synced := true
 	for _, i := range r.informers() {

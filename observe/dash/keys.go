@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
 )
 
 // query are the parameters of /api/keys.
@@ -93,7 +93,7 @@ type place struct {
 	By         float64
 	Since      int64
 	Controller string
-	Key        key.Key
+	Key        watch.Key
 }
 
 func (p *place) String() string {
@@ -231,7 +231,7 @@ func (r *recorder) each(see func(*entry)) {
 }
 
 // idle is the state of an object whose key is not in the queue.
-func (v *view) idle(name key.Key) entry {
+func (v *view) idle(name watch.Key) entry {
 	k := entry{name: name, Key: dashapi.Key{Kind: v.status.ObjectKind, State: done}}
 	if v.status.State == notStarted {
 		k.State = queued
@@ -243,7 +243,7 @@ func (v *view) idle(name key.Key) entry {
 }
 
 // gone is the state of a key that has only remembered runs.
-func (v *view) gone(name key.Key) entry {
+func (v *view) gone(name watch.Key) entry {
 	k := v.idle(name)
 	if last := v.ended[name]; last.failed {
 		k.State, k.Error = abandoned, last.Error

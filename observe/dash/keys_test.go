@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -19,14 +18,14 @@ import (
 // many is a controller with many keys. Every tenth is parked, and every third is queued.
 type many struct {
 	keys    []observe.KeyStatus
-	objects []key.Key
+	objects []watch.Key
 }
 
 func newMany(n int) *many {
 	m := &many{}
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for i := range n {
-		k := key.Key{Namespace: fmt.Sprintf("ns-%d", i%10), Name: fmt.Sprintf("object-%d", i*7919%n)}
+		k := watch.Key{Namespace: fmt.Sprintf("ns-%d", i%10), Name: fmt.Sprintf("object-%d", i*7919%n)}
 		m.objects = append(m.objects, k)
 		switch s := (observe.KeyStatus{Key: k, Since: start.Add(time.Duration(i*31%97) * time.Second), Tries: i % 7}); {
 		case i%10 == 0:
@@ -44,15 +43,15 @@ func (m *many) Status() observe.Status {
 	return observe.Status{Name: "many", Synced: true, Kind: kube.Kind{GVK: schema.GroupVersionKind{Kind: "Widget"}}}
 }
 func (m *many) Keys() []observe.KeyStatus { return slices.Clone(m.keys) }
-func (m *many) Objects(yield func(key.Key) bool) {
+func (m *many) Objects(yield func(watch.Key) bool) {
 	for _, k := range m.objects {
 		if !yield(k) {
 			return
 		}
 	}
 }
-func (m *many) Object(key.Key) (*watch.Object, bool) { return nil, false }
-func (m *many) Requeue(key.Key) error                { return nil }
+func (m *many) Object(watch.Key) (*watch.Object, bool) { return nil, false }
+func (m *many) Requeue(watch.Key) error                { return nil }
 
 // listKeys returns the keys for the parameters of a request.
 func listKeys(t *testing.T, d *Dashboard, parameters string) dashapi.KeyList {

@@ -11,7 +11,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -27,10 +26,10 @@ type largeObjects struct {
 func (*largeObjects) Status() observe.Status {
 	return observe.Status{Name: "large", Synced: true, Kind: kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap")}}
 }
-func (*largeObjects) Keys() []observe.KeyStatus  { return nil }
-func (*largeObjects) Objects(func(key.Key) bool) {}
-func (*largeObjects) Requeue(key.Key) error      { return nil }
-func (c *largeObjects) Object(k key.Key) (*watch.Object, bool) {
+func (*largeObjects) Keys() []observe.KeyStatus    { return nil }
+func (*largeObjects) Objects(func(watch.Key) bool) {}
+func (*largeObjects) Requeue(watch.Key) error      { return nil }
+func (c *largeObjects) Object(k watch.Key) (*watch.Object, bool) {
 	c.reads.Add(1)
 	<-c.open
 	object, err := kube.Encode(configMap(k.Name, strings.Repeat("x", 200_000)))

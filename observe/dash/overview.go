@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // all returns the controllers and informers, in the order in which they were
@@ -292,7 +292,7 @@ func failing(controllers []*recorder) []dashapi.Attention {
 }
 
 // panicked is the beginning of the error of a run that panicked.
-var panicked = strings.TrimSuffix((&worker.PanicError{}).Error(), "<nil>")
+var panicked = strings.TrimSuffix((&workqueue.PanicError{}).Error(), "<nil>")
 
 // loops returns the keys that are in a loop.
 func (r *recorder) loops(now time.Time) []dashapi.Attention {

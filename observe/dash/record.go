@@ -11,10 +11,9 @@ import (
 
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // The limits of a recorder. At each, the oldest entry is forgotten.
@@ -36,7 +35,7 @@ type recorder struct {
 	samples    samples
 
 	mu             sync.Mutex // guards the fields below, and all changes
-	keys           map[key.Key]*memory
+	keys           map[watch.Key]*memory
 	failed, others list.List // of keys, the least recently used first
 	last           []*run    // of all keys, the newest last
 	versions       []*change // that have their versions, the oldest first
@@ -60,7 +59,7 @@ type memory struct {
 // run is a run that has ended. Its document has no Key and no Causes.
 type run struct {
 	dashapi.Run
-	key     key.Key
+	key     watch.Key
 	failed  bool
 	next    time.Duration
 	changes []*change
@@ -92,12 +91,12 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 	if ended.Absence != observe.Present {
 		this.Absence = ended.Absence.String()
 	}
-	_, panicked := errors.AsType[*worker.PanicError](ended.Err)
-	failure := this.failed && !errors.Is(ended.Err, worker.ErrAgain)
+	_, panicked := errors.AsType[*workqueue.PanicError](ended.Err)
+	failure := this.failed && !errors.Is(ended.Err, workqueue.ErrAgain)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if ended.Outcome == worker.Skipped {
+	if ended.Outcome == workqueue.Skipped {
 		r.started--
 		return
 	}
@@ -180,7 +179,7 @@ func (r *recorder) keepVersions(c *change) {
 }
 
 // remember returns the memory of a key, which becomes the newest of its list. The caller holds mu.
-func (r *recorder) remember(k key.Key, failed bool) *memory {
+func (r *recorder) remember(k watch.Key, failed bool) *memory {
 	m := r.keys[k]
 	if m == nil {
 		m = &memory{}
@@ -193,25 +192,25 @@ func (r *recorder) remember(k key.Key, failed bool) *memory {
 		m.list, limit = &r.failed, maxFailed
 	}
 	if m.element = m.list.PushBack(k); m.list.Len() > limit {
-		delete(r.keys, m.list.Remove(m.list.Front()).(key.Key))
+		delete(r.keys, m.list.Remove(m.list.Front()).(watch.Key))
 	}
 	return m
 }
 
 // update changes the memory of a key between its runs.
-func (r *recorder) update(k key.Key, change func(*memory)) {
+func (r *recorder) update(k watch.Key, change func(*memory)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last := r.keys[k].lastRun()
 	change(r.remember(k.Clone(), last != nil && last.failed))
 }
 
-func (r *recorder) filtered(k key.Key) {
+func (r *recorder) filtered(k watch.Key) {
 	r.update(k, func(m *memory) { m.dropped = dashapi.Dropped{Count: m.dropped.Count + 1, Last: time.Now()} })
 }
 
 // recall returns a copy of the memory of a key, which may be empty.
-func (r *recorder) recall(k key.Key) *memory {
+func (r *recorder) recall(k watch.Key) *memory {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var m memory

@@ -8,11 +8,10 @@ import (
 	"testing"
 
 	"github.com/gocampus/hark/internal/testing/watchtest"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
 )
 
 func heapBytes() int {
@@ -22,8 +21,8 @@ func heapBytes() int {
 	return int(m.HeapAlloc)
 }
 
-func reconcileOf(name any, outcome worker.Outcome, err error) *observe.Reconcile {
-	return &observe.Reconcile{Run: worker.Run[key.Key]{Item: key.Key{Name: fmt.Sprint(name)}, Outcome: outcome, Err: err}}
+func reconcileOf(name any, outcome workqueue.Outcome, err error) *observe.Reconcile {
+	return &observe.Reconcile{Attempt: workqueue.Attempt[watch.Key]{Item: watch.Key{Name: fmt.Sprint(name)}, Outcome: outcome, Err: err}}
 }
 
 // The controller has forgotten all these keys.
@@ -33,13 +32,13 @@ func TestDashboard_limitsItsMemoryAndKeepsRecording(t *testing.T) {
 	const keys = 3 * maxFailed
 	for i := range keys {
 		o := (*watch.Object)(watchtest.Object(fmt.Sprintf("o%d@1", i), "filling", strings.Repeat("x", 4000)))
-		r := reconcileOf("", worker.Parked, errors.New("no"))
+		r := reconcileOf("", workqueue.Parked, errors.New("no"))
 		r.Item.Name = o.Key().Name
 		r.Causes = []observe.Cause{{Reason: observe.ReasonWatch, Kind: &kube.Kind{}, Key: o.Key(), Type: watch.EventAdded, New: o}}
 		hooks.Ended(t.Context(), r)
 	}
 	for i := range keys {
-		hooks.Ended(t.Context(), reconcileOf(i, worker.Succeeded, nil))
+		hooks.Ended(t.Context(), reconcileOf(i, workqueue.Succeeded, nil))
 	}
 	if used := heapBytes() - before; used > 30<<20 {
 		t.Errorf("%d MiB; want 30 at most", used>>20)
@@ -56,8 +55,8 @@ func TestDashboard_keepsLittleOfErrors(t *testing.T) {
 	const keys = 1000
 	hooks, before := New(Options{}).Attach(&many{}), heapBytes()
 	for i := range keys * maxRuns {
-		err := &worker.PanicError{Value: strings.Repeat("x", maxError), Stack: make([]byte, 10_000)}
-		hooks.Ended(t.Context(), reconcileOf(i%keys, worker.Retried, err))
+		err := &workqueue.PanicError{Value: strings.Repeat("x", maxError), Stack: make([]byte, 10_000)}
+		hooks.Ended(t.Context(), reconcileOf(i%keys, workqueue.Retried, err))
 	}
 	if each := (heapBytes() - before) / keys; each > 3*maxError {
 		t.Errorf("a failing key takes %d bytes; want %d at most", each, 3*maxError)
@@ -67,7 +66,7 @@ func TestDashboard_keepsLittleOfErrors(t *testing.T) {
 
 func TestDashboard_ignoresSkippedRuns(t *testing.T) {
 	d := New(Options{})
-	hooks, r := d.Attach(&many{}), reconcileOf("a", worker.Skipped, worker.ErrSkipped)
+	hooks, r := d.Attach(&many{}), reconcileOf("a", workqueue.Skipped, workqueue.ErrSkipped)
 	hooks.Ended(hooks.Started(t.Context(), r), r)
 	s := d.state()
 	if c := s.Controllers[0].Counts; len(s.Runs) > 0 || c.Queued+c.Runs+c.Failures > 0 {

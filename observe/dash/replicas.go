@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 // noWorker is the state of a controller, and the code of a problem, if no process is known to work.
@@ -13,7 +13,7 @@ const noWorker = "no-worker"
 
 // addReplicas adds the Leases to the document of a controller. It sets the State if this process
 // works with none of them.
-func addReplicas(c *dashapi.Controller, s kube.ReplicasStatus) {
+func addReplicas(c *dashapi.Controller, s replicas.Status) {
 	c.Identity = s.Identity
 	working := len(s.Leases) == 0
 	for _, l := range s.Leases {

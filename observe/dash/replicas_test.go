@@ -11,15 +11,15 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe/dash"
+	"github.com/gocampus/hark/replicas"
 )
 
 // replica starts a process with its own dashboard.
 func (w *world) replica(identity string, shards int) (_ *world, stop func()) {
 	own := *w
 	own.board = dash.New(dash.Options{Actions: true})
-	own.replicas = &kube.ReplicasOptions{Namespace: "shop", Name: "settings", Identity: identity, Shards: shards}
+	own.elector = &replicas.Options{Namespace: "shop", Name: "settings", Identity: identity, Shards: shards}
 	stop = run(&own, own.settings())
 	settle(time.Minute)
 	return &own, stop

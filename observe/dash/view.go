@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
 )
 
 // view is a snapshot of a controller and its keys.
@@ -18,15 +18,15 @@ type view struct {
 	kind     kube.Kind
 	status   dashapi.Controller
 	handlers string // the name of its event handlers
-	objects  []key.Key
+	objects  []watch.Key
 	keys     []entry
-	places   map[key.Key]int  // in keys
-	ended    map[key.Key]*run // the last runs of remembered keys
+	places   map[watch.Key]int  // in keys
+	ended    map[watch.Key]*run // the last runs of remembered keys
 }
 
 // entry is a key and its document, without ID and Cause: see recorder.complete.
 type entry struct {
-	name key.Key
+	name watch.Key
 	dashapi.Key
 	cause *observe.Cause
 	loop  *observe.Loop
@@ -55,7 +55,7 @@ func (r *recorder) view() *view {
 	}
 	objects := slices.Collect(r.controller.Objects) // before the keys, or a new object would seem done
 	s, keys := r.controller.Status(), r.controller.Keys()
-	v := &view{time: now, kind: s.Kind, handlers: s.Name, objects: objects, ended: map[key.Key]*run{}, status: dashapi.Controller{
+	v := &view{time: now, kind: s.Kind, handlers: s.Name, objects: objects, ended: map[watch.Key]*run{}, status: dashapi.Controller{
 		Name: r.name, Kind: s.Kind.String(), ObjectKind: s.Kind.GVK.Kind, Manager: s.FieldManager, Workers: s.Workers,
 	}}
 	c := &v.status
@@ -63,7 +63,7 @@ func (r *recorder) view() *view {
 		c.State = notStarted
 	}
 	addReplicas(c, s.Replicas)
-	v.keys, v.places = make([]entry, len(keys)), make(map[key.Key]int, len(keys))
+	v.keys, v.places = make([]entry, len(keys)), make(map[watch.Key]int, len(keys))
 	for i, k := range keys {
 		v.places[k.Key], v.keys[i] = i, entry{k.Key, dashapi.Key{
 			Kind: c.ObjectKind, State: string(k.State), Since: k.Since, Tries: k.Tries, Error: clip(k.Error), Next: k.Next, Holder: k.Holder,

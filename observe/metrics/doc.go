@@ -45,5 +45,5 @@
 //	hark_lease_acquired_timestamp_seconds{name}        when the holder took it
 //	hark_lease_status_reason{name,reason}              why no process works, or why this one is about to stop
 //
-// kube.LeaseStatus lists the reasons.
+// replicas.LeaseStatus lists the reasons.
 package metrics

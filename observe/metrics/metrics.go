@@ -12,9 +12,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Collector is an observe.Observer and a prometheus.Collector. It reads the state of its controllers
@@ -127,7 +127,7 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	controllers := slices.Clone(c.controllers)
 	c.mu.Unlock()
 	informers := map[string]informer.Status{} // controllers share them, and Leases too
-	leases := map[string]kube.LeaseStatus{}
+	leases := map[string]replicas.LeaseStatus{}
 	for _, controller := range controllers {
 		status := controller.Status()
 		collectController(out, controller.name, &status)
@@ -152,7 +152,7 @@ func collectController(out chan<- prometheus.Metric, name string, status *observ
 	w, q := &status.Counts, &status.Queue
 	send := func(m metric, value float64, labels ...string) { send(out, m, value, labels...) }
 	send(reconciles, float64(w.Succeeded), name, "success")
-	send(reconciles, float64(w.Runs-w.Succeeded-w.Failures), name, "requeue_after") // also worker.ErrAgain
+	send(reconciles, float64(w.Runs-w.Succeeded-w.Failures), name, "requeue_after") // also workqueue.ErrAgain
 	send(reconciles, float64(w.Failures), name, "error")
 	send(failures, float64(w.Failures), name)
 	send(terminal, float64(w.Parked), name)
@@ -203,7 +203,7 @@ func collectInformer(out chan<- prometheus.Metric, name string, status informer.
 	}
 }
 
-func histogram(m metric, h *worker.Histogram, labels ...string) prometheus.Metric {
+func histogram(m metric, h *workqueue.Histogram, labels ...string) prometheus.Metric {
 	buckets, count := make(map[float64]uint64, len(h.Counts)-1), uint64(0)
 	for i, n := range h.Counts {
 		if count += n; i < len(h.Counts)-1 {

@@ -17,11 +17,11 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/workqueue"
 )
 
 func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
@@ -40,7 +40,7 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 		collector := metrics.New()
 		controller := hark.New(client, hark.Options[corev1.ConfigMap]{
 			Name: "example", Workers: 3, Timeout: time.Second, Observers: []observe.Observer{collector},
-			Reconcile: func(ctx context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				time.Sleep(3 * time.Millisecond)
 				switch k.Name {
 				case "bad":
@@ -113,14 +113,14 @@ func TestCollector_exportsTheHolderOfEachLease(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			replicas, err := kube.NewReplicas(client, kube.ReplicasOptions{Namespace: "default", Name: "x", Shards: 2, Identity: identity})
+			elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: 2, Identity: identity})
 			if err != nil {
 				t.Fatal(err)
 			}
 			registry = prometheus.NewPedanticRegistry()
 			collector := metrics.New()
 			registry.MustRegister(collector)
-			first, second := newController(client, "first", replicas, collector), newController(client, "second", replicas, collector)
+			first, second := newController(client, "first", elector, collector), newController(client, "second", elector, collector)
 			expect(t, registry, "leader_election_master_status",
 				`leader_election_master_status{name="x"} 0`, `leader_election_master_status{name="x-1"} 0`)
 			expect(t, registry, "hark_lease_status_reason",
@@ -162,11 +162,11 @@ func TestCollector_exportsTheHolderOfEachLease(t *testing.T) {
 }
 
 // newController returns a controller whose first reconcile asks for a retry.
-func newController(client *kube.Client, name string, replicas *kube.Replicas, o observe.Observer) *hark.Controller[corev1.ConfigMap] {
-	next := worker.ErrAgain
+func newController(client *kube.Client, name string, elector *replicas.Elector, o observe.Observer) *hark.Controller[corev1.ConfigMap] {
+	next := workqueue.ErrAgain
 	return hark.New(client, hark.Options[corev1.ConfigMap]{
-		Name: name, Workers: 1, Replicas: replicas, Observers: []observe.Observer{o},
-		Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (_ hark.Result, err error) {
+		Name: name, Workers: 1, Replicas: elector, Observers: []observe.Observer{o},
+		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (_ hark.Result, err error) {
 			err, next = next, nil
 			return hark.Result{}, err
 		},

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 var (
@@ -18,7 +18,7 @@ var (
 )
 
 // collectLeases names a Lease without its namespace, as controller-runtime does, unless that name is taken.
-func collectLeases(out chan<- prometheus.Metric, leases map[string]kube.LeaseStatus) {
+func collectLeases(out chan<- prometheus.Metric, leases map[string]replicas.LeaseStatus) {
 	taken := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(leases)) {
 		lease := leases[name]

@@ -3,7 +3,6 @@ package record
 import (
 	"time"
 
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -19,7 +18,7 @@ type Event struct {
 	// changes that a watch reported, and relist for changes that a watch missed and
 	// a list showed.
 	Cause watch.Cause
-	Key   key.Key
+	Key   watch.Key
 	// Object is the state after the event, in JSON. For EventDeleted it is the last
 	// known state, or nil if there is none.
 	Object *watch.Object

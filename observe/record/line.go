@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -86,7 +85,7 @@ var errNotRecording = errors.New("this is not a recording of hark")
 // event returns the event of a line. streams is the number of known streams.
 func (l *line) event(streams int) (Event, error) {
 	e := Event{
-		Time: l.Time, Type: watch.EventType(l.Type), Key: key.Key{Namespace: l.Namespace, Name: l.Name},
+		Time: l.Time, Type: watch.EventType(l.Type), Key: watch.Key{Namespace: l.Namespace, Name: l.Name},
 		FinalStateUnknown: l.FinalStateUnknown, Merged: l.Merged, Err: l.Error,
 	}
 	switch {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 )
@@ -31,7 +30,7 @@ func TestRecorder_recordsASharedInformerOnceAndToItsEnd(t *testing.T) {
 		named := func(name string) hark.Runnable {
 			return hark.New(client, hark.Options[corev1.Secret]{
 				Name: name, Observers: []observe.Observer{r}, Logger: slog.New(slog.DiscardHandler),
-				Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.Secret) (hark.Result, error) {
+				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Secret) (hark.Result, error) {
 					return hark.Result{}, nil
 				},
 			})

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/atomicfile"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -242,11 +241,11 @@ func (r *Recorder) begin() {
 
 // appendState writes the state of a stream, ordered by key.
 func (t *Tap) appendState(at time.Time) {
-	keys := make([]key.Key, 0, len(t.state))
+	keys := make([]watch.Key, 0, len(t.state))
 	for k := range t.state {
 		keys = append(keys, k)
 	}
-	slices.SortFunc(keys, key.Key.Compare)
+	slices.SortFunc(keys, watch.Key.Compare)
 	for _, k := range keys {
 		l := t.line(stateLine, k, t.state[k])
 		l.Time, l.Type, l.Cause = at, string(watch.EventAdded), watch.CauseInitial.String()

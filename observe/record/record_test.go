@@ -23,7 +23,6 @@ import (
 
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -98,9 +97,9 @@ func recordAll(t testing.TB, r *Recorder) (events []string) {
 	a, b := object("a", 1, ""), object("b", 2, "")
 	for _, e := range []informer.Event{
 		added(watch.CauseInitial, a), added(watch.CauseInitial, b), modified(a, object("a", 3, "")), deleted(object("b", 4, "")),
-		{Type: watch.EventDeleted, Key: key.Key{Namespace: "default", Name: "a"}, Old: object("a", 3, ""), Cause: watch.CauseRelist, FinalStateUnknown: true},
-		{Type: watch.EventAdded, Key: key.Key{Namespace: "default", Name: "c"}, New: object("c", 9, ""), Cause: watch.CauseRelist, Merged: 2},
-		{Type: watch.EventModified, Key: key.Key{Namespace: "default", Name: "c"}, New: object("c", 9, ""), Cause: watch.CauseResync},
+		{Type: watch.EventDeleted, Key: watch.Key{Namespace: "default", Name: "a"}, Old: object("a", 3, ""), Cause: watch.CauseRelist, FinalStateUnknown: true},
+		{Type: watch.EventAdded, Key: watch.Key{Namespace: "default", Name: "c"}, New: object("c", 9, ""), Cause: watch.CauseRelist, Merged: 2},
+		{Type: watch.EventModified, Key: watch.Key{Namespace: "default", Name: "c"}, New: object("c", 9, ""), Cause: watch.CauseResync},
 	} {
 		if e.Cause == watch.CauseWatch {
 			tap.Synced()

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -130,10 +129,10 @@ func size(o *watch.Object) int64 {
 }
 
 // Final returns the state at the end, one slice for each stream.
-func (r *Recording) Final() []map[key.Key]*watch.Object {
-	final := make([]map[key.Key]*watch.Object, len(r.Streams))
+func (r *Recording) Final() []map[watch.Key]*watch.Object {
+	final := make([]map[watch.Key]*watch.Object, len(r.Streams))
 	for i := range final {
-		final[i] = map[key.Key]*watch.Object{}
+		final[i] = map[watch.Key]*watch.Object{}
 	}
 	for _, events := range [...][]Event{r.Initial, r.Events} {
 		for _, e := range events {
@@ -175,7 +174,7 @@ type State struct {
 // place identifies an object of a stream.
 type place struct {
 	stream int
-	key    key.Key
+	key    watch.Key
 }
 
 // stated is an object that exists.

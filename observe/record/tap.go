@@ -11,7 +11,6 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/redact"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -24,8 +23,8 @@ type Tap struct {
 	index    int
 
 	// Guarded by recorder.mu.
-	state  map[key.Key]*watch.Object // the current state, for the next part; nil without rotation
-	waits  <-chan struct{}           // closed when all existing objects were recorded; nil after the Synced line
+	state  map[watch.Key]*watch.Object // the current state, for the next part; nil without rotation
+	waits  <-chan struct{}             // closed when all existing objects were recorded; nil after the Synced line
 	synced bool
 	// announced is set while the stream is in Options.Streams and not registered
 	// yet.
@@ -143,7 +142,7 @@ func (t *Tap) remember(e informer.Event) {
 		return
 	}
 	if t.state == nil {
-		t.state = map[key.Key]*watch.Object{}
+		t.state = map[watch.Key]*watch.Object{}
 	}
 	if e.Type == watch.EventDeleted {
 		delete(t.state, e.Key)
@@ -153,7 +152,7 @@ func (t *Tap) remember(e informer.Event) {
 }
 
 // line returns the line of an object, or nil if its state is unknown.
-func (t *Tap) line(record string, k key.Key, object *watch.Object) *line {
+func (t *Tap) line(record string, k watch.Key, object *watch.Object) *line {
 	l := &line{Record: record, Stream: &t.index, Namespace: k.Namespace, Name: k.Name}
 	if object == nil {
 		return l

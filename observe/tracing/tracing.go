@@ -20,7 +20,7 @@ import (
 
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Annotation holds the W3C trace context of the last change of an object. Programs that set
@@ -87,8 +87,8 @@ func (o *Observer) endSpan(ctx context.Context, r *observe.Reconcile) {
 	defer span.End()
 	span.SetAttributes(attribute.Stringer("hark.outcome", r.Outcome))
 	switch {
-	case r.Outcome == worker.Skipped:
-	case r.Err != nil && !errors.Is(r.Err, worker.ErrAgain):
+	case r.Outcome == workqueue.Skipped:
+	case r.Err != nil && !errors.Is(r.Err, workqueue.ErrAgain):
 		text := strings.ToValidUTF8(r.Err.Error(), "\uFFFD") // OTLP would refuse the whole batch
 		span.RecordError(errors.New(text))
 		span.SetStatus(codes.Error, text)

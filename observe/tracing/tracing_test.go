@@ -18,7 +18,6 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/tracing"
@@ -45,7 +44,7 @@ func TestObserver_makesLinkedSpansWithoutValuesOfSecrets(t *testing.T) {
 		var within []trace.SpanContext
 		err = hark.New(client, hark.Options[corev1.Secret]{
 			Name: "example", Logger: slog.New(slog.DiscardHandler), Observers: []observe.Observer{tracing.New(provider)},
-			Reconcile: func(ctx context.Context, _ *hark.Cache, _ key.Key, s *corev1.Secret) (hark.Result, error) {
+			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, s *corev1.Secret) (hark.Result, error) {
 				old := string(s.Data["password"])
 				s.Data["password"] = []byte("a-new-one") // it may modify its object
 				err := fmt.Errorf("neither %s nor %s", old, s.Data["password"])

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/internal/key"
 )
 
 // model is a simple implementation that copies the whole state for each version.

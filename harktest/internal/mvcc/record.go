@@ -3,7 +3,7 @@ package mvcc
 import (
 	"iter"
 
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/internal/key"
 )
 
 // Value is a stored value. Stamp is called once with the value's version, before

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/internal/key"
 )
 
 // value is a stored text with its version.

@@ -5,7 +5,7 @@ import (
 
 	"k8s.io/utils/third_party/forked/golang/btree"
 
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/internal/key"
 )
 
 // tree has the records of a resource in the order of their keys. A tree that others can see

@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/internal/key"
 )
 
 // definitionStatus is the status of a CustomResourceDefinition.

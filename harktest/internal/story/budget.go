@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/gocampus/hark/harktest/internal/service"
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/internal/key"
 )
 
 // wakeBudgets schedules the disruption budgets of a namespace.

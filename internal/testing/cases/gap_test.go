@@ -8,7 +8,6 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -176,7 +175,7 @@ func TestCase19_HalfOpenListIsEndedToo(t *testing.T) {
 // object returns a ConfigMap from the informer's store.
 func object(t *testing.T, i *informer.Informer, name string) *watch.Object {
 	t.Helper()
-	o, ok := i.Store().Get(key.Key{Namespace: "default", Name: name})
+	o, ok := i.Store().Get(watch.Key{Namespace: "default", Name: name})
 	if !ok {
 		t.Fatalf("the store has no %s", name)
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/informers"
-	"github.com/gocampus/hark/key"
 )
 
 // hook is a reconciler that always fails for object a. For others it records the state and the
@@ -27,7 +26,7 @@ type hook struct {
 	fail       func() error
 }
 
-func (h *hook) run(_ context.Context, c *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+func (h *hook) run(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 	if k.Name == "a" {
 		h.failures.change(func(n *int) { *n++ })
 		return hark.Result{}, h.fail()
@@ -129,7 +128,7 @@ func TestCase45_SnapshotsStayWholeDuringARelist(t *testing.T) {
 		w.gap(true, func() {}, harktest.Fault{Resource: "configmaps", Times: 4, CutAfterBytes: 100},
 			harktest.Fault{Resource: "configmaps", BytesPerSecond: 40})
 		for range 20 {
-			h.controller.Enqueue(key.Key{Namespace: "default", Name: "b"}, 0)
+			h.controller.Enqueue(hark.Key{Namespace: "default", Name: "b"}, 0)
 			settle(time.Second)
 		}
 		runs := h.runs.take()

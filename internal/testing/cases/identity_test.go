@@ -16,7 +16,6 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/informers"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -40,7 +39,7 @@ func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 		}
 		w.set("a=3")
 		synctest.Wait()
-		if o, ok := second.Store().Get(key.Key{Namespace: "default", Name: "a"}); !ok || number(o) != "3" || second.Store().Len() != 1 {
+		if o, ok := second.Store().Get(hark.Key{Namespace: "default", Name: "a"}); !ok || number(o) != "3" || second.Store().Len() != 1 {
 			t.Errorf("the second informer has %v of %d objects; want only a=3", o, second.Store().Len())
 		}
 		if err := first.WaitSync(within(t, time.Second)); !errors.Is(err, informer.ErrStopped) {
@@ -77,7 +76,7 @@ func TestCase14_UsersComeAndGo(t *testing.T) {
 		if two.Store() != three.Store() {
 			t.Error("two users of one kind have two informers")
 		}
-		if o, _ := three.Store().Get(key.Key{Namespace: "default", Name: "a"}); o == nil || number(o) != "2" {
+		if o, _ := three.Store().Get(hark.Key{Namespace: "default", Name: "a"}); o == nil || number(o) != "2" {
 			t.Errorf("the shared informer has %v; want a=2", o)
 		}
 	})
@@ -196,7 +195,7 @@ func TestCase24_DeletionsReachAControllerByKey(t *testing.T) {
 		var runs recorder
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
 			Watches: []hark.Watch{hark.Owns[corev1.Secret]()}, Workers: 1, Logger: quiet,
-			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				runs.add(fmt.Sprintf("%s %v", k.Name, m != nil))
 				return hark.Result{}, nil
 			}})

@@ -14,16 +14,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/key"
-	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
 
 // pool runs workers for a queue. The function stop returns the result of Run.
-func pool(q *workqueue.Queue[string], f func(context.Context, string) (worker.Result, error), o worker.Options[string]) (stop func() error) {
+func pool(q *workqueue.Queue[string], f func(context.Context, string) (workqueue.Result, error), o workqueue.PoolOptions[string]) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	p := worker.New(q, f, o)
+	p := workqueue.NewPool(q, f, o)
 	go func() { done <- p.Run(ctx) }()
 	return func() error {
 		cancel()
@@ -36,11 +34,11 @@ func TestCase31_DrainRunsWhatIsQueued(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			q := workqueue.New(workqueue.Options[string]{})
 			var ran cell[[]string]
-			stop := pool(q, func(_ context.Context, item string) (worker.Result, error) {
+			stop := pool(q, func(_ context.Context, item string) (workqueue.Result, error) {
 				time.Sleep(time.Second)
 				ran.change(func(items *[]string) { *items = append(*items, item) })
-				return worker.Result{}, nil
-			}, worker.Options[string]{Workers: workers})
+				return workqueue.Result{}, nil
+			}, workqueue.PoolOptions[string]{Workers: workers})
 			synctest.Wait()
 			var all []string
 			for n := range 10 {
@@ -64,10 +62,10 @@ func TestCase31_DrainRunsWhatIsQueued(t *testing.T) {
 func TestCase31_DrainThatTakesTooLongNamesTheRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{})
-		stop := pool(q, func(context.Context, string) (worker.Result, error) {
+		stop := pool(q, func(context.Context, string) (workqueue.Result, error) {
 			time.Sleep(time.Second)
-			return worker.Result{}, nil
-		}, worker.Options[string]{Workers: 1})
+			return workqueue.Result{}, nil
+		}, workqueue.PoolOptions[string]{Workers: 1})
 		for n := range 5 {
 			q.Add(fmt.Sprint(n))
 		}
@@ -88,15 +86,15 @@ func TestCase32_FunctionThatCallsDoneItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{})
 		var running, most, runs cell[int]
-		stop := pool(q, func(_ context.Context, item string) (worker.Result, error) {
+		stop := pool(q, func(_ context.Context, item string) (workqueue.Result, error) {
 			running.change(func(n *int) { *n++ })
 			most.change(func(n *int) { *n = max(*n, running.get()) })
 			q.Done(item) // the pool calls Done too
 			time.Sleep(time.Second)
 			running.change(func(n *int) { *n-- })
 			runs.change(func(n *int) { *n++ })
-			return worker.Result{}, nil
-		}, worker.Options[string]{Workers: 4})
+			return workqueue.Result{}, nil
+		}, workqueue.PoolOptions[string]{Workers: 4})
 		for range 100 { // most are added during a run
 			q.Add("x")
 			time.Sleep(300 * time.Millisecond)
@@ -172,7 +170,7 @@ func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 		tries, start := map[string]int{}, time.Time{}
 		var last time.Duration
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespace: "default", Workers: 1, Logger: quiet,
-			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				if start.IsZero() {
 					start = time.Now()
 				}
@@ -195,7 +193,7 @@ func TestCase36_SuccessResetsTheBackoff(t *testing.T) {
 		w.create("o=bad")
 		var failures cell[[]time.Time]
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespace: "default", Logger: quiet,
-			Reconcile: func(_ context.Context, _ *hark.Cache, _ key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				if m.Data["n"] == "good" {
 					return hark.Result{}, nil
 				}
@@ -224,7 +222,7 @@ func TestCase46_ChangesDuringAPauseDoNotProlongIt(t *testing.T) {
 		var runs cell[[]time.Time]
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespace: "default", Logger: quiet,
 			Backoff: workqueue.Backoff{Base: time.Minute},
-			Reconcile: func(context.Context, *hark.Cache, key.Key, *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				runs.change(func(times *[]time.Time) { *times = append(*times, time.Now()) })
 				return hark.Result{}, errors.New("bad")
 			}})

@@ -12,7 +12,6 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -34,7 +33,7 @@ func TestCase11_OneUndecodableObjectLeavesTheOthersUsable(t *testing.T) {
 		w.make(newWidget("one", int64(1)), two, three)
 		var runs recorder
 		c := hark.New(w.client, hark.Options[widget]{GVK: widgetKind.GVK, Workers: 1, Logger: quiet,
-			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, o *widget) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, o *widget) (hark.Result, error) {
 				runs.add(fmt.Sprintf("%s %d", k.Name, o.Spec.Size))
 				return hark.Result{}, nil
 			}})

@@ -12,7 +12,6 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -117,7 +116,7 @@ func TestCase25_ControllerReadsItsOwnWrites(t *testing.T) {
 		maps := w.clientset().CoreV1().ConfigMaps("default")
 		var writes cell[int]
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespace: "default", Workers: 1, Logger: quiet,
-			Reconcile: func(ctx context.Context, cache *hark.Cache, _ key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(ctx context.Context, cache *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				if m == nil || m.Data["done"] != "" {
 					return hark.Result{}, nil
 				}

@@ -14,11 +14,11 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/observe/metrics"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -38,7 +38,7 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 		LabelSelector: selector(r, parents), Watches: watches(r), Resync: r.Resync,
 		Workers: r.Workers, DrainTimeout: r.DrainTimeout, Backoff: workqueue.Backoff{Base: maxBackoff / 8, Max: maxBackoff},
 		Compact: r.Compact, ReadOnly: r.ReadOnly, Logger: slog.New(logHandler{replica: r}),
-		Reconcile: func(ctx context.Context, c *hark.Cache, k key.Key, object *corev1.ConfigMap) (hark.Result, error) {
+		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
 			parent, presence := describe(c, k, object)
 			return hark.Result{}, r.reconcile(ctx, cache{c}, parent, presence)
 		},
@@ -51,7 +51,7 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 	}
 	registry := prometheus.NewRegistry()
 	if r.Shards > 0 {
-		o.Replicas, err = kube.NewReplicas(client, kube.ReplicasOptions{Namespace: "default", Name: "simulation",
+		o.Replicas, err = replicas.New(client, replicas.Options{Namespace: "default", Name: "simulation",
 			Identity: r.name, Shards: r.Shards, ByNamespace: r.ByNamespace, RetryPeriod: r.RetryPeriod, Logger: o.Logger})
 		if err != nil {
 			return nil, err
@@ -77,13 +77,13 @@ type slowObserver time.Duration
 func (o slowObserver) Attach(observe.Controller) observe.Hooks {
 	pause := func() { time.Sleep(time.Duration(o)) }
 	return observe.Hooks{
-		Filtered: func(key.Key) { pause() },
+		Filtered: func(hark.Key) { pause() },
 		Started:  func(ctx context.Context, _ *observe.Reconcile) context.Context { pause(); return ctx },
 		Ended:    func(context.Context, *observe.Reconcile) { pause() },
 	}
 }
 
-func describe(c *hark.Cache, k key.Key, object *corev1.ConfigMap) (parent state, presence string) {
+func describe(c *hark.Cache, k hark.Key, object *corev1.ConfigMap) (parent state, presence string) {
 	if object != nil {
 		return stateOf(parents, object), present
 	}
@@ -110,7 +110,7 @@ func watches(r *replica) (all []hark.Watch) {
 	if r.Mapping == "" {
 		return all
 	}
-	w := hark.Watches(func(c *hark.Cache, input *corev1.Secret) (keys []key.Key, err error) {
+	w := hark.Watches(func(c *hark.Cache, input *corev1.Secret) (keys []hark.Key, err error) {
 		mapped, err := r.mapInput(cache{c}, stateOf(inputs, input))
 		for _, parent := range mapped {
 			keys = append(keys, keyOf(parent.id))
@@ -144,7 +144,7 @@ func targetIndex[T any](kind string) hark.Index {
 	return hark.IndexField("target", func(object *T) []string { return []string{stateOf(kind, object).target} })
 }
 
-func keyOf(i id) key.Key { return key.Key{Namespace: i.namespace, Name: i.name} }
+func keyOf(i id) hark.Key { return hark.Key{Namespace: i.namespace, Name: i.name} }
 
 func permanent(err error) error { return hark.Permanent(err) }
 
@@ -211,7 +211,7 @@ func (c cache) targeting(kind string, target id, indexed bool) ([]state, error) 
 }
 
 func (c cache) input(namespace, name string) ([]state, error) {
-	object, err := hark.Get[corev1.Secret](c.Cache, key.Key{Namespace: namespace, Name: name})
+	object, err := hark.Get[corev1.Secret](c.Cache, hark.Key{Namespace: namespace, Name: name})
 	switch {
 	case apierrors.IsNotFound(err), errors.Is(err, hark.ErrOutsideSelection):
 		return nil, nil

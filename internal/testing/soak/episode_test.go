@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -61,17 +60,17 @@ func newFollowers(t *testing.T, w *world, seed uint64) []*follower {
 		t.Fatal(err)
 	}
 	strict := seed%4 != 0
-	all := &follower{name: "all", selects: func(key.Key, truth) bool { return true }}
+	all := &follower{name: "all", selects: func(watch.Key, truth) bool { return true }}
 	all.informer = informer.New(client.Source(kind, kube.SourceOptions{}), informer.Options{Reflector: shortTimes(false), Compact: true})
 	all.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
 	all.handle(t, "slow", 3*time.Second, strict, informer.HandlerOptions{MaxPending: -1, Resync: 10 * time.Minute})
 
-	one := &follower{name: "one namespace, listed as JSON", selects: func(k key.Key, _ truth) bool { return k.Namespace == "default" }}
+	one := &follower{name: "one namespace, listed as JSON", selects: func(k watch.Key, _ truth) bool { return k.Namespace == "default" }}
 	one.informer = informer.New(client.Source(kind, kube.SourceOptions{Namespace: "default", JSON: true}),
 		informer.Options{Reflector: shortTimes(true), Compact: true})
 	one.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
 
-	red := &follower{name: "red", selects: func(_ key.Key, o truth) bool { return o.team == "red" }}
+	red := &follower{name: "red", selects: func(_ watch.Key, o truth) bool { return o.team == "red" }}
 	red.informer = informer.New(client.Source(kind, kube.SourceOptions{LabelSelector: "team=red"}), informer.Options{Reflector: shortTimes(false), Compact: true})
 	red.handle(t, "busy", 50*time.Millisecond, strict, informer.HandlerOptions{MaxPending: 3, Resync: time.Minute})
 	return []*follower{all, one, red}
@@ -99,7 +98,7 @@ func check(t *testing.T, w *world, followers []*follower) report {
 }
 
 func checkStore(t *testing.T, w *world, f *follower) {
-	got := map[key.Key]truth{}
+	got := map[watch.Key]truth{}
 	for o := range f.informer.Store().All() {
 		m, err := kube.As[corev1.ConfigMap](o)
 		if err != nil {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -16,14 +15,14 @@ import (
 type follower struct {
 	name     string
 	informer *informer.Informer
-	selects  func(key.Key, truth) bool
+	selects  func(watch.Key, truth) bool
 	folds    []*fold
 }
 
 // handle adds a handler that sleeps in each call.
 func (f *follower) handle(t *testing.T, name string, pause time.Duration, strict bool, o informer.HandlerOptions) {
 	fold := &fold{name: f.name + " " + name, pause: pause, strict: strict,
-		objects: map[key.Key]*watch.Object{}, highest: map[string]uint64{}}
+		objects: map[watch.Key]*watch.Object{}, highest: map[string]uint64{}}
 	o.Name = name
 	if _, err := f.informer.Handle(fold.handle, o); err != nil {
 		t.Fatal(err)
@@ -38,7 +37,7 @@ type fold struct {
 	strict bool // versions of an object must not decrease
 
 	mu       sync.Mutex
-	objects  map[key.Key]*watch.Object
+	objects  map[watch.Key]*watch.Object
 	highest  map[string]uint64 // by UID
 	events   int
 	problems []string

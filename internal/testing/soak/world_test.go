@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // world has a server, a model of its objects, and its faults.
@@ -19,7 +19,7 @@ type world struct {
 	t      *testing.T
 	rng    *rand.Rand
 	server *harktest.Server
-	truth  map[key.Key]truth
+	truth  map[watch.Key]truth
 	faults map[string]int
 	lifts  []func()
 	// If honest is set, there are no faults that a client cannot notice.
@@ -45,12 +45,12 @@ func newWorld(t *testing.T, seed uint64) *world {
 	return &world{
 		t: t, rng: rand.New(rand.NewPCG(seed, 0)),
 		server: harktest.StartWith(t, harktest.Options{InMemory: true, StartVersion: 10_000, NoStreamingLists: seed%4 == 3}),
-		truth:  map[key.Key]truth{}, faults: map[string]int{}, honest: seed%2 == 1,
+		truth:  map[watch.Key]truth{}, faults: map[string]int{}, honest: seed%2 == 1,
 	}
 }
 
 func (w *world) change(n int) {
-	k := key.Key{Namespace: namespaces[w.rng.IntN(len(namespaces))], Name: fmt.Sprintf("m%d", w.rng.IntN(names))}
+	k := watch.Key{Namespace: namespaces[w.rng.IntN(len(namespaces))], Name: fmt.Sprintf("m%d", w.rng.IntN(names))}
 	m := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: k.Namespace, Name: k.Name, Labels: map[string]string{"team": teams[w.rng.IntN(len(teams))]}},
 		Data:       map[string]string{"n": fmt.Sprint(n)},

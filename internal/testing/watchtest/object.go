@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -32,7 +31,7 @@ func Object(text string, labels ...string) *wire.Object {
 }
 
 // Key returns the key of an object.
-func Key(name string) key.Key { return key.Key{Namespace: "ns", Name: name} }
+func Key(name string) watch.Key { return watch.Key{Namespace: "ns", Name: name} }
 
 // Text returns the notation of an object, without the default UID, or "-" for nil.
 func Text[O *wire.Object | *watch.Object](object O) string {

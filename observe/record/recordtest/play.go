@@ -9,10 +9,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -47,17 +45,17 @@ type Options struct {
 	Settle time.Duration
 	// Work handles one key. object is the newest version, or nil if the object was
 	// deleted. get returns other objects of the stream.
-	Work func(ctx context.Context, k key.Key, object *watch.Object, get func(key.Key) *watch.Object) (worker.Result, error)
+	Work func(ctx context.Context, k watch.Key, object *watch.Object, get func(watch.Key) *watch.Object) (workqueue.Result, error)
 }
 
 // Result is the outcome of Play.
 type Result struct {
 	// Runs holds the runs of each key, in order.
-	Runs map[key.Key][]Run
+	Runs map[watch.Key][]Run
 	// Final is the state of the informer at the end.
-	Final map[key.Key]*watch.Object
+	Final map[watch.Key]*watch.Object
 	// Parked lists the keys that failed permanently.
-	Parked []key.Key
+	Parked []watch.Key
 }
 
 // Play replays one stream of a recording to an informer, and runs o.Work for each
@@ -96,13 +94,13 @@ type playing struct {
 	recording *record.Recording
 	probe     *Probe
 	informer  *informer.Informer
-	queue     *workqueue.Queue[key.Key]
-	pool      *worker.Pool[key.Key]
+	queue     *workqueue.Queue[watch.Key]
+	pool      *workqueue.Pool[watch.Key]
 	player    *record.Player
-	streamed  map[key.Key]bool // keys of the stream; written by the player's goroutine, read at the end
+	streamed  map[watch.Key]bool // keys of the stream; written by the player's goroutine, read at the end
 
 	mu   sync.Mutex
-	seen map[key.Key]*watch.Object // the objects of the last successful runs
+	seen map[watch.Key]*watch.Object // the objects of the last successful runs
 }
 
 func newPlaying(r *record.Recording, o Options) *playing {
@@ -110,14 +108,14 @@ func newPlaying(r *record.Recording, o Options) *playing {
 		o.Settle = time.Hour
 	}
 	p := &playing{
-		options: o, recording: r, probe: NewProbe(o.Seed, o.Delay), streamed: map[key.Key]bool{}, seen: map[key.Key]*watch.Object{},
-		queue: workqueue.New(workqueue.Options[key.Key]{}),
+		options: o, recording: r, probe: NewProbe(o.Seed, o.Delay), streamed: map[watch.Key]bool{}, seen: map[watch.Key]*watch.Object{},
+		queue: workqueue.New(workqueue.Options[watch.Key]{}),
 	}
 	p.player = record.NewPlayer(r, record.PlayerOptions{Speed: o.Speed, OnEvents: p.note})
 	// A recording has no faults, so retries need no pause.
 	tuning := watch.ReflectorOptions{MinBackoff: time.Millisecond, MaxBackoff: time.Millisecond}
 	p.informer = informer.New(p.player.Source(o.Stream), informer.Options{Reflector: tuning})
-	p.pool = worker.New(p.queue, p.work, worker.Options[key.Key]{Workers: o.Workers})
+	p.pool = workqueue.NewPool(p.queue, p.work, workqueue.PoolOptions[watch.Key]{Workers: o.Workers})
 	return p
 }
 
@@ -131,8 +129,8 @@ func (p *playing) note(events []record.Event) {
 }
 
 // work is one run.
-func (p *playing) work(ctx context.Context, k key.Key) (worker.Result, error) {
-	var result worker.Result
+func (p *playing) work(ctx context.Context, k watch.Key) (workqueue.Result, error) {
+	var result workqueue.Result
 	var object *watch.Object
 	err := p.probe.Run(ctx, k, func() error {
 		var err error
@@ -150,7 +148,7 @@ func (p *playing) work(ctx context.Context, k key.Key) (worker.Result, error) {
 
 // lost reports whether no run has read the last state of a key. An object that was deleted before
 // the handler got its first event needs no run.
-func (p *playing) lost(k key.Key, end *watch.Object) bool {
+func (p *playing) lost(k watch.Key, end *watch.Object) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	seen, ran := p.seen[k]
@@ -164,7 +162,7 @@ func (p *playing) lost(k key.Key, end *watch.Object) bool {
 }
 
 // get returns the newest version of an object, or nil.
-func (p *playing) get(k key.Key) *watch.Object {
+func (p *playing) get(k watch.Key) *watch.Object {
 	object, _ := p.informer.Store().Get(k)
 	return object
 }
@@ -233,8 +231,8 @@ func (p *playing) check(t testing.TB, result *Result) {
 	}
 }
 
-func contentOf(s *informer.Store) map[key.Key]*watch.Object {
-	content := map[key.Key]*watch.Object{}
+func contentOf(s *informer.Store) map[watch.Key]*watch.Object {
+	content := map[watch.Key]*watch.Object{}
 	for object := range s.All() {
 		content[object.Key()] = object
 	}

@@ -21,11 +21,10 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -54,7 +53,7 @@ func randomRecording(rng *rand.Rand, keys, changes int) *record.Recording {
 	version, uid := 1, 0
 	event := func(at time.Time, cause watch.Cause, name string) record.Event {
 		version += 1 + rng.IntN(3)
-		e := record.Event{Time: at, Cause: cause, Key: key.Key{Namespace: "default", Name: name}, Type: watch.EventModified}
+		e := record.Event{Time: at, Cause: cause, Key: hark.Key{Namespace: "default", Name: name}, Type: watch.EventModified}
 		old := exists[name]
 		switch {
 		case old == nil:
@@ -98,11 +97,11 @@ func TestPlayReachesTheStateOfAnyRecording(t *testing.T) {
 	for seed := range uint64(30) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		recording := randomRecording(rng, 12, 150)
-		result := Play(t, recording, Options{Seed: seed, Workers: 3, Speed: []float64{1, 10, math.Inf(1)}[seed%3], Work: func(_ context.Context, k key.Key, object *watch.Object, get func(key.Key) *watch.Object) (worker.Result, error) {
-			if object != nil && object.Key() != k || get(key.Key{Name: "none"}) != nil {
-				return worker.Result{}, worker.Permanent(fmt.Errorf("%s got %v", k, object))
+		result := Play(t, recording, Options{Seed: seed, Workers: 3, Speed: []float64{1, 10, math.Inf(1)}[seed%3], Work: func(_ context.Context, k hark.Key, object *watch.Object, get func(hark.Key) *watch.Object) (workqueue.Result, error) {
+			if object != nil && object.Key() != k || get(hark.Key{Name: "none"}) != nil {
+				return workqueue.Result{}, workqueue.Permanent(fmt.Errorf("%s got %v", k, object))
 			}
-			return worker.Result{}, nil
+			return workqueue.Result{}, nil
 		}})
 		if len(result.Parked) > 0 || len(result.Runs) == 0 {
 			t.Errorf("seed %d: parked %v, runs of %d keys", seed, result.Parked, len(result.Runs))
@@ -115,9 +114,9 @@ func TestPlayReachesTheStateOfAnyRecording(t *testing.T) {
 
 func TestPlay_ordersTheRunsByTheSeed(t *testing.T) {
 	recording := randomRecording(rand.New(rand.NewPCG(7, 7)), 10, 100)
-	play := func(seed uint64) map[key.Key][]Run {
-		return Play(t, recording, Options{Seed: seed, Work: func(context.Context, key.Key, *watch.Object, func(key.Key) *watch.Object) (worker.Result, error) {
-			return worker.Result{}, nil
+	play := func(seed uint64) map[hark.Key][]Run {
+		return Play(t, recording, Options{Seed: seed, Work: func(context.Context, hark.Key, *watch.Object, func(hark.Key) *watch.Object) (workqueue.Result, error) {
+			return workqueue.Result{}, nil
 		}}).Runs
 	}
 	first, again, other := play(1), play(1), play(2)
@@ -131,19 +130,19 @@ func TestPlay_ordersTheRunsByTheSeed(t *testing.T) {
 
 func TestPlay_parksPermanentFailuresAndRetriesOthers(t *testing.T) {
 	recording := randomRecording(rand.New(rand.NewPCG(3, 3)), 6, 40)
-	bad, flaky, tries := key.Key{Namespace: "default", Name: "p0"}, key.Key{Namespace: "default", Name: "p1"}, 0
-	result := Play(t, recording, Options{Workers: 1, Work: func(_ context.Context, k key.Key, _ *watch.Object, _ func(key.Key) *watch.Object) (worker.Result, error) {
+	bad, flaky, tries := hark.Key{Namespace: "default", Name: "p0"}, hark.Key{Namespace: "default", Name: "p1"}, 0
+	result := Play(t, recording, Options{Workers: 1, Work: func(_ context.Context, k hark.Key, _ *watch.Object, _ func(hark.Key) *watch.Object) (workqueue.Result, error) {
 		switch k {
 		case bad:
-			return worker.Result{}, worker.Permanent(errors.New("never"))
+			return workqueue.Result{}, workqueue.Permanent(errors.New("never"))
 		case flaky:
 			if tries++; tries%3 != 0 {
-				return worker.Result{}, errors.New("not yet")
+				return workqueue.Result{}, errors.New("not yet")
 			}
 		}
-		return worker.Result{}, nil
+		return workqueue.Result{}, nil
 	}})
-	if d := cmp.Diff([]key.Key{bad}, result.Parked); d != "" {
+	if d := cmp.Diff([]hark.Key{bad}, result.Parked); d != "" {
 		t.Errorf("parked (-want +got):\n%s", d)
 	}
 	if runs := result.Runs[flaky]; len(runs) < 3 || runs[0].Err == nil || runs[len(runs)-1].Err != nil {
@@ -154,7 +153,7 @@ func TestPlay_parksPermanentFailuresAndRetriesOthers(t *testing.T) {
 func TestAProbeFindsOverlapsAndLosses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewProbe(1, 0)
-		a, b := key.Key{Name: "a"}, key.Key{Name: "b"}
+		a, b := hark.Key{Name: "a"}, hark.Key{Name: "b"}
 		began := time.Now()
 		done := make(chan error, 2)
 		for range 2 {
@@ -166,21 +165,21 @@ func TestAProbeFindsOverlapsAndLosses(t *testing.T) {
 		if err := p.Run(t.Context(), b, func() error { return failed }); err != failed {
 			t.Errorf("Run returned %v", err)
 		}
-		if d := cmp.Diff([]key.Key{a}, p.Overlaps()); d != "" {
+		if d := cmp.Diff([]hark.Key{a}, p.Overlaps()); d != "" {
 			t.Errorf("overlaps (-want +got):\n%s", d)
 		}
-		if got := p.Lost(map[key.Key]time.Time{a: began, b: began}); !cmp.Equal(got, []key.Key{b}) {
+		if got := p.Lost(map[hark.Key]time.Time{a: began, b: began}); !cmp.Equal(got, []hark.Key{b}) {
 			t.Errorf("lost %v; want b, whose run failed", got)
 		}
-		c := key.Key{Name: "c"}
+		c := hark.Key{Name: "c"}
 		func() {
 			defer func() { _ = recover() }()
 			_ = p.Run(t.Context(), c, func() error { panic("no") })
 		}()
-		if got := p.Lost(map[key.Key]time.Time{c: began}); !cmp.Equal(got, []key.Key{c}) || p.Runs()[c][0].Err == nil {
+		if got := p.Lost(map[hark.Key]time.Time{c: began}); !cmp.Equal(got, []hark.Key{c}) || p.Runs()[c][0].Err == nil {
 			t.Errorf("lost %v; want c, whose run panicked", got)
 		}
-		if got := p.Lost(map[key.Key]time.Time{a: time.Now()}); !cmp.Equal(got, []key.Key{a}) {
+		if got := p.Lost(map[hark.Key]time.Time{a: time.Now()}); !cmp.Equal(got, []hark.Key{a}) {
 			t.Errorf("lost %v; want a, which changed after its run", got)
 		}
 		if runs := p.Runs()[a]; len(runs) != 2 || runs[0].Ended.Sub(runs[0].Started) < time.Second {
@@ -198,7 +197,7 @@ func TestAControllerRunsForARecordingFromAServer(t *testing.T) {
 		if n, err := stage.Load(); n != len(recording.Initial) || err != nil {
 			t.Fatal(n, err)
 		}
-		changed := map[key.Key]time.Time{}
+		changed := map[hark.Key]time.Time{}
 		for _, e := range recording.Initial {
 			changed[e.Key] = time.Now()
 		}
@@ -216,8 +215,8 @@ func TestAControllerRunsForARecordingFromAServer(t *testing.T) {
 		}
 		defer client.CloseIdle()
 		probe := NewProbe(1, 0)
-		images := map[key.Key]string{}
-		controller := hark.New(client, hark.Options[corev1.Pod]{Workers: 1, Reconcile: func(ctx context.Context, _ *hark.Cache, k key.Key, pod *corev1.Pod) (hark.Result, error) {
+		images := map[hark.Key]string{}
+		controller := hark.New(client, hark.Options[corev1.Pod]{Workers: 1, Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, pod *corev1.Pod) (hark.Result, error) {
 			return hark.Result{}, probe.Run(ctx, k, func() error {
 				delete(images, k)
 				if pod != nil {
@@ -237,7 +236,7 @@ func TestAControllerRunsForARecordingFromAServer(t *testing.T) {
 		if err := <-ended; err != nil {
 			t.Error(err)
 		}
-		want := map[key.Key]string{}
+		want := map[hark.Key]string{}
 		for k, object := range recording.Final()[0] {
 			want[k] = "i:" + object.ResourceVersion()
 		}
@@ -322,19 +321,19 @@ func (c *failures) Helper() {}
 
 func TestPlay_reportsLostKeys(t *testing.T) {
 	recording := randomRecording(rand.New(rand.NewPCG(9, 9)), 6, 40)
-	for name, spoil := range map[string]func(*playing, key.Key){
-		"no successful run of ": func(p *playing, k key.Key) { delete(p.seen, k) },
-		"saw its last state":    func(p *playing, k key.Key) { p.seen[k] = podAt(k.Name, 1, 1) },
-		"overlapped":            func(p *playing, k key.Key) { p.probe.begin(k); p.probe.begin(k) },
-		"at the end": func(p *playing, k key.Key) {
+	for name, spoil := range map[string]func(*playing, hark.Key){
+		"no successful run of ": func(p *playing, k hark.Key) { delete(p.seen, k) },
+		"saw its last state":    func(p *playing, k hark.Key) { p.seen[k] = podAt(k.Name, 1, 1) },
+		"overlapped":            func(p *playing, k hark.Key) { p.probe.begin(k); p.probe.begin(k) },
+		"at the end": func(p *playing, k hark.Key) {
 			other := *p.recording
 			other.Events = other.Events[:len(other.Events)/2]
 			p.recording = &other
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := newPlaying(recording, Options{Work: func(context.Context, key.Key, *watch.Object, func(key.Key) *watch.Object) (worker.Result, error) {
-				return worker.Result{}, nil
+			p := newPlaying(recording, Options{Work: func(context.Context, hark.Key, *watch.Object, func(hark.Key) *watch.Object) (workqueue.Result, error) {
+				return workqueue.Result{}, nil
 			}})
 			p.run(t)
 			got := &failures{TB: t}

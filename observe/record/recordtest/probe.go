@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // Probe records the runs of a function: their times, their number for each key,
@@ -22,9 +22,9 @@ type Probe struct {
 	delay time.Duration
 
 	mu       sync.Mutex
-	runs     map[key.Key][]Run
-	running  map[key.Key]int
-	overlaps []key.Key
+	runs     map[watch.Key][]Run
+	running  map[watch.Key]int
+	overlaps []watch.Key
 }
 
 // Run is one run of a key.
@@ -46,12 +46,12 @@ func NewProbe(seed uint64, delay time.Duration) *Probe {
 	if delay == 0 {
 		delay = DefaultDelay
 	}
-	return &Probe{seed: seed, delay: delay, runs: map[key.Key][]Run{}, running: map[key.Key]int{}}
+	return &Probe{seed: seed, delay: delay, runs: map[watch.Key][]Run{}, running: map[watch.Key]int{}}
 }
 
 // Run calls do for a key and returns its error. The end of ctx interrupts the
 // delays, not do.
-func (p *Probe) Run(ctx context.Context, k key.Key, do func() error) error {
+func (p *Probe) Run(ctx context.Context, k watch.Key, do func() error) error {
 	number := p.begin(k)
 	run := Run{Started: time.Now(), Err: errNoReturn}
 	defer func() { p.end(k, run) }()
@@ -62,7 +62,7 @@ func (p *Probe) Run(ctx context.Context, k key.Key, do func() error) error {
 }
 
 // begin registers a run and returns its number.
-func (p *Probe) begin(k key.Key) int {
+func (p *Probe) begin(k watch.Key) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.running[k]++; p.running[k] == 2 {
@@ -71,7 +71,7 @@ func (p *Probe) begin(k key.Key) int {
 	return len(p.runs[k])
 }
 
-func (p *Probe) end(k key.Key, run Run) {
+func (p *Probe) end(k watch.Key, run Run) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.running[k]--
@@ -80,7 +80,7 @@ func (p *Probe) end(k key.Key, run Run) {
 }
 
 // pause waits for a time chosen by the seed.
-func (p *Probe) pause(ctx context.Context, k key.Key, number int, where string) {
+func (p *Probe) pause(ctx context.Context, k watch.Key, number int, where string) {
 	if p.delay <= 0 {
 		return
 	}
@@ -94,7 +94,7 @@ func (p *Probe) pause(ctx context.Context, k key.Key, number int, where string) 
 
 // chosen returns the length of one pause. It does not depend on the order of
 // calls.
-func (p *Probe) chosen(k key.Key, number int, where string) time.Duration {
+func (p *Probe) chosen(k watch.Key, number int, where string) time.Duration {
 	hash := fnv.New64a()
 	_, _ = hash.Write(binary.LittleEndian.AppendUint64(nil, p.seed)) // never fails
 	_, _ = fmt.Fprintf(hash, "%s\x00%s\x00%d\x00%s", k.Namespace, k.Name, number, where)
@@ -106,10 +106,10 @@ func (p *Probe) chosen(k key.Key, number int, where string) time.Duration {
 }
 
 // Runs returns the finished runs of each key.
-func (p *Probe) Runs() map[key.Key][]Run {
+func (p *Probe) Runs() map[watch.Key][]Run {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	out := make(map[key.Key][]Run, len(p.runs))
+	out := make(map[watch.Key][]Run, len(p.runs))
 	for k, runs := range p.runs {
 		out[k] = slices.Clone(runs)
 	}
@@ -117,7 +117,7 @@ func (p *Probe) Runs() map[key.Key][]Run {
 }
 
 // Overlaps returns the keys of which two runs overlapped.
-func (p *Probe) Overlaps() []key.Key {
+func (p *Probe) Overlaps() []watch.Key {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Clone(p.overlaps)
@@ -125,16 +125,16 @@ func (p *Probe) Overlaps() []key.Key {
 
 // Lost returns the keys without a successful run after their last change. changed
 // holds the time of the last change of each key.
-func (p *Probe) Lost(changed map[key.Key]time.Time) []key.Key {
+func (p *Probe) Lost(changed map[watch.Key]time.Time) []watch.Key {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var lost []key.Key
+	var lost []watch.Key
 	for k, at := range changed {
 		seen := func(r Run) bool { return r.Err == nil && !r.Started.Before(at) }
 		if !slices.ContainsFunc(p.runs[k], seen) {
 			lost = append(lost, k)
 		}
 	}
-	slices.SortFunc(lost, key.Key.Compare)
+	slices.SortFunc(lost, watch.Key.Compare)
 	return lost
 }

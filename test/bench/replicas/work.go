@@ -13,8 +13,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 // work is one process of the controller. It runs every key again and again, and writes a
@@ -41,17 +41,17 @@ func work(ctx context.Context, args []string) error {
 		return err
 	}
 	quiet := slog.New(slog.DiscardHandler)
-	replicas, err := kube.NewReplicas(client, kube.ReplicasOptions{Name: args[0], Shards: shards, Logger: quiet})
+	elector, err := replicas.New(client, replicas.Options{Name: args[0], Shards: shards, Logger: quiet})
 	if err != nil {
 		return err
 	}
 	return hark.New(client, hark.Options[corev1.ConfigMap]{
 		Namespaces: []string{"default"},
 		Workers:    workers,
-		Replicas:   replicas,
+		Replicas:   elector,
 		Logger:     quiet,
 		ReadOnly:   true,
-		Reconcile: func(ctx context.Context, _ *hark.Cache, k key.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			start := time.Now()
 			select {
 			case <-time.After(wait):

@@ -10,9 +10,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
+	"github.com/gocampus/hark/watch"
 )
 
 func TestOutput_hasNoEscapeSequencesOfATenant(t *testing.T) {
@@ -34,7 +34,7 @@ func TestOutput_hasNoEscapeSequencesOfATenant(t *testing.T) {
 		check(format, hark.out.String())
 	}
 	board := dash.New(dash.Options{Program: name})
-	board.Attach(shownKeys{name: name, keys: []observe.KeyStatus{{Key: key.Key{Namespace: "a", Name: name}, State: observe.Parked, Error: name}}})
+	board.Attach(shownKeys{name: name, keys: []observe.KeyStatus{{Key: watch.Key{Namespace: "a", Name: name}, State: observe.Parked, Error: name}}})
 	server := httptest.NewServer(board)
 	defer server.Close()
 	recording := filepath.Join(t.TempDir(), "roles")

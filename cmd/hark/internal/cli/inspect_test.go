@@ -22,10 +22,10 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -33,18 +33,18 @@ import (
 type shownKeys struct {
 	name   string
 	keys   []observe.KeyStatus
-	leases []kube.LeaseStatus
+	leases []replicas.LeaseStatus
 }
 
 func (c shownKeys) Status() observe.Status {
-	return observe.Status{Name: cmp.Or(c.name, "rollout"), Synced: true, Workers: 2, Replicas: kube.ReplicasStatus{Identity: "a", Leases: c.leases}, Kind: kube.Kind{
+	return observe.Status{Name: cmp.Or(c.name, "rollout"), Synced: true, Workers: 2, Replicas: replicas.Status{Identity: "a", Leases: c.leases}, Kind: kube.Kind{
 		GVR: corev1.SchemeGroupVersion.WithResource("configmaps"), GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
 	}}
 }
-func (c shownKeys) Keys() []observe.KeyStatus  { return c.keys }
-func (c shownKeys) Objects(func(key.Key) bool) {}
-func (c shownKeys) Requeue(key.Key) error      { return nil }
-func (c shownKeys) Object(k key.Key) (*watch.Object, bool) {
+func (c shownKeys) Keys() []observe.KeyStatus    { return c.keys }
+func (c shownKeys) Objects(func(watch.Key) bool) {}
+func (c shownKeys) Requeue(watch.Key) error      { return nil }
+func (c shownKeys) Object(k watch.Key) (*watch.Object, bool) {
 	object, err := kube.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: k.Name}})
 	return object, err == nil
 }
@@ -55,9 +55,9 @@ func dashboard(t *testing.T, actions bool) (addr string) {
 	board := dash.New(dash.Options{Program: "web-operator", Actions: actions})
 	since := time.Now().Add(-time.Hour)
 	board.Attach(shownKeys{keys: []observe.KeyStatus{
-		{Key: key.Key{Namespace: "shop", Name: "checkout"}, State: observe.Parked, Since: since, Tries: 3, Error: "spec.image: Required value"},
-		{Key: key.Key{Namespace: "shop", Name: "cart"}, State: observe.Queued, Since: since},
-		{Key: key.Key{Namespace: "data", Name: "cart"}, State: observe.Queued, Since: since},
+		{Key: watch.Key{Namespace: "shop", Name: "checkout"}, State: observe.Parked, Since: since, Tries: 3, Error: "spec.image: Required value"},
+		{Key: watch.Key{Namespace: "shop", Name: "cart"}, State: observe.Queued, Since: since},
+		{Key: watch.Key{Namespace: "data", Name: "cart"}, State: observe.Queued, Since: since},
 	}})
 	server := httptest.NewServer(board)
 	t.Cleanup(server.Close)
@@ -274,8 +274,8 @@ func TestTop_goesOnAfterALostConnection(t *testing.T) {
 }
 
 func TestInspect_saysWhoWorks(t *testing.T) {
-	foreign := []observe.KeyStatus{{Key: key.Key{Name: "x"}, State: observe.Elsewhere, Holder: "b"}}
-	standby := shownKeys{keys: foreign, leases: []kube.LeaseStatus{{Holder: "b"}}}
+	foreign := []observe.KeyStatus{{Key: watch.Key{Name: "x"}, State: observe.Elsewhere, Holder: "b"}}
+	standby := shownKeys{keys: foreign, leases: []replicas.LeaseStatus{{Holder: "b"}}}
 	for _, c := range []struct {
 		shown shownKeys
 		args  string
@@ -284,8 +284,8 @@ func TestInspect_saysWhoWorks(t *testing.T) {
 		{standby, "", []string{"is standing by", "Working elsewhere: b", "rollout +standing by"}},
 		{standby, "--lang zh", []string{"本进程正在待命", "b 正在工作"}},
 		{standby, "x", []string{"not handled here", "HELD BY +b"}},
-		{shownKeys{keys: foreign, leases: []kube.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
-		{shownKeys{leases: []kube.LeaseStatus{{Lease: "shop/l", Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no process .* shop/l .*no right"}},
+		{shownKeys{keys: foreign, leases: []replicas.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
+		{shownKeys{leases: []replicas.LeaseStatus{{Lease: "shop/l", Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no process .* shop/l .*no right"}},
 		{shownKeys{keys: []observe.KeyStatus{{State: observe.Parked, Error: "x"}, {State: observe.Parked, Error: "y"}}}, "", []string{"2 different errors"}},
 	} {
 		board := dash.New(dash.Options{})

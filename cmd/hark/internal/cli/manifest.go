@@ -253,7 +253,7 @@ func withoutEmpty(content map[string]any) map[string]any {
 	return content
 }
 
-// leases returns the names of the Leases, as kube.ReplicasOptions builds them.
+// leases returns the names of the Leases, as replicas.Options builds them.
 func (d *deployment) leases() []string {
 	names := []string{d.name}
 	for i := 1; i < d.run.replicas.options.Shards; i++ {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
 )
@@ -93,7 +92,7 @@ type showing struct {
 
 type shownKey struct {
 	stream int
-	key    key.Key
+	key    watch.Key
 }
 
 // objectShown holds the output for one object.

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 // defaultLease returns the name of the Lease, and this process's identity in it.
@@ -44,7 +44,7 @@ func hashWords(words []string) string {
 
 // warnOfOtherCommand prints a warning if a process with another command holds a Lease of the
 // default name. It reports whether it did.
-func (p *runPlan) warnOfOtherCommand(status kube.ReplicasStatus) bool {
+func (p *runPlan) warnOfOtherCommand(status replicas.Status) bool {
 	if p.run.replicas.options.Name != "" {
 		return false
 	}

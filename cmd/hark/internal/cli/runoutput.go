@@ -19,10 +19,10 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/diff"
 	"github.com/gocampus/hark/internal/redact"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // runOutput prints the results of runs, and passes on the programs' output: stdout
@@ -96,9 +96,9 @@ func withPrefix(prefix string, lines []byte, onTerminal bool) []byte {
 }
 
 // outcomes are the results of a run.
-var outcomes = map[worker.Outcome]text.Message{
-	worker.Succeeded: text.RunDone, worker.Requeued: text.RunRequeued, worker.Retried: text.RunFailed,
-	worker.Parked: text.RunParked, worker.Interrupted: text.RunBroken,
+var outcomes = map[workqueue.Outcome]text.Message{
+	workqueue.Succeeded: text.RunDone, workqueue.Requeued: text.RunRequeued, workqueue.Retried: text.RunFailed,
+	workqueue.Parked: text.RunParked, workqueue.Interrupted: text.RunBroken,
 }
 
 // run prints the result of a run. A successful run that has printed something gets
@@ -113,9 +113,9 @@ func (o *runOutput) run(r *controller.Reconcile) {
 	switch {
 	case printed && r.Err == nil:
 		return
-	case errors.Is(r.Err, kube.ErrLeaseLost):
+	case errors.Is(r.Err, replicas.ErrLeaseLost):
 		outcome = text.RunSuspended
-	case r.Outcome == worker.Retried && errors.Is(r.Err, hook.ErrAgain):
+	case r.Outcome == workqueue.Retried && errors.Is(r.Err, hook.ErrAgain):
 		outcome = text.RunAgain
 	}
 	line := o.plan.session.say(outcome, "run", o.label(key, engine.TypeOf(r), r.Tries), "took", rounded(r.Duration).String(),

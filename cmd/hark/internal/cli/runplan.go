@@ -22,6 +22,7 @@ import (
 	"github.com/gocampus/hark/internal/console"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -36,7 +37,7 @@ type runPlan struct {
 	unlock   func()           // gives up the state file
 	judged   bool             // the engine has ended, and verdict says how
 
-	replicas *kube.Replicas // nil without --leader-elect
+	elector *replicas.Elector // nil without --leader-elect
 }
 
 // runProgram checks the flags and arguments, then runs the program until ctx ends.
@@ -240,9 +241,9 @@ func (p *runPlan) verdict(s *controller.Summary) error {
 	switch {
 	case !s.Complete:
 		return p.incomplete()
-	case p.replicas != nil && (p.output.left.Load() || s.ParkedRemovals > 0):
+	case p.elector != nil && (p.output.left.Load() || s.ParkedRemovals > 0):
 		return newFailure(p.session.say(text.HandOverFailed), p.session.say(text.TryLongerGrace), nil)
-	case s.Clean() || p.replicas != nil:
+	case s.Clean() || p.elector != nil:
 		return nil
 	}
 	f := p.undone(p.session.say(text.NotAllDone, "left", strconv.Itoa(s.Undone()), "objects", strconv.Itoa(s.Undone()+s.Done)))

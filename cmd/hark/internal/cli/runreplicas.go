@@ -19,14 +19,14 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/process"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/lease"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 // replicaFlags are the flags of "hark run" for several processes with one command. They
 // have the names of component-base.
 type replicaFlags struct {
 	elect   bool
-	options kube.ReplicasOptions
+	options replicas.Options
 }
 
 func (f *replicaFlags) add(cmd *cobra.Command) {
@@ -47,7 +47,7 @@ var alone = map[string]text.Message{
 	"dry-run": text.NotElectedDryRun,
 }
 
-// maxShards is the limit of kube.ReplicasOptions.Shards.
+// maxShards is the limit of replicas.Options.Shards.
 const maxShards = 100
 
 // check rejects flags that cannot be combined.
@@ -110,11 +110,11 @@ func (p *runPlan) electing() error {
 	if o.Namespace == "" && !p.flags.connection.inPod() {
 		o.Namespace = p.home
 	}
-	replicas, err := kube.NewReplicas(p.client, o)
+	elector, err := replicas.New(p.client, o)
 	if err != nil {
 		return usageError(err.Error(), "")
 	}
-	p.replicas, p.options.Replicas = replicas, replicas
+	p.elector, p.options.Replicas = elector, elector
 	return nil
 }
 
@@ -130,17 +130,17 @@ func slug(words string) string {
 // joinElection takes part in the leader election until ctx ends or stop is called. stop waits for the
 // release of the Leases, and returns its error.
 func (p *runPlan) joinElection(ctx context.Context) (stop func() error) {
-	if p.replicas == nil {
+	if p.elector == nil {
 		return func() error { return nil }
 	}
 	taking, leave := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	var unreleased error
 	var running sync.WaitGroup
-	changed := p.replicas.StatusChanged()
+	changed := p.elector.StatusChanged()
 	running.Go(func() {
 		defer close(ended)
-		unreleased = p.replicas.Run(taking)
+		unreleased = p.elector.Run(taking)
 	})
 	running.Go(func() { p.sayReplicas(taking, changed, ended) })
 	working, finish := context.WithCancel(context.WithoutCancel(ctx))
@@ -171,13 +171,13 @@ func (p *runPlan) sayReplicas(taking context.Context, changed, ended <-chan stru
 			}
 			return
 		}
-		changed = p.replicas.StatusChanged()
+		changed = p.elector.StatusChanged()
 		if taking.Err() != nil {
 			continue
 		}
-		status := p.replicas.Status()
+		status := p.elector.Status()
 		warned = warned || p.warnOfOtherCommand(status)
-		worked = slices.ContainsFunc(status.Leases, func(l kube.LeaseStatus) bool { return l.Working })
+		worked = slices.ContainsFunc(status.Leases, func(l replicas.LeaseStatus) bool { return l.Working })
 		if !late && (len(status.Leases) > 1 || status.Leases[0].Reason != "") {
 			if pause == nil {
 				pause = time.After(time.Second)
@@ -193,13 +193,13 @@ func (p *runPlan) sayReplicas(taking context.Context, changed, ended <-chan stru
 
 // holdsLease reports whether a Lease names this process.
 func (p *runPlan) holdsLease() bool {
-	status := p.replicas.Status()
-	return slices.ContainsFunc(status.Leases, func(l kube.LeaseStatus) bool { return l.Holder == status.Identity })
+	status := p.elector.Status()
+	return slices.ContainsFunc(status.Leases, func(l replicas.LeaseStatus) bool { return l.Holder == status.Identity })
 }
 
 // leases names the Leases of all shards.
 func (p *runPlan) leases() string {
-	all := p.replicas.Status().Leases
+	all := p.elector.Status().Leases
 	if len(all) == 1 {
 		return all[0].Lease
 	}
@@ -207,12 +207,12 @@ func (p *runPlan) leases() string {
 }
 
 // replicasLine describes what this process works on.
-func (p *runPlan) replicasLine(status kube.ReplicasStatus) string {
+func (p *runPlan) replicasLine(status replicas.Status) string {
 	if len(status.Leases) == 1 {
 		return p.leaseLine(status.Identity, status.Leases[0])
 	}
 	working := 0
-	var failing *kube.LeaseStatus
+	var failing *replicas.LeaseStatus
 	for i, l := range status.Leases {
 		if l.Working {
 			working++
@@ -229,7 +229,7 @@ func (p *runPlan) replicasLine(status kube.ReplicasStatus) string {
 }
 
 // leaseLine describes the state of a Lease for this process.
-func (p *runPlan) leaseLine(identity string, l kube.LeaseStatus) string {
+func (p *runPlan) leaseLine(identity string, l replicas.LeaseStatus) string {
 	say, since := p.session.say, l.Since.Local().Format(time.DateTime)
 	switch {
 	case l.Working && l.Reason == "":

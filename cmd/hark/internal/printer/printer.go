@@ -13,7 +13,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/diff"
 	"github.com/gocampus/hark/internal/redact"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -64,7 +63,7 @@ type Event struct {
 	// the change.
 	Cause watch.Cause
 	Kind  Kind
-	Key   key.Key
+	Key   watch.Key
 	// ResourceVersion of the newest known state.
 	ResourceVersion string
 	// Object and Old are the decoded states. They are required only if Needs says

@@ -16,7 +16,6 @@ import (
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -37,9 +36,9 @@ func recordedEvents(t *testing.T) []Event {
 	event := func(typ watch.EventType, cause watch.Cause, kind Kind, name, rv, old, new string) Event {
 		second++
 		namespace, name, namespaced := strings.Cut(name, "/")
-		k := key.Key{Namespace: namespace, Name: name}
+		k := watch.Key{Namespace: namespace, Name: name}
 		if !namespaced {
-			k = key.Key{Name: namespace}
+			k = watch.Key{Name: namespace}
 		}
 		return Event{
 			Time: time.Date(2026, 3, 1, 10, 12, second, 5000, time.UTC), Type: typ, Cause: cause,
@@ -203,8 +202,8 @@ func TestKindsWithTheSameNameAreDistinguished(t *testing.T) {
 	core, grouped := Kind{"", "v1", "Event"}, Kind{"events.k8s.io", "v1", "Event"}
 	at := time.Date(2026, 3, 1, 1, 2, 3, 0, time.UTC)
 	got := printAll(t, Options{ShowKind: true, Kinds: []Kind{core, grouped}}, []Event{
-		{Time: at, Type: watch.EventAdded, Kind: core, Key: key.Key{Namespace: "a", Name: "b"}},
-		{Time: at, Type: watch.EventAdded, Kind: grouped, Key: key.Key{Namespace: "a", Name: "b"}},
+		{Time: at, Type: watch.EventAdded, Kind: core, Key: watch.Key{Namespace: "a", Name: "b"}},
+		{Time: at, Type: watch.EventAdded, Kind: grouped, Key: watch.Key{Namespace: "a", Name: "b"}},
 	})
 	want := "[01:02:03] Added    Event               a/b\n[01:02:03] Added    Event.events.k8s.io a/b\n"
 	if d := cmp.Diff(want, got); d != "" {

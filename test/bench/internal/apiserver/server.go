@@ -26,9 +26,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/test/bench/internal/input"
+	"github.com/gocampus/hark/watch"
 )
 
 // Hello is the first line that Main prints. It tells a client how to connect.
@@ -40,7 +40,7 @@ type Hello struct {
 	// Control is the URL for requesting updates; see the function Control.
 	Control string
 	// Last is the key of the object that only the last update of a run changes.
-	Last key.Key
+	Last watch.Key
 }
 
 // Main serves objects until in ends.

@@ -6,7 +6,7 @@ import (
 
 	clientqueue "k8s.io/client-go/util/workqueue"
 
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -19,16 +19,16 @@ const queueRuns = 10
 
 // workQueue measures a work queue with two producers and four workers.
 func (j *Job) workQueue() Result {
-	keys := make([]key.Key, j.Queue)
+	keys := make([]watch.Key, j.Queue)
 	for i := range keys {
-		keys[i] = key.Key{Namespace: "team-" + strconv.Itoa(i%100), Name: "service-" + strconv.Itoa(i)}
+		keys[i] = watch.Key{Namespace: "team-" + strconv.Itoa(i%100), Name: "service-" + strconv.Itoa(i)}
 	}
 	began := cpu()
 	for range queueRuns {
 		if j.Side == "hark" {
-			pass(workqueue.New(workqueue.Options[key.Key]{}), keys)
+			pass(workqueue.New(workqueue.Options[watch.Key]{}), keys)
 		} else {
-			pass(clientqueue.NewTypedRateLimitingQueue(clientqueue.DefaultTypedControllerRateLimiter[key.Key]()), keys)
+			pass(clientqueue.NewTypedRateLimitingQueue(clientqueue.DefaultTypedControllerRateLimiter[watch.Key]()), keys)
 		}
 	}
 	return Result{QueueCPU: (cpu() - began).Seconds() / float64(queueRuns*len(keys))}
@@ -36,10 +36,10 @@ func (j *Job) workQueue() Result {
 
 // pass sends keys through a queue and shuts it down.
 func pass(q interface {
-	queue[key.Key]
-	Add(key.Key)
+	queue[watch.Key]
+	Add(watch.Key)
 	ShutDown()
-}, keys []key.Key,
+}, keys []watch.Key,
 ) {
 	var producers, workers sync.WaitGroup
 	for range 4 {
@@ -54,7 +54,7 @@ func pass(q interface {
 		})
 	}
 	half := len(keys) / 2
-	for _, part := range [][]key.Key{keys[:half], keys[half:]} {
+	for _, part := range [][]watch.Key{keys[:half], keys[half:]} {
 		producers.Go(func() {
 			for _, k := range part {
 				q.Add(k)

@@ -14,8 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/testing/podgen"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
 )
 
 // Pods is a built-in kind, which clients read in protobuf.
@@ -43,7 +43,7 @@ const change = "example.com/change"
 // Set has objects of one kind, numbered from 0. It is safe for concurrent use.
 type Set struct {
 	Kind kube.Kind
-	keys []key.Key
+	keys []watch.Key
 	raw  [][]byte // in their first version
 }
 
@@ -65,30 +65,30 @@ func New(kind kube.Kind, n int) (*Set, error) {
 }
 
 // Key names the n-th object.
-func (s *Set) Key(n int) key.Key { return s.keys[n] }
+func (s *Set) Key(n int) watch.Key { return s.keys[n] }
 
 // Object returns a version of the n-th object. The version must have eight digits.
 func (s *Set) Object(n, version int) []byte {
 	return bytes.ReplaceAll(s.raw[n], strconv.AppendInt(nil, int64(FirstVersion+n), 10), strconv.AppendInt(nil, int64(version), 10))
 }
 
-func pod(n int, version string) (key.Key, []byte, error) {
+func pod(n int, version string) (watch.Key, []byte, error) {
 	p := podgen.Pod(n, podgen.Options{})
 	p.ResourceVersion, p.Annotations[change] = version, version
 	raw, err := p.Marshal()
-	return key.Key{Namespace: p.Namespace, Name: p.Name}, raw, err
+	return watch.Key{Namespace: p.Namespace, Name: p.Name}, raw, err
 }
 
 // object is a JSON object.
 type object = map[string]any
 
 // widget returns a custom resource of 8 KB. Groups of 50 have the same specification.
-func widget(n int, version string) (key.Key, []byte, error) {
+func widget(n int, version string) (watch.Key, []byte, error) {
 	group := n / 50
 	own, shared := rand.New(rand.NewPCG(1, uint64(n))), rand.New(rand.NewPCG(2, uint64(group)))
 	hex := func(r *rand.Rand) string { return fmt.Sprintf("%016x%016x", r.Uint64(), r.Uint64()) }
 	created := time.Unix(1_780_000_000+int64(n), 0).UTC().Format(time.RFC3339)
-	k := key.Key{Namespace: fmt.Sprintf("team-%d", group/20), Name: fmt.Sprintf("widget-%d-%d", group, 100+n%50)}
+	k := watch.Key{Namespace: fmt.Sprintf("team-%d", group/20), Name: fmt.Sprintf("widget-%d-%d", group, 100+n%50)}
 	steps := make([]object, 19) // most of the 8 KB
 	for i := range steps {
 		steps[i] = object{

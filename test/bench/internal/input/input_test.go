@@ -9,8 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
 )
 
 func decode(t *testing.T, kind kube.Kind, raw []byte) metav1.Object {
@@ -36,7 +36,7 @@ func TestObject_changesVersionAndAnnotation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		names, owners := map[key.Key]bool{}, map[string]int{}
+		names, owners := map[watch.Key]bool{}, map[string]int{}
 		for n := range objects {
 			first, later := set.Object(n, FirstVersion+n), set.Object(n, 2*FirstVersion+n)
 			if len(first) != len(later) || len(first) < 5500 || len(first) > 14_000 {
@@ -51,7 +51,7 @@ func TestObject_changesVersionAndAnnotation(t *testing.T) {
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Fatalf("%s %d differs between versions (-want +got):\n%s", kind.Singular, n, diff)
 			}
-			if k := (key.Key{Namespace: got.GetNamespace(), Name: got.GetName()}); k != set.Key(n) || names[k] {
+			if k := (watch.Key{Namespace: got.GetNamespace(), Name: got.GetName()}); k != set.Key(n) || names[k] {
 				t.Fatalf("%s %d is %s; want %s, once", kind.Singular, n, k, set.Key(n))
 			}
 			names[set.Key(n)] = true

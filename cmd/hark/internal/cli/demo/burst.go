@@ -13,9 +13,9 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 const (
@@ -29,7 +29,7 @@ const (
 // burst changes one object 1,000 times. It counts the events, the added keys and
 // the runs.
 func (p *play) burst(ctx context.Context, h *helpers) error {
-	object := key.Key{Namespace: namespace, Name: "burst"}
+	object := watch.Key{Namespace: namespace, Name: "burst"}
 	p.screen.title(text.DemoBurstTitle, "changes", strconv.Itoa(burstChanges), "key", object.String())
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(errPlayed)
@@ -60,8 +60,8 @@ func (p *play) burst(ctx context.Context, h *helpers) error {
 
 // startBurst creates the object and a pipeline for it, and returns when the
 // worker has seen it.
-func (p *play) startBurst(ctx context.Context, h *helpers, object key.Key, b *burstWorker) error {
-	line, err := p.configMapPipeline(ctx, object.Name, b.work, worker.Options[key.Key]{})
+func (p *play) startBurst(ctx context.Context, h *helpers, object watch.Key, b *burstWorker) error {
+	line, err := p.configMapPipeline(ctx, object.Name, b.work, workqueue.PoolOptions[watch.Key]{})
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (p *play) createConfigMap(ctx context.Context, name string, data map[string
 }
 
 // configMapPipeline returns a pipeline for the ConfigMap of that name.
-func (p *play) configMapPipeline(ctx context.Context, name string, work workFunc, o worker.Options[key.Key]) (*pipeline, error) {
+func (p *play) configMapPipeline(ctx context.Context, name string, work workFunc, o workqueue.PoolOptions[watch.Key]) (*pipeline, error) {
 	kind, err := kube.KindOf[corev1.ConfigMap](ctx, p.client)
 	if err != nil {
 		return nil, err
@@ -106,7 +106,7 @@ type burstWorker struct {
 	last     chan struct{} // closed when the last value was read
 }
 
-func (b *burstWorker) work(ctx context.Context, line *pipeline, k key.Key) error {
+func (b *burstWorker) work(ctx context.Context, line *pipeline, k watch.Key) error {
 	b.runs.Add(1)
 	object, ok := line.informer.Store().Get(k)
 	if !ok {

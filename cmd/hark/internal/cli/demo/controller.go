@@ -17,7 +17,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 )
@@ -31,7 +30,7 @@ const (
 // a controller that scales every Deployment to three. The controller keeps
 // running.
 func (p *play) controller(ctx context.Context, h *helpers) error {
-	web := key.Key{Namespace: namespace, Name: "web"}
+	web := hark.Key{Namespace: namespace, Name: "web"}
 	p.screen.title(text.DemoControllerTitle, "wanted", strconv.Itoa(wantedReplicas), "namespace", namespace,
 		"key", web.String(), "replicas", strconv.Itoa(firstReplicas))
 	kind, err := kube.KindOf[appsv1.Deployment](ctx, p.client)
@@ -56,7 +55,7 @@ func (p *play) controller(ctx context.Context, h *helpers) error {
 
 	ready = haveReady(wantedReplicas)
 	p.screen.stamped(text.DemoControllerStarts)
-	s := &scaler{play: p, kind: kind, scaled: map[key.Key]bool{}}
+	s := &scaler{play: p, kind: kind, scaled: map[hark.Key]bool{}}
 	scaling := hark.New(p.client, hark.Options[appsv1.Deployment]{
 		Name: "three-replicas", Namespaces: []string{namespace}, Reconcile: s.reconcile,
 		Observers: []observe.Observer{p.options.Dash},
@@ -100,10 +99,10 @@ type scaler struct {
 	kind kube.Kind
 
 	mu     sync.Mutex
-	scaled map[key.Key]bool // and not yet seen to be in order
+	scaled map[hark.Key]bool // and not yet seen to be in order
 }
 
-func (s *scaler) reconcile(ctx context.Context, _ *hark.Cache, k key.Key, d *appsv1.Deployment) (hark.Result, error) {
+func (s *scaler) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
 	if d == nil {
 		s.note(k, false)
 		return hark.Result{}, nil // deleted: nothing to bring in order
@@ -132,7 +131,7 @@ func (s *scaler) reconcile(ctx context.Context, _ *hark.Cache, k key.Key, d *app
 }
 
 // note stores whether a key was scaled, and returns the previous value.
-func (s *scaler) note(k key.Key, scaled bool) (before bool) {
+func (s *scaler) note(k hark.Key, scaled bool) (before bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before = s.scaled[k]

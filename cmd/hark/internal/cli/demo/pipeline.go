@@ -6,9 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -16,21 +14,21 @@ import (
 // queue. Workers then read the newest object of the key.
 type pipeline struct {
 	informer *informer.Informer
-	queue    *workqueue.Queue[key.Key]
-	pool     *worker.Pool[key.Key]
+	queue    *workqueue.Queue[watch.Key]
+	pool     *workqueue.Pool[watch.Key]
 	adds     atomic.Uint64 // by the handler
 }
 
 // workFunc handles one key. The object is in the store of line.informer.
-type workFunc func(ctx context.Context, line *pipeline, k key.Key) error
+type workFunc func(ctx context.Context, line *pipeline, k watch.Key) error
 
-func newPipeline(source watch.Source, work workFunc, o worker.Options[key.Key]) (*pipeline, error) {
+func newPipeline(source watch.Source, work workFunc, o workqueue.PoolOptions[watch.Key]) (*pipeline, error) {
 	p := &pipeline{
 		informer: informer.New(source, informer.Options{}),
-		queue:    workqueue.New(workqueue.Options[key.Key]{}),
+		queue:    workqueue.New(workqueue.Options[watch.Key]{}),
 	}
-	p.pool = worker.New(p.queue, func(ctx context.Context, k key.Key) (worker.Result, error) {
-		return worker.Result{}, work(ctx, p, k)
+	p.pool = workqueue.NewPool(p.queue, func(ctx context.Context, k watch.Key) (workqueue.Result, error) {
+		return workqueue.Result{}, work(ctx, p, k)
 	}, o)
 	_, err := p.informer.Handle(p.enqueue, informer.HandlerOptions{Name: "enqueue"})
 	return p, err

@@ -10,7 +10,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -38,7 +37,7 @@ func chapterStatus(e printer.Event) string {
 // Running, and is deleted.
 func (p *play) podLife(ctx context.Context, _ *helpers) error {
 	const image = "nginx:1.27"
-	tmp := key.Key{Namespace: namespace, Name: "tmp"}
+	tmp := watch.Key{Namespace: namespace, Name: "tmp"}
 	p.screen.title(text.DemoPodTitle)
 	p.screen.say(text.WatchingNamespace, "kinds", "Pod", "namespace", namespace)
 	p.pause(ctx)

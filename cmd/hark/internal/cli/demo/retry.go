@@ -8,26 +8,26 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/key"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // retry shows a key whose work needs a ConfigMap that does not exist yet. It fails
 // twice, then the ConfigMap is created, and the third try succeeds.
 func (p *play) retry(ctx context.Context, h *helpers) error {
 	const missing = "flaky-input"
-	object := key.Key{Namespace: namespace, Name: "flaky"}
+	object := watch.Key{Namespace: namespace, Name: "flaky"}
 	p.screen.title(text.DemoRetryTitle, "key", object.String(), "missing", "configmaps/"+missing)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(errPlayed)
 
 	tries := &tries{screen: p.screen, succeeded: make(chan struct{}), failed: make(chan error, 1)}
 	tries.afterSecond = func() error { return p.showCreate(ctx, missing) }
-	work := func(ctx context.Context, _ *pipeline, _ key.Key) error {
+	work := func(ctx context.Context, _ *pipeline, _ watch.Key) error {
 		_, err := p.api.CoreV1().ConfigMaps(namespace).Get(ctx, missing, metav1.GetOptions{})
 		return err
 	}
-	line, err := p.configMapPipeline(ctx, object.Name, work, worker.Options[key.Key]{Workers: 1, OnEnd: tries.ended})
+	line, err := p.configMapPipeline(ctx, object.Name, work, workqueue.PoolOptions[watch.Key]{Workers: 1, OnEnd: tries.ended})
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ type tries struct {
 	failed      chan error    // receives the error of afterSecond
 }
 
-func (t *tries) ended(run worker.Run[key.Key]) {
+func (t *tries) ended(run workqueue.Attempt[watch.Key]) {
 	if t.done {
 		return
 	}

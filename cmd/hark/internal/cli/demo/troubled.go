@@ -11,7 +11,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -43,12 +42,12 @@ func (p *play) runFailing(ctx context.Context) error {
 	}).Run(ctx)
 }
 
-func checkSettings(_ context.Context, c *hark.Cache, k key.Key, settings *corev1.ConfigMap) (hark.Result, error) {
+func checkSettings(_ context.Context, c *hark.Cache, k hark.Key, settings *corev1.ConfigMap) (hark.Result, error) {
 	if settings == nil {
 		return hark.Result{}, nil
 	}
 	if needed := settings.Data[needsField]; needed != "" {
-		if _, err := hark.Get[corev1.ConfigMap](c, key.Key{Namespace: k.Namespace, Name: needed}); apierrors.IsNotFound(err) {
+		if _, err := hark.Get[corev1.ConfigMap](c, hark.Key{Namespace: k.Namespace, Name: needed}); apierrors.IsNotFound(err) {
 			return hark.Result{}, fmt.Errorf("%s needs the ConfigMap %q, which does not exist", k, needed)
 		} else if err != nil {
 			return hark.Result{}, err

@@ -15,7 +15,7 @@ import (
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Program handles one object. It must be safe for concurrent use, and end soon after ctx.
@@ -66,7 +66,7 @@ func New(o Options) *Engine {
 	core.Reconcile, core.FromEvents, core.Restore, core.Loops.Throttle = e.reconcile, true, o.State.failures(), true
 	core.Ignore = map[observe.Absence]bool{observe.Deleted: !o.On[watch.EventDeleted], observe.Unselected: !o.On[hook.Unselected]}
 	core.OnEnd = func(r *controller.Reconcile) {
-		if p, ok := errors.AsType[*worker.PanicError](r.Err); ok {
+		if p, ok := errors.AsType[*workqueue.PanicError](r.Err); ok {
 			e.fail(fmt.Errorf("%w: %v\n%s", errPanicked, r.Err, p.Stack))
 		}
 		o.OnEnd(r)
@@ -134,11 +134,11 @@ func (e *Engine) selects(kind *kube.Kind, event informer.Event) bool {
 	return selected
 }
 
-// reconcile runs the program, and gives its errors the meanings of package worker.
-func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (worker.Result, error) {
+// reconcile runs the program, and gives its errors the meanings of package workqueue.
+func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	request, err := e.request(ctx, r)
 	if err != nil {
-		return worker.Result{}, worker.Permanent(err)
+		return workqueue.Result{}, workqueue.Permanent(err)
 	}
 	if request.TraceParent = tracing.Parent(ctx); r.Loop != nil {
 		e.options.OnLoop(request, r.Loop)
@@ -149,18 +149,18 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (worker
 	}
 	switch _, parks := errors.AsType[*hook.ParkError](err); {
 	case err == nil:
-	case errors.Is(context.Cause(ctx), worker.ErrTimeout):
+	case errors.Is(context.Cause(ctx), workqueue.ErrTimeout):
 		text := "timed out after " + e.options.Timeout.String()
 		if errors.Is(err, hook.ErrSilent) {
 			text += ": " + hook.ErrSilent.Error()
 		}
-		err = &markedError{errors.New(text), worker.ErrTimeout}
+		err = &markedError{errors.New(text), workqueue.ErrTimeout}
 	case parks && ctx.Err() == nil:
-		err = worker.Permanent(err)
+		err = workqueue.Permanent(err)
 	case errors.Is(err, hook.ErrAgain) && !e.options.Finite:
-		err = &markedError{err, worker.ErrAgain}
+		err = &markedError{err, workqueue.ErrAgain}
 	}
-	return worker.Result{RequeueAfter: result.RequeueAfter}, err
+	return workqueue.Result{RequeueAfter: result.RequeueAfter}, err
 }
 
 // markedError wraps a second error, which its text does not name.

@@ -15,7 +15,6 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -194,11 +193,11 @@ func TestOutcomesFollowFromTheResultOfTheProgram(t *testing.T) {
 		if s.Runs != 13 || s.Done != 2 || s.Undone() != 2 || s.Clean() {
 			t.Errorf("summary %+v", s)
 		}
-		outcomes := map[worker.Outcome]int{}
+		outcomes := map[workqueue.Outcome]int{}
 		for _, r := range w.outcomes() {
 			outcomes[r.Outcome]++
 		}
-		if d := cmp.Diff(map[worker.Outcome]int{worker.Succeeded: 2, worker.Requeued: 2, worker.Retried: 7, worker.Parked: 2}, outcomes); d != "" {
+		if d := cmp.Diff(map[workqueue.Outcome]int{workqueue.Succeeded: 2, workqueue.Requeued: 2, workqueue.Retried: 7, workqueue.Parked: 2}, outcomes); d != "" {
 			t.Errorf("outcomes (-want +got):\n%s", d)
 		}
 		if len(s.ParkedKeys) != 2 || s.ParkedKeys[0].Tries != 3 || s.ParkedKeys[0].Error != errWrong.Error() || s.ParkedKeys[1].Error != "no such team" {

@@ -12,8 +12,9 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // replica starts an engine that competes for the Lease x.
@@ -23,7 +24,7 @@ func replica(t *testing.T, server *harktest.Server, s settings, work func(contex
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Replicas, err = kube.NewReplicas(client, kube.ReplicasOptions{Namespace: "default", Name: "x", Logger: slog.New(slog.DiscardHandler)})
+	s.Replicas, err = replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +101,7 @@ func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
 		w.set(pods, "late")
 		w.expectRuns(2)
 		ends := w.outcomes()
-		if last := ends[len(ends)-1]; len(ends) != 2 || last.Outcome != worker.Interrupted || !errors.Is(last.Err, kube.ErrLeaseLost) {
+		if last := ends[len(ends)-1]; len(ends) != 2 || last.Outcome != workqueue.Interrupted || !errors.Is(last.Err, replicas.ErrLeaseLost) {
 			t.Errorf("the runs ended with %+v", ends)
 		}
 		w.does(nil)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // State is what an engine saves: the keys whose last run did not succeed.
@@ -72,7 +72,7 @@ func (s *State) failures() map[controller.Key]controller.Failure {
 	}
 	all := map[controller.Key]controller.Failure{}
 	for _, kept := range s.Keys {
-		k := controller.Key{Resource: kept.Resource, Key: key.Key{Namespace: kept.Namespace, Name: kept.Name}}
+		k := controller.Key{Resource: kept.Resource, Key: watch.Key{Namespace: kept.Namespace, Name: kept.Name}}
 		all[k] = controller.Failure{
 			Key: k, ResourceVersion: kept.ResourceVersion, Tries: kept.Tries, Failures: kept.Failures, Error: kept.Error, Parked: kept.Parked,
 		}

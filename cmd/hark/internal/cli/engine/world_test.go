@@ -19,9 +19,9 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/diff"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -83,7 +83,7 @@ type settings struct {
 	Save                                 func(*State) error
 	OnSaveError                          func(error)
 	Loop                                 controller.LoopOptions
-	Replicas                             *kube.Replicas
+	Replicas                             *replicas.Elector
 }
 
 func (s settings) options() Options {
@@ -274,4 +274,4 @@ func (w *world) expectRuns(want int) []*hook.Request {
 	return runs
 }
 
-func keyOf(name string) key.Key { return key.Key{Namespace: "default", Name: name} }
+func keyOf(name string) watch.Key { return watch.Key{Namespace: "default", Name: name} }

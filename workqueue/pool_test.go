@@ -1,4 +1,4 @@
-package worker_test
+package workqueue_test
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -16,12 +15,12 @@ func TestWorkersProcessAllItems(t *testing.T) {
 	q := workqueue.New(workqueue.Options[string]{})
 	var mu sync.Mutex
 	processed := map[string]int{}
-	pool := worker.New(q, func(_ context.Context, item string) (worker.Result, error) {
+	pool := workqueue.NewPool(q, func(_ context.Context, item string) (workqueue.Result, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		processed[item]++
-		return worker.Result{}, nil
-	}, worker.Options[string]{Workers: 3})
+		return workqueue.Result{}, nil
+	}, workqueue.PoolOptions[string]{Workers: 3})
 	for i := range 20 {
 		q.Add(fmt.Sprintf("default/nginx-%d", i))
 	}
@@ -43,13 +42,13 @@ func TestWorkersRetryOnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{})
 		attempts := 0
-		pool := worker.New(q, func(context.Context, string) (worker.Result, error) {
+		pool := workqueue.NewPool(q, func(context.Context, string) (workqueue.Result, error) {
 			if attempts++; attempts < 3 {
-				return worker.Result{}, errors.New("not yet")
+				return workqueue.Result{}, errors.New("not yet")
 			}
 			q.ShutDown()
-			return worker.Result{}, nil
-		}, worker.Options[string]{})
+			return workqueue.Result{}, nil
+		}, workqueue.PoolOptions[string]{})
 		q.Add("bad")
 		if err := pool.Run(t.Context()); err != nil {
 			t.Fatalf("Run: %v", err)

@@ -1,4 +1,4 @@
-package worker
+package workqueue
 
 import (
 	"context"
@@ -7,12 +7,10 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/gocampus/hark/workqueue"
 )
 
-// Options of a pool. The zero value is ready to use.
-type Options[T comparable] struct {
+// PoolOptions of a pool. The zero value is ready to use.
+type PoolOptions[T comparable] struct {
 	// Workers is the number of runs at a time; 0 or less means 2.
 	Workers int
 	// Timeout ends the context of a run; 0 or less, the default, means none. A run
@@ -27,23 +25,23 @@ type Options[T comparable] struct {
 	DrainTimeout time.Duration
 	// OnEnd is called by the worker after each run, before the item can run again.
 	// It must be safe for concurrent use and not panic. It may be nil.
-	OnEnd func(Run[T])
+	OnEnd func(Attempt[T])
 }
 
-// Pool runs a function for the items of a queue. Use New. All methods are safe for
+// Pool runs a function for the items of a queue. Use NewPool. All methods are safe for
 // concurrent use.
 type Pool[T comparable] struct {
-	queue   *workqueue.Queue[T]
+	queue   *Queue[T]
 	fn      func(context.Context, T) (Result, error)
-	options Options[T]
-	timeout error // the cause when Options.Timeout ends a context
+	options PoolOptions[T]
+	timeout error // the cause when PoolOptions.Timeout ends a context
 
 	mu          sync.Mutex // guards the fields below
 	active      bool
 	running     map[T]*running
-	parked      map[T]Run[T]
-	retried     map[T]Run[T] // the last runs, as in parked
-	interrupted []T          // since Run began
+	parked      map[T]Attempt[T]
+	retried     map[T]Attempt[T] // the last runs, as in parked
+	interrupted []T              // since Run began
 	counts      Counts
 }
 
@@ -53,9 +51,9 @@ type running struct {
 	again   bool // the queue has delivered the item again
 }
 
-// New returns a pool. It starts nothing. fn does the work for one item. It should return soon
+// NewPool returns a pool. It starts nothing. fn does the work for one item. It should return soon
 // after its context has ended. The cause of that context is ErrTimeout or ErrDrainTimeout.
-func New[T comparable](queue *workqueue.Queue[T], fn func(context.Context, T) (Result, error), o Options[T]) *Pool[T] {
+func NewPool[T comparable](queue *Queue[T], fn func(context.Context, T) (Result, error), o PoolOptions[T]) *Pool[T] {
 	if o.Workers <= 0 {
 		o.Workers = 2
 	}
@@ -64,7 +62,7 @@ func New[T comparable](queue *workqueue.Queue[T], fn func(context.Context, T) (R
 	}
 	return &Pool[T]{
 		queue: queue, fn: fn, options: o, timeout: fmt.Errorf("%w of %v", ErrTimeout, o.Timeout),
-		running: map[T]*running{}, parked: map[T]Run[T]{}, retried: map[T]Run[T]{},
+		running: map[T]*running{}, parked: map[T]Attempt[T]{}, retried: map[T]Attempt[T]{},
 	}
 }
 
@@ -142,10 +140,10 @@ func (p *Pool[T]) work(take, runs context.Context, workers *sync.WaitGroup) {
 }
 
 // Parked returns the last run of each parked item, the oldest first.
-func (p *Pool[T]) Parked() []Run[T] {
+func (p *Pool[T]) Parked() []Attempt[T] {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.SortedFunc(maps.Values(p.parked), func(a, b Run[T]) int { return a.ended().Compare(b.ended()) })
+	return slices.SortedFunc(maps.Values(p.parked), func(a, b Attempt[T]) int { return a.ended().Compare(b.ended()) })
 }
 
 // IsParked reports whether an item is parked.
@@ -167,7 +165,7 @@ func (p *Pool[T]) Requeue(item T) bool {
 }
 
 // Failure returns the last run of an item that is retried or parked, and false for other items.
-func (p *Pool[T]) Failure(item T) (Run[T], bool) {
+func (p *Pool[T]) Failure(item T) (Attempt[T], bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if r, ok := p.parked[item]; ok {
@@ -179,52 +177,52 @@ func (p *Pool[T]) Failure(item T) (Run[T], bool) {
 
 // Restore continues after a result of Failure, such as one of an earlier process. It queues an item
 // that is retried.
-func (p *Pool[T]) Restore(r Run[T]) {
+func (p *Pool[T]) Restore(r Attempt[T]) {
 	p.mu.Lock()
 	p.setLast(r)
 	p.mu.Unlock()
 	if r.Outcome == Retried {
-		p.queue.AddWith(r.Item, workqueue.AddOptions{Failures: r.Tries})
+		p.queue.AddWith(r.Item, AddOptions{Failures: r.Tries})
 	}
 }
 
 // Forget drops the tries and the parking of an item, and removes it from the queue.
 func (p *Pool[T]) Forget(item T) {
-	p.Restore(Run[T]{Item: item})
+	p.Restore(Attempt[T]{Item: item})
 	p.queue.Remove(item)
 }
 
-// Counts are totals since New.
+// Counts are totals since NewPool.
 type Counts struct {
 	// Runs that have ended, by outcome.
 	Runs, Succeeded, Requeued, Retried, Parked, Interrupted uint64
 	// Failures are the runs that ended with an error other than ErrAgain. Panics are those that panicked.
 	Failures, Panics uint64
-	// Timeouts are the runs that were still running after Options.Timeout.
+	// Timeouts are the runs that were still running after PoolOptions.Timeout.
 	Timeouts uint64
 	// Durations of the runs, and how long their items had been queued.
 	Durations, Waits Histogram
 }
 
-// Stats are the counts, and the current numbers and runs.
-type Stats[T comparable] struct {
+// PoolStats are the counts, and the current numbers and runs.
+type PoolStats[T comparable] struct {
 	Counts
 	// Workers is the number of runs at a time.
 	Workers int
 	// ParkedNow is the number of parked items.
 	ParkedNow int
 	// Running has the runs that have not ended, the oldest first: only Item and Started.
-	Running []Run[T]
+	Running []Attempt[T]
 }
 
 // Stats returns the counts.
-func (p *Pool[T]) Stats() Stats[T] {
+func (p *Pool[T]) Stats() PoolStats[T] {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := Stats[T]{Counts: p.counts, Workers: p.options.Workers, ParkedNow: len(p.parked)}
+	s := PoolStats[T]{Counts: p.counts, Workers: p.options.Workers, ParkedNow: len(p.parked)}
 	for item, r := range p.running {
-		s.Running = append(s.Running, Run[T]{Item: item, Started: r.started})
+		s.Running = append(s.Running, Attempt[T]{Item: item, Started: r.started})
 	}
-	slices.SortFunc(s.Running, func(a, b Run[T]) int { return a.Started.Compare(b.Started) })
+	slices.SortFunc(s.Running, func(a, b Attempt[T]) int { return a.Started.Compare(b.Started) })
 	return s
 }

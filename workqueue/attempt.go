@@ -1,4 +1,4 @@
-package worker
+package workqueue
 
 import (
 	"context"
@@ -17,8 +17,8 @@ type Result struct {
 	RequeueAfter time.Duration
 }
 
-// Run is a run of an item.
-type Run[T comparable] struct {
+// Attempt is one call of a pool's function for an item.
+type Attempt[T comparable] struct {
 	Item T
 	// Waited is how long the item was queued; 0 if the queue keeps no times.
 	Waited   time.Duration
@@ -26,7 +26,7 @@ type Run[T comparable] struct {
 	Duration time.Duration
 	// Tries is the number of runs since the last success or parking, with this one.
 	Tries int
-	// Failures is the number of them that count for Options.MaxTries.
+	// Failures is the number of them that count for PoolOptions.MaxTries.
 	Failures int
 	Result   Result
 	Err      error
@@ -69,7 +69,7 @@ func (o Outcome) MarshalText() ([]byte, error) { return []byte(o.String()), nil 
 
 // run calls the function for one item, and then finish, also after a panic.
 func (p *Pool[T]) run(runs context.Context, item T) {
-	r := Run[T]{Item: item, Waited: p.queue.Waited(item), Started: time.Now(), Err: errGoexit}
+	r := Attempt[T]{Item: item, Waited: p.queue.Waited(item), Started: time.Now(), Err: errGoexit}
 	if !p.start(item, r.Started) {
 		return
 	}
@@ -110,7 +110,7 @@ func (p *Pool[T]) start(item T, now time.Time) bool {
 
 // finish decides whether the item runs again. It changes the queue before it calls
 // Done, because after Done another worker may have the item.
-func (p *Pool[T]) finish(r *Run[T], drained bool) {
+func (p *Pool[T]) finish(r *Attempt[T], drained bool) {
 	r.Duration = time.Since(r.Started)
 	p.judge(r, drained)
 	switch r.Outcome {
@@ -135,10 +135,10 @@ func (p *Pool[T]) finish(r *Run[T], drained bool) {
 }
 
 // judge sets Tries, Failures and Outcome.
-func (p *Pool[T]) judge(r *Run[T], drained bool) {
+func (p *Pool[T]) judge(r *Attempt[T], drained bool) {
 	last, _ := p.Failure(r.Item)
 	if last.Outcome == Parked {
-		last = Run[T]{}
+		last = Attempt[T]{}
 	}
 	r.Tries, r.Failures = last.Tries+1, last.Failures
 	_, permanent := errors.AsType[*permanentError](r.Err)
@@ -163,11 +163,11 @@ func (p *Pool[T]) judge(r *Run[T], drained bool) {
 	}
 }
 
-func (r *Run[T]) ended() time.Time { return r.Started.Add(r.Duration) }
+func (r *Attempt[T]) ended() time.Time { return r.Started.Add(r.Duration) }
 
 // record counts a run that has ended, and reports whether the item is to be queued again
 // because the queue has handed it out meanwhile.
-func (p *Pool[T]) record(r *Run[T], drained bool) (again bool) {
+func (p *Pool[T]) record(r *Attempt[T], drained bool) (again bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	again = p.running[r.Item].again
@@ -206,7 +206,7 @@ func (p *Pool[T]) record(r *Run[T], drained bool) (again bool) {
 }
 
 // setLast keeps the last run of an item if it has failed. The caller holds mu.
-func (p *Pool[T]) setLast(r Run[T]) {
+func (p *Pool[T]) setLast(r Attempt[T]) {
 	delete(p.parked, r.Item)
 	switch r.Outcome {
 	case Interrupted:

@@ -13,13 +13,13 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 // Each change must cause one run in one of several processes, whether the server selects the
 // objects or sends all of them.
-func TestShards_runEachObjectInOne(t *testing.T) {
+func TestPartitions_runEachObjectInOne(t *testing.T) {
 	for _, selects := range []bool{false, true} {
 		t.Run(fmt.Sprintf("server selects %t", selects), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { shardsRunEachObject(t, selects) })
@@ -47,21 +47,21 @@ func shardsRunEachObject(t *testing.T, selects bool) {
 	var runs [shards]atomic.Int64
 	var controllers []*hark.Controller[corev1.ConfigMap]
 	for shard := range shards {
-		client, err := kube.New(w.Config(), kube.Options{Shard: shard, Shards: shards})
+		client, err := kube.New(w.Config(), kube.Options{Partition: shard, Partitions: shards})
 		must(t, err)
 		t.Cleanup(client.CloseIdle)
 		c := hark.New(client, hark.Options[corev1.ConfigMap]{
 			Logger: quiet, FieldSelector: "metadata.name=m",
 			Watches: []hark.Watch{
 				hark.Owns[corev1.Secret](),
-				watches(func(_ *hark.Cache, n *corev1.Namespace) []key.Key { // all shards receive Namespaces
+				watches(func(_ *hark.Cache, n *corev1.Namespace) []hark.Key { // all shards receive Namespaces
 					if n.Labels["team"] == "" {
 						return nil
 					}
-					return []key.Key{{Namespace: n.Name, Name: "m"}}
+					return []hark.Key{{Namespace: n.Name, Name: "m"}}
 				}),
 			},
-			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				runs[shard].Add(1)
 				seen.add(fmt.Sprintf("%s %t", k.Namespace, m != nil))
 				return hark.Result{}, nil
@@ -70,7 +70,7 @@ func shardsRunEachObject(t *testing.T, selects bool) {
 		controllers = append(controllers, c)
 		start(t, hark.New(client, hark.Options[corev1.Namespace]{
 			Logger: quiet, LabelSelector: "team",
-			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, _ *corev1.Namespace) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.Namespace) (hark.Result, error) {
 				seen.add("Namespace " + k.Name)
 				return hark.Result{}, nil
 			}}))
@@ -85,7 +85,7 @@ func shardsRunEachObject(t *testing.T, selects bool) {
 	seen.want(t, each)
 	for _, c := range controllers {
 		for _, m := range maps {
-			c.Enqueue(key.Key{Namespace: m.Namespace, Name: m.Name}, 0)
+			c.Enqueue(hark.Key{Namespace: m.Namespace, Name: m.Name}, 0)
 		}
 	}
 	settle(time.Second)
@@ -113,10 +113,10 @@ func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
 		t.Run(fmt.Sprintf("with a Lease %t", elects), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
-				var replicas *kube.Replicas
+				var elector *replicas.Elector
 				if elects {
 					var err error
-					replicas, err = kube.NewReplicas(w.client, kube.ReplicasOptions{Name: "x", Logger: quiet})
+					elector, err = replicas.New(w.client, replicas.Options{Name: "x", Logger: quiet})
 					must(t, err)
 				}
 				for _, namespace := range []string{"shop", "web"} {
@@ -127,19 +127,19 @@ func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
 				}
 				var seen lines
 				c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
-					Logger: quiet, Namespaces: []string{"shop"}, Replicas: replicas,
-					Watches: []hark.Watch{watches(func(_ *hark.Cache, n *corev1.Namespace) []key.Key {
-						return []key.Key{{Namespace: n.Name, Name: "m"}}
+					Logger: quiet, Namespaces: []string{"shop"}, Replicas: elector,
+					Watches: []hark.Watch{watches(func(_ *hark.Cache, n *corev1.Namespace) []hark.Key {
+						return []hark.Key{{Namespace: n.Name, Name: "m"}}
 					})},
-					Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+					Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 						seen.add(fmt.Sprintf("%s %t", k, m != nil))
 						return hark.Result{}, nil
 					}})
 				start(t, c)
 				settle(time.Minute)
 				seen.want(t, "shop/m true")
-				c.Enqueue(key.Key{Namespace: "web", Name: "m"}, 0)
-				c.Enqueue(key.Key{Namespace: "shop", Name: "m"}, 0)
+				c.Enqueue(hark.Key{Namespace: "web", Name: "m"}, 0)
+				c.Enqueue(hark.Key{Namespace: "shop", Name: "m"}, 0)
 				settle(time.Second)
 				seen.want(t, "shop/m true")
 			})
@@ -164,7 +164,7 @@ func TestOwns_runsOnlySelectedOwners(t *testing.T) {
 		var seen lines
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
 			Logger: quiet, Namespaces: []string{"default"}, LabelSelector: "team=red", Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
-			Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprintf("%s %t", k.Name, m != nil))
 				return hark.Result{}, nil
 			}}))

@@ -1,4 +1,4 @@
-package worker
+package workqueue
 
 import (
 	"math/bits"

@@ -1,4 +1,4 @@
-package kube_test
+package replicas_test
 
 import (
 	"context"
@@ -24,6 +24,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 var errNoCache = errors.New("pods are forbidden")
@@ -291,7 +292,7 @@ func TestReplicas_useTheClientsTransportWithoutItsRateLimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := kube.NewReplicas(client, kube.ReplicasOptions{Name: "x", Logger: slog.New(slog.DiscardHandler)})
+	r, err := replicas.New(client, replicas.Options{Name: "x", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package kube
+package replicas
 
 import (
 	"context"
@@ -10,9 +10,9 @@ import (
 
 // Member is a part of a process that works under its Leases, such as a controller.
 type Member struct {
-	replicas *Replicas
+	replicas *Elector
 	lead     func(context.Context, *Term)
-	problem  error // guarded by Replicas.mu
+	problem  error // guarded by Elector.mu
 }
 
 var errStarting = errors.New("still starting")
@@ -23,11 +23,11 @@ var errStarting = errors.New("still starting")
 // ErrLeaseLost when the right to work ends. After Term.Ending, the Lease is renewed until
 // the lead calls of all members have returned. Then it is released. The next term of a
 // shard also waits for these calls.
-func (r *Replicas) Join(lead func(ctx context.Context, t *Term)) *Member {
+func (r *Elector) Join(lead func(ctx context.Context, t *Term)) *Member {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.started {
-		panic("kube: Replicas.Join was called after Run")
+		panic("replicas: Elector.Join was called after Run")
 	}
 	m := &Member{replicas: r, lead: lead, problem: errStarting}
 	r.members = append(r.members, m)
@@ -52,7 +52,7 @@ func (m *Member) SetReady(problem error) {
 }
 
 // problem returns why this process is not ready, or nil. The caller holds mu.
-func (r *Replicas) problem() error {
+func (r *Elector) problem() error {
 	for _, m := range r.members {
 		if m.problem != nil {
 			return m.problem
@@ -62,7 +62,7 @@ func (r *Replicas) problem() error {
 }
 
 // updateReadiness passes the readiness of the members to the shards. The caller holds mu.
-func (r *Replicas) updateReadiness() {
+func (r *Elector) updateReadiness() {
 	now := time.Now()
 	for _, s := range r.shards {
 		s.machine.SetReady(r.problem() == nil)
@@ -75,7 +75,7 @@ func (r *Replicas) updateReadiness() {
 // Term is one uninterrupted right to work on one shard. All members share it: do not
 // modify it. Its methods do not block.
 type Term struct {
-	// Shard is the result of Replicas.ShardOf for the keys of the term.
+	// Shard is the result of Elector.ShardOf for the keys of the term.
 	Shard int
 	// Resumed is set if this process had the previous term and has kept the Lease, but
 	// renewed it late. No other process can have worked on the shard since.
@@ -91,7 +91,7 @@ type Term struct {
 	cancel   context.CancelCauseFunc
 	acquired time.Time // of the Lease
 
-	// Guarded by Replicas.mu.
+	// Guarded by Elector.mu.
 	handsOver   bool  // ending is closed
 	transitions int32 // of the first Lease, when the term was last valid
 }
@@ -116,7 +116,7 @@ func (t *Term) Valid() bool {
 // LastWorked returns the local time at which this process last saw a renewal by a working
 // holder, itself included. A holder that hands over or is not ready does not count. The
 // time is zero if there was no such renewal. LastWorked panics if the shard does not exist.
-func (r *Replicas) LastWorked(shard int) time.Time {
+func (r *Elector) LastWorked(shard int) time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.shards[shard].lastWorked

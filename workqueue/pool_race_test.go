@@ -1,4 +1,4 @@
-package worker_test
+package workqueue_test
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -22,7 +21,7 @@ func TestEveryChangeIsRunDespiteFailures(t *testing.T) {
 	var changed, done [items]atomic.Int64
 	var running [items]atomic.Bool
 	var overlaps atomic.Int64
-	fn := func(_ context.Context, item int) (worker.Result, error) {
+	fn := func(_ context.Context, item int) (workqueue.Result, error) {
 		if running[item].Swap(true) {
 			overlaps.Add(1)
 		}
@@ -30,21 +29,21 @@ func TestEveryChangeIsRunDespiteFailures(t *testing.T) {
 		seen := changed[item].Load()
 		switch rand.IntN(8) {
 		case 0:
-			return worker.Result{}, errors.New("no")
+			return workqueue.Result{}, errors.New("no")
 		case 1:
 			panic("no")
 		case 2:
 			runtime.Goexit()
 		case 3:
-			return worker.Result{}, worker.Permanent(errors.New("never"))
+			return workqueue.Result{}, workqueue.Permanent(errors.New("never"))
 		case 4:
 			done[item].Store(seen)
-			return worker.Result{RequeueAfter: time.Microsecond}, nil
+			return workqueue.Result{RequeueAfter: time.Microsecond}, nil
 		}
 		done[item].Store(seen)
-		return worker.Result{}, nil
+		return workqueue.Result{}, nil
 	}
-	pool := worker.New(q, fn, worker.Options[int]{Workers: 6, Timeout: time.Hour})
+	pool := workqueue.NewPool(q, fn, workqueue.PoolOptions[int]{Workers: 6, Timeout: time.Hour})
 	ctx, stop := context.WithCancel(t.Context())
 	var producers, pools sync.WaitGroup
 	pools.Go(func() {

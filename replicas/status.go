@@ -1,4 +1,4 @@
-package kube
+package replicas
 
 import (
 	"cmp"
@@ -12,8 +12,8 @@ import (
 	"github.com/gocampus/hark/internal/lease"
 )
 
-// ReplicasStatus is the state of Replicas.
-type ReplicasStatus struct {
+// Status is the state of Elector.
+type Status struct {
 	// Identity of this process in Leases.
 	Identity string
 	Leases   []LeaseStatus
@@ -41,9 +41,9 @@ type LeaseStatus struct {
 const notSynced = "the caches of this process are not synced"
 
 // Status returns the current state.
-func (r *Replicas) Status() ReplicasStatus {
+func (r *Elector) Status() Status {
 	r.mu.Lock()
-	status := ReplicasStatus{Identity: r.options.Identity}
+	status := Status{Identity: r.options.Identity}
 	for _, s := range r.shards {
 		s.updateTerm(time.Now())
 		status.Leases = append(status.Leases, s.lastStatus)
@@ -61,7 +61,7 @@ func (r *Replicas) Status() ReplicasStatus {
 // StatusChanged returns a channel that is closed at the next change of Status. Get
 // the channel before the status, so that no change is missed. Another problem of a
 // Member that is already not ready does not count as a change.
-func (r *Replicas) StatusChanged() <-chan struct{} {
+func (r *Elector) StatusChanged() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.changed
@@ -84,7 +84,7 @@ func (s *shard) reason(now time.Time) (reason, message string) {
 	}
 	switch {
 	case !s.started:
-		return "NotStarted", "Replicas.Run has not been called"
+		return "NotStarted", "Elector.Run has not been called"
 	case apierrors.IsForbidden(s.err), apierrors.IsUnauthorized(s.err):
 		return "Forbidden", s.err.Error()
 	case s.err != nil:
@@ -153,7 +153,7 @@ const maxWaitingLogs = 1000
 
 // startLogging passes queued lines to the Logger. stop waits for the last line, but
 // for a second at most.
-func (r *Replicas) startLogging() (stop func()) {
+func (r *Elector) startLogging() (stop func()) {
 	lines, done := r.logs, make(chan struct{})
 	go func() {
 		defer close(done)

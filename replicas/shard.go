@@ -1,28 +1,31 @@
-package kube
+package replicas
 
 import (
 	"cmp"
 	"context"
 	"fmt"
+	"hash/fnv"
 	"math/bits"
 	"time"
+
+	"github.com/gocampus/hark/kube"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/lease"
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // shard is a part of the keys, with its Lease.
 type shard struct {
-	*Replicas
+	*Elector
 	index int
 	name  string
 	wake  chan struct{} // run asks the machine again
 
-	// Guarded by Replicas.mu.
+	// Guarded by Elector.mu.
 	machine     lease.Machine
 	object      *coordinationv1.Lease // of the machine's newest record
 	term        *Term                 // while this process may work, else nil
@@ -36,18 +39,20 @@ type shard struct {
 	logged      string                // the last error in the log; "" after it has ended
 }
 
-// ShardOf returns the shard of a key, as an index into ReplicasStatus.Leases. It is the
+// ShardOf returns the shard of a key, as an index into Status.Leases. It is the
 // same in all processes with the same options. It takes no lock.
-func (r *Replicas) ShardOf(k key.Key) int {
+func (r *Elector) ShardOf(k watch.Key) int {
 	if len(r.shards) == 1 {
 		return 0
 	}
 	if r.options.ByNamespace && k.Namespace != "" {
 		k.Name = "" // a Namespace itself belongs to its objects
 	} else if r.options.ByNamespace {
-		k = key.Key{Namespace: k.Name}
+		k = watch.Key{Namespace: k.Name}
 	}
-	h := fnv(k.Namespace + "\x00" + k.Name + "\x00")
+	hash := fnv.New64a()
+	_, _ = hash.Write([]byte(k.Namespace + "\x00" + k.Name + "\x00"))
+	h := hash.Sum64()
 	// The end of a text changes only the low bits of FNV. These steps of MurmurHash3 spread them.
 	h = (h ^ h>>33) * 0xff51afd7ed558ccd
 	h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
@@ -63,7 +68,7 @@ func (s *shard) String() string { return s.options.Namespace + "/" + s.name }
 func (s *shard) watch(ctx context.Context) {
 	i := s.client.informer(s.name)
 	_, err := i.Handle(func(e informer.Event) {
-		object, err := As[coordinationv1.Lease](e.Object())
+		object, err := kube.As[coordinationv1.Lease](e.Object())
 		if err != nil {
 			return // requests for the Lease fail, too, and say why
 		}
@@ -157,7 +162,7 @@ func (s *shard) unreleased() error {
 	if !s.machine.Mine() {
 		return nil
 	}
-	return fmt.Errorf("kube: the lease %s could not be released, others can take it when it expires after %v: %w",
+	return fmt.Errorf("replicas: the lease %s could not be released, others can take it when it expires after %v: %w",
 		s, s.times.Duration, cmp.Or(s.err, context.DeadlineExceeded))
 }
 

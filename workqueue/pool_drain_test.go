@@ -1,4 +1,4 @@
-package worker_test
+package workqueue_test
 
 import (
 	"context"
@@ -10,26 +10,26 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // sleepFor sleeps for the duration in its item, or until its context ends.
-func sleepFor(ctx context.Context, item string) (worker.Result, error) {
+func sleepFor(ctx context.Context, item string) (workqueue.Result, error) {
 	d, err := time.ParseDuration(item)
 	if err != nil {
-		return worker.Result{}, err
+		return workqueue.Result{}, err
 	}
 	select {
 	case <-time.After(d):
-		return worker.Result{}, nil
+		return workqueue.Result{}, nil
 	case <-ctx.Done():
-		return worker.Result{}, context.Cause(ctx)
+		return workqueue.Result{}, context.Cause(ctx)
 	}
 }
 
 func TestRunsFinishWhenThePoolStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, sleepFor, worker.Options[string]{})
+		b := newBench(t, sleepFor, workqueue.PoolOptions[string]{})
 		b.queue.Add("10s")
 		b.queue.Add("20s")
 		b.queue.Add("30s") // stays queued: there are two workers
@@ -48,14 +48,14 @@ func TestRunsFinishWhenThePoolStops(t *testing.T) {
 
 func TestADrainThatTakesTooLongInterruptsTheRunsAndNamesThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, sleepFor, worker.Options[string]{DrainTimeout: 5 * time.Second})
+		b := newBench(t, sleepFor, workqueue.PoolOptions[string]{DrainTimeout: 5 * time.Second})
 		b.queue.Add("3s")
 		b.queue.Add("10h")
 		time.Sleep(time.Second)
 		b.stop()
 		err := <-b.ended
-		e, ok := errors.AsType[*worker.DrainError[string]](err)
-		if !ok || !slices.Equal(e.Left, []string{"10h"}) || !errors.Is(err, worker.ErrDrainTimeout) {
+		e, ok := errors.AsType[*workqueue.DrainError[string]](err)
+		if !ok || !slices.Equal(e.Left, []string{"10h"}) || !errors.Is(err, workqueue.ErrDrainTimeout) {
 			t.Fatalf("Run = %v; want a DrainError that names 10h", err)
 		}
 		if want := "worker: stopped with 1 undone: 10h"; err.Error() != want {
@@ -65,7 +65,7 @@ func TestADrainThatTakesTooLongInterruptsTheRunsAndNamesThem(t *testing.T) {
 			t.Errorf("it took %v; want 6s", got)
 		}
 		b.expect(t, "0s 3s try 1 succeeded", "0s 10h try 1 interrupted")
-		if !errors.Is(b.all()[1].Err, worker.ErrDrainTimeout) {
+		if !errors.Is(b.all()[1].Err, workqueue.ErrDrainTimeout) {
 			t.Errorf("the cause was %v; want ErrDrainTimeout", b.all()[1].Err)
 		}
 
@@ -83,10 +83,10 @@ func TestADrainThatTakesTooLongInterruptsTheRunsAndNamesThem(t *testing.T) {
 
 func TestARunThatSucceedsInSpiteOfTheInterruptionIsNotLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, func(ctx context.Context, _ string) (worker.Result, error) {
+		b := newBench(t, func(ctx context.Context, _ string) (workqueue.Result, error) {
 			<-ctx.Done()
-			return worker.Result{}, nil
-		}, worker.Options[string]{DrainTimeout: -1})
+			return workqueue.Result{}, nil
+		}, workqueue.PoolOptions[string]{DrainTimeout: -1})
 		b.queue.Add("a")
 		synctest.Wait()
 		b.mustEnd(t)
@@ -103,10 +103,10 @@ func TestATimeoutIsNotAnInterruption(t *testing.T) {
 		"error": func() error { return errors.New("late") }, "panic": func() error { panic("late") }, "goexit": func() error { runtime.Goexit(); return nil },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newBench(t, func(context.Context, string) (worker.Result, error) {
+			b := newBench(t, func(context.Context, string) (workqueue.Result, error) {
 				time.Sleep(10 * time.Second)
-				return worker.Result{}, fail()
-			}, worker.Options[string]{Timeout: 2 * time.Second, MaxTries: 1, DrainTimeout: -1})
+				return workqueue.Result{}, fail()
+			}, workqueue.PoolOptions[string]{Timeout: 2 * time.Second, MaxTries: 1, DrainTimeout: -1})
 			b.queue.Add("a")
 			time.Sleep(5 * time.Second)
 			b.mustEnd(t)
@@ -119,7 +119,7 @@ func TestATimeoutIsNotAnInterruption(t *testing.T) {
 
 func TestRunEndsWithTheQueueAndRefusesToRunTwiceAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, script(succeed), worker.Options[string]{})
+		b := newBench(t, script(succeed), workqueue.PoolOptions[string]{})
 		synctest.Wait()
 		if err := b.pool.Run(t.Context()); err == nil {
 			t.Errorf("a second Run = %v; want an error", err)
@@ -135,7 +135,7 @@ func TestRunEndsWithTheQueueAndRefusesToRunTwiceAtOnce(t *testing.T) {
 }
 
 func TestADrainErrorNamesTenItemsAtMost(t *testing.T) {
-	e := &worker.DrainError[string]{}
+	e := &workqueue.DrainError[string]{}
 	for i := range 12 {
 		e.Left = append(e.Left, fmt.Sprint(i))
 	}
@@ -146,10 +146,10 @@ func TestADrainErrorNamesTenItemsAtMost(t *testing.T) {
 
 func TestAPermanentErrorParksTheItemEvenAtTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, func(ctx context.Context, _ string) (worker.Result, error) {
+		b := newBench(t, func(ctx context.Context, _ string) (workqueue.Result, error) {
 			<-ctx.Done()
-			return worker.Result{}, worker.Permanent(errors.New("the spec is invalid"))
-		}, worker.Options[string]{})
+			return workqueue.Result{}, workqueue.Permanent(errors.New("the spec is invalid"))
+		}, workqueue.PoolOptions[string]{})
 		b.queue.Add("a")
 		synctest.Wait()
 		b.mustEnd(t)
@@ -161,14 +161,14 @@ func TestAPermanentErrorParksTheItemEvenAtTheEnd(t *testing.T) {
 
 func TestPoolRun_waitsForARunThatIgnoresItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, func(context.Context, string) (worker.Result, error) {
+		b := newBench(t, func(context.Context, string) (workqueue.Result, error) {
 			time.Sleep(time.Hour)
-			return worker.Result{}, errors.New("ignored the end")
-		}, worker.Options[string]{DrainTimeout: 2 * time.Second})
+			return workqueue.Result{}, errors.New("ignored the end")
+		}, workqueue.PoolOptions[string]{DrainTimeout: 2 * time.Second})
 		b.queue.Add("stuck")
 		synctest.Wait()
 		err := b.end()
-		if e, ok := errors.AsType[*worker.DrainError[string]](err); !ok || !slices.Equal(e.Left, []string{"stuck"}) || time.Since(b.start) != time.Hour {
+		if e, ok := errors.AsType[*workqueue.DrainError[string]](err); !ok || !slices.Equal(e.Left, []string{"stuck"}) || time.Since(b.start) != time.Hour {
 			t.Errorf("Run = %v after %v; want stuck left after an hour", err, time.Since(b.start))
 		}
 	})

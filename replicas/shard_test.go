@@ -1,16 +1,16 @@
-package kube
+package replicas
 
 import (
 	"fmt"
 	"slices"
 	"testing"
 
-	"github.com/gocampus/hark/key"
+	"github.com/gocampus/hark/watch"
 )
 
-func newShards(t *testing.T, n int, byNamespace bool) *Replicas {
+func newShards(t *testing.T, n int, byNamespace bool) *Elector {
 	t.Helper()
-	r := &Replicas{options: ReplicasOptions{Shards: n, ByNamespace: byNamespace}}
+	r := &Elector{options: Options{Shards: n, ByNamespace: byNamespace}}
 	for i := range n {
 		r.shards = append(r.shards, &shard{name: fmt.Sprint(i)})
 	}
@@ -20,16 +20,16 @@ func newShards(t *testing.T, n int, byNamespace bool) *Replicas {
 // Processes of different versions must agree on the shard of a key.
 func TestShardOf_staysTheSame(t *testing.T) {
 	for _, c := range []struct {
-		key         key.Key
+		key         watch.Key
 		byNamespace bool
 		want        string
 	}{
-		{key.Key{Namespace: "default", Name: "web"}, false, "67"},
-		{key.Key{Namespace: "default", Name: "api"}, false, "30"},
-		{key.Key{Name: "default"}, false, "82"},
-		{key.Key{Namespace: "default", Name: "web"}, true, "40"},
-		{key.Key{Namespace: "default", Name: "api"}, true, "40"},
-		{key.Key{Name: "default"}, true, "40"}, // the Namespace itself
+		{watch.Key{Namespace: "default", Name: "web"}, false, "67"},
+		{watch.Key{Namespace: "default", Name: "api"}, false, "30"},
+		{watch.Key{Name: "default"}, false, "82"},
+		{watch.Key{Namespace: "default", Name: "web"}, true, "40"},
+		{watch.Key{Namespace: "default", Name: "api"}, true, "40"},
+		{watch.Key{Name: "default"}, true, "40"}, // the Namespace itself
 	} {
 		if got := newShards(t, 100, c.byNamespace).ShardOf(c.key); fmt.Sprint(got) != c.want {
 			t.Errorf("%s, by namespace %t: got %d, want %s", c.key, c.byNamespace, got, c.want)
@@ -43,9 +43,9 @@ func TestShardOf_spreadsNumberedNames(t *testing.T) {
 			r := newShards(t, n, byNamespace)
 			sizes := make([]int, n)
 			for i := range 1000 {
-				k := key.Key{Namespace: "default", Name: fmt.Sprintf("web-%d", i)}
+				k := watch.Key{Namespace: "default", Name: fmt.Sprintf("web-%d", i)}
 				if byNamespace {
-					k = key.Key{Namespace: fmt.Sprintf("tenant-%03d", i), Name: "web"}
+					k = watch.Key{Namespace: fmt.Sprintf("tenant-%03d", i), Name: "web"}
 				}
 				sizes[r.ShardOf(k)]++
 			}

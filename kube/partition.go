@@ -3,6 +3,7 @@ package kube
 import (
 	"errors"
 	"fmt"
+	"hash/fnv"
 	"math/bits"
 
 	"github.com/gocampus/hark/watch"
@@ -15,13 +16,13 @@ type namespaceRange struct {
 	first, last uint64 // hashes
 }
 
-// newNamespaceRange returns one of n shards, or nil for n = 0.
+// newNamespaceRange returns one of n partitions, or nil for n = 0.
 func newNamespaceRange(i, n int) (*namespaceRange, error) {
 	switch {
 	case n == 0 && i == 0:
 		return nil, nil
 	case n < 1 || i < 0 || i >= n:
-		return nil, errors.New("kube: Options.Shard must be from 0 to Options.Shards-1")
+		return nil, errors.New("kube: Options.Partition must be from 0 to Options.Partitions-1")
 	}
 	begin := func(i int) uint64 { // i/n of all hashes
 		quotient, _ := bits.Div64(uint64(i), 0, uint64(n))
@@ -44,32 +45,25 @@ func (s *namespaceRange) selector() string {
 }
 
 func (s *namespaceRange) has(namespace string) bool {
-	h := fnv(namespace)
+	hash := fnv.New64a()
+	_, _ = hash.Write([]byte(namespace))
+	h := hash.Sum64()
 	return s.first <= h && h <= s.last
 }
 
-// fnv returns the FNV-1a hash of text.
-func fnv(text string) uint64 {
-	h := uint64(14695981039346656037)
-	for i := range len(text) {
-		h = (h ^ uint64(text[i])) * 1099511628211
-	}
-	return h
-}
-
-// shardStream leaves out the objects of other shards.
-type shardStream struct {
+// partitionStream leaves out the objects of other partitions.
+type partitionStream struct {
 	watch.Stream
-	shard   *namespaceRange
-	initial bool // the initial events have not ended
+	partition *namespaceRange
+	initial   bool // the initial events have not ended
 }
 
-// Next implements watch.Stream. A change of another shard becomes a bookmark, because the
+// Next implements watch.Stream. A change of another partition becomes a bookmark, because the
 // watch has got that far. The initial events have no order, so they are left out.
-func (s *shardStream) Next() (watch.Event, error) {
+func (s *partitionStream) Next() (watch.Event, error) {
 	for {
 		event, err := s.Stream.Next()
-		if err != nil || event.Object == nil || s.shard.has(event.Object.Key().Namespace) {
+		if err != nil || event.Object == nil || s.partition.has(event.Object.Key().Namespace) {
 			s.initial = s.initial && !event.InitialEventsEnd
 			return event, err
 		}
@@ -80,17 +74,17 @@ func (s *shardStream) Next() (watch.Event, error) {
 	}
 }
 
-// shardList leaves out the objects of other shards.
-type shardList struct {
+// partitionList leaves out the objects of other partitions.
+type partitionList struct {
 	watch.ListStream
-	shard *namespaceRange
+	partition *namespaceRange
 }
 
 // Next implements watch.ListStream.
-func (l shardList) Next() (*watch.Object, error) {
+func (l partitionList) Next() (*watch.Object, error) {
 	for {
 		object, err := l.ListStream.Next()
-		if err != nil || l.shard.has(object.Key().Namespace) {
+		if err != nil || l.partition.has(object.Key().Namespace) {
 			return object, err
 		}
 	}

@@ -1,33 +1,32 @@
-package worker_test
+package workqueue_test
 
 import (
 	"context"
 	"errors"
 	"fmt"
 
-	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
 
 // A key that fails is retried with backoff. A key with a permanent error is parked. Parked lists
 // it, and Requeue runs it again.
-func Example() {
+func ExamplePool() {
 	queue := workqueue.New(workqueue.Options[string]{})
 	tries := 0
-	reconcile := func(_ context.Context, key string) (worker.Result, error) {
+	reconcile := func(_ context.Context, key string) (workqueue.Result, error) {
 		switch {
 		case key == "default/broken":
-			return worker.Result{}, worker.Permanent(errors.New("the spec is invalid"))
+			return workqueue.Result{}, workqueue.Permanent(errors.New("the spec is invalid"))
 		case key == "default/web" && tries < 2:
 			tries++
-			return worker.Result{}, errors.New("not yet")
+			return workqueue.Result{}, errors.New("not yet")
 		}
 		if key == "default/web" {
 			queue.ShutDown() // ends the example
 		}
-		return worker.Result{}, nil
+		return workqueue.Result{}, nil
 	}
-	pool := worker.New(queue, reconcile, worker.Options[string]{Workers: 1})
+	pool := workqueue.NewPool(queue, reconcile, workqueue.PoolOptions[string]{Workers: 1})
 	queue.Add("default/db")
 	queue.Add("default/broken")
 	queue.Add("default/web")

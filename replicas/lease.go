@@ -1,4 +1,4 @@
-package kube
+package replicas
 
 import (
 	"context"
@@ -7,19 +7,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gocampus/hark/kube"
+
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/lease"
 	"github.com/gocampus/hark/watch"
 )
 
-var leaseKind = Kind{
+var leaseKind = kube.Kind{
 	GVR:        coordinationv1.SchemeGroupVersion.WithResource("leases"),
 	GVK:        coordinationv1.SchemeGroupVersion.WithKind("Lease"),
 	Singular:   "lease",
@@ -38,30 +39,29 @@ const (
 // leaseClient reads, writes and watches Leases of one namespace.
 type leaseClient struct {
 	namespace string
-	client    *Client
+	client    *kube.Client
 	rest      rest.Interface
 }
 
 // newLeaseClient returns a client that uses the transport of client, without its rate limit.
-func newLeaseClient(client *Client, namespace string) (*leaseClient, error) {
+func newLeaseClient(client *kube.Client, namespace string) (*leaseClient, error) {
 	config := client.Config()
 	config.QPS, config.RateLimiter = -1, nil
 	config.WarningHandlerWithContext = rest.NoWarnings{} // a blocked log must not delay a renewal
 	config.APIPath = "/apis"
 	config.GroupVersion = &coordinationv1.SchemeGroupVersion
 	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
-	own := *client
-	own.limiter, own.shard = flowcontrol.NewFakeAlwaysRateLimiter(), nil
+	own := client.Unrestricted()
 	requests, err := rest.RESTClientForConfigAndClient(config, own.HTTP())
 	if err != nil {
-		return nil, fmt.Errorf("kube: connection for leases: %w", err)
+		return nil, fmt.Errorf("replicas: connection for leases: %w", err)
 	}
-	return &leaseClient{namespace: namespace, client: &own, rest: requests}, nil
+	return &leaseClient{namespace: namespace, client: own, rest: requests}, nil
 }
 
 // informer returns an informer for one Lease.
 func (c *leaseClient) informer(name string) *informer.Informer {
-	return informer.New(c.client.Source(leaseKind, SourceOptions{
+	return informer.New(c.client.Source(leaseKind, kube.SourceOptions{
 		Namespace:     c.namespace,
 		FieldSelector: "metadata.name=" + name,
 	}), informer.Options{Reflector: watch.ReflectorOptions{NoStreaming: true}}) // without permission each try is one request

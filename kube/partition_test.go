@@ -19,21 +19,20 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
 // Handlers get the same objects from a server that selects by namespace and from one that ignores
 // the parameter.
-func TestShards_receiveEachNamespaceOnce(t *testing.T) {
+func TestPartitions_receiveEachNamespaceOnce(t *testing.T) {
 	received := map[bool]int{}
 	for _, selects := range []bool{false, true} {
 		for _, noStreaming := range []bool{false, true} {
 			t.Run(fmt.Sprintf("server selects %t, LIST %t", selects, noStreaming), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					server := harktest.StartWith(t, harktest.Options{InMemory: true, ShardSelectors: selects, NoStreamingLists: noStreaming})
-					received[selects] += shards(t, server)
+					received[selects] += partitions(t, server)
 				})
 			})
 		}
@@ -43,9 +42,9 @@ func TestShards_receiveEachNamespaceOnce(t *testing.T) {
 	}
 }
 
-// shards runs three informers, one for each shard, and returns how many changes their watches
+// partitions runs three informers, one for each partition, and returns how many changes their watches
 // have received.
-func shards(t *testing.T, server *harktest.Server) int {
+func partitions(t *testing.T, server *harktest.Server) int {
 	const n = 3
 	namespaces := []string{"default", "kube-system", "shop", "orders", "team-a", "payments", "x", "observability"}
 	write := func(data string) {
@@ -60,13 +59,13 @@ func shards(t *testing.T, server *harktest.Server) int {
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	var mu sync.Mutex
-	events := map[key.Key][]watch.EventType{}
+	events := map[watch.Key][]watch.EventType{}
 	var received atomic.Int64
 	config := server.Config()
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return configMapCounter{next, &received} })
 	var stores []*informer.Store
 	for number := range n {
-		client, err := kube.New(config, kube.Options{Shard: number, Shards: n})
+		client, err := kube.New(config, kube.Options{Partition: number, Partitions: n})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,7 +100,7 @@ func shards(t *testing.T, server *harktest.Server) int {
 	mu.Lock()
 	defer mu.Unlock()
 	for _, namespace := range namespaces {
-		k := key.Key{Namespace: namespace, Name: "m"}
+		k := watch.Key{Namespace: namespace, Name: "m"}
 		if got := fmt.Sprint(events[k]); got != "[ADDED MODIFIED DELETED]" {
 			t.Errorf("%s is reported as %s; want each change once", k, got)
 		}
@@ -121,7 +120,7 @@ func shards(t *testing.T, server *harktest.Server) int {
 
 func TestNew_rejectsAnInvalidShard(t *testing.T) {
 	server := harktest.Start(t)
-	for _, o := range []kube.Options{{Shard: 1}, {Shard: 3, Shards: 3}, {Shard: -1, Shards: 3}, {Shards: -1}} {
+	for _, o := range []kube.Options{{Partition: 1}, {Partition: 3, Partitions: 3}, {Partition: -1, Partitions: 3}, {Partitions: -1}} {
 		if _, err := kube.New(server.Config(), o); err == nil {
 			t.Errorf("%+v is accepted", o)
 		}

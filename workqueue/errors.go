@@ -1,4 +1,4 @@
-package worker
+package workqueue
 
 import (
 	"errors"
@@ -7,10 +7,10 @@ import (
 )
 
 var (
-	// ErrTimeout says that Options.Timeout ended a run's context. The cause of that
+	// ErrTimeout says that PoolOptions.Timeout ended a run's context. The cause of that
 	// context wraps it, and the error of the run does too.
 	ErrTimeout = errors.New("worker: the run exceeded its timeout")
-	// ErrDrainTimeout is the cause of a run's context that Options.DrainTimeout
+	// ErrDrainTimeout is the cause of a run's context that PoolOptions.DrainTimeout
 	// ended.
 	ErrDrainTimeout = errors.New("worker: the pool stopped and the drain timed out")
 	// ErrAgain, returned by a run, retries the item after the backoff. It is no failure.
@@ -60,7 +60,7 @@ func (e *PanicError) Unwrap() error {
 	return err
 }
 
-// DrainError is returned by Run when Options.DrainTimeout interrupted runs and
+// DrainError is returned by Run when PoolOptions.DrainTimeout interrupted runs and
 // they failed. It wraps ErrDrainTimeout.
 type DrainError[T comparable] struct {
 	// Left are the items whose runs were interrupted.

@@ -1,4 +1,4 @@
-package kube_test
+package replicas_test
 
 import (
 	"bytes"
@@ -25,14 +25,15 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/flaky"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/watch"
 )
 
 // replica is one process: a Replicas, its network, and workers that always have work.
 type replica struct {
-	*kube.Replicas
-	*kube.Member
+	*replicas.Elector
+	*replicas.Member
 	name    string
 	network *flaky.Network
 	stop    func() error // begins the end of the process and waits for it
@@ -50,16 +51,16 @@ type fleet struct {
 	logger  *slog.Logger
 
 	mu          sync.Mutex
-	working     map[key.Key]map[string]int
+	working     map[watch.Key]map[string]int
 	runs        map[string]int // that have begun
-	terms       map[string][]*kube.Term
+	terms       map[string][]*replicas.Term
 	interrupted int // runs whose context ended
 }
 
 // someKeys are the keys that the replicas work on.
-var someKeys = func() (keys []key.Key) {
+var someKeys = func() (keys []watch.Key) {
 	for i := range 10 {
-		keys = append(keys, key.Key{Namespace: "n", Name: strconv.Itoa(i)})
+		keys = append(keys, watch.Key{Namespace: "n", Name: strconv.Itoa(i)})
 	}
 	return keys
 }()
@@ -67,11 +68,11 @@ var someKeys = func() (keys []key.Key) {
 func newFleet(t *testing.T) *fleet {
 	return &fleet{
 		t: t, server: harktest.StartWith(t, harktest.Options{InMemory: true}),
-		working: map[key.Key]map[string]int{}, runs: map[string]int{}, terms: map[string][]*kube.Term{},
+		working: map[watch.Key]map[string]int{}, runs: map[string]int{}, terms: map[string][]*replicas.Term{},
 	}
 }
 
-func (f *fleet) begin(name string, k key.Key) (end func()) {
+func (f *fleet) begin(name string, k watch.Key) (end func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.working[k] == nil {
@@ -108,14 +109,14 @@ func (f *fleet) start(name string, run time.Duration, o flaky.Options) *replica 
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	r.Replicas, err = kube.NewReplicas(client, kube.ReplicasOptions{
+	r.Replicas, err = replicas.New(client, replicas.Options{
 		Namespace: "default", Name: "x", Identity: name, Shards: f.shards, Logger: cmp.Or(f.logger, slog.New(slog.DiscardHandler)),
 	})
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	r.Member = r.Join(func(ctx context.Context, term *kube.Term) { f.lead(ctx, term, r, run) })
+	r.Member = r.Join(func(ctx context.Context, term *replicas.Term) { f.lead(ctx, term, r, run) })
 	r.SetReady(f.problem)
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(ctx) }()
@@ -128,7 +129,7 @@ func (f *fleet) start(name string, run time.Duration, o flaky.Options) *replica 
 }
 
 // lead runs all keys of the shard again and again, until the term ends.
-func (f *fleet) lead(ctx context.Context, term *kube.Term, r *replica, lasts time.Duration) {
+func (f *fleet) lead(ctx context.Context, term *replicas.Term, r *replica, lasts time.Duration) {
 	f.mu.Lock()
 	f.terms[r.name] = append(f.terms[r.name], term)
 	f.mu.Unlock()
@@ -156,12 +157,12 @@ func (f *fleet) lead(ctx context.Context, term *kube.Term, r *replica, lasts tim
 			end()
 		}
 	}
-	if cause := context.Cause(ctx); !errors.Is(cause, kube.ErrLeaseLost) {
+	if cause := context.Cause(ctx); !errors.Is(cause, replicas.ErrLeaseLost) {
 		f.t.Errorf("the term ended with %v", cause)
 	}
 }
 
-func (f *fleet) termsOf(name string) []*kube.Term {
+func (f *fleet) termsOf(name string) []*replicas.Term {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.terms[name])
@@ -534,14 +535,14 @@ func TestNewReplicas_rejectsInvalidNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, o := range []kube.ReplicasOptions{
+	for _, o := range []replicas.Options{
 		{Name: "My_App"}, {Name: "a/b"}, {Name: "x."}, {Name: "x-"}, {Name: strings.Repeat("x", 251)}, {Name: "x", Namespace: "a.b"},
 	} {
-		if _, err := kube.NewReplicas(client, o); err == nil {
+		if _, err := replicas.New(client, o); err == nil {
 			t.Errorf("%+v is accepted", o)
 		}
 	}
-	if _, err := kube.NewReplicas(client, kube.ReplicasOptions{Name: "my.app"}); err != nil {
+	if _, err := replicas.New(client, replicas.Options{Name: "my.app"}); err != nil {
 		t.Error(err)
 	}
 }
@@ -567,7 +568,7 @@ func testReasonOf(t *testing.T, fault harktest.Fault, shards int, reason string)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := kube.NewReplicas(client, kube.ReplicasOptions{Name: "x", Shards: shards, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		r, err := replicas.New(client, replicas.Options{Name: "x", Shards: shards, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 		if err != nil {
 			t.Fatal(err)
 		}

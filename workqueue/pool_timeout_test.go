@@ -1,4 +1,4 @@
-package worker_test
+package workqueue_test
 
 import (
 	"context"
@@ -8,22 +8,22 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gocampus/hark/worker"
+	"github.com/gocampus/hark/workqueue"
 )
 
 func TestATimeoutEndsTheContextOfTheRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var cause error
-		b := newBench(t, func(ctx context.Context, _ string) (worker.Result, error) {
+		b := newBench(t, func(ctx context.Context, _ string) (workqueue.Result, error) {
 			<-ctx.Done()
 			cause = context.Cause(ctx)
-			return worker.Result{}, ctx.Err()
-		}, worker.Options[string]{Timeout: time.Minute, MaxTries: 1})
+			return workqueue.Result{}, ctx.Err()
+		}, workqueue.PoolOptions[string]{Timeout: time.Minute, MaxTries: 1})
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		b.expect(t, "0s a try 1 parked")
 		err := b.all()[0].Err
-		if !errors.Is(cause, worker.ErrTimeout) || !errors.Is(err, worker.ErrTimeout) || !errors.Is(err, context.DeadlineExceeded) {
+		if !errors.Is(cause, workqueue.ErrTimeout) || !errors.Is(err, workqueue.ErrTimeout) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("cause %v, error %v; want ErrTimeout in both", cause, err)
 		}
 		if !strings.Contains(err.Error(), "1m0s") {
@@ -35,13 +35,13 @@ func TestATimeoutEndsTheContextOfTheRun(t *testing.T) {
 
 func TestPool_reportsNoTimeoutOfARunThatEndsInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, func(context.Context, string) (worker.Result, error) {
+		b := newBench(t, func(context.Context, string) (workqueue.Result, error) {
 			time.Sleep(time.Second)
-			return worker.Result{}, errors.New("no")
-		}, worker.Options[string]{Timeout: time.Minute, MaxTries: 1})
+			return workqueue.Result{}, errors.New("no")
+		}, workqueue.PoolOptions[string]{Timeout: time.Minute, MaxTries: 1})
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
-		if err := b.all()[0].Err; errors.Is(err, worker.ErrTimeout) {
+		if err := b.all()[0].Err; errors.Is(err, workqueue.ErrTimeout) {
 			t.Errorf("the error is %v", err)
 		}
 		b.mustEnd(t)
@@ -51,14 +51,14 @@ func TestPool_reportsNoTimeoutOfARunThatEndsInTime(t *testing.T) {
 func TestPool_runsNoItemTwiceAtOnceIfItIgnoresItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		atOnce := 0
-		b := newBench(t, func(context.Context, string) (worker.Result, error) {
+		b := newBench(t, func(context.Context, string) (workqueue.Result, error) {
 			if atOnce++; atOnce > 1 {
 				t.Error("two runs at once")
 			}
 			time.Sleep(time.Hour)
 			atOnce--
-			return worker.Result{}, nil
-		}, worker.Options[string]{Timeout: time.Minute, Workers: 3})
+			return workqueue.Result{}, nil
+		}, workqueue.PoolOptions[string]{Timeout: time.Minute, Workers: 3})
 		b.queue.Add("stuck")
 		time.Sleep(65 * time.Second)
 		b.queue.Add("stuck") // must wait until the current run ends
@@ -76,14 +76,14 @@ func TestWithoutATimeoutARunHasNoDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		type key struct{}
 		ctx, stop := context.WithCancel(context.WithValue(t.Context(), key{}, "value"))
-		b := newBench(t, script(succeed), worker.Options[string]{})
+		b := newBench(t, script(succeed), workqueue.PoolOptions[string]{})
 		b.mustEnd(t)
-		pool := worker.New(b.queue, func(ctx context.Context, _ string) (worker.Result, error) {
+		pool := workqueue.NewPool(b.queue, func(ctx context.Context, _ string) (workqueue.Result, error) {
 			if _, ok := ctx.Deadline(); ok || ctx.Value(key{}) != "value" || ctx.Err() != nil {
 				t.Errorf("deadline %t, value %v, %v", ok, ctx.Value(key{}), ctx.Err())
 			}
-			return worker.Result{}, nil
-		}, worker.Options[string]{})
+			return workqueue.Result{}, nil
+		}, workqueue.PoolOptions[string]{})
 		defer stop()
 		if err := pool.Run(ctx); err != nil { // the queue is shut down
 			t.Errorf("Run: %v", err)

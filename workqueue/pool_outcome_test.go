@@ -1,4 +1,4 @@
-package worker_test
+package workqueue_test
 
 import (
 	"context"
@@ -12,38 +12,37 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
 
 // bench is a pool that runs in a synctest bubble until the test stops it.
 type bench struct {
 	queue *workqueue.Queue[string]
-	pool  *worker.Pool[string]
+	pool  *workqueue.Pool[string]
 	start time.Time
 	stop  context.CancelFunc
 	ended chan error
 
 	mu   sync.Mutex
-	runs []worker.Run[string]
+	runs []workqueue.Attempt[string]
 }
 
 // function is what a pool runs.
-type function = func(context.Context, string) (worker.Result, error)
+type function = func(context.Context, string) (workqueue.Result, error)
 
 // newBench runs fn for the items of a new queue. Call it in a synctest bubble.
-func newBench(t *testing.T, fn function, options worker.Options[string]) *bench {
+func newBench(t *testing.T, fn function, options workqueue.PoolOptions[string]) *bench {
 	return newBenchOf(t, workqueue.Options[string]{}, fn, options)
 }
 
-func newBenchOf(t *testing.T, queue workqueue.Options[string], fn function, options worker.Options[string]) *bench {
+func newBenchOf(t *testing.T, queue workqueue.Options[string], fn function, options workqueue.PoolOptions[string]) *bench {
 	b := &bench{queue: workqueue.New(queue), start: time.Now(), ended: make(chan error, 1)}
-	options.OnEnd = func(r worker.Run[string]) {
+	options.OnEnd = func(r workqueue.Attempt[string]) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.runs = append(b.runs, r)
 	}
-	b.pool = worker.New(b.queue, fn, options)
+	b.pool = workqueue.NewPool(b.queue, fn, options)
 	ctx, stop := context.WithCancel(t.Context())
 	b.stop = stop
 	go func() { b.ended <- b.pool.Run(ctx) }()
@@ -66,7 +65,7 @@ func (b *bench) mustEnd(t *testing.T) {
 }
 
 // all returns the runs that have ended.
-func (b *bench) all() []worker.Run[string] {
+func (b *bench) all() []workqueue.Attempt[string] {
 	synctest.Wait()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -90,10 +89,10 @@ func (b *bench) expect(t *testing.T, want ...string) {
 }
 
 // script returns a function with the given results, one per call. It repeats the last one.
-func script(results ...func() (worker.Result, error)) function {
+func script(results ...func() (workqueue.Result, error)) function {
 	var mu sync.Mutex
 	i := 0
-	return func(context.Context, string) (worker.Result, error) {
+	return func(context.Context, string) (workqueue.Result, error) {
 		mu.Lock()
 		result := results[min(i, len(results)-1)]
 		i++
@@ -102,13 +101,13 @@ func script(results ...func() (worker.Result, error)) function {
 	}
 }
 
-func succeed() (worker.Result, error) { return worker.Result{}, nil }
-func fail() (worker.Result, error)    { return worker.Result{}, errors.New("no") }
-func later() (worker.Result, error)   { return worker.Result{RequeueAfter: time.Second}, nil }
+func succeed() (workqueue.Result, error) { return workqueue.Result{}, nil }
+func fail() (workqueue.Result, error)    { return workqueue.Result{}, errors.New("no") }
+func later() (workqueue.Result, error)   { return workqueue.Result{RequeueAfter: time.Second}, nil }
 
 func TestAFailingItemIsRetriedWithBackoffUntilItSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, script(fail, fail, fail, succeed), worker.Options[string]{})
+		b := newBench(t, script(fail, fail, fail, succeed), workqueue.PoolOptions[string]{})
 		b.queue.Add("a")
 		synctest.Wait()
 		if e := b.queue.Snapshot().Delayed[0]; e.LastError != "no" || e.Failures != 1 || !e.FailedAt.Equal(b.start) {
@@ -126,7 +125,7 @@ func TestAFailingItemIsRetriedWithBackoffUntilItSucceeds(t *testing.T) {
 
 func TestCase36_SuccessResetsTheBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, script(fail, fail, fail, fail, fail, later, fail, succeed), worker.Options[string]{})
+		b := newBench(t, script(fail, fail, fail, fail, fail, later, fail, succeed), workqueue.PoolOptions[string]{})
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		b.expect(t,
@@ -138,9 +137,9 @@ func TestCase36_SuccessResetsTheBackoff(t *testing.T) {
 
 func TestAnErrorBeatsARequeueAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, script(func() (worker.Result, error) {
-			return worker.Result{RequeueAfter: time.Hour}, errors.New("no")
-		}, succeed), worker.Options[string]{})
+		b := newBench(t, script(func() (workqueue.Result, error) {
+			return workqueue.Result{RequeueAfter: time.Hour}, errors.New("no")
+		}, succeed), workqueue.PoolOptions[string]{})
 		b.queue.Add("a")
 		time.Sleep(2 * time.Hour)
 		b.expect(t, "0s a try 1 retried", "10ms a try 2 succeeded")
@@ -150,12 +149,12 @@ func TestAnErrorBeatsARequeueAfter(t *testing.T) {
 
 func TestAFailingItemDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, func(_ context.Context, item string) (worker.Result, error) {
+		b := newBench(t, func(_ context.Context, item string) (workqueue.Result, error) {
 			if item == "bad" {
-				return worker.Result{}, errors.New("always")
+				return workqueue.Result{}, errors.New("always")
 			}
-			return worker.Result{}, nil
-		}, worker.Options[string]{Workers: 1})
+			return workqueue.Result{}, nil
+		}, workqueue.PoolOptions[string]{Workers: 1})
 		b.queue.Add("bad")
 		for i := range 100 {
 			b.queue.Add(fmt.Sprint(i))
@@ -175,7 +174,7 @@ func TestAFailingItemDelaysNoOther(t *testing.T) {
 
 func TestNoWorkerPausesBetweenItems(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, script(succeed), worker.Options[string]{Workers: 1})
+		b := newBench(t, script(succeed), workqueue.PoolOptions[string]{Workers: 1})
 		for i := range 1000 {
 			b.queue.Add(fmt.Sprint(i))
 		}
@@ -190,10 +189,10 @@ func TestNoWorkerPausesBetweenItems(t *testing.T) {
 func TestAPermanentErrorParksTheItem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cause := errors.New("bad spec")
-		permanently := func() (worker.Result, error) {
-			return worker.Result{}, fmt.Errorf("reconcile: %w", worker.Permanent(cause))
+		permanently := func() (workqueue.Result, error) {
+			return workqueue.Result{}, fmt.Errorf("reconcile: %w", workqueue.Permanent(cause))
 		}
-		b := newBench(t, script(fail, permanently, fail, permanently, succeed), worker.Options[string]{})
+		b := newBench(t, script(fail, permanently, fail, permanently, succeed), workqueue.PoolOptions[string]{})
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		b.expect(t, "0s a try 1 retried", "10ms a try 2 parked")
@@ -226,13 +225,13 @@ func TestAChangeDuringARunThatEndsInParkingIsNotLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *bench
 		tries := 0
-		b = newBench(t, func(_ context.Context, item string) (worker.Result, error) {
+		b = newBench(t, func(_ context.Context, item string) (workqueue.Result, error) {
 			if tries++; tries == 1 {
 				b.queue.Add(item)
-				return worker.Result{}, worker.Permanent(errors.New("no"))
+				return workqueue.Result{}, workqueue.Permanent(errors.New("no"))
 			}
-			return worker.Result{}, nil
-		}, worker.Options[string]{})
+			return workqueue.Result{}, nil
+		}, workqueue.PoolOptions[string]{})
 		b.queue.Add("a")
 		b.expect(t, "0s a try 1 parked", "0s a try 1 succeeded")
 		b.mustEnd(t)
@@ -241,7 +240,7 @@ func TestAChangeDuringARunThatEndsInParkingIsNotLost(t *testing.T) {
 
 func TestTooManyTriesParkTheItem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, script(fail), worker.Options[string]{MaxTries: 3})
+		b := newBench(t, script(fail), workqueue.PoolOptions[string]{MaxTries: 3})
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		b.expect(t, "0s a try 1 retried", "10ms a try 2 retried", "30ms a try 3 parked")
@@ -252,7 +251,7 @@ func TestTooManyTriesParkTheItem(t *testing.T) {
 func TestTriesCountWithoutAnObserver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{})
-		pool := worker.New(q, script(fail), worker.Options[string]{MaxTries: 3})
+		pool := workqueue.NewPool(q, script(fail), workqueue.PoolOptions[string]{MaxTries: 3})
 		q.Add("a")
 		time.AfterFunc(time.Hour, q.ShutDown)
 		if err := pool.Run(t.Context()); err != nil {
@@ -273,20 +272,20 @@ func TestAPanicIsAnErrorWithAStack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cause := errors.New("cause")
 		b := newBench(t, script(
-			func() (worker.Result, error) { panic("oops") },
-			func() (worker.Result, error) { panic(cause) },
-			func() (worker.Result, error) { return worker.Result{}, &faultyError{} },
-			func() (worker.Result, error) {
+			func() (workqueue.Result, error) { panic("oops") },
+			func() (workqueue.Result, error) { panic(cause) },
+			func() (workqueue.Result, error) { return workqueue.Result{}, &faultyError{} },
+			func() (workqueue.Result, error) {
 				var m map[string]int
 				m["a"] = 1 //lint:ignore SA5000 the test needs this panic
-				return worker.Result{}, nil
+				return workqueue.Result{}, nil
 			},
-			succeed), worker.Options[string]{})
+			succeed), workqueue.PoolOptions[string]{})
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		b.expect(t, "0s a try 1 retried", "10ms a try 2 retried", "30ms a try 3 retried", "70ms a try 4 retried", "150ms a try 5 succeeded")
 		for i, want := range []string{"oops", "cause", "no text", "nil map"} {
-			e, ok := errors.AsType[*worker.PanicError](b.all()[i].Err)
+			e, ok := errors.AsType[*workqueue.PanicError](b.all()[i].Err)
 			if !ok || !strings.Contains(e.Error(), want) || !strings.Contains(string(e.Stack), "outcome_test.go") {
 				t.Errorf("run %d: %v", i, b.all()[i].Err)
 			}
@@ -304,9 +303,9 @@ func TestAPanicIsAnErrorWithAStack(t *testing.T) {
 func TestGoexitEndsTheRunButNotTheWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, script(
-			func() (worker.Result, error) { runtime.Goexit(); return worker.Result{}, nil },
-			func() (worker.Result, error) { runtime.Goexit(); return worker.Result{}, nil },
-			succeed), worker.Options[string]{Workers: 1})
+			func() (workqueue.Result, error) { runtime.Goexit(); return workqueue.Result{}, nil },
+			func() (workqueue.Result, error) { runtime.Goexit(); return workqueue.Result{}, nil },
+			succeed), workqueue.PoolOptions[string]{Workers: 1})
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		b.expect(t, "0s a try 1 retried", "10ms a try 2 retried", "30ms a try 3 succeeded")
@@ -318,7 +317,7 @@ func TestGoexitEndsTheRunButNotTheWorker(t *testing.T) {
 }
 
 func TestPermanentOfNilIsNil(t *testing.T) {
-	if err := worker.Permanent(nil); err != nil {
+	if err := workqueue.Permanent(nil); err != nil {
 		t.Errorf("Permanent(nil) = %v", err)
 	}
 }
@@ -327,7 +326,7 @@ func TestPermanentOfNilIsNil(t *testing.T) {
 // at once. The next backoffs stay the same.
 func TestPool_countsOneFailureAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, script(fail), worker.Options[string]{MaxTries: 5})
+		b := newBench(t, script(fail), workqueue.PoolOptions[string]{MaxTries: 5})
 		b.queue.Add("a")
 		for range 9 {
 			time.Sleep(time.Millisecond)

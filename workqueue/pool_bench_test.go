@@ -1,4 +1,4 @@
-package worker_test
+package workqueue_test
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 
 	clientgo "k8s.io/client-go/util/workqueue"
 
-	"github.com/gocampus/hark/worker"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -37,10 +36,10 @@ func BenchmarkRun(b *testing.B) {
 	for name, timeout := range map[string]time.Duration{"hark": 0, "hark-timeout": time.Hour} {
 		b.Run(name, func(b *testing.B) {
 			q := workqueue.New(workqueue.Options[string]{})
-			pool := worker.New(q, func(context.Context, string) (worker.Result, error) {
+			pool := workqueue.NewPool(q, func(context.Context, string) (workqueue.Result, error) {
 				done.Done()
-				return worker.Result{}, nil
-			}, worker.Options[string]{Timeout: timeout})
+				return workqueue.Result{}, nil
+			}, workqueue.PoolOptions[string]{Timeout: timeout})
 			var running sync.WaitGroup
 			running.Go(func() { _ = pool.Run(b.Context()) })
 			burst(b, q.Add)

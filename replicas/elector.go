@@ -1,4 +1,4 @@
-package kube
+package replicas
 
 import (
 	"cmp"
@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/kube"
+
 	coordinationv1 "k8s.io/api/coordination/v1"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/rand"
@@ -20,9 +22,9 @@ import (
 	"github.com/gocampus/hark/internal/lease"
 )
 
-// ReplicasOptions of Replicas. Only Name is required. All replicas of a program
+// Options of Elector. Only Name is required. All replicas of a program
 // should have the same options, except for Identity.
-type ReplicasOptions struct {
+type Options struct {
 	// Namespace of the Leases. "" means the namespace of the program's pod, or "default"
 	// outside of a pod.
 	Namespace string
@@ -56,18 +58,18 @@ const maxShards = 100
 
 // ErrLeaseLost is the cause of a term's context when the process has lost the right
 // to work on the shard.
-var ErrLeaseLost = errors.New("kube: the lease was not renewed in time")
+var ErrLeaseLost = errors.New("replicas: the lease was not renewed in time")
 
-// Replicas divides the keys of a program among its processes, or lets one of them work
+// Elector divides the keys of a program among its processes, or lets one of them work
 // and the others stand by. The processes agree by Leases, which client-go's leader
-// election understands too. Several controllers of a process may share one Replicas. It
+// election understands too. Several controllers of a process may share one Elector. It
 // is safe for concurrent use.
 //
 // A process that cannot renew a Lease stops working on its keys before another one may
 // start. It resumes when it has the Lease again.
-type Replicas struct {
+type Elector struct {
 	client  *leaseClient
-	options ReplicasOptions
+	options Options
 	times   lease.Times
 	shards  []*shard
 	logs    chan slog.Record // lines that wait for the Logger
@@ -80,10 +82,10 @@ type Replicas struct {
 	changed  chan struct{} // closed and replaced when the status changes
 }
 
-// NewReplicas returns the Replicas of one program. It sends nothing before Run. It
+// New returns the Elector of one program. It sends nothing before Run. It
 // returns an error if an option is invalid, or if the client's configuration gives
 // no connection.
-func NewReplicas(client *Client, o ReplicasOptions) (*Replicas, error) {
+func New(client *kube.Client, o Options) (*Elector, error) {
 	o.Namespace = cmp.Or(o.Namespace, podNamespace())
 	o.Shards = cmp.Or(o.Shards, 1)
 	times := lease.Times{
@@ -97,38 +99,38 @@ func NewReplicas(client *Client, o ReplicasOptions) (*Replicas, error) {
 	}
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.Name == "" {
-		return nil, errors.New("kube: ReplicasOptions.Name is missing: name the Lease that all replicas share")
+		return nil, errors.New("replicas: Options.Name is missing: name the Lease that all replicas share")
 	}
 	for _, name := range []string{o.Name, o.Name + "-99"} { // the last shard has the longest name
 		if wrong := content.IsDNS1123Subdomain(name); len(wrong) > 0 {
-			return nil, fmt.Errorf("kube: ReplicasOptions.Name: %q cannot be the name of a Lease: %s", name, strings.Join(wrong, ", "))
+			return nil, fmt.Errorf("replicas: Options.Name: %q cannot be the name of a Lease: %s", name, strings.Join(wrong, ", "))
 		}
 	}
 	if wrong := content.IsDNS1123Label(o.Namespace); len(wrong) > 0 {
-		return nil, fmt.Errorf("kube: ReplicasOptions.Namespace: %q cannot be a namespace: %s", o.Namespace, strings.Join(wrong, ", "))
+		return nil, fmt.Errorf("replicas: Options.Namespace: %q cannot be a namespace: %s", o.Namespace, strings.Join(wrong, ", "))
 	}
 	if o.Shards < 1 || o.Shards > maxShards {
-		return nil, fmt.Errorf("kube: ReplicasOptions.Shards is %d, it must be from 1 to %d", o.Shards, maxShards)
+		return nil, fmt.Errorf("replicas: Options.Shards is %d, it must be from 1 to %d", o.Shards, maxShards)
 	}
 	if err := times.Check("LeaseDuration", "RenewDeadline", "RetryPeriod"); err != nil {
-		return nil, fmt.Errorf("kube: ReplicasOptions: %w", err)
+		return nil, fmt.Errorf("replicas: Options: %w", err)
 	}
 	c, err := newLeaseClient(client, o.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	r := &Replicas{client: c, options: o, times: times, logs: make(chan slog.Record, maxWaitingLogs), changed: make(chan struct{})}
+	r := &Elector{client: c, options: o, times: times, logs: make(chan slog.Record, maxWaitingLogs), changed: make(chan struct{})}
 	for i := range o.Shards {
 		name, layout := o.Name, o.layout()
 		if i > 0 {
 			name, layout = fmt.Sprintf("%s-%d", o.Name, i), ""
 		}
 		r.shards = append(r.shards, &shard{
-			Replicas: r,
-			index:    i,
-			name:     name,
-			wake:     make(chan struct{}, 1),
-			machine:  lease.New(o.Identity, layout, times),
+			Elector: r,
+			index:   i,
+			name:    name,
+			wake:    make(chan struct{}, 1),
+			machine: lease.New(o.Identity, layout, times),
 		})
 	}
 	return r, nil
@@ -136,7 +138,7 @@ func NewReplicas(client *Client, o ReplicasOptions) (*Replicas, error) {
 
 // layout says how the keys are divided. Processes with different layouts do not work at the
 // same time.
-func (o ReplicasOptions) layout() string {
+func (o Options) layout() string {
 	switch {
 	case o.Shards == 1:
 		return ""
@@ -157,8 +159,8 @@ func podNamespace() string {
 // an error if a Lease could not be released. Other processes must then wait until
 // the Lease expires. A second call returns an error.
 //
-// hark.Run calls it for controllers with hark.Options.Replicas.
-func (r *Replicas) Run(ctx context.Context) error {
+// hark.Run calls it for controllers with hark.Options.Elector.
+func (r *Elector) Run(ctx context.Context) error {
 	r.mu.Lock()
 	again := r.started
 	if !again {
@@ -166,7 +168,7 @@ func (r *Replicas) Run(ctx context.Context) error {
 	}
 	r.mu.Unlock()
 	if again {
-		return errors.New("kube: Replicas.Run was called twice")
+		return errors.New("replicas: Elector.Run was called twice")
 	}
 	defer r.startLogging()()
 	working, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -193,7 +195,7 @@ func (r *Replicas) Run(ctx context.Context) error {
 }
 
 // drain begins the hand-over of all shards.
-func (r *Replicas) drain() {
+func (r *Elector) drain() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stopping = true
@@ -207,7 +209,7 @@ func (r *Replicas) drain() {
 // balance asks other processes for Leases, and gives some away, so that all
 // processes have the same number. A process that is not ready gives all away when
 // one is wanted. The caller holds mu.
-func (r *Replicas) balance(now time.Time) {
+func (r *Elector) balance(now time.Time) {
 	if r.stopping {
 		return
 	}
@@ -249,7 +251,7 @@ func (r *Replicas) balance(now time.Time) {
 // layoutDiffers reports whether the first Lease says that the keys are divided in
 // another way. Then this process may take only the first Lease. The caller holds
 // mu.
-func (r *Replicas) layoutDiffers() bool {
+func (r *Elector) layoutDiffers() bool {
 	return r.shards[0].machine.Record().Layout != r.options.layout()
 }
 
