@@ -26,7 +26,7 @@ var layers = [][]string{
 	{"internal/controller"},
 	{"."},
 	{"harktest/...", "observe/dash/...", "observe/metrics", "observe/tracing", "observe/record"},
-	{"observe/record/recordtest", "internal/testing/...", "internal/compat", "envtest/..."},
+	{"observe/record/recordtest", "internal/testing/...", "internal/compat"},
 	{"cmd/...", "examples/...", "lessons/..."},
 	{"test/..."},
 }

@@ -109,7 +109,7 @@ func (f *fleet) start(name string, run time.Duration, o flaky.Options) *replica 
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	r.Replicas, err = replicas.New(client, replicas.Options{
+	r.Elector, err = replicas.New(client, replicas.Options{
 		Namespace: "default", Name: "x", Identity: name, Shards: f.shards, Logger: cmp.Or(f.logger, slog.New(slog.DiscardHandler)),
 	})
 	if err != nil {

@@ -26,8 +26,8 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/key"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 // kind is the kind that the clients watch.
@@ -160,7 +160,7 @@ func runHark[T any](ctx context.Context, c *client) error {
 	o := hark.Options[T]{
 		Namespaces: []string{w.namespace}, GVK: w.kind.gvk,
 		Logger: slog.New(slog.NewTextHandler(c, &slog.HandlerOptions{Level: slog.LevelWarn})),
-		Reconcile: func(_ context.Context, _ *hark.Cache, k key.Key, object *T) (hark.Result, error) {
+		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, object *T) (hark.Result, error) {
 			if object == nil {
 				c.remove(k.Name)
 			} else {
@@ -170,7 +170,7 @@ func runHark[T any](ctx context.Context, c *client) error {
 		},
 	}
 	if w.lease {
-		o.Replicas, err = kube.NewReplicas(connection, kube.ReplicasOptions{Namespace: w.namespace, Name: c.name, Logger: o.Logger})
+		o.Replicas, err = replicas.New(connection, replicas.Options{Namespace: w.namespace, Name: c.name, Logger: o.Logger})
 		if err != nil {
 			return err
 		}

@@ -214,7 +214,7 @@ func readAll(r *WatchReader) (events []string, err error) {
 		if err != nil {
 			return events, err
 		}
-		text := fmt.Sprintf("%s rv=%s end=%v by=%s", e.Type, e.ResourceVersion, e.InitialEventsEnd, lastWriter(r))
+		text := fmt.Sprintf("%s rv=%s end=%v", e.Type, e.ResourceVersion, e.InitialEventsEnd)
 		if e.Object != nil {
 			text += fmt.Sprintf(" %s %+v %q", e.Object.Key(), e.Object.Owner(), e.Object.AppendBytes(nil))
 		}

@@ -84,7 +84,7 @@ func (sel *selection) matches(r *Record) bool {
 	}
 	return (sel.labels.Empty() || sel.labels.Matches(r.Value.Labels())) &&
 		(sel.fields.Empty() || sel.fields.Matches(r.Value.Fields())) &&
-		(sel.shards == nil || inShards(sel.shards, r))
+		(sel.shards == nil || inPartitions(sel.shards, r))
 }
 
 // List returns the objects of a kind. For the options see

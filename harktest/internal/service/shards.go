@@ -16,8 +16,8 @@ const (
 	shardNamespace = "object.metadata.namespace"
 )
 
-// inShards reports whether an object is in one of the ranges, which share a field.
-func inShards(ranges []sharding.ShardRangeRequirement, r *Record) bool {
+// inPartitions reports whether an object is in one of the ranges, which share a field.
+func inPartitions(ranges []sharding.ShardRangeRequirement, r *Record) bool {
 	value := string(r.Value.Meta().GetUID())
 	if ranges[0].Key == shardNamespace {
 		value = r.Key.Namespace

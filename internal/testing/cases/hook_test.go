@@ -14,7 +14,6 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/informers"
 )
 
 // hook is a reconciler that always fails for object a. For others it records the state and the
@@ -147,8 +146,8 @@ func TestCase45_SnapshotsStayWholeDuringARelist(t *testing.T) {
 func TestCase45_MonitorIsLostAndMadeAgain(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		w.create("b=1", "c=1")
-		set, _ := w.shared(informers.Options{})
 		for n := range 3 {
+			set, stop := w.shared()
 			w.Inject(harktest.Fault{Resource: "configmaps", Times: 1, Delay: 10 * time.Second})
 			shared := w.acquire(set, w.resolve("configmaps"))
 			var events recorder
@@ -161,7 +160,7 @@ func TestCase45_MonitorIsLostAndMadeAgain(t *testing.T) {
 			must(t, shared.WaitSync(t.Context()))
 			settle(time.Second)
 			expect(t, "objects", slices.Sorted(slices.Values(events.take())), fmt.Sprintf("b=%d, c=1", n+1))
-			shared.Release()
+			stop()
 			w.set(fmt.Sprintf("b=%d", n+2))
 		}
 	})

@@ -15,69 +15,28 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/informers"
 	"github.com/gocampus/hark/kube"
 )
 
-// After the last user has released an informer, the next one gets a new informer with its own list.
+// The informer of a factory outlives its handlers. A factory that has stopped hands out none.
 func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
-		w.create("a=1", "b=1")
-		set, stop := w.shared(informers.Options{})
+		w.create("a=1")
+		set, stop := w.shared()
 		first := w.acquire(set, w.kind)
 		must(t, first.WaitSync(within(t, time.Second)))
-		first.Release()
-		synctest.Wait()
+		w.handle(first.Informer, func(informer.Event) {}, informer.HandlerOptions{}).Close()
 		w.set("a=2")
-		w.delete("b")
-		w.ForgetRequests()
-
-		second := w.acquire(set, w.kind)
-		must(t, second.WaitSync(within(t, time.Second)))
-		if len(w.requested("configmaps")) == 0 {
-			t.Error("the second informer sent no request")
-		}
-		w.set("a=3")
 		synctest.Wait()
-		if o, ok := second.Store().Get(hark.Key{Namespace: "default", Name: "a"}); !ok || number(o) != "3" || second.Store().Len() != 1 {
-			t.Errorf("the second informer has %v of %d objects; want only a=3", o, second.Store().Len())
-		}
-		if err := first.WaitSync(within(t, time.Second)); !errors.Is(err, informer.ErrStopped) {
-			t.Errorf("WaitSync of the first = %v; want ErrStopped", err)
-		}
-		if _, err := first.Handle(func(informer.Event) {}, informer.HandlerOptions{}); !errors.Is(err, informer.ErrStopped) {
-			t.Errorf("Handle of the first = %v; want ErrStopped", err)
+		if second := w.acquire(set, w.kind); second != first || second.Store().Version() != w.rv() {
+			t.Errorf("the second user's store is at %s; want %s", second.Store().Version(), w.rv())
 		}
 		stop()
-		if _, err := set.Acquire(w.kind, kube.SourceOptions{}); !errors.Is(err, informers.ErrStopped) {
-			t.Errorf("Acquire from a set that has stopped = %v", err)
+		if _, err := set.Untyped(w.kind, kube.SourceOptions{}); !errors.Is(err, informer.ErrStopped) {
+			t.Errorf("Untyped of a factory that has stopped = %v", err)
 		}
-		if err := second.WaitSync(within(t, time.Second)); !errors.Is(err, informer.ErrStopped) {
-			t.Errorf("WaitSync after the set has stopped = %v", err)
-		}
-	})
-}
-
-// An informer runs until its last user releases it. Users that come before that share it.
-func TestCase14_UsersComeAndGo(t *testing.T) {
-	play(t, bothOf, func(t *testing.T, w *world) {
-		w.create("a=1")
-		set, _ := w.shared(informers.Options{})
-		for range 5 {
-			w.acquire(set, w.kind).Release()
-		}
-		one, two := w.acquire(set, w.kind), w.acquire(set, w.kind)
-		must(t, one.WaitSync(within(t, time.Second)))
-		one.Release()
-		one.Release() // has no effect
-		w.set("a=2")
-		three := w.acquire(set, w.kind)
-		synctest.Wait()
-		if two.Store() != three.Store() {
-			t.Error("two users of one kind have two informers")
-		}
-		if o, _ := three.Store().Get(hark.Key{Namespace: "default", Name: "a"}); o == nil || number(o) != "2" {
-			t.Errorf("the shared informer has %v; want a=2", o)
+		if _, err := first.Handle(func(informer.Event) {}, informer.HandlerOptions{}); !errors.Is(err, informer.ErrStopped) {
+			t.Errorf("Handle = %v; want ErrStopped", err)
 		}
 	})
 }

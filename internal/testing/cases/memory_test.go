@@ -79,7 +79,7 @@ func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = i.Run(ctx) // always returns the cause of ctx
+		_ = i.Run(ctx)
 	}()
 	must(t, i.WaitSync(t.Context()))
 	held := 0

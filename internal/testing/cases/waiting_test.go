@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -16,18 +17,18 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/informers"
+	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
-func (w *world) shared(o informers.Options) (set *informers.Set, stop func()) {
-	set = informers.New(w.client, o)
+func (w *world) shared() (set *factory.Factory, stop func()) {
+	set = factory.New(w.client, factory.Options{Logger: slog.New(slog.DiscardHandler)})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = set.Run(ctx) // always returns the cause of ctx
+		_ = set.Run(ctx)
 	}()
 	stop = sync.OnceFunc(func() {
 		cancel()
@@ -37,9 +38,9 @@ func (w *world) shared(o informers.Options) (set *informers.Set, stop func()) {
 	return set, stop
 }
 
-func (w *world) acquire(set *informers.Set, kind kube.Kind) *informers.Shared {
+func (w *world) acquire(set *factory.Factory, kind kube.Kind) *factory.Shared {
 	w.t.Helper()
-	s, err := set.Acquire(kind, kube.SourceOptions{})
+	s, err := set.Untyped(kind, kube.SourceOptions{})
 	must(w.t, err)
 	return s
 }
@@ -62,10 +63,10 @@ func TestCase12_ForbiddenIsAStateWithAReason(t *testing.T) {
 		w.create("a=1")
 		fault.Resource, fault.Times = "configmaps", 20
 		w.Inject(fault)
-		set, _ := w.shared(informers.Options{})
+		set, _ := w.shared()
 		refused, fine := w.acquire(set, w.kind), w.acquire(set, w.resolve("secrets"))
 		must(t, fine.WaitSync(within(t, time.Second)))
-		err := refused.WaitSync(within(t, 30*time.Second))
+		err := set.WaitSync(within(t, 30*time.Second))
 		known, ok := errors.AsType[*watch.Error](err)
 		if !ok || known.Code != fault.Code || !errors.Is(err, context.DeadlineExceeded) ||
 			!strings.Contains(err.Error(), "configmaps in all namespaces (v1)") || !strings.Contains(err.Error(), fault.Message) {
@@ -175,7 +176,7 @@ func TestCase29_OneBadKindDoesNotBlockItsSiblings(t *testing.T) {
 		must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}, Data: map[string][]byte{"s": make([]byte, 1000)}}))
 		fault.Resource = "secrets"
 		w.Inject(fault)
-		set, _ := w.shared(informers.Options{})
+		set, _ := w.shared()
 		maps, bad, pods := w.acquire(set, w.kind), w.acquire(set, w.resolve("secrets")), w.acquire(set, w.resolve("pods"))
 		must(t, maps.WaitSync(within(t, time.Second)))
 		must(t, pods.WaitSync(within(t, time.Second)))
@@ -196,7 +197,7 @@ func TestCase29_OneBadKindDoesNotBlockItsSiblings(t *testing.T) {
 
 func TestCase29_UnknownKindDoesNotBlockItsSiblings(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
-		set, _ := w.shared(informers.Options{})
+		set, _ := w.shared()
 		bad, good := w.acquire(set, widgetKind), w.acquire(set, w.kind)
 		must(t, good.WaitSync(within(t, time.Second)))
 		known, ok := errors.AsType[*watch.Error](bad.WaitSync(within(t, time.Minute)))

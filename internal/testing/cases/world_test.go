@@ -241,7 +241,7 @@ func (w *world) runWithStop(i *informer.Informer) (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = i.Run(ctx) // always returns the cause of ctx
+		_ = i.Run(ctx)
 	}()
 	stop = func() {
 		cancel()
