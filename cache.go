@@ -81,11 +81,11 @@ func newCache[T any](controller string, o *Options[T]) *Cache {
 		k := c.kinds[at]
 		k.watches, k.owned = append(k.watches, w), k.owned || w.owns
 	}
-	for _, i := range o.Indexes {
+	for n, i := range o.Indexes {
 		if _, err := c.find(i.goType); errors.Is(err, ErrNotWatched) {
 			panic(err)
 		}
-		if slices.ContainsFunc(k.indexes, func(other Index) bool { return other.name == i.name }) {
+		if slices.ContainsFunc(o.Indexes[:n], func(other Index) bool { return other.name == i.name && other.goType == i.goType }) {
 			panic(fmt.Sprintf("hark: %s has two indexes named %q", i.goType, i.name))
 		}
 		i.id = fmt.Sprintf("%q %s %q", controller, i.goType, i.name)

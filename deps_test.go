@@ -50,7 +50,7 @@ func layerOf(dir string) (line int, entry string) {
 
 func TestImports_followTheLayers(t *testing.T) {
 	library, _ := layerOf(".")
-	for dir, imports := range importsByPackage(t) {
+	for dir, imports := range importsByPackage(t, ".") {
 		line, entry := layerOf(dir)
 		if line < 0 {
 			t.Errorf("%s has no place in layers", dir)
@@ -73,10 +73,10 @@ func TestImports_followTheLayers(t *testing.T) {
 	}
 }
 
-// importsByPackage returns the imports of the packages of all modules, without tests.
-func importsByPackage(t *testing.T) map[string][]string {
+// importsByPackage returns the imports of the packages in a folder, without tests.
+func importsByPackage(t *testing.T, root string) map[string][]string {
 	all := map[string][]string{}
-	must(t, filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
+	must(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() {
 			return err
 		}

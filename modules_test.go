@@ -1,9 +1,11 @@
 package hark_test
 
 import (
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -98,7 +100,7 @@ func TestImportableModulesUseOnlyTheirOwnInternalPackages(t *testing.T) {
 		if path == module || path == module+"/test" || strings.HasPrefix(path, module+"/cmd/") {
 			continue
 		}
-		for _, imported := range imports(t, dir) {
+		for _, imported := range slices.Concat(slices.Collect(maps.Values(importsByPackage(t, dir)))...) {
 			if strings.Contains(imported+"/", "/internal/") && !strings.HasPrefix(imported, path+"/") {
 				t.Errorf("%s imports %s", path, imported)
 			}

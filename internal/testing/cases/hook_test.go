@@ -34,12 +34,9 @@ func (h *hook) run(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.Confi
 	if m != nil {
 		n = m.Data["n"]
 	}
-	all := 0
-	for range hark.List[corev1.ConfigMap](c) {
-		all++
-	}
-	h.runs.add(fmt.Sprintf("%s=%s of %d", k.Name, n, all))
-	return hark.Result{}, nil
+	all, err := hark.List[corev1.ConfigMap](c)
+	h.runs.add(fmt.Sprintf("%s=%s of %d", k.Name, n, len(all)))
+	return hark.Result{}, err
 }
 
 // firstRuns returns the recorded runs, sorted. The first runs of existing objects have no fixed
@@ -48,7 +45,7 @@ func (h *hook) firstRuns() []string { return slices.Sorted(slices.Values(h.runs.
 
 func (h *hook) start(w *world) (stop func() error) {
 	h.controller = hark.New(w.client, hark.Options[corev1.ConfigMap]{
-		Namespace: "default", Workers: 1, Logger: quiet, Reconcile: h.run})
+		Namespaces: []string{"default"}, Workers: 1, Logger: quiet, Reconcile: h.run})
 	return control(w.t, h.controller)
 }
 
@@ -75,7 +72,7 @@ func TestCase45_FailingHookDoesNotBlockOthers(t *testing.T) {
 			t.Errorf("the failing key ran %d times in an hour; want 1 to 30", n)
 		}
 		s := h.controller.Status()
-		if seen := len(s.Parked) + len(s.Queue.Delayed); seen != 1 {
+		if seen := s.Parked + s.Queue.Delayed; seen != 1 {
 			t.Errorf("%d keys are delayed or parked; want only the failing one", seen)
 		}
 	})

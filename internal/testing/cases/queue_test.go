@@ -169,7 +169,7 @@ func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 		}
 		tries, start := map[string]int{}, time.Time{}
 		var last time.Duration
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespace: "default", Workers: 1, Logger: quiet,
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Workers: 1, Logger: quiet,
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				if start.IsZero() {
 					start = time.Now()
@@ -192,7 +192,7 @@ func TestCase36_SuccessResetsTheBackoff(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		w.create("o=bad")
 		var failures cell[[]time.Time]
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespace: "default", Logger: quiet,
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Logger: quiet,
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				if m.Data["n"] == "good" {
 					return hark.Result{}, nil
@@ -220,7 +220,7 @@ func TestCase46_ChangesDuringAPauseDoNotProlongIt(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		w.create("o=0")
 		var runs cell[[]time.Time]
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespace: "default", Logger: quiet,
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Logger: quiet,
 			Backoff: workqueue.Backoff{Base: time.Minute},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				runs.change(func(times *[]time.Time) { *times = append(*times, time.Now()) })

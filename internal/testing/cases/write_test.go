@@ -115,7 +115,7 @@ func TestCase25_ControllerReadsItsOwnWrites(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		maps := w.clientset().CoreV1().ConfigMaps("default")
 		var writes cell[int]
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespace: "default", Workers: 1, Logger: quiet,
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Workers: 1, Logger: quiet,
 			Reconcile: func(ctx context.Context, cache *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				if m == nil || m.Data["done"] != "" {
 					return hark.Result{}, nil

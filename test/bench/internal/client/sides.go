@@ -29,6 +29,7 @@ import (
 	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/test/bench/internal/apiserver"
 	"github.com/gocampus/hark/test/bench/internal/input"
+	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -114,16 +115,16 @@ func hark(f *follower) error {
 	o.Reflector.NoStreaming = strings.Contains(f.job.Side, "+list")
 	source := client.Source(f.job.Kind, kube.SourceOptions{})
 	objects := informer.New(source, o)
-	q := workqueue.New(workqueue.Options[hark.Key]{})
+	q := workqueue.New(workqueue.Options[watch.Key]{})
 	if _, err := objects.Handle(func(e informer.Event) {
 		f.handled()
 		q.Add(e.Key)
 	}, informer.HandlerOptions{Quick: true}); err != nil {
 		return err
 	}
-	read := func(hark.Key) error { return nil }
+	read := func(watch.Key) error { return nil }
 	if strings.HasPrefix(f.job.Side, "hark-read") {
-		read = func(k hark.Key) error {
+		read = func(k watch.Key) error {
 			object, ok := objects.Store().Get(k)
 			if !ok {
 				return nil
@@ -142,7 +143,7 @@ func startController(f *follower, client *kube.Client) {
 	o := controller.Options[metav1.PartialObjectMetadata]{
 		GVK: f.job.Kind.GVK, Workers: 1, Compact: strings.HasPrefix(f.job.Side, "hark-compact"), Logger: slog.New(slog.DiscardHandler),
 		Observers: []observe.Observer{f},
-		Reconcile: func(_ context.Context, _ *controller.Cache, k hark.Key, _ *metav1.PartialObjectMetadata) (controller.Result, error) {
+		Reconcile: func(_ context.Context, _ *controller.Cache, k watch.Key, _ *metav1.PartialObjectMetadata) (controller.Result, error) {
 			f.worked(k == f.job.Server.Last)
 			return controller.Result{}, nil
 		},
