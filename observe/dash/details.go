@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"go.yaml.in/yaml/v2"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/yaml"
 
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/internal/redact"
