@@ -153,16 +153,22 @@ func describe(c *hark.Cache, k hark.Key, m *corev1.ConfigMap) string {
 }
 
 func TestLastState_staysThroughRetriesAndRecreation(t *testing.T) {
-	for _, failure := range []error{errors.New("no"), hark.Permanent(errors.New("no"))} {
+	no := errors.New("no")
+	for want, failures := range map[string][]error{
+		"2 a deleted old, 3 a deleted old, 4 a present new":                  {no},
+		"2 a deleted old, 3 a present new":                                   {hark.Permanent(no)},
+		"2 a deleted old, 3 a deleted old, 4 a deleted old, 5 a present new": {no, no, no, no, no}, // for a minute
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			must(t, w.Create(t.Context(), configMap("a", "v", "old")))
 			var seen lines
-			var n atomic.Int32
-			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Backoff: workqueue.Backoff{Base: time.Minute},
+			n := 0
+			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Backoff: workqueue.Backoff{Base: 10 * time.Minute},
 				Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-					if seen.add(fmt.Sprint(n.Add(1), " ", describe(c, k, m))); n.Load() == 2 {
-						return hark.Result{}, failure
+					n++
+					if seen.add(fmt.Sprint(n, " ", describe(c, k, m))); m == nil && n-2 < len(failures) {
+						return hark.Result{}, failures[n-2]
 					}
 					return hark.Result{}, nil
 				}}))
@@ -170,8 +176,8 @@ func TestLastState_staysThroughRetriesAndRecreation(t *testing.T) {
 			must(t, w.Delete(t.Context(), configMap("a")))
 			settle(time.Second)
 			must(t, w.Create(t.Context(), configMap("a", "v", "new")))
-			settle(time.Hour)
-			seen.want(t, "1 a present old, 2 a deleted old, 3 a deleted old, 4 a present new")
+			settle(time.Minute)
+			seen.want(t, "1 a present old, "+want)
 		})
 	}
 }

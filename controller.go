@@ -51,8 +51,9 @@ const (
 // state, with its UID; only its metadata if the rest cannot be decoded. c is the argument of Reconcile.
 // LastState panics if T is not the controller's type.
 //
-// A retry gets the same result, also if a new object has the name by then. The new object waits until
-// that reconcile has succeeded or is parked. It does not wait for a RequeueAfter.
+// A retry gets the same last state, also if a new object has the name by then. The new object waits until
+// that reconcile has succeeded or is parked. When it has waited for a minute, the next failure is logged as
+// final. It does not wait for a RequeueAfter.
 //
 // After a crash, only a finalizer guarantees that a deletion is reconciled.
 func LastState[T any](c *Cache) (last *T, why observe.Absence) {
@@ -100,7 +101,7 @@ type Options[T any] struct {
 	Timeout  time.Duration
 	MaxTries int
 	// DrainTimeout limits the work after the context of Run has ended. 0 means 30 s, and a negative
-	// value none.
+	// value interrupts it at once.
 	DrainTimeout time.Duration
 	// Compact needs less memory and a little more CPU: see informer.Options.
 	Compact bool
@@ -206,7 +207,8 @@ func (c *Controller[T]) Synced() <-chan struct{} { return c.runner.core.Synced()
 var ErrNotWorking = controller.ErrNotWorking
 
 // Enqueue reconciles a key, after a delay if that is positive. It does not pass the key to another
-// process. The error wraps ErrNotWorking, ErrOutsideSelection, or before Synced ErrNotSynced.
+// process, and skips it if the server has its object outside of the selectors.
+// The error wraps ErrNotWorking, ErrOutsideSelection, or before Synced ErrNotSynced.
 func (c *Controller[T]) Enqueue(k Key, after time.Duration) error {
 	err := ErrNotSynced
 	if r := &c.runner; isClosed(r.cache.connected) {

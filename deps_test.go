@@ -15,7 +15,7 @@ const module = "github.com/gocampus/hark"
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
 	{"workqueue", "internal/key", "internal/lease", "internal/atomicfile", "internal/bounded", "internal/diff",
-		"internal/podstatus", "internal/probes", "internal/redact", "internal/renew", "internal/sleep", "internal/dashapi"},
+		"internal/podstatus", "internal/probes", "internal/redact", "internal/renew", "internal/sleep", "internal/dashapi", "internal/console"},
 	{"internal/wire"},
 	{"watch"},
 	{"internal/delta", "internal/store", "internal/reflector"},
@@ -63,7 +63,7 @@ func TestImports_followTheLayers(t *testing.T) {
 			switch {
 			case isOwn && (other >= line && otherEntry != entry || slices.Contains(plain, dir) && otherEntry == "workqueue"):
 				t.Errorf("%s imports %s, which is not below it", dir, imported)
-			case isOwn:
+			case isOwn, strings.HasSuffix(imported, "/protowire"):
 			case slices.Contains(plain, dir) && (strings.Contains(first, ".") || first == "net" || first == "log" || first == "os"):
 				t.Errorf("%s imports %s, but must stay plain", dir, imported)
 			case line <= library && strings.Contains(first, ".") && !strings.HasSuffix(first, "k8s.io") && first != "golang.org":

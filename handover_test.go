@@ -27,7 +27,7 @@ type replica struct {
 	*hark.Controller[corev1.ConfigMap]
 	stop func() error
 	seen lines // see describe
-	// cut is a resource whose new requests fail.
+	// cut is a resource whose new requests fail, or with "hang " before it get no answer.
 	cut atomic.Value
 }
 
@@ -42,6 +42,9 @@ func startReplica(t *testing.T, w world, shards int, cut string, o hark.Options[
 	config := w.Config()
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return roundTripFunc(func(request *http.Request) (*http.Response, error) {
+			if "hang "+path.Base(request.URL.Path) == r.cut.Load() {
+				<-request.Context().Done()
+			}
 			if path.Base(request.URL.Path) == r.cut.Load() {
 				return nil, errors.New("no route")
 			}
@@ -199,4 +202,63 @@ func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
 			leader.seen.want(t, want)
 		})
 	}
+}
+
+func TestTerm_goesToAnotherReplicaIfItsListsHang(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		leader, stuck := startReplica(t, w, 1, "", idle), startReplica(t, w, 1, "", idle)
+		stuck.cut.Store("hang secrets")
+		must(t, leader.stop())
+		settle(time.Second)
+		healthy := startReplica(t, w, 1, "", idle)
+		settle(25 * time.Second)
+		stuck.seen.want(t, "")
+		healthy.seen.want(t, "a present")
+	})
+}
+
+func TestHandOver_waitsOnlyBrieflyForAFailingDeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		leader := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: writesToANilMap})
+		must(t, w.Delete(t.Context(), configMap("a")))
+		settle(time.Minute)
+		began := time.Now()
+		if err := leader.stop(); !errors.Is(err, hark.ErrUnfinished) || time.Since(began) > 2*time.Second {
+			t.Errorf("Run = %v after %v", err, time.Since(began))
+		}
+	})
+}
+
+func TestTerm_repeatsOnlyTheDeletionsOfTheLastMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		leader, standby := startReplica(t, w, 1, "", idle), startReplica(t, w, 1, "", idle)
+		for i := range 5 {
+			must(t, w.Create(t.Context(), configMap("a", "v", fmt.Sprint(i))))
+			must(t, w.Delete(t.Context(), configMap("a")))
+			settle(45 * time.Second)
+		}
+		must(t, leader.stop())
+		settle(time.Second)
+		standby.seen.want(t, "a deleted 4")
+	})
+}
+
+// No other process has worked, so the caches need no list, which one kind would not get.
+func TestTerm_resumesAfterALateRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		r := startReplica(t, w, 1, "", idle)
+		r.cut.Store("secrets")
+		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
+		settle(time.Minute)
+		must(t, w.Create(t.Context(), configMap("a")))
+		lift()
+		settle(10 * time.Second)
+		r.seen.want(t, "a present")
+	})
 }

@@ -24,7 +24,8 @@ type Observer interface {
 // request. Each may be nil. They must be safe for concurrent use and must not panic.
 //
 // The controller holds no lock during a call. A hook that blocks stops the worker or handler that
-// called it. It does not delay the end of a Lease.
+// called it. It does not delay the loss of a Lease. It delays a release only while deletions may wait
+// behind it, and at a stop for at most the DrainTimeout.
 type Hooks struct {
 	// Run runs beside the controller. It must return when ctx ends, after the last reconcile.
 	Run func(ctx context.Context)

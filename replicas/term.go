@@ -3,6 +3,7 @@ package replicas
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/gocampus/hark/internal/lease"
@@ -93,6 +94,7 @@ type Term struct {
 
 	// Guarded by Elector.mu.
 	handsOver   bool  // ending is closed
+	idle        int   // calls of Idle that are not undone
 	transitions int32 // of the first Lease, when the term was last valid
 }
 
@@ -111,6 +113,14 @@ func (t *Term) Valid() bool {
 		s.updateTerm(now)
 	}
 	return s.term == t
+}
+
+// Idle tells other processes that this one does not do the shard's work, until resume is called. Its
+// renewals then do not count for LastWorked, and its release does not count for Released.
+func (t *Term) Idle() (resume func()) {
+	add := func(n int) { t.shard.change(func(time.Time) { t.idle += n }) }
+	add(1)
+	return sync.OnceFunc(func() { add(-1) })
 }
 
 // LastWorked returns the local time at which this process last saw a renewal by a working
@@ -162,7 +172,7 @@ func (s *shard) updateTerm(now time.Time) {
 	if s.term != nil {
 		s.term.transitions = s.shards[0].machine.Record().Transitions
 	}
-	s.machine.SetWorking(s.term != nil)
+	s.machine.SetWorking(s.term != nil && s.term.idle == 0)
 	if status := s.status(now); status != s.lastStatus {
 		s.log(status)
 		s.lastStatus = status

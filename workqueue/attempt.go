@@ -151,7 +151,7 @@ func (p *Pool[T]) judge(r *Attempt[T], drained bool) {
 		r.Outcome = Skipped
 	case drained && !permanent, errors.Is(r.Err, ErrInterrupted):
 		r.Outcome = Interrupted
-	case errors.Is(r.Err, ErrAgain):
+	case errors.Is(r.Err, ErrAgain) && !permanent:
 		r.Outcome = Retried
 	default:
 		if last.Failures == 0 || !r.ended().Before(last.ended().Add(last.Next)) {

@@ -86,30 +86,32 @@ type Controller struct {
 	sweeps  chan struct{}    // wakes sweepEntries
 	remaps  chan struct{}    // wakes remapObjects
 
-	mu         sync.Mutex                  // guards the fields below, and all entries and terms
-	launch     func(func(context.Context)) // starts a goroutine that ends with Run; nil before Run
-	sources    []*Source                   // only appended to
-	observers  []observer                  // only appended to
-	missing    []observe.Informer          // kinds that the server has not confirmed
-	resources  map[string]*resource
-	entries    map[Key]*entry
-	peak       int   // largest len(entries) since the map was made
-	busy       int   // entries that are busy
-	resting    []Key // entries without work: see sweepEntries
-	parkedGone []Key // parked keys without an object, the oldest first
-	causeBytes int   // of the old versions in all waiting causes
-	shards     []shard
-	left       []Key // see UnfinishedError
-	inputEnded bool
-	named      bool      // the controller is known to write under Loops.FieldManager
-	finished   int       // removed objects whose last reconcile succeeded
-	abandoned  []Failure // removals that were given up, at most maxParkedGone
+	mu          sync.Mutex                  // guards the fields below, and all entries and terms
+	launch      func(func(context.Context)) // starts a goroutine that ends with Run; nil before Run
+	sources     []*Source                   // only appended to
+	observers   []observer                  // only appended to
+	missing     []observe.Informer          // kinds that the server has not confirmed
+	resources   map[string]*resource
+	entries     map[Key]*entry
+	peak        int   // largest len(entries) since the map was made
+	busy        int   // entries that are busy
+	resting     []Key // entries without work: see sweepEntries
+	parkedGone  []Key // parked keys without an object, the oldest first
+	causeBytes  int   // of the old versions in all waiting causes
+	shards      []shard
+	left        []Key               // see UnfinishedError
+	catchUps    map[*time.Time]bool // the starts of the running calls of catchUp
+	catchUpTime time.Duration       // of the last one
+	inputEnded  bool
+	named       bool      // the controller is known to write under Loops.FieldManager
+	finished    int       // removed objects whose last reconcile succeeded
+	abandoned   []Failure // work that was given up: the newest maxParkedGone
 }
 
 // New returns a controller. It does nothing before Run.
 func New(o Options) *Controller {
 	c := &Controller{
-		options: o, named: o.Loops.Named, resources: map[string]*resource{}, entries: map[Key]*entry{},
+		options: o, named: o.Loops.Named, resources: map[string]*resource{}, entries: map[Key]*entry{}, catchUps: map[*time.Time]bool{},
 		synced: make(chan struct{}), expired: make(chan struct{}),
 		idle: make(chan struct{}, 1), sweeps: make(chan struct{}, 1), remaps: make(chan struct{}, 1),
 	}

@@ -33,9 +33,8 @@ type entry struct {
 	resting  bool // the key is in Controller.resting
 	// interrupted is set if the end of Run has interrupted the last reconcile.
 	interrupted bool
-	bytes       int           // its part of Controller.causeBytes
-	worked      time.Duration // shard.worked at the last change
-	changed     time.Time     // of the last change
+	bytes       int  // its part of Controller.causeBytes
+	foreign     bool // a waiting change is known to be by another writer
 
 	started, ended time.Time // of the last reconcile
 	loop           loop
@@ -46,9 +45,14 @@ type removal struct {
 	last    *watch.Object
 	causes  []observe.Cause
 	absence observe.Absence // Present until it is known
-	tried   bool
-	done    bool // it has succeeded with RequeueAfter
-	ours    bool // it has waited in a term of this process
+	at      time.Time
+	// reconciled and failure are the results of the living object, in case the removal is ignored.
+	reconciled bool
+	failure    *Failure
+
+	tried bool
+	done  bool // it has succeeded with RequeueAfter
+	ours  bool // it has waited in a term of this process
 }
 
 func (n *entry) hasWork() bool { return len(n.removals) > 0 || len(n.causes) > 0 || n.requeue }
@@ -62,7 +66,6 @@ func (c *Controller) entryOf(k Key) *entry {
 		c.entries[k] = n
 		c.peak = max(c.peak, len(c.entries))
 	}
-	n.worked, n.changed = c.shardOf(k).worked, time.Now()
 	return n
 }
 
@@ -94,7 +97,7 @@ func (c *Controller) enqueue(k Key, cause observe.Cause, by author) {
 	if by == own && (failing || n.running != nil) {
 		return // it shortens no pause; a success queues the key
 	}
-	n.woken = true
+	n.woken, n.foreign = true, n.foreign || by == foreign && cause.IsChange()
 	var o workqueue.AddOptions
 	switch d := c.options.Debounce; {
 	case t.phase == handingOver:
@@ -145,19 +148,19 @@ func (c *Controller) removeObject(r *resource, k Key, cause observe.Cause, leads
 	defer c.settle(k, n)
 	t := c.shardOf(k).term
 	if !leads || c.member == nil && t.phase == closed {
-		if known.reconciled {
+		if known.reconciled && n.running == nil {
 			c.finished++
 		}
 		if n.causes, n.requeue = nil, false; len(n.removals) == 0 && n.running == nil {
-			c.pool.Forget(k)
+			c.forgetRemoved(k)
 		}
 		return nil
 	}
-	gone := &removal{last: cause.Old, causes: appendCauses(n.causes, cause), ours: t != nil && t.phase != closed}
+	gone := &removal{last: cause.Old, at: cause.Queued, reconciled: known.reconciled, causes: appendCauses(n.causes, cause), ours: t != nil && t.phase != closed}
 	n.causes, n.requeue, n.woken = nil, false, true
 	if len(n.removals) == maxRemovals {
 		if gone.ours {
-			c.abandon(Failure{Key: k, Error: errTooManyRemovals.Error(), Parked: time.Now()})
+			c.abandon(Failure{Key: k, Error: errTooManyRemovals.Error()})
 			return errors.Join(&UnfinishedError{Left: []Key{k}}, errTooManyRemovals)
 		}
 		n.removals = n.removals[:maxRemovals-1]
@@ -169,11 +172,27 @@ func (c *Controller) removeObject(r *resource, k Key, cause observe.Cause, leads
 	return nil
 }
 
-// abandon remembers a removal that is given up, for the summary.
+// abandon remembers work that is given up, for the summary and the status.
 func (c *Controller) abandon(f Failure) {
-	if len(c.abandoned) < maxParkedGone {
-		c.abandoned = append(c.abandoned, f)
+	f.Parked = time.Now()
+	c.abandoned = append(c.abandoned[max(0, len(c.abandoned)-maxParkedGone+1):], f)
+}
+
+// abandonFailure ends the retries or the parking of a key.
+func (c *Controller) abandonFailure(k Key) {
+	if last, failed := c.pool.Failure(k); failed {
+		c.abandon(failureOf(last))
 	}
+	c.pool.Forget(k)
+}
+
+// forgetRemoved drops the work of an object whose removal is not reconciled. Under a selector the
+// object may still exist, so its failure counts.
+func (c *Controller) forgetRemoved(k Key) {
+	if c.resources[k.Resource].sourceOf(k.Key).selectsByContent() {
+		c.abandonFailure(k)
+	}
+	c.pool.Forget(k)
 }
 
 // limitParked notes that a key without an object is parked, and forgets the oldest one.
@@ -185,9 +204,7 @@ func (c *Controller) limitParked(k Key) {
 	oldest := c.parkedGone[0]
 	c.parkedGone = c.parkedGone[1:]
 	if n := c.entries[oldest]; n != nil && n.running == nil && c.objectOf(oldest) == nil && c.isParked(oldest, n) {
-		run, _ := c.pool.Failure(oldest)
-		c.abandon(failureOf(run))
-		c.pool.Forget(oldest)
+		c.abandonFailure(oldest)
 		n.removals, n.causes = nil, nil
 		c.settle(oldest, n)
 	}

@@ -54,14 +54,41 @@ func (n *entry) hasOurRemovals() bool {
 	return slices.ContainsFunc(n.removals, func(gone *removal) bool { return gone.ours && gone.waits() })
 }
 
-// delaysHandOver reports whether handOver waits for a key. A process that works alone does not wait
-// for retries. The caller holds mu.
+// Other keys wait during a hand-over. So it waits only for a few, short pauses after failures.
+const (
+	handOverTries = 8
+	handOverPause = 2 * time.Second
+)
+
+// delaysHandOver reports whether handOver waits for a key. The caller holds mu.
 func (c *Controller) delaysHandOver(t *term, k Key, n *entry) bool {
 	if n.running != nil && n.running.entered {
 		return true
 	}
-	failing := c.queue.NumRequeues(k) > 0 && (len(n.removals) == 0 || n.removals[0].tried)
-	return c.mustFinish(n) && !c.isParked(k, n) && !(failing && (t.overdue || c.member == nil)) && (!t.overdue || n.hasOurRemovals())
+	if failures := c.queue.NumRequeues(k); failures > 0 && (len(n.removals) == 0 || n.removals[0].tried) &&
+		(t.overdue || failures >= handOverTries || c.options.Backoff.Delay(failures) > handOverPause) {
+		return false
+	}
+	return c.mustFinish(n) && !c.isParked(k, n) && (!t.overdue || n.hasOurRemovals())
+}
+
+// handOverLease calls handOver, and reports whether the successor may drop the updates that came more than
+// echo before the release. A watch may be late, so only a list can show that.
+func (c *Controller) handOverLease(ctx context.Context, s *shard, t *term) (complete bool) {
+	nothingLeft := func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return len(c.leftKeys(s)) == 0 && !t.unflushed
+	}
+	if c.handOver(ctx, t); !c.options.EdgeTriggered || !nothingLeft() {
+		return false
+	}
+	listing, cancel := context.WithTimeout(ctx, catchUpGrace)
+	defer cancel()
+	began := time.Now()
+	err := c.catchUp(listing)
+	c.handOver(ctx, t)
+	return err == nil && nothingLeft() && time.Since(began) < echo
 }
 
 // handOver reconciles the work that a successor cannot see, until ctx ends. It waits in rounds: first for
@@ -150,6 +177,9 @@ func (c *Controller) endTerm(s *shard, t *term) {
 	case isClosed(c.stopped):
 		c.left = append(c.left, left...)
 	case isClosed(t.lease.Ending()):
+		for _, k := range left {
+			c.abandon(Failure{Key: k, Error: "not reconciled before the hand-over"})
+		}
 		c.launch(func(context.Context) { c.options.OnProblem(LeftRemovals, &UnfinishedError{Left: left}) })
 	}
 	s.term = nil
@@ -167,11 +197,12 @@ func (c *Controller) yieldKey(k Key, n *entry) {
 	if isClosed(c.stopped) {
 		return
 	}
-	if c.isParked(k, n) {
-		n.removals = nil // it was given up
+	if len(n.removals) > 0 && c.isParked(k, n) {
+		c.abandonFailure(k)
+		n.removals = nil
 	}
 	c.pool.Forget(k)
-	n.requeue, n.loop, n.worked = false, loop{}, c.shardOf(k).worked
+	n.requeue, n.loop = false, loop{}
 	if c.objectOf(k) != nil {
 		n.causes = slices.DeleteFunc(n.causes, func(cause observe.Cause) bool { return !c.options.EdgeTriggered || !isUpdate(cause) })
 	}

@@ -29,6 +29,8 @@ type Reconcile struct {
 	removal   *removal // nil unless it is for one
 	entered   bool     // the term has allowed it, and counts it
 	dropped   bool     // its work is not needed
+	obsolete  bool     // skipRemovals will drop its removal
+	lastTry   bool     // a failure parks it
 	lookupErr error
 	observers []observer      // whose Started was called
 	hookCtx   context.Context // their result, for Ended
@@ -46,7 +48,7 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (result workqueue.Res
 		defer cancel(nil)
 		defer r.term.afterEnd(func() { cancel(replicas.ErrLeaseLost) })()
 	}
-	if r.lookupErr = c.explainAbsence(ctx, r); r.lookupErr != nil || r.dropped {
+	if r.lookupErr = c.explainAbsence(ctx, r); r.lookupErr != nil || r.dropped || r.obsolete {
 		return result, workqueue.ErrSkipped
 	}
 	c.detectLoop(r)
@@ -72,6 +74,8 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (result workqueue.Res
 		}
 		if err = r.Secrets.Hide(err); !r.term.valid() {
 			err = fmt.Errorf("%w: %w: %w", workqueue.ErrInterrupted, replicas.ErrLeaseLost, err)
+		} else if r.lastTry {
+			err = workqueue.Permanent(fmt.Errorf("given up, because a new object of this name waits: %w", err))
 		}
 	}()
 	return c.options.Reconcile(ctx, r)
@@ -86,10 +90,7 @@ func (c *Controller) beginReconcile(k Key) (*Reconcile, []observer) {
 		return nil, nil
 	}
 	defer c.settle(k, n)
-	for c.firstRemovalIsObsolete(k, n) {
-		n.removals = slices.Delete(n.removals, 0, 1)
-		c.pool.Forget(k)
-	}
+	c.skipRemovals(k, n)
 	if !n.hasWork() || c.isParked(k, n) || !(t.phase == working || t.phase == handingOver && c.mustFinish(n)) || !t.valid() {
 		return nil, nil
 	}
@@ -99,12 +100,16 @@ func (c *Controller) beginReconcile(k Key) (*Reconcile, []observer) {
 	if len(n.removals) > 0 {
 		gone := n.removals[0]
 		if !gone.tried {
-			c.pool.Forget(k) // the failures of the living object
+			if last, failed := c.pool.Failure(k); failed {
+				gone.failure = new(failureOf(last))
+			}
+			c.pool.Forget(k)
 		}
 		r.removal, r.Last, r.Absence, r.Causes = gone, gone.last, gone.absence, gone.causes
 		if len(n.removals) == 1 && c.objectOf(k) == nil { // it covers the changes of related objects
 			r.Causes, n.causes = appendCauses(r.Causes, n.causes...), nil
 		}
+		r.lastTry = gone.tried && c.newObjectWaits(k, n) && time.Since(n.causes[0].Queued) >= newObjectPatience
 		gone.causes, gone.tried = nil, true
 	} else {
 		if r.Object = c.objectOf(k); !c.options.FromEvents && !r.readStore() {
@@ -119,8 +124,34 @@ func (c *Controller) beginReconcile(k Key) (*Reconcile, []observer) {
 		r.Tries = failed.Tries
 	}
 	r.Tries++
-	n.running, n.requeue, n.woken = r, false, false
+	n.running, n.requeue, n.woken, n.foreign = r, false, false, false
 	return r, c.observers
+}
+
+// newObjectPatience is how long a failing removal may keep a new object of its name waiting.
+const newObjectPatience = time.Minute
+
+func (c *Controller) newObjectWaits(k Key, n *entry) bool {
+	return len(n.causes) > 0 && c.objectOf(k) != nil
+}
+
+// skipRemovals drops those that are obsolete, and a parked one that keeps other work waiting. The caller holds mu.
+func (c *Controller) skipRemovals(k Key, n *entry) {
+	for ; len(n.removals) > 0; n.removals = slices.Delete(n.removals, 0, 1) {
+		gone, next := n.removals[0], &n.causes
+		if len(n.removals) > 1 {
+			next = &n.removals[1].causes
+		}
+		switch {
+		case c.firstRemovalIsObsolete(k, n):
+			*next = appendCauses(slices.DeleteFunc(gone.causes, func(cause observe.Cause) bool { return cause.Type == watch.EventDeleted }), *next...)
+			c.pool.Forget(k)
+		case gone.tried && c.pool.IsParked(k) && (len(n.removals) > 1 || c.newObjectWaits(k, n)):
+			c.abandonFailure(k)
+		default:
+			return
+		}
+	}
 }
 
 // firstRemovalIsObsolete reports whether its object is selected again, or whether it has succeeded and
@@ -155,7 +186,7 @@ func (c *Controller) explainAbsence(ctx context.Context, r *Reconcile) error {
 	}
 	var uid string
 	var exists bool
-	if s := r.source; s != nil && s.Selection != nil && s.Selection.SelectsByContent() {
+	if s := r.source; s.selectsByContent() {
 		var err error
 		if uid, exists, err = s.Selection.Lookup(ctx, r.Item); err != nil {
 			return err
@@ -175,7 +206,8 @@ func (c *Controller) explainAbsence(ctx context.Context, r *Reconcile) error {
 	default:
 		r.Absence = observe.Deleted
 	}
-	r.dropped = c.options.Ignore[r.Absence] || c.firstRemovalIsObsolete(r.Key, r.entry)
+	r.obsolete = c.firstRemovalIsObsolete(r.Key, r.entry)
+	r.dropped = !r.obsolete && c.options.Ignore[r.Absence]
 	return nil
 }
 
@@ -258,13 +290,18 @@ func (c *Controller) completeWork(r *Reconcile) {
 	objects := c.resources[k.Resource].objects
 	switch o, exists := objects[k.Key]; {
 	case r.removal != nil:
-		if r.entered && !r.removal.done {
+		if r.dropped && r.removal.failure != nil && r.Absence == observe.Unselected {
+			c.abandon(*r.removal.failure)
+		} else if (r.entered || r.removal.reconciled) && !r.removal.done {
 			c.finished++
 		}
 		if r.removal.done, r.removal.absence = true, r.Absence; !again {
 			n.removals = slices.DeleteFunc(n.removals, func(gone *removal) bool { return gone == r.removal })
 		}
+	case c.isRemoved(r) && len(n.removals) > 0:
+		n.removals[0].reconciled = true
 	case c.isRemoved(r):
+		c.finished++
 	case exists:
 		objects[k.Key] = object{o.Object, true, true}
 		fallthrough
@@ -287,24 +324,19 @@ func (c *Controller) isRemoved(r *Reconcile) bool {
 	return r.Object != nil && (now == nil || now.UID() != r.Object.UID())
 }
 
-// parkWork handles a reconcile that has parked its key. A removal stays, unless it would keep a later
-// object waiting.
+// parkWork handles a reconcile that has parked its key.
 func (c *Controller) parkWork(r *Reconcile) {
 	k, n := r.Key, r.entry
-	if !n.woken && r.removal == nil {
+	if r.removal != nil {
+		c.returnWork(r)
+		if c.skipRemovals(k, n); !c.pool.IsParked(k) {
+			n.woken = true
+			c.queue.Add(k)
+		}
+	} else if !n.woken {
 		n.causes = nil // its own changes
 	}
-	switch {
-	case r.removal != nil && (len(n.removals) > 1 || c.objectOf(k) != nil):
-		run, _ := c.pool.Failure(k)
-		c.abandon(failureOf(run))
-		n.removals = slices.DeleteFunc(n.removals, func(gone *removal) bool { return gone == r.removal })
-		c.pool.Forget(k)
-		c.queue.Add(k)
-	case c.objectOf(k) == nil:
-		if r.removal != nil {
-			c.returnWork(r)
-		}
+	if c.objectOf(k) == nil {
 		c.limitParked(k)
 	}
 }
@@ -319,11 +351,16 @@ func (c *Controller) returnWork(r *Reconcile) {
 	switch {
 	case r.removal != nil:
 		r.removal.causes, r.removal.absence, r.removal.done = causes, r.Absence, false
+		if r.obsolete {
+			c.queue.Add(r.Key)
+		} else if r.Outcome == workqueue.Retried && c.newObjectWaits(r.Key, n) {
+			c.queue.AddAfter(r.Key, time.Until(n.causes[0].Queued.Add(newObjectPatience)))
+		}
 	case !c.isRemoved(r):
 		n.causes = appendCauses(causes, n.causes...)
 	case len(n.removals) > 0:
 		n.removals[0].causes = appendCauses(causes, n.removals[0].causes...)
 	case len(n.causes) == 0: // a filter has dropped the removal
-		c.pool.Forget(r.Key)
+		c.forgetRemoved(r.Key)
 	}
 }

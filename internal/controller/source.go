@@ -30,6 +30,10 @@ type Source struct {
 	handler atomic.Pointer[informer.Registration]
 }
 
+func (s *Source) selectsByContent() bool {
+	return s != nil && s.Selection != nil && s.Selection.SelectsByContent()
+}
+
 // MapFunc returns the keys to reconcile for an object. It adds the Secrets that it reads to read.
 type MapFunc func(object *watch.Object, read *Secrets) ([]Key, error)
 
@@ -304,9 +308,15 @@ func (c *Controller) Enqueue(k Key, after time.Duration) error {
 		return fmt.Errorf("%s: %w", k, ErrNotWorking)
 	}
 	n := c.entryOf(k)
-	c.addCause(n, plainCause(observe.ReasonProgram))
+	defer c.settle(k, n)
+	if o, exists := c.resources[k.Resource].objects[k.Key]; !exists || o.selected {
+		c.addCause(n, plainCause(observe.ReasonProgram))
+	} else if _, failed := c.pool.Failure(k); !failed { // a clean-up must not run for a living object
+		return fmt.Errorf("%s: the filter has selected none of its changes", k)
+	} else {
+		n.requeue = len(n.removals) == 0
+	}
 	n.woken = true
 	c.queue.AddAfter(k, after)
-	c.settle(k, n)
 	return nil
 }

@@ -200,7 +200,12 @@ func (v view) Keys() []observe.KeyStatus {
 	}
 	for k, n := range c.entries {
 		if c.shardOf(k).term != nil && (n.hasWork() || n.loop.hot != nil) {
-			add(k, observe.KeyStatus{State: observe.Queued, Since: n.changed})
+			add(k, observe.KeyStatus{State: observe.Queued})
+		}
+	}
+	for _, f := range slices.Backward(c.abandoned) {
+		if time.Since(f.Parked) < keepAtMost {
+			add(f.Key, observe.KeyStatus{State: observe.Parked, Since: f.Parked, Tries: f.Tries, Error: f.Error})
 		}
 	}
 	replicas := c.replicasStatus()

@@ -43,7 +43,7 @@ func (c *Controller) Failures() []Failure {
 	defer c.mu.Unlock()
 	all := slices.Collect(maps.Values(c.options.Restore)) // their objects have not arrived yet
 	for k, n := range c.entries {
-		if run, failed := c.pool.Failure(k); failed && c.objectOf(k) != nil {
+		if run, failed := c.pool.Failure(k); failed && c.objectOf(k) != nil && len(n.removals) == 0 {
 			f := failureOf(run)
 			if !f.Parked.IsZero() && (n.woken || n.running != nil) { // it has changed since
 				f = Failure{Key: k}
@@ -66,7 +66,7 @@ func (c *Controller) restore(k Key, e *informer.Event, leads bool) bool {
 	delete(c.options.Restore, k)
 	run := workqueue.Attempt[Key]{Item: k, Tries: f.Tries, Failures: f.Failures, Err: errors.New(f.Error), Outcome: workqueue.Retried}
 	if !f.Parked.IsZero() {
-		if leads && e.New.ResourceVersion() != f.ResourceVersion {
+		if (leads || c.options.EdgeTriggered) && e.New.ResourceVersion() != f.ResourceVersion {
 			return true
 		}
 		run.Outcome, run.Started = workqueue.Parked, f.Parked
@@ -109,7 +109,7 @@ func (c *Controller) Summary() Summary {
 	undone := map[Key]bool{}
 	for k, n := range c.entries {
 		isNews := func(cause observe.Cause) bool {
-			return cause.Kind != nil && cause.Reason != observe.ReasonResync && !n.mayHaveCaused(&cause)
+			return cause.Kind != nil && cause.Reason != observe.ReasonResync && (n.foreign || !n.mayHaveCaused(&cause))
 		}
 		switch run, failed := c.pool.Failure(k); {
 		case run.Outcome == workqueue.Parked:

@@ -23,9 +23,8 @@ type shard struct {
 	continuous bool
 	// unmapped is set until remapObjects has served the term.
 	unmapped bool
-	// worked is how long other processes were seen working, and lastWorked when.
-	worked     time.Duration
-	lastWorked time.Time
+	// worked has the last times at which other processes were seen working, one for each forgetInterval.
+	worked []time.Time
 }
 
 // term is one uninterrupted right to work on a shard.
@@ -56,9 +55,11 @@ func (t *term) valid() bool { return t.lease == nil || t.lease.Valid() }
 
 const (
 	// A standby forgets a change when others have worked for keepWorked since, or after keepAtMost.
-	keepWorked = time.Minute
-	keepAtMost = time.Hour
-	// failingLimit is how long a holder's watch may fail before it offers its Leases to others.
+	keepWorked     = time.Minute
+	keepAtMost     = time.Hour
+	forgetInterval = 5 * time.Second
+	// failingLimit is how long a holder's watch may fail, or its catching up may stall, before it offers
+	// its Leases to others.
 	failingLimit = 15 * time.Second
 	// catchUpGrace is how long a term may still catch up when it is asked to end.
 	catchUpGrace = 2 * time.Second
@@ -85,34 +86,51 @@ func (c *Controller) lead(ctx context.Context, lease *replicas.Term) {
 		return
 	}
 	s.term = t
+	current := s.continuous // nobody has handled a newer state
 	c.mu.Unlock()
 	defer c.closeTerm(t) // also a lost Lease is not released before the last reconcile has ended
 	defer c.endTerm(s, t)
 
-	catching, giveUp := context.WithCancel(ctx)
-	defer giveUp()
+	resume := lease.Idle()
 	caughtUp := make(chan bool, 1)
-	c.launch(func(context.Context) { caughtUp <- c.catchUp(catching) == nil && c.takeOver(s, t) })
+	c.launch(func(running context.Context) { // it outlives a term that ends early: see failingInformers
+		works := (current || c.catchUp(running) == nil) && c.takeOver(s, t)
+		if works {
+			resume()
+		}
+		caughtUp <- works
+	})
 	select {
 	case <-lease.Ending():
 	case <-c.stopped:
 	case <-ctx.Done():
 		return
 	}
+	complete := false
 	select {
-	case ok := <-caughtUp:
-		if ok {
-			c.handOver(ctx, t)
-		}
+	case works := <-caughtUp:
+		complete = works && c.handOverLease(ctx, s, t)
 	case <-time.After(catchUpGrace):
 	case <-ctx.Done():
 	}
-	c.closeTerm(t)
+	if c.closeTerm(t); !complete {
+		lease.Idle() // the successor must keep the changes that it has seen
+	}
 }
 
 // catchUp makes all stores at least as new as this call, and waits for the primary handlers. The
 // version of a quiet kind does not advance, so only a consistent list can show that.
 func (c *Controller) catchUp(ctx context.Context) error {
+	began := time.Now()
+	c.mu.Lock()
+	c.catchUps[&began] = true
+	c.mu.Unlock()
+	defer func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delete(c.catchUps, &began)
+		c.catchUpTime = time.Since(began)
+	}()
 	informers := c.informers()
 	errs := make([]error, len(informers))
 	var listing sync.WaitGroup
@@ -258,7 +276,7 @@ func (c *Controller) monitorReplica(ctx context.Context) {
 		return
 	}
 	hurried := false
-	for second := 0; ; second++ {
+	for elapsed := time.Duration(0); ; elapsed += time.Second {
 		failing, problem := c.failingInformers()
 		c.member.SetReady(problem)
 		needed := problem != nil && slices.ContainsFunc(c.options.Replicas.Status().Leases, func(l replicas.LeaseStatus) bool {
@@ -270,8 +288,8 @@ func (c *Controller) monitorReplica(ctx context.Context) {
 			}
 		}
 		hurried = needed
-		if second%5 == 0 {
-			c.forgetHandled(5 * time.Second)
+		if elapsed%forgetInterval == 0 {
+			c.forgetHandled()
 		}
 		if sleep.For(ctx, time.Second) != nil {
 			return
@@ -279,40 +297,57 @@ func (c *Controller) monitorReplica(ctx context.Context) {
 	}
 }
 
-// failingInformers returns those that keep this process from working, and the reason of one.
+// failingInformers returns those that keep this process from working, and a reason. A catching up that
+// stalls is a reason too. It gets twice the time of the last one, so that some process completes a slow one.
 func (c *Controller) failingInformers() (failing []*informer.Informer, problem error) {
 	c.mu.Lock()
-	holds := slices.ContainsFunc(c.shards, func(s shard) bool { return s.term != nil })
+	holds, stalls := slices.ContainsFunc(c.shards, func(s shard) bool { return s.term != nil }), false
+	for began := range c.catchUps {
+		stalls = stalls || time.Since(*began) >= max(failingLimit, 2*c.catchUpTime)
+	}
 	c.mu.Unlock()
 	for _, s := range c.informers() {
-		if status := s.Informer.Status().Reflector; status.Reason != nil && (!holds || time.Since(status.Failing) >= failingLimit) {
+		status := s.Informer.Status().Reflector
+		if status.Reason != nil && (!holds || time.Since(status.Failing) >= failingLimit) {
 			failing, problem = append(failing, s.Informer), fmt.Errorf("%s: %w", s.Selection, status.Reason)
 		}
+		if lists := status.Phase == watch.PhaseStreaming || status.Phase == watch.PhaseListing; lists && time.Since(status.LastEvent) < failingLimit {
+			stalls = false
+		}
+	}
+	if problem == nil && stalls {
+		problem = errors.New("the lists for a new term make no progress")
 	}
 	return failing, problem
 }
 
-// forgetHandled drops the changes that other processes have had time for. interval is the time since
-// the last call.
-func (c *Controller) forgetHandled(interval time.Duration) {
+// forgetHandled drops the changes that other processes have had time for.
+func (c *Controller) forgetHandled() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	const samples = int(keepWorked / forgetInterval)
 	standsBy := false
 	for i := range c.shards {
 		s, last := &c.shards[i], c.options.Replicas.LastWorked(i)
-		if s.term == nil && last.After(s.lastWorked) {
-			s.worked += interval
+		if n := len(s.worked); s.term != nil {
+			s.worked = nil
+		} else if standsBy = true; n == 0 || last.After(s.worked[n-1]) {
+			s.worked = append(s.worked[max(0, n-samples):], last)
 		}
-		s.lastWorked, standsBy = last, standsBy || s.term == nil
 	}
 	if !standsBy {
 		return
 	}
 	for k, n := range c.entries {
 		s := c.shardOf(k)
-		if s.term == nil && n.running == nil && (s.worked-n.worked > keepWorked || time.Since(n.changed) > keepAtMost && !n.hasOurRemovals()) {
-			n.removals, n.causes = nil, nil
-			c.settle(k, n)
+		if s.term != nil || n.running != nil {
+			continue
 		}
+		isOld := func(at time.Time, ours bool) bool {
+			return len(s.worked) > samples && at.Before(s.worked[0]) || !ours && time.Since(at) > keepAtMost
+		}
+		n.removals = slices.DeleteFunc(n.removals, func(gone *removal) bool { return isOld(gone.at, gone.ours) })
+		n.causes = slices.DeleteFunc(n.causes, func(cause observe.Cause) bool { return isOld(cause.Queued, false) })
+		c.settle(k, n)
 	}
 }

@@ -228,15 +228,15 @@ func (h *history) checkStop(replica string, stop *incident, err error, hasWarned
 		h.violations.add("wrong result of Run", "%s returned %v; it warned of deletions: %t", replica, err, hasWarned)
 	case took > h.DrainTimeout+startTime:
 		h.violations.add("slow stop", "%s took %v", replica, took)
-	case err != nil && took < h.DrainTimeout && !(h.Shards == 0 && h.failedSince(replica, stop.from)): // alone, it waits for no retry
+	case err != nil && took < h.DrainTimeout && !h.failedSince(replica, stop.from): // it waits only for a few retries
 		h.violations.add("stop gave up early", "%s returned %v after %v", replica, err, took)
 	}
 }
 
-// failedSince reports whether a replica's last reconcile of a removal has failed, about the time from or later.
+// failedSince reports whether a replica's reconcile of a removal has failed, about the time from or later.
 func (h *history) failedSince(replica string, from time.Duration) bool {
-	for i := range h.reconciles {
-		if r := h.lastReconcile(i); r.replica == replica && r.presence != present && !r.handled() && r.at >= from-startTime-h.LongReconcile {
+	for _, r := range slices.Concat(slices.Collect(maps.Values(h.reconciles))...) {
+		if r.replica == replica && r.presence != present && !r.handled() && r.at >= from-startTime-h.LongReconcile {
 			return true
 		}
 	}

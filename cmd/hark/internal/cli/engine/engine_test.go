@@ -11,9 +11,15 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -556,6 +562,66 @@ func TestEngine_retriesADeletionBeforeANewObjectOfItsName(t *testing.T) {
 				want = append(want, "ADDED pods/default/a #1 [ADDED watch 2]")
 			}
 			expectRequests(t, w.requests()[before:], want...)
+		})
+	}
+}
+
+func TestEngine_keepsAnUpdateOfAnObjectThatLeavesAndReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventModified: true, watch.EventDeleted: true}, Debounce: time.Second}, nil)
+		w.set(pods, "a")
+		w.set(pods, "a")
+		state := w.states[controller.Key{Resource: "pods", Key: keyOf("a")}]
+		w.remove(pods, "a")
+		w.tell(pods, informer.Event{Type: watch.EventAdded, Key: keyOf("a"), New: state, Cause: watch.CauseWatch})
+		time.Sleep(time.Minute)
+		expectRequests(t, w.expectRuns(1), "MODIFIED pods/default/a #1 [MODIFIED watch 2 spec 1→2]")
+	})
+}
+
+func TestSummary_countsAForeignChangeDuringTheLastRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{Named: true, Grace: time.Minute}, func(context.Context, *hook.Request) (hook.Result, error) {
+			time.Sleep(time.Second)
+			return hook.Result{}, nil
+		})
+		w.set(pods, "a")
+		synctest.Wait()
+		w.set(pods, "a", by("other", "2027-01-01T00:00:00Z"))
+		if s := w.end(); s.NotRun != 1 {
+			t.Errorf("summary %+v; want 1 not run", s)
+		}
+	})
+}
+
+// The program removes the label that selects its object, and then fails for one of them.
+func TestSummary_countsObjectsThatHaveLeftTheSelection(t *testing.T) {
+	for _, once := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			server := harktest.StartWith(t, harktest.Options{InMemory: true})
+			object := func(name string, labels map[string]string) *corev1.ConfigMap {
+				return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: labels}}
+			}
+			client, err := kube.New(server.Config(), kube.Options{})
+			w := begin(t, settings{Once: once}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
+				time.Sleep(time.Second)
+				err := server.Update(ctx, object(r.Key.Name, nil))
+				if time.Sleep(time.Second); r.Key.Name == "bad" {
+					err = errWrong
+				}
+				return hook.Result{}, err
+			})
+			source := client.Source(kind("", "ConfigMap", "configmaps"), kube.SourceOptions{LabelSelector: "new"})
+			i, labels := informer.New(source, informer.Options{}), map[string]string{"new": ""}
+			if err := errors.Join(err, server.Put(object("good", labels), object("bad", labels)), w.engine.AddSource(w.engine.Source(source, i))); err != nil {
+				t.Fatal(err)
+			}
+			go func() { _ = i.Run(t.Context()) }()
+			w.synced()
+			time.Sleep(time.Minute)
+			if s := w.end(); s.Done != 1 || len(s.ParkedKeys) != 1 || s.Runs != 2 {
+				t.Errorf("once %t: summary %+v; want 1 done and 1 parked", once, s)
+			}
 		})
 	}
 }

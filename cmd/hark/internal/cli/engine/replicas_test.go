@@ -113,3 +113,19 @@ func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
 		}
 	})
 }
+
+func TestEngine_takesOverUpdatesThatTheLeaderHasLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		s := settings{On: map[watch.EventType]bool{watch.EventModified: true}, Grace: time.Minute}
+		first, second := replica(t, server, s, failing), replica(t, server, s, nil)
+		for range 2 {
+			first.set(pods, "a")
+			second.set(pods, "a")
+		}
+		time.Sleep(10 * time.Second)
+		first.end()
+		time.Sleep(time.Minute)
+		expectRequests(t, second.expectRuns(1), "MODIFIED pods/default/a #1 [MODIFIED takeover 2 spec 1→2]")
+	})
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -84,7 +85,7 @@ func TestARestartKeepsStateForKeysThatNeedAChange(t *testing.T) {
 	parked := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	kept := &State{Keys: []Kept{
 		{Resource: "pods", Namespace: "default", Name: "fails", ResourceVersion: "7", Tries: 2, Failures: 2, Error: "no"},
-		{Resource: "pods", Namespace: "default", Name: "parked", ResourceVersion: "8", Tries: 1, Failures: 1, Error: "no", Parked: parked},
+		{Resource: "pods", Namespace: "default", Name: "parked", ResourceVersion: "2", Tries: 1, Failures: 1, Error: "no", Parked: parked},
 	}}
 	options := settings{On: map[watch.EventType]bool{watch.EventModified: true}, State: kept, Save: func(s *State) error { kept = s; return nil }}
 	synctest.Test(t, func(t *testing.T) {
@@ -238,4 +239,30 @@ func TestClip_keepsWholeCharacters(t *testing.T) {
 	if got := clip(strings.Repeat("错", 1000)); !utf8.ValidString(got) || len(got) < maxError-3 {
 		t.Errorf("%d bytes that end in %q", len(got), got[len(got)-5:])
 	}
+}
+
+func TestState_doesNotPassAFailedDeletionToANewObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventDeleted: true}}, failing)
+		w.set(pods, "a")
+		w.remove(pods, "a")
+		w.set(pods, "a")
+		w.set(pods, "b")
+		w.expectRuns(1)
+		if kept := w.engine.Failures(); len(kept) != 0 {
+			t.Errorf("kept %+v", kept)
+		}
+		if w.engine.Enqueue(controller.Key{Resource: "pods", Key: keyOf("b")}, 0) == nil {
+			t.Error("a program for deletions can be run for a living object")
+		}
+	})
+}
+
+func TestState_wakesAParkedObjectThatWasUpdatedMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventModified: true}, State: &State{Keys: []Kept{
+			{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "0", Parked: time.Unix(1, 0)}}}}, nil)
+		w.deliver(pods, "a", watch.CauseInitial)
+		w.expectRuns(1)
+	})
 }
