@@ -5,51 +5,52 @@ FUZZTIME ?= 20s
 SOAK     ?= 10m
 SEEDS    ?= 10000
 SEED     ?= 0
+# The library and the tool. The pattern "work" names the packages of all modules in go.work.
 PACKAGES ?= ./... ./cmd/hark/...
-# Modules of the workspace (go.work). The pattern "work" names the packages of all of them, and
-# "./..." only those of the root module.
-WORKSPACE := . cmd/hark cmd/hark-apiserver harktest/apiserver test
-# Modules with a go.work of their own.
-MODULES :=
-# Without grpc's pages of traces the linker drops methods that nothing calls: hark gets half as big.
+MODULES   = $(shell $(GO) list -m -f '"{{.Dir}}"')
+# Without grpc's pages of traces the linker drops methods that nothing calls: programs get much smaller.
 BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
-.PHONY: help test simulate race check fmt vet staticcheck tidy vuln cross fuzz soak bench bench-quick bench-go bench-replicas images build release install demo cluster compat compat-quick conformance browser suites suites-quick
+.PHONY: help test test-rest simulate race check fmt vet lint tidy vuln cross fuzz soak bench bench-quick bench-go bench-replicas images build snapshot release install demo cluster compat compat-quick conformance browser suites suites-quick
 
 help: ## what each target does
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 16
 
-test: ## every test, once
+test: ## the tests of the library and the tool
 	$(GO) test $(PACKAGES)
 
 .PHONY: oldest
 oldest: ## the library's tests with the versions in go.mod, the oldest that it supports
 	GOWORK=off $(GO) test ./...
 
-race: ## every test under the race detector
+test-rest: ## the tests of the other modules that need no real server or browser
+	$(GO) test ./harktest/apiserver/... ./cmd/hark-apiserver/... ./test/bench/... ./test/cast ./test/suites
+	$(GO) test -short ./test/cluster/...
+
+race: ## make test under the race detector
 	$(GO) test -race $(PACKAGES)
 
-check: fmt vet staticcheck tidy cross race ## what CI runs besides make test
+check: fmt lint tidy cross race ## what CI runs besides make test
 
 fmt: ## fail if a file is not formatted
 	@files=$$(gofmt -l .); if [ -n "$$files" ]; then echo "not formatted:"; echo "$$files"; exit 1; fi
 
-vet: ## static checks
-	$(GO) vet $(PACKAGES)
-	@for module in $(MODULES); do echo "vet $$module"; (cd $$module && $(GO) vet ./...) || exit 1; done
+vet: ## the quick part of make lint
+	$(GO) vet -tags exercise work
 
-staticcheck: ## more static checks, by the tool pinned in .ci/tools.mod
-	@staticcheck=$$(GOWORK=off $(GO) tool -n -modfile=.ci/tools.mod staticcheck) && "$$staticcheck" $(PACKAGES) && \
-	for module in $(MODULES); do echo "staticcheck $$module"; (cd $$module && "$$staticcheck" ./...) || exit 1; done
+lint: ## static checks of all modules, the workflows and the release, by the programs pinned in .ci/tool
+	"$$(.ci/tool golangci-lint)" run $$($(GO) list -m | sed 's|github.com/gocampus/hark|.|; s|$$|/...|')
+	"$$(.ci/tool actionlint)"
+	"$$(.ci/tool goreleaser)" check
 
 tidy: ## fail if go.mod or go.sum is not tidy
-	@for module in $(WORKSPACE) $(MODULES); do echo "tidy $$module"; (cd $$module && GOWORK=off $(GO) mod tidy -diff) || exit 1; done
+	@for module in $(MODULES); do echo "tidy $$module"; (cd "$$module" && GOWORK=off $(GO) mod tidy -diff) || exit 1; done
 
 vuln: ## known vulnerabilities in what is compiled; says so if the database cannot be reached
-	test/tools/vuln.sh $(WORKSPACE)
+	.ci/vuln $(MODULES)
 
-cross: ## build everything for the systems that Hark runs on
+cross: ## build the library and the tool for the systems that Hark runs on
 	@for target in $(TARGETS); do \
 		echo "build $$target"; \
 		GOOS=$${target%/*} GOARCH=$${target#*/} CGO_ENABLED=0 $(GO) build $(PACKAGES) || exit 1; \
@@ -70,7 +71,7 @@ simulate: ## whole controllers with random features, histories and faults: SEEDS
 soak: ## informers under random faults of the protocol, for SOAK (default 10m); prints seeds and figures
 	$(GO) test ./internal/testing/soak -count=1 -v -timeout 0 -args -last $(SOAK)
 
-cluster: ## tests of the cluster module: a real control plane, built when it is first needed
+cluster: ## tests of test/cluster: a real control plane, built when it is first needed
 	cd test/cluster && $(GO) test -count=1 -timeout 60m ./...
 
 conformance: ## harktest against a real control plane, which is built when it is first needed
@@ -106,15 +107,17 @@ bench-go: ## benchmarks of speed and memory, package by package
 
 images: ## the images in the README, from the real program; needs kubectl and Chromium
 	cd test/browser && $(GO) test -count=1 -run Demo -pictures ../../docs/images
-	@bin=$$(mktemp -d) && $(GO) build -o $$bin/hark ./cmd/hark && PATH=$$bin:$$PATH $(GO) run ./test/tools/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
+	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark ./cmd/hark-apiserver && PATH=$$bin:$$PATH $(GO) run ./test/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
 
-build: ## the tool, as bin/hark and bin/kubectl-hark, and the licences that go with it
-	$(GO) build $(BUILD) -o bin/hark ./cmd/hark
+build: ## bin/hark, bin/kubectl-hark and bin/hark-apiserver
+	$(GO) build $(BUILD) -o bin/ ./cmd/hark ./cmd/hark-apiserver
 	ln -sf hark bin/kubectl-hark
-	$(GO) run ./test/tools/licenses ./cmd/hark >bin/LICENSES.txt
 
-release: ## archives for six systems, checksums, a krew manifest and a container image, in dist: make release VERSION=v0.1.0
-	$(GO) run ./test/tools/release -version "$(VERSION)" -o dist $(TARGETS)
+snapshot: ## the files of a release, in dist; the image needs Docker, and SKIP=ko leaves it out
+	"$$(.ci/tool goreleaser)" release --clean --timeout 90m --snapshot --skip=$(SKIP)
+
+release: ## publish the tag at HEAD; the release workflow calls this
+	"$$(.ci/tool goreleaser)" release --clean --timeout 90m
 
 install: ## the tool, into GOBIN
 	$(GO) install $(BUILD) ./cmd/hark

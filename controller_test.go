@@ -678,7 +678,7 @@ func TestController_logsTheStackOfAPanic(t *testing.T) {
 
 func writesToANilMap(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 	var counts map[string]int
-	//lint:ignore SA5000 the test needs this panic
+	//nolint:staticcheck // the test needs this panic
 	counts["a"]++
 	return hark.Result{}, nil
 }

@@ -277,7 +277,7 @@ func TestAPanicIsAnErrorWithAStack(t *testing.T) {
 			func() (workqueue.Result, error) { return workqueue.Result{}, &faultyError{} },
 			func() (workqueue.Result, error) {
 				var m map[string]int
-				m["a"] = 1 //lint:ignore SA5000 the test needs this panic
+				m["a"] = 1 //nolint:staticcheck // the test needs this panic
 				return workqueue.Result{}, nil
 			},
 			succeed), workqueue.PoolOptions[string]{})

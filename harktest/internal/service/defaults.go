@@ -68,7 +68,7 @@ func applyDefaults(k *kind.Kind, obj runtime.Object) {
 		if o.Spec.PodCIDR != "" && len(o.Spec.PodCIDRs) == 0 {
 			o.Spec.PodCIDRs = []string{o.Spec.PodCIDR}
 		}
-	case *corev1.Endpoints: //lint:ignore SA1019 it is served
+	case *corev1.Endpoints: //nolint:staticcheck // it is served
 		for _, subset := range o.Subsets {
 			for i := range subset.Ports {
 				setDefault(&subset.Ports[i].Protocol, corev1.ProtocolTCP)

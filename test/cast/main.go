@@ -1,6 +1,6 @@
 // Command cast runs a program and draws its output as an animated SVG of a terminal.
 //
-//	go run ./test/tools/cast -o docs/images/hark.svg -- docs/images/hark.sh
+//	go run ./test/cast -o docs/images/hark.svg -- docs/images/hark.sh
 //
 // Lines appear at the times at which the program wrote them. Readers who prefer reduced
 // motion see all of them at once.

@@ -1,0 +1,15 @@
+version: 2
+updates:
+  # The root module is left out: it requires the oldest versions that Hark supports.
+  - package-ecosystem: gomod
+    directories: [/cmd/*, /harktest/apiserver, /test]
+    schedule: {interval: weekly}
+    ignore: [{dependency-name: github.com/gocampus/hark*}]
+    groups:
+      kubernetes: {patterns: [k8s.io/*, sigs.k8s.io/*]}
+      others: {patterns: ["*"]}
+  - package-ecosystem: github-actions
+    directories: [/, /.github/actions/setup]
+    schedule: {interval: monthly}
+    groups:
+      actions: {patterns: ["*"]}

@@ -1,0 +1,34 @@
+name: nightly
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  make:
+    strategy:
+      fail-fast: false
+      matrix:
+        make:
+          - fuzz FUZZTIME=2m
+          - simulate
+          - soak
+          - cluster suites
+          - vuln VULN=required
+          - snapshot
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/hark/cluster
+          key: cluster-${{ runner.os }}-${{ matrix.make }}-${{ hashFiles('test/cluster/recipe/**', 'test/cluster/recipe.go') }}
+      - run: make ${{ matrix.make }}
+      - if: failure() && startsWith(matrix.make, 'fuzz')
+        uses: actions/upload-artifact@v4
+        with:
+          name: fuzz-inputs
+          path: "**/testdata/fuzz"

@@ -1,0 +1,67 @@
+# "make snapshot" tries this. The release workflow publishes.
+version: 2
+project_name: hark
+
+before:
+  hooks:
+    - .ci/licenses
+    - go run ./cmd/hark/internal/manual bin/manual
+
+builds:
+  - &build
+    id: hark
+    binary: hark
+    main: ./cmd/hark
+    env: [CGO_ENABLED=0]
+    goos: [linux, darwin, windows]
+    goarch: [amd64, arm64]
+    flags: [-trimpath, -tags=grpcnotrace] # the Makefile explains the tag
+    ldflags: ["-s -w -X github.com/gocampus/hark/cmd/hark/internal/cli.released=v{{ .Version }}"]
+    mod_timestamp: "{{ .CommitTimestamp }}"
+  - <<: *build
+    id: hark-apiserver
+    binary: hark-apiserver
+    main: ./cmd/hark-apiserver
+
+archives:
+  - &archive
+    id: hark
+    ids: [hark]
+    name_template: "{{ .Binary }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
+    format_overrides: [{goos: windows, formats: [zip]}]
+    files:
+      - LICENSE
+      - &licenses {src: cmd/hark/kodata/licenses, dst: licenses}
+      - {src: bin/manual/man, dst: man}
+      - {src: bin/manual/completion, dst: completion}
+  - <<: *archive
+    id: hark-apiserver
+    ids: [hark-apiserver]
+    files: [LICENSE, *licenses]
+
+kos:
+  - build: hark
+    main: ./cmd/hark
+    repositories: [ghcr.io/gocampus/hark]
+    bare: true
+    platforms: [linux/amd64, linux/arm64]
+    tags: ["{{ .Version }}"]
+
+krews:
+  - ids: [hark]
+    skip_upload: true # krew's index takes dist/krew/hark.yaml by a pull request
+    repository: {owner: kubernetes-sigs, name: krew-index}
+    homepage: https://github.com/gocampus/hark
+    short_description: Watch, record and react to changes of objects
+    description: |
+      kubectl hark watch shows what happens to objects, and why. kubectl hark run
+      runs a program for each object that changes, with retries. kubectl hark record
+      and replay keep what happened, and play it again.
+
+changelog:
+  disable: true # CHANGELOG.md is written by hand
+
+release:
+  github: {owner: gocampus, name: hark}
+  prerelease: auto
+  extra_files: [{glob: dist/krew/hark.yaml}]
