@@ -26,7 +26,7 @@ func TestCompactStoreKeepsPodsSmall(t *testing.T) {
 	}{
 		{50, true, 19_900 / 10},
 		{1, true, 19_900 / 4},
-		{50, false, 19_900 / 4},
+		{50, false, 19_900 / 3},
 		{1, false, 19_900 / 3},
 	} {
 		if got := heapOf(n, podgen.Options{Siblings: tc.siblings}, wire.Protobuf, tc.compact) / n; got > tc.most {

@@ -100,14 +100,3 @@ func TestListReader_allocatesOnlyForClones(t *testing.T) {
 		}
 	})
 }
-
-func TestObject_wastesLittleMemory(t *testing.T) {
-	bothEncodings(t, func(t *testing.T, encoding Encoding) {
-		r := NewWatchReader(bytes.NewReader(watchStream(t, encoding, sent{"ADDED", pods(t)[0]})), encoding, Options{})
-		o := next(t, r).Object.Clone()
-		kept := cap(append([]byte(nil), o.data...)) + len(o.rest) // rounded up by the allocator
-		if kept > o.Size()+o.Size()/16 {
-			t.Errorf("keeps %d bytes in %d", o.Size(), kept)
-		}
-	})
-}

@@ -83,7 +83,7 @@ func (c *Compactor) Compact(o, old *Object) (*Object, *Family) {
 // patchedBy returns o with a patch that makes its bytes from base.
 func (o *Object) patchedBy(patch, base string, k key.Key) *Object {
 	p := *o
-	p.key, p.data, p.rest, p.patched, p.borrowed = k, patch, base, true, false
+	p.key, p.data, p.base, p.patched, p.borrowed = k, patch, base, true, false
 	p.uid = within(patch, o.uid)
 	return &p
 }

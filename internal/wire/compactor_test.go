@@ -96,9 +96,9 @@ func keptBytes(objects []*Object) (kept, whole int) {
 	bases := map[string]bool{}
 	for _, o := range objects {
 		kept, whole = kept+o.kept(), whole+o.Size()
-		if o.patched && !bases[o.rest] {
-			bases[o.rest] = true
-			kept += len(o.rest)
+		if o.patched && !bases[o.base] {
+			bases[o.base] = true
+			kept += len(o.base)
 		}
 	}
 	return kept, whole
@@ -286,7 +286,7 @@ func TestCompactor_makesNoBaseForASingleObject(t *testing.T) {
 	}
 	for generation := range 100 {
 		small, _ = c.Compact(podOf(t, Protobuf, 9, podgen.Options{Siblings: 1, Generation: generation}), small)
-		if small.patched && small.rest != c.general.base {
+		if small.patched && small.base != c.general.base {
 			t.Fatalf("generation %d has a base of its own", generation)
 		}
 	}

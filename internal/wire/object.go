@@ -3,7 +3,6 @@ package wire
 import (
 	"encoding/binary"
 	"math"
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -18,9 +17,8 @@ type Object struct {
 	uid     string
 	version Version
 
-	// The object's bytes are data followed by rest. If patched is set, data is a
-	// patch, and it makes the bytes from the base rest.
-	data, rest string
+	// The object's bytes are data. If patched is set, data is a patch that makes them from base.
+	data, base string
 	patched    bool
 	encoding   Encoding
 
@@ -73,11 +71,10 @@ func (o *Object) CloneWithKey(k key.Key) *Object {
 	if !o.borrowed {
 		return o
 	}
-	c, data, rest := split(o.data)
-	*c = *o
-	c.key, c.data, c.rest, c.borrowed = k, data, rest, false
-	c.uid = within(data, o.uid)
-	return c
+	c := *o
+	c.key, c.data, c.borrowed = k, strings.Clone(o.data), false
+	c.uid = within(c.data, o.uid)
+	return &c
 }
 
 // within returns a copy of s. It is a part of data if data contains s.
@@ -125,10 +122,10 @@ func (o *Object) Equal(other *Object) bool {
 	if o.encoding != other.encoding || o.Size() != other.Size() {
 		return false
 	}
-	if o.patched == other.patched && o.data == other.data && o.rest == other.rest {
+	if o.patched == other.patched && o.data == other.data && o.base == other.base {
 		return true
 	}
-	if other.patched || other.rest != "" {
+	if other.patched {
 		o, other = other, o // other should be in one piece
 	}
 	raw := alias(other.first(other.Size()))
@@ -147,16 +144,11 @@ func (o *Object) Size() int {
 		size, _ := binary.Uvarint(bytesOf(o.data))
 		return int(size)
 	}
-	return len(o.data) + len(o.rest)
+	return len(o.data)
 }
 
 // kept returns the number of bytes that the object does not share with others.
-func (o *Object) kept() int {
-	if o.patched {
-		return len(o.data)
-	}
-	return o.Size()
-}
+func (o *Object) kept() int { return len(o.data) }
 
 // AppendBytes appends a copy of the object's bytes to dst.
 func (o *Object) AppendBytes(dst []byte) []byte { return o.append(dst, o.Size()) }
@@ -164,18 +156,17 @@ func (o *Object) AppendBytes(dst []byte) []byte { return o.append(dst, o.Size())
 // append appends the first n bytes.
 func (o *Object) append(dst []byte, n int) []byte {
 	if o.patched {
-		return appendPatched(dst, o.data, o.rest, n)
+		return appendPatched(dst, o.data, o.base, n)
 	}
-	dst, first := slices.Grow(dst, n), min(n, len(o.data))
-	return append(append(dst, o.data[:first]...), o.rest[:n-first]...)
+	return append(dst, o.data[:n]...)
 }
 
 // pieces iterates over the bytes.
 func (o *Object) pieces(yield func(string) bool) {
 	if o.patched {
-		patchPieces(o.data, o.rest, yield)
-	} else if yield(o.data) {
-		yield(o.rest)
+		patchPieces(o.data, o.base, yield)
+	} else {
+		yield(o.data)
 	}
 }
 
@@ -205,7 +196,7 @@ func (o *Object) scan(m *sink) error {
 
 // first returns the first n bytes in one piece. They may be a copy.
 func (o *Object) first(n int) []byte {
-	if !o.patched && n <= len(o.data) {
+	if !o.patched {
 		return bytesOf(o.data[:n])
 	}
 	return o.append(nil, n)

@@ -43,12 +43,6 @@ func NewRegistry(c RuntimeConfig) *Registry {
 // kind with one of its names.
 func (r *Registry) Add(k *Kind) error { return r.Replace(nil, []*Kind{k}) }
 
-// Remove takes a kind out again.
-func (r *Registry) Remove(k *Kind) {
-	// Replace fails only if there is a kind to add.
-	_ = r.Replace([]*Kind{k}, nil)
-}
-
 // Replace removes the old kinds and registers the next ones in one step. So
 // readers always find a kind that is in both lists. Replace fails, and changes
 // nothing, if the group and version of a next kind have another kind with one of
@@ -125,22 +119,6 @@ func (r *Registry) Of(obj runtime.Object) *Kind {
 		}
 	}
 	return r.kinds[obj.GetObjectKind().GroupVersionKind()]
-}
-
-// Lookup finds a kind by plural, singular, kind or short name, as kubectl does:
-// "deploy", "deployments.apps", "deployments.v1.apps". It returns the first
-// registered match, or nil.
-func (r *Registry) Lookup(name string) *Kind {
-	resource, group, qualified := strings.Cut(strings.ToLower(name), ".")
-	for _, k := range r.All() {
-		if k.Unserved || qualified && group != k.GVK.Group && group != k.GVK.Version+"."+k.GVK.Group {
-			continue
-		}
-		if resource == k.Plural || resource == k.Singular || slices.Contains(k.Short, resource) {
-			return k
-		}
-	}
-	return nil
 }
 
 // All returns the kinds in the order of registration.

@@ -145,7 +145,7 @@ func TestCase25_ControllerReadsItsOwnWrites(t *testing.T) {
 		}
 		for what, i := range c.Status().Informers {
 			if i.Observed != 0 {
-				t.Errorf("%s: the store still has %d responses; want none", what, i.Observed)
+				t.Errorf("informer %d: the store still has %d responses; want none", what, i.Observed)
 			}
 		}
 	})
