@@ -58,10 +58,10 @@ type cachedKind struct {
 }
 
 func newCache[T any](controller string, o *Options[T]) *Cache {
-	own := watchOf[T]()
+	own := newWatch[T]()
 	own.primary, own.LabelSelector, own.FieldSelector, own.GVK = true, o.LabelSelector, o.FieldSelector, o.GVK
 	if o.Filter != nil {
-		own.filter = allOf(o.Filter)
+		own.filter = combineFilters(o.Filter)
 	}
 	c := &Cache{connected: make(chan struct{}), readOnly: o.ReadOnly}
 	for _, w := range append([]Watch{own}, o.Watches...) {
@@ -82,7 +82,7 @@ func newCache[T any](controller string, o *Options[T]) *Cache {
 		k.watches, k.owned = append(k.watches, w), k.owned || w.owns
 	}
 	for n, i := range o.Indexes {
-		if _, err := c.find(i.goType); errors.Is(err, ErrNotWatched) {
+		if _, err := c.findKind(i.goType); errors.Is(err, ErrNotWatched) {
 			panic(err)
 		}
 		if slices.ContainsFunc(o.Indexes[:n], func(other Index) bool { return other.name == i.name && other.goType == i.goType }) {
@@ -106,8 +106,8 @@ func (c *Cache) OfKind(gvk schema.GroupVersionKind) *Cache {
 	return &part
 }
 
-// find returns the kind with a Go type.
-func (c *Cache) find(t reflect.Type) (found *cachedKind, err error) {
+// findKind returns the kind with a Go type.
+func (c *Cache) findKind(t reflect.Type) (found *cachedKind, err error) {
 	if !c.only.Empty() && !isClosed(c.connected) { // Run still sets the GVKs
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
 	}
@@ -129,9 +129,9 @@ func (c *Cache) find(t reflect.Type) (found *cachedKind, err error) {
 	return nil, fmt.Errorf("hark: %w: add hark.Watches[%s](nil) to Options.Watches", ErrNotWatched, t)
 }
 
-// findSynced is like find, for a kind that can be read.
-func (c *Cache) findSynced(t reflect.Type) (*cachedKind, error) {
-	k, err := c.find(t)
+// findSyncedKind is like findKind, for a kind that can be read.
+func (c *Cache) findSyncedKind(t reflect.Type) (*cachedKind, error) {
+	k, err := c.findKind(t)
 	if err == nil && (!isClosed(c.connected) || slices.ContainsFunc(k.informers, func(i *factory.Shared) bool { return !isClosed(i.Synced()) })) {
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
 	}
@@ -147,8 +147,8 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// scoped removes the namespace from a key of a cluster-scoped kind, as controller-runtime does.
-func (k *cachedKind) scoped(name Key) Key {
+// normalizeKey removes the namespace from a key of a cluster-scoped kind, as controller-runtime does.
+func (k *cachedKind) normalizeKey(name Key) Key {
 	if !k.kind.Namespaced {
 		name.Namespace = ""
 	}
@@ -157,11 +157,11 @@ func (k *cachedKind) scoped(name Key) Key {
 
 // queueKey returns a key of the controller's own kind for the queue. It keeps no object in memory.
 func (c *Cache) queueKey(k Key) controller.Key {
-	return controller.Key{Resource: c.kinds[0].kind.String(), Key: c.kinds[0].scoped(k).Clone()}
+	return controller.Key{Resource: c.kinds[0].kind.String(), Key: c.kinds[0].normalizeKey(k).Clone()}
 }
 
-// newest returns the newest version of an object in any store. The errors are those of Get.
-func (k *cachedKind) newest(name Key) (newest *watch.Object, failure error) {
+// newestObject returns the newest version of an object in any store. The errors are those of Get.
+func (k *cachedKind) newestObject(name Key) (newest *watch.Object, failure error) {
 	for _, i := range k.informers {
 		switch o, err := i.Get(name); {
 		case err == nil && isNewer(o, newest):
@@ -186,11 +186,11 @@ func isNewer(o, than *watch.Object) bool {
 // cache cannot know that, and the error wraps ErrOutsideSelection. Other errors wrap ErrNotWatched or
 // ErrNotSynced, or say that the object cannot be decoded.
 func Get[T any](c *Cache, k Key) (*T, error) {
-	kind, err := c.findSynced(reflect.TypeFor[T]())
+	kind, err := c.findSyncedKind(reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err
 	}
-	raw, err := kind.newest(k)
+	raw, err := kind.newestObject(k)
 	if err != nil {
 		return nil, err
 	}
@@ -271,7 +271,7 @@ func (c *Cache) Observe(object any) error {
 
 // gvkOf returns the kind of a Go type that is watched, or in the client's scheme.
 func (c *Cache) gvkOf(t reflect.Type) (schema.GroupVersionKind, error) {
-	k, err := c.find(t)
+	k, err := c.findKind(t)
 	if err == nil {
 		return k.gvk, nil
 	}

@@ -24,11 +24,11 @@ import (
 // watched. It may name an unknown index. If an object that may match cannot be decoded or indexed,
 // List returns the others and an error.
 func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
-	kind, err := c.findSynced(reflect.TypeFor[T]())
+	kind, err := c.findSyncedKind(reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err
 	}
-	q := query{kind: kind}
+	q := listQuery{kind: kind}
 	for _, option := range options {
 		option(&q)
 	}
@@ -46,10 +46,10 @@ func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
 }
 
 // ListOption selects objects for List.
-type ListOption func(*query)
+type ListOption func(*listQuery)
 
-// query is one call of List.
-type query struct {
+// listQuery is one call of List.
+type listQuery struct {
 	kind             *cachedKind
 	conditions       []func(*watch.Object) bool // they decode nothing
 	fields           []fieldValue
@@ -64,7 +64,7 @@ type fieldValue struct {
 
 // InNamespace selects the objects of a namespace. "" selects all, as does any for a cluster-scoped kind.
 func InNamespace(namespace string) ListOption {
-	return func(q *query) {
+	return func(q *listQuery) {
 		if namespace == "" || !q.kind.kind.Namespaced {
 			return
 		}
@@ -84,7 +84,7 @@ func MatchingLabels(set map[string]string) ListOption {
 // MatchingLabelsSelector selects objects by a selector, such as a Deployment's: see
 // metav1.LabelSelectorAsSelector.
 func MatchingLabelsSelector(selector labels.Selector) ListOption {
-	return func(q *query) {
+	return func(q *listQuery) {
 		q.conditions = append(q.conditions, func(o *watch.Object) bool { return selector.Matches(kube.LabelsOf(o)) })
 	}
 }
@@ -92,7 +92,7 @@ func MatchingLabelsSelector(selector labels.Selector) ListOption {
 // ControlledBy selects the objects whose controlling owner is this one. It is fast for kinds
 // that the controller Owns.
 func ControlledBy(owner metav1.Object) ListOption {
-	return func(q *query) {
+	return func(q *listQuery) {
 		InNamespace(owner.GetNamespace())(q) // owners in other namespaces are invalid
 		uid := string(owner.GetUID())
 		q.owner = uid
@@ -102,7 +102,7 @@ func ControlledBy(owner metav1.Object) ListOption {
 
 // MatchingField selects the objects that have a value in an index of Options.Indexes.
 func MatchingField(index, value string) ListOption {
-	return func(q *query) {
+	return func(q *listQuery) {
 		i := slices.IndexFunc(q.kind.indexes, func(i Index) bool { return i.name == index })
 		if i < 0 {
 			q.err = fmt.Errorf("there is no index %q: add hark.IndexField to Options.Indexes", index)
@@ -113,7 +113,7 @@ func MatchingField(index, value string) ListOption {
 }
 
 // run returns the objects that match, each once.
-func (q *query) run() (found []*watch.Object) {
+func (q *listQuery) run() (found []*watch.Object) {
 	places := map[Key]int{} // in found
 	for _, i := range q.kind.informers {
 		for raw := range q.candidates(i.Store()) {
@@ -140,7 +140,7 @@ func (q *query) run() (found []*watch.Object) {
 }
 
 // candidates returns the objects that the best index finds. They have the value of the first field.
-func (q *query) candidates(store *informer.Store) iter.Seq[*watch.Object] {
+func (q *listQuery) candidates(store *informer.Store) iter.Seq[*watch.Object] {
 	switch {
 	case len(q.fields) > 0:
 		return store.Indexed(q.fields[0].index.id, q.fields[0].value)
@@ -153,7 +153,7 @@ func (q *query) candidates(store *informer.Store) iter.Seq[*watch.Object] {
 }
 
 // matches checks the conditions and some fields.
-func (q *query) matches(raw *watch.Object, fields []fieldValue) bool {
+func (q *listQuery) matches(raw *watch.Object, fields []fieldValue) bool {
 	for _, holds := range q.conditions {
 		if !holds(raw) {
 			return false
@@ -198,7 +198,7 @@ func IndexField[T any](name string, values func(object *T) []string) Index {
 // addIndexes adds the indexes of a kind to one of its informers.
 func (k *cachedKind) addIndexes(to *factory.Shared) error {
 	if k.owned {
-		_ = to.AddIndex(ownerIndex, byOwner) // another controller may have added it
+		_ = to.AddIndex(ownerIndex, indexByOwner) // another controller may have added it
 	}
 	for _, i := range k.indexes {
 		err := to.AddIndex(i.id, func(dst []string, raw *watch.Object) ([]string, error) {
@@ -215,7 +215,7 @@ func (k *cachedKind) addIndexes(to *factory.Shared) error {
 // ownerIndex is the name of the index of kinds that a controller Owns.
 const ownerIndex = "hark owner"
 
-func byOwner(dst []string, raw *watch.Object) ([]string, error) {
+func indexByOwner(dst []string, raw *watch.Object) ([]string, error) {
 	if uid := raw.OwnerUID(); uid != "" {
 		dst = append(dst, uid)
 	}

@@ -65,8 +65,8 @@ func Run(ctx context.Context, controllers ...Runnable) error {
 		if slices.ContainsFunc(controllers[:i], func(other Runnable) bool { return other.Name() == c.Name() }) {
 			return fmt.Errorf("hark: two controllers are named %q: give each its own Options.Name", c.Name())
 		}
-		if err := c.untyped().prepare(); err != nil {
-			return withName(c, err)
+		if err := c.untyped().checkOptions(); err != nil {
+			return prefixControllerName(c, err)
 		}
 	}
 	// Informers run until the last reconcile has ended.
@@ -86,7 +86,7 @@ func Run(ctx context.Context, controllers ...Runnable) error {
 		}
 		working.Go(func() {
 			if err := c.untyped().run(ctx); err != nil {
-				errs[i] = withName(c, err)
+				errs[i] = prefixControllerName(c, err)
 			}
 		})
 	}
@@ -101,7 +101,7 @@ func assignFactories(ctx context.Context, controllers []Runnable) (all []*factor
 	for _, c := range controllers {
 		r := c.untyped()
 		if r.factory == nil && byClient[r.client] == nil {
-			byClient[r.client] = factory.New(r.client, factory.Options{Compact: compact, Logger: slog.New(logUntil{r.logger.Handler(), ctx.Done()})})
+			byClient[r.client] = factory.New(r.client, factory.Options{Compact: compact, Logger: slog.New(stoppableLogHandler{r.logger.Handler(), ctx.Done()})})
 		}
 		if r.factory = cmp.Or(r.factory, byClient[r.client]); !slices.Contains(all, r.factory) {
 			all = append(all, r.factory)
@@ -110,28 +110,28 @@ func assignFactories(ctx context.Context, controllers []Runnable) (all []*factor
 	return all
 }
 
-// logUntil logs until a channel is closed. Watches often fail while a program ends with its server.
-type logUntil struct {
+// stoppableLogHandler logs until a channel is closed. Watches often fail while a program ends with its server.
+type stoppableLogHandler struct {
 	slog.Handler
 	end <-chan struct{}
 }
 
-func (l logUntil) Enabled(ctx context.Context, level slog.Level) bool {
+func (l stoppableLogHandler) Enabled(ctx context.Context, level slog.Level) bool {
 	return !isClosed(l.end) && l.Handler.Enabled(ctx, level)
 }
 
-func withName(c Runnable, err error) error {
+func prefixControllerName(c Runnable, err error) error {
 	return fmt.Errorf("hark: controller %s: %w", c.Name(), err)
 }
 
-// prepare makes the checks that need no server.
-func (r *runner) prepare() error {
+// checkOptions makes the checks that need no server.
+func (r *runner) checkOptions() error {
 	if r.started.Swap(true) {
 		return errors.New("the controller has run already; create a new one")
 	}
 	for _, k := range r.cache.kinds {
 		for _, w := range k.watches {
-			for _, o := range w.selections() {
+			for _, o := range w.sourceOptions() {
 				if err := o.Validate(); err != nil {
 					return fmt.Errorf("%s: %w", k.goType, err)
 				}
@@ -143,15 +143,15 @@ func (r *runner) prepare() error {
 				return err
 			}
 		}
-		r.setMissing(k, nil)
+		r.reportMissingKind(k, nil)
 	}
 	return nil
 }
 
-// setMissing shows a kind that the server has not confirmed in the status.
-func (r *runner) setMissing(k *cachedKind, reason error) {
+// reportMissingKind shows a kind that the server has not confirmed in the status.
+func (r *runner) reportMissingKind(k *cachedKind, reason error) {
 	resource, _ := meta.UnsafeGuessKindToResource(k.gvk)
-	r.core.SetMissing(kube.Kind{GVK: k.gvk, GVR: resource, Namespaced: true}, k.watches[0].selections()[0], reason)
+	r.core.SetMissing(kube.Kind{GVK: k.gvk, GVR: resource, Namespaced: true}, k.watches[0].sourceOptions()[0], reason)
 }
 
 func (r *runner) run(ctx context.Context) error {
@@ -160,15 +160,15 @@ func (r *runner) run(ctx context.Context) error {
 		for _, k := range r.cache.kinds {
 			finding.Go(func() {
 				var err error
-				if k.kind, err = r.factory.WaitKind(ctx, k.gvk, func(reason error) { r.setMissing(k, reason) }); err == nil {
-					r.setMissing(k, nil)
+				if k.kind, err = r.factory.WaitKind(ctx, k.gvk, func(reason error) { r.reportMissingKind(k, reason) }); err == nil {
+					r.reportMissingKind(k, nil)
 				}
 			})
 		}
 		if finding.Wait(); ctx.Err() != nil {
 			return nil
 		}
-		sources, err := r.cache.connect(r.factory)
+		sources, err := r.cache.connectInformers(r.factory)
 		if err != nil {
 			return err
 		}

@@ -47,9 +47,9 @@ type mapping func(*Cache, kube.Kind, *watch.Object) ([]Key, error)
 // filter reports whether an event leads to reconciles.
 type filter func(*kube.Kind, informer.Event) bool
 
-// allOf returns a filter that needs the consent of all functions, or nil if there are none. Objects
+// combineFilters returns a filter that needs the consent of all functions, or nil if there are none. Objects
 // that cannot be decoded lead to runs.
-func allOf[T any](filters ...func(old, new *T) bool) filter {
+func combineFilters[T any](filters ...func(old, new *T) bool) filter {
 	if len(filters) == 0 {
 		return nil
 	}
@@ -64,8 +64,8 @@ func allOf[T any](filters ...func(old, new *T) bool) filter {
 	}
 }
 
-// selections returns the options of its informers: one for each namespace.
-func (w *Watch) selections() (all []kube.SourceOptions) {
+// sourceOptions returns the options of its informers: one for each namespace.
+func (w *Watch) sourceOptions() (all []kube.SourceOptions) {
 	namespaces := w.Namespaces
 	if len(namespaces) == 0 || slices.Contains(namespaces, metav1.NamespaceAll) {
 		namespaces = []string{metav1.NamespaceAll}
@@ -78,12 +78,12 @@ func (w *Watch) selections() (all []kube.SourceOptions) {
 	return all
 }
 
-// connect gives the kinds their informers, and returns the sources of the controller.
-func (c *Cache) connect(f *factory.Factory) (sources []*controller.Source, err error) {
+// connectInformers gives the kinds their informers, and returns the sources of the controller.
+func (c *Cache) connectInformers(f *factory.Factory) (sources []*controller.Source, err error) {
 	for _, k := range c.kinds {
 		own := make([][]*factory.Shared, len(k.watches))
 		for i, w := range k.watches {
-			for _, o := range w.selections() {
+			for _, o := range w.sourceOptions() {
 				shared, err := f.Untyped(k.kind, o)
 				if err != nil {
 					return nil, err
@@ -131,7 +131,7 @@ func (c *Cache) mapper(k *cachedKind, keys mapping, only []*factory.Shared) cont
 	}
 }
 
-func watchOf[T any]() Watch {
+func newWatch[T any]() Watch {
 	return Watch{goType: reflect.TypeFor[T](), typeGVK: func(c *kube.Client) (schema.GroupVersionKind, error) {
 		return c.GVKFor(new(T))
 	}}
@@ -141,8 +141,8 @@ func watchOf[T any]() Watch {
 // controlling owner, unless the selectors in Options leave the owner out. An update leads to a
 // run only if all filters return true: see Options.Filter.
 func Owns[T any](filters ...func(old, new *T) bool) Watch {
-	w := watchOf[T]()
-	w.owns, w.keys, w.filter = true, ownerKey, allOf(filters...)
+	w := newWatch[T]()
+	w.owns, w.keys, w.filter = true, ownerKey, combineFilters(filters...)
 	return w
 }
 
@@ -154,8 +154,8 @@ func Owns[T any](filters ...func(old, new *T) bool) Watch {
 // keys must be safe for concurrent use. If it fails or panics, or the object cannot be decoded, the
 // controller logs that and reconciles all keys.
 func Watches[T any](keys func(c *Cache, object *T) ([]Key, error), filters ...func(old, new *T) bool) Watch {
-	w := watchOf[T]()
-	w.filter = allOf(filters...)
+	w := newWatch[T]()
+	w.filter = combineFilters(filters...)
 	if keys != nil {
 		w.keys = func(c *Cache, kind kube.Kind, raw *watch.Object) ([]Key, error) {
 			object, err := kube.View[T](kind, raw)
@@ -182,7 +182,7 @@ func ownerKey(c *Cache, _ kube.Kind, raw *watch.Object) ([]Key, error) {
 	if main.kind.Namespaced {
 		k.Namespace = raw.Key().Namespace
 	}
-	if _, err := main.newest(k); errors.Is(err, ErrOutsideSelection) { // the owner may exist
+	if _, err := main.newestObject(k); errors.Is(err, ErrOutsideSelection) { // the owner may exist
 		return nil, nil
 	}
 	return []Key{k}, nil

@@ -38,8 +38,8 @@ func (c *connections) add(ctx context.Context, conn net.Conn) context.Context {
 	return ctx
 }
 
-// note is the server's ConnState hook.
-func (c *connections) note(conn net.Conn, state http.ConnState) {
+// trackState is the server's ConnState hook.
+func (c *connections) trackState(conn net.Conn, state http.ConnState) {
 	if state != http.StateClosed && state != http.StateHijacked {
 		return
 	}

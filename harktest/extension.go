@@ -55,10 +55,10 @@ type CustomResources interface {
 	TypeConverter() managedfields.TypeConverter
 }
 
-// extension adapts an Extension to the service.
-type extension struct{ Extension }
+// extensionAdapter adapts an Extension to the service.
+type extensionAdapter struct{ Extension }
 
 // Define implements service.Extension.
-func (e extension) Define(definition *unstructured.Unstructured) kind.CustomResources {
+func (e extensionAdapter) Define(definition *unstructured.Unstructured) kind.CustomResources {
 	return e.Extension.Define(definition)
 }

@@ -100,17 +100,17 @@ func (f Fault) validate() error {
 		status = int(f.Status.Code)
 	}
 	return cmp.Or(
-		httpCode("Code", f.Code), httpCode("Status.Code", status),
-		notNegative("Skip", f.Skip), notNegative("Times", f.Times),
-		notNegative("RetryAfter", f.RetryAfter), notNegative("Delay", f.Delay),
-		notNegative("BytesPerSecond", f.BytesPerSecond), notNegative("CutAfterBytes", f.CutAfterBytes),
-		notNegative("AfterEvents", f.AfterEvents), notNegative("DropEvents", f.DropEvents),
-		notNegative("DoubleEvents", f.DoubleEvents), notNegative("ReplayEvents", f.ReplayEvents),
+		validateHTTPCode("Code", f.Code), validateHTTPCode("Status.Code", status),
+		validateNonNegative("Skip", f.Skip), validateNonNegative("Times", f.Times),
+		validateNonNegative("RetryAfter", f.RetryAfter), validateNonNegative("Delay", f.Delay),
+		validateNonNegative("BytesPerSecond", f.BytesPerSecond), validateNonNegative("CutAfterBytes", f.CutAfterBytes),
+		validateNonNegative("AfterEvents", f.AfterEvents), validateNonNegative("DropEvents", f.DropEvents),
+		validateNonNegative("DoubleEvents", f.DoubleEvents), validateNonNegative("ReplayEvents", f.ReplayEvents),
 	)
 }
 
-// httpCode rejects codes that cannot answer a request.
-func httpCode(field string, code int) error {
+// validateHTTPCode rejects codes that cannot answer a request.
+func validateHTTPCode(field string, code int) error {
 	if code != 0 && (code < http.StatusOK || code > 599) {
 		return fmt.Errorf("%s is %d; want 200 to 599", field, code)
 	}
@@ -119,7 +119,7 @@ func httpCode(field string, code int) error {
 
 // FaultsMet returns how often injected faults were applied to requests. A test can
 // use it to check that its fault has happened.
-func (s *Server) FaultsMet() int { return s.faults.Met() }
+func (s *Server) FaultsMet() int { return s.faults.AppliedCount() }
 
 // Compact forgets all past versions. A list or watch from one of them gets 410.
 // Open watches go on.
@@ -143,12 +143,12 @@ type RestartOptions struct {
 // Restart breaks all connections and serves again at once, on the same port. It
 // panics if StartVersion is out of range.
 func (s *Server) Restart(o RestartOptions) {
-	if err := startVersion(o.StartVersion); err != nil {
+	if err := validateStartVersion(o.StartVersion); err != nil {
 		panic("harktest: Restart: " + err.Error())
 	}
 	switch {
 	case o.Renumber:
-		s.store.Rebase(o.StartVersion, renewed)
+		s.store.SimulateRestore(o.StartVersion, copyForNewVersion)
 	case o.Forget:
 		s.store.Compact(0)
 	}

@@ -56,8 +56,8 @@ func (s *Server) Register(k Kind) error {
 // Convert returns obj as another kind that shares its stored objects, such as version 1 of
 // a HorizontalPodAutoscaler as version 2. The result may share memory with obj.
 func (s *Server) Convert(obj runtime.Object, to schema.GroupVersionKind) (runtime.Object, error) {
-	from, target := s.kinds.Of(obj), s.kinds.ByKind(to)
-	if from == nil || target == nil || from.Main() != target.Main() {
+	from, target := s.kinds.ByObject(obj), s.kinds.ByKind(to)
+	if from == nil || target == nil || from.StorageKind() != target.StorageKind() {
 		return nil, fmt.Errorf("harktest: Convert: a %T cannot be a %v", obj, to)
 	}
 	for _, convert := range []func(runtime.Object) (runtime.Object, error){from.ToHub, target.FromHub} {

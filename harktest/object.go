@@ -27,16 +27,16 @@ type Object interface {
 // directManager is the field manager of direct access.
 const directManager = "harktest"
 
-// renewed is a copy of a version that gets a new resourceVersion.
-func renewed(v *object.Version) *object.Version { return object.New(v.Kind(), v.Copy()) }
+// copyForNewVersion is a copy of a version that gets a new resourceVersion.
+func copyForNewVersion(v *object.Version) *object.Version { return object.New(v.Kind(), v.Copy()) }
 
-// access is the common part of all direct access: it finds the kind, calls do, and
+// accessObject is the common part of all direct access: it finds the kind, calls do, and
 // copies the result to obj.
-func (s *Server) access(ctx context.Context, obj Object, do func(service.Target) (*object.Version, error)) error {
+func (s *Server) accessObject(ctx context.Context, obj Object, do func(service.Target) (*object.Version, error)) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
-	t, err := s.target(obj)
+	t, err := s.resolveTarget(obj)
 	if err != nil {
 		return err
 	}
@@ -44,18 +44,18 @@ func (s *Server) access(ctx context.Context, obj Object, do func(service.Target)
 	if err != nil {
 		return err
 	}
-	return assign(obj, t.Kind, version)
+	return copyInto(obj, t.Kind, version)
 }
 
-// assign sets obj to a copy of a version.
-func assign(obj Object, k *kind.Kind, version *object.Version) error {
-	answer, err := version.As(k)
+// copyInto sets obj to a copy of a version.
+func copyInto(obj Object, k *kind.Kind, version *object.Version) error {
+	answer, err := version.ObjectAs(k)
 	if err != nil {
 		return err
 	}
 	answer = answer.DeepCopyObject()
 	if u, ok := obj.(*unstructured.Unstructured); ok {
-		return assignUnstructured(u, k, answer)
+		return copyIntoUnstructured(u, k, answer)
 	}
 	to, from := reflect.ValueOf(obj).Elem(), reflect.ValueOf(answer).Elem()
 	if to.Type() != from.Type() {
@@ -65,7 +65,7 @@ func assign(obj Object, k *kind.Kind, version *object.Version) error {
 	return nil
 }
 
-func assignUnstructured(u *unstructured.Unstructured, k *kind.Kind, answer runtime.Object) error {
+func copyIntoUnstructured(u *unstructured.Unstructured, k *kind.Kind, answer runtime.Object) error {
 	if same, ok := answer.(*unstructured.Unstructured); ok {
 		u.Object = same.Object
 		return nil
@@ -79,22 +79,22 @@ func assignUnstructured(u *unstructured.Unstructured, k *kind.Kind, answer runti
 	return nil
 }
 
-// typed returns a copy of obj of the kind's own type.
-func typed(k *kind.Kind, obj Object) (runtime.Object, error) {
+// toTyped returns a copy of obj of the kind's own type.
+func toTyped(k *kind.Kind, obj Object) (runtime.Object, error) {
 	u, ok := obj.(*unstructured.Unstructured)
-	if !ok || k.Unstructured() {
+	if !ok || k.IsUnstructured() {
 		return obj.DeepCopyObject(), nil
 	}
 	out := k.New()
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, out); err != nil {
-		return nil, apierrors.NewBadRequest(misfit(k, u, err))
+		return nil, apierrors.NewBadRequest(kindMismatchError(k, u, err))
 	}
 	return out, nil
 }
 
-// misfit returns the error of an object that does not fit its kind. The JSON
+// kindMismatchError returns the error of an object that does not fit its kind. The JSON
 // decoder's error names the field, which the converter's does not.
-func misfit(k *kind.Kind, u *unstructured.Unstructured, err error) string {
+func kindMismatchError(k *kind.Kind, u *unstructured.Unstructured, err error) string {
 	raw, encoding := json.Marshal(u.Object)
 	if encoding != nil {
 		return err.Error()
@@ -108,8 +108,8 @@ func misfit(k *kind.Kind, u *unstructured.Unstructured, err error) string {
 // Create stores a new object, as a POST does, and sets obj to the result. It
 // returns the API's errors, so apierrors.IsAlreadyExists and the like work.
 func (s *Server) Create(ctx context.Context, obj Object) error {
-	return s.access(ctx, obj, func(t service.Target) (*object.Version, error) {
-		created, err := typed(t.Kind, obj)
+	return s.accessObject(ctx, obj, func(t service.Target) (*object.Version, error) {
+		created, err := toTyped(t.Kind, obj)
 		if err != nil {
 			return nil, err
 		}
@@ -119,7 +119,7 @@ func (s *Server) Create(ctx context.Context, obj Object) error {
 
 // Get reads an object into obj, which names it by type, namespace and name.
 func (s *Server) Get(ctx context.Context, obj Object) error {
-	return s.access(ctx, obj, s.service.Get)
+	return s.accessObject(ctx, obj, s.service.Get)
 }
 
 // Update replaces an object, as a PUT does, and sets obj to the result. If obj has
@@ -134,9 +134,9 @@ func (s *Server) UpdateStatus(ctx context.Context, obj Object) error {
 }
 
 func (s *Server) update(ctx context.Context, obj Object, subresource string) error {
-	return s.access(ctx, obj, func(t service.Target) (*object.Version, error) {
+	return s.accessObject(ctx, obj, func(t service.Target) (*object.Version, error) {
 		t.Subresource = subresource
-		wanted, err := typed(t.Kind, obj)
+		wanted, err := toTyped(t.Kind, obj)
 		if err != nil {
 			return nil, err
 		}
@@ -151,20 +151,20 @@ func (s *Server) update(ctx context.Context, obj Object, subresource string) err
 // set to the result. If change itself sets another UID or resourceVersion, the
 // conflict is returned.
 func (s *Server) Change(ctx context.Context, obj Object, change func()) error {
-	return s.changed(ctx, obj, "", change)
+	return s.readModifyWrite(ctx, obj, "", change)
 }
 
 // ChangeStatus is Change for the status.
 func (s *Server) ChangeStatus(ctx context.Context, obj Object, change func()) error {
-	return s.changed(ctx, obj, "status", change)
+	return s.readModifyWrite(ctx, obj, "status", change)
 }
 
-func (s *Server) changed(ctx context.Context, obj Object, subresource string, change func()) error {
+func (s *Server) readModifyWrite(ctx context.Context, obj Object, subresource string, change func()) error {
 	for {
 		if err := s.Get(ctx, obj); err != nil {
 			return err
 		}
-		t, err := s.target(obj)
+		t, err := s.resolveTarget(obj)
 		if err != nil {
 			return err
 		}
@@ -185,7 +185,7 @@ func (s *Server) isAt(t service.Target, resourceVersion string) bool {
 // Patch applies a JSON, merge, strategic merge or apply patch to the object named
 // by obj, and sets obj to the result.
 func (s *Server) Patch(ctx context.Context, obj Object, patchType types.PatchType, patch []byte) error {
-	return s.access(ctx, obj, func(t service.Target) (*object.Version, error) {
+	return s.accessObject(ctx, obj, func(t service.Target) (*object.Version, error) {
 		o := service.WriteOptions{Manager: directManager}
 		if patchType == types.ApplyYAMLPatchType {
 			version, _, err := s.service.Apply(t, patch, o)
@@ -203,15 +203,15 @@ func (s *Server) Delete(ctx context.Context, obj Object, options ...metav1.Delet
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
-	t, err := s.target(obj)
+	t, err := s.resolveTarget(obj)
 	if err != nil {
 		return err
 	}
 	switch len(options) {
 	case 0:
-		return s.service.Remove(t, metav1.DeleteOptions{})
+		return s.service.DeleteInOneStep(t, metav1.DeleteOptions{})
 	case 1:
-		return s.service.Remove(t, options[0])
+		return s.service.DeleteInOneStep(t, options[0])
 	}
 	return fmt.Errorf("harktest: Delete: %d options; want at most one", len(options))
 }
@@ -231,13 +231,13 @@ func (s *Server) Preload(objects ...Object) error {
 }
 
 func (s *Server) preload(obj Object) error {
-	t, err := s.find(obj)
+	t, err := s.findTarget(obj)
 	if err != nil {
 		return err
 	}
 	loaded := runtime.Object(obj)
 	if _, ok := obj.(*unstructured.Unstructured); ok {
-		loaded, err = typed(t.Kind, obj)
+		loaded, err = toTyped(t.Kind, obj)
 	}
 	if err == nil {
 		err = s.service.Load(t, loaded)
@@ -266,7 +266,7 @@ func List[T Object](s *Server, namespace string) ([]T, error) {
 	}
 	result := make([]T, 0, len(list.Records))
 	for _, record := range list.Records {
-		obj, err := record.Value.As(k)
+		obj, err := record.Value.ObjectAs(k)
 		if err != nil {
 			return nil, err
 		}

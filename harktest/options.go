@@ -104,10 +104,10 @@ const maxStartVersion = 1 << 62
 // validate returns an error for the first invalid field.
 func (o Options) validate() error {
 	err := cmp.Or(
-		startVersion(o.StartVersion),
-		notNegative("History", o.History), notNegative("WatchBuffer", o.WatchBuffer),
-		notNegative("BookmarkInterval", o.BookmarkInterval), notNegative("WatchTimeout", o.WatchTimeout),
-		notNegative("RequestLimit", o.RequestLimit),
+		validateStartVersion(o.StartVersion),
+		validateNonNegative("History", o.History), validateNonNegative("WatchBuffer", o.WatchBuffer),
+		validateNonNegative("BookmarkInterval", o.BookmarkInterval), validateNonNegative("WatchTimeout", o.WatchTimeout),
+		validateNonNegative("RequestLimit", o.RequestLimit),
 	)
 	if err != nil {
 		return fmt.Errorf("Options: %w", err)
@@ -118,14 +118,14 @@ func (o Options) validate() error {
 	return nil
 }
 
-func startVersion(v uint64) error {
+func validateStartVersion(v uint64) error {
 	if v > maxStartVersion {
 		return fmt.Errorf("StartVersion is %d; want at most 1<<62", v)
 	}
 	return nil
 }
 
-func notNegative[T int | time.Duration](field string, value T) error {
+func validateNonNegative[T int | time.Duration](field string, value T) error {
 	if value < 0 {
 		return fmt.Errorf("%s is %v; want none or more than 0", field, value)
 	}

@@ -45,8 +45,8 @@ type requestLog struct {
 	list []*Request
 }
 
-// begin records a new request and returns a function that records its outcome.
-func (l *requestLog) begin(r *http.Request, info httpapi.Info) func(code int, ended bool) {
+// recordRequest records a new request and returns a function that records its outcome.
+func (l *requestLog) recordRequest(r *http.Request, info httpapi.RequestInfo) func(code int, ended bool) {
 	request := &Request{
 		Method: r.Method, Path: r.URL.Path, Query: r.URL.Query(), UserAgent: r.UserAgent(),
 		Verb: info.Verb, Group: info.Group, Version: info.Version, Resource: info.Resource,

@@ -75,13 +75,13 @@ func New(o Options) (*Server, error) {
 		s.loopback = rand.Text()
 	}
 	s.service = service.New(s.kinds, s.store, service.Options{TrackFields: o.TrackManagedFields, ShardSelectors: o.ShardSelectors})
-	if err := s.createOwn(); err != nil {
+	if err := s.createSystemObjects(); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}
 	s.handler = httpapi.New(s.service, httpapi.Options{
 		BookmarkInterval: o.BookmarkInterval, WatchTimeout: o.WatchTimeout, WatchLag: o.WatchBuffer,
 		NoCompression: o.NoCompression, NoStreamingLists: o.NoStreamingLists, NoAggregatedDiscovery: o.NoAggregatedDiscovery,
-		Token: o.Token, Loopback: s.loopback, Version: versionInfo(o.Version), Faults: s.faults, Record: s.requests.begin,
+		Token: o.Token, Loopback: s.loopback, Version: versionInfo(o.Version), Faults: s.faults, Record: s.requests.recordRequest,
 	})
 	if o.TLS || o.Certificate != nil {
 		var err error
@@ -94,9 +94,9 @@ func New(o Options) (*Server, error) {
 	s.endStory = endStory
 	if o.Extend != nil {
 		s.extension = o.Extend(s)
-		s.service.Extend(extension{s.extension})
+		s.service.SetExtension(extensionAdapter{s.extension})
 		if reader, ok := s.extension.(definitionReader); ok {
-			s.service.Decoder().ReadDefinitions(reader.DefinitionJSON)
+			s.service.Decoder().SetDefinitionDecoder(reader.DefinitionJSON)
 		}
 	}
 	if o.Setup != nil {
@@ -111,8 +111,8 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// createOwn creates the objects that exist on every server.
-func (s *Server) createOwn() error {
+// createSystemObjects creates the objects that exist on every server.
+func (s *Server) createSystemObjects() error {
 	err := s.service.CreateNamespaces("default", "kube-node-lease", "kube-public", "kube-system")
 	if err != nil || !s.options.SystemObjects {
 		return err
@@ -167,8 +167,8 @@ func (s *Server) newHTTP() *http.Server {
 		Handler:     http.HandlerFunc(s.serve),
 		Protocols:   protocols,
 		ConnContext: s.conns.add,
-		ConnState:   s.conns.note,
-		ErrorLog:    log.New(panicsOnly{}, "", log.LstdFlags),
+		ConnState:   s.conns.trackState,
+		ErrorLog:    log.New(panicLogFilter{}, "", log.LstdFlags),
 
 		ReadHeaderTimeout: 10 * time.Second,
 		ReadTimeout:       time.Minute, // for the body; it does not end a watch
@@ -180,12 +180,12 @@ func (s *Server) newHTTP() *http.Server {
 	return server
 }
 
-// panicsOnly filters the HTTP server's log. Broken connections are the work of
+// panicLogFilter filters the HTTP server's log. Broken connections are the work of
 // faults; panics are bugs of this package.
-type panicsOnly struct{}
+type panicLogFilter struct{}
 
 // Write implements io.Writer.
-func (panicsOnly) Write(line []byte) (int, error) {
+func (panicLogFilter) Write(line []byte) (int, error) {
 	if bytes.Contains(line, []byte("panic serving")) {
 		return os.Stderr.Write(line)
 	}

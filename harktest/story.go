@@ -39,8 +39,8 @@ const (
 
 func (o StoryOptions) validate() error {
 	err := cmp.Or(
-		notNegative("Nodes", o.Nodes), notNegative("ScheduleDelay", o.ScheduleDelay),
-		notNegative("StartDelay", o.StartDelay), notNegative("StopDelay", o.StopDelay),
+		validateNonNegative("Nodes", o.Nodes), validateNonNegative("ScheduleDelay", o.ScheduleDelay),
+		validateNonNegative("StartDelay", o.StartDelay), validateNonNegative("StopDelay", o.StopDelay),
 	)
 	if err != nil {
 		return fmt.Errorf("StoryOptions: %w", err)

@@ -15,18 +15,18 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// target returns the kind and key of an object. The default namespace is
+// resolveTarget returns the kind and key of an object. The default namespace is
 // "default".
-func (s *Server) target(obj Object) (service.Target, error) {
-	t, err := s.find(obj)
+func (s *Server) resolveTarget(obj Object) (service.Target, error) {
+	t, err := s.findTarget(obj)
 	if err != nil {
 		return t, fmt.Errorf("harktest: %w", err)
 	}
 	return t, nil
 }
 
-// find is like target, but its errors do not begin with the package's name.
-func (s *Server) find(obj Object) (service.Target, error) {
+// findTarget is like resolveTarget, but its errors do not begin with the package's name.
+func (s *Server) findTarget(obj Object) (service.Target, error) {
 	k, err := s.kindOf(obj)
 	if err != nil {
 		return service.Target{}, err
@@ -43,31 +43,31 @@ func (s *Server) kindOf(obj Object) (*kind.Kind, error) {
 	if v := reflect.ValueOf(obj); !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
 		return nil, errors.New("the object is nil")
 	}
-	k := s.kinds.Of(obj)
+	k := s.kinds.ByObject(obj)
 	if k == nil {
-		return nil, unknownKind(obj)
+		return nil, unknownKindError(obj)
 	}
-	if !k.Serves("get") {
-		return nil, fmt.Errorf("%s: the server does not store this kind: create it with a client", describe(k.GVK.Kind, obj))
+	if !k.SupportsVerb("get") {
+		return nil, fmt.Errorf("%s: the server does not store this kind: create it with a client", describeTarget(k.GVK.Kind, obj))
 	}
 	return k, nil
 }
 
-// describe formats an object's name for an error.
-func describe(kind string, obj Object) string {
+// describeTarget formats an object's name for an error.
+func describeTarget(kind string, obj Object) string {
 	return cmp.Or(strings.TrimSpace(kind+" "+obj.GetName()), "object")
 }
 
-// unknownKind returns the error for an unknown kind. For unstructured objects it has
+// unknownKindError returns the error for an unknown kind. For unstructured objects it has
 // the same text as kubectl's error.
-func unknownKind(obj Object) error {
+func unknownKindError(obj Object) error {
 	gvk := obj.GetObjectKind().GroupVersionKind()
 	if _, ok := obj.(*unstructured.Unstructured); !ok {
 		return fmt.Errorf("kind of %T %q is not registered", obj, gvk)
 	}
 	if gvk.Kind == "" || gvk.Version == "" {
-		return fmt.Errorf("%s: apiVersion and kind are required", describe(gvk.Kind, obj))
+		return fmt.Errorf("%s: apiVersion and kind are required", describeTarget(gvk.Kind, obj))
 	}
 	err := &meta.NoKindMatchError{GroupKind: gvk.GroupKind(), SearchedVersions: []string{gvk.Version}}
-	return fmt.Errorf("%s: %w", describe(gvk.Kind, obj), err)
+	return fmt.Errorf("%s: %w", describeTarget(gvk.Kind, obj), err)
 }

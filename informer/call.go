@@ -27,35 +27,35 @@ func (r *Registration) run(ctx context.Context) {
 			returned = true
 			return
 		case event.Type == "": // a mark
-			if event.Overflow && r.options.OnOverflow != nil && r.begin() {
+			if event.Overflow && r.options.OnOverflow != nil && r.beginCall() {
 				r.options.OnOverflow()
-				r.end()
+				r.endCall()
 			}
 			if event.Reached != nil {
 				close(event.Reached)
 			}
 		default:
-			r.call(ctx, event)
+			r.callHandler(ctx, event)
 		}
 	}
 }
 
-// introduce calls a quick handler for the objects that existed when it was registered.
-func (r *Registration) introduce(ctx context.Context, objects []*wire.Object, synced bool) {
-	defer close(r.introduced)
+// deliverInitial calls a quick handler for the objects that existed when it was registered.
+func (r *Registration) deliverInitial(ctx context.Context, objects []*wire.Object, synced bool) {
+	defer close(r.initialDelivered)
 	for _, o := range objects {
-		r.call(ctx, delta.Event{Type: watch.EventAdded, Key: o.Key(), New: o, Cause: watch.CauseInitial, Received: time.Now()})
+		r.callHandler(ctx, delta.Event{Type: watch.EventAdded, Key: o.Key(), New: o, Cause: watch.CauseInitial, Received: time.Now()})
 	}
 	if synced && !r.closed.Load() {
 		close(r.synced)
 	}
 }
 
-// catchUp calls a quick handler for its batch.
-func (r *Registration) catchUp(ctx context.Context) {
-	<-r.introduced
+// deliverBatch calls a quick handler for its batch.
+func (r *Registration) deliverBatch(ctx context.Context) {
+	<-r.initialDelivered
 	for _, event := range r.batch {
-		r.call(ctx, event)
+		r.callHandler(ctx, event)
 	}
 	clear(r.batch) // free the objects
 	if r.complete && !r.closed.Load() {
@@ -67,12 +67,12 @@ func (r *Registration) catchUp(ctx context.Context) {
 // errGoexit is the PanicError.Value of a handler that called runtime.Goexit.
 var errGoexit = errors.New("runtime.Goexit was called")
 
-// call calls the handler once, unless it is closed or ctx has ended. It reports a panic.
-func (r *Registration) call(ctx context.Context, change delta.Event) {
-	if ctx.Err() != nil || !r.begin() {
+// callHandler calls the handler once, unless it is closed or ctx has ended. It reports a panic.
+func (r *Registration) callHandler(ctx context.Context, change delta.Event) {
+	if ctx.Err() != nil || !r.beginCall() {
 		return
 	}
-	defer r.end()
+	defer r.endCall()
 	event := Event{
 		Type: change.Type, Key: change.Key, Old: (*watch.Object)(change.Old), New: (*watch.Object)(change.New),
 		Cause: change.Cause, FinalStateUnknown: change.FinalStateUnknown, Merged: change.Merged, Received: change.Received,
@@ -83,7 +83,7 @@ func (r *Registration) call(ctx context.Context, change delta.Event) {
 			value = v
 		}
 		if value != nil {
-			r.panicked(event, value)
+			r.reportPanic(event, value)
 		}
 	}()
 	r.delivered.Add(1)
@@ -91,16 +91,16 @@ func (r *Registration) call(ctx context.Context, change delta.Event) {
 	value = nil
 }
 
-// begin starts a call unless the handler is closed.
-func (r *Registration) begin() bool {
+// beginCall starts a call unless the handler is closed.
+func (r *Registration) beginCall() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.calling = !r.closed.Load()
 	return r.calling
 }
 
-// end ends a call.
-func (r *Registration) end() {
+// endCall ends a call.
+func (r *Registration) endCall() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.calling = false
@@ -109,8 +109,8 @@ func (r *Registration) end() {
 	}
 }
 
-// panicked counts and reports a panic.
-func (r *Registration) panicked(event Event, value any) {
+// reportPanic counts and reports a panic.
+func (r *Registration) reportPanic(event Event, value any) {
 	p := &PanicError{Handler: r.options.Name, Event: event, Value: value, Stack: debug.Stack()}
 	r.mu.Lock()
 	r.panics++

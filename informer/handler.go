@@ -50,13 +50,13 @@ type Registration struct {
 	synced   chan struct{}
 
 	// For quick handlers, guarded by the informer's mu.
-	news       []delta.Event // events for the next Flush
-	newsSynced bool          // news has the last initial event
+	nextBatch       []delta.Event // events for the next Flush
+	nextBatchSynced bool          // nextBatch has the last initial event
 
 	// For quick handlers, used by the goroutine that reads the watch.
-	introduced chan struct{} // closed after the calls for existing objects
-	batch      []delta.Event // the events of this Flush
-	complete   bool          // batch has the last initial event
+	initialDelivered chan struct{} // closed after the calls for existing objects
+	batch            []delta.Event // the events of this Flush
+	complete         bool          // batch has the last initial event
 
 	delivered atomic.Uint64
 	closed    atomic.Bool // set under mu
@@ -97,19 +97,19 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Registration, 
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.life == stopped {
+	if i.state == stopped {
 		return nil, ErrStopped
 	}
 	i.handlers = append(i.handlers, r)
-	objects, synced := i.apply.writer.AllWatched(), i.apply.synced
+	objects, synced := i.sink.writer.AllStored(), i.sink.synced
 	if o.Quick && o.MaxPending == 0 && o.Resync == 0 && o.OnOverflow == nil {
-		r.introduced = make(chan struct{})
-		if i.life != started {
-			close(r.introduced) // the store is empty
+		r.initialDelivered = make(chan struct{})
+		if i.state != started {
+			close(r.initialDelivered) // the store is empty
 			return r, nil
 		}
 		ctx := i.run
-		i.running.Go(func() { r.introduce(ctx, objects, synced) })
+		i.running.Go(func() { r.deliverInitial(ctx, objects, synced) })
 		return r, nil
 	}
 	r.queue = delta.New(cmp.Or(o.MaxPending, defaultMaxPending))
@@ -120,8 +120,8 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Registration, 
 	if synced {
 		r.queue.Mark(r.synced)
 	}
-	if i.life == started {
-		i.launch(r)
+	if i.state == started {
+		i.startHandler(r)
 	}
 	return r, nil
 }
@@ -129,7 +129,7 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Registration, 
 // Close removes the handler and drops its waiting events. It does not wait for a running call: see
 // Done. It may be called more than once.
 func (r *Registration) Close() {
-	r.informer.forget(r)
+	r.informer.removeHandler(r)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed.Swap(true) {
@@ -145,8 +145,8 @@ func (r *Registration) Close() {
 // the handler.
 func (r *Registration) Done() <-chan struct{} { return r.done }
 
-// forget removes a handler.
-func (i *Informer) forget(r *Registration) {
+// removeHandler removes a handler.
+func (i *Informer) removeHandler(r *Registration) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.handlers = slices.DeleteFunc(slices.Clone(i.handlers), func(other *Registration) bool { return other == r })
@@ -171,7 +171,7 @@ func (r *Registration) WaitSync(ctx context.Context) error {
 	case <-r.informer.ended:
 		err = ErrStopped
 	case <-ctx.Done():
-		err = r.missing(ctx)
+		err = r.notSyncedError(ctx)
 	}
 	if r.Status().Synced { // at the same time
 		return nil
@@ -202,16 +202,16 @@ func (r *Registration) Flush(ctx context.Context) error {
 	}
 }
 
-// missing returns the reason why a handler is not synced when ctx ends.
-func (r *Registration) missing(ctx context.Context) error {
+// notSyncedError returns the reason why a handler is not synced when ctx ends.
+func (r *Registration) notSyncedError(ctx context.Context) error {
 	if err := r.informer.WaitSync(ctx); err != nil {
 		return err
 	}
-	return fmt.Errorf("informer: handler %q is still handling initial events, %d wait: %w", r.options.Name, r.pending(), context.Cause(ctx))
+	return fmt.Errorf("informer: handler %q is still handling initial events, %d wait: %w", r.options.Name, r.pendingEvents(), context.Cause(ctx))
 }
 
-// pending returns the number of waiting events.
-func (r *Registration) pending() int {
+// pendingEvents returns the number of waiting events.
+func (r *Registration) pendingEvents() int {
 	if r.queue == nil {
 		return 0
 	}
@@ -236,7 +236,7 @@ func (r *Registration) Status() HandlerStatus {
 		synced = true
 	default:
 	}
-	pending := r.pending()
+	pending := r.pendingEvents()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return HandlerStatus{

@@ -35,7 +35,7 @@ type Informer struct {
 	options   Options
 	store     Store
 	reflector *reflector.Reflector
-	apply     *applier
+	sink      *storeSink
 
 	// writing is shared by all that change the store. AddIndex holds it alone. It is taken before mu.
 	writing sync.RWMutex
@@ -44,7 +44,7 @@ type Informer struct {
 	// each change exactly once: with the store's objects, or as an event.
 	mu       sync.Mutex
 	handlers []*Registration // copied before a removal, so that it can be read without mu
-	life     lifeCycle
+	state    lifeCycle
 	ended    chan struct{}   // closed when life becomes stopped
 	run      context.Context // of Run, while it runs
 	running  sync.WaitGroup  // handler goroutines
@@ -64,8 +64,8 @@ func New(source watch.Source, o Options) *Informer {
 	i := &Informer{options: o, ended: make(chan struct{})}
 	s, writer := store.New(storeOptions(o))
 	i.store.store = s
-	i.apply = &applier{informer: i, writer: writer}
-	i.reflector = reflector.New(source, i.apply, o.Reflector)
+	i.sink = &storeSink{informer: i, writer: writer}
+	i.reflector = reflector.New(source, i.sink, o.Reflector)
 	return i
 }
 
@@ -79,7 +79,7 @@ func (i *Informer) Store() *Store { return &i.store }
 func (i *Informer) Observe(object *watch.Object) bool {
 	i.writing.RLock()
 	defer i.writing.RUnlock()
-	return i.apply.writer.Observe((*wire.Object)(object))
+	return i.sink.writer.Observe((*wire.Object)(object))
 }
 
 // AddIndex adds an index to the Store, before or during Run. Changes wait until the existing objects are
@@ -87,7 +87,7 @@ func (i *Informer) Observe(object *watch.Object) bool {
 func (i *Informer) AddIndex(name string, values IndexFunc) error {
 	i.writing.Lock()
 	defer i.writing.Unlock()
-	return i.apply.writer.AddIndex(name, values.ofWire)
+	return i.sink.writer.AddIndex(name, values.indexWireObject)
 }
 
 // Run lists and watches until ctx ends, and returns its cause after the last call of a handler has
@@ -109,15 +109,15 @@ func (i *Informer) Run(ctx context.Context) error {
 func (i *Informer) start(ctx context.Context) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	switch i.life {
+	switch i.state {
 	case started:
 		panic("informer: Run called twice")
 	case stopped:
 		return ErrStopped
 	}
-	i.life, i.run = started, ctx
+	i.state, i.run = started, ctx
 	for _, r := range i.handlers {
-		i.launch(r)
+		i.startHandler(r)
 	}
 	return nil
 }
@@ -125,18 +125,18 @@ func (i *Informer) start(ctx context.Context) error {
 func (i *Informer) stop() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.life, i.run = stopped, nil
+	i.state, i.run = stopped, nil
 	close(i.ended)
 }
 
-// launch starts the goroutines of a handler. The caller holds mu.
-func (i *Informer) launch(r *Registration) {
+// startHandler starts the goroutines of a handler. The caller holds mu.
+func (i *Informer) startHandler(r *Registration) {
 	ctx := i.run
 	if r.queue != nil {
 		i.running.Go(func() { r.run(ctx) })
 	}
 	if r.options.Resync > 0 {
-		i.running.Go(func() { r.replay(ctx) })
+		i.running.Go(func() { r.resyncLoop(ctx) })
 	}
 }
 

@@ -376,7 +376,7 @@ func TestQuickHandler_costsNoAllocation(t *testing.T) {
 	a, b := watchtest.Object("a@1"), watchtest.Object("a@2")
 	round := func() {
 		i.notifyHandlers(delta.Change{Key: a.Key(), Old: a, New: b, Cause: watch.CauseWatch})
-		i.apply.Flush()
+		i.sink.Flush()
 	}
 	round()
 	round() // informers swap two slices of events

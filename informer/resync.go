@@ -8,8 +8,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// replay calls resync at each interval, until ctx ends or the handler is closed.
-func (r *Registration) replay(ctx context.Context) {
+// resyncLoop calls resync at each interval, until ctx ends or the handler is closed.
+func (r *Registration) resyncLoop(ctx context.Context) {
 	ticker := time.NewTicker(r.options.Resync)
 	defer ticker.Stop()
 	for {
@@ -31,7 +31,7 @@ const resyncBatch = 256
 // never adds an outdated version.
 func (r *Registration) resync() {
 	var keys []watch.Key
-	for _, object := range r.informer.apply.writer.AllWatched() {
+	for _, object := range r.informer.sink.writer.AllStored() {
 		keys = append(keys, object.Key())
 	}
 	for len(keys) > 0 {
@@ -46,7 +46,7 @@ func (r *Registration) resyncKeys(keys []watch.Key) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, k := range keys {
-		if object := i.apply.writer.Watched(k); object != nil {
+		if object := i.sink.writer.GetStored(k); object != nil {
 			r.queue.Push(delta.Change{Key: k, Old: object, New: object, Cause: watch.CauseResync, Received: time.Now()})
 		}
 	}

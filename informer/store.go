@@ -18,14 +18,14 @@ type Store struct{ store *store.Store }
 // fails or panics the object is missing in that index, and Status counts the failure.
 type IndexFunc func(dst []string, object *watch.Object) ([]string, error)
 
-func (f IndexFunc) ofWire(dst []string, object *wire.Object) ([]string, error) {
+func (f IndexFunc) indexWireObject(dst []string, object *wire.Object) ([]string, error) {
 	return f(dst, (*watch.Object)(object))
 }
 
 func storeOptions(o Options) store.Options {
 	indexes := make(map[string]store.IndexFunc, len(o.Indexes))
 	for name, values := range o.Indexes {
-		indexes[name] = values.ofWire
+		indexes[name] = values.indexWireObject
 	}
 	return store.Options{Indexes: indexes, Compact: o.Compact}
 }
@@ -40,12 +40,12 @@ func (s *Store) Get(k watch.Key) (*watch.Object, bool) {
 func (s *Store) Len() int { return s.store.Len() }
 
 // All iterates over a snapshot of all objects, in no particular order.
-func (s *Store) All() iter.Seq[*watch.Object] { return objects(s.store.All()) }
+func (s *Store) All() iter.Seq[*watch.Object] { return toWatchObjects(s.store.All()) }
 
 // Indexed iterates over a snapshot of the objects that an index keeps
 // under value, in no particular order. It panics if there is no such index.
 func (s *Store) Indexed(index, value string) iter.Seq[*watch.Object] {
-	return objects(s.store.Indexed(index, value))
+	return toWatchObjects(s.store.Indexed(index, value))
 }
 
 // Unindexed is like Indexed, for the objects for which the function of the index has failed.
@@ -53,7 +53,7 @@ func (s *Store) Unindexed(index string) iter.Seq[*watch.Object] {
 	return s.Indexed(index, store.Unindexed)
 }
 
-func objects(all iter.Seq[*wire.Object]) iter.Seq[*watch.Object] {
+func toWatchObjects(all iter.Seq[*wire.Object]) iter.Seq[*watch.Object] {
 	return func(yield func(*watch.Object) bool) {
 		all(func(object *wire.Object) bool { return yield((*watch.Object)(object)) })
 	}

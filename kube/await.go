@@ -38,7 +38,7 @@ func (s *Source) Await(ctx context.Context) error {
 	if s.options.AnyVersion {
 		w.version = ""
 	}
-	err := reflector.New(definitions, w, watch.ReflectorOptions{NoStreaming: true, OnStatus: w.status}).Run(ctx)
+	err := reflector.New(definitions, w, watch.ReflectorOptions{NoStreaming: true, OnStatus: w.handleStatus}).Run(ctx)
 	if err == errServed {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (w *definitionWatch) Begin(bool) {}
 
 // Put implements reflector.Sink.
 func (w *definitionWatch) Put(o *wire.Object) (stale bool) {
-	if serves(o, w.version) {
+	if servesVersion(o, w.version) {
 		w.end(errServed)
 	}
 	return false
@@ -85,8 +85,8 @@ func (w *definitionWatch) Advance(wire.Version) {}
 // Flush implements reflector.Sink.
 func (*definitionWatch) Flush() {}
 
-// status ends Await after a failure that a retry does not cure.
-func (w *definitionWatch) status(s watch.Status) {
+// handleStatus ends Await after a failure that a retry does not cure.
+func (w *definitionWatch) handleStatus(s watch.Status) {
 	if s.Phase != watch.PhaseWaiting || s.Reason == nil {
 		return
 	}
@@ -112,8 +112,8 @@ type definition struct {
 	} `json:"status"`
 }
 
-// serves reports whether a definition serves a version; "" means any.
-func serves(o *wire.Object, version string) bool {
+// servesVersion reports whether a definition serves a version; "" means any.
+func servesVersion(o *wire.Object, version string) bool {
 	d, err := As[definition]((*watch.Object)(o))
 	if err != nil || o.Deleting() {
 		return false

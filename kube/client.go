@@ -50,7 +50,7 @@ type Client struct {
 	limiter         flowcontrol.RateLimiter
 	responseTimeout time.Duration
 	scheme          *runtime.Scheme
-	catalog         *catalog
+	discovery       *discoveryCache
 	partition       *namespaceRange // nil means all namespaces
 }
 
@@ -82,9 +82,9 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kube: connection to %s: %w", base.Host, err)
 	}
-	client = stayOnHost(client)
+	client = withoutCrossHostRedirects(client)
 	if config.ExecProvider != nil {
-		client.Transport = interruptible{client.Transport}
+		client.Transport = cancelableTransport{client.Transport}
 	}
 	return &Client{
 		config:          config,
@@ -93,7 +93,7 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		limiter:         limiterOf(config),
 		responseTimeout: timeout,
 		scheme:          cmp.Or(o.Scheme, scheme.Scheme),
-		catalog:         newCatalog(config, client, timeout, firstPositive(o.RediscoverInterval, defaultRediscoverInterval)),
+		discovery:       newCatalog(config, client, timeout, firstPositive(o.RediscoverInterval, defaultRediscoverInterval)),
 		partition:       partition,
 	}, nil
 }
@@ -142,9 +142,9 @@ func limiterOf(config *rest.Config) flowcontrol.RateLimiter {
 	return flowcontrol.NewTokenBucketRateLimiter(qps, burst)
 }
 
-// stayOnHost returns a copy of client that does not follow a redirect to another host:
+// withoutCrossHostRedirects returns a copy of client that does not follow a redirect to another host:
 // client-go would send the user's credentials there.
-func stayOnHost(client *http.Client) *http.Client {
+func withoutCrossHostRedirects(client *http.Client) *http.Client {
 	c := *client
 	c.CheckRedirect = func(next *http.Request, via []*http.Request) error {
 		first := via[0].URL

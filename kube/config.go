@@ -76,7 +76,7 @@ func LoadConfig(o ConfigOptions) (*rest.Config, string, error) {
 
 func configError(err error, o ConfigOptions, rules *clientcmd.ClientConfigLoadingRules) error {
 	if clientcmd.IsEmptyConfig(err) {
-		return &NoConfigError{Looked: lookedAt(o, rules), Err: err}
+		return &NoConfigError{Looked: searchedLocations(o, rules), Err: err}
 	}
 	if o.Kubeconfig != "" && errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("kubeconfig %s: %w", o.Kubeconfig, os.ErrNotExist)
@@ -84,8 +84,8 @@ func configError(err error, o ConfigOptions, rules *clientcmd.ClientConfigLoadin
 	return fmt.Errorf("configuration: %w", err)
 }
 
-// lookedAt lists the places where a configuration was looked for, in order.
-func lookedAt(o ConfigOptions, rules *clientcmd.ClientConfigLoadingRules) []string {
+// searchedLocations lists the places where a configuration was looked for, in order.
+func searchedLocations(o ConfigOptions, rules *clientcmd.ClientConfigLoadingRules) []string {
 	var looked []string
 	if o.Kubeconfig != "" {
 		looked = append(looked, fmt.Sprintf("kubeconfig %s (names no cluster)", o.Kubeconfig))

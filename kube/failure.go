@@ -28,15 +28,15 @@ type request struct{ verb, what string }
 
 func (r request) String() string { return r.verb + " " + r.what }
 
-// refusal is a response with an error, or the ERROR event of a watch.
-type refusal struct {
+// errorResponse is a response with an error, or the ERROR event of a watch.
+type errorResponse struct {
 	status     metav1.Status // it has only a Code if the body is not a Status
 	retryAfter time.Duration
 	text       string // an excerpt of a body that is not a Status
 }
 
-// statusIn reads a metav1.Status, in JSON or protobuf. Any other body gives an excerpt.
-func statusIn(body []byte) (status metav1.Status, text string) {
+// parseStatus reads a metav1.Status, in JSON or protobuf. Any other body gives an excerpt.
+func parseStatus(body []byte) (status metav1.Status, text string) {
 	object, _, _ := scheme.Codecs.UniversalDeserializer().Decode(body, &schema.GroupVersionKind{Version: "v1"}, nil)
 	if status, ok := object.(*metav1.Status); ok {
 		return *status, ""
@@ -44,22 +44,22 @@ func statusIn(body []byte) (status metav1.Status, text string) {
 	return status, excerpt(body)
 }
 
-// refused returns the error for a refusal.
-func (r request) refused(a refusal) *watch.Error {
+// responseError returns the error for a refusal.
+func (r request) responseError(a errorResponse) *watch.Error {
 	if a.retryAfter == 0 && a.status.Details != nil {
 		a.retryAfter = time.Duration(max(0, a.status.Details.RetryAfterSeconds)) * time.Second
 	}
-	kind := kindOf(a.status)
-	return &watch.Error{Kind: kind, Code: int(a.status.Code), Message: r.explain(kind, a), RetryAfter: a.retryAfter}
+	kind := classifyStatus(a.status)
+	return &watch.Error{Kind: kind, Code: int(a.status.Code), Message: r.errorMessage(kind, a), RetryAfter: a.retryAfter}
 }
 
 // plainNotFound is an API server's response for an unknown path, such as that of a kind whose
 // definition was deleted.
 const plainNotFound = `"404 page not found"`
 
-// explain returns the message for a refusal. It does not repeat the request if the server's
+// errorMessage returns the message for a refusal. It does not repeat the request if the server's
 // message names it.
-func (r request) explain(kind watch.ErrorKind, a refusal) string {
+func (r request) errorMessage(kind watch.ErrorKind, a errorResponse) string {
 	message := a.status.Message
 	switch {
 	case kind == watch.KindNotFound && (a.text == "" || a.text == plainNotFound) && message == "":
@@ -82,9 +82,9 @@ func codeText(code int) string {
 	return strings.TrimSpace(strconv.Itoa(code) + " " + http.StatusText(code))
 }
 
-// kindOf returns the kind of a Status. It looks at the reason first, because a code can have
+// classifyStatus returns the kind of a Status. It looks at the reason first, because a code can have
 // several: 504 means a too large version or a timeout.
-func kindOf(status metav1.Status) watch.ErrorKind {
+func classifyStatus(status metav1.Status) watch.ErrorKind {
 	err := &apierrors.StatusError{ErrStatus: status}
 	switch {
 	case isTooLargeVersion(err):
@@ -122,8 +122,8 @@ func isTooLargeVersion(err *apierrors.StatusError) bool {
 // maxRetryAfterHeader keeps a large number from overflowing a Duration.
 const maxRetryAfterHeader = 24 * time.Hour
 
-// retryAfter reads a Retry-After header: seconds or an HTTP date (RFC 9110).
-func retryAfter(header string, now time.Time) time.Duration {
+// parseRetryAfter reads a Retry-After header: seconds or an HTTP date (RFC 9110).
+func parseRetryAfter(header string, now time.Time) time.Duration {
 	header = strings.TrimSpace(header)
 	if seconds, err := strconv.ParseUint(header, 10, 63); err == nil || errors.Is(err, strconv.ErrRange) {
 		return time.Duration(min(seconds, uint64(maxRetryAfterHeader/time.Second))) * time.Second
@@ -134,8 +134,8 @@ func retryAfter(header string, now time.Time) time.Duration {
 	return 0
 }
 
-// failed returns the error for a request without a response.
-func (r request) failed(err error) *watch.Error {
+// transportError returns the error for a request without a response.
+func (r request) transportError(err error) *watch.Error {
 	var host string
 	if urlError, ok := errors.AsType[*url.Error](err); ok {
 		if u, parseErr := url.Parse(urlError.URL); parseErr == nil {
@@ -156,7 +156,7 @@ func (r request) failed(err error) *watch.Error {
 // a Timeout.
 var errNoAnswer = fmt.Errorf("no answer in time: %w", os.ErrDeadlineExceeded)
 
-func (r request) unanswered(after time.Duration) *watch.Error {
+func (r request) timeoutError(after time.Duration) *watch.Error {
 	return &watch.Error{
 		Kind:    watch.KindUnavailable,
 		Message: fmt.Sprintf("%s: no answer within %s", r, after),
@@ -164,9 +164,9 @@ func (r request) unanswered(after time.Duration) *watch.Error {
 	}
 }
 
-// broken returns the error for a body that cannot be read. A wire.Error with a cause means
+// readError returns the error for a body that cannot be read. A wire.Error with a cause means
 // that the connection broke: unavailable. Without a cause the content is wrong: malformed.
-func (r request) broken(err error) *watch.Error {
+func (r request) readError(err error) *watch.Error {
 	wireError, ok := errors.AsType[*wire.Error](err)
 	switch {
 	case ok && wireError.Object:
@@ -177,16 +177,16 @@ func (r request) broken(err error) *watch.Error {
 	return &watch.Error{Kind: watch.KindUnavailable, Message: r.String() + ": the connection was lost: " + err.Error(), Err: err}
 }
 
-// clientGo returns the error for a request of client-go, such as discovery.
-func (r request) clientGo(err error) *watch.Error {
+// clientGoError returns the error for a request of client-go, such as discovery.
+func (r request) clientGoError(err error) *watch.Error {
 	if long, ok := errors.AsType[*bounded.TooLongError](err); ok {
 		return &watch.Error{Kind: watch.KindMalformed, Message: r.String() + ": " + long.Error() + "; is this an API server?", Err: long}
 	}
 	var api apierrors.APIStatus // not an error type, which errors.AsType needs
 	if !errors.As(err, &api) {
-		return r.failed(err)
+		return r.transportError(err)
 	}
-	refused := r.refused(refusal{status: api.Status()})
+	refused := r.responseError(errorResponse{status: api.Status()})
 	refused.Err = err
 	return refused
 }

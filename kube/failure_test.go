@@ -137,11 +137,11 @@ func FuzzStatusIn(f *testing.F) {
 	f.Add([]byte(failure(f, wire.ContentTypeJSON, refused)))
 	f.Add([]byte("kind: Status\nmessage: &a [*a]"))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		status, text := statusIn(body)
+		status, text := parseStatus(body)
 		if text != "" && !equality.Semantic.DeepEqual(status, metav1.Status{}) {
 			t.Errorf("statusIn(%q) = %v and %q", body, status, text)
 		}
-		if err := (request{"list", "pods"}).refused(refusal{status: status, text: text}); err.Message == "" || err.RetryAfter < 0 {
+		if err := (request{"list", "pods"}).responseError(errorResponse{status: status, text: text}); err.Message == "" || err.RetryAfter < 0 {
 			t.Errorf("%q: %+v", body, err)
 		}
 	})
@@ -208,7 +208,7 @@ func TestRetryAfterMayBeADateAndIsBounded(t *testing.T) {
 		"99999999999999999999999999999999": 24 * time.Hour,
 		"1.5":                              0,
 	} {
-		if got := retryAfter(header, now); got != want {
+		if got := parseRetryAfter(header, now); got != want {
 			t.Errorf("retryAfter(%q) = %s; want %s", header, got, want)
 		}
 	}
@@ -354,7 +354,7 @@ func TestReadErrors_showWhetherARetryCanHelp(t *testing.T) {
 		{io.ErrUnexpectedEOF, watch.KindUnavailable},
 		{syscall.ECONNRESET, watch.KindUnavailable},
 	} {
-		got := r.broken(tc.err)
+		got := r.readError(tc.err)
 		if got.Kind != tc.want || !errors.Is(got, tc.err) || !strings.HasPrefix(got.Message, "watch pods: ") {
 			t.Errorf("broken(%v) = %s, %q; want %s", tc.err, got.Kind, got.Message, tc.want)
 		}
@@ -374,7 +374,7 @@ func TestClientGoErrors_haveTheSameKinds(t *testing.T) {
 		{fmt.Errorf("wrapped: %w", apierrors.NewNotFound(pods, "x")), watch.KindNotFound},
 		{syscall.ECONNRESET, watch.KindUnavailable},
 	} {
-		got := discoveryRequest.clientGo(tc.err)
+		got := discoveryRequest.clientGoError(tc.err)
 		if got.Kind != tc.want || !errors.Is(got, tc.err) {
 			t.Errorf("%v: %s; want %s", tc.err, got.Kind, tc.want)
 		}

@@ -19,9 +19,9 @@ type fallback struct {
 	failures atomic.Int32 // since the last success
 }
 
-// due counts a failure, and reports whether to try the plain request. Most failures are outages,
+// shouldTryPlain counts a failure, and reports whether to try the plain request. Most failures are outages,
 // so only every eighth leads to a try, beginning with the second.
-func (f *fallback) due(err error) bool {
+func (f *fallback) shouldTryPlain(err error) bool {
 	e, ok := err.(*watch.Error)
 	if !ok || e.RetryAfter > 0 || errors.Is(e, syscall.ECONNREFUSED) {
 		return false
@@ -35,8 +35,8 @@ func (f *fallback) due(err error) bool {
 	return f.failures.Add(1)%8 == 2 && !f.worked.Load()
 }
 
-// withoutOptional returns the parameters that every server understands.
-func withoutOptional(parameters url.Values) url.Values {
+// withoutOptionalParameters returns the parameters that every server understands.
+func withoutOptionalParameters(parameters url.Values) url.Values {
 	plain := maps.Clone(parameters)
 	for _, name := range []string{"allowWatchBookmarks", "limit", "resourceVersionMatch", "shardSelector"} {
 		plain.Del(name)

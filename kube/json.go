@@ -19,9 +19,9 @@ func (k Kind) JSON(object *watch.Object) ([]byte, error) {
 	var document []byte
 	var err error
 	if obj.Encoding() == wire.JSON {
-		document, err = reorder(obj.AppendBytes(nil), k.GVK)
+		document, err = withTypeMetaFirst(obj.AppendBytes(nil), k.GVK)
 	} else {
-		document, err = transcode(obj, k.GVK)
+		document, err = protobufToJSON(obj, k.GVK)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s %s at version %s as JSON: %w", k.Singular, obj.Key(), obj.ResourceVersion(), err)
@@ -29,26 +29,26 @@ func (k Kind) JSON(object *watch.Object) ([]byte, error) {
 	return document, nil
 }
 
-// transcode converts protobuf to JSON by the generated type.
-func transcode(obj *wire.Object, gvk schema.GroupVersionKind) ([]byte, error) {
+// protobufToJSON converts protobuf to JSON by the generated type.
+func protobufToJSON(obj *wire.Object, gvk schema.GroupVersionKind) ([]byte, error) {
 	object, err := decodeBuiltIn(obj, gvk)
 	if err != nil {
 		return nil, err
 	}
-	object.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{}) // head writes it
+	object.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{}) // typeMetaPrefix writes it
 	fields, err := json.Marshal(object)
 	if err != nil {
 		return nil, err
 	}
-	document := head(gvk.GroupVersion().String(), gvk.Kind, len(fields))
+	document := typeMetaPrefix(gvk.GroupVersion().String(), gvk.Kind, len(fields))
 	if len(fields) > len("{}") {
 		document = append(document, ',')
 	}
 	return append(document, fields[1:]...), nil
 }
 
-// head returns the beginning of a document: {"apiVersion":"v1","kind":"Pod".
-func head(apiVersion, kind string, room int) []byte {
+// typeMetaPrefix returns the beginning of a document: {"apiVersion":"v1","kind":"Pod".
+func typeMetaPrefix(apiVersion, kind string, room int) []byte {
 	document := make([]byte, 0, room+len(apiVersion)+len(kind)+32)
 	document = append(document, `{"apiVersion":`...)
 	document = appendString(document, apiVersion)
@@ -64,9 +64,9 @@ func appendString(document []byte, text string) []byte {
 	return append(document, quoted...)
 }
 
-// reorder copies a document with apiVersion and kind first. Their values are those of the
+// withTypeMetaFirst copies a document with apiVersion and kind first. Their values are those of the
 // document, or of gvk if it has none.
-func reorder(raw []byte, gvk schema.GroupVersionKind) ([]byte, error) {
+func withTypeMetaFirst(raw []byte, gvk schema.GroupVersionKind) ([]byte, error) {
 	apiVersion, kind := gvk.GroupVersion().String(), gvk.Kind
 	var rest bytes.Buffer
 	err := eachField(raw, func(name string, value json.RawMessage) error {
@@ -87,7 +87,7 @@ func reorder(raw []byte, gvk schema.GroupVersionKind) ([]byte, error) {
 	if kind == metadataKind {
 		apiVersion, kind = gvk.ToAPIVersionAndKind()
 	}
-	document := append(head(apiVersion, kind, rest.Len()), rest.Bytes()...)
+	document := append(typeMetaPrefix(apiVersion, kind, rest.Len()), rest.Bytes()...)
 	return append(document, '}'), nil
 }
 

@@ -73,18 +73,18 @@ func (e *NoKindError) Unwrap() error { return e.Err }
 // in Options.RediscoverInterval. Errors: a *NoKindError, a *watch.Error if discovery failed,
 // or the cause of ctx.
 func (c *Client) Resolve(ctx context.Context, arg string) (Kind, error) {
-	return c.catalog.find(ctx, func(e *edition) (Kind, error) {
+	return c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
 		if kind, ok := e.resolve(ctx, arg); ok {
 			return kind, nil
 		}
 		if full, _ := schema.ParseResourceArg(arg); full != nil {
 			if kind, ok := e.resolve(ctx, full.GroupResource().String()); ok && kind.GVR.Group == full.Group {
-				return Kind{}, &NoKindError{Resource: full.Resource, Group: full.Group, Version: full.Version, Served: kind.GVR.Version, Err: e.silent()}
+				return Kind{}, &NoKindError{Resource: full.Resource, Group: full.Group, Version: full.Version, Served: kind.GVR.Version, Err: e.failedGroupsError()}
 			}
 		}
 		// As kubectl does, take "a.b" as resource and group.
 		resource := schema.ParseGroupResource(arg)
-		missing := &NoKindError{Resource: resource.Resource, Group: resource.Group, Err: e.silent()}
+		missing := &NoKindError{Resource: resource.Resource, Group: resource.Group, Err: e.failedGroupsError()}
 		if kind, ok := e.resolve(ctx, resource.Resource); ok && isVersion(resource.Group) {
 			missing.Served = kind.GVR.Version
 		}
@@ -126,23 +126,23 @@ func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind
 	if kind, ok := stableKind(gvk); ok {
 		return kind, nil
 	}
-	if kind, ok := c.catalog.findInGroup(ctx, gvk); ok {
+	if kind, ok := c.discovery.findInGroup(ctx, gvk); ok {
 		return kind, nil
 	}
-	return c.catalog.find(ctx, func(e *edition) (Kind, error) {
-		if kind, ok := e.mapped(e.mapper.RESTMapping(gvk.GroupKind(), gvk.Version)); ok {
+	return c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
+		if kind, ok := e.kindIfMapped(e.mapper.RESTMapping(gvk.GroupKind(), gvk.Version)); ok {
 			return kind, nil
 		}
-		return Kind{}, &NoKindError{Resource: gvk.Kind, Group: gvk.Group, Version: gvk.Version, Err: e.silent()}
+		return Kind{}, &NoKindError{Resource: gvk.Kind, Group: gvk.Group, Version: gvk.Version, Err: e.failedGroupsError()}
 	})
 }
 
 // otherVersion returns the kind in another version, if the server has one.
 func (c *Client) otherVersion(ctx context.Context, gone Kind) (Kind, bool) {
-	if !c.catalog.hasOther(ctx, gone.GVR.GroupVersion()) {
+	if !c.discovery.hasOtherVersion(ctx, gone.GVR.GroupVersion()) {
 		return Kind{}, false
 	}
-	kind, err := c.catalog.find(ctx, func(e *edition) (Kind, error) {
+	kind, err := c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
 		isGone := func(r metav1.APIResource) bool { return r.Name == gone.GVR.Resource }
 		kind, ok := e.resolve(ctx, gone.GVR.GroupResource().String())
 		if !ok || slices.ContainsFunc(e.resources[gone.GVR.GroupVersion()], isGone) {
@@ -162,35 +162,35 @@ func hasProtobuf(gvk schema.GroupVersionKind) bool {
 
 // resolve finds a kind as kubectl does: by resource, version and group, by resource and
 // group, or by the kind's name.
-func (e *edition) resolve(ctx context.Context, arg string) (Kind, bool) {
+func (e *discoveryResult) resolve(ctx context.Context, arg string) (Kind, bool) {
 	full, plain := schema.ParseResourceArg(arg)
 	var gvk schema.GroupVersionKind
 	if full != nil {
-		gvk, _ = e.mapper.KindFor(e.expand(*full))
+		gvk, _ = e.mapper.KindFor(e.expandShortName(*full))
 	}
 	if gvk.Empty() {
-		gvk, _ = e.mapper.KindFor(e.expand(plain.WithVersion("")))
+		gvk, _ = e.mapper.KindFor(e.expandShortName(plain.WithVersion("")))
 	}
 	if gvk.Empty() {
 		return e.resolveKind(ctx, arg)
 	}
-	return e.mapped(e.mapper.RESTMapping(gvk.GroupKind(), gvk.Version))
+	return e.kindIfMapped(e.mapper.RESTMapping(gvk.GroupKind(), gvk.Version))
 }
 
 // resolveKind reads arg as Kind.group or Kind.version.group.
-func (e *edition) resolveKind(ctx context.Context, arg string) (Kind, bool) {
+func (e *discoveryResult) resolveKind(ctx context.Context, arg string) (Kind, bool) {
 	full, plain := schema.ParseKindArg(arg)
 	if full != nil {
-		if kind, ok := e.mapped(e.mapper.RESTMapping(full.GroupKind(), full.Version)); ok {
+		if kind, ok := e.kindIfMapped(e.mapper.RESTMapping(full.GroupKind(), full.Version)); ok {
 			return kind, true
 		}
 	}
-	return e.mapped(e.mapper.RESTMapping(plain))
+	return e.kindIfMapped(e.mapper.RESTMapping(plain))
 }
 
-func (e *edition) mapped(mapping *meta.RESTMapping, err error) (Kind, bool) {
+func (e *discoveryResult) kindIfMapped(mapping *meta.RESTMapping, err error) (Kind, bool) {
 	if err != nil {
 		return Kind{}, false
 	}
-	return e.kind(mapping)
+	return e.kindOfMapping(mapping)
 }

@@ -25,13 +25,13 @@ const (
 
 // open sends a GET request and returns the body of a successful response. It applies the response
 // timeout. A list waits for the rate limit. Errors: a *watch.Error, or the cause of ctx.
-func (c *Client) open(ctx context.Context, r request, target *url.URL, accept string) (*body, error) {
+func (c *Client) open(ctx context.Context, r request, target *url.URL, accept string) (*responseBody, error) {
 	if r.verb == "list" {
 		if err := c.limiter.Wait(ctx); err != nil {
 			if ctx.Err() != nil {
 				return nil, context.Cause(ctx)
 			}
-			return nil, r.failed(err)
+			return nil, r.transportError(err)
 		}
 	}
 	requestCtx, cancel := context.WithCancelCause(ctx)
@@ -40,7 +40,7 @@ func (c *Client) open(ctx context.Context, r request, target *url.URL, accept st
 	inTime := patience.Stop() // false also if the timer's function has yet to run
 	if err == nil {
 		b.cancel = cancel
-		b.unwatch = context.AfterFunc(requestCtx, b.breakLater)
+		b.unwatch = context.AfterFunc(requestCtx, b.closeIfReadHangs)
 		if inTime {
 			return b, nil
 		}
@@ -51,12 +51,12 @@ func (c *Client) open(ctx context.Context, r request, target *url.URL, accept st
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case !inTime:
-		return nil, r.unanswered(c.responseTimeout)
+		return nil, r.timeoutError(c.responseTimeout)
 	}
 	return nil, err
 }
 
-func (c *Client) send(ctx context.Context, r request, target *url.URL, accept string) (*body, error) {
+func (c *Client) send(ctx context.Context, r request, target *url.URL, accept string) (*responseBody, error) {
 	var conn net.Conn
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(info httptrace.GotConnInfo) { conn = info.Conn },
@@ -69,20 +69,20 @@ func (c *Client) send(ctx context.Context, r request, target *url.URL, accept st
 	}).WithContext(ctx)
 	response, err := c.http.Do(httpRequest)
 	if err != nil {
-		return nil, r.failed(err)
+		return nil, r.transportError(err)
 	}
-	c.warn(ctx, response.Header)
+	c.handleWarnings(ctx, response.Header)
 	if response.StatusCode < http.StatusOK || response.StatusCode > http.StatusPartialContent {
 		defer response.Body.Close()
-		return nil, r.refused(readRefusal(response))
+		return nil, r.responseError(readErrorResponse(response))
 	}
 	contentType := response.Header.Get("Content-Type")
 	encoding, err := wire.EncodingOf(cmp.Or(contentType, wire.ContentTypeJSON))
 	if err != nil {
 		defer response.Body.Close()
-		return nil, r.notAnObject(contentType, err, response.Body)
+		return nil, r.notAPIServerError(contentType, err, response.Body)
 	}
-	return &body{
+	return &responseBody{
 		request:  r,
 		encoding: encoding,
 		stream:   response.Body,
@@ -91,12 +91,12 @@ func (c *Client) send(ctx context.Context, r request, target *url.URL, accept st
 	}, nil
 }
 
-// readRefusal reads a response with the code of a failure.
-func readRefusal(response *http.Response) refusal {
-	a := refusal{retryAfter: retryAfter(response.Header.Get("Retry-After"), time.Now())}
+// readErrorResponse reads a response with the code of a failure.
+func readErrorResponse(response *http.Response) errorResponse {
+	a := errorResponse{retryAfter: parseRetryAfter(response.Header.Get("Retry-After"), time.Now())}
 	raw, _ := io.ReadAll(io.LimitReader(response.Body, maxStatusBody)) // the code is enough
 	if _, err := wire.EncodingOf(response.Header.Get("Content-Type")); err == nil {
-		a.status, a.text = statusIn(raw)
+		a.status, a.text = parseStatus(raw)
 	} else {
 		a.text = excerpt(raw)
 	}
@@ -117,9 +117,9 @@ func withoutQuery(location string) string {
 	return u.String()
 }
 
-// notAnObject returns the error for a response that is not from an API server, such as the
+// notAPIServerError returns the error for a response that is not from an API server, such as the
 // login page of a proxy.
-func (r request) notAnObject(contentType string, err error, from io.Reader) *watch.Error {
+func (r request) notAPIServerError(contentType string, err error, from io.Reader) *watch.Error {
 	raw, _ := io.ReadAll(io.LimitReader(from, maxSample)) // for an excerpt
 	text := r.String() + ": the answer is " + contentType + " and not an API object"
 	if sample := excerpt(raw); sample != "" {
@@ -128,8 +128,8 @@ func (r request) notAnObject(contentType string, err error, from io.Reader) *wat
 	return &watch.Error{Kind: watch.KindMalformed, Code: http.StatusOK, Message: text, Err: err}
 }
 
-// warn passes the server's warnings to the configuration's handler.
-func (c *Client) warn(ctx context.Context, header http.Header) {
+// handleWarnings passes the server's warnings to the configuration's handler.
+func (c *Client) handleWarnings(ctx context.Context, header http.Header) {
 	if c.config.WarningHandler == nil && c.config.WarningHandlerWithContext == nil {
 		return
 	}

@@ -5,12 +5,12 @@ import (
 	"net/http"
 )
 
-// interruptible ends a request with its context even while a credential plugin runs. client-go
+// cancelableTransport ends a request with its context even while a credential plugin runs. client-go
 // cannot stop a plugin, so a goroutine waits for its end.
-type interruptible struct{ next http.RoundTripper }
+type cancelableTransport struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
-func (t interruptible) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t cancelableTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx := r.Context()
 	r = r.Clone(ctx) // the plugin's transport sets a header
 	var response *http.Response
@@ -35,4 +35,4 @@ func (t interruptible) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // WrappedRoundTripper lets client-go find the connections.
-func (t interruptible) WrappedRoundTripper() http.RoundTripper { return t.next }
+func (t cancelableTransport) WrappedRoundTripper() http.RoundTripper { return t.next }

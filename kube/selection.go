@@ -62,7 +62,7 @@ func parseSelection(o SourceOptions) (s selection) {
 	return s
 }
 
-func satisfies(term fields.Requirement, value string) bool {
+func matchesRequirement(term fields.Requirement, value string) bool {
 	return (value == term.Value) != (term.Operator == operators.NotEquals)
 }
 
@@ -89,7 +89,7 @@ func (s *Source) Name() string {
 // Covers reports whether the Source can select an object with this key.
 func (s *Source) Covers(k watch.Key) bool {
 	for _, term := range s.selection.byKey {
-		if term.Field == nameField && !satisfies(term, k.Name) {
+		if term.Field == nameField && !matchesRequirement(term, k.Name) {
 			return false
 		}
 	}
@@ -99,7 +99,7 @@ func (s *Source) Covers(k watch.Key) bool {
 // CoversNamespace reports whether the Source can select objects of a namespace.
 func (s *Source) CoversNamespace(namespace string) bool {
 	for _, term := range s.selection.byKey {
-		if term.Field == namespaceField && !satisfies(term, namespace) {
+		if term.Field == namespaceField && !matchesRequirement(term, namespace) {
 			return false
 		}
 	}
@@ -124,7 +124,7 @@ func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
 	certain = len(s.selection.byContent) == 0 || s.Kind().Decode(object, &decoded) == nil
 	for _, term := range s.selection.byContent {
 		value, found, _ := unstructured.NestedFieldNoCopy(decoded.Object, strings.Split(term.Field, ".")...)
-		if found && !satisfies(term, fmt.Sprint(value)) {
+		if found && !matchesRequirement(term, fmt.Sprint(value)) {
 			return false, true
 		}
 		certain = certain && found

@@ -152,7 +152,7 @@ const (
 
 // open opens a request. If the server does not have the version of the kind, open
 // looks for another version.
-func (s *Source) open(ctx context.Context, verb string, parameters url.Values) (*body, error) {
+func (s *Source) open(ctx context.Context, verb string, parameters url.Values) (*responseBody, error) {
 	r := request{verb, s.String()}
 	kind := s.Kind()
 	b, err := s.openVersion(ctx, r, kind, parameters)
@@ -174,7 +174,7 @@ func (s *Source) open(ctx context.Context, verb string, parameters url.Values) (
 }
 
 // openVersion opens a request with its optional parts, or without them if only that works.
-func (s *Source) openVersion(ctx context.Context, r request, kind Kind, parameters url.Values) (*body, error) {
+func (s *Source) openVersion(ctx context.Context, r request, kind Kind, parameters url.Values) (*responseBody, error) {
 	if wrong := content.IsPathSegmentName(s.namespace); len(wrong) > 0 {
 		return nil, &watch.Error{
 			Kind:    watch.KindInvalid,
@@ -183,7 +183,7 @@ func (s *Source) openVersion(ctx context.Context, r request, kind Kind, paramete
 	}
 	target := *s.client.base
 	target.Path += resourcePath(kind, s.namespace)
-	send := func(parameters url.Values, accept string) (*body, error) {
+	send := func(parameters url.Values, accept string) (*responseBody, error) {
 		target := target
 		target.RawQuery = parameters.Encode()
 		b, err := s.client.open(ctx, r, &target, accept)
@@ -196,13 +196,13 @@ func (s *Source) openVersion(ctx context.Context, r request, kind Kind, paramete
 		}
 		return b, err
 	}
-	f, accept := &s.lists, s.accept(kind, r.verb)
+	f, accept := &s.lists, s.acceptHeader(kind, r.verb)
 	if r.verb == "watch" {
 		f = &s.watches
 	}
 	partial := parameters.Has("sendInitialEvents") || parameters.Has("continue") // the reflector falls back
 	if f.plain.Load() && !partial {
-		b, err := send(withoutOptional(parameters), accept)
+		b, err := send(withoutOptionalParameters(parameters), accept)
 		f.plain.Store(err == nil) // after a failure the server may be another one
 		return b, err
 	}
@@ -211,13 +211,13 @@ func (s *Source) openVersion(ctx context.Context, r request, kind Kind, paramete
 		f.worked.Store(true)
 		f.failures.Store(0)
 	}
-	if partial || !f.due(err) {
+	if partial || !f.shouldTryPlain(err) {
 		return b, err
 	}
 	if !s.readable.Load() {
 		accept = acceptJSON
 	}
-	b, plainErr := send(withoutOptional(parameters), accept)
+	b, plainErr := send(withoutOptionalParameters(parameters), accept)
 	if plainErr != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
@@ -227,8 +227,8 @@ func (s *Source) openVersion(ctx context.Context, r request, kind Kind, paramete
 	return b, nil
 }
 
-// accept returns the Accept header of a request.
-func (s *Source) accept(kind Kind, verb string) string {
+// acceptHeader returns the Accept header of a request.
+func (s *Source) acceptHeader(kind Kind, verb string) string {
 	if s.jsonOnly.Load() {
 		return acceptJSON
 	}

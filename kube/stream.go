@@ -12,26 +12,26 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// stream is an open watch.
-type stream struct {
-	*body
+// watchStream is an open watch.
+type watchStream struct {
+	*responseBody
 	reader *wire.WatchReader
 }
 
-func newStream(b *body, reading wire.Options) *stream {
-	return &stream{body: b, reader: wire.NewWatchReader(b.stream, b.encoding, reading)}
+func newStream(b *responseBody, reading wire.Options) *watchStream {
+	return &watchStream{responseBody: b, reader: wire.NewWatchReader(b.stream, b.encoding, reading)}
 }
 
 // Next implements watch.Stream.
-func (s *stream) Next() (watch.Event, error) {
-	if err := s.enter(); err != nil {
+func (s *watchStream) Next() (watch.Event, error) {
+	if err := s.beginRead(); err != nil {
 		return watch.Event{}, err
 	}
 	frame, err := s.reader.Next()
 	if err != nil {
-		return watch.Event{}, s.fail(err)
+		return watch.Event{}, s.failRead(err)
 	}
-	s.leave()
+	s.endRead()
 	if frame.Object != nil {
 		s.source.readable.Store(true)
 	}
@@ -43,33 +43,33 @@ func (s *stream) Next() (watch.Event, error) {
 		More:             frame.More,
 	}
 	if event.Type == watch.EventError {
-		var a refusal
-		a.status, a.text = statusIn(frame.Status)
-		event.Err = s.request.refused(a)
+		var a errorResponse
+		a.status, a.text = parseStatus(frame.Status)
+		event.Err = s.request.responseError(a)
 	}
 	return event, nil
 }
 
 // listStream is an open list.
 type listStream struct {
-	*body
+	*responseBody
 	reader *wire.ListReader
 }
 
-func newListStream(b *body, reading wire.Options) *listStream {
+func newListStream(b *responseBody, reading wire.Options) *listStream {
 	return &listStream{b, wire.NewListReader(b.stream, b.encoding, reading)}
 }
 
 // Next implements watch.ListStream.
 func (l *listStream) Next() (*watch.Object, error) {
-	if err := l.enter(); err != nil {
+	if err := l.beginRead(); err != nil {
 		return nil, err
 	}
 	object, err := l.reader.Next()
 	if err != nil {
-		return nil, l.fail(err)
+		return nil, l.failRead(err)
 	}
-	l.leave()
+	l.endRead()
 	l.source.readable.Store(true)
 	return (*watch.Object)(object), nil
 }
@@ -80,9 +80,9 @@ func (l *listStream) Meta() (resourceVersion, continueToken string) {
 	return meta.ResourceVersion, meta.Continue
 }
 
-// body is the body of a successful response. One goroutine reads it. Close may be called from
+// responseBody is the body of a successful response. One goroutine reads it. Close may be called from
 // another one, also during a read.
-type body struct {
+type responseBody struct {
 	source   *Source
 	request  request
 	encoding wire.Encoding
@@ -90,7 +90,7 @@ type body struct {
 	conn     net.Conn
 	cause    func() error            // why the request's context ended, or nil
 	cancel   context.CancelCauseFunc // ends the request
-	unwatch  func() bool             // prevents breakLater at the request's end
+	unwatch  func() bool             // prevents closeIfReadHangs at the request's end
 
 	state atomic.Int32
 	final error // the result of every further read
@@ -108,8 +108,8 @@ const (
 	closed
 )
 
-// enter begins a read. It returns an error when the body is closed.
-func (b *body) enter() error {
+// beginRead begins a read. It returns an error when the body is closed.
+func (b *responseBody) beginRead() error {
 	switch {
 	case b.final != nil:
 		return b.final
@@ -119,23 +119,23 @@ func (b *body) enter() error {
 	return nil
 }
 
-// leave ends a successful read.
-func (b *body) leave() {
+// endRead ends a successful read.
+func (b *responseBody) endRead() {
 	if !b.state.CompareAndSwap(reading, idle) {
 		b.release()
 	}
 }
 
-// fail ends a failed read and returns the error for the caller. Unless the next object can be
+// failRead ends a failed read and returns the error for the caller. Unless the next object can be
 // read, the error is final, and fail frees the connection.
-func (b *body) fail(err error) error {
-	err = b.mapped(err)
+func (b *responseBody) failRead(err error) error {
+	err = b.translateError(err)
 	e, ok := err.(*watch.Error)
 	if ok && e.Kind == watch.KindMalformed && b.encoding == wire.Protobuf && !b.source.readable.Load() {
 		b.source.jsonOnly.Store(true)
 	}
 	if ok && e.Kind == watch.KindObject {
-		b.leave()
+		b.endRead()
 		return err
 	}
 	b.final = err
@@ -149,7 +149,7 @@ func (b *body) fail(err error) error {
 
 // release frees the connection after a read. It closes the body before it ends the request,
 // so that the connection can be reused.
-func (b *body) release() {
+func (b *responseBody) release() {
 	b.state.Store(closed)
 	b.unwatch()
 	_ = b.stream.Close() // the read has returned its own error
@@ -157,7 +157,7 @@ func (b *body) release() {
 }
 
 // Close ends the request and a running read, and frees the connection.
-func (b *body) Close() error {
+func (b *responseBody) Close() error {
 	for {
 		switch b.state.Load() {
 		case closing, closed:
@@ -177,9 +177,9 @@ func (b *body) Close() error {
 	}
 }
 
-// breakLater closes the connection if a read still runs a second after its request has
+// closeIfReadHangs closes the connection if a read still runs a second after its request has
 // ended. An HTTP/2 transport would wait for a server that does not respond.
-func (b *body) breakLater() {
+func (b *responseBody) closeIfReadHangs() {
 	time.AfterFunc(time.Second, func() {
 		if state := b.state.Load(); b.conn != nil && (state == reading || state == closing) {
 			_ = b.conn.Close()
@@ -187,7 +187,7 @@ func (b *body) breakLater() {
 	})
 }
 
-func (b *body) mapped(err error) error {
+func (b *responseBody) translateError(err error) error {
 	cause := b.cause()
 	switch {
 	case err == io.EOF:
@@ -197,10 +197,10 @@ func (b *body) mapped(err error) error {
 	case cause != nil:
 		return cause
 	}
-	return b.request.broken(err)
+	return b.request.readError(err)
 }
 
-func (b *body) closedError() error {
+func (b *responseBody) closedError() error {
 	return &watch.Error{
 		Kind:    watch.KindUnavailable,
 		Message: b.request.String() + ": the stream was closed",

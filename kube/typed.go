@@ -17,12 +17,12 @@ type protobufDecoder interface{ Unmarshal([]byte) error }
 // decodeTyped decodes into a zero value. It does not check the kind.
 func decodeTyped(obj *wire.Object, into any) error {
 	if obj.Encoding() == wire.JSON {
-		return withCopy(obj, func(raw []byte) error { return json.Unmarshal(raw, into) })
+		return decodeFromCopy(obj, func(raw []byte) error { return json.Unmarshal(raw, into) })
 	}
 	if !isGenerated(reflect.TypeOf(into).Elem()) {
 		return errors.New("this type cannot be decoded from protobuf; use SourceOptions.For or set SourceOptions.JSON")
 	}
-	return withCopy(obj, into.(protobufDecoder).Unmarshal)
+	return decodeFromCopy(obj, into.(protobufDecoder).Unmarshal)
 }
 
 // isGenerated reports whether t is a whole API object with its own Unmarshal. A method that is
@@ -41,14 +41,14 @@ func isGenerated(t reflect.Type) bool {
 	return embedded == 2
 }
 
-// decodeBuffers are for withCopy.
+// decodeBuffers are for decodeFromCopy.
 var decodeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // maxPooledBuffer keeps the buffers of huge objects out of the pool.
 const maxPooledBuffer = 256 << 10
 
-// withCopy calls decode with a copy of the object's bytes. decode may change but not keep it.
-func withCopy(obj *wire.Object, decode func(raw []byte) error) error {
+// decodeFromCopy calls decode with a copy of the object's bytes. decode may change but not keep it.
+func decodeFromCopy(obj *wire.Object, decode func(raw []byte) error) error {
 	buffer := decodeBuffers.Get().(*[]byte)
 	raw := obj.AppendBytes((*buffer)[:0])
 	err := decode(raw)

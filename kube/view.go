@@ -35,7 +35,7 @@ func View[T any](kind Kind, object *watch.Object) (*T, error) {
 	}
 	obj := (*wire.Object)(object).Clone() // a reader reuses the address of a borrowed object
 	k := viewKey{weak.Make(obj), kind.GVK, reflect.TypeFor[T]()}
-	if known := viewed[T](k); known != nil {
+	if known := cachedView[T](k); known != nil {
 		return known, nil
 	}
 	result := new(T)
@@ -45,20 +45,20 @@ func View[T any](kind Kind, object *watch.Object) (*T, error) {
 	if unsafe.Sizeof(*result) == 0 {
 		return result, nil // the runtime runs no cleanup for values without size
 	}
-	return share(k, result), nil
+	return cacheView(k, result), nil
 }
 
-// viewed returns the result for a key, or nil.
-func viewed[T any](k viewKey) *T {
+// cachedView returns the result for a key, or nil.
+func cachedView[T any](k viewKey) *T {
 	views.Lock()
 	defer views.Unlock()
 	known, _ := views.results[k].(weak.Pointer[T])
 	return known.Value()
 }
 
-// share adds a result until its collection. If another goroutine has added one meanwhile, share
+// cacheView adds a result until its collection. If another goroutine has added one meanwhile, share
 // returns that one.
-func share[T any](k viewKey, result *T) *T {
+func cacheView[T any](k viewKey, result *T) *T {
 	views.Lock()
 	defer views.Unlock()
 	known, _ := views.results[k].(weak.Pointer[T])

@@ -28,9 +28,9 @@ func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
 			return b.Manager == e.Manager && b.Operation == e.Operation && b.Subresource == e.Subresource && b.APIVersion == e.APIVersion
 		})
 		switch {
-		case i < 0 || !e.Time.Equal(before[i].Time) || hasMore(e.FieldsV1, before[i].FieldsV1):
+		case i < 0 || !e.Time.Equal(before[i].Time) || hasExtraField(e.FieldsV1, before[i].FieldsV1):
 			changed = append(changed, e)
-		case hasMore(before[i].FieldsV1, e.FieldsV1):
+		case hasExtraField(before[i].FieldsV1, e.FieldsV1):
 			removed = true
 		case len(newest) == 0 || newest[0].Time.Before(e.Time):
 			newest = append(newest[:0], e)
@@ -53,8 +53,8 @@ func managedFields(o *watch.Object) []metav1.ManagedFieldsEntry {
 	return metadata.ManagedFields
 }
 
-// hasMore reports whether a has a field that b lacks.
-func hasMore(a, b *metav1.FieldsV1) bool {
+// hasExtraField reports whether a has a field that b lacks.
+func hasExtraField(a, b *metav1.FieldsV1) bool {
 	if a == nil || b == nil {
 		return a != nil
 	}

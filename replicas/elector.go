@@ -178,15 +178,15 @@ func (r *Elector) Run(ctx context.Context) error {
 	defer stop()
 	errs := make([]error, len(r.shards))
 	for i, s := range r.shards {
-		requests.Go(func() { s.watch(working) })
+		requests.Go(func() { s.watchLease(working) })
 		running.Go(func() {
 			errs[i] = s.run(func(request lease.Request, base *coordinationv1.Lease) {
-				requests.Go(func() { s.send(working, request, base) })
+				requests.Go(func() { s.sendRequest(working, request, base) })
 			})
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.active--
-			r.shards[0].notify()
+			r.shards[0].wakeUp()
 		})
 	}
 	defer context.AfterFunc(ctx, r.drain)()
@@ -202,7 +202,7 @@ func (r *Elector) drain() {
 	for _, s := range r.shards {
 		s.machine.Drain()
 		s.updateTerm(time.Now())
-		s.notify()
+		s.wakeUp()
 	}
 }
 
@@ -220,7 +220,7 @@ func (r *Elector) balance(now time.Time) {
 		if claims[i].Holder == r.options.Identity {
 			held++
 		}
-		giveAll = giveAll || s.machine.Mine() && claims[i].Wanted != "" && r.problem() != nil
+		giveAll = giveAll || s.machine.IsRecordedHolder() && claims[i].Wanted != "" && r.notReadyReason() != nil
 	}
 	give, ask := lease.Balance(r.options.Identity, claims)
 	delay := min(time.Duration(held)*delayPerLease, maxDelay)
@@ -233,17 +233,17 @@ func (r *Elector) balance(now time.Time) {
 	}
 	for i, s := range r.shards {
 		before := s.machine
-		s.machine.SetDelay(delay)
-		s.machine.Want(i == ask)
+		s.machine.SetAcquireDelay(delay)
+		s.machine.SetWanted(i == ask)
 		switch {
-		case slices.Contains(give, i) || differs && i > 0 || giveAll && s.machine.Mine():
+		case slices.Contains(give, i) || differs && i > 0 || giveAll && s.machine.IsRecordedHolder():
 			s.machine.Drain()
 		case s.machine.Drained():
 			s.machine.Resume()
 		}
 		if s.machine != before {
 			s.updateTerm(now)
-			s.notify()
+			s.wakeUp()
 		}
 	}
 }

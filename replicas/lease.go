@@ -59,8 +59,8 @@ func newLeaseClient(client *kube.Client, namespace string) (*leaseClient, error)
 	return &leaseClient{namespace: namespace, client: own, rest: requests}, nil
 }
 
-// informer returns an informer for one Lease.
-func (c *leaseClient) informer(name string) *informer.Informer {
+// newInformer returns an informer for one Lease.
+func (c *leaseClient) newInformer(name string) *informer.Informer {
 	return informer.New(c.client.Source(leaseKind, kube.SourceOptions{
 		Namespace:     c.namespace,
 		FieldSelector: "metadata.name=" + name,
@@ -85,13 +85,13 @@ func (c *leaseClient) do(ctx context.Context, name string, request lease.Request
 		object.Namespace, object.Name = c.namespace, name
 	}
 	object = object.DeepCopy()
-	annotate(object, wantedBy, request.Record.Wanted)
-	annotate(object, layout, request.Record.Layout)
+	setAnnotation(object, wantedBy, request.Record.Wanted)
+	setAnnotation(object, layout, request.Record.Layout)
 	if request.Action != lease.Ask {
 		setRecord(&object.Spec, request.Record)
 		delete(object.Annotations, holderState)
 		if state := request.Record.State; state != "" {
-			annotate(object, holderState, string(state)+stateSuffix(request.Record))
+			setAnnotation(object, holderState, string(state)+stateSuffix(request.Record))
 		}
 	}
 	answer := &coordinationv1.Lease{}
@@ -100,7 +100,7 @@ func (c *leaseClient) do(ctx context.Context, name string, request lease.Request
 
 func stateSuffix(r lease.Record) string { return " at " + r.Renewed.UTC().Format(metav1.RFC3339Micro) }
 
-func annotate(object *coordinationv1.Lease, name, value string) {
+func setAnnotation(object *coordinationv1.Lease, name, value string) {
 	if value == "" {
 		delete(object.Annotations, name)
 		return

@@ -63,10 +63,10 @@ func (r *Elector) ShardOf(k watch.Key) int {
 // String returns namespace and name of the Lease.
 func (s *shard) String() string { return s.options.Namespace + "/" + s.name }
 
-// watch watches the Lease and passes its changes to the machine. The watch makes
+// watchLease watches the Lease and passes its changes to the machine. The watch makes
 // a hand-over quick. If it fails, the machine reads the Lease every RetryPeriod.
-func (s *shard) watch(ctx context.Context) {
-	i := s.client.informer(s.name)
+func (s *shard) watchLease(ctx context.Context) {
+	i := s.client.newInformer(s.name)
 	_, err := i.Handle(func(e informer.Event) {
 		object, err := kube.As[coordinationv1.Lease](e.Object())
 		if err != nil {
@@ -74,8 +74,8 @@ func (s *shard) watch(ctx context.Context) {
 		}
 		record := recordOf(object)
 		record.Missing = e.New == nil
-		s.change(func(now time.Time) {
-			s.machine.Received(now, record)
+		s.updateMachine(func(now time.Time) {
+			s.machine.HandleWatchEvent(now, record)
 			s.setObject(object)
 		})
 	}, informer.HandlerOptions{Quick: true})
@@ -101,12 +101,12 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 		s.mu.Lock()
 		now := time.Now()
 		s.updateTerm(now)
-		request, next := s.machine.Next(now)
+		request, next := s.machine.NextRequest(now)
 		s.updateTerm(now) // a Release ends the term
 		if s.term != nil {
-			next = earliest(next, s.machine.Until(), s.shards[0].machine.AgreedUntil())
+			next = earliest(next, s.machine.HoldsUntil(), s.shards[0].machine.LayoutAgreedUntil())
 		}
-		if s.stopping && s.machine.Runs() == 0 && ended.IsZero() {
+		if s.stopping && s.machine.ActiveWork() == 0 && ended.IsZero() {
 			ended = now
 		}
 		// The first shard keeps reading its Lease while other shards are active.
@@ -120,7 +120,7 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 
 		switch {
 		case ends && (drained || !now.Before(giveUp)):
-			return s.unreleased()
+			return s.checkReleased()
 		case request.Action != lease.None:
 			send(request, base)
 			continue
@@ -147,46 +147,46 @@ func earliest(times ...time.Time) (first time.Time) {
 	return first
 }
 
-// notify lets run ask the machine again.
-func (s *shard) notify() {
+// wakeUp lets run ask the machine again.
+func (s *shard) wakeUp() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
-// unreleased returns an error if others have to wait for the Lease to expire.
-func (s *shard) unreleased() error {
+// checkReleased returns an error if others have to wait for the Lease to expire.
+func (s *shard) checkReleased() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.machine.Mine() {
+	if !s.machine.IsRecordedHolder() {
 		return nil
 	}
 	return fmt.Errorf("replicas: the lease %s could not be released, others can take it when it expires after %v: %w",
 		s, s.times.Duration, cmp.Or(s.err, context.DeadlineExceeded))
 }
 
-// send sends one request and passes the result to the machine.
+// sendRequest sends one request and passes the result to the machine.
 // base is the Lease that a write replaces.
-func (s *shard) send(ctx context.Context, request lease.Request, base *coordinationv1.Lease) {
+func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *coordinationv1.Lease) {
 	ctx, cancel := context.WithTimeout(ctx, s.times.Deadline)
 	defer cancel()
 	sent := time.Now()
 	object, err := s.client.do(ctx, s.name, request, base)
-	s.change(func(now time.Time) {
+	s.updateMachine(func(now time.Time) {
 		if err == nil {
 			s.machine.SetLatency(now.Sub(sent))
-			s.machine.Answered(now, request, recordOf(object))
+			s.machine.HandleResponse(now, request, recordOf(object))
 			s.setObject(object)
 			s.err, s.answered = nil, request.Sent
 			return
 		}
 		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) { // another write came first
-			s.machine.Refused(request)
+			s.machine.HandleConflict(request)
 			return
 		}
 		s.machine.SetLatency(0)
-		current := s.machine.Failed(request) || request.Action == lease.Read && !request.Sent.Before(s.answered)
+		current := s.machine.HandleFailure(request) || request.Action == lease.Read && !request.Sent.Before(s.answered)
 		deleted := isGone(err) && !request.Record.Missing // else the namespace does not exist
 		if current && !deleted && ctx.Err() != context.Canceled {
 			s.err = err
@@ -194,9 +194,9 @@ func (s *shard) send(ctx context.Context, request lease.Request, base *coordinat
 	})
 }
 
-// change calls f, which updates the machine. Then it updates the terms and the
+// updateMachine calls f, which updates the machine. Then it updates the terms and the
 // balance, and wakes run.
-func (s *shard) change(f func(now time.Time)) {
+func (s *shard) updateMachine(f func(now time.Time)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -214,12 +214,12 @@ func (s *shard) change(f func(now time.Time)) {
 		}
 	}
 	s.balance(now)
-	s.notify()
+	s.wakeUp()
 }
 
 // claim returns the holder of the shard, for balancing. The caller holds mu.
 func (s *shard) claim(now time.Time) lease.Claim {
-	record, mine := s.machine.Record(), s.machine.Mine()
+	record, mine := s.machine.Record(), s.machine.IsRecordedHolder()
 	c := lease.Claim{Holder: record.Holder, Wanted: record.Wanted}
 	switch {
 	case record.Missing, !mine && (record.Holder == s.options.Identity || s.machine.Expired(now)):

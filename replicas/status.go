@@ -48,7 +48,7 @@ func (r *Elector) Status() Status {
 		s.updateTerm(time.Now())
 		status.Leases = append(status.Leases, s.lastStatus)
 	}
-	problem := r.problem()
+	problem := r.notReadyReason()
 	r.mu.Unlock()
 	for i, l := range status.Leases {
 		if l.Message == notSynced {
@@ -70,14 +70,14 @@ func (r *Elector) StatusChanged() <-chan struct{} {
 func (s *shard) status(now time.Time) LeaseStatus {
 	record := s.machine.Record()
 	status := LeaseStatus{Lease: s.String(), Working: s.term != nil}
-	status.Reason, status.Message = s.reason(now)
+	status.Reason, status.Message = s.statusReason(now)
 	if !record.Missing && record.Holder != "" {
 		status.Holder, status.Since = record.Holder, record.Acquired
 	}
 	return status
 }
 
-func (s *shard) reason(now time.Time) (reason, message string) {
+func (s *shard) statusReason(now time.Time) (reason, message string) {
 	record, first := s.machine.Record(), s.shards[0].machine.Record()
 	if record.Missing {
 		record.Holder = ""
@@ -98,15 +98,15 @@ func (s *shard) reason(now time.Time) (reason, message string) {
 			cmp.Or(first.Layout, "1"), cmp.Or(s.options.layout(), "1"))
 	case s.machine.Draining() && record.Wanted != "":
 		return "Moving", "the lease is given to " + record.Wanted + " when the last run has ended"
-	case s.problem() != nil:
+	case s.notReadyReason() != nil:
 		return "NotSynced", notSynced
 	case s.term != nil:
 		return "", ""
-	case record.Holder == s.options.Identity && !s.machine.Mine():
+	case record.Holder == s.options.Identity && !s.machine.IsRecordedHolder():
 		return "NoHolder", "another client wrote this process into the lease; work begins when the lease has expired"
 	case s.mayWork(now):
 		return "NotRenewed", "the lease was lost for a while; work continues when the interrupted runs have ended"
-	case s.machine.Mine():
+	case s.machine.IsRecordedHolder():
 		return "NotRenewed", "this process has not renewed the lease in time"
 	case record.Holder != "" && s.machine.Expired(now):
 		return "NotRenewed", "the holder has not renewed the lease in time"
@@ -118,8 +118,8 @@ func (s *shard) reason(now time.Time) (reason, message string) {
 	return "NoHolder", "nobody holds the lease"
 }
 
-// log queues a line about the change since the last status. The caller holds mu.
-func (s *shard) log(status LeaseStatus) {
+// logStatusChange queues a line about the change since the last status. The caller holds mu.
+func (s *shard) logStatusChange(status LeaseStatus) {
 	log := func(level slog.Level, message string, args ...any) {
 		line := slog.NewRecord(time.Now(), level, message, 0)
 		line.Add("lease", status.Lease)
@@ -135,7 +135,7 @@ func (s *shard) log(status LeaseStatus) {
 	switch before := s.lastStatus; {
 	case status.Working && !before.Working:
 		log(slog.LevelInfo, "lease acquired, working", "identity", status.Holder)
-	case !status.Working && before.Working && s.machine.Draining() && s.machine.Runs() == 0:
+	case !status.Working && before.Working && s.machine.Draining() && s.machine.ActiveWork() == 0:
 		log(slog.LevelInfo, "lease released")
 	case !status.Working && before.Working:
 		log(slog.LevelWarn, "lease lost, runs are suspended", "holder", status.Holder, "reason", status.Message)
@@ -143,7 +143,7 @@ func (s *shard) log(status LeaseStatus) {
 		s.logged = status.Message
 		log(slog.LevelWarn, "lease cannot be used, retrying", "reason", status.Message)
 	case status.Working && status.Message == notSynced && before.Message != notSynced:
-		log(slog.LevelWarn, "caches are not synced, offering the lease to other replicas", "reason", s.problem())
+		log(slog.LevelWarn, "caches are not synced, offering the lease to other replicas", "reason", s.notReadyReason())
 	case status.Holder != before.Holder && status.Holder != "" && !status.Working:
 		log(slog.LevelInfo, "standing by", "holder", status.Holder)
 	}

@@ -52,8 +52,8 @@ func (m *Member) SetReady(problem error) {
 	}
 }
 
-// problem returns why this process is not ready, or nil. The caller holds mu.
-func (r *Elector) problem() error {
+// notReadyReason returns why this process is not ready, or nil. The caller holds mu.
+func (r *Elector) notReadyReason() error {
 	for _, m := range r.members {
 		if m.problem != nil {
 			return m.problem
@@ -66,9 +66,9 @@ func (r *Elector) problem() error {
 func (r *Elector) updateReadiness() {
 	now := time.Now()
 	for _, s := range r.shards {
-		s.machine.SetReady(r.problem() == nil)
+		s.machine.SetReady(r.notReadyReason() == nil)
 		s.updateTerm(now)
-		s.notify()
+		s.wakeUp()
 	}
 	r.balance(now)
 }
@@ -118,7 +118,7 @@ func (t *Term) Valid() bool {
 // Idle tells other processes that this one does not do the shard's work, until resume is called. Its
 // renewals then do not count for LastWorked, and its release does not count for Released.
 func (t *Term) Idle() (resume func()) {
-	add := func(n int) { t.shard.change(func(time.Time) { t.idle += n }) }
+	add := func(n int) { t.shard.updateMachine(func(time.Time) { t.idle += n }) }
 	add(1)
 	return sync.OnceFunc(func() { add(-1) })
 }
@@ -138,7 +138,7 @@ func (s *shard) observeHolder(now time.Time, before lease.Record) {
 	if record.Renewed.Equal(before.Renewed) && record.Holder == before.Holder {
 		return
 	}
-	if !s.machine.Mine() {
+	if !s.machine.IsRecordedHolder() {
 		s.released = time.Time{}
 	}
 	switch {
@@ -152,14 +152,14 @@ func (s *shard) observeHolder(now time.Time, before lease.Record) {
 }
 
 func (s *shard) mayWork(now time.Time) bool {
-	return s.machine.Holds(now) && s.shards[0].machine.Agreed(now)
+	return s.machine.HoldsLease(now) && s.shards[0].machine.LayoutAgreed(now)
 }
 
 // updateTerm begins, hands over or ends the term, and updates the status. The caller holds mu.
 func (s *shard) updateTerm(now time.Time) {
 	switch t, may := s.term, s.mayWork(now); {
 	case t == nil:
-		if may && !s.machine.Draining() && s.machine.Runs() == 0 && (s.problem() == nil || s.resumes()) {
+		if may && !s.machine.Draining() && s.machine.ActiveWork() == 0 && (s.notReadyReason() == nil || s.continuesPreviousTerm()) {
 			s.beginTerm(now)
 		}
 	case !may:
@@ -174,15 +174,15 @@ func (s *shard) updateTerm(now time.Time) {
 	}
 	s.machine.SetWorking(s.term != nil && s.term.idle == 0)
 	if status := s.status(now); status != s.lastStatus {
-		s.log(status)
+		s.logStatusChange(status)
 		s.lastStatus = status
 		close(s.changed)
 		s.changed = make(chan struct{})
 	}
 }
 
-// resumes reports whether no other process can have worked since the previous term.
-func (s *shard) resumes() bool {
+// continuesPreviousTerm reports whether no other process can have worked since the previous term.
+func (s *shard) continuesPreviousTerm() bool {
 	t := s.previous
 	if t == nil || t.handsOver || !t.acquired.Equal(s.machine.Record().Acquired) {
 		return false
@@ -197,16 +197,16 @@ func (s *shard) resumes() bool {
 func (s *shard) beginTerm(now time.Time) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	t := &Term{
-		Shard: s.index, Resumed: s.resumes(), Released: s.released,
+		Shard: s.index, Resumed: s.continuesPreviousTerm(), Released: s.released,
 		shard: s, ending: make(chan struct{}), cancel: cancel, acquired: s.machine.Record().Acquired,
 	}
 	s.term, s.released = t, time.Time{}
 	for _, m := range s.members {
-		s.machine.Begin(now)
+		s.machine.BeginWork(now)
 		go func() {
-			defer s.change(func(time.Time) { s.machine.End() })
+			defer s.updateMachine(func(time.Time) { s.machine.EndWork() })
 			m.lead(ctx, t)
 		}()
 	}
-	s.notify() // run ends the term at its deadline
+	s.wakeUp() // run ends the term at its deadline
 }

@@ -67,10 +67,10 @@ func (o Outcome) String() string {
 // MarshalText implements encoding.TextMarshaler.
 func (o Outcome) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
 
-// run calls the function for one item, and then finish, also after a panic.
-func (p *Pool[T]) run(runs context.Context, item T) {
+// runAttempt calls the function for one item, and then finish, also after a panic.
+func (p *Pool[T]) runAttempt(runs context.Context, item T) {
 	r := Attempt[T]{Item: item, Waited: p.queue.Waited(item), Started: time.Now(), Err: errGoexit}
-	if !p.start(item, r.Started) {
+	if !p.beginAttempt(item, r.Started) {
 		return
 	}
 	ctx, cancel := runs, context.CancelFunc(func() {})
@@ -83,7 +83,7 @@ func (p *Pool[T]) run(runs context.Context, item T) {
 		}
 		interrupted := errors.Is(context.Cause(ctx), ErrDrainTimeout)
 		cancel()
-		p.finish(&r, interrupted)
+		p.finishAttempt(&r, interrupted)
 	}()
 	r.Result, r.Err = p.fn(ctx, item)
 	if r.Err == nil {
@@ -95,24 +95,24 @@ func (p *Pool[T]) run(runs context.Context, item T) {
 	_ = r.Err.Error() // if Err holds a nil pointer, this panics here and not in a log call
 }
 
-// start notes a run. It returns false for an item that is running already: the queue hands
+// beginAttempt notes a run. It returns false for an item that is running already: the queue hands
 // it out if the function has called Done itself. The item is then queued after its run.
-func (p *Pool[T]) start(item T, now time.Time) bool {
+func (p *Pool[T]) beginAttempt(item T, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if r := p.running[item]; r != nil {
 		r.again = true
 		return false
 	}
-	p.running[item] = &running{started: now}
+	p.running[item] = &activeAttempt{started: now}
 	return true
 }
 
-// finish decides whether the item runs again. It changes the queue before it calls
+// finishAttempt decides whether the item runs again. It changes the queue before it calls
 // Done, because after Done another worker may have the item.
-func (p *Pool[T]) finish(r *Attempt[T], drained bool) {
+func (p *Pool[T]) finishAttempt(r *Attempt[T], drained bool) {
 	r.Duration = time.Since(r.Started)
-	p.judge(r, drained)
+	p.decideOutcome(r, drained)
 	switch r.Outcome {
 	case Succeeded, Parked:
 		p.queue.Forget(r.Item)
@@ -125,7 +125,7 @@ func (p *Pool[T]) finish(r *Attempt[T], drained bool) {
 		p.queue.RecordError(r.Item, r.Err)
 		p.queue.AddRateLimited(r.Item)
 	}
-	if again := p.record(r, drained); again || r.Outcome == Interrupted {
+	if again := p.recordAttempt(r, drained); again || r.Outcome == Interrupted {
 		p.queue.Add(r.Item)
 	}
 	if p.options.OnEnd != nil {
@@ -134,8 +134,8 @@ func (p *Pool[T]) finish(r *Attempt[T], drained bool) {
 	p.queue.Done(r.Item)
 }
 
-// judge sets Tries, Failures and Outcome.
-func (p *Pool[T]) judge(r *Attempt[T], drained bool) {
+// decideOutcome sets Tries, Failures and Outcome.
+func (p *Pool[T]) decideOutcome(r *Attempt[T], drained bool) {
 	last, _ := p.Failure(r.Item)
 	if last.Outcome == Parked {
 		last = Attempt[T]{}
@@ -154,7 +154,7 @@ func (p *Pool[T]) judge(r *Attempt[T], drained bool) {
 	case errors.Is(r.Err, ErrAgain) && !permanent:
 		r.Outcome = Retried
 	default:
-		if last.Failures == 0 || !r.ended().Before(last.ended().Add(last.Next)) {
+		if last.Failures == 0 || !r.endTime().Before(last.endTime().Add(last.Next)) {
 			r.Failures++
 		}
 		if r.Outcome = Retried; permanent || p.options.MaxTries > 0 && r.Failures >= p.options.MaxTries {
@@ -163,11 +163,11 @@ func (p *Pool[T]) judge(r *Attempt[T], drained bool) {
 	}
 }
 
-func (r *Attempt[T]) ended() time.Time { return r.Started.Add(r.Duration) }
+func (r *Attempt[T]) endTime() time.Time { return r.Started.Add(r.Duration) }
 
-// record counts a run that has ended, and reports whether the item is to be queued again
+// recordAttempt counts a run that has ended, and reports whether the item is to be queued again
 // because the queue has handed it out meanwhile.
-func (p *Pool[T]) record(r *Attempt[T], drained bool) (again bool) {
+func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	again = p.running[r.Item].again
@@ -189,7 +189,7 @@ func (p *Pool[T]) record(r *Attempt[T], drained bool) (again bool) {
 			p.interrupted = append(p.interrupted, r.Item)
 		}
 	}
-	p.setLast(*r)
+	p.setLastAttempt(*r)
 	s.Runs++
 	s.Durations.add(r.Duration)
 	s.Waits.add(r.Waited)
@@ -205,8 +205,8 @@ func (p *Pool[T]) record(r *Attempt[T], drained bool) (again bool) {
 	return again
 }
 
-// setLast keeps the last run of an item if it has failed. The caller holds mu.
-func (p *Pool[T]) setLast(r Attempt[T]) {
+// setLastAttempt keeps the last run of an item if it has failed. The caller holds mu.
+func (p *Pool[T]) setLastAttempt(r Attempt[T]) {
 	delete(p.parked, r.Item)
 	switch r.Outcome {
 	case Interrupted:

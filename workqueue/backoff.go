@@ -33,48 +33,48 @@ func (b Backoff) Delay(failures int) time.Duration {
 	return min(delay, most)
 }
 
-// failure has an item's failures since the last Forget.
-type failure struct {
+// failureState has an item's failures since the last Forget.
+type failureState struct {
 	count int
 	pause instant // end of the pause that the last counted failure began
 	text  string  // of the last error
 	at    instant // of the last error
 }
 
-func (e *entry[T]) failures() int {
+func (e *entry[T]) failureCount() int {
 	if e.failure == nil {
 		return 0
 	}
 	return e.failure.count
 }
 
-// paused reports whether the pause of the last counted failure has not passed.
-func (e *entry[T]) paused(now instant) bool { return e.failures() > 0 && now < e.failure.pause }
+// inBackoff reports whether the pause of the last counted failure has not passed.
+func (e *entry[T]) inBackoff(now instant) bool { return e.failureCount() > 0 && now < e.failure.pause }
 
-// retry returns when an item that has failed is to be tried again. The failure counts
+// scheduleRetry returns when an item that has failed is to be tried again. The failure counts
 // if the pause of the last one has passed.
-func (q *Queue[T]) retry(e *entry[T]) instant {
-	if now := q.now(); !e.paused(now) {
-		f := e.fail()
+func (q *Queue[T]) scheduleRetry(e *entry[T]) instant {
+	if now := q.now(); !e.inBackoff(now) {
+		f := e.ensureFailureState()
 		f.count++
 		f.pause = now + min(q.options.Backoff.Delay(f.count), forever)
 	}
 	return e.failure.pause
 }
 
-func (e *entry[T]) fail() *failure {
+func (e *entry[T]) ensureFailureState() *failureState {
 	if e.failure == nil {
-		e.failure = &failure{}
+		e.failure = &failureState{}
 	}
 	return e.failure
 }
 
-// countRetrying updates Stats.Retrying after a change of an entry's delay or failures.
-func (q *Queue[T]) countRetrying(e *entry[T]) {
+// updateRetryingCount updates Stats.Retrying after a change of an entry's delay or failures.
+func (q *Queue[T]) updateRetryingCount(e *entry[T]) {
 	if e.retrying {
 		q.stats.Retrying--
 	}
-	if e.retrying = e.pending == delayed && e.failures() > 0; e.retrying {
+	if e.retrying = e.pending == delayed && e.failureCount() > 0; e.retrying {
 		q.stats.Retrying++
 	}
 }
@@ -83,22 +83,22 @@ func (q *Queue[T]) countRetrying(e *entry[T]) {
 func (q *Queue[T]) RetryDelay(item T) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	e, now := q.find(item), q.now()
+	e, now := q.findEntry(item), q.now()
 	switch {
 	case e == nil:
 		return q.options.Backoff.Delay(1)
-	case e.paused(now):
+	case e.inBackoff(now):
 		return e.failure.pause - now
 	}
-	return q.options.Backoff.Delay(e.failures() + 1)
+	return q.options.Backoff.Delay(e.failureCount() + 1)
 }
 
 // NumRequeues returns the counted failures of an item since the last Forget.
 func (q *Queue[T]) NumRequeues(item T) int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if e := q.find(item); e != nil {
-		return e.failures()
+	if e := q.findEntry(item); e != nil {
+		return e.failureCount()
 	}
 	return 0
 }
@@ -108,11 +108,11 @@ func (q *Queue[T]) NumRequeues(item T) int {
 func (q *Queue[T]) Forget(item T) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if e := q.find(item); e != nil {
+	if e := q.findEntry(item); e != nil {
 		e.failure = nil
-		q.countRetrying(e)
+		q.updateRetryingCount(e)
 		if e.idle {
-			q.drop(e)
+			q.dropEntry(e)
 		}
 	}
 }
@@ -132,8 +132,8 @@ func (q *Queue[T]) RecordError(item T, err error) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if e := q.find(item); e != nil {
-		f := e.fail()
+	if e := q.findEntry(item); e != nil {
+		f := e.ensureFailureState()
 		f.text, f.at = text, q.now()
 	}
 }

@@ -38,15 +38,15 @@ type Pool[T comparable] struct {
 
 	mu          sync.Mutex // guards the fields below
 	active      bool
-	running     map[T]*running
+	running     map[T]*activeAttempt
 	parked      map[T]Attempt[T]
 	retried     map[T]Attempt[T] // the last runs, as in parked
 	interrupted []T              // since Run began
 	counts      Counts
 }
 
-// running is a run that has not ended.
-type running struct {
+// activeAttempt is a run that has not ended.
+type activeAttempt struct {
 	started time.Time
 	again   bool // the queue has delivered the item again
 }
@@ -62,7 +62,7 @@ func NewPool[T comparable](queue *Queue[T], fn func(context.Context, T) (Result,
 	}
 	return &Pool[T]{
 		queue: queue, fn: fn, options: o, timeout: fmt.Errorf("%w of %v", ErrTimeout, o.Timeout),
-		running: map[T]*running{}, parked: map[T]Attempt[T]{}, retried: map[T]Attempt[T]{},
+		running: map[T]*activeAttempt{}, parked: map[T]Attempt[T]{}, retried: map[T]Attempt[T]{},
 	}
 }
 
@@ -71,14 +71,14 @@ func NewPool[T comparable](queue *Queue[T], fn func(context.Context, T) (Result,
 // were interrupted, or says that the pool is running already. Run may be called again when
 // it has returned.
 func (p *Pool[T]) Run(ctx context.Context) error {
-	if !p.begin() {
+	if !p.beginRun() {
 		return errRunning
 	}
 	runs, interrupt := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer interrupt(nil)
 	var workers sync.WaitGroup
 	for range p.options.Workers {
-		workers.Go(func() { p.work(ctx, runs, &workers) })
+		workers.Go(func() { p.runWorker(ctx, runs, &workers) })
 	}
 	ended := make(chan struct{})
 	go func() {
@@ -97,10 +97,10 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 			<-ended
 		}
 	}
-	return p.end()
+	return p.endRun()
 }
 
-func (p *Pool[T]) begin() bool {
+func (p *Pool[T]) beginRun() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.active {
@@ -110,7 +110,7 @@ func (p *Pool[T]) begin() bool {
 	return true
 }
 
-func (p *Pool[T]) end() error {
+func (p *Pool[T]) endRun() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.active = false
@@ -120,13 +120,13 @@ func (p *Pool[T]) end() error {
 	return nil
 }
 
-// work runs items until take ends or the queue is shut down. The contexts of the runs
+// runWorker runs items until take ends or the queue is shut down. The contexts of the runs
 // come from runs.
-func (p *Pool[T]) work(take, runs context.Context, workers *sync.WaitGroup) {
+func (p *Pool[T]) runWorker(take, runs context.Context, workers *sync.WaitGroup) {
 	ended := false
 	defer func() {
 		if !ended { // a run has called runtime.Goexit, which ends this goroutine
-			workers.Go(func() { p.work(take, runs, workers) })
+			workers.Go(func() { p.runWorker(take, runs, workers) })
 		}
 	}()
 	for {
@@ -135,7 +135,7 @@ func (p *Pool[T]) work(take, runs context.Context, workers *sync.WaitGroup) {
 			ended = true
 			return
 		}
-		p.run(runs, item)
+		p.runAttempt(runs, item)
 	}
 }
 
@@ -143,7 +143,7 @@ func (p *Pool[T]) work(take, runs context.Context, workers *sync.WaitGroup) {
 func (p *Pool[T]) Parked() []Attempt[T] {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.SortedFunc(maps.Values(p.parked), func(a, b Attempt[T]) int { return a.ended().Compare(b.ended()) })
+	return slices.SortedFunc(maps.Values(p.parked), func(a, b Attempt[T]) int { return a.endTime().Compare(b.endTime()) })
 }
 
 // IsParked reports whether an item is parked.
@@ -179,7 +179,7 @@ func (p *Pool[T]) Failure(item T) (Attempt[T], bool) {
 // that is retried.
 func (p *Pool[T]) Restore(r Attempt[T]) {
 	p.mu.Lock()
-	p.setLast(r)
+	p.setLastAttempt(r)
 	p.mu.Unlock()
 	if r.Outcome == Retried {
 		p.queue.AddWith(r.Item, AddOptions{Failures: r.Tries})

@@ -38,16 +38,16 @@ type Queue[T comparable] struct {
 	processing map[T]*entry[T]
 	others     map[T]*entry[T] // queued, delayed or idle
 	idle       int             // entries in others that are neither queued nor delayed
-	queued     order[T]
-	delayed    deadlines[T] // items that are being processed too
+	queued     readyQueue[T]
+	delayed    delayHeap[T] // items that are being processed too
 	arrivals   uint64
 	closed     bool
 	shutdowns  int // calls of ShutDown
 	stats      Stats
 	ready      sync.Cond   // signalled for each item that is queued
 	drained    sync.Cond   // signalled when a Drain may have ended
-	timer      *time.Timer // calls ring
-	rings      instant     // when the timer rings; 0 while it is not set
+	timer      *time.Timer // calls onTimer
+	timerDue   instant     // when the timer rings; 0 while it is not set
 }
 
 // instant is a time on the monotonic clock, since Queue.start. 0 means none.
@@ -59,28 +59,28 @@ const forever = 100 * 365 * 24 * time.Hour
 // entry is the state of one item.
 type entry[T comparable] struct {
 	item       T
-	pending    pending
+	pending    deliveryState
 	processing bool
 	idle       bool
-	retrying   bool     // counted in Stats.Retrying
-	index      int32    // in Queue.delayed
-	priority   int      // of the pending delivery, or of the last one
-	at         instant  // when a delayed item is due, or when a ready one was queued
-	started    instant  // when the item was handed out
-	waited     instant  // how long it was queued before
-	failure    *failure // nil if there is none
-	arrival    uint64   // by Queue.arrivals; orders delayed items that are due at the same time
+	retrying   bool          // counted in Stats.Retrying
+	index      int32         // in Queue.delayed
+	priority   int           // of the pending delivery, or of the last one
+	at         instant       // when a delayed item is due, or when a ready one was queued
+	started    instant       // when the item was handed out
+	waited     instant       // how long it was queued before
+	failure    *failureState // nil if there is none
+	arrival    uint64        // by Queue.arrivals; orders delayed items that are due at the same time
 
 	lane          string
 	line          *line[T] // nil while the entry is not in a line
 	inLine, byAge link[entry[T]]
 }
 
-// pending is the state of an item's next delivery. There is at most one.
-type pending uint8
+// deliveryState is the state of an item's next delivery. There is at most one.
+type deliveryState uint8
 
 const (
-	none pending = iota
+	none deliveryState = iota
 	// ready: the item is in Queue.queued, or will be after Done.
 	ready
 	// delayed: the item is in Queue.delayed.
@@ -138,10 +138,10 @@ func (q *Queue[T]) AddWith(item T, o AddOptions) {
 	if q.closed {
 		return
 	}
-	q.promote()
-	e := q.entry(item, lane)
-	defer q.countRetrying(e)
-	due := q.due(e, &o)
+	q.promoteDue()
+	e := q.ensureEntry(item, lane)
+	defer q.updateRetryingCount(e)
+	due := q.dueTime(e, &o)
 	if e.pending == none {
 		q.stats.Added++
 		e.priority = o.Priority
@@ -159,19 +159,19 @@ func (q *Queue[T]) AddWith(item T, o AddOptions) {
 		if due == pending {
 			return
 		}
-		q.withdraw(e)
+		q.cancelDelivery(e)
 	}
 	if due > 0 {
-		q.delay(e, due)
+		q.enqueueDelayed(e, due)
 	} else {
-		q.enqueue(e, q.stamp())
+		q.enqueue(e, q.nowIfTimed())
 	}
 }
 
-// due returns when an item is to be queued: 0 means now.
-func (q *Queue[T]) due(e *entry[T], o *AddOptions) instant {
-	if o.Failures > e.failures() {
-		e.failure = &failure{count: o.Failures}
+// dueTime returns when an item is to be queued: 0 means now.
+func (q *Queue[T]) dueTime(e *entry[T], o *AddOptions) instant {
+	if o.Failures > e.failureCount() {
+		e.failure = &failureState{count: o.Failures}
 	}
 	due := instant(0)
 	if o.After > 0 {
@@ -179,7 +179,7 @@ func (q *Queue[T]) due(e *entry[T], o *AddOptions) instant {
 	}
 	if o.RateLimited {
 		q.stats.Retries++
-		if retry := q.retry(e); due == 0 || retry < due {
+		if retry := q.scheduleRetry(e); due == 0 || retry < due {
 			due = retry
 		}
 	}
@@ -192,31 +192,31 @@ func (q *Queue[T]) due(e *entry[T], o *AddOptions) instant {
 func (q *Queue[T]) Remove(item T) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	e := q.find(item)
+	e := q.findEntry(item)
 	if e == nil {
 		return
 	}
-	q.withdraw(e)
+	q.cancelDelivery(e)
 	e.failure = nil
 	if !e.processing {
-		q.drop(e)
+		q.dropEntry(e)
 	}
 	if q.closed {
 		q.drained.Broadcast()
 	}
 }
 
-// withdraw takes a pending delivery back.
-func (q *Queue[T]) withdraw(e *entry[T]) {
+// cancelDelivery takes a pending delivery back.
+func (q *Queue[T]) cancelDelivery(e *entry[T]) {
 	if e.pending == delayed {
 		heap.Remove(&q.delayed, int(e.index))
 	}
 	q.queued.remove(e)
 	e.pending = none
-	q.countRetrying(e)
+	q.updateRetryingCount(e)
 }
 
-func (q *Queue[T]) delay(e *entry[T], due instant) {
+func (q *Queue[T]) enqueueDelayed(e *entry[T], due instant) {
 	q.arrivals++
 	e.pending, e.at, e.arrival = delayed, due, q.arrivals
 	heap.Push(&q.delayed, e)
@@ -232,22 +232,22 @@ func (q *Queue[T]) enqueue(e *entry[T], since instant) {
 	}
 }
 
-// promote queues the delayed items that are due.
-func (q *Queue[T]) promote() {
+// promoteDue queues the delayed items that are due.
+func (q *Queue[T]) promoteDue() {
 	if len(q.delayed) == 0 {
 		return
 	}
 	for now := q.now(); len(q.delayed) > 0 && q.delayed[0].at <= now; {
 		e := q.delayed[0]
-		q.withdraw(e)
+		q.cancelDelivery(e)
 		q.enqueue(e, e.at)
 	}
 }
 
 func (q *Queue[T]) now() instant { return time.Since(q.start) }
 
-// stamp returns the time if Options.Times is set, else 0.
-func (q *Queue[T]) stamp() instant {
+// nowIfTimed returns the time if Options.Times is set, else 0.
+func (q *Queue[T]) nowIfTimed() instant {
 	if !q.options.Times {
 		return 0
 	}
@@ -256,22 +256,22 @@ func (q *Queue[T]) stamp() instant {
 
 // setTimer makes the timer ring when the first delayed item is due, or earlier.
 func (q *Queue[T]) setTimer() {
-	if len(q.delayed) == 0 || q.rings != 0 && q.rings <= q.delayed[0].at {
+	if len(q.delayed) == 0 || q.timerDue != 0 && q.timerDue <= q.delayed[0].at {
 		return
 	}
-	q.rings = q.delayed[0].at
+	q.timerDue = q.delayed[0].at
 	if q.timer == nil {
-		q.timer = time.AfterFunc(q.rings-q.now(), q.ring)
+		q.timer = time.AfterFunc(q.timerDue-q.now(), q.onTimer)
 	} else {
-		q.timer.Reset(q.rings - q.now())
+		q.timer.Reset(q.timerDue - q.now())
 	}
 }
 
-func (q *Queue[T]) ring() {
+func (q *Queue[T]) onTimer() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.rings = 0
-	q.promote()
+	q.timerDue = 0
+	q.promoteDue()
 	q.setTimer()
 }
 
@@ -298,9 +298,9 @@ func (q *Queue[T]) GetContext(ctx context.Context) (T, error) {
 func (q *Queue[T]) get(ctx context.Context) (item T, priority int, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.promote()
+	q.promoteDue()
 	if q.queued.len == 0 && !q.closed {
-		q.wait(ctx)
+		q.waitForItem(ctx)
 	}
 	if ctx.Err() != nil {
 		q.ready.Signal() // another call must take the item that woke this one
@@ -309,8 +309,8 @@ func (q *Queue[T]) get(ctx context.Context) (item T, priority int, err error) {
 	if q.queued.len == 0 {
 		return item, 0, ErrShutDown
 	}
-	e := q.queued.take()
-	e.pending, e.processing, e.started = none, true, q.stamp()
+	e := q.queued.pop()
+	e.pending, e.processing, e.started = none, true, q.nowIfTimed()
 	e.waited = e.started - e.at
 	delete(q.others, e.item)
 	q.processing[e.item] = e
@@ -318,12 +318,12 @@ func (q *Queue[T]) get(ctx context.Context) (item T, priority int, err error) {
 	return e.item, e.priority, nil
 }
 
-// wait blocks until an item is queued, the queue is shut down, or ctx ends.
-func (q *Queue[T]) wait(ctx context.Context) {
+// waitForItem blocks until an item is queued, the queue is shut down, or ctx ends.
+func (q *Queue[T]) waitForItem(ctx context.Context) {
 	defer context.AfterFunc(ctx, func() { q.broadcast(&q.ready) })()
 	for q.queued.len == 0 && !q.closed && ctx.Err() == nil {
 		q.ready.Wait()
-		q.promote()
+		q.promoteDue()
 	}
 }
 
@@ -338,7 +338,7 @@ func (q *Queue[T]) broadcast(c *sync.Cond) {
 func (q *Queue[T]) Done(item T) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.promote() // items that are due already go first
+	q.promoteDue() // items that are due already go first
 	e := q.processing[item]
 	if e == nil {
 		q.stats.Misused++
@@ -348,10 +348,10 @@ func (q *Queue[T]) Done(item T) {
 	e.processing = false
 	if e.pending != none || e.failure != nil {
 		q.others[item] = e
-		q.settle(e)
+		q.releaseIfIdle(e)
 	}
 	if e.pending == ready {
-		q.enqueue(e, q.stamp())
+		q.enqueue(e, q.nowIfTimed())
 	}
 	if q.closed {
 		q.drained.Broadcast()
@@ -373,14 +373,14 @@ func (q *Queue[T]) Waited(item T) time.Duration {
 func (q *Queue[T]) Len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.promote()
+	q.promoteDue()
 	return q.queued.len
 }
 
-// entry returns the entry of an item, and makes it if necessary. The caller makes
+// ensureEntry returns the entry of an item, and makes it if necessary. The caller makes
 // the entry pending.
-func (q *Queue[T]) entry(item T, lane string) *entry[T] {
-	e := q.find(item)
+func (q *Queue[T]) ensureEntry(item T, lane string) *entry[T] {
+	e := q.findEntry(item)
 	if e == nil {
 		e = &entry[T]{item: item, lane: lane}
 		q.others[item] = e
@@ -391,8 +391,8 @@ func (q *Queue[T]) entry(item T, lane string) *entry[T] {
 	return e
 }
 
-// find returns the entry of an item, or nil.
-func (q *Queue[T]) find(item T) *entry[T] {
+// findEntry returns the entry of an item, or nil.
+func (q *Queue[T]) findEntry(item T) *entry[T] {
 	if e := q.processing[item]; e != nil {
 		return e
 	}
@@ -402,19 +402,19 @@ func (q *Queue[T]) find(item T) *entry[T] {
 // maxIdle bounds the items that are kept for their failures only.
 const maxIdle = 4096
 
-// settle forgets an entry that is neither pending nor being processed. An item that has
+// releaseIfIdle forgets an entry that is neither pending nor being processed. An item that has
 // failed is kept, because AddRateLimited may be called after Done.
-func (q *Queue[T]) settle(e *entry[T]) {
+func (q *Queue[T]) releaseIfIdle(e *entry[T]) {
 	switch {
 	case e.pending != none || e.processing || e.idle:
 		return
 	case e.failure == nil:
-		q.drop(e)
+		q.dropEntry(e)
 		return
 	case q.idle == maxIdle:
 		for _, other := range q.others {
 			if other.idle {
-				q.drop(other)
+				q.dropEntry(other)
 			}
 		}
 	}
@@ -422,7 +422,7 @@ func (q *Queue[T]) settle(e *entry[T]) {
 	q.idle++
 }
 
-func (q *Queue[T]) drop(e *entry[T]) {
+func (q *Queue[T]) dropEntry(e *entry[T]) {
 	if e.idle {
 		q.idle--
 	}
@@ -461,10 +461,10 @@ func (q *Queue[T]) Drain(ctx context.Context) (left []T, err error) {
 	q.close()
 	for shutdowns := q.shutdowns; q.queued.len+len(q.processing) > 0; q.drained.Wait() {
 		if q.shutdowns != shutdowns {
-			return q.unfinished(), ErrShutDown
+			return q.unfinishedItems(), ErrShutDown
 		}
 		if ctx.Err() != nil {
-			return q.unfinished(), context.Cause(ctx)
+			return q.unfinishedItems(), context.Cause(ctx)
 		}
 	}
 	return nil, nil
@@ -472,12 +472,12 @@ func (q *Queue[T]) Drain(ctx context.Context) (left []T, err error) {
 
 // close refuses new items, drops the delayed ones and wakes all blocked calls.
 func (q *Queue[T]) close() {
-	q.promote() // items that are due are not dropped
+	q.promoteDue() // items that are due are not dropped
 	q.closed = true
 	for _, e := range q.delayed {
 		e.pending = none
-		q.countRetrying(e)
-		q.settle(e)
+		q.updateRetryingCount(e)
+		q.releaseIfIdle(e)
 	}
 	q.delayed = nil
 	if q.timer != nil {
@@ -487,8 +487,8 @@ func (q *Queue[T]) close() {
 	q.drained.Broadcast()
 }
 
-// unfinished returns the items that are being processed, and then the queued ones.
-func (q *Queue[T]) unfinished() []T {
+// unfinishedItems returns the items that are being processed, and then the queued ones.
+func (q *Queue[T]) unfinishedItems() []T {
 	items := slices.Collect(maps.Keys(q.processing))
 	for e := range q.queued.all {
 		items = append(items, e.item)

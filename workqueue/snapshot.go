@@ -68,68 +68,68 @@ type Snapshot[T comparable] struct {
 func (q *Queue[T]) Stats() Stats {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.promote()
-	return q.count()
+	q.promoteDue()
+	return q.statsLocked()
 }
 
-func (q *Queue[T]) count() Stats {
+func (q *Queue[T]) statsLocked() Stats {
 	s := q.stats
 	s.Queued, s.Delayed, s.Processing = q.queued.len, len(q.delayed), len(q.processing)
 	if oldest := q.queued.byAge.first; oldest != nil && q.options.Times {
-		s.OldestQueued = q.time(oldest.value.at)
+		s.OldestQueued = q.toTime(oldest.value.at)
 	}
 	return s
 }
 
 // Snapshot copies the content of the queue, and blocks the queue meanwhile. Stats is cheap.
 func (q *Queue[T]) Snapshot() Snapshot[T] {
-	s := q.snapshot()
+	s := q.snapshotLocked()
 	slices.SortFunc(s.Delayed, func(a, b Entry[T]) int { return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.arrival, b.arrival)) })
 	slices.SortFunc(s.Processing, func(a, b Entry[T]) int { return a.Started.Compare(b.Started) })
 	return s
 }
 
-func (q *Queue[T]) snapshot() Snapshot[T] {
+func (q *Queue[T]) snapshotLocked() Snapshot[T] {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.promote()
-	s := Snapshot[T]{Time: q.start.Add(q.now()), ShuttingDown: q.closed, Stats: q.count()}
+	q.promoteDue()
+	s := Snapshot[T]{Time: q.start.Add(q.now()), ShuttingDown: q.closed, Stats: q.statsLocked()}
 	s.Queued = slices.Grow(s.Queued, s.Stats.Queued)
 	s.Delayed = slices.Grow(s.Delayed, s.Stats.Delayed)
 	s.Processing = slices.Grow(s.Processing, s.Stats.Processing)
 	for e := range q.queued.all {
-		s.Queued = append(s.Queued, q.show(e))
+		s.Queued = append(s.Queued, q.snapshotEntry(e))
 	}
 	for _, e := range q.delayed {
 		if !e.processing {
-			s.Delayed = append(s.Delayed, q.show(e))
+			s.Delayed = append(s.Delayed, q.snapshotEntry(e))
 		}
 	}
 	for _, e := range q.processing {
-		s.Processing = append(s.Processing, q.show(e))
+		s.Processing = append(s.Processing, q.snapshotEntry(e))
 	}
 	return s
 }
 
-func (q *Queue[T]) show(e *entry[T]) Entry[T] {
-	s := Entry[T]{Item: e.item, Priority: e.priority, Again: e.processing && e.pending == ready, Failures: e.failures()}
+func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
+	s := Entry[T]{Item: e.item, Priority: e.priority, Again: e.processing && e.pending == ready, Failures: e.failureCount()}
 	switch {
 	case e.pending == delayed:
-		s.Due, s.arrival = q.time(e.at), e.arrival
+		s.Due, s.arrival = q.toTime(e.at), e.arrival
 	case e.line != nil:
-		s.Queued = q.time(e.at)
+		s.Queued = q.toTime(e.at)
 	}
 	if e.processing {
-		s.Started = q.time(e.started)
+		s.Started = q.toTime(e.started)
 	}
 	if e.failure != nil {
-		s.LastError, s.FailedAt = e.failure.text, q.time(e.failure.at)
+		s.LastError, s.FailedAt = e.failure.text, q.toTime(e.failure.at)
 	}
 	return s
 }
 
-// time returns the zero time for 0, which means that no time was kept.
-func (q *Queue[T]) time(t instant) time.Time {
+// toTime returns the zero time for 0, which means that no time was kept.
+func (q *Queue[T]) toTime(t instant) time.Time {
 	if t == 0 {
 		return time.Time{}
 	}

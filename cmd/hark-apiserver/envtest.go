@@ -12,8 +12,8 @@ import (
 // runEnvtest is "hark-apiserver envtest path".
 func (s *session) runEnvtest(args []string) error {
 	flags := s.newFlagSet()
-	folder := flags.String("dir", "", s.say("Directory for the programs; by default in your cache", "存放程序的目录；默认在用户缓存目录中"))
-	help := s.say(`Run the tests of an operator without etcd and kube-apiserver. Tests that use
+	folder := flags.String("dir", "", s.localize("Directory for the programs; by default in your cache", "存放程序的目录；默认在用户缓存目录中"))
+	help := s.localize(`Run the tests of an operator without etcd and kube-apiserver. Tests that use
 controller-runtime's envtest start these two programs from the directory in
 KUBEBUILDER_ASSETS. "hark-apiserver envtest path" prints a directory with two programs of the same
 names, which are an API server in memory. Nothing is downloaded, and the server is ready
@@ -58,7 +58,7 @@ func (s *session) envtestPath(folder string) error {
 	if err := binaries.CheckReal(); err != nil {
 		return err
 	}
-	if err := binaries.Make(folder); err != nil {
+	if err := binaries.CreateLinks(folder); err != nil {
 		return newFailure(err.Error(), try)
 	}
 	linkKubectl(folder)

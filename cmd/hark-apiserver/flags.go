@@ -22,8 +22,8 @@ const tryHelp = "hark-apiserver --help"
 // newFlagSet returns the flags of all commands.
 func (s *session) newFlagSet() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("hark-apiserver", pflag.ContinueOnError)
-	flags.BoolP("help", "h", false, s.say("Show this help", "显示帮助"))
-	flags.StringVar(&s.lang, "lang", s.lang, s.say("Language: en or zh; by default from LC_ALL, LC_MESSAGES or LANG", "语言：en 或 zh；默认由 LC_ALL、LC_MESSAGES 或 LANG 决定"))
+	flags.BoolP("help", "h", false, s.localize("Show this help", "显示帮助"))
+	flags.StringVar(&s.lang, "lang", s.lang, s.localize("Language: en or zh; by default from LC_ALL, LC_MESSAGES or LANG", "语言：en 或 zh；默认由 LC_ALL、LC_MESSAGES 或 LANG 决定"))
 	flags.Lookup("lang").DefValue = ""
 	return flags
 }
@@ -35,15 +35,15 @@ func (s *session) parseFlags(flags *pflag.FlagSet, args []string, command, help 
 		return usageError(err.Error(), tryHelp)
 	}
 	if wanted, _ := flags.GetBool("help"); wanted {
-		usages := strings.ReplaceAll(flags.FlagUsages(), "(default ", s.say("(default ", "(默认 "))
-		_, err := fmt.Fprintf(s.out, "%s\n\n%s\n%s", help, s.say("Flags:", "选项："), usages)
+		usages := strings.ReplaceAll(flags.FlagUsages(), "(default ", s.localize("(default ", "(默认 "))
+		_, err := fmt.Fprintf(s.out, "%s\n\n%s\n%s", help, s.localize("Flags:", "选项："), usages)
 		return cmp.Or(err, pflag.ErrHelp)
 	}
 	if s.lang != "" && console.Language(s.lang) == "" {
-		return usageError(s.say("--lang must be en or zh, not %v", "--lang 只能是 en 或 zh，不能是 %v", s.lang), tryHelp)
+		return usageError(s.localize("--lang must be en or zh, not %v", "--lang 只能是 en 或 zh，不能是 %v", s.lang), tryHelp)
 	}
 	if given := strings.Join(flags.Args(), " "); given != command {
-		return usageError(s.say("unknown command %q", "未知的命令 %q", given), "hark-apiserver "+cmp.Or(command, "--help"))
+		return usageError(s.localize("unknown command %q", "未知的命令 %q", given), "hark-apiserver "+cmp.Or(command, "--help"))
 	}
 	return nil
 }
@@ -60,15 +60,15 @@ type serverFlags struct {
 // runServer serves until ctx ends, the time of --for is up, or the output loses its reader.
 func (s *session) runServer(ctx context.Context, args []string) error {
 	f, flags := &serverFlags{}, s.newFlagSet()
-	flags.StringVar(&f.addr, "addr", "127.0.0.1:0", s.say("Address to listen on; port 0 takes a free port", "监听的地址，HOST:PORT；端口 0 表示任选空闲端口"))
-	flags.BoolVar(&f.anyAddress, "unsafe-any-address", false, s.say("Allow an --addr that other machines can reach", "允许其他机器可达的 --addr"))
-	flags.StringVar(&f.kubeconfig, "kubeconfig-out", "", s.say("Write the kubeconfig to this file, and remove it at the end; by default a temporary file", "把 kubeconfig 写入此文件，结束时删除；默认写入临时文件"))
-	flags.StringArrayVar(&f.load, "load", nil, s.say("File of initial objects, YAML or JSON; - for standard input; may be repeated", "预先载入的对象：YAML 或 JSON 文件，- 表示标准输入；可重复"))
-	flags.BoolVar(&f.story, "story", false, s.say("Simulate scheduler, kubelets and controllers: pods run, Deployments have pods", "模拟调度器、kubelet 和控制器：Pod 会运行，Deployment 会有 Pod"))
-	flags.BoolVar(&f.replay, "replay", false, s.say("Replay the recordings among the --load files", "对 --load 文件中的录制：先载入初始状态，再按录制时的节奏重现变化"))
-	flags.StringVar(&f.speed, "speed", "1", s.say("With --replay: 1 is the recorded speed, 10 is ten times as fast, max has no pauses", "与 --replay 合用：以录制时的多少倍速重现；max 表示不停顿"))
-	flags.StringVarP(&f.format, "output", "o", "text", s.say("Output format: text or json", "输出格式：text 或 json"))
-	flags.DurationVar(&f.limit, "for", 0, s.say("End after this time, such as 25s or 10m; 0 means never", "运行多久后结束，如 25s、10m；0 表示直到 Ctrl+C"))
+	flags.StringVar(&f.addr, "addr", "127.0.0.1:0", s.localize("Address to listen on; port 0 takes a free port", "监听的地址，HOST:PORT；端口 0 表示任选空闲端口"))
+	flags.BoolVar(&f.anyAddress, "unsafe-any-address", false, s.localize("Allow an --addr that other machines can reach", "允许其他机器可达的 --addr"))
+	flags.StringVar(&f.kubeconfig, "kubeconfig-out", "", s.localize("Write the kubeconfig to this file, and remove it at the end; by default a temporary file", "把 kubeconfig 写入此文件，结束时删除；默认写入临时文件"))
+	flags.StringArrayVar(&f.load, "load", nil, s.localize("File of initial objects, YAML or JSON; - for standard input; may be repeated", "预先载入的对象：YAML 或 JSON 文件，- 表示标准输入；可重复"))
+	flags.BoolVar(&f.story, "story", false, s.localize("Simulate scheduler, kubelets and controllers: pods run, Deployments have pods", "模拟调度器、kubelet 和控制器：Pod 会运行，Deployment 会有 Pod"))
+	flags.BoolVar(&f.replay, "replay", false, s.localize("Replay the recordings among the --load files", "对 --load 文件中的录制：先载入初始状态，再按录制时的节奏重现变化"))
+	flags.StringVar(&f.speed, "speed", "1", s.localize("With --replay: 1 is the recorded speed, 10 is ten times as fast, max has no pauses", "与 --replay 合用：以录制时的多少倍速重现；max 表示不停顿"))
+	flags.StringVarP(&f.format, "output", "o", "text", s.localize("Output format: text or json", "输出格式：text 或 json"))
+	flags.DurationVar(&f.limit, "for", 0, s.localize("End after this time, such as 25s or 10m; 0 means never", "运行多久后结束，如 25s、10m；0 表示直到 Ctrl+C"))
 	if err := s.parseFlags(flags, args, "", s.serverHelp()); err != nil {
 		return err
 	}
@@ -94,28 +94,28 @@ func (s *session) checkFlags(f *serverFlags) (err error) {
 	}
 	switch stdin := slices.Index(f.load, standardInput); {
 	case err != nil || f.pace <= 0 || math.IsNaN(f.pace):
-		return usageError(s.say("--speed must be a number above 0, or max, not %v", "--speed 必须是大于 0 的数，或 max，不能是 %v", f.speed), tryHelp)
+		return usageError(s.localize("--speed must be a number above 0, or max, not %v", "--speed 必须是大于 0 的数，或 max，不能是 %v", f.speed), tryHelp)
 	case f.format != "text" && f.format != "json":
-		return usageError(s.say("--output must be text or json, not %v", "--output 只能是 text 或 json，不能是 %v", f.format), tryHelp)
+		return usageError(s.localize("--output must be text or json, not %v", "--output 只能是 text 或 json，不能是 %v", f.format), tryHelp)
 	case f.limit < 0:
-		return usageError(s.say("--for must not be negative: %v", "--for 不能是负数：%v", f.limit), tryHelp)
+		return usageError(s.localize("--for must not be negative: %v", "--for 不能是负数：%v", f.limit), tryHelp)
 	case slices.Contains(f.load[stdin+1:], standardInput):
-		return usageError(s.say("--load - can be given once", "--load - 只能用一次"), tryHelp)
+		return usageError(s.localize("--load - can be given once", "--load - 只能用一次"), tryHelp)
 	}
 	addr, err := net.ResolveTCPAddr("tcp", f.addr)
 	if err != nil {
-		return usageError(s.say("--addr must be HOST:PORT, such as 127.0.0.1:8001: %v", "--addr 必须是 HOST:PORT，如 127.0.0.1:8001：%v", err), tryHelp)
+		return usageError(s.localize("--addr must be HOST:PORT, such as 127.0.0.1:8001: %v", "--addr 必须是 HOST:PORT，如 127.0.0.1:8001：%v", err), tryHelp)
 	}
 	if !addr.IP.IsLoopback() && !f.anyAddress {
-		try := s.say("hark-apiserver --addr %v, or add --unsafe-any-address", "hark-apiserver --addr %v；或加上 --unsafe-any-address", fmt.Sprint("127.0.0.1:", addr.Port))
-		return usageError(s.say("--addr %v can be reached from other machines, and this server is made for tests", "--addr %v 可从其他机器访问，而本服务器只供测试使用", f.addr), try)
+		try := s.localize("hark-apiserver --addr %v, or add --unsafe-any-address", "hark-apiserver --addr %v；或加上 --unsafe-any-address", fmt.Sprint("127.0.0.1:", addr.Port))
+		return usageError(s.localize("--addr %v can be reached from other machines, and this server is made for tests", "--addr %v 可从其他机器访问，而本服务器只供测试使用", f.addr), try)
 	}
 	f.addr = addr.String()
 	return nil
 }
 
 func (s *session) serverHelp() string {
-	return s.say(`Run a Kubernetes API server in memory, for tests and experiments with kubectl or any
+	return s.localize(`Run a Kubernetes API server in memory, for tests and experiments with kubectl or any
 other client. It starts at once and needs no other programs. Its objects are lost when
 it ends.
 

@@ -14,15 +14,15 @@ import (
 // ownContext is the context in all kubeconfig files that this program writes.
 const ownContext = "harktest"
 
-// kubeFile is a kubeconfig file for a server in this process.
-type kubeFile struct {
+// kubeconfigFile is a kubeconfig file for a server in this process.
+type kubeconfigFile struct {
 	path    string // absolute
 	content []byte
 }
 
-// mayWrite returns an error if the path is a kubeconfig that hark did not write. ""
+// checkOverwrite returns an error if the path is a kubeconfig that hark did not write. ""
 // means a temporary file.
-func (s *session) mayWrite(path string) error {
+func (s *session) checkOverwrite(path string) error {
 	if path == "" {
 		return nil
 	}
@@ -35,30 +35,30 @@ func (s *session) mayWrite(path string) error {
 	case errors.Is(err, os.ErrNotExist):
 		return nil
 	case err != nil:
-		return s.notOver(err)
-	case replaceable(content):
+		return s.fileExistsError(err)
+	case isReplaceable(content):
 		return nil
 	}
-	return s.notOver(errors.New(s.say("%v exists and was not written by hark", "%v 已存在，且不是由 hark 写出的", path)))
+	return s.fileExistsError(errors.New(s.localize("%v exists and was not written by hark", "%v 已存在，且不是由 hark 写出的", path)))
 }
 
-// notOver adds advice to the error of an existing file.
-func (s *session) notOver(err error) error {
-	return newFailure(err.Error(), s.say("hark-apiserver --kubeconfig-out with a file that does not exist yet", "hark-apiserver --kubeconfig-out 换一个尚不存在的文件"))
+// fileExistsError adds advice to the error of an existing file.
+func (s *session) fileExistsError(err error) error {
+	return newFailure(err.Error(), s.localize("hark-apiserver --kubeconfig-out with a file that does not exist yet", "hark-apiserver --kubeconfig-out 换一个尚不存在的文件"))
 }
 
-// notWritten adds advice to a write error. "" means a temporary file.
-func (s *session) notWritten(path string, err error) error {
-	try := s.say("hark-apiserver --kubeconfig-out with a file in another directory, which must exist, be writable and have space", "hark-apiserver --kubeconfig-out 换一个目录中的文件；该目录须已存在、可写且有空间")
+// writeError adds advice to a write error. "" means a temporary file.
+func (s *session) writeError(path string, err error) error {
+	try := s.localize("hark-apiserver --kubeconfig-out with a file in another directory, which must exist, be writable and have space", "hark-apiserver --kubeconfig-out 换一个目录中的文件；该目录须已存在、可写且有空间")
 	if path == "" {
-		try = s.say("TMPDIR=DIR hark-apiserver, with a writable directory; %v is not writable", "TMPDIR=DIR hark-apiserver，换一个可写的目录；%v 不可写", os.TempDir())
+		try = s.localize("TMPDIR=DIR hark-apiserver, with a writable directory; %v is not writable", "TMPDIR=DIR hark-apiserver，换一个可写的目录；%v 不可写", os.TempDir())
 	}
 	return newFailure(err.Error(), try)
 }
 
-// replaceable reports whether a file is empty, as after mktemp, or a kubeconfig
+// isReplaceable reports whether a file is empty, as after mktemp, or a kubeconfig
 // that this program has written.
-func replaceable(content []byte) bool {
+func isReplaceable(content []byte) bool {
 	if len(bytes.TrimSpace(content)) == 0 {
 		return true
 	}
@@ -73,7 +73,7 @@ func replaceable(content []byte) bool {
 // newKubeFile writes a kubeconfig with mode 0600; "" creates a temporary file. It
 // follows links. The file appears with its whole content, for programs that wait
 // for it.
-func newKubeFile(path string, content []byte) (*kubeFile, error) {
+func newKubeFile(path string, content []byte) (*kubeconfigFile, error) {
 	if path == "" {
 		file, err := os.CreateTemp("", "hark-*.kubeconfig")
 		if err != nil {
@@ -91,11 +91,11 @@ func newKubeFile(path string, content []byte) (*kubeFile, error) {
 	if err == nil {
 		target, err = atomicfile.Absolute(target)
 	}
-	return &kubeFile{path: target, content: content}, err
+	return &kubeconfigFile{path: target, content: content}, err
 }
 
 // remove removes the file, unless somebody has replaced it.
-func (f *kubeFile) remove() error {
+func (f *kubeconfigFile) remove() error {
 	content, err := os.ReadFile(f.path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):

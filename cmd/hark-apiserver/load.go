@@ -15,11 +15,11 @@ import (
 // standardInput is the file name for standard input.
 const standardInput = "-"
 
-// loadAll loads files into a server, one after the other, and returns the number
+// loadFiles loads files into a server, one after the other, and returns the number
 // of objects. It stops with the error of ctx when that ends.
-func (s *session) loadAll(ctx context.Context, server *harktest.Server, paths []string) (objects int, err error) {
+func (s *session) loadFiles(ctx context.Context, server *harktest.Server, paths []string) (objects int, err error) {
 	for _, path := range paths {
-		n, err := s.load(ctx, server, path)
+		n, err := s.loadFile(ctx, server, path)
 		if objects += n; err != nil {
 			return objects, err
 		}
@@ -27,13 +27,13 @@ func (s *session) loadAll(ctx context.Context, server *harktest.Server, paths []
 	return objects, nil
 }
 
-// load loads one file. When ctx ends, it returns without waiting for the input.
-func (s *session) load(ctx context.Context, server *harktest.Server, path string) (int, error) {
+// loadFile loads one file. When ctx ends, it returns without waiting for the input.
+func (s *session) loadFile(ctx context.Context, server *harktest.Server, path string) (int, error) {
 	in, name := s.in, "stdin"
 	if path != standardInput {
 		file, err := os.Open(path)
 		if err != nil {
-			return 0, s.unreadable(path, err)
+			return 0, s.readError(path, err)
 		}
 		defer file.Close()
 		in, name = file, path
@@ -54,22 +54,22 @@ func (s *session) load(ctx context.Context, server *harktest.Server, path string
 		return n, nil
 	}
 	if wrong, ok := errors.AsType[*fs.PathError](err); ok {
-		return n, s.unreadable(path, wrong)
+		return n, s.readError(path, wrong)
 	}
-	return n, s.badObject(name, n+1, err)
+	return n, s.objectError(name, n+1, err)
 }
 
-// unreadable returns the failure for a file that cannot be read.
-func (s *session) unreadable(path string, err error) error {
+// readError returns the failure for a file that cannot be read.
+func (s *session) readError(path string, err error) error {
 	return newFailure(err.Error(), "ls -l "+console.Quote(path))
 }
 
-// badObject returns the failure for an object of a file, counted from 1.
-func (s *session) badObject(name string, number int, err error) error {
+// objectError returns the failure for an object of a file, counted from 1.
+func (s *session) objectError(name string, number int, err error) error {
 	place := fmt.Sprintf("object %d: ", number)
 	message := err.Error()
 	for _, said := range []string{"harktest: ", "load: ", place} {
 		message = strings.TrimPrefix(message, said)
 	}
-	return newFailure(name+": "+place+message, s.say("give each document apiVersion, kind and metadata.name, and each CustomResourceDefinition before its objects", "每个文档都要有 apiVersion、kind 和 metadata.name；CustomResourceDefinition 要在它的对象之前"))
+	return newFailure(name+": "+place+message, s.localize("give each document apiVersion, kind and metadata.name, and each CustomResourceDefinition before its objects", "每个文档都要有 apiVersion、kind 和 metadata.name；CustomResourceDefinition 要在它的对象之前"))
 }

@@ -32,7 +32,7 @@ func main() {
 		signals = append(signals, syscall.SIGHUP)
 	}
 	ctx, _ := signal.NotifyContext(context.Background(), signals...)
-	if binaries.Called(os.Args) != "" {
+	if binaries.ProgramName(os.Args) != "" {
 		os.Exit(binaries.Run(ctx, os.Args, os.Stdout, os.Stderr))
 	}
 	context.AfterFunc(ctx, func() { signal.Reset(os.Interrupt) }) // a second Ctrl+C ends it at once
@@ -74,8 +74,8 @@ func (s *session) run(ctx context.Context, args []string) int {
 	return f.code
 }
 
-// say formats a text in the user's language.
-func (s *session) say(english, chinese string, args ...any) string {
+// localize formats a text in the user's language.
+func (s *session) localize(english, chinese string, args ...any) string {
 	if console.DetectLanguage(s.lang, s.getenv) == "zh" {
 		return fmt.Sprintf(chinese, args...)
 	}

@@ -22,12 +22,12 @@ type recordings struct {
 	session *session
 	flags   *serverFlags
 
-	others []string // files that are no recordings
-	shows  []*show
+	others    []string // files that are no recordings
+	playbacks []*playback
 }
 
-// show is one recording with its stage.
-type show struct {
+// playback is one recording with its stage.
+type playback struct {
 	stage  *recordtest.Stage
 	player *record.Player
 	cancel context.CancelCauseFunc // set while it plays
@@ -40,20 +40,20 @@ func (r *recordings) open(server *harktest.Server) error {
 		is, err := isRecording(path)
 		switch {
 		case err != nil:
-			return s.unreadable(path, err)
+			return s.readError(path, err)
 		case !is:
 			r.others = append(r.others, path)
 		case !r.flags.replay:
 			try := "hark-apiserver --load " + console.Quote(path) + " --replay"
-			return usageError(s.say("%v is a recording", "%v 是录制文件", path), try)
+			return usageError(s.localize("%v is a recording", "%v 是录制文件", path), try)
 		default:
 			if err := r.add(server, path); err != nil {
 				return err
 			}
 		}
 	}
-	if r.flags.replay && len(r.shows) == 0 {
-		return usageError(s.say("--replay needs a recording: --load FILE", "--replay 需要录制文件：--load FILE"), tryHelp)
+	if r.flags.replay && len(r.playbacks) == 0 {
+		return usageError(s.localize("--replay needs a recording: --load FILE", "--replay 需要录制文件：--load FILE"), tryHelp)
 	}
 	return nil
 }
@@ -63,27 +63,27 @@ func (r *recordings) add(server *harktest.Server, path string) error {
 	s := r.session
 	recording, err := record.Load(path, record.LoadOptions{})
 	if err != nil {
-		return s.unreadable(path, err)
+		return s.readError(path, err)
 	}
 	if damage := recording.Damage; damage != nil {
 		if !damage.Cut {
 			return newFailure(damage.Error(), "zstd -t "+console.Quote(path))
 		}
-		fmt.Fprintln(s.err, s.say("the recording ends here, the file is incomplete (byte %v): %v", "录制到此为止，文件不完整（第 %v 字节处）：%v", damage.Offset, path))
+		fmt.Fprintln(s.err, s.localize("the recording ends here, the file is incomplete (byte %v): %v", "录制到此为止，文件不完整（第 %v 字节处）：%v", damage.Offset, path))
 	}
-	on := &show{stage: recordtest.NewStage(server, recording)}
+	on := &playback{stage: recordtest.NewStage(server, recording)}
 	on.player = record.NewPlayer(recording, record.PlayerOptions{Speed: r.flags.pace, OnEvents: func(events []record.Event) {
 		if err := on.stage.Apply(events); err != nil {
 			on.cancel(fmt.Errorf("replay: %w", err))
 		}
 	}})
-	r.shows = append(r.shows, on)
+	r.playbacks = append(r.playbacks, on)
 	return nil
 }
 
 // load stores the initial states.
 func (r *recordings) load() (objects int, err error) {
-	for _, on := range r.shows {
+	for _, on := range r.playbacks {
 		n, err := on.stage.Load()
 		if objects += n; err != nil {
 			return objects, fmt.Errorf("replay: %w", err)
@@ -95,9 +95,9 @@ func (r *recordings) load() (objects int, err error) {
 // play plays all recordings at the same time. It returns nil at their end, or when
 // ctx ends.
 func (r *recordings) play(ctx context.Context) error {
-	errs := make([]error, len(r.shows))
+	errs := make([]error, len(r.playbacks))
 	var playing sync.WaitGroup
-	for i, on := range r.shows {
+	for i, on := range r.playbacks {
 		playing.Go(func() {
 			playing, cancel := context.WithCancelCause(ctx)
 			defer cancel(nil)

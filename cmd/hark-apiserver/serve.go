@@ -20,8 +20,8 @@ import (
 // apiServerSchema names the format of apiserver -o json.
 const apiServerSchema = "hark.apiserver/v1"
 
-// readyServer is the document that announces a server.
-type readyServer struct {
+// readyDocument is the document that announces a server.
+type readyDocument struct {
 	Schema     string `json:"schema"`
 	URL        string `json:"url"`
 	Kubeconfig string `json:"kubeconfig"` // absolute path
@@ -31,7 +31,7 @@ type readyServer struct {
 // serve runs an API server until ctx ends. It announces the server only when it
 // works.
 func (s *session) serve(ctx context.Context, f *serverFlags) (err error) {
-	if err := s.mayWrite(f.kubeconfig); err != nil {
+	if err := s.checkOverwrite(f.kubeconfig); err != nil {
 		return err
 	}
 	show := &recordings{session: s, flags: f}
@@ -40,17 +40,17 @@ func (s *session) serve(ctx context.Context, f *serverFlags) (err error) {
 		return err
 	}
 	defer server.Close()
-	kubeconfig, address, err := reachable(server)
+	kubeconfig, address, err := localEndpoint(server)
 	if err != nil {
 		return err
 	}
 	file, err := newKubeFile(f.kubeconfig, kubeconfig)
 	if err != nil {
-		return s.notWritten(f.kubeconfig, err)
+		return s.writeError(f.kubeconfig, err)
 	}
 	defer func() { err = errors.Join(err, file.remove()) }()
-	ready := readyServer{Schema: apiServerSchema, URL: address, Kubeconfig: file.path, Loaded: loaded}
-	return s.untilEnd(ctx, server, f, show, ready)
+	ready := readyDocument{Schema: apiServerSchema, URL: address, Kubeconfig: file.path, Loaded: loaded}
+	return s.announceAndWait(ctx, server, f, show, ready)
 }
 
 // newServer starts a server with the objects of files, loaded before the first
@@ -61,7 +61,7 @@ func (s *session) newServer(ctx context.Context, f *serverFlags, show *recording
 		if loading = show.open(server); loading != nil {
 			return loading
 		}
-		if loaded, loading = s.loadAll(ctx, server, show.others); loading != nil {
+		if loaded, loading = s.loadFiles(ctx, server, show.others); loading != nil {
 			return loading
 		}
 		var played int
@@ -70,14 +70,14 @@ func (s *session) newServer(ctx context.Context, f *serverFlags, show *recording
 		return loading
 	}})
 	if err != nil && loading == nil {
-		try := s.say("hark-apiserver without --addr, for a free port of this machine", "不加 --addr 运行 hark-apiserver，使用本机的空闲端口")
+		try := s.localize("hark-apiserver without --addr, for a free port of this machine", "不加 --addr 运行 hark-apiserver，使用本机的空闲端口")
 		err = newFailure(listenError(err), try)
 	}
 	return server, loaded, err
 }
 
-// untilEnd announces the server, runs the story and waits for the end.
-func (s *session) untilEnd(ctx context.Context, server *harktest.Server, f *serverFlags, show *recordings, ready readyServer) error {
+// announceAndWait announces the server, runs the story and waits for the end.
+func (s *session) announceAndWait(ctx context.Context, server *harktest.Server, f *serverFlags, show *recordings, ready readyDocument) error {
 	playing, cancel := context.WithCancelCause(ctx)
 	var story sync.WaitGroup
 	defer story.Wait()
@@ -101,20 +101,20 @@ func (s *session) untilEnd(ctx context.Context, server *harktest.Server, f *serv
 }
 
 // announce prints that the server is ready.
-func (s *session) announce(format string, ready readyServer) error {
+func (s *session) announce(format string, ready readyDocument) error {
 	if format == "json" {
 		return json.NewEncoder(s.out).Encode(ready)
 	}
 	path := console.Quote(ready.Kubeconfig)
-	line := s.say("API server %s, kubeconfig %s; Ctrl+C to quit", "API server %s，kubeconfig %s；Ctrl+C 退出", ready.URL, path)
+	line := s.localize("API server %s, kubeconfig %s; Ctrl+C to quit", "API server %s，kubeconfig %s；Ctrl+C 退出", ready.URL, path)
 	_, err := fmt.Fprintf(s.out, "%s\ntry: kubectl --kubeconfig %s get namespaces\n", line, path)
 	return err
 }
 
-// reachable returns a kubeconfig and an address for clients on this machine. For a
+// localEndpoint returns a kubeconfig and an address for clients on this machine. For a
 // server on all addresses they use a loopback address, because the certificate is
 // valid only for this machine's names.
-func reachable(server *harktest.Server) (kubeconfig []byte, address string, err error) {
+func localEndpoint(server *harktest.Server) (kubeconfig []byte, address string, err error) {
 	config, err := clientcmd.Load(server.Kubeconfig())
 	if err != nil {
 		return nil, "", err

@@ -29,9 +29,9 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// plugins are two admission plugins of kube-apiserver, one that changes objects
+// admissionPlugins are two admission plugins of kube-apiserver, one that changes objects
 // and one that validates them. Both apply webhooks, or both apply policies.
-type plugins struct {
+type admissionPlugins struct {
 	mutating   admission.MutationInterface
 	validating admission.ValidationInterface
 	objects    admission.ObjectInterfaces
@@ -42,7 +42,7 @@ type plugins struct {
 	ended     chan struct{}
 }
 
-func newWebhooks(e *extension) (*plugins, error) {
+func newWebhooks(e *extension) (*admissionPlugins, error) {
 	mutating, err := mutatingwebhook.NewMutatingWebhook(nil)
 	if err != nil {
 		return nil, err
@@ -51,14 +51,14 @@ func newWebhooks(e *extension) (*plugins, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &plugins{mutating: mutating, validating: validating}
+	p := &admissionPlugins{mutating: mutating, validating: validating}
 	return p, p.start(e, func(f informers.SharedInformerFactory) []cache.SharedIndexInformer {
 		api := f.Admissionregistration().V1()
 		return []cache.SharedIndexInformer{api.MutatingWebhookConfigurations().Informer(), api.ValidatingWebhookConfigurations().Informer()}
 	})
 }
 
-func newPolicies(e *extension) (*plugins, error) {
+func newPolicies(e *extension) (*admissionPlugins, error) {
 	mutating, err := mutatingpolicy.NewPlugin(nil)
 	if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func newPolicies(e *extension) (*plugins, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &plugins{mutating: mutating, validating: validating}
+	p := &admissionPlugins{mutating: mutating, validating: validating}
 	return p, p.start(e, func(f informers.SharedInformerFactory) []cache.SharedIndexInformer {
 		api := f.Admissionregistration().V1()
 		return []cache.SharedIndexInformer{api.MutatingAdmissionPolicies().Informer(), api.ValidatingAdmissionPolicies().Informer()}
@@ -76,7 +76,7 @@ func newPolicies(e *extension) (*plugins, error) {
 
 // start initializes the plugins and starts their informers. registrations returns
 // the informers of the registered webhooks or policies.
-func (p *plugins) start(e *extension, registrations func(informers.SharedInformerFactory) []cache.SharedIndexInformer) error {
+func (p *admissionPlugins) start(e *extension, registrations func(informers.SharedInformerFactory) []cache.SharedIndexInformer) error {
 	config := e.server.Loopback()
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
@@ -87,7 +87,7 @@ func (p *plugins) start(e *extension, registrations func(informers.SharedInforme
 		return err
 	}
 	cached := memory.NewMemCacheClient(client.Discovery())
-	e.builtin.Do(func() { err = e.addBuiltin(cached) })
+	e.builtin.Do(func() { err = e.registerBuiltinVersions(cached) })
 	if err != nil {
 		return err
 	}
@@ -110,8 +110,8 @@ func (p *plugins) start(e *extension, registrations func(informers.SharedInforme
 	return nil
 }
 
-// addBuiltin registers the versions of the built-in resources.
-func (e *extension) addBuiltin(client discovery.DiscoveryInterface) error {
+// registerBuiltinVersions registers the versions of the built-in resources.
+func (e *extension) registerBuiltinVersions(client discovery.DiscoveryInterface) error {
 	_, lists, err := client.ServerGroupsAndResources()
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (e *extension) addBuiltin(client discovery.DiscoveryInterface) error {
 }
 
 // close ends the informers.
-func (p *plugins) close() {
+func (p *admissionPlugins) close() {
 	close(p.ended)
 	p.informers.Shutdown()
 }
@@ -145,9 +145,9 @@ func (p *plugins) close() {
 // syncTimeout is how long requests wait for the informers of the plugins.
 const syncTimeout = 10 * time.Second
 
-// wait waits until the informers are synced. It checks every millisecond, because
+// waitSync waits until the informers are synced. It checks every millisecond, because
 // the plugins themselves check only every 100 ms.
-func (p *plugins) wait() {
+func (p *admissionPlugins) waitSync() {
 	p.ready.Do(func() {
 		deadline := time.Now().Add(syncTimeout)
 		for _, synced := range p.synced {
@@ -159,8 +159,8 @@ func (p *plugins) wait() {
 }
 
 // mutate lets plugins change the object of a request.
-func mutate(r *admissionv1.AdmissionRequest, all []*plugins) ([]string, error) {
-	attributes, warnings := attributesOf(r), &warnings{}
+func mutate(r *admissionv1.AdmissionRequest, all []*admissionPlugins) ([]string, error) {
+	attributes, warnings := attributesOf(r), &warningRecorder{}
 	ctx := warning.WithWarningRecorder(context.Background(), warnings)
 	admit := func() error {
 		for _, p := range all {
@@ -183,8 +183,8 @@ func mutate(r *admissionv1.AdmissionRequest, all []*plugins) ([]string, error) {
 }
 
 // validate lets plugins refuse a request.
-func validate(r *admissionv1.AdmissionRequest, all []*plugins) ([]string, error) {
-	attributes, warnings := attributesOf(r), &warnings{}
+func validate(r *admissionv1.AdmissionRequest, all []*admissionPlugins) ([]string, error) {
+	attributes, warnings := attributesOf(r), &warningRecorder{}
 	ctx := warning.WithWarningRecorder(context.Background(), warnings)
 	for _, p := range all {
 		if !p.validating.Handles(attributes.GetOperation()) {
@@ -207,14 +207,14 @@ func attributesOf(r *admissionv1.AdmissionRequest) admission.Attributes {
 		schema.GroupVersionResource(r.Resource), r.SubResource, admission.Operation(r.Operation), r.Options.Object, r.DryRun != nil && *r.DryRun, who)
 }
 
-// warnings keeps the warnings of one request.
-type warnings struct {
+// warningRecorder keeps the warnings of one request.
+type warningRecorder struct {
 	mu    sync.Mutex // validating webhooks are called concurrently
 	texts []string
 }
 
 // AddWarning implements warning.Recorder.
-func (w *warnings) AddWarning(_, text string) {
+func (w *warningRecorder) AddWarning(_, text string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.texts = append(w.texts, text)

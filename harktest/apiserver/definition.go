@@ -110,14 +110,14 @@ func newVersion(crd *apiextensionsv1.CustomResourceDefinition, name string) (*ve
 	return v, nil
 }
 
-// of returns the version of an object, or nil.
-func (d *definition) of(obj *unstructured.Unstructured) *version {
+// versionOf returns the version of an object, or nil.
+func (d *definition) versionOf(obj *unstructured.Unstructured) *version {
 	return d.versions[obj.GroupVersionKind().Version]
 }
 
 // Complete implements harktest.CustomResources.
 func (d *definition) Complete(obj *unstructured.Unstructured) []string {
-	v := d.of(obj)
+	v := d.versionOf(obj)
 	if v == nil || v.schema == nil {
 		return nil
 	}
@@ -137,7 +137,7 @@ func (d *definition) Validate(obj, old *unstructured.Unstructured) field.ErrorLi
 	if d.err != nil {
 		return field.ErrorList{field.InternalError(nil, d.err)}
 	}
-	v := d.of(obj)
+	v := d.versionOf(obj)
 	if v == nil || v.schema == nil {
 		return nil
 	}

@@ -14,12 +14,12 @@ import (
 
 // Extend returns the extension of a server, for harktest.Options.
 func Extend(s *harktest.Server) harktest.Extension {
-	return &extension{server: s, equivalents: runtime.NewEquivalentResourceRegistryWithIdentity(storage), definitions: map[schema.GroupKind]*definition{}}
+	return &extension{server: s, equivalents: runtime.NewEquivalentResourceRegistryWithIdentity(storageName), definitions: map[schema.GroupKind]*definition{}}
 }
 
-// storage returns the name that resources with the same stored objects share, or "" for
+// storageName returns the name that resources with the same stored objects share, or "" for
 // their own name.
-func storage(r schema.GroupResource) string {
+func storageName(r schema.GroupResource) string {
 	if r.Group == "events.k8s.io" {
 		return r.Resource // of the core group
 	}
@@ -34,8 +34,8 @@ type extension struct {
 
 	mu          sync.Mutex // guards the fields below
 	definitions map[schema.GroupKind]*definition
-	policies    *plugins // nil until the server has a policy
-	webhooks    *plugins // nil until the server has a webhook
+	policies    *admissionPlugins // nil until the server has a policy
+	webhooks    *admissionPlugins // nil until the server has a webhook
 	closed      bool
 }
 
@@ -44,7 +44,7 @@ func (e *extension) Mutate(r *admissionv1.AdmissionRequest) ([]string, error) {
 	if r.Resource.Group == registrationGroup {
 		return nil, nil
 	}
-	active, err := e.plugins()
+	active, err := e.activePlugins()
 	if err != nil || len(active) == 0 {
 		return nil, err
 	}
@@ -61,42 +61,42 @@ func (e *extension) Validate(r *admissionv1.AdmissionRequest) ([]string, error) 
 	if r.Resource.Group == registrationGroup {
 		return nil, validateRegistration(r.Object.Object)
 	}
-	active, err := e.plugins()
+	active, err := e.activePlugins()
 	if err != nil || len(active) == 0 {
 		return nil, err
 	}
 	return validate(r, active)
 }
 
-// plugins returns the plugins that are needed. It starts them when the server has the first
+// activePlugins returns the plugins that are needed. It starts them when the server has the first
 // webhook or policy, and waits until they are ready.
-func (e *extension) plugins() (active []*plugins, err error) {
+func (e *extension) activePlugins() (active []*admissionPlugins, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed {
 		return nil, nil
 	}
-	if e.policies == nil && (has[*registrationv1.MutatingAdmissionPolicy](e.server) || has[*registrationv1.ValidatingAdmissionPolicy](e.server)) {
+	if e.policies == nil && (hasObjects[*registrationv1.MutatingAdmissionPolicy](e.server) || hasObjects[*registrationv1.ValidatingAdmissionPolicy](e.server)) {
 		if e.policies, err = newPolicies(e); err != nil {
 			return nil, err
 		}
 	}
-	if e.webhooks == nil && (has[*registrationv1.MutatingWebhookConfiguration](e.server) || has[*registrationv1.ValidatingWebhookConfiguration](e.server)) {
+	if e.webhooks == nil && (hasObjects[*registrationv1.MutatingWebhookConfiguration](e.server) || hasObjects[*registrationv1.ValidatingWebhookConfiguration](e.server)) {
 		if e.webhooks, err = newWebhooks(e); err != nil {
 			return nil, err
 		}
 	}
-	for _, p := range []*plugins{e.policies, e.webhooks} {
+	for _, p := range []*admissionPlugins{e.policies, e.webhooks} {
 		if p != nil {
-			p.wait()
+			p.waitSync()
 			active = append(active, p)
 		}
 	}
 	return active, nil
 }
 
-// has reports whether the server has objects of a type.
-func has[T harktest.Object](s *harktest.Server) bool {
+// hasObjects reports whether the server has objects of a type.
+func hasObjects[T harktest.Object](s *harktest.Server) bool {
 	list, err := harktest.List[T](s, "")
 	return err == nil && len(list) > 0
 }
@@ -109,7 +109,7 @@ func (e *extension) Close() {
 		return
 	}
 	e.closed = true
-	for _, p := range []*plugins{e.policies, e.webhooks} {
+	for _, p := range []*admissionPlugins{e.policies, e.webhooks} {
 		if p != nil {
 			p.close()
 		}

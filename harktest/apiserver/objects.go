@@ -14,20 +14,20 @@ import (
 // newObjects returns the interfaces with which the admission plugins create and
 // convert objects.
 func newObjects(e *extension) admission.ObjectInterfaces {
-	o := &objects{Scheme: scheme.Scheme, extension: e}
+	o := &objectScheme{Scheme: scheme.Scheme, extension: e}
 	return &admission.RuntimeObjectInterfaces{
 		ObjectCreater: o, ObjectTyper: o, ObjectDefaulter: o, ObjectConvertor: o, EquivalentResourceMapper: e.equivalents,
 	}
 }
 
-// objects is the scheme of the built-in kinds, extended by custom resources.
-type objects struct {
+// objectScheme is the scheme of the built-in kinds, extended by custom resources.
+type objectScheme struct {
 	*runtime.Scheme
 	extension *extension
 }
 
 // New implements runtime.ObjectCreater.
-func (o *objects) New(gvk schema.GroupVersionKind) (runtime.Object, error) {
+func (o *objectScheme) New(gvk schema.GroupVersionKind) (runtime.Object, error) {
 	if o.Recognizes(gvk) {
 		return o.Scheme.New(gvk)
 	}
@@ -38,7 +38,7 @@ func (o *objects) New(gvk schema.GroupVersionKind) (runtime.Object, error) {
 
 // Default implements runtime.ObjectDefaulter. The server sets the defaults of built-in
 // kinds itself, after all mutations.
-func (o *objects) Default(obj runtime.Object) {
+func (o *objectScheme) Default(obj runtime.Object) {
 	if u, ok := obj.(*unstructured.Unstructured); ok {
 		if d := o.extension.definition(u.GroupVersionKind().GroupKind()); d != nil {
 			d.Complete(u)
@@ -48,7 +48,7 @@ func (o *objects) Default(obj runtime.Object) {
 
 // Convert implements runtime.ObjectConvertor. It converts in to the version of out
 // and stores the result in out.
-func (o *objects) Convert(in, out, _ any) error {
+func (o *objectScheme) Convert(in, out, _ any) error {
 	from, custom := in.(*unstructured.Unstructured)
 	if to, ok := out.(*unstructured.Unstructured); ok && custom {
 		converted, err := o.convertCustom(from, to.GroupVersionKind().Version)
@@ -72,7 +72,7 @@ func (o *objects) Convert(in, out, _ any) error {
 	return nil
 }
 
-func (o *objects) convertCustom(u *unstructured.Unstructured, version string) (*unstructured.Unstructured, error) {
+func (o *objectScheme) convertCustom(u *unstructured.Unstructured, version string) (*unstructured.Unstructured, error) {
 	u = u.DeepCopy()
 	if version == "" || u.GroupVersionKind().Version == version {
 		return u, nil

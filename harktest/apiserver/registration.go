@@ -24,12 +24,12 @@ func validateRegistration(obj runtime.Object) error {
 		for i, w := range o.Webhooks {
 			errs = append(errs, validateWebhook(path.Index(i), w.Name, w.SideEffects, *w.TimeoutSeconds, w.ClientConfig, w.AdmissionReviewVersions)...)
 		}
-		return invalid("MutatingWebhookConfiguration", o.Name, errs)
+		return invalidError("MutatingWebhookConfiguration", o.Name, errs)
 	case *registrationv1.ValidatingWebhookConfiguration:
 		for i, w := range o.Webhooks {
 			errs = append(errs, validateWebhook(path.Index(i), w.Name, w.SideEffects, *w.TimeoutSeconds, w.ClientConfig, w.AdmissionReviewVersions)...)
 		}
-		return invalid("ValidatingWebhookConfiguration", o.Name, errs)
+		return invalidError("ValidatingWebhookConfiguration", o.Name, errs)
 	}
 	return nil
 }
@@ -58,7 +58,7 @@ func validateWebhook(path *field.Path, name string, effects *registrationv1.Side
 	return errs
 }
 
-func invalid(kind, name string, errs field.ErrorList) error {
+func invalidError(kind, name string, errs field.ErrorList) error {
 	if len(errs) == 0 {
 		return nil
 	}

@@ -168,14 +168,14 @@ func (i *Informer[T]) List(namespace string, selector labels.Selector) ([]*T, er
 	s := i.shared
 	switch {
 	case namespace == "" || !s.kind.Namespaced:
-		return i.collect(s.Store().All(), selector)
+		return i.decodeMatching(s.Store().All(), selector)
 	case !s.Source.CoversNamespace(namespace):
 		return nil, fmt.Errorf("list %s in namespace %q: %w", s.kind, namespace, ErrOutsideSelection)
 	}
-	return i.collect(s.Store().Indexed(NamespaceIndex, namespace), selector)
+	return i.decodeMatching(s.Store().Indexed(NamespaceIndex, namespace), selector)
 }
 
-func (i *Informer[T]) collect(candidates iter.Seq[*watch.Object], selector labels.Selector) (objects []*T, failure error) {
+func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selector labels.Selector) (objects []*T, failure error) {
 	if err := i.shared.checkSynced(); err != nil {
 		return nil, err
 	}
@@ -217,7 +217,7 @@ func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T]
 // one while the index lacks an object, because that cannot be decoded or values has panicked.
 func (x *Index[T]) List(value string) ([]*T, error) {
 	s := x.informer.shared
-	objects, err := x.informer.collect(s.Store().Indexed(x.name, value), nil)
+	objects, err := x.informer.decodeMatching(s.Store().Indexed(x.name, value), nil)
 	for raw := range s.Store().Unindexed(x.name) {
 		return objects, fmt.Errorf("index %q lacks %s; the last failure was: %w", x.name, raw.Key(), s.Status().LastIndexError)
 	}

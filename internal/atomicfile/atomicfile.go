@@ -25,19 +25,19 @@ func Target(path string) (string, error) {
 	for range maxLinks + 1 {
 		dir, name := filepath.Split(at)
 		if name == "" || name == "." || name == ".." {
-			return "", named(path, at, errDirectory)
+			return "", withPathInError(path, at, errDirectory)
 		}
-		dir, err := directory(dir + ".")
+		dir, err := resolveDirectory(dir + ".")
 		if err != nil {
-			return "", named(path, at, err)
+			return "", withPathInError(path, at, err)
 		}
 		at = filepath.Join(dir, name) // dir has no links
 		to, err := os.Readlink(at)
 		switch {
 		case err != nil: // not a link
-			return at, refused(path, at)
+			return at, checkReplaceable(path, at)
 		case strings.HasPrefix(dir, "/proc/"):
-			return "", named(path, path, errMagic)
+			return "", withPathInError(path, path, errMagic)
 		case filepath.IsAbs(to):
 			at = to
 		default:
@@ -53,8 +53,8 @@ var (
 	errMagic     = errors.New("an open file without a path")
 )
 
-// directory returns the path of a directory without links.
-func directory(path string) (string, error) {
+// resolveDirectory returns the path of a directory without links.
+func resolveDirectory(path string) (string, error) {
 	for range 3 { // links may change meanwhile
 		dir, err := filepath.EvalSymlinks(path)
 		if err != nil {
@@ -71,16 +71,16 @@ func directory(path string) (string, error) {
 	return "", errMagic
 }
 
-// refused returns an error if the file at a target cannot be replaced.
-func refused(path, target string) error {
+// checkReplaceable returns an error if the file at a target cannot be replaced.
+func checkReplaceable(path, target string) error {
 	found, err := os.Lstat(target)
 	switch {
 	case err != nil || found.Mode().IsRegular():
 		return nil // opening the file gives the error
 	case found.IsDir():
-		return named(path, target, errDirectory)
+		return withPathInError(path, target, errDirectory)
 	}
-	return named(path, target, errIrregular)
+	return withPathInError(path, target, errIrregular)
 }
 
 // Absolute returns the absolute path without cleaning it: see Target.
@@ -95,13 +95,13 @@ func Absolute(path string) (string, error) {
 // Write replaces the content and the mode of a file, or creates it. It follows links. The content is
 // on disk when Write returns. After an error the file is unchanged.
 func Write(path string, content []byte, mode fs.FileMode) error {
-	target, beside, err := create(path)
+	target, beside, err := createTemp(path)
 	if err != nil {
 		return err
 	}
-	if err := replace(target, beside, content, mode); err != nil {
+	if err := writeAndRename(target, beside, content, mode); err != nil {
 		_ = os.Remove(beside.Name()) // err is returned
-		return named(path, target, err)
+		return withPathInError(path, target, err)
 	}
 	syncDirectory(filepath.Dir(target))
 	return nil
@@ -116,8 +116,8 @@ func syncDirectory(name string) {
 	}
 }
 
-// replace writes the new file and renames it to the target.
-func replace(target string, beside *os.File, content []byte, mode fs.FileMode) error {
+// writeAndRename writes the new file and renames it to the target.
+func writeAndRename(target string, beside *os.File, content []byte, mode fs.FileMode) error {
 	_, err := beside.Write(content)
 	if err == nil {
 		err = beside.Chmod(mode)
@@ -135,8 +135,8 @@ func replace(target string, beside *os.File, content []byte, mode fs.FileMode) e
 // systems allow only 143 bytes.
 const maxBase = 100
 
-// create creates the new file in the directory of the target.
-func create(path string) (target string, beside *os.File, err error) {
+// createTemp creates the new file in the directory of the target.
+func createTemp(path string) (target string, beside *os.File, err error) {
 	if target, err = Target(path); err != nil {
 		return "", nil, err
 	}
@@ -147,13 +147,13 @@ func create(path string) (target string, beside *os.File, err error) {
 		err = fmt.Errorf("cannot create a file in %s: %w", filepath.Dir(target), fs.ErrPermission)
 	}
 	if err != nil {
-		return "", nil, named(path, target, err)
+		return "", nil, withPathInError(path, target, err)
 	}
 	return target, beside, nil
 }
 
-// named replaces the path in an error by the caller's path, and its target if that differs.
-func named(path, target string, err error) error {
+// withPathInError replaces the path in an error by the caller's path, and its target if that differs.
+func withPathInError(path, target string, err error) error {
 	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		err = failed.Err
 	} else if failed, ok := errors.AsType[*os.LinkError](err); ok {

@@ -106,7 +106,7 @@ func TestWrite_acceptsLongNames(t *testing.T) {
 			t.Fatal(err)
 		}
 		holds(t, path, "new")
-		_, beside, err := create(path)
+		_, beside, err := createTemp(path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -206,14 +206,14 @@ func TestReplace_keepsTheFileAfterAnError(t *testing.T) {
 	if err := Write(path, []byte("old"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	target, beside, err := create(path)
+	target, beside, err := createTemp(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := beside.Close(); err != nil { // writes to a closed file fail, as on a full disk
 		t.Fatal(err)
 	}
-	if err := replace(target, beside, []byte("new"), 0o600); err == nil {
+	if err := writeAndRename(target, beside, []byte("new"), 0o600); err == nil {
 		t.Error("a failed write returned no error")
 	}
 	holds(t, path, "old")

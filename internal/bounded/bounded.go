@@ -22,7 +22,7 @@ func (e *TooLongError) Error() string {
 // decompression. Reading more fails with a *TooLongError.
 func Client(client *http.Client, limit int64) *http.Client {
 	c := *client
-	t := &transport{next: client.Transport, limit: limit}
+	t := &limitedTransport{next: client.Transport, limit: limit}
 	if t.next == nil {
 		t.next = http.DefaultTransport
 	}
@@ -31,28 +31,28 @@ func Client(client *http.Client, limit int64) *http.Client {
 	return &c
 }
 
-type transport struct {
+type limitedTransport struct {
 	next  http.RoundTripper
 	limit int64
 	left  atomic.Int64
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t *limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := t.next.RoundTrip(r)
 	if err == nil {
-		response.Body = &body{response.Body, t}
+		response.Body = &limitedBody{response.Body, t}
 	}
 	return response, err
 }
 
-type body struct {
+type limitedBody struct {
 	io.ReadCloser
-	transport *transport
+	transport *limitedTransport
 }
 
 // Read implements io.Reader.
-func (b *body) Read(p []byte) (int, error) {
+func (b *limitedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if b.transport.left.Add(-int64(n)) < 0 {
 		return 0, &TooLongError{b.transport.limit}

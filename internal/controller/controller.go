@@ -86,32 +86,32 @@ type Controller struct {
 	sweeps  chan struct{}    // wakes sweepEntries
 	remaps  chan struct{}    // wakes remapObjects
 
-	mu          sync.Mutex                  // guards the fields below, and all entries and terms
-	launch      func(func(context.Context)) // starts a goroutine that ends with Run; nil before Run
-	sources     []*Source                   // only appended to
-	observers   []observer                  // only appended to
-	missing     []observe.Informer          // kinds that the server has not confirmed
-	resources   map[string]*resource
-	entries     map[Key]*entry
-	peak        int   // largest len(entries) since the map was made
-	busy        int   // entries that are busy
-	resting     []Key // entries without work: see sweepEntries
-	parkedGone  []Key // parked keys without an object, the oldest first
-	causeBytes  int   // of the old versions in all waiting causes
-	shards      []shard
-	left        []Key               // see UnfinishedError
-	catchUps    map[*time.Time]bool // the starts of the running calls of catchUp
-	catchUpTime time.Duration       // of the last one
-	inputEnded  bool
-	named       bool      // the controller is known to write under Loops.FieldManager
-	finished    int       // removed objects whose last reconcile succeeded
-	abandoned   []Failure // work that was given up: the newest maxParkedGone
+	mu               sync.Mutex                  // guards the fields below, and all entries and terms
+	launch           func(func(context.Context)) // starts a goroutine that ends with Run; nil before Run
+	sources          []*Source                   // only appended to
+	observers        []observer                  // only appended to
+	missing          []observe.Informer          // kinds that the server has not confirmed
+	resources        map[string]*resource
+	entries          map[Key]*entry
+	peak             int   // largest len(entries) since the map was made
+	busy             int   // entries that are busy
+	idleKeys         []Key // entries without work: see sweepEntries
+	parkedRemovals   []Key // parked keys without an object, the oldest first
+	causeBytes       int   // of the old versions in all waiting causes
+	shards           []shard
+	leftUndone       []Key               // see UnfinishedError
+	catchUps         map[*time.Time]bool // the starts of the running calls of refreshStores
+	catchUpTime      time.Duration       // of the last one
+	inputEnded       bool
+	managerConfirmed bool      // the controller is known to write under Loops.FieldManager
+	finished         int       // removed objects whose last reconcile succeeded
+	abandoned        []Failure // work that was given up: the newest maxParkedRemovals
 }
 
 // New returns a controller. It does nothing before Run.
 func New(o Options) *Controller {
 	c := &Controller{
-		options: o, named: o.Loops.Named, resources: map[string]*resource{}, entries: map[Key]*entry{}, catchUps: map[*time.Time]bool{},
+		options: o, managerConfirmed: o.Loops.Named, resources: map[string]*resource{}, entries: map[Key]*entry{}, catchUps: map[*time.Time]bool{},
 		synced: make(chan struct{}), expired: make(chan struct{}),
 		idle: make(chan struct{}, 1), sweeps: make(chan struct{}, 1), remaps: make(chan struct{}, 1),
 	}
@@ -128,7 +128,7 @@ func New(o Options) *Controller {
 		return c
 	}
 	c.shards = make([]shard, len(o.Replicas.Status().Leases))
-	c.member = o.Replicas.Join(c.lead)
+	c.member = o.Replicas.Join(c.runTerm)
 	return c
 }
 
@@ -148,7 +148,7 @@ func (c *Controller) Run(ctx context.Context, feed func(context.Context) error) 
 	c.stopped = ctx.Done()
 	c.launch = func(f func(context.Context)) { goroutines.Go(func() { f(running) }) }
 	for _, o := range c.observers {
-		c.launchObserver(o)
+		c.startObserver(o)
 	}
 	c.mu.Unlock()
 	c.launch(c.sweepEntries)
@@ -166,7 +166,7 @@ func (c *Controller) Run(ctx context.Context, feed func(context.Context) error) 
 	})
 	working, interrupt := context.WithCancel(running)
 	drained := make(chan error)
-	go func() { drained <- c.work(working) }()
+	go func() { drained <- c.runWorkers(working) }()
 
 	var err error
 	select {
@@ -186,14 +186,14 @@ func (c *Controller) Run(ctx context.Context, feed func(context.Context) error) 
 	c.queue.ShutDown()
 	stop()
 	goroutines.Wait()
-	if unfinished := c.unfinished(interrupted); unfinished != nil {
+	if unfinished := c.unfinishedError(interrupted); unfinished != nil {
 		return errors.Join(err, unfinished)
 	}
 	return err
 }
 
-// work runs the workers until ctx ends, which interrupts them.
-func (c *Controller) work(ctx context.Context) error {
+// runWorkers runs the workers until ctx ends, which interrupts them.
+func (c *Controller) runWorkers(ctx context.Context) error {
 	if !c.options.FromEvents {
 		select {
 		case <-c.synced:
@@ -214,12 +214,12 @@ func (c *Controller) Sync(ctx context.Context) error {
 	}
 	for _, s := range c.allSources() {
 		if s.Map != nil { // a mapping may read all stores
-			if err := c.register(s); err != nil {
+			if err := c.registerHandler(s); err != nil {
 				return err
 			}
 		}
 	}
-	if err := c.flush(ctx, true); err != nil {
+	if err := c.flushHandlers(ctx, true); err != nil {
 		return err
 	}
 	c.mu.Lock()
@@ -240,11 +240,11 @@ func (c *Controller) endInput() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.inputEnded = true
-	c.endIfIdle()
+	c.stopIfIdle()
 }
 
-// endIfIdle ends Run if the input has ended and no key has work. The caller holds mu.
-func (c *Controller) endIfIdle() {
+// stopIfIdle ends Run if the input has ended and no key has work. The caller holds mu.
+func (c *Controller) stopIfIdle() {
 	if c.inputEnded && c.busy == 0 {
 		signal(c.idle)
 	}

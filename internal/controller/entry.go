@@ -16,10 +16,10 @@ import (
 
 // The bounds of the controller's memory.
 const (
-	maxCauses     = 8        // of a key; further ones are merged into the last
-	maxCauseBytes = 16 << 20 // of old versions that only observers need; further causes have none
-	maxRemovals   = 1024     // of a key; further ones are given up and reported
-	maxParkedGone = 1000     // parked keys without an object; the oldest is forgotten
+	maxCauses         = 8        // of a key; further ones are merged into the last
+	maxCauseBytes     = 16 << 20 // of old versions that only observers need; further causes have none
+	maxRemovals       = 1024     // of a key; further ones are given up and reported
+	maxParkedRemovals = 1000     // parked keys without an object; the oldest is forgotten
 )
 
 // entry is the work of one key. The pool has its tries, and the queue its next time.
@@ -30,14 +30,14 @@ type entry struct {
 	requeue  bool // the last reconcile has returned RequeueAfter
 	woken    bool // a cause since the last reconcile ends its parking
 	busy     bool // it runs, or has work and is not parked
-	resting  bool // the key is in Controller.resting
+	idle     bool // the key is in Controller.idleKeys
 	// interrupted is set if the end of Run has interrupted the last reconcile.
 	interrupted bool
 	bytes       int  // its part of Controller.causeBytes
 	foreign     bool // a waiting change is known to be by another writer
 
 	started, ended time.Time // of the last reconcile
-	loop           loop
+	loop           loopDetector
 }
 
 // removal is an object that has left the cache: it was deleted, or is not selected any more.
@@ -80,7 +80,7 @@ func (c *Controller) enqueue(k Key, cause observe.Cause, by author) {
 		if c.member != nil && cause.IsChange() && (c.options.EdgeTriggered || c.objectOf(k) == nil) {
 			n := c.entryOf(k)
 			c.addCause(n, cause)
-			c.settle(k, n)
+			c.updateEntryState(k, n)
 		}
 		return
 	}
@@ -93,7 +93,7 @@ func (c *Controller) enqueue(k Key, cause observe.Cause, by author) {
 	}
 	n := c.entryOf(k)
 	c.addCause(n, cause)
-	defer c.settle(k, n)
+	defer c.updateEntryState(k, n)
 	if by == own && (failing || n.running != nil) {
 		return // it shortens no pause; a success queues the key
 	}
@@ -143,9 +143,9 @@ var errTooManyRemovals = errors.New("too many earlier objects of this name wait 
 func (c *Controller) removeObject(r *resource, k Key, cause observe.Cause, leads bool) error {
 	known := r.objects[k.Key]
 	delete(r.objects, k.Key)
-	r.objects = shrink(r.objects, &r.peak)
+	r.objects = shrinkMap(r.objects, &r.peak)
 	n := c.entryOf(k)
-	defer c.settle(k, n)
+	defer c.updateEntryState(k, n)
 	t := c.shardOf(k).term
 	if !leads || c.member == nil && t.phase == closed {
 		if known.reconciled && n.running == nil {
@@ -160,7 +160,7 @@ func (c *Controller) removeObject(r *resource, k Key, cause observe.Cause, leads
 	n.causes, n.requeue, n.woken = nil, false, true
 	if len(n.removals) == maxRemovals {
 		if gone.ours {
-			c.abandon(Failure{Key: k, Error: errTooManyRemovals.Error()})
+			c.recordAbandoned(Failure{Key: k, Error: errTooManyRemovals.Error()})
 			return errors.Join(&UnfinishedError{Left: []Key{k}}, errTooManyRemovals)
 		}
 		n.removals = n.removals[:maxRemovals-1]
@@ -172,16 +172,16 @@ func (c *Controller) removeObject(r *resource, k Key, cause observe.Cause, leads
 	return nil
 }
 
-// abandon remembers work that is given up, for the summary and the status.
-func (c *Controller) abandon(f Failure) {
+// recordAbandoned remembers work that is given up, for the summary and the status.
+func (c *Controller) recordAbandoned(f Failure) {
 	f.Parked = time.Now()
-	c.abandoned = append(c.abandoned[max(0, len(c.abandoned)-maxParkedGone+1):], f)
+	c.abandoned = append(c.abandoned[max(0, len(c.abandoned)-maxParkedRemovals+1):], f)
 }
 
 // abandonFailure ends the retries or the parking of a key.
 func (c *Controller) abandonFailure(k Key) {
 	if last, failed := c.pool.Failure(k); failed {
-		c.abandon(failureOf(last))
+		c.recordAbandoned(failureOf(last))
 	}
 	c.pool.Forget(k)
 }
@@ -195,23 +195,23 @@ func (c *Controller) forgetRemoved(k Key) {
 	c.pool.Forget(k)
 }
 
-// limitParked notes that a key without an object is parked, and forgets the oldest one.
-func (c *Controller) limitParked(k Key) {
-	c.parkedGone = append(slices.DeleteFunc(c.parkedGone, func(other Key) bool { return other == k }), k)
-	if len(c.parkedGone) <= maxParkedGone {
+// limitParkedRemovals notes that a key without an object is parked, and forgets the oldest one.
+func (c *Controller) limitParkedRemovals(k Key) {
+	c.parkedRemovals = append(slices.DeleteFunc(c.parkedRemovals, func(other Key) bool { return other == k }), k)
+	if len(c.parkedRemovals) <= maxParkedRemovals {
 		return
 	}
-	oldest := c.parkedGone[0]
-	c.parkedGone = c.parkedGone[1:]
+	oldest := c.parkedRemovals[0]
+	c.parkedRemovals = c.parkedRemovals[1:]
 	if n := c.entries[oldest]; n != nil && n.running == nil && c.objectOf(oldest) == nil && c.isParked(oldest, n) {
 		c.abandonFailure(oldest)
 		n.removals, n.causes = nil, nil
-		c.settle(oldest, n)
+		c.updateEntryState(oldest, n)
 	}
 }
 
-// settle follows each change of an entry. It updates what depends on it, and removes it if it has no use.
-func (c *Controller) settle(k Key, n *entry) {
+// updateEntryState follows each change of an entry. It updates what depends on it, and removes it if it has no use.
+func (c *Controller) updateEntryState(k Key, n *entry) {
 	c.causeBytes -= n.bytes
 	n.bytes = 0
 	for i := range n.causes {
@@ -225,23 +225,23 @@ func (c *Controller) settle(k Key, n *entry) {
 		signal(t.progress)
 	}
 	switch {
-	case n.running != nil || n.hasWork() || n.resting || c.pool.IsParked(k):
+	case n.running != nil || n.hasWork() || n.idle || c.pool.IsParked(k):
 	case n.ended.IsZero() || c.options.Loops.Runs == 0 && c.objectOf(k) != nil:
 		delete(c.entries, k)
 	default:
-		n.resting = true
-		c.resting = append(c.resting, k)
+		n.idle = true
+		c.idleKeys = append(c.idleKeys, k)
 		signal(c.sweeps)
 	}
 	if len(c.entries) == 0 {
-		c.entries = shrink(c.entries, &c.peak)
+		c.entries = shrinkMap(c.entries, &c.peak)
 	}
 	if busy := n.running != nil || n.hasWork() && !c.isParked(k, n); busy != n.busy {
 		if n.busy = busy; busy {
 			c.busy++
 		} else {
 			c.busy--
-			c.endIfIdle()
+			c.stopIfIdle()
 		}
 	}
 }
@@ -256,26 +256,26 @@ func (c *Controller) sweepEntries(ctx context.Context) {
 			return
 		}
 		before := time.Now()
-		if sleep.For(ctx, echo) != nil || c.flush(ctx, true) != nil {
+		if sleep.For(ctx, ownWriteWindow) != nil || c.flushHandlers(ctx, true) != nil {
 			return
 		}
 		c.mu.Lock()
-		resting := c.resting
-		c.resting = nil
+		resting := c.idleKeys
+		c.idleKeys = nil
 		for _, k := range resting {
 			n := c.entries[k]
-			if n.resting = false; !n.ended.After(before) && n.running == nil && !n.hasWork() {
+			if n.idle = false; !n.ended.After(before) && n.running == nil && !n.hasWork() {
 				n.started, n.ended = time.Time{}, time.Time{}
 			}
-			c.settle(k, n)
+			c.updateEntryState(k, n)
 		}
-		c.entries = shrink(c.entries, &c.peak)
+		c.entries = shrinkMap(c.entries, &c.peak)
 		c.mu.Unlock()
 	}
 }
 
-// shrink copies a map that has lost most of its keys, because a Go map never becomes smaller.
-func shrink[K comparable, V any](m map[K]V, peak *int) map[K]V {
+// shrinkMap copies a map that has lost most of its keys, because a Go map never becomes smaller.
+func shrinkMap[K comparable, V any](m map[K]V, peak *int) map[K]V {
 	if *peak < 1024 || len(m) > *peak/4 {
 		return m
 	}

@@ -40,8 +40,8 @@ func (e *UnfinishedError) Error() string {
 // Unwrap returns ErrUnfinished.
 func (e *UnfinishedError) Unwrap() error { return ErrUnfinished }
 
-// mustFinish reports whether an entry has work that a new process would not find. The caller holds mu.
-func (c *Controller) mustFinish(n *entry) bool {
+// needsHandOver reports whether an entry has work that a new process would not find. The caller holds mu.
+func (c *Controller) needsHandOver(n *entry) bool {
 	return n.hasOurRemovals() || c.options.EdgeTriggered && c.member != nil && slices.ContainsFunc(n.causes, isUpdate)
 }
 
@@ -51,7 +51,7 @@ func isUpdate(cause observe.Cause) bool {
 }
 
 func (n *entry) hasOurRemovals() bool {
-	return slices.ContainsFunc(n.removals, func(gone *removal) bool { return gone.ours && gone.waits() })
+	return slices.ContainsFunc(n.removals, func(gone *removal) bool { return gone.ours && gone.isPending() })
 }
 
 // Other keys wait during a hand-over. So it waits only for a few, short pauses after failures.
@@ -69,16 +69,16 @@ func (c *Controller) delaysHandOver(t *term, k Key, n *entry) bool {
 		(t.overdue || failures >= handOverTries || c.options.Backoff.Delay(failures) > handOverPause) {
 		return false
 	}
-	return c.mustFinish(n) && !c.isParked(k, n) && (!t.overdue || n.hasOurRemovals())
+	return c.needsHandOver(n) && !c.isParked(k, n) && (!t.overdue || n.hasOurRemovals())
 }
 
 // handOverLease calls handOver, and reports whether the successor may drop the updates that came more than
-// echo before the release. A watch may be late, so only a list can show that.
+// ownWriteWindow before the release. A watch may be late, so only a list can show that.
 func (c *Controller) handOverLease(ctx context.Context, s *shard, t *term) (complete bool) {
 	nothingLeft := func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return len(c.leftKeys(s)) == 0 && !t.unflushed
+		return len(c.unfinishedKeys(s)) == 0 && !t.unflushed
 	}
 	if c.handOver(ctx, t); !c.options.EdgeTriggered || !nothingLeft() {
 		return false
@@ -86,9 +86,9 @@ func (c *Controller) handOverLease(ctx context.Context, s *shard, t *term) (comp
 	listing, cancel := context.WithTimeout(ctx, catchUpGrace)
 	defer cancel()
 	began := time.Now()
-	err := c.catchUp(listing)
+	err := c.refreshStores(listing)
 	c.handOver(ctx, t)
-	return err == nil && nothingLeft() && time.Since(began) < echo
+	return err == nil && nothingLeft() && time.Since(began) < ownWriteWindow
 }
 
 // handOver reconciles the work that a successor cannot see, until ctx ends. It waits in rounds: first for
@@ -102,7 +102,7 @@ func (c *Controller) handOver(ctx context.Context, t *term) {
 	c.mu.Unlock()
 	flushing, cancel := context.WithTimeout(ctx, c.options.DrainTimeout)
 	defer cancel()
-	err := c.flush(flushing, false)
+	err := c.flushHandlers(flushing, false)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -114,7 +114,7 @@ func (c *Controller) handOver(ctx context.Context, t *term) {
 			if c.shardOf(k).term != t {
 				continue
 			}
-			if first && n.running == nil && c.mustFinish(n) { // its pause ends
+			if first && n.running == nil && c.needsHandOver(n) { // its pause ends
 				c.queue.Forget(k)
 				c.queue.Add(k)
 			}
@@ -147,7 +147,7 @@ func (c *Controller) awaitProgress(ctx context.Context, t *term, overdue <-chan 
 	if late {
 		t.overdue = true
 		for k := range t.awaited {
-			c.settle(k, c.entries[k])
+			c.updateEntryState(k, c.entries[k])
 		}
 	}
 	return ctx.Err() == nil && !isClosed(c.expired) && t.valid()
@@ -171,29 +171,29 @@ func (c *Controller) endTerm(s *shard, t *term) {
 	if t.phase = closed; s.term != t {
 		return // the next term has begun
 	}
-	left := c.leftKeys(s)
+	left := c.unfinishedKeys(s)
 	switch {
 	case len(left) == 0:
 	case isClosed(c.stopped):
-		c.left = append(c.left, left...)
+		c.leftUndone = append(c.leftUndone, left...)
 	case isClosed(t.lease.Ending()):
 		for _, k := range left {
-			c.abandon(Failure{Key: k, Error: "not reconciled before the hand-over"})
+			c.recordAbandoned(Failure{Key: k, Error: "not reconciled before the hand-over"})
 		}
 		c.launch(func(context.Context) { c.options.OnProblem(LeftRemovals, &UnfinishedError{Left: left}) })
 	}
 	s.term = nil
 	for k, n := range c.entries {
 		if c.shardOf(k) == s && n.running == nil {
-			c.yieldKey(k, n)
-			c.settle(k, n)
+			c.dropTermState(k, n)
+			c.updateEntryState(k, n)
 		}
 	}
 }
 
-// yieldKey drops what the next term of a key does not need. At the end of Run all stays, for the summary.
+// dropTermState drops what the next term of a key does not need. At the end of Run all stays, for the summary.
 // The caller holds mu.
-func (c *Controller) yieldKey(k Key, n *entry) {
+func (c *Controller) dropTermState(k Key, n *entry) {
 	if isClosed(c.stopped) {
 		return
 	}
@@ -202,16 +202,16 @@ func (c *Controller) yieldKey(k Key, n *entry) {
 		n.removals = nil
 	}
 	c.pool.Forget(k)
-	n.requeue, n.loop = false, loop{}
+	n.requeue, n.loop = false, loopDetector{}
 	if c.objectOf(k) != nil {
 		n.causes = slices.DeleteFunc(n.causes, func(cause observe.Cause) bool { return !c.options.EdgeTriggered || !isUpdate(cause) })
 	}
 }
 
-// leftKeys returns the keys of a shard whose work a successor may not see. The caller holds mu.
-func (c *Controller) leftKeys(s *shard) (left []Key) {
+// unfinishedKeys returns the keys of a shard whose work a successor may not see. The caller holds mu.
+func (c *Controller) unfinishedKeys(s *shard) (left []Key) {
 	for k, n := range c.entries {
-		if c.shardOf(k) == s && (n.hasOurRemovals() || s.term != nil && s.continuous && c.mustFinish(n)) && !c.isParked(k, n) {
+		if c.shardOf(k) == s && (n.hasOurRemovals() || s.term != nil && s.continuous && c.needsHandOver(n)) && !c.isParked(k, n) {
 			left = append(left, k)
 		}
 	}
@@ -249,12 +249,12 @@ func (c *Controller) endTerms() {
 	}
 }
 
-// unfinished returns the work that Run has not done, or nil. drained is the result of the pool.
-func (c *Controller) unfinished(drained error) *UnfinishedError {
+// unfinishedError returns the work that Run has not done, or nil. drained is the result of the pool.
+func (c *Controller) unfinishedError(drained error) *UnfinishedError {
 	c.mu.Lock()
-	e := &UnfinishedError{Left: c.left}
+	e := &UnfinishedError{Left: c.leftUndone}
 	for i := range c.shards {
-		e.Left = append(e.Left, c.leftKeys(&c.shards[i])...)
+		e.Left = append(e.Left, c.unfinishedKeys(&c.shards[i])...)
 	}
 	c.mu.Unlock()
 	slices.SortFunc(e.Left, compareKeys)

@@ -21,16 +21,16 @@ type LoopOptions struct {
 }
 
 const (
-	// echo is how long after a reconcile its own changes may arrive.
-	echo = time.Second
+	// ownWriteWindow is how long after a reconcile its own changes may arrive.
+	ownWriteWindow = time.Second
 	// The delay in a hot loop doubles up to a limit, which is lower if the author is not certain.
 	firstLoopDelay     = time.Second
 	certainLoopDelay   = time.Minute
 	uncertainLoopDelay = 8 * time.Second
 )
 
-// loop has the reconciles of a key that have caused each other.
-type loop struct {
+// loopDetector has the reconciles of a key that have caused each other.
+type loopDetector struct {
 	starts []time.Time   // of the last ones, until the loop is hot
 	hot    *observe.Loop // or nil; it is replaced, not modified
 	delay  time.Duration // of the controller's own changes
@@ -63,9 +63,9 @@ func (c *Controller) authorOf(cause *observe.Cause) author {
 	defer c.mu.Unlock()
 	switch {
 	case ours > 0 && ours == len(writers):
-		c.named = true
+		c.managerConfirmed = true
 		return own
-	case len(writers) == 0, !c.named, ours > 0 && !certain:
+	case len(writers) == 0, !c.managerConfirmed, ours > 0 && !certain:
 		return unknown
 	}
 	return foreign
@@ -89,7 +89,7 @@ func (c *Controller) throttledAuthor(cause *observe.Cause) author {
 // mayHaveCaused reports whether a change came during the last reconcile, or shortly after it.
 func (n *entry) mayHaveCaused(cause *observe.Cause) bool {
 	at := cause.Received
-	return cause.IsChange() && !n.started.IsZero() && !at.Before(n.started) && (n.ended.IsZero() || at.Before(n.ended.Add(echo)))
+	return cause.IsChange() && !n.started.IsZero() && !at.Before(n.started) && (n.ended.IsZero() || at.Before(n.ended.Add(ownWriteWindow)))
 }
 
 // detectLoop checks at the start of a reconcile whether only the one before has caused it.
@@ -120,7 +120,7 @@ func (c *Controller) detectLoop(r *Reconcile) {
 	defer c.mu.Unlock()
 	l := &r.entry.loop
 	if !caused {
-		*l = loop{}
+		*l = loopDetector{}
 	} else if l.add(o, r.Started, certain) {
 		r.Loop = l.hot
 	}
@@ -128,7 +128,7 @@ func (c *Controller) detectLoop(r *Reconcile) {
 
 // add counts a reconcile that the one before has caused. It reports whether the loop has become hot,
 // or has got a longer delay.
-func (l *loop) add(o LoopOptions, now time.Time, certain bool) bool {
+func (l *loopDetector) add(o LoopOptions, now time.Time, certain bool) bool {
 	next := observe.Loop{Certain: certain}
 	if l.hot != nil {
 		next.Runs, next.Since = l.hot.Runs+1, l.hot.Since
@@ -147,6 +147,6 @@ func (l *loop) add(o LoopOptions, now time.Time, certain bool) bool {
 		next.Delay = max(firstLoopDelay, l.delay, min(2*l.delay, limit))
 	}
 	news := l.hot == nil || next.Delay > l.delay
-	*l = loop{hot: &next, delay: next.Delay}
+	*l = loopDetector{hot: &next, delay: next.Delay}
 	return news
 }

@@ -48,12 +48,12 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (result workqueue.Res
 		defer cancel(nil)
 		defer r.term.afterEnd(func() { cancel(replicas.ErrLeaseLost) })()
 	}
-	if r.lookupErr = c.explainAbsence(ctx, r); r.lookupErr != nil || r.dropped || r.obsolete {
+	if r.lookupErr = c.determineAbsence(ctx, r); r.lookupErr != nil || r.dropped || r.obsolete {
 		return result, workqueue.ErrSkipped
 	}
 	c.detectLoop(r)
 	for _, o := range observers {
-		if o.Started != nil && o.sees(k.Resource) {
+		if o.Started != nil && o.includesResource(k.Resource) {
 			ctx = o.Started(ctx, &r.Reconcile)
 		}
 	}
@@ -89,9 +89,9 @@ func (c *Controller) beginReconcile(k Key) (*Reconcile, []observer) {
 	if n == nil || t == nil {
 		return nil, nil
 	}
-	defer c.settle(k, n)
+	defer c.updateEntryState(k, n)
 	c.skipRemovals(k, n)
-	if !n.hasWork() || c.isParked(k, n) || !(t.phase == working || t.phase == handingOver && c.mustFinish(n)) || !t.valid() {
+	if !n.hasWork() || c.isParked(k, n) || !(t.phase == working || t.phase == handingOver && c.needsHandOver(n)) || !t.valid() {
 		return nil, nil
 	}
 	of := c.resources[k.Resource]
@@ -112,13 +112,13 @@ func (c *Controller) beginReconcile(k Key) (*Reconcile, []observer) {
 		r.lastTry = gone.tried && c.newObjectWaits(k, n) && time.Since(n.causes[0].Queued) >= newObjectPatience
 		gone.causes, gone.tried = nil, true
 	} else {
-		if r.Object = c.objectOf(k); !c.options.FromEvents && !r.readStore() {
+		if r.Object = c.objectOf(k); !c.options.FromEvents && !r.refreshObject() {
 			return nil, nil
 		}
 		r.Causes, n.causes = n.causes, nil
 	}
 	if len(r.Causes) == 0 {
-		r.Causes = append(r.Causes, plainCause(observe.ReasonRequeue))
+		r.Causes = append(r.Causes, causeWithoutObject(observe.ReasonRequeue))
 	}
 	if failed, _ := c.pool.Failure(k); failed.Outcome != workqueue.Parked {
 		r.Tries = failed.Tries
@@ -167,9 +167,9 @@ func (c *Controller) firstRemovalIsObsolete(k Key, n *entry) bool {
 	return next != nil && (gone.done || gone.last != nil && gone.last.UID() != "" && gone.last.UID() == next.UID())
 }
 
-// readStore replaces Object by its newest version. It returns false if the store has another object,
+// refreshObject replaces Object by its newest version. It returns false if the store has another object,
 // or none. Then an event is on its way to the handler, and will queue the key.
-func (r *Reconcile) readStore() bool {
+func (r *Reconcile) refreshObject() bool {
 	newest, exists := r.source.Informer.Store().Get(r.Item)
 	if exists != (r.Object != nil) || exists && newest.UID() != r.Object.UID() {
 		return false
@@ -178,9 +178,9 @@ func (r *Reconcile) readStore() bool {
 	return true
 }
 
-// explainAbsence sets Absence for a key without an object. A watch reports an object that leaves its
+// determineAbsence sets Absence for a key without an object. A watch reports an object that leaves its
 // selectors as deleted, so only the server can tell the difference.
-func (c *Controller) explainAbsence(ctx context.Context, r *Reconcile) error {
+func (c *Controller) determineAbsence(ctx context.Context, r *Reconcile) error {
 	if r.Object != nil || r.Absence == observe.Deleted {
 		return nil
 	}
@@ -191,7 +191,7 @@ func (c *Controller) explainAbsence(ctx context.Context, r *Reconcile) error {
 		if uid, exists, err = s.Selection.Lookup(ctx, r.Item); err != nil {
 			return err
 		}
-		if err := c.flush(ctx, false); err != nil { // the object may have come back
+		if err := c.flushHandlers(ctx, false); err != nil { // the object may have come back
 			return err
 		}
 	}
@@ -232,7 +232,7 @@ func (c *Controller) endReconcile(run workqueue.Attempt[Key]) {
 		c.options.OnProblem(LookupFailed, r.lookupErr)
 	}
 	for _, o := range r.observers {
-		if o.Ended != nil && o.sees(r.Key.Resource) {
+		if o.Ended != nil && o.includesResource(r.Key.Resource) {
 			o.Ended(r.hookCtx, &r.Reconcile)
 		}
 	}
@@ -250,7 +250,7 @@ func (c *Controller) recordOutcome(run workqueue.Attempt[Key]) *Reconcile {
 	if n == nil || n.running == nil {
 		return nil
 	}
-	defer c.settle(k, n)
+	defer c.updateEntryState(k, n)
 	r := n.running
 	n.running, r.Attempt = nil, withPlainKey(run)
 	if r.entered {
@@ -264,14 +264,14 @@ func (c *Controller) recordOutcome(run workqueue.Attempt[Key]) *Reconcile {
 	case run.Outcome == workqueue.Parked:
 		c.parkWork(r)
 	default:
-		c.returnWork(r)
+		c.restoreCauses(r)
 	}
 	if r.lookupErr != nil {
 		c.queue.RecordError(k, r.lookupErr)
 		c.queue.AddRateLimited(k)
 	}
 	if c.shardOf(k).term == nil {
-		c.yieldKey(k, n)
+		c.dropTermState(k, n)
 	}
 	return r
 }
@@ -284,14 +284,14 @@ func withPlainKey(r workqueue.Attempt[Key]) workqueue.Attempt[watch.Key] {
 	}
 }
 
-// completeWork handles a success. The caller holds mu, as for parkWork and returnWork.
+// completeWork handles a success. The caller holds mu, as for parkWork and restoreCauses.
 func (c *Controller) completeWork(r *Reconcile) {
 	k, n, again := r.Key, r.entry, r.Outcome == workqueue.Requeued
 	objects := c.resources[k.Resource].objects
 	switch o, exists := objects[k.Key]; {
 	case r.removal != nil:
 		if r.dropped && r.removal.failure != nil && r.Absence == observe.Unselected {
-			c.abandon(*r.removal.failure)
+			c.recordAbandoned(*r.removal.failure)
 		} else if (r.entered || r.removal.reconciled) && !r.removal.done {
 			c.finished++
 		}
@@ -311,12 +311,12 @@ func (c *Controller) completeWork(r *Reconcile) {
 	if r.dropped {
 		c.pool.Forget(k)
 	}
-	if (r.removal != nil || r.dropped || !n.woken) && (len(n.causes) > 0 || slices.ContainsFunc(n.removals, (*removal).waits)) {
+	if (r.removal != nil || r.dropped || !n.woken) && (len(n.causes) > 0 || slices.ContainsFunc(n.removals, (*removal).isPending)) {
 		c.queue.AddAfter(k, max(n.loop.delay, c.options.Debounce))
 	}
 }
 
-func (r *removal) waits() bool { return !r.done }
+func (r *removal) isPending() bool { return !r.done }
 
 // isRemoved reports whether the object of a reconcile has left the cache meanwhile.
 func (c *Controller) isRemoved(r *Reconcile) bool {
@@ -328,7 +328,7 @@ func (c *Controller) isRemoved(r *Reconcile) bool {
 func (c *Controller) parkWork(r *Reconcile) {
 	k, n := r.Key, r.entry
 	if r.removal != nil {
-		c.returnWork(r)
+		c.restoreCauses(r)
 		if c.skipRemovals(k, n); !c.pool.IsParked(k) {
 			n.woken = true
 			c.queue.Add(k)
@@ -337,12 +337,12 @@ func (c *Controller) parkWork(r *Reconcile) {
 		n.causes = nil // its own changes
 	}
 	if c.objectOf(k) == nil {
-		c.limitParked(k)
+		c.limitParkedRemovals(k)
 	}
 }
 
-// returnWork puts the causes of a reconcile back, for the next try.
-func (c *Controller) returnWork(r *Reconcile) {
+// restoreCauses puts the causes of a reconcile back, for the next try.
+func (c *Controller) restoreCauses(r *Reconcile) {
 	n, causes := r.entry, slices.Clone(r.Causes) // observers may keep them
 	for i := range causes {
 		causes[i].Tried = causes[i].Tried || r.entered

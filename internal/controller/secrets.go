@@ -51,17 +51,17 @@ func (s *Secrets) Hide(err error) error {
 		}
 	}
 	if text := redact.Text(err.Error(), values...); text != err.Error() {
-		return &redacted{err, text}
+		return &redactedError{err, text}
 	}
 	return err
 }
 
-// redacted is an error with another text.
-type redacted struct {
+// redactedError is an error with another text.
+type redactedError struct {
 	error
 	text string
 }
 
-func (r *redacted) Error() string { return r.text }
+func (r *redactedError) Error() string { return r.text }
 
-func (r *redacted) Unwrap() error { return r.error }
+func (r *redactedError) Unwrap() error { return r.error }

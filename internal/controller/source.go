@@ -77,12 +77,12 @@ func (c *Controller) AddSource(s *Source) error {
 	observers := c.observers
 	c.mu.Unlock()
 	for _, o := range observers {
-		if o.Informer != nil && !known && o.sees(s.Selection.Kind().String()) {
+		if o.Informer != nil && !known && o.includesResource(s.Selection.Kind().String()) {
 			o.Informer(s.Selection, s.Informer)
 		}
 	}
 	if s.Primary {
-		return c.register(s)
+		return c.registerHandler(s)
 	}
 	return nil
 }
@@ -107,8 +107,8 @@ func (c *Controller) allSources() []*Source {
 	return c.sources
 }
 
-// register adds the event handler of a source.
-func (c *Controller) register(s *Source) error {
+// registerHandler adds the event handler of a source.
+func (c *Controller) registerHandler(s *Source) error {
 	o := informer.HandlerOptions{Name: c.options.Name, MaxPending: c.options.MaxPending}
 	if !c.options.FromEvents {
 		o.OnOverflow = c.enqueueAll
@@ -128,8 +128,8 @@ func (c *Controller) register(s *Source) error {
 	return err
 }
 
-// flush waits until the primary handlers, or all, have handled the changes that are in the stores.
-func (c *Controller) flush(ctx context.Context, all bool) error {
+// flushHandlers waits until the primary handlers, or all, have handled the changes that are in the stores.
+func (c *Controller) flushHandlers(ctx context.Context, all bool) error {
 	for _, s := range c.allSources() {
 		if h := s.handler.Load(); h != nil && (all || s.Primary) {
 			if err := h.Flush(ctx); err != nil {
@@ -161,7 +161,7 @@ func (c *Controller) Deliver(s *Source, kind *kube.Kind, e informer.Event) {
 	var err error
 	if e.New == nil {
 		err = c.removeObject(r, k, cause, leads)
-	} else if c.restore(k, &e, leads) {
+	} else if c.restoreFailure(k, &e, leads) {
 		c.enqueue(k, cause, by)
 	}
 	observers := c.observers
@@ -171,7 +171,7 @@ func (c *Controller) Deliver(s *Source, kind *kube.Kind, e informer.Event) {
 		c.options.OnProblem(LeftRemovals, err)
 	}
 	for _, o := range observers {
-		if !passes && o.Filtered != nil && o.sees(k.Resource) {
+		if !passes && o.Filtered != nil && o.includesResource(k.Resource) {
 			o.Filtered(e.Key)
 		}
 	}
@@ -184,8 +184,8 @@ func causeOf(kind *kube.Kind, e *informer.Event) observe.Cause {
 	}
 }
 
-// plainCause returns a cause without an object.
-func plainCause(reason observe.Reason) observe.Cause {
+// causeWithoutObject returns a cause without an object.
+func causeWithoutObject(reason observe.Reason) observe.Cause {
 	now := time.Now()
 	return observe.Cause{Reason: reason, Received: now, Queued: now}
 }
@@ -227,7 +227,7 @@ func (c *Controller) mapEvent(s *Source, kind *kube.Kind, e informer.Event) {
 	cause := causeOf(kind, &e)
 	c.mu.Lock()
 	for _, k := range keys {
-		if c.covers(k) {
+		if c.coversKey(k) {
 			c.enqueue(k, cause, foreign)
 		}
 	}
@@ -259,9 +259,9 @@ func (s *Source) keysOf(kind *kube.Kind, e informer.Event) (keys []Key, err erro
 	return slices.Compact(keys), err
 }
 
-// covers reports whether a primary source would have the object of a key. Other keys must not be
+// coversKey reports whether a primary source would have the object of a key. Other keys must not be
 // reconciled: their objects would seem to be absent. The caller holds mu.
-func (c *Controller) covers(k Key) bool {
+func (c *Controller) coversKey(k Key) bool {
 	return c.inPartition(k.Key) && c.resources[k.Resource].sourceOf(k.Key) != nil
 }
 
@@ -272,7 +272,7 @@ func (c *Controller) inPartition(k watch.Key) bool {
 // enqueueAll queues every key that may have read a state which no mapping has seen. Keys without an
 // object are among the entries: see sweepEntries.
 func (c *Controller) enqueueAll() {
-	cause := plainCause(observe.ReasonOverflow)
+	cause := causeWithoutObject(observe.ReasonOverflow)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for k := range c.entries {
@@ -301,16 +301,16 @@ var ErrNotWorking = errors.New("this process does not work on the key")
 func (c *Controller) Enqueue(k Key, after time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.covers(k) {
+	if !c.coversKey(k) {
 		return fmt.Errorf("%s: %w", k, factory.ErrOutsideSelection)
 	}
 	if t := c.shardOf(k).term; t == nil || t.phase > working {
 		return fmt.Errorf("%s: %w", k, ErrNotWorking)
 	}
 	n := c.entryOf(k)
-	defer c.settle(k, n)
+	defer c.updateEntryState(k, n)
 	if o, exists := c.resources[k.Resource].objects[k.Key]; !exists || o.selected {
-		c.addCause(n, plainCause(observe.ReasonProgram))
+		c.addCause(n, causeWithoutObject(observe.ReasonProgram))
 	} else if _, failed := c.pool.Failure(k); !failed { // a clean-up must not run for a living object
 		return fmt.Errorf("%s: the filter has selected none of its changes", k)
 	} else {

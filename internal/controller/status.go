@@ -17,30 +17,32 @@ import (
 // observer is an attached observer.
 type observer struct {
 	observe.Hooks
-	view
+	observerView
 }
 
-// view implements observe.Controller.
-type view struct {
+// observerView implements observe.Controller.
+type observerView struct {
 	c        *Controller
 	resource string // "" means all
 }
 
-func (v view) sees(resource string) bool { return v.resource == "" || v.resource == resource }
+func (v observerView) includesResource(resource string) bool {
+	return v.resource == "" || v.resource == resource
+}
 
 // Attach adds an observer, before or during Run. With a resource it sees only that kind, as a controller
 // of that name. The counts in its status are always those of all kinds.
 func (c *Controller) Attach(to observe.Observer, resource string) {
-	v := view{c, resource}
+	v := observerView{c, resource}
 	o := observer{to.Attach(v), v}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.observers = append(c.observers, o)
-	c.launchObserver(o)
+	c.startObserver(o)
 }
 
-// launchObserver starts the goroutine of an observer if Run has begun. The caller holds mu.
-func (c *Controller) launchObserver(o observer) {
+// startObserver starts the goroutine of an observer if Run has begun. The caller holds mu.
+func (c *Controller) startObserver(o observer) {
 	if o.Run != nil && c.launch != nil {
 		c.launch(o.Run)
 	}
@@ -83,7 +85,7 @@ func (c *Controller) informers() (distinct []*Source) {
 }
 
 // Status returns the current state.
-func (c *Controller) Status() observe.Status { return view{c: c}.Status() }
+func (c *Controller) Status() observe.Status { return observerView{c: c}.Status() }
 
 // Parked returns the last reconcile of each parked key, the oldest first.
 func (c *Controller) Parked() (runs []workqueue.Attempt[watch.Key]) {
@@ -97,7 +99,7 @@ func (c *Controller) Parked() (runs []workqueue.Attempt[watch.Key]) {
 func (c *Controller) Unpark(k Key) bool { return c.pool.IsParked(k) && c.Enqueue(k, 0) == nil }
 
 // Status implements observe.Controller.
-func (v view) Status() observe.Status {
+func (v observerView) Status() observe.Status {
 	c, pool := v.c, v.c.pool.Stats()
 	s := observe.Status{
 		Name: c.options.Name, FieldManager: c.options.Loops.FieldManager, Synced: isClosed(c.synced),
@@ -107,7 +109,7 @@ func (v view) Status() observe.Status {
 		s.Running = append(s.Running, r.Started)
 	}
 	for _, from := range c.informers() {
-		if kind := from.Selection.Kind(); v.sees(kind.String()) {
+		if kind := from.Selection.Kind(); v.includesResource(kind.String()) {
 			s.Informers = append(s.Informers, observe.Informer{
 				Name: from.Selection.Name(), Kind: kind, Options: from.Selection.Options(), Status: from.Informer.Status(),
 			})
@@ -129,14 +131,14 @@ func (v view) Status() observe.Status {
 			!slices.ContainsFunc(s.Informers, func(i observe.Informer) bool { return !i.Reflector.Synced })
 	}
 	if !s.Synced {
-		s.Waiting = waitingFor(s.Informers)
+		s.Waiting = notSyncedReason(s.Informers)
 	}
 	s.Replicas = c.replicasStatus()
 	return s
 }
 
-// waitingFor says why a controller is not synced.
-func waitingFor(informers []observe.Informer) string {
+// notSyncedReason says why a controller is not synced.
+func notSyncedReason(informers []observe.Informer) string {
 	waiting := "handling the existing objects"
 	if len(informers) == 0 {
 		waiting = "waiting for the kinds that it watches"
@@ -167,14 +169,14 @@ func (c *Controller) replicasStatus() (status replicas.Status) {
 }
 
 // Keys implements observe.Controller.
-func (v view) Keys() []observe.KeyStatus {
+func (v observerView) Keys() []observe.KeyStatus {
 	c, queue := v.c, v.c.queue.Snapshot()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var keys []observe.KeyStatus
 	listed := map[Key]bool{}
 	add := func(k Key, s observe.KeyStatus) {
-		if v.sees(k.Resource) && !listed[k] {
+		if v.includesResource(k.Resource) && !listed[k] {
 			listed[k], keys = true, append(keys, c.describeKey(k, s))
 		}
 	}
@@ -255,10 +257,10 @@ func (c *Controller) describeKey(k Key, s observe.KeyStatus) observe.KeyStatus {
 	return s
 }
 
-// shown returns the resource of the view, or the only one. The caller holds mu.
-func (v view) shown() *resource {
+// selectedResource returns the resource of the view, or the only one. The caller holds mu.
+func (v observerView) selectedResource() *resource {
 	for _, r := range v.c.resources {
-		if v.sees(r.name) {
+		if v.includesResource(r.name) {
 			return r
 		}
 	}
@@ -266,25 +268,25 @@ func (v view) shown() *resource {
 }
 
 // Objects implements observe.Controller.
-func (v view) Objects(yield func(watch.Key) bool) {
+func (v observerView) Objects(yield func(watch.Key) bool) {
 	v.c.mu.Lock()
-	keys := slices.Collect(maps.Keys(v.shown().objects))
+	keys := slices.Collect(maps.Keys(v.selectedResource().objects))
 	v.c.mu.Unlock()
 	slices.Values(keys)(yield)
 }
 
 // Object implements observe.Controller.
-func (v view) Object(k watch.Key) (*watch.Object, bool) {
+func (v observerView) Object(k watch.Key) (*watch.Object, bool) {
 	v.c.mu.Lock()
 	defer v.c.mu.Unlock()
-	o, ok := v.shown().objects[k]
+	o, ok := v.selectedResource().objects[k]
 	return o.Object, ok
 }
 
 // Requeue implements observe.Controller.
-func (v view) Requeue(k watch.Key) error {
+func (v observerView) Requeue(k watch.Key) error {
 	v.c.mu.Lock()
-	resource := v.shown().name
+	resource := v.selectedResource().name
 	v.c.mu.Unlock()
 	return v.c.Enqueue(Key{resource, k}, 0)
 }

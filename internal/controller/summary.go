@@ -56,9 +56,9 @@ func (c *Controller) Failures() []Failure {
 	return all
 }
 
-// restore applies Options.Restore to an initial event, and reports whether the event leads to a reconcile.
+// restoreFailure applies Options.Restore to an initial event, and reports whether the event leads to a reconcile.
 // leads is the answer for a key without a failure. The caller holds mu.
-func (c *Controller) restore(k Key, e *informer.Event, leads bool) bool {
+func (c *Controller) restoreFailure(k Key, e *informer.Event, leads bool) bool {
 	f, ok := c.options.Restore[k]
 	if !ok || e.Cause != watch.CauseInitial {
 		return leads

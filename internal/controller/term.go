@@ -47,7 +47,7 @@ type phase uint8
 const (
 	catchingUp  phase = iota // none: the caches may be older than the term
 	working                  // all
-	handingOver              // those that a successor cannot see: see mustFinish
+	handingOver              // those that a successor cannot see: see needsHandOver
 	closed                   // none
 )
 
@@ -72,8 +72,8 @@ func (c *Controller) shardOf(k Key) *shard {
 	return &c.shards[c.options.Replicas.ShardOf(k.Key)]
 }
 
-// lead is one term of a Lease. ctx ends if the Lease is lost. The Lease is released when lead returns.
-func (c *Controller) lead(ctx context.Context, lease *replicas.Term) {
+// runTerm is one term of a Lease. ctx ends if the Lease is lost. The Lease is released when lead returns.
+func (c *Controller) runTerm(ctx context.Context, lease *replicas.Term) {
 	t := &term{
 		lease: lease, ended: make(chan struct{}), progress: make(chan struct{}, 1),
 		afterEnd: func(f func()) func() bool { return context.AfterFunc(ctx, f) },
@@ -94,7 +94,7 @@ func (c *Controller) lead(ctx context.Context, lease *replicas.Term) {
 	resume := lease.Idle()
 	caughtUp := make(chan bool, 1)
 	c.launch(func(running context.Context) { // it outlives a term that ends early: see failingInformers
-		works := (current || c.catchUp(running) == nil) && c.takeOver(s, t)
+		works := (current || c.refreshStores(running) == nil) && c.takeOver(s, t)
 		if works {
 			resume()
 		}
@@ -118,9 +118,9 @@ func (c *Controller) lead(ctx context.Context, lease *replicas.Term) {
 	}
 }
 
-// catchUp makes all stores at least as new as this call, and waits for the primary handlers. The
+// refreshStores makes all stores at least as new as this call, and waits for the primary handlers. The
 // version of a quiet kind does not advance, so only a consistent list can show that.
-func (c *Controller) catchUp(ctx context.Context) error {
+func (c *Controller) refreshStores(ctx context.Context) error {
 	began := time.Now()
 	c.mu.Lock()
 	c.catchUps[&began] = true
@@ -141,7 +141,7 @@ func (c *Controller) catchUp(ctx context.Context) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	return c.flush(ctx, false)
+	return c.flushHandlers(ctx, false)
 }
 
 // takeOver begins the work of a term: the changes that the process has kept, and all objects as after a
@@ -163,7 +163,7 @@ func (c *Controller) takeOver(s *shard, t *term) bool {
 			continue
 		}
 		if !s.continuous {
-			c.inherit(k, n, t.lease.Released)
+			c.prepareInheritedEntry(k, n, t.lease.Released)
 		}
 		for _, gone := range n.removals {
 			gone.ours = true
@@ -171,7 +171,7 @@ func (c *Controller) takeOver(s *shard, t *term) bool {
 		if n.woken = n.hasWork(); n.woken {
 			c.queue.Add(k)
 		}
-		c.settle(k, n)
+		c.updateEntryState(k, n)
 	}
 	for _, r := range c.resources {
 		for k, o := range r.objects {
@@ -201,21 +201,21 @@ func initialEvent(o *watch.Object) informer.Event {
 func (c *Controller) enqueueTakeover(k Key, cause observe.Cause, hasObject bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.covers(k) && (c.objectOf(k) != nil) == hasObject {
+	if c.coversKey(k) && (c.objectOf(k) != nil) == hasObject {
 		cause.Reason = observe.ReasonTakeover
 		c.enqueue(k, cause, foreign)
 	}
 }
 
-// inherit prepares an entry whose work another process may have done. released is when that process
+// prepareInheritedEntry prepares an entry whose work another process may have done. released is when that process
 // ended its hand-over, or zero. The caller holds mu.
-func (c *Controller) inherit(k Key, n *entry, released time.Time) {
+func (c *Controller) prepareInheritedEntry(k Key, n *entry, released time.Time) {
 	if c.objectOf(k) != nil { // a clean-up by name would hit an object that the other process has reconciled
 		n.removals = nil
 	}
 	if !released.IsZero() && c.objectOf(k) != nil {
 		n.causes = slices.DeleteFunc(n.causes, func(cause observe.Cause) bool {
-			return cause.IsChange() && cause.Queued.Before(released.Add(-echo))
+			return cause.IsChange() && cause.Queued.Before(released.Add(-ownWriteWindow))
 		})
 	}
 	rename := func(causes []observe.Cause) {
@@ -289,7 +289,7 @@ func (c *Controller) monitorReplica(ctx context.Context) {
 		}
 		hurried = needed
 		if elapsed%forgetInterval == 0 {
-			c.forgetHandled()
+			c.dropChangesHandledElsewhere()
 		}
 		if sleep.For(ctx, time.Second) != nil {
 			return
@@ -321,8 +321,8 @@ func (c *Controller) failingInformers() (failing []*informer.Informer, problem e
 	return failing, problem
 }
 
-// forgetHandled drops the changes that other processes have had time for.
-func (c *Controller) forgetHandled() {
+// dropChangesHandledElsewhere drops the changes that other processes have had time for.
+func (c *Controller) dropChangesHandledElsewhere() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	const samples = int(keepWorked / forgetInterval)
@@ -348,6 +348,6 @@ func (c *Controller) forgetHandled() {
 		}
 		n.removals = slices.DeleteFunc(n.removals, func(gone *removal) bool { return isOld(gone.at, gone.ours) })
 		n.causes = slices.DeleteFunc(n.causes, func(cause observe.Cause) bool { return isOld(cause.Queued, false) })
-		c.settle(k, n)
+		c.updateEntryState(k, n)
 	}
 }

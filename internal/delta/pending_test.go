@@ -53,7 +53,7 @@ func describe(e Event) string {
 	return text
 }
 
-func drain(p *pending) []string {
+func drain(p *eventList) []string {
 	var got []string
 	for e, ok := p.pop(); ok; e, ok = p.pop() {
 		if e.Reached != nil {
@@ -216,7 +216,7 @@ type history struct {
 	t       *testing.T
 	rng     *rand.Rand
 	keys    int
-	p       *pending
+	p       *eventList
 	version int
 	truth   map[watch.Key]*wire.Object
 	handled map[watch.Key]*wire.Object
@@ -318,7 +318,7 @@ func (h *history) check() {
 		}
 		n++
 		if e.newer != nil {
-			old += size(e.now)
+			old += objectSize(e.now)
 		}
 		if before := last[e.key]; before != nil && before.now != e.seen {
 			h.t.Fatalf("the state after an entry of %s is not the state before the next one", e.key)

@@ -15,7 +15,7 @@ type Queue struct {
 	wake chan struct{} // wakes Pop
 
 	mu      sync.Mutex
-	pending *pending
+	pending *eventList
 	asleep  bool // Pop waits
 	closed  bool
 }

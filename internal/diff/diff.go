@@ -35,8 +35,8 @@ const (
 	Removed
 )
 
-// unsaid has the fields that Compare leaves out, because every write changes them.
-var unsaid = map[string]bool{
+// ignoredPaths has the fields that Compare leaves out, because every write changes them.
+var ignoredPaths = map[string]bool{
 	"metadata.managedFields":   true,
 	"metadata.resourceVersion": true,
 }
@@ -46,32 +46,32 @@ var unsaid = map[string]bool{
 // field is one change, together with everything in it.
 func Compare(old, new map[string]any) []Change {
 	var c comparison
-	c.objects("", old, new)
+	c.compareObjects("", old, new)
 	return c.changes
 }
 
 // comparison collects changes on a walk through two trees.
 type comparison struct{ changes []Change }
 
-func (c *comparison) values(path string, old, new any) {
+func (c *comparison) compareValues(path string, old, new any) {
 	switch old := old.(type) {
 	case map[string]any:
 		if new, ok := new.(map[string]any); ok {
-			c.objects(path, old, new)
+			c.compareObjects(path, old, new)
 			return
 		}
 	case []any:
 		if new, ok := new.([]any); ok {
-			c.lists(path, old, new)
+			c.compareLists(path, old, new)
 			return
 		}
 	}
 	if !reflect.DeepEqual(old, new) {
-		c.changed(path, old, new)
+		c.addChange(path, old, new)
 	}
 }
 
-func (c *comparison) objects(path string, old, new map[string]any) {
+func (c *comparison) compareObjects(path string, old, new map[string]any) {
 	names := slices.Collect(maps.Keys(old))
 	for name := range new {
 		if _, both := old[name]; !both {
@@ -80,28 +80,28 @@ func (c *comparison) objects(path string, old, new map[string]any) {
 	}
 	slices.Sort(names)
 	for _, name := range names {
-		at := field(path, name)
-		if unsaid[at] {
+		at := appendField(path, name)
+		if ignoredPaths[at] {
 			continue
 		}
 		before, inOld := old[name]
 		after, inNew := new[name]
-		c.either(at, before, inOld, after, inNew)
+		c.compareOptional(at, before, inOld, after, inNew)
 	}
 }
 
-// either compares a field that is in one of the versions or in both.
-func (c *comparison) either(path string, old any, inOld bool, new any, inNew bool) {
+// compareOptional compares a field that is in one of the versions or in both.
+func (c *comparison) compareOptional(path string, old any, inOld bool, new any, inNew bool) {
 	switch {
 	case !inOld:
 		c.changes = append(c.changes, Change{Path: path, Op: Added, New: new})
 	case !inNew:
 		c.changes = append(c.changes, Change{Path: path, Op: Removed, Old: old})
 	default:
-		c.values(path, old, new)
+		c.compareValues(path, old, new)
 	}
 }
 
-func (c *comparison) changed(path string, old, new any) {
+func (c *comparison) addChange(path string, old, new any) {
 	c.changes = append(c.changes, Change{Path: path, Op: Changed, Old: old, New: new})
 }

@@ -99,15 +99,15 @@ func leaves(path string, v any, out map[string]any) {
 	switch v := v.(type) {
 	case map[string]any:
 		for name, value := range v {
-			leaves(field(path, name), value, out)
+			leaves(appendField(path, name), value, out)
 		}
 	case []any:
-		if !ofObjects(v) || len(v) == 0 {
+		if !allAreObjects(v) || len(v) == 0 {
 			out[path] = v
 			return
 		}
 		for _, element := range v {
-			leaves(path+selector("name", element.(map[string]any)["name"]), element, out)
+			leaves(path+elementSelector("name", element.(map[string]any)["name"]), element, out)
 		}
 	default:
 		out[path] = v

@@ -20,11 +20,11 @@ func (c Change) MarshalJSON() ([]byte, error) {
 	if c.Op != Removed {
 		out.New = &c.New
 	}
-	return compact(out)
+	return compactJSON(out)
 }
 
-// compact encodes v as JSON without escaping HTML characters.
-func compact(v any) ([]byte, error) {
+// compactJSON encodes v as JSON without escaping HTML characters.
+func compactJSON(v any) ([]byte, error) {
 	var buffer bytes.Buffer
 	encoder := json.NewEncoder(&buffer)
 	encoder.SetEscapeHTML(false)

@@ -15,51 +15,51 @@ var mergeKeys = [...]string{
 	"devicePath", "ip", "topologyKey", "resourceName",
 }
 
-func (c *comparison) lists(path string, old, new []any) {
-	if !ofObjects(old) || !ofObjects(new) {
+func (c *comparison) compareLists(path string, old, new []any) {
+	if !allAreObjects(old) || !allAreObjects(new) {
 		// A list of plain values (arguments, finalizers) is compared as a whole.
 		if !reflect.DeepEqual(old, new) {
-			c.changed(path, old, new)
+			c.addChange(path, old, new)
 		}
 		return
 	}
 	if name, ok := mergeKey(old, new); ok {
-		c.keyed(path, name, old, new)
+		c.compareKeyedLists(path, name, old, new)
 		return
 	}
 	for i := range max(len(old), len(new)) {
-		before, inOld := at(old, i)
-		after, inNew := at(new, i)
-		c.either(path+"["+strconv.Itoa(i)+"]", before, inOld, after, inNew)
+		before, inOld := elementAt(old, i)
+		after, inNew := elementAt(new, i)
+		c.compareOptional(path+"["+strconv.Itoa(i)+"]", before, inOld, after, inNew)
 	}
 }
 
-// keyed compares two lists whose elements are identified by the field name. It
+// compareKeyedLists compares two lists whose elements are identified by the field name. It
 // reports the old elements, then the new ones, then a changed order.
-func (c *comparison) keyed(path, name string, old, new []any) {
-	before, after := byKey(old, name), byKey(new, name)
+func (c *comparison) compareKeyedLists(path, name string, old, new []any) {
+	before, after := indexByKey(old, name), indexByKey(new, name)
 	var keptOld, keptNew []any
-	for _, id := range ids(old, name) {
+	for _, id := range keyValues(old, name) {
 		element, kept := after[id]
-		c.either(path+selector(name, id), before[id], true, element, kept)
+		c.compareOptional(path+elementSelector(name, id), before[id], true, element, kept)
 		if kept {
 			keptOld = append(keptOld, id)
 		}
 	}
-	for _, id := range ids(new, name) {
+	for _, id := range keyValues(new, name) {
 		if _, kept := before[id]; kept {
 			keptNew = append(keptNew, id)
 			continue
 		}
-		c.either(path+selector(name, id), nil, false, after[id], true)
+		c.compareOptional(path+elementSelector(name, id), nil, false, after[id], true)
 	}
 	if !slices.Equal(keptOld, keptNew) {
-		c.changed(path+"[*]."+name, ids(old, name), ids(new, name))
+		c.addChange(path+"[*]."+name, keyValues(old, name), keyValues(new, name))
 	}
 }
 
-// ofObjects reports whether every element is an object; an empty list passes.
-func ofObjects(list []any) bool {
+// allAreObjects reports whether every element is an object; an empty list passes.
+func allAreObjects(list []any) bool {
 	for _, element := range list {
 		if _, ok := element.(map[string]any); !ok {
 			return false
@@ -71,14 +71,14 @@ func ofObjects(list []any) bool {
 // mergeKey returns the first field that identifies the elements of both lists.
 func mergeKey(old, new []any) (string, bool) {
 	for _, name := range mergeKeys {
-		if identifies(name, old) && identifies(name, new) {
+		if isUniqueKey(name, old) && isUniqueKey(name, new) {
 			return name, true
 		}
 	}
 	return "", false
 }
 
-func identifies(name string, list []any) bool {
+func isUniqueKey(name string, list []any) bool {
 	seen := make(map[any]bool, len(list))
 	for _, element := range list {
 		switch id := element.(map[string]any)[name].(type) {
@@ -94,8 +94,8 @@ func identifies(name string, list []any) bool {
 	return true
 }
 
-// ids returns the identifying values of a list, in its order.
-func ids(list []any, name string) []any {
+// keyValues returns the identifying values of a list, in its order.
+func keyValues(list []any, name string) []any {
 	out := make([]any, len(list))
 	for i, element := range list {
 		out[i] = element.(map[string]any)[name]
@@ -103,7 +103,7 @@ func ids(list []any, name string) []any {
 	return out
 }
 
-func byKey(list []any, name string) map[any]any {
+func indexByKey(list []any, name string) map[any]any {
 	out := make(map[any]any, len(list))
 	for _, element := range list {
 		out[element.(map[string]any)[name]] = element
@@ -111,7 +111,7 @@ func byKey(list []any, name string) map[any]any {
 	return out
 }
 
-func at(list []any, i int) (any, bool) {
+func elementAt(list []any, i int) (any, bool) {
 	if i >= len(list) {
 		return nil, false
 	}

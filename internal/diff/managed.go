@@ -13,10 +13,10 @@ func Managed(fieldsV1 []byte) []string {
 	if json.Unmarshal(fieldsV1, &fields) != nil {
 		return nil
 	}
-	return managed(nil, "", fields)
+	return appendManagedPaths(nil, "", fields)
 }
 
-func managed(paths []string, path string, fields map[string]any) []string {
+func appendManagedPaths(paths []string, path string, fields map[string]any) []string {
 	if len(fields) == 0 {
 		return append(paths, path)
 	}
@@ -24,25 +24,25 @@ func managed(paths []string, path string, fields map[string]any) []string {
 		below, _ := value.(map[string]any)
 		at := path
 		if f, ok := strings.CutPrefix(name, "f:"); ok {
-			at = field(path, f)
-		} else if s := element(name); s != "" {
+			at = appendField(path, f)
+		} else if s := managedElementSelector(name); s != "" {
 			at += s
 		} else { // "." is the field itself, and "v:" a plain value of a list
 			below = nil
 		}
-		paths = managed(paths, at, below)
+		paths = appendManagedPaths(paths, at, below)
 	}
 	return paths
 }
 
-// element returns the selector of an element of a list that has one key, such as
+// managedElementSelector returns the selector of an element of a list that has one key, such as
 // k:{"type":"Ready"}, or "".
-func element(name string) string {
+func managedElementSelector(name string) string {
 	var keys map[string]any
 	text, ok := strings.CutPrefix(name, "k:")
 	if ok && json.Unmarshal([]byte(text), &keys) == nil && len(keys) == 1 {
 		for key, id := range keys {
-			return selector(key, id)
+			return elementSelector(key, id)
 		}
 	}
 	return ""

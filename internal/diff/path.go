@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// field appends the field name to path: ".name", or ["name"] if the name needs
+// appendField appends the field name to path: ".name", or ["name"] if the name needs
 // quotes.
-func field(path, name string) string {
-	if !plain(name) {
+func appendField(path, name string) string {
+	if !isPlainName(name) {
 		return path + "[" + strconv.Quote(name) + "]"
 	}
 	if path == "" {
@@ -18,11 +18,11 @@ func field(path, name string) string {
 	return path + "." + name
 }
 
-// selector returns the part of a path that selects an element of a list:
+// elementSelector returns the part of a path that selects an element of a list:
 // [name=web].
-func selector(name string, id any) string {
+func elementSelector(name string, id any) string {
 	value := fmt.Sprint(id)
-	if !plain(strings.ReplaceAll(value, ".", "_")) {
+	if !isPlainName(strings.ReplaceAll(value, ".", "_")) {
 		if _, isText := id.(string); isText {
 			value = strconv.Quote(value)
 		}
@@ -30,8 +30,8 @@ func selector(name string, id any) string {
 	return "[" + name + "=" + value + "]"
 }
 
-// plain reports whether a name can stand in a path without quotes.
-func plain(name string) bool {
+// isPlainName reports whether a name can stand in a path without quotes.
+func isPlainName(name string) bool {
 	for _, r := range name {
 		letter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
 		if !letter && (r < '0' || r > '9') && r != '_' && r != '-' && r != '$' {

@@ -38,15 +38,15 @@ func Balance(me string, leases []Claim) (give []int, ask int) {
 			return give, -1 // one request at a time
 		case l.Wanted != "":
 		case ask < 0 || held[l.Holder] > held[leases[ask].Holder] ||
-			held[l.Holder] == held[leases[ask].Holder] && rank(me, i) > rank(me, ask):
+			held[l.Holder] == held[leases[ask].Holder] && preferenceRank(me, i) > preferenceRank(me, ask):
 			ask = i
 		}
 	}
 	return give, ask
 }
 
-// rank lets processes that ask the same holder choose different Leases.
-func rank(identity string, lease int) uint32 {
+// preferenceRank lets processes that ask the same holder choose different Leases.
+func preferenceRank(identity string, lease int) uint32 {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte{byte(lease), byte(lease >> 8)})
 	_, _ = h.Write([]byte(identity))

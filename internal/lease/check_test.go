@@ -126,10 +126,10 @@ func (w world) steps(with mutation, yield func(string, world)) {
 			}
 		}
 		try("begins a run", func(w *world, p *process) bool {
-			return !w.divided() && p.machine.runs == 0 && p.machine.Begin(w.now) // with different layouts, workers checks Holds and Agreed
+			return !w.divided() && p.machine.runs == 0 && p.machine.BeginWork(w.now) // with different layouts, workers checks Holds and Agreed
 		})
 		try("begins to drain", func(w *world, p *process) bool {
-			possible := !p.machine.draining && p.machine.Holds(w.now)
+			possible := !p.machine.draining && p.machine.HoldsLease(w.now)
 			p.machine.Drain()
 			return possible
 		})
@@ -144,8 +144,8 @@ func (w world) steps(with mutation, yield func(string, world)) {
 		})
 		try("receives the Lease from a watch", func(w *world, p *process) bool {
 			before := p.machine
-			p.machine.Received(w.now, w.lease)
-			if with == askRenews && p.machine.Mine() && p.machine.record.Wanted != "" {
+			p.machine.HandleWatchEvent(w.now, w.lease)
+			if with == askRenews && p.machine.IsRecordedHolder() && p.machine.record.Wanted != "" {
 				p.machine.holdsFrom = w.now
 			}
 			if with == trustsName && w.lease.Holder == p.machine.identity {
@@ -158,21 +158,21 @@ func (w world) steps(with mutation, yield func(string, world)) {
 			return p.machine != before
 		})
 		if w.p[i].machine.runs > 0 {
-			try("ends its run", func(_ *world, p *process) bool { p.machine.End(); return true })
+			try("ends its run", func(_ *world, p *process) bool { p.machine.EndWork(); return true })
 		}
 		try("sends a request", func(w *world, p *process) bool { return p.send(w.now, with) })
 		try("asks for the Lease", func(w *world, p *process) bool {
 			if w.divided() {
 				return false
 			}
-			p.machine.Want(true)
+			p.machine.SetWanted(true)
 			sent := p.send(w.now, with)
-			p.machine.Want(false)
+			p.machine.SetWanted(false)
 			return sent && p.call.request.Action == Ask
 		})
 		if c := w.p[i].earlier; c.ok {
 			try("receives an earlier response", func(w *world, p *process) bool {
-				p.machine.Answered(w.now, c.request, c.answer)
+				p.machine.HandleResponse(w.now, c.request, c.answer)
 				p.earlier = call{}
 				return true
 			})
@@ -189,12 +189,12 @@ func (w world) steps(with mutation, yield func(string, world)) {
 				if w.divided() { // too many states
 					p.earlier = call{}
 				}
-				p.machine.Failed(c.request)
+				p.machine.HandleFailure(c.request)
 				return possible
 			})
 		case c.ok:
 			try("receives the response", func(w *world, p *process) bool {
-				p.machine.Answered(w.now, c.request, c.answer)
+				p.machine.HandleResponse(w.now, c.request, c.answer)
 				if with == validFromAnswer && c.request.Action == Acquire {
 					p.machine.holdsFrom = w.now
 				}
@@ -208,9 +208,9 @@ func (w world) steps(with mutation, yield func(string, world)) {
 		default:
 			try("receives an error", func(_ *world, p *process) bool {
 				if c.ok { // the response is lost
-					p.machine.Failed(c.request)
+					p.machine.HandleFailure(c.request)
 				} else {
-					p.machine.Refused(c.request)
+					p.machine.HandleConflict(c.request)
 				}
 				p.call = call{}
 				return true
@@ -244,10 +244,10 @@ func (p *process) send(now time.Time, with mutation) bool {
 	if with == layoutAtOnce {
 		m.record.Layout = m.layout
 	}
-	p.call.request, _ = m.Next(now)
+	p.call.request, _ = m.NextRequest(now)
 	m.record.Layout = layout
 	m.runs = runs
-	if m.notReady && !m.Mine() && p.call.request.Action > Read {
+	if m.notReady && !m.IsRecordedHolder() && p.call.request.Action > Read {
 		panic("a process that is not ready writes to a Lease that it does not hold")
 	}
 	return p.call.request.Action != None
@@ -257,8 +257,8 @@ func (p *process) send(now time.Time, with mutation) bool {
 func (w *world) settle(with mutation) {
 	for i := range w.p {
 		p := &w.p[i]
-		for p.machine.runs > 0 && !p.machine.Holds(w.now) && with != noDeadline && (with != releaseEarly || !p.machine.draining) {
-			p.machine.End()
+		for p.machine.runs > 0 && !p.machine.HoldsLease(w.now) && with != noDeadline && (with != releaseEarly || !p.machine.draining) {
+			p.machine.EndWork()
 		}
 		c := p.earlier
 		refused := !c.ok && c.request.Action != Read && with != noVersion && c.request.Record.Version != w.lease.Version
@@ -274,9 +274,9 @@ func (w *world) workers(with mutation) int {
 	n := 0
 	for i := range w.p {
 		m := &w.p[i].machine
-		works := m.runs > 0 || m.Holds(w.now)
+		works := m.runs > 0 || m.HoldsLease(w.now)
 		if w.divided() {
-			agrees := m.Agreed(w.now) || with == agreedForEver && m.record.Layout == m.layout && !m.agreedFrom.IsZero()
+			agrees := m.LayoutAgreed(w.now) || with == agreedForEver && m.record.Layout == m.layout && !m.agreedFrom.IsZero()
 			works = agrees && (works || m.layout != "")
 		}
 		if works {
@@ -350,7 +350,7 @@ func (w *world) ordered(order ...int) key {
 	for _, i := range order {
 		p := &w.p[i]
 		m := &p.machine
-		waits := m.wait > 0 && !m.Mine()
+		waits := m.wait > 0 && !m.IsRecordedHolder()
 		record(m.record)
 		flag(m.record.Version == w.lease.Version, m.record.Missing, m.mustRead, m.notReady, m.draining, m.runs > 0, m.wrote, waits)
 		age(m.observed, waits, modelTimes.Duration)
@@ -362,7 +362,7 @@ func (w *world) ordered(order ...int) key {
 		if m.renewed.IsZero() {
 			put(0xff)
 		} else {
-			put(renewal(renewalStamp(m.renewed)))
+			put(renewal(renewalTime(m.renewed)))
 		}
 		for _, c := range []call{p.call, p.earlier} {
 			put(byte(c.request.Action))
@@ -388,12 +388,12 @@ func (w *world) ordered(order ...int) key {
 // which two processes work.
 func check(with mutation, layouts [processes]string, limit int) (visited int, broken []string) {
 	start := newWorld(layouts)
-	for a := &start.p[0]; with != noMutation && !a.machine.Holds(epoch); { // begin with a holder, for a shorter search
+	for a := &start.p[0]; with != noMutation && !a.machine.HoldsLease(epoch); { // begin with a holder, for a shorter search
 		a.send(epoch, noMutation)
 		start.serve(&a.call, noMutation)
-		a.machine.Answered(epoch, a.call.request, a.call.answer)
+		a.machine.HandleResponse(epoch, a.call.request, a.call.answer)
 		a.call = call{}
-		start.p[1].machine.Received(epoch, start.lease)
+		start.p[1].machine.HandleWatchEvent(epoch, start.lease)
 	}
 	type step struct {
 		from key

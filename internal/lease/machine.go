@@ -120,9 +120,9 @@ type Machine struct {
 	holdsFrom  time.Time // when the last acknowledged Acquire was sent; zero: no right to work
 	agreedFrom time.Time // when the last request was sent whose response had this process's layout
 
-	delay    time.Duration // see SetDelay
+	delay    time.Duration // see SetAcquireDelay
 	latency  time.Duration // see SetLatency
-	asking   bool          // see Want
+	asking   bool          // see SetWanted
 	notReady bool          // see SetReady
 	working  bool          // see SetWorking
 	draining bool          // see Drain
@@ -130,36 +130,36 @@ type Machine struct {
 }
 
 // New returns a machine that has no record of the Lease yet. The identity must be
-// unique: a process that starts again needs another one. For layout see Agreed.
+// unique: a process that starts again needs another one. For layout see LayoutAgreed.
 func New(identity, layout string, t Times) Machine {
 	return Machine{identity: identity, layout: layout, times: t, mustRead: true}
 }
 
-// Received handles a record from a watch. It ignores a record that is older than the
+// HandleWatchEvent handles a record from a watch. It ignores a record that is older than the
 // known one.
-func (m *Machine) Received(now time.Time, r Record) {
+func (m *Machine) HandleWatchEvent(now time.Time, r Record) {
 	if r.Version >= m.record.Version {
 		m.watched = now
 	}
 	if r.Version > m.record.Version {
 		if r.Layout == m.layout && r.Layout != m.record.Layout {
-			m.read = time.Time{} // read the Lease at once: see Agreed
+			m.read = time.Time{} // read the Lease at once: see LayoutAgreed
 		}
-		m.adopt(now, r)
+		m.adoptRecord(now, r)
 	}
 }
 
-// Answered handles the Lease that the API server returned for a request. If a newer
+// HandleResponse handles the Lease that the API server returned for a request. If a newer
 // record has arrived meanwhile, that record stays. Otherwise the answer replaces the
 // known record, even with a lower version: the server was restored from a backup.
-func (m *Machine) Answered(now time.Time, request Request, r Record) {
+func (m *Machine) HandleResponse(now time.Time, request Request, r Record) {
 	if request == m.pending {
 		m.pending = Request{}
 	}
 	if m.isNewest(request.Record) || r.Version > m.record.Version {
-		m.adopt(now, r)
+		m.adoptRecord(now, r)
 	}
-	m.agree(request.Sent, r)
+	m.updateLayoutAgreement(request.Sent, r)
 }
 
 // SetLatency sets how long the last successful request took. From Retry on, the machine waits
@@ -176,16 +176,16 @@ func (m *Machine) isNewest(r Record) bool {
 	return r.Version == m.record.Version && r.Missing == m.record.Missing
 }
 
-// agree handles a record that the server had at some time after from.
-func (m *Machine) agree(from time.Time, r Record) {
+// updateLayoutAgreement handles a record that the server had at some time after from.
+func (m *Machine) updateLayoutAgreement(from time.Time, r Record) {
 	if !r.Missing && m.layout != "" && r.Layout == m.layout && from.After(m.agreedFrom) {
 		m.agreedFrom = from
 	}
 }
 
-// Failed handles a request that failed or timed out. A write may still take effect
+// HandleFailure handles a request that failed or timed out. A write may still take effect
 // later. Failed reports whether the machine was waiting for this write.
-func (m *Machine) Failed(request Request) bool {
+func (m *Machine) HandleFailure(request Request) bool {
 	if request != m.pending {
 		return false
 	}
@@ -193,15 +193,15 @@ func (m *Machine) Failed(request Request) bool {
 	return true
 }
 
-// Refused handles a write that the server refused because the Lease has changed.
+// HandleConflict handles a write that the server refused because the Lease has changed.
 // Unless the change is known, the next request reads the Lease at once.
-func (m *Machine) Refused(request Request) {
-	if m.Failed(request) {
+func (m *Machine) HandleConflict(request Request) {
+	if m.HandleFailure(request) {
 		m.read = time.Time{}
 	}
 }
 
-func (m *Machine) adopt(now time.Time, r Record) {
+func (m *Machine) adoptRecord(now time.Time, r Record) {
 	m.mustRead = false
 	if r.Missing != m.record.Missing || !r.Missing && r.Version != m.record.Version {
 		m.pending = Request{} // it has succeeded, or will be refused
@@ -212,7 +212,7 @@ func (m *Machine) adopt(now time.Time, r Record) {
 	old := m.record
 	if r.Missing { // the last holder may still work, unless it is this process
 		switch {
-		case m.Holds(now):
+		case m.HoldsLease(now):
 			m.wait = 0
 		case !old.Missing && old.Version > 0:
 			m.observed, m.wait = now, m.times.Duration
@@ -230,7 +230,7 @@ func (m *Machine) adopt(now time.Time, r Record) {
 	}
 	if r.Holder != old.Holder || r.Duration != old.Duration || !r.Renewed.Equal(old.Renewed) || !r.Acquired.Equal(old.Acquired) {
 		m.observed = now
-		if !m.Mine() {
+		if !m.IsRecordedHolder() {
 			m.acquired = time.Time{}
 		}
 		switch {
@@ -241,10 +241,10 @@ func (m *Machine) adopt(now time.Time, r Record) {
 		}
 	}
 	switch {
-	case !m.Mine():
+	case !m.IsRecordedHolder():
 		m.holdsFrom = time.Time{}
-	case !m.renewed.IsZero() && r.Renewed.Equal(renewalStamp(m.renewed)):
-		m.agree(m.renewed, r)
+	case !m.renewed.IsZero() && r.Renewed.Equal(renewalTime(m.renewed)):
+		m.updateLayoutAgreement(m.renewed, r)
 		m.holdsFrom = m.renewed
 	}
 }
@@ -252,17 +252,17 @@ func (m *Machine) adopt(now time.Time, r Record) {
 // released is the Duration of a Lease that its holder has released, as client-go writes it.
 const released = time.Second
 
-// Next returns a request to send now; call it again for further ones. If there is none,
+// NextRequest returns a request to send now; call it again for further ones. If there is none,
 // the Action is None, and Next returns the time of the next call. That time is zero if
 // only an input can change the result.
-func (m *Machine) Next(now time.Time) (Request, time.Time) {
+func (m *Machine) NextRequest(now time.Time) (Request, time.Time) {
 	action, at := m.writeDue(now)
 	if again := m.written.Add(m.times.Retry + m.latency); action != None && m.pending.Action != None && at.Before(again) {
 		at = again
 	}
 	if action != None && !now.Before(at) {
 		if action != m.pending.Action {
-			m.pending = Request{action, m.write(action, now), now}
+			m.pending = Request{action, m.beginWrite(action, now), now}
 		}
 		m.written = now
 		return m.pending, time.Time{}
@@ -278,8 +278,8 @@ func (m *Machine) Next(now time.Time) (Request, time.Time) {
 	return Request{}, at
 }
 
-// write begins a write and returns its record.
-func (m *Machine) write(action Action, now time.Time) Record {
+// beginWrite begins a write and returns its record.
+func (m *Machine) beginWrite(action Action, now time.Time) Record {
 	r := m.record
 	if action == Ask {
 		r.Wanted = m.identity
@@ -294,12 +294,12 @@ func (m *Machine) write(action Action, now time.Time) Record {
 	}
 	if action == Release {
 		m.renewed, m.holdsFrom = time.Time{}, time.Time{}
-		r.Holder, r.Duration, r.Acquired, r.Renewed = "", released, stamp(now), stamp(now)
+		r.Holder, r.Duration, r.Acquired, r.Renewed = "", released, truncateTime(now), truncateTime(now)
 		return r
 	}
-	if !m.Mine() {
+	if !m.IsRecordedHolder() {
 		if now.Sub(m.acquired) >= m.times.Duration { // else an earlier attempt may still arrive
-			m.acquired = stamp(now)
+			m.acquired = truncateTime(now)
 		}
 		r.Acquired = m.acquired
 		if !m.record.Acquired.IsZero() && r.Transitions < math.MaxInt32 {
@@ -307,7 +307,7 @@ func (m *Machine) write(action Action, now time.Time) Record {
 		}
 	}
 	m.renewed = now
-	r.Holder, r.Duration, r.Renewed = m.identity, wholeSeconds(m.times.Duration), renewalStamp(now)
+	r.Holder, r.Duration, r.Renewed = m.identity, wholeSeconds(m.times.Duration), renewalTime(now)
 	if !m.draining {
 		r.Wanted = ""
 	}
@@ -334,13 +334,13 @@ func (m *Machine) writeDue(now time.Time) (Action, time.Time) {
 	switch {
 	case m.mustRead:
 		return None, time.Time{}
-	case m.Mine() && m.draining && m.runs == 0:
+	case m.IsRecordedHolder() && m.draining && m.runs == 0:
 		return Release, now
-	case m.Holds(now) && marked != m.notReady: // not at once: a webhook may remove the mark each time
+	case m.HoldsLease(now) && marked != m.notReady: // not at once: a webhook may remove the mark each time
 		return Acquire, m.renewed.Add(m.times.Retry / 4)
-	case m.Holds(now):
+	case m.HoldsLease(now):
 		return Acquire, m.holdsFrom.Add(min(m.times.Retry+m.latency, m.times.Deadline/2))
-	case m.Mine():
+	case m.IsRecordedHolder():
 		return Acquire, m.renewed.Add(m.times.Retry)
 	case m.draining, m.notReady:
 		return None, time.Time{}
@@ -359,9 +359,9 @@ func (m *Machine) readDue(now time.Time) (at time.Time, ok bool) {
 	pause := m.times.Retry
 	switch {
 	case m.mustRead:
-	case m.pending.Action != None && m.Mine(): // the response may be lost
+	case m.pending.Action != None && m.IsRecordedHolder(): // the response may be lost
 		at = m.pending.Sent.Add(m.times.Retry + m.latency)
-	case m.Mine():
+	case m.IsRecordedHolder():
 		return at, false
 	case m.record.Wanted == m.identity && (m.record.State != "" || now.Sub(m.written) < m.times.Deadline):
 		pause /= 2 // others leave the released Lease to this process only for Retry
@@ -377,9 +377,9 @@ func (m *Machine) readDue(now time.Time) (at time.Time, ok bool) {
 	return at, true
 }
 
-// Mine reports whether this process has written itself into the newest record. If
+// IsRecordedHolder reports whether this process has written itself into the newest record. If
 // another client has written its name there, the former holder may still work.
-func (m *Machine) Mine() bool {
+func (m *Machine) IsRecordedHolder() bool {
 	return m.record.Holder == m.identity && !m.record.Missing && !m.acquired.IsZero() && m.record.Acquired.Equal(m.acquired)
 }
 
@@ -395,25 +395,25 @@ func (m *Machine) freeAt() time.Time {
 	return at.Add(max(m.delay, m.times.Retry))
 }
 
-// Holds reports whether this process may work. It becomes false by time alone.
-func (m *Machine) Holds(now time.Time) bool {
+// HoldsLease reports whether this process may work. It becomes false by time alone.
+func (m *Machine) HoldsLease(now time.Time) bool {
 	return !m.holdsFrom.IsZero() && elapsed(m.holdsFrom, now) < m.times.Deadline
 }
 
-// Until returns when Holds becomes false unless the Lease is renewed.
-func (m *Machine) Until() time.Time { return m.holdsFrom.Add(m.times.Deadline) }
+// HoldsUntil returns when HoldsLease becomes false unless the Lease is renewed.
+func (m *Machine) HoldsUntil() time.Time { return m.holdsFrom.Add(m.times.Deadline) }
 
-// Agreed reports whether this process and all others that may work divide the keys
+// LayoutAgreed reports whether this process and all others that may work divide the keys
 // in the same way. All processes compare their layout with the Layout of one
-// Lease. A process with another layout that takes this Lease waits until Agreed is
-// false in all others. Agreed becomes false by time alone; reading the Lease makes
+// Lease. A process with another layout that takes this Lease waits until LayoutAgreed is
+// false in all others. LayoutAgreed becomes false by time alone; reading the Lease makes
 // it true again.
-func (m *Machine) Agreed(now time.Time) bool {
+func (m *Machine) LayoutAgreed(now time.Time) bool {
 	return m.record.Layout == m.layout && (m.layout == "" || !m.agreedFrom.IsZero() && elapsed(m.agreedFrom, now) < m.times.Deadline)
 }
 
-// AgreedUntil returns when Agreed becomes false unless the Lease is read; zero is never.
-func (m *Machine) AgreedUntil() time.Time {
+// LayoutAgreedUntil returns when LayoutAgreed becomes false unless the Lease is read; zero is never.
+func (m *Machine) LayoutAgreedUntil() time.Time {
 	if m.layout == "" {
 		return time.Time{}
 	}
@@ -429,8 +429,8 @@ func (m *Machine) Expired(now time.Time) bool {
 // Record returns the newest known record.
 func (m *Machine) Record() Record { return m.record }
 
-// SetDelay sets how long this process leaves a free Lease to others.
-func (m *Machine) SetDelay(d time.Duration) { m.delay = d }
+// SetAcquireDelay sets how long this process leaves a free Lease to others.
+func (m *Machine) SetAcquireDelay(d time.Duration) { m.delay = d }
 
 // SetReady sets whether this process can work; a new machine can. A process that is not
 // ready neither takes a Lease nor asks for one. It renews its own with the State NotReady.
@@ -440,23 +440,23 @@ func (m *Machine) SetReady(ready bool) { m.notReady = !ready }
 // SetWorking sets whether this process uses its right to work. If not, it writes the State Idle.
 func (m *Machine) SetWorking(working bool) { m.working = working }
 
-// Want sets whether to ask another process for its Lease. The holder sees the
+// SetWanted sets whether to ask another process for its Lease. The holder sees the
 // request in Record.Wanted. If the holder releases the Lease, other processes
 // leave it to this one for Times.Retry. If the holder renews the Lease instead,
 // the request is refused.
-func (m *Machine) Want(want bool) { m.asking = want }
+func (m *Machine) SetWanted(want bool) { m.asking = want }
 
-// Begin reports whether a run may start. If so, it counts the run.
-func (m *Machine) Begin(now time.Time) bool {
-	if m.draining || !m.Holds(now) {
+// BeginWork reports whether a run may start. If so, it counts the run.
+func (m *Machine) BeginWork(now time.Time) bool {
+	if m.draining || !m.HoldsLease(now) {
 		return false
 	}
 	m.runs++
 	return true
 }
 
-// End records the end of a run that Begin has allowed.
-func (m *Machine) End() { m.runs-- }
+// EndWork records the end of a run that Begin has allowed.
+func (m *Machine) EndWork() { m.runs-- }
 
 // Drain allows no further runs. The Lease is released when the last run has ended.
 func (m *Machine) Drain() { m.draining = true }
@@ -467,12 +467,12 @@ func (m *Machine) Resume() { m.draining = false }
 // Draining reports whether Drain was called.
 func (m *Machine) Draining() bool { return m.draining }
 
-// Runs returns the number of runs under way.
-func (m *Machine) Runs() int { return m.runs }
+// ActiveWork returns the number of runs under way.
+func (m *Machine) ActiveWork() int { return m.runs }
 
 // Drained reports whether, after Drain, there is nothing left to do.
 func (m *Machine) Drained() bool {
-	return m.draining && m.runs == 0 && m.pending.Action != Acquire && !m.Mine() && (!m.mustRead || !m.wrote)
+	return m.draining && m.runs == 0 && m.pending.Action != Acquire && !m.IsRecordedHolder() && (!m.mustRead || !m.wrote)
 }
 
 // elapsed returns the time between from and to by the monotonic clock or by the
@@ -482,11 +482,11 @@ func elapsed(from, to time.Time) time.Duration {
 	return max(to.Sub(from), to.Round(0).Sub(from.Round(0)))
 }
 
-// stamp returns a time with the precision that a Lease stores.
-func stamp(t time.Time) time.Time { return t.UTC().Truncate(time.Microsecond) }
+// truncateTime returns a time with the precision that a Lease stores.
+func truncateTime(t time.Time) time.Time { return t.UTC().Truncate(time.Microsecond) }
 
-// renewalStamp returns the Renewed of an Acquire. It differs from Acquired: see Record.Released.
-func renewalStamp(t time.Time) time.Time { return stamp(t).Add(time.Microsecond) }
+// renewalTime returns the Renewed of an Acquire. It differs from Acquired: see Record.Released.
+func renewalTime(t time.Time) time.Time { return truncateTime(t).Add(time.Microsecond) }
 
 func wholeSeconds(d time.Duration) time.Duration {
 	return (d + time.Second - 1).Truncate(time.Second)

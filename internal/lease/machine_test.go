@@ -14,13 +14,13 @@ func at(seconds float64) time.Time { return epoch.Add(time.Duration(seconds * fl
 
 // answer answers the pending write, or else the last read.
 func (m *Machine) answer(now time.Time, r Record) {
-	m.Answered(now, cmp.Or(m.pending, Request{Read, m.record, m.read}), r)
+	m.HandleResponse(now, cmp.Or(m.pending, Request{Read, m.record, m.read}), r)
 }
 
 // nextWatched is Next for a machine that trusts its watch, and so does not poll.
 func (m *Machine) nextWatched(now time.Time) (Request, time.Time) {
 	m.watched = now.Add(time.Hour)
-	return m.Next(now)
+	return m.NextRequest(now)
 }
 
 // acquire lets m write itself into the Lease. The request is sent at one time, and answered at
@@ -53,19 +53,19 @@ func TestMachine_countsFromTheTimeOfTheRequest(t *testing.T) {
 		t.Errorf("renews at %v", next)
 	}
 	acquire(t, &m, at(5), at(6.9))
-	if !m.Holds(at(14.9)) || m.Holds(at(15)) || m.Until() != at(15) {
-		t.Errorf("holds until %v", m.Until())
+	if !m.HoldsLease(at(14.9)) || m.HoldsLease(at(15)) || m.HoldsUntil() != at(15) {
+		t.Errorf("holds until %v", m.HoldsUntil())
 	}
 }
 
 func TestMachine_holdsAfterALostResponseIfTheWatchShowsTheRenewal(t *testing.T) {
 	m, _ := holder(t)
 	request, _ := m.nextWatched(at(5))
-	m.Failed(m.pending)
+	m.HandleFailure(m.pending)
 	request.Record.Version++
-	m.Received(at(8), request.Record)
-	if m.Until() != at(15) {
-		t.Errorf("holds until %v", m.Until())
+	m.HandleWatchEvent(at(8), request.Record)
+	if m.HoldsUntil() != at(15) {
+		t.Errorf("holds until %v", m.HoldsUntil())
 	}
 }
 
@@ -76,7 +76,7 @@ func TestMachine_countsTheTimeOfASuspendedComputer(t *testing.T) {
 	m.answer(now, Record{Missing: true})
 	acquire(t, &m, now, now)
 	awake := now.Add(-time.Hour).Round(0).Add(2 * time.Hour) // without a monotonic reading
-	if m.Holds(awake) {
+	if m.HoldsLease(awake) {
 		t.Error("still holds after an hour")
 	}
 }
@@ -91,7 +91,7 @@ func TestMachine_takesALeaseThatWasNotRenewed(t *testing.T) {
 	}
 	annotated := record
 	annotated.Version++
-	b.Received(at(110), annotated)
+	b.HandleWatchEvent(at(110), annotated)
 	if request, _ := b.nextWatched(at(115)); request.Action != Acquire || request.Record.Version != annotated.Version || request.Record.Transitions != 1 {
 		t.Errorf("got request %+v", request)
 	}
@@ -104,12 +104,12 @@ func TestMachine_waitsForTheHolderOfADeletedLease(t *testing.T) {
 	b.answer(at(1), record)
 	gone := record
 	gone.Missing, gone.Version = true, record.Version+1
-	b.Received(at(2), gone)
+	b.HandleWatchEvent(at(2), gone)
 	if request, next := b.nextWatched(at(3)); request.Action != None || next != at(17) {
 		t.Errorf("b: got request %v, next %v", request, next)
 	}
-	a.Received(at(3), gone)
-	if a.Holds(at(3)) {
+	a.HandleWatchEvent(at(3), gone)
+	if a.HoldsLease(at(3)) {
 		t.Error("a holds a Lease that does not exist")
 	}
 	if request, _ := a.nextWatched(at(3)); request.Action != Acquire || !request.Record.Missing {
@@ -137,7 +137,7 @@ func TestMachine_waitsForTheHolderOfAnEditedLease(t *testing.T) {
 		edited := record
 		edited.Version++
 		c.edit(&edited)
-		b.Received(at(2), edited)
+		b.HandleWatchEvent(at(2), edited)
 		if request, next := b.nextWatched(at(4)); request.Action != None || next != c.free {
 			t.Errorf("%s: got request %v, next %v", c.name, request, next)
 		}
@@ -158,13 +158,13 @@ func TestMachine_agreesAtOnceWhenTheLayoutBecomesItsOwn(t *testing.T) {
 	m := New("b", "4", times)
 	m.nextWatched(at(0))
 	m.answer(at(0), Record{Version: 1, Holder: "a", Duration: times.Duration})
-	m.Received(at(1), Record{Version: 2, Holder: "a", Duration: times.Duration, Layout: "4"})
+	m.HandleWatchEvent(at(1), Record{Version: 2, Holder: "a", Duration: times.Duration, Layout: "4"})
 	request, next := m.nextWatched(at(1))
 	if request.Action != Read {
 		t.Fatalf("got request %v, next %v", request, next)
 	}
 	m.answer(at(1), m.Record())
-	if !m.Agreed(at(1)) {
+	if !m.LayoutAgreed(at(1)) {
 		t.Error("it does not agree")
 	}
 }
@@ -174,7 +174,7 @@ func TestMachine_readsTheLeaseAtOnceAfterAConflict(t *testing.T) {
 	m.nextWatched(at(0))
 	m.answer(at(0), Record{Version: 1})
 	m.nextWatched(at(1)) // sends a request to take the Lease, but another process is faster
-	m.Refused(m.pending)
+	m.HandleConflict(m.pending)
 	if request, next := m.nextWatched(at(1)); request.Action != Read {
 		t.Errorf("got request %v, next %v", request, next)
 	}
@@ -182,13 +182,13 @@ func TestMachine_readsTheLeaseAtOnceAfterAConflict(t *testing.T) {
 
 func TestMachine_yieldsAFreeLease(t *testing.T) {
 	m := New("a", "", times)
-	m.SetDelay(15 * time.Second)
+	m.SetAcquireDelay(15 * time.Second)
 	m.nextWatched(at(0))
 	m.answer(at(0), Record{Version: 1, Holder: ""})
 	if request, next := m.nextWatched(at(1)); request.Action != None || next != at(15) {
 		t.Errorf("got request %v, next %v", request, next)
 	}
-	m.SetDelay(0)
+	m.SetAcquireDelay(0)
 	if request, _ := m.nextWatched(at(1)); request.Action != Acquire {
 		t.Errorf("got request %v", request)
 	}
@@ -201,7 +201,7 @@ func TestMachine_leavesALeaseToTheProcessThatAskedForIt(t *testing.T) {
 		m.nextWatched(at(1))
 		m.answer(at(1), record)
 	}
-	b.Want(true)
+	b.SetWanted(true)
 	request, _ := b.nextWatched(at(2))
 	if request.Action != Ask || request.Record.Wanted != "b" || request.Record.Holder != "a" || request.Record.Renewed != record.Renewed {
 		t.Fatalf("got request %+v", request)
@@ -209,14 +209,14 @@ func TestMachine_leavesALeaseToTheProcessThatAskedForIt(t *testing.T) {
 	asked := request.Record
 	asked.Version++
 	b.answer(at(2), asked)
-	a.Received(at(2), asked)
-	if a.Until() != at(10) {
-		t.Errorf("the wish changes the deadline of a: %v", a.Until())
+	a.HandleWatchEvent(at(2), asked)
+	if a.HoldsUntil() != at(10) {
+		t.Errorf("the wish changes the deadline of a: %v", a.HoldsUntil())
 	}
 	if refusal, _ := a.nextWatched(at(5)); refusal.Action != Acquire || refusal.Record.Wanted != "" {
 		t.Errorf("a renews with %+v", refusal)
 	}
-	a.Failed(a.pending)
+	a.HandleFailure(a.pending)
 	a.nextWatched(at(5))
 	a.answer(at(5), asked)
 	a.Drain()
@@ -226,8 +226,8 @@ func TestMachine_leavesALeaseToTheProcessThatAskedForIt(t *testing.T) {
 	}
 	released := request.Record
 	released.Version++
-	b.Received(at(6), released)
-	c.Received(at(6), released)
+	b.HandleWatchEvent(at(6), released)
+	c.HandleWatchEvent(at(6), released)
 	if _, next := c.nextWatched(at(6)); next != at(8) {
 		t.Errorf("c may take the Lease at %v", next)
 	}
@@ -238,20 +238,20 @@ func TestMachine_leavesALeaseToTheProcessThatAskedForIt(t *testing.T) {
 
 func TestMachine_releasesAfterTheLastRun(t *testing.T) {
 	m, record := holder(t)
-	if !m.Begin(at(1)) {
+	if !m.BeginWork(at(1)) {
 		t.Fatal("no run may begin")
 	}
 	m.Drain()
-	if m.Begin(at(1)) {
+	if m.BeginWork(at(1)) {
 		t.Error("a run begins after Drain")
 	}
 	record = acquire(t, &m, at(5), at(5)) // a run keeps the Lease
-	m.End()
+	m.EndWork()
 	request, _ := m.nextWatched(at(6))
 	if request.Action != Release || request.Record.Holder != "" || request.Record.Version != record.Version {
 		t.Fatalf("got request %+v", request)
 	}
-	if m.Holds(at(6)) || m.Drained() {
+	if m.HoldsLease(at(6)) || m.Drained() {
 		t.Error("Holds must end with the request, and draining with the response")
 	}
 	request.Record.Version++
@@ -287,8 +287,8 @@ func TestMachine_ignoresAResponseOlderThanTheWatch(t *testing.T) {
 	}
 	released := held
 	released.Version, released.Holder, released.Duration = 6, "", time.Second
-	m.Received(at(5), released)
-	m.Answered(at(5), Request{Read, held, at(5)}, held) // sent before b released the Lease
+	m.HandleWatchEvent(at(5), released)
+	m.HandleResponse(at(5), Request{Read, held, at(5)}, held) // sent before b released the Lease
 	if request, next := m.nextWatched(at(5)); request.Action != Acquire {
 		t.Errorf("got %v, next %v; want to take the Lease", request, next)
 	}

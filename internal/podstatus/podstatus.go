@@ -22,12 +22,12 @@ func Of(p *corev1.Pod) Summary {
 	if p.Status.Reason != "" {
 		s.Status = p.Status.Reason
 	}
-	if scheduled := condition(p, corev1.PodScheduled); scheduled.Reason == corev1.PodReasonSchedulingGated {
+	if scheduled := findCondition(p, corev1.PodScheduled); scheduled.Reason == corev1.PodReasonSchedulingGated {
 		s.Status = scheduled.Reason
 	}
-	initialized := s.initContainers(p)
-	if initialized || condition(p, corev1.PodInitialized).Status == corev1.ConditionTrue {
-		s.containers(p)
+	initialized := s.addInitContainers(p)
+	if initialized || findCondition(p, corev1.PodInitialized).Status == corev1.ConditionTrue {
+		s.addContainers(p)
 	}
 	if p.DeletionTimestamp != nil {
 		switch {
@@ -40,9 +40,9 @@ func Of(p *corev1.Pod) Summary {
 	return s
 }
 
-// initContainers handles the init containers up to the first one that has not finished, and reports
+// addInitContainers handles the init containers up to the first one that has not finished, and reports
 // whether all have. Once the pod is initialized, only restarts of sidecars count.
-func (s *Summary) initContainers(p *corev1.Pod) (initialized bool) {
+func (s *Summary) addInitContainers(p *corev1.Pod) (initialized bool) {
 	sidecars := map[string]bool{}
 	for _, c := range p.Spec.InitContainers {
 		if c.RestartPolicy != nil && *c.RestartPolicy == corev1.ContainerRestartPolicyAlways {
@@ -70,7 +70,7 @@ func (s *Summary) initContainers(p *corev1.Pod) (initialized bool) {
 			s.Status = "Init:" + reason
 		}
 		s.Restarts = all
-		if condition(p, corev1.PodInitialized).Status == corev1.ConditionTrue {
+		if findCondition(p, corev1.PodInitialized).Status == corev1.ConditionTrue {
 			s.Restarts = ofSidecars
 		}
 		return false
@@ -79,8 +79,8 @@ func (s *Summary) initContainers(p *corev1.Pod) (initialized bool) {
 	return true
 }
 
-// containers handles the containers. The first one that does not run gives the status.
-func (s *Summary) containers(p *corev1.Pod) {
+// addContainers handles the containers. The first one that does not run gives the status.
+func (s *Summary) addContainers(p *corev1.Pod) {
 	running := false
 	for _, c := range slices.Backward(p.Status.ContainerStatuses) {
 		s.Restarts += int(c.RestartCount)
@@ -93,7 +93,7 @@ func (s *Summary) containers(p *corev1.Pod) {
 	}
 	if s.Status == "Completed" && running {
 		s.Status = "NotReady"
-		if condition(p, corev1.PodReady).Status == corev1.ConditionTrue {
+		if findCondition(p, corev1.PodReady).Status == corev1.ConditionTrue {
 			s.Status = "Running"
 		}
 	}
@@ -115,8 +115,8 @@ func Reason(state corev1.ContainerState) string {
 	return fmt.Sprintf("ExitCode:%d", state.Terminated.ExitCode)
 }
 
-// condition returns the condition of the type, or the zero one.
-func condition(p *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition {
+// findCondition returns the condition of the type, or the zero one.
+func findCondition(p *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition {
 	for _, c := range p.Status.Conditions {
 		if c.Type == kind {
 			return c

@@ -25,23 +25,23 @@ func NewMarker() *Marker {
 
 // Secret replaces the values of a Secret, as the function Secret does.
 func (m *Marker) Secret(secret map[string]any) {
-	mask(secret, valuesOf(secret), m.replacement(secret))
+	maskSecret(secret, valuesOf(secret), m.replacerFor(secret))
 }
 
-// replacement returns the marks of one object.
-func (m *Marker) replacement(object map[string]any) replacement {
+// replacerFor returns the marks of one object.
+func (m *Marker) replacerFor(object map[string]any) replacer {
 	metadata, _ := object["metadata"].(map[string]any)
 	uid := fmt.Sprint(metadata["uid"])
 	return func(field, name string, value any) any {
 		if text, ok := value.(string); ok && isMask(text) {
 			return text
 		}
-		return m.mark(uid, field+"/"+name, value)
+		return m.markFor(uid, field+"/"+name, value)
 	}
 }
 
-// mark returns the mark of a value at a place in an object.
-func (m *Marker) mark(uid, place string, value any) string {
+// markFor returns the mark of a value at a place in an object.
+func (m *Marker) markFor(uid, place string, value any) string {
 	hash := hmac.New(sha256.New, m.key[:])
 	content, _ := json.Marshal([]any{uid, place, value}) // never fails for decoded JSON
 	_, _ = hash.Write(content)                           // never fails
@@ -52,7 +52,7 @@ func (m *Marker) mark(uid, place string, value any) string {
 // Paths replaces the values at the paths, and annotations that may contain a copy of them. It
 // reports whether it found any.
 func (m *Marker) Paths(object map[string]any, paths []Path) bool {
-	h := hiding{mark: m.replacement(object)}
+	h := pathRedactor{mark: m.replacerFor(object)}
 	for _, path := range paths {
 		h.walk(object, path.steps, "")
 	}
@@ -62,15 +62,15 @@ func (m *Marker) Paths(object map[string]any, paths []Path) bool {
 	return h.found
 }
 
-// hiding is one walk through an object.
-type hiding struct {
-	mark  replacement
+// pathRedactor is one walk through an object.
+type pathRedactor struct {
+	mark  replacer
 	found bool
 	leaks []string // values that annotations must not contain
 }
 
 // walk follows the steps from value on, and returns the replacement of value.
-func (h *hiding) walk(value any, steps []string, place string) any {
+func (h *pathRedactor) walk(value any, steps []string, place string) any {
 	switch value := value.(type) {
 	case map[string]any:
 		for name, below := range value {
@@ -95,12 +95,12 @@ func (h *hiding) walk(value any, steps []string, place string) any {
 	if len(steps) > 0 || value == nil {
 		return value
 	}
-	return h.leaf(value, place)
+	return h.redactLeaf(value, place)
 }
 
-// leaf returns the replacement of one value. It is null for times and for values that are not
+// redactLeaf returns the replacement of one value. It is null for times and for values that are not
 // strings, so that the object can still be decoded.
-func (h *hiding) leaf(value any, place string) any {
+func (h *pathRedactor) redactLeaf(value any, place string) any {
 	h.found = true
 	text, ok := value.(string)
 	if !ok {

@@ -34,14 +34,14 @@ func ParsePath(text string) (Path, error) {
 	if len(p.steps) == 0 {
 		return Path{}, fmt.Errorf("path %q: the field name is missing", text)
 	}
-	if p.identifies() {
+	if p.selectsIdentityField() {
 		return Path{}, fmt.Errorf("path %q: this field identifies the object and cannot be redacted", text)
 	}
 	return p, nil
 }
 
-// identifies reports whether the path selects a field that identifies an object.
-func (p Path) identifies() bool {
+// selectsIdentityField reports whether the path selects a field that identifies an object.
+func (p Path) selectsIdentityField() bool {
 	switch p.steps[0] {
 	case anyStep, "apiVersion", "kind":
 		return true
@@ -64,7 +64,7 @@ func (p Path) identifies() bool {
 // brackets.
 func nextStep(path string) (step, rest string, err error) {
 	if strings.HasPrefix(path, "[") {
-		step, rest, err = bracketed(path[1:])
+		step, rest, err = parseBracketedStep(path[1:])
 	} else {
 		end := strings.IndexAny(path, ".[")
 		if end < 0 {
@@ -87,8 +87,8 @@ func nextStep(path string) (step, rest string, err error) {
 	return step, rest, nil
 }
 
-// bracketed reads "name"] or *].
-func bracketed(path string) (step, rest string, err error) {
+// parseBracketedStep reads "name"] or *].
+func parseBracketedStep(path string) (step, rest string, err error) {
 	if after, ok := strings.CutPrefix(path, "*]"); ok {
 		return anyStep, after, nil
 	}

@@ -26,22 +26,22 @@ func Applies(group, kind string) bool { return group == "" && kind == "Secret" }
 
 // Secret replaces all values of data and stringData, and labels and annotations that may contain a
 // copy of them, such as kubectl's last-applied-configuration. It keeps the names of the keys.
-func Secret(secret map[string]any) { mask(secret, valuesOf(secret), masking(nil)) }
+func Secret(secret map[string]any) { maskSecret(secret, valuesOf(secret), maskReplacer(nil)) }
 
 // Pair replaces the values of two versions of one Secret. A comparison still shows which values
 // have changed.
 func Pair(old, new map[string]any) {
 	leaks := append(valuesOf(old), valuesOf(new)...) // either may have a copy of the other's
-	mask(new, leaks, masking(old))
-	mask(old, leaks, masking(nil))
+	maskSecret(new, leaks, maskReplacer(old))
+	maskSecret(old, leaks, maskReplacer(nil))
 }
 
-// replacement returns the replacement of a value. field is data, stringData or annotations, and
+// replacer returns the replacement of a value. field is data, stringData or annotations, and
 // name is the key in it.
-type replacement func(field, name string, value any) any
+type replacer func(field, name string, value any) any
 
-// masking returns a replacement by Mask, or by MaskChanged for values that differ from older.
-func masking(older map[string]any) replacement {
+// maskReplacer returns a replacement by Mask, or by MaskChanged for values that differ from older.
+func maskReplacer(older map[string]any) replacer {
 	return func(field, name string, value any) any {
 		before, had := valueOf(older, field, name)
 		if had && !reflect.DeepEqual(value, before) {
@@ -65,8 +65,8 @@ func valueOf(object map[string]any, field, name string) (any, bool) {
 	return value, had
 }
 
-// mask replaces the values of a Secret, and leaks in its labels and annotations.
-func mask(secret map[string]any, leaks []string, replace replacement) {
+// maskSecret replaces the values of a Secret, and leaks in its labels and annotations.
+func maskSecret(secret map[string]any, leaks []string, replace replacer) {
 	for _, field := range [...]string{"data", "stringData"} {
 		values, ok := secret[field].(map[string]any)
 		if !ok && secret[field] != nil {
@@ -96,11 +96,11 @@ func lazyPatterns(values []string) func() patterns {
 }
 
 // maskAnnotations replaces the annotations that may contain one of leaks.
-func maskAnnotations(object map[string]any, leaks func() patterns, replace replacement) {
+func maskAnnotations(object map[string]any, leaks func() patterns, replace replacer) {
 	metadata, _ := object["metadata"].(map[string]any)
 	annotations, _ := metadata["annotations"].(map[string]any)
 	for name, value := range annotations {
-		if value != nil && copiesSecret(name, value, leaks) {
+		if value != nil && mayContainSecret(name, value, leaks) {
 			annotations[name] = replace("annotations", name, value)
 		}
 	}
@@ -134,9 +134,9 @@ func valuesOf(secret map[string]any) []string {
 	return out
 }
 
-// copiesSecret reports whether an annotation may contain a copy of the Secret: by its name, because
+// mayContainSecret reports whether an annotation may contain a copy of the Secret: by its name, because
 // it contains JSON or gzip in base64, or because it contains one of the values.
-func copiesSecret(name string, value any, leaks func() patterns) bool {
+func mayContainSecret(name string, value any, leaks func() patterns) bool {
 	written, ok := value.(string)
 	if !ok {
 		return true // not a string

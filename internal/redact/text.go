@@ -118,7 +118,7 @@ func (p patterns) replace(text string) string {
 	if len(p) == 0 {
 		return text
 	}
-	plain := unescaped{text, make([]int, len(text)+1)}
+	plain := unescapedText{text, make([]int, len(text)+1)}
 	for i := range plain.origin {
 		plain.origin[i] = i
 	}
@@ -136,7 +136,7 @@ func (p patterns) replace(text string) string {
 }
 
 // markMatches marks the original bytes of each match in d, below up to depth levels of escapes.
-func (p patterns) markMatches(d unescaped, hidden []bool, depth int) {
+func (p patterns) markMatches(d unescapedText, hidden []bool, depth int) {
 	for pattern := range p {
 		step := max(1, len(pattern)-pieceSize) // matches may overlap
 		for start := 0; ; start += step {
@@ -160,20 +160,20 @@ func (p patterns) markMatches(d unescaped, hidden []bool, depth int) {
 	}
 }
 
-// unescaped is a text after some of its escapes were decoded.
-type unescaped struct {
+// unescapedText is a text after some of its escapes were decoded.
+type unescapedText struct {
 	text   string
 	origin []int // for each byte and for the end: the offset in the original text
 }
 
-// escaping is a way to write special characters. Encoders differ in which characters they escape,
+// escapeScheme is a way to write special characters. Encoders differ in which characters they escape,
 // so the search decodes the text instead of encoding the values.
-type escaping struct {
+type escapeScheme struct {
 	escape   *regexp.Regexp
 	unescape func(string) string
 }
 
-var escapings = [...]escaping{
+var escapings = [...]escapeScheme{
 	{regexp.MustCompile(`\\(u[dD][89abAB]\w\w\\u\w{4}|u\w{4}|U\w{8}|x\w\w|[0-7]{3}|.)`), unescapeBackslash},
 	{regexp.MustCompile(`%[[:xdigit:]]{2}`), unescapeURL},
 	{regexp.MustCompile(`%[[:xdigit:]]{2}|\+`), unescapeURL},
@@ -181,7 +181,7 @@ var escapings = [...]escaping{
 	{regexp.MustCompile(`'\\''|'"'"'|''`), func(string) string { return "'" }},
 }
 
-func (e escaping) decode(d unescaped) unescaped {
+func (e escapeScheme) decode(d unescapedText) unescapedText {
 	matches := e.escape.FindAllStringIndex(d.text, -1)
 	if matches == nil {
 		return d
@@ -196,7 +196,7 @@ func (e escaping) decode(d unescaped) unescaped {
 		}
 		end = match[1]
 	}
-	return unescaped{text.String() + d.text[end:], append(origin, d.origin[end:]...)}
+	return unescapedText{text.String() + d.text[end:], append(origin, d.origin[end:]...)}
 }
 
 func unescapeBackslash(escape string) string {

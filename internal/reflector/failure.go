@@ -10,43 +10,43 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// fail handles a failed request.
-func (m *machine) fail(err *watch.Error, now time.Time, out *effects) {
+// handleFailure handles a failed request.
+func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	switch {
 	case m.phase == watch.PhaseWatching:
-		m.failWatch(err, now, out)
+		m.handleWatchFailure(err, now, out)
 	case m.phase == watch.PhaseChecking:
 		if m.refusal != nil {
 			m.refusals -= 16 // lists fail too: spare the server
 		}
-		m.skipCheck(now, out)
-	case m.fallsBack(err):
+		m.skipVersionCheck(now, out)
+	case m.needsListFallback(err):
 		m.noStream = err.Kind == watch.KindInvalid
 		m.openList(now, out)
-	case m.pagingFails(err):
+	case m.needsUnpagedList(err):
 		m.listUnpaged(now, out)
 	case versionRefused(err.Kind) && m.list.read != "":
 		m.consistent = true
-		m.open(now, out)
+		m.openNextRequest(now, out)
 	case err.Kind == watch.KindNotFound:
-		m.park(out)
+		m.waitForKind(out)
 	default:
 		m.list.unpaged = m.list.unpaged || m.list.token != ""
 		m.list.cached = m.phase == watch.PhaseListing && !m.synced && m.list.read == "" && err.Code >= 500
 		m.list.fallback = m.list.cached || (m.phase == watch.PhaseStreaming || isTransient(err)) && !errors.Is(err, syscall.ECONNREFUSED)
-		m.retry(err, out)
+		m.retryAfterFailure(err, out)
 	}
 }
 
-// expected reports whether another request takes the place of the failed one. Only the failure of
+// isExpectedFailure reports whether another request takes the place of the failed one. Only the failure of
 // that request is reported.
-func (m *machine) expected(err *watch.Error, now time.Time) bool {
-	return m.phase == watch.PhaseChecking || m.fallsBack(err) || m.pagingFails(err) || isCut(err) && m.mayEnd(now)
+func (m *machine) isExpectedFailure(err *watch.Error, now time.Time) bool {
+	return m.phase == watch.PhaseChecking || m.needsListFallback(err) || m.needsUnpagedList(err) || isCut(err) && m.watchEndIsNormal(now)
 }
 
-// pagingFails reports whether err ends a list after its first page, and a list without pages
+// needsUnpagedList reports whether err ends a list after its first page, and a list without pages
 // follows at once.
-func (m *machine) pagingFails(err *watch.Error) bool {
+func (m *machine) needsUnpagedList(err *watch.Error) bool {
 	return m.phase == watch.PhaseListing && m.list.token != "" && !m.list.unpaged &&
 		err.Kind != watch.KindTooManyRequests && err.RetryAfter == 0
 }
@@ -61,9 +61,9 @@ func isTransient(err *watch.Error) bool {
 	return err.RetryAfter > 0 || errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// fallsBack reports whether err ends a streaming list, and LIST follows at once. Servers
+// needsListFallback reports whether err ends a streaming list, and LIST follows at once. Servers
 // refuse streaming lists with all kinds of errors, so only the LIST's failure is reported.
-func (m *machine) fallsBack(err *watch.Error) bool {
+func (m *machine) needsListFallback(err *watch.Error) bool {
 	switch {
 	case m.phase != watch.PhaseStreaming, errors.Is(err, syscall.ECONNREFUSED):
 		return false
@@ -78,91 +78,91 @@ func versionRefused(kind watch.ErrorKind) bool {
 	return kind == watch.KindExpired || kind == watch.KindTooLargeVersion || kind == watch.KindInvalid
 }
 
-// failWatch handles a watch that broke or could not be opened. If the server
+// handleWatchFailure handles a watch that broke or could not be opened. If the server
 // refuses the version, a list follows. Earlier failures do not make its pause
 // longer, because the server works.
-func (m *machine) failWatch(err *watch.Error, now time.Time, out *effects) {
+func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effects) {
 	switch {
 	case versionRefused(err.Kind):
 		m.consistent = m.consistent || err.Kind != watch.KindExpired
-		m.relist(now, m.tuning.backoff)
-		m.wait(max(m.due.Sub(now), bounded(err.RetryAfter)), now, out)
+		m.scheduleRelist(now, m.tuning.backoff)
+		m.openAfter(max(m.due.Sub(now), capRetryAfter(err.RetryAfter)), now, out)
 	case err.Kind == watch.KindNotFound: // a list shows whether the kind is gone
 		m.consistent = true
-		m.relist(now, m.tuning.backoff)
-		m.pause(max(m.due.Sub(now), err.RetryAfter), out)
+		m.scheduleRelist(now, m.tuning.backoff)
+		m.backOff(max(m.due.Sub(now), err.RetryAfter), out)
 	default:
-		m.again(err, now, out)
+		m.reopenAfterWatch(err, now, out)
 	}
 }
 
-// again makes the request after a watch: at once if the watch was healthy, else after a
+// reopenAfterWatch makes the request after a watch: at once if the watch was healthy, else after a
 // pause. If a list is planned for later, it may come earlier now.
-func (m *machine) again(err *watch.Error, now time.Time, out *effects) {
-	healthy := m.lasted(now) || isCut(err) && m.mayEnd(now)
+func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects) {
+	healthy := m.watchWasHealthy(now) || isCut(err) && m.watchEndIsNormal(now)
 	if healthy {
-		m.watchWorks()
+		m.resetFailures()
 	}
-	if !m.due.IsZero() || m.unversioned() || m.polling {
-		m.relist(now, m.tuning.backoff)
+	if !m.due.IsZero() || m.listHadNoVersion() || m.polling {
+		m.scheduleRelist(now, m.tuning.backoff)
 	}
 	switch {
 	case healthy:
 		if !m.progress {
 			m.silence += now.Sub(m.answered)
 		}
-		if m.unversioned() {
+		if m.listHadNoVersion() {
 			m.due = now
 		}
-		m.wait(bounded(err.RetryAfter), now, out)
-	case m.polling || m.unversioned():
-		m.pause(max(m.due.Sub(now), err.RetryAfter), out)
+		m.openAfter(capRetryAfter(err.RetryAfter), now, out)
+	case m.polling || m.listHadNoVersion():
+		m.backOff(max(m.due.Sub(now), err.RetryAfter), out)
 	case m.progress || err.Kind == watch.KindTooManyRequests || err.Kind == watch.KindUnauthorized,
 		isTransient(err) && m.retries < 10, errors.Is(err, syscall.ECONNREFUSED), err.RetryAfter > 0:
-		m.retry(err, out)
+		m.retryAfterFailure(err, out)
 	default:
 		if m.refusals++; m.refusals > 1 {
 			m.refusal = err
-			m.openCheck(now, out)
+			m.openVersionCheck(now, out)
 			return
 		}
-		m.retry(err, out)
+		m.retryAfterFailure(err, out)
 	}
 }
 
-// watchWorks forgets the failures.
-func (m *machine) watchWorks() { m.failures, m.retries, m.refusals, m.polling = 0, 0, 0, false }
+// resetFailures forgets the failures.
+func (m *machine) resetFailures() { m.failures, m.retries, m.refusals, m.polling = 0, 0, 0, false }
 
-// retry pauses after a failure.
-func (m *machine) retry(err *watch.Error, out *effects) {
+// retryAfterFailure pauses after a failure.
+func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
 	m.noBookmarks = false
 	if !isTransient(err) {
-		m.pause(0, out)
+		m.backOff(0, out)
 		return
 	}
 	m.failures++
 	m.retries++
-	out.add(effect{kind: pause, delay: max(m.tuning.retry(m.retries), bounded(err.RetryAfter))})
+	out.add(effect{kind: pause, delay: max(m.tuning.retry(m.retries), capRetryAfter(err.RetryAfter))})
 }
 
-// wait opens the next request after a delay, or at once.
-func (m *machine) wait(delay time.Duration, now time.Time, out *effects) {
+// openAfter opens the next request after a delay, or at once.
+func (m *machine) openAfter(delay time.Duration, now time.Time, out *effects) {
 	if delay > 0 {
 		out.add(effect{kind: pause, delay: delay})
 		return
 	}
-	m.open(now, out)
+	m.openNextRequest(now, out)
 }
 
-// pause waits longer after each failure, and at least as long as the server asks for.
-func (m *machine) pause(atLeast time.Duration, out *effects) {
+// backOff waits longer after each failure, and at least as long as the server asks for.
+func (m *machine) backOff(atLeast time.Duration, out *effects) {
 	m.failures++
-	out.add(effect{kind: pause, delay: max(m.tuning.backoff(m.failures-m.retries), bounded(atLeast))})
+	out.add(effect{kind: pause, delay: max(m.tuning.backoff(m.failures-m.retries), capRetryAfter(atLeast))})
 }
 
-// park waits for a kind that the server does not have. The sink keeps its objects, unless
+// waitForKind waits for a kind that the server does not have. The sink keeps its objects, unless
 // dropMissing is set.
-func (m *machine) park(out *effects) {
+func (m *machine) waitForKind(out *effects) {
 	m.consistent, m.list.fallback = true, true // one request for each try
 	if m.tuning.dropMissing && m.resume != (wire.Version{}) {
 		m.resume = wire.Version{}
@@ -173,5 +173,5 @@ func (m *machine) park(out *effects) {
 	out.add(effect{kind: pause, delay: m.tuning.backoff(m.failures), parked: m.tuning.missing(m.failures)})
 }
 
-// bounded limits a Retry-After.
-func bounded(retryAfter time.Duration) time.Duration { return min(retryAfter, 5*time.Minute) }
+// capRetryAfter limits a Retry-After.
+func capRetryAfter(retryAfter time.Duration) time.Duration { return min(retryAfter, 5*time.Minute) }

@@ -9,8 +9,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// listing is the state of one list, streaming or paged.
-type listing struct {
+// listState is the state of one list, streaming or paged.
+type listState struct {
 	// read is the oldest version that is wanted. "" asks for a consistent read.
 	read string
 	// floor is the newest version that the sink has seen. An older list would undo
@@ -29,8 +29,8 @@ type listing struct {
 	unpaged bool
 	// fallback makes the next try a LIST instead of a streaming list.
 	fallback bool
-	// spoiled is set if an object could not be read. Then the end of the list deletes nothing.
-	spoiled bool
+	// incomplete is set if an object could not be read. Then the end of the list deletes nothing.
+	incomplete bool
 	// marked is set when a streaming list has delivered a bookmark that is not its end.
 	marked bool
 	// live is set when a streaming list has delivered changes before the bookmark at
@@ -40,11 +40,11 @@ type listing struct {
 	newest uint64
 }
 
-// relist plans a list after a pause since the last one. The pause grows if lists
+// scheduleRelist plans a list after a pause since the last one. The pause grows if lists
 // are frequent.
-func (m *machine) relist(now time.Time, pause func(times int) time.Duration) {
+func (m *machine) scheduleRelist(now time.Time, pause func(times int) time.Duration) {
 	if m.due.IsZero() {
-		if now.Sub(m.listed) > calm {
+		if now.Sub(m.listed) > relistResetInterval {
 			m.relists = 0
 		}
 		m.relists++
@@ -58,8 +58,8 @@ func (m *machine) relist(now time.Time, pause func(times int) time.Duration) {
 	}
 }
 
-// calm is the time after which the pause between lists is short again.
-const calm = 10 * time.Minute
+// relistResetInterval is the time after which the pause between lists is short again.
+const relistResetInterval = 10 * time.Minute
 
 func (m *machine) listDue(now time.Time) bool { return !m.due.IsZero() && !now.Before(m.due) }
 
@@ -68,38 +68,38 @@ var errContradiction = &watch.Error{
 	Kind: watch.KindMalformed, Message: "the server contradicted an earlier answer; listing again",
 }
 
-// doubt handles an event that contradicts the sink. The server may have sent it twice, may
+// handleContradiction handles an event that contradicts the sink. The server may have sent it twice, may
 // have missed others, or may have been restored from a backup. A consistent list decides. The
 // watch continues until then.
-func (m *machine) doubt(now time.Time, out *effects) {
-	if m.phase != watch.PhaseWatching || m.unversioned() || m.consistent && !m.due.IsZero() {
+func (m *machine) handleContradiction(now time.Time, out *effects) {
+	if m.phase != watch.PhaseWatching || m.listHadNoVersion() || m.consistent && !m.due.IsZero() {
 		return
 	}
 	m.consistent = true
-	m.relist(now, m.tuning.reread)
-	out.add(effect{kind: complain, err: errContradiction})
+	m.scheduleRelist(now, m.tuning.reread)
+	out.add(effect{kind: reportError, err: errContradiction})
 	if m.listDue(now) {
-		m.open(now, out)
+		m.openNextRequest(now, out)
 		return
 	}
-	m.extend(now, m.tuning.idle)
+	m.extendDeadline(now, m.tuning.idle)
 }
 
-// spoil handles an object or event that could not be read. It may be a change of any object.
-func (m *machine) spoil(now time.Time) {
+// handleUnreadable handles an object or event that could not be read. It may be a change of any object.
+func (m *machine) handleUnreadable(now time.Time) {
 	switch m.phase {
 	case watch.PhaseListing, watch.PhaseStreaming:
-		m.list.spoiled = true
+		m.list.incomplete = true
 	case watch.PhaseWatching:
-		if m.relist(now, m.tuning.reread); m.relists == 1 {
-			m.relist(now, m.tuning.backoff)
+		if m.scheduleRelist(now, m.tuning.reread); m.relists == 1 {
+			m.scheduleRelist(now, m.tuning.backoff)
 		}
-		m.extend(now, m.tuning.idle)
+		m.extendDeadline(now, m.tuning.idle)
 	}
 }
 
-func (m *machine) openStream(now time.Time, out *effects) {
-	m.request(watch.PhaseStreaming, now, m.tuning.idle, m.tuning.initialLimit)
+func (m *machine) openStreamingList(now time.Time, out *effects) {
+	m.startDeadlines(watch.PhaseStreaming, now, m.tuning.idle, m.tuning.initialLimit)
 	m.timeout = m.tuning.watchTimeout()
 	m.beginList(out)
 	out.add(effect{kind: openWatch, watch: watch.WatchOptions{
@@ -108,14 +108,14 @@ func (m *machine) openStream(now time.Time, out *effects) {
 }
 
 func (m *machine) openList(now time.Time, out *effects) {
-	m.request(watch.PhaseListing, now, m.tuning.idle, m.tuning.initialLimit)
+	m.startDeadlines(watch.PhaseListing, now, m.tuning.idle, m.tuning.initialLimit)
 	m.beginList(out)
 	m.openPage(now, out)
 }
 
 // beginList starts a list from the beginning.
 func (m *machine) beginList(out *effects) {
-	l := listing{limit: m.tuning.pageSize, unpaged: m.list.unpaged, floor: max(m.resume.Number(), m.list.floor, m.list.newest)}
+	l := listState{limit: m.tuning.pageSize, unpaged: m.list.unpaged, floor: max(m.resume.Number(), m.list.floor, m.list.newest)}
 	switch {
 	case m.consistent:
 	case m.list.cached && l.floor == 0:
@@ -131,7 +131,7 @@ func (m *machine) beginList(out *effects) {
 
 // openPage asks for the first or next page.
 func (m *machine) openPage(now time.Time, out *effects) {
-	m.extend(now, m.tuning.idle)
+	m.extendDeadline(now, m.tuning.idle)
 	options := watch.ListOptions{ResourceVersion: m.list.read, Continue: m.list.token}
 	if options.Continue != "" {
 		options.ResourceVersion = "" // it is part of the token
@@ -142,93 +142,93 @@ func (m *machine) openPage(now time.Time, out *effects) {
 	out.add(effect{kind: openList, list: options})
 }
 
-// initialEvent handles an event of a streaming list. Only the bookmark at its end changes the
+// handleInitialEvent handles an event of a streaming list. Only the bookmark at its end changes the
 // version to resume from.
-func (m *machine) initialEvent(in input, now time.Time, out *effects) {
+func (m *machine) handleInitialEvent(in input, now time.Time, out *effects) {
 	e := in.event
 	switch {
 	case e.Type != watch.EventBookmark:
-		m.initialChange(e, now, out)
+		m.handleInitialChange(e, now, out)
 	case !e.InitialEventsEnd:
 		m.list.marked = true
 	default:
 		version := wire.ParseVersion(e.ResourceVersion)
-		if m.credible(version, in.stale, now, out) {
+		if m.acceptListOrRelist(version, in.stale, now, out) {
 			m.phase, m.progress = watch.PhaseWatching, true
 			m.limit = m.answered.Add(m.timeout + m.tuning.grace)
-			m.complete(version, now, out)
+			m.finishList(version, now, out)
 		}
 	}
 }
 
-// initialChange handles an item of a streaming list, or a change that follows the
+// handleInitialChange handles an item of a streaming list, or a change that follows the
 // items. Items come in any order, and changes in the order of their versions. If a
 // change is out of order, the machine uses LIST instead.
-func (m *machine) initialChange(e *watch.Event, now time.Time, out *effects) {
+func (m *machine) handleInitialChange(e *watch.Event, now time.Time, out *effects) {
 	m.list.live = m.list.live || e.Type != watch.EventAdded
 	version := (*wire.Object)(e.Object).Version().Number()
 	if m.list.live && version != 0 && version < m.list.newest {
-		out.add(effect{kind: complain, err: errContradiction})
+		out.add(effect{kind: reportError, err: errContradiction})
 		m.openList(now, out)
 		return
 	}
-	m.show((*wire.Object)(e.Object))
+	m.raiseVersionFloor((*wire.Object)(e.Object))
 	if !m.list.live {
-		m.extend(now, m.tuning.initialIdle)
+		m.extendDeadline(now, m.tuning.initialIdle)
 	}
 	out.add(effect{kind: apply})
 }
 
-// show records the newest version that the sink has seen.
-func (m *machine) show(object *wire.Object) {
+// raiseVersionFloor records the newest version that the sink has seen.
+func (m *machine) raiseVersionFloor(object *wire.Object) {
 	m.list.newest = max(m.list.newest, object.Version().Number())
 }
 
 // errSamePage is the error of a page that leads to itself. Its list would never end.
 var errSamePage = &watch.Error{Kind: watch.KindMalformed, Message: "the list repeats a page"}
 
-// credible reports whether a complete list can be used; otherwise it lists again. If the list
+// acceptListOrRelist reports whether a complete list can be used; otherwise it lists again. If the list
 // is older than the wanted version, the server is wrong or was restored from a backup. Then a
 // consistent read decides.
-func (m *machine) credible(version wire.Version, stale bool, now time.Time, out *effects) bool {
+func (m *machine) acceptListOrRelist(version wire.Version, stale bool, now time.Time, out *effects) bool {
 	if m.list.read != "" && (stale || version.Number() != 0 && version.Number() < m.list.floor) {
 		m.consistent = true
-		out.add(effect{kind: complain, err: errContradiction})
-		m.open(now, out)
+		out.add(effect{kind: reportError, err: errContradiction})
+		m.openNextRequest(now, out)
 		return false
 	}
 	return true
 }
 
-// complete handles the end of a list at a version.
-func (m *machine) complete(version wire.Version, now time.Time, out *effects) {
-	spoiled := m.list.spoiled
+// finishList handles the end of a list at a version.
+func (m *machine) finishList(version wire.Version, now time.Time, out *effects) {
+	spoiled := m.list.incomplete
 	if version.String() == "0" { // it means "any"
 		version = wire.Version{}
 	}
 	m.resume, m.refusal = version, nil
-	m.list, m.synced, m.consistent = listing{}, true, false
+	m.list, m.synced, m.consistent = listState{}, true, false
 	m.due, m.listed, m.failures, m.retries, m.silence = time.Time{}, now, 0, 0, 0
 	if spoiled {
-		m.relist(now, m.tuning.reread)
+		m.scheduleRelist(now, m.tuning.reread)
 	}
-	m.extend(now, m.tuning.idle)
+	m.extendDeadline(now, m.tuning.idle)
 	out.add(effect{kind: commit, version: version, keep: spoiled})
 }
 
-// page handles the end of a list or of one page.
-func (m *machine) page(in input, now time.Time, out *effects) {
+// handlePageEnd handles the end of a list or of one page.
+func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
 	if m.phase == watch.PhaseChecking {
-		m.checked(in.version, now, out)
+		m.handleVersionCheck(in.version, now, out)
 		return
 	}
 	if in.token != "" && in.token == m.list.token {
-		if m.pagingFails(errSamePage) {
+		if m.needsUnpagedList(errSamePage) {
 			m.listUnpaged(now, out)
 			return
 		}
-		out.add(effect{kind: complain, err: errSamePage})
-		m.pause(0, out)
+		out.add(effect{kind: reportError, err: errSamePage})
+		m.backOff(0, out)
 		return
 	}
 	m.list.version = cmp.Or(m.list.version, in.version)
@@ -239,8 +239,8 @@ func (m *machine) page(in input, now time.Time, out *effects) {
 		m.openPage(now, out)
 		return
 	}
-	if m.credible(m.list.version, in.stale, now, out) {
-		m.complete(m.list.version, now, out)
+	if m.acceptListOrRelist(m.list.version, in.stale, now, out) {
+		m.finishList(m.list.version, now, out)
 		m.openWatch(now, out)
 	}
 }
@@ -251,10 +251,10 @@ func (m *machine) listUnpaged(now time.Time, out *effects) {
 	m.openList(now, out)
 }
 
-// listInstead continues with LIST and WATCH. If the streaming list had other
+// fallBackToList continues with LIST and WATCH. If the streaming list had other
 // bookmarks or changes, the server does not mark the end of initial events. The
 // machine then never asks for a streaming list again.
-func (m *machine) listInstead(now time.Time, out *effects) {
+func (m *machine) fallBackToList(now time.Time, out *effects) {
 	m.noStream = m.noStream || m.list.marked || m.list.live
 	m.openList(now, out)
 }

@@ -11,7 +11,7 @@ import (
 //
 // Invariant: list.token is set only in PhaseListing.
 type machine struct {
-	tuning tuning
+	tuning settings
 
 	phase watch.Phase
 	// resume is the version up to which the sink has every change. A watch starts there.
@@ -28,13 +28,13 @@ type machine struct {
 	due time.Time
 	// consistent makes the next list a consistent read: one without a resourceVersion.
 	consistent bool
-	// relists counts the lists since the last calm time (see calm). The pause before
+	// relists counts the lists since the last calm time (see relistResetInterval). The pause before
 	// the next list grows with it.
 	relists int
 	// listed is when the last list was complete.
 	listed time.Time
 	// list is the running list, or the last one if it was not completed.
-	list listing
+	list listState
 
 	// failures is the number of pauses since the last event. The next pause grows
 	// with it.
@@ -69,8 +69,8 @@ type machine struct {
 	limit time.Time
 }
 
-// tuning has the options and times of the protocol: see watch.ReflectorOptions.
-type tuning struct {
+// settings has the options and times of the protocol: see watch.ReflectorOptions.
+type settings struct {
 	pageSize     int64
 	pageGrowth   int64 // the factor from one page to the next
 	watchTimeout func() time.Duration
@@ -117,14 +117,14 @@ type input struct {
 type effectKind uint8
 
 const (
-	openList  effectKind = iota + 1 // with effect.list
-	openWatch                       // with effect.watch
-	begin                           // Sink.Begin
-	apply                           // Sink.Put or Sink.Apply with input.event
-	commit                          // Sink.Commit
-	advance                         // Sink.Advance
-	pause                           // for effect.delay, or see effect.parked
-	complain                        // report effect.err
+	openList    effectKind = iota + 1 // with effect.list
+	openWatch                         // with effect.watch
+	begin                             // Sink.Begin
+	apply                             // Sink.Put or Sink.Apply with input.event
+	commit                            // Sink.Commit
+	advance                           // Sink.Advance
+	pause                             // for effect.delay, or see effect.parked
+	reportError                       // report effect.err
 )
 
 type effect struct {
@@ -156,69 +156,69 @@ func (m *machine) step(in input, now time.Time, out *effects) {
 	switch in.kind {
 	case started:
 		m.due = now
-		m.open(now, out)
+		m.openNextRequest(now, out)
 	case refreshed:
 		m.due, m.consistent = now, true
-		m.open(now, out)
+		m.openNextRequest(now, out)
 	case waitedLong:
-		m.open(now, out)
+		m.openNextRequest(now, out)
 	case received:
-		m.event(in, now, out)
+		m.handleEvent(in, now, out)
 	case contradicted:
-		m.doubt(now, out)
+		m.handleContradiction(now, out)
 	case pageEnded:
-		m.page(in, now, out)
+		m.handlePageEnd(in, now, out)
 	case closed:
-		m.ended(now, out)
+		m.handleWatchEnd(now, out)
 	case failed:
-		m.fail(in.err, now, out)
+		m.handleFailure(in.err, now, out)
 	case unreadable:
-		m.spoil(now)
+		m.handleUnreadable(now)
 	case timedOut:
-		m.expired(now, out)
+		m.handleTimeout(now, out)
 	}
 }
 
-// open makes the next request: a list if one is due, else a watch.
-func (m *machine) open(now time.Time, out *effects) {
+// openNextRequest makes the next request: a list if one is due, else a watch.
+func (m *machine) openNextRequest(now time.Time, out *effects) {
 	switch {
 	case m.listDue(now) && m.tuning.streaming && !m.noStream && !m.list.fallback:
-		m.openStream(now, out)
+		m.openStreamingList(now, out)
 	case m.listDue(now):
 		m.openList(now, out)
 	case m.checkDue():
-		m.openCheck(now, out)
+		m.openVersionCheck(now, out)
 	default:
 		m.openWatch(now, out)
 	}
 }
 
-// request starts the times of a request: something must arrive within idle, and the request
+// startDeadlines starts the times of a request: something must arrive within idle, and the request
 // ends after limit.
-func (m *machine) request(phase watch.Phase, now time.Time, idle, limit time.Duration) {
+func (m *machine) startDeadlines(phase watch.Phase, now time.Time, idle, limit time.Duration) {
 	m.phase, m.answered, m.progress = phase, time.Time{}, false
 	m.opened, m.limit = now, now.Add(limit)
-	m.extend(now, idle)
+	m.extendDeadline(now, idle)
 }
 
-// answer records that the server has answered the running request.
-func (m *machine) answer(now time.Time) {
+// recordResponse records that the server has answered the running request.
+func (m *machine) recordResponse(now time.Time) {
 	m.answered = now
 	if m.phase == watch.PhaseStreaming {
-		m.extend(now, m.tuning.initialIdle)
+		m.extendDeadline(now, m.tuning.initialIdle)
 	}
 }
 
-// extend moves the deadline, but not past the request's limit or the next list.
-func (m *machine) extend(now time.Time, by time.Duration) {
+// extendDeadline moves the deadline, but not past the request's limit or the next list.
+func (m *machine) extendDeadline(now time.Time, by time.Duration) {
 	m.deadline = now.Add(by)
 	if m.limit.Before(m.deadline) || m.noBookmarks && m.phase == watch.PhaseWatching {
 		m.deadline = m.limit
 	}
-	if m.doubtful() && m.due.Before(m.deadline) {
+	if m.relistPending() && m.due.Before(m.deadline) {
 		m.deadline = m.due
 	}
 }
 
-// doubtful reports whether a list is due after the running watch.
-func (m *machine) doubtful() bool { return m.phase == watch.PhaseWatching && !m.due.IsZero() }
+// relistPending reports whether a list is due after the running watch.
+func (m *machine) relistPending() bool { return m.phase == watch.PhaseWatching && !m.due.IsZero() }

@@ -73,11 +73,15 @@ type player struct {
 }
 
 func playScenario(t *testing.T, text string) string {
-	tuning := tuningOf(watch.ReflectorOptions{})
-	tuning.backoff = func(failures int) time.Duration { return exponential(800*time.Millisecond, 30*time.Second, failures) }
-	tuning.retry = func(retries int) time.Duration { return gradual(800*time.Millisecond, 30*time.Second, retries) }
-	tuning.reread = func(times int) time.Duration { return exponential(30*time.Second, 10*time.Minute, times) }
-	tuning.missing = func(failures int) time.Duration { return exponential(800*time.Millisecond, 5*time.Minute, failures) }
+	tuning := settingsOf(watch.ReflectorOptions{})
+	tuning.backoff = func(failures int) time.Duration {
+		return exponentialBackoff(800*time.Millisecond, 30*time.Second, failures)
+	}
+	tuning.retry = func(retries int) time.Duration { return gradualBackoff(800*time.Millisecond, 30*time.Second, retries) }
+	tuning.reread = func(times int) time.Duration { return exponentialBackoff(30*time.Second, 10*time.Minute, times) }
+	tuning.missing = func(failures int) time.Duration {
+		return exponentialBackoff(800*time.Millisecond, 5*time.Minute, failures)
+	}
 	tuning.watchTimeout = func() time.Duration { return 5 * time.Minute }
 	p := &player{m: machine{tuning: tuning}, now: time.Unix(1_000_000, 0)}
 	var out strings.Builder
@@ -119,7 +123,7 @@ func (p *player) play(t *testing.T, words []string) []string {
 	}
 	switch words[0] {
 	case "item":
-		p.m.show(watchtest.Object(words[1]))
+		p.m.raiseVersionFloor(watchtest.Object(words[1]))
 		return nil
 	case "waited":
 		p.now = p.now.Add(p.pause)
@@ -135,7 +139,7 @@ func (p *player) play(t *testing.T, words []string) []string {
 	for _, e := range out.list[:out.n] {
 		p.pause = e.delay
 		if e.kind == openWatch {
-			p.m.answer(p.now)
+			p.m.recordResponse(p.now)
 		}
 	}
 	if err := p.m.check(); err != nil {
@@ -147,7 +151,7 @@ func (p *player) play(t *testing.T, words []string) []string {
 // check checks the invariants of machine.
 func (m *machine) check() error {
 	switch {
-	case m.phase == watch.PhaseWatching && m.list != listing{}:
+	case m.phase == watch.PhaseWatching && m.list != listState{}:
 		return errors.New("watching during a list")
 	case m.list.token != "" && m.phase != watch.PhaseListing:
 		return fmt.Errorf("continue token kept in phase %s", m.phase)
@@ -251,7 +255,7 @@ func describeEffect(e effect) string {
 			return fmt.Sprintf("park for %s, or %s", e.parked, e.delay)
 		}
 		return "pause " + e.delay.String()
-	case complain:
+	case reportError:
 		return "complain: " + e.err.Error()
 	}
 	return fmt.Sprintf("effect %d", e.kind)

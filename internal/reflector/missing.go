@@ -15,10 +15,10 @@ type Awaiter interface {
 	Await(context.Context) error
 }
 
-// park waits for a missing kind until Await returns, at most for l.parking. After a false
+// waitForKind waits for a missing kind until Await returns, at most for l.parking. After a false
 // alarm it waits longer before it calls Await again: a definition may be established shortly
 // before the server has the kind.
-func (l *loop) park(ctx context.Context) {
+func (l *loop) waitForKind(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, l.parking)
 	defer cancel()
 	if l.falseAlarms > 0 {
@@ -33,7 +33,7 @@ func (l *loop) park(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// parked reports whether the reflector waits for a missing kind.
-func (l *loop) parked() bool { return l.parking > 0 && isMissing(l.reason) }
+// isWaitingForKind reports whether the reflector waits for a missing kind.
+func (l *loop) isWaitingForKind() bool { return l.parking > 0 && isMissing(l.reason) }
 
 func isMissing(err *watch.Error) bool { return err != nil && err.Kind == watch.KindNotFound }

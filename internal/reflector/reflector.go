@@ -22,7 +22,7 @@ type Reflector struct {
 	resume  wire.Version
 	synced  chan struct{}
 	stopped chan struct{} // closed when Run has ended
-	refresh refreshes
+	refresh refreshWaiters
 }
 
 // New returns a reflector. It does nothing before Run.
@@ -38,15 +38,15 @@ var ErrStopped = errors.New("reflector: stopped")
 
 // Run lists and watches until ctx ends, and returns its cause. A second Run panics.
 func (r *Reflector) Run(ctx context.Context) error {
-	l := &loop{r: r, m: machine{tuning: tuningOf(r.options)}}
-	r.begin()
+	l := &loop{r: r, m: machine{tuning: settingsOf(r.options)}}
+	r.markStarted()
 	defer func() {
 		l.closeRequest()
 		close(r.stopped)
-		r.publish(func(s *watch.Status) { s.Phase, s.Retry = watch.PhaseStopped, time.Time{} })
+		r.updateStatus(func(s *watch.Status) { s.Phase, s.Retry = watch.PhaseStopped, time.Time{} })
 	}()
 	for in := (input{kind: started}); ctx.Err() == nil; in = (input{kind: refreshed}) {
-		for current := r.untilRefresh(ctx); current.Err() == nil; in = l.next(current) {
+		for current := r.cancelOnRefresh(ctx); current.Err() == nil; in = l.nextInput(current) {
 			l.step(current, in)
 		}
 		l.waiting = false
@@ -54,7 +54,7 @@ func (r *Reflector) Run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-func (r *Reflector) begin() {
+func (r *Reflector) markStarted() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.status.Phase != watch.PhaseIdle {
@@ -68,31 +68,31 @@ type loop struct {
 	r *Reflector
 	m machine
 
-	waiting     bool          // pausing or parking runs
-	pausing     time.Duration // the pause
-	parking     time.Duration // if set: how long to wait for the kind
-	falseAlarms int           // times in a row that Await returned but the kind was missing
-	reason      *watch.Error  // Status.Reason
-	doubt       *watch.Error  // why a list is due while the watch continues
-	faulted     bool          // the running step has reported a failure
-	list        watch.ListStream
-	stream      watch.Stream
-	guard       *watchdog
-	failure     error // error of opening the request
-	event       watch.Event
-	stale       bool // the running list has an object older than the sink's
-	contradicts bool // the last event contradicts the sink
-	counts      watch.Counts
-	last        time.Time
+	waiting      bool          // pausing or parking runs
+	pausing      time.Duration // the pause
+	parking      time.Duration // if set: how long to wait for the kind
+	falseAlarms  int           // times in a row that Await returned but the kind was missing
+	reason       *watch.Error  // Status.Reason
+	relistReason *watch.Error  // why a list is due while the watch continues
+	faulted      bool          // the running step has reported a failure
+	list         watch.ListStream
+	stream       watch.Stream
+	guard        *watchdog
+	failure      error // error of opening the request
+	event        watch.Event
+	stale        bool // the running list has an object older than the sink's
+	contradicts  bool // the last event contradicts the sink
+	counts       watch.Counts
+	last         time.Time
 }
 
-// next waits for the next input of the running request or pause.
-func (l *loop) next(ctx context.Context) input {
+// nextInput waits for the next input of the running request or pause.
+func (l *loop) nextInput(ctx context.Context) input {
 	switch {
 	case l.waiting:
-		return l.pause(ctx)
+		return l.waitForPause(ctx)
 	case l.failure != nil:
-		return l.broken(l.failure)
+		return l.inputForError(l.failure)
 	case l.list != nil:
 		return l.nextItem()
 	default:
@@ -100,9 +100,9 @@ func (l *loop) next(ctx context.Context) input {
 	}
 }
 
-func (l *loop) pause(ctx context.Context) input {
+func (l *loop) waitForPause(ctx context.Context) input {
 	if l.parking > 0 {
-		l.park(ctx)
+		l.waitForKind(ctx)
 	} else {
 		_ = sleep.For(ctx, l.pausing) // Run checks ctx
 	}
@@ -115,16 +115,16 @@ func (l *loop) step(ctx context.Context, in input) {
 	now := time.Now()
 	l.faulted = false
 	news := in.kind == received || in.kind == pageEnded && l.m.phase != watch.PhaseChecking && !l.m.polling ||
-		in.kind == closed && l.m.mayEnd(now)
-	l.observe(in, now)
+		in.kind == closed && l.m.watchEndIsNormal(now)
+	l.recordInput(in, now)
 	var out effects
 	l.m.step(in, now, &out)
 	quiet := in.kind == received && l.reason == nil
 	for i := range out.n {
-		quiet = l.perform(ctx, &out.list[i], in) && quiet
+		quiet = l.performEffect(ctx, &out.list[i], in) && quiet
 	}
 	if l.guard != nil {
-		l.guard.move(l.m.deadline)
+		l.guard.setDeadline(l.m.deadline)
 	}
 	if !quiet || !in.event.More { // the next read may wait
 		l.r.sink.Flush()
@@ -134,18 +134,18 @@ func (l *loop) step(ctx context.Context, in input) {
 		l.contradicts = false
 		l.step(ctx, input{kind: contradicted})
 	case quiet:
-		l.count() // only numbers have changed
+		l.publishCounts() // only numbers have changed
 	case l.failure != nil && l.m.phase == watch.PhaseWatching: // the next step publishes Synced with the reason
 	default:
 		if news && !l.faulted && l.m.phase == watch.PhaseWatching {
-			l.recovered()
+			l.clearFailure()
 		}
-		l.show()
+		l.publishState()
 	}
 }
 
-// count publishes the numbers that every event changes.
-func (l *loop) count() {
+// publishCounts publishes the numbers that every event changes.
+func (l *loop) publishCounts() {
 	r := l.r
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -153,22 +153,22 @@ func (l *loop) count() {
 	r.status.LastEvent, r.status.Counts = l.last, l.counts
 }
 
-// recovered clears the reason. While a list is due, its cause remains the reason.
-func (l *loop) recovered() {
+// clearFailure clears the reason. While a list is due, its cause remains the reason.
+func (l *loop) clearFailure() {
 	l.parking, l.falseAlarms = 0, 0
-	if !l.m.doubtful() {
-		l.reason, l.doubt = nil, nil
-	} else if l.doubt != nil {
-		l.reason = l.doubt
+	if !l.m.relistPending() {
+		l.reason, l.relistReason = nil, nil
+	} else if l.relistReason != nil {
+		l.reason = l.relistReason
 	}
 }
 
-// observe counts the input, and reports a failure before the machine reacts.
-func (l *loop) observe(in input, now time.Time) {
+// recordInput counts the input, and reports a failure before the machine reacts.
+func (l *loop) recordInput(in input, now time.Time) {
 	switch {
 	case in.kind == unreadable:
 		l.counts.BadObjects++
-		l.doubt, l.reason = in.err, in.err
+		l.relistReason, l.reason = in.err, in.err
 		if l.r.options.OnBadObject != nil {
 			l.r.sink.Flush()
 			l.r.options.OnBadObject(in.err)
@@ -177,13 +177,13 @@ func (l *loop) observe(in input, now time.Time) {
 	case in.kind == timedOut:
 		l.counts.Timeouts++
 		if !l.m.silenceExpected(now) {
-			l.fault(errSilent)
+			l.reportFailure(errSilent)
 		}
 	case in.kind == failed:
-		l.requestFailed(in.err, now)
+		l.reportRequestFailure(in.err, now)
 	case in.kind != received:
 	case in.event.Type == watch.EventError:
-		l.requestFailed(in.event.Err, now)
+		l.reportRequestFailure(in.event.Err, now)
 	case in.event.Type == watch.EventBookmark:
 		l.last = now
 		l.counts.Bookmarks++
@@ -193,30 +193,30 @@ func (l *loop) observe(in input, now time.Time) {
 	}
 }
 
-// requestFailed reports the failure of a request, unless another one takes its place.
-func (l *loop) requestFailed(err *watch.Error, now time.Time) {
-	if !l.m.expected(err, now) {
-		l.fault(err)
+// reportRequestFailure reports the failure of a request, unless another one takes its place.
+func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
+	if !l.m.isExpectedFailure(err, now) {
+		l.reportFailure(err)
 	}
 }
 
-// fault reports a failure. While a kind is missing, the first failure remains the reason,
+// reportFailure reports a failure. While a kind is missing, the first failure remains the reason,
 // unless a later one has a cause.
-func (l *loop) fault(err *watch.Error) {
+func (l *loop) reportFailure(err *watch.Error) {
 	l.r.sink.Flush()
 	l.faulted = true
 	if !isMissing(err) || !isMissing(l.reason) || l.reason.Err == nil && err.Err != nil {
 		l.reason = err
 	}
-	l.show()
+	l.publishState()
 }
 
-// perform carries out one effect. quiet is true for effects that every event has.
+// performEffect carries out one effect. quiet is true for effects that every event has.
 // These change only numbers of the status.
-func (l *loop) perform(ctx context.Context, e *effect, in input) (quiet bool) {
+func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bool) {
 	switch e.kind {
 	case apply:
-		l.apply(in.event)
+		l.applyEvent(in.event)
 		return true
 	case advance:
 		l.r.sink.Advance(e.version)
@@ -239,18 +239,18 @@ func (l *loop) perform(ctx context.Context, e *effect, in input) (quiet bool) {
 	case pause:
 		l.closeRequest()
 		l.pausing, l.parking, l.waiting = e.delay, e.parked, true
-	case complain:
+	case reportError:
 		if e.err == errContradiction {
 			l.counts.Contradictions++
-			l.doubt = e.err
+			l.relistReason = e.err
 		}
-		l.fault(e.err)
+		l.reportFailure(e.err)
 	}
 	return false
 }
 
-// apply passes an event to the sink. An ADDED event of a streaming list is a list item.
-func (l *loop) apply(e *watch.Event) {
+// applyEvent passes an event to the sink. An ADDED event of a streaming list is a list item.
+func (l *loop) applyEvent(e *watch.Event) {
 	if l.m.phase == watch.PhaseStreaming && e.Type == watch.EventAdded {
 		l.stale = l.r.sink.Put((*wire.Object)(e.Object)) || l.stale
 		return

@@ -2,8 +2,8 @@ package reflector
 
 import "context"
 
-// refreshes has the calls of Refresh that wait. Guarded by Reflector.mu.
-type refreshes struct {
+// refreshWaiters has the calls of Refresh that wait. Guarded by Reflector.mu.
+type refreshWaiters struct {
 	next      chan struct{}      // of calls whose list has not begun, or nil
 	served    []chan struct{}    // of calls that the next complete list ends
 	interrupt context.CancelFunc // ends the request or pause of Run; nil before Run
@@ -32,8 +32,8 @@ func (r *Reflector) Refresh(ctx context.Context) error {
 	}
 }
 
-// untilRefresh returns a context that Refresh ends. A consistent list must follow the call.
-func (r *Reflector) untilRefresh(ctx context.Context) context.Context {
+// cancelOnRefresh returns a context that Refresh ends. A consistent list must follow the call.
+func (r *Reflector) cancelOnRefresh(ctx context.Context) context.Context {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f := &r.refresh

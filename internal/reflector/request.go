@@ -25,47 +25,47 @@ func (l *loop) nextItem() input {
 		case err == nil && object != nil:
 			l.counts.Items++
 			l.last = time.Now()
-			l.m.extend(l.last, l.m.tuning.idle)
-			l.guard.move(l.m.deadline)
+			l.m.extendDeadline(l.last, l.m.tuning.idle)
+			l.guard.setDeadline(l.m.deadline)
 			if l.m.phase == watch.PhaseListing {
-				l.m.show(object)
+				l.m.raiseVersionFloor(object)
 				l.stale = l.r.sink.Put(object) || l.stale
 			}
 			if l.counts.Items%listBatch == 0 {
 				l.r.sink.Flush()
 			}
 		case err == nil:
-			return l.unreadable(errNoObject)
+			return l.inputForBadObject(errNoObject)
 		case err == io.EOF:
 			version, token := l.list.Meta()
 			return input{kind: pageEnded, version: wire.ParseVersion(version), token: token, stale: l.stale}
 		default:
-			return l.broken(err)
+			return l.inputForError(err)
 		}
 	}
 }
 
 func (l *loop) nextEvent() input {
 	read := l.stream.Next
-	if l.reason != nil && l.m.phase == watch.PhaseWatching && !l.m.doubtful() {
-		read = l.readPatiently
+	if l.reason != nil && l.m.phase == watch.PhaseWatching && !l.m.relistPending() {
+		read = l.readEventAfterFailure
 	}
 	event, err := read()
 	switch {
 	case err == io.EOF:
 		return input{kind: closed}
 	case err != nil:
-		return l.broken(err)
-	case !complete(&event):
-		return l.unreadable(errNoObject)
+		return l.inputForError(err)
+	case !isWellFormed(&event):
+		return l.inputForBadObject(errNoObject)
 	}
 	l.event = event
 	return input{kind: received, event: &l.event, stale: l.stale}
 }
 
-// readPatiently reads the next event after a failure. A watch that stays open
+// readEventAfterFailure reads the next event after a failure. A watch that stays open
 // counts as recovered, even without events.
-func (l *loop) readPatiently() (event watch.Event, err error) {
+func (l *loop) readEventAfterFailure() (event watch.Event, err error) {
 	came := make(chan struct{})
 	go func() {
 		defer close(came)
@@ -76,8 +76,8 @@ func (l *loop) readPatiently() (event watch.Event, err error) {
 	select {
 	case <-came:
 	case <-quiet.C:
-		l.recovered()
-		l.show()
+		l.clearFailure()
+		l.publishState()
 		<-came
 	}
 	return event, err
@@ -88,8 +88,8 @@ var (
 	errNoAnswer = &watch.Error{Kind: watch.KindMalformed, Message: "the source returned neither a stream nor an error"}
 )
 
-// complete reports whether an event has the fields of its type.
-func complete(e *watch.Event) bool {
+// isWellFormed reports whether an event has the fields of its type.
+func isWellFormed(e *watch.Event) bool {
 	switch e.Type {
 	case watch.EventBookmark:
 		return true
@@ -99,21 +99,21 @@ func complete(e *watch.Event) bool {
 	return e.Object != nil
 }
 
-// broken turns an error of a request into an input.
-func (l *loop) broken(err error) input {
+// inputForError turns an error of a request into an input.
+func (l *loop) inputForError(err error) input {
 	known, ok := errors.AsType[*watch.Error](err)
 	switch {
-	case l.guard.passed():
+	case l.guard.hasExpired():
 		return input{kind: timedOut}
 	case !ok:
 		known = &watch.Error{Kind: watch.KindUnavailable, Err: err}
 	case known.Kind == watch.KindObject:
-		return l.unreadable(known)
+		return l.inputForBadObject(known)
 	}
 	return input{kind: failed, err: known}
 }
 
-func (l *loop) unreadable(bad *watch.Error) input { return input{kind: unreadable, err: bad} }
+func (l *loop) inputForBadObject(bad *watch.Error) input { return input{kind: unreadable, err: bad} }
 
 func (l *loop) openList(ctx context.Context, o watch.ListOptions) {
 	ctx = l.newRequest(ctx)
@@ -128,22 +128,22 @@ func (l *loop) openWatch(ctx context.Context, o watch.WatchOptions) {
 	ctx = l.newRequest(ctx)
 	l.counts.Watches++
 	if l.m.synced && !l.synced() { // a proxy may hold the response back until the first event
-		l.recovered()
-		l.show()
+		l.clearFailure()
+		l.publishState()
 	}
 	l.stream, l.failure = l.r.source.Watch(ctx, o)
 	if l.stream == nil && l.failure == nil {
 		l.failure = errNoAnswer
 	}
 	if l.failure == nil {
-		l.m.answer(time.Now())
+		l.m.recordResponse(time.Now())
 	}
 }
 
 // newRequest ends the running request and returns the context of the next one.
 func (l *loop) newRequest(ctx context.Context) context.Context {
 	l.closeRequest()
-	ctx, l.guard = guardRequest(ctx, l.m.deadline)
+	ctx, l.guard = startWatchdog(ctx, l.m.deadline)
 	return ctx
 }
 
@@ -178,8 +178,8 @@ type watchdog struct {
 	expired  bool // the deadline has passed
 }
 
-// guardRequest returns a context for one request, and its watchdog.
-func guardRequest(ctx context.Context, deadline time.Time) (context.Context, *watchdog) {
+// startWatchdog returns a context for one request, and its watchdog.
+func startWatchdog(ctx context.Context, deadline time.Time) (context.Context, *watchdog) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	d := &watchdog{cancel: cancel, deadline: deadline, fires: deadline}
 	d.mu.Lock() // fire reads timer
@@ -188,7 +188,7 @@ func guardRequest(ctx context.Context, deadline time.Time) (context.Context, *wa
 	return ctx, d
 }
 
-func (d *watchdog) move(deadline time.Time) {
+func (d *watchdog) setDeadline(deadline time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.deadline = deadline
@@ -210,8 +210,8 @@ func (d *watchdog) fire() {
 	d.cancel(errTimeout)
 }
 
-// passed reports whether the deadline has passed.
-func (d *watchdog) passed() bool {
+// hasExpired reports whether the deadline has passed.
+func (d *watchdog) hasExpired() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.expired

@@ -9,16 +9,16 @@ import (
 
 func (m *machine) openWatch(now time.Time, out *effects) {
 	m.timeout = m.tuning.watchTimeout()
-	if m.unversioned() || m.relists > 2 {
+	if m.listHadNoVersion() || m.relists > 2 {
 		m.timeout *= 2 // its end will probably cost a list
 	}
-	m.request(watch.PhaseWatching, now, m.tuning.idle, m.timeout+m.tuning.grace)
+	m.startDeadlines(watch.PhaseWatching, now, m.tuning.idle, m.timeout+m.tuning.grace)
 	out.add(effect{kind: openWatch, watch: watch.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout}})
 }
 
-// unversioned reports whether the last list had no version, as in some aggregated APIs. A watch
+// listHadNoVersion reports whether the last list had no version, as in some aggregated APIs. A watch
 // then begins with all objects and cannot resume, so a list precedes each one.
-func (m *machine) unversioned() bool { return m.resume == wire.Version{} }
+func (m *machine) listHadNoVersion() bool { return m.resume == wire.Version{} }
 
 // checkDue reports whether watches have been silent for so long that a check precedes the next one.
 func (m *machine) checkDue() bool {
@@ -28,120 +28,120 @@ func (m *machine) checkDue() bool {
 	return m.silence >= m.tuning.idle*9/10 // the idle time includes the wait for the response
 }
 
-// openCheck lists one object, to learn the server's version. After a restore from a backup
+// openVersionCheck lists one object, to learn the server's version. After a restore from a backup
 // that version may be lower than the one to resume from. The server then keeps a watch open
 // and silent, as for a kind without changes. After failed watches a check shows whether lists work.
-func (m *machine) openCheck(now time.Time, out *effects) {
+func (m *machine) openVersionCheck(now time.Time, out *effects) {
 	m.silence, m.noBookmarks = 0, !m.bookmarks && m.refusal == nil
-	m.request(watch.PhaseChecking, now, m.tuning.initialIdle, m.tuning.initialIdle)
+	m.startDeadlines(watch.PhaseChecking, now, m.tuning.initialIdle, m.tuning.initialIdle)
 	out.add(effect{kind: openList, list: watch.ListOptions{Limit: 1}})
 }
 
-// checked handles the response of a check.
-func (m *machine) checked(version wire.Version, now time.Time, out *effects) {
+// handleVersionCheck handles the response of a check.
+func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *effects) {
 	switch {
 	case version.Older(m.resume):
 		m.consistent = true
-		m.relist(now, m.tuning.backoff)
-		out.add(effect{kind: complain, err: errContradiction})
+		m.scheduleRelist(now, m.tuning.backoff)
+		out.add(effect{kind: reportError, err: errContradiction})
 	case m.refusal != nil && version != m.resume:
 		m.polling, m.due = true, now
 	default:
-		m.skipCheck(now, out)
+		m.skipVersionCheck(now, out)
 		return
 	}
 	m.refusal = nil
-	m.open(now, out)
+	m.openNextRequest(now, out)
 }
 
-// skipCheck continues after a check that has failed or has shown nothing new.
-func (m *machine) skipCheck(now time.Time, out *effects) {
+// skipVersionCheck continues after a check that has failed or has shown nothing new.
+func (m *machine) skipVersionCheck(now time.Time, out *effects) {
 	if refusal := m.refusal; refusal != nil {
 		m.refusal = nil
-		m.retry(refusal, out)
+		m.retryAfterFailure(refusal, out)
 		return
 	}
-	m.open(now, out)
+	m.openNextRequest(now, out)
 }
 
-// event handles an event of a watch.
-func (m *machine) event(in input, now time.Time, out *effects) {
+// handleEvent handles an event of a watch.
+func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 	e := in.event
 	switch {
 	case e.Type == watch.EventError:
-		m.fail(e.Err, now, out)
+		m.handleFailure(e.Err, now, out)
 	case m.phase == watch.PhaseStreaming:
-		m.initialEvent(in, now, out)
+		m.handleInitialEvent(in, now, out)
 	case e.Type == watch.EventBookmark:
 		m.bookmarks, m.noBookmarks = true, false
 		if version := wire.ParseVersion(e.ResourceVersion); version.Older(m.resume) {
-			m.doubt(now, out)
+			m.handleContradiction(now, out)
 		} else {
-			m.moved(version, now, out)
+			m.recordProgress(version, now, out)
 		}
 	default: // the sink checks it: see contradicted
 		out.add(effect{kind: apply})
-		m.moved((*wire.Object)(e.Object).Version(), now, out)
+		m.recordProgress((*wire.Object)(e.Object).Version(), now, out)
 	}
 }
 
-// moved records that the watch has delivered something, up to a version. A lower version is
+// recordProgress records that the watch has delivered something, up to a version. A lower version is
 // ignored.
-func (m *machine) moved(version wire.Version, now time.Time, out *effects) {
+func (m *machine) recordProgress(version wire.Version, now time.Time, out *effects) {
 	m.progress, m.silence = true, 0
-	m.watchWorks()
-	m.extend(now, m.tuning.idle)
-	if !m.unversioned() && version != (wire.Version{}) && version.Number() >= m.resume.Number() {
+	m.resetFailures()
+	m.extendDeadline(now, m.tuning.idle)
+	if !m.listHadNoVersion() && version != (wire.Version{}) && version.Number() >= m.resume.Number() {
 		m.resume = version
 		out.add(effect{kind: advance, version: version})
 	}
 }
 
-// ended handles the regular end of a watch.
-func (m *machine) ended(now time.Time, out *effects) {
+// handleWatchEnd handles the regular end of a watch.
+func (m *machine) handleWatchEnd(now time.Time, out *effects) {
 	if m.phase == watch.PhaseStreaming {
-		m.listInstead(now, out)
+		m.fallBackToList(now, out)
 		return
 	}
-	if !m.progress && !m.mayEnd(now) {
-		out.add(effect{kind: complain, err: errEnded})
+	if !m.progress && !m.watchEndIsNormal(now) {
+		out.add(effect{kind: reportError, err: errEnded})
 	}
-	m.again(errEnded, now, out)
+	m.reopenAfterWatch(errEnded, now, out)
 }
 
 // errEnded is the reason for a pause after a short watch without events.
 var errEnded = &watch.Error{Kind: watch.KindUnavailable, Message: "the server ended the watch before the first event"}
 
-// lasted reports whether the running watch has stayed open for long enough that the next one
+// watchWasHealthy reports whether the running watch has stayed open for long enough that the next one
 // may start at once.
-func (m *machine) lasted(now time.Time) bool {
+func (m *machine) watchWasHealthy(now time.Time) bool {
 	return m.phase == watch.PhaseWatching && !m.answered.IsZero() && now.Sub(m.answered) >= healthyWatch
 }
 
 // healthyWatch is how long a watch must stay open to count as healthy.
 const healthyWatch = 5 * time.Second
 
-// mayEnd is like lasted for a watch that ends without an error from the server. As in client-go, a
+// watchEndIsNormal is like watchWasHealthy for a watch that ends without an error from the server. As in client-go, a
 // second since the request is enough.
-func (m *machine) mayEnd(now time.Time) bool {
+func (m *machine) watchEndIsNormal(now time.Time) bool {
 	return m.phase == watch.PhaseWatching && !m.answered.IsZero() && now.Sub(m.opened) >= time.Second
 }
 
-// expired handles a deadline that has passed.
-func (m *machine) expired(now time.Time, out *effects) {
+// handleTimeout handles a deadline that has passed.
+func (m *machine) handleTimeout(now time.Time, out *effects) {
 	switch {
 	case m.phase == watch.PhaseStreaming:
 		m.noStream = true // the server does not mark the end
 		m.openList(now, out)
 	case m.phase == watch.PhaseWatching && m.listDue(now):
-		m.open(now, out)
+		m.openNextRequest(now, out)
 	case m.phase == watch.PhaseWatching:
-		if m.progress || m.unversioned() {
+		if m.progress || m.listHadNoVersion() {
 			m.noBookmarks = !m.bookmarks // else the check sets it
 		}
-		m.again(errSilent, now, out)
+		m.reopenAfterWatch(errSilent, now, out)
 	default:
-		m.fail(errSilent, now, out)
+		m.handleFailure(errSilent, now, out)
 	}
 }
 
@@ -153,5 +153,5 @@ func (m *machine) silenceExpected(now time.Time) bool {
 	if m.phase == watch.PhaseWatching {
 		return !m.bookmarks && !m.answered.IsZero() && now.Before(m.limit)
 	}
-	return m.expected(errSilent, now)
+	return m.isExpectedFailure(errSilent, now)
 }

@@ -23,7 +23,7 @@ const pause = time.Second
 func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 	first := rest.CopyConfig(config)
 	config.Wrap(func(base http.RoundTripper) http.RoundTripper {
-		return &transport{load: load, base: base, first: authorization(first), login: &login{config: first, transport: base}}
+		return &transport{load: load, base: base, first: authorizationHeader(first), login: &login{config: first, transport: base}}
 	})
 }
 
@@ -49,7 +49,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Header.Get("Authorization") != t.first {
 		return t.base.RoundTrip(r)
 	}
-	used := t.current()
+	used := t.currentLogin()
 	response, err := t.send(used, r)
 	if !isRefused(response, err) {
 		return response, err
@@ -81,7 +81,7 @@ func (t *transport) send(l *login, r *http.Request) (*http.Response, error) {
 	return l.transport.RoundTrip(r)
 }
 
-func (t *transport) current() *login {
+func (t *transport) currentLogin() *login {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.login
@@ -115,12 +115,12 @@ func (t *transport) transportFor(config *rest.Config) (http.RoundTripper, error)
 }
 
 func sameCredentials(a, b *rest.Config) bool {
-	return authorization(a) == authorization(b) && a.BearerTokenFile == b.BearerTokenFile &&
+	return authorizationHeader(a) == authorizationHeader(b) && a.BearerTokenFile == b.BearerTokenFile &&
 		reflect.DeepEqual(a.TLSClientConfig, b.TLSClientConfig) && reflect.DeepEqual(a.ExecProvider, b.ExecProvider)
 }
 
-// authorization returns the Authorization header of a configuration's requests.
-func authorization(c *rest.Config) string {
+// authorizationHeader returns the Authorization header of a configuration's requests.
+func authorizationHeader(c *rest.Config) string {
 	switch {
 	case c.BearerToken != "":
 		return "Bearer " + c.BearerToken
@@ -138,5 +138,5 @@ func (t *transport) WrappedRoundTripper() http.RoundTripper { return t.base }
 // CloseIdleConnections closes the idle connections of all credentials.
 func (t *transport) CloseIdleConnections() {
 	utilnet.CloseIdleConnectionsFor(t.base)
-	utilnet.CloseIdleConnectionsFor(t.current().transport)
+	utilnet.CloseIdleConnectionsFor(t.currentLogin().transport)
 }

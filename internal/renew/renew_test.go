@@ -122,7 +122,7 @@ func TestCredentials_replacePasswords(t *testing.T) {
 	user := func(password string) *rest.Config {
 		return &rest.Config{Host: "server.test", Username: "u", Password: password}
 	}
-	do := connect(t, &server{accepts: authorization(user("new"))}, user("old"), func() (*rest.Config, error) { return user("new"), nil })
+	do := connect(t, &server{accepts: authorizationHeader(user("new"))}, user("old"), func() (*rest.Config, error) { return user("new"), nil })
 	if code := do("GET", ""); code != http.StatusOK {
 		t.Errorf("the answer is %d; want %d", code, http.StatusOK)
 	}

@@ -58,7 +58,7 @@ func BenchmarkUpdate(b *testing.B) {
 			if left == 0 {
 				r = wire.NewListReader(bytes.NewReader(bodies[round%2]), encoding, wire.Options{})
 				left, round = benchPods, round+1
-				w.Begin(true)
+				w.BeginList(true)
 			}
 			left--
 			object, err := r.Next()

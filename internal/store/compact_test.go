@@ -67,7 +67,7 @@ func TestCompactStoreKeepsOneKeyForAllVersions(t *testing.T) {
 	for i := range 10 {
 		w.Put(podObject(i, 0), false)
 	}
-	old := w.Watched(podObject(1, 0).Key()).Key()
+	old := w.GetStored(podObject(1, 0).Key()).Key()
 	if got := w.Put(podObject(1, 1), false).New.Key(); got != old || unsafe.StringData(got.Name) != unsafe.StringData(old.Name) {
 		t.Errorf("the new version has its own copy of the key %s", got)
 	}

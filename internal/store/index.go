@@ -25,10 +25,10 @@ func (w *Writer) AddIndex(name string, values IndexFunc) error {
 	if slices.ContainsFunc(s.indexes, func(x *index) bool { return x.name == name }) {
 		return fmt.Errorf("there is an index %q already", name)
 	}
-	x := &index{name: name, values: values, sets: map[string]*set{}}
+	x := &index{name: name, values: values, sets: map[string]*indexBucket{}}
 	var failures []error
 	compute := func(object *wire.Object) []string {
-		values, err := x.compute(nil, object)
+		values, err := x.computeValues(nil, object)
 		if err != nil {
 			failures = append(failures, err)
 		}
@@ -36,10 +36,10 @@ func (w *Writer) AddIndex(name string, values IndexFunc) error {
 	}
 	for _, r := range s.records { // readers use neither x nor under
 		for _, value := range compute(r.object) {
-			r.under = append(r.under, x.add(r, value))
+			r.buckets = append(r.buckets, x.add(r, value))
 		}
 	}
-	observed := map[*observation][]string{}
+	observed := map[*observedWrite][]string{}
 	for _, e := range s.overlay.entries {
 		observed[e] = compute(e.object)
 	}
@@ -57,19 +57,19 @@ func (w *Writer) AddIndex(name string, values IndexFunc) error {
 type index struct {
 	name   string
 	values IndexFunc
-	sets   map[string]*set
+	sets   map[string]*indexBucket
 }
 
-// set has the records under one value of an index.
-type set struct {
+// indexBucket has the records under one value of an index.
+type indexBucket struct {
 	index   *index
 	value   string // a copy: a part of an object's bytes would keep these in memory
 	members map[*record]struct{}
 }
 
-// compute calls the index function. It returns sorted values without repeats, and a panic as
+// computeValues calls the index function. It returns sorted values without repeats, and a panic as
 // an error.
-func (x *index) compute(dst []string, object *wire.Object) (values []string, err error) {
+func (x *index) computeValues(dst []string, object *wire.Object) (values []string, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			values, err = []string{Unindexed}, fmt.Errorf("store: index %q panicked at %s: %v\n%s", x.name, object.Key(), r, debug.Stack())
@@ -84,18 +84,18 @@ func (x *index) compute(dst []string, object *wire.Object) (values []string, err
 }
 
 // add puts r under a value.
-func (x *index) add(r *record, value string) *set {
+func (x *index) add(r *record, value string) *indexBucket {
 	under, ok := x.sets[value]
 	if !ok {
 		value = strings.Clone(value)
-		under = &set{index: x, value: value, members: map[*record]struct{}{}}
+		under = &indexBucket{index: x, value: value, members: map[*record]struct{}{}}
 		x.sets[value] = under
 	}
 	under.members[r] = struct{}{}
 	return under
 }
 
-func (s *set) remove(r *record) {
+func (s *indexBucket) remove(r *record) {
 	delete(s.members, r)
 	if len(s.members) == 0 {
 		delete(s.index.sets, s.value)
@@ -104,7 +104,7 @@ func (s *set) remove(r *record) {
 
 // shrink copies the maps, because a Go map never becomes smaller.
 func (x *index) shrink() {
-	sets := make(map[string]*set, len(x.sets))
+	sets := make(map[string]*indexBucket, len(x.sets))
 	for value, under := range x.sets {
 		smaller := make(map[*record]struct{}, len(under.members))
 		maps.Copy(smaller, under.members)
@@ -113,10 +113,10 @@ func (x *index) shrink() {
 	x.sets = sets
 }
 
-// unchanged reports whether r already has these values. values has one list for
+// hasIndexValues reports whether r already has these values. values has one list for
 // each index.
-func (r *record) unchanged(indexes []*index, values [][]string) bool {
-	rest := r.under
+func (r *record) hasIndexValues(indexes []*index, values [][]string) bool {
+	rest := r.buckets
 	for i, x := range indexes {
 		for _, value := range values[i] {
 			if len(rest) == 0 || rest[0].index != x || rest[0].value != value {
@@ -128,22 +128,22 @@ func (r *record) unchanged(indexes []*index, values [][]string) bool {
 	return len(rest) == 0
 }
 
-// move puts r under other values.
-func (r *record) move(indexes []*index, values [][]string) {
-	for _, under := range r.under {
+// setIndexValues puts r under other values.
+func (r *record) setIndexValues(indexes []*index, values [][]string) {
+	for _, under := range r.buckets {
 		under.remove(r)
 	}
 	n := 0
 	for _, ofIndex := range values {
 		n += len(ofIndex)
 	}
-	r.under = nil
+	r.buckets = nil
 	if n > 0 {
-		r.under = make([]*set, 0, n)
+		r.buckets = make([]*indexBucket, 0, n)
 	}
 	for i, x := range indexes {
 		for _, value := range values[i] {
-			r.under = append(r.under, x.add(r, value))
+			r.buckets = append(r.buckets, x.add(r, value))
 		}
 	}
 }

@@ -15,10 +15,10 @@ import (
 type overlay struct {
 	reached uint64 // the records have, or are getting, every change up to it; 0: unknown
 	lists   uint64 // number of consistent lists that have begun
-	entries map[watch.Key]*observation
+	entries map[watch.Key]*observedWrite
 }
 
-type observation struct {
+type observedWrite struct {
 	object  *wire.Object
 	version uint64
 	lists   uint64     // overlay.lists at that time
@@ -36,10 +36,10 @@ func (w *Writer) Observe(object *wire.Object) bool {
 	}
 	object = object.Clone()
 	s := w.store
-	e := &observation{object: object, version: version, indexed: make([][]string, len(s.indexes))}
+	e := &observedWrite{object: object, version: version, indexed: make([][]string, len(s.indexes))}
 	var failures []error
 	for i, x := range s.indexes {
-		values, err := x.compute(nil, object)
+		values, err := x.computeValues(nil, object)
 		if err != nil {
 			failures = append(failures, err)
 		}
@@ -47,11 +47,11 @@ func (w *Writer) Observe(object *wire.Object) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.overlay.reached == 0 || version <= s.overlay.reached || version <= versionOf(s.newest(object.Key())) {
+	if s.overlay.reached == 0 || version <= s.overlay.reached || version <= versionOf(s.visibleObject(object.Key())) {
 		return false
 	}
 	if s.overlay.entries == nil {
-		s.overlay.entries = map[watch.Key]*observation{}
+		s.overlay.entries = map[watch.Key]*observedWrite{}
 	}
 	e.lists = s.overlay.lists
 	s.overlay.entries[object.Key()] = e
@@ -59,42 +59,42 @@ func (w *Writer) Observe(object *wire.Object) bool {
 	return true
 }
 
-// Reach announces a change at a version. From now on Observe ignores responses up to it. Advance
+// AnnounceVersion announces a change at a version. From now on Observe ignores responses up to it. Advance
 // follows when the store has the change.
-func (w *Writer) Reach(version wire.Version) {
+func (w *Writer) AnnounceVersion(version wire.Version) {
 	s := w.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.overlay.reached = max(s.overlay.reached, version.Number())
 }
 
-// listed handles the end of a list. A consistent list that began after a response includes that
+// pruneOverlayAfterList handles the end of a list. A consistent list that began after a response includes that
 // write. If its version is lower, the server was restored from a backup, and the response is
 // dropped.
-func (s *Store) listed(version uint64, consistent bool) {
+func (s *Store) pruneOverlayAfterList(version uint64, consistent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o := &s.overlay
 	o.reached = max(o.reached, version)
-	maps.DeleteFunc(o.entries, func(_ watch.Key, e *observation) bool {
+	maps.DeleteFunc(o.entries, func(_ watch.Key, e *observedWrite) bool {
 		return consistent && e.lists < o.lists && e.version > version
 	})
 }
 
-// settle drops the responses up to a version. The caller holds mu.
-func (s *Store) settle(version uint64) {
+// pruneOverlay drops the responses up to a version. The caller holds mu.
+func (s *Store) pruneOverlay(version uint64) {
 	o := &s.overlay
 	if version < o.reached {
 		clear(o.entries) // the server was restored from a backup
 	}
-	maps.DeleteFunc(o.entries, func(_ watch.Key, e *observation) bool { return e.version <= version })
+	maps.DeleteFunc(o.entries, func(_ watch.Key, e *observedWrite) bool { return e.version <= version })
 	if len(o.entries) == 0 {
 		o.entries = nil // a Go map never becomes smaller
 	}
 }
 
-// newest returns the version that readers see, or nil.
-func (s *Store) newest(k watch.Key) *wire.Object {
+// visibleObject returns the version that readers see, or nil.
+func (s *Store) visibleObject(k watch.Key) *wire.Object {
 	var known *wire.Object
 	if r := s.records[k]; r != nil {
 		known = r.object
@@ -105,22 +105,22 @@ func (s *Store) newest(k watch.Key) *wire.Object {
 	return known
 }
 
-// covered reports whether readers see a response instead of the record.
-func (s *Store) covered(r *record) bool {
-	return len(s.overlay.entries) > 0 && s.newest(r.object.Key()) != r.object
+// isOverlaid reports whether readers see a response instead of the record.
+func (s *Store) isOverlaid(r *record) bool {
+	return len(s.overlay.entries) > 0 && s.visibleObject(r.object.Key()) != r.object
 }
 
-// observed iterates over the responses that readers see.
-func (s *Store) observed(yield func(*observation) bool) {
+// visibleWrites iterates over the responses that readers see.
+func (s *Store) visibleWrites(yield func(*observedWrite) bool) {
 	for k, e := range s.overlay.entries {
-		if s.newest(k) == e.object && !yield(e) {
+		if s.visibleObject(k) == e.object && !yield(e) {
 			return
 		}
 	}
 }
 
-// count returns the number of objects that readers see.
-func (s *Store) count() int {
+// visibleCount returns the number of objects that readers see.
+func (s *Store) visibleCount() int {
 	n := len(s.records)
 	for k := range s.overlay.entries {
 		if s.records[k] == nil {

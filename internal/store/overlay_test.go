@@ -73,7 +73,7 @@ func do(w *Writer, word string) {
 		w.Advance(watchtest.Object(text).Version())
 	case '-':
 		final := watchtest.Object(text)
-		w.Reach(final.Version())
+		w.AnnounceVersion(final.Version())
 		w.Delete(final.Key())
 		w.Advance(final.Version())
 	case '=':
@@ -105,7 +105,7 @@ func TestObservationsAreInEveryRead(t *testing.T) {
 		"red":     {names(s, "color", "red"), []string{"other@4"}},
 		"blue":    {names(s, "color", "blue"), []string{"new@8", "o@7"}},
 		"values":  {values(s, "color"), []string{"blue", "red"}},
-		"watched": {texts(w.AllWatched()), []string{"o@5", "other@4"}},
+		"watched": {texts(w.AllStored()), []string{"o@5", "other@4"}},
 	} {
 		if diff := cmp.Diff(tc.want, tc.got); diff != "" {
 			t.Errorf("%s (-want +got)\n%s", what, diff)
@@ -114,7 +114,7 @@ func TestObservationsAreInEveryRead(t *testing.T) {
 	if n := s.Len(); n != 3 || s.Stats().Objects != 3 || s.Stats().Observed != 2 {
 		t.Errorf("Len = %d, %+v; want 3 objects, 2 observed", n, s.Stats())
 	}
-	if got := watchtest.Text(w.Watched(watchtest.Key("o"))); got != "o@5" || w.Watched(watchtest.Key("new")) != nil {
+	if got := watchtest.Text(w.GetStored(watchtest.Key("o"))); got != "o@5" || w.GetStored(watchtest.Key("new")) != nil {
 		t.Errorf("Watched = %s; want o@5, and nil for new", got)
 	}
 	w.Advance(wire.ParseVersion("8")) // the watch did not deliver them
@@ -235,7 +235,7 @@ func (m *observing) deliver() {
 	if p.object != nil {
 		m.writer.Put(p.object, false)
 	} else {
-		m.writer.Reach(wire.ParseVersion(fmt.Sprint(p.version)))
+		m.writer.AnnounceVersion(wire.ParseVersion(fmt.Sprint(p.version)))
 		m.writer.Delete(p.key)
 	}
 	m.writer.Advance(wire.ParseVersion(fmt.Sprint(p.version)))
@@ -248,7 +248,7 @@ func (m *observing) relist() {
 	if !consistent {
 		version -= m.rng.IntN(version - m.watched + 1)
 	}
-	m.writer.Begin(consistent)
+	m.writer.BeginList(consistent)
 	for range m.rng.IntN(4) {
 		m.write()
 		m.observe()
@@ -256,7 +256,7 @@ func (m *observing) relist() {
 	for _, object := range state(m.history[:version]) {
 		m.writer.Put(object, consistent)
 	}
-	for _, k := range m.writer.End(wire.ParseVersion(fmt.Sprint(version))) {
+	for _, k := range m.writer.EndList(wire.ParseVersion(fmt.Sprint(version))) {
 		m.writer.Delete(k)
 	}
 	m.writer.Advance(wire.ParseVersion(fmt.Sprint(version)))

@@ -12,10 +12,10 @@ import (
 
 // record is the entry of one key.
 type record struct {
-	object *wire.Object
-	family *wire.Family // nil unless the store is compact
-	round  uint64       // the list in which the object was last seen
-	under  []*set       // its places in the indexes: by index, then by value
+	object  *wire.Object
+	family  *wire.Family   // nil unless the store is compact
+	round   uint64         // the list in which the object was last seen
+	buckets []*indexBucket // its places in the indexes: by index, then by value
 }
 
 // Options of a Store. The zero value keeps no index.
@@ -44,7 +44,7 @@ type Store struct {
 func New(o Options) (*Store, *Writer) {
 	s := &Store{records: map[watch.Key]*record{}}
 	for _, name := range slices.Sorted(maps.Keys(o.Indexes)) {
-		s.indexes = append(s.indexes, &index{name: name, values: o.Indexes[name], sets: map[string]*set{}})
+		s.indexes = append(s.indexes, &index{name: name, values: o.Indexes[name], sets: map[string]*indexBucket{}})
 	}
 	w := &Writer{store: s, scratch: make([][]string, len(s.indexes))}
 	if o.Compact {
@@ -57,7 +57,7 @@ func New(o Options) (*Store, *Writer) {
 func (s *Store) Get(k watch.Key) (*wire.Object, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	object := s.newest(k)
+	object := s.visibleObject(k)
 	return object, object != nil
 }
 
@@ -65,7 +65,7 @@ func (s *Store) Get(k watch.Key) (*wire.Object, bool) {
 func (s *Store) Len() int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.count()
+	return s.visibleCount()
 }
 
 // All iterates over a snapshot of all objects, in no particular order.
@@ -78,13 +78,13 @@ func (s *Store) All() iter.Seq[*wire.Object] {
 func (s *Store) snapshot() []*wire.Object {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	objects := make([]*wire.Object, 0, s.count())
+	objects := make([]*wire.Object, 0, s.visibleCount())
 	for _, r := range s.records {
-		if !s.covered(r) {
+		if !s.isOverlaid(r) {
 			objects = append(objects, r.object)
 		}
 	}
-	for e := range s.observed {
+	for e := range s.visibleWrites {
 		objects = append(objects, e.object)
 	}
 	return objects
@@ -93,13 +93,13 @@ func (s *Store) snapshot() []*wire.Object {
 // Indexed iterates over a snapshot of the objects that an index has under a value, in no
 // particular order. It panics if there is no such index.
 func (s *Store) Indexed(name, value string) iter.Seq[*wire.Object] {
-	i := s.index(name)
+	i := s.indexNumber(name)
 	return func(yield func(*wire.Object) bool) {
-		slices.Values(s.members(i, value))(yield)
+		slices.Values(s.indexedObjects(i, value))(yield)
 	}
 }
 
-func (s *Store) members(i int, value string) []*wire.Object {
+func (s *Store) indexedObjects(i int, value string) []*wire.Object {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var members map[*record]struct{}
@@ -108,11 +108,11 @@ func (s *Store) members(i int, value string) []*wire.Object {
 	}
 	objects := make([]*wire.Object, 0, len(members))
 	for r := range members {
-		if !s.covered(r) {
+		if !s.isOverlaid(r) {
 			objects = append(objects, r.object)
 		}
 	}
-	for e := range s.observed {
+	for e := range s.visibleWrites {
 		if slices.Contains(e.indexed[i], value) {
 			objects = append(objects, e.object)
 		}
@@ -120,8 +120,8 @@ func (s *Store) members(i int, value string) []*wire.Object {
 	return objects
 }
 
-// index returns the number of an index.
-func (s *Store) index(name string) int {
+// indexNumber returns the number of an index.
+func (s *Store) indexNumber(name string) int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for i, x := range s.indexes {
@@ -149,5 +149,5 @@ type Stats struct {
 func (s *Store) Stats() Stats {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return Stats{Objects: s.count(), Bytes: s.bytes, Observed: len(s.overlay.entries), IndexFailures: s.failed, LastIndexError: s.lastErr}
+	return Stats{Objects: s.visibleCount(), Bytes: s.bytes, Observed: len(s.overlay.entries), IndexFailures: s.failed, LastIndexError: s.lastErr}
 }

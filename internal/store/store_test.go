@@ -38,7 +38,7 @@ func TestPutKeepsTheNewestVersion(t *testing.T) {
 			if tc.have != "" {
 				w.Put(watchtest.Object(tc.have), false)
 			}
-			w.Begin(tc.force)
+			w.BeginList(tc.force)
 			plan := w.Put(watchtest.Object(tc.put), tc.force)
 			got, _ := s.Get(watchtest.Key("a"))
 			if plan.Outcome != tc.outcome || watchtest.Text(got) != tc.want {
@@ -72,11 +72,11 @@ func TestEnd_returnsObjectsMissingInAList(t *testing.T) {
 	for _, text := range []string{"a@1", "b@2", "c@3"} {
 		w.Put(watchtest.Object(text), false)
 	}
-	w.Begin(false)
+	w.BeginList(false)
 	w.Put(watchtest.Object("a@1"), false) // unchanged
 	w.Put(watchtest.Object("c@5"), false) // changed
 	w.Put(watchtest.Object("d@4"), false) // new
-	if got := w.End(wire.ParseVersion("9")); !slices.Equal(got, []watch.Key{watchtest.Key("b")}) {
+	if got := w.EndList(wire.ParseVersion("9")); !slices.Equal(got, []watch.Key{watchtest.Key("b")}) {
 		t.Errorf("End = %v; want b", got)
 	}
 	if s.Len() != 4 {
@@ -149,7 +149,7 @@ func names(s *Store, index, value string) []string {
 
 // values returns the values under which an index has objects.
 func values(s *Store, index string) []string {
-	i := s.index(index)
+	i := s.indexNumber(index)
 	all := slices.Collect(maps.Keys(s.indexes[i].sets))
 	for _, e := range s.overlay.entries {
 		all = append(all, e.indexed[i]...)
@@ -163,11 +163,11 @@ func values(s *Store, index string) []string {
 func TestPut_acceptsOtherContentOfTheSameVersion(t *testing.T) {
 	s, w := New(Options{})
 	w.Put(watchtest.Object("a@7", "color", "red"), false)
-	w.Begin(true)
+	w.BeginList(true)
 	if got := w.Put(watchtest.Object("a@7", "color", "red"), true).Outcome; got != Known {
 		t.Errorf("the same bytes: %v; want Known", got)
 	}
-	w.Begin(true)
+	w.BeginList(true)
 	if got := w.Put(watchtest.Object("a@7", "color", "blue"), true).Outcome; got != Stored {
 		t.Errorf("other bytes: %v; want Stored", got)
 	}
@@ -181,7 +181,7 @@ func TestPut_acceptsOtherContentOfTheSameVersion(t *testing.T) {
 func TestPut_keepsTheNewestVersionInOneList(t *testing.T) {
 	s, w := New(Options{})
 	w.Put(watchtest.Object("a@7"), false)
-	w.Begin(true)
+	w.BeginList(true)
 	var got []Outcome
 	for _, text := range []string{"a@5", "a@3", "a@6", "a@5"} {
 		got = append(got, w.Put(watchtest.Object(text), true).Outcome)
@@ -282,7 +282,7 @@ func TestUpdateWithTheSameIndexValuesAllocatesNothing(t *testing.T) {
 	w.Put(b, true)
 	update := func() {
 		for _, o := range []*wire.Object{a, b} {
-			w.Begin(true)
+			w.BeginList(true)
 			if w.Put(o, true).Outcome != Stored {
 				t.Fatal("an update was not stored")
 			}

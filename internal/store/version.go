@@ -22,8 +22,8 @@ func (s *Store) Version() string {
 	return s.version.String()
 }
 
-// Reached returns the store's Version.
-func (w *Writer) Reached() wire.Version { return w.store.version }
+// Version returns the store's Version.
+func (w *Writer) Version() wire.Version { return w.store.version }
 
 // WaitVersion waits until the store has every change up to resourceVersion, or returns the cause
 // of ctx. It returns an error if resourceVersion is not an integer.
@@ -32,7 +32,7 @@ func (s *Store) WaitVersion(ctx context.Context, resourceVersion string) error {
 	if err != nil {
 		return fmt.Errorf("store: cannot wait for resourceVersion %q: %w", resourceVersion, err)
 	}
-	w := s.wait(number)
+	w := s.addWaiter(number)
 	if w == nil {
 		return nil
 	}
@@ -40,13 +40,13 @@ func (s *Store) WaitVersion(ctx context.Context, resourceVersion string) error {
 	case <-w.done:
 		return nil
 	case <-ctx.Done():
-		s.forget(w)
+		s.removeWaiter(w)
 		return context.Cause(ctx)
 	}
 }
 
-// wait returns nil if the store has reached the version.
-func (s *Store) wait(number uint64) *waiter {
+// addWaiter returns nil if the store has reached the version.
+func (s *Store) addWaiter(number uint64) *waiter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.version.Number() >= number && s.version != (wire.Version{}) {
@@ -60,7 +60,7 @@ func (s *Store) wait(number uint64) *waiter {
 	return w
 }
 
-func (s *Store) forget(w *waiter) {
+func (s *Store) removeWaiter(w *waiter) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.waiting, w)

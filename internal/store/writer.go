@@ -11,12 +11,12 @@ import (
 const shrinkFrom = 1024
 
 // Writer has the writing methods. It is for one goroutine, except for Observe, Watched and
-// AllWatched.
+// AllStored.
 type Writer struct {
 	store      *Store
 	compactor  *wire.Compactor // nil: objects are kept whole
 	round      uint64
-	consistent bool       // the argument of Begin
+	consistent bool       // the argument of BeginList
 	scratch    [][]string // the index values of the current object
 	errs       []error
 }
@@ -94,7 +94,7 @@ func (w *Writer) Store(p Plan) {
 	}
 	r.round = w.round
 	if r.family != p.family {
-		w.hold(r, p.family)
+		w.setFamily(r, p.family)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,8 +107,8 @@ func (w *Writer) Store(p Plan) {
 		s.records[p.New.Key()] = r
 		s.peak = max(s.peak, len(s.records))
 	}
-	if !r.unchanged(s.indexes, w.scratch) {
-		r.move(s.indexes, w.scratch)
+	if !r.hasIndexValues(s.indexes, w.scratch) {
+		r.setIndexValues(s.indexes, w.scratch)
 	}
 	if len(w.errs) > 0 {
 		s.countFailures(w.errs)
@@ -150,13 +150,13 @@ func sameContent(a, b *wire.Object) bool {
 	return ok && (bytes.HasPrefix(more, []byte(`{"kind":`)) || bytes.HasPrefix(more, []byte(`{"apiVersion":`)))
 }
 
-// hold moves a record to another family; nil means none.
-func (w *Writer) hold(r *record, family *wire.Family) {
+// setFamily moves a record to another family; nil means none.
+func (w *Writer) setFamily(r *record, family *wire.Family) {
 	if family != nil {
-		w.compactor.Hold(family)
+		w.compactor.AddMember(family)
 	}
 	if r.family != nil {
-		w.compactor.Release(r.family)
+		w.compactor.RemoveMember(r.family)
 	}
 	r.family = family
 }
@@ -165,7 +165,7 @@ func (w *Writer) hold(r *record, family *wire.Family) {
 func (w *Writer) computeIndexes(object *wire.Object) {
 	w.errs = w.errs[:0]
 	for i, x := range w.store.indexes {
-		values, err := x.compute(w.scratch[i], object)
+		values, err := x.computeValues(w.scratch[i], object)
 		if err != nil {
 			w.errs = append(w.errs, err)
 		}
@@ -181,8 +181,8 @@ func (s *Store) countFailures(errs []error) {
 	}
 }
 
-// Watched returns the stored version of a key, or nil, without responses from Observe.
-func (w *Writer) Watched(k watch.Key) *wire.Object {
+// GetStored returns the stored version of a key, or nil, without responses from Observe.
+func (w *Writer) GetStored(k watch.Key) *wire.Object {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -192,8 +192,8 @@ func (w *Writer) Watched(k watch.Key) *wire.Object {
 	return nil
 }
 
-// AllWatched returns all stored versions, without responses from Observe.
-func (w *Writer) AllWatched() []*wire.Object {
+// AllStored returns all stored versions, without responses from Observe.
+func (w *Writer) AllStored() []*wire.Object {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -211,12 +211,12 @@ func (w *Writer) Delete(k watch.Key) *wire.Object {
 	if r == nil {
 		return nil
 	}
-	w.hold(r, nil)
+	w.setFamily(r, nil)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.records, k)
 	s.bytes -= r.object.Size()
-	for _, under := range r.under {
+	for _, under := range r.buckets {
 		under.remove(r)
 	}
 	s.shrink()
@@ -238,9 +238,9 @@ func (s *Store) shrink() {
 	}
 }
 
-// Begin starts a list. The store keeps its content until End. A consistent list shows the
+// BeginList starts a list. The store keeps its content until EndList. A consistent list shows the
 // server's state after this call.
-func (w *Writer) Begin(consistent bool) {
+func (w *Writer) BeginList(consistent bool) {
 	w.round++
 	w.consistent = consistent
 	if consistent {
@@ -250,10 +250,10 @@ func (w *Writer) Begin(consistent bool) {
 	}
 }
 
-// End ends a list at a version. It returns the keys that were not in the list. The caller
+// EndList ends a list at a version. It returns the keys that were not in the list. The caller
 // deletes them and calls Advance.
-func (w *Writer) End(version wire.Version) []watch.Key {
-	w.store.listed(version.Number(), w.consistent)
+func (w *Writer) EndList(version wire.Version) []watch.Key {
+	w.store.pruneOverlayAfterList(version.Number(), w.consistent)
 	var keys []watch.Key
 	for k, r := range w.store.records {
 		if r.round != w.round {
@@ -271,7 +271,7 @@ func (w *Writer) Advance(version wire.Version) {
 	defer s.mu.Unlock()
 	s.version = version
 	if len(s.overlay.entries) > 0 {
-		s.settle(version.Number())
+		s.pruneOverlay(version.Number())
 	}
 	s.overlay.reached = version.Number()
 	for waiting := range s.waiting {

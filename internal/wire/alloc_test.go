@@ -11,7 +11,7 @@ func TestScanDoesNotAllocate(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		raw := encoded(t, encoding, pods(t)[0])
 		if got := testing.AllocsPerRun(100, func() {
-			if err := scan(encoding, raw, &sink{}); err != nil {
+			if err := scanMetadata(encoding, raw, &scannedMeta{}); err != nil {
 				t.Fatal(err)
 			}
 		}); got != 0 {

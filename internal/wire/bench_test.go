@@ -14,7 +14,7 @@ func benchmarkScan(b *testing.B, encoding Encoding) {
 	b.SetBytes(int64(len(raw)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := scan(encoding, raw, &sink{}); err != nil {
+		if err := scanMetadata(encoding, raw, &scannedMeta{}); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -15,32 +15,32 @@ import (
 // A Compactor is for one goroutine. The zero value is ready to use. Its objects stay valid
 // without it.
 type Compactor struct {
-	siblings  matcher // for the bases of families, and for candidates
-	strangers matcher // for the general base, whose table it keeps
-	candidate []byte  // reused
-	seed      maphash.Seed
-	hash      func(owner string) uint64 // nil means maphash
-	families  map[uint64]*Family
-	peak      int    // largest len(families) since the map was made
-	members   int    // number of objects in all families
-	general   Family // of objects without an owner; families without a base use its base
+	familyMatcher  matcher // for the bases of families, and for candidates
+	generalMatcher matcher // for the general base, whose table it keeps
+	candidate      []byte  // reused
+	seed           maphash.Seed
+	hash           func(owner string) uint64 // nil means maphash
+	families       map[uint64]*Family
+	peak           int    // largest len(families) since the map was made
+	members        int    // number of objects in all families
+	general        Family // of objects without an owner; families without a base use its base
 }
 
-// Family has the base of one owner's objects. See consider for its choice.
+// Family has the base of one owner's objects. See chooseBase for its choice.
 type Family struct {
-	hash    uint64
-	base    string // "" at first
-	members int32
-	rival   *Object // a member that may become the base
-	grown   int     // bytes added by members since the last comparison
-	saved   int     // bytes that the rival would have saved
+	hash     uint64
+	base     string // "" at first
+	members  int32
+	nextBase *Object // a member that may become the base
+	grown    int     // bytes added by members since the last comparison
+	saved    int     // bytes that the rival would have saved
 }
 
 // maxCompact is the size limit of compacted objects. It is more than etcd accepts.
 const maxCompact = 2 << 20
 
 // Compact returns an object that is equal to o and takes less memory, or a Clone of o. old is the
-// previous version, or nil. The caller calls Hold with the family if it keeps the object.
+// previous version, or nil. The caller calls AddMember with the family if it keeps the object.
 func (c *Compactor) Compact(o, old *Object) (*Object, *Family) {
 	k := o.key
 	switch {
@@ -49,49 +49,49 @@ func (c *Compactor) Compact(o, old *Object) (*Object, *Family) {
 	case o.borrowed:
 		k = k.Clone()
 	}
-	family := c.family(o.Owner().UID)
+	family := c.familyOf(o.Owner().UID)
 	size := o.Size()
 	if size > maxCompact {
 		return o.CloneWithKey(k), family
 	}
-	raw := o.first(size)
-	m, base := &c.siblings, family.base
+	raw := o.prefixBytes(size)
+	m, base := &c.familyMatcher, family.base
 	if base == "" {
-		m, base = &c.strangers, c.general.base
-		if !m.promises(raw, base) {
+		m, base = &c.generalMatcher, c.general.base
+		if !m.looksSimilar(raw, base) {
 			base = ""
 		}
 	}
 	var small *Object
-	if n := len(m.patch(raw, base)); n <= size-size/8 {
-		m.include(o.uid)
-		small = o.patchedBy(string(m.out), base, k)
+	if n := len(m.makePatch(raw, base)); n <= size-size/8 {
+		m.ensureContains(o.uid)
+		small = o.withPatch(string(m.out), base, k)
 	} else {
 		small = o.CloneWithKey(k)
 	}
-	grown := small.kept()
+	grown := small.unsharedSize()
 	if old != nil {
-		grown = max(0, grown-old.kept())
+		grown = max(0, grown-old.unsharedSize())
 	}
-	c.consider(family, small, raw, grown)
+	c.chooseBase(family, small, raw, grown)
 	if family.base == "" && family != &c.general {
-		c.consider(&c.general, small, raw, grown)
+		c.chooseBase(&c.general, small, raw, grown)
 	}
 	return small, family
 }
 
-// patchedBy returns o with a patch that makes its bytes from base.
-func (o *Object) patchedBy(patch, base string, k key.Key) *Object {
+// withPatch returns o with a patch that makes its bytes from base.
+func (o *Object) withPatch(patch, base string, k key.Key) *Object {
 	p := *o
 	p.key, p.data, p.base, p.patched, p.borrowed = k, patch, base, true, false
-	p.uid = within(patch, o.uid)
+	p.uid = substringOrClone(patch, o.uid)
 	return &p
 }
 
 // maxMixed is the size up to which a new base contains the start of the old one.
 const maxMixed = 32 << 10
 
-// consider chooses the base of a family. It is called for each new object. Now and
+// chooseBase chooses the base of a family. It is called for each new object. Now and
 // then it compares the base with a candidate: the bytes of an earlier object, the
 // rival, followed by a part of the old base. The candidate becomes the base when
 // it would have saved more memory than it costs (price).
@@ -99,25 +99,25 @@ const maxMixed = 32 << 10
 // Only added bytes count, so frequent updates of one object do not affect the
 // choice. The price rises with the number of members, because the old base stays
 // in memory until its last patch is gone.
-func (c *Compactor) consider(f *Family, o *Object, raw []byte, grown int) {
-	if f.rival == nil || f.rival.key == o.key { // a comparison with the old version says nothing
-		f.rival = o
+func (c *Compactor) chooseBase(f *Family, o *Object, raw []byte, grown int) {
+	if f.nextBase == nil || f.nextBase.key == o.key { // a comparison with the old version says nothing
+		f.nextBase = o
 		return
 	}
 	members := int(f.members)
 	if f == &c.general {
 		members = c.members
 	}
-	size := f.rival.Size()
+	size := f.nextBase.Size()
 	price := size * (1 + members/128)
 	if f.grown += grown; f.grown < price/2 {
 		return
 	}
-	c.candidate = append(f.rival.AppendBytes(reused(c.candidate)), f.base...)
+	c.candidate = append(f.nextBase.AppendBytes(resetBuffer(c.candidate)), f.base...)
 	c.candidate = c.candidate[:min(len(c.candidate), max(size, min(price, maxMixed)))]
-	patch := c.siblings.patch(raw, alias(c.candidate))
-	c.siblings.indexed = nil // the next candidate may have the same address
-	gain := 1 - float64(len(patch))/float64(o.kept())
+	patch := c.familyMatcher.makePatch(raw, unsafeString(c.candidate))
+	c.familyMatcher.indexed = nil // the next candidate may have the same address
+	gain := 1 - float64(len(patch))/float64(o.unsharedSize())
 	if gain < 0.125 {
 		gain = min(gain, -0.125)
 	}
@@ -125,22 +125,22 @@ func (c *Compactor) consider(f *Family, o *Object, raw []byte, grown int) {
 	f.grown = 0
 	switch {
 	case f.saved <= 0:
-		f.rival, f.saved = o, 0
+		f.nextBase, f.saved = o, 0
 	case f.saved >= price:
-		f.base, f.rival, f.saved = string(c.candidate), nil, 0
+		f.base, f.nextBase, f.saved = string(c.candidate), nil, 0
 	}
 }
 
-// reused returns b without its content, or nil if it is large.
-func reused(b []byte) []byte {
+// resetBuffer returns b without its content, or nil if it is large.
+func resetBuffer(b []byte) []byte {
 	if cap(b) > keepBuffer {
 		return nil
 	}
 	return b[:0]
 }
 
-// family returns the family of an owner's objects. Hold adds a new one to the map.
-func (c *Compactor) family(owner string) *Family {
+// familyOf returns the family of an owner's objects. AddMember adds a new one to the map.
+func (c *Compactor) familyOf(owner string) *Family {
 	if owner == "" {
 		return &c.general
 	}
@@ -161,8 +161,8 @@ func (c *Compactor) hashOf(owner string) uint64 {
 	return maphash.String(c.seed, owner)
 }
 
-// Hold adds an object to a family.
-func (c *Compactor) Hold(f *Family) {
+// AddMember adds an object to a family.
+func (c *Compactor) AddMember(f *Family) {
 	c.members++
 	f.members++
 	if f.members > 1 || f == &c.general {
@@ -175,8 +175,8 @@ func (c *Compactor) Hold(f *Family) {
 	c.peak = max(c.peak, len(c.families))
 }
 
-// Release removes an object from a family. The Compactor drops empty families.
-func (c *Compactor) Release(f *Family) {
+// RemoveMember removes an object from a family. The Compactor drops empty families.
+func (c *Compactor) RemoveMember(f *Family) {
 	c.members--
 	f.members--
 	switch {

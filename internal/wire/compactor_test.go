@@ -35,7 +35,7 @@ func objectOf(tb testing.TB, encoding Encoding, raw []byte) *Object {
 // keep compacts an object and holds its family.
 func (c *Compactor) keep(o *Object) *Object {
 	small, family := c.Compact(o, nil)
-	c.Hold(family)
+	c.AddMember(family)
 	return small
 }
 
@@ -95,7 +95,7 @@ func TestCompactObjectsReadAsTheyWereStored(t *testing.T) {
 func keptBytes(objects []*Object) (kept, whole int) {
 	bases := map[string]bool{}
 	for _, o := range objects {
-		kept, whole = kept+o.kept(), whole+o.Size()
+		kept, whole = kept+o.unsharedSize(), whole+o.Size()
 		if o.patched && !bases[o.base] {
 			bases[o.base] = true
 			kept += len(o.base)
@@ -151,13 +151,13 @@ func TestCompactor_keepsRandomObjects(t *testing.T) {
 			continue
 		}
 		small, family := c.Compact(o, nil)
-		c.Hold(family)
+		c.AddMember(family)
 		held = append(held, family)
 		expectSame(t, small, o)
 		stored++
 		if r.IntN(3) == 0 {
 			at := r.IntN(len(held))
-			c.Release(held[at])
+			c.RemoveMember(held[at])
 			held = slices.Delete(held, at, at+1)
 		}
 	}
@@ -165,7 +165,7 @@ func TestCompactor_keepsRandomObjects(t *testing.T) {
 		t.Errorf("only %d were objects", stored)
 	}
 	for _, family := range held {
-		c.Release(family)
+		c.RemoveMember(family)
 	}
 	if c.members != 0 || c.families != nil || c.general.base != "" {
 		t.Errorf("%d members, %d families are left, and a base of %d bytes", c.members, len(c.families), len(c.general.base))
@@ -220,8 +220,8 @@ func FuzzPatch(f *testing.F) {
 	f.Add(bytes.Repeat([]byte("abcd"), 50), bytes.Repeat([]byte("abcd"), 60))
 	var m matcher // used again for each input, to test that no state is left
 	f.Fuzz(func(t *testing.T, base, raw []byte) {
-		m.patch(raw, string(base))
-		m.include("a text that follows the patch")
+		m.makePatch(raw, string(base))
+		m.ensureContains("a text that follows the patch")
 		own := string(m.out)
 		for _, n := range []int{len(raw), len(raw) / 2, len(raw) / 3, 0} {
 			if got := appendPatched([]byte("x"), own, string(base), n); string(got) != "x"+string(raw[:n]) {
@@ -244,7 +244,7 @@ func FuzzCompactObject(f *testing.F) {
 			return
 		}
 		small, family := c.Compact(o, nil)
-		c.Hold(family)
+		c.AddMember(family)
 		expectSame(t, small, o)
 		again, _ := c.Compact(small, nil)
 		expectSame(t, again, o)
@@ -266,7 +266,7 @@ func TestCompactor_replacesTheBaseWhenAFamilyChanges(t *testing.T) {
 			o := objectOf(t, JSON, encoded(t, JSON, pod))
 			small, family := c.Compact(o, held[i])
 			if held[i] == nil {
-				c.Hold(family)
+				c.AddMember(family)
 			}
 			held[i] = small
 			expectSame(t, small, o)
@@ -333,11 +333,11 @@ func TestCompactor_shrinksTheMapOfFamilies(t *testing.T) {
 	var families []*Family
 	for i := range 5000 {
 		f := &Family{hash: uint64(i)}
-		c.Hold(f)
+		c.AddMember(f)
 		families = append(families, f)
 	}
 	for _, f := range families[1:] {
-		c.Release(f)
+		c.RemoveMember(f)
 	}
 	if len(c.families) != 1 || c.peak > 5000/4 {
 		t.Errorf("%d families, made for %d", len(c.families), c.peak)
@@ -385,13 +385,13 @@ func TestMatcher_promisesCommonBytes(t *testing.T) {
 	}
 	base := string(text(5000))
 	var m matcher
-	if m.promises(text(2000), base) {
+	if m.looksSimilar(text(2000), base) {
 		t.Error("promises = true for random text")
 	}
-	if raw := append(text(1000), base[1001:2500]...); !m.promises(raw, base) {
+	if raw := append(text(1000), base[1001:2500]...); !m.looksSimilar(raw, base) {
 		t.Error("promises = false for a text with half of the base")
 	}
-	if !m.promises(text(50), base) || !m.promises(text(50), "") {
+	if !m.looksSimilar(text(50), base) || !m.looksSimilar(text(50), "") {
 		t.Error("promises = false for a short text, which is always compared")
 	}
 }

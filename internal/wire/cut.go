@@ -9,8 +9,8 @@ type edit struct{ start, end, length int }
 // cut is the length of an edit that removes bytes.
 const cut = -1
 
-// reuse returns edits without its content, or nil if it is large.
-func reuse(edits []edit) []edit {
+// resetEdits returns edits without its content, or nil if it is large.
+func resetEdits(edits []edit) []edit {
 	if cap(edits) > 256 {
 		return nil
 	}
@@ -20,8 +20,8 @@ func reuse(edits []edit) []edit {
 // To remove managedFields from protobuf, a scan makes edits for each metadata field: first its new
 // length, then the removed entries. The edits are in order and do not overlap.
 
-// beginPart makes the edit of the length of meta, the current field of object.
-func (m *sink) beginPart(object, meta *message) {
+// beginMetadataField makes the edit of the length of meta, the current field of object.
+func (m *scannedMeta) beginMetadataField(object, meta *messageReader) {
 	if m.cutting {
 		_, _, tag := protowire.ConsumeTag(object.data[object.start:])
 		m.length = len(m.edits)
@@ -29,15 +29,15 @@ func (m *sink) beginPart(object, meta *message) {
 	}
 }
 
-// endPart drops the edit of the length if nothing was removed.
-func (m *sink) endPart() {
+// endMetadataField drops the edit of the length if nothing was removed.
+func (m *scannedMeta) endMetadataField() {
 	if m.cutting && len(m.edits) == m.length+1 {
 		m.edits = m.edits[:m.length]
 	}
 }
 
-// remove removes [start, end) from the current metadata field. Adjacent entries become one edit.
-func (m *sink) remove(start, end int) {
+// removeRange removes [start, end) from the current metadata field. Adjacent entries become one edit.
+func (m *scannedMeta) removeRange(start, end int) {
 	m.edits[m.length].length -= end - start
 	if last := len(m.edits) - 1; last > m.length && m.edits[last].end == start {
 		m.edits[last].end = end
@@ -46,8 +46,8 @@ func (m *sink) remove(start, end int) {
 	m.edits = append(m.edits, edit{start, end, cut})
 }
 
-// afterEdits returns the position that the byte at pos has after the edits.
-func afterEdits(edits []edit, pos int) int {
+// positionAfterEdits returns the position that the byte at pos has after the edits.
+func positionAfterEdits(edits []edit, pos int) int {
 	at := pos
 	for _, e := range edits {
 		if e.end > pos {

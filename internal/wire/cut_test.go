@@ -15,15 +15,15 @@ import (
 
 // cutJSON returns a JSON object without managedFields, and the edits that remove them.
 func cutJSON(raw []byte) (kept []byte, edits []edit, err error) {
-	s := pulling(bytes.NewReader(raw), len(raw))
-	if err := s.border(); err != nil {
+	s := newStreamScanner(bytes.NewReader(raw), len(raw))
+	if err := s.nextDocument(); err != nil {
 		return nil, nil, err
 	}
 	var f frame
 	if s.peek() != '{' {
 		return nil, nil, errors.New("not an object")
 	}
-	if s.object(&f); s.err != nil {
+	if s.scanObject(&f); s.err != nil {
 		return nil, nil, fmt.Errorf("not an object: %w", s.err)
 	}
 	return appendEdited(nil, s.buf[:s.pos], f.edits), f.edits, nil
@@ -69,7 +69,7 @@ func (f fields) addVarint(num protowire.Number, v uint64) fields {
 
 // editsProtobuf returns the edits that remove managedFields.
 func editsProtobuf(raw []byte) ([]edit, error) {
-	m := sink{cutting: true}
+	m := scannedMeta{cutting: true}
 	err := scanProtobuf(raw, &m)
 	return m.edits, err
 }
@@ -197,7 +197,7 @@ func checkKept(t *testing.T, raw, left []byte) {
 	t.Helper()
 	want, err := NewObject(Protobuf, left)
 	r := reader{encoding: Protobuf, frame: frame{object: raw}}
-	got, keepErr := r.read()
+	got, keepErr := r.readObject()
 	if (err == nil) != (keepErr == nil) {
 		t.Fatalf("reader of %x: %v; without managedFields: %v", raw, keepErr, err)
 	}

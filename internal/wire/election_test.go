@@ -131,7 +131,7 @@ func TestCompactor_keepsTheBaseOfMostObjects(t *testing.T) {
 		old := objects[i]
 		small, family := c.Compact(objectOf(t, Protobuf, encoded(t, Protobuf, next)), old)
 		if old == nil {
-			c.Hold(family)
+			c.AddMember(family)
 		}
 		objects[i] = small
 	}
@@ -160,9 +160,9 @@ func TestCompactor_limitsTheMemoryOfReplacedBases(t *testing.T) {
 		for i := range objects {
 			next := looks[(round/5+rng.IntN(2))%len(looks)](i)
 			small, family := c.Compact(objectOf(t, Protobuf, encoded(t, Protobuf, next)), objects[i])
-			c.Hold(family)
+			c.AddMember(family)
 			if families[i] != nil {
-				c.Release(families[i])
+				c.RemoveMember(families[i])
 			}
 			objects[i], families[i] = small, family
 		}

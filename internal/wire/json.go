@@ -21,7 +21,7 @@ type scanner struct {
 	limit int  // the size limit of a value from a window
 	over  bool // the current value is over the limit; its bytes are dropped
 
-	// nest has a bit for each open array or object in skip. It is set for objects.
+	// nest has a bit for each open array or object in skipValue. It is set for objects.
 	nest [maxDepth/64 + 1]uint64
 }
 
@@ -31,8 +31,8 @@ type span struct {
 	escaped    bool // it contains a backslash
 }
 
-// token skips white space and returns the next byte without consuming it, or 0 at the end.
-func (s *scanner) token() byte {
+// peekToken skips white space and returns the next byte without consuming it, or 0 at the end.
+func (s *scanner) peekToken() byte {
 	for {
 		for ; s.pos < len(s.buf); s.pos++ {
 			switch c := s.buf[s.pos]; c {
@@ -41,7 +41,7 @@ func (s *scanner) token() byte {
 				return c
 			}
 		}
-		if !s.more() {
+		if !s.readMore() {
 			return 0
 		}
 	}
@@ -49,21 +49,21 @@ func (s *scanner) token() byte {
 
 // peek returns the next byte without consuming it, or 0 at the end.
 func (s *scanner) peek() byte {
-	if s.pos < len(s.buf) || s.more() {
+	if s.pos < len(s.buf) || s.readMore() {
 		return s.buf[s.pos]
 	}
 	return 0
 }
 
-// more reads bytes after the end of buf. It returns false and sets err if there are none.
-func (s *scanner) more() bool {
+// readMore reads bytes after the end of buf. It returns false and sets err if there are none.
+func (s *scanner) readMore() bool {
 	switch {
 	case s.err != nil:
 		return false
 	case s.src == nil:
 		return s.fail("JSON text ends inside a value", io.ErrUnexpectedEOF)
 	}
-	return s.pull()
+	return s.fillBuffer()
 }
 
 // fail sets err, unless it is set, and returns false.
@@ -79,8 +79,8 @@ func (s *scanner) fail(what string, cause error) bool {
 	return false
 }
 
-// unexpected fails because the current byte is not allowed here.
-func (s *scanner) unexpected(want string) bool {
+// failUnexpected fails because the current byte is not allowed here.
+func (s *scanner) failUnexpected(want string) bool {
 	if s.err != nil {
 		return false
 	}
@@ -90,8 +90,8 @@ func (s *scanner) unexpected(want string) bool {
 	return false
 }
 
-// open consumes the bracket that begins an object or an array.
-func (s *scanner) open() bool {
+// openBracket consumes the bracket that begins an object or an array.
+func (s *scanner) openBracket() bool {
 	if s.depth++; s.depth > maxDepth {
 		return s.fail(fmt.Sprintf("JSON nests deeper than %d", maxDepth), nil)
 	}
@@ -99,60 +99,60 @@ func (s *scanner) open() bool {
 	return true
 }
 
-// shut consumes the bracket that ends an object or an array.
-func (s *scanner) shut() {
+// closeBracket consumes the bracket that ends an object or an array.
+func (s *scanner) closeBracket() {
 	s.depth--
 	s.pos++
 }
 
-// member moves to the next value of the current object: it consumes the comma (unless first is
+// nextMember moves to the next value of the current object: it consumes the comma (unless first is
 // set), the key and the colon. At the end of the object it consumes the bracket and returns
 // false.
-func (s *scanner) member(first bool) (key span, ok bool) {
-	if !s.toKey(first) {
+func (s *scanner) nextMember(first bool) (key span, ok bool) {
+	if !s.advanceToKey(first) {
 		return key, false
 	}
-	key, ok = s.str()
-	return key, ok && s.colon()
+	key, ok = s.scanString()
+	return key, ok && s.consumeColon()
 }
 
-// toKey is the part of member before the key.
-func (s *scanner) toKey(first bool) bool {
-	switch c := s.token(); {
+// advanceToKey is the part of nextMember before the key.
+func (s *scanner) advanceToKey(first bool) bool {
+	switch c := s.peekToken(); {
 	case c == '}':
-		s.shut()
+		s.closeBracket()
 		return false
 	case first:
 	case c == ',':
 		s.pos++
 	default:
-		return s.unexpected("',' or '}'")
+		return s.failUnexpected("',' or '}'")
 	}
-	return s.token() == '"' || s.unexpected("a key")
+	return s.peekToken() == '"' || s.failUnexpected("a key")
 }
 
-// colon is the part of member after the key.
-func (s *scanner) colon() bool {
-	if s.token() != ':' {
-		return s.unexpected("':'")
+// consumeColon is the part of nextMember after the key.
+func (s *scanner) consumeColon() bool {
+	if s.peekToken() != ':' {
+		return s.failUnexpected("':'")
 	}
 	s.pos++
-	s.token()
+	s.peekToken()
 	return s.err == nil
 }
 
-// element moves to the next element of the current array, as member does.
-func (s *scanner) element(first bool) bool {
-	switch c := s.token(); {
+// nextElement moves to the next element of the current array, as nextMember does.
+func (s *scanner) nextElement(first bool) bool {
+	switch c := s.peekToken(); {
 	case c == ']':
-		s.shut()
+		s.closeBracket()
 		return false
 	case first:
 		return s.err == nil
 	case c == ',':
 		s.pos++
-		s.token()
+		s.peekToken()
 		return s.err == nil
 	}
-	return s.unexpected("',' or ']'")
+	return s.failUnexpected("',' or ']'")
 }

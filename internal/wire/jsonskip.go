@@ -5,10 +5,10 @@ import (
 	"math/bits"
 )
 
-// skip consumes one value of any type.
-func (s *scanner) skip() bool {
+// skipValue consumes one value of any type.
+func (s *scanner) skipValue() bool {
 	for floor := s.depth; ; {
-		if !s.hop(floor) && !s.walk() {
+		if !s.fastSkip(floor) && !s.skipOrEnter() {
 			continue // before a value
 		}
 		if s.err != nil || !s.leaveSkipped(floor) {
@@ -17,22 +17,22 @@ func (s *scanner) skip() bool {
 	}
 }
 
-// walk consumes the current value and returns true, or moves to the first value in it.
-func (s *scanner) walk() bool {
-	c := s.token()
+// skipOrEnter consumes the current value and returns true, or moves to the first value in it.
+func (s *scanner) skipOrEnter() bool {
+	c := s.peekToken()
 	if c != '{' && c != '[' {
-		s.scalar(c)
+		s.scanScalar(c)
 		return true
 	}
-	if !s.open() {
+	if !s.openBracket() {
 		return true
 	}
-	s.mark(c == '{')
+	s.recordContainerType(c == '{')
 	return !s.enterSkipped(c)
 }
 
-// mark records whether the new container is an object.
-func (s *scanner) mark(object bool) {
+// recordContainerType records whether the new container is an object.
+func (s *scanner) recordContainerType(object bool) {
 	word, bit := s.depth/64, uint64(1)<<(s.depth%64)
 	if object {
 		s.nest[word] |= bit
@@ -45,10 +45,10 @@ func (s *scanner) mark(object bool) {
 // the container is empty.
 func (s *scanner) enterSkipped(c byte) bool {
 	if c == '{' {
-		_, ok := s.member(true)
+		_, ok := s.nextMember(true)
 		return ok
 	}
-	return s.element(true)
+	return s.nextElement(true)
 }
 
 // leaveSkipped moves from the end of a value to the next value. It returns false at the depth
@@ -56,10 +56,10 @@ func (s *scanner) enterSkipped(c byte) bool {
 func (s *scanner) leaveSkipped(floor int) bool {
 	for s.depth > floor && s.err == nil {
 		ok := false
-		if s.closing(s.depth) == '}' {
-			_, ok = s.member(false)
+		if s.closingBracket(s.depth) == '}' {
+			_, ok = s.nextMember(false)
 		} else {
-			ok = s.element(false)
+			ok = s.nextElement(false)
 		}
 		if ok {
 			return true
@@ -68,40 +68,40 @@ func (s *scanner) leaveSkipped(floor int) bool {
 	return false
 }
 
-// hop is the fast way through values without white space and escapes, as servers write them. It
+// fastSkip is the fast way through values without white space and escapes, as servers write them. It
 // stops at the depth floor, or at a value that walk must read. It returns true after a value, and
 // false before one.
-func (s *scanner) hop(floor int) bool {
+func (s *scanner) fastSkip(floor int) bool {
 	b := s.buf
 	for s.pos+1 < len(b) {
 		switch c := b[s.pos]; {
 		case c != '{' && c != '[':
-			if !s.hopTo(hopScalar(b, s.pos)) {
+			if !s.setPosition(fastSkipScalar(b, s.pos)) {
 				return false
 			}
 		case s.depth == maxDepth:
 			return false
 		case b[s.pos+1] == c+2: // {} or []
 			s.pos += 2
-		case !s.hopTo(hopInto(b, s.pos)):
+		case !s.setPosition(fastEnter(b, s.pos)):
 			return false
 		default:
 			s.depth++
-			s.mark(c == '{')
+			s.recordContainerType(c == '{')
 			continue
 		}
-		for s.depth > floor && s.pos < len(b) && b[s.pos] == s.closing(s.depth) {
-			s.shut()
+		for s.depth > floor && s.pos < len(b) && b[s.pos] == s.closingBracket(s.depth) {
+			s.closeBracket()
 		}
-		if s.depth == floor || !s.hopTo(hopNext(b, s.pos, s.closing(s.depth))) {
+		if s.depth == floor || !s.setPosition(fastNextValue(b, s.pos, s.closingBracket(s.depth))) {
 			return true
 		}
 	}
 	return false
 }
 
-// hopTo sets the position. It returns false for -1.
-func (s *scanner) hopTo(i int) bool {
+// setPosition sets the position. It returns false for -1.
+func (s *scanner) setPosition(i int) bool {
 	if i < 0 {
 		return false
 	}
@@ -109,8 +109,8 @@ func (s *scanner) hopTo(i int) bool {
 	return true
 }
 
-// closing returns the closing bracket of the container at a depth.
-func (s *scanner) closing(depth int) byte {
+// closingBracket returns the closing bracket of the container at a depth.
+func (s *scanner) closingBracket(depth int) byte {
 	if s.nest[depth/64]&(1<<(depth%64)) != 0 {
 		return '}'
 	}
@@ -119,10 +119,10 @@ func (s *scanner) closing(depth int) byte {
 
 // The functions below return the next position, or -1 if hop must stop.
 
-// hopInto returns the position of the first value in a container.
-func hopInto(b []byte, i int) int {
+// fastEnter returns the position of the first value in a container.
+func fastEnter(b []byte, i int) int {
 	if b[i] == '{' {
-		i = hopKey(b, i+1)
+		i = fastSkipKey(b, i+1)
 	} else {
 		i++
 	}
@@ -132,48 +132,48 @@ func hopInto(b []byte, i int) int {
 	return i
 }
 
-// hopNext returns the position of the next value in a container.
-func hopNext(b []byte, i int, closing byte) int {
+// fastNextValue returns the position of the next value in a container.
+func fastNextValue(b []byte, i int, closing byte) int {
 	switch {
 	case i >= len(b) || b[i] != ',':
 		return -1
 	case closing == '}':
-		return hopKey(b, i+1)
+		return fastSkipKey(b, i+1)
 	}
 	return i + 1
 }
 
-// hopScalar returns the position after a string, integer or word.
-func hopScalar(b []byte, i int) int {
+// fastSkipScalar returns the position after a string, integer or word.
+func fastSkipScalar(b []byte, i int) int {
 	switch b[i] {
 	case '"':
-		return hopString(b, i)
+		return fastSkipString(b, i)
 	case 't':
-		return hopWord(b, i, "true")
+		return fastSkipWord(b, i, "true")
 	case 'f':
-		return hopWord(b, i, "false")
+		return fastSkipWord(b, i, "false")
 	case 'n':
-		return hopWord(b, i, "null")
+		return fastSkipWord(b, i, "null")
 	}
-	return hopInteger(b, i)
+	return fastSkipInteger(b, i)
 }
 
-// hopKey returns the position after a key and its colon.
-func hopKey(b []byte, i int) int {
+// fastSkipKey returns the position after a key and its colon.
+func fastSkipKey(b []byte, i int) int {
 	if i >= len(b) || b[i] != '"' {
 		return -1
 	}
-	if i = hopString(b, i); i < 0 || i >= len(b) || b[i] != ':' {
+	if i = fastSkipString(b, i); i < 0 || i >= len(b) || b[i] != ':' {
 		return -1
 	}
 	return i + 1
 }
 
-// hopString returns the position after a string. Most strings end within eight bytes.
-func hopString(b []byte, i int) int {
+// fastSkipString returns the position after a string. Most strings end within eight bytes.
+func fastSkipString(b []byte, i int) int {
 	i++
 	if i+8 <= len(b) {
-		if found := special(binary.LittleEndian.Uint64(b[i:])); found != 0 {
+		if found := specialByteMask(binary.LittleEndian.Uint64(b[i:])); found != 0 {
 			if i += bits.TrailingZeros64(found) / 8; b[i] != '"' {
 				return -1
 			}
@@ -181,23 +181,23 @@ func hopString(b []byte, i int) int {
 		}
 		i += 8
 	}
-	i += plain(b[i:])
+	i += plainPrefixLen(b[i:])
 	if i >= len(b) || b[i] != '"' {
 		return -1
 	}
 	return i + 1
 }
 
-// hopWord returns the position after a word.
-func hopWord(b []byte, i int, word string) int {
+// fastSkipWord returns the position after a word.
+func fastSkipWord(b []byte, i int, word string) int {
 	if len(b)-i < len(word) || string(b[i:i+len(word)]) != word {
 		return -1
 	}
 	return i + len(word)
 }
 
-// hopInteger returns the position after an integer.
-func hopInteger(b []byte, i int) int {
+// fastSkipInteger returns the position after an integer.
+func fastSkipInteger(b []byte, i int) int {
 	if b[i] == '-' {
 		i++
 	}

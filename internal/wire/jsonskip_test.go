@@ -97,17 +97,17 @@ func TestSkip_fastPathAgreesWithTheSlowPath(t *testing.T) {
 		b.WriteString(",") // ends a number
 		text := b.Bytes()
 
-		walking := pulling(iotest.OneByteReader(bytes.NewReader(text)), len(text))
-		walked := walking.skip()
+		walking := newStreamScanner(iotest.OneByteReader(bytes.NewReader(text)), len(text))
+		walked := walking.skipValue()
 		hopping := scanner{buf: text}
-		hopped := hopping.skip()
+		hopped := hopping.skipValue()
 		at := walking.base + int64(walking.pos)
 		if hopped != walked || int64(hopping.pos) != at || hopping.depth != walking.depth || errorOf(&hopping) != errorOf(&walking) {
 			t.Fatalf("skip of %q: %t at %d of depth %d, %s\nwalking: %t at %d of depth %d, %s", text,
 				hopped, hopping.pos, hopping.depth, errorOf(&hopping), walked, at, walking.depth, errorOf(&walking))
 		}
 		if hopped {
-			hopping.token()
+			hopping.peekToken()
 		}
 		if all := hopped && hopping.pos == len(text)-1; all != valid {
 			t.Fatalf("skip of %q: %t up to %d, %s; json.Valid says %t", text, hopped, hopping.pos, errorOf(&hopping), valid)
@@ -115,7 +115,7 @@ func TestSkip_fastPathAgreesWithTheSlowPath(t *testing.T) {
 		if hopped {
 			good++
 		}
-		if whole := (&scanner{buf: text}); whole.hop(0) && whole.depth == 0 {
+		if whole := (&scanner{buf: text}); whole.fastSkip(0) && whole.depth == 0 {
 			hops++
 		}
 	}

@@ -5,31 +5,31 @@ import (
 	"unicode/utf8"
 )
 
-// raw returns a span with its escapes. It returns "" if the current value is over the limit.
-func (s *scanner) raw(text span) string {
+// rawBytes returns a span with its escapes. It returns "" if the current value is over the limit.
+func (s *scanner) rawBytes(text span) string {
 	if s.over {
 		return ""
 	}
-	return alias(s.buf[text.start:text.end])
+	return unsafeString(s.buf[text.start:text.end])
 }
 
-// name returns a key. It does not replace invalid UTF-8, which no known name has.
-func (s *scanner) name(text span) string {
+// keyBytes returns a key. It does not replace invalid UTF-8, which no known name has.
+func (s *scanner) keyBytes(text span) string {
 	if text.escaped && !s.over {
 		return unquote(s.buf[text.start:text.end])
 	}
-	return s.raw(text)
+	return s.rawBytes(text)
 }
 
-// text returns the value of a span. It is a part of the bytes unless it has escapes.
-func (s *scanner) text(text span) string {
+// unquotedText returns the value of a span. It is a part of the bytes unless it has escapes.
+func (s *scanner) unquotedText(text span) string {
 	if s.over {
 		return ""
 	}
 	if b := s.buf[text.start:text.end]; text.escaped || !utf8.Valid(b) {
 		return unquote(b)
 	}
-	return s.raw(text)
+	return s.rawBytes(text)
 }
 
 // unquote returns the value of a valid JSON string. As in encoding/json, invalid UTF-8 and halves
@@ -72,24 +72,24 @@ func unescape(b []byte) (rune, int) {
 
 // unescapeUnicode is unescape for \uXXXX, alone or as a surrogate pair.
 func unescapeUnicode(b []byte) (rune, int) {
-	r := hex4(b[2:6])
+	r := parseHex4(b[2:6])
 	if !utf16.IsSurrogate(r) {
 		return r, 6
 	}
 	if len(b) >= 12 && b[6] == '\\' && b[7] == 'u' {
-		if pair := utf16.DecodeRune(r, hex4(b[8:12])); pair != utf8.RuneError {
+		if pair := utf16.DecodeRune(r, parseHex4(b[8:12])); pair != utf8.RuneError {
 			return pair, 12
 		}
 	}
 	return utf8.RuneError, 6
 }
 
-func hex4(b []byte) rune {
-	return hex(b[0])<<12 | hex(b[1])<<8 | hex(b[2])<<4 | hex(b[3])
+func parseHex4(b []byte) rune {
+	return hexDigitValue(b[0])<<12 | hexDigitValue(b[1])<<8 | hexDigitValue(b[2])<<4 | hexDigitValue(b[3])
 }
 
-// hex returns the value of a hexadecimal digit, or -1.
-func hex(c byte) rune {
+// hexDigitValue returns the value of a hexadecimal digit, or -1.
+func hexDigitValue(c byte) rune {
 	switch {
 	case '0' <= c && c <= '9':
 		return rune(c - '0')

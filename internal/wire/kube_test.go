@@ -111,8 +111,8 @@ type scanned struct {
 }
 
 func scanMeta(encoding Encoding, raw []byte) (scanned, error) {
-	var m sink
-	err := scan(encoding, raw, &m)
+	var m scannedMeta
+	err := scanMetadata(encoding, raw, &m)
 	return scanned{m.key, m.uid, m.resourceVersion, m.deleting, m.owner}, err
 }
 

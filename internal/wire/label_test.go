@@ -23,8 +23,8 @@ func TestLabel_agreesWithAScan(t *testing.T) {
 		}
 		small := c.keep(whole)
 		for _, name := range names {
-			m := sink{lookup: lookup{in: metaLabels, name: name}}
-			if err := scan(Protobuf, raw, &m); err != nil {
+			m := scannedMeta{lookup: lookup{in: metaLabels, name: name}}
+			if err := scanMetadata(Protobuf, raw, &m); err != nil {
 				t.Fatal(err)
 			}
 			for form, o := range map[string]*Object{"whole": whole, "read": cloned(t, whole), "compact": small} {
@@ -40,7 +40,7 @@ func TestLabel_agreesWithAScan(t *testing.T) {
 func cloned(t *testing.T, o *Object) *Object {
 	t.Helper()
 	r := reader{encoding: Protobuf, frame: frame{object: o.AppendBytes(nil)}}
-	c, err := r.read()
+	c, err := r.readObject()
 	if err != nil {
 		t.Fatal(err)
 	}

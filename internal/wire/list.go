@@ -46,7 +46,7 @@ func (p *protobufItems) listMeta() ListMeta { return p.meta }
 
 func (p *protobufItems) next(f *frame) error {
 	if p.offset == 0 {
-		if err := p.prefix(); err != nil {
+		if err := p.readPrefix(); err != nil {
 			return err
 		}
 	}
@@ -54,62 +54,62 @@ func (p *protobufItems) next(f *frame) error {
 		if p.inside && p.offset == p.end {
 			p.inside, p.listed, p.end = false, true, math.MaxInt64
 		}
-		num, length, err := p.field()
+		num, length, err := p.readFieldHeader()
 		switch {
 		case err == io.EOF && p.listed && !p.inside:
 			return err
 		case err != nil:
-			return p.broken(err, "a list")
+			return p.unexpectedEOFError(err, "a list")
 		case p.inside && num == listItems:
-			return p.item(f, length)
+			return p.readItem(f, length)
 		case p.inside && num == listMetadata:
-			err = p.metadata(length)
+			err = p.readListMeta(length)
 		case !p.inside && num == unknownTypeMeta:
-			err = p.typeMeta(length)
+			err = p.readTypeMeta(length)
 		case !p.inside && num == unknownRaw:
 			err = p.enterList(length)
 		default:
-			err = p.broken(p.discard(length), "a list")
+			err = p.unexpectedEOFError(p.discard(length), "a list")
 		}
 		if err != nil {
-			return whole(err)
+			return asListError(err)
 		}
 	}
 }
 
-// whole says that the whole list is bad.
-func whole(err error) error {
+// asListError says that the whole list is bad.
+func asListError(err error) error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		e.Object = false
 	}
 	return err
 }
 
-func (p *protobufItems) prefix() error {
-	if err := p.need(len(envelopePrefix)); err != nil {
-		return p.broken(err, "the prefix of a list")
+func (p *protobufItems) readPrefix() error {
+	if err := p.fillAtLeast(len(envelopePrefix)); err != nil {
+		return p.unexpectedEOFError(err, "the prefix of a list")
 	}
 	if string(p.bytes()[:len(envelopePrefix)]) != envelopePrefix {
-		return notAList(0, `it does not begin with "k8s\x00"`)
+		return notAListError(0, `it does not begin with "k8s\x00"`)
 	}
 	p.skip(len(envelopePrefix))
 	return nil
 }
 
-// field reads the tag and length of the next field. The length of a number is 0. It returns io.EOF
+// readFieldHeader reads the tag and length of the next field. The length of a number is 0. It returns io.EOF
 // only if the stream ends before the field.
-func (p *protobufItems) field() (num protowire.Number, length int64, err error) {
+func (p *protobufItems) readFieldHeader() (num protowire.Number, length int64, err error) {
 	began := p.offset
 	num, typ, n := protowire.ConsumeTag(p.bytes())
 	v, size := protowire.ConsumeVarint(p.bytes()[max(n, 0):])
 	switch err := protowire.ParseError(min(n, size)); {
 	case err == io.ErrUnexpectedEOF: // so far
 		if err := p.fill(0); err != nil && p.size() > 0 {
-			return 0, 0, p.broken(err, "a protobuf field")
+			return 0, 0, p.unexpectedEOFError(err, "a protobuf field")
 		} else if err != nil {
 			return 0, 0, err
 		}
-		return p.field()
+		return p.readFieldHeader()
 	case err != nil || typ != protowire.BytesType && typ != protowire.VarintType:
 		return 0, 0, &Error{Offset: began, What: "malformed protobuf field"}
 	case typ == protowire.VarintType:
@@ -122,45 +122,45 @@ func (p *protobufItems) field() (num protowire.Number, length int64, err error) 
 	return num, int64(v), nil
 }
 
-// read reads a message. It is valid until the next field is read.
-func (p *protobufItems) read(what string, length int64) (message, error) {
-	if err := oversized(what, p.offset, length, p.limit); err != nil {
-		return message{}, cmp.Or(p.broken(p.discard(length), what), err)
+// readMessage reads a message. It is valid until the next field is read.
+func (p *protobufItems) readMessage(what string, length int64) (messageReader, error) {
+	if err := checkSize(what, p.offset, length, p.limit); err != nil {
+		return messageReader{}, cmp.Or(p.unexpectedEOFError(p.discard(length), what), err)
 	}
-	if err := p.need(int(length)); err != nil {
-		return message{}, p.broken(err, what)
+	if err := p.fillAtLeast(int(length)); err != nil {
+		return messageReader{}, p.unexpectedEOFError(err, what)
 	}
-	m := message{data: p.bytes()[:length], base: int(p.offset)}
+	m := messageReader{data: p.bytes()[:length], base: int(p.offset)}
 	p.skip(int(length))
 	return m, nil
 }
 
-func (p *protobufItems) item(f *frame, length int64) error {
+func (p *protobufItems) readItem(f *frame, length int64) error {
 	f.offset = p.offset
-	item, err := p.read("item", length)
+	item, err := p.readMessage("item", length)
 	f.object = item.data
 	return err
 }
 
-func (p *protobufItems) typeMeta(length int64) error {
-	m, err := p.read("the type of a list", length)
+func (p *protobufItems) readTypeMeta(length int64) error {
+	m, err := p.readMessage("the type of a list", length)
 	for err == nil && m.next() {
 		if m.num == typeMetaKind {
-			m.text(&p.kind, "typeMeta.kind")
+			m.readString(&p.kind, "typeMeta.kind")
 		}
 	}
 	p.kind = strings.Clone(p.kind)
 	return cmp.Or(err, m.err)
 }
 
-func (p *protobufItems) metadata(length int64) error {
-	m, err := p.read("the metadata of a list", length)
+func (p *protobufItems) readListMeta(length int64) error {
+	m, err := p.readMessage("the metadata of a list", length)
 	for err == nil && m.next() {
 		switch m.num {
 		case listResourceVersion:
-			m.text(&p.meta.ResourceVersion, "metadata.resourceVersion")
+			m.readString(&p.meta.ResourceVersion, "metadata.resourceVersion")
 		case listContinue:
-			m.text(&p.meta.Continue, "metadata.continue")
+			m.readString(&p.meta.Continue, "metadata.continue")
 		}
 	}
 	p.meta.ResourceVersion, p.meta.Continue = strings.Clone(p.meta.ResourceVersion), strings.Clone(p.meta.Continue)
@@ -172,15 +172,15 @@ func (p *protobufItems) enterList(length int64) error {
 	switch {
 	case p.kind == statusKind:
 		began, text := p.offset, ""
-		m, err := p.read("a Status", length)
+		m, err := p.readMessage("a Status", length)
 		for err == nil && m.next() {
 			if m.num == statusMessage {
-				m.text(&text, "a status's message")
+				m.readString(&text, "a status's message")
 			}
 		}
-		return cmp.Or(err, m.err, notAList(began, "it is a Status: "+text))
+		return cmp.Or(err, m.err, notAListError(began, "it is a Status: "+text))
 	case p.kind != "" && !strings.HasSuffix(p.kind, "List"): // all built-in lists have this suffix
-		return notAList(p.offset, fmt.Sprintf("its kind is %q", p.kind))
+		return notAListError(p.offset, fmt.Sprintf("its kind is %q", p.kind))
 	}
 	p.inside, p.end = true, p.offset+length
 	return nil
@@ -212,16 +212,16 @@ func (j *jsonItems) next(f *frame) error {
 		first := j.first
 		j.first = false
 		switch {
-		case j.inItems && s.element(first):
-			return j.item(f)
+		case j.inItems && s.nextElement(first):
+			return j.readItem(f)
 		case j.inItems:
 			j.inItems, j.listed = false, true
-		case s.toKey(first):
+		case s.advanceToKey(first):
 			if err := j.readMember(); err != nil {
 				return err
 			}
 		case s.err == nil:
-			return j.finish()
+			return j.finishList()
 		}
 	}
 	return s.err
@@ -230,29 +230,29 @@ func (j *jsonItems) next(f *frame) error {
 // enterList goes into the body's object.
 func (j *jsonItems) enterList() error {
 	s := &j.scanner
-	if err := s.border(); err != nil {
-		return s.src.broken(err, "a list")
+	if err := s.nextDocument(); err != nil {
+		return s.src.unexpectedEOFError(err, "a list")
 	}
 	if c := s.peek(); c != '{' {
-		return notAList(s.base, fmt.Sprintf("it begins with %q", c))
+		return notAListError(s.base, fmt.Sprintf("it begins with %q", c))
 	}
-	j.begun, j.first = true, s.open()
+	j.begun, j.first = true, s.openBracket()
 	return nil
 }
 
 // readMember reads a member of the list, or goes into its items.
 func (j *jsonItems) readMember() error {
 	s := &j.scanner
-	s.begin()
-	key, ok := s.str()
+	s.beginValue()
+	key, ok := s.scanString()
 	if !ok {
 		return s.err
 	}
-	name := strings.Clone(s.name(key)) // the buffer may change; a key over the limit has no name
-	if !s.colon() {
+	name := strings.Clone(s.keyBytes(key)) // the buffer may change; a key over the limit has no name
+	if !s.consumeColon() {
 		return s.err
 	}
-	s.begin()
+	s.beginValue()
 	at := s.base
 	var into any
 	switch {
@@ -265,18 +265,18 @@ func (j *jsonItems) readMember() error {
 	case name == "items" && j.listed:
 		return &Error{Offset: at, What: "list has items twice"}
 	case name == "items" && s.peek() == '[':
-		j.inItems, j.first = true, s.open()
+		j.inItems, j.first = true, s.openBracket()
 		return nil
 	case name == "items" && s.peek() != 'n':
-		return notAList(at, fmt.Sprintf("its items begin with %q", s.peek()))
+		return notAListError(at, fmt.Sprintf("its items begin with %q", s.peek()))
 	case name == "items":
 		j.listed = true
 	}
-	if s.skip(); into == nil || s.err != nil {
+	if s.skipValue(); into == nil || s.err != nil {
 		return s.err
 	}
-	if err := oversized("the list's "+name, at, s.base+int64(s.pos)-at, s.limit); err != nil {
-		return whole(err)
+	if err := checkSize("the list's "+name, at, s.base+int64(s.pos)-at, s.limit); err != nil {
+		return asListError(err)
 	}
 	if json.Unmarshal(s.buf[:s.pos], into) != nil {
 		return &Error{Offset: at, What: "the list has a malformed " + name}
@@ -284,36 +284,36 @@ func (j *jsonItems) readMember() error {
 	return nil
 }
 
-// item reads the current value into f.
-func (j *jsonItems) item(f *frame) error {
+// readItem reads the current value into f.
+func (j *jsonItems) readItem(f *frame) error {
 	s := &j.scanner
-	s.begin()
+	s.beginValue()
 	began := s.base
 	f.offset = began
 	var bad error
 	if s.peek() == '{' {
-		s.object(f)
+		s.scanObject(f)
 	} else {
-		bad = s.bad("item is not an object")
-		s.skip()
+		bad = s.valueError("item is not an object")
+		s.skipValue()
 	}
-	if err := cmp.Or(s.err, oversized("item", began, s.base+int64(s.pos)-began, s.limit)); err != nil {
+	if err := cmp.Or(s.err, checkSize("item", began, s.base+int64(s.pos)-began, s.limit)); err != nil {
 		return err
 	}
 	f.object = s.buf[:s.pos]
 	return bad
 }
 
-// finish is called after the list's object.
-func (j *jsonItems) finish() error {
+// finishList is called after the list's object.
+func (j *jsonItems) finishList() error {
 	s := &j.scanner
 	switch {
 	case j.kind == statusKind:
-		return notAList(0, "it is a Status: "+j.message)
+		return notAListError(0, "it is a Status: "+j.message)
 	case !j.listed && !strings.HasSuffix(j.kind, "List"):
-		return notAList(0, fmt.Sprintf("it has no items, and its kind is %q", j.kind))
+		return notAListError(0, fmt.Sprintf("it has no items, and its kind is %q", j.kind))
 	}
-	if err := s.border(); err != nil {
+	if err := s.nextDocument(); err != nil {
 		return err
 	}
 	return &Error{Offset: s.base, What: fmt.Sprintf("body has %q after the list", s.peek())}

@@ -14,10 +14,10 @@ const (
 	stride = 4
 	// probes is the number of words that promises looks up.
 	probes = 24
-	// horizon is how far next compares word by word before it uses the table.
+	// horizon is how far nextMatch compares word by word before it uses the table.
 	horizon = 80
 	// maxShift is the largest distance from the expected place that the method
-	// beside searches.
+	// findNearby searches.
 	maxShift = 4
 )
 
@@ -33,40 +33,40 @@ type matcher struct {
 	indexed []byte // the base of the table
 }
 
-// patch returns a patch that makes raw from base. It is valid until the next call.
-func (m *matcher) patch(raw []byte, base string) []byte {
-	m.base = bytesOf(base)
-	m.begin(raw)
+// makePatch returns a patch that makes raw from base. It is valid until the next call.
+func (m *matcher) makePatch(raw []byte, base string) []byte {
+	m.base = unsafeBytes(base)
+	m.reset(raw)
 	if len(base) >= minMatch {
-		m.find()
+		m.findMatches()
 	}
-	m.end()
+	m.finish()
 	return m.out
 }
 
-// promises reports whether a sample of raw has something in common with the base. Most config
+// looksSimilar reports whether a sample of raw has something in common with the base. Most config
 // maps do not, and a full search would take long.
-func (m *matcher) promises(raw []byte, base string) bool {
-	if m.base = bytesOf(base); len(base) < minMatch || len(raw) < probes*minMatch {
+func (m *matcher) looksSimilar(raw []byte, base string) bool {
+	if m.base = unsafeBytes(base); len(base) < minMatch || len(raw) < probes*minMatch {
 		return true
 	}
 	if !m.isIndexed() {
-		m.index()
+		m.indexBase()
 	}
 	m.raw = raw
 	for i := range probes {
 		lo := i * (len(raw) - minMatch) / (probes - 1)
-		if _, _, ok := m.anywhere(lo, lo+minMatch); ok {
+		if _, _, ok := m.findAnywhere(lo, lo+minMatch); ok {
 			return true
 		}
 	}
 	return false
 }
 
-// find finds matches for raw.
-func (m *matcher) find() {
+// findMatches finds matches for raw.
+func (m *matcher) findMatches() {
 	for lo, hi := 0, len(m.raw); hi-lo >= minMatch; {
-		start, at, ok := m.next(lo, hi)
+		start, at, ok := m.nextMatch(lo, hi)
 		if !ok {
 			return
 		}
@@ -75,65 +75,65 @@ func (m *matcher) find() {
 			at--
 		}
 		n := commonPrefix(m.raw[start:hi], m.base[at:])
-		m.match(start, n, at)
+		m.writeMatch(start, n, at)
 		lo = start + n
 	}
 }
 
-// next finds the next word of raw[lo:hi] in the base: at the expected place, near it, or
+// nextMatch finds the next word of raw[lo:hi] in the base: at the expected place, near it, or
 // anywhere. The last needs the table, which takes long to make.
-func (m *matcher) next(lo, hi int) (start, at int, ok bool) {
+func (m *matcher) nextMatch(lo, hi int) (start, at int, ok bool) {
 	moved := m.expected - m.literal
 	near := min(hi, lo+horizon+minMatch)
-	if start, ok = m.aligned(lo, near, moved); ok {
+	if start, ok = m.findAligned(lo, near, moved); ok {
 		return start, start + moved, true
 	}
 	if !m.isIndexed() {
-		if start, moved, ok = m.beside(lo, near, moved); ok {
+		if start, moved, ok = m.findNearby(lo, near, moved); ok {
 			return start, start + moved, true
 		}
-		m.index()
+		m.indexBase()
 	}
-	return m.anywhere(lo, hi)
+	return m.findAnywhere(lo, hi)
 }
 
-// anywhere finds the first word of raw[lo:hi] in the table.
-func (m *matcher) anywhere(lo, hi int) (start, at int, ok bool) {
+// findAnywhere finds the first word of raw[lo:hi] in the table.
+func (m *matcher) findAnywhere(lo, hi int) (start, at int, ok bool) {
 	for start := lo; start <= hi-minMatch; start += stride {
-		w := word(m.raw[start:])
-		if at := int(m.table[m.hash(w)]) - 1; at >= 0 && w == word(m.base[at:]) {
+		w := loadWord(m.raw[start:])
+		if at := int(m.table[m.hash(w)]) - 1; at >= 0 && w == loadWord(m.base[at:]) {
 			return start, at, true
 		}
 	}
 	return 0, 0, false
 }
 
-// beside finds the first word of raw[lo:hi] that is also near its expected place
+// findNearby finds the first word of raw[lo:hi] that is also near its expected place
 // in the base. The expected place is moved bytes later. It returns the word's
 // start and the actual distance.
-func (m *matcher) beside(lo, hi, moved int) (start, by int, ok bool) {
+func (m *matcher) findNearby(lo, hi, moved int) (start, by int, ok bool) {
 	for shift := 1; shift <= maxShift && !ok; shift++ {
-		if start, ok = m.aligned(lo, hi, moved+shift); ok {
+		if start, ok = m.findAligned(lo, hi, moved+shift); ok {
 			by = moved + shift
 			hi = start + minMatch - 1 // only a nearer one is better
 		}
-		if found, nearer := m.aligned(lo, hi, moved-shift); nearer {
+		if found, nearer := m.findAligned(lo, hi, moved-shift); nearer {
 			start, by, ok = found, moved-shift, true
 		}
 	}
 	return start, by, ok
 }
 
-// aligned finds the first word of raw[lo:hi] that is also in the base, moved bytes
+// findAligned finds the first word of raw[lo:hi] that is also in the base, moved bytes
 // later.
-func (m *matcher) aligned(lo, hi, moved int) (start int, ok bool) {
+func (m *matcher) findAligned(lo, hi, moved int) (start int, ok bool) {
 	lo, hi = max(lo, -moved), min(hi, len(m.base)-moved)
 	if hi-lo < minMatch {
 		return 0, false
 	}
 	raw, base := m.raw[lo:hi], m.base[lo+moved:hi+moved]
 	for i := 0; i+minMatch <= len(raw) && i+minMatch <= len(base); {
-		diff := word(raw[i:]) ^ word(base[i:])
+		diff := loadWord(raw[i:]) ^ loadWord(base[i:])
 		if diff == 0 {
 			return lo + i, true
 		}
@@ -146,8 +146,8 @@ func (m *matcher) isIndexed() bool {
 	return len(m.indexed) == len(m.base) && unsafe.SliceData(m.indexed) == unsafe.SliceData(m.base)
 }
 
-// index makes the table for the base.
-func (m *matcher) index() {
+// indexBase makes the table for the base.
+func (m *matcher) indexBase() {
 	size := max(bits.Len(uint(len(m.base)))+1, 4)
 	m.shift = uint(64 - size)
 	if cap(m.table) < 1<<size || cap(m.table) > keepBuffer {
@@ -156,14 +156,14 @@ func (m *matcher) index() {
 	m.table = m.table[:1<<size]
 	clear(m.table)
 	for at := len(m.base) - minMatch; at >= 0; at-- {
-		m.table[m.hash(word(m.base[at:]))] = uint32(at + 1)
+		m.table[m.hash(loadWord(m.base[at:]))] = uint32(at + 1)
 	}
 	m.indexed = m.base
 }
 
 func (m *matcher) hash(word uint64) uint64 { return word * 0x9E3779B97F4A7C15 >> m.shift }
 
-func word(b []byte) uint64 { return binary.LittleEndian.Uint64(b) }
+func loadWord(b []byte) uint64 { return binary.LittleEndian.Uint64(b) }
 
 // commonPrefix returns the number of equal first bytes.
 func commonPrefix(a, b []byte) int {
@@ -171,7 +171,7 @@ func commonPrefix(a, b []byte) int {
 	a, b = a[:n], b[:n]
 	for i := equalBlocks(a, b); i < n; i++ {
 		if n-i >= 8 {
-			diff := word(a[i:]) ^ word(b[i:])
+			diff := loadWord(a[i:]) ^ loadWord(b[i:])
 			if diff != 0 {
 				return i + bits.TrailingZeros64(diff)/8
 			}
@@ -188,8 +188,8 @@ func equalBlocks(a, b []byte) int {
 	n := min(len(a), len(b)) &^ 31
 	for i := 0; i < n; i += 32 {
 		x, y := a[i:i+32:i+32], b[i:i+32:i+32]
-		if (word(x[0:8])^word(y[0:8]))|(word(x[8:16])^word(y[8:16]))|
-			(word(x[16:24])^word(y[16:24]))|(word(x[24:32])^word(y[24:32])) != 0 {
+		if (loadWord(x[0:8])^loadWord(y[0:8]))|(loadWord(x[8:16])^loadWord(y[8:16]))|
+			(loadWord(x[16:24])^loadWord(y[16:24]))|(loadWord(x[24:32])^loadWord(y[24:32])) != 0 {
 			return i
 		}
 	}

@@ -9,8 +9,8 @@ import (
 // Owner is a controlling owner reference.
 type Owner struct{ APIVersion, Kind, Name, UID string }
 
-// sink receives the metadata that a scan reads. Its strings are parts of the scanned bytes.
-type sink struct {
+// scannedMeta receives the metadata that a scan reads. Its strings are parts of the scanned bytes.
+type scannedMeta struct {
 	key             key.Key
 	uid             string
 	resourceVersion string
@@ -34,7 +34,7 @@ type lookup struct {
 	ok    bool
 }
 
-func scan(encoding Encoding, raw []byte, m *sink) error {
+func scanMetadata(encoding Encoding, raw []byte, m *scannedMeta) error {
 	if encoding == JSON {
 		return scanJSON(raw, m)
 	}

@@ -30,8 +30,8 @@ type Object struct {
 // NewObject returns an Object with the bytes raw, which the caller must not change any more. The
 // object needs a name.
 func NewObject(encoding Encoding, raw []byte) (*Object, error) {
-	var m sink
-	if err := scan(encoding, raw, &m); err != nil {
+	var m scannedMeta
+	if err := scanMetadata(encoding, raw, &m); err != nil {
 		return nil, err
 	}
 	o, err := newObject(encoding, raw, &m)
@@ -43,15 +43,15 @@ func NewObject(encoding Encoding, raw []byte) (*Object, error) {
 }
 
 // newObject returns an Object with the bytes raw and the metadata m.
-func newObject(encoding Encoding, raw []byte, m *sink) (Object, error) {
+func newObject(encoding Encoding, raw []byte, m *scannedMeta) (Object, error) {
 	if m.key.Name == "" {
 		return Object{}, &Error{What: "object has no metadata.name", Object: true}
 	}
 	o := Object{
 		key: m.key, uid: m.uid, version: ParseVersion(m.resourceVersion),
-		data: alias(raw), encoding: encoding, deleting: m.deleting,
+		data: unsafeString(raw), encoding: encoding, deleting: m.deleting,
 	}
-	if end := afterEdits(m.edits, m.end); m.parts == 1 && end <= math.MaxUint16 {
+	if end := positionAfterEdits(m.edits, m.end); m.parts == 1 && end <= math.MaxUint16 {
 		o.head = uint16(end)
 	}
 	return o, nil
@@ -73,12 +73,12 @@ func (o *Object) CloneWithKey(k key.Key) *Object {
 	}
 	c := *o
 	c.key, c.data, c.borrowed = k, strings.Clone(o.data), false
-	c.uid = within(c.data, o.uid)
+	c.uid = substringOrClone(c.data, o.uid)
 	return &c
 }
 
-// within returns a copy of s. It is a part of data if data contains s.
-func within(data, s string) string {
+// substringOrClone returns a copy of s. It is a part of data if data contains s.
+func substringOrClone(data, s string) string {
 	if at := strings.Index(data, s); at >= 0 {
 		return data[at : at+len(s)]
 	}
@@ -94,8 +94,8 @@ func (o *Object) UID() string { return o.uid }
 // Owner returns the controlling owner, or the zero Owner. Its strings may keep the object's bytes
 // in memory.
 func (o *Object) Owner() Owner {
-	var m sink
-	o.scan(&m)
+	var m scannedMeta
+	o.scanMetadata(&m)
 	return m.owner
 }
 
@@ -128,7 +128,7 @@ func (o *Object) Equal(other *Object) bool {
 	if other.patched {
 		o, other = other, o // other should be in one piece
 	}
-	raw := alias(other.first(other.Size()))
+	raw := unsafeString(other.prefixBytes(other.Size()))
 	for piece := range o.pieces {
 		if raw[:len(piece)] != piece {
 			return false
@@ -141,20 +141,20 @@ func (o *Object) Equal(other *Object) bool {
 // Size returns the number of the object's bytes. A compacted object takes less memory.
 func (o *Object) Size() int {
 	if o.patched {
-		size, _ := binary.Uvarint(bytesOf(o.data))
+		size, _ := binary.Uvarint(unsafeBytes(o.data))
 		return int(size)
 	}
 	return len(o.data)
 }
 
-// kept returns the number of bytes that the object does not share with others.
-func (o *Object) kept() int { return len(o.data) }
+// unsharedSize returns the number of bytes that the object does not share with others.
+func (o *Object) unsharedSize() int { return len(o.data) }
 
 // AppendBytes appends a copy of the object's bytes to dst.
-func (o *Object) AppendBytes(dst []byte) []byte { return o.append(dst, o.Size()) }
+func (o *Object) AppendBytes(dst []byte) []byte { return o.appendPrefix(dst, o.Size()) }
 
-// append appends the first n bytes.
-func (o *Object) append(dst []byte, n int) []byte {
+// appendPrefix appends the first n bytes.
+func (o *Object) appendPrefix(dst []byte, n int) []byte {
 	if o.patched {
 		return appendPatched(dst, o.data, o.base, n)
 	}
@@ -171,33 +171,33 @@ func (o *Object) pieces(yield func(string) bool) {
 }
 
 // Label returns the value of a label, and whether the object has it.
-func (o *Object) Label(name string) (string, bool) { return o.find(metaLabels, name) }
+func (o *Object) Label(name string) (string, bool) { return o.findMapEntry(metaLabels, name) }
 
 // Annotation returns the value of an annotation, and whether the object has it.
-func (o *Object) Annotation(name string) (string, bool) { return o.find(metaAnnotations, name) }
+func (o *Object) Annotation(name string) (string, bool) { return o.findMapEntry(metaAnnotations, name) }
 
-// find returns an entry of a map in the metadata. A malformed map has none.
-func (o *Object) find(in protowire.Number, name string) (string, bool) {
-	m := sink{lookup: lookup{in: in, name: name}}
-	if o.scan(&m) != nil {
+// findMapEntry returns an entry of a map in the metadata. A malformed map has none.
+func (o *Object) findMapEntry(in protowire.Number, name string) (string, bool) {
+	m := scannedMeta{lookup: lookup{in: in, name: name}}
+	if o.scanMetadata(&m) != nil {
 		return "", false
 	}
 	return m.lookup.value, m.lookup.ok
 }
 
-// scan reads the metadata into m. The strings in m are parts of the object, or of a copy.
-func (o *Object) scan(m *sink) error {
+// scanMetadata reads the metadata into m. The strings in m are parts of the object, or of a copy.
+func (o *Object) scanMetadata(m *scannedMeta) error {
 	n := int(o.head)
 	if m.part = n > 0; !m.part {
 		n = o.Size()
 	}
-	return scan(o.encoding, o.first(n), m)
+	return scanMetadata(o.encoding, o.prefixBytes(n), m)
 }
 
-// first returns the first n bytes in one piece. They may be a copy.
-func (o *Object) first(n int) []byte {
+// prefixBytes returns the first n bytes in one piece. They may be a copy.
+func (o *Object) prefixBytes(n int) []byte {
 	if !o.patched {
-		return bytesOf(o.data[:n])
+		return unsafeBytes(o.data[:n])
 	}
-	return o.append(nil, n)
+	return o.appendPrefix(nil, n)
 }

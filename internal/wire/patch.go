@@ -24,7 +24,7 @@ func patchPieces(patch, base string, yield func(string) bool) {
 	p := patchReader{rest: patch}
 	left := int(p.uvarint())
 	for at := 0; left > 0; {
-		literal := p.take(int(p.uvarint()))
+		literal := p.readBytes(int(p.uvarint()))
 		if left -= len(literal); !yield(literal) || left == 0 {
 			return
 		}
@@ -62,18 +62,18 @@ func (p *patchReader) uvarint() uint64 {
 		p.rest = p.rest[1:]
 		return uint64(v)
 	}
-	v, n := binary.Uvarint(bytesOf(p.rest))
+	v, n := binary.Uvarint(unsafeBytes(p.rest))
 	p.rest = p.rest[n:]
 	return v
 }
 
 func (p *patchReader) varint() int {
-	v, n := binary.Varint(bytesOf(p.rest))
+	v, n := binary.Varint(unsafeBytes(p.rest))
 	p.rest = p.rest[n:]
 	return int(v)
 }
 
-func (p *patchReader) take(n int) string {
+func (p *patchReader) readBytes(n int) string {
 	taken := p.rest[:n]
 	p.rest = p.rest[n:]
 	return taken
@@ -87,7 +87,7 @@ type patchWriter struct {
 	expected int    // the expected place of a match at literal
 }
 
-func (w *patchWriter) begin(raw []byte) {
+func (w *patchWriter) reset(raw []byte) {
 	if cap(w.out) > keepBuffer {
 		w.out = nil
 	}
@@ -95,9 +95,9 @@ func (w *patchWriter) begin(raw []byte) {
 	w.literal, w.expected = 0, 0
 }
 
-// match adds a match: n bytes of raw at start equal those of the base at at.
-func (w *patchWriter) match(start, n, at int) {
-	w.write(start)
+// writeMatch adds a match: n bytes of raw at start equal those of the base at at.
+func (w *patchWriter) writeMatch(start, n, at int) {
+	w.writeLiteral(start)
 	w.expected += start - w.literal
 	if moved := at - w.expected; moved == 0 {
 		w.out = binary.AppendUvarint(w.out, uint64(n)<<1)
@@ -108,23 +108,23 @@ func (w *patchWriter) match(start, n, at int) {
 	w.literal, w.expected = start+n, at+n
 }
 
-// write writes the literal before end.
-func (w *patchWriter) write(end int) {
+// writeLiteral writes the literal before end.
+func (w *patchWriter) writeLiteral(end int) {
 	w.out = binary.AppendUvarint(w.out, uint64(end-w.literal))
 	w.out = append(w.out, w.raw[w.literal:end]...)
 }
 
-// end completes the patch.
-func (w *patchWriter) end() {
+// finish completes the patch.
+func (w *patchWriter) finish() {
 	if w.literal < len(w.raw) {
-		w.write(len(w.raw))
+		w.writeLiteral(len(w.raw))
 	}
 	w.raw = nil
 }
 
-// include appends s to a complete patch that does not contain it. Readers ignore it.
-func (w *patchWriter) include(s string) {
-	if !strings.Contains(alias(w.out), s) {
+// ensureContains appends s to a complete patch that does not contain it. Readers ignore it.
+func (w *patchWriter) ensureContains(s string) {
+	if !strings.Contains(unsafeString(w.out), s) {
 		w.out = append(w.out, s...)
 	}
 }

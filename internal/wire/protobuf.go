@@ -32,13 +32,13 @@ const (
 	ownerController = 6
 )
 
-// message reads the fields of one protobuf message:
+// messageReader reads the fields of one protobuf message:
 //
 //	for m.next() {
 //		switch m.num { … }
 //	}
 //	return m.err
-type message struct {
+type messageReader struct {
 	data []byte
 	base int // offset of data[0] in the current object
 	pos  int // where the next field starts
@@ -53,14 +53,14 @@ type message struct {
 }
 
 // next moves to the next field. It returns false at the end and after an error.
-func (m *message) next() bool {
+func (m *messageReader) next() bool {
 	if m.err != nil || m.pos >= len(m.data) {
 		return false
 	}
 	m.start = m.pos
 	num, typ, n := protowire.ConsumeTag(m.data[m.pos:])
 	if n < 0 {
-		return m.malformed(n)
+		return m.failMalformed(n)
 	}
 	m.num, m.typ, m.pos = num, typ, m.pos+n
 	switch rest := m.data[m.pos:]; typ {
@@ -72,13 +72,13 @@ func (m *message) next() bool {
 		n = protowire.ConsumeFieldValue(num, typ, rest)
 	}
 	if n < 0 {
-		return m.malformed(n)
+		return m.failMalformed(n)
 	}
 	m.pos += n
 	return true
 }
 
-func (m *message) malformed(code int) bool {
+func (m *messageReader) failMalformed(code int) bool {
 	m.err = &Error{
 		Offset: int64(m.base + m.start),
 		What:   "malformed protobuf field",
@@ -88,8 +88,8 @@ func (m *message) malformed(code int) bool {
 	return false
 }
 
-// expect fails unless the current field has the wire type typ.
-func (m *message) expect(typ protowire.Type, name string) bool {
+// expectType fails unless the current field has the wire type typ.
+func (m *messageReader) expectType(typ protowire.Type, name string) bool {
 	if m.typ == typ {
 		return true
 	}
@@ -101,43 +101,43 @@ func (m *message) expect(typ protowire.Type, name string) bool {
 	return false
 }
 
-// text stores the current field, a string, in dst.
-func (m *message) text(dst *string, name string) {
-	if m.expect(protowire.BytesType, name) {
-		*dst = alias(m.body)
+// readString stores the current field, a string, in dst.
+func (m *messageReader) readString(dst *string, name string) {
+	if m.expectType(protowire.BytesType, name) {
+		*dst = unsafeString(m.body)
 	}
 }
 
-// enter returns the message inside the current field.
-func (m *message) enter(name string) message {
-	if !m.expect(protowire.BytesType, name) {
-		return message{err: m.err}
+// nestedMessage returns the message inside the current field.
+func (m *messageReader) nestedMessage(name string) messageReader {
+	if !m.expectType(protowire.BytesType, name) {
+		return messageReader{err: m.err}
 	}
-	return message{data: m.body, base: m.base + m.pos - len(m.body)}
+	return messageReader{data: m.body, base: m.base + m.pos - len(m.body)}
 }
 
-// alias returns b as a string without a copy. b must not change while the string is in use. An
+// unsafeString returns b as a string without a copy. b must not change while the string is in use. An
 // Object's bytes are immutable, and borrowed strings are valid only until the reader's next call.
-func alias(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// bytesOf returns s as bytes without a copy. The caller must not change them.
-func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
+// unsafeBytes returns s as bytes without a copy. The caller must not change them.
+func unsafeBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
 // scanProtobuf reads the metadata of a protobuf message. Like the API's decoders, it merges
 // repeated metadata fields and does not check UTF-8. Unlike them, it refuses varints of more than
 // 64 bits and groups with a wrong end.
-func scanProtobuf(raw []byte, m *sink) error {
-	object := message{data: raw}
+func scanProtobuf(raw []byte, m *scannedMeta) error {
+	object := messageReader{data: raw}
 	for object.next() {
 		if object.num != objectMetadata {
 			continue
 		}
-		meta := object.enter("metadata")
-		m.beginPart(&object, &meta)
+		meta := object.nestedMessage("metadata")
+		m.beginMetadataField(&object, &meta)
 		if err := scanObjectMeta(&meta, m); err != nil {
 			return err
 		}
-		m.endPart()
+		m.endMetadataField()
 		m.parts++
 		m.end = object.pos
 	}
@@ -145,47 +145,47 @@ func scanProtobuf(raw []byte, m *sink) error {
 }
 
 // scanObjectMeta reads one part of an ObjectMeta.
-func scanObjectMeta(f *message, m *sink) error {
+func scanObjectMeta(f *messageReader, m *scannedMeta) error {
 	for f.next() {
 		switch f.num {
 		case metaName:
-			f.text(&m.key.Name, "metadata.name")
+			f.readString(&m.key.Name, "metadata.name")
 		case metaNamespace:
-			f.text(&m.key.Namespace, "metadata.namespace")
+			f.readString(&m.key.Namespace, "metadata.namespace")
 		case metaUID:
-			f.text(&m.uid, "metadata.uid")
+			f.readString(&m.uid, "metadata.uid")
 		case metaResourceVersion:
-			f.text(&m.resourceVersion, "metadata.resourceVersion")
+			f.readString(&m.resourceVersion, "metadata.resourceVersion")
 		case metaDeletionTimestamp:
-			m.deleting = f.expect(protowire.BytesType, "metadata.deletionTimestamp") && len(f.body) > 0
+			m.deleting = f.expectType(protowire.BytesType, "metadata.deletionTimestamp") && len(f.body) > 0
 		case metaLabels, metaAnnotations:
 			if f.num == m.lookup.in {
-				f.err = m.lookup.see(f.enter("a map of the metadata"))
+				f.err = m.lookup.scanEntry(f.nestedMessage("a map of the metadata"))
 			}
 		case metaOwnerReferences:
-			owner, controls, err := scanOwner(f.enter("metadata.ownerReferences"))
+			owner, controls, err := scanOwner(f.nestedMessage("metadata.ownerReferences"))
 			if controls && !m.owned {
 				m.owner, m.owned = owner, true // the first one, as in metav1.GetControllerOf
 			}
 			f.err = err
 		case metaManagedFields:
 			if m.cutting && f.typ == protowire.BytesType {
-				m.remove(f.base+f.start, f.base+f.pos)
+				m.removeRange(f.base+f.start, f.base+f.pos)
 			}
 		}
 	}
 	return f.err
 }
 
-// see reads an entry of a map. The last one of a name counts.
-func (l *lookup) see(f message) error {
+// scanEntry reads an entry of a map. The last one of a name counts.
+func (l *lookup) scanEntry(f messageReader) error {
 	var name, value string
 	for f.next() {
 		switch f.num {
 		case entryKey:
-			f.text(&name, "a map entry's key")
+			f.readString(&name, "a map entry's key")
 		case entryValue:
-			f.text(&value, "a map entry's value")
+			f.readString(&value, "a map entry's value")
 		}
 	}
 	if name == l.name {
@@ -195,19 +195,19 @@ func (l *lookup) see(f message) error {
 }
 
 // scanOwner reads one owner reference. controls is true for the controlling owner.
-func scanOwner(f message) (owner Owner, controls bool, err error) {
+func scanOwner(f messageReader) (owner Owner, controls bool, err error) {
 	for f.next() {
 		switch f.num {
 		case ownerAPIVersion:
-			f.text(&owner.APIVersion, "an owner's apiVersion")
+			f.readString(&owner.APIVersion, "an owner's apiVersion")
 		case ownerKind:
-			f.text(&owner.Kind, "an owner's kind")
+			f.readString(&owner.Kind, "an owner's kind")
 		case ownerName:
-			f.text(&owner.Name, "an owner's name")
+			f.readString(&owner.Name, "an owner's name")
 		case ownerUID:
-			f.text(&owner.UID, "an owner's uid")
+			f.readString(&owner.UID, "an owner's uid")
 		case ownerController:
-			controls = f.expect(protowire.VarintType, "an owner's controller") && f.varint != 0
+			controls = f.expectType(protowire.VarintType, "an owner's controller") && f.varint != 0
 		}
 	}
 	return owner, controls, f.err
@@ -217,22 +217,22 @@ func scanOwner(f message) (owner Owner, controls bool, err error) {
 // frames.
 const envelopePrefix = "k8s\x00"
 
-// unwrap returns the message in an envelope, which is the prefix and a runtime.Unknown.
-func unwrap(f message, kind *string) (object message, err error) {
+// unwrapEnvelope returns the message in an envelope, which is the prefix and a runtime.Unknown.
+func unwrapEnvelope(f messageReader, kind *string) (object messageReader, err error) {
 	if len(f.data) < len(envelopePrefix) || string(f.data[:len(envelopePrefix)]) != envelopePrefix {
 		return object, &Error{Offset: int64(f.base), What: `protobuf without the prefix "k8s\x00"`, Object: true}
 	}
 	f.pos = len(envelopePrefix)
 	for f.next() {
 		if f.num == unknownTypeMeta {
-			for m := f.enter("the type of an envelope"); m.next(); {
+			for m := f.nestedMessage("the type of an envelope"); m.next(); {
 				if m.num == typeMetaKind {
-					m.text(kind, "typeMeta.kind")
+					m.readString(kind, "typeMeta.kind")
 				}
 			}
 		}
 		if f.num == unknownRaw {
-			object = f.enter("the object of an envelope")
+			object = f.nestedMessage("the object of an envelope")
 		}
 	}
 	return object, f.err

@@ -50,9 +50,9 @@ func blocked(t *testing.T, body []byte, encoding Encoding) *WatchReader {
 // A window returns its old buffer to a pool when it gets a larger one. The scanner must then use the
 // new buffer, because other readers write to the old one.
 func TestScanner_followsItsWindowToANewBuffer(t *testing.T) {
-	s := pulling(strings.NewReader(`"`+strings.Repeat("x", bufferSize-1)), DefaultMaxObject)
+	s := newStreamScanner(strings.NewReader(`"`+strings.Repeat("x", bufferSize-1)), DefaultMaxObject)
 	w := s.src
-	if s.skip() || s.err == nil {
+	if s.skipValue() || s.err == nil {
 		t.Fatal("read a string without an end")
 	}
 	if len(w.buf) != busySize || len(s.buf) != bufferSize || &s.buf[0] != &w.buf[0] {

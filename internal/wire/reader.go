@@ -20,7 +20,7 @@ type Options struct {
 	Kind string
 }
 
-func (o Options) limit() int {
+func (o Options) maxObjectSize() int {
 	if o.MaxObject <= 0 {
 		return DefaultMaxObject
 	}
@@ -59,7 +59,7 @@ type reader struct {
 	// The current frame or list item. All of them use the same, borrowed Object.
 	frame  frame
 	object Object
-	meta   sink
+	meta   scannedMeta
 	raw    []byte // reused: the object without managedFields
 }
 
@@ -76,8 +76,8 @@ type frame struct {
 	parts  int    // the number of members "metadata"
 }
 
-// source finds the frames of a watch or the items of a list.
-type source interface {
+// frameSource finds the frames of a watch or the items of a list.
+type frameSource interface {
 	// next reads one frame or item into f.
 	next(f *frame) error
 	// release frees the buffer. Later calls of next return err.
@@ -86,42 +86,42 @@ type source interface {
 
 // next reads the next frame. Before that it frees the last one, because the next one may take
 // long to arrive.
-func (r *reader) next(from source) error {
+func (r *reader) next(from frameSource) error {
 	if r.err != nil {
 		return r.err
 	}
-	r.forget()
+	r.clearFrame()
 	err := from.next(&r.frame)
 	if err == nil {
 		return nil
 	}
 	if e, ok := errors.AsType[*Error](err); !ok || !e.Object {
 		r.err = err
-		r.forget()
+		r.clearFrame()
 		from.release(err)
 	}
 	return err
 }
 
-func (r *reader) forget() {
-	r.frame = frame{edits: reuse(r.frame.edits)}
-	r.object, r.meta = Object{}, sink{edits: reuse(r.meta.edits)}
+func (r *reader) clearFrame() {
+	r.frame = frame{edits: resetEdits(r.frame.edits)}
+	r.object, r.meta = Object{}, scannedMeta{edits: resetEdits(r.meta.edits)}
 	if cap(r.raw) > keepBuffer {
 		r.raw = nil
 	}
 }
 
-// read returns the Object of the frame. It is valid until the next call of next.
-func (r *reader) read() (*Object, error) {
+// readObject returns the Object of the frame. It is valid until the next call of next.
+func (r *reader) readObject() (*Object, error) {
 	f := &r.frame
 	raw, err := f.object, error(nil)
 	if r.encoding == Protobuf {
 		r.meta.cutting = !r.keepManagedFields
 		err = scanProtobuf(raw, &r.meta)
-		raw = r.cut(raw, r.meta.edits)
+		raw = r.applyEdits(raw, r.meta.edits)
 	} else {
 		if !r.keepManagedFields {
-			raw = r.cut(raw, f.edits)
+			raw = r.applyEdits(raw, f.edits)
 		}
 		r.meta.part = f.parts == 1
 		err = scanJSON(raw, &r.meta)
@@ -133,15 +133,15 @@ func (r *reader) read() (*Object, error) {
 		if _, uncut := NewObject(r.encoding, f.object); uncut != nil {
 			err = uncut // with its offset in the original object
 		}
-		return nil, moved(err, f.offset)
+		return nil, shiftErrorOffset(err, f.offset)
 	}
 	r.object.borrowed = true
 	return &r.object, nil
 }
 
-// cut applies the edits to raw and returns the result. It is valid until the next
+// applyEdits applies the edits to raw and returns the result. It is valid until the next
 // call.
-func (r *reader) cut(raw []byte, edits []edit) []byte {
+func (r *reader) applyEdits(raw []byte, edits []edit) []byte {
 	if len(edits) == 0 {
 		return raw
 	}
@@ -149,8 +149,8 @@ func (r *reader) cut(raw []byte, edits []edit) []byte {
 	return r.raw
 }
 
-// moved adds by to the offset of err.
-func moved(err error, by int64) error {
+// shiftErrorOffset adds by to the offset of err.
+func shiftErrorOffset(err error, by int64) error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		e.Offset += by
 	}
@@ -161,7 +161,7 @@ func moved(err error, by int64) error {
 type ListReader struct {
 	reader
 	items interface {
-		source
+		frameSource
 		// listMeta returns the part of the list's metadata that was read so far.
 		listMeta() ListMeta
 	}
@@ -171,9 +171,9 @@ type ListReader struct {
 func NewListReader(r io.Reader, encoding Encoding, o Options) *ListReader {
 	l := &ListReader{reader: reader{encoding: encoding, keepManagedFields: o.KeepManagedFields}}
 	if encoding == JSON {
-		l.items = &jsonItems{scanner: pulling(r, o.limit())}
+		l.items = &jsonItems{scanner: newStreamScanner(r, o.maxObjectSize())}
 	} else {
-		l.items = newProtobufItems(r, o.limit())
+		l.items = newProtobufItems(r, o.maxObjectSize())
 	}
 	return l
 }
@@ -185,14 +185,14 @@ func (l *ListReader) Next() (*Object, error) {
 	if err := l.next(l.items); err != nil {
 		return nil, err
 	}
-	return l.read()
+	return l.readObject()
 }
 
 // Meta returns the metadata of the list. It is complete once Next has returned io.EOF.
 func (l *ListReader) Meta() ListMeta { return l.items.listMeta() }
 
-// notAList returns the error for another valid body.
-func notAList(offset int64, what string) error {
+// notAListError returns the error for another valid body.
+func notAListError(offset int64, what string) error {
 	return &Error{Offset: offset, What: "body is not a list: " + what}
 }
 
@@ -200,7 +200,7 @@ func notAList(offset int64, what string) error {
 type WatchReader struct {
 	reader
 	frames interface {
-		source
+		frameSource
 		// more reports whether next returns without reading from the stream.
 		more() bool
 	}
@@ -211,9 +211,9 @@ type WatchReader struct {
 func NewWatchReader(r io.Reader, encoding Encoding, o Options) *WatchReader {
 	w := &WatchReader{kind: o.Kind, reader: reader{encoding: encoding, keepManagedFields: o.KeepManagedFields}}
 	if encoding == JSON {
-		w.frames = &jsonFrames{pulling(r, o.limit())}
+		w.frames = &jsonFrames{newStreamScanner(r, o.maxObjectSize())}
 	} else {
-		w.frames = &protobufFrames{window: window{r: r}, limit: o.limit()}
+		w.frames = &protobufFrames{window: window{r: r}, limit: o.maxObjectSize()}
 	}
 	return w
 }
@@ -236,11 +236,11 @@ func (r *WatchReader) Next() (WatchEvent, error) {
 	case f.object == nil:
 		err = &Error{Offset: f.offset, What: e.Type + " event has no object", Object: true}
 	case e.Type == "BOOKMARK":
-		err = r.bookmark(&e)
+		err = r.readBookmark(&e)
 	case r.kind != "" && f.kind != "" && f.kind != r.kind:
 		err = &Error{Offset: f.offset, What: "the event's object is not a " + r.kind, Object: true}
 	default:
-		e.Object, err = r.read()
+		e.Object, err = r.readObject()
 	}
 	if err != nil {
 		return WatchEvent{}, err
@@ -251,19 +251,19 @@ func (r *WatchReader) Next() (WatchEvent, error) {
 // initialEventsEnd is the annotation of the bookmark at the end of a streaming list.
 const initialEventsEnd = "k8s.io/initial-events-end"
 
-// bookmark reads a BOOKMARK event.
-func (r *WatchReader) bookmark(e *WatchEvent) error {
-	m := sink{lookup: lookup{in: metaAnnotations, name: initialEventsEnd}}
-	if err := scan(r.encoding, r.frame.object, &m); err != nil {
-		return moved(err, r.frame.offset)
+// readBookmark reads a BOOKMARK event.
+func (r *WatchReader) readBookmark(e *WatchEvent) error {
+	m := scannedMeta{lookup: lookup{in: metaAnnotations, name: initialEventsEnd}}
+	if err := scanMetadata(r.encoding, r.frame.object, &m); err != nil {
+		return shiftErrorOffset(err, r.frame.offset)
 	}
 	e.ResourceVersion = strings.Clone(m.resourceVersion)
 	e.InitialEventsEnd = m.lookup.value == "true"
 	return nil
 }
 
-// eventType returns a copy of t. It allocates only for an unknown type.
-func eventType(t string) string {
+// internEventType returns a copy of t. It allocates only for an unknown type.
+func internEventType(t string) string {
 	for _, known := range &eventTypes {
 		if t == known {
 			return known

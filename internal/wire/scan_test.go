@@ -109,7 +109,7 @@ func TestScan_returnsTheOffsetOfInvalidJSON(t *testing.T) {
 		{`{"metadata":{"ownerReferences":[{"controller":»"true"}]}}`, "an owner's controller is not a boolean"},
 	} {
 		before, after, _ := strings.Cut(tc.raw, "»")
-		checkError(t, tc.raw, scan(JSON, []byte(before+after), &sink{}), len(before), true, tc.what)
+		checkError(t, tc.raw, scanMetadata(JSON, []byte(before+after), &scannedMeta{}), len(before), true, tc.what)
 	}
 }
 
@@ -147,7 +147,7 @@ func TestScan_returnsTheOffsetOfInvalidProtobuf(t *testing.T) {
 		{"a name that is a number", in(fields{}.add(2, nil).addVarint(metaName, 1)), at + 2, "metadata.name has protobuf wire type 0 instead of 2"},
 		{"an owner that is cut off", in(fields{}.add(metaOwnerReferences, fields{0x0a, 0x05})), at + 2, "malformed protobuf field: unexpected EOF"},
 	} {
-		checkError(t, tc.name, scan(Protobuf, tc.raw, &sink{}), tc.offset, true, tc.what)
+		checkError(t, tc.name, scanMetadata(Protobuf, tc.raw, &scannedMeta{}), tc.offset, true, tc.what)
 	}
 }
 

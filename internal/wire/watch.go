@@ -23,21 +23,21 @@ type protobufFrames struct {
 }
 
 func (p *protobufFrames) next(f *frame) error {
-	if err := p.need(frameHeader); err != nil {
+	if err := p.fillAtLeast(frameHeader); err != nil {
 		if p.size() == 0 {
 			return err // the end between two frames
 		}
-		return p.broken(err, "the length of a frame")
+		return p.unexpectedEOFError(err, "the length of a frame")
 	}
 	began, length := p.offset, int64(binary.BigEndian.Uint32(p.bytes()))
-	if err := oversized("frame", began, length, p.limit); err != nil {
-		return cmp.Or(p.broken(p.discard(frameHeader+length), "a frame that is over the limit"), err)
+	if err := checkSize("frame", began, length, p.limit); err != nil {
+		return cmp.Or(p.unexpectedEOFError(p.discard(frameHeader+length), "a frame that is over the limit"), err)
 	}
 	end := frameHeader + int(length)
-	if err := p.need(end); err != nil {
-		return p.broken(err, "a frame")
+	if err := p.fillAtLeast(end); err != nil {
+		return p.unexpectedEOFError(err, "a frame")
 	}
-	event := message{data: p.bytes()[frameHeader:end], base: int(began) + frameHeader}
+	event := messageReader{data: p.bytes()[frameHeader:end], base: int(began) + frameHeader}
 	p.skip(end)
 	f.offset = began
 	return readEvent(event, f)
@@ -49,30 +49,30 @@ func (p *protobufFrames) more() bool {
 }
 
 // readEvent reads a WatchEvent. It takes the object out of its envelope, except for a Status.
-func readEvent(event message, f *frame) error {
-	var object message
+func readEvent(event messageReader, f *frame) error {
+	var object messageReader
 	var name string
 	for event.next() {
 		switch event.num {
 		case watchEventType:
-			event.text(&name, "an event's type")
+			event.readString(&name, "an event's type")
 		case watchEventObject:
-			extension := event.enter("an event's object")
+			extension := event.nestedMessage("an event's object")
 			for extension.next() {
 				if extension.num == rawExtensionRaw {
-					object = extension.enter("an event's object")
+					object = extension.nestedMessage("an event's object")
 				}
 			}
 			event.err = extension.err
 		}
 	}
-	f.eventType = eventType(name)
+	f.eventType = internEventType(name)
 	if event.err != nil || len(object.data) == 0 {
 		return event.err
 	}
 	if f.eventType != "ERROR" {
 		var err error
-		if object, err = unwrap(object, &f.kind); err != nil {
+		if object, err = unwrapEnvelope(object, &f.kind); err != nil {
 			return err
 		}
 	}
@@ -87,13 +87,13 @@ type jsonFrames struct{ scanner }
 
 func (j *jsonFrames) next(f *frame) error {
 	s := &j.scanner
-	if err := s.border(); err != nil {
+	if err := s.nextDocument(); err != nil {
 		return err
 	}
 	began := s.base
 	f.offset = began
-	bad := s.event(f)
-	return cmp.Or(s.err, oversized("frame", began, s.base+int64(s.pos)-began, s.limit), bad)
+	bad := s.scanEvent(f)
+	return cmp.Or(s.err, checkSize("frame", began, s.base+int64(s.pos)-began, s.limit), bad)
 }
 
 // more looks for the end of a line, because servers write each frame on one line.
@@ -102,36 +102,36 @@ func (j *jsonFrames) more() bool {
 	return bytes.IndexByte(rest, '\n') >= 0
 }
 
-// event consumes one frame. It returns an error of the frame's content. An error of the JSON text
+// scanEvent consumes one frame. It returns an error of the frame's content. An error of the JSON text
 // is in s.err.
-func (s *scanner) event(f *frame) (bad error) {
+func (s *scanner) scanEvent(f *frame) (bad error) {
 	if s.peek() != '{' {
-		s.unexpected("an event")
+		s.failUnexpected("an event")
 		return nil
 	}
-	s.open()
+	s.openBracket()
 	var name, object span
-	for key, ok := s.member(true); ok; key, ok = s.member(false) {
-		switch what, c := s.name(key), s.peek(); {
+	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
+		switch what, c := s.keyBytes(key), s.peek(); {
 		case what == "type" && c == '"':
-			name, _ = s.str()
+			name, _ = s.scanString()
 		case what == "object" && c == '{':
 			object.start = s.pos
-			s.object(f)
+			s.scanObject(f)
 			object.end = s.pos
 		default:
 			if (what == "type" || what == "object") && c != 'n' && bad == nil {
-				bad = s.bad("event has a malformed " + what)
+				bad = s.valueError("event has a malformed " + what)
 			}
-			s.skip()
+			s.skipValue()
 		}
 	}
 	if s.err != nil || s.over {
 		return nil
 	}
-	f.eventType = eventType(s.text(name))
+	f.eventType = internEventType(s.unquotedText(name))
 	if object.end > 0 {
-		f.kind = s.text(f.kindAt)
+		f.kind = s.unquotedText(f.kindAt)
 		f.object = s.buf[object.start:object.end]
 		f.offset = s.base + int64(object.start)
 	}

@@ -46,8 +46,8 @@ func (w *window) skip(n int) {
 	w.offset += int64(n)
 }
 
-// need reads until the window has n bytes.
-func (w *window) need(n int) error {
+// fillAtLeast reads until the window has n bytes.
+func (w *window) fillAtLeast(n int) error {
 	for w.size() < n {
 		if err := w.fill(n); err != nil {
 			return err
@@ -121,17 +121,17 @@ func (w *window) makeRoom(want int) {
 	case w.buf == nil:
 		w.buf = buffers.Get().(*[bufferSize]byte)[:]
 	case len(w.buf) == bufferSize && w.busy:
-		w.moveTo(busyBuffers.Get().(*[busySize]byte)[:])
+		w.replaceBuffer(busyBuffers.Get().(*[busySize]byte)[:])
 	case w.start > 0 && (room < len(w.buf)/4 || size < len(w.buf)/8):
 		copy(w.buf, w.bytes())
 		w.start, w.end = 0, size
 	case room == 0:
-		w.moveTo(make([]byte, min(2*size, max(want, size+bufferSize))))
+		w.replaceBuffer(make([]byte, min(2*size, max(want, size+bufferSize))))
 	}
 }
 
-// moveTo replaces buf by a larger buffer.
-func (w *window) moveTo(buf []byte) {
+// replaceBuffer replaces buf by a larger buffer.
+func (w *window) replaceBuffer(buf []byte) {
 	n := copy(buf, w.bytes())
 	w.recycle()
 	w.buf, w.start, w.end = buf, 0, n
@@ -155,16 +155,16 @@ func (w *window) release(err error) {
 	w.recycle()
 }
 
-// broken returns err, or an *Error for an io.EOF inside something.
-func (w *window) broken(err error, inside string) error {
+// unexpectedEOFError returns err, or an *Error for an io.EOF inside something.
+func (w *window) unexpectedEOFError(err error, inside string) error {
 	if err == io.EOF {
 		return &Error{Offset: w.offset + int64(w.size()), What: "stream ends inside " + inside, Err: io.ErrUnexpectedEOF}
 	}
 	return err
 }
 
-// oversized returns an error if a value is over the limit.
-func oversized(what string, began, size int64, limit int) error {
+// checkSize returns an error if a value is over the limit.
+func checkSize(what string, began, size int64, limit int) error {
 	if size <= int64(limit) {
 		return nil
 	}

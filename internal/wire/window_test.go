@@ -35,7 +35,7 @@ func TestWindow_returnsTheBytesOfTheStream(t *testing.T) {
 				continue
 			}
 			n := rng.IntN(40_000)
-			if err := w.need(n); err != nil {
+			if err := w.fillAtLeast(n); err != nil {
 				if err != io.EOF || pos+n <= len(data) {
 					t.Fatalf("need %d at %d of %d: %v", n, pos, len(data), err)
 				}
@@ -57,14 +57,14 @@ func TestWindow_returnsTheBytesOfTheStream(t *testing.T) {
 func TestWindow_releasesAHugeBufferWhenItIsEmpty(t *testing.T) {
 	huge := make([]byte, 4*keepBuffer)
 	w := window{r: io.MultiReader(bytes.NewReader(huge), bytes.NewReader([]byte("next")))}
-	if err := w.need(len(huge)); err != nil {
+	if err := w.fillAtLeast(len(huge)); err != nil {
 		t.Fatal(err)
 	}
 	if len(w.buf) < len(huge) {
 		t.Fatalf("the buffer has %d bytes; want %d at least", len(w.buf), len(huge))
 	}
 	w.skip(len(huge))
-	if err := w.need(4); err != nil || string(w.bytes()) != "next" || len(w.buf) != bufferSize {
+	if err := w.fillAtLeast(4); err != nil || string(w.bytes()) != "next" || len(w.buf) != bufferSize {
 		t.Fatalf("then %q, %v, a buffer of %d bytes; want one of %d", w.bytes(), err, len(w.buf), bufferSize)
 	}
 	w.release(io.EOF)
@@ -78,7 +78,7 @@ func TestWindow_hasALargeBufferOnlyForBusyStreams(t *testing.T) {
 	w := window{r: io.MultiReader(bytes.NewReader(much), bytes.NewReader([]byte("a few")), bytes.NewReader([]byte("more")))}
 	const frame = 100
 	for range len(much) / frame {
-		if err := w.need(frame); err != nil {
+		if err := w.fillAtLeast(frame); err != nil {
 			t.Fatal(err)
 		}
 		w.skip(frame)
@@ -87,7 +87,7 @@ func TestWindow_hasALargeBufferOnlyForBusyStreams(t *testing.T) {
 		t.Errorf("a buffer of %d bytes for many; want %d", len(w.buf), busySize)
 	}
 	for _, text := range []string{"a few", "more"} {
-		if err := w.need(len(text)); err != nil || string(w.bytes()) != text {
+		if err := w.fillAtLeast(len(text)); err != nil || string(w.bytes()) != text {
 			t.Fatalf("%q, %v; want %q", w.bytes(), err, text)
 		}
 		w.skip(len(text))
@@ -102,7 +102,7 @@ func TestWindow_staysLargeWhileReadsAreLarge(t *testing.T) {
 	const record, frame = bufferSize, bufferSize / 4
 	w := window{r: &records{size: record, left: 50}}
 	smaller := 0
-	for before := 0; w.need(frame) == nil; w.skip(frame) {
+	for before := 0; w.fillAtLeast(frame) == nil; w.skip(frame) {
 		if len(w.buf) < before {
 			smaller++
 		}

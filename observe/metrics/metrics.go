@@ -36,7 +36,7 @@ func New() *Collector { return &Collector{} }
 // Attach implements observe.Observer. A controller replaces a stopped one of its name. Otherwise
 // the second controller of one name has the label NAME-2.
 func (c *Collector) Attach(to observe.Controller) observe.Hooks {
-	name := label(to.Status().Name)
+	name := sanitizeLabel(to.Status().Name)
 	added := &controller{Controller: to, name: name}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -51,8 +51,8 @@ func (c *Collector) Attach(to observe.Controller) observe.Hooks {
 	}}
 }
 
-// label returns a text as Prometheus accepts it.
-func label(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
+// sanitizeLabel returns a text as Prometheus accepts it.
+func sanitizeLabel(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
 
 // metric describes a metric and its type.
 type metric struct {
@@ -60,50 +60,50 @@ type metric struct {
 	kind prometheus.ValueType
 }
 
-func counter(name, help string, labels ...string) metric {
+func newCounter(name, help string, labels ...string) metric {
 	return metric{prometheus.NewDesc(name, help, labels, nil), prometheus.CounterValue}
 }
 
-func gauge(name, help string, labels ...string) metric {
+func newGauge(name, help string, labels ...string) metric {
 	return metric{prometheus.NewDesc(name, help, labels, nil), prometheus.GaugeValue}
 }
 
 var (
-	reconciles = counter("controller_runtime_reconcile_total", "Total number of reconciliations per controller", "controller", "result")
-	failures   = counter("controller_runtime_reconcile_errors_total", "Total number of reconciliation errors per controller", "controller")
-	terminal   = counter("controller_runtime_terminal_reconcile_errors_total", "Total number of terminal reconciliation errors per controller", "controller")
-	panics     = counter("controller_runtime_reconcile_panics_total", "Total number of reconciliation panics per controller", "controller")
-	timeouts   = counter("controller_runtime_reconcile_timeouts_total", "Total number of reconciliation timeouts per controller", "controller")
-	durations  = gauge("controller_runtime_reconcile_time_seconds", "Length of time per reconciliation per controller", "controller")
-	workers    = gauge("controller_runtime_max_concurrent_reconciles", "Maximum number of concurrent reconciles per controller", "controller")
-	active     = gauge("controller_runtime_active_workers", "Number of currently used workers per controller", "controller")
+	reconciles = newCounter("controller_runtime_reconcile_total", "Total number of reconciliations per controller", "controller", "result")
+	failures   = newCounter("controller_runtime_reconcile_errors_total", "Total number of reconciliation errors per controller", "controller")
+	terminal   = newCounter("controller_runtime_terminal_reconcile_errors_total", "Total number of terminal reconciliation errors per controller", "controller")
+	panics     = newCounter("controller_runtime_reconcile_panics_total", "Total number of reconciliation panics per controller", "controller")
+	timeouts   = newCounter("controller_runtime_reconcile_timeouts_total", "Total number of reconciliation timeouts per controller", "controller")
+	durations  = newGauge("controller_runtime_reconcile_time_seconds", "Length of time per reconciliation per controller", "controller")
+	workers    = newGauge("controller_runtime_max_concurrent_reconciles", "Maximum number of concurrent reconciles per controller", "controller")
+	active     = newGauge("controller_runtime_active_workers", "Number of currently used workers per controller", "controller")
 
-	depth      = gauge("workqueue_depth", "Current depth of workqueue", "name", "controller")
-	adds       = counter("workqueue_adds_total", "Total number of adds handled by workqueue", "name", "controller")
-	retries    = counter("workqueue_retries_total", "Total number of retries handled by workqueue", "name", "controller")
-	waits      = gauge("workqueue_queue_duration_seconds", "How long in seconds an item stays in workqueue before being requested", "name", "controller")
-	works      = gauge("workqueue_work_duration_seconds", "How long in seconds processing an item from workqueue takes", "name", "controller")
-	unfinished = gauge("workqueue_unfinished_work_seconds", "How many seconds of work is in progress and not yet in work_duration", "name", "controller")
-	longest    = gauge("workqueue_longest_running_processor_seconds", "How many seconds the longest running processor has been running", "name", "controller")
+	depth      = newGauge("workqueue_depth", "Current depth of workqueue", "name", "controller")
+	adds       = newCounter("workqueue_adds_total", "Total number of adds handled by workqueue", "name", "controller")
+	retries    = newCounter("workqueue_retries_total", "Total number of retries handled by workqueue", "name", "controller")
+	waits      = newGauge("workqueue_queue_duration_seconds", "How long in seconds an item stays in workqueue before being requested", "name", "controller")
+	works      = newGauge("workqueue_work_duration_seconds", "How long in seconds processing an item from workqueue takes", "name", "controller")
+	unfinished = newGauge("workqueue_unfinished_work_seconds", "How many seconds of work is in progress and not yet in work_duration", "name", "controller")
+	longest    = newGauge("workqueue_longest_running_processor_seconds", "How many seconds the longest running processor has been running", "name", "controller")
 
-	synced  = gauge("hark_controller_synced", "Whether the first lists of all kinds are complete", "controller")
-	oldest  = gauge("hark_oldest_queued_seconds", "How long the oldest queued key has waited", "controller")
-	parked  = gauge("hark_parked_keys", "Keys that are not retried until their object or a related one changes", "controller")
-	failing = gauge("hark_failing_keys", "Keys that have failed and wait for a retry", "controller")
+	synced  = newGauge("hark_controller_synced", "Whether the first lists of all kinds are complete", "controller")
+	oldest  = newGauge("hark_oldest_queued_seconds", "How long the oldest queued key has waited", "controller")
+	parked  = newGauge("hark_parked_keys", "Keys that are not retried until their object or a related one changes", "controller")
+	failing = newGauge("hark_failing_keys", "Keys that have failed and wait for a retry", "controller")
 
-	objects   = gauge("hark_informer_objects", "Objects in the informer's store", "informer")
-	events    = counter("hark_informer_events_total", "Events received from the API server", "informer")
-	relists   = counter("hark_informer_relists_total", "Complete lists after the first", "informer")
-	troubles  = gauge("hark_informer_failures", "Failed requests since the last event", "informer")
-	lastEvent = gauge("hark_informer_last_event_timestamp_seconds", "When the API server last sent anything", "informer")
-	pending   = gauge("hark_handler_pending_events", "Events that wait for a handler", "informer", "handler")
+	objects       = newGauge("hark_informer_objects", "Objects in the informer's store", "informer")
+	events        = newCounter("hark_informer_events_total", "Events received from the API server", "informer")
+	relists       = newCounter("hark_informer_relists_total", "Complete lists after the first", "informer")
+	watchFailures = newGauge("hark_informer_failures", "Failed requests since the last event", "informer")
+	lastEvent     = newGauge("hark_informer_last_event_timestamp_seconds", "When the API server last sent anything", "informer")
+	pending       = newGauge("hark_handler_pending_events", "Events that wait for a handler", "informer", "handler")
 )
 
 var all = []metric{
 	reconciles, failures, terminal, panics, timeouts, durations, workers, active,
 	depth, adds, retries, waits, works, unfinished, longest,
 	synced, oldest, parked, failing,
-	objects, events, relists, troubles, lastEvent, pending,
+	objects, events, relists, watchFailures, lastEvent, pending,
 	master, holder, acquired, reason,
 }
 
@@ -114,12 +114,12 @@ func (c *Collector) Describe(descriptions chan<- *prometheus.Desc) {
 	}
 }
 
-func send(out chan<- prometheus.Metric, m metric, value float64, labels ...string) {
+func sendMetric(out chan<- prometheus.Metric, m metric, value float64, labels ...string) {
 	out <- prometheus.MustNewConstMetric(m.Desc, m.kind, value, labels...)
 }
 
-// seconds returns a time as Prometheus has it.
-func seconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
+// unixSeconds returns a time as Prometheus has it.
+func unixSeconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
 
 // Collect implements prometheus.Collector.
 func (c *Collector) Collect(out chan<- prometheus.Metric) {
@@ -132,12 +132,12 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 		status := controller.Status()
 		collectController(out, controller.name, &status)
 		for _, i := range status.Informers {
-			name := label(i.Name) // of several with one name the last counts, but it hides no failures
+			name := sanitizeLabel(i.Name) // of several with one name the last counts, but it hides no failures
 			i.Reflector.Failures = max(i.Reflector.Failures, informers[name].Reflector.Failures)
 			informers[name] = i.Status
 		}
 		for _, l := range status.Replicas.Leases {
-			if name := label(l.Lease); !leases[name].Working {
+			if name := sanitizeLabel(l.Lease); !leases[name].Working {
 				leases[name] = l
 			}
 		}
@@ -150,7 +150,7 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 
 func collectController(out chan<- prometheus.Metric, name string, status *observe.Status) {
 	w, q := &status.Counts, &status.Queue
-	send := func(m metric, value float64, labels ...string) { send(out, m, value, labels...) }
+	send := func(m metric, value float64, labels ...string) { sendMetric(out, m, value, labels...) }
 	send(reconciles, float64(w.Succeeded), name, "success")
 	send(reconciles, float64(w.Runs-w.Succeeded-w.Failures), name, "requeue_after") // also workqueue.ErrAgain
 	send(reconciles, float64(w.Failures), name, "error")
@@ -175,7 +175,7 @@ func collectController(out chan<- prometheus.Metric, name string, status *observ
 	send(unfinished, sum, name, name)
 	send(longest, most, name, name)
 
-	send(synced, oneIf(status.Synced), name)
+	send(synced, boolToFloat(status.Synced), name)
 	waited := 0.0
 	if !q.OldestQueued.IsZero() {
 		waited = now.Sub(q.OldestQueued).Seconds()
@@ -186,17 +186,17 @@ func collectController(out chan<- prometheus.Metric, name string, status *observ
 }
 
 func collectInformer(out chan<- prometheus.Metric, name string, status informer.Status) {
-	send := func(m metric, value float64, labels ...string) { send(out, m, value, labels...) }
+	send := func(m metric, value float64, labels ...string) { sendMetric(out, m, value, labels...) }
 	send(objects, float64(status.Objects), name)
 	send(events, float64(status.Reflector.Counts.Events), name)
 	send(relists, float64(status.Reflector.Counts.Relists), name)
-	send(troubles, float64(status.Reflector.Failures), name)
+	send(watchFailures, float64(status.Reflector.Failures), name)
 	if at := status.Reflector.LastEvent; !at.IsZero() {
-		send(lastEvent, seconds(at), name)
+		send(lastEvent, unixSeconds(at), name)
 	}
 	waiting := map[string]int{} // handlers can have the same name
 	for _, h := range status.Handlers {
-		waiting[label(h.Name)] += h.Pending
+		waiting[sanitizeLabel(h.Name)] += h.Pending
 	}
 	for handler, n := range waiting {
 		send(pending, float64(n), name, handler)
@@ -213,7 +213,7 @@ func histogram(m metric, h *workqueue.Histogram, labels ...string) prometheus.Me
 	return prometheus.MustNewConstHistogram(m.Desc, count, h.Sum.Seconds(), buckets, labels...)
 }
 
-func oneIf(set bool) float64 {
+func boolToFloat(set bool) float64 {
 	if set {
 		return 1
 	}

@@ -11,10 +11,10 @@ import (
 )
 
 var (
-	master   = gauge("leader_election_master_status", "Whether this process works with the Lease", "name")
-	holder   = gauge("hark_lease_holder_info", "The process that the Lease names", "name", "holder")
-	acquired = gauge("hark_lease_acquired_timestamp_seconds", "When the holder took the Lease", "name")
-	reason   = gauge("hark_lease_status_reason", "Why no process works with the Lease, or why this one is about to stop", "name", "reason")
+	master   = newGauge("leader_election_master_status", "Whether this process works with the Lease", "name")
+	holder   = newGauge("hark_lease_holder_info", "The process that the Lease names", "name", "holder")
+	acquired = newGauge("hark_lease_acquired_timestamp_seconds", "When the holder took the Lease", "name")
+	reason   = newGauge("hark_lease_status_reason", "Why no process works with the Lease, or why this one is about to stop", "name", "reason")
 )
 
 // collectLeases names a Lease without its namespace, as controller-runtime does, unless that name is taken.
@@ -25,13 +25,13 @@ func collectLeases(out chan<- prometheus.Metric, leases map[string]replicas.Leas
 		if short := path.Base(name); !taken[short] {
 			name, taken[short] = short, true
 		}
-		send(out, master, oneIf(lease.Working), name)
+		sendMetric(out, master, boolToFloat(lease.Working), name)
 		if lease.Holder != "" {
-			send(out, holder, 1, name, label(lease.Holder))
-			send(out, acquired, seconds(lease.Since), name)
+			sendMetric(out, holder, 1, name, sanitizeLabel(lease.Holder))
+			sendMetric(out, acquired, unixSeconds(lease.Since), name)
 		}
 		if lease.Reason != "" {
-			send(out, reason, 1, name, lease.Reason)
+			sendMetric(out, reason, 1, name, lease.Reason)
 		}
 	}
 }

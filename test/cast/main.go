@@ -30,11 +30,11 @@ func main() {
 	if *out == "" || flag.NArg() == 0 {
 		log.Fatal("usage: cast -o FILE.svg -- COMMAND [ARGS…]")
 	}
-	lines, err := record(exec.Command(flag.Arg(0), flag.Args()[1:]...))
+	lines, err := recordCommand(exec.Command(flag.Arg(0), flag.Args()[1:]...))
 	if err != nil {
 		log.Fatal(err)
 	}
-	if err := os.WriteFile(*out, draw(lines), 0o644); err != nil {
+	if err := os.WriteFile(*out, renderSVG(lines), 0o644); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -45,8 +45,8 @@ type line struct {
 	text string
 }
 
-// record runs a command and returns its output on stdout.
-func record(cmd *exec.Cmd) ([]line, error) {
+// recordCommand runs a command and returns its output on stdout.
+func recordCommand(cmd *exec.Cmd) ([]line, error) {
 	cmd.Stderr = os.Stderr
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
@@ -55,11 +55,11 @@ func record(cmd *exec.Cmd) ([]line, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	lines, err := read(stdout, time.Now())
+	lines, err := readTimedLines(stdout, time.Now())
 	return lines, errors.Join(err, cmd.Wait())
 }
 
-func read(from io.Reader, start time.Time) ([]line, error) {
+func readTimedLines(from io.Reader, start time.Time) ([]line, error) {
 	var lines []line
 	scanner := bufio.NewScanner(from)
 	for scanner.Scan() {
@@ -78,8 +78,8 @@ var colors = [...]string{"#8b949e", "#ff7b72", "#7ee787", "#e3b341", "#79c0ff", 
 
 var escape = regexp.MustCompile("\x1b\\[([0-9;]*)m")
 
-// draw returns the SVG.
-func draw(lines []line) []byte {
+// renderSVG returns the SVG.
+func renderSVG(lines []line) []byte {
 	columns := 0
 	for _, l := range lines {
 		columns = max(columns, utf8.RuneCountInString(escape.ReplaceAllString(l.text, "")))
@@ -100,14 +100,14 @@ text{font:13px ui-monospace,SFMono-Regular,Menlo,Consolas,"Liberation Mono",mono
 		if strings.HasPrefix(l.text, "$ ") {
 			class = ` class="p"`
 		}
-		fmt.Fprintf(&b, `<text%s x="%d" y="%d" style="animation-delay:%.1fs">%s</text>`+"\n", class, margin, margin+i*lineHeight+14, (l.at - lines[0].at).Seconds(), spans(l.text))
+		fmt.Fprintf(&b, `<text%s x="%d" y="%d" style="animation-delay:%.1fs">%s</text>`+"\n", class, margin, margin+i*lineHeight+14, (l.at - lines[0].at).Seconds(), colorSpans(l.text))
 	}
 	b.WriteString("</svg>\n")
 	return b.Bytes()
 }
 
-// spans converts the terminal's colours to SVG elements.
-func spans(text string) string {
+// colorSpans converts the terminal's colours to SVG elements.
+func colorSpans(text string) string {
 	var b strings.Builder
 	open, at := false, 0
 	write := func(piece string) { b.WriteString(html.EscapeString(piece)) }

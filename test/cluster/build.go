@@ -47,7 +47,7 @@ func (o BuildOptions) BinDir() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cluster: cache directory: %w", err)
 	}
-	return filepath.Join(root, hostKey()), nil
+	return filepath.Join(root, localCacheKey()), nil
 }
 
 // Build builds etcd and kube-apiserver if they are missing, and returns their directory. One
@@ -58,7 +58,7 @@ func Build(ctx context.Context, o BuildOptions) (dir string, err error) {
 
 func build(ctx context.Context, o BuildOptions, wanted []binary) (string, error) {
 	dir, err := o.BinDir()
-	if err != nil || len(missing(dir, wanted)) == 0 {
+	if err != nil || len(missingBinaries(dir, wanted)) == 0 {
 		return dir, err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -71,7 +71,7 @@ func build(ctx context.Context, o BuildOptions, wanted []binary) (string, error)
 		return "", fmt.Errorf("cluster: waiting for the build lock: %w", err)
 	}
 	defer lock.Close()
-	for _, target := range missing(dir, wanted) { // another process may have built some meanwhile
+	for _, target := range missingBinaries(dir, wanted) { // another process may have built some meanwhile
 		if err := o.buildBinary(ctx, dir, target); err != nil {
 			return "", fmt.Errorf("cluster: building %s: %w", target.name, cmp.Or(context.Cause(ctx), err))
 		}
@@ -79,8 +79,8 @@ func build(ctx context.Context, o BuildOptions, wanted []binary) (string, error)
 	return dir, nil
 }
 
-// missing returns the wanted binaries that dir lacks.
-func missing(dir string, wanted []binary) []binary {
+// missingBinaries returns the wanted binaries that dir lacks.
+func missingBinaries(dir string, wanted []binary) []binary {
 	return slices.DeleteFunc(slices.Clone(wanted), func(b binary) bool {
 		_, err := os.Stat(filepath.Join(dir, b.name))
 		return err == nil
@@ -95,7 +95,7 @@ func (o BuildOptions) buildBinary(ctx context.Context, dir string, target binary
 		return err
 	}
 	out := filepath.Join(work, "out")
-	if err := o.goCommand(ctx, work, target.args(out)...).Run(); err != nil {
+	if err := o.goCommand(ctx, work, target.buildArgs(out)...).Run(); err != nil {
 		return err
 	}
 	if target.name == kwokBinary.name {
@@ -103,7 +103,7 @@ func (o BuildOptions) buildBinary(ctx context.Context, dir string, target binary
 		if err != nil {
 			return err
 		}
-		stages, err := joinStages(filepath.Join(strings.TrimSpace(string(module)), "kustomize", "stage"))
+		stages, err := readKwokStages(filepath.Join(strings.TrimSpace(string(module)), "kustomize", "stage"))
 		if err != nil {
 			return err
 		}
@@ -124,9 +124,9 @@ func (o BuildOptions) goCommand(ctx context.Context, dir string, args ...string)
 	return cmd
 }
 
-// joinStages reads the stages without delays: nodes are ready and pods run as soon
+// readKwokStages reads the stages without delays: nodes are ready and pods run as soon
 // as kwok sees them.
-func joinStages(dir string) ([]byte, error) {
+func readKwokStages(dir string) ([]byte, error) {
 	pods, err := filepath.Glob(filepath.Join(dir, "pod", "fast", "pod-*.yaml"))
 	if err != nil {
 		return nil, err

@@ -103,7 +103,7 @@ func TestBuildBuildsEverythingOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if want := filepath.Join(o.CacheDir, hostKey()); dir != want {
+		if want := filepath.Join(o.CacheDir, localCacheKey()); dir != want {
 			t.Errorf("got directory %s; want %s", dir, want)
 		}
 		want := []string{
@@ -192,7 +192,7 @@ func TestAFailedBuildShowsTheOutputOfTheGoCommand(t *testing.T) {
 	if err == nil || err.Error() != "cluster: building kube-apiserver: exit status 1" || !strings.Contains(output.String(), "syntax error") {
 		t.Errorf("got %v after %q", err, &output)
 	}
-	if diff := cmp.Diff([]string{"lock"}, namesIn(t, filepath.Join(o.CacheDir, hostKey()))); diff != "" {
+	if diff := cmp.Diff([]string{"lock"}, namesIn(t, filepath.Join(o.CacheDir, localCacheKey()))); diff != "" {
 		t.Errorf("files after a failure (-want +got):\n%s", diff)
 	}
 }
@@ -200,7 +200,7 @@ func TestAFailedBuildShowsTheOutputOfTheGoCommand(t *testing.T) {
 func TestABuildContinuesAfterAFailedOne(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
-	dir := filepath.Join(o.CacheDir, hostKey())
+	dir := filepath.Join(o.CacheDir, localCacheKey())
 	if _, err := build(t.Context(), o, []binary{apiserverBinary}); err != nil {
 		t.Fatal(err)
 	}
@@ -249,7 +249,7 @@ func TestAnInterruptedBuildInterruptsTheGoCommand(t *testing.T) {
 	if diff := cmp.Diff(want, g.calls(t)); diff != "" {
 		t.Errorf("what the go command saw (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]string{"lock"}, namesIn(t, filepath.Join(o.CacheDir, hostKey()))); diff != "" {
+	if diff := cmp.Diff([]string{"lock"}, namesIn(t, filepath.Join(o.CacheDir, localCacheKey()))); diff != "" {
 		t.Errorf("files after an interrupt (-want +got):\n%s", diff)
 	}
 }

@@ -58,7 +58,7 @@ func nodesAreThere(t *testing.T, _ *Cluster, client *kubernetes.Clientset) {
 		t.Errorf("got %d nodes; want 2", got)
 	}
 	for i := range nodes.Items {
-		if err := usable(&nodes.Items[i]); err != nil {
+		if err := checkNodeSchedulable(&nodes.Items[i]); err != nil {
 			t.Error(err)
 		}
 	}

@@ -37,7 +37,7 @@ func (c *Cluster) startNodes(ctx context.Context, bin string, count int) error {
 			return err
 		}
 		for i := range nodes.Items {
-			if err := usable(&nodes.Items[i]); err != nil {
+			if err := checkNodeSchedulable(&nodes.Items[i]); err != nil {
 				return err
 			}
 		}
@@ -65,8 +65,8 @@ func newNode(i int) *corev1.Node {
 	}
 }
 
-// usable returns the reason why a node does not accept pods, or nil.
-func usable(node *corev1.Node) error {
+// checkNodeSchedulable returns the reason why a node does not accept pods, or nil.
+func checkNodeSchedulable(node *corev1.Node) error {
 	if len(node.Spec.Taints) > 0 {
 		return fmt.Errorf("node %s has the taint %s", node.Name, node.Spec.Taints[0].Key)
 	}

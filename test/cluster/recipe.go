@@ -89,8 +89,8 @@ func kubernetesBinary(name string) binary {
 	}
 }
 
-// args are the arguments of the go command that builds b into the file out.
-func (b binary) args(out string) []string {
+// buildArgs are the arguments of the go command that builds b into the file out.
+func (b binary) buildArgs(out string) []string {
 	ldflags := strings.Join(append([]string{"-s", "-w"}, b.ldflags...), " ")
 	return []string{"build", "-v", "-trimpath", "-buildvcs=false", "-ldflags=" + ldflags, "-o", out, b.pkg}
 }
@@ -105,7 +105,7 @@ func cacheKey(files fs.FS, goos, goarch string) string {
 		hash.Write(data)
 	}
 	for _, b := range allBinaries {
-		fmt.Fprintf(hash, "%s %q\n", b.name, b.args(b.name))
+		fmt.Fprintf(hash, "%s %q\n", b.name, b.buildArgs(b.name))
 	}
 	v := BuiltVersions()
 	return strings.Join([]string{
@@ -114,8 +114,8 @@ func cacheKey(files fs.FS, goos, goarch string) string {
 	}, "_")
 }
 
-// hostKey is the cacheKey of this machine.
-func hostKey() string { return cacheKey(recipes, runtime.GOOS, runtime.GOARCH) }
+// localCacheKey is the cacheKey of this machine.
+func localCacheKey() string { return cacheKey(recipes, runtime.GOOS, runtime.GOARCH) }
 
 // recipeFiles lists the files of all recipes, sorted.
 func recipeFiles(files fs.FS) []string {

@@ -99,7 +99,7 @@ func TestKubernetesIsBuiltWithItsVersion(t *testing.T) {
 			" -X k8s.io/component-base/version.gitTreeState=clean",
 		"-o", "/out", "k8s.io/kubernetes/cmd/kube-scheduler",
 	}
-	if diff := cmp.Diff(want, schedulerBinary.args("/out")); diff != "" {
+	if diff := cmp.Diff(want, schedulerBinary.buildArgs("/out")); diff != "" {
 		t.Errorf("arguments (-want +got):\n%s", diff)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if isKubectl() {
-		kubectl()
+		runKubectl()
 	}
 	os.Exit(m.Run())
 }
@@ -82,7 +82,7 @@ func (c *comparison) run(t *testing.T, subject string, s scenario) {
 		t.Log("the real server:\n" + strings.Join(wantLines, "\n"))
 	}
 	for _, d := range differencesOf(c.known, subject+"/"+s.name) {
-		wantLines, gotLines = d.remove(wantLines), d.remove(gotLines)
+		wantLines, gotLines = d.removeIgnoredLines(wantLines), d.removeIgnoredLines(gotLines)
 	}
 	if diff := diffLines(wantLines, gotLines); diff != "" {
 		t.Errorf("the responses differ (- real server, + harktest; the number is the step's line in the scenario file):\n%s", diff)

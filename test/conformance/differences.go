@@ -60,7 +60,7 @@ func differencesOf(all []*difference, scenario string) []*difference {
 	})
 }
 
-// remove removes the lines that are not compared.
-func (d *difference) remove(lines []string) []string {
+// removeIgnoredLines removes the lines that are not compared.
+func (d *difference) removeIgnoredLines(lines []string) []string {
 	return slices.DeleteFunc(lines, d.lines.MatchString)
 }

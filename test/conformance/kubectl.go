@@ -13,9 +13,9 @@ import (
 // linkKubectl.
 func isKubectl() bool { return filepath.Base(os.Args[0]) == "kubectl" }
 
-// kubectl runs kubectl's main function, in the version that go.mod pins, so the
+// runKubectl runs kubectl's main function, in the version that go.mod pins, so the
 // scenarios need no installed program. It does not return.
-func kubectl() {
+func runKubectl() {
 	if err := cli.RunNoErrOutput(cmd.NewDefaultKubectlCommand()); err != nil {
 		util.CheckErr(err)
 	}

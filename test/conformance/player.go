@@ -40,9 +40,9 @@ type player struct {
 
 var variable = regexp.MustCompile(`\{[a-z][a-z0-9]*\}`)
 
-// expand replaces the variables of a text. Other words in braces stay, because
+// expandVariables replaces the variables of a text. Other words in braces stay, because
 // bodies contain them too.
-func (p *player) expand(text string) string {
+func (p *player) expandVariables(text string) string {
 	return variable.ReplaceAllStringFunc(text, func(name string) string {
 		if value, ok := p.vars[name[1:len(name)-1]]; ok {
 			return value
@@ -61,7 +61,7 @@ func (p *player) play(ctx context.Context, steps []step) (*transcript, error) {
 	t := &transcript{}
 	for i := range steps {
 		s := &steps[i]
-		a, err := p.step(ctx, s)
+		a, err := p.runStep(ctx, s)
 		if err != nil {
 			return t, fmt.Errorf("line %d: %s: %w", s.line, s, err)
 		}
@@ -78,20 +78,20 @@ func (p *player) play(ctx context.Context, steps []step) (*transcript, error) {
 	return t, nil
 }
 
-func (p *player) step(ctx context.Context, s *step) (*answer, error) {
+func (p *player) runStep(ctx context.Context, s *step) (*answer, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, fmt.Errorf("no response within %v", stepTimeout))
 	defer cancel()
 	switch s.verb {
 	case "WATCH":
-		return p.watch(s)
+		return p.openWatch(s)
 	case "READ":
-		return p.read(ctx, s)
+		return p.readEvents(ctx, s)
 	case "CLOSE":
 		return p.closeWatch(s)
 	case "COMPACT":
 		return &answer{status: "compacted"}, p.server.compact(ctx)
 	case "$":
-		return p.command(ctx, s)
+		return p.runCommand(ctx, s)
 	}
 	response, err := p.send(ctx, s.verb, s.target, s)
 	if err != nil {
@@ -125,7 +125,7 @@ func newAnswer(response *http.Response, body []byte) (*answer, error) {
 
 // send sends a step's headers and body.
 func (p *player) send(ctx context.Context, method, path string, s *step) (*http.Response, error) {
-	path = p.expand(path)
+	path = p.expandVariables(path)
 	if unknown := variable.FindString(path); unknown != "" {
 		return nil, fmt.Errorf("%s is not defined", unknown)
 	}
@@ -136,7 +136,7 @@ func (p *player) send(ctx context.Context, method, path string, s *step) (*http.
 	for _, h := range s.headers {
 		header.Set(h[0], h[1])
 	}
-	body, err := fromJSON(header.Get("Content-Type"), []byte(p.expand(s.body)))
+	body, err := fromJSON(header.Get("Content-Type"), []byte(p.expandVariables(s.body)))
 	if err != nil {
 		return nil, err
 	}
@@ -148,12 +148,12 @@ func (p *player) send(ctx context.Context, method, path string, s *step) (*http.
 	return p.server.client.Do(request)
 }
 
-// command runs a command and returns its output and exit status.
-func (p *player) command(ctx context.Context, s *step) (*answer, error) {
-	cmd := exec.CommandContext(ctx, "sh", "-c", p.expand(s.target))
+// runCommand runs a command and returns its output and exit status.
+func (p *player) runCommand(ctx context.Context, s *step) (*answer, error) {
+	cmd := exec.CommandContext(ctx, "sh", "-c", p.expandVariables(s.target))
 	cmd.Env = append(os.Environ(), "HOME="+p.home, "KUBECONFIG="+p.server.kubeconfig, "PATH="+p.bin+":"+os.Getenv("PATH"))
 	cmd.Dir = p.home
-	cmd.Stdin = strings.NewReader(p.expand(s.body))
+	cmd.Stdin = strings.NewReader(p.expandVariables(s.body))
 	out, err := cmd.CombinedOutput()
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("%w: %s", context.Cause(ctx), out)

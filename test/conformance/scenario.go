@@ -19,12 +19,12 @@ type step struct {
 	target  string // a path, a command, or the name of a watch and its count
 	headers [][2]string
 	body    string
-	lets    []let
+	lets    []variableBinding
 	line    int // in its file, 1 the first
 }
 
-// let stores a field of a step's answer in a variable.
-type let struct {
+// variableBinding stores a field of a step's answer in a variable.
+type variableBinding struct {
 	name string
 	path []string // keys and indices from the answer's root
 }
@@ -61,7 +61,7 @@ func parseScenarios(text string) ([]scenario, error) {
 			last.steps = append(last.steps, s)
 		default:
 			last := &all[len(all)-1]
-			last.steps[len(last.steps)-1].add(line)
+			last.steps[len(last.steps)-1].parseLine(line)
 		}
 	}
 	return all, nil
@@ -73,29 +73,29 @@ func parseStep(line string) (step, error) {
 	if !slices.Contains(verbs, verb) {
 		return step{}, fmt.Errorf("unknown verb %q; want one of %s", verb, strings.Join(verbs, ", "))
 	}
-	if _, _, err := readTarget(target); verb == "READ" && err != nil {
+	if _, _, err := parseReadArguments(target); verb == "READ" && err != nil {
 		return step{}, err
 	}
 	return step{verb: verb, target: strings.TrimSpace(target)}, nil
 }
 
-// readTarget parses the arguments of READ: "name count".
-func readTarget(target string) (name string, count int, err error) {
+// parseReadArguments parses the arguments of READ: "name count".
+func parseReadArguments(target string) (name string, count int, err error) {
 	if _, err := fmt.Sscan(target, &name, &count); err != nil {
 		return "", 0, fmt.Errorf("READ: want a name and a count: %w", err)
 	}
 	return name, count, nil
 }
 
-// add parses a further line of a step.
-func (s *step) add(line string) {
+// parseLine parses a further line of a step.
+func (s *step) parseLine(line string) {
 	if header, found := strings.CutPrefix(line, "+ "); found && s.body == "" {
 		name, value, _ := strings.Cut(header, ": ")
 		s.headers = append(s.headers, [2]string{name, value})
 		return
 	}
 	if m := letLine.FindStringSubmatch(line); m != nil {
-		s.lets = append(s.lets, let{name: m[1], path: strings.Split(m[2], "/")})
+		s.lets = append(s.lets, variableBinding{name: m[1], path: strings.Split(m[2], "/")})
 		return
 	}
 	s.body += line + "\n"

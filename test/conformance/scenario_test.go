@@ -19,12 +19,12 @@ func TestScenariosAreReadStepByStep(t *testing.T) {
 	want := []scenario{
 		{name: "one", steps: []step{
 			{verb: "PUT", target: "{core}/configmaps/a", headers: [][2]string{{"Accept", "application/yaml"}}, body: "{\"a\":\n\"b\"}\n",
-				lets: []let{{name: "v", path: []string{"items", "0", "name"}}}, line: 4},
+				lets: []variableBinding{{name: "v", path: []string{"items", "0", "name"}}}, line: 4},
 			{verb: "$", target: "kubectl get pods | sort", line: 10},
 		}},
 		{name: "two", steps: []step{{verb: "CLOSE", target: "w", line: 12}}},
 	}
-	if diff := cmp.Diff(got, want, cmp.AllowUnexported(scenario{}, step{}, let{})); diff != "" {
+	if diff := cmp.Diff(got, want, cmp.AllowUnexported(scenario{}, step{}, variableBinding{})); diff != "" {
 		t.Errorf("parseScenarios (-got +want):\n%s", diff)
 	}
 }
@@ -117,7 +117,7 @@ func TestKnownDifferencesAreAccepted(t *testing.T) {
 		t.Errorf("%d differences of another scenario; want none", n)
 	}
 	for _, d := range differencesOf(all, "list/x") {
-		got := d.remove([]string{"1: /a = 1", "1: /b = 1", "2: /a/a = 1", "12: /a = 2"})
+		got := d.removeIgnoredLines([]string{"1: /a = 1", "1: /b = 1", "2: /a/a = 1", "12: /a = 2"})
 		if want := []string{"1: /b = 1", "2: /a/a = 1"}; !cmp.Equal(got, want) {
 			t.Errorf("remove = %q; want %q", got, want)
 		}

@@ -20,8 +20,8 @@ func (w *watch) close() {
 	_ = w.body.Close() // it was cancelled
 }
 
-// watch opens a watch: "WATCH name path". It stays open after the step.
-func (p *player) watch(s *step) (*answer, error) {
+// openWatch opens a watch: "WATCH name path". It stays open after the step.
+func (p *player) openWatch(s *step) (*answer, error) {
 	name, path, _ := strings.Cut(s.target, " ")
 	ctx, cancel := context.WithTimeout(context.Background(), 2*stepTimeout)
 	response, err := p.send(ctx, "GET", path, s)
@@ -36,9 +36,9 @@ func (p *player) watch(s *step) (*answer, error) {
 	return newAnswer(response, nil)
 }
 
-// read reads events of a watch: "READ name count".
-func (p *player) read(ctx context.Context, s *step) (*answer, error) {
-	name, count, err := readTarget(s.target)
+// readEvents reads events of a watch: "READ name count".
+func (p *player) readEvents(ctx context.Context, s *step) (*answer, error) {
+	name, count, err := parseReadArguments(s.target)
 	if err != nil {
 		return nil, err
 	}

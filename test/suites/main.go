@@ -65,7 +65,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		return err
 	}
 	fake := filepath.Join(o.folder, "harktest")
-	if _, err := output(ctx, ".", "go", "run", "github.com/gocampus/hark/cmd/hark-apiserver", "envtest", "path", "--dir", fake); err != nil {
+	if _, err := commandOutput(ctx, ".", "go", "run", "github.com/gocampus/hark/cmd/hark-apiserver", "envtest", "path", "--dir", fake); err != nil {
 		return err
 	}
 	if o.real != "" {
@@ -78,7 +78,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	var all report
 	var failed []error
 	for _, s := range chosen {
-		row, err := compare(ctx, o, fake, s)
+		row, err := compareServers(ctx, o, fake, s)
 		if ctx.Err() != nil {
 			return errors.New("interrupted")
 		}
@@ -90,11 +90,11 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	return errors.Join(append(failed, all.print(out))...)
 }
 
-// compare runs a suite on harktest and on the real server.
-func compare(ctx context.Context, o options, assets string, s suite) (row, error) {
+// compareServers runs a suite on harktest and on the real server.
+func compareServers(ctx context.Context, o options, assets string, s suite) (row, error) {
 	r := row{suite: s, fake: &result{}}
 	fmt.Fprintf(os.Stderr, "%s: compiling\n", s.name)
-	program, err := build(ctx, o.folder, s)
+	program, err := buildTests(ctx, o.folder, s)
 	if err != nil {
 		return r, err
 	}
@@ -104,7 +104,7 @@ func compare(ctx context.Context, o options, assets string, s suite) (row, error
 		errFake = fmt.Errorf("on harktest: %w", errFake)
 	} else {
 		r.fake = fake
-		fmt.Fprintf(os.Stderr, "%s: %d of %d tests passed\n", s.name, fake.passed(), len(fake.Tests))
+		fmt.Fprintf(os.Stderr, "%s: %d of %d tests passed\n", s.name, fake.passedCount(), len(fake.Tests))
 	}
 	if o.real == "" || ctx.Err() != nil {
 		return r, errFake

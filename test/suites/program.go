@@ -17,25 +17,25 @@ import (
 	"time"
 )
 
-// program is the compiled tests of a package.
-type program struct {
+// testBinary is the compiled tests of a package.
+type testBinary struct {
 	file   string
 	source string // the package's folder, where its tests run
 	ginkgo bool
 }
 
-// build compiles the tests of a suite.
-func build(ctx context.Context, folder string, s suite) (*program, error) {
+// buildTests compiles the tests of a suite.
+func buildTests(ctx context.Context, folder string, s suite) (*testBinary, error) {
 	source, err := copyModule(ctx, folder)
 	if err != nil {
 		return nil, err
 	}
-	p := &program{
+	p := &testBinary{
 		file:   filepath.Join(filepath.Dir(source), strings.ReplaceAll(s.name, "/", "-")+".test"),
 		source: filepath.Join(source, "pkg", filepath.FromSlash(s.name)),
 	}
 	if _, err := os.Stat(p.file); errors.Is(err, fs.ErrNotExist) {
-		if _, err := output(ctx, p.source, "go", "test", "-c", "-vet=off", "-mod=mod", "-ldflags=-s -w", "-o", p.file, "."); err != nil {
+		if _, err := commandOutput(ctx, p.source, "go", "test", "-c", "-vet=off", "-mod=mod", "-ldflags=-s -w", "-o", p.file, "."); err != nil {
 			return nil, err
 		}
 	}
@@ -51,7 +51,7 @@ func copyModule(ctx context.Context, folder string) (string, error) {
 	if _, err := os.Stat(source); err == nil {
 		return source, nil
 	}
-	answer, err := output(ctx, ".", "go", "mod", "download", "-json", module)
+	answer, err := commandOutput(ctx, ".", "go", "mod", "download", "-json", module)
 	if err != nil {
 		return "", err
 	}
@@ -63,7 +63,7 @@ func copyModule(ctx context.Context, folder string) (string, error) {
 	if err := errors.Join(os.RemoveAll(unfinished), os.CopyFS(unfinished, os.DirFS(downloaded.Dir))); err != nil {
 		return "", err
 	}
-	versions, err := output(ctx, ".", "go", "list", "-m", "-f", "{{if and .Version (not .Replace)}}-require={{.Path}}@{{.Version}}{{end}}", "all")
+	versions, err := commandOutput(ctx, ".", "go", "list", "-m", "-f", "{{if and .Version (not .Replace)}}-require={{.Path}}@{{.Version}}{{end}}", "all")
 	if err != nil {
 		return "", err
 	}
@@ -73,14 +73,14 @@ func copyModule(ctx context.Context, folder string) (string, error) {
 			edit = append(edit, require)
 		}
 	}
-	if _, err := output(ctx, unfinished, "go", edit...); err != nil {
+	if _, err := commandOutput(ctx, unfinished, "go", edit...); err != nil {
 		return "", err
 	}
 	return source, os.Rename(unfinished, source)
 }
 
-// output runs a command in a folder and returns what it prints.
-func output(ctx context.Context, folder, name string, args ...string) (string, error) {
+// commandOutput runs a command in a folder and returns what it prints.
+func commandOutput(ctx context.Context, folder, name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = folder
 	if folder != "." {
@@ -100,16 +100,16 @@ func output(ctx context.Context, folder, name string, args ...string) (string, e
 // created. Failed tests are not an error. If real is set, the tests use the real
 // programs in that folder. Their result is saved beside the test program and used
 // again.
-func (p *program) run(ctx context.Context, assets, real string) (*result, error) {
+func (p *testBinary) run(ctx context.Context, assets, real string) (*result, error) {
 	if real == "" {
-		return p.test(ctx, p.file+".harktest", "KUBEBUILDER_ASSETS="+assets, "HARK_ENVTEST=")
+		return p.runWithEnv(ctx, p.file+".harktest", "KUBEBUILDER_ASSETS="+assets, "HARK_ENVTEST=")
 	}
 	kept := p.file + ".real.result"
 	if text, err := os.ReadFile(kept); err == nil {
 		r := &result{}
 		return r, json.Unmarshal(text, r)
 	}
-	r, err := p.test(ctx, p.file+".real", "KUBEBUILDER_ASSETS="+assets, "HARK_ENVTEST=real", "HARK_ENVTEST_ASSETS="+real)
+	r, err := p.runWithEnv(ctx, p.file+".real", "KUBEBUILDER_ASSETS="+assets, "HARK_ENVTEST=real", "HARK_ENVTEST_ASSETS="+real)
 	if err != nil {
 		return nil, err
 	}
@@ -120,9 +120,9 @@ func (p *program) run(ctx context.Context, assets, real string) (*result, error)
 	return r, os.WriteFile(kept, text, 0o600)
 }
 
-// test runs the tests with additional environment variables. The names of the
+// runWithEnv runs the tests with additional environment variables. The names of the
 // files that it writes begin with name.
-func (p *program) test(ctx context.Context, name string, env ...string) (*result, error) {
+func (p *testBinary) runWithEnv(ctx context.Context, name string, env ...string) (*result, error) {
 	log, err := os.Create(name + ".log")
 	if err != nil {
 		return nil, err
@@ -155,7 +155,7 @@ func (p *program) test(ctx context.Context, name string, env ...string) (*result
 	}
 	r := &result{Tests: map[string]bool{}, Took: time.Since(start)}
 	if err := r.read(log, p.ginkgo, specs); err != nil {
-		return nil, fmt.Errorf("%w\n%s", err, tail(log))
+		return nil, fmt.Errorf("%w\n%s", err, logTail(log))
 	}
 	return r, nil
 }
@@ -183,8 +183,8 @@ func (r *result) read(log *os.File, ginkgo bool, specs string) error {
 	return nil
 }
 
-// tail returns the end of a log.
-func tail(log *os.File) []byte {
+// logTail returns the end of a log.
+func logTail(log *os.File) []byte {
 	const most = 4 << 10
 	size, _ := log.Seek(0, io.SeekEnd)
 	text, _ := io.ReadAll(io.NewSectionReader(log, max(0, size-most), most))

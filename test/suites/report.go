@@ -15,7 +15,7 @@ type result struct {
 	Took  time.Duration
 }
 
-func (r *result) passed() int {
+func (r *result) passedCount() int {
 	n := 0
 	for _, passed := range r.Tests {
 		if passed {
@@ -31,9 +31,9 @@ type row struct {
 	fake, real *result
 }
 
-// expected returns the tests that should pass on harktest: those that pass on the real
+// expectedToPass returns the tests that should pass on harktest: those that pass on the real
 // server, or all.
-func (r row) expected() []string {
+func (r row) expectedToPass() []string {
 	var names []string
 	if r.real == nil {
 		names = slices.Collect(maps.Keys(r.fake.Tests))
@@ -63,11 +63,11 @@ func (rows report) print(out io.Writer) error {
 	for _, r := range rows {
 		tests, real, seconds := len(r.fake.Tests), "–", "–"
 		if r.real != nil {
-			tests, real, seconds = max(tests, len(r.real.Tests)), fmt.Sprint(r.real.passed()), fmt.Sprintf("%.1f", r.real.Took.Seconds())
+			tests, real, seconds = max(tests, len(r.real.Tests)), fmt.Sprint(r.real.passedCount()), fmt.Sprintf("%.1f", r.real.Took.Seconds())
 		}
-		fmt.Fprintf(out, "| %-50s | %5d | %8d | %4s | %10.1f | %6s |\n", r.name, tests, r.fake.passed(), real, r.fake.Took.Seconds(), seconds)
+		fmt.Fprintf(out, "| %-50s | %5d | %8d | %4s | %10.1f | %6s |\n", r.name, tests, r.fake.passedCount(), real, r.fake.Took.Seconds(), seconds)
 		before := len(failed)
-		for _, name := range r.expected() {
+		for _, name := range r.expectedToPass() {
 			expected++
 			if r.fake.Tests[name] {
 				passed++
@@ -76,11 +76,11 @@ func (rows report) print(out io.Writer) error {
 			}
 		}
 		if r.real != nil {
-			compared += r.real.passed()
+			compared += r.real.passedCount()
 			worse += len(failed) - before
 		}
-		if r.fake.passed() < r.floor {
-			low = append(low, fmt.Sprintf("%s has %d tests that pass; its floor is %d", r.name, r.fake.passed(), r.floor))
+		if r.fake.passedCount() < r.floor {
+			low = append(low, fmt.Sprintf("%s has %d tests that pass; its floor is %d", r.name, r.fake.passedCount(), r.floor))
 		}
 	}
 	if len(failed) > 0 {

@@ -32,11 +32,11 @@ func Test(t *testing.T, run func(ctx context.Context, cfg *rest.Config) error) {
 				t.Errorf("the controller ended with %v", err)
 			}
 		})
-		play(t, server)
+		runScenario(t, server)
 	})
 }
 
-func play(t *testing.T, server *harktest.Server) {
+func runScenario(t *testing.T, server *harktest.Server) {
 	summary := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "summary"}}
 	want := func(when string, want map[string]string) {
 		t.Helper()
@@ -52,12 +52,12 @@ func play(t *testing.T, server *harktest.Server) {
 			t.Fatal(err)
 		}
 	}
-	web := deployment("web", 2)
+	web := newDeployment("web", 2)
 	must(server.Create(t.Context(), web))
-	must(server.Create(t.Context(), deployment("other", 1)))
-	must(server.Create(t.Context(), service("web", map[string]string{"app": "web"})))
-	must(server.Create(t.Context(), service("empty", map[string]string{"app": "nothing"})))
-	must(server.Create(t.Context(), service("external", nil)))
+	must(server.Create(t.Context(), newDeployment("other", 1)))
+	must(server.Create(t.Context(), newService("web", map[string]string{"app": "web"})))
+	must(server.Create(t.Context(), newService("empty", map[string]string{"app": "nothing"})))
+	must(server.Create(t.Context(), newService("external", nil)))
 	want("created", map[string]string{"web": "2", "empty": "0"})
 
 	must(server.Delete(t.Context(), summary))
@@ -70,18 +70,18 @@ func play(t *testing.T, server *harktest.Server) {
 	want("scaled up", map[string]string{"web": "5", "empty": "0"})
 
 	must(server.Change(t.Context(), web, func() { web.Spec.Replicas = new(int32(0)) }))
-	must(server.Delete(t.Context(), service("empty", nil)))
+	must(server.Delete(t.Context(), newService("empty", nil)))
 	want("scaled down, and a Service deleted", map[string]string{"web": "0"})
 }
 
-func service(name string, selector map[string]string) *corev1.Service {
+func newService(name string, selector map[string]string) *corev1.Service {
 	return &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
 		Spec:       corev1.ServiceSpec{Selector: selector, Ports: []corev1.ServicePort{{Port: 80}}},
 	}
 }
 
-func deployment(name string, replicas int32) *appsv1.Deployment {
+func newDeployment(name string, replicas int32) *appsv1.Deployment {
 	labels := map[string]string{"app": name}
 	return &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},

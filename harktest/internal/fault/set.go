@@ -7,13 +7,13 @@ import (
 
 // Set holds the active rules. It is safe for concurrent use.
 type Set struct {
-	mu    sync.Mutex // guards the fields below, and the counts in the rules
-	rules []*injected
-	met   int
+	mu      sync.Mutex // guards the fields below, and the counts in the rules
+	rules   []*activeRule
+	applied int
 }
 
-// injected is a rule in force.
-type injected struct {
+// activeRule is a rule in force.
+type activeRule struct {
 	Rule
 	skip, left int
 	lifted     chan struct{}
@@ -31,13 +31,13 @@ func (e *Effect) Lifted() <-chan struct{} { return e.lifted }
 
 // Inject activates a rule. lift ends it; further calls have no effect.
 func (s *Set) Inject(r Rule) (lift func()) {
-	in := &injected{Rule: r, skip: r.Skip, left: r.Times, lifted: make(chan struct{})}
+	in := &activeRule{Rule: r, skip: r.Skip, left: r.Times, lifted: make(chan struct{})}
 	s.mu.Lock()
 	s.rules = append(s.rules, in)
 	s.mu.Unlock()
 	return sync.OnceFunc(func() {
 		s.mu.Lock()
-		s.rules = slices.DeleteFunc(s.rules, func(other *injected) bool { return other == in })
+		s.rules = slices.DeleteFunc(s.rules, func(other *activeRule) bool { return other == in })
 		s.mu.Unlock()
 		close(in.lifted)
 	})
@@ -62,14 +62,14 @@ func (s *Set) Match(q Request) []Effect {
 		}
 		effects = append(effects, Effect{Rule: in.Rule, lifted: in.lifted})
 	}
-	s.met += len(effects)
+	s.applied += len(effects)
 	return effects
 }
 
-// Met returns how often rules were applied. A request counts once for each of its
+// AppliedCount returns how often rules were applied. A request counts once for each of its
 // rules.
-func (s *Set) Met() int {
+func (s *Set) AppliedCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.met
+	return s.applied
 }

@@ -12,14 +12,14 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// admit returns an error for a request that is refused: one from a web page, or
+// checkAccess returns an error for a request that is refused: one from a web page, or
 // one without the token.
-func (h *Handler) admit(r *http.Request) error {
+func (h *Handler) checkAccess(r *http.Request) error {
 	switch {
 	case isForeign(r):
-		return forbidden("requests of web pages are refused")
+		return forbiddenError("requests of web pages are refused")
 	case isRebound(r):
-		return forbidden(fmt.Sprintf("the host %q is not this server: use 127.0.0.1 or localhost", r.Host))
+		return forbiddenError(fmt.Sprintf("the host %q is not this server: use 127.0.0.1 or localhost", r.Host))
 	case h.options.Token == "" || isPublic(r.URL.Path):
 		return nil
 	}
@@ -29,7 +29,7 @@ func (h *Handler) admit(r *http.Request) error {
 	return nil
 }
 
-func forbidden(message string) error {
+func forbiddenError(message string) error {
 	return apierrors.NewGenericServerResponse(http.StatusForbidden, "", schema.GroupResource{}, "", message, 0, true)
 }
 

@@ -36,10 +36,10 @@ func readBody(r *http.Request) ([]byte, error) {
 	return body, nil
 }
 
-// readAhead reads the whole body of a request that a fault delays. Only then does
-// net/http notice that an HTTP/1.1 client has disconnected. readAhead keeps as
+// bufferBody reads the whole body of a request that a fault delays. Only then does
+// net/http notice that an HTTP/1.1 client has disconnected. bufferBody keeps as
 // many bytes as readBody needs. It fails if the connection breaks.
-func readAhead(r *http.Request) error {
+func bufferBody(r *http.Request) error {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil
 	}
@@ -53,10 +53,10 @@ func readAhead(r *http.Request) error {
 
 // readObject reads the body as an object of a kind.
 func (h *Handler) readObject(w http.ResponseWriter, r *http.Request, k *kind.Kind) (runtime.Object, error) {
-	return h.readKind(w, r, k.GVK, h.service.Decoder().Accepts(k))
+	return h.readObjectOfKind(w, r, k.GVK, h.service.Decoder().AcceptedMediaTypes(k))
 }
 
-func (h *Handler) readKind(w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind, types []string) (runtime.Object, error) {
+func (h *Handler) readObjectOfKind(w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind, types []string) (runtime.Object, error) {
 	mediaType, err := bodyType(r, types)
 	if err != nil {
 		return nil, err
@@ -65,28 +65,28 @@ func (h *Handler) readKind(w http.ResponseWriter, r *http.Request, gvk schema.Gr
 	if err != nil {
 		return nil, err
 	}
-	obj, err := h.service.Decoder().Decode(body, mediaType, gvk, fieldValidation(w, r))
+	obj, err := h.service.Decoder().Decode(body, mediaType, gvk, parseFieldValidation(w, r))
 	if errors.Is(err, object.ErrMediaType) {
-		return nil, unsupportedMedia(types)
+		return nil, unsupportedMediaError(types)
 	}
 	return obj, err
 }
 
-// fieldValidation reads the parameter fieldValidation. Unknown fields are an
-// error, cause a warning (the default), or are ignored. writeOptions has already
+// parseFieldValidation reads the parameter parseFieldValidation. Unknown fields are an
+// error, cause a warning (the default), or are ignored. parseWriteOptions has already
 // refused other values.
-func fieldValidation(w http.ResponseWriter, r *http.Request) object.FieldValidation {
+func parseFieldValidation(w http.ResponseWriter, r *http.Request) object.FieldValidation {
 	switch r.URL.Query().Get("fieldValidation") {
 	case metav1.FieldValidationStrict:
 		return object.FieldValidation{Strict: true}
 	case metav1.FieldValidationIgnore:
 		return object.FieldValidation{}
 	}
-	return object.FieldValidation{Warn: warner(w)}
+	return object.FieldValidation{Warn: newWarningFunc(w)}
 }
 
-// warner returns a function that adds a warning to the response, once.
-func warner(w http.ResponseWriter) func(string) {
+// newWarningFunc returns a function that adds a warning to the response, once.
+func newWarningFunc(w http.ResponseWriter) func(string) {
 	return func(warning string) {
 		if value := fmt.Sprintf("299 - %q", warning); !slices.Contains(w.Header().Values("Warning"), value) {
 			w.Header().Add("Warning", value)
@@ -94,10 +94,10 @@ func warner(w http.ResponseWriter) func(string) {
 	}
 }
 
-// writeOptions reads the parameters that all writes share.
-func writeOptions(w http.ResponseWriter, r *http.Request) (service.WriteOptions, error) {
+// parseWriteOptions reads the parameters that all writes share.
+func parseWriteOptions(w http.ResponseWriter, r *http.Request) (service.WriteOptions, error) {
 	query := r.URL.Query()
-	o := service.WriteOptions{Manager: query.Get("fieldManager"), Force: isTrue(query, "force"), Caller: caller(w, r)}
+	o := service.WriteOptions{Manager: query.Get("fieldManager"), Force: isTrue(query, "force"), Caller: callerOf(w, r)}
 	if o.Manager == "" {
 		o.Manager, _, _ = strings.Cut(r.UserAgent(), "/")
 	}
@@ -112,20 +112,20 @@ func validateOptions(r *http.Request) error {
 	switch r.Method {
 	case http.MethodPost:
 		o := metav1.CreateOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}
-		return invalidOptions("CreateOptions", metavalidation.ValidateCreateOptions(&o))
+		return invalidOptionsError("CreateOptions", metavalidation.ValidateCreateOptions(&o))
 	case http.MethodPatch:
 		o := metav1.PatchOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}
 		if query.Has("force") {
 			o.Force = new(isTrue(query, "force"))
 		}
 		patchType, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
-		return invalidOptions("PatchOptions", metavalidation.ValidatePatchOptions(&o, types.PatchType(patchType)))
+		return invalidOptionsError("PatchOptions", metavalidation.ValidatePatchOptions(&o, types.PatchType(patchType)))
 	}
 	o := metav1.UpdateOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}
-	return invalidOptions("UpdateOptions", metavalidation.ValidateUpdateOptions(&o))
+	return invalidOptionsError("UpdateOptions", metavalidation.ValidateUpdateOptions(&o))
 }
 
-func invalidOptions(kind string, errs field.ErrorList) error {
+func invalidOptionsError(kind string, errs field.ErrorList) error {
 	if len(errs) == 0 {
 		return nil
 	}

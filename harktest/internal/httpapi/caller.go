@@ -9,15 +9,15 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// caller returns the client of a request, with a function that sends it warnings.
-func caller(w http.ResponseWriter, r *http.Request) service.Caller {
-	return service.Caller{User: user(r), Warn: warner(w)}
+// callerOf returns the client of a request, with a function that sends it warnings.
+func callerOf(w http.ResponseWriter, r *http.Request) service.Caller {
+	return service.Caller{User: userOf(r), Warn: newWarningFunc(w)}
 }
 
-// user returns the user that a request impersonates. Without one it returns the
+// userOf returns the user that a request impersonates. Without one it returns the
 // service account of the token, the user of the client's certificate, or else the
 // administrator. Nothing is verified: all have the same rights.
-func user(r *http.Request) authenticationv1.UserInfo {
+func userOf(r *http.Request) authenticationv1.UserInfo {
 	const everybody = "system:authenticated"
 	if name := r.Header.Get(authenticationv1.ImpersonateUserHeader); name != "" {
 		return authenticationv1.UserInfo{
@@ -25,7 +25,7 @@ func user(r *http.Request) authenticationv1.UserInfo {
 			Groups: append(r.Header.Values(authenticationv1.ImpersonateGroupHeader), everybody),
 		}
 	}
-	if account := serviceAccount(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")); account != nil {
+	if account := serviceAccountUser(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")); account != nil {
 		return *account
 	}
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
@@ -43,8 +43,8 @@ const accountPrefix = "system:serviceaccount:"
 // defaultAudience is that of tokens for the API server itself.
 const defaultAudience = "https://kubernetes.default.svc"
 
-// serviceAccount returns the user of a service account's token, or nil.
-func serviceAccount(token string) *authenticationv1.UserInfo {
+// serviceAccountUser returns the user of a service account's token, or nil.
+func serviceAccountUser(token string) *authenticationv1.UserInfo {
 	account, issued := strings.CutPrefix(token, accountPrefix)
 	namespace, name, _ := strings.Cut(account, ":")
 	if !issued || name == "" {

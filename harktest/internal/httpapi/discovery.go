@@ -12,12 +12,12 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
-// serveOther answers requests whose path names no resource.
-func (h *Handler) serveOther(w http.ResponseWriter, r *http.Request) error {
+// serveNonResource answers requests whose path names no resource.
+func (h *Handler) serveNonResource(w http.ResponseWriter, r *http.Request) error {
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
 	switch {
 	case r.URL.Path == "/version":
-		return h.answerPlain(w, r, h.options.Version)
+		return h.writePlainJSON(w, r, h.options.Version)
 	case parts[0] == "healthz" || parts[0] == "livez" || parts[0] == "readyz":
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		_, _ = w.Write([]byte("ok"))
@@ -34,14 +34,14 @@ func (h *Handler) serveOther(w http.ResponseWriter, r *http.Request) error {
 	case parts[0] == "openapi":
 		return h.serveOpenAPI(w, r, parts[1:])
 	case r.URL.Path == "/":
-		return h.answerPlain(w, r, map[string][]string{"paths": h.paths()})
+		return h.writePlainJSON(w, r, map[string][]string{"paths": h.rootPaths()})
 	default:
 		http.NotFound(w, r)
 	}
 	return nil
 }
 
-func (h *Handler) paths() []string {
+func (h *Handler) rootPaths() []string {
 	paths := []string{"/api", "/apis", "/healthz", "/livez", "/openapi/v2", "/openapi/v3", "/readyz", "/version"}
 	for _, g := range h.service.Kinds().Groups() {
 		for _, v := range g.Versions {
@@ -61,18 +61,18 @@ func versionPath(group, version string) string {
 // serveGroups answers /api and /apis. The response is aggregated if the client
 // accepts that.
 func (h *Handler) serveGroups(w http.ResponseWriter, r *http.Request, core bool) error {
-	if aggregatedType := wantsAggregated(r); aggregatedType != "" && !h.options.NoAggregatedDiscovery {
+	if aggregatedType := aggregatedContentType(r); aggregatedType != "" && !h.options.NoAggregatedDiscovery {
 		list := &discoveryv2.APIGroupDiscoveryList{TypeMeta: metav1.TypeMeta{APIVersion: "apidiscovery.k8s.io/v2", Kind: "APIGroupDiscoveryList"}}
 		for _, g := range h.service.Kinds().Groups() {
 			if (g.Name == "") == core {
-				list.Items = append(list.Items, aggregated(g))
+				list.Items = append(list.Items, aggregatedGroup(g))
 			}
 		}
-		return answerAggregated(w, list, aggregatedType)
+		return writeAggregated(w, list, aggregatedType)
 	}
 	if core {
 		versions := &metav1.APIVersions{Versions: []string{"v1"}, ServerAddressByClientCIDRs: []metav1.ServerAddressByClientCIDR{{ClientCIDR: "0.0.0.0/0", ServerAddress: r.Host}}}
-		return h.answerObject(w, r, http.StatusOK, schema.GroupVersionKind{Kind: "APIVersions"}, versions)
+		return h.writeObject(w, r, http.StatusOK, schema.GroupVersionKind{Kind: "APIVersions"}, versions)
 	}
 	list := &metav1.APIGroupList{Groups: []metav1.APIGroup{}}
 	for _, g := range h.service.Kinds().Groups() {
@@ -80,11 +80,11 @@ func (h *Handler) serveGroups(w http.ResponseWriter, r *http.Request, core bool)
 			list.Groups = append(list.Groups, apiGroup(g))
 		}
 	}
-	return h.answerObject(w, r, http.StatusOK, schema.GroupVersionKind{Version: "v1", Kind: "APIGroupList"}, list)
+	return h.writeObject(w, r, http.StatusOK, schema.GroupVersionKind{Version: "v1", Kind: "APIGroupList"}, list)
 }
 
-// wantsAggregated returns the content type of an aggregated response, or "".
-func wantsAggregated(r *http.Request) string {
+// aggregatedContentType returns the content type of an aggregated response, or "".
+func aggregatedContentType(r *http.Request) string {
 	for _, c := range parseAccept(r.Header.Get("Accept")) {
 		if c.params["as"] == "APIGroupDiscoveryList" && c.params["g"] == "apidiscovery.k8s.io" && c.params["v"] == "v2" && c.mediaType == "application/json" {
 			return "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
@@ -93,7 +93,7 @@ func wantsAggregated(r *http.Request) string {
 	return ""
 }
 
-func answerAggregated(w http.ResponseWriter, list runtime.Object, contentType string) error {
+func writeAggregated(w http.ResponseWriter, list runtime.Object, contentType string) error {
 	body, err := encodeObject(discoveryv2.SchemeGroupVersion.WithKind("APIGroupDiscoveryList"), list, false)
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func answerAggregated(w http.ResponseWriter, list runtime.Object, contentType st
 	return nil
 }
 
-func aggregated(g kind.Group) discoveryv2.APIGroupDiscovery {
+func aggregatedGroup(g kind.Group) discoveryv2.APIGroupDiscovery {
 	group := discoveryv2.APIGroupDiscovery{ObjectMeta: metav1.ObjectMeta{Name: g.Name}}
 	for _, v := range g.Versions {
 		version := discoveryv2.APIVersionDiscovery{Version: v.Name, Freshness: discoveryv2.DiscoveryFreshnessCurrent}
@@ -154,7 +154,7 @@ func (h *Handler) serveGroup(w http.ResponseWriter, r *http.Request, name string
 	for _, g := range h.service.Kinds().Groups() {
 		if g.Name == name && name != "" {
 			group := apiGroup(g)
-			return h.answerObject(w, r, http.StatusOK, schema.GroupVersionKind{Version: "v1", Kind: "APIGroup"}, &group)
+			return h.writeObject(w, r, http.StatusOK, schema.GroupVersionKind{Version: "v1", Kind: "APIGroup"}, &group)
 		}
 	}
 	http.NotFound(w, r)
@@ -174,11 +174,11 @@ func (h *Handler) serveResources(w http.ResponseWriter, r *http.Request, group, 
 				if group == "" {
 					gvk.Version = "" // this list has no version in the old format
 				}
-				return h.answerObject(w, r, http.StatusOK, gvk, list)
+				return h.writeObject(w, r, http.StatusOK, gvk, list)
 			}
 		}
 	}
-	return h.unknown(w, r, Info{Group: group})
+	return h.serveUnknownResource(w, r, RequestInfo{Group: group})
 }
 
 func apiResources(k *kind.Kind) []metav1.APIResource {

@@ -12,27 +12,27 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// framer encodes the events of one watch.
-type framer struct {
-	request *http.Request
-	kind    *kind.Kind
-	media   media
-	headed  bool // the columns of a table were sent
+// frameEncoder encodes the events of one watch.
+type frameEncoder struct {
+	request     *http.Request
+	kind        *kind.Kind
+	media       responseFormat
+	columnsSent bool // the columns of a table were sent
 }
 
 // appendEvent appends the frame of a change.
-func (f *framer) appendEvent(dst []byte, t watch.EventType, v *object.Version) ([]byte, error) {
-	body, err := encodeForm(f.request, f.media, f.kind, v, !f.headed)
+func (f *frameEncoder) appendEvent(dst []byte, t watch.EventType, v *object.Version) ([]byte, error) {
+	body, err := encodeForm(f.request, f.media, f.kind, v, !f.columnsSent)
 	if err != nil {
 		return dst, err
 	}
-	f.headed = true
+	f.columnsSent = true
 	return f.appendFrame(dst, t, body)
 }
 
 // appendFrame appends the frame of an encoded document. In protobuf it begins with its length.
-func (f *framer) appendFrame(dst []byte, t watch.EventType, body []byte) ([]byte, error) {
-	if f.media.protobuf() {
+func (f *frameEncoder) appendFrame(dst []byte, t watch.EventType, body []byte) ([]byte, error) {
+	if f.media.isProtobuf() {
 		event := metav1.WatchEvent{Type: string(t), Object: runtime.RawExtension{Raw: body}}
 		raw, err := event.Marshal()
 		return append(binary.BigEndian.AppendUint32(dst, uint32(len(raw))), raw...), err
@@ -44,10 +44,10 @@ func (f *framer) appendFrame(dst []byte, t watch.EventType, body []byte) ([]byte
 
 // appendBookmark appends a bookmark at a version; end marks the end of the
 // initial events (KEP-3157).
-func (f *framer) appendBookmark(dst []byte, version uint64, end bool) ([]byte, error) {
+func (f *frameEncoder) appendBookmark(dst []byte, version uint64, end bool) ([]byte, error) {
 	obj := f.kind.New()
 	m := obj.(metav1.Object) // kinds are objects by registration
-	m.SetResourceVersion(versionText(version))
+	m.SetResourceVersion(formatVersion(version))
 	if end {
 		m.SetAnnotations(map[string]string{metav1.InitialEventsAnnotationKey: "true"})
 	}
@@ -55,8 +55,8 @@ func (f *framer) appendBookmark(dst []byte, version uint64, end bool) ([]byte, e
 }
 
 // appendError appends an ERROR event.
-func (f *framer) appendError(dst []byte, status *metav1.Status) ([]byte, error) {
-	body, err := encodeObject(statusKind, status, f.media.protobuf())
+func (f *frameEncoder) appendError(dst []byte, status *metav1.Status) ([]byte, error) {
+	body, err := encodeObject(statusKind, status, f.media.isProtobuf())
 	if err != nil {
 		return dst, err
 	}

@@ -41,7 +41,7 @@ type Options struct {
 	// when the response begins, and again with ended set when the request is complete.
 	// code is the response's status code, or 0 if there was no response. All calls come
 	// from the goroutine that serves the request.
-	Record func(r *http.Request, info Info) func(code int, ended bool)
+	Record func(r *http.Request, info RequestInfo) func(code int, ended bool)
 }
 
 // Handler serves the API. It is safe for concurrent use.
@@ -67,8 +67,8 @@ func (h *Handler) CloseWatches() {
 	close(closing)
 }
 
-// watchesEnd returns a channel that is closed when the current watches must end.
-func (h *Handler) watchesEnd() <-chan struct{} {
+// watchesClosed returns a channel that is closed when the current watches must end.
+func (h *Handler) watchesClosed() <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.closing
@@ -76,39 +76,39 @@ func (h *Handler) watchesEnd() <-chan struct{} {
 
 // ServeHTTP implements http.Handler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	info := readInfo(r, r.URL.Query())
+	info := parseRequestInfo(r, r.URL.Query())
 	if h.options.Loopback != "" && r.Header.Get("Authorization") == "Bearer "+h.options.Loopback {
 		h.serve(w, r, info, nil)
 		return
 	}
-	recorder := &recorder{ResponseWriter: w, note: func(int, bool) {}}
+	recorder := &statusRecorder{ResponseWriter: w, onStatus: func(int, bool) {}}
 	if h.options.Record != nil {
-		recorder.note = h.options.Record(r, info)
+		recorder.onStatus = h.options.Record(r, info)
 	}
-	defer func() { recorder.note(recorder.code, true) }()
-	if err := h.admit(r); err != nil {
-		h.fail(recorder, r, err)
+	defer func() { recorder.onStatus(recorder.code, true) }()
+	if err := h.checkAccess(r); err != nil {
+		h.writeError(recorder, r, err)
 		return
 	}
-	h.faulty(recorder, r, info)
+	h.serveWithFaults(recorder, r, info)
 }
 
-// recorder notes the status code of a response.
-type recorder struct {
+// statusRecorder notes the status code of a response.
+type statusRecorder struct {
 	http.ResponseWriter
-	code int
-	note func(code int, ended bool)
+	code     int
+	onStatus func(code int, ended bool)
 }
 
 // WriteHeader implements http.ResponseWriter.
-func (w *recorder) WriteHeader(code int) {
+func (w *statusRecorder) WriteHeader(code int) {
 	w.code = code
-	w.note(code, false)
+	w.onStatus(code, false)
 	w.ResponseWriter.WriteHeader(code)
 }
 
 // Write implements http.ResponseWriter.
-func (w *recorder) Write(data []byte) (int, error) {
+func (w *statusRecorder) Write(data []byte) (int, error) {
 	if w.code == 0 {
 		w.WriteHeader(http.StatusOK)
 	}
@@ -116,53 +116,53 @@ func (w *recorder) Write(data []byte) (int, error) {
 }
 
 // Unwrap lets http.ResponseController reach the connection.
-func (w *recorder) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *statusRecorder) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // serve answers a request that no fault has answered.
-func (h *Handler) serve(w http.ResponseWriter, r *http.Request, info Info, effects []effect) {
-	do := h.serveOther
-	if info.Resourceful() {
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request, info RequestInfo, effects []appliedFault) {
+	do := h.serveNonResource
+	if info.IsResourceRequest() {
 		do = func(w http.ResponseWriter, r *http.Request) error { return h.serveResource(w, r, info, effects) }
 	}
 	if err := do(w, r); err != nil {
-		h.fail(w, r, err)
+		h.writeError(w, r, err)
 	}
 }
 
 // serveResource answers a request for a resource. Like the functions that it calls, it writes
 // no response if it returns an error.
-func (h *Handler) serveResource(w http.ResponseWriter, r *http.Request, info Info, effects []effect) error {
-	k := h.service.Served(info.GVR())
+func (h *Handler) serveResource(w http.ResponseWriter, r *http.Request, info RequestInfo, effects []appliedFault) error {
+	k := h.service.ServedKind(info.GVR())
 	if k == nil || k.Unserved {
-		return h.unknown(w, r, info)
+		return h.serveUnknownResource(w, r, info)
 	}
 	t := service.Target{Kind: k, Namespace: info.Namespace, Name: info.Name, Subresource: info.Subresource}
-	if !fits(k, info) {
-		return noRoute()
+	if !pathMatchesScope(k, info) {
+		return notFoundError()
 	}
 	if k.Warning != "" {
-		warner(w)(k.Warning)
+		newWarningFunc(w)(k.Warning)
 	}
-	if !hasMethod(k, info) {
-		return noMethod()
+	if !supportsMethod(k, info) {
+		return methodNotAllowedError()
 	}
 	if info.Subresource != "" {
 		return h.serveSubresource(w, r, info, t)
 	}
-	return h.serveMain(w, r, info, t, effects)
+	return h.serveMainResource(w, r, info, t, effects)
 }
 
-// fits reports whether the path has a namespace if the kind needs one. Lists may omit it.
-func fits(k *kind.Kind, info Info) bool {
+// pathMatchesScope reports whether the path has a namespace if the kind needs one. Lists may omit it.
+func pathMatchesScope(k *kind.Kind, info RequestInfo) bool {
 	if !k.Namespaced {
 		return info.Namespace == ""
 	}
 	return info.Namespace != "" || info.Name == ""
 }
 
-// hasMethod reports whether a path, of one object or of a collection, supports the
+// supportsMethod reports whether a path, of one object or of a collection, supports the
 // request's method.
-func hasMethod(k *kind.Kind, info Info) bool {
+func supportsMethod(k *kind.Kind, info RequestInfo) bool {
 	switch info.Verb {
 	case "create":
 		return (info.Name == "") == (info.Subresource == "") && (info.Namespace != "" || !k.Namespaced)
@@ -176,43 +176,47 @@ func hasMethod(k *kind.Kind, info Info) bool {
 	return false
 }
 
-// noRoute is the API's response to an unknown path below a known group and version.
-func noRoute() error { return service.Generic(http.StatusNotFound, "404 page not found") }
+// notFoundError is the API's response to an unknown path below a known group and version.
+func notFoundError() error {
+	return service.GenericStatusError(http.StatusNotFound, "404 page not found")
+}
 
-func noMethod() error { return service.Generic(http.StatusMethodNotAllowed, "405 method not allowed") }
+func methodNotAllowedError() error {
+	return service.GenericStatusError(http.StatusMethodNotAllowed, "405 method not allowed")
+}
 
-// unknown answers a request for a resource that is not served. The response is a
+// serveUnknownResource answers a request for a resource that is not served. The response is a
 // Status if the group is built in, and plain text otherwise.
-func (h *Handler) unknown(w http.ResponseWriter, r *http.Request, info Info) error {
+func (h *Handler) serveUnknownResource(w http.ResponseWriter, r *http.Request, info RequestInfo) error {
 	known := slices.ContainsFunc(h.service.Kinds().All(), func(k *kind.Kind) bool {
 		return !k.Custom && !k.Unserved && k.GVK.Group == info.Group
 	})
 	if known {
-		return noRoute()
+		return notFoundError()
 	}
 	http.NotFound(w, r)
 	return nil
 }
 
-func (h *Handler) serveMain(w http.ResponseWriter, r *http.Request, info Info, t service.Target, effects []effect) error {
-	if !t.Kind.Serves(info.Verb) {
-		return noMethod()
+func (h *Handler) serveMainResource(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target, effects []appliedFault) error {
+	if !t.Kind.SupportsVerb(info.Verb) {
+		return methodNotAllowedError()
 	}
 	switch info.Verb {
 	case "get":
-		return h.get(w, r, t)
+		return h.serveGet(w, r, t)
 	case "list":
-		return h.list(w, r, t)
+		return h.serveList(w, r, t)
 	case "watch":
-		return h.watch(w, r, t, effects)
+		return h.serveWatch(w, r, t, effects)
 	case "create":
-		return h.create(w, r, t)
+		return h.serveCreate(w, r, t)
 	case "update":
-		return h.update(w, r, t)
+		return h.serveUpdate(w, r, t)
 	case "patch":
-		return h.patch(w, r, t)
+		return h.servePatch(w, r, t)
 	case "delete":
-		return h.delete(w, r, t)
+		return h.serveDelete(w, r, t)
 	}
-	return h.deleteCollection(w, r, t)
+	return h.serveDeleteCollection(w, r, t)
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-func (h *Handler) list(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	o, err := listOptions(r)
+func (h *Handler) serveList(w http.ResponseWriter, r *http.Request, t service.Target) error {
+	o, err := parseListOptions(r)
 	if err != nil {
 		return err
 	}
@@ -28,28 +28,28 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request, t service.Target)
 	if err != nil {
 		return err
 	}
-	return h.answerList(w, r, t.Kind, list)
+	return h.writeList(w, r, t.Kind, list)
 }
 
-// answerList writes a list from the encoded bytes of its items.
-func (h *Handler) answerList(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List) error {
+// writeList writes a list from the encoded bytes of its items.
+func (h *Handler) writeList(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List) error {
 	m, err := negotiateList(r, k)
 	if err != nil {
 		return err
 	}
 	switch {
 	case m.form == asTable:
-		return answerTable(w, r, k, list, m)
+		return writeTable(w, r, k, list, m)
 	case m.form == asPartials:
-		return answerPartial(w, list, m)
-	case m.protobuf():
+		return writeMetadataList(w, list, m)
+	case m.isProtobuf():
 		return h.streamProtobuf(w, r, k, list, m)
 	case m.encoding == object.MediaYAML || m.pretty:
 		var body bytes.Buffer
 		if err := writeJSONList(&body, k, list); err != nil {
 			return err
 		}
-		write(w, http.StatusOK, m, body.Bytes())
+		writeBody(w, http.StatusOK, m, body.Bytes())
 		return nil
 	}
 	return h.streamJSON(w, r, k, list, m)
@@ -67,7 +67,7 @@ func listKind(k *kind.Kind) schema.GroupVersionKind {
 	return k.GVK.GroupVersion().WithKind(k.GVK.Kind + "List")
 }
 
-func (h *Handler) streamJSON(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m media) error {
+func (h *Handler) streamJSON(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat) error {
 	size := 0
 	for _, record := range list.Records {
 		raw, err := record.Value.JSON(k)
@@ -115,7 +115,7 @@ func writeJSONList(out io.Writer, k *kind.Kind, list *service.List) error {
 
 // streamProtobuf writes a list as the message that all lists share: metadata in
 // field 1, items in field 2.
-func (h *Handler) streamProtobuf(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m media) error {
+func (h *Handler) streamProtobuf(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat) error {
 	meta := listMeta(list)
 	head, err := meta.Marshal()
 	if err != nil {
@@ -130,7 +130,7 @@ func (h *Handler) streamProtobuf(w http.ResponseWriter, r *http.Request, k *kind
 		size += protowire.SizeTag(2) + protowire.SizeBytes(len(raw))
 	}
 	out, finish := h.bodyWriter(w, r, m, size)
-	prefix := object.Envelope(nil, listKind(k), size)
+	prefix := object.AppendEnvelopeHeader(nil, listKind(k), size)
 	prefix = protowire.AppendBytes(protowire.AppendTag(prefix, 1, protowire.BytesType), head)
 	_, _ = out.Write(prefix)
 	for _, record := range list.Records {
@@ -151,7 +151,7 @@ const compressAbove = 128 << 10
 
 // bodyWriter begins a response of about size bytes, compressed when it is large
 // and the client accepts it.
-func (h *Handler) bodyWriter(w http.ResponseWriter, r *http.Request, m media, size int) (out io.Writer, finish func()) {
+func (h *Handler) bodyWriter(w http.ResponseWriter, r *http.Request, m responseFormat, size int) (out io.Writer, finish func()) {
 	w.Header().Set("Content-Type", m.encoding)
 	w.Header().Set("Cache-Control", "no-cache, private")
 	if size > compressAbove && !h.options.NoCompression && acceptsGzip(r) {
@@ -176,21 +176,21 @@ func acceptsGzip(r *http.Request) bool {
 	})
 }
 
-func answerPartial(w http.ResponseWriter, list *service.List, m media) error {
+func writeMetadataList(w http.ResponseWriter, list *service.List, m responseFormat) error {
 	partials := &metav1.PartialObjectMetadataList{ListMeta: listMeta(list), Items: []metav1.PartialObjectMetadata{}}
 	for _, record := range list.Records {
 		partials.Items = append(partials.Items, *object.PartialMetadata(record.Value.Meta()))
 	}
-	body, err := encodeObject(metav1.SchemeGroupVersion.WithKind("PartialObjectMetadataList"), partials, m.protobuf())
+	body, err := encodeObject(metav1.SchemeGroupVersion.WithKind("PartialObjectMetadataList"), partials, m.isProtobuf())
 	if err != nil {
 		return err
 	}
-	write(w, http.StatusOK, m, body)
+	writeBody(w, http.StatusOK, m, body)
 	return nil
 }
 
-func answerTable(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m media) error {
-	t := &tableOf{columns: true, meta: listMeta(list)}
+func writeTable(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat) error {
+	t := &tableInput{columns: true, meta: listMeta(list)}
 	for _, record := range list.Records {
 		t.versions = append(t.versions, record.Value)
 	}
@@ -198,6 +198,6 @@ func answerTable(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *ser
 	if err != nil {
 		return err
 	}
-	write(w, http.StatusOK, m, body)
+	writeBody(w, http.StatusOK, m, body)
 	return nil
 }

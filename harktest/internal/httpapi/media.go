@@ -18,35 +18,35 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// form is how objects are answered.
-type form uint8
+// responseForm is how objects are answered.
+type responseForm uint8
 
 const (
-	asWhole    form = iota // as they are
-	asTable                // as rows of a metav1.Table
-	asPartial              // as metav1.PartialObjectMetadata
-	asPartials             // as metav1.PartialObjectMetadataList
+	asWhole    responseForm = iota // as they are
+	asTable                        // as rows of a metav1.Table
+	asPartial                      // as metav1.PartialObjectMetadata
+	asPartials                     // as metav1.PartialObjectMetadataList
 )
 
-// media is the negotiated form of a response.
-type media struct {
+// responseFormat is the negotiated form of a response.
+type responseFormat struct {
 	encoding string // object.MediaJSON, MediaYAML or MediaProtobuf
-	form     form
+	form     responseForm
 	pretty   bool
 }
 
-func (m media) protobuf() bool { return m.encoding == object.MediaProtobuf }
+func (m responseFormat) isProtobuf() bool { return m.encoding == object.MediaProtobuf }
 
-// streamType returns the header of a watch.
-func (m media) streamType() string {
-	if m.protobuf() {
+// watchContentType returns the header of a watch.
+func (m responseFormat) watchContentType() string {
+	if m.isProtobuf() {
 		return m.encoding + ";stream=watch"
 	}
 	return m.encoding
 }
 
-// accepted lists the media types that answers about a kind can have.
-func accepted(k *kind.Kind) []string {
+// supportedMediaTypes lists the media types that answers about a kind can have.
+func supportedMediaTypes(k *kind.Kind) []string {
 	types := []string{object.MediaJSON, object.MediaYAML}
 	if k != nil && !k.HasProtobuf() {
 		return types
@@ -54,15 +54,15 @@ func accepted(k *kind.Kind) []string {
 	return append(types, object.MediaProtobuf)
 }
 
-// clause is one media range of an Accept header.
-type clause struct {
+// acceptClause is one media range of an Accept header.
+type acceptClause struct {
 	mediaType string
 	params    map[string]string
 	quality   float64
 }
 
-func parseAccept(header string) []clause {
-	var clauses []clause
+func parseAccept(header string) []acceptClause {
+	var clauses []acceptClause
 	for text := range strings.SplitSeq(header, ",") {
 		mediaType, params, err := mime.ParseMediaType(text)
 		if err != nil {
@@ -72,9 +72,9 @@ func parseAccept(header string) []clause {
 		if q, err := strconv.ParseFloat(params["q"], 64); err == nil {
 			quality = q
 		}
-		clauses = append(clauses, clause{mediaType, params, quality})
+		clauses = append(clauses, acceptClause{mediaType, params, quality})
 	}
-	slices.SortStableFunc(clauses, func(a, b clause) int {
+	slices.SortStableFunc(clauses, func(a, b acceptClause) int {
 		switch {
 		case a.quality > b.quality:
 			return -1
@@ -88,18 +88,18 @@ func parseAccept(header string) []clause {
 
 // negotiate chooses the form of a response. objects is true if the response
 // contains objects, which are also available as a table or as metadata only.
-func negotiate(r *http.Request, k *kind.Kind, objects bool) (media, error) {
-	types := accepted(k)
-	m := media{encoding: object.MediaJSON, pretty: wantsPretty(r)}
+func negotiate(r *http.Request, k *kind.Kind, objects bool) (responseFormat, error) {
+	types := supportedMediaTypes(k)
+	m := responseFormat{encoding: object.MediaJSON, pretty: wantsPretty(r)}
 	header := r.Header.Get("Accept")
 	if header == "" {
 		return m, nil
 	}
 	clauses := parseAccept(header)
-	if k != nil && !k.Unstructured() && !slices.ContainsFunc(clauses, func(c clause) bool {
+	if k != nil && !k.IsUnstructured() && !slices.ContainsFunc(clauses, func(c acceptClause) bool {
 		return c.mediaType == "*/*" || slices.Contains(types, c.mediaType)
 	}) { // the API's router checks this before the parameters
-		return m, service.Generic(http.StatusNotAcceptable, "406: Not Acceptable\n\nAvailable representations: "+strings.Join(types, ", "))
+		return m, service.GenericStatusError(http.StatusNotAcceptable, "406: Not Acceptable\n\nAvailable representations: "+strings.Join(types, ", "))
 	}
 	for _, c := range clauses {
 		form, ok := c.form()
@@ -118,38 +118,38 @@ func negotiate(r *http.Request, k *kind.Kind, objects bool) (media, error) {
 			return m, nil
 		}
 	}
-	return m, notAcceptable(accepted(nil))
+	return m, notAcceptableError(supportedMediaTypes(nil))
 }
 
 // negotiateOne is negotiate for a response of one object.
-func negotiateOne(r *http.Request, k *kind.Kind) (media, error) {
+func negotiateOne(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	m, err := negotiate(r, k, true)
 	if err == nil && m.form == asPartials {
-		err = wrongForm("PartialObjectMetadataList", "not a list", k, "")
+		err = checkResponseForm("PartialObjectMetadataList", "not a list", k, "")
 	}
 	return m, err
 }
 
 // negotiateList is negotiate for a list.
-func negotiateList(r *http.Request, k *kind.Kind) (media, error) {
+func negotiateList(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	m, err := negotiate(r, k, true)
 	if err == nil && m.form == asPartial {
-		err = wrongForm("PartialObjectMetadata", "a list", k, "List")
+		err = checkResponseForm("PartialObjectMetadata", "a list", k, "List")
 	}
 	return m, err
 }
 
-// wrongForm returns the API's error if the client wants the form of a list for one
+// checkResponseForm returns the API's error if the client wants the form of a list for one
 // object, or the reverse.
-func wrongForm(wanted, is string, k *kind.Kind, suffix string) error {
+func checkResponseForm(wanted, is string, k *kind.Kind, suffix string) error {
 	group, _, _ := strings.Cut(k.GVK.Group, ".")
-	err := notAcceptable(nil).(*apierrors.StatusError)
+	err := notAcceptableError(nil).(*apierrors.StatusError)
 	err.ErrStatus.Message = fmt.Sprintf("you requested %s, but the requested object is %s (*%s.%s%s)", wanted, is, cmp.Or(group, "core"), k.GVK.Kind, suffix)
 	return err
 }
 
 // form reads the parameters as, g and v of an Accept clause.
-func (c clause) form() (form, bool) {
+func (c acceptClause) form() (responseForm, bool) {
 	as, named := c.params["as"]
 	if !named {
 		return asWhole, true
@@ -169,29 +169,29 @@ func (c clause) form() (form, bool) {
 }
 
 // negotiateStream is negotiate for a watch, which does not support YAML.
-func negotiateStream(r *http.Request, k *kind.Kind) (media, error) {
+func negotiateStream(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	m, err := negotiate(r, k, true)
 	if m.form == asPartials {
 		m.form = asPartial
 	}
 	if err == nil && m.encoding == object.MediaYAML {
-		types := slices.DeleteFunc(accepted(k), func(t string) bool { return t == object.MediaYAML })
+		types := slices.DeleteFunc(supportedMediaTypes(k), func(t string) bool { return t == object.MediaYAML })
 		for i := range types {
 			types[i] += ";stream=watch"
 		}
-		err = notAcceptable(types)
+		err = notAcceptableError(types)
 	}
 	return m, err
 }
 
-func notAcceptable(types []string) error {
+func notAcceptableError(types []string) error {
 	return &apierrors.StatusError{ErrStatus: metav1.Status{
 		Status: metav1.StatusFailure, Code: http.StatusNotAcceptable, Reason: metav1.StatusReasonNotAcceptable,
 		Message: "only the following media types are accepted: " + strings.Join(types, ", "),
 	}}
 }
 
-func unsupportedMedia(types []string) error {
+func unsupportedMediaError(types []string) error {
 	return &apierrors.StatusError{ErrStatus: metav1.Status{
 		Status: metav1.StatusFailure, Code: http.StatusUnsupportedMediaType, Reason: metav1.StatusReasonUnsupportedMediaType,
 		Message: "the body of the request was in an unknown format - accepted media types include: " + strings.Join(types, ", "),
@@ -206,7 +206,7 @@ func bodyType(r *http.Request, types []string) (string, error) {
 	}
 	mediaType, _, err := mime.ParseMediaType(header)
 	if err != nil || !slices.Contains(types, mediaType) {
-		return "", unsupportedMedia(types)
+		return "", unsupportedMediaError(types)
 	}
 	return mediaType, nil
 }

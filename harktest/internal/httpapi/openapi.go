@@ -11,13 +11,13 @@ import (
 	"github.com/gocampus/hark/harktest/internal/openapi"
 )
 
-// answerPlain writes a JSON document that is not an API object.
-func (h *Handler) answerPlain(w http.ResponseWriter, r *http.Request, value any) error {
+// writePlainJSON writes a JSON document that is not an API object.
+func (h *Handler) writePlainJSON(w http.ResponseWriter, r *http.Request, value any) error {
 	body, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
-	write(w, http.StatusOK, media{encoding: "application/json", pretty: wantsPretty(r)}, body)
+	writeBody(w, http.StatusOK, responseFormat{encoding: "application/json", pretty: wantsPretty(r)}, body)
 	return nil
 }
 
@@ -32,9 +32,9 @@ func (h *Handler) serveOpenAPI(w http.ResponseWriter, r *http.Request, parts []s
 			return nil
 		}
 		if !acceptsJSON(r) {
-			return notAcceptable([]string{"application/json"})
+			return notAcceptableError([]string{"application/json"})
 		}
-		return h.answerPlain(w, r, map[string]any{"swagger": "2.0", "info": h.openAPIInfo(), "paths": map[string]any{}, "definitions": map[string]any{}})
+		return h.writePlainJSON(w, r, map[string]any{"swagger": "2.0", "info": h.openAPIInfo(), "paths": map[string]any{}, "definitions": map[string]any{}})
 	case slices.Equal(parts, []string{"v3"}):
 		paths := map[string]any{}
 		for _, g := range h.service.Kinds().Groups() {
@@ -43,7 +43,7 @@ func (h *Handler) serveOpenAPI(w http.ResponseWriter, r *http.Request, parts []s
 				paths[path] = map[string]any{"serverRelativeURL": "/openapi/v3/" + path}
 			}
 		}
-		return h.answerPlain(w, r, map[string]any{"paths": paths})
+		return h.writePlainJSON(w, r, map[string]any{"paths": paths})
 	case len(parts) > 1 && parts[0] == "v3":
 		return h.serveOpenAPIVersion(w, r, strings.Join(parts[1:], "/"))
 	}
@@ -68,7 +68,7 @@ func (h *Handler) openAPIMessage() []byte {
 
 func acceptsJSON(r *http.Request) bool {
 	header := r.Header.Get("Accept")
-	return header == "" || slices.ContainsFunc(parseAccept(header), func(c clause) bool {
+	return header == "" || slices.ContainsFunc(parseAccept(header), func(c acceptClause) bool {
 		return c.mediaType == "application/json" || c.mediaType == "*/*" || c.mediaType == "application/*"
 	})
 }
@@ -81,7 +81,7 @@ func (h *Handler) serveOpenAPIVersion(w http.ResponseWriter, r *http.Request, pa
 	for _, g := range h.service.Kinds().Groups() {
 		for _, v := range g.Versions {
 			if versionPath(g.Name, v.Name) == path {
-				return h.answerPlain(w, r, openapi.Document(h.openAPIInfo(), "/"+path, v.Kinds))
+				return h.writePlainJSON(w, r, openapi.Document(h.openAPIInfo(), "/"+path, v.Kinds))
 			}
 		}
 	}

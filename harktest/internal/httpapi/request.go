@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// Info describes a request, from its method and path.
-type Info struct {
+// RequestInfo describes a request, from its method and path.
+type RequestInfo struct {
 	Verb        string // get, list, watch, create, update, patch, delete, deletecollection; or the method in lower case
 	Group       string
 	Version     string
@@ -21,17 +21,17 @@ type Info struct {
 	Rest string
 }
 
-// Resourceful reports whether the request names a resource.
-func (i Info) Resourceful() bool { return i.Resource != "" }
+// IsResourceRequest reports whether the request names a resource.
+func (i RequestInfo) IsResourceRequest() bool { return i.Resource != "" }
 
 // GVR returns group, version and resource.
-func (i Info) GVR() schema.GroupVersionResource {
+func (i RequestInfo) GVR() schema.GroupVersionResource {
 	return schema.GroupVersionResource{Group: i.Group, Version: i.Version, Resource: i.Resource}
 }
 
-// readInfo parses the paths /api/VERSION/… and /apis/GROUP/VERSION/….
-func readInfo(r *http.Request, query url.Values) Info {
-	info := Info{Verb: strings.ToLower(r.Method)}
+// parseRequestInfo parses the paths /api/VERSION/… and /apis/GROUP/VERSION/….
+func parseRequestInfo(r *http.Request, query url.Values) RequestInfo {
+	info := RequestInfo{Verb: strings.ToLower(r.Method)}
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
 	switch {
 	case parts[0] == "api" && len(parts) > 2:
@@ -45,12 +45,12 @@ func readInfo(r *http.Request, query url.Values) Info {
 	if old {
 		parts = parts[1:]
 	}
-	info.readParts(parts)
-	info.Verb = verb(r.Method, info.Name, old || info.Name == "" && isTrue(query, "watch"))
+	info.parsePathSegments(parts)
+	info.Verb = verbOf(r.Method, info.Name, old || info.Name == "" && isTrue(query, "watch"))
 	return info
 }
 
-func (i *Info) readParts(parts []string) {
+func (i *RequestInfo) parsePathSegments(parts []string) {
 	if parts[0] == "namespaces" && len(parts) > 2 && parts[2] != "status" && parts[2] != "finalize" {
 		i.Namespace, parts = parts[1], parts[2:]
 	}
@@ -71,7 +71,7 @@ func isTrue(query url.Values, name string) bool {
 	return found && values[0] != "0" && !strings.EqualFold(values[0], "false") // as the API reads a bool
 }
 
-func verb(method, name string, watch bool) string {
+func verbOf(method, name string, watch bool) string {
 	switch method {
 	case http.MethodPost:
 		return "create"

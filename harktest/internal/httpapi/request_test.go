@@ -13,28 +13,28 @@ import (
 func TestReadInfo_parsesPaths(t *testing.T) {
 	for _, tc := range []struct {
 		method, target string
-		want           Info
+		want           RequestInfo
 	}{
-		{"GET", "/", Info{Verb: "get"}},
-		{"GET", "/api/v1", Info{Verb: "get"}},
-		{"GET", "/api/v1/pods", Info{Verb: "list", Version: "v1", Resource: "pods"}},
-		{"GET", "/api/v1/pods/?watch=1", Info{Verb: "watch", Version: "v1", Resource: "pods"}},
-		{"GET", "/api/v1/pods?watch=false", Info{Verb: "list", Version: "v1", Resource: "pods"}},
-		{"GET", "/api/v1/watch/namespaces/ns/pods/a", Info{Verb: "watch", Version: "v1", Resource: "pods", Namespace: "ns", Name: "a"}},
-		{"GET", "/api/v1/namespaces/ns/pods/a?watch=true", Info{Verb: "get", Version: "v1", Resource: "pods", Namespace: "ns", Name: "a"}},
-		{"HEAD", "/api/v1/namespaces/ns/pods/a", Info{Verb: "head", Version: "v1", Resource: "pods", Namespace: "ns", Name: "a"}},
-		{"GET", "/api/v1/namespaces", Info{Verb: "list", Version: "v1", Resource: "namespaces"}},
-		{"GET", "/api/v1/namespaces/ns", Info{Verb: "get", Version: "v1", Resource: "namespaces", Name: "ns"}},
-		{"PUT", "/api/v1/namespaces/ns/finalize", Info{Verb: "update", Version: "v1", Resource: "namespaces", Name: "ns", Subresource: "finalize"}},
-		{"PATCH", "/api/v1/namespaces/ns/status", Info{Verb: "patch", Version: "v1", Resource: "namespaces", Name: "ns", Subresource: "status"}},
-		{"POST", "/apis/apps/v1/namespaces/ns/deployments", Info{Verb: "create", Group: "apps", Version: "v1", Resource: "deployments", Namespace: "ns"}},
-		{"DELETE", "/apis/apps/v1/namespaces/ns/deployments", Info{Verb: "deletecollection", Group: "apps", Version: "v1", Resource: "deployments", Namespace: "ns"}},
-		{"DELETE", "/apis/apps/v1/namespaces/ns/deployments/web", Info{Verb: "delete", Group: "apps", Version: "v1", Resource: "deployments", Namespace: "ns", Name: "web"}},
-		{"GET", "/api/v1/namespaces/ns/services/s/proxy/a/b", Info{Verb: "get", Version: "v1", Resource: "services", Namespace: "ns", Name: "s", Subresource: "proxy", Rest: "a/b"}},
-		{"OPTIONS", "/api/v1/pods", Info{Verb: "options", Version: "v1", Resource: "pods"}},
+		{"GET", "/", RequestInfo{Verb: "get"}},
+		{"GET", "/api/v1", RequestInfo{Verb: "get"}},
+		{"GET", "/api/v1/pods", RequestInfo{Verb: "list", Version: "v1", Resource: "pods"}},
+		{"GET", "/api/v1/pods/?watch=1", RequestInfo{Verb: "watch", Version: "v1", Resource: "pods"}},
+		{"GET", "/api/v1/pods?watch=false", RequestInfo{Verb: "list", Version: "v1", Resource: "pods"}},
+		{"GET", "/api/v1/watch/namespaces/ns/pods/a", RequestInfo{Verb: "watch", Version: "v1", Resource: "pods", Namespace: "ns", Name: "a"}},
+		{"GET", "/api/v1/namespaces/ns/pods/a?watch=true", RequestInfo{Verb: "get", Version: "v1", Resource: "pods", Namespace: "ns", Name: "a"}},
+		{"HEAD", "/api/v1/namespaces/ns/pods/a", RequestInfo{Verb: "head", Version: "v1", Resource: "pods", Namespace: "ns", Name: "a"}},
+		{"GET", "/api/v1/namespaces", RequestInfo{Verb: "list", Version: "v1", Resource: "namespaces"}},
+		{"GET", "/api/v1/namespaces/ns", RequestInfo{Verb: "get", Version: "v1", Resource: "namespaces", Name: "ns"}},
+		{"PUT", "/api/v1/namespaces/ns/finalize", RequestInfo{Verb: "update", Version: "v1", Resource: "namespaces", Name: "ns", Subresource: "finalize"}},
+		{"PATCH", "/api/v1/namespaces/ns/status", RequestInfo{Verb: "patch", Version: "v1", Resource: "namespaces", Name: "ns", Subresource: "status"}},
+		{"POST", "/apis/apps/v1/namespaces/ns/deployments", RequestInfo{Verb: "create", Group: "apps", Version: "v1", Resource: "deployments", Namespace: "ns"}},
+		{"DELETE", "/apis/apps/v1/namespaces/ns/deployments", RequestInfo{Verb: "deletecollection", Group: "apps", Version: "v1", Resource: "deployments", Namespace: "ns"}},
+		{"DELETE", "/apis/apps/v1/namespaces/ns/deployments/web", RequestInfo{Verb: "delete", Group: "apps", Version: "v1", Resource: "deployments", Namespace: "ns", Name: "web"}},
+		{"GET", "/api/v1/namespaces/ns/services/s/proxy/a/b", RequestInfo{Verb: "get", Version: "v1", Resource: "services", Namespace: "ns", Name: "s", Subresource: "proxy", Rest: "a/b"}},
+		{"OPTIONS", "/api/v1/pods", RequestInfo{Verb: "options", Version: "v1", Resource: "pods"}},
 	} {
 		r := httptest.NewRequest(tc.method, tc.target, nil)
-		if d := cmp.Diff(tc.want, readInfo(r, r.URL.Query())); d != "" {
+		if d := cmp.Diff(tc.want, parseRequestInfo(r, r.URL.Query())); d != "" {
 			t.Errorf("%s %s (-want +got):\n%s", tc.method, tc.target, d)
 		}
 	}
@@ -55,7 +55,7 @@ func FuzzReadInfo(f *testing.F) {
 	f.Add("DELETE", "/apis///", "watch")
 	f.Fuzz(func(t *testing.T, method, path, query string) {
 		values, _ := url.ParseQuery(query)
-		info := readInfo(&http.Request{Method: method, URL: &url.URL{Path: path}}, values)
+		info := parseRequestInfo(&http.Request{Method: method, URL: &url.URL{Path: path}}, values)
 		if info.Subresource != "" && info.Resource == "" {
 			t.Errorf("%s %s: a subresource without a resource: %+v", method, path, info)
 		}

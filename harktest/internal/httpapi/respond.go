@@ -24,18 +24,18 @@ const protobufTail = "\x1a\x00\x22\x00"
 func encodeVersion(k *kind.Kind, v *object.Version, protobuf bool) ([]byte, error) {
 	if protobuf {
 		raw, err := v.Protobuf(k)
-		return inEnvelope(k.GVK, raw), err
+		return wrapInEnvelope(k.GVK, raw), err
 	}
 	raw, err := v.JSON(k)
-	if err != nil || k.Unstructured() {
+	if err != nil || k.IsUnstructured() {
 		return raw, err
 	}
 	return object.AppendTypedJSON(nil, k.GVK, raw), nil
 }
 
-// inEnvelope returns a protobuf document with a message.
-func inEnvelope(gvk schema.GroupVersionKind, raw []byte) []byte {
-	return append(append(object.Envelope(nil, gvk, len(raw)), raw...), protobufTail...)
+// wrapInEnvelope returns a protobuf document with a message.
+func wrapInEnvelope(gvk schema.GroupVersionKind, raw []byte) []byte {
+	return append(append(object.AppendEnvelopeHeader(nil, gvk, len(raw)), raw...), protobufTail...)
 }
 
 // encodeObject is encodeVersion for an object that has no version, such as a
@@ -43,14 +43,14 @@ func inEnvelope(gvk schema.GroupVersionKind, raw []byte) []byte {
 func encodeObject(gvk schema.GroupVersionKind, obj runtime.Object, protobuf bool) ([]byte, error) {
 	if message, ok := obj.(interface{ Marshal() ([]byte, error) }); ok && protobuf {
 		raw, err := message.Marshal()
-		return inEnvelope(gvk, raw), err
+		return wrapInEnvelope(gvk, raw), err
 	}
 	obj.GetObjectKind().SetGroupVersionKind(gvk)
 	return json.Marshal(obj)
 }
 
-// answer writes one object.
-func (h *Handler) answer(w http.ResponseWriter, r *http.Request, code int, k *kind.Kind, v *object.Version) error {
+// writeStoredObject writes one object.
+func (h *Handler) writeStoredObject(w http.ResponseWriter, r *http.Request, code int, k *kind.Kind, v *object.Version) error {
 	m, err := negotiateOne(r, k)
 	if err != nil {
 		return err
@@ -59,37 +59,37 @@ func (h *Handler) answer(w http.ResponseWriter, r *http.Request, code int, k *ki
 	if err != nil {
 		return apierrors.NewInternalError(err)
 	}
-	write(w, code, m, body)
+	writeBody(w, code, m, body)
 	return nil
 }
 
 // encodeForm encodes one object in the negotiated form. columns names those of a table.
-func encodeForm(r *http.Request, m media, k *kind.Kind, v *object.Version, columns bool) ([]byte, error) {
+func encodeForm(r *http.Request, m responseFormat, k *kind.Kind, v *object.Version, columns bool) ([]byte, error) {
 	switch m.form {
 	case asTable:
-		return encodeTable(r, k, &tableOf{versions: []*object.Version{v}, columns: columns})
+		return encodeTable(r, k, &tableInput{versions: []*object.Version{v}, columns: columns})
 	case asPartial:
-		return encodeObject(partialKind, object.PartialMetadata(v.Meta()), m.protobuf())
+		return encodeObject(partialKind, object.PartialMetadata(v.Meta()), m.isProtobuf())
 	}
-	return encodeVersion(k, v, m.protobuf())
+	return encodeVersion(k, v, m.isProtobuf())
 }
 
-// answerObject writes an object that is not stored.
-func (h *Handler) answerObject(w http.ResponseWriter, r *http.Request, code int, gvk schema.GroupVersionKind, obj runtime.Object) error {
+// writeObject writes an object that is not stored.
+func (h *Handler) writeObject(w http.ResponseWriter, r *http.Request, code int, gvk schema.GroupVersionKind, obj runtime.Object) error {
 	m, err := negotiate(r, nil, false)
 	if err != nil {
-		m = media{encoding: object.MediaJSON}
+		m = responseFormat{encoding: object.MediaJSON}
 	}
-	body, err := encodeObject(gvk, obj, m.protobuf())
+	body, err := encodeObject(gvk, obj, m.isProtobuf())
 	if err != nil {
 		return err
 	}
-	write(w, code, m, body)
+	writeBody(w, code, m, body)
 	return nil
 }
 
-// write sends a body. It converts JSON to the form that m asks for.
-func write(w http.ResponseWriter, code int, m media, body []byte) {
+// writeBody sends a body. It converts JSON to the form that m asks for.
+func writeBody(w http.ResponseWriter, code int, m responseFormat, body []byte) {
 	switch {
 	case m.encoding == object.MediaYAML:
 		if converted, err := yaml.JSONToYAML(body); err == nil {
@@ -112,13 +112,13 @@ func write(w http.ResponseWriter, code int, m media, body []byte) {
 	_, _ = w.Write(body)
 }
 
-// fail answers an error as a Status.
-func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error) {
+// writeError answers an error as a Status.
+func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	status := statusOf(err)
 	if seconds := retryAfter(status); seconds > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(int(seconds)))
 	}
-	_ = h.answerObject(w, r, int(status.Code), statusKind, status) // a Status always encodes
+	_ = h.writeObject(w, r, int(status.Code), statusKind, status) // a Status always encodes
 }
 
 func statusOf(err error) *metav1.Status {
@@ -128,7 +128,7 @@ func statusOf(err error) *metav1.Status {
 		return &status
 	}
 	if errors.Is(err, object.ErrNoProtobuf) {
-		status := notAcceptable([]string{object.MediaJSON, object.MediaYAML}).(*apierrors.StatusError).ErrStatus
+		status := notAcceptableError([]string{object.MediaJSON, object.MediaYAML}).(*apierrors.StatusError).ErrStatus
 		return &status
 	}
 	return &metav1.Status{Status: metav1.StatusFailure, Code: http.StatusInternalServerError, Message: err.Error()}

@@ -11,14 +11,14 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// review answers the kinds that can only be created, such as
+// serveReview answers the kinds that can only be created, such as
 // SelfSubjectAccessReview. Everything is allowed. Use a Fault to test a denial.
-func (h *Handler) review(w http.ResponseWriter, r *http.Request, t service.Target, obj runtime.Object) error {
+func (h *Handler) serveReview(w http.ResponseWriter, r *http.Request, t service.Target, obj runtime.Object) error {
 	switch o := obj.(type) {
 	case *authenticationv1.SelfSubjectReview:
-		o.Status.UserInfo = user(r)
+		o.Status.UserInfo = userOf(r)
 	case *authenticationv1.TokenReview:
-		if account := serviceAccount(o.Spec.Token); account != nil {
+		if account := serviceAccountUser(o.Spec.Token); account != nil {
 			o.Status = authenticationv1.TokenReviewStatus{Authenticated: true, User: *account, Audiences: o.Spec.Audiences}
 		} else {
 			o.Status.Error = "invalid bearer token"
@@ -37,7 +37,7 @@ func (h *Handler) review(w http.ResponseWriter, r *http.Request, t service.Targe
 		}
 	case *corev1.Binding:
 		pods := h.service.Kinds().ByResource(corev1.SchemeGroupVersion.WithResource("pods"))
-		return h.bind(w, r, service.Target{Kind: pods, Namespace: t.Namespace, Name: o.Name}, o)
+		return h.bindPod(w, r, service.Target{Kind: pods, Namespace: t.Namespace, Name: o.Name}, o)
 	}
-	return h.answerObject(w, r, http.StatusCreated, t.Kind.GVK, obj)
+	return h.writeObject(w, r, http.StatusCreated, t.Kind.GVK, obj)
 }

@@ -19,44 +19,44 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-func (h *Handler) serveSubresource(w http.ResponseWriter, r *http.Request, info Info, t service.Target) error {
+func (h *Handler) serveSubresource(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target) error {
 	sub := t.Kind.Subresource(info.Subresource)
 	switch {
 	case sub == nil:
-		return noRoute()
+		return notFoundError()
 	case !slices.Contains(sub.Verbs, info.Verb):
-		return noMethod()
+		return methodNotAllowedError()
 	case sub.Name == "scale":
 		return h.serveScale(w, r, info, t)
 	case sub.Name == "binding":
 		return h.createBinding(w, r, t)
 	case sub.Name == "eviction":
-		return h.evict(w, r, t)
+		return h.serveEviction(w, r, t)
 	case sub.Name == "log":
-		return h.log(w, r, t)
+		return h.serveLog(w, r, t)
 	case sub.Name == "token":
-		return h.token(w, r, t)
+		return h.serveToken(w, r, t)
 	case sub.Name == "finalize":
-		return h.finalize(w, r, t)
+		return h.serveFinalize(w, r, t)
 	case info.Verb == "get":
-		return h.get(w, r, t)
+		return h.serveGet(w, r, t)
 	case info.Verb == "update":
-		return h.update(w, r, t)
+		return h.serveUpdate(w, r, t)
 	}
-	return h.patch(w, r, t)
+	return h.servePatch(w, r, t)
 }
 
-func (h *Handler) serveScale(w http.ResponseWriter, r *http.Request, info Info, t service.Target) error {
-	scale, err := h.scale(w, r, info, t)
+func (h *Handler) serveScale(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target) error {
+	scale, err := h.getOrUpdateScale(w, r, info, t)
 	if err != nil {
 		return err
 	}
-	return h.answerObject(w, r, http.StatusOK, scaleGVK, scale)
+	return h.writeObject(w, r, http.StatusOK, scaleGVK, scale)
 }
 
 var scaleGVK = autoscalingv1.SchemeGroupVersion.WithKind("Scale")
 
-func (h *Handler) scale(w http.ResponseWriter, r *http.Request, info Info, t service.Target) (*autoscalingv1.Scale, error) {
+func (h *Handler) getOrUpdateScale(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target) (*autoscalingv1.Scale, error) {
 	if info.Verb == "get" {
 		version, err := h.service.Get(t)
 		if err != nil {
@@ -64,7 +64,7 @@ func (h *Handler) scale(w http.ResponseWriter, r *http.Request, info Info, t ser
 		}
 		return service.ScaleOf(t.Kind, version)
 	}
-	o, err := writeOptions(w, r)
+	o, err := parseWriteOptions(w, r)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +81,7 @@ func (h *Handler) scale(w http.ResponseWriter, r *http.Request, info Info, t ser
 			if err != nil {
 				return nil, err
 			}
-			return as[*autoscalingv1.Scale](patched, "Scale")
+			return castObject[*autoscalingv1.Scale](patched, "Scale")
 		}, o)
 	}
 	wanted, err := readAs[*autoscalingv1.Scale](h, w, r, scaleGVK)
@@ -96,14 +96,14 @@ func (h *Handler) scale(w http.ResponseWriter, r *http.Request, info Info, t ser
 
 // readAs reads the body as an object of a built-in kind, whose Go type is T.
 func readAs[T runtime.Object](h *Handler, w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind) (typed T, err error) {
-	obj, err := h.readKind(w, r, gvk, accepted(nil))
+	obj, err := h.readObjectOfKind(w, r, gvk, supportedMediaTypes(nil))
 	if err != nil {
 		return typed, err
 	}
-	return as[T](obj, gvk.Kind)
+	return castObject[T](obj, gvk.Kind)
 }
 
-func as[T runtime.Object](obj runtime.Object, kind string) (T, error) {
+func castObject[T runtime.Object](obj runtime.Object, kind string) (T, error) {
 	typed, ok := obj.(T)
 	if !ok {
 		return typed, service.BadRequest("expected input object type to be %s, but %T", kind, obj)
@@ -111,9 +111,9 @@ func as[T runtime.Object](obj runtime.Object, kind string) (T, error) {
 	return typed, nil
 }
 
-// succeeded answers with a Status that contains only the success.
-func (h *Handler) succeeded(w http.ResponseWriter, r *http.Request) error {
-	return h.answerObject(w, r, http.StatusCreated, statusKind, &metav1.Status{Status: metav1.StatusSuccess, Code: http.StatusCreated})
+// writeSuccess answers with a Status that contains only the success.
+func (h *Handler) writeSuccess(w http.ResponseWriter, r *http.Request) error {
+	return h.writeObject(w, r, http.StatusCreated, statusKind, &metav1.Status{Status: metav1.StatusSuccess, Code: http.StatusCreated})
 }
 
 func (h *Handler) createBinding(w http.ResponseWriter, r *http.Request, t service.Target) error {
@@ -121,38 +121,38 @@ func (h *Handler) createBinding(w http.ResponseWriter, r *http.Request, t servic
 	if err != nil {
 		return err
 	}
-	return h.bind(w, r, t, binding)
+	return h.bindPod(w, r, t, binding)
 }
 
-// bind assigns the pod t to a node.
-func (h *Handler) bind(w http.ResponseWriter, r *http.Request, t service.Target, b *corev1.Binding) error {
-	o, err := writeOptions(w, r)
+// bindPod assigns the pod t to a node.
+func (h *Handler) bindPod(w http.ResponseWriter, r *http.Request, t service.Target, b *corev1.Binding) error {
+	o, err := parseWriteOptions(w, r)
 	if err == nil {
 		_, err = h.service.Bind(t, b, o)
 	}
 	if err != nil {
 		return err
 	}
-	return h.succeeded(w, r)
+	return h.writeSuccess(w, r)
 }
 
-func (h *Handler) evict(w http.ResponseWriter, r *http.Request, t service.Target) error {
+func (h *Handler) serveEviction(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	eviction, err := readAs[*policyv1.Eviction](h, w, r, policyv1.SchemeGroupVersion.WithKind("Eviction"))
 	if err != nil {
 		return err
 	}
-	o, err := writeOptions(w, r)
+	o, err := parseWriteOptions(w, r)
 	if err == nil {
 		err = h.service.Evict(t, eviction, o)
 	}
 	if err != nil {
 		return err
 	}
-	return h.succeeded(w, r)
+	return h.writeSuccess(w, r)
 }
 
-// log answers an empty log: nothing runs in the containers of this server's pods.
-func (h *Handler) log(w http.ResponseWriter, r *http.Request, t service.Target) error {
+// serveLog answers an empty log: nothing runs in the containers of this server's pods.
+func (h *Handler) serveLog(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	if _, err := h.service.Get(t); err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (h *Handler) log(w http.ResponseWriter, r *http.Request, t service.Target) 
 	return nil
 }
 
-func (h *Handler) token(w http.ResponseWriter, r *http.Request, t service.Target) error {
+func (h *Handler) serveToken(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	gvk := authenticationv1.SchemeGroupVersion.WithKind("TokenRequest")
 	request, err := readAs[*authenticationv1.TokenRequest](h, w, r, gvk)
 	if err == nil {
@@ -183,10 +183,10 @@ func (h *Handler) token(w http.ResponseWriter, r *http.Request, t service.Target
 	}
 	request.Name, request.Namespace, request.CreationTimestamp = t.Name, t.Namespace, metav1.Now()
 	request.Status = authenticationv1.TokenRequestStatus{Token: accountPrefix + t.Namespace + ":" + t.Name, ExpirationTimestamp: metav1.NewTime(time.Now().Add(lifetime))}
-	return h.answerObject(w, r, http.StatusCreated, gvk, request)
+	return h.writeObject(w, r, http.StatusCreated, gvk, request)
 }
 
-func (h *Handler) finalize(w http.ResponseWriter, r *http.Request, t service.Target) error {
+func (h *Handler) serveFinalize(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	obj, o, err := h.readUpdate(w, r, t)
 	if err != nil {
 		return err
@@ -195,5 +195,5 @@ func (h *Handler) finalize(w http.ResponseWriter, r *http.Request, t service.Tar
 	if err != nil {
 		return err
 	}
-	return h.answer(w, r, http.StatusOK, t.Kind, version)
+	return h.writeStoredObject(w, r, http.StatusOK, t.Kind, version)
 }

@@ -13,15 +13,15 @@ import (
 	"github.com/gocampus/hark/harktest/internal/table"
 )
 
-// tableOf holds the input of a Table response.
-type tableOf struct {
+// tableInput holds the input of a Table response.
+type tableInput struct {
 	versions []*object.Version
 	meta     metav1.ListMeta
 	columns  bool // whether to name the columns; the first event of a watch does
 }
 
 // encodeTable returns a metav1.Table in JSON.
-func encodeTable(r *http.Request, k *kind.Kind, t *tableOf) ([]byte, error) {
+func encodeTable(r *http.Request, k *kind.Kind, t *tableInput) ([]byte, error) {
 	result := metav1.Table{
 		TypeMeta: metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "Table"},
 		ListMeta: t.meta, Rows: []metav1.TableRow{},
@@ -43,7 +43,7 @@ func encodeTable(r *http.Request, k *kind.Kind, t *tableOf) ([]byte, error) {
 }
 
 func tableRow(k *kind.Kind, v *object.Version, include string) (metav1.TableRow, error) {
-	obj, err := v.As(k)
+	obj, err := v.ObjectAs(k)
 	if err != nil {
 		return metav1.TableRow{}, err
 	}

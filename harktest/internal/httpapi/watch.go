@@ -16,8 +16,8 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-func (h *Handler) watch(w http.ResponseWriter, r *http.Request, t service.Target, effects []effect) error {
-	o, err := listOptions(r)
+func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, t service.Target, effects []appliedFault) error {
+	o, err := parseListOptions(r)
 	if err == nil {
 		err = h.refuseStreamingList(o)
 	}
@@ -32,7 +32,7 @@ func (h *Handler) watch(w http.ResponseWriter, r *http.Request, t service.Target
 	if t.Name != "" { // the old form of a path, /watch/…/NAME
 		o.FieldSelector = fields.OneTermEqualSelector("metadata.name", t.Name)
 	}
-	if readAhead(r) != nil { // no watch has a body, but a client may send one
+	if bufferBody(r) != nil { // no watch has a body, but a client may send one
 		return nil
 	}
 	faults := newEventEffects(effects)
@@ -40,24 +40,26 @@ func (h *Handler) watch(w http.ResponseWriter, r *http.Request, t service.Target
 		o.ResourceVersion = ""
 	}
 	changes, err := h.service.Watch(t, o, h.options.WatchLag)
-	if err != nil && !inStream(err) {
+	if err != nil && !isSentAsEvent(err) {
 		return err
 	}
-	s := &stream{
-		framer: framer{request: r, kind: t.Kind, media: m}, w: w, control: http.NewResponseController(w), effects: faults,
+	s := &watchWriter{
+		frameEncoder: frameEncoder{request: r, kind: t.Kind, media: m}, w: w, control: http.NewResponseController(w), effects: faults,
 	}
-	s.begin()
+	s.writeHeader()
 	if err != nil {
-		s.error(statusOf(err))
+		s.writeError(statusOf(err))
 		return nil
 	}
-	h.follow(r, t.Kind, changes, o, s)
+	h.streamEvents(r, t.Kind, changes, o, s)
 	return nil
 }
 
-// inStream reports whether an error is sent as a watch event. Errors about the
+// isSentAsEvent reports whether an error is sent as a watch event. Errors about the
 // version are.
-func inStream(err error) bool { return apierrors.IsResourceExpired(err) || apierrors.IsTimeout(err) }
+func isSentAsEvent(err error) bool {
+	return apierrors.IsResourceExpired(err) || apierrors.IsTimeout(err)
+}
 
 // refuseStreamingList answers as a server without the feature does.
 func (h *Handler) refuseStreamingList(o metainternal.ListOptions) error {
@@ -69,18 +71,18 @@ func (h *Handler) refuseStreamingList(o metainternal.ListOptions) error {
 	})
 }
 
-// follow sends the events of a watch until it ends.
-func (h *Handler) follow(r *http.Request, k *kind.Kind, changes *service.Watch, o metainternal.ListOptions, s *stream) {
-	ends := h.watchesEnd()
+// streamEvents sends the events of a watch until it ends.
+func (h *Handler) streamEvents(r *http.Request, k *kind.Kind, changes *service.Watch, o metainternal.ListOptions, s *watchWriter) {
+	ends := h.watchesClosed()
 	clock := newWatchClock(&h.options, o)
 	defer clock.stop()
-	if !s.interrupted() || !s.initial(changes) {
+	if !s.applyInterruptFault() || !s.writeInitialEvents(changes) {
 		return
 	}
 	bookmark, last := false, false
 	for {
 		batch, err := changes.Poll()
-		if err != nil || isClosed(ends) || !s.events(batch.Events) {
+		if err != nil || isClosed(ends) || !s.writeEvents(batch.Events) {
 			return
 		}
 		if batch.Wake == nil {
@@ -88,7 +90,7 @@ func (h *Handler) follow(r *http.Request, k *kind.Kind, changes *service.Watch, 
 		}
 		// A watch that starts at a future version is silent until the server reaches
 		// it.
-		if bookmark && o.AllowWatchBookmarks && batch.Version > 0 && !s.bookmark(batch.Version) {
+		if bookmark && o.AllowWatchBookmarks && batch.Version > 0 && !s.writeBookmark(batch.Version) {
 			return
 		}
 		if !s.flush() || last {
@@ -99,9 +101,9 @@ func (h *Handler) follow(r *http.Request, k *kind.Kind, changes *service.Watch, 
 		case <-batch.Wake:
 		case <-clock.bookmarks.C:
 			bookmark = true
-		case <-clock.farewell.C:
+		case <-clock.finalBookmark.C:
 			bookmark = true
-		case <-k.Gone():
+		case <-k.Removed():
 			last = true // send the earlier events first
 		case <-ends:
 			return
@@ -122,45 +124,45 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// watchClock says when a watch sends bookmarks and when it ends.
-type watchClock struct {
-	bookmarks *time.Ticker
-	farewell  *time.Timer // the last bookmark, shortly before the end
-	deadline  *time.Timer
+// watchTimers says when a watch sends bookmarks and when it ends.
+type watchTimers struct {
+	bookmarks     *time.Ticker
+	finalBookmark *time.Timer // the last bookmark, shortly before the end
+	deadline      *time.Timer
 }
 
 // bookmarkLead is how long before its timeout a watch sends a last bookmark.
 const bookmarkLead = 2 * time.Second
 
-func newWatchClock(options *Options, o metainternal.ListOptions) watchClock {
+func newWatchClock(options *Options, o metainternal.ListOptions) watchTimers {
 	timeout := options.WatchTimeout
 	if o.TimeoutSeconds != nil && *o.TimeoutSeconds > 0 {
 		timeout = time.Duration(*o.TimeoutSeconds) * time.Second
 	}
-	c := watchClock{
-		bookmarks: time.NewTicker(options.BookmarkInterval),
-		farewell:  time.NewTimer(timeout - bookmarkLead),
-		deadline:  time.NewTimer(timeout),
+	c := watchTimers{
+		bookmarks:     time.NewTicker(options.BookmarkInterval),
+		finalBookmark: time.NewTimer(timeout - bookmarkLead),
+		deadline:      time.NewTimer(timeout),
 	}
 	if timeout <= bookmarkLead {
-		c.farewell.Stop()
+		c.finalBookmark.Stop()
 	}
 	return c
 }
 
-func (c watchClock) stop() {
+func (c watchTimers) stop() {
 	c.bookmarks.Stop()
-	c.farewell.Stop()
+	c.finalBookmark.Stop()
 	c.deadline.Stop()
 }
 
-// stream writes the events of one watch. Its methods return false when the
+// watchWriter writes the events of one watch. Its methods return false when the
 // watch is over.
-type stream struct {
-	framer
+type watchWriter struct {
+	frameEncoder
 	w       http.ResponseWriter
 	control *http.ResponseController
-	effects eventEffects
+	effects watchFaults
 	buffer  []byte
 	seen    int // number of events so far, for Fault.AfterEvents
 }
@@ -168,18 +170,18 @@ type stream struct {
 // writeAbove is the number of buffered bytes above which events are written.
 const writeAbove = 64 << 10
 
-func (s *stream) begin() {
-	s.w.Header().Set("Content-Type", s.media.streamType())
+func (s *watchWriter) writeHeader() {
+	s.w.Header().Set("Content-Type", s.media.watchContentType())
 	s.w.Header().Set("Cache-Control", "no-cache, private")
 	s.w.WriteHeader(http.StatusOK)
 	_ = s.control.Flush()
 }
 
-func (s *stream) initial(changes *service.Watch) bool {
-	records, version, marksEnd := changes.Initial()
+func (s *watchWriter) writeInitialEvents(changes *service.Watch) bool {
+	records, version, marksEnd := changes.InitialObjects()
 	if !s.effects.noInitial {
 		for _, record := range records {
-			if !s.event(service.Event{Type: watch.Added, Version: record.Value}) {
+			if !s.writeEvent(service.Event{Type: watch.Added, Version: record.Value}) {
 				return false
 			}
 		}
@@ -189,56 +191,56 @@ func (s *stream) initial(changes *service.Watch) bool {
 	}
 	frame, err := s.appendBookmark(s.buffer, version, true)
 	s.buffer = frame
-	return s.wrote(err)
+	return s.writeBufferIfLarge(err)
 }
 
-func (s *stream) events(events []service.Event) bool {
+func (s *watchWriter) writeEvents(events []service.Event) bool {
 	for _, e := range events {
-		if !s.event(e) {
+		if !s.writeEvent(e) {
 			return false
 		}
 	}
 	return true
 }
 
-// event writes one event, with the changes that faults make.
-func (s *stream) event(e service.Event) bool {
-	for _, copied := range s.effects.expand(s.seen, e) {
+// writeEvent writes one event, with the changes that faults make.
+func (s *watchWriter) writeEvent(e service.Event) bool {
+	for _, copied := range s.effects.eventsToSend(s.seen, e) {
 		start := len(s.buffer)
 		frame, err := s.appendEvent(s.buffer, copied.Type, copied.Version)
 		if err != nil {
-			return s.wrote(err)
+			return s.writeBufferIfLarge(err)
 		}
 		s.buffer = frame
-		s.spoil(start)
-		if !s.wrote(nil) {
+		s.applyCorruptionFault(start)
+		if !s.writeBufferIfLarge(nil) {
 			return false
 		}
 	}
 	s.seen++
-	return s.interrupted()
+	return s.applyInterruptFault()
 }
 
-func (s *stream) bookmark(version uint64) bool {
+func (s *watchWriter) writeBookmark(version uint64) bool {
 	if s.effects.noBookmarks {
 		return true
 	}
 	frame, err := s.appendBookmark(s.buffer, version, false)
 	s.buffer = frame
-	return s.wrote(err)
+	return s.writeBufferIfLarge(err)
 }
 
-func (s *stream) error(status *metav1.Status) {
+func (s *watchWriter) writeError(status *metav1.Status) {
 	frame, err := s.appendError(s.buffer, status)
 	s.buffer = frame
-	if s.wrote(err) {
+	if s.writeBufferIfLarge(err) {
 		s.flush()
 	}
 }
 
-// wrote flushes the buffer if it is large. An object that cannot be encoded ends
+// writeBufferIfLarge flushes the buffer if it is large. An object that cannot be encoded ends
 // the watch with an error event.
-func (s *stream) wrote(err error) bool {
+func (s *watchWriter) writeBufferIfLarge(err error) bool {
 	if err != nil {
 		if frame, failed := s.appendError(s.buffer, statusOf(err)); failed == nil {
 			s.buffer = frame
@@ -249,10 +251,10 @@ func (s *stream) wrote(err error) bool {
 	if len(s.buffer) < writeAbove {
 		return true
 	}
-	return s.write()
+	return s.writeBuffer()
 }
 
-func (s *stream) write() bool {
+func (s *watchWriter) writeBuffer() bool {
 	if len(s.buffer) == 0 {
 		return true
 	}
@@ -261,11 +263,11 @@ func (s *stream) write() bool {
 	return err == nil
 }
 
-func (s *stream) flush() bool {
+func (s *watchWriter) flush() bool {
 	if len(s.buffer) == 0 {
 		return true
 	}
-	if !s.write() {
+	if !s.writeBuffer() {
 		return false
 	}
 	err := s.control.Flush()

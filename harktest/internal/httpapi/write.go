@@ -17,16 +17,16 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-func (h *Handler) get(w http.ResponseWriter, r *http.Request, t service.Target) error {
+func (h *Handler) serveGet(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	version, err := h.service.GetAt(t, r.URL.Query().Get("resourceVersion"))
 	if err != nil {
 		return err
 	}
-	return h.answer(w, r, http.StatusOK, t.Kind, version)
+	return h.writeStoredObject(w, r, http.StatusOK, t.Kind, version)
 }
 
-func (h *Handler) create(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	o, err := writeOptions(w, r)
+func (h *Handler) serveCreate(w http.ResponseWriter, r *http.Request, t service.Target) error {
+	o, err := parseWriteOptions(w, r)
 	if err != nil {
 		return err
 	}
@@ -35,16 +35,16 @@ func (h *Handler) create(w http.ResponseWriter, r *http.Request, t service.Targe
 		return err
 	}
 	if slices.Equal(t.Kind.AllVerbs(), []string{"create"}) {
-		return h.review(w, r, t, obj)
+		return h.serveReview(w, r, t, obj)
 	}
 	version, err := h.service.Create(t, obj, o)
 	if err != nil {
 		return err
 	}
-	return h.answer(w, r, http.StatusCreated, t.Kind, version)
+	return h.writeStoredObject(w, r, http.StatusCreated, t.Kind, version)
 }
 
-func (h *Handler) update(w http.ResponseWriter, r *http.Request, t service.Target) error {
+func (h *Handler) serveUpdate(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	obj, o, err := h.readUpdate(w, r, t)
 	if err != nil {
 		return err
@@ -53,12 +53,12 @@ func (h *Handler) update(w http.ResponseWriter, r *http.Request, t service.Targe
 	if err != nil {
 		return err
 	}
-	return h.answer(w, r, codeOf(created), t.Kind, version)
+	return h.writeStoredObject(w, r, successCode(created), t.Kind, version)
 }
 
 // readUpdate reads the options of an update, and the object, which must be t.
 func (h *Handler) readUpdate(w http.ResponseWriter, r *http.Request, t service.Target) (runtime.Object, service.WriteOptions, error) {
-	o, err := writeOptions(w, r)
+	o, err := parseWriteOptions(w, r)
 	if err != nil {
 		return nil, o, err
 	}
@@ -69,14 +69,14 @@ func (h *Handler) readUpdate(w http.ResponseWriter, r *http.Request, t service.T
 	return obj, o, err
 }
 
-func codeOf(created bool) int {
+func successCode(created bool) int {
 	if created {
 		return http.StatusCreated
 	}
 	return http.StatusOK
 }
 
-func (h *Handler) patch(w http.ResponseWriter, r *http.Request, t service.Target) error {
+func (h *Handler) servePatch(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	p, o, err := readPatch(w, r, t.Kind)
 	if err != nil {
 		return err
@@ -86,30 +86,30 @@ func (h *Handler) patch(w http.ResponseWriter, r *http.Request, t service.Target
 		if err != nil {
 			return err
 		}
-		return h.answer(w, r, codeOf(created), t.Kind, version)
+		return h.writeStoredObject(w, r, successCode(created), t.Kind, version)
 	}
 	version, err := h.service.Patch(t, p, o)
 	if err != nil {
 		return err
 	}
-	return h.answer(w, r, http.StatusOK, t.Kind, version)
+	return h.writeStoredObject(w, r, http.StatusOK, t.Kind, version)
 }
 
 func readPatch(w http.ResponseWriter, r *http.Request, k *kind.Kind) (service.Patch, service.WriteOptions, error) {
 	var p service.Patch
-	o, err := writeOptions(w, r)
+	o, err := parseWriteOptions(w, r)
 	if err != nil {
 		return p, o, err
 	}
 	accepted := service.PatchTypes(k)
 	mediaType, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil || !slices.Contains(accepted, mediaType) {
-		if k.Unstructured() {
-			return p, o, unsupportedMedia(accepted)
+		if k.IsUnstructured() {
+			return p, o, unsupportedMediaError(accepted)
 		}
-		return p, o, service.Generic(http.StatusUnsupportedMediaType, "415: Unsupported Media Type") // the same text as a real server
+		return p, o, service.GenericStatusError(http.StatusUnsupportedMediaType, "415: Unsupported Media Type") // the same text as a real server
 	}
-	p.FieldValidation = fieldValidation(w, r)
+	p.FieldValidation = parseFieldValidation(w, r)
 	p.Type = types.PatchType(mediaType)
 	if p.Type == types.ApplyYAMLPatchType {
 		o.Manager = r.URL.Query().Get("fieldManager") // an apply must name it
@@ -118,19 +118,19 @@ func readPatch(w http.ResponseWriter, r *http.Request, k *kind.Kind) (service.Pa
 	return p, o, err
 }
 
-// deleteOptions reads the options of a delete from the body or the query.
-func (h *Handler) deleteOptions(r *http.Request) (metav1.DeleteOptions, error) {
+// readDeleteOptions reads the options of a delete from the body or the query.
+func (h *Handler) readDeleteOptions(r *http.Request) (metav1.DeleteOptions, error) {
 	var o metav1.DeleteOptions
 	body, err := readBody(r)
 	if err != nil {
 		return o, err
 	}
 	if len(body) > 0 {
-		mediaType, err := bodyType(r, accepted(nil))
+		mediaType, err := bodyType(r, supportedMediaTypes(nil))
 		if err != nil {
 			return o, err
 		}
-		options, err := h.service.Decoder().DeleteOptions(body, mediaType)
+		options, err := h.service.Decoder().DecodeDeleteOptions(body, mediaType)
 		if err != nil {
 			return o, service.BadRequest("%v", err)
 		}
@@ -139,24 +139,24 @@ func (h *Handler) deleteOptions(r *http.Request) (metav1.DeleteOptions, error) {
 		return o, service.BadRequest("%v", err)
 	}
 	if errs := validation.ValidateDeleteOptions(&o); len(errs) > 0 {
-		return o, invalidOptions("DeleteOptions", errs)
+		return o, invalidOptionsError("DeleteOptions", errs)
 	}
 	return o, nil
 }
 
-func (h *Handler) delete(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	o, err := h.deleteOptions(r)
+func (h *Handler) serveDelete(w http.ResponseWriter, r *http.Request, t service.Target) error {
+	o, err := h.readDeleteOptions(r)
 	if err != nil {
 		return err
 	}
-	version, gone, err := h.service.Delete(t, o, caller(w, r))
+	version, gone, err := h.service.Delete(t, o, callerOf(w, r))
 	if err != nil {
 		return err
 	}
 	if !gone || returnsDeleted(t.Kind) {
-		return h.answer(w, r, http.StatusOK, t.Kind, version)
+		return h.writeStoredObject(w, r, http.StatusOK, t.Kind, version)
 	}
-	return h.answerObject(w, r, http.StatusOK, statusKind, &metav1.Status{
+	return h.writeObject(w, r, http.StatusOK, statusKind, &metav1.Status{
 		Status: metav1.StatusSuccess,
 		Details: &metav1.StatusDetails{
 			Name: t.Name, Group: t.Kind.GVK.Group, Kind: t.Kind.Plural, UID: version.Meta().GetUID(),
@@ -167,7 +167,7 @@ func (h *Handler) delete(w http.ResponseWriter, r *http.Request, t service.Targe
 // returnsDeleted reports whether the response to a deletion is the object and not
 // a Status.
 func returnsDeleted(k *kind.Kind) bool {
-	switch k.Storage() {
+	switch k.StorageName() {
 	case "pods", "services", "namespaces", "persistentvolumes", "persistentvolumeclaims", "serviceaccounts", "podtemplates", "resourcequotas",
 		"storageclasses.storage.k8s.io", "volumeattachments.storage.k8s.io", "csidrivers.storage.k8s.io", "csinodes.storage.k8s.io",
 		"volumeattributesclasses.storage.k8s.io":
@@ -176,23 +176,23 @@ func returnsDeleted(k *kind.Kind) bool {
 	return k.GVK.Group == "resource.k8s.io"
 }
 
-func (h *Handler) deleteCollection(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	o, err := h.deleteOptions(r)
+func (h *Handler) serveDeleteCollection(w http.ResponseWriter, r *http.Request, t service.Target) error {
+	o, err := h.readDeleteOptions(r)
 	if err != nil {
 		return err
 	}
-	listed, err := listOptions(r)
+	listed, err := parseListOptions(r)
 	if err != nil {
 		return err
 	}
-	list, err := h.service.DeleteCollection(t, listed, o, caller(w, r))
+	list, err := h.service.DeleteCollection(t, listed, o, callerOf(w, r))
 	if err != nil {
 		return err
 	}
-	return h.answerList(w, r, t.Kind, list)
+	return h.writeList(w, r, t.Kind, list)
 }
 
-func listOptions(r *http.Request) (metainternal.ListOptions, error) {
+func parseListOptions(r *http.Request) (metainternal.ListOptions, error) {
 	var o metainternal.ListOptions
 	if err := internalscheme.ParameterCodec.DecodeParameters(r.URL.Query(), metav1.SchemeGroupVersion, &o); err != nil {
 		return o, service.BadRequest("%v", err)
@@ -200,4 +200,4 @@ func listOptions(r *http.Request) (metainternal.ListOptions, error) {
 	return o, nil
 }
 
-func versionText(v uint64) string { return strconv.FormatUint(v, 10) }
+func formatVersion(v uint64) string { return strconv.FormatUint(v, 10) }

@@ -32,27 +32,27 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
-// entry is a line of the table of built-in kinds. names is the plural and the
+// builtinEntry is a line of the table of built-in kinds. names is the plural and the
 // short names; traits are words:
 // cluster (not namespaced), status, scale, gen (has a generation),
 // all, ext (categories), nocollection (no deletecollection), create (only). Kinds without
 // an object are named after their plural.
-type entry struct {
-	object runtime.Object
-	names  string
-	traits string
+type builtinEntry struct {
+	object   runtime.Object
+	names    string
+	features string
 }
 
 // groupEntries is one version of one group.
 type groupEntries struct {
 	group, version string
-	entries        []entry
+	entries        []builtinEntry
 }
 
 // builtinTable holds the stable version of each kind, or the newest one where
 // there is no stable version, in the order of a server's discovery document.
 var builtinTable = []groupEntries{
-	{"", "v1", []entry{
+	{"", "v1", []builtinEntry{
 		{&corev1.Binding{}, "bindings", "create"},
 		{&corev1.ConfigMap{}, "configmaps cm", ""},
 		{&corev1.Endpoints{}, "endpoints ep", ""},
@@ -70,61 +70,61 @@ var builtinTable = []groupEntries{
 		{&corev1.ServiceAccount{}, "serviceaccounts sa", ""},
 		{&corev1.Service{}, "services svc", "status all"},
 	}},
-	{"apiregistration.k8s.io", "v1", []entry{
+	{"apiregistration.k8s.io", "v1", []builtinEntry{
 		{nil, "apiservices/APIService", "cluster status ext"},
 	}},
-	{"apps", "v1", []entry{
+	{"apps", "v1", []builtinEntry{
 		{&appsv1.ControllerRevision{}, "controllerrevisions", ""},
 		{&appsv1.DaemonSet{}, "daemonsets ds", "status all gen"},
 		{&appsv1.Deployment{}, "deployments deploy", "status scale all gen"},
 		{&appsv1.ReplicaSet{}, "replicasets rs", "status scale all gen"},
 		{&appsv1.StatefulSet{}, "statefulsets sts", "status scale all gen"},
 	}},
-	{"events.k8s.io", "v1", []entry{
+	{"events.k8s.io", "v1", []builtinEntry{
 		{&eventsv1.Event{}, "events ev", ""},
 	}},
-	{"authentication.k8s.io", "v1", []entry{
+	{"authentication.k8s.io", "v1", []builtinEntry{
 		{&authenticationv1.SelfSubjectReview{}, "selfsubjectreviews", "cluster create"},
 		{&authenticationv1.TokenReview{}, "tokenreviews", "cluster create"},
 	}},
-	{"authorization.k8s.io", "v1", []entry{
+	{"authorization.k8s.io", "v1", []builtinEntry{
 		{&authorizationv1.LocalSubjectAccessReview{}, "localsubjectaccessreviews", "create"},
 		{&authorizationv1.SelfSubjectAccessReview{}, "selfsubjectaccessreviews", "cluster create"},
 		{&authorizationv1.SelfSubjectRulesReview{}, "selfsubjectrulesreviews", "cluster create"},
 		{&authorizationv1.SubjectAccessReview{}, "subjectaccessreviews", "cluster create"},
 	}},
-	{"autoscaling", "v2", []entry{
+	{"autoscaling", "v2", []builtinEntry{
 		{&autoscalingv2.HorizontalPodAutoscaler{}, "horizontalpodautoscalers hpa", "status all gen"},
 	}},
-	{"autoscaling", "v1", []entry{
+	{"autoscaling", "v1", []builtinEntry{
 		{&autoscalingv1.HorizontalPodAutoscaler{}, "horizontalpodautoscalers hpa", "status all gen"},
 	}},
-	{"batch", "v1", []entry{
+	{"batch", "v1", []builtinEntry{
 		{&batchv1.CronJob{}, "cronjobs cj", "status all gen"},
 		{&batchv1.Job{}, "jobs", "status all gen"},
 	}},
-	{"certificates.k8s.io", "v1", []entry{
+	{"certificates.k8s.io", "v1", []builtinEntry{
 		{&certificatesv1.CertificateSigningRequest{}, "certificatesigningrequests csr", "cluster status"},
 		{nil, "clustertrustbundles/ClusterTrustBundle", "cluster"},
 		{nil, "podcertificaterequests/PodCertificateRequest", "status"},
 	}},
-	{"networking.k8s.io", "v1", []entry{
+	{"networking.k8s.io", "v1", []builtinEntry{
 		{&networkingv1.IngressClass{}, "ingressclasses", "cluster gen"},
 		{&networkingv1.Ingress{}, "ingresses ing", "status gen"},
 		{&networkingv1.IPAddress{}, "ipaddresses ip", "cluster"},
 		{&networkingv1.NetworkPolicy{}, "networkpolicies netpol", "gen"},
 		{&networkingv1.ServiceCIDR{}, "servicecidrs", "cluster status"},
 	}},
-	{"policy", "v1", []entry{
+	{"policy", "v1", []builtinEntry{
 		{&policyv1.PodDisruptionBudget{}, "poddisruptionbudgets pdb", "status gen"},
 	}},
-	{"rbac.authorization.k8s.io", "v1", []entry{
+	{"rbac.authorization.k8s.io", "v1", []builtinEntry{
 		{&rbacv1.ClusterRoleBinding{}, "clusterrolebindings", "cluster"},
 		{&rbacv1.ClusterRole{}, "clusterroles", "cluster"},
 		{&rbacv1.RoleBinding{}, "rolebindings", ""},
 		{&rbacv1.Role{}, "roles", ""},
 	}},
-	{"storage.k8s.io", "v1", []entry{
+	{"storage.k8s.io", "v1", []builtinEntry{
 		{&storagev1.CSIDriver{}, "csidrivers", "cluster"},
 		{&storagev1.CSINode{}, "csinodes", "cluster"},
 		{&storagev1.CSIStorageCapacity{}, "csistoragecapacities", ""},
@@ -132,7 +132,7 @@ var builtinTable = []groupEntries{
 		{&storagev1.VolumeAttachment{}, "volumeattachments", "cluster status"},
 		{&storagev1.VolumeAttributesClass{}, "volumeattributesclasses vac", "cluster"},
 	}},
-	{"admissionregistration.k8s.io", "v1", []entry{
+	{"admissionregistration.k8s.io", "v1", []builtinEntry{
 		{&admissionv1.MutatingAdmissionPolicy{}, "mutatingadmissionpolicies", "cluster ext gen"},
 		{&admissionv1.MutatingAdmissionPolicyBinding{}, "mutatingadmissionpolicybindings", "cluster ext gen"},
 		{&admissionv1.MutatingWebhookConfiguration{}, "mutatingwebhookconfigurations", "cluster ext gen"},
@@ -140,52 +140,52 @@ var builtinTable = []groupEntries{
 		{&admissionv1.ValidatingAdmissionPolicyBinding{}, "validatingadmissionpolicybindings", "cluster ext gen"},
 		{&admissionv1.ValidatingWebhookConfiguration{}, "validatingwebhookconfigurations", "cluster ext gen"},
 	}},
-	{"apiextensions.k8s.io", "v1", []entry{
+	{"apiextensions.k8s.io", "v1", []builtinEntry{
 		{nil, "customresourcedefinitions/CustomResourceDefinition crd crds", "cluster status ext gen"},
 	}},
-	{"scheduling.k8s.io", "v1", []entry{
+	{"scheduling.k8s.io", "v1", []builtinEntry{
 		{&schedulingv1.PriorityClass{}, "priorityclasses pc", "cluster gen"},
 	}},
-	{"scheduling.k8s.io", "v1beta1", []entry{
+	{"scheduling.k8s.io", "v1beta1", []builtinEntry{
 		{nil, "podgroups/PodGroup", "status"},
 		{nil, "workloads/Workload", ""},
 	}},
-	{"scheduling.k8s.io", "v1alpha3", []entry{
+	{"scheduling.k8s.io", "v1alpha3", []builtinEntry{
 		{nil, "compositepodgroups/CompositePodGroup", "status"},
 	}},
-	{"coordination.k8s.io", "v1", []entry{
+	{"coordination.k8s.io", "v1", []builtinEntry{
 		{&coordinationv1.Lease{}, "leases", ""},
 	}},
-	{"coordination.k8s.io", "v1beta1", []entry{
+	{"coordination.k8s.io", "v1beta1", []builtinEntry{
 		{&coordinationv1beta1.LeaseCandidate{}, "leasecandidates", ""},
 	}},
-	{"node.k8s.io", "v1", []entry{
+	{"node.k8s.io", "v1", []builtinEntry{
 		{&nodev1.RuntimeClass{}, "runtimeclasses", "cluster"},
 	}},
-	{"discovery.k8s.io", "v1", []entry{
+	{"discovery.k8s.io", "v1", []builtinEntry{
 		{&discoveryv1.EndpointSlice{}, "endpointslices", "gen"},
 	}},
-	{"resource.k8s.io", "v1", []entry{
+	{"resource.k8s.io", "v1", []builtinEntry{
 		{&resourcev1.DeviceClass{}, "deviceclasses", "cluster gen"},
 		{nil, "devicetaintrules/DeviceTaintRule", "cluster status gen"},
 		{&resourcev1.ResourceClaim{}, "resourceclaims", "status"},
 		{&resourcev1.ResourceClaimTemplate{}, "resourceclaimtemplates", ""},
 		{&resourcev1.ResourceSlice{}, "resourceslices", "cluster gen"},
 	}},
-	{"resource.k8s.io", "v1alpha3", []entry{
+	{"resource.k8s.io", "v1alpha3", []builtinEntry{
 		{&resourcev1alpha3.ResourcePoolStatusRequest{}, "resourcepoolstatusrequests", "cluster status"},
 	}},
-	{"flowcontrol.apiserver.k8s.io", "v1", []entry{
+	{"flowcontrol.apiserver.k8s.io", "v1", []builtinEntry{
 		{&flowcontrolv1.FlowSchema{}, "flowschemas", "cluster status gen"},
 		{&flowcontrolv1.PriorityLevelConfiguration{}, "prioritylevelconfigurations", "cluster status gen"},
 	}},
-	{"internal.apiserver.k8s.io", "v1alpha1", []entry{
+	{"internal.apiserver.k8s.io", "v1alpha1", []builtinEntry{
 		{&internalv1alpha1.StorageVersion{}, "storageversions", "cluster status"},
 	}},
-	{"storagemigration.k8s.io", "v1", []entry{
+	{"storagemigration.k8s.io", "v1", []builtinEntry{
 		{nil, "storageversionmigrations/StorageVersionMigration", "cluster status"},
 	}},
-	{"lifecycle.k8s.io", "v1alpha1", []entry{
+	{"lifecycle.k8s.io", "v1alpha1", []builtinEntry{
 		{nil, "evictionrequests/EvictionRequest", "status gen"},
 		{nil, "evictions/Eviction", "status gen"},
 	}},
@@ -198,40 +198,40 @@ var reviewTypes = map[schema.GroupVersionKind]reflect.Type{
 	{Group: "authentication.k8s.io", Version: "v1", Kind: "TokenRequest"}: reflect.TypeFor[authenticationv1.TokenRequest](),
 }
 
-// builtins returns new values of the built-in kinds.
-func builtins() []*Kind {
+// builtinKinds returns new values of the built-in kinds.
+func builtinKinds() []*Kind {
 	var kinds []*Kind
 	for _, g := range builtinTable {
 		for _, e := range g.entries {
-			kinds = append(kinds, e.kind(g.group, g.version))
+			kinds = append(kinds, e.toKind(g.group, g.version))
 		}
 	}
-	addExtras(kinds)
-	addHubs(kinds)
+	addSubresourcesAndWarnings(kinds)
+	linkSharedStorage(kinds)
 	return kinds
 }
 
-func (e entry) kind(group, version string) *Kind {
+func (e builtinEntry) toKind(group, version string) *Kind {
 	names := strings.Fields(e.names)
 	plural, kindName, _ := strings.Cut(names[0], "/")
 	k := &Kind{Plural: plural, Short: names[1:], Namespaced: true}
 	object := e.object
 	if object == nil {
-		object = newer(schema.GroupVersionKind{Group: group, Version: version, Kind: kindName})
+		object = newIfAvailable(schema.GroupVersionKind{Group: group, Version: version, Kind: kindName})
 	}
 	if object != nil {
 		k.SetType(object)
 		kindName = k.typ.Name()
 	}
 	k.GVK = schema.GroupVersionKind{Group: group, Version: version, Kind: kindName}
-	for _, trait := range strings.Fields(e.traits) {
-		k.apply(trait)
+	for _, trait := range strings.Fields(e.features) {
+		k.enableFeature(trait)
 	}
 	return k
 }
 
-// newer returns an object of a kind that only newer versions of k8s.io/api have, or nil.
-func newer(gvk schema.GroupVersionKind) runtime.Object {
+// newIfAvailable returns an object of a kind that only newer versions of k8s.io/api have, or nil.
+func newIfAvailable(gvk schema.GroupVersionKind) runtime.Object {
 	object, err := scheme.Scheme.New(gvk)
 	if err != nil || !strings.HasPrefix(reflect.TypeOf(object).Elem().PkgPath(), "k8s.io/api/") {
 		return nil // programs add other types to the scheme
@@ -239,7 +239,7 @@ func newer(gvk schema.GroupVersionKind) runtime.Object {
 	return object
 }
 
-func (k *Kind) apply(trait string) {
+func (k *Kind) enableFeature(trait string) {
 	switch trait {
 	case "cluster":
 		k.Namespaced = false
@@ -262,12 +262,12 @@ func (k *Kind) apply(trait string) {
 	}
 }
 
-// addExtras adds the subresources beyond status and scale, and warnings.
-func addExtras(kinds []*Kind) {
+// addSubresourcesAndWarnings adds the subresources beyond status and scale, and warnings.
+func addSubresourcesAndWarnings(kinds []*Kind) {
 	verbs := []string{"get", "patch", "update"}
 	create := []string{"create"}
 	for _, k := range kinds {
-		switch k.Storage() {
+		switch k.StorageName() {
 		case "pods":
 			k.Extra = []Subresource{
 				{"binding", schema.GroupVersionKind{Version: "v1", Kind: "Binding"}, create},

@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// addHubs connects the kinds that share their stored objects.
-func addHubs(kinds []*Kind) {
+// linkSharedStorage connects the kinds that share their stored objects.
+func linkSharedStorage(kinds []*Kind) {
 	by := map[string]*Kind{}
 	for _, k := range kinds {
 		by[k.GVR().String()] = k
@@ -22,7 +22,7 @@ func addHubs(kinds []*Kind) {
 	events.ToHub, events.FromHub = eventToCore, eventFromCore
 	hpa := by["autoscaling/v1, Resource=horizontalpodautoscalers"]
 	hpa.Hub = by["autoscaling/v2, Resource=horizontalpodautoscalers"]
-	hpa.ToHub, hpa.FromHub = scalerToV2, scalerFromV2
+	hpa.ToHub, hpa.FromHub = autoscalerToV2, autoscalerFromV2
 }
 
 func eventToCore(obj runtime.Object) (runtime.Object, error) {
@@ -61,7 +61,7 @@ func eventFromCore(obj runtime.Object) (runtime.Object, error) {
 // annotations, as the API does.
 const hiddenMetrics = "autoscaling.alpha.kubernetes.io/metrics"
 
-func scalerToV2(obj runtime.Object) (runtime.Object, error) {
+func autoscalerToV2(obj runtime.Object) (runtime.Object, error) {
 	in, ok := obj.(*autoscalingv1.HorizontalPodAutoscaler)
 	if !ok {
 		return nil, fmt.Errorf("kind: %T is not an autoscaling/v1 HorizontalPodAutoscaler", obj)
@@ -92,7 +92,7 @@ func scalerToV2(obj runtime.Object) (runtime.Object, error) {
 	return out, nil
 }
 
-func scalerFromV2(obj runtime.Object) (runtime.Object, error) {
+func autoscalerFromV2(obj runtime.Object) (runtime.Object, error) {
 	in, ok := obj.(*autoscalingv2.HorizontalPodAutoscaler)
 	if !ok {
 		return nil, fmt.Errorf("kind: %T is not an autoscaling/v2 HorizontalPodAutoscaler", obj)

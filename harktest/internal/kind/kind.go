@@ -82,9 +82,9 @@ func (k *Kind) CustomResources() CustomResources {
 	return k.Handler()
 }
 
-// Complete prunes and defaults an object by its definition, and returns an error for
+// PruneAndDefault prunes and defaults an object by its definition, and returns an error for
 // each field that it has removed.
-func (k *Kind) Complete(obj runtime.Object) []error {
+func (k *Kind) PruneAndDefault(obj runtime.Object) []error {
 	u, ok := obj.(*unstructured.Unstructured)
 	custom := k.CustomResources()
 	if !ok || custom == nil {
@@ -130,8 +130,8 @@ func (k *Kind) AllVerbs() []string {
 	return allVerbs
 }
 
-// Serves reports whether the main resource has a verb.
-func (k *Kind) Serves(verb string) bool { return slices.Contains(k.AllVerbs(), verb) }
+// SupportsVerb reports whether the main resource has a verb.
+func (k *Kind) SupportsVerb(verb string) bool { return slices.Contains(k.AllVerbs(), verb) }
 
 // Resource returns group and plural, for error messages.
 func (k *Kind) Resource() schema.GroupResource {
@@ -143,28 +143,28 @@ func (k *Kind) GVR() schema.GroupVersionResource {
 	return k.GVK.GroupVersion().WithResource(k.Plural)
 }
 
-// Storage returns the name under which the objects are stored. Versions of one
+// StorageName returns the name under which the objects are stored. Versions of one
 // kind share it.
-func (k *Kind) Storage() string {
+func (k *Kind) StorageName() string {
 	if k.Hub != nil {
-		return k.Hub.Storage()
+		return k.Hub.StorageName()
 	}
 	return k.Resource().String()
 }
 
-// Main returns the kind that objects are stored as.
-func (k *Kind) Main() *Kind {
+// StorageKind returns the kind that objects are stored as.
+func (k *Kind) StorageKind() *Kind {
 	if k.Hub != nil {
 		return k.Hub
 	}
 	return k
 }
 
-// Gone is closed when the kind is no longer served.
-func (k *Kind) Gone() <-chan struct{} { return k.gone }
+// Removed is closed when the kind is no longer served.
+func (k *Kind) Removed() <-chan struct{} { return k.gone }
 
-// Unstructured reports whether objects are kept as *unstructured.Unstructured.
-func (k *Kind) Unstructured() bool { return k.typ == nil }
+// IsUnstructured reports whether objects are kept as *unstructured.Unstructured.
+func (k *Kind) IsUnstructured() bool { return k.typ == nil }
 
 // HasProtobuf reports whether objects have a protobuf encoding.
 func (k *Kind) HasProtobuf() bool {

@@ -21,8 +21,8 @@ func Lookup(object map[string]any, path string) (any, bool) {
 	return value, true
 }
 
-// Text formats a decoded JSON value. Strings have no quotes.
-func Text(value any) string {
+// FormatValue formats a decoded JSON value. Strings have no quotes.
+func FormatValue(value any) string {
 	switch v := value.(type) {
 	case string:
 		return v

@@ -31,7 +31,7 @@ func NewRegistry(c RuntimeConfig) *Registry {
 		kinds:     map[schema.GroupVersionKind]*Kind{},
 		types:     map[reflect.Type]*Kind{},
 	}
-	for _, k := range c.choose(builtins()) {
+	for _, k := range c.selectKinds(builtinKinds()) {
 		if err := r.Add(k); err != nil {
 			panic("kind: the table of built-in kinds: " + err.Error())
 		}
@@ -109,8 +109,8 @@ func (r *Registry) ByKind(gvk schema.GroupVersionKind) *Kind {
 	return r.kinds[gvk]
 }
 
-// Of returns the kind of an object, by its Go type or its apiVersion and kind.
-func (r *Registry) Of(obj runtime.Object) *Kind {
+// ByObject returns the kind of an object, by its Go type or its apiVersion and kind.
+func (r *Registry) ByObject(obj runtime.Object) *Kind {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if t := reflect.TypeOf(obj); t != nil && t.Kind() == reflect.Pointer {
@@ -128,8 +128,8 @@ func (r *Registry) All() []*Kind {
 	return slices.Clone(r.order)
 }
 
-// Changes counts the calls that changed the registry.
-func (r *Registry) Changes() uint64 {
+// ChangeCount counts the calls that changed the registry.
+func (r *Registry) ChangeCount() uint64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.changes
@@ -197,7 +197,7 @@ func (r *Registry) New(gvk schema.GroupVersionKind) (runtime.Object, error) {
 
 // ObjectKinds implements runtime.ObjectTyper.
 func (r *Registry) ObjectKinds(obj runtime.Object) ([]schema.GroupVersionKind, bool, error) {
-	if k := r.Of(obj); k != nil {
+	if k := r.ByObject(obj); k != nil {
 		return []schema.GroupVersionKind{k.GVK}, false, nil
 	}
 	if gvk := obj.GetObjectKind().GroupVersionKind(); !gvk.Empty() {

@@ -28,7 +28,7 @@ func ParseRuntimeConfig(text string) (RuntimeConfig, error) {
 			continue
 		}
 		on, err := strconv.ParseBool(cmp.Or(value, "true"))
-		if err != nil || !known(name) {
+		if err != nil || !isKnownAPI(name) {
 			return nil, fmt.Errorf("%q is not understood; want api/all, api/ga, api/beta, api/alpha, GROUP/VERSION or GROUP/VERSION/RESOURCE of Kubernetes, and =true or =false", entry)
 		}
 		c[name] = on
@@ -36,13 +36,13 @@ func ParseRuntimeConfig(text string) (RuntimeConfig, error) {
 	return c, nil
 }
 
-func known(name string) bool {
-	return slices.Contains([]string{"api/all", "api/ga", "api/beta", "api/alpha"}, name) || scheme.Scheme.IsVersionRegistered(versionIn(name))
+func isKnownAPI(name string) bool {
+	return slices.Contains([]string{"api/all", "api/ga", "api/beta", "api/alpha"}, name) || scheme.Scheme.IsVersionRegistered(parseGroupVersion(name))
 }
 
-// versionIn returns the group and version of GROUP/VERSION and GROUP/VERSION/RESOURCE.
+// parseGroupVersion returns the group and version of GROUP/VERSION and GROUP/VERSION/RESOURCE.
 // The core group is called "api".
-func versionIn(name string) schema.GroupVersion {
+func parseGroupVersion(name string) schema.GroupVersion {
 	group, rest, _ := strings.Cut(name, "/")
 	version, _, _ := strings.Cut(rest, "/")
 	if group == "api" {
@@ -68,9 +68,9 @@ func (c RuntimeConfig) serves(k *Kind) bool {
 	return stage == "ga"
 }
 
-// choose returns the served kinds, the kinds that their objects are stored as, and
+// selectKinds returns the served kinds, the kinds that their objects are stored as, and
 // the other versions that c names.
-func (c RuntimeConfig) choose(kinds []*Kind) []*Kind {
+func (c RuntimeConfig) selectKinds(kinds []*Kind) []*Kind {
 	chosen := slices.DeleteFunc(slices.Clone(kinds), func(k *Kind) bool { return !c.serves(k) })
 	for _, k := range chosen {
 		if k.Hub != nil && !slices.Contains(chosen, k.Hub) {
@@ -80,13 +80,13 @@ func (c RuntimeConfig) choose(kinds []*Kind) []*Kind {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c)) {
 		for _, k := range kinds {
-			other := k.in(versionIn(name))
+			other := k.inVersion(parseGroupVersion(name))
 			if other == nil || !c.serves(other) || slices.ContainsFunc(chosen, func(k *Kind) bool { return k.GVK == other.GVK }) {
 				continue
 			}
-			if i := slices.IndexFunc(chosen, func(k *Kind) bool { return k.Hub == nil && k.Storage() == other.Storage() }); i >= 0 {
+			if i := slices.IndexFunc(chosen, func(k *Kind) bool { return k.Hub == nil && k.StorageName() == other.StorageName() }); i >= 0 {
 				other.Hub = chosen[i]
-				other.ToHub, other.FromHub = recoder(other.Hub), recoder(other)
+				other.ToHub, other.FromHub = jsonConverter(other.Hub), jsonConverter(other)
 			}
 			chosen = append(chosen, other)
 		}
@@ -94,8 +94,8 @@ func (c RuntimeConfig) choose(kinds []*Kind) []*Kind {
 	return chosen
 }
 
-// in returns a typed kind in another version, or nil if there is none.
-func (k *Kind) in(gv schema.GroupVersion) *Kind {
+// inVersion returns a typed kind in another version, or nil if there is none.
+func (k *Kind) inVersion(gv schema.GroupVersion) *Kind {
 	t := scheme.Scheme.KnownTypes(gv)[k.GVK.Kind]
 	if t == nil || k.typ == nil || gv.Group != k.GVK.Group {
 		return nil
@@ -106,9 +106,9 @@ func (k *Kind) in(gv schema.GroupVersion) *Kind {
 	return &other
 }
 
-// recoder returns a function that converts objects to another version through
+// jsonConverter returns a function that converts objects to another version through
 // JSON.
-func recoder(to *Kind) func(runtime.Object) (runtime.Object, error) {
+func jsonConverter(to *Kind) func(runtime.Object) (runtime.Object, error) {
 	return func(obj runtime.Object) (runtime.Object, error) {
 		data, err := json.Marshal(obj)
 		if err != nil {

@@ -1,7 +1,7 @@
 package kind
 
 // The API has special rules for updates of these kinds. The keys are results of
-// Kind.Storage.
+// Kind.StorageName.
 var (
 	createdByUpdate = map[string]bool{
 		"endpoints": true, "events": true, "limitranges": true, "services": true,
@@ -24,7 +24,9 @@ var (
 )
 
 // CreatedByUpdate reports whether an update creates a missing object.
-func (k *Kind) CreatedByUpdate() bool { return createdByUpdate[k.Storage()] }
+func (k *Kind) CreatedByUpdate() bool { return createdByUpdate[k.StorageName()] }
 
-// NeedsVersion reports whether an update must contain a resourceVersion.
-func (k *Kind) NeedsVersion() bool { return k.Main().Custom || updatedByVersion[k.Storage()] }
+// UpdateNeedsVersion reports whether an update must contain a resourceVersion.
+func (k *Kind) UpdateNeedsVersion() bool {
+	return k.StorageKind().Custom || updatedByVersion[k.StorageName()]
+}

@@ -26,11 +26,11 @@ type Cursor[V Value] struct {
 func (s *Store[V]) Watch(resource string, version uint64, lag int) (*Cursor[V], error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if oldest := s.oldest(resource); version < oldest {
+	if oldest := s.oldestVersion(resource); version < oldest {
 		return nil, &CompactedError{Version: version, Oldest: oldest}
 	}
 	t := s.table(resource)
-	return s.cursor(resource, t.first+uint64(t.next(version)), version, lag), nil
+	return s.newCursor(resource, t.first+uint64(t.indexAfter(version)), version, lag), nil
 }
 
 // WatchNewest returns the newest state and a cursor for the changes after it.
@@ -38,10 +38,10 @@ func (s *Store[V]) WatchNewest(resource string, lag int) (Snapshot[V], *Cursor[V
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := s.table(resource)
-	return s.newest(resource), s.cursor(resource, t.first+uint64(len(t.window)), s.version, lag)
+	return s.latestSnapshot(resource), s.newCursor(resource, t.first+uint64(len(t.window)), s.version, lag)
 }
 
-func (s *Store[V]) cursor(resource string, seq, after uint64, lag int) *Cursor[V] {
+func (s *Store[V]) newCursor(resource string, seq, after uint64, lag int) *Cursor[V] {
 	if lag <= 0 {
 		lag = s.history
 	}
@@ -83,7 +83,7 @@ func (c *Cursor[V]) Poll(limit int) (Batch[V], error) {
 		batch.Version = pending[limit-1].event.Version()
 	}
 	c.seq += uint64(len(pending))
-	batch.Events = c.visible(pending)
+	batch.Events = c.copyEvents(pending)
 	if len(pending) == 0 {
 		if t.wake == nil {
 			t.wake = make(chan struct{})
@@ -93,9 +93,9 @@ func (c *Cursor[V]) Poll(limit int) (Batch[V], error) {
 	return batch, nil
 }
 
-// visible copies the events from the window, because the store changes the window
+// copyEvents copies the events from the window, because the store changes the window
 // later. It leaves out the events up to c.after.
-func (c *Cursor[V]) visible(pending []entry[V]) []Event[V] {
+func (c *Cursor[V]) copyEvents(pending []historyEntry[V]) []Event[V] {
 	events := make([]Event[V], 0, len(pending))
 	for i := range pending {
 		if pending[i].event.Version() > c.after {

@@ -103,7 +103,7 @@ func compareReads(t *testing.T, s *Store[*value], m *model, random *rand.Rand, a
 	t.Helper()
 	version := random.IntN(len(m.states))
 	namespace := []string{"", "a", "a-b", "b"}[random.IntN(4)]
-	snapshot, err := s.At("r", uint64(version))
+	snapshot, err := s.SnapshotAt("r", uint64(version))
 	floor := len(m.events) - history
 	if gone := version < floor; gone != (err != nil) {
 		t.Fatalf("At(%d) with floor %d: %v", version, floor, err)

@@ -6,10 +6,10 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// Value is a stored value. Stamp is called once with the value's version, before
+// Value is a stored value. SetResourceVersion is called once with the value's version, before
 // the value becomes visible. It runs under the store's lock and must be quick. The
 // store never changes a value afterwards.
-type Value interface{ Stamp(version uint64) }
+type Value interface{ SetResourceVersion(version uint64) }
 
 // Record is one version of one object. It is immutable.
 type Record[V any] struct {

@@ -100,11 +100,11 @@ func (s *Store[V]) commit(c Change[V]) (*Record[V], [2]chan struct{}, error) {
 		return nil, [2]chan struct{}{}, ErrConflict
 	}
 	s.version++
-	c.Value.Stamp(s.version)
+	c.Value.SetResourceVersion(s.version)
 	record := &Record[V]{Key: c.Key, Version: s.version, Value: c.Value}
 	wake := s.wake
 	s.wake = nil
-	return record, [2]chan struct{}{t.apply(prev, record, c.Delete), wake}, nil
+	return record, [2]chan struct{}{t.applyChange(prev, record, c.Delete), wake}, nil
 }
 
 // Changed returns the version of the newest change, and a channel that is closed
@@ -138,29 +138,29 @@ func (s *Store[V]) table(resource string) *table[V] {
 
 // Get returns the newest record of a key, or nil.
 func (s *Store[V]) Get(resource string, k key.Key) *Record[V] {
-	return s.Newest(resource).Get(k)
+	return s.LatestSnapshot(resource).Get(k)
 }
 
-// Newest returns the newest state of a resource.
-func (s *Store[V]) Newest(resource string) Snapshot[V] {
+// LatestSnapshot returns the newest state of a resource.
+func (s *Store[V]) LatestSnapshot(resource string) Snapshot[V] {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.newest(resource)
+	return s.latestSnapshot(resource)
 }
 
-func (s *Store[V]) newest(resource string) Snapshot[V] {
+func (s *Store[V]) latestSnapshot(resource string) Snapshot[V] {
 	if t := s.tables[resource]; t != nil {
 		return Snapshot[V]{Version: s.version, root: t.root}
 	}
 	return Snapshot[V]{Version: s.version, root: newTree[V]()}
 }
 
-// At returns the state of a resource at exactly one version. It fails with a
+// SnapshotAt returns the state of a resource at exactly one version. It fails with a
 // *CompactedError or a *FutureError.
-func (s *Store[V]) At(resource string, version uint64) (Snapshot[V], error) {
+func (s *Store[V]) SnapshotAt(resource string, version uint64) (Snapshot[V], error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if err := s.reachable(resource, version); err != nil {
+	if err := s.checkVersion(resource, version); err != nil {
 		return Snapshot[V]{}, err
 	}
 	if t := s.tables[resource]; t != nil {
@@ -169,18 +169,18 @@ func (s *Store[V]) At(resource string, version uint64) (Snapshot[V], error) {
 	return Snapshot[V]{Version: version, root: newTree[V]()}, nil
 }
 
-func (s *Store[V]) reachable(resource string, version uint64) error {
+func (s *Store[V]) checkVersion(resource string, version uint64) error {
 	if version > s.version {
 		return &FutureError{Version: version, Current: s.version}
 	}
-	if oldest := s.oldest(resource); version < oldest {
+	if oldest := s.oldestVersion(resource); version < oldest {
 		return &CompactedError{Version: version, Oldest: oldest}
 	}
 	return nil
 }
 
-// oldest returns the first version that can be listed or watched from.
-func (s *Store[V]) oldest(resource string) uint64 {
+// oldestVersion returns the first version that can be listed or watched from.
+func (s *Store[V]) oldestVersion(resource string) uint64 {
 	oldest := s.compacted
 	if t := s.tables[resource]; t != nil {
 		oldest = max(oldest, t.floor)
@@ -199,17 +199,17 @@ func (s *Store[V]) Compact(version uint64) {
 	s.compacted = max(s.compacted, version)
 }
 
-// Rebase simulates restoring a backup. The newest state is kept, and the objects
+// SimulateRestore simulates restoring a backup. The newest state is kept, and the objects
 // get the versions start+1, start+2 and so on, in their old order. The history is
 // dropped and all cursors fail with ErrReset. Versions may become lower than
 // clients have seen. copyOf copies a value, so that it can be stamped again.
-func (s *Store[V]) Rebase(start uint64, copyOf func(V) V) {
+func (s *Store[V]) SimulateRestore(start uint64, copyOf func(V) V) {
 	s.mu.Lock()
 	fresh := renumber(s.tables, start, s.history, copyOf)
 	wakes := []chan struct{}{s.wake}
 	s.wake = nil
 	for _, t := range s.tables {
-		wakes = append(wakes, t.takeWake())
+		wakes = append(wakes, t.detachWakeChannel())
 	}
 	s.tables, s.version, s.compacted = fresh.tables, fresh.version, fresh.version
 	s.epoch++

@@ -16,7 +16,7 @@ type value struct {
 	version uint64
 }
 
-func (v *value) Stamp(version uint64) { v.version = version }
+func (v *value) SetResourceVersion(version uint64) { v.version = version }
 
 func put(t *testing.T, s *Store[*value], name string, expect uint64, text string) uint64 {
 	t.Helper()
@@ -81,12 +81,12 @@ func TestAt_returnsOldStates(t *testing.T) {
 	for version, want := range map[uint64]string{
 		0: "", v1: "a=1@1", v2: "a=1@1 b=1@2", v3: "a=2@3 b=1@2", v4: "a=2@3",
 	} {
-		snapshot, err := s.At("things", version)
+		snapshot, err := s.SnapshotAt("things", version)
 		if err != nil || names(snapshot) != want {
 			t.Errorf("At(%d) = %q, %v; want %q", version, names(snapshot), err, want)
 		}
 	}
-	_, err := s.At("things", v4+1)
+	_, err := s.SnapshotAt("things", v4+1)
 	if future, ok := errors.AsType[*FutureError](err); !ok || future.Current != v4 {
 		t.Errorf("At of the future = %v; want FutureError", err)
 	}
@@ -99,7 +99,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		version = put(t, s, "a", version, fmt.Sprint(i+1))
 	}
 	for v := range uint64(11) {
-		_, errAt := s.At("things", v)
+		_, errAt := s.SnapshotAt("things", v)
 		_, errWatch := s.Watch("things", v, 0)
 		_, gone := errors.AsType[*CompactedError](errAt)
 		_, goneWatch := errors.AsType[*CompactedError](errWatch)
@@ -118,10 +118,10 @@ func TestCompact_doesNotAffectOpenCursors(t *testing.T) {
 	}
 	v2 := put(t, s, "a", v1, "2")
 	s.Compact(0)
-	if _, err := s.At("things", v1); err == nil {
+	if _, err := s.SnapshotAt("things", v1); err == nil {
 		t.Error("At of a compacted version succeeded")
 	}
-	if _, err := s.At("things", v2); err != nil {
+	if _, err := s.SnapshotAt("things", v2); err != nil {
 		t.Errorf("At of the compaction's version: %v", err)
 	}
 	batch, err := cursor.Poll(10)
@@ -169,8 +169,8 @@ func TestRebase_keepsTheOrderOfChanges(t *testing.T) {
 	put(t, s, "b", 0, "1")
 	put(t, s, "a", va, "2")
 	_, cursor := s.WatchNewest("things", 0)
-	s.Rebase(5, func(v *value) *value { return &value{text: v.text} })
-	if got, want := names(s.Newest("things")), "a=2@7 b=1@6"; got != want {
+	s.SimulateRestore(5, func(v *value) *value { return &value{text: v.text} })
+	if got, want := names(s.LatestSnapshot("things")), "a=2@7 b=1@6"; got != want {
 		t.Errorf("after Rebase = %q; want %q", got, want)
 	}
 	if _, err := cursor.Poll(1); !errors.Is(err, ErrReset) {

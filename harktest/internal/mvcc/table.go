@@ -13,7 +13,7 @@ type table[V any] struct {
 	limit int
 	root  *tree[V]
 	// window holds the newest events, oldest first; first is the sequence number of window[0].
-	window []entry[V]
+	window []historyEntry[V]
 	first  uint64
 	// floor is the version of the last forgotten event, and floorRoot is the state
 	// after it. Versions below floor cannot be read.
@@ -23,13 +23,13 @@ type table[V any] struct {
 	wake chan struct{}
 }
 
-type entry[V any] struct {
+type historyEntry[V any] struct {
 	event Event[V]
 	root  *tree[V] // the state after the event
 }
 
-// apply records a change and returns the channel to close, or nil.
-func (t *table[V]) apply(prev, record *Record[V], remove bool) chan struct{} {
+// applyChange records a change and returns the channel to close, or nil.
+func (t *table[V]) applyChange(prev, record *Record[V], remove bool) chan struct{} {
 	event := Event[V]{Type: Updated, Prev: prev, Current: record}
 	t.root = t.root.Clone()
 	if remove {
@@ -38,14 +38,14 @@ func (t *table[V]) apply(prev, record *Record[V], remove bool) chan struct{} {
 	} else if _, replaced := t.root.ReplaceOrInsert(record); !replaced {
 		event.Type = Created
 	}
-	t.window = append(t.window, entry[V]{event, t.root})
-	t.trim()
-	return t.takeWake()
+	t.window = append(t.window, historyEntry[V]{event, t.root})
+	t.trimHistory()
+	return t.detachWakeChannel()
 }
 
-// trim forgets the oldest events. It moves only the start of the slice. append
+// trimHistory forgets the oldest events. It moves only the start of the slice. append
 // copies the window now and then, so a write costs constant time on average.
-func (t *table[V]) trim() {
+func (t *table[V]) trimHistory() {
 	excess := len(t.window) - t.limit
 	if excess <= 0 {
 		return
@@ -57,20 +57,20 @@ func (t *table[V]) trim() {
 	t.first += uint64(excess)
 }
 
-func (t *table[V]) takeWake() chan struct{} {
+func (t *table[V]) detachWakeChannel() chan struct{} {
 	wake := t.wake
 	t.wake = nil
 	return wake
 }
 
-// next returns the index in the window of the first event after version.
-func (t *table[V]) next(version uint64) int {
+// indexAfter returns the index in the window of the first event after version.
+func (t *table[V]) indexAfter(version uint64) int {
 	return sort.Search(len(t.window), func(i int) bool { return t.window[i].event.Version() > version })
 }
 
 // rootAt returns the state at a version that is not below the floor.
 func (t *table[V]) rootAt(version uint64) *tree[V] {
-	if i := t.next(version); i > 0 {
+	if i := t.indexAfter(version); i > 0 {
 		return t.window[i-1].root
 	}
 	return t.floorRoot
@@ -97,7 +97,7 @@ func renumber[V Value](tables map[string]*table[V], start uint64, history int, c
 	for _, it := range items {
 		fresh.version++
 		value := copyOf(it.record.Value)
-		value.Stamp(fresh.version)
+		value.SetResourceVersion(fresh.version)
 		fresh.tables[it.resource].root.ReplaceOrInsert(&Record[V]{Key: it.record.Key, Version: fresh.version, Value: value})
 	}
 	for _, t := range fresh.tables {

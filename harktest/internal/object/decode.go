@@ -41,19 +41,19 @@ type Decoder struct {
 	definition          func(protobuf []byte) ([]byte, error)
 }
 
-// ReadDefinitions sets the function that turns a CustomResourceDefinition in protobuf into
+// SetDefinitionDecoder sets the function that turns a CustomResourceDefinition in protobuf into
 // JSON. It must be called before the decoder is used concurrently.
-func (d *Decoder) ReadDefinitions(f func(protobuf []byte) ([]byte, error)) { d.definition = f }
+func (d *Decoder) SetDefinitionDecoder(f func(protobuf []byte) ([]byte, error)) { d.definition = f }
 
-// readsDefinition reports whether that function must read a body of this kind.
-func (d *Decoder) readsDefinition(gvk schema.GroupVersionKind) bool {
+// needsDefinitionDecoder reports whether that function must read a body of this kind.
+func (d *Decoder) needsDefinitionDecoder(gvk schema.GroupVersionKind) bool {
 	return d.definition != nil && gvk.Kind == "CustomResourceDefinition" && gvk.Group == "apiextensions.k8s.io"
 }
 
-// Accepts lists the media types that an object of a kind can be sent in.
-func (d *Decoder) Accepts(k *kind.Kind) []string {
+// AcceptedMediaTypes lists the media types that an object of a kind can be sent in.
+func (d *Decoder) AcceptedMediaTypes(k *kind.Kind) []string {
 	types := []string{MediaJSON, MediaYAML}
-	if k.HasProtobuf() || d.readsDefinition(k.GVK) {
+	if k.HasProtobuf() || d.needsDefinitionDecoder(k.GVK) {
 		types = append(types, MediaProtobuf)
 	}
 	return types
@@ -95,7 +95,7 @@ func (v FieldValidation) WarnAbout(strict error) {
 // Decode reads a body as an object of kind gvk. A body without a kind is also read
 // as gvk.
 func (d *Decoder) Decode(body []byte, mediaType string, gvk schema.GroupVersionKind, v FieldValidation) (runtime.Object, error) {
-	if mediaType == MediaProtobuf && d.readsDefinition(gvk) {
+	if mediaType == MediaProtobuf && d.needsDefinitionDecoder(gvk) {
 		converted, err := d.definition(body)
 		if err != nil {
 			return nil, decodeError(err, nil, gvk, body)
@@ -123,28 +123,28 @@ func (d *Decoder) Decode(body []byte, mediaType string, gvk schema.GroupVersionK
 		return nil, decodeError(err, actual, gvk, body)
 	}
 	if actual != nil {
-		if mismatch := compareKind(*actual, gvk); mismatch != nil {
+		if mismatch := checkKind(*actual, gvk); mismatch != nil {
 			return nil, mismatch
 		}
 	}
 	if wrong := CheckMeta(obj); wrong != nil {
 		return nil, decodeError(wrong, actual, gvk, body)
 	}
-	if err = d.complete(obj, gvk, err); err != nil && v.Strict {
+	if err = d.pruneAndDefault(obj, gvk, err); err != nil && v.Strict {
 		return nil, decodeError(err, actual, gvk, body)
 	}
 	v.WarnAbout(err)
-	return fromUnknown(obj)
+	return checkUnstructured(obj)
 }
 
-// complete prunes and defaults a custom resource. strict is an error about unknown
+// pruneAndDefault prunes and defaults a custom resource. strict is an error about unknown
 // or duplicate fields, or nil. complete returns it with the pruned fields added.
-func (d *Decoder) complete(obj runtime.Object, gvk schema.GroupVersionKind, strict error) error {
+func (d *Decoder) pruneAndDefault(obj runtime.Object, gvk schema.GroupVersionKind, strict error) error {
 	k := d.kinds.ByKind(gvk)
 	if k == nil {
 		return strict
 	}
-	unknown := k.Complete(obj)
+	unknown := k.PruneAndDefault(obj)
 	if len(unknown) == 0 {
 		return strict
 	}
@@ -174,17 +174,17 @@ func (d *Decoder) DecodePatched(body []byte, gvk schema.GroupVersionKind) (obj r
 	if err != nil && (obj == nil || !runtime.IsStrictDecodingError(err)) {
 		return nil, nil, err
 	}
-	if mismatch := compareKind(*actual, gvk); mismatch != nil {
+	if mismatch := checkKind(*actual, gvk); mismatch != nil {
 		return nil, nil, mismatch
 	}
 	if wrong := CheckMeta(obj); wrong != nil {
 		return nil, nil, wrong
 	}
-	return obj, d.complete(obj, gvk, err), nil
+	return obj, d.pruneAndDefault(obj, gvk, err), nil
 }
 
-// DeleteOptions reads the body of a delete. Its errors have the decoder's text.
-func (d *Decoder) DeleteOptions(body []byte, mediaType string) (*metav1.DeleteOptions, error) {
+// DecodeDeleteOptions reads the body of a delete. Its errors have the decoder's text.
+func (d *Decoder) DecodeDeleteOptions(body []byte, mediaType string) (*metav1.DeleteOptions, error) {
 	serializer := d.serializers[mediaType]
 	if serializer == nil {
 		return nil, ErrMediaType
@@ -229,8 +229,8 @@ func checkCustom(body []byte, mediaType string, want schema.GroupVersionKind) er
 	return nil
 }
 
-// compareKind refuses a body of another kind or version, in the API's words.
-func compareKind(actual, want schema.GroupVersionKind) error {
+// checkKind refuses a body of another kind or version, in the API's words.
+func checkKind(actual, want schema.GroupVersionKind) error {
 	if actual.Kind != want.Kind || actual.Group != want.Group {
 		return apierrors.NewBadRequest(fmt.Sprintf("%s in version %q cannot be handled as a %s: converting (%s.%s) to (%s.%s): unknown conversion",
 			actual.Kind, actual.Version, want.Kind, actual.Version, actual.Kind, internalGroup(want.Group), want.Kind))
@@ -254,8 +254,8 @@ func internalGroup(group string) string {
 // summaryLength is how many bytes of a body an error message shows.
 const summaryLength = 30
 
-// summary shows the beginning of a body: in hexadecimal unless it may be JSON.
-func summary(body []byte) string {
+// bodyExcerpt shows the beginning of a body: in hexadecimal unless it may be JSON.
+func bodyExcerpt(body []byte) string {
 	shown, more := body[:min(len(body), summaryLength)], ""
 	if len(body) > summaryLength {
 		more = " ..."
@@ -273,11 +273,11 @@ func decodeError(err error, actual *schema.GroupVersionKind, want schema.GroupVe
 	if actual != nil && actual.Kind != "" {
 		return apierrors.NewBadRequest(fmt.Sprintf("%s in version %q cannot be handled as a %s: %v", actual.Kind, actual.Version, want.Kind, err))
 	}
-	return apierrors.NewBadRequest(fmt.Sprintf("the object provided is unrecognized (must be of type %s): %v (%s)", want.Kind, err, summary(body)))
+	return apierrors.NewBadRequest(fmt.Sprintf("the object provided is unrecognized (must be of type %s): %v (%s)", want.Kind, err, bodyExcerpt(body)))
 }
 
-// fromUnknown checks an object of a kind without a Go type.
-func fromUnknown(obj runtime.Object) (runtime.Object, error) {
+// checkUnstructured checks an object of a kind without a Go type.
+func checkUnstructured(obj runtime.Object) (runtime.Object, error) {
 	if u, ok := obj.(*unstructured.Unstructured); ok && u.Object == nil {
 		return nil, apierrors.NewBadRequest("the object provided is empty")
 	}

@@ -42,10 +42,10 @@ func AppendTypedJSON(dst []byte, gvk schema.GroupVersionKind, bare []byte) []byt
 	return append(dst, bare[1:]...)
 }
 
-// Envelope is the start of a protobuf document: the magic bytes and the Unknown
+// AppendEnvelopeHeader is the start of a protobuf document: the magic bytes and the Unknown
 // message up to and including the length of its raw bytes. After the raw bytes
 // nothing needs to follow.
-func Envelope(dst []byte, gvk schema.GroupVersionKind, size int) []byte {
+func AppendEnvelopeHeader(dst []byte, gvk schema.GroupVersionKind, size int) []byte {
 	apiVersion := gvk.GroupVersion().String()
 	typeSize := protowire.SizeTag(1) + protowire.SizeBytes(len(apiVersion)) + protowire.SizeTag(2) + protowire.SizeBytes(len(gvk.Kind))
 	dst = append(dst, ProtobufMagic...)

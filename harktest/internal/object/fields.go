@@ -46,21 +46,21 @@ func FieldName(k *kind.Kind, name string) (string, bool) {
 	switch {
 	case name == "metadata.name", name == "metadata.namespace" && k.Namespaced:
 		return name, true
-	case k.Storage() == "pods" && name == "spec.host":
+	case k.StorageName() == "pods" && name == "spec.host":
 		return "spec.nodeName", true
 	}
 	if alias := eventAliases[name]; alias != "" && k.GVK.Group == "events.k8s.io" {
 		return alias, true
 	}
-	return name, slices.Contains(fieldNames[k.Storage()], name) || slices.Contains(k.Main().SelectableFields, name)
+	return name, slices.Contains(fieldNames[k.StorageName()], name) || slices.Contains(k.StorageKind().SelectableFields, name)
 }
 
-// UnknownField is the API's error for a field that FieldName does not know.
-func UnknownField(k *kind.Kind, name string) string {
+// UnknownFieldError is the API's error for a field that FieldName does not know.
+func UnknownFieldError(k *kind.Kind, name string) string {
 	switch {
-	case k.Storage() == "jobs.batch":
+	case k.StorageName() == "jobs.batch":
 		return "field label " + strconv.Quote(name) + " not supported for Job"
-	case k.Custom || fieldNames[k.Storage()] != nil:
+	case k.Custom || fieldNames[k.StorageName()] != nil:
 		return "field label not supported: " + name
 	}
 	return strconv.Quote(name) + ` is not a known field selector: only "metadata.name", "metadata.namespace"`
@@ -125,7 +125,7 @@ func addEventFields(set fields.Set, e *corev1.Event) {
 func addCustomFields(set fields.Set, k *kind.Kind, u *unstructured.Unstructured) {
 	for _, path := range k.SelectableFields {
 		if value, found := kind.Lookup(u.Object, path); found {
-			set[path] = kind.Text(value)
+			set[path] = kind.FormatValue(value)
 		} else {
 			set[path] = ""
 		}

@@ -24,20 +24,20 @@ type Version struct {
 	object atomic.Pointer[runtime.Object]
 	meta   metav1.Object
 
-	json, protobuf encoded
+	json, protobuf lazyEncoding
 	fields         func() fields.Set // made when it is first needed
 	// views caches the results of In by group, version and kind.
 	views atomic.Pointer[[]*Version]
 }
 
-// encoded is one encoding of a version, made when it is first needed.
-type encoded struct {
+// lazyEncoding is one encoding of a version, made when it is first needed.
+type lazyEncoding struct {
 	once sync.Once
 	data []byte
 	err  error
 }
 
-func (e *encoded) get(v *Version, encode func(runtime.Object) ([]byte, error)) ([]byte, error) {
+func (e *lazyEncoding) get(v *Version, encode func(runtime.Object) ([]byte, error)) ([]byte, error) {
 	e.once.Do(func() { e.data, e.err = encode(v.Object()) })
 	return e.data, e.err
 }
@@ -49,7 +49,7 @@ func New(k *kind.Kind, obj runtime.Object) *Version {
 	if err != nil {
 		panic("object: an object without metadata: " + err.Error()) // kinds are objects by registration
 	}
-	if !k.Unstructured() {
+	if !k.IsUnstructured() {
 		obj.GetObjectKind().SetGroupVersionKind(emptyKind)
 	}
 	v := &Version{kind: k, meta: accessor}
@@ -58,8 +58,8 @@ func New(k *kind.Kind, obj runtime.Object) *Version {
 	return v
 }
 
-// Stamp sets the resourceVersion. The store calls it before v can be read.
-func (v *Version) Stamp(version uint64) {
+// SetResourceVersion sets the resourceVersion. The store calls it before v can be read.
+func (v *Version) SetResourceVersion(version uint64) {
 	text := strconv.FormatUint(version, 10)
 	v.meta.SetResourceVersion(text)
 	if obj := v.object.Load(); obj != nil {
@@ -69,8 +69,8 @@ func (v *Version) Stamp(version uint64) {
 	}
 }
 
-// Packable makes it possible to Pack v later. It must be called before v is stored.
-func (v *Version) Packable() {
+// PrepareForPack makes it possible to Pack v later. It must be called before v is stored.
+func (v *Version) PrepareForPack() {
 	obj := *v.object.Load()
 	if !v.kind.HasProtobuf() {
 		return
@@ -128,8 +128,8 @@ func (v *Version) Copy() runtime.Object {
 	return v.Object() // decoded for this caller alone
 }
 
-// Restamped returns the same object under another resourceVersion.
-func (v *Version) Restamped(version string) *Version {
+// WithResourceVersion returns the same object under another resourceVersion.
+func (v *Version) WithResourceVersion(version string) *Version {
 	other := New(v.kind, v.Copy())
 	other.meta.SetResourceVersion(version)
 	return other
@@ -141,16 +141,16 @@ func (v *Version) Labels() labels.Set { return v.meta.GetLabels() }
 // Fields returns the fields that a field selector can name.
 func (v *Version) Fields() fields.Set { return v.fields() }
 
-// storedAs reports whether kind k is the kind of the stored object. A newer
+// isStoredAs reports whether kind k is the kind of the stored object. A newer
 // definition may have replaced that kind under the same name, with another schema.
-func (v *Version) storedAs(k *kind.Kind) bool {
+func (v *Version) isStoredAs(k *kind.Kind) bool {
 	return k == v.kind || k.FromHub == nil || k.GVK == v.kind.GVK && k.CustomResources() == nil
 }
 
-// In returns the version converted to another kind of the same storage. Each
+// ConvertTo returns the version converted to another kind of the same storage. Each
 // conversion is done once.
-func (v *Version) In(k *kind.Kind) (*Version, error) {
-	if v.storedAs(k) {
+func (v *Version) ConvertTo(k *kind.Kind) (*Version, error) {
+	if v.isStoredAs(k) {
 		return v, nil
 	}
 	var others []*Version
@@ -174,9 +174,9 @@ func (v *Version) In(k *kind.Kind) (*Version, error) {
 	return view, nil
 }
 
-// As returns the object as another kind of the same storage sees it.
-func (v *Version) As(k *kind.Kind) (runtime.Object, error) {
-	view, err := v.In(k)
+// ObjectAs returns the object as another kind of the same storage sees it.
+func (v *Version) ObjectAs(k *kind.Kind) (runtime.Object, error) {
+	view, err := v.ConvertTo(k)
 	if err != nil {
 		return nil, err
 	}
@@ -186,34 +186,34 @@ func (v *Version) As(k *kind.Kind) (runtime.Object, error) {
 // JSON returns the object as kind k sees it, as one JSON document without a
 // newline. A typed object has no apiVersion and kind; see AppendTypedJSON.
 func (v *Version) JSON(k *kind.Kind) ([]byte, error) {
-	view, err := v.In(k)
+	view, err := v.ConvertTo(k)
 	if err != nil {
 		return nil, err
 	}
 	return view.json.get(view, encodeJSON)
 }
 
-// Encodable returns an error if a version that is not stored yet cannot be
+// CheckEncodable returns an error if a version that is not stored yet cannot be
 // encoded. It tries JSON, and protobuf if the kind supports it.
-func (v *Version) Encodable() error {
+func (v *Version) CheckEncodable() error {
 	if _, err := encodeJSON(v.Object()); err != nil {
 		return err
 	}
 	if !v.kind.HasProtobuf() {
 		return nil
 	}
-	_, err := v.Unstored()
+	_, err := v.UncachedProtobuf()
 	return err
 }
 
-// Unstored returns the protobuf message of a version that is not stored yet and
+// UncachedProtobuf returns the protobuf message of a version that is not stored yet and
 // may still change.
-func (v *Version) Unstored() ([]byte, error) { return encodeProtobuf(v.Object()) }
+func (v *Version) UncachedProtobuf() ([]byte, error) { return encodeProtobuf(v.Object()) }
 
 // Protobuf returns the object as kind k sees it, as a bare protobuf message. It
 // fails with ErrNoProtobuf for kinds that have no such encoding.
 func (v *Version) Protobuf(k *kind.Kind) ([]byte, error) {
-	view, err := v.In(k)
+	view, err := v.ConvertTo(k)
 	if err != nil {
 		return nil, err
 	}

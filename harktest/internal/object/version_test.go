@@ -37,8 +37,8 @@ func samplePod(random *rand.Rand) *corev1.Pod {
 func TestPack_keepsTheContent(t *testing.T) {
 	original := samplePod(rand.New(rand.NewPCG(1, 2)))
 	v := New(podKind(), original.DeepCopy())
-	v.Packable()
-	v.Stamp(7)
+	v.PrepareForPack()
+	v.SetResourceVersion(7)
 	v.Pack()
 	if v.object.Load() != nil {
 		t.Fatal("the decoded object was kept")
@@ -59,12 +59,12 @@ func TestPack_keepsTheContent(t *testing.T) {
 
 func TestEnvelope_equalsTheSerializersOutput(t *testing.T) {
 	for _, obj := range []runtime.Object{samplePod(rand.New(rand.NewPCG(3, 4))), &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "d"}}} {
-		gvk := kinds.Of(obj).GVK
+		gvk := kinds.ByObject(obj).GVK
 		raw, err := encodeProtobuf(obj)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := append(append(Envelope(nil, gvk, len(raw)), raw...), "\x1a\x00\x22\x00"...)
+		got := append(append(AppendEnvelopeHeader(nil, gvk, len(raw)), raw...), "\x1a\x00\x22\x00"...)
 		typed := obj.DeepCopyObject()
 		typed.GetObjectKind().SetGroupVersionKind(gvk)
 		var want bytes.Buffer
@@ -83,13 +83,13 @@ func FuzzDecode(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	f.Add(append(Envelope(nil, podKind().GVK, len(raw)), raw...), uint8(2))
+	f.Add(append(AppendEnvelopeHeader(nil, podKind().GVK, len(raw)), raw...), uint8(2))
 	f.Add([]byte(`{"kind":"Pod","apiVersion":"v1","metadata":{"name":"a"}}`), uint8(0))
 	f.Add([]byte("kind: Pod\napiVersion: v1\n"), uint8(1))
 	types := []string{MediaJSON, MediaYAML, MediaProtobuf}
 	f.Fuzz(func(t *testing.T, body []byte, kind uint8) {
 		obj, err := decoder.Decode(body, types[int(kind)%len(types)], podKind().GVK, FieldValidation{Strict: kind > 100})
-		if err == nil && kinds.Of(obj) == nil {
+		if err == nil && kinds.ByObject(obj) == nil {
 			t.Errorf("decoded %T of an unknown kind", obj)
 		}
 	})

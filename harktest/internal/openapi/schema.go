@@ -78,16 +78,16 @@ func (all Schemas) addFields(t reflect.Type, docs map[string]string, properties 
 		if tag == "" {
 			tag = field.Name
 		}
-		properties[tag] = all.property(field, docs[tag])
+		properties[tag] = all.propertySchema(field, docs[tag])
 		if !strings.Contains(options, "omit") && field.Type.Kind() != reflect.Pointer {
 			*required = append(*required, tag)
 		}
 	}
 }
 
-// property describes a field: its type, its documentation and how it is patched.
-func (all Schemas) property(field reflect.StructField, doc string) Schema {
-	schema := all.of(field.Type)
+// propertySchema describes a field: its type, its documentation and how it is patched.
+func (all Schemas) propertySchema(field reflect.StructField, doc string) Schema {
+	schema := all.schemaOf(field.Type)
 	if _, isRef := schema["$ref"]; isRef {
 		schema = Schema{"allOf": []any{schema}}
 	}
@@ -103,19 +103,19 @@ func (all Schemas) property(field reflect.StructField, doc string) Schema {
 	return schema
 }
 
-func (all Schemas) of(t reflect.Type) Schema {
+func (all Schemas) schemaOf(t reflect.Type) Schema {
 	switch t.Kind() {
 	case reflect.Pointer:
-		return all.of(t.Elem())
+		return all.schemaOf(t.Elem())
 	case reflect.Struct:
 		return Schema{"$ref": refPrefix + all.Add(t)}
 	case reflect.Map:
-		return Schema{"type": "object", "additionalProperties": all.of(t.Elem())}
+		return Schema{"type": "object", "additionalProperties": all.schemaOf(t.Elem())}
 	case reflect.Slice:
 		if t.Elem().Kind() == reflect.Uint8 {
 			return Schema{"type": "string", "format": "byte"}
 		}
-		return Schema{"type": "array", "items": all.of(t.Elem())}
+		return Schema{"type": "array", "items": all.schemaOf(t.Elem())}
 	case reflect.String:
 		return Schema{"type": "string"}
 	case reflect.Bool:

@@ -47,7 +47,7 @@ func (s *Service) fieldManager(t Target) (*fieldManager, error) {
 func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
 	c := fieldConverter{kinds: kinds, custom: t.Kind.CustomResources()}
 	gv := t.Kind.GVK.GroupVersion()
-	if scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.Unstructured() {
+	if scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() {
 		types := applyconfigurations.NewTypeConverter(scheme.Scheme)
 		return managedfields.NewDefaultFieldManager(types, c, c, c, t.Kind.GVK, gv, t.Subresource, nil)
 	}
@@ -81,7 +81,7 @@ func (c fieldConverter) ConvertToVersion(in runtime.Object, gv runtime.GroupVers
 	if k == nil {
 		return nil, runtime.NewNotRegisteredErrForKind(kind.SchemeName, u.GroupVersionKind())
 	}
-	if k.Unstructured() {
+	if k.IsUnstructured() {
 		return in, nil
 	}
 	out := k.New()
@@ -104,7 +104,7 @@ func (c fieldConverter) ConvertFieldLabel(gvk schema.GroupVersionKind, label, va
 
 // Default implements runtime.ObjectDefaulter.
 func (c fieldConverter) Default(in runtime.Object) {
-	if k := c.kinds.Of(in); k != nil { // otherwise it is no longer served
+	if k := c.kinds.ByObject(in); k != nil { // otherwise it is no longer served
 		applyDefaults(k, in)
 	}
 }
@@ -118,8 +118,8 @@ func (c fieldConverter) New(gvk schema.GroupVersionKind) (runtime.Object, error)
 	return obj, err
 }
 
-// trackCreate records who owns the fields of a new object.
-func (s *Service) trackCreate(t Target, obj runtime.Object, o WriteOptions) (runtime.Object, error) {
+// trackCreatedFields records who owns the fields of a new object.
+func (s *Service) trackCreatedFields(t Target, obj runtime.Object, o WriteOptions) (runtime.Object, error) {
 	if o.applied {
 		return obj, nil
 	}
@@ -138,9 +138,9 @@ func (s *Service) trackCreate(t Target, obj runtime.Object, o WriteOptions) (run
 	return m.UpdateNoErrors(empty, withoutManagers(obj), o.Manager), nil
 }
 
-// trackUpdate records the owners of changed fields, for an object that has
+// trackUpdatedFields records the owners of changed fields, for an object that has
 // managedFields.
-func (s *Service) trackUpdate(t Target, old *object.Version, next runtime.Object, o WriteOptions) (runtime.Object, error) {
+func (s *Service) trackUpdatedFields(t Target, old *object.Version, next runtime.Object, o WriteOptions) (runtime.Object, error) {
 	if o.applied {
 		return next, nil
 	}
@@ -153,7 +153,7 @@ func (s *Service) trackUpdate(t Target, old *object.Version, next runtime.Object
 	}
 	live := old.Copy()
 	if t.Subresource == "" && t.Kind.Status {
-		keepPart(live, next, "status") // its changes come from the server, not from the manager
+		restoreField(live, next, "status") // its changes come from the server, not from the manager
 	}
 	live.GetObjectKind().SetGroupVersionKind(t.Kind.GVK)
 	next.GetObjectKind().SetGroupVersionKind(t.Kind.GVK)
@@ -189,12 +189,12 @@ func withoutManagers(obj runtime.Object) runtime.Object {
 // Apply is a server-side apply. It creates the object, or merges the manager's
 // fields into it. created reports which.
 func (s *Service) Apply(t Target, body []byte, o WriteOptions) (version *object.Version, created bool, err error) {
-	wanted, err := appliedObject(t, body, o)
+	wanted, err := parseApplyBody(t, body, o)
 	if err != nil {
 		return nil, false, err
 	}
 	if t.Kind.ToHub != nil {
-		return nil, false, BadRequest("apply of %s is served in version %s only", t.Kind.Plural, t.Kind.Main().GVK.GroupVersion())
+		return nil, false, BadRequest("apply of %s is served in version %s only", t.Kind.Plural, t.Kind.StorageKind().GVK.GroupVersion())
 	}
 	o.applied = true
 	for {
@@ -205,8 +205,8 @@ func (s *Service) Apply(t Target, body []byte, o WriteOptions) (version *object.
 	}
 }
 
-// appliedObject reads and checks the body of an apply.
-func appliedObject(t Target, body []byte, o WriteOptions) (*unstructured.Unstructured, error) {
+// parseApplyBody reads and checks the body of an apply.
+func parseApplyBody(t Target, body []byte, o WriteOptions) (*unstructured.Unstructured, error) {
 	wanted := &unstructured.Unstructured{}
 	err := yaml.Unmarshal(body, &wanted.Object, func(d *json.Decoder) *json.Decoder { d.UseNumber(); return d })
 	if err == nil {
@@ -229,7 +229,7 @@ func appliedObject(t Target, body []byte, o WriteOptions) (*unstructured.Unstruc
 		return nil, fmt.Errorf("failed to create typed patch object (%s; %s): %w", t.Key(), t.Kind.GVK, err)
 	}
 	if wanted.GetNamespace() != "" { // without one it stays without until it is created
-		return wanted, matchNamespace(t, wanted)
+		return wanted, ensureNamespace(t, wanted)
 	}
 	return wanted, nil
 }
@@ -239,15 +239,15 @@ func (s *Service) apply(t Target, wanted *unstructured.Unstructured, o WriteOpti
 	if err != nil {
 		return nil, false, apierrors.NewInternalError(err)
 	}
-	record := s.store.Get(t.Kind.Storage(), t.Key())
+	record := s.store.Get(t.Kind.StorageName(), t.Key())
 	if record == nil {
 		if t.Subresource != "" {
-			return nil, false, t.notFound()
+			return nil, false, t.notFoundError()
 		}
 		version, err := s.applyNew(t, m, wanted, o)
 		return version, true, err
 	}
-	version, err := s.update(t, record, func(current runtime.Object) (runtime.Object, error) {
+	version, err := s.tryUpdate(t, record, func(current runtime.Object) (runtime.Object, error) {
 		current.GetObjectKind().SetGroupVersionKind(t.Kind.GVK)
 		return m.Apply(current, wanted.DeepCopy(), o.Manager, o.Force)
 	}, o)
@@ -271,7 +271,7 @@ func (s *Service) applyNew(t Target, m *fieldManager, wanted *unstructured.Unstr
 		return nil, CheckName(obj, t)
 	}
 	if accessor.GetUID() != "" {
-		return nil, t.conflict(errors.New("uid mismatch: the provided object specified uid " + string(accessor.GetUID()) + ", and no existing object was found"))
+		return nil, t.conflictError(errors.New("uid mismatch: the provided object specified uid " + string(accessor.GetUID()) + ", and no existing object was found"))
 	}
 	accessor.SetResourceVersion("") // the API ignores it if there is no object
 	return s.Create(t, obj, o)

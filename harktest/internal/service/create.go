@@ -47,34 +47,34 @@ func (s *Service) Create(t Target, obj runtime.Object, o WriteOptions) (*object.
 		return nil, BadRequest("%v", err)
 	}
 	if m.GetGenerateName() == "" {
-		return s.create(t, obj, o)
+		return s.tryCreate(t, obj, o)
 	}
 	generated := m.GetName() == ""
 	for attempt := 1; ; attempt++ {
-		version, err := s.create(t, obj.DeepCopyObject(), o)
+		version, err := s.tryCreate(t, obj.DeepCopyObject(), o)
 		if !apierrors.IsAlreadyExists(err) {
 			return version, err
 		}
 		if !generated || attempt == generateAttempts {
-			return nil, apierrors.NewGenerateNameConflict(t.Kind.Resource(), takenName(err), 1)
+			return nil, apierrors.NewGenerateNameConflict(t.Kind.Resource(), conflictingName(err), 1)
 		}
 	}
 }
 
-// takenName returns the name that an AlreadyExists error is about.
-func takenName(err error) string {
+// conflictingName returns the name that an AlreadyExists error is about.
+func conflictingName(err error) string {
 	status, _ := errors.AsType[*apierrors.StatusError](err)
 	return status.ErrStatus.Details.Name
 }
 
-// create is Create with one attempt at a name.
-func (s *Service) create(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
+// tryCreate is Create with one attempt at a name.
+func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
 	sentTo := t
-	obj, err := toHub(t.Kind, obj)
+	obj, err := toStorageKind(t.Kind, obj)
 	if err != nil {
 		return nil, err
 	}
-	t.Kind = t.Kind.Main()
+	t.Kind = t.Kind.StorageKind()
 	accessor, err := meta.Accessor(obj)
 	if err != nil {
 		return nil, BadRequest("%v", err)
@@ -83,17 +83,17 @@ func (s *Service) create(t Target, obj runtime.Object, o WriteOptions) (*object.
 		return nil, err
 	}
 	var sent runtime.Object
-	if t.Kind.Storage() == "nodes" { // a kubelet sends the status with the new node
+	if t.Kind.StorageName() == "nodes" { // a kubelet sends the status with the new node
 		sent = obj.DeepCopyObject()
 		applyDefaults(t.Kind, sent)
 	}
-	prepareSent(t.Kind, obj, accessor)
+	sanitizeAndDefault(t.Kind, obj, accessor)
 	// The client owns the fields that it sends and their defaults, not the fields
 	// that the server adds later.
-	if obj, err = s.trackCreate(t, obj, o); err != nil {
+	if obj, err = s.trackCreatedFields(t, obj, o); err != nil {
 		return nil, err
 	}
-	if err := s.applyPlugins(obj); err != nil {
+	if err := s.applyAdmissionPlugins(obj); err != nil {
 		return nil, err
 	}
 	if obj, err = s.mutateStored(sentTo, admissionv1.Create, obj, nil, o); err != nil {
@@ -102,21 +102,21 @@ func (s *Service) create(t Target, obj runtime.Object, o WriteOptions) (*object.
 	if accessor, err = meta.Accessor(obj); err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
-	identify(t.Kind, accessor)
+	setSystemMetadata(t.Kind, accessor)
 	if sent != nil {
-		keepPart(obj, sent, "status")
+		restoreField(obj, sent, "status")
 	}
 	if svc, ok := obj.(*corev1.Service); ok && svc.Spec.ClusterIP != "" && svc.Spec.ClusterIP != corev1.ClusterIPNone {
-		if !s.reserve(svc.Spec.ClusterIP) {
-			return nil, noAddress(svc, "provided IP is already allocated")
+		if !s.reserveClusterIP(svc.Spec.ClusterIP) {
+			return nil, clusterIPError(svc, "provided IP is already allocated")
 		}
-		defer s.release(svc.Spec.ClusterIP)
+		defer s.releaseClusterIP(svc.Spec.ClusterIP)
 	}
-	if err := s.prepareKind(t, obj); err != nil {
+	if err := s.prepareForCreate(t, obj); err != nil {
 		return nil, err
 	}
 	errs := append(validateCreate(t.Kind, obj, accessor), validateCustom(sentTo.Kind, obj, nil)...)
-	if err := invalid(t, accessor.GetName(), errs); err != nil {
+	if err := invalidError(t, accessor.GetName(), errs); err != nil {
 		return nil, err
 	}
 	if err := s.validateStored(sentTo, admissionv1.Create, obj, nil, o); err != nil {
@@ -129,21 +129,21 @@ func (s *Service) create(t Target, obj runtime.Object, o WriteOptions) (*object.
 func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
 	version := object.New(t.Kind, obj)
 	t.Name = version.Meta().GetName()
-	if err := encodable(version); err != nil {
+	if err := checkEncodable(version); err != nil {
 		return nil, err
 	}
 	if o.DryRun {
-		if s.store.Get(t.Kind.Storage(), t.Key()) != nil {
-			return nil, s.alreadyExists(t)
+		if s.store.Get(t.Kind.StorageName(), t.Key()) != nil {
+			return nil, s.alreadyExistsError(t)
 		}
 		return version, nil
 	}
 	if v := version.Meta().GetResourceVersion(); v != "" && v != "0" {
 		return nil, errors.New("resourceVersion should not be set on objects to be created")
 	}
-	err := s.commit(t, change{Resource: t.Kind.Storage(), Key: t.Key(), Value: version})
+	err := s.commit(t, change{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version})
 	if errors.Is(err, mvcc.ErrConflict) {
-		return nil, s.alreadyExists(t)
+		return nil, s.alreadyExistsError(t)
 	}
 	if err != nil {
 		return nil, err
@@ -151,11 +151,11 @@ func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*obje
 	return version, nil
 }
 
-// alreadyExists returns the API's error for a taken name. It mentions when the old
+// alreadyExistsError returns the API's error for a taken name. It mentions when the old
 // object is being deleted.
-func (s *Service) alreadyExists(t Target) error {
+func (s *Service) alreadyExistsError(t Target) error {
 	err := apierrors.NewAlreadyExists(t.Kind.Resource(), t.Name)
-	record := s.store.Get(t.Kind.Storage(), t.Key())
+	record := s.store.Get(t.Kind.StorageName(), t.Key())
 	if record != nil && record.Value.Meta().GetDeletionTimestamp() != nil {
 		err.ErrStatus.Message = "object is being deleted: " + err.ErrStatus.Message
 	}
@@ -164,7 +164,7 @@ func (s *Service) alreadyExists(t Target) error {
 
 // admitCreate checks the namespace.
 func (s *Service) admitCreate(t Target, m metav1.Object) error {
-	if err := matchNamespace(t, m); err != nil {
+	if err := ensureNamespace(t, m); err != nil {
 		return err
 	}
 	if !t.Kind.Namespaced {
@@ -189,9 +189,9 @@ func (s *Service) admitNamespace(t Target, name string) error {
 	return err
 }
 
-// matchNamespace sets the namespace of the request, and rejects an object with
+// ensureNamespace sets the namespace of the request, and rejects an object with
 // another one. Cluster-scoped objects lose their namespace.
-func matchNamespace(t Target, m metav1.Object) error {
+func ensureNamespace(t Target, m metav1.Object) error {
 	if t.Kind.Namespaced && m.GetNamespace() != "" && m.GetNamespace() != t.Namespace {
 		return BadRequest("the namespace of the provided object does not match the namespace sent on the request")
 	}
@@ -203,8 +203,8 @@ func matchNamespace(t Target, m metav1.Object) error {
 // with its suffix of five characters is a valid label.
 const generatedLength = 58
 
-// prepareSent removes the fields that clients cannot set, and applies defaults.
-func prepareSent(k *kind.Kind, obj runtime.Object, m metav1.Object) {
+// sanitizeAndDefault removes the fields that clients cannot set, and applies defaults.
+func sanitizeAndDefault(k *kind.Kind, obj runtime.Object, m metav1.Object) {
 	m.SetUID("")
 	m.SetCreationTimestamp(metav1.Time{})
 	m.SetDeletionTimestamp(nil)
@@ -216,9 +216,9 @@ func prepareSent(k *kind.Kind, obj runtime.Object, m metav1.Object) {
 	applyDefaults(k, obj)
 }
 
-// identify sets the UID, creation time, generated name and generation of a new
+// setSystemMetadata sets the UID, creation time, generated name and generation of a new
 // object.
-func identify(k *kind.Kind, m metav1.Object) {
+func setSystemMetadata(k *kind.Kind, m metav1.Object) {
 	m.SetUID(uuid.NewUUID())
 	m.SetCreationTimestamp(metav1.Time{Time: time.Now().UTC().Truncate(time.Second)})
 	if base := m.GetGenerateName(); base != "" && m.GetName() == "" {

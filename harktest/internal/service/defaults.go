@@ -42,10 +42,10 @@ func setDefaultPointer[T any](field **T, value T) {
 // applyDefaults sets the API's defaults for common kinds, and those of the
 // definition for custom resources.
 func applyDefaults(k *kind.Kind, obj runtime.Object) {
-	if k.Unstructured() {
+	if k.IsUnstructured() {
 		obj.GetObjectKind().SetGroupVersionKind(k.GVK)
 	}
-	k.Complete(obj)
+	k.PruneAndDefault(obj)
 	switch o := obj.(type) {
 	case *corev1.Pod:
 		defaultPod(o)
@@ -54,7 +54,7 @@ func applyDefaults(k *kind.Kind, obj runtime.Object) {
 	case *corev1.Secret:
 		defaultSecret(o)
 	case *corev1.Namespace:
-		nameNamespace(o)
+		setNamespaceNameLabel(o)
 	case *corev1.PersistentVolumeClaim:
 		setDefaultPointer(&o.Spec.VolumeMode, corev1.PersistentVolumeFilesystem)
 	case *corev1.PersistentVolume:
@@ -89,8 +89,8 @@ func applyDefaults(k *kind.Kind, obj runtime.Object) {
 	}
 }
 
-// nameNamespace sets the name label of a namespace.
-func nameNamespace(n *corev1.Namespace) {
+// setNamespaceNameLabel sets the name label of a namespace.
+func setNamespaceNameLabel(n *corev1.Namespace) {
 	if n.Name != "" {
 		metav1.SetMetaDataLabel(&n.ObjectMeta, corev1.LabelMetadataName, n.Name)
 	}
@@ -302,12 +302,12 @@ func defaultLimits(l *corev1.LimitRangeItem) {
 	if l.Type != corev1.LimitTypeContainer {
 		return
 	}
-	l.Default = withMissing(l.Default, l.Max)
-	l.DefaultRequest = withMissing(withMissing(l.DefaultRequest, l.Default), l.Min)
+	l.Default = addMissingResources(l.Default, l.Max)
+	l.DefaultRequest = addMissingResources(addMissingResources(l.DefaultRequest, l.Default), l.Min)
 }
 
-// withMissing returns list with the resources of more that it lacks.
-func withMissing(list, more corev1.ResourceList) corev1.ResourceList {
+// addMissingResources returns list with the resources of more that it lacks.
+func addMissingResources(list, more corev1.ResourceList) corev1.ResourceList {
 	if list == nil && len(more) > 0 {
 		list = corev1.ResourceList{}
 	}

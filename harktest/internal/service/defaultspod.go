@@ -12,7 +12,7 @@ func defaultPod(p *corev1.Pod) {
 	for _, containers := range [][]corev1.Container{p.Spec.InitContainers, p.Spec.Containers} {
 		for i := range containers {
 			resources := &containers[i].Resources
-			resources.Requests = withMissing(resources.Requests, resources.Limits)
+			resources.Requests = addMissingResources(resources.Requests, resources.Limits)
 			for j := range containers[i].Ports {
 				if port := &containers[i].Ports[j]; p.Spec.HostNetwork {
 					setDefault(&port.HostPort, port.ContainerPort)

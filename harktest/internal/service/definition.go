@@ -118,7 +118,7 @@ func prepareDefinition(obj runtime.Object) error {
 	}
 	u := obj.(*unstructured.Unstructured)
 	u.Object["status"] = map[string]any{}
-	return keepStored(u, d)
+	return addStoredVersion(u, d)
 }
 
 // prepareDefinitionUpdate adds a new storage version to the status.
@@ -127,11 +127,11 @@ func prepareDefinitionUpdate(obj runtime.Object) error {
 	if err != nil {
 		return err
 	}
-	return keepStored(obj.(*unstructured.Unstructured), d)
+	return addStoredVersion(obj.(*unstructured.Unstructured), d)
 }
 
-// keepStored adds the storage version to status.storedVersions.
-func keepStored(u *unstructured.Unstructured, d *definition) error {
+// addStoredVersion adds the storage version to status.storedVersions.
+func addStoredVersion(u *unstructured.Unstructured, d *definition) error {
 	stored := d.Status.StoredVersions
 	for _, v := range d.Spec.Versions {
 		if v.Storage && !slices.Contains(stored, v.Name) {
@@ -171,7 +171,7 @@ func (n definitionNames) fields() map[string]any {
 // returns none until the names are accepted. handler handles their objects and may
 // be nil.
 func (d *definition) kinds(handler func() kind.CustomResources) []*kind.Kind {
-	if !d.Status.is(conditionEstablished) {
+	if !d.Status.isConditionTrue(conditionEstablished) {
 		return nil
 	}
 	versions := slices.Clone(d.Spec.Versions)
@@ -212,7 +212,7 @@ func (d *definition) kind(v definitionVersion) *kind.Kind {
 		Custom:     true,
 		Definition: d.Metadata.UID,
 		Unserved:   !v.Served,
-		Warning:    d.deprecation(v),
+		Warning:    d.deprecationWarning(v),
 		Schema:     runtime.DeepCopyJSON(v.Schema.OpenAPIV3Schema),
 	}
 	if scale := v.Subresources.Scale; scale != nil {
@@ -228,8 +228,8 @@ func (d *definition) kind(v definitionVersion) *kind.Kind {
 	return k
 }
 
-// deprecation returns the warning for clients of a deprecated version, or "".
-func (d *definition) deprecation(v definitionVersion) string {
+// deprecationWarning returns the warning for clients of a deprecated version, or "".
+func (d *definition) deprecationWarning(v definitionVersion) string {
 	switch {
 	case !v.Deprecated:
 		return ""

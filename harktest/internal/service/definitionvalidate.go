@@ -52,7 +52,7 @@ func validateDefinitionChange(next, old *unstructured.Unstructured) field.ErrorL
 	}
 	var errs field.ErrorList
 	spec := field.NewPath("spec")
-	if b.Status.is(conditionEstablished) {
+	if b.Status.isConditionTrue(conditionEstablished) {
 		errs = append(errs, validation.ValidateImmutableField(a.Spec.Scope, b.Spec.Scope, spec.Child("scope"))...)
 		errs = append(errs, validation.ValidateImmutableField(a.Spec.Names.Kind, b.Spec.Names.Kind, spec.Child("names", "kind"))...)
 	}
@@ -71,7 +71,7 @@ func (d *definition) validateSpec(path *field.Path) field.ErrorList {
 	} else if !strings.Contains(d.Spec.Group, ".") {
 		errs = append(errs, field.Invalid(group, d.Spec.Group, "should be a domain with at least one dot"))
 	}
-	errs = append(errs, oneOf(path.Child("scope"), d.Spec.Scope, "Cluster", "Namespaced")...)
+	errs = append(errs, validateEnum(path.Child("scope"), d.Spec.Scope, "Cluster", "Namespaced")...)
 	errs = append(errs, d.validateVersions(path.Child("versions"))...)
 	names := path.Child("names")
 	for _, required := range [][2]string{{"plural", d.Spec.Names.Plural}, {"singular", d.Spec.Names.Singular}, {"kind", d.Spec.Names.Kind}, {"listKind", d.Spec.Names.ListKind}} {

@@ -22,8 +22,8 @@ import (
 // does both. A real server needs it for two writes, and controllers see the mark.
 const markedFor = time.Millisecond
 
-// immortal are the namespaces that cannot be deleted.
-var immortal = []string{metav1.NamespaceDefault, metav1.NamespaceSystem, metav1.NamespacePublic}
+// undeletableNamespaces are the namespaces that cannot be deleted.
+var undeletableNamespaces = []string{metav1.NamespaceDefault, metav1.NamespaceSystem, metav1.NamespacePublic}
 
 var schemaNamespaces = schema.GroupResource{Resource: "namespaces"}
 
@@ -31,82 +31,82 @@ var schemaNamespaces = schema.GroupResource{Resource: "namespaces"}
 // finalizers or a grace period. gone reports which. The returned version is the
 // object's last one.
 func (s *Service) Delete(t Target, o metav1.DeleteOptions, c Caller) (version *object.Version, gone bool, err error) {
-	return s.deleteBy(t, deletion{options: o, caller: c})
+	return s.deleteTarget(t, deleteRequest{options: o, caller: c})
 }
 
-// Remove is like Delete, but an object that can be removed at once is not marked
+// DeleteInOneStep is like Delete, but an object that can be removed at once is not marked
 // first.
-func (s *Service) Remove(t Target, o metav1.DeleteOptions) error {
-	_, _, err := s.deleteBy(t, deletion{options: o, oneStep: true})
+func (s *Service) DeleteInOneStep(t Target, o metav1.DeleteOptions) error {
+	_, _, err := s.deleteTarget(t, deleteRequest{options: o, oneStep: true})
 	return err
 }
 
-// deletion describes how an object is deleted.
-type deletion struct {
-	options metav1.DeleteOptions
-	caller  Caller
-	oneStep bool // do not mark an object that is removed immediately
-	unseen  bool // do not show it to the extension
+// deleteRequest describes how an object is deleted.
+type deleteRequest struct {
+	options       metav1.DeleteOptions
+	caller        Caller
+	oneStep       bool // do not mark an object that is removed immediately
+	skipAdmission bool // do not show it to the extension
 }
 
-func (d deletion) dryRun() bool { return len(d.options.DryRun) > 0 }
+func (d deleteRequest) dryRun() bool { return len(d.options.DryRun) > 0 }
 
-// deleteBy deletes an object. It tries again if another client writes the object meanwhile.
-func (s *Service) deleteBy(t Target, d deletion) (version *object.Version, gone bool, err error) {
+// deleteTarget deletes an object. It tries again if another client writes the object meanwhile.
+func (s *Service) deleteTarget(t Target, d deleteRequest) (version *object.Version, gone bool, err error) {
 	if errs := metavalidation.ValidateDeleteOptions(&d.options); len(errs) > 0 {
 		return nil, false, apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: "DeleteOptions"}, "", errs)
 	}
-	if t.Kind.Storage() == "namespaces" && slices.Contains(immortal, t.Name) {
+	if t.Kind.StorageName() == "namespaces" && slices.Contains(undeletableNamespaces, t.Name) {
 		return nil, false, apierrors.NewForbidden(schemaNamespaces, t.Name, errors.New("this namespace may not be deleted"))
 	}
 	for {
-		record := s.store.Get(t.Kind.Storage(), t.Key())
+		record := s.store.Get(t.Kind.StorageName(), t.Key())
 		if record == nil {
-			return nil, false, t.notFound()
+			return nil, false, t.notFoundError()
 		}
-		version, gone, err = s.delete(t, record, d)
+		version, gone, err = s.tryDelete(t, record, d)
 		if !errors.Is(err, mvcc.ErrConflict) {
 			return version, gone, err
 		}
 	}
 }
 
-func (s *Service) delete(t Target, record *Record, d deletion) (*object.Version, bool, error) {
+func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.Version, bool, error) {
 	old, o := record.Value, d.options
-	if err := deletePrecondition(t, old.Meta(), o.Preconditions); err != nil {
+	if err := checkDeletePreconditions(t, old.Meta(), o.Preconditions); err != nil {
 		return nil, false, err
 	}
 	if err := s.admitDeletion(t, old, d); err != nil {
 		return nil, false, err
 	}
-	t.Kind = t.Kind.Main()
+	t.Kind = t.Kind.StorageKind()
 	next := object.New(t.Kind, old.Copy())
 	m := next.Meta()
-	if definition, ok := next.Object().(*unstructured.Unstructured); ok && t.Kind.Storage() == crdStorage && m.GetDeletionTimestamp() == nil {
-		if err := markDefinition(definition); err != nil {
+	if definition, ok := next.Object().(*unstructured.Unstructured); ok && t.Kind.StorageName() == crdStorage && m.GetDeletionTimestamp() == nil {
+		if err := markDefinitionDeleting(definition); err != nil {
 			return nil, false, err
 		}
-		version, err := s.replace(t, record, next, d.dryRun())
+		version, err := s.commitUpdate(t, record, next, d.dryRun())
 		return version, false, err
 	}
 	m.SetFinalizers(propagationFinalizers(m, o))
-	held := len(m.GetFinalizers()) > 0 || holdsContent(next.Object())
+	held := len(m.GetFinalizers()) > 0 || waitsForContentDeletion(next.Object())
 	graceful, grace := gracePeriod(next.Object(), m, o)
 	gone := grace == 0 && !held
 	graceful = graceful && !(gone && d.oneStep)
 	switch {
 	case graceful:
-		markGraceful(m, grace)
+		markGracefulDeletion(m, grace)
 	case held:
 		markDeleting(next.Object(), m)
 	default:
-		version, err := s.remove(t, record, next, d.dryRun())
+		version, err := s.removeRecord(t, record, next, d.dryRun())
 		return version, true, err
 	}
-	if !gone && same(old, next) {
+	if !gone && isNoOpUpdate(old, next) {
 		return old, false, nil
 	}
-	version, err := s.replace(t, record, next, d.dryRun())
+	version, err := s.commitUpdate(t, record, next, d.dryRun())
 	if err != nil || !gone || d.dryRun() {
 		return version, gone, err
 	}
@@ -120,44 +120,44 @@ func (s *Service) delete(t Target, record *Record, d deletion) (*object.Version,
 // removeMarked removes an object that has just been marked. mvcc.ErrConflict asks
 // for a retry.
 func (s *Service) removeMarked(t Target, marked *object.Version) (*object.Version, bool, error) {
-	record := s.store.Get(t.Kind.Storage(), t.Key())
+	record := s.store.Get(t.Kind.StorageName(), t.Key())
 	if record == nil || record.Value.Meta().GetUID() != marked.Meta().GetUID() {
 		return marked, true, nil // another request has removed it
 	}
-	version, err := s.removed(t, record)
+	version, err := s.commitRemoval(t, record)
 	return version, true, err
 }
 
-// remove deletes a record and returns answer. As on a real server the event has
+// removeRecord deletes a record and returns answer. As on a real server the event has
 // the stored state, without the marks of the deleting request.
-func (s *Service) remove(t Target, record *Record, answer *object.Version, dryRun bool) (*object.Version, error) {
+func (s *Service) removeRecord(t Target, record *Record, answer *object.Version, dryRun bool) (*object.Version, error) {
 	if dryRun {
 		return answer, nil
 	}
-	_, err := s.removed(t, record)
+	_, err := s.commitRemoval(t, record)
 	return answer, err
 }
 
-// removed deletes a record and returns its last version, which has the deletion's
+// commitRemoval deletes a record and returns its last version, which has the deletion's
 // resourceVersion.
-func (s *Service) removed(t Target, record *Record) (*object.Version, error) {
+func (s *Service) commitRemoval(t Target, record *Record) (*object.Version, error) {
 	last := object.New(t.Kind, record.Value.Copy())
-	err := s.commit(t, change{Resource: t.Kind.Storage(), Key: t.Key(), Expect: record.Version, Value: last, Delete: true})
+	err := s.commit(t, change{Resource: t.Kind.StorageName(), Key: t.Key(), Expect: record.Version, Value: last, Delete: true})
 	if err != nil {
 		return nil, err
 	}
 	return last, nil
 }
 
-func deletePrecondition(t Target, m metav1.Object, p *metav1.Preconditions) error {
+func checkDeletePreconditions(t Target, m metav1.Object, p *metav1.Preconditions) error {
 	if p == nil {
 		return nil
 	}
 	if p.UID != nil && *p.UID != m.GetUID() {
-		return t.kindConflict(fmt.Errorf("the UID in the precondition (%s) does not match the UID in record (%s). The object might have been deleted and then recreated", *p.UID, m.GetUID()))
+		return t.kindConflictError(fmt.Errorf("the UID in the precondition (%s) does not match the UID in record (%s). The object might have been deleted and then recreated", *p.UID, m.GetUID()))
 	}
 	if p.ResourceVersion != nil && *p.ResourceVersion != m.GetResourceVersion() {
-		return t.kindConflict(fmt.Errorf("the ResourceVersion in the precondition (%s) does not match the ResourceVersion in record (%s). The object might have been modified", *p.ResourceVersion, m.GetResourceVersion()))
+		return t.kindConflictError(fmt.Errorf("the ResourceVersion in the precondition (%s) does not match the ResourceVersion in record (%s). The object might have been modified", *p.ResourceVersion, m.GetResourceVersion()))
 	}
 	return nil
 }
@@ -170,7 +170,7 @@ func gracePeriod(obj runtime.Object, m metav1.Object, o metav1.DeleteOptions) (g
 		return false, 0
 	}
 	if m.GetDeletionTimestamp() != nil {
-		return shortened(m, o.GracePeriodSeconds)
+		return shortenedGracePeriod(m, o.GracePeriodSeconds)
 	}
 	switch {
 	case pod.Spec.NodeName == "" || pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded:
@@ -188,9 +188,9 @@ func gracePeriod(obj runtime.Object, m metav1.Object, o metav1.DeleteOptions) (g
 	return true, seconds
 }
 
-// shortened returns the grace period of an object that is already being deleted.
+// shortenedGracePeriod returns the grace period of an object that is already being deleted.
 // Another deletion can only shorten it.
-func shortened(m metav1.Object, wish *int64) (graceful bool, seconds int64) {
+func shortenedGracePeriod(m metav1.Object, wish *int64) (graceful bool, seconds int64) {
 	current := int64(0)
 	if m.GetDeletionGracePeriodSeconds() != nil {
 		current = *m.GetDeletionGracePeriodSeconds()
@@ -206,7 +206,7 @@ func shortened(m metav1.Object, wish *int64) (graceful bool, seconds int64) {
 	return true, *wish
 }
 
-func markGraceful(m metav1.Object, grace int64) {
+func markGracefulDeletion(m metav1.Object, grace int64) {
 	requested := time.Now()
 	if at := m.GetDeletionTimestamp(); at != nil {
 		if current := m.GetDeletionGracePeriodSeconds(); current != nil {
@@ -235,9 +235,9 @@ func markDeleting(obj runtime.Object, m metav1.Object) {
 	m.SetDeletionGracePeriodSeconds(new(int64))
 }
 
-// holdsContent reports whether an object waits for a controller that removes its
+// waitsForContentDeletion reports whether an object waits for a controller that removes its
 // contents.
-func holdsContent(obj runtime.Object) bool {
+func waitsForContentDeletion(obj runtime.Object) bool {
 	namespace, ok := obj.(*corev1.Namespace)
 	return ok && len(namespace.Spec.Finalizers) > 0
 }
@@ -275,7 +275,7 @@ func (s *Service) FinalizeNamespace(t Target, obj runtime.Object, o WriteOptions
 	for {
 		record := s.store.Get("namespaces", t.Key())
 		if record == nil {
-			return nil, t.notFound()
+			return nil, t.notFoundError()
 		}
 		version, err := s.finalizeNamespace(t, record, wanted, o)
 		if !errors.Is(err, mvcc.ErrConflict) {
@@ -285,7 +285,7 @@ func (s *Service) FinalizeNamespace(t Target, obj runtime.Object, o WriteOptions
 }
 
 func (s *Service) finalizeNamespace(t Target, record *Record, wanted *corev1.Namespace, o WriteOptions) (*object.Version, error) {
-	if err := precondition(t, wanted, record.Value.Meta()); err != nil {
+	if err := checkUpdatePreconditions(t, wanted, record.Value.Meta()); err != nil {
 		return nil, err
 	}
 	old := record.Value
@@ -293,17 +293,17 @@ func (s *Service) finalizeNamespace(t Target, record *Record, wanted *corev1.Nam
 	namespace.Status = old.Copy().(*corev1.Namespace).Status
 	applyDefaults(t.Kind, namespace)
 	namespace.ResourceVersion = old.Meta().GetResourceVersion()
-	keepSystemMetadata(namespace, old.Meta())
-	tracked, err := s.trackUpdate(t, old, namespace, o)
+	restoreSystemMetadata(namespace, old.Meta())
+	tracked, err := s.trackUpdatedFields(t, old, namespace, o)
 	if err != nil {
 		return nil, err
 	}
 	next := object.New(t.Kind, tracked)
 	namespace = tracked.(*corev1.Namespace)
 	if namespace.DeletionTimestamp != nil && len(namespace.Spec.Finalizers)+len(namespace.Finalizers) == 0 {
-		return s.remove(t, record, next, o.DryRun)
+		return s.removeRecord(t, record, next, o.DryRun)
 	}
-	return s.replace(t, record, next, o.DryRun)
+	return s.commitUpdate(t, record, next, o.DryRun)
 }
 
 // DeleteCollection deletes all objects that a list returns, and returns them.

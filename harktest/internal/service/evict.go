@@ -22,7 +22,7 @@ func (s *Service) Evict(t Target, e *policyv1.Eviction, o WriteOptions) error {
 	if e.Name != t.Name {
 		return BadRequest("name in URL does not match name in Eviction object")
 	}
-	if err := matchNamespace(t, e); err != nil {
+	if err := ensureNamespace(t, e); err != nil {
 		return err
 	}
 	pod, err := s.Get(t)
@@ -34,7 +34,7 @@ func (s *Service) Evict(t Target, e *policyv1.Eviction, o WriteOptions) error {
 	if err != nil {
 		return err
 	}
-	d := deletion{unseen: true}
+	d := deleteRequest{skipAdmission: true}
 	if options := admitted.(*policyv1.Eviction).DeleteOptions; options != nil {
 		d.options = *options
 	}
@@ -42,38 +42,38 @@ func (s *Service) Evict(t Target, e *policyv1.Eviction, o WriteOptions) error {
 		d.options.DryRun = []string{metav1.DryRunAll}
 	}
 	o.DryRun = d.dryRun()
-	if err := s.spendBudget(pod, o); err != nil {
+	if err := s.chargeDisruptionBudget(pod, o); err != nil {
 		return err
 	}
-	_, _, err = s.deleteBy(t, d)
+	_, _, err = s.deleteTarget(t, d)
 	return err
 }
 
-// spendBudget counts the eviction of a pod in its disruption budget, if it has
+// chargeDisruptionBudget counts the eviction of a pod in its disruption budget, if it has
 // one.
-func (s *Service) spendBudget(v *object.Version, o WriteOptions) error {
+func (s *Service) chargeDisruptionBudget(v *object.Version, o WriteOptions) error {
 	pod := v.Object().(*corev1.Pod)
 	if pod.DeletionTimestamp != nil || pod.Status.Phase != corev1.PodRunning && pod.Status.Phase != corev1.PodUnknown {
 		return nil // nothing is disrupted
 	}
 	var budget *policyv1.PodDisruptionBudget
-	for b := range all[*policyv1.PodDisruptionBudget](s, "poddisruptionbudgets.policy") {
+	for b := range storedObjects[*policyv1.PodDisruptionBudget](s, "poddisruptionbudgets.policy") {
 		selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
 		if b.Namespace != pod.Namespace || err != nil || selector.Empty() || !selector.Matches(labels.Set(pod.Labels)) {
 			continue
 		}
 		if budget != nil {
-			return Generic(http.StatusInternalServerError, "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.")
+			return GenericStatusError(http.StatusInternalServerError, "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.")
 		}
 		budget = b
 	}
 	if budget == nil || !isReady(pod) && mayEvictUnready(budget) {
 		return nil
 	}
-	t := Target{Kind: s.kinds.Of(budget), Namespace: budget.Namespace, Name: budget.Name, Subresource: "status"}
+	t := Target{Kind: s.kinds.ByObject(budget), Namespace: budget.Namespace, Name: budget.Name, Subresource: "status"}
 	_, err := s.Update(t, func(current runtime.Object) (runtime.Object, error) {
 		b := current.(*policyv1.PodDisruptionBudget)
-		return b, spend(b, pod.Name)
+		return b, recordDisruption(b, pod.Name)
 	}, o)
 	return err
 }
@@ -96,16 +96,16 @@ func mayEvictUnready(b *policyv1.PodDisruptionBudget) bool {
 	return b.Status.CurrentHealthy >= b.Status.DesiredHealthy && b.Status.DesiredHealthy > 0
 }
 
-// spend records the eviction of a pod in a budget, or returns why it is not
+// recordDisruption records the eviction of a pod in a budget, or returns why it is not
 // allowed.
-func spend(b *policyv1.PodDisruptionBudget, pod string) error {
+func recordDisruption(b *policyv1.PodDisruptionBudget, pod string) error {
 	switch status := &b.Status; {
 	case status.ObservedGeneration < b.Generation:
-		return overBudget(10, "The disruption budget %s is still being processed by the server.", b.Name)
+		return budgetExceededError(10, "The disruption budget %s is still being processed by the server.", b.Name)
 	case status.DisruptionsAllowed < 0:
 		return apierrors.NewForbidden(policyv1.Resource("poddisruptionbudget"), b.Name, errors.New("pdb disruptions allowed is negative"))
 	case status.DisruptionsAllowed == 0:
-		return overBudget(0, "The disruption budget %s needs %d healthy pods and has %d currently", b.Name, status.DesiredHealthy, status.CurrentHealthy)
+		return budgetExceededError(0, "The disruption budget %s needs %d healthy pods and has %d currently", b.Name, status.DesiredHealthy, status.CurrentHealthy)
 	}
 	b.Status.DisruptionsAllowed--
 	if b.Status.DisruptionsAllowed == 0 {
@@ -120,7 +120,7 @@ func spend(b *policyv1.PodDisruptionBudget, pod string) error {
 	return nil
 }
 
-func overBudget(retryAfter int, cause string, args ...any) error {
+func budgetExceededError(retryAfter int, cause string, args ...any) error {
 	err := apierrors.NewTooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", retryAfter)
 	err.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: policyv1.DisruptionBudgetCause, Message: fmt.Sprintf(cause, args...)}}
 	return err

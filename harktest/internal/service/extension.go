@@ -48,13 +48,13 @@ func (c Caller) warn(warnings []string) {
 	}
 }
 
-// Extend sets the extension. It must be called before the service is used concurrently.
-func (s *Service) Extend(e Extension) { s.extension = e }
+// SetExtension sets the extension. It must be called before the service is used concurrently.
+func (s *Service) SetExtension(e Extension) { s.extension = e }
 
-// admission describes a write to the extension. The objects have the kind of the
+// admissionRequest describes a write to the extension. The objects have the kind of the
 // request's path, and may be nil.
-func admission(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) *admissionv1.AdmissionRequest {
-	gvk := t.sent()
+func admissionRequest(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) *admissionv1.AdmissionRequest {
+	gvk := t.requestKind()
 	requestKind, resource := metav1.GroupVersionKind(gvk), metav1.GroupVersionResource(t.Kind.GVR())
 	for _, shown := range []runtime.Object{obj, old} {
 		if shown != nil {
@@ -64,7 +64,7 @@ func admission(t Target, operation admissionv1.Operation, obj, old runtime.Objec
 	if m, ok := obj.(metav1.Object); ok && t.Name == "" {
 		t.Name = m.GetName()
 	}
-	if t.Kind.Storage() == "namespaces" && operation != admissionv1.Create {
+	if t.Kind.StorageName() == "namespaces" && operation != admissionv1.Create {
 		t.Namespace = t.Name // as the API reads the path
 	}
 	return &admissionv1.AdmissionRequest{
@@ -83,78 +83,78 @@ func optionsOf(operation admissionv1.Operation, o WriteOptions) runtime.Object {
 		dryRun = []string{metav1.DryRunAll}
 	}
 	if operation == admissionv1.Create {
-		return &metav1.CreateOptions{TypeMeta: metaType("CreateOptions"), DryRun: dryRun, FieldManager: o.Manager}
+		return &metav1.CreateOptions{TypeMeta: metaV1TypeMeta("CreateOptions"), DryRun: dryRun, FieldManager: o.Manager}
 	}
-	return &metav1.UpdateOptions{TypeMeta: metaType("UpdateOptions"), DryRun: dryRun, FieldManager: o.Manager}
+	return &metav1.UpdateOptions{TypeMeta: metaV1TypeMeta("UpdateOptions"), DryRun: dryRun, FieldManager: o.Manager}
 }
 
-func metaType(kind string) metav1.TypeMeta {
+func metaV1TypeMeta(kind string) metav1.TypeMeta {
 	return metav1.TypeMeta{APIVersion: metav1.SchemeGroupVersion.String(), Kind: kind}
 }
 
-// mutate lets the extension change an object before it is validated.
-func (s *Service) mutate(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) (runtime.Object, error) {
+// runMutatingAdmission lets the extension change an object before it is validated.
+func (s *Service) runMutatingAdmission(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) (runtime.Object, error) {
 	if s.extension == nil {
 		return obj, nil
 	}
-	r := admission(t, operation, obj, old, o)
+	r := admissionRequest(t, operation, obj, old, o)
 	warnings, err := s.extension.Mutate(r)
 	o.warn(warnings)
 	if err != nil || r.Object.Raw == nil {
 		return r.Object.Object, err
 	}
-	changed, _, err := s.decoder.DecodePatched(r.Object.Raw, t.sent())
+	changed, _, err := s.decoder.DecodePatched(r.Object.Raw, t.requestKind())
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
 	return changed, nil
 }
 
-// validate lets the extension reject an object.
-func (s *Service) validate(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) error {
+// runValidatingAdmission lets the extension reject an object.
+func (s *Service) runValidatingAdmission(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) error {
 	if s.extension == nil {
 		return nil
 	}
-	warnings, err := s.extension.Validate(admission(t, operation, obj, old, o))
+	warnings, err := s.extension.Validate(admissionRequest(t, operation, obj, old, o))
 	o.warn(warnings)
 	return err
 }
 
 // admit shows the extension a request that does not store its object itself.
 func (s *Service) admit(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) (runtime.Object, error) {
-	obj, err := s.mutate(t, operation, obj, old, o)
+	obj, err := s.runMutatingAdmission(t, operation, obj, old, o)
 	if err != nil {
 		return nil, err
 	}
-	return obj, s.validate(t, operation, obj, old, o)
+	return obj, s.runValidatingAdmission(t, operation, obj, old, o)
 }
 
-// mutateStored is mutate for an object in its stored version.
+// mutateStored is runMutatingAdmission for an object in its stored version.
 func (s *Service) mutateStored(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) (runtime.Object, error) {
 	if s.extension == nil {
 		return obj, nil
 	}
-	obj, err := fromHub(t.Kind, obj)
+	obj, err := fromStorageKind(t.Kind, obj)
 	if err != nil {
 		return nil, err
 	}
-	if obj, err = s.mutate(t, operation, obj, old, o); err != nil {
+	if obj, err = s.runMutatingAdmission(t, operation, obj, old, o); err != nil {
 		return nil, err
 	}
 	applyDefaults(t.Kind, obj)
-	return toHub(t.Kind, obj)
+	return toStorageKind(t.Kind, obj)
 }
 
-// validateStored is validate for an object in its stored version.
+// validateStored is runValidatingAdmission for an object in its stored version.
 func (s *Service) validateStored(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) error {
 	if s.extension == nil {
 		return nil
 	}
-	obj, err := fromHub(t.Kind, obj)
+	obj, err := fromStorageKind(t.Kind, obj)
 	if err != nil {
 		return err
 	}
-	return s.validate(t, operation, obj, old, o)
+	return s.runValidatingAdmission(t, operation, obj, old, o)
 }
 
 // validateCustom checks a custom resource by the schema of the version in which it was
@@ -164,10 +164,10 @@ func validateCustom(sent *kind.Kind, obj runtime.Object, old *object.Version) fi
 	if custom == nil {
 		return nil
 	}
-	obj, err := fromHub(sent, obj)
+	obj, err := fromStorageKind(sent, obj)
 	var before *unstructured.Unstructured
 	if err == nil && old != nil {
-		if old, err = old.In(sent); err == nil {
+		if old, err = old.ConvertTo(sent); err == nil {
 			before = old.Object().(*unstructured.Unstructured)
 		}
 	}
@@ -178,17 +178,17 @@ func validateCustom(sent *kind.Kind, obj runtime.Object, old *object.Version) fi
 }
 
 // admitDeletion shows the extension an object that is about to be deleted.
-func (s *Service) admitDeletion(t Target, old *object.Version, d deletion) error {
-	if s.extension == nil || d.unseen {
+func (s *Service) admitDeletion(t Target, old *object.Version, d deleteRequest) error {
+	if s.extension == nil || d.skipAdmission {
 		return nil
 	}
-	shown, err := old.In(t.Kind)
+	shown, err := old.ConvertTo(t.Kind)
 	if err != nil {
 		return apierrors.NewInternalError(err)
 	}
-	r := admission(t, admissionv1.Delete, nil, shown.Copy(), WriteOptions{DryRun: d.dryRun(), Caller: d.caller})
+	r := admissionRequest(t, admissionv1.Delete, nil, shown.Copy(), WriteOptions{DryRun: d.dryRun(), Caller: d.caller})
 	options := d.options
-	options.TypeMeta = metaType("DeleteOptions")
+	options.TypeMeta = metaV1TypeMeta("DeleteOptions")
 	r.Options.Object = &options
 	for _, ask := range []func(*admissionv1.AdmissionRequest) ([]string, error){s.extension.Mutate, s.extension.Validate} {
 		warnings, err := ask(r)

@@ -62,7 +62,7 @@ func (s *Service) newSelection(t Target, o ListOptions) (selection, error) {
 	transformed, err := o.FieldSelector.Transform(func(name, value string) (string, string, error) {
 		known, ok := object.FieldName(t.Kind, name)
 		if !ok {
-			return "", "", errors.New(object.UnknownField(t.Kind, name))
+			return "", "", errors.New(object.UnknownFieldError(t.Kind, name))
 		}
 		return known, value, nil
 	})
@@ -97,7 +97,7 @@ func (s *Service) List(t Target, o ListOptions) (*List, error) {
 	if err != nil {
 		return nil, err
 	}
-	snapshot, start, err := s.listFrom(t.Kind, o)
+	snapshot, start, err := s.snapshotForList(t.Kind, o)
 	if err != nil {
 		return nil, err
 	}
@@ -109,15 +109,15 @@ func (s *Service) List(t Target, o ListOptions) (*List, error) {
 	if sel.shards != nil {
 		list.ShardSelector = sharding.NewSelector(sel.shards...).String()
 	}
-	list.fill(snapshot, sel, start, limit)
+	list.fillPage(snapshot, sel, start, limit)
 	return list, nil
 }
 
-// listFrom returns the state to list and the key after which to begin.
-func (s *Service) listFrom(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*object.Version], key.Key, error) {
+// snapshotForList returns the state to list and the key after which to begin.
+func (s *Service) snapshotForList(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*object.Version], key.Key, error) {
 	var none mvcc.Snapshot[*object.Version]
 	if o.Continue != "" {
-		return s.continued(k, o)
+		return s.snapshotForContinue(k, o)
 	}
 	version, err := parseVersion(o.ResourceVersion)
 	if err != nil {
@@ -125,7 +125,7 @@ func (s *Service) listFrom(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*object.V
 	}
 	exact := o.ResourceVersionMatch == metav1.ResourceVersionMatchExact || o.ResourceVersionMatch == "" && o.Limit > 0
 	if exact && version > 0 {
-		snapshot, err := s.store.At(k.Storage(), version)
+		snapshot, err := s.store.SnapshotAt(k.StorageName(), version)
 		if _, compacted := errors.AsType[*mvcc.CompactedError](err); compacted {
 			return none, key.Key{}, apierrors.NewResourceExpired("The resourceVersion for the provided list is too old.")
 		}
@@ -134,14 +134,14 @@ func (s *Service) listFrom(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*object.V
 		}
 		return snapshot, key.Key{}, nil
 	}
-	snapshot := s.store.Newest(k.Storage())
+	snapshot := s.store.LatestSnapshot(k.StorageName())
 	if version > snapshot.Version {
-		return none, key.Key{}, tooLarge(version, snapshot.Version)
+		return none, key.Key{}, tooLargeVersionError(version, snapshot.Version)
 	}
 	return snapshot, key.Key{}, nil
 }
 
-func (l *List) fill(snapshot mvcc.Snapshot[*object.Version], sel selection, start key.Key, limit int64) {
+func (l *List) fillPage(snapshot mvcc.Snapshot[*object.Version], sel selection, start key.Key, limit int64) {
 	for record := range snapshot.All(sel.namespace, start) {
 		if !sel.matches(record) {
 			continue
@@ -159,9 +159,9 @@ func (l *List) fill(snapshot mvcc.Snapshot[*object.Version], sel selection, star
 	}
 }
 
-// token is a continue token: the version of the list and the last returned key.
+// continueToken is a continue token: the version of the list and the last returned key.
 // Version -1 continues with the newest state.
-type token struct {
+type continueToken struct {
 	APIVersion string `json:"v"`
 	Version    int64  `json:"rv"`
 	Start      string `json:"start"`
@@ -170,15 +170,15 @@ type token struct {
 const tokenVersion = "meta.k8s.io/v1"
 
 func encodeContinue(version int64, last key.Key) string {
-	data, err := json.Marshal(token{APIVersion: tokenVersion, Version: version, Start: last.Namespace + "/" + last.Name})
+	data, err := json.Marshal(continueToken{APIVersion: tokenVersion, Version: version, Start: last.Namespace + "/" + last.Name})
 	if err != nil {
 		panic("service: a continue token does not encode: " + err.Error())
 	}
 	return base64.RawURLEncoding.EncodeToString(data)
 }
 
-func decodeContinue(text string) (token, key.Key, error) {
-	var t token
+func decodeContinue(text string) (continueToken, key.Key, error) {
+	var t continueToken
 	data, err := base64.RawURLEncoding.DecodeString(text)
 	if err == nil {
 		err = json.Unmarshal(data, &t)
@@ -199,7 +199,7 @@ const expiredContinue = "The provided continue parameter is too old to display a
 	"provided token results in an inconsistent list - objects that were created, modified, or deleted between the time the first chunk " +
 	"was returned and now may show up in the list."
 
-func (s *Service) continued(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*object.Version], key.Key, error) {
+func (s *Service) snapshotForContinue(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*object.Version], key.Key, error) {
 	var none mvcc.Snapshot[*object.Version]
 	if o.ResourceVersion != "" && o.ResourceVersion != "0" {
 		return none, key.Key{}, BadRequest("specifying resource version is not allowed when using continue")
@@ -209,9 +209,9 @@ func (s *Service) continued(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*object.
 		return none, key.Key{}, err
 	}
 	if t.Version < 0 {
-		return s.store.Newest(k.Storage()), start, nil
+		return s.store.LatestSnapshot(k.StorageName()), start, nil
 	}
-	snapshot, err := s.store.At(k.Storage(), uint64(t.Version))
+	snapshot, err := s.store.SnapshotAt(k.StorageName(), uint64(t.Version))
 	if err != nil {
 		expired := apierrors.NewResourceExpired(expiredContinue)
 		expired.ErrStatus.ListMeta.Continue = encodeContinue(-1, start)

@@ -28,13 +28,13 @@ func (s *Service) Load(t Target, obj runtime.Object) error {
 	_, isNamespace := obj.(*corev1.Namespace)
 	err := s.load(t, obj, isNamespace)
 	if errors.Is(err, mvcc.ErrConflict) {
-		return apierrors.NewAlreadyExists(t.Kind.Main().Resource(), t.Name)
+		return apierrors.NewAlreadyExists(t.Kind.StorageKind().Resource(), t.Name)
 	}
 	return err
 }
 
-// Restore is like Load, but replaces an existing object.
-func (s *Service) Restore(t Target, obj runtime.Object) error {
+// LoadOrReplace is like Load, but replaces an existing object.
+func (s *Service) LoadOrReplace(t Target, obj runtime.Object) error {
 	for {
 		err := s.load(t, obj.DeepCopyObject(), true)
 		if !errors.Is(err, mvcc.ErrConflict) {
@@ -49,11 +49,11 @@ func (s *Service) load(t Target, obj runtime.Object, replace bool) error {
 	if err := object.CheckMeta(obj); err != nil {
 		return err
 	}
-	obj, err := toHub(t.Kind, obj)
+	obj, err := toStorageKind(t.Kind, obj)
 	if err != nil {
 		return err
 	}
-	t.Kind = t.Kind.Main()
+	t.Kind = t.Kind.StorageKind()
 	m, err := meta.Accessor(obj)
 	if err != nil {
 		return err
@@ -70,10 +70,10 @@ func (s *Service) load(t Target, obj runtime.Object, replace bool) error {
 			return err
 		}
 	}
-	complete(t.Kind, m, obj)
+	fillRequiredMetadata(t.Kind, m, obj)
 	version := object.New(t.Kind, obj)
-	version.Packable()
-	c := change{Resource: t.Kind.Storage(), Key: t.Key(), Value: version}
+	version.PrepareForPack()
+	c := change{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version}
 	if there := s.store.Get(c.Resource, c.Key); there != nil && replace {
 		c.Expect = there.Version
 	}
@@ -84,23 +84,23 @@ func (s *Service) load(t Target, obj runtime.Object, replace bool) error {
 	return nil
 }
 
-// Drop removes an object at once, despite finalizers and grace period. An object
+// ForceRemove removes an object at once, despite finalizers and grace period. An object
 // that does not exist is ignored.
-func (s *Service) Drop(t Target) error {
-	t.Kind = t.Kind.Main()
+func (s *Service) ForceRemove(t Target) error {
+	t.Kind = t.Kind.StorageKind()
 	for {
-		there := s.store.Get(t.Kind.Storage(), t.Key())
+		there := s.store.Get(t.Kind.StorageName(), t.Key())
 		if there == nil {
 			return nil
 		}
-		if _, err := s.removed(t, there); !errors.Is(err, mvcc.ErrConflict) {
+		if _, err := s.commitRemoval(t, there); !errors.Is(err, mvcc.ErrConflict) {
 			return err
 		}
 	}
 }
 
-// complete sets the metadata that every stored object has.
-func complete(k *kind.Kind, m metav1.Object, obj runtime.Object) {
+// fillRequiredMetadata sets the metadata that every stored object has.
+func fillRequiredMetadata(k *kind.Kind, m metav1.Object, obj runtime.Object) {
 	if m.GetUID() == "" {
 		m.SetUID(uuid.NewUUID())
 	}

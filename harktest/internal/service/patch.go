@@ -67,37 +67,37 @@ func (s *Service) PatchObject(gvk schema.GroupVersionKind, current runtime.Objec
 	obj, unknown, err := s.decoder.DecodePatched(after, gvk)
 	switch {
 	case err != nil && p.Type == types.StrategicMergePatchType:
-		return nil, strategicInvalid(after, current, p, err)
+		return nil, invalidStrategicResultError(after, current, p, err)
 	case err != nil:
-		return nil, invalidPatch(string(after), err)
+		return nil, invalidPatchError(string(after), err)
 	case unknown != nil && p.Strict:
-		return nil, invalidPatch(string(after), unknown)
+		return nil, invalidPatchError(string(after), unknown)
 	}
 	p.WarnAbout(unknown)
 	if gvk.GroupKind() == definitionKind {
 		if _, err := readDefinition(obj); err != nil {
-			return nil, invalidPatch(string(after), err)
+			return nil, invalidPatchError(string(after), err)
 		}
 	}
 	return obj, nil
 }
 
-func invalidPatch(value string, err error) error {
+func invalidPatchError(value string, err error) error {
 	return apierrors.NewInvalid(schema.GroupKind{}, "", field.ErrorList{field.Invalid(field.NewPath("patch"), value, err.Error())})
 }
 
-// strategicInvalid returns the API's error for an invalid result of a strategic
+// invalidStrategicResultError returns the API's error for an invalid result of a strategic
 // merge patch. The API does not convert these to JSON, so the words differ.
-func strategicInvalid(after []byte, current runtime.Object, p Patch, err error) error {
+func invalidStrategicResultError(after []byte, current runtime.Object, p Patch, err error) error {
 	var result, patch map[string]any
 	if json.Unmarshal(after, &result) != nil || json.Unmarshal(p.Data, &patch) != nil {
-		return invalidPatch(string(after), err)
+		return invalidPatchError(string(after), err)
 	}
 	empty := reflect.New(reflect.TypeOf(current).Elem()).Interface()
 	if cause := runtime.DefaultUnstructuredConverter.FromUnstructured(result, empty); cause != nil {
 		err = cause
 	}
-	return invalidPatch(fmt.Sprintf("%+v", patch), err)
+	return invalidPatchError(fmt.Sprintf("%+v", patch), err)
 }
 
 func applyPatch(before []byte, prototype runtime.Object, p Patch) ([]byte, error) {
@@ -119,7 +119,7 @@ func applyPatch(before []byte, prototype runtime.Object, p Patch) ([]byte, error
 		return after, nil
 	case types.StrategicMergePatchType:
 		after, err := strategicpatch.StrategicMergePatch(before, p.Data, prototype)
-		return after, strategicError(err)
+		return after, strategicPatchError(err)
 	}
 	return nil, fmt.Errorf("service: unknown patch type %q", p.Type)
 }
@@ -135,17 +135,17 @@ func applyJSONPatch(before, data []byte) ([]byte, error) {
 	}
 	after, err := operations.Apply(before)
 	if err != nil {
-		return nil, unprocessable(err.Error())
+		return nil, unprocessableError(err.Error())
 	}
 	return after, nil
 }
 
-func strategicError(err error) error {
+func strategicPatchError(err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, mergepatch.ErrNoListOfLists), errors.Is(err, mergepatch.ErrPatchContentNotMatchRetainKeys):
-		return unprocessable(err.Error())
+		return unprocessableError(err.Error())
 	}
 	return BadRequest("error decoding patch: %v", err)
 }
@@ -153,7 +153,7 @@ func strategicError(err error) error {
 // PatchTypes returns the media types of the patches that a kind supports.
 func PatchTypes(k *kind.Kind) []string {
 	accepted := []string{string(types.JSONPatchType), string(types.MergePatchType)}
-	if !k.Unstructured() {
+	if !k.IsUnstructured() {
 		accepted = append(accepted, string(types.StrategicMergePatchType))
 	}
 	return append(accepted, string(types.ApplyYAMLPatchType))

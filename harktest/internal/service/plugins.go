@@ -19,10 +19,10 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// applyPlugins changes a new object like the API's default admission plugins:
+// applyAdmissionPlugins changes a new object like the API's default admission plugins:
 // TaintNodesByCondition, Priority, DefaultTolerationSeconds, RuntimeClass,
 // DefaultStorageClass and StorageObjectInUseProtection.
-func (s *Service) applyPlugins(obj runtime.Object) error {
+func (s *Service) applyAdmissionPlugins(obj runtime.Object) error {
 	switch o := obj.(type) {
 	case *corev1.Node:
 		taint := corev1.Taint{Key: corev1.TaintNodeNotReady, Effect: corev1.TaintEffectNoSchedule}
@@ -32,18 +32,18 @@ func (s *Service) applyPlugins(obj runtime.Object) error {
 	case *corev1.Pod:
 		err := s.setPriority(&o.Spec)
 		if err == nil {
-			tolerateTrouble(o)
+			addDefaultTolerations(o)
 			err = s.applyRuntimeClass(&o.Spec)
 		}
 		if err != nil {
 			return apierrors.NewForbidden(corev1.Resource("pods"), o.Name, err)
 		}
 	case *corev1.PersistentVolume:
-		protect(o, volumeFinalizer)
+		addFinalizer(o, volumeFinalizer)
 	case *storagev1.VolumeAttributesClass:
-		protect(o, attributesFinalizer)
+		addFinalizer(o, attributesFinalizer)
 	case *corev1.PersistentVolumeClaim:
-		protect(o, claimFinalizer)
+		addFinalizer(o, claimFinalizer)
 		if _, old := o.Annotations[corev1.BetaStorageClassAnnotation]; !old && o.Spec.StorageClassName == nil {
 			if class := s.defaultStorageClass(); class != nil {
 				o.Spec.StorageClassName = &class.Name
@@ -53,17 +53,17 @@ func (s *Service) applyPlugins(obj runtime.Object) error {
 	return nil
 }
 
-// protect adds a finalizer. The controller that removes it is not part of the server.
-func protect(m metav1.Object, finalizer string) {
+// addFinalizer adds a finalizer. The controller that removes it is not part of the server.
+func addFinalizer(m metav1.Object, finalizer string) {
 	if !slices.Contains(m.GetFinalizers(), finalizer) {
 		m.SetFinalizers(append(m.GetFinalizers(), finalizer))
 	}
 }
 
-// all returns the stored objects of a kind, which must not be changed.
-func all[T runtime.Object](s *Service, storage string) iter.Seq[T] {
+// storedObjects returns the stored objects of a kind, which must not be changed.
+func storedObjects[T runtime.Object](s *Service, storage string) iter.Seq[T] {
 	return func(yield func(T) bool) {
-		for record := range s.store.Newest(storage).All("", key.Key{}) {
+		for record := range s.store.LatestSnapshot(storage).All("", key.Key{}) {
 			if !yield(record.Value.Object().(T)) {
 				return
 			}
@@ -92,7 +92,7 @@ func (s *Service) setPriority(p *corev1.PodSpec) error {
 // default it is one without a name.
 func (s *Service) priorityClass(name string) (*schedulingv1.PriorityClass, error) {
 	standard := &schedulingv1.PriorityClass{}
-	for class := range all[*schedulingv1.PriorityClass](s, "priorityclasses.scheduling.k8s.io") {
+	for class := range storedObjects[*schedulingv1.PriorityClass](s, "priorityclasses.scheduling.k8s.io") {
 		if name != "" && class.Name == name {
 			return class, nil
 		}
@@ -153,7 +153,7 @@ func (s *Service) applyRuntimeClass(p *corev1.PodSpec) error {
 // defaultStorageClass returns the newest class that is marked as the default, or nil.
 func (s *Service) defaultStorageClass() *storagev1.StorageClass {
 	var newest *storagev1.StorageClass
-	for class := range all[*storagev1.StorageClass](s, "storageclasses.storage.k8s.io") {
+	for class := range storedObjects[*storagev1.StorageClass](s, "storageclasses.storage.k8s.io") {
 		if class.Annotations["storageclass.kubernetes.io/is-default-class"] != "true" && class.Annotations["storageclass.beta.kubernetes.io/is-default-class"] != "true" {
 			continue
 		}
@@ -174,9 +174,9 @@ const (
 // notReadySeconds is how long pods stay on a node that is not ready.
 const notReadySeconds = 300
 
-// tolerateTrouble lets a pod stay for notReadySeconds on a node that is not ready
+// addDefaultTolerations lets a pod stay for notReadySeconds on a node that is not ready
 // or unreachable, unless the pod has its own toleration.
-func tolerateTrouble(p *corev1.Pod) {
+func addDefaultTolerations(p *corev1.Pod) {
 	for _, taint := range []string{corev1.TaintNodeNotReady, corev1.TaintNodeUnreachable} {
 		tolerated := slices.ContainsFunc(p.Spec.Tolerations, func(t corev1.Toleration) bool {
 			return (t.Key == taint || t.Key == "") && (t.Effect == corev1.TaintEffectNoExecute || t.Effect == "")
@@ -190,14 +190,14 @@ func tolerateTrouble(p *corev1.Pod) {
 	}
 }
 
-// admitResize rejects a bigger request of a claim whose storage class does not
+// admitClaimResize rejects a bigger request of a claim whose storage class does not
 // allow it, like the admission plugin PersistentVolumeClaimResize.
-func (s *Service) admitResize(next, old runtime.Object) error {
+func (s *Service) admitClaimResize(next, old runtime.Object) error {
 	claim, ok := next.(*corev1.PersistentVolumeClaim)
 	if !ok || claim.Spec.Resources.Requests.Storage().Cmp(*old.(*corev1.PersistentVolumeClaim).Spec.Resources.Requests.Storage()) <= 0 {
 		return nil
 	}
-	for class := range all[*storagev1.StorageClass](s, "storageclasses.storage.k8s.io") {
+	for class := range storedObjects[*storagev1.StorageClass](s, "storageclasses.storage.k8s.io") {
 		if claim.Spec.StorageClassName != nil && class.Name == *claim.Spec.StorageClassName && class.AllowVolumeExpansion != nil && *class.AllowVolumeExpansion {
 			return nil
 		}

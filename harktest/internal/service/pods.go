@@ -20,7 +20,7 @@ func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Ver
 	if b.Name != t.Name {
 		return nil, BadRequest("name in URL does not match name in Binding object")
 	}
-	if err := matchNamespace(t, b); err != nil {
+	if err := ensureNamespace(t, b); err != nil {
 		return nil, err
 	}
 	if b.Target.Name == "" {
@@ -36,7 +36,7 @@ func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Ver
 		pod := current.(*corev1.Pod)
 		switch {
 		case b.UID != "" && b.UID != pod.UID:
-			return nil, t.conflict(errors.New("the UID in the binding does not match the UID of the pod"))
+			return nil, t.conflictError(errors.New("the UID in the binding does not match the UID of the pod"))
 		case pod.DeletionTimestamp != nil:
 			return nil, t.bindingConflict(errors.New("pod " + pod.Name + " is being deleted, cannot be assigned to a host"))
 		case pod.Spec.NodeName != "":

@@ -10,14 +10,14 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// prepareKind sets the fields that the API sets in new objects of some kinds: the
+// prepareForCreate sets the fields that the API sets in new objects of some kinds: the
 // first status, addresses, and labels with the object's own name.
-func (s *Service) prepareKind(t Target, obj runtime.Object) error {
+func (s *Service) prepareForCreate(t Target, obj runtime.Object) error {
 	switch o := obj.(type) {
 	case *corev1.Pod:
 		o.Status = corev1.PodStatus{Phase: corev1.PodPending, QOSClass: qosClass(&o.Spec)}
 	case *corev1.Namespace:
-		nameNamespace(o) // its name may have been generated
+		setNamespaceNameLabel(o) // its name may have been generated
 		o.Status.Phase = corev1.NamespaceActive
 		if !slices.Contains(o.Spec.Finalizers, corev1.FinalizerKubernetes) {
 			o.Spec.Finalizers = append(o.Spec.Finalizers, corev1.FinalizerKubernetes)
@@ -26,30 +26,30 @@ func (s *Service) prepareKind(t Target, obj runtime.Object) error {
 		o.Status = corev1.PersistentVolumeStatus{Phase: corev1.VolumePending, LastPhaseTransitionTime: new(metav1.Now())}
 	case *corev1.PersistentVolumeClaim:
 		o.Status.Phase = corev1.ClaimPending
-		completeSource(&o.Spec)
+		syncClaimDataSource(&o.Spec)
 	case *corev1.Service:
-		if err := s.assignAddress(o); err != nil {
+		if err := s.assignClusterIP(o); err != nil {
 			return err
 		}
 		return s.assignNodePorts(o, nil)
 	case *batchv1.Job:
-		labelJob(o)
+		generateJobSelector(o)
 	}
-	if t.Kind.Storage() == crdStorage {
+	if t.Kind.StorageName() == crdStorage {
 		return prepareDefinition(obj)
 	}
 	return nil
 }
 
-func (s *Service) prepareKindUpdate(t Target, next, old runtime.Object) error {
-	if t.Kind.Storage() == crdStorage {
+func (s *Service) prepareKindForUpdate(t Target, next, old runtime.Object) error {
+	if t.Kind.StorageName() == crdStorage {
 		return prepareDefinitionUpdate(next)
 	}
 	switch o := next.(type) {
 	case *corev1.Service:
 		return s.updateService(o, old.(*corev1.Service))
 	case *corev1.PersistentVolumeClaim:
-		completeSource(&o.Spec)
+		syncClaimDataSource(&o.Spec)
 	case *corev1.Pod:
 		// Admission sets the priority only once, so a pod keeps it.
 		before := old.(*corev1.Pod)
@@ -59,14 +59,14 @@ func (s *Service) prepareKindUpdate(t Target, next, old runtime.Object) error {
 		if o.Spec.PreemptionPolicy == nil {
 			o.Spec.PreemptionPolicy = before.Spec.PreemptionPolicy
 		}
-		tolerateTrouble(o)
+		addDefaultTolerations(o)
 	}
 	return nil
 }
 
-// completeSource sets the field of a claim's source that the client has left out, of the old
+// syncClaimDataSource sets the field of a claim's source that the client has left out, of the old
 // one and the new one.
-func completeSource(c *corev1.PersistentVolumeClaimSpec) {
+func syncClaimDataSource(c *corev1.PersistentVolumeClaimSpec) {
 	switch source, ref := c.DataSource, c.DataSourceRef; {
 	case source != nil && ref == nil:
 		c.DataSourceRef = &corev1.TypedObjectReference{APIGroup: source.APIGroup, Kind: source.Kind, Name: source.Name}
@@ -94,8 +94,8 @@ func qosClass(p *corev1.PodSpec) corev1.PodQOSClass {
 	return corev1.PodQOSBurstable
 }
 
-// labelJob sets the generated selector of a job and the matching labels.
-func labelJob(j *batchv1.Job) {
+// generateJobSelector sets the generated selector of a job and the matching labels.
+func generateJobSelector(j *batchv1.Job) {
 	if j.Spec.ManualSelector != nil && *j.Spec.ManualSelector {
 		return
 	}

@@ -33,13 +33,13 @@ func ScaleOf(k *kind.Kind, v *object.Version) (*autoscalingv1.Scale, error) {
 			ResourceVersion: m.GetResourceVersion(), CreationTimestamp: m.GetCreationTimestamp(),
 		},
 	}
-	scale.Spec.Replicas = number(fields, k.Scale.Spec)
-	scale.Status.Replicas = number(fields, k.Scale.Status)
+	scale.Spec.Replicas = int32At(fields, k.Scale.Spec)
+	scale.Status.Replicas = int32At(fields, k.Scale.Status)
 	scale.Status.Selector, err = selectorText(fields, k.Scale.Selector)
 	return scale, err
 }
 
-func number(fields map[string]any, path string) int32 {
+func int32At(fields map[string]any, path string) int32 {
 	value, _ := kind.Lookup(fields, path)
 	switch n := value.(type) {
 	case int64:
@@ -64,7 +64,7 @@ func selectorText(fields map[string]any, path string) (string, error) {
 		if s["matchLabels"] == nil && s["matchExpressions"] == nil {
 			set := labels.Set{}
 			for name, label := range s {
-				set[name] = kind.Text(label)
+				set[name] = kind.FormatValue(label)
 			}
 			return labels.FormatLabels(set), nil
 		}
@@ -87,7 +87,7 @@ func (s *Service) UpdateScale(t Target, change func(*autoscalingv1.Scale) (*auto
 	whole := t
 	whole.Subresource = "scale"
 	version, err := s.Update(whole, func(current runtime.Object) (runtime.Object, error) {
-		scale, err := ScaleOf(t.Kind, object.New(t.Kind.Main(), current.DeepCopyObject()))
+		scale, err := ScaleOf(t.Kind, object.New(t.Kind.StorageKind(), current.DeepCopyObject()))
 		if err != nil {
 			return nil, err
 		}
@@ -101,7 +101,7 @@ func (s *Service) UpdateScale(t Target, change func(*autoscalingv1.Scale) (*auto
 		}
 		wanted = admitted.(*autoscalingv1.Scale)
 		if wanted.Spec.Replicas < 0 {
-			return nil, invalid(Target{Kind: &scaleKind}, t.Name, field.ErrorList{field.Invalid(field.NewPath("spec", "replicas"), wanted.Spec.Replicas, "must be greater than or equal to 0")})
+			return nil, invalidError(Target{Kind: &scaleKind}, t.Name, field.ErrorList{field.Invalid(field.NewPath("spec", "replicas"), wanted.Spec.Replicas, "must be greater than or equal to 0")})
 		}
 		return withReplicas(current, t.Kind.Scale.Spec, wanted)
 	}, o)
@@ -115,7 +115,7 @@ func (s *Service) UpdateScale(t Target, change func(*autoscalingv1.Scale) (*auto
 // spec.replicas is recorded as for an update, without a check for conflicts.
 func (s *Service) ApplyScale(t Target, body []byte, o WriteOptions) (*autoscalingv1.Scale, error) {
 	of := Target{Kind: &scaleKind, Namespace: t.Namespace, Name: t.Name}
-	wanted, err := appliedObject(of, body, o)
+	wanted, err := parseApplyBody(of, body, o)
 	if err != nil {
 		return nil, err
 	}

@@ -50,12 +50,12 @@ type Service struct {
 	// publishing guards defined. Changes of definitions hold it for writing, and
 	// creations of custom resources for reading.
 	publishing sync.RWMutex
-	defined    map[string]*served // by the name of their definition
+	defined    map[string]*servedDefinition // by the name of their definition
 }
 
 // New returns a service over a store.
 func New(kinds *kind.Registry, store *mvcc.Store[*object.Version], o Options) *Service {
-	return &Service{kinds: kinds, store: store, options: o, decoder: object.NewDecoder(kinds), managers: map[managerKey]func() (*fieldManager, error){}, defined: map[string]*served{}, reserved: map[string]bool{}}
+	return &Service{kinds: kinds, store: store, options: o, decoder: object.NewDecoder(kinds), managers: map[managerKey]func() (*fieldManager, error){}, defined: map[string]*servedDefinition{}, reserved: map[string]bool{}}
 }
 
 // Kinds returns the kinds that the service serves.
@@ -78,22 +78,22 @@ type Target struct {
 // Key returns the target's key.
 func (t Target) Key() key.Key { return key.Key{Namespace: t.Namespace, Name: t.Name} }
 
-func (t Target) notFound() error { return apierrors.NewNotFound(t.Kind.Resource(), t.Name) }
+func (t Target) notFoundError() error { return apierrors.NewNotFound(t.Kind.Resource(), t.Name) }
 
-func (t Target) conflict(err error) error {
+func (t Target) conflictError(err error) error {
 	return apierrors.NewConflict(t.Kind.Resource(), t.Name, err)
 }
 
-// kindConflict is like conflict, but names the kind instead of the resource. The API
+// kindConflictError is like conflictError, but names the kind instead of the resource. The API
 // does so for deletions.
-func (t Target) kindConflict(err error) error {
+func (t Target) kindConflictError(err error) error {
 	kind := schema.GroupResource{Group: t.Kind.GVK.Group, Resource: t.Kind.GVK.Kind}
 	return apierrors.NewConflict(kind, t.Name, err)
 }
 
-// sent returns the kind of the objects that clients send. Some subresources have a
+// requestKind returns the kind of the objects that clients send. Some subresources have a
 // kind of their own.
-func (t Target) sent() schema.GroupVersionKind {
+func (t Target) requestKind() schema.GroupVersionKind {
 	if sub := t.Kind.Subresource(t.Subresource); sub != nil {
 		return sub.GVK
 	}
@@ -110,16 +110,16 @@ func (s *Service) GetAt(t Target, resourceVersion string) (*object.Version, erro
 		return nil, err
 	}
 	if current := s.store.Version(); version > current {
-		return nil, tooLarge(version, current)
+		return nil, tooLargeVersionError(version, current)
 	}
 	return s.Get(t)
 }
 
 // Get returns the newest version of an object.
 func (s *Service) Get(t Target) (*object.Version, error) {
-	record := s.store.Get(t.Kind.Storage(), t.Key())
+	record := s.store.Get(t.Kind.StorageName(), t.Key())
 	if record == nil {
-		return nil, t.notFound()
+		return nil, t.notFoundError()
 	}
 	return record.Value, nil
 }
@@ -144,7 +144,7 @@ func parseVersion(text string) (uint64, error) {
 // versionError converts an error of the store to the API's.
 func versionError(err error) error {
 	if future, ok := errors.AsType[*mvcc.FutureError](err); ok {
-		return tooLarge(future.Version, future.Current)
+		return tooLargeVersionError(future.Version, future.Current)
 	}
 	if compacted, ok := errors.AsType[*mvcc.CompactedError](err); ok {
 		return apierrors.NewResourceExpired(compacted.Error())
@@ -152,7 +152,7 @@ func versionError(err error) error {
 	return apierrors.NewInternalError(err)
 }
 
-func tooLarge(version, current uint64) error {
+func tooLargeVersionError(version, current uint64) error {
 	e := apierrors.NewTimeoutError((&mvcc.FutureError{Version: version, Current: current}).Error(), 1)
 	e.ErrStatus.Details.Causes = []metav1.StatusCause{{
 		Type: metav1.CauseTypeResourceVersionTooLarge, Message: "Too large resource version",
@@ -160,18 +160,18 @@ func tooLarge(version, current uint64) error {
 	return e
 }
 
-// Generic returns the API's standard Status for a code, with a message that is not about an
+// GenericStatusError returns the API's standard Status for a code, with a message that is not about an
 // object.
-func Generic(code int, message string) error {
+func GenericStatusError(code int, message string) error {
 	return apierrors.NewGenericServerResponse(code, "", schema.GroupResource{}, "", message, 0, false)
 }
 
-func unprocessable(message string) error {
-	return Generic(http.StatusUnprocessableEntity, message)
+func unprocessableError(message string) error {
+	return GenericStatusError(http.StatusUnprocessableEntity, message)
 }
 
-// toHub converts obj from the kind of a request to the stored kind.
-func toHub(k *kind.Kind, obj runtime.Object) (runtime.Object, error) {
+// toStorageKind converts obj from the kind of a request to the stored kind.
+func toStorageKind(k *kind.Kind, obj runtime.Object) (runtime.Object, error) {
 	if k.ToHub == nil {
 		return obj, nil
 	}
@@ -185,8 +185,8 @@ func toHub(k *kind.Kind, obj runtime.Object) (runtime.Object, error) {
 	return nil, BadRequest("%v", err)
 }
 
-// fromHub converts a stored object to the kind of a request.
-func fromHub(k *kind.Kind, obj runtime.Object) (runtime.Object, error) {
+// fromStorageKind converts a stored object to the kind of a request.
+func fromStorageKind(k *kind.Kind, obj runtime.Object) (runtime.Object, error) {
 	if k.Hub == nil {
 		return obj, nil
 	}

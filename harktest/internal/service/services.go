@@ -83,17 +83,17 @@ func (s *Service) updateService(next, old *corev1.Service) error {
 		}
 	}
 	if old.Spec.Type == corev1.ServiceTypeExternalName {
-		if err := s.assignAddress(next); err != nil {
+		if err := s.assignClusterIP(next); err != nil {
 			return err
 		}
 	}
-	dropUnneeded(next, old)
+	dropOldServiceTypeFields(next, old)
 	keepNodePorts(next, old)
 	return s.assignNodePorts(next, old)
 }
 
-// dropUnneeded removes the fields that only the old type of a service needs.
-func dropUnneeded(next, old *corev1.Service) {
+// dropOldServiceTypeFields removes the fields that only the old type of a service needs.
+func dropOldServiceTypeFields(next, old *corev1.Service) {
 	if old.Spec.Type == corev1.ServiceTypeLoadBalancer && next.Spec.Type != old.Spec.Type {
 		next.Spec.AllocateLoadBalancerNodePorts, next.Spec.HealthCheckNodePort, next.Spec.LoadBalancerClass = nil, 0, nil
 		next.Status.LoadBalancer = corev1.LoadBalancerStatus{}
@@ -140,7 +140,7 @@ func (s *Service) assignNodePorts(svc, old *corev1.Service) error {
 	if !hasNodePorts(svc) {
 		return nil
 	}
-	used := s.nodePorts(svc)
+	used := s.usedNodePorts(svc)
 	choose := svc.Spec.Type == corev1.ServiceTypeNodePort || *svc.Spec.AllocateLoadBalancerNodePorts
 	for i := range svc.Spec.Ports {
 		port := &svc.Spec.Ports[i]
@@ -172,10 +172,10 @@ func invalidNodePort(svc *corev1.Service, path *field.Path, port int32, why stri
 	return apierrors.NewInvalid(schema.GroupKind{Kind: "Service"}, svc.Name, field.ErrorList{field.Invalid(path, port, why)})
 }
 
-// nodePorts returns the node ports of all services but one.
-func (s *Service) nodePorts(except *corev1.Service) map[int32]bool {
+// usedNodePorts returns the node ports of all services but one.
+func (s *Service) usedNodePorts(except *corev1.Service) map[int32]bool {
 	used := map[int32]bool{}
-	for svc := range all[*corev1.Service](s, "services") {
+	for svc := range storedObjects[*corev1.Service](s, "services") {
 		if svc.Name == except.Name && svc.Namespace == except.Namespace {
 			continue
 		}
@@ -206,19 +206,19 @@ func (s *Service) nextNodePort(used map[int32]bool) int32 {
 // addresses is the range of cluster IPs.
 var addresses = netip.MustParsePrefix("10.0.0.0/16")
 
-// assignAddress gives a service a cluster IP, or checks the one that it requests.
-func (s *Service) assignAddress(svc *corev1.Service) error {
+// assignClusterIP gives a service a cluster IP, or checks the one that it requests.
+func (s *Service) assignClusterIP(svc *corev1.Service) error {
 	if svc.Spec.Type == corev1.ServiceTypeExternalName {
 		return nil
 	}
 	switch wanted, err := netip.ParseAddr(svc.Spec.ClusterIP); {
 	case svc.Spec.ClusterIP == "":
-		svc.Spec.ClusterIP = s.nextAddress()
+		svc.Spec.ClusterIP = s.nextClusterIP()
 	case err != nil || !wanted.Is4(): // "None", IPv6 or invalid: validation checks it
 	case !addresses.Contains(wanted):
-		return noAddress(svc, fmt.Sprintf("the provided IP (%s) is not in the valid range. The range of valid IPs is %s", wanted, addresses))
-	case s.hasAddress(svc.Spec.ClusterIP):
-		return noAddress(svc, "provided IP is already allocated")
+		return clusterIPError(svc, fmt.Sprintf("the provided IP (%s) is not in the valid range. The range of valid IPs is %s", wanted, addresses))
+	case s.clusterIPInUse(svc.Spec.ClusterIP):
+		return clusterIPError(svc, "provided IP is already allocated")
 	}
 	if len(svc.Spec.ClusterIPs) == 0 {
 		svc.Spec.ClusterIPs = []string{svc.Spec.ClusterIP}
@@ -235,9 +235,9 @@ func (s *Service) assignAddress(svc *corev1.Service) error {
 	return nil
 }
 
-// reserve reserves a cluster IP until release is called. It returns false if
+// reserveClusterIP reserves a cluster IP until releaseClusterIP is called. It returns false if
 // another service that is being created has reserved it.
-func (s *Service) reserve(address string) bool {
+func (s *Service) reserveClusterIP(address string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	free := !s.reserved[address]
@@ -245,35 +245,35 @@ func (s *Service) reserve(address string) bool {
 	return free
 }
 
-func (s *Service) release(address string) {
+func (s *Service) releaseClusterIP(address string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.reserved, address)
 }
 
-func noAddress(svc *corev1.Service, why string) error {
+func clusterIPError(svc *corev1.Service, why string) error {
 	path, address := field.NewPath("spec", "clusterIPs"), svc.Spec.ClusterIP
 	errs := field.ErrorList{field.Invalid(path, []string{address}, "failed to allocate IP "+address+": "+why)}
 	return apierrors.NewInvalid(schema.GroupKind{Kind: "Service"}, svc.Name, errs)
 }
 
-// nextAddress returns a free address.
-func (s *Service) nextAddress() string {
+// nextClusterIP returns a free address.
+func (s *Service) nextClusterIP() string {
 	for {
 		s.mu.Lock()
 		s.address = max(s.address+1, 1)
 		address := fmt.Sprintf("10.0.%d.%d", s.address>>8, s.address&0xff)
 		reserved := s.reserved[address]
 		s.mu.Unlock()
-		if !reserved && !s.hasAddress(address) {
+		if !reserved && !s.clusterIPInUse(address) {
 			return address
 		}
 	}
 }
 
-// hasAddress reports whether a service uses an address.
-func (s *Service) hasAddress(address string) bool {
-	for svc := range all[*corev1.Service](s, "services") {
+// clusterIPInUse reports whether a service uses an address.
+func (s *Service) clusterIPInUse(address string) bool {
+	for svc := range storedObjects[*corev1.Service](s, "services") {
 		if svc.Spec.ClusterIP == address {
 			return true
 		}

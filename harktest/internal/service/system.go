@@ -25,11 +25,11 @@ var systemClasses = []schedulingv1.PriorityClass{
 // of a real server on a loopback address.
 func (s *Service) CreateSystemObjects() error {
 	for i := range systemClasses {
-		if err := s.createUntracked(systemClasses[i].DeepCopy()); err != nil {
+		if err := s.createWithoutManagedFields(systemClasses[i].DeepCopy()); err != nil {
 			return err
 		}
 	}
-	return s.createUntracked(&corev1.Service{
+	return s.createWithoutManagedFields(&corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: metav1.NamespaceDefault, Name: "kubernetes", Labels: map[string]string{"component": "apiserver", "provider": "kubernetes"},
 		},
@@ -40,17 +40,17 @@ func (s *Service) CreateSystemObjects() error {
 // CreateNamespaces creates namespaces with these names.
 func (s *Service) CreateNamespaces(names ...string) error {
 	for _, name := range names {
-		if err := s.createUntracked(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
+		if err := s.createWithoutManagedFields(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// createUntracked creates an object without managedFields. Creating the first
+// createWithoutManagedFields creates an object without managedFields. Creating the first
 // field manager of a process would take longer than the rest of the start.
-func (s *Service) createUntracked(obj runtime.Object) error {
-	t := Target{Kind: s.kinds.Of(obj), Namespace: obj.(metav1.Object).GetNamespace()}
+func (s *Service) createWithoutManagedFields(obj runtime.Object) error {
+	t := Target{Kind: s.kinds.ByObject(obj), Namespace: obj.(metav1.Object).GetNamespace()}
 	_, err := s.Create(t, obj, WriteOptions{applied: true})
 	return err
 }

@@ -28,11 +28,11 @@ type Transform func(current runtime.Object) (runtime.Object, error)
 // without changes makes no new version.
 func (s *Service) Update(t Target, change Transform, o WriteOptions) (*object.Version, error) {
 	for {
-		record := s.store.Get(t.Kind.Storage(), t.Key())
+		record := s.store.Get(t.Kind.StorageName(), t.Key())
 		if record == nil {
-			return nil, t.notFound()
+			return nil, t.notFoundError()
 		}
-		version, err := s.update(t, record, change, o)
+		version, err := s.tryUpdate(t, record, change, o)
 		if !errors.Is(err, mvcc.ErrConflict) {
 			return version, err
 		}
@@ -54,15 +54,15 @@ func (s *Service) Put(t Target, obj runtime.Object, o WriteOptions) (version *ob
 	}
 }
 
-// update makes one attempt. mvcc.ErrConflict asks for a retry.
-func (s *Service) update(t Target, record *Record, change Transform, o WriteOptions) (*object.Version, error) {
+// tryUpdate makes one attempt. mvcc.ErrConflict asks for a retry.
+func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteOptions) (*object.Version, error) {
 	hub := t
-	hub.Kind = t.Kind.Main()
-	old, err := record.Value.In(hub.Kind)
+	hub.Kind = t.Kind.StorageKind()
+	old, err := record.Value.ConvertTo(hub.Kind)
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
-	current, err := old.In(t.Kind)
+	current, err := old.ConvertTo(t.Kind)
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
@@ -72,16 +72,16 @@ func (s *Service) update(t Target, record *Record, change Transform, o WriteOpti
 	}
 	// For subresources with their own kind the extension has already seen the
 	// request's object.
-	shown := s.extension != nil && t.sent() == t.Kind.GVK
+	shown := s.extension != nil && t.requestKind() == t.Kind.GVK
 	var before runtime.Object
 	if shown {
 		before = current.Copy()
 		applyDefaults(t.Kind, changed)
-		if changed, err = s.mutate(t, admissionv1.Update, changed, before, o); err != nil {
+		if changed, err = s.runMutatingAdmission(t, admissionv1.Update, changed, before, o); err != nil {
 			return nil, err
 		}
 	}
-	next, err := toHub(t.Kind, changed)
+	next, err := toStorageKind(t.Kind, changed)
 	if err != nil {
 		return nil, err
 	}
@@ -100,22 +100,22 @@ func (s *Service) update(t Target, record *Record, change Transform, o WriteOpti
 		}
 	}
 	if t.Subresource != "binding" { // a binding has no field manager
-		if tracked, err = s.trackUpdate(hub, old, tracked, o); err != nil {
+		if tracked, err = s.trackUpdatedFields(hub, old, tracked, o); err != nil {
 			return nil, err
 		}
 		if next, err = withManagersOf(next, tracked); err != nil {
 			return nil, err
 		}
 	}
-	keepTimes(old.Meta(), next)
+	restoreManagedFieldTimes(old.Meta(), next)
 	version := object.New(hub.Kind, next)
-	if finished(version.Meta()) {
-		return s.remove(hub, record, version, o.DryRun)
+	if isReadyForRemoval(version.Meta()) {
+		return s.removeRecord(hub, record, version, o.DryRun)
 	}
-	if same(old, version) {
+	if isNoOpUpdate(old, version) {
 		return old, nil
 	}
-	return s.replace(hub, record, version, o.DryRun)
+	return s.commitUpdate(hub, record, version, o.DryRun)
 }
 
 // withManagersOf returns next with the managedFields of tracked.
@@ -132,51 +132,51 @@ func withManagersOf(next, tracked runtime.Object) (runtime.Object, error) {
 	return next, nil
 }
 
-// encodable rejects objects that cannot be encoded. A stored one would break every
+// checkEncodable rejects objects that cannot be encoded. A stored one would break every
 // list of its kind.
-func encodable(v *object.Version) error {
-	if err := v.Encodable(); err != nil {
+func checkEncodable(v *object.Version) error {
+	if err := v.CheckEncodable(); err != nil {
 		return BadRequest("%s cannot be encoded: %v", v.Kind().GVK.Kind, err)
 	}
 	return nil
 }
 
-// replace commits a new version of a record.
-func (s *Service) replace(t Target, record *Record, version *object.Version, dryRun bool) (*object.Version, error) {
-	if err := encodable(version); err != nil {
+// commitUpdate commits a new version of a record.
+func (s *Service) commitUpdate(t Target, record *Record, version *object.Version, dryRun bool) (*object.Version, error) {
+	if err := checkEncodable(version); err != nil {
 		return nil, err
 	}
 	if dryRun {
 		return version, nil
 	}
-	err := s.commit(t, change{Resource: t.Kind.Storage(), Key: t.Key(), Expect: record.Version, Value: version})
+	err := s.commit(t, change{Resource: t.Kind.StorageName(), Key: t.Key(), Expect: record.Version, Value: version})
 	if err != nil {
 		return nil, err
 	}
 	return version, nil
 }
 
-// finished reports whether an object that is being deleted can be removed.
-func finished(m metav1.Object) bool {
+// isReadyForRemoval reports whether an object that is being deleted can be removed.
+func isReadyForRemoval(m metav1.Object) bool {
 	grace := m.GetDeletionGracePeriodSeconds()
 	return m.GetDeletionTimestamp() != nil && len(m.GetFinalizers()) == 0 && (grace == nil || *grace == 0)
 }
 
-// same reports whether a new version changes nothing. Both versions still have the
+// isNoOpUpdate reports whether a new version changes nothing. Both versions still have the
 // old resourceVersion.
-func same(old, next *object.Version) bool {
+func isNoOpUpdate(old, next *object.Version) bool {
 	k := old.Kind()
 	if k.HasProtobuf() { // compare the stored form, as the API does
 		a, errA := old.Protobuf(k)
-		b, errB := next.Unstored()
+		b, errB := next.UncachedProtobuf()
 		return errA == nil && errB == nil && bytes.Equal(a, b)
 	}
 	return equality.Semantic.DeepEqual(old.Object(), next.Object())
 }
 
-// keepTimes restores the times of managedFields if nothing else in them has
+// restoreManagedFieldTimes restores the times of managedFields if nothing else in them has
 // changed, so that an apply without changes makes no new version.
-func keepTimes(old metav1.Object, next runtime.Object) {
+func restoreManagedFieldTimes(old metav1.Object, next runtime.Object) {
 	m, err := meta.Accessor(next)
 	if err != nil || len(m.GetManagedFields()) == 0 {
 		return
@@ -201,33 +201,33 @@ func (s *Service) prepareUpdate(t Target, sent *kind.Kind, next runtime.Object, 
 	if err != nil {
 		return BadRequest("%v", err)
 	}
-	if err := precondition(t, m, old.Meta()); err != nil {
+	if err := checkUpdatePreconditions(t, m, old.Meta()); err != nil {
 		return err
 	}
 	m.SetResourceVersion(old.Meta().GetResourceVersion())
-	if err := matchNamespace(t, m); err != nil {
+	if err := ensureNamespace(t, m); err != nil {
 		return err
 	}
-	keepOld(t, next, old.Copy())
-	keepSystemMetadata(m, old.Meta())
+	restoreReadOnlyFields(t, next, old.Copy())
+	restoreSystemMetadata(m, old.Meta())
 	applyDefaults(t.Kind, next)
 	if t.Subresource == "" {
-		if err := s.prepareKindUpdate(t, next, old.Object()); err != nil {
+		if err := s.prepareKindForUpdate(t, next, old.Object()); err != nil {
 			return err
 		}
 	}
-	if t.countsGeneration() && specChanged(t.Kind, next, old.Object()) {
+	if t.affectsGeneration() && specChanged(t.Kind, next, old.Object()) {
 		m.SetGeneration(old.Meta().GetGeneration() + 1)
 	}
-	if err := invalid(t, m.GetName(), append(validateUpdate(t, next, m, old), validateCustom(sent, next, old)...)); err != nil {
+	if err := invalidError(t, m.GetName(), append(validateUpdate(t, next, m, old), validateCustom(sent, next, old)...)); err != nil {
 		return err
 	}
-	return s.admitResize(next, old.Object())
+	return s.admitClaimResize(next, old.Object())
 }
 
-// countsGeneration reports whether an update of the target can increase the
+// affectsGeneration reports whether an update of the target can increase the
 // generation.
-func (t Target) countsGeneration() bool {
+func (t Target) affectsGeneration() bool {
 	switch t.Subresource {
 	case "", "scale", ephemeralPart, resizePart:
 		return t.Kind.Generation
@@ -235,25 +235,25 @@ func (t Target) countsGeneration() bool {
 	return false
 }
 
-// precondition checks the UID and resourceVersion of an update.
-func precondition(t Target, m, old metav1.Object) error {
+// checkUpdatePreconditions checks the UID and resourceVersion of an update.
+func checkUpdatePreconditions(t Target, m, old metav1.Object) error {
 	if uid := m.GetUID(); uid != "" && uid != old.GetUID() {
-		return t.conflict(fmt.Errorf("StorageError: invalid object, Code: 4, Key: /registry/%s/%s, ResourceVersion: 0, AdditionalErrorMsg: "+
+		return t.conflictError(fmt.Errorf("StorageError: invalid object, Code: 4, Key: /registry/%s/%s, ResourceVersion: 0, AdditionalErrorMsg: "+
 			"Precondition failed: UID in precondition: %v, UID in object meta: %v", t.Kind.Plural, t.Key(), uid, old.GetUID())) // the API's words
 	}
 	version := m.GetResourceVersion()
-	if (version == "" || version == "0") && t.Kind.NeedsVersion() {
+	if (version == "" || version == "0") && t.Kind.UpdateNeedsVersion() {
 		errs := field.ErrorList{field.Invalid(field.NewPath("metadata", "resourceVersion"), 0, "must be specified for an update")}
 		return apierrors.NewInvalid(schema.GroupKind{Group: t.Kind.GVK.Group, Kind: t.Kind.Plural}, m.GetName(), errs) // the API names the resource
 	}
 	if version != "" && version != "0" && version != old.GetResourceVersion() {
-		return t.conflict(ErrModified)
+		return t.conflictError(ErrModified)
 	}
 	return nil
 }
 
-// keepSystemMetadata restores the metadata that clients cannot change.
-func keepSystemMetadata(m, old metav1.Object) {
+// restoreSystemMetadata restores the metadata that clients cannot change.
+func restoreSystemMetadata(m, old metav1.Object) {
 	m.SetGeneration(old.GetGeneration())
 	m.SetUID(old.GetUID())
 	m.SetCreationTimestamp(old.GetCreationTimestamp())
@@ -266,7 +266,7 @@ func keepSystemMetadata(m, old metav1.Object) {
 	m.SetSelfLink("")
 }
 
-func invalid(t Target, name string, errs field.ErrorList) error {
+func invalidError(t Target, name string, errs field.ErrorList) error {
 	if len(errs) == 0 {
 		return nil
 	}

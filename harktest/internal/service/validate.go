@@ -28,20 +28,20 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// nameRule returns the validation function for a kind's names.
-func nameRule(k *kind.Kind) validation.ValidateNameFunc {
+// nameValidator returns the validation function for a kind's names.
+func nameValidator(k *kind.Kind) validation.ValidateNameFunc {
 	switch {
-	case k.Storage() == "namespaces":
+	case k.StorageName() == "namespaces":
 		return validation.NameIsDNSLabel
-	case k.Storage() == "services":
+	case k.StorageName() == "services":
 		return validation.NameIsDNSLabel
 	case k.GVK.Group == "rbac.authorization.k8s.io", k.GVK.Group == "policy":
-		return pathSegment
+		return validatePathSegment
 	}
 	return validation.NameIsDNSSubdomain
 }
 
-func pathSegment(name string, prefix bool) []string {
+func validatePathSegment(name string, prefix bool) []string {
 	if prefix {
 		return content.IsPathSegmentPrefix(name)
 	}
@@ -50,7 +50,7 @@ func pathSegment(name string, prefix bool) []string {
 
 func validateCreate(k *kind.Kind, obj runtime.Object, m metav1.Object) field.ErrorList {
 	errs := validateMeta(k, m)
-	if definition, ok := obj.(*unstructured.Unstructured); ok && k.Storage() == crdStorage {
+	if definition, ok := obj.(*unstructured.Unstructured); ok && k.StorageName() == crdStorage {
 		errs = append(errs, validateDefinitionName(definition)...)
 		errs = append(errs, validateSpec(obj)...)
 		return append(errs, validateDefinitionStored(definition)...)
@@ -74,8 +74,8 @@ const maxCronJobName = 52
 
 func validateMeta(k *kind.Kind, m metav1.Object) field.ErrorList {
 	path := field.NewPath("metadata")
-	errs := validation.ValidateObjectMetaAccessor(m, k.Namespaced, nameRule(k), path)
-	if k.Unstructured() {
+	errs := validation.ValidateObjectMetaAccessor(m, k.Namespaced, nameValidator(k), path)
+	if k.IsUnstructured() {
 		return errs
 	}
 	standard := []string{string(corev1.FinalizerKubernetes), metav1.FinalizerOrphanDependents, metav1.FinalizerDeleteDependents}
@@ -116,7 +116,7 @@ func validateSpec(obj runtime.Object) field.ErrorList {
 	case *appsv1.ReplicaSet:
 		return validateWorkload(o.Spec.Replicas, o.Spec.Selector, &o.Spec.Template, spec)
 	case *appsv1.StatefulSet:
-		return validateWorkload(o.Spec.Replicas, o.Spec.Selector, withClaims(&o.Spec), spec)
+		return validateWorkload(o.Spec.Replicas, o.Spec.Selector, withClaimVolumes(&o.Spec), spec)
 	case *appsv1.DaemonSet:
 		return validateWorkload(nil, o.Spec.Selector, &o.Spec.Template, spec)
 	case *batchv1.Job:

@@ -41,7 +41,7 @@ func validateOther(obj runtime.Object) field.ErrorList {
 	case *corev1.ReplicationController:
 		return validateController(&o.Spec, spec)
 	case *discoveryv1.EndpointSlice:
-		return oneOf(field.NewPath("addressType"), o.AddressType, discoveryv1.AddressTypeFQDN, discoveryv1.AddressTypeIPv4, discoveryv1.AddressTypeIPv6)
+		return validateEnum(field.NewPath("addressType"), o.AddressType, discoveryv1.AddressTypeFQDN, discoveryv1.AddressTypeIPv4, discoveryv1.AddressTypeIPv6)
 	case *storagev1.StorageClass:
 		if o.Provisioner == "" {
 			return field.ErrorList{field.Required(field.NewPath("provisioner"), "")}
@@ -81,7 +81,7 @@ func validateClaim(s *corev1.PersistentVolumeClaimSpec, path *field.Path) field.
 		errs = append(errs, field.Required(modes, "at least 1 access mode is required"))
 	}
 	for _, mode := range s.AccessModes {
-		errs = append(errs, oneOf(modes, mode, corev1.ReadOnlyMany, corev1.ReadWriteMany, corev1.ReadWriteOnce, corev1.ReadWriteOncePod)...)
+		errs = append(errs, validateEnum(modes, mode, corev1.ReadOnlyMany, corev1.ReadWriteMany, corev1.ReadWriteOnce, corev1.ReadWriteOncePod)...)
 	}
 	storage := path.Child("resources").Key(string(corev1.ResourceStorage))
 	switch size, found := s.Resources.Requests[corev1.ResourceStorage]; {
@@ -152,20 +152,20 @@ func validateIngress(s *networkingv1.IngressSpec, path *field.Path) field.ErrorL
 
 func validateHost(host string, path *field.Path) field.ErrorList {
 	if strings.Contains(host, "*") {
-		return invalidEach(path, host, utilvalidation.IsWildcardDNS1123Subdomain(host))
+		return toFieldErrors(path, host, utilvalidation.IsWildcardDNS1123Subdomain(host))
 	}
 	var errs field.ErrorList
 	if _, err := netip.ParseAddr(host); err == nil {
 		errs = append(errs, field.Invalid(path, host, "must be a DNS name, not an IP address"))
 	}
-	return append(errs, invalidEach(path, host, utilvalidation.IsDNS1123Subdomain(host))...)
+	return append(errs, toFieldErrors(path, host, utilvalidation.IsDNS1123Subdomain(host))...)
 }
 
 func validateIngressPath(p *networkingv1.HTTPIngressPath, path *field.Path) field.ErrorList {
 	if p.PathType == nil {
 		return field.ErrorList{field.Required(path.Child("pathType"), "pathType must be specified")}
 	}
-	errs := oneOf(path.Child("pathType"), *p.PathType, networkingv1.PathTypeExact, networkingv1.PathTypeImplementationSpecific, networkingv1.PathTypePrefix)
+	errs := validateEnum(path.Child("pathType"), *p.PathType, networkingv1.PathTypeExact, networkingv1.PathTypeImplementationSpecific, networkingv1.PathTypePrefix)
 	optional := *p.PathType == networkingv1.PathTypeImplementationSpecific && p.Path == ""
 	if len(errs) == 0 && !optional && !strings.HasPrefix(p.Path, "/") {
 		errs = append(errs, field.Invalid(path.Child("path"), p.Path, "must be an absolute path"))
@@ -183,14 +183,14 @@ func validateBackend(b *networkingv1.IngressBackend, path *field.Path) field.Err
 		return field.ErrorList{field.Invalid(path, "", "resource or service backend is required")}
 	}
 	service := path.Child("service")
-	errs := validName(service.Child("name"), b.Service.Name, utilvalidation.IsDNS1123Label)
+	errs := validateRequiredName(service.Child("name"), b.Service.Name, utilvalidation.IsDNS1123Label)
 	switch port := b.Service.Port; {
 	case port.Name != "" && port.Number != 0:
 		errs = append(errs, field.Invalid(path, "", "cannot set both port name & port number"))
 	case port.Name != "":
-		errs = append(errs, invalidEach(service.Child("port", "name"), port.Name, utilvalidation.IsValidPortName(port.Name))...)
+		errs = append(errs, toFieldErrors(service.Child("port", "name"), port.Name, utilvalidation.IsValidPortName(port.Name))...)
 	case port.Number != 0:
-		errs = append(errs, invalidEach(service.Child("port", "number"), port.Number, utilvalidation.IsValidPortNum(int(port.Number)))...)
+		errs = append(errs, toFieldErrors(service.Child("port", "number"), port.Number, utilvalidation.IsValidPortNum(int(port.Number)))...)
 	default:
 		errs = append(errs, field.Required(path, "port name or number is required"))
 	}
@@ -210,7 +210,7 @@ func validateNetworkPolicy(s *networkingv1.NetworkPolicySpec, path *field.Path) 
 		errs = append(errs, validatePeers(rule.To, at.Child("to"))...)
 	}
 	for i, kind := range s.PolicyTypes {
-		errs = append(errs, oneOf(path.Child("policyTypes").Index(i), kind, networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress)...)
+		errs = append(errs, validateEnum(path.Child("policyTypes").Index(i), kind, networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress)...)
 	}
 	return errs
 }
@@ -218,7 +218,7 @@ func validateNetworkPolicy(s *networkingv1.NetworkPolicySpec, path *field.Path) 
 func validatePolicyPorts(ports []networkingv1.NetworkPolicyPort, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	for i, port := range ports {
-		errs = append(errs, oneOf(path.Index(i).Child("protocol"), *port.Protocol, corev1.ProtocolTCP, corev1.ProtocolUDP, corev1.ProtocolSCTP)...)
+		errs = append(errs, validateEnum(path.Index(i).Child("protocol"), *port.Protocol, corev1.ProtocolTCP, corev1.ProtocolUDP, corev1.ProtocolSCTP)...)
 		if port.Port != nil {
 			errs = append(errs, validatePort(*port.Port, path.Index(i).Child("port"))...)
 		}
@@ -258,7 +258,7 @@ func validateBudget(s *policyv1.PodDisruptionBudgetSpec, path *field.Path) field
 			continue
 		}
 		errs = append(errs, validateShare(limit.value, path.Child(limit.name))...)
-		if limit.value.Type == intstr.String && shareOf(limit.value) > 100 {
+		if limit.value.Type == intstr.String && intOrPercentValue(limit.value) > 100 {
 			errs = append(errs, field.Invalid(path.Child(limit.name), *limit.value, "must not be greater than 100%"))
 		}
 	}
@@ -270,7 +270,7 @@ func validateLease(s *coordinationv1.LeaseSpec, path *field.Path) field.ErrorLis
 	if seconds := s.LeaseDurationSeconds; seconds != nil && *seconds <= 0 {
 		errs = append(errs, field.Invalid(path.Child("leaseDurationSeconds"), *seconds, "must be greater than 0"))
 	}
-	return append(errs, notNegative(path.Child("leaseTransitions"), s.LeaseTransitions)...)
+	return append(errs, validateNonNegative(path.Child("leaseTransitions"), s.LeaseTransitions)...)
 }
 
 func validateRules(rules []rbacv1.PolicyRule, namespaced bool) field.ErrorList {
@@ -301,8 +301,8 @@ func validateRules(rules []rbacv1.PolicyRule, namespaced bool) field.ErrorList {
 
 func validateBinding(role rbacv1.RoleRef, subjects []rbacv1.Subject, kinds ...string) field.ErrorList {
 	path := field.NewPath("roleRef")
-	errs := supported(path.Child("apiGroup"), role.APIGroup, rbacv1.GroupName)
-	errs = append(errs, supported(path.Child("kind"), role.Kind, kinds...)...)
+	errs := validateOptionalEnum(path.Child("apiGroup"), role.APIGroup, rbacv1.GroupName)
+	errs = append(errs, validateOptionalEnum(path.Child("kind"), role.Kind, kinds...)...)
 	if role.Name == "" {
 		errs = append(errs, field.Required(path.Child("name"), ""))
 	}
@@ -313,12 +313,12 @@ func validateBinding(role rbacv1.RoleRef, subjects []rbacv1.Subject, kinds ...st
 		}
 		switch subject.Kind {
 		case rbacv1.ServiceAccountKind:
-			errs = append(errs, supported(at.Child("apiGroup"), subject.APIGroup, "")...)
+			errs = append(errs, validateOptionalEnum(at.Child("apiGroup"), subject.APIGroup, "")...)
 			if subject.Namespace == "" && len(kinds) == 1 { // a binding in no namespace
 				errs = append(errs, field.Required(at.Child("namespace"), ""))
 			}
 		case rbacv1.UserKind, rbacv1.GroupKind:
-			errs = append(errs, supported(at.Child("apiGroup"), subject.APIGroup, rbacv1.GroupName)...)
+			errs = append(errs, validateOptionalEnum(at.Child("apiGroup"), subject.APIGroup, rbacv1.GroupName)...)
 		default:
 			errs = append(errs, field.NotSupported(at.Child("kind"), subject.Kind, []string{rbacv1.ServiceAccountKind, rbacv1.UserKind, rbacv1.GroupKind}))
 		}
@@ -326,21 +326,21 @@ func validateBinding(role rbacv1.RoleRef, subjects []rbacv1.Subject, kinds ...st
 	return errs
 }
 
-// supported is oneOf for a value that may be empty.
-func supported(path *field.Path, value string, values ...string) field.ErrorList {
+// validateOptionalEnum is validateEnum for a value that may be empty.
+func validateOptionalEnum(path *field.Path, value string, values ...string) field.ErrorList {
 	if slices.Contains(values, value) {
 		return nil
 	}
 	return field.ErrorList{field.NotSupported(path, value, values)}
 }
 
-// constant is a field that an update must not change.
-type constant struct {
+// immutableField is a field that an update must not change.
+type immutableField struct {
 	name      string
 	next, old any
 }
 
-func validateConstants(path *field.Path, constants ...constant) field.ErrorList {
+func validateConstants(path *field.Path, constants ...immutableField) field.ErrorList {
 	var errs field.ErrorList
 	for _, c := range constants {
 		errs = append(errs, validation.ValidateImmutableField(c.next, c.old, path.Child(c.name))...)
@@ -350,16 +350,16 @@ func validateConstants(path *field.Path, constants ...constant) field.ErrorList 
 
 func validateStatefulSetChange(next, old *appsv1.StatefulSetSpec) field.ErrorList {
 	return validateConstants(field.NewPath("spec"),
-		constant{"selector", next.Selector, old.Selector},
-		constant{"volumeClaimTemplates", next.VolumeClaimTemplates, old.VolumeClaimTemplates},
-		constant{"serviceName", next.ServiceName, old.ServiceName},
-		constant{"podManagementPolicy", next.PodManagementPolicy, old.PodManagementPolicy},
+		immutableField{"selector", next.Selector, old.Selector},
+		immutableField{"volumeClaimTemplates", next.VolumeClaimTemplates, old.VolumeClaimTemplates},
+		immutableField{"serviceName", next.ServiceName, old.ServiceName},
+		immutableField{"podManagementPolicy", next.PodManagementPolicy, old.PodManagementPolicy},
 	)
 }
 
-// withClaims returns the template of a StatefulSet with a volume for each of its
+// withClaimVolumes returns the template of a StatefulSet with a volume for each of its
 // claims, which containers can mount.
-func withClaims(s *appsv1.StatefulSetSpec) *corev1.PodTemplateSpec {
+func withClaimVolumes(s *appsv1.StatefulSetSpec) *corev1.PodTemplateSpec {
 	if len(s.VolumeClaimTemplates) == 0 {
 		return &s.Template
 	}
@@ -390,24 +390,24 @@ func validateJobChange(next, old *batchv1.Job) field.ErrorList {
 	path := field.NewPath("spec")
 	var errs field.ErrorList
 	if *a.CompletionMode != batchv1.IndexedCompletion {
-		errs = validateConstants(path, constant{"completions", a.Completions, b.Completions})
+		errs = validateConstants(path, immutableField{"completions", a.Completions, b.Completions})
 	} else if a.Completions != nil && !equality.Semantic.DeepEqual(a.Completions, b.Completions) && *a.Completions != *a.Parallelism {
 		errs = append(errs, field.Invalid(path.Child("completions"), *a.Completions, "can only be modified in tandem with spec.parallelism"))
 	}
 	return append(errs, validateConstants(path,
-		constant{"selector", a.Selector, b.Selector},
-		constant{"template", a.Template, allowedTemplate(next, old)},
-		constant{"completionMode", a.CompletionMode, b.CompletionMode},
-		constant{"podFailurePolicy", a.PodFailurePolicy, b.PodFailurePolicy},
-		constant{"backoffLimitPerIndex", a.BackoffLimitPerIndex, b.BackoffLimitPerIndex},
-		constant{"managedBy", a.ManagedBy, b.ManagedBy},
-		constant{"successPolicy", a.SuccessPolicy, b.SuccessPolicy},
+		immutableField{"selector", a.Selector, b.Selector},
+		immutableField{"template", a.Template, withAllowedJobChanges(next, old)},
+		immutableField{"completionMode", a.CompletionMode, b.CompletionMode},
+		immutableField{"podFailurePolicy", a.PodFailurePolicy, b.PodFailurePolicy},
+		immutableField{"backoffLimitPerIndex", a.BackoffLimitPerIndex, b.BackoffLimitPerIndex},
+		immutableField{"managedBy", a.ManagedBy, b.ManagedBy},
+		immutableField{"successPolicy", a.SuccessPolicy, b.SuccessPolicy},
 	)...)
 }
 
-// allowedTemplate returns the template of the old job with the changes that the API
+// withAllowedJobChanges returns the template of the old job with the changes that the API
 // allows: a suspended job may get other nodes and resources.
-func allowedTemplate(next, old *batchv1.Job) corev1.PodTemplateSpec {
+func withAllowedJobChanges(next, old *batchv1.Job) corev1.PodTemplateSpec {
 	template, wanted := *old.Spec.Template.DeepCopy(), &next.Spec.Template
 	if !*old.Spec.Suspend {
 		return template
@@ -433,7 +433,7 @@ func validateClaimChange(next, old *corev1.PersistentVolumeClaim) field.ErrorLis
 	size, before, capacity := next.Spec.Resources.Requests.Storage(), old.Spec.Resources.Requests.Storage(), old.Status.Capacity.Storage()
 	if old.Status.Phase == corev1.ClaimBound {
 		allowed.VolumeAttributesClassName = next.Spec.VolumeAttributesClassName
-		allowed.Resources.Requests = withMissing(corev1.ResourceList{corev1.ResourceStorage: *size}, allowed.Resources.Requests)
+		allowed.Resources.Requests = addMissingResources(corev1.ResourceList{corev1.ResourceStorage: *size}, allowed.Resources.Requests)
 	}
 	var errs field.ErrorList
 	if !equality.Semantic.DeepEqual(next.Spec, *allowed) {

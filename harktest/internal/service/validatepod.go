@@ -15,8 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// invalidEach converts messages to errors.
-func invalidEach(path *field.Path, value any, messages []string) field.ErrorList {
+// toFieldErrors converts messages to errors.
+func toFieldErrors(path *field.Path, value any, messages []string) field.ErrorList {
 	var errs field.ErrorList
 	for _, message := range messages {
 		errs = append(errs, field.Invalid(path, value, message))
@@ -24,16 +24,16 @@ func invalidEach(path *field.Path, value any, messages []string) field.ErrorList
 	return errs
 }
 
-// validName checks a required name.
-func validName(path *field.Path, name string, rule func(string) []string) field.ErrorList {
+// validateRequiredName checks a required name.
+func validateRequiredName(path *field.Path, name string, rule func(string) []string) field.ErrorList {
 	if name == "" {
 		return field.ErrorList{field.Required(path, "")}
 	}
-	return invalidEach(path, name, rule(name))
+	return toFieldErrors(path, name, rule(name))
 }
 
-// oneOf checks a value of an enumeration.
-func oneOf[T ~string](path *field.Path, value T, supported ...T) field.ErrorList {
+// validateEnum checks a value of an enumeration.
+func validateEnum[T ~string](path *field.Path, value T, supported ...T) field.ErrorList {
 	switch {
 	case slices.Contains(supported, value):
 		return nil
@@ -43,8 +43,8 @@ func oneOf[T ~string](path *field.Path, value T, supported ...T) field.ErrorList
 	return field.ErrorList{field.NotSupported(path, value, supported)}
 }
 
-// notNegative checks a number that may be absent.
-func notNegative[T ~int32 | ~int64](path *field.Path, value *T) field.ErrorList {
+// validateNonNegative checks a number that may be absent.
+func validateNonNegative[T ~int32 | ~int64](path *field.Path, value *T) field.ErrorList {
 	if value == nil {
 		return nil
 	}
@@ -56,23 +56,23 @@ func notNegative[T ~int32 | ~int64](path *field.Path, value *T) field.ErrorList 
 func validatePodSpec(p *corev1.PodSpec, path *field.Path) field.ErrorList {
 	volumes, errs := validateVolumes(p.Volumes, path.Child("volumes"))
 	errs = append(errs, validateContainers(p, volumes, path)...)
-	errs = append(errs, oneOf(path.Child("restartPolicy"), p.RestartPolicy, corev1.RestartPolicyAlways, corev1.RestartPolicyOnFailure, corev1.RestartPolicyNever)...)
-	errs = append(errs, oneOf(path.Child("dnsPolicy"), p.DNSPolicy, corev1.DNSClusterFirstWithHostNet, corev1.DNSClusterFirst, corev1.DNSDefault, corev1.DNSNone)...)
+	errs = append(errs, validateEnum(path.Child("restartPolicy"), p.RestartPolicy, corev1.RestartPolicyAlways, corev1.RestartPolicyOnFailure, corev1.RestartPolicyNever)...)
+	errs = append(errs, validateEnum(path.Child("dnsPolicy"), p.DNSPolicy, corev1.DNSClusterFirstWithHostNet, corev1.DNSClusterFirst, corev1.DNSDefault, corev1.DNSNone)...)
 	errs = append(errs, metavalidation.ValidateLabels(p.NodeSelector, path.Child("nodeSelector"))...)
 	if p.ServiceAccountName != "" {
-		errs = append(errs, invalidEach(path.Child("serviceAccountName"), p.ServiceAccountName, utilvalidation.IsDNS1123Subdomain(p.ServiceAccountName))...)
+		errs = append(errs, toFieldErrors(path.Child("serviceAccountName"), p.ServiceAccountName, utilvalidation.IsDNS1123Subdomain(p.ServiceAccountName))...)
 	}
 	if p.NodeName != "" {
-		errs = append(errs, invalidEach(path.Child("nodeName"), p.NodeName, utilvalidation.IsDNS1123Subdomain(p.NodeName))...)
+		errs = append(errs, toFieldErrors(path.Child("nodeName"), p.NodeName, utilvalidation.IsDNS1123Subdomain(p.NodeName))...)
 	}
 	if seconds := p.ActiveDeadlineSeconds; seconds != nil && (*seconds < 1 || *seconds > math.MaxInt32) {
 		errs = append(errs, field.Invalid(path.Child("activeDeadlineSeconds"), *seconds, utilvalidation.InclusiveRangeError(1, math.MaxInt32)))
 	}
 	if p.Hostname != "" {
-		errs = append(errs, invalidEach(path.Child("hostname"), p.Hostname, utilvalidation.IsDNS1123Label(p.Hostname))...)
+		errs = append(errs, toFieldErrors(path.Child("hostname"), p.Hostname, utilvalidation.IsDNS1123Label(p.Hostname))...)
 	}
 	if p.Subdomain != "" {
-		errs = append(errs, invalidEach(path.Child("subdomain"), p.Subdomain, utilvalidation.IsDNS1123Label(p.Subdomain))...)
+		errs = append(errs, toFieldErrors(path.Child("subdomain"), p.Subdomain, utilvalidation.IsDNS1123Label(p.Subdomain))...)
 	}
 	return append(errs, validateTolerations(p.Tolerations, path.Child("tolerations"))...)
 }
@@ -93,7 +93,7 @@ func validateVolumes(volumes []corev1.Volume, path *field.Path) (map[string]bool
 	for i, v := range volumes {
 		name := path.Index(i).Child("name")
 		errs := validateSource(&v.VolumeSource, path.Index(i))
-		errs = append(errs, validName(name, v.Name, utilvalidation.IsDNS1123Label)...)
+		errs = append(errs, validateRequiredName(name, v.Name, utilvalidation.IsDNS1123Label)...)
 		if names[v.Name] {
 			errs = append(errs, field.Duplicate(name, v.Name))
 		}
@@ -160,16 +160,16 @@ func validateContainers(p *corev1.PodSpec, volumes map[string]bool, path *field.
 
 // validateContainer checks the fields that all types of containers have.
 func validateContainer(c *corev1.Container, volumes map[string]bool, path *field.Path) field.ErrorList {
-	errs := validName(path.Child("name"), c.Name, utilvalidation.IsDNS1123Label)
+	errs := validateRequiredName(path.Child("name"), c.Name, utilvalidation.IsDNS1123Label)
 	if c.Image == "" {
 		errs = append(errs, field.Required(path.Child("image"), ""))
 	}
-	errs = append(errs, oneOf(path.Child("terminationMessagePolicy"), c.TerminationMessagePolicy, corev1.TerminationMessageReadFile, corev1.TerminationMessageFallbackToLogsOnError)...)
+	errs = append(errs, validateEnum(path.Child("terminationMessagePolicy"), c.TerminationMessagePolicy, corev1.TerminationMessageReadFile, corev1.TerminationMessageFallbackToLogsOnError)...)
 	errs = append(errs, validateContainerPorts(c.Ports, path.Child("ports"))...)
 	errs = append(errs, validateEnv(c.Env, path.Child("env"))...)
 	errs = append(errs, validateEnvFrom(c.EnvFrom, path.Child("envFrom"))...)
 	errs = append(errs, validateMounts(c.VolumeMounts, volumes, path.Child("volumeMounts"))...)
-	errs = append(errs, oneOf(path.Child("imagePullPolicy"), c.ImagePullPolicy, corev1.PullAlways, corev1.PullIfNotPresent, corev1.PullNever)...)
+	errs = append(errs, validateEnum(path.Child("imagePullPolicy"), c.ImagePullPolicy, corev1.PullAlways, corev1.PullIfNotPresent, corev1.PullNever)...)
 	return append(errs, validateResources(&c.Resources, path.Child("resources"))...)
 }
 
@@ -183,7 +183,7 @@ func validateContainerPorts(ports []corev1.ContainerPort, path *field.Path) fiel
 		at := path.Index(i)
 		if port.Name != "" {
 			wrong := utilvalidation.IsValidPortName(port.Name)
-			errs = append(errs, invalidEach(at.Child("name"), port.Name, wrong)...)
+			errs = append(errs, toFieldErrors(at.Child("name"), port.Name, wrong)...)
 			if len(wrong) == 0 && names[port.Name] {
 				errs = append(errs, field.Duplicate(at.Child("name"), port.Name))
 			}
@@ -192,12 +192,12 @@ func validateContainerPorts(ports []corev1.ContainerPort, path *field.Path) fiel
 		if port.ContainerPort == 0 {
 			errs = append(errs, field.Required(at.Child("containerPort"), ""))
 		} else {
-			errs = append(errs, invalidEach(at.Child("containerPort"), port.ContainerPort, utilvalidation.IsValidPortNum(int(port.ContainerPort)))...)
+			errs = append(errs, toFieldErrors(at.Child("containerPort"), port.ContainerPort, utilvalidation.IsValidPortNum(int(port.ContainerPort)))...)
 		}
 		if port.HostPort != 0 {
-			errs = append(errs, invalidEach(at.Child("hostPort"), port.HostPort, utilvalidation.IsValidPortNum(int(port.HostPort)))...)
+			errs = append(errs, toFieldErrors(at.Child("hostPort"), port.HostPort, utilvalidation.IsValidPortNum(int(port.HostPort)))...)
 		}
-		errs = append(errs, oneOf(at.Child("protocol"), port.Protocol, protocols...)...)
+		errs = append(errs, validateEnum(at.Child("protocol"), port.Protocol, protocols...)...)
 	}
 	return errs
 }
@@ -206,7 +206,7 @@ func validateEnv(env []corev1.EnvVar, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	for i, v := range env {
 		at := path.Index(i)
-		errs = append(errs, validName(at.Child("name"), v.Name, utilvalidation.IsRelaxedEnvVarName)...)
+		errs = append(errs, validateRequiredName(at.Child("name"), v.Name, utilvalidation.IsRelaxedEnvVarName)...)
 		if v.ValueFrom != nil {
 			errs = append(errs, validateEnvSource(v.ValueFrom, at.Child("valueFrom"))...)
 		}
@@ -233,8 +233,8 @@ func validateEnvSource(s *corev1.EnvVarSource, path *field.Path) field.ErrorList
 
 // validateKeyRef checks a reference to a key of a ConfigMap or Secret.
 func validateKeyRef(name, key string, path *field.Path) field.ErrorList {
-	errs := invalidEach(path.Child("name"), name, validation.NameIsDNSSubdomain(name, false))
-	return append(errs, validName(path.Child("key"), key, utilvalidation.IsConfigMapKey)...)
+	errs := toFieldErrors(path.Child("name"), name, validation.NameIsDNSSubdomain(name, false))
+	return append(errs, validateRequiredName(path.Child("key"), key, utilvalidation.IsConfigMapKey)...)
 }
 
 func validateEnvFrom(sources []corev1.EnvFromSource, path *field.Path) field.ErrorList {
@@ -301,7 +301,7 @@ func validateQuantities(list corev1.ResourceList, path *field.Path) field.ErrorL
 }
 
 func validateResourceName(name corev1.ResourceName, path *field.Path) field.ErrorList {
-	errs := invalidEach(path, name, utilvalidation.IsQualifiedName(string(name)))
+	errs := toFieldErrors(path, name, utilvalidation.IsQualifiedName(string(name)))
 	if len(errs) > 0 || strings.Contains(string(name), "/") {
 		return errs
 	}
@@ -335,11 +335,11 @@ func validateProbes(c *corev1.Container, path *field.Path) field.ErrorList {
 			case p.Exec == nil && p.GRPC == nil:
 				errs = append(errs, field.Required(at, "must specify a handler type"))
 			}
-			errs = append(errs, notNegative(at.Child("initialDelaySeconds"), &p.InitialDelaySeconds)...)
-			errs = append(errs, notNegative(at.Child("timeoutSeconds"), &p.TimeoutSeconds)...)
-			errs = append(errs, notNegative(at.Child("periodSeconds"), &p.PeriodSeconds)...)
-			errs = append(errs, notNegative(at.Child("successThreshold"), &p.SuccessThreshold)...)
-			errs = append(errs, notNegative(at.Child("failureThreshold"), &p.FailureThreshold)...)
+			errs = append(errs, validateNonNegative(at.Child("initialDelaySeconds"), &p.InitialDelaySeconds)...)
+			errs = append(errs, validateNonNegative(at.Child("timeoutSeconds"), &p.TimeoutSeconds)...)
+			errs = append(errs, validateNonNegative(at.Child("periodSeconds"), &p.PeriodSeconds)...)
+			errs = append(errs, validateNonNegative(at.Child("successThreshold"), &p.SuccessThreshold)...)
+			errs = append(errs, validateNonNegative(at.Child("failureThreshold"), &p.FailureThreshold)...)
 		}
 	}
 	return errs
@@ -370,7 +370,7 @@ func validateTolerations(tolerations []corev1.Toleration, path *field.Path) fiel
 			errs = append(errs, field.NotSupported(at.Child("operator"), t.Operator, []corev1.TolerationOperator{corev1.TolerationOpEqual, corev1.TolerationOpExists}))
 		}
 		if t.Effect != "" {
-			errs = append(errs, oneOf(at.Child("effect"), t.Effect, corev1.TaintEffectNoSchedule, corev1.TaintEffectPreferNoSchedule, corev1.TaintEffectNoExecute)...)
+			errs = append(errs, validateEnum(at.Child("effect"), t.Effect, corev1.TaintEffectNoSchedule, corev1.TaintEffectPreferNoSchedule, corev1.TaintEffectNoExecute)...)
 		}
 	}
 	return errs
@@ -380,9 +380,9 @@ func validateTolerations(tolerations []corev1.Toleration, path *field.Path) fiel
 func validatePort(port intstr.IntOrString, path *field.Path) field.ErrorList {
 	switch port.Type {
 	case intstr.Int:
-		return invalidEach(path, port.IntVal, utilvalidation.IsValidPortNum(int(port.IntVal)))
+		return toFieldErrors(path, port.IntVal, utilvalidation.IsValidPortNum(int(port.IntVal)))
 	case intstr.String:
-		return invalidEach(path, port.StrVal, utilvalidation.IsValidPortName(port.StrVal))
+		return toFieldErrors(path, port.StrVal, utilvalidation.IsValidPortName(port.StrVal))
 	}
 	return field.ErrorList{field.InternalError(path, fmt.Errorf("unknown type: %v", port.Type))}
 }

@@ -36,10 +36,10 @@ func validateDeployment(s *appsv1.DeploymentSpec, path *field.Path) field.ErrorL
 	default:
 		errs = append(errs, field.NotSupported(strategy, s.Strategy.Type, []string{"Recreate", "RollingUpdate"}))
 	}
-	errs = append(errs, notNegative(path.Child("minReadySeconds"), &s.MinReadySeconds)...)
-	errs = append(errs, notNegative(path.Child("revisionHistoryLimit"), s.RevisionHistoryLimit)...)
+	errs = append(errs, validateNonNegative(path.Child("minReadySeconds"), &s.MinReadySeconds)...)
+	errs = append(errs, validateNonNegative(path.Child("revisionHistoryLimit"), s.RevisionHistoryLimit)...)
 	if seconds, at := s.ProgressDeadlineSeconds, path.Child("progressDeadlineSeconds"); seconds != nil {
-		errs = append(errs, notNegative(at, seconds)...)
+		errs = append(errs, validateNonNegative(at, seconds)...)
 		if *seconds <= s.MinReadySeconds {
 			errs = append(errs, field.Invalid(at, *seconds, "must be greater than minReadySeconds"))
 		}
@@ -51,10 +51,10 @@ func validateRollingUpdate(u *appsv1.RollingUpdateDeployment, path *field.Path) 
 	unavailable := path.Child("maxUnavailable")
 	errs := validateShare(u.MaxUnavailable, unavailable)
 	errs = append(errs, validateShare(u.MaxSurge, path.Child("maxSurge"))...)
-	if shareOf(u.MaxUnavailable) == 0 && shareOf(u.MaxSurge) == 0 {
+	if intOrPercentValue(u.MaxUnavailable) == 0 && intOrPercentValue(u.MaxSurge) == 0 {
 		errs = append(errs, field.Invalid(unavailable, *u.MaxUnavailable, "may not be 0 when `maxSurge` is 0"))
 	}
-	if u.MaxUnavailable.Type == intstr.String && shareOf(u.MaxUnavailable) > 100 {
+	if u.MaxUnavailable.Type == intstr.String && intOrPercentValue(u.MaxUnavailable) > 100 {
 		errs = append(errs, field.Invalid(unavailable, *u.MaxUnavailable, "must not be greater than 100%"))
 	}
 	return errs
@@ -63,13 +63,13 @@ func validateRollingUpdate(u *appsv1.RollingUpdateDeployment, path *field.Path) 
 // validateShare checks a number or percentage of pods.
 func validateShare(share *intstr.IntOrString, path *field.Path) field.ErrorList {
 	if share.Type == intstr.String {
-		return invalidEach(path, *share, utilvalidation.IsValidPercent(share.StrVal))
+		return toFieldErrors(path, *share, utilvalidation.IsValidPercent(share.StrVal))
 	}
-	return notNegative(path, &share.IntVal)
+	return validateNonNegative(path, &share.IntVal)
 }
 
-// shareOf returns the number or percentage, or -1 if there is none.
-func shareOf(share *intstr.IntOrString) int {
+// intOrPercentValue returns the number or percentage, or -1 if there is none.
+func intOrPercentValue(share *intstr.IntOrString) int {
 	if share.Type == intstr.Int {
 		return int(share.IntVal)
 	}
@@ -91,16 +91,16 @@ func validateCronJob(s *batchv1.CronJobSpec, path *field.Path) field.ErrorList {
 			errs = append(errs, field.Invalid(schedule, s.Schedule, "cannot use TZ or CRON_TZ in schedule, use timeZone field instead"))
 		}
 	}
-	errs = append(errs, notNegative(path.Child("startingDeadlineSeconds"), s.StartingDeadlineSeconds)...)
+	errs = append(errs, validateNonNegative(path.Child("startingDeadlineSeconds"), s.StartingDeadlineSeconds)...)
 	if zone := s.TimeZone; zone != nil {
 		if _, err := time.LoadLocation(*zone); err != nil {
 			errs = append(errs, field.Invalid(path.Child("timeZone"), *zone, err.Error()))
 		}
 	}
-	errs = append(errs, oneOf(path.Child("concurrencyPolicy"), s.ConcurrencyPolicy, batchv1.AllowConcurrent, batchv1.ForbidConcurrent, batchv1.ReplaceConcurrent)...)
+	errs = append(errs, validateEnum(path.Child("concurrencyPolicy"), s.ConcurrencyPolicy, batchv1.AllowConcurrent, batchv1.ForbidConcurrent, batchv1.ReplaceConcurrent)...)
 	errs = append(errs, validateJob(&s.JobTemplate.Spec, path.Child("jobTemplate", "spec"))...)
-	errs = append(errs, notNegative(path.Child("successfulJobsHistoryLimit"), s.SuccessfulJobsHistoryLimit)...)
-	errs = append(errs, notNegative(path.Child("failedJobsHistoryLimit"), s.FailedJobsHistoryLimit)...)
+	errs = append(errs, validateNonNegative(path.Child("successfulJobsHistoryLimit"), s.SuccessfulJobsHistoryLimit)...)
+	errs = append(errs, validateNonNegative(path.Child("failedJobsHistoryLimit"), s.FailedJobsHistoryLimit)...)
 	if s.Schedule == "" {
 		errs = append(errs, field.Required(schedule, ""))
 	}
@@ -120,13 +120,13 @@ func parseSchedule(text string) (err error) {
 }
 
 func validateJob(s *batchv1.JobSpec, path *field.Path) field.ErrorList {
-	errs := notNegative(path.Child("parallelism"), s.Parallelism)
-	errs = append(errs, notNegative(path.Child("completions"), s.Completions)...)
-	errs = append(errs, notNegative(path.Child("activeDeadlineSeconds"), s.ActiveDeadlineSeconds)...)
-	errs = append(errs, notNegative(path.Child("backoffLimit"), s.BackoffLimit)...)
-	errs = append(errs, notNegative(path.Child("ttlSecondsAfterFinished"), s.TTLSecondsAfterFinished)...)
+	errs := validateNonNegative(path.Child("parallelism"), s.Parallelism)
+	errs = append(errs, validateNonNegative(path.Child("completions"), s.Completions)...)
+	errs = append(errs, validateNonNegative(path.Child("activeDeadlineSeconds"), s.ActiveDeadlineSeconds)...)
+	errs = append(errs, validateNonNegative(path.Child("backoffLimit"), s.BackoffLimit)...)
+	errs = append(errs, validateNonNegative(path.Child("ttlSecondsAfterFinished"), s.TTLSecondsAfterFinished)...)
 	if s.CompletionMode != nil {
-		errs = append(errs, oneOf(path.Child("completionMode"), *s.CompletionMode, batchv1.NonIndexedCompletion, batchv1.IndexedCompletion)...)
+		errs = append(errs, validateEnum(path.Child("completionMode"), *s.CompletionMode, batchv1.NonIndexedCompletion, batchv1.IndexedCompletion)...)
 	}
 	template := path.Child("template", "spec")
 	errs = append(errs, validatePodSpec(&s.Template.Spec, template)...)
@@ -144,7 +144,7 @@ func validateAutoscaler(s *autoscalingv2.HorizontalPodAutoscalerSpec, path *fiel
 	}
 	ref := path.Child("scaleTargetRef")
 	for _, part := range [][2]string{{"kind", s.ScaleTargetRef.Kind}, {"name", s.ScaleTargetRef.Name}} {
-		errs = append(errs, validName(ref.Child(part[0]), part[1], content.IsPathSegmentName)...)
+		errs = append(errs, validateRequiredName(ref.Child(part[0]), part[1], content.IsPathSegmentName)...)
 	}
 	if gv, err := schema.ParseGroupVersion(s.ScaleTargetRef.APIVersion); err != nil {
 		errs = append(errs, field.Invalid(ref.Child("apiVersion"), s.ScaleTargetRef.APIVersion, err.Error()))
@@ -194,7 +194,7 @@ func validateSecret(s *corev1.Secret) field.ErrorList {
 	var errs field.ErrorList
 	path, size := field.NewPath("data"), 0
 	for _, name := range sortedKeys(s.Data) {
-		errs = append(errs, invalidEach(path.Key(name), name, utilvalidation.IsConfigMapKey(name))...)
+		errs = append(errs, toFieldErrors(path.Key(name), name, utilvalidation.IsConfigMapKey(name))...)
 		size += len(s.Data[name])
 	}
 	if size > maxSecret {
@@ -231,14 +231,14 @@ func validateConfigMap(c *corev1.ConfigMap) field.ErrorList {
 	size := 0
 	for _, name := range sortedKeys(c.Data) {
 		at := field.NewPath("data").Key(name)
-		errs = append(errs, invalidEach(at, name, utilvalidation.IsConfigMapKey(name))...)
+		errs = append(errs, toFieldErrors(at, name, utilvalidation.IsConfigMapKey(name))...)
 		if _, twice := c.BinaryData[name]; twice {
 			errs = append(errs, field.Invalid(at, name, "duplicate of key present in binaryData"))
 		}
 		size += len(c.Data[name])
 	}
 	for _, name := range sortedKeys(c.BinaryData) {
-		errs = append(errs, invalidEach(field.NewPath("binaryData").Key(name), name, utilvalidation.IsConfigMapKey(name))...)
+		errs = append(errs, toFieldErrors(field.NewPath("binaryData").Key(name), name, utilvalidation.IsConfigMapKey(name))...)
 		size += len(c.BinaryData[name])
 	}
 	if size > maxSecret {
@@ -254,8 +254,8 @@ func validateService(s *corev1.Service, path *field.Path) field.ErrorList {
 	}
 	errs = append(errs, validateServicePorts(s.Spec.Ports, path.Child("ports"))...)
 	errs = append(errs, metavalidation.ValidateLabels(s.Spec.Selector, path.Child("selector"))...)
-	errs = append(errs, oneOf(path.Child("sessionAffinity"), s.Spec.SessionAffinity, corev1.ServiceAffinityClientIP, corev1.ServiceAffinityNone)...)
-	errs = append(errs, oneOf(path.Child("type"), s.Spec.Type, corev1.ServiceTypeClusterIP, corev1.ServiceTypeExternalName, corev1.ServiceTypeLoadBalancer, corev1.ServiceTypeNodePort)...)
+	errs = append(errs, validateEnum(path.Child("sessionAffinity"), s.Spec.SessionAffinity, corev1.ServiceAffinityClientIP, corev1.ServiceAffinityNone)...)
+	errs = append(errs, validateEnum(path.Child("type"), s.Spec.Type, corev1.ServiceTypeClusterIP, corev1.ServiceTypeExternalName, corev1.ServiceTypeLoadBalancer, corev1.ServiceTypeNodePort)...)
 	if s.Spec.Type == corev1.ServiceTypeClusterIP {
 		for i, port := range s.Spec.Ports {
 			if port.NodePort != 0 {
@@ -281,7 +281,7 @@ func validateService(s *corev1.Service, path *field.Path) field.ErrorList {
 	if s.Spec.ExternalName == "" {
 		return append(errs, field.Required(name, ""))
 	}
-	return append(errs, invalidEach(name, s.Spec.ExternalName, utilvalidation.IsDNS1123Subdomain(strings.TrimSuffix(s.Spec.ExternalName, ".")))...)
+	return append(errs, toFieldErrors(name, s.Spec.ExternalName, utilvalidation.IsDNS1123Subdomain(strings.TrimSuffix(s.Spec.ExternalName, ".")))...)
 }
 
 // validateAddresses checks IP addresses.
@@ -310,14 +310,14 @@ func validateServicePorts(ports []corev1.ServicePort, path *field.Path) field.Er
 		case port.Name == "" && len(ports) > 1:
 			errs = append(errs, field.Required(at.Child("name"), ""))
 		case port.Name != "":
-			errs = append(errs, invalidEach(at.Child("name"), port.Name, utilvalidation.IsDNS1123Label(port.Name))...)
+			errs = append(errs, toFieldErrors(at.Child("name"), port.Name, utilvalidation.IsDNS1123Label(port.Name))...)
 			if names[port.Name] {
 				errs = append(errs, field.Duplicate(at.Child("name"), port.Name))
 			}
 			names[port.Name] = true
 		}
-		errs = append(errs, invalidEach(at.Child("port"), port.Port, utilvalidation.IsValidPortNum(int(port.Port)))...)
-		errs = append(errs, oneOf(at.Child("protocol"), port.Protocol, protocols...)...)
+		errs = append(errs, toFieldErrors(at.Child("port"), port.Port, utilvalidation.IsValidPortNum(int(port.Port)))...)
+		errs = append(errs, validateEnum(at.Child("protocol"), port.Protocol, protocols...)...)
 		errs = append(errs, validatePort(port.TargetPort, at.Child("targetPort"))...)
 	}
 	return errs

@@ -17,15 +17,15 @@ func validateStatus(next, old runtime.Object) field.ErrorList {
 	case *appsv1.Deployment:
 		s := &o.Status
 		return validateCounts(s.Replicas, s.ReadyReplicas, "readyReplicas",
-			count{"updatedReplicas", s.UpdatedReplicas}, count{"readyReplicas", s.ReadyReplicas}, count{"availableReplicas", s.AvailableReplicas})
+			podCount{"updatedReplicas", s.UpdatedReplicas}, podCount{"readyReplicas", s.ReadyReplicas}, podCount{"availableReplicas", s.AvailableReplicas})
 	case *appsv1.ReplicaSet:
 		s := &o.Status
 		return validateCounts(s.Replicas, s.ReadyReplicas, "readyReplicas",
-			count{"fullyLabeledReplicas", s.FullyLabeledReplicas}, count{"readyReplicas", s.ReadyReplicas}, count{"availableReplicas", s.AvailableReplicas})
+			podCount{"fullyLabeledReplicas", s.FullyLabeledReplicas}, podCount{"readyReplicas", s.ReadyReplicas}, podCount{"availableReplicas", s.AvailableReplicas})
 	case *appsv1.StatefulSet:
 		s := &o.Status
 		return validateCounts(s.Replicas, s.ReadyReplicas, "status.readyReplicas",
-			count{"readyReplicas", s.ReadyReplicas}, count{"currentReplicas", s.CurrentReplicas}, count{"updatedReplicas", s.UpdatedReplicas}, count{"availableReplicas", s.AvailableReplicas})
+			podCount{"readyReplicas", s.ReadyReplicas}, podCount{"currentReplicas", s.CurrentReplicas}, podCount{"updatedReplicas", s.UpdatedReplicas}, podCount{"availableReplicas", s.AvailableReplicas})
 	case *corev1.Service:
 		if o.Spec.Type != corev1.ServiceTypeLoadBalancer && len(o.Status.LoadBalancer.Ingress) > 0 {
 			return field.ErrorList{field.Forbidden(field.NewPath("status", "loadBalancer", "ingress"), "may only be used when `spec.type` is 'LoadBalancer'")}
@@ -36,19 +36,19 @@ func validateStatus(next, old runtime.Object) field.ErrorList {
 	return nil
 }
 
-// count is a number of pods in a status.
-type count struct {
+// podCount is a number of pods in a status.
+type podCount struct {
 	name  string
 	value int32
 }
 
 // validateCounts checks the numbers of pods in a status. The last one is that of
 // the available pods. readyName is the name of the ready ones in the API's error.
-func validateCounts(replicas, ready int32, readyName string, counts ...count) field.ErrorList {
+func validateCounts(replicas, ready int32, readyName string, counts ...podCount) field.ErrorList {
 	path := field.NewPath("status")
 	var errs field.ErrorList
-	for _, c := range append([]count{{"replicas", replicas}}, counts...) {
-		errs = append(errs, notNegative(path.Child(c.name), &c.value)...)
+	for _, c := range append([]podCount{{"replicas", replicas}}, counts...) {
+		errs = append(errs, validateNonNegative(path.Child(c.name), &c.value)...)
 	}
 	for _, c := range counts {
 		if c.value > replicas {
@@ -68,7 +68,7 @@ func validateJobStatus(next, old *batchv1.JobStatus) field.ErrorList {
 	wrong := func(name string, value any, why string) {
 		errs = append(errs, field.Invalid(path.Child(name), value, why))
 	}
-	is, was := conditionsOf(next), conditionsOf(old)
+	is, was := jobConditionChecker(next), jobConditionChecker(old)
 	complete, failed := is(batchv1.JobComplete), is(batchv1.JobFailed)
 	if complete && failed {
 		wrong("conditions", field.OmitValueType{}, "cannot set Complete=True and Failed=true conditions")
@@ -109,8 +109,8 @@ func validateJobStatus(next, old *batchv1.JobStatus) field.ErrorList {
 	return errs
 }
 
-// conditionsOf returns a function that reports whether a condition of a job is true.
-func conditionsOf(s *batchv1.JobStatus) func(batchv1.JobConditionType) bool {
+// jobConditionChecker returns a function that reports whether a condition of a job is true.
+func jobConditionChecker(s *batchv1.JobStatus) func(batchv1.JobConditionType) bool {
 	return func(name batchv1.JobConditionType) bool {
 		return slices.ContainsFunc(s.Conditions, func(c batchv1.JobCondition) bool { return c.Type == name && c.Status == corev1.ConditionTrue })
 	}

@@ -53,23 +53,23 @@ func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
 	switch {
 	case streaming:
 		w.marksEnd = o.AllowWatchBookmarks
-		return w, w.startWithState(s, t, version, lag)
+		return w, w.startWithInitialEvents(s, t, version, lag)
 	case o.SendInitialEvents == nil && version == 0:
-		return w, w.startWithState(s, t, 0, lag)
+		return w, w.startWithInitialEvents(s, t, 0, lag)
 	case version == 0:
-		_, w.cursor = s.store.WatchNewest(t.Kind.Storage(), lag)
+		_, w.cursor = s.store.WatchNewest(t.Kind.StorageName(), lag)
 		return w, nil
 	}
-	if w.cursor, err = s.store.Watch(t.Kind.Storage(), version, lag); err != nil {
+	if w.cursor, err = s.store.Watch(t.Kind.StorageName(), version, lag); err != nil {
 		return nil, versionError(err)
 	}
 	return w, nil
 }
 
-func (w *Watch) startWithState(s *Service, t Target, version uint64, lag int) error {
-	snapshot, cursor := s.store.WatchNewest(t.Kind.Storage(), lag)
+func (w *Watch) startWithInitialEvents(s *Service, t Target, version uint64, lag int) error {
+	snapshot, cursor := s.store.WatchNewest(t.Kind.StorageName(), lag)
 	if version > snapshot.Version {
-		return tooLarge(version, snapshot.Version)
+		return tooLargeVersionError(version, snapshot.Version)
 	}
 	for record := range snapshot.All(w.selection.namespace, key.Key{}) {
 		if w.selection.matches(record) {
@@ -80,9 +80,9 @@ func (w *Watch) startWithState(s *Service, t Target, version uint64, lag int) er
 	return nil
 }
 
-// Initial returns the objects to be sent first, the version that they show, and
+// InitialObjects returns the objects to be sent first, the version that they show, and
 // whether a bookmark must end them.
-func (w *Watch) Initial() (records []*Record, version uint64, marksEnd bool) {
+func (w *Watch) InitialObjects() (records []*Record, version uint64, marksEnd bool) {
 	return w.initial, w.at, w.marksEnd
 }
 
@@ -108,17 +108,17 @@ func (w *Watch) Poll() (Batch, error) {
 	}
 	batch := Batch{Version: read.Version, Wake: read.Wake, Events: make([]Event, 0, len(read.Events))}
 	for i := range read.Events {
-		if event, ok := w.selection.see(&read.Events[i]); ok {
+		if event, ok := w.selection.eventFor(&read.Events[i]); ok {
 			batch.Events = append(batch.Events, event)
 		}
 	}
 	return batch, nil
 }
 
-// see returns the event that a watch with this selection sends for a change. An
+// eventFor returns the event that a watch with this selection sends for a change. An
 // object that begins to match is ADDED. An object that no longer matches is
 // DELETED.
-func (sel *selection) see(e *mvcc.Event[*object.Version]) (Event, bool) {
+func (sel *selection) eventFor(e *mvcc.Event[*object.Version]) (Event, bool) {
 	if sel.namespace != "" && e.Current.Key.Namespace != sel.namespace {
 		return Event{}, false
 	}
@@ -133,7 +133,7 @@ func (sel *selection) see(e *mvcc.Event[*object.Version]) (Event, bool) {
 		return Event{watch.Deleted, e.Current.Value}, true
 	case before:
 		version := strconv.FormatUint(e.Version(), 10)
-		return Event{watch.Deleted, e.Prev.Value.Restamped(version)}, true
+		return Event{watch.Deleted, e.Prev.Value.WithResourceVersion(version)}, true
 	}
 	return Event{}, false
 }

@@ -16,18 +16,18 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// wakeBudgets schedules the disruption budgets of a namespace.
-func (s *Story) wakeBudgets(namespace string) {
+// enqueueBudgets schedules the disruption budgets of a namespace.
+func (s *Story) enqueueBudgets(namespace string) {
 	k := s.kindOf(policyv1.SchemeGroupVersion, "poddisruptionbudgets")
-	for record := range s.service.Store().Newest(k.Storage()).All(namespace, key.Key{}) {
-		s.agenda.add(item{k, record.Key}, time.Now())
+	for record := range s.service.Store().LatestSnapshot(k.StorageName()).All(namespace, key.Key{}) {
+		s.queue.add(workItem{k, record.Key}, time.Now())
 	}
 }
 
-// playBudget updates the status of a disruption budget: how many pods may be
+// reconcileBudget updates the status of a disruption budget: how many pods may be
 // evicted.
-func (s *Story) playBudget(it item) time.Duration {
-	budget := get[policyv1.PodDisruptionBudget](s, it)
+func (s *Story) reconcileBudget(it workItem) time.Duration {
+	budget := getObject[policyv1.PodDisruptionBudget](s, it)
 	if budget == nil {
 		return 0
 	}
@@ -43,7 +43,7 @@ func (s *Story) playBudget(it item) time.Duration {
 	sets := map[types.UID]bool{}
 	for _, record := range list.Records {
 		pod := record.Value.Object().(*corev1.Pod)
-		expected += s.expectedWith(pod, sets)
+		expected += s.expectedPodsFor(pod, sets)
 		at, evicted := budget.Status.DisruptedPods[pod.Name]
 		switch {
 		case pod.DeletionTimestamp != nil:
@@ -71,19 +71,19 @@ func (s *Story) playBudget(it item) time.Duration {
 		b.Status.ExpectedPods, b.Status.CurrentHealthy, b.Status.DesiredHealthy = expected, healthy, desired
 		b.Status.DisruptionsAllowed = max(0, healthy-desired)
 		return b, nil
-	}, s.write())
+	}, s.writeOptions())
 	return 0
 }
 
-// expectedWith returns the number of expected pods that a pod adds. The first pod
+// expectedPodsFor returns the number of expected pods that a pod adds. The first pod
 // of a replica set adds all replicas of the set, and its other pods add none. A
 // pod without a replica set adds one.
-func (s *Story) expectedWith(pod *corev1.Pod, sets map[types.UID]bool) int32 {
+func (s *Story) expectedPodsFor(pod *corev1.Pod, sets map[types.UID]bool) int32 {
 	owner := metav1.GetControllerOf(pod)
 	if owner == nil {
 		return 1
 	}
-	set := get[appsv1.ReplicaSet](s, item{s.kindOf(appsv1.SchemeGroupVersion, "replicasets"), key.Key{Namespace: pod.Namespace, Name: owner.Name}})
+	set := getObject[appsv1.ReplicaSet](s, workItem{s.kindOf(appsv1.SchemeGroupVersion, "replicasets"), key.Key{Namespace: pod.Namespace, Name: owner.Name}})
 	switch {
 	case set == nil || set.UID != owner.UID:
 		return 1

@@ -23,42 +23,42 @@ import (
 // revisionAnnotation numbers the templates of a deployment.
 const revisionAnnotation = "deployment.kubernetes.io/revision"
 
-// playDeployment keeps one replica set for the deployment's template. It scales
+// reconcileDeployment keeps one replica set for the deployment's template. It scales
 // older replica sets down as the pods of this one become ready.
-func (s *Story) playDeployment(it item) time.Duration {
-	d := get[appsv1.Deployment](s, it)
+func (s *Story) reconcileDeployment(it workItem) time.Duration {
+	d := getObject[appsv1.Deployment](s, it)
 	if d == nil || d.DeletionTimestamp != nil || d.Spec.Selector == nil {
 		return 0
 	}
-	sets := s.setsOf(d)
+	sets := s.replicaSetsOf(d)
 	hash := templateHash(&d.Spec.Template)
 	i := slices.IndexFunc(sets, func(set *appsv1.ReplicaSet) bool { return set.Labels[appsv1.DefaultDeploymentUniqueLabelKey] == hash })
 	if i < 0 {
 		if d.Spec.Paused {
 			return 0
 		}
-		return s.roll(it, d, hash, nextRevision(sets))
+		return s.rollOut(it, d, hash, nextRevision(sets))
 	}
 	newest := sets[i]
 	old := slices.Delete(slices.Clone(sets), i, i+1)
 	want := *d.Spec.Replicas
-	s.scaleSet(newest, want)
+	s.scaleReplicaSet(newest, want)
 	spare := max(0, want-newest.Status.ReadyReplicas) // old pods that are still needed
 	for _, set := range old {
 		keep := min(*set.Spec.Replicas, spare)
 		spare -= keep
-		s.scaleSet(set, keep)
+		s.scaleReplicaSet(set, keep)
 	}
-	s.reportDeployment(it, newest, sets)
+	s.updateDeploymentStatus(it, newest, sets)
 	return 0
 }
 
-// roll creates the replica set of a new template. The event of the new set
+// rollOut creates the replica set of a new template. The event of the new set
 // schedules the deployment again. If the creation fails, the deployment's status
 // has the reason.
-func (s *Story) roll(it item, d *appsv1.Deployment, hash string, revision int) time.Duration {
-	name := setName(d.Name, hash)
-	err := s.createSet(d, name, hash, revision)
+func (s *Story) rollOut(it workItem, d *appsv1.Deployment, hash string, revision int) time.Duration {
+	name := replicaSetName(d.Name, hash)
+	err := s.createReplicaSet(d, name, hash, revision)
 	if err == nil {
 		return 0
 	}
@@ -69,19 +69,19 @@ func (s *Story) roll(it item, d *appsv1.Deployment, hash string, revision int) t
 	return retry
 }
 
-// setName returns the name of a replica set. It cuts the deployment's name if
+// replicaSetName returns the name of a replica set. It cuts the deployment's name if
 // there is no room for the hash, as the controller does.
-func setName(deployment, hash string) string {
+func replicaSetName(deployment, hash string) string {
 	return deployment[:min(len(deployment), validation.DNS1123SubdomainMaxLength-len(hash)-1)] + "-" + hash
 }
 
-func (s *Story) setsOf(d *appsv1.Deployment) []*appsv1.ReplicaSet {
+func (s *Story) replicaSetsOf(d *appsv1.Deployment) []*appsv1.ReplicaSet {
 	var sets []*appsv1.ReplicaSet
 	for dependent := range s.owned[d.UID] {
-		if dependent.kind.Storage() != "replicasets.apps" {
+		if dependent.kind.StorageName() != "replicasets.apps" {
 			continue
 		}
-		if set := get[appsv1.ReplicaSet](s, dependent); set != nil && set.DeletionTimestamp == nil && metav1.IsControlledBy(set, d) {
+		if set := getObject[appsv1.ReplicaSet](s, dependent); set != nil && set.DeletionTimestamp == nil && metav1.IsControlledBy(set, d) {
 			sets = append(sets, set)
 		}
 	}
@@ -116,7 +116,7 @@ func templateHash(t *corev1.PodTemplateSpec) string {
 	return rand.SafeEncodeString(fmt.Sprint(h.Sum32()))
 }
 
-func (s *Story) createSet(d *appsv1.Deployment, name, hash string, revision int) error {
+func (s *Story) createReplicaSet(d *appsv1.Deployment, name, hash string, revision int) error {
 	label := func(m map[string]string) map[string]string {
 		m = maps.Clone(m)
 		if m == nil {
@@ -137,25 +137,25 @@ func (s *Story) createSet(d *appsv1.Deployment, name, hash string, revision int)
 	}
 	set.Spec.Selector.MatchLabels = label(set.Spec.Selector.MatchLabels)
 	set.Spec.Template.Labels = label(set.Spec.Template.Labels)
-	t := item{s.kindOf(appsv1.SchemeGroupVersion, "replicasets"), key.Key{Namespace: d.Namespace, Name: set.Name}}.target()
-	_, err := s.service.Create(t, set, s.write())
+	t := workItem{s.kindOf(appsv1.SchemeGroupVersion, "replicasets"), key.Key{Namespace: d.Namespace, Name: set.Name}}.target()
+	_, err := s.service.Create(t, set, s.writeOptions())
 	return err
 }
 
-func (s *Story) scaleSet(set *appsv1.ReplicaSet, replicas int32) {
+func (s *Story) scaleReplicaSet(set *appsv1.ReplicaSet, replicas int32) {
 	if *set.Spec.Replicas == replicas {
 		return
 	}
-	t := item{s.kindOf(appsv1.SchemeGroupVersion, "replicasets"), key.Key{Namespace: set.Namespace, Name: set.Name}}.target()
+	t := workItem{s.kindOf(appsv1.SchemeGroupVersion, "replicasets"), key.Key{Namespace: set.Namespace, Name: set.Name}}.target()
 	// If the set is gone, the event of its deletion starts a new one.
 	_, _ = s.service.Update(t, func(current runtime.Object) (runtime.Object, error) {
 		changed := current.(*appsv1.ReplicaSet)
 		changed.Spec.Replicas = &replicas
 		return changed, nil
-	}, s.write())
+	}, s.writeOptions())
 }
 
-func (s *Story) reportDeployment(it item, newest *appsv1.ReplicaSet, sets []*appsv1.ReplicaSet) {
+func (s *Story) updateDeploymentStatus(it workItem, newest *appsv1.ReplicaSet, sets []*appsv1.ReplicaSet) {
 	t := it.target()
 	t.Subresource = "status"
 	// Ignore the error: a deleted deployment needs no status.
@@ -176,11 +176,11 @@ func (s *Story) reportDeployment(it item, newest *appsv1.ReplicaSet, sets []*app
 		status.UnavailableReplicas = max(0, *d.Spec.Replicas-status.AvailableReplicas)
 		status.ObservedGeneration = d.Generation
 		available := status.AvailableReplicas >= *d.Spec.Replicas
-		condition(status, appsv1.DeploymentAvailable, available, map[bool]string{true: "MinimumReplicasAvailable", false: "MinimumReplicasUnavailable"}[available], "")
+		setDeploymentCondition(status, appsv1.DeploymentAvailable, available, map[bool]string{true: "MinimumReplicasAvailable", false: "MinimumReplicasUnavailable"}[available], "")
 		complete := available && newest.Status.ReadyReplicas == *d.Spec.Replicas
-		condition(status, appsv1.DeploymentProgressing, true, map[bool]string{true: "NewReplicaSetAvailable", false: "ReplicaSetUpdated"}[complete], "")
+		setDeploymentCondition(status, appsv1.DeploymentProgressing, true, map[bool]string{true: "NewReplicaSetAvailable", false: "ReplicaSetUpdated"}[complete], "")
 		return d, nil
-	}, s.write())
+	}, s.writeOptions())
 }
 
 // setFailed is the reason in a condition and an Event when a replica set cannot be
@@ -189,8 +189,8 @@ const setFailed = "ReplicaSetCreateError"
 
 // reportFailure writes the reason of a failure to the deployment's status, and to
 // one Event.
-func (s *Story) reportFailure(it item, message string) {
-	d := get[appsv1.Deployment](s, it)
+func (s *Story) reportFailure(it workItem, message string) {
+	d := getObject[appsv1.Deployment](s, it)
 	if d == nil || slices.ContainsFunc(d.Status.Conditions, func(c appsv1.DeploymentCondition) bool { return c.Reason == setFailed && c.Message == message }) {
 		return
 	}
@@ -198,18 +198,18 @@ func (s *Story) reportFailure(it item, message string) {
 	t.Subresource = "status"
 	_, err := s.service.Update(t, func(current runtime.Object) (runtime.Object, error) {
 		failed := current.(*appsv1.Deployment)
-		condition(&failed.Status, appsv1.DeploymentProgressing, false, setFailed, message)
+		setDeploymentCondition(&failed.Status, appsv1.DeploymentProgressing, false, setFailed, message)
 		failed.Status.ObservedGeneration = failed.Generation
 		return failed, nil
-	}, s.write())
+	}, s.writeOptions())
 	if err == nil { // otherwise it is gone
-		s.tell(about{kind: appsv1.SchemeGroupVersion.WithKind("Deployment"), object: d}, corev1.EventTypeWarning, setFailed, "deployment-controller", message)
+		s.recordEvent(involvedObject{kind: appsv1.SchemeGroupVersion.WithKind("Deployment"), object: d}, corev1.EventTypeWarning, setFailed, "deployment-controller", message)
 	}
 }
 
-// condition sets a condition. The times of the condition change only if the
+// setDeploymentCondition sets a condition. The times of the condition change only if the
 // condition changes.
-func condition(status *appsv1.DeploymentStatus, kind appsv1.DeploymentConditionType, holds bool, reason, message string) {
+func setDeploymentCondition(status *appsv1.DeploymentStatus, kind appsv1.DeploymentConditionType, holds bool, reason, message string) {
 	value := corev1.ConditionFalse
 	if holds {
 		value = corev1.ConditionTrue

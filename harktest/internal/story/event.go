@@ -11,16 +11,16 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// about is the object that an Event refers to.
-type about struct {
+// involvedObject is the object that an Event refers to.
+type involvedObject struct {
 	kind   schema.GroupVersionKind
 	object metav1.Object
 	host   string // the node that reports it, or ""
 }
 
-// tell records an Event.
-func (s *Story) tell(of about, severity, reason, source, message string) {
-	t := item{kind: s.kindOf(corev1.SchemeGroupVersion, "events")}.target()
+// recordEvent records an Event.
+func (s *Story) recordEvent(of involvedObject, severity, reason, source, message string) {
+	t := workItem{kind: s.kindOf(corev1.SchemeGroupVersion, "events")}.target()
 	t.Namespace = of.object.GetNamespace()
 	version, kind := of.kind.ToAPIVersionAndKind()
 	event := &corev1.Event{
@@ -33,7 +33,7 @@ func (s *Story) tell(of about, severity, reason, source, message string) {
 	}
 	// Ignore the error: the namespace may be terminating, and a lost Event does no
 	// harm.
-	_, _ = s.service.Create(t, event, s.write())
+	_, _ = s.service.Create(t, event, s.writeOptions())
 }
 
 // eventName returns a unique name for an Event about an object. It begins with the

@@ -16,17 +16,17 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// noteOwners updates the index of owned objects, and schedules the objects that an
+// updateOwnerIndex updates the index of owned objects, and schedules the objects that an
 // event affects: old and new owners, and after a deletion the owned objects.
-func (s *Story) noteOwners(it item, e service.Event) {
+func (s *Story) updateOwnerIndex(it workItem, e service.Event) {
 	m := e.Version.Meta()
 	for _, ref := range s.refs[it] {
 		delete(s.owned[ref.UID], it)
-		s.wakeOwner(it, ref)
+		s.enqueueOwner(it, ref)
 	}
 	delete(s.refs, it)
 	if e.Type == watch.Deleted {
-		s.wakeDependents(m.GetUID())
+		s.enqueueDependents(m.GetUID())
 		delete(s.pods, m.GetUID())
 		return
 	}
@@ -36,22 +36,22 @@ func (s *Story) noteOwners(it item, e service.Event) {
 	}
 	for _, ref := range refs {
 		if s.owned[ref.UID] == nil {
-			s.owned[ref.UID] = map[item]struct{}{}
+			s.owned[ref.UID] = map[workItem]struct{}{}
 		}
 		s.owned[ref.UID][it] = struct{}{}
-		s.wakeOwner(it, ref)
+		s.enqueueOwner(it, ref)
 	}
 }
 
-func (s *Story) wakeOwner(it item, ref metav1.OwnerReference) {
+func (s *Story) enqueueOwner(it workItem, ref metav1.OwnerReference) {
 	if owner := s.ownerKind(ref); owner != nil {
-		s.agenda.add(item{owner, ownerKey(owner, it, ref)}, time.Now())
+		s.queue.add(workItem{owner, ownerKey(owner, it, ref)}, time.Now())
 	}
 }
 
-func (s *Story) wakeDependents(owner types.UID) {
+func (s *Story) enqueueDependents(owner types.UID) {
 	for dependent := range s.owned[owner] {
-		s.agenda.add(dependent, time.Now())
+		s.queue.add(dependent, time.Now())
 	}
 }
 
@@ -60,20 +60,20 @@ func (s *Story) ownerKind(ref metav1.OwnerReference) *kind.Kind {
 	if k == nil {
 		return nil
 	}
-	return k.Main()
+	return k.StorageKind()
 }
 
-func ownerKey(owner *kind.Kind, it item, ref metav1.OwnerReference) key.Key {
+func ownerKey(owner *kind.Kind, it workItem, ref metav1.OwnerReference) key.Key {
 	if owner.Namespaced {
 		return key.Key{Namespace: it.key.Namespace, Name: ref.Name}
 	}
 	return key.Key{Name: ref.Name}
 }
 
-// collect does the garbage collector's work for an object. It deletes the object
+// collectGarbage does the garbage collector's work for an object. It deletes the object
 // if its owners are gone or wait for its deletion. It also carries out foreground
 // and orphaning deletions. It returns true if the object does not exist.
-func (s *Story) collect(it item) bool {
+func (s *Story) collectGarbage(it workItem) bool {
 	version, err := s.service.Get(it.target())
 	if err != nil {
 		return true
@@ -83,15 +83,15 @@ func (s *Story) collect(it item) bool {
 	case m.GetDeletionTimestamp() == nil:
 		s.collectDependent(it, m)
 	case slices.ContainsFunc(m.GetFinalizers(), isProtection):
-		s.edit(it, func(object metav1.Object) {
+		s.editMetadata(it, func(object metav1.Object) {
 			object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), isProtection))
 		})
 	case slices.Contains(m.GetFinalizers(), metav1.FinalizerOrphanDependents):
-		s.orphan(m)
+		s.orphanDependents(m)
 		s.removeFinalizer(it, metav1.FinalizerOrphanDependents)
 	case deletesDependents(m):
-		s.wakeDependents(m.GetUID())
-		if !s.blocked(m.GetUID()) {
+		s.enqueueDependents(m.GetUID())
+		if !s.hasBlockingDependents(m.GetUID()) {
 			s.removeFinalizer(it, metav1.FinalizerDeleteDependents)
 		}
 	}
@@ -110,46 +110,46 @@ func deletesDependents(m metav1.Object) bool {
 	return m.GetDeletionTimestamp() != nil && slices.Contains(m.GetFinalizers(), metav1.FinalizerDeleteDependents)
 }
 
-// blocked reports whether an owner still waits for an owned object. As with the
+// hasBlockingDependents reports whether an owner still waits for an owned object. As with the
 // real garbage collector, an object that blocks itself is never deleted, nor is a
 // ring of objects that are all being deleted in the foreground.
-func (s *Story) blocked(owner types.UID) bool {
+func (s *Story) hasBlockingDependents(owner types.UID) bool {
 	for dependent := range s.owned[owner] {
 		version, err := s.service.Get(dependent.target())
 		if err != nil {
 			continue
 		}
-		if slices.ContainsFunc(version.Meta().GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return ref.UID == owner && blocks(ref) }) {
+		if slices.ContainsFunc(version.Meta().GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return ref.UID == owner && blocksOwnerDeletion(ref) }) {
 			return true
 		}
 	}
 	return false
 }
 
-func blocks(ref metav1.OwnerReference) bool {
+func blocksOwnerDeletion(ref metav1.OwnerReference) bool {
 	return ref.BlockOwnerDeletion != nil && *ref.BlockOwnerDeletion
 }
 
 // collectDependent handles an owned object. If one owner remains, the object stays
 // and loses the references to the others. Otherwise it is deleted: in the
 // foreground if an owner waits for it, else in the background.
-func (s *Story) collectDependent(it item, m metav1.Object) {
+func (s *Story) collectDependent(it workItem, m metav1.Object) {
 	refs := m.GetOwnerReferences()
 	if len(refs) == 0 {
 		return
 	}
-	living, waiting := s.owners(it, refs)
+	living, waiting := s.existingOwners(it, refs)
 	uid := m.GetUID()
 	options := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}}
 	switch {
 	case len(living) == len(refs):
 		return
 	case len(living) > 0:
-		s.edit(it, func(object metav1.Object) { object.SetOwnerReferences(living) })
+		s.editMetadata(it, func(object metav1.Object) { object.SetOwnerReferences(living) })
 		return
 	case waiting && len(s.owned[uid]) > 0:
-		if s.closesRing(uid) && slices.ContainsFunc(refs, blocks) {
-			s.unblock(it) // the object's event schedules it again
+		if s.mayFormOwnerCycle(uid) && slices.ContainsFunc(refs, blocksOwnerDeletion) {
+			s.unblockOwners(it) // the object's event schedules it again
 			return
 		}
 		options.PropagationPolicy = new(metav1.DeletePropagationForeground)
@@ -158,16 +158,16 @@ func (s *Story) collectDependent(it item, m metav1.Object) {
 	_, _, _ = s.service.Delete(it.target(), options, service.Caller{})
 }
 
-// owners returns the references to existing owners, and whether another owner
+// existingOwners returns the references to existing owners, and whether another owner
 // waits for its owned objects. An owner of an unknown kind is assumed to exist.
-func (s *Story) owners(it item, refs []metav1.OwnerReference) (living []metav1.OwnerReference, waiting bool) {
+func (s *Story) existingOwners(it workItem, refs []metav1.OwnerReference) (living []metav1.OwnerReference, waiting bool) {
 	for _, ref := range refs {
 		owner := s.ownerKind(ref)
 		if owner == nil {
 			living = append(living, ref)
 			continue
 		}
-		version, err := s.service.Get(item{owner, ownerKey(owner, it, ref)}.target())
+		version, err := s.service.Get(workItem{owner, ownerKey(owner, it, ref)}.target())
 		switch {
 		case err != nil || version.Meta().GetUID() != ref.UID:
 		case deletesDependents(version.Meta()):
@@ -179,9 +179,9 @@ func (s *Story) owners(it item, refs []metav1.OwnerReference) (living []metav1.O
 	return living, waiting
 }
 
-// closesRing reports whether an object owns another one that waits for its own
+// mayFormOwnerCycle reports whether an object owns another one that waits for its own
 // owned objects, which may include the first.
-func (s *Story) closesRing(uid types.UID) bool {
+func (s *Story) mayFormOwnerCycle(uid types.UID) bool {
 	for dependent := range s.owned[uid] {
 		if version, err := s.service.Get(dependent.target()); err == nil && deletesDependents(version.Meta()) {
 			return true
@@ -190,9 +190,9 @@ func (s *Story) closesRing(uid types.UID) bool {
 	return false
 }
 
-// unblock lets the owners be deleted before the object, which breaks a ring.
-func (s *Story) unblock(it item) {
-	s.edit(it, func(object metav1.Object) {
+// unblockOwners lets the owners be deleted before the object, which breaks a ring.
+func (s *Story) unblockOwners(it workItem) {
+	s.editMetadata(it, func(object metav1.Object) {
 		refs := object.GetOwnerReferences()
 		for i := range refs {
 			refs[i].BlockOwnerDeletion = new(false)
@@ -201,31 +201,31 @@ func (s *Story) unblock(it item) {
 	})
 }
 
-// orphan removes an owner from the objects that it owns.
-func (s *Story) orphan(m metav1.Object) {
+// orphanDependents removes an owner from the objects that it owns.
+func (s *Story) orphanDependents(m metav1.Object) {
 	uid := m.GetUID()
 	for dependent := range s.owned[uid] {
-		s.edit(dependent, func(object metav1.Object) {
+		s.editMetadata(dependent, func(object metav1.Object) {
 			object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return ref.UID == uid }))
 		})
 	}
 	delete(s.owned, uid)
 }
 
-func (s *Story) removeFinalizer(it item, finalizer string) {
-	s.edit(it, func(object metav1.Object) {
+func (s *Story) removeFinalizer(it workItem, finalizer string) {
+	s.editMetadata(it, func(object metav1.Object) {
 		object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), func(f string) bool { return f == finalizer }))
 	})
 }
 
-// edit changes the metadata of an object. It ignores an object that does not
+// editMetadata changes the metadata of an object. It ignores an object that does not
 // exist.
-func (s *Story) edit(it item, change func(metav1.Object)) {
+func (s *Story) editMetadata(it workItem, change func(metav1.Object)) {
 	_, _ = s.service.Update(it.target(), func(current runtime.Object) (runtime.Object, error) {
 		m, err := meta.Accessor(current)
 		if err == nil {
 			change(m)
 		}
 		return current, err
-	}, s.write())
+	}, s.writeOptions())
 }

@@ -10,21 +10,21 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// wakeNamespace schedules a namespace, because an object in it was deleted.
-func (s *Story) wakeNamespace(name string) {
-	s.agenda.add(item{s.kindOf(corev1.SchemeGroupVersion, "namespaces"), key.Key{Name: name}}, time.Now())
+// enqueueNamespace schedules a namespace, because an object in it was deleted.
+func (s *Story) enqueueNamespace(name string) {
+	s.queue.add(workItem{s.kindOf(corev1.SchemeGroupVersion, "namespaces"), key.Key{Name: name}}, time.Now())
 }
 
-// playNamespace deletes the contents of a namespace that is being deleted, and
+// reconcileNamespace deletes the contents of a namespace that is being deleted, and
 // then removes its finalizer.
-func (s *Story) playNamespace(it item) time.Duration {
-	namespace := get[corev1.Namespace](s, it)
+func (s *Story) reconcileNamespace(it workItem) time.Duration {
+	namespace := getObject[corev1.Namespace](s, it)
 	if namespace == nil || namespace.DeletionTimestamp == nil {
 		return 0
 	}
 	left := 0
 	for _, k := range s.service.Kinds().All() {
-		if k.Hub != nil || !k.Namespaced || !k.Serves("deletecollection") {
+		if k.Hub != nil || !k.Namespaced || !k.SupportsVerb("deletecollection") {
 			continue
 		}
 		t := service.Target{Kind: k, Namespace: namespace.Name}
@@ -40,7 +40,7 @@ func (s *Story) playNamespace(it item) time.Duration {
 	empty := namespace.DeepCopy()
 	empty.Spec.Finalizers = nil
 	empty.ResourceVersion = ""
-	if _, err := s.service.FinalizeNamespace(it.target(), empty, s.write()); err != nil {
+	if _, err := s.service.FinalizeNamespace(it.target(), empty, s.writeOptions()); err != nil {
 		return retry
 	}
 	return 0

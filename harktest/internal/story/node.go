@@ -51,9 +51,9 @@ func newNode(name string, index int) *corev1.Node {
 	}
 }
 
-// playNode removes the taint that a new node has, once it is ready.
-func (s *Story) playNode(it item) time.Duration {
-	node := get[corev1.Node](s, it)
+// reconcileNode removes the taint that a new node has, once it is ready.
+func (s *Story) reconcileNode(it workItem) time.Duration {
+	node := getObject[corev1.Node](s, it)
 	taint := corev1.Taint{Key: corev1.TaintNodeNotReady, Effect: corev1.TaintEffectNoSchedule}
 	isTaint := func(t corev1.Taint) bool { return t.MatchTaint(&taint) }
 	ready := func(c corev1.NodeCondition) bool {
@@ -67,7 +67,7 @@ func (s *Story) playNode(it item) time.Duration {
 		node := current.(*corev1.Node)
 		node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, isTaint)
 		return node, nil
-	}, s.write())
+	}, s.writeOptions())
 	return 0
 }
 

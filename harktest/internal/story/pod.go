@@ -27,8 +27,8 @@ const (
 	stageStopping
 )
 
-// remaining returns how much longer the pod stays in its stage.
-func (s *Story) remaining(uid types.UID, stage podStage, whole time.Duration) time.Duration {
+// timeLeftInStage returns how much longer the pod stays in its stage.
+func (s *Story) timeLeftInStage(uid types.UID, stage podStage, whole time.Duration) time.Duration {
 	state := s.pods[uid]
 	if state == nil || state.stage != stage {
 		state = &podState{stage, time.Now()}
@@ -37,9 +37,9 @@ func (s *Story) remaining(uid types.UID, stage podStage, whole time.Duration) ti
 	return whole - time.Since(state.since)
 }
 
-// playPod does the work of a scheduler and a kubelet for a pod.
-func (s *Story) playPod(it item) time.Duration {
-	pod := get[corev1.Pod](s, it)
+// reconcilePod does the work of a scheduler and a kubelet for a pod.
+func (s *Story) reconcilePod(it workItem) time.Duration {
+	pod := getObject[corev1.Pod](s, it)
 	switch {
 	case pod == nil:
 		return 0
@@ -47,33 +47,33 @@ func (s *Story) playPod(it item) time.Duration {
 		if pod.DeletionTimestamp != nil || pod.Spec.SchedulerName != corev1.DefaultSchedulerName || len(pod.Spec.SchedulingGates) > 0 {
 			return 0
 		}
-		return s.schedule(it, pod)
+		return s.schedulePod(it, pod)
 	case !slices.Contains(s.options.Nodes, pod.Spec.NodeName):
 		return 0
 	case pod.DeletionTimestamp != nil:
-		return s.stop(it, pod)
+		return s.stopPod(it, pod)
 	case pod.Status.Phase == corev1.PodPending || pod.Status.Phase == "":
-		return s.start(it, pod)
+		return s.startPod(it, pod)
 	}
 	return 0
 }
 
-func (s *Story) schedule(it item, pod *corev1.Pod) time.Duration {
-	if left := s.remaining(pod.UID, stageNew, s.options.Schedule); left > 0 {
+func (s *Story) schedulePod(it workItem, pod *corev1.Pod) time.Duration {
+	if left := s.timeLeftInStage(pod.UID, stageNew, s.options.Schedule); left > 0 {
 		return left
 	}
-	node := s.options.Nodes[s.turn%len(s.options.Nodes)]
-	s.turn++
+	node := s.options.Nodes[s.nextNode%len(s.options.Nodes)]
+	s.nextNode++
 	binding := &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, UID: pod.UID}, Target: corev1.ObjectReference{Kind: "Node", Name: node}}
-	if _, err := s.service.Bind(it.target(), binding, s.write()); err != nil {
+	if _, err := s.service.Bind(it.target(), binding, s.writeOptions()); err != nil {
 		return 0 // the pod was deleted or bound meanwhile, and its event follows
 	}
-	s.tellOf(pod, "Scheduled", "default-scheduler", fmt.Sprintf("Successfully assigned %s to %s", it.key, node))
+	s.recordPodEvent(pod, "Scheduled", "default-scheduler", fmt.Sprintf("Successfully assigned %s to %s", it.key, node))
 	return 0
 }
 
-func (s *Story) start(it item, pod *corev1.Pod) time.Duration {
-	if left := s.remaining(pod.UID, stageScheduled, s.options.Start); left > 0 {
+func (s *Story) startPod(it workItem, pod *corev1.Pod) time.Duration {
+	if left := s.timeLeftInStage(pod.UID, stageScheduled, s.options.Start); left > 0 {
 		return left
 	}
 	t := it.target()
@@ -81,16 +81,16 @@ func (s *Story) start(it item, pod *corev1.Pod) time.Duration {
 	ip := s.nextIP()
 	_, err := s.service.Update(t, func(current runtime.Object) (runtime.Object, error) {
 		started := current.(*corev1.Pod)
-		run(started, ip, hostIP(slices.Index(s.options.Nodes, started.Spec.NodeName)))
+		setRunningStatus(started, ip, hostIP(slices.Index(s.options.Nodes, started.Spec.NodeName)))
 		return started, nil
-	}, s.write())
+	}, s.writeOptions())
 	if err != nil {
 		return 0 // it is gone
 	}
 	for _, c := range pod.Spec.Containers {
-		s.tellOf(pod, "Pulled", "kubelet", fmt.Sprintf("Container image %q already present on machine", c.Image))
-		s.tellOf(pod, "Created", "kubelet", "Container created")
-		s.tellOf(pod, "Started", "kubelet", "Container started")
+		s.recordPodEvent(pod, "Pulled", "kubelet", fmt.Sprintf("Container image %q already present on machine", c.Image))
+		s.recordPodEvent(pod, "Created", "kubelet", "Container created")
+		s.recordPodEvent(pod, "Started", "kubelet", "Container started")
 	}
 	return 0
 }
@@ -101,8 +101,8 @@ func (s *Story) nextIP() string {
 	return fmt.Sprintf("10.244.%d.%d", s.address>>8, s.address&0xff)
 }
 
-// run sets the status of a running pod.
-func run(p *corev1.Pod, ip, host string) {
+// setRunningStatus sets the status of a running pod.
+func setRunningStatus(p *corev1.Pod, ip, host string) {
 	at := now()
 	p.Status.Phase = corev1.PodRunning
 	p.Status.StartTime = &at
@@ -118,15 +118,15 @@ func run(p *corev1.Pod, ip, host string) {
 			})
 		}
 	}
-	p.Status.InitContainerStatuses = statuses(p, p.Spec.InitContainers, corev1.ContainerState{
+	p.Status.InitContainerStatuses = containerStatuses(p, p.Spec.InitContainers, corev1.ContainerState{
 		Terminated: &corev1.ContainerStateTerminated{Reason: "Completed", StartedAt: at, FinishedAt: at},
 	})
-	p.Status.ContainerStatuses = statuses(p, p.Spec.Containers, corev1.ContainerState{
+	p.Status.ContainerStatuses = containerStatuses(p, p.Spec.Containers, corev1.ContainerState{
 		Running: &corev1.ContainerStateRunning{StartedAt: at},
 	})
 }
 
-func statuses(p *corev1.Pod, containers []corev1.Container, state corev1.ContainerState) []corev1.ContainerStatus {
+func containerStatuses(p *corev1.Pod, containers []corev1.Container, state corev1.ContainerState) []corev1.ContainerStatus {
 	var list []corev1.ContainerStatus
 	for _, c := range containers {
 		list = append(list, corev1.ContainerStatus{
@@ -137,17 +137,17 @@ func statuses(p *corev1.Pod, containers []corev1.Container, state corev1.Contain
 	return list
 }
 
-// stop ends a pod that is being deleted, within its grace period.
-func (s *Story) stop(it item, pod *corev1.Pod) time.Duration {
+// stopPod ends a pod that is being deleted, within its grace period.
+func (s *Story) stopPod(it workItem, pod *corev1.Pod) time.Duration {
 	grace := s.options.Stop
 	if pod.DeletionGracePeriodSeconds != nil {
 		grace = min(grace, time.Duration(*pod.DeletionGracePeriodSeconds)*time.Second)
 	}
 	first := s.pods[pod.UID] == nil || s.pods[pod.UID].stage != stageStopping
-	left := s.remaining(pod.UID, stageStopping, grace)
+	left := s.timeLeftInStage(pod.UID, stageStopping, grace)
 	if first {
 		for _, c := range pod.Spec.Containers {
-			s.tellOf(pod, "Killing", "kubelet", "Stopping container "+c.Name)
+			s.recordPodEvent(pod, "Killing", "kubelet", "Stopping container "+c.Name)
 		}
 	}
 	if left > 0 {
@@ -160,7 +160,7 @@ func (s *Story) stop(it item, pod *corev1.Pod) time.Duration {
 	return 0
 }
 
-// tellOf records an Event about a pod. kubectl describe shows it.
-func (s *Story) tellOf(pod *corev1.Pod, reason, source, message string) {
-	s.tell(about{corev1.SchemeGroupVersion.WithKind("Pod"), pod, pod.Spec.NodeName}, corev1.EventTypeNormal, reason, source, message)
+// recordPodEvent records an Event about a pod. kubectl describe shows it.
+func (s *Story) recordPodEvent(pod *corev1.Pod, reason, source, message string) {
+	s.recordEvent(involvedObject{corev1.SchemeGroupVersion.WithKind("Pod"), pod, pod.Spec.NodeName}, corev1.EventTypeNormal, reason, source, message)
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// playReplicaSet creates or deletes pods until a replica set has the number in its
+// reconcileReplicaSet creates or deletes pods until a replica set has the number in its
 // spec.
-func (s *Story) playReplicaSet(it item) time.Duration {
-	set := get[appsv1.ReplicaSet](s, it)
+func (s *Story) reconcileReplicaSet(it workItem) time.Duration {
+	set := getObject[appsv1.ReplicaSet](s, it)
 	if set == nil {
 		return 0
 	}
@@ -30,7 +30,7 @@ func (s *Story) playReplicaSet(it item) time.Duration {
 			ready++
 		}
 	}
-	s.reportReplicaSet(it, int32(len(pods)), int32(ready))
+	s.updateReplicaSetStatus(it, int32(len(pods)), int32(ready))
 	return 0
 }
 
@@ -39,10 +39,10 @@ func (s *Story) playReplicaSet(it item) time.Duration {
 func (s *Story) podsOf(set *appsv1.ReplicaSet) []*corev1.Pod {
 	var pods []*corev1.Pod
 	for dependent := range s.owned[set.UID] {
-		if dependent.kind.Storage() != "pods" {
+		if dependent.kind.StorageName() != "pods" {
 			continue
 		}
-		pod := get[corev1.Pod](s, dependent)
+		pod := getObject[corev1.Pod](s, dependent)
 		if pod == nil || pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded {
 			continue
 		}
@@ -69,13 +69,13 @@ func isReady(p *corev1.Pod) bool {
 // created.
 func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) bool {
 	want := int(*set.Spec.Replicas)
-	t := item{kind: s.podKind()}.target()
+	t := workItem{kind: s.podKind()}.target()
 	t.Namespace = set.Namespace
 	for range want - len(pods) {
 		pod := &corev1.Pod{ObjectMeta: *set.Spec.Template.ObjectMeta.DeepCopy(), Spec: *set.Spec.Template.Spec.DeepCopy()}
 		pod.GenerateName, pod.Name, pod.Namespace = set.Name+"-", "", set.Namespace
 		pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))}
-		if _, err := s.service.Create(t, pod, s.write()); err != nil {
+		if _, err := s.service.Create(t, pod, s.writeOptions()); err != nil {
 			return false
 		}
 	}
@@ -87,7 +87,7 @@ func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) bool {
 	return true
 }
 
-func (s *Story) reportReplicaSet(it item, replicas, ready int32) {
+func (s *Story) updateReplicaSetStatus(it workItem, replicas, ready int32) {
 	t := it.target()
 	t.Subresource = "status"
 	// Ignore the error: a deleted replica set needs no status.
@@ -97,5 +97,5 @@ func (s *Story) reportReplicaSet(it item, replicas, ready int32) {
 		set.Status.ReadyReplicas, set.Status.AvailableReplicas = ready, ready
 		set.Status.ObservedGeneration = set.Generation
 		return set, nil
-	}, s.write())
+	}, s.writeOptions())
 }

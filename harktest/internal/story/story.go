@@ -26,24 +26,24 @@ type Options struct {
 // Story is the state of the simulated controllers. Only the goroutine of Run uses
 // it.
 type Story struct {
-	service *service.Service
-	options Options
-	agenda  agenda
-	pods    map[types.UID]*podState
-	owned   map[types.UID]map[item]struct{}  // objects by the UIDs of their owners
-	refs    map[item][]metav1.OwnerReference // the references that owned contains
-	watches map[schema.GroupVersionResource]*service.Watch
-	changes uint64 // of the registry, when watches was made
-	turn    int    // of the nodes
-	events  int64  // Events recorded
-	address uint16 // the last pod IP, as an offset
+	service  *service.Service
+	options  Options
+	queue    delayQueue
+	pods     map[types.UID]*podState
+	owned    map[types.UID]map[workItem]struct{}  // objects by the UIDs of their owners
+	refs     map[workItem][]metav1.OwnerReference // the references that owned contains
+	watches  map[schema.GroupVersionResource]*service.Watch
+	changes  uint64 // of the registry, when watches was made
+	nextNode int    // of the nodes
+	events   int64  // Events recorded
+	address  uint16 // the last pod IP, as an offset
 }
 
 // New returns a story over a service.
 func New(s *service.Service, o Options) *Story {
 	return &Story{
-		service: s, options: o, agenda: agenda{items: map[item]appointment{}}, pods: map[types.UID]*podState{}, owned: map[types.UID]map[item]struct{}{},
-		refs:    map[item][]metav1.OwnerReference{},
+		service: s, options: o, queue: delayQueue{items: map[workItem]dueTime{}}, pods: map[types.UID]*podState{}, owned: map[types.UID]map[workItem]struct{}{},
+		refs:    map[workItem][]metav1.OwnerReference{},
 		watches: map[schema.GroupVersionResource]*service.Watch{},
 	}
 }
@@ -55,18 +55,18 @@ func (s *Story) Run(ctx context.Context) error {
 	}
 	for {
 		_, wake := s.service.Store().Changed()
-		s.observe(ctx)
-		s.work()
-		if !s.wait(ctx, wake) {
+		s.pollWatches(ctx)
+		s.reconcileDue()
+		if !s.waitForWork(ctx, wake) {
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// wait blocks until something changed or something is due.
-func (s *Story) wait(ctx context.Context, wake <-chan struct{}) bool {
+// waitForWork blocks until something changed or something is due.
+func (s *Story) waitForWork(ctx context.Context, wake <-chan struct{}) bool {
 	var due <-chan time.Time
-	if at := s.agenda.next(); !at.IsZero() {
+	if at := s.queue.nextDue(); !at.IsZero() {
 		timer := time.NewTimer(time.Until(at))
 		defer timer.Stop()
 		due = timer.C
@@ -80,22 +80,22 @@ func (s *Story) wait(ctx context.Context, wake <-chan struct{}) bool {
 	return true
 }
 
-// observe reads the new events of all kinds.
-func (s *Story) observe(ctx context.Context) {
-	if changes := s.service.Kinds().Changes(); changes != s.changes {
+// pollWatches reads the new events of all kinds.
+func (s *Story) pollWatches(ctx context.Context) {
+	if changes := s.service.Kinds().ChangeCount(); changes != s.changes {
 		s.changes = changes
-		s.forget()
+		s.dropStaleWatches()
 	}
 	for _, k := range s.service.Kinds().All() {
-		if k.Hub != nil || !k.Serves("watch") {
+		if k.Hub != nil || !k.SupportsVerb("watch") {
 			continue
 		}
-		s.observeKind(ctx, k)
+		s.pollKind(ctx, k)
 	}
 }
 
-// forget drops the watches of kinds that are gone.
-func (s *Story) forget() {
+// dropStaleWatches drops the watches of kinds that are gone.
+func (s *Story) dropStaleWatches() {
 	for gvr := range s.watches {
 		if s.service.Kinds().ByResource(gvr) == nil {
 			delete(s.watches, gvr)
@@ -103,7 +103,7 @@ func (s *Story) forget() {
 	}
 }
 
-func (s *Story) observeKind(ctx context.Context, k *kind.Kind) {
+func (s *Story) pollKind(ctx context.Context, k *kind.Kind) {
 	w := s.watches[k.GVR()]
 	if w == nil {
 		opened, err := s.service.Watch(service.Target{Kind: k}, service.ListOptions{}, 0)
@@ -112,9 +112,9 @@ func (s *Story) observeKind(ctx context.Context, k *kind.Kind) {
 		}
 		w = opened
 		s.watches[k.GVR()] = w
-		records, _, _ := w.Initial()
+		records, _, _ := w.InitialObjects()
 		for _, record := range records {
-			s.seen(ctx, k, service.Event{Type: watch.Added, Version: record.Value})
+			s.handleEvent(ctx, k, service.Event{Type: watch.Added, Version: record.Value})
 		}
 	}
 	for {
@@ -124,7 +124,7 @@ func (s *Story) observeKind(ctx context.Context, k *kind.Kind) {
 			return
 		}
 		for _, e := range batch.Events {
-			s.seen(ctx, k, e)
+			s.handleEvent(ctx, k, e)
 		}
 		if batch.Wake != nil {
 			return
@@ -132,54 +132,54 @@ func (s *Story) observeKind(ctx context.Context, k *kind.Kind) {
 	}
 }
 
-// seen schedules the items that an event affects.
-func (s *Story) seen(ctx context.Context, k *kind.Kind, e service.Event) {
+// handleEvent schedules the items that an event affects.
+func (s *Story) handleEvent(ctx context.Context, k *kind.Kind, e service.Event) {
 	m := e.Version.Meta()
 	if s.options.Before != nil {
 		s.options.Before(ctx, k.GVR(), m)
 	}
-	it := item{k, key.Key{Namespace: m.GetNamespace(), Name: m.GetName()}}
-	s.noteOwners(it, e)
-	if _, played := s.player(k); played {
-		s.agenda.add(it, time.Now())
+	it := workItem{k, key.Key{Namespace: m.GetNamespace(), Name: m.GetName()}}
+	s.updateOwnerIndex(it, e)
+	if _, played := s.reconcilerFor(k); played {
+		s.queue.add(it, time.Now())
 	} else if m.GetDeletionTimestamp() != nil || len(m.GetOwnerReferences()) > 0 {
-		s.agenda.add(it, time.Now())
+		s.queue.add(it, time.Now())
 	}
-	if k.Storage() == "pods" {
-		s.wakeBudgets(m.GetNamespace())
+	if k.StorageName() == "pods" {
+		s.enqueueBudgets(m.GetNamespace())
 	}
 	if m.GetNamespace() != "" && e.Type == watch.Deleted {
-		s.wakeNamespace(m.GetNamespace())
+		s.enqueueNamespace(m.GetNamespace())
 	}
 }
 
-func (s *Story) player(k *kind.Kind) (func(item) time.Duration, bool) {
-	switch k.Storage() {
+func (s *Story) reconcilerFor(k *kind.Kind) (func(workItem) time.Duration, bool) {
+	switch k.StorageName() {
 	case "pods":
-		return s.playPod, true
+		return s.reconcilePod, true
 	case "replicasets.apps":
-		return s.playReplicaSet, true
+		return s.reconcileReplicaSet, true
 	case "deployments.apps":
-		return s.playDeployment, true
+		return s.reconcileDeployment, true
 	case "namespaces":
-		return s.playNamespace, true
+		return s.reconcileNamespace, true
 	case "nodes":
-		return s.playNode, true
+		return s.reconcileNode, true
 	case "poddisruptionbudgets.policy":
-		return s.playBudget, true
+		return s.reconcileBudget, true
 	}
 	return nil, false
 }
 
-// work does all that is due.
-func (s *Story) work() {
-	for _, it := range s.agenda.take(time.Now()) {
-		if s.collect(it) {
+// reconcileDue does all that is due.
+func (s *Story) reconcileDue() {
+	for _, it := range s.queue.popDue(time.Now()) {
+		if s.collectGarbage(it) {
 			continue
 		}
-		if play, played := s.player(it.kind); played {
+		if play, played := s.reconcilerFor(it.kind); played {
 			if again := play(it); again > 0 {
-				s.agenda.add(it, time.Now().Add(again))
+				s.queue.add(it, time.Now().Add(again))
 			}
 		}
 	}
@@ -191,7 +191,9 @@ const retry = 50 * time.Millisecond
 // storyManager is the field manager of the story's writes.
 const storyManager = "kube-controller-manager"
 
-func (s *Story) write() service.WriteOptions { return service.WriteOptions{Manager: storyManager} }
+func (s *Story) writeOptions() service.WriteOptions {
+	return service.WriteOptions{Manager: storyManager}
+}
 
 // kindOf returns a built-in kind.
 func (s *Story) kindOf(gv schema.GroupVersion, resource string) *kind.Kind {
@@ -200,8 +202,8 @@ func (s *Story) kindOf(gv schema.GroupVersion, resource string) *kind.Kind {
 
 func (s *Story) podKind() *kind.Kind { return s.kindOf(corev1.SchemeGroupVersion, "pods") }
 
-// get returns the newest object of an item, or nil. It must not be changed.
-func get[T any](s *Story, it item) *T {
+// getObject returns the newest object of an item, or nil. It must not be changed.
+func getObject[T any](s *Story, it workItem) *T {
 	version, err := s.service.Get(it.target())
 	if err != nil {
 		return nil

@@ -14,27 +14,27 @@ import (
 	"github.com/gocampus/hark/internal/podstatus"
 )
 
-func addCore(add func(reflect.Type, printer)) {
-	add(of(podCells, "Name", "Ready", "Status", "Restarts", "Age", "+IP", "+Node", "+Nominated Node", "+Readiness Gates"))
-	add(of(serviceCells, "Name", "Type", "Cluster-IP", "External-IP", "Port(s)", "Age", "+Selector"))
-	add(of(nodeCells, "Name", "Status", "Roles", "Age", "Version", "+Internal-IP", "+External-IP", "+OS-Image", "+Kernel-Version", "+Container-Runtime"))
-	add(of(eventCells, "Last Seen", "Type", "Reason", "Object", "+Subobject", "+Source", "Message", "+First Seen", "+Count", "+Name"))
-	add(of(func(n *corev1.Namespace, m metav1.Object) []any {
+func addCorePrinters(add func(reflect.Type, printer)) {
+	add(newPrinter(podCells, "Name", "Ready", "Status", "Restarts", "Age", "+IP", "+Node", "+Nominated Node", "+Readiness Gates"))
+	add(newPrinter(serviceCells, "Name", "Type", "Cluster-IP", "External-IP", "Port(s)", "Age", "+Selector"))
+	add(newPrinter(nodeCells, "Name", "Status", "Roles", "Age", "Version", "+Internal-IP", "+External-IP", "+OS-Image", "+Kernel-Version", "+Container-Runtime"))
+	add(newPrinter(eventCells, "Last Seen", "Type", "Reason", "Object", "+Subobject", "+Source", "Message", "+First Seen", "+Count", "+Name"))
+	add(newPrinter(func(n *corev1.Namespace, m metav1.Object) []any {
 		return []any{n.Name, string(n.Status.Phase), age(m)}
 	}, "Name", "Status", "Age"))
-	add(of(func(c *corev1.ConfigMap, m metav1.Object) []any {
+	add(newPrinter(func(c *corev1.ConfigMap, m metav1.Object) []any {
 		return []any{c.Name, int64(len(c.Data) + len(c.BinaryData)), age(m)}
 	}, "Name", "Data", "Age"))
-	add(of(func(s *corev1.Secret, m metav1.Object) []any {
+	add(newPrinter(func(s *corev1.Secret, m metav1.Object) []any {
 		return []any{s.Name, string(s.Type), int64(len(s.Data)), age(m)}
 	}, "Name", "Type", "Data", "Age"))
-	add(of(func(s *corev1.ServiceAccount, m metav1.Object) []any {
+	add(newPrinter(func(s *corev1.ServiceAccount, m metav1.Object) []any {
 		return []any{s.Name, age(m)}
 	}, "Name", "Age"))
-	add(of(func(e *corev1.Endpoints, m metav1.Object) []any { // still served by the API
-		return []any{e.Name, endpoints(e), age(m)}
+	add(newPrinter(func(e *corev1.Endpoints, m metav1.Object) []any { // still served by the API
+		return []any{e.Name, formatEndpoints(e), age(m)}
 	}, "Name", "Endpoints", "Age"))
-	add(of(claimCells, "Name", "Status", "Volume", "Capacity", "Access Modes", "StorageClass", "VolumeAttributesClass", "Age", "+VolumeMode"))
+	add(newPrinter(claimCells, "Name", "Status", "Volume", "Capacity", "Access Modes", "StorageClass", "VolumeAttributesClass", "Age", "+VolumeMode"))
 }
 
 func podCells(p *corev1.Pod, m metav1.Object) []any {
@@ -68,7 +68,7 @@ func serviceCells(s *corev1.Service, m metav1.Object) []any {
 		ports = append(ports, text)
 	}
 	return []any{
-		s.Name, string(s.Spec.Type), orNone(s.Spec.ClusterIP), external, orNone(strings.Join(ports, ",")), age(m), labelText(s.Spec.Selector),
+		s.Name, string(s.Spec.Type), orNone(s.Spec.ClusterIP), external, orNone(strings.Join(ports, ",")), age(m), formatLabels(s.Spec.Selector),
 	}
 }
 
@@ -94,12 +94,12 @@ func nodeCells(n *corev1.Node, m metav1.Object) []any {
 	slices.Sort(roles)
 	info := n.Status.NodeInfo
 	return []any{
-		n.Name, status, orNone(strings.Join(roles, ",")), age(m), info.KubeletVersion, address(n, corev1.NodeInternalIP), address(n, corev1.NodeExternalIP),
+		n.Name, status, orNone(strings.Join(roles, ",")), age(m), info.KubeletVersion, nodeAddress(n, corev1.NodeInternalIP), nodeAddress(n, corev1.NodeExternalIP),
 		orUnknown(info.OSImage), orUnknown(info.KernelVersion), orUnknown(info.ContainerRuntimeVersion),
 	}
 }
 
-func address(n *corev1.Node, kind corev1.NodeAddressType) string {
+func nodeAddress(n *corev1.Node, kind corev1.NodeAddressType) string {
 	for _, a := range n.Status.Addresses {
 		if a.Type == kind {
 			return a.Address
@@ -125,11 +125,11 @@ func eventCells(e *corev1.Event, _ metav1.Object) []any {
 		source += ", " + e.Source.Host
 	}
 	return []any{
-		since(last), e.Type, e.Reason, object, e.InvolvedObject.FieldPath, source, strings.TrimSpace(e.Message), since(first), int64(max(e.Count, 1)), e.Name,
+		formatTimeSince(last), e.Type, e.Reason, object, e.InvolvedObject.FieldPath, source, strings.TrimSpace(e.Message), formatTimeSince(first), int64(max(e.Count, 1)), e.Name,
 	}
 }
 
-func endpoints(e *corev1.Endpoints) string { // still served by the API
+func formatEndpoints(e *corev1.Endpoints) string { // still served by the API
 	var list []string
 	for _, subset := range e.Subsets {
 		for _, a := range subset.Addresses {
@@ -138,7 +138,7 @@ func endpoints(e *corev1.Endpoints) string { // still served by the API
 			}
 		}
 	}
-	return someOf(list, "<none>")
+	return joinFirstThree(list, "<none>")
 }
 
 func claimCells(c *corev1.PersistentVolumeClaim, m metav1.Object) []any {
@@ -174,6 +174,6 @@ func orNone(text string) string { return cmp.Or(text, "<none>") }
 
 func orUnknown(text string) string { return cmp.Or(text, "<unknown>") }
 
-func labelText(set map[string]string) string {
+func formatLabels(set map[string]string) string {
 	return orNone(metav1.FormatLabelSelector(&metav1.LabelSelector{MatchLabels: set}))
 }

@@ -49,16 +49,16 @@ func customCell(c kind.Column, object map[string]any) any {
 		return nil
 	}
 	if len(results[0]) == 1 {
-		return cell(c, results[0][0].Interface())
+		return formatCell(c, results[0][0].Interface())
 	}
 	var texts []string
 	for _, result := range results[0] {
-		texts = append(texts, kind.Text(result.Interface()))
+		texts = append(texts, kind.FormatValue(result.Interface()))
 	}
 	return strings.Join(texts, ",")
 }
 
-func cell(c kind.Column, value any) any {
+func formatCell(c kind.Column, value any) any {
 	switch c.Type {
 	case "date":
 		text, _ := value.(string)
@@ -66,9 +66,9 @@ func cell(c kind.Column, value any) any {
 		if err != nil {
 			return "<invalid>"
 		}
-		return since(metav1.NewTime(at))
+		return formatTimeSince(metav1.NewTime(at))
 	case "integer", "number", "boolean":
 		return value
 	}
-	return kind.Text(value)
+	return kind.FormatValue(value)
 }

@@ -11,11 +11,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-func addOthers(add func(reflect.Type, printer)) {
-	add(of(func(l *coordinationv1.Lease, m metav1.Object) []any {
+func addOtherPrinters(add func(reflect.Type, printer)) {
+	add(newPrinter(func(l *coordinationv1.Lease, m metav1.Object) []any {
 		return []any{l.Name, deref(l.Spec.HolderIdentity, ""), age(m)}
 	}, "Name", "Holder", "Age"))
-	add(of(func(i *networkingv1.Ingress, m metav1.Object) []any {
+	add(newPrinter(func(i *networkingv1.Ingress, m metav1.Object) []any {
 		var hosts, addresses []string
 		for _, rule := range i.Spec.Rules {
 			if rule.Host != "" {
@@ -34,16 +34,16 @@ func addOthers(add func(reflect.Type, printer)) {
 		}
 		return []any{i.Name, deref(i.Spec.IngressClassName, "<none>"), shown, strings.Join(addresses, ","), ports, age(m)}
 	}, "Name", "Class", "Hosts", "Address", "Ports", "Age"))
-	add(of(func(n *networkingv1.NetworkPolicy, m metav1.Object) []any {
+	add(newPrinter(func(n *networkingv1.NetworkPolicy, m metav1.Object) []any {
 		return []any{n.Name, metav1.FormatLabelSelector(&n.Spec.PodSelector), age(m)}
 	}, "Name", "Pod-Selector", "Age"))
-	add(of(func(b *rbacv1.RoleBinding, m metav1.Object) []any {
+	add(newPrinter(func(b *rbacv1.RoleBinding, m metav1.Object) []any {
 		return []any{b.Name, b.RoleRef.Kind + "/" + b.RoleRef.Name, age(m)}
 	}, "Name", "Role", "Age"))
-	add(of(func(b *rbacv1.ClusterRoleBinding, m metav1.Object) []any {
+	add(newPrinter(func(b *rbacv1.ClusterRoleBinding, m metav1.Object) []any {
 		return []any{b.Name, b.RoleRef.Kind + "/" + b.RoleRef.Name, age(m)}
 	}, "Name", "Role", "Age"))
-	add(of(func(s *storagev1.StorageClass, m metav1.Object) []any {
+	add(newPrinter(func(s *storagev1.StorageClass, m metav1.Object) []any {
 		name := s.Name
 		if s.Annotations["storageclass.kubernetes.io/is-default-class"] == "true" {
 			name += " (default)"

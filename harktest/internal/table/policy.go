@@ -15,27 +15,27 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-func addPolicies(add func(reflect.Type, printer)) {
-	add(of(func(b *policyv1.PodDisruptionBudget, m metav1.Object) []any {
+func addPolicyPrinters(add func(reflect.Type, printer)) {
+	add(newPrinter(func(b *policyv1.PodDisruptionBudget, m metav1.Object) []any {
 		return []any{b.Name, orNotApplicable(b.Spec.MinAvailable), orNotApplicable(b.Spec.MaxUnavailable), int64(b.Status.DisruptionsAllowed), age(m)}
 	}, "Name", "Min Available", "Max Unavailable", "#Allowed Disruptions", "Age"))
-	add(of(func(h *autoscalingv2.HorizontalPodAutoscaler, m metav1.Object) []any {
+	add(newPrinter(func(h *autoscalingv2.HorizontalPodAutoscaler, m metav1.Object) []any {
 		reference := h.Spec.ScaleTargetRef.Kind + "/" + h.Spec.ScaleTargetRef.Name
 		least := "<unset>"
 		if h.Spec.MinReplicas != nil {
 			least = fmt.Sprint(*h.Spec.MinReplicas)
 		}
-		return []any{h.Name, reference, targets(h), least, int64(h.Spec.MaxReplicas), int64(h.Status.CurrentReplicas), age(m)}
+		return []any{h.Name, reference, formatMetricTargets(h), least, int64(h.Spec.MaxReplicas), int64(h.Status.CurrentReplicas), age(m)}
 	}, "Name", "Reference", "Targets", "MinPods", "MaxPods", "Replicas", "Age"))
-	add(of(sliceCells, "Name", "AddressType", "Ports", "Endpoints", "Age"))
-	add(of(func(r *rbacv1.Role, m metav1.Object) []any { return []any{r.Name, created(m)} }, "Name", "@Created At"))
-	add(of(func(r *rbacv1.ClusterRole, m metav1.Object) []any { return []any{r.Name, created(m)} }, "Name", "@Created At"))
-	add(of(func(l *corev1.LimitRange, m metav1.Object) []any { return []any{l.Name, created(m)} }, "Name", "@Created At"))
+	add(newPrinter(endpointSliceCells, "Name", "AddressType", "Ports", "Endpoints", "Age"))
+	add(newPrinter(func(r *rbacv1.Role, m metav1.Object) []any { return []any{r.Name, creationTime(m)} }, "Name", "@Created At"))
+	add(newPrinter(func(r *rbacv1.ClusterRole, m metav1.Object) []any { return []any{r.Name, creationTime(m)} }, "Name", "@Created At"))
+	add(newPrinter(func(l *corev1.LimitRange, m metav1.Object) []any { return []any{l.Name, creationTime(m)} }, "Name", "@Created At"))
 }
 
-// created returns the creation time. The API shows it for kinds without columns of
+// creationTime returns the creation time. The API shows it for kinds without columns of
 // their own.
-func created(m metav1.Object) string { return m.GetCreationTimestamp().UTC().Format(time.RFC3339) }
+func creationTime(m metav1.Object) string { return m.GetCreationTimestamp().UTC().Format(time.RFC3339) }
 
 func orNotApplicable(value *intstr.IntOrString) string {
 	if value == nil {
@@ -44,8 +44,8 @@ func orNotApplicable(value *intstr.IntOrString) string {
 	return value.String()
 }
 
-// targets returns the current and target values of an autoscaler's metrics.
-func targets(h *autoscalingv2.HorizontalPodAutoscaler) string {
+// formatMetricTargets returns the current and target values of an autoscaler's metrics.
+func formatMetricTargets(h *autoscalingv2.HorizontalPodAutoscaler) string {
 	var list []string
 	for i, spec := range h.Spec.Metrics {
 		if spec.Resource == nil {
@@ -78,7 +78,7 @@ func resourceTarget(target autoscalingv2.MetricTarget, current *autoscalingv2.Me
 	return fmt.Sprintf("%s/%d%%", now, *target.AverageUtilization)
 }
 
-func sliceCells(s *discoveryv1.EndpointSlice, m metav1.Object) []any {
+func endpointSliceCells(s *discoveryv1.EndpointSlice, m metav1.Object) []any {
 	var ports, addresses []string
 	for _, p := range s.Ports {
 		if p.Port != nil {
@@ -88,12 +88,12 @@ func sliceCells(s *discoveryv1.EndpointSlice, m metav1.Object) []any {
 	for _, e := range s.Endpoints {
 		addresses = append(addresses, e.Addresses...)
 	}
-	return []any{s.Name, string(s.AddressType), someOf(ports, "<unset>"), someOf(addresses, "<unset>"), age(m)}
+	return []any{s.Name, string(s.AddressType), joinFirstThree(ports, "<unset>"), joinFirstThree(addresses, "<unset>"), age(m)}
 }
 
-// someOf joins the first three texts, and adds the number of further ones. It returns none for an
+// joinFirstThree joins the first three texts, and adds the number of further ones. It returns none for an
 // empty list.
-func someOf(list []string, none string) string {
+func joinFirstThree(list []string, none string) string {
 	const shown = 3
 	if len(list) == 0 {
 		return none

@@ -23,9 +23,9 @@ type printer struct {
 	cells   func(obj runtime.Object, m metav1.Object) []any
 }
 
-// of returns a printer for one Go type. A column's name may have prefixes: "+" for
+// newPrinter returns a printer for one Go type. A column's name may have prefixes: "+" for
 // a wide column, then "#" for numbers, "@" for dates or "?" for booleans.
-func of[T runtime.Object](cells func(obj T, m metav1.Object) []any, names ...string) (reflect.Type, printer) {
+func newPrinter[T runtime.Object](cells func(obj T, m metav1.Object) []any, names ...string) (reflect.Type, printer) {
 	p := printer{cells: func(obj runtime.Object, m metav1.Object) []any { return cells(obj.(T), m) }}
 	for _, name := range names {
 		c := column{name: name, kind: "string"}
@@ -49,10 +49,10 @@ func of[T runtime.Object](cells func(obj T, m metav1.Object) []any, names ...str
 var printers = func() map[reflect.Type]printer {
 	all := map[reflect.Type]printer{}
 	add := func(t reflect.Type, p printer) { all[t] = p }
-	addCore(add)
-	addWorkloads(add)
-	addOthers(add)
-	addPolicies(add)
+	addCorePrinters(add)
+	addWorkloadPrinters(add)
+	addOtherPrinters(add)
+	addPolicyPrinters(add)
 	return all
 }()
 
@@ -100,9 +100,9 @@ func Cells(k *kind.Kind, obj runtime.Object, m metav1.Object) []any {
 }
 
 // age is the time since an object's creation, as kubectl shows it.
-func age(m metav1.Object) string { return since(m.GetCreationTimestamp()) }
+func age(m metav1.Object) string { return formatTimeSince(m.GetCreationTimestamp()) }
 
-func since(t metav1.Time) string {
+func formatTimeSince(t metav1.Time) string {
 	if t.IsZero() {
 		return "<unknown>"
 	}

@@ -56,8 +56,8 @@ func (n *Network) Wait() { n.writes.Wait() }
 // Wrap is for rest.Config.WrapTransport.
 func (n *Network) Wrap(next http.RoundTripper) http.RoundTripper { return transport{n, next} }
 
-// pass waits until the network works, or returns the error of ctx.
-func (n *Network) pass(ctx context.Context) error {
+// waitUntilConnected waits until the network works, or returns the error of ctx.
+func (n *Network) waitUntilConnected(ctx context.Context) error {
 	n.mu.Lock()
 	heal := n.heal
 	delay := time.Duration(0)
@@ -78,7 +78,7 @@ func (n *Network) pass(ctx context.Context) error {
 	}
 }
 
-func (n *Network) happens(share float64) bool {
+func (n *Network) randomChance(share float64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.rng.Float64() < share
@@ -97,12 +97,12 @@ var errReset = errors.New("flaky: connection reset")
 // RoundTrip implements http.RoundTripper. A write arrives also if the client gives up.
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodGet {
-		if err := t.network.pass(r.Context()); err != nil {
+		if err := t.network.waitUntilConnected(r.Context()); err != nil {
 			return nil, err
 		}
 		response, err := t.next.RoundTrip(r)
 		if err == nil {
-			response.Body = &body{ReadCloser: response.Body, network: t.network, ctx: r.Context()}
+			response.Body = &delayedBody{ReadCloser: response.Body, network: t.network, ctx: r.Context()}
 		}
 		return response, err
 	}
@@ -111,8 +111,8 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	_ = r.Body.Close()
-	if t.network.happens(t.network.options.Loss / 2) {
-		return nil, t.lost(r)
+	if t.network.randomChance(t.network.options.Loss / 2) {
+		return nil, t.lostMessageError(r)
 	}
 	type result struct {
 		response *http.Response
@@ -121,7 +121,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	answered := make(chan result, 1)
 	t.network.writes.Go(func() {
 		ctx := context.WithoutCancel(r.Context())
-		_ = t.network.pass(ctx) // cannot fail
+		_ = t.network.waitUntilConnected(ctx) // cannot fail
 		write := r.Clone(ctx)
 		write.Body = io.NopCloser(bytes.NewReader(sent))
 		response, err := t.next.RoundTrip(write)
@@ -131,11 +131,11 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 			_ = response.Body.Close()
 			response.Body = io.NopCloser(bytes.NewReader(answer))
 		}
-		_ = t.network.pass(ctx)
+		_ = t.network.waitUntilConnected(ctx)
 		answered <- result{response, err}
 	})
-	if t.network.happens(t.network.options.Loss / 2) {
-		return nil, t.lost(r)
+	if t.network.randomChance(t.network.options.Loss / 2) {
+		return nil, t.lostMessageError(r)
 	}
 	select {
 	case a := <-answered:
@@ -145,25 +145,25 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 }
 
-// lost returns the client's error for a lost message: a timeout, or sometimes a reset.
-func (t transport) lost(r *http.Request) error {
-	if t.network.happens(0.5) {
+// lostMessageError returns the client's error for a lost message: a timeout, or sometimes a reset.
+func (t transport) lostMessageError(r *http.Request) error {
+	if t.network.randomChance(0.5) {
 		return errReset
 	}
 	<-r.Context().Done()
 	return r.Context().Err()
 }
 
-// body delays the data of a list or watch.
-type body struct {
+// delayedBody delays the data of a list or watch.
+type delayedBody struct {
 	io.ReadCloser
 	network *Network
 	ctx     context.Context
 }
 
-func (b *body) Read(p []byte) (int, error) {
+func (b *delayedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if passed := b.network.pass(b.ctx); passed != nil {
+	if passed := b.network.waitUntilConnected(b.ctx); passed != nil {
 		return 0, passed
 	}
 	return n, err

@@ -49,25 +49,25 @@ func Pod(i int, o Options) *corev1.Pod {
 	}
 	set := i / o.Siblings
 	pod := sample().DeepCopy()
-	m := &maker{set: random(1, set), own: random(2, i)}
-	m.begin(pod, set)
-	m.identity(pod, i, (set*0x2545f+i%o.Siblings*0x9e375)&0xfffff, o.Generation)
-	m.spec(pod, i)
-	m.status(pod, i, random(3, i*1009+o.Generation))
+	m := &podBuilder{set: seededRand(1, set), own: seededRand(2, i)}
+	m.setSharedFields(pod, set)
+	m.setIdentity(pod, i, (set*0x2545f+i%o.Siblings*0x9e375)&0xfffff, o.Generation)
+	m.setSpec(pod, i)
+	m.setStatus(pod, i, seededRand(3, i*1009+o.Generation))
 	return pod
 }
 
-func random(of, n int) *rand.Rand { return rand.New(rand.NewPCG(uint64(of), uint64(n))) }
+func seededRand(of, n int) *rand.Rand { return rand.New(rand.NewPCG(uint64(of), uint64(n))) }
 
-// maker has the random numbers for a ReplicaSet and for a pod.
-type maker struct {
+// podBuilder has the random numbers for a ReplicaSet and for a pod.
+type podBuilder struct {
 	set, own      *rand.Rand
 	service, hash string
 	team          string
 	created       time.Time
 }
 
-func hex(r *rand.Rand, n int) string {
+func randomHex(r *rand.Rand, n int) string {
 	var b strings.Builder
 	for b.Len() < n {
 		fmt.Fprintf(&b, "%016x", r.Uint64())
@@ -75,16 +75,16 @@ func hex(r *rand.Rand, n int) string {
 	return b.String()[:n]
 }
 
-func uid(r *rand.Rand) string {
-	h := hex(r, 32)
+func randomUID(r *rand.Rand) string {
+	h := randomHex(r, 32)
 	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
 }
 
-// begin sets the fields that the pods of a ReplicaSet have in common.
-func (m *maker) begin(pod *corev1.Pod, set int) {
+// setSharedFields sets the fields that the pods of a ReplicaSet have in common.
+func (m *podBuilder) setSharedFields(pod *corev1.Pod, set int) {
 	m.service = fmt.Sprintf("service-%d", set)
 	m.team = fmt.Sprintf("team-%d", set%97)
-	m.hash = hex(m.set, 10)
+	m.hash = randomHex(m.set, 10)
 	version := fmt.Sprintf("v1.%d.%d", set%7, set%11)
 	pod.Namespace = m.team
 	pod.GenerateName = m.service + "-" + m.hash + "-"
@@ -94,23 +94,23 @@ func (m *maker) begin(pod *corev1.Pod, set int) {
 	} {
 		pod.Labels[name] = value
 	}
-	pod.Annotations["checksum/config"] = hex(m.set, 32)
+	pod.Annotations["checksum/config"] = randomHex(m.set, 32)
 	pod.Annotations["kubectl.kubernetes.io/default-container"] = m.service
 	owner := &pod.OwnerReferences[0]
-	owner.Name, owner.UID = m.service+"-"+m.hash, types.UID(uid(m.set))
-	m.container(pod, "registry.example.com/"+m.team+"/"+m.service+":"+version)
+	owner.Name, owner.UID = m.service+"-"+m.hash, types.UID(randomUID(m.set))
+	m.setContainer(pod, "registry.example.com/"+m.team+"/"+m.service+":"+version)
 }
 
-// container sets the main container.
-func (m *maker) container(pod *corev1.Pod, image string) {
+// setContainer sets the main container.
+func (m *podBuilder) setContainer(pod *corev1.Pod, image string) {
 	c := &pod.Spec.Containers[0]
 	c.Name, c.Image = m.service, image
 	for i := range c.Env {
 		e := &c.Env[i]
 		switch {
 		case strings.HasPrefix(e.Name, "SETTING_"):
-			e.Name = fmt.Sprintf("SETTING_%d_%s", i, hex(m.set, 2))
-			e.Value = "value-" + hex(m.set, 16) + "-of-" + m.service
+			e.Name = fmt.Sprintf("SETTING_%d_%s", i, randomHex(m.set, 2))
+			e.Value = "value-" + randomHex(m.set, 16) + "-of-" + m.service
 		case e.ValueFrom != nil && e.ValueFrom.SecretKeyRef != nil:
 			e.ValueFrom.SecretKeyRef.Name = m.service + "-db"
 		}
@@ -124,21 +124,21 @@ func (m *maker) container(pod *corev1.Pod, image string) {
 	pod.Spec.Volumes[0].ConfigMap.Name = m.service + "-config"
 	status := &pod.Status.ContainerStatuses[0]
 	status.Name, status.Image = m.service, image
-	status.ImageID = image[:strings.LastIndexByte(image, ':')] + "@sha256:" + hex(m.set, 64)
+	status.ImageID = image[:strings.LastIndexByte(image, ':')] + "@sha256:" + randomHex(m.set, 64)
 }
 
-// identity sets the unique fields of a pod. The name suffixes differ, because they
+// setIdentity sets the unique fields of a pod. The name suffixes differ, because they
 // are multiples of an odd number modulo 2^20.
-func (m *maker) identity(pod *corev1.Pod, i, suffix, generation int) {
+func (m *podBuilder) setIdentity(pod *corev1.Pod, i, suffix, generation int) {
 	pod.Name = fmt.Sprintf("%s%05x", pod.GenerateName, suffix)
-	pod.UID = types.UID(uid(m.own))
+	pod.UID = types.UID(randomUID(m.own))
 	pod.ResourceVersion = fmt.Sprint(100_000 + i + generation*10_000_000)
 	m.created = time.Date(2026, 5, 28, 20, 26, 47, 0, time.UTC).Add(time.Duration(i) * time.Second)
 	pod.CreationTimestamp = metav1.NewTime(m.created)
 }
 
-func (m *maker) spec(pod *corev1.Pod, i int) {
-	token := "kube-api-access-" + hex(m.own, 5)
+func (m *podBuilder) setSpec(pod *corev1.Pod, i int) {
+	token := "kube-api-access-" + randomHex(m.own, 5)
 	old := pod.Spec.Volumes[len(pod.Spec.Volumes)-1].Name
 	pod.Spec.Volumes[len(pod.Spec.Volumes)-1].Name = token
 	for c := range pod.Spec.Containers {
@@ -153,8 +153,8 @@ func (m *maker) spec(pod *corev1.Pod, i int) {
 	pod.Status.HostIP = fmt.Sprintf("10.0.%d.%d", node/250, node%250)
 }
 
-// status sets the times, addresses and container IDs. now differs for each version.
-func (m *maker) status(pod *corev1.Pod, i int, now *rand.Rand) {
+// setStatus sets the times, addresses and container IDs. now differs for each version.
+func (m *podBuilder) setStatus(pod *corev1.Pod, i int, now *rand.Rand) {
 	at := func(seconds int) metav1.Time {
 		return metav1.NewTime(m.created.Add(time.Duration(seconds) * time.Second))
 	}
@@ -169,7 +169,7 @@ func (m *maker) status(pod *corev1.Pod, i int, now *rand.Rand) {
 	pod.Status.PodIPs = []corev1.PodIP{{IP: pod.Status.PodIP}}
 	for c := range pod.Status.ContainerStatuses {
 		status := &pod.Status.ContainerStatuses[c]
-		status.ContainerID = "containerd://" + hex(m.own, 64)
+		status.ContainerID = "containerd://" + randomHex(m.own, 64)
 		status.State.Running.StartedAt = at(3)
 	}
 }

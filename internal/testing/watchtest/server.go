@@ -23,12 +23,12 @@ type Server struct {
 	version int
 	oldest  int // versions up to this one are compacted
 	objects map[string]*wire.Object
-	history []past
+	history []historyEntry
 	changed chan struct{} // closed and replaced at each change
 }
 
-// past is one event of the history.
-type past struct {
+// historyEntry is one event of the history.
+type historyEntry struct {
 	version int
 	event   watch.Event
 }
@@ -65,11 +65,11 @@ func (s *Server) Mutate(n int) {
 	s.version++
 	switch {
 	case old == nil:
-		s.write(watch.EventAdded, name, fmt.Sprintf("%s/u%d@%d", name, s.version, s.version))
+		s.recordChange(watch.EventAdded, name, fmt.Sprintf("%s/u%d@%d", name, s.version, s.version))
 	case s.rng.IntN(4) == 0:
-		s.write(watch.EventDeleted, name, fmt.Sprintf("%s/%s@%d", name, old.UID(), s.version))
+		s.recordChange(watch.EventDeleted, name, fmt.Sprintf("%s/%s@%d", name, old.UID(), s.version))
 	default:
-		s.write(watch.EventModified, name, fmt.Sprintf("%s/%s@%d", name, old.UID(), s.version))
+		s.recordChange(watch.EventModified, name, fmt.Sprintf("%s/%s@%d", name, old.UID(), s.version))
 	}
 	if s.rng.IntN(50) == 0 {
 		s.oldest = s.version - s.rng.IntN(10)
@@ -78,13 +78,13 @@ func (s *Server) Mutate(n int) {
 	s.changed = make(chan struct{})
 }
 
-func (s *Server) write(t watch.EventType, name, text string) {
+func (s *Server) recordChange(t watch.EventType, name, text string) {
 	o := Object(text)
 	s.objects[name] = o
 	if t == watch.EventDeleted {
 		delete(s.objects, name)
 	}
-	s.history = append(s.history, past{s.version, watch.Event{Type: t, Object: (*watch.Object)(o)}})
+	s.history = append(s.history, historyEntry{s.version, watch.Event{Type: t, Object: (*watch.Object)(o)}})
 }
 
 // Content returns the objects in Text's notation, sorted.
@@ -99,8 +99,8 @@ func (s *Server) Content() []string {
 	return out
 }
 
-// fault reports whether a fault of a kind happens now, and counts it.
-func (s *Server) fault(kind string) bool {
+// shouldInjectFault reports whether a fault of a kind happens now, and counts it.
+func (s *Server) shouldInjectFault(kind string) bool {
 	if s.chance == 0 || s.rng.IntN(s.chance) != 0 {
 		return false
 	}
@@ -108,8 +108,8 @@ func (s *Server) fault(kind string) bool {
 	return true
 }
 
-// refuse returns a random error, or nil.
-func (s *Server) refuse() error {
+// randomError returns a random error, or nil.
+func (s *Server) randomError() error {
 	for kind, err := range map[string]*watch.Error{
 		"unavailable":       {Kind: watch.KindUnavailable},
 		"forbidden":         {Kind: watch.KindForbidden},
@@ -118,7 +118,7 @@ func (s *Server) refuse() error {
 		"expired":           {Kind: watch.KindExpired},
 		"too large":         {Kind: watch.KindTooLargeVersion},
 	} {
-		if s.fault(kind) {
+		if s.shouldInjectFault(kind) {
 			return err
 		}
 	}
@@ -129,7 +129,7 @@ func (s *Server) refuse() error {
 func (s *Server) List(ctx context.Context, o watch.ListOptions) (watch.ListStream, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.refuse(); err != nil {
+	if err := s.randomError(); err != nil {
 		return nil, err
 	}
 	start, version := 0, s.version
@@ -138,7 +138,7 @@ func (s *Server) List(ctx context.Context, o watch.ListOptions) (watch.ListStrea
 			return nil, &watch.Error{Kind: watch.KindExpired}
 		}
 	}
-	items := s.sorted()[start:]
+	items := s.sortedObjects()[start:]
 	answer := Answer{Meta: wire.ListMeta{ResourceVersion: strconv.Itoa(version)}, Items: items}
 	if o.Limit > 0 && int64(len(items)) > o.Limit {
 		answer.Items = items[:o.Limit]
@@ -148,14 +148,14 @@ func (s *Server) List(ctx context.Context, o watch.ListOptions) (watch.ListStrea
 		answer.Steps = append(answer.Steps, Step{Event: watch.Event{Object: (*watch.Object)(item)}})
 	}
 	answer.End = io.EOF
-	if s.fault("list cut") {
+	if s.shouldInjectFault("list cut") {
 		answer.Steps = answer.Steps[:s.rng.IntN(len(answer.Steps)+1)]
 		answer.End = &watch.Error{Kind: watch.KindMalformed}
 	}
 	return &list{stream: stream{ctx: ctx, answer: answer}}, nil
 }
 
-func (s *Server) sorted() []*wire.Object {
+func (s *Server) sortedObjects() []*wire.Object {
 	var out []*wire.Object
 	for _, o := range s.objects {
 		out = append(out, o)
@@ -168,20 +168,20 @@ func (s *Server) sorted() []*wire.Object {
 func (s *Server) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.refuse(); err != nil {
+	if err := s.randomError(); err != nil {
 		return nil, err
 	}
 	w := &serverWatch{server: s, ctx: ctx}
 	if o.SendInitialEvents {
-		for _, item := range s.sorted() {
+		for _, item := range s.sortedObjects() {
 			w.pending = append(w.pending, watch.Event{Type: watch.EventAdded, Object: (*watch.Object)(item)})
 		}
 		switch {
-		case s.fault("end bookmark withheld"):
-		case s.fault("end bookmark late"):
+		case s.shouldInjectFault("end bookmark withheld"):
+		case s.shouldInjectFault("end bookmark late"):
 			w.late = 1 + s.rng.IntN(10)
 		default:
-			w.pending = append(w.pending, initialEnd(s.version))
+			w.pending = append(w.pending, initialEventsEndBookmark(s.version))
 		}
 		w.version = s.version
 		return w, nil
@@ -198,15 +198,15 @@ func (s *Server) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream,
 }
 
 type serverWatch struct {
-	server  *Server
-	ctx     context.Context
-	version int // sent up to here
-	pending []watch.Event
-	late    int  // number of changes before the end bookmark; 0: it was sent, or never will be
-	told    bool // a change was sent that cannot be an item of the list
+	server         *Server
+	ctx            context.Context
+	version        int // sent up to here
+	pending        []watch.Event
+	late           int  // number of changes before the end bookmark; 0: it was sent, or never will be
+	sentLiveChange bool // a change was sent that cannot be an item of the list
 }
 
-func initialEnd(version int) watch.Event {
+func initialEventsEndBookmark(version int) watch.Event {
 	return watch.Event{Type: watch.EventBookmark, ResourceVersion: strconv.Itoa(version), InitialEventsEnd: true}
 }
 
@@ -233,11 +233,11 @@ func (w *serverWatch) tryNext() (watch.Event, <-chan struct{}, error) {
 	switch {
 	case w.ctx.Err() != nil:
 		return watch.Event{}, nil, context.Cause(w.ctx)
-	case s.fault("watch cut"):
+	case s.shouldInjectFault("watch cut"):
 		return watch.Event{}, nil, &watch.Error{Kind: watch.KindUnavailable}
-	case s.fault("watch closed"):
+	case s.shouldInjectFault("watch closed"):
 		return watch.Event{}, nil, io.EOF
-	case s.rng.IntN(10) == 0 && s.fault("half-open"): // rare, because it takes minutes
+	case s.rng.IntN(10) == 0 && s.shouldInjectFault("half-open"): // rare, because it takes minutes
 		return watch.Event{}, make(chan struct{}), nil
 	case len(w.pending) > 0:
 		e := w.pending[0]
@@ -246,35 +246,35 @@ func (w *serverWatch) tryNext() (watch.Event, <-chan struct{}, error) {
 	case w.version < s.oldest && w.version < s.version:
 		return watch.Event{Type: watch.EventError, Err: &watch.Error{Kind: watch.KindExpired}}, nil, nil
 	}
-	next, _ := slices.BinarySearchFunc(s.history, w.version+1, func(c past, v int) int { return c.version - v })
+	next, _ := slices.BinarySearchFunc(s.history, w.version+1, func(c historyEntry, v int) int { return c.version - v })
 	if next == len(s.history) {
 		return watch.Event{}, s.changed, nil
 	}
 	c := s.history[next]
 	switch {
-	case s.fault("doubled"): // the next call sends it again
-	case w.mayReplay() && s.fault("replayed") && next > 0:
+	case s.shouldInjectFault("doubled"): // the next call sends it again
+	case w.mayReplay() && s.shouldInjectFault("replayed") && next > 0:
 		return s.history[s.rng.IntN(next)].event, nil, nil
-	case s.fault("bookmark"):
+	case s.shouldInjectFault("bookmark"):
 		return watch.Event{Type: watch.EventBookmark, ResourceVersion: strconv.Itoa(w.version)}, nil, nil
 	default:
-		w.sent(c)
+		w.advance(c)
 	}
 	return c.event, nil, nil
 }
 
 // mayReplay returns false if a client cannot distinguish a repeated ADDED from an
 // item of the list.
-func (w *serverWatch) mayReplay() bool { return w.late == 0 || w.told }
+func (w *serverWatch) mayReplay() bool { return w.late == 0 || w.sentLiveChange }
 
-// sent moves to the next change, or to the end of the list.
-func (w *serverWatch) sent(c past) {
+// advance moves to the next change, or to the end of the list.
+func (w *serverWatch) advance(c historyEntry) {
 	w.version = c.version
-	w.told = w.told || c.event.Type != watch.EventAdded
+	w.sentLiveChange = w.sentLiveChange || c.event.Type != watch.EventAdded
 	if w.late > 0 {
 		w.late--
 		if w.late == 0 {
-			w.pending = append(w.pending, initialEnd(w.version))
+			w.pending = append(w.pending, initialEventsEndBookmark(w.version))
 		}
 	}
 }

@@ -59,7 +59,7 @@ func (s *Source) Requests() []string {
 	return append([]string(nil), s.requests...)
 }
 
-func (s *Source) next(request string) Answer {
+func (s *Source) nextAnswer(request string) Answer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.requests = append(s.requests, request)
@@ -73,7 +73,7 @@ func (s *Source) next(request string) Answer {
 
 // List implements watch.Source.
 func (s *Source) List(ctx context.Context, o watch.ListOptions) (watch.ListStream, error) {
-	answer := s.next(ListText(o))
+	answer := s.nextAnswer(ListText(o))
 	if answer.Err != nil {
 		return nil, answer.Err
 	}
@@ -88,7 +88,7 @@ func (s *Source) List(ctx context.Context, o watch.ListOptions) (watch.ListStrea
 
 // Watch implements watch.Source.
 func (s *Source) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream, error) {
-	answer := s.next(WatchText(o))
+	answer := s.nextAnswer(WatchText(o))
 	if answer.Err != nil {
 		return nil, answer.Err
 	}
@@ -122,8 +122,8 @@ type stream struct {
 	answer Answer
 }
 
-// more reports whether the next step is an event without a wait.
-func (s *stream) more() bool {
+// hasReadyEvent reports whether the next step is an event without a wait.
+func (s *stream) hasReadyEvent() bool {
 	if len(s.answer.Steps) == 0 {
 		return false
 	}
@@ -145,7 +145,7 @@ func (s *stream) Next() (watch.Event, error) {
 	if err := step.wait(s.ctx); err != nil {
 		return watch.Event{}, err
 	}
-	step.Event.More = s.more()
+	step.Event.More = s.hasReadyEvent()
 	return step.Event, step.Err
 }
 
@@ -187,15 +187,15 @@ func (l *list) Meta() (resourceVersion, continueToken string) {
 func (l *list) Close() error { return nil }
 
 // Added, Modified and Deleted make the steps of a watch.
-func Added(text string) Step { return change(watch.EventAdded, text) }
+func Added(text string) Step { return eventStep(watch.EventAdded, text) }
 
 // Modified makes a MODIFIED event.
-func Modified(text string) Step { return change(watch.EventModified, text) }
+func Modified(text string) Step { return eventStep(watch.EventModified, text) }
 
 // Deleted makes a DELETED event.
-func Deleted(text string) Step { return change(watch.EventDeleted, text) }
+func Deleted(text string) Step { return eventStep(watch.EventDeleted, text) }
 
-func change(t watch.EventType, text string) Step {
+func eventStep(t watch.EventType, text string) Step {
 	return Step{Event: watch.Event{Type: t, Object: (*watch.Object)(Object(text))}}
 }
 

@@ -22,10 +22,10 @@ import (
 
 // runAPIServer serves the Kubernetes API until the context ends.
 func runAPIServer(ctx context.Context, f flags, stderr io.Writer) error {
-	for _, notice := range f.ignored() {
+	for _, notice := range f.ignoredFlagNotices() {
 		fmt.Fprintln(stderr, "kube-apiserver of hark:", notice)
 	}
-	certificate, err := f.certificate()
+	certificate, err := f.loadCertificate()
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func runAPIServer(ctx context.Context, f flags, stderr io.Writer) error {
 		fmt.Fprintf(stderr, "kube-apiserver of hark: --runtime-config=%s does nothing: the version is not known\n", version)
 	}
 	_, err = harktest.New(harktest.Options{
-		Addr:        net.JoinHostPort(f.last("bind-address", "127.0.0.1"), f.last("secure-port", "6443")),
+		Addr:        net.JoinHostPort(f.lastValue("bind-address", "127.0.0.1"), f.lastValue("secure-port", "6443")),
 		TLS:         true,
 		Certificate: certificate,
 
@@ -75,11 +75,11 @@ func servedVersions(values []string) (served string, unknown []string) {
 	return strings.Join(known, ","), unknown
 }
 
-// certificate loads the server's certificate. It returns nil if no flag names one
+// loadCertificate loads the server's certificate. It returns nil if no flag names one
 // and --cert-dir has none.
-func (f flags) certificate() (*tls.Certificate, error) {
-	folder := f.last("cert-dir", "")
-	cert, key := f.last("tls-cert-file", ""), f.last("tls-private-key-file", "")
+func (f flags) loadCertificate() (*tls.Certificate, error) {
+	folder := f.lastValue("cert-dir", "")
+	cert, key := f.lastValue("tls-cert-file", ""), f.lastValue("tls-private-key-file", "")
 	named := cert != ""
 	if !named {
 		if folder == "" {
@@ -97,9 +97,9 @@ func (f flags) certificate() (*tls.Certificate, error) {
 	return &pair, nil
 }
 
-// known has the flags that have an effect, and the flags that make no difference
+// knownFlags has the flags that have an effect, and the flags that make no difference
 // to a test.
-var known = []string{
+var knownFlags = []string{
 	"bind-address", "secure-port", "cert-dir", "tls-cert-file", "tls-private-key-file", "runtime-config",
 	"advertise-address", "insecure-port", "insecure-bind-address", "external-hostname", "v", "vmodule", "logging-format",
 	"etcd-servers", "etcd-prefix", "etcd-cafile", "etcd-certfile", "etcd-keyfile", "storage-backend", "watch-cache",
@@ -110,14 +110,14 @@ var known = []string{
 	"requestheader-allowed-names", "proxy-client-cert-file", "proxy-client-key-file", "kubelet-client-certificate", "kubelet-client-key",
 }
 
-// ignored returns a notice for each flag that has no effect here and could change
+// ignoredFlagNotices returns a notice for each flag that has no effect here and could change
 // the result of a test.
-func (f flags) ignored() []string {
+func (f flags) ignoredFlagNotices() []string {
 	var notices []string
 	for name, values := range f {
 		value := strings.Join(values, ",")
 		switch {
-		case slices.Contains(known, name):
+		case slices.Contains(knownFlags, name):
 		case name == "disable-admission-plugins" && value == "ServiceAccount": // harktest has no such plugin
 		case name == "authorization-mode":
 			if strings.Contains(value, "ABAC") || strings.Contains(value, "Webhook") {

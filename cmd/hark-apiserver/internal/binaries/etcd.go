@@ -13,7 +13,7 @@ import (
 
 // runEtcd answers questions about its health. The API server keeps its objects itself.
 func runEtcd(ctx context.Context, f flags) error {
-	for _, address := range strings.Split(f.last("listen-client-urls", "http://localhost:2379"), ",") {
+	for _, address := range strings.Split(f.lastValue("listen-client-urls", "http://localhost:2379"), ",") {
 		u, err := url.Parse(address)
 		if err != nil || u.Host == "" {
 			return fmt.Errorf("--listen-client-urls: no URL: %q", address)
@@ -25,7 +25,7 @@ func runEtcd(ctx context.Context, f flags) error {
 		if err != nil {
 			return err
 		}
-		server := &http.Server{Handler: http.HandlerFunc(answerHealth), ReadTimeout: 10 * time.Second}
+		server := &http.Server{Handler: http.HandlerFunc(serveHealth), ReadTimeout: 10 * time.Second}
 		defer server.Close()
 		go func() {
 			if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
@@ -37,7 +37,7 @@ func runEtcd(ctx context.Context, f flags) error {
 	return nil
 }
 
-func answerHealth(w http.ResponseWriter, r *http.Request) {
+func serveHealth(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	switch r.URL.Path {
 	case "/health", "/readyz", "/livez":

@@ -45,7 +45,7 @@ func readPID() int {
 
 func TestRun_endsWithTheTestThatStartedIt(t *testing.T) {
 	folder, assets := t.TempDir(), t.TempDir()
-	if err := binaries.Make(folder); err != nil {
+	if err := binaries.CreateLinks(folder); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(assets, "etcd"), []byte("#!/bin/sh\necho $$ >$PID_FILE\nexec sleep 600\n"), 0o755); err != nil {

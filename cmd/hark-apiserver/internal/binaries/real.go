@@ -24,7 +24,7 @@ func CheckReal() error {
 		return nil
 	}
 	for _, name := range Names {
-		if _, err := real(name); err != nil {
+		if _, err := realProgramPath(name); err != nil {
 			return err
 		}
 	}
@@ -38,7 +38,7 @@ const stopTimeout = 5 * time.Second
 // runReal runs the real program of a name until it or the context ends, and returns its
 // exit status.
 func runReal(ctx context.Context, args []string, stdout, stderr io.Writer) (int, error) {
-	path, err := real(args[0])
+	path, err := realProgramPath(args[0])
 	if err != nil {
 		return 1, err
 	}
@@ -59,10 +59,10 @@ func runReal(ctx context.Context, args []string, stdout, stderr io.Writer) (int,
 	return 0, nil
 }
 
-// real returns the path of the real program with this name. It searches the folder
+// realProgramPath returns the path of the real program with this name. It searches the folder
 // HARK_ENVTEST_ASSETS if that is set. Otherwise it searches the folders that
 // hark-cluster has built, and then kubebuilder's.
-func real(name string) (string, error) {
+func realProgramPath(name string) (string, error) {
 	var folders []string
 	if folder := os.Getenv("HARK_ENVTEST_ASSETS"); folder != "" {
 		folders = append(folders, folder)
@@ -80,7 +80,7 @@ func real(name string) (string, error) {
 		if err != nil || !info.Mode().IsRegular() {
 			continue
 		}
-		if self, err := os.Executable(); err == nil && same(self, path) {
+		if self, err := os.Executable(); err == nil && sameFile(self, path) {
 			return "", fmt.Errorf("HARK_ENVTEST=real: %s is a link to hark-apiserver: set HARK_ENVTEST_ASSETS to a directory with the real program", path)
 		}
 		return path, nil

@@ -12,8 +12,8 @@ import (
 // Names has the names of the programs that Run implements.
 var Names = []string{"kube-apiserver", "etcd"}
 
-// Called returns the program that args[0] names, or "".
-func Called(args []string) string {
+// ProgramName returns the program that args[0] names, or "".
+func ProgramName(args []string) string {
 	if len(args) == 0 {
 		return ""
 	}
@@ -31,7 +31,7 @@ func Called(args []string) string {
 // the environment it runs the real program.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	ctx = withParent(ctx)
-	name := Called(args)
+	name := ProgramName(args)
 	if os.Getenv("HARK_ENVTEST") == "real" {
 		code, err := runReal(ctx, args, stdout, stderr)
 		if err != nil {
@@ -80,8 +80,8 @@ type flags map[string][]string
 
 func (f flags) has(name string) bool { return len(f[name]) > 0 }
 
-// last returns the last value of a flag, or the default.
-func (f flags) last(name, otherwise string) string {
+// lastValue returns the last value of a flag, or the default.
+func (f flags) lastValue(name, otherwise string) string {
 	if values := f[name]; len(values) > 0 {
 		return values[len(values)-1]
 	}
@@ -108,9 +108,9 @@ func parseFlags(args []string) (flags, error) {
 	return f, nil
 }
 
-// Make creates the programs in a folder, as links to the running program. It
+// CreateLinks creates the programs in a folder, as links to the running program. It
 // replaces existing files and does not disturb servers that already run.
-func Make(folder string) error {
+func CreateLinks(folder string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -122,17 +122,17 @@ func Make(folder string) error {
 		if filepath.Ext(self) == ".exe" {
 			name += ".exe"
 		}
-		if err := replace(self, filepath.Join(folder, name)); err != nil {
+		if err := linkOrCopy(self, filepath.Join(folder, name)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// replace makes path a hard link to the file from, or a copy of it. A symbolic
+// linkOrCopy makes path a hard link to the file from, or a copy of it. A symbolic
 // link would break if the file from is deleted, as after go run.
-func replace(from, path string) error {
-	if same(from, path) {
+func linkOrCopy(from, path string) error {
+	if sameFile(from, path) {
 		return nil
 	}
 	temporary := fmt.Sprintf("%s.%d", path, os.Getpid())
@@ -145,7 +145,7 @@ func replace(from, path string) error {
 	return os.Rename(temporary, path)
 }
 
-func same(a, b string) bool {
+func sameFile(a, b string) bool {
 	x, err := os.Stat(a)
 	if err != nil {
 		return false

@@ -26,7 +26,7 @@ import (
 
 // TestMain also runs the test binary as one of the programs, by its name.
 func TestMain(m *testing.M) {
-	if binaries.Called(os.Args) == "" {
+	if binaries.ProgramName(os.Args) == "" {
 		os.Exit(m.Run())
 	}
 	ctx, stop := context.WithCancel(context.Background())
@@ -36,11 +36,11 @@ func TestMain(m *testing.M) {
 
 func TestCalled(t *testing.T) {
 	for program, want := range map[string]string{"/a/etcd": "etcd", "kube-apiserver": "kube-apiserver", "/a/hark": "", "etcdctl": ""} {
-		if got := binaries.Called([]string{program}); got != want {
+		if got := binaries.ProgramName([]string{program}); got != want {
 			t.Errorf("Called(%s) = %q; want %q", program, got, want)
 		}
 	}
-	if got := binaries.Called(nil); got != "" {
+	if got := binaries.ProgramName(nil); got != "" {
 		t.Errorf("Called() = %q", got)
 	}
 }
@@ -116,7 +116,7 @@ func writeCertificate(t *testing.T, folder string) *x509.CertPool {
 func TestMake_makesProgramsThatRunAsEnvtestStartsThem(t *testing.T) {
 	folder, certs := t.TempDir(), t.TempDir()
 	for range 2 { // the second time the programs exist
-		if err := binaries.Make(folder); err != nil {
+		if err := binaries.CreateLinks(folder); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -168,7 +168,7 @@ func TestRun_rejectsUnsupportedArguments(t *testing.T) {
 
 func TestRun_becomesTheRealProgram(t *testing.T) {
 	folder, assets := t.TempDir(), t.TempDir()
-	if err := binaries.Make(folder); err != nil {
+	if err := binaries.CreateLinks(folder); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("HARK_ENVTEST", "real")

@@ -34,14 +34,14 @@ const (
 	conditionTerminating   = "Terminating"
 )
 
-// is reports whether a condition is true.
-func (s *definitionStatus) is(condition string) bool {
+// isConditionTrue reports whether a condition is true.
+func (s *definitionStatus) isConditionTrue(condition string) bool {
 	return slices.ContainsFunc(s.Conditions, func(c definitionCondition) bool { return c.Type == condition && c.Status == "True" })
 }
 
-// set sets a condition. It changes the time of the last transition only if the
+// setCondition sets a condition. It changes the time of the last transition only if the
 // status changes.
-func (s *definitionStatus) set(c definitionCondition) {
+func (s *definitionStatus) setCondition(c definitionCondition) {
 	c.LastTransitionTime = time.Now().UTC().Format(time.RFC3339)
 	i := slices.IndexFunc(s.Conditions, func(old definitionCondition) bool { return old.Type == c.Type })
 	if i < 0 {
@@ -77,7 +77,7 @@ type takenNames struct{ resources, kinds map[string]bool }
 // a definition, use. The caller holds s.publishing.
 func (s *Service) takenNames(group, except string) takenNames {
 	t := takenNames{map[string]bool{}, map[string]bool{}}
-	for record := range s.store.Newest(crdStorage).All("", key.Key{}) {
+	for record := range s.store.LatestSnapshot(crdStorage).All("", key.Key{}) {
 		if d, err := readDefinition(record.Value.Object()); err == nil && d.Spec.Group == group && d.Metadata.Name != except {
 			t.add(d.Status.AcceptedNames)
 		}
@@ -130,17 +130,17 @@ func (d *definition) acceptNames(taken takenNames) {
 	take("ListKindConflict", want.ListKind, &names.ListKind, taken.kinds)
 	names.Categories = want.Categories
 	d.Status.AcceptedNames = names
-	d.Status.set(accepted)
+	d.Status.setCondition(accepted)
 	d.establish(accepted.Status == "True")
 }
 
 // establish sets the condition Established, which stays true once it was.
 func (d *definition) establish(accepted bool) {
 	switch {
-	case d.Status.is(conditionEstablished):
+	case d.Status.isConditionTrue(conditionEstablished):
 	case accepted:
-		d.Status.set(definitionCondition{Type: conditionEstablished, Status: "True", Reason: "InitialNamesAccepted", Message: "the initial names have been accepted"})
+		d.Status.setCondition(definitionCondition{Type: conditionEstablished, Status: "True", Reason: "InitialNamesAccepted", Message: "the initial names have been accepted"})
 	default:
-		d.Status.set(definitionCondition{Type: conditionEstablished, Status: "False", Reason: "NotAccepted", Message: "not all names are accepted"})
+		d.Status.setCondition(definitionCondition{Type: conditionEstablished, Status: "False", Reason: "NotAccepted", Message: "not all names are accepted"})
 	}
 }

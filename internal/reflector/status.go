@@ -42,17 +42,17 @@ func (r *Reflector) WaitSync(ctx context.Context) error {
 	return fmt.Errorf("not synced (%w): %s", context.Cause(ctx), status.Phase)
 }
 
-// show publishes the state.
-func (l *loop) show() {
+// publishState publishes the state.
+func (l *loop) publishState() {
 	phase := l.m.phase
 	var retry time.Time
 	switch {
 	case l.waiting:
 		phase, retry = watch.PhaseWaiting, time.Now().Add(max(l.pausing, l.parking))
-	case l.parked(): // also during a retry
+	case l.isWaitingForKind(): // also during a retry
 		phase = watch.PhaseWaiting
 	}
-	l.r.publish(func(s *watch.Status) {
+	l.r.updateStatus(func(s *watch.Status) {
 		s.Phase, s.Retry, s.Reason = phase, retry, l.reason
 		l.r.resume, s.ResourceVersion = l.m.resume, l.m.resume.String()
 		s.Synced, s.Failures = l.m.synced, l.m.failures
@@ -60,8 +60,8 @@ func (l *loop) show() {
 	})
 }
 
-// publish changes the status. It calls OnStatus if the phase, the reason or Synced is new.
-func (r *Reflector) publish(change func(*watch.Status)) {
+// updateStatus changes the status. It calls OnStatus if the phase, the reason or Synced is new.
+func (r *Reflector) updateStatus(change func(*watch.Status)) {
 	r.mu.Lock()
 	before := r.status
 	change(&r.status)

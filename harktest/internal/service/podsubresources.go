@@ -18,9 +18,9 @@ const (
 	resizePart    = "resize"
 )
 
-// keepAllButPart restores everything outside the subresource's part of a pod. New
+// restoreOutsideSubresource restores everything outside the subresource's part of a pod. New
 // containers without an old counterpart stay, and validation rejects them.
-func keepAllButPart(part string, next, old *corev1.Pod) {
+func restoreOutsideSubresource(part string, next, old *corev1.Pod) {
 	spec := old.Spec.DeepCopy()
 	switch part {
 	case ephemeralPart:
@@ -29,8 +29,8 @@ func keepAllButPart(part string, next, old *corev1.Pod) {
 		if len(next.Spec.Containers) != len(spec.Containers) || len(next.Spec.InitContainers) != len(spec.InitContainers) {
 			return
 		}
-		spec.Containers = resized(next.Spec.Containers, spec.Containers)
-		spec.InitContainers = resized(next.Spec.InitContainers, spec.InitContainers)
+		spec.Containers = withNewResources(next.Spec.Containers, spec.Containers)
+		spec.InitContainers = withNewResources(next.Spec.InitContainers, spec.InitContainers)
 		if next.Spec.Resources != nil {
 			spec.Resources = next.Spec.Resources
 		}
@@ -39,8 +39,8 @@ func keepAllButPart(part string, next, old *corev1.Pod) {
 	metav1.ResetObjectMetaForStatus(next, old)
 }
 
-// resized returns the old containers with the resources of the new ones.
-func resized(next, old []corev1.Container) []corev1.Container {
+// withNewResources returns the old containers with the resources of the new ones.
+func withNewResources(next, old []corev1.Container) []corev1.Container {
 	for i := range next {
 		if next[i].Name != old[i].Name {
 			return next
@@ -52,7 +52,7 @@ func resized(next, old []corev1.Container) []corev1.Container {
 	return old
 }
 
-// validatePodPart checks what keepAllButPart has left.
+// validatePodPart checks what restoreOutsideSubresource has left.
 func validatePodPart(part string, next, old *corev1.Pod) field.ErrorList {
 	path := field.NewPath("spec")
 	errs := validatePodSpec(&next.Spec, path)
@@ -113,28 +113,28 @@ func validateResize(next, old *corev1.Pod, path *field.Path) field.ErrorList {
 	if qosClass(&next.Spec) != qosClass(&old.Spec) {
 		errs = append(errs, field.Invalid(path, next.Status.QOSClass, "Pod QOS Class may not change as a result of resizing"))
 	}
-	if !resizable(old) {
+	if !supportsResize(old) {
 		errs = append(errs, field.Forbidden(path, "Pod running on node without support for resize"))
 	}
-	order := sameOrder(next.Spec.Containers, old.Spec.Containers, path, "containers")
-	order = append(order, sameOrder(next.Spec.InitContainers, old.Spec.InitContainers, path, "initContainers")...)
+	order := validateContainerOrder(next.Spec.Containers, old.Spec.Containers, path, "containers")
+	order = append(order, validateContainerOrder(next.Spec.InitContainers, old.Spec.InitContainers, path, "initContainers")...)
 	if len(order) > 0 {
 		return append(errs, order...)
 	}
 	errs = append(errs, validateResized(next.Spec.InitContainers, old.Spec.InitContainers, path.Child("initContainers"))...)
 	errs = append(errs, validateResized(next.Spec.Containers, old.Spec.Containers, path.Child("containers"))...)
-	errs = append(errs, onlyResized(next.Spec.Containers, old.Spec.Containers, func(int) *field.Error {
+	errs = append(errs, validateOnlyResourcesChanged(next.Spec.Containers, old.Spec.Containers, func(int) *field.Error {
 		return field.Forbidden(path, "only cpu and memory resources are mutable")
 	})...)
-	return append(errs, onlyResized(next.Spec.InitContainers, old.Spec.InitContainers, func(i int) *field.Error {
+	return append(errs, validateOnlyResourcesChanged(next.Spec.InitContainers, old.Spec.InitContainers, func(i int) *field.Error {
 		return field.Forbidden(path.Child("initContainers").Index(i), "only cpu and memory resources for init or sidecar containers are mutable")
 	})...)
 }
 
-// resizable reports whether the pod's node supports resizing, which it shows by
+// supportsResize reports whether the pod's node supports resizing, which it shows by
 // reporting the resources of containers. A pod without running containers is
 // resizable.
-func resizable(p *corev1.Pod) bool {
+func supportsResize(p *corev1.Pod) bool {
 	for _, c := range p.Status.ContainerStatuses {
 		if c.State.Running != nil {
 			return c.Resources != nil
@@ -143,7 +143,7 @@ func resizable(p *corev1.Pod) bool {
 	return true
 }
 
-func sameOrder(next, old []corev1.Container, path *field.Path, name string) field.ErrorList {
+func validateContainerOrder(next, old []corev1.Container, path *field.Path, name string) field.ErrorList {
 	if len(next) != len(old) {
 		return field.ErrorList{field.Forbidden(path.Child(name), name+" may not be added or removed on resize")}
 	}
@@ -161,17 +161,17 @@ func validateResized(next, old []corev1.Container, path *field.Path) field.Error
 	var errs field.ErrorList
 	for i := range old {
 		at := path.Index(i).Child("resources")
-		if lacksKey(next[i].Resources.Requests, old[i].Resources.Requests) {
+		if dropsResource(next[i].Resources.Requests, old[i].Resources.Requests) {
 			errs = append(errs, field.Forbidden(at.Child("requests"), "resource requests cannot be removed"))
 		}
-		if lacksKey(next[i].Resources.Limits, old[i].Resources.Limits) {
+		if dropsResource(next[i].Resources.Limits, old[i].Resources.Limits) {
 			errs = append(errs, field.Forbidden(at.Child("limits"), "resource limits cannot be removed"))
 		}
 	}
 	return errs
 }
 
-func lacksKey(next, old corev1.ResourceList) bool {
+func dropsResource(next, old corev1.ResourceList) bool {
 	for name := range old {
 		if _, found := next[name]; !found {
 			return true
@@ -180,13 +180,13 @@ func lacksKey(next, old corev1.ResourceList) bool {
 	return false
 }
 
-// onlyResized rejects changes of anything but cpu and memory.
-func onlyResized(next, old []corev1.Container, refuse func(i int) *field.Error) field.ErrorList {
+// validateOnlyResourcesChanged rejects changes of anything but cpu and memory.
+func validateOnlyResourcesChanged(next, old []corev1.Container, refuse func(i int) *field.Error) field.ErrorList {
 	var errs field.ErrorList
 	for i := range old {
 		c := next[i]
-		c.Resources.Requests = withComputeOf(c.Resources.Requests, old[i].Resources.Requests)
-		c.Resources.Limits = withComputeOf(c.Resources.Limits, old[i].Resources.Limits)
+		c.Resources.Requests = withCPUAndMemoryOf(c.Resources.Requests, old[i].Resources.Requests)
+		c.Resources.Limits = withCPUAndMemoryOf(c.Resources.Limits, old[i].Resources.Limits)
 		if !equality.Semantic.DeepEqual(c, old[i]) {
 			errs = append(errs, refuse(i))
 		}
@@ -194,8 +194,8 @@ func onlyResized(next, old []corev1.Container, refuse func(i int) *field.Error) 
 	return errs
 }
 
-// withComputeOf returns next with the cpu and memory of old.
-func withComputeOf(next, old corev1.ResourceList) corev1.ResourceList {
+// withCPUAndMemoryOf returns next with the cpu and memory of old.
+func withCPUAndMemoryOf(next, old corev1.ResourceList) corev1.ResourceList {
 	out := corev1.ResourceList{}
 	maps.Copy(out, next)
 	for _, name := range []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory} {

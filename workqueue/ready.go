@@ -9,10 +9,10 @@ import (
 // was queued first.
 const aging = 10
 
-// order holds the queued entries, in one line for each priority and lane. A level has only lines
+// readyQueue holds the queued entries, in one line for each priority and lane. A level has only lines
 // with entries. The cost of an operation does not depend on the number of lanes.
-type order[T comparable] struct {
-	levels  []level[T] // the highest priority first
+type readyQueue[T comparable] struct {
+	levels  []priorityLevel[T] // the highest priority first
 	lines   map[lineKey]*line[T]
 	emptied lineKey        // the only line that may be empty; it is kept because it is often needed next
 	byAge   list[entry[T]] // all entries, the oldest first
@@ -20,8 +20,8 @@ type order[T comparable] struct {
 	turns   int            // taken while priorities differ
 }
 
-// level has the lines of one priority. They take turns: the next one is first.
-type level[T comparable] struct {
+// priorityLevel has the lines of one priority. They take turns: the next one is first.
+type priorityLevel[T comparable] struct {
 	priority int
 	lines    list[line[T]]
 }
@@ -37,14 +37,14 @@ type line[T comparable] struct {
 	inLevel link[line[T]]
 }
 
-func (o *order[T]) push(e *entry[T]) {
+func (o *readyQueue[T]) push(e *entry[T]) {
 	o.joinLine(e)
 	o.byAge.push(&e.byAge, e)
 	o.len++
 }
 
 // remove takes an entry out. It does nothing if the entry is not queued.
-func (o *order[T]) remove(e *entry[T]) {
+func (o *readyQueue[T]) remove(e *entry[T]) {
 	if e.line != nil {
 		o.leaveLine(e)
 		o.byAge.remove(&e.byAge)
@@ -53,7 +53,7 @@ func (o *order[T]) remove(e *entry[T]) {
 }
 
 // setPriority changes the priority of an entry. A queued entry keeps its age.
-func (o *order[T]) setPriority(e *entry[T], priority int) {
+func (o *readyQueue[T]) setPriority(e *entry[T], priority int) {
 	if e.line == nil {
 		e.priority = priority
 		return
@@ -64,7 +64,7 @@ func (o *order[T]) setPriority(e *entry[T], priority int) {
 }
 
 // joinLine appends an entry to its line. A new line is the last of its level.
-func (o *order[T]) joinLine(e *entry[T]) {
+func (o *readyQueue[T]) joinLine(e *entry[T]) {
 	key := lineKey{e.priority, e.lane}
 	if e.line = o.lines[key]; e.line == nil {
 		e.line = &line[T]{}
@@ -73,14 +73,14 @@ func (o *order[T]) joinLine(e *entry[T]) {
 	if e.line.entries.first == nil {
 		i, found := o.findLevel(e.priority)
 		if !found {
-			o.levels = slices.Insert(o.levels, i, level[T]{priority: e.priority})
+			o.levels = slices.Insert(o.levels, i, priorityLevel[T]{priority: e.priority})
 		}
 		o.levels[i].lines.push(&e.line.inLevel, e.line)
 	}
 	e.line.entries.push(&e.inLine, e)
 }
 
-func (o *order[T]) leaveLine(e *entry[T]) {
+func (o *readyQueue[T]) leaveLine(e *entry[T]) {
 	l := e.line
 	e.line = nil
 	if l.entries.remove(&e.inLine); l.entries.first != nil {
@@ -98,12 +98,12 @@ func (o *order[T]) leaveLine(e *entry[T]) {
 	}
 }
 
-func (o *order[T]) findLevel(priority int) (index int, found bool) {
-	return slices.BinarySearchFunc(o.levels, priority, func(l level[T], p int) int { return cmp.Compare(p, l.priority) })
+func (o *readyQueue[T]) findLevel(priority int) (index int, found bool) {
+	return slices.BinarySearchFunc(o.levels, priority, func(l priorityLevel[T], p int) int { return cmp.Compare(p, l.priority) })
 }
 
-// take removes and returns the entry whose turn it is. There must be one.
-func (o *order[T]) take() *entry[T] {
+// pop removes and returns the entry whose turn it is. There must be one.
+func (o *readyQueue[T]) pop() *entry[T] {
 	lines := &o.levels[0].lines
 	next := lines.first.value
 	e := next.entries.first.value
@@ -121,7 +121,7 @@ func (o *order[T]) take() *entry[T] {
 }
 
 // all iterates over the entries line by line.
-func (o *order[T]) all(yield func(*entry[T]) bool) {
+func (o *readyQueue[T]) all(yield func(*entry[T]) bool) {
 	for _, level := range o.levels {
 		for l := level.lines.first; l != nil; l = l.next {
 			for e := l.value.entries.first; e != nil; e = e.next {
@@ -166,27 +166,27 @@ func (l *list[V]) remove(k *link[V]) {
 	*k = link[V]{}
 }
 
-// deadlines is a heap of the delayed entries, for container/heap. Entries that are
+// delayHeap is a heap of the delayed entries, for container/heap. Entries that are
 // due at the same time keep their order of arrival.
-type deadlines[T comparable] []*entry[T]
+type delayHeap[T comparable] []*entry[T]
 
-func (d deadlines[T]) Len() int { return len(d) }
+func (d delayHeap[T]) Len() int { return len(d) }
 
-func (d deadlines[T]) Less(i, j int) bool {
+func (d delayHeap[T]) Less(i, j int) bool {
 	return cmp.Or(cmp.Compare(d[i].at, d[j].at), cmp.Compare(d[i].arrival, d[j].arrival)) < 0
 }
 
-func (d deadlines[T]) Swap(i, j int) {
+func (d delayHeap[T]) Swap(i, j int) {
 	d[i], d[j] = d[j], d[i]
 	d[i].index, d[j].index = int32(i), int32(j)
 }
 
-func (d *deadlines[T]) Push(e any) {
+func (d *delayHeap[T]) Push(e any) {
 	e.(*entry[T]).index = int32(len(*d))
 	*d = append(*d, e.(*entry[T]))
 }
 
-func (d *deadlines[T]) Pop() any {
+func (d *delayHeap[T]) Pop() any {
 	last := len(*d) - 1
 	e := (*d)[last]
 	(*d)[last] = nil

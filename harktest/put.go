@@ -14,17 +14,17 @@ import (
 // changed. Put stops at the first object of an unknown kind.
 func (s *Server) Put(objects ...Object) error {
 	for _, obj := range objects {
-		t, err := s.target(obj)
+		t, err := s.resolveTarget(obj)
 		if err != nil {
 			return err
 		}
 		stored := runtime.Object(obj)
 		if _, ok := obj.(*unstructured.Unstructured); ok {
-			if stored, err = typed(t.Kind, obj); err != nil {
+			if stored, err = toTyped(t.Kind, obj); err != nil {
 				return err
 			}
 		}
-		if err := s.service.Restore(t, stored); err != nil {
+		if err := s.service.LoadOrReplace(t, stored); err != nil {
 			return fmt.Errorf("harktest: put of %s %s: %w", t.Kind.GVK.Kind, t.Key(), err)
 		}
 	}
@@ -35,11 +35,11 @@ func (s *Server) Put(objects ...Object) error {
 // Objects that do not exist are ignored.
 func (s *Server) Drop(objects ...Object) error {
 	for _, obj := range objects {
-		t, err := s.target(obj)
+		t, err := s.resolveTarget(obj)
 		if err != nil {
 			return err
 		}
-		if err := s.service.Drop(t); err != nil {
+		if err := s.service.ForceRemove(t); err != nil {
 			return fmt.Errorf("harktest: drop of %s %s: %w", t.Kind.GVK.Kind, t.Key(), err)
 		}
 	}

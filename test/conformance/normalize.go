@@ -39,7 +39,7 @@ func (t *transcript) normalize(replace []string) {
 	n := &normalizer{names: strings.NewReplacer(replace...), uids: map[string]string{}}
 	for _, a := range t.answers {
 		for _, doc := range a.docs {
-			n.collect(doc)
+			n.collectVersions(doc)
 		}
 	}
 	slices.Sort(n.versions)
@@ -47,29 +47,29 @@ func (t *transcript) normalize(replace []string) {
 	for i := range t.answers {
 		a := &t.answers[i]
 		for j, doc := range a.docs {
-			a.docs[j] = n.value(doc, "", "")
+			a.docs[j] = n.normalizeValue(doc, "", "")
 		}
-		a.text = n.printed(a.text)
+		a.text = n.normalizeOutput(a.text)
 		for j, h := range a.headers {
-			a.headers[j] = n.text(h)
+			a.headers[j] = n.normalizeText(h)
 		}
 	}
 }
 
-// collect finds the versions of the objects in a document.
-func (n *normalizer) collect(at any) {
+// collectVersions finds the versions of the objects in a document.
+func (n *normalizer) collectVersions(at any) {
 	switch x := at.(type) {
 	case []any:
 		for _, item := range x {
-			n.collect(item)
+			n.collectVersions(item)
 		}
 	case map[string]any:
 		meta, _ := x["metadata"].(map[string]any)
-		if v, ok := version(meta["resourceVersion"]); ok && !isMark(x) {
+		if v, ok := parseVersion(meta["resourceVersion"]); ok && !isMark(x) {
 			n.versions = append(n.versions, v)
 		}
 		for _, value := range x {
-			n.collect(value)
+			n.collectVersions(value)
 		}
 	}
 }
@@ -82,32 +82,32 @@ func isMark(object map[string]any) bool {
 	return meta["uid"] == nil
 }
 
-func version(v any) (uint64, bool) {
+func parseVersion(v any) (uint64, bool) {
 	s, _ := v.(string)
 	n, err := strconv.ParseUint(s, 10, 64)
 	return n, err == nil && n > 0
 }
 
-// value rewrites a value. key is the name of its field, and parent is the field
+// normalizeValue rewrites a value. key is the name of its field, and parent is the field
 // that contains the surrounding object.
-func (n *normalizer) value(at any, key, parent string) any {
+func (n *normalizer) normalizeValue(at any, key, parent string) any {
 	switch x := at.(type) {
 	case []any:
 		if key == "managedFields" {
-			slices.SortStableFunc(x, byManager)
+			slices.SortStableFunc(x, sortByManager)
 		}
 		for i, item := range x {
-			x[i] = n.value(item, key, parent)
+			x[i] = n.normalizeValue(item, key, parent)
 		}
 	case map[string]any:
-		return n.object(x, key)
+		return n.normalizeObject(x, key)
 	case string:
-		return n.field(x, key)
+		return n.normalizeField(x, key)
 	}
 	return at
 }
 
-func (n *normalizer) object(x map[string]any, parent string) any {
+func (n *normalizer) normalizeObject(x map[string]any, parent string) any {
 	mark := isMark(x)
 	prefix, _ := x["generateName"].(string)
 	for _, key := range slices.Sorted(maps.Keys(x)) { // sorted: uids are numbered as they appear
@@ -116,28 +116,28 @@ func (n *normalizer) object(x map[string]any, parent string) any {
 		switch {
 		case uidText.MatchString(key): // as in managedFields
 			delete(x, key)
-			x[n.text(key)] = n.value(value, "", parent)
+			x[n.normalizeText(key)] = n.normalizeValue(value, "", parent)
 		case key == "metadata":
-			x[key] = n.metadata(value, mark)
+			x[key] = n.normalizeMetadata(value, mark)
 		case key == "nodePort":
 			x[key] = "PORT"
 		case key == "name" && prefix != "" && name != prefix && strings.HasPrefix(name, prefix):
-			x[key] = n.text(prefix) + "RANDOM"
+			x[key] = n.normalizeText(prefix) + "RANDOM"
 		default:
-			x[key] = n.value(value, key, parent)
+			x[key] = n.normalizeValue(value, key, parent)
 		}
 	}
 	return x
 }
 
-// metadata rewrites the metadata of an object, or of a list or bookmark if mark is
+// normalizeMetadata rewrites the metadata of an object, or of a list or bookmark if mark is
 // true.
-func (n *normalizer) metadata(value any, mark bool) any {
+func (n *normalizer) normalizeMetadata(value any, mark bool) any {
 	meta, ok := value.(map[string]any)
 	if !ok {
 		return value
 	}
-	if v, ok := version(meta["resourceVersion"]); ok {
+	if v, ok := parseVersion(meta["resourceVersion"]); ok {
 		i, found := slices.BinarySearch(n.versions, v)
 		switch {
 		case !mark:
@@ -148,10 +148,10 @@ func (n *normalizer) metadata(value any, mark bool) any {
 			meta["resourceVersion"] = fmt.Sprintf("v%d or later", i)
 		}
 	}
-	return n.object(meta, "metadata")
+	return n.normalizeObject(meta, "metadata")
 }
 
-func (n *normalizer) field(text, key string) string {
+func (n *normalizer) normalizeField(text, key string) string {
 	switch {
 	case strings.HasPrefix(key, "clusterIP") && text != "None":
 		return "ADDRESS"
@@ -160,11 +160,11 @@ func (n *normalizer) field(text, key string) string {
 	case key == "cells" && elapsed.MatchString(text):
 		return "AGE"
 	}
-	return n.text(text)
+	return n.normalizeText(text)
 }
 
-// text rewrites a text within a document.
-func (n *normalizer) text(s string) string {
+// normalizeText rewrites a text within a document.
+func (n *normalizer) normalizeText(s string) string {
 	s = n.names.Replace(s)
 	s = timeText.ReplaceAllString(s, "TIME")
 	s = versionIn.ReplaceAllStringFunc(s, func(said string) string { return digits.ReplaceAllString(said, "VERSION") })
@@ -179,10 +179,10 @@ func (n *normalizer) text(s string) string {
 	})
 }
 
-// printed rewrites the output of a command. The width of its columns depends on
+// normalizeOutput rewrites the output of a command. The width of its columns depends on
 // their content.
-func (n *normalizer) printed(s string) string {
-	s = n.text(s)
+func (n *normalizer) normalizeOutput(s string) string {
+	s = n.normalizeText(s)
 	s = versionKey.ReplaceAllString(s, "${1}VERSION")
 	s = age.ReplaceAllString(s, "${1}AGE${2}")
 	s = lineEnd.ReplaceAllString(s, "")
@@ -190,9 +190,9 @@ func (n *normalizer) printed(s string) string {
 	return columns.ReplaceAllString(s, "  ")
 }
 
-// byManager sorts entries of managedFields by manager, because the server sorts
+// sortByManager sorts entries of managedFields by manager, because the server sorts
 // them by time.
-func byManager(a, b any) int {
+func sortByManager(a, b any) int {
 	x, _ := a.(map[string]any)
 	y, _ := b.(map[string]any)
 	for _, key := range []string{"manager", "operation", "apiVersion", "subresource"} {

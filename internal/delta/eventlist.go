@@ -24,12 +24,12 @@ type entry struct {
 	final    bool // last is from a DELETED event
 }
 
-// pending is the queue without lock and signal.
+// eventList is the queue without lock and signal.
 //
 // Invariants: the ring through head has every entry once, in the order of arrival.
 // last[k] is the newest entry of key k. An entry's field seen equals the field now
 // of the previous entry with the same key. Every entry is a mark or an event.
-type pending struct {
+type eventList struct {
 	bound    int
 	head     entry // sentinel
 	length   int   // number of events
@@ -39,17 +39,17 @@ type pending struct {
 	overflow bool // changes were merged since the last mark was popped; then a mark waits
 }
 
-// maxOld is the limit of pending.old. Above it changes are merged.
+// maxOld is the limit of eventList.old. Above it changes are merged.
 const maxOld = 64 << 20
 
-func newPending(bound int) *pending {
-	p := &pending{bound: bound, last: map[watch.Key]*entry{}}
+func newPending(bound int) *eventList {
+	p := &eventList{bound: bound, last: map[watch.Key]*entry{}}
 	p.head.prev, p.head.next = &p.head, &p.head
 	return p
 }
 
 // push adds a change.
-func (p *pending) push(c Change) {
+func (p *eventList) push(c Change) {
 	waiting := p.last[c.Key]
 	switch {
 	case waiting == nil:
@@ -63,42 +63,42 @@ func (p *pending) push(c Change) {
 	}
 }
 
-func (p *pending) empty() bool { return p.head.next == &p.head }
+func (p *eventList) empty() bool { return p.head.next == &p.head }
 
 // append adds an entry. older is the newest entry of its key, or nil.
-func (p *pending) append(c Change, older *entry) {
+func (p *eventList) append(c Change, older *entry) {
 	if c.Old == nil && c.New == nil {
 		return
 	}
 	e := &entry{key: c.Key, seen: c.Old, now: c.New, cause: c.Cause, received: c.Received, older: older}
-	e.remember(c)
+	e.updateLastState(c)
 	if older != nil {
 		older.newer = e
-		p.old += size(older.now)
+		p.old += objectSize(older.now)
 	}
 	p.link(e)
 }
 
 // merge adds a change to the waiting entry of its key.
-func (p *pending) merge(e *entry, c Change) {
+func (p *eventList) merge(e *entry, c Change) {
 	p.markOverflow()
 	e.now, e.cause, e.received = c.New, c.Cause, c.Received
 	e.merged++
-	e.remember(c)
+	e.updateLastState(c)
 	if !e.isEvent() {
-		p.drop(e)
+		p.unlink(e)
 	}
 }
 
-func (p *pending) markOverflow() {
+func (p *eventList) markOverflow() {
 	if !p.overflow {
 		p.overflow = true
 		p.link(&entry{mark: true})
 	}
 }
 
-// remember updates last, the final state of the object in seen.
-func (e *entry) remember(c Change) {
+// updateLastState updates last, the final state of the object in seen.
+func (e *entry) updateLastState(c Change) {
 	switch {
 	case e.seen == nil:
 	case c.New != nil && c.New.UID() == e.seen.UID():
@@ -115,18 +115,18 @@ func (e *entry) isEvent() bool {
 	if e.cause == watch.CauseResync {
 		return e.now != nil
 	}
-	return !same(e.seen, e.now)
+	return !sameState(e.seen, e.now)
 }
 
-// same reports whether two states are equal.
-func same(a, b *wire.Object) bool {
+// sameState reports whether two states are equal.
+func sameState(a, b *wire.Object) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
 	return a.Equal(b)
 }
 
-func size(o *wire.Object) int {
+func objectSize(o *wire.Object) int {
 	if o == nil {
 		return 0
 	}
@@ -134,12 +134,12 @@ func size(o *wire.Object) int {
 }
 
 // pop removes and returns the first event or mark.
-func (p *pending) pop() (Event, bool) {
+func (p *eventList) pop() (Event, bool) {
 	switch e := p.head.next; {
 	case e == &p.head:
 		return Event{}, false
 	case e.mark:
-		p.drop(e)
+		p.unlink(e)
 		mark := Event{Reached: e.reached, Overflow: p.overflow}
 		p.overflow = false
 		return mark, true
@@ -150,31 +150,31 @@ func (p *pending) pop() (Event, bool) {
 
 // popEvent returns the event of the first entry. If the UID has changed, it returns Deleted first,
 // and leaves the entry for Added.
-func (p *pending) popEvent(e *entry) Event {
+func (p *eventList) popEvent(e *entry) Event {
 	event := Event{Key: e.key, Cause: e.cause, Merged: e.merged, Received: e.received}
 	switch {
 	case e.seen == nil:
 		event.Type, event.New = watch.EventAdded, e.now
 	case e.now == nil:
-		event.deleted(e.last, e.final)
+		event.setDeleted(e.last, e.final)
 	case e.seen.UID() != e.now.UID():
-		event.deleted(e.last, e.final)
+		event.setDeleted(e.last, e.final)
 		event.Merged = 0
 		e.seen, e.last, e.final = nil, nil, false
 		return event
 	default:
 		event.Type, event.Old, event.New = watch.EventModified, e.seen, e.now
 	}
-	p.drop(e)
+	p.unlink(e)
 	return event
 }
 
-// deleted makes e a Deleted event.
-func (e *Event) deleted(last *wire.Object, final bool) {
+// setDeleted makes e a Deleted event.
+func (e *Event) setDeleted(last *wire.Object, final bool) {
 	e.Type, e.Old, e.FinalStateUnknown = watch.EventDeleted, last, !final
 }
 
-func (p *pending) link(e *entry) {
+func (p *eventList) link(e *entry) {
 	e.prev, e.next = p.head.prev, &p.head
 	e.prev.next, e.next.prev = e, e
 	if !e.mark {
@@ -184,7 +184,7 @@ func (p *pending) link(e *entry) {
 	}
 }
 
-func (p *pending) drop(e *entry) {
+func (p *eventList) unlink(e *entry) {
 	e.prev.next, e.next.prev = e.next, e.prev
 	if e.mark {
 		return
@@ -196,10 +196,10 @@ func (p *pending) drop(e *entry) {
 	switch {
 	case e.newer != nil:
 		e.newer.older = e.older
-		p.old -= size(e.now)
+		p.old -= objectSize(e.now)
 	case e.older != nil:
 		p.last[e.key] = e.older
-		p.old -= size(e.older.now)
+		p.old -= objectSize(e.older.now)
 	default:
 		delete(p.last, e.key)
 	}

@@ -7,24 +7,24 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// eventEffects are the faults of one watch.
-type eventEffects struct {
-	list                                 []*eventEffect
+// watchFaults are the faults of one watch.
+type watchFaults struct {
+	list                                 []*watchFault
 	noBookmarks, noInitial, noInitialEnd bool
 	ignoreVersion                        bool
 }
 
-type eventEffect struct {
-	effect
-	dropped, doubled int
-	replayed, spoilt bool
-	recent           []service.Event // the last ones, for a replay
+type watchFault struct {
+	appliedFault
+	dropped, doubled    int
+	replayed, corrupted bool
+	recent              []service.Event // the last ones, for a replay
 }
 
-func newEventEffects(effects []effect) eventEffects {
-	var all eventEffects
+func newEventEffects(effects []appliedFault) watchFaults {
+	var all watchFaults
 	for _, e := range effects {
-		all.list = append(all.list, &eventEffect{effect: e})
+		all.list = append(all.list, &watchFault{appliedFault: e})
 		all.noBookmarks = all.noBookmarks || e.NoBookmarks
 		all.ignoreVersion = all.ignoreVersion || e.IgnoreVersion
 		all.noInitial = all.noInitial || e.NoInitialEvents
@@ -33,12 +33,12 @@ func newEventEffects(effects []effect) eventEffects {
 	return all
 }
 
-// expand returns the events to send instead of e, the n-th event of the watch.
-func (all *eventEffects) expand(n int, e service.Event) []service.Event {
+// eventsToSend returns the events to send instead of e, the n-th event of the watch.
+func (all *watchFaults) eventsToSend(n int, e service.Event) []service.Event {
 	result := []service.Event{e}
 	for _, f := range all.list {
 		if n < f.AfterEvents {
-			f.remember(e)
+			f.rememberForReplay(e)
 			continue
 		}
 		switch {
@@ -56,7 +56,7 @@ func (all *eventEffects) expand(n int, e service.Event) []service.Event {
 	return result
 }
 
-func (f *eventEffect) remember(e service.Event) {
+func (f *watchFault) rememberForReplay(e service.Event) {
 	if f.ReplayEvents == 0 {
 		return
 	}
@@ -66,29 +66,29 @@ func (f *eventEffect) remember(e service.Event) {
 	}
 }
 
-// interrupted ends or holds the watch if a fault asks for it. Otherwise it returns
+// applyInterruptFault ends or holds the watch if a fault asks for it. Otherwise it returns
 // true.
-func (s *stream) interrupted() bool {
+func (s *watchWriter) applyInterruptFault() bool {
 	for _, f := range s.effects.list {
 		if s.seen < f.AfterEvents {
 			continue
 		}
 		if f.Silent {
 			s.flush()
-			hold(s.request, &f.effect)
+			hangUntilLifted(s.request, &f.appliedFault)
 		}
 		if f.EventError {
-			s.error(f.status())
+			s.writeError(f.status())
 			return false
 		}
 	}
 	return true
 }
 
-// spoil damages the frame that begins at start, if a fault asks for it.
-func (s *stream) spoil(start int) {
+// applyCorruptionFault damages the frame that begins at start, if a fault asks for it.
+func (s *watchWriter) applyCorruptionFault(start int) {
 	for _, f := range s.effects.list {
-		if s.seen < f.AfterEvents || f.spoilt {
+		if s.seen < f.AfterEvents || f.corrupted {
 			continue
 		}
 		if f.CutEvent {
@@ -97,16 +97,16 @@ func (s *stream) spoil(start int) {
 			panic(http.ErrAbortHandler)
 		}
 		if f.MalformedEvent {
-			f.spoilt = true
-			s.malform(start)
+			f.corrupted = true
+			s.corruptObject(start)
 		}
 	}
 }
 
-// malform makes the object in a frame undecodable. The frame itself stays valid.
-func (s *stream) malform(start int) {
+// corruptObject makes the object in a frame undecodable. The frame itself stays valid.
+func (s *watchWriter) corruptObject(start int) {
 	frame := s.buffer[start:]
-	if s.media.protobuf() {
+	if s.media.isProtobuf() {
 		// Fill the end of the object with 0xff, which is not valid protobuf.
 		if i := bytes.Index(frame, []byte("k8s\x00")); i >= 0 {
 			for j := len(frame) - len(protobufTail) - 1; j > i+4 && j > len(frame)/2; j-- {

@@ -17,10 +17,10 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 )
 
-// faulty carries out the faults that apply to a request and serves it otherwise.
-func (h *Handler) faulty(w http.ResponseWriter, r *http.Request, info Info) {
-	effects := h.match(r, info)
-	if slices.ContainsFunc(effects, effect.waits) && readAhead(r) != nil {
+// serveWithFaults carries out the faults that apply to a request and serves it otherwise.
+func (h *Handler) serveWithFaults(w http.ResponseWriter, r *http.Request, info RequestInfo) {
+	effects := h.matchFaults(r, info)
+	if slices.ContainsFunc(effects, appliedFault.delaysResponse) && bufferBody(r) != nil {
 		return // the client went away
 	}
 	for i := range effects {
@@ -30,46 +30,46 @@ func (h *Handler) faulty(w http.ResponseWriter, r *http.Request, info Info) {
 		}
 		switch {
 		case e.Refuse:
-			refuse(w)
+			abortConnection(w)
 		case e.Silent && info.Verb != "watch":
-			hold(r, e)
+			hangUntilLifted(r, e)
 		case e.status() != nil && !e.EventError:
-			h.fail(w, r, &apierrors.StatusError{ErrStatus: *e.status()})
+			h.writeError(w, r, &apierrors.StatusError{ErrStatus: *e.status()})
 			return
 		}
 		if e.BytesPerSecond > 0 || e.CutAfterBytes > 0 {
-			w = &throttle{ResponseWriter: w, request: r, effect: &e.Rule, left: e.CutAfterBytes}
+			w = &throttledWriter{ResponseWriter: w, request: r, effect: &e.Rule, left: e.CutAfterBytes}
 		}
 	}
 	h.serve(w, r, info, effects)
 }
 
-// effect is a fault and the request that it applies to.
-type effect struct {
+// appliedFault is a fault and the request that it applies to.
+type appliedFault struct {
 	fault.Effect
-	info Info
+	info RequestInfo
 	user string // the name of the client's user
 }
 
-func (h *Handler) match(r *http.Request, info Info) []effect {
+func (h *Handler) matchFaults(r *http.Request, info RequestInfo) []appliedFault {
 	if h.options.Faults == nil {
 		return nil
 	}
 	matched := h.options.Faults.Match(fault.Request{
 		Verb: info.Verb, Group: info.Group, Resource: info.Resource, Namespace: info.Namespace, Name: info.Name, Subresource: info.Subresource,
 	})
-	effects := make([]effect, len(matched))
+	effects := make([]appliedFault, len(matched))
 	for i, m := range matched {
-		effects[i] = effect{m, info, user(r).Username}
+		effects[i] = appliedFault{m, info, userOf(r).Username}
 	}
 	return effects
 }
 
-// waits reports whether the fault delays the response.
-func (e effect) waits() bool { return e.Silent || e.Delay > 0 || e.BytesPerSecond > 0 }
+// delaysResponse reports whether the fault delays the response.
+func (e appliedFault) delaysResponse() bool { return e.Silent || e.Delay > 0 || e.BytesPerSecond > 0 }
 
 // status returns the Status to answer, or nil.
-func (e *effect) status() *metav1.Status {
+func (e *appliedFault) status() *metav1.Status {
 	code := e.Code
 	if code == 0 && (e.Status != nil || e.EventError) {
 		code = http.StatusInternalServerError
@@ -100,7 +100,7 @@ func (e *effect) status() *metav1.Status {
 }
 
 // statusFor returns the API's Status for a code.
-func (e *effect) statusFor(code, seconds int) *metav1.Status {
+func (e *appliedFault) statusFor(code, seconds int) *metav1.Status {
 	i := e.info
 	resource := schema.GroupResource{Group: i.Group, Resource: i.Resource}
 	var err *apierrors.StatusError
@@ -108,7 +108,7 @@ func (e *effect) statusFor(code, seconds int) *metav1.Status {
 	case code == http.StatusUnauthorized:
 		err = apierrors.NewUnauthorized("Unauthorized")
 	case code == http.StatusForbidden:
-		err = apierrors.NewForbidden(resource, i.Name, i.denial(e.user))
+		err = apierrors.NewForbidden(resource, i.Name, i.forbiddenMessage(e.user))
 	case code == http.StatusNotFound && i.Name != "":
 		err = apierrors.NewNotFound(resource, i.Name)
 	case code == http.StatusConflict && i.Verb == "create":
@@ -133,8 +133,8 @@ func (e *effect) statusFor(code, seconds int) *metav1.Status {
 
 var errInjected = errors.New("injected fault")
 
-// denial returns the message of the API's authorizer for a forbidden request.
-func (i Info) denial(user string) error {
+// forbiddenMessage returns the message of the API's authorizer for a forbidden request.
+func (i RequestInfo) forbiddenMessage(user string) error {
 	resource := i.Resource
 	if i.Subresource != "" {
 		resource += "/" + i.Subresource
@@ -146,12 +146,12 @@ func (i Info) denial(user string) error {
 	return fmt.Errorf("User %q cannot %s resource %q in API group %q %s", user, i.Verb, resource, i.Group, where) // the API's words
 }
 
-// refuse closes the connection without a response.
-func refuse(http.ResponseWriter) { panic(http.ErrAbortHandler) }
+// abortConnection closes the connection without a response.
+func abortConnection(http.ResponseWriter) { panic(http.ErrAbortHandler) }
 
-// hold blocks until the client gives up or the fault is lifted, and then closes
+// hangUntilLifted blocks until the client gives up or the fault is lifted, and then closes
 // the connection.
-func hold(r *http.Request, e *effect) {
+func hangUntilLifted(r *http.Request, e *appliedFault) {
 	select {
 	case <-r.Context().Done():
 	case <-e.Lifted():
@@ -159,8 +159,8 @@ func hold(r *http.Request, e *effect) {
 	panic(http.ErrAbortHandler)
 }
 
-// throttle is a slow connection, or one that breaks.
-type throttle struct {
+// throttledWriter is a slow connection, or one that breaks.
+type throttledWriter struct {
 	http.ResponseWriter
 	request *http.Request
 	effect  *fault.Rule
@@ -168,13 +168,13 @@ type throttle struct {
 }
 
 // Unwrap lets http.ResponseController reach the connection.
-func (w *throttle) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *throttledWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // ticksPerSecond is the number of pieces in which a second's bytes are sent.
 const ticksPerSecond = 20
 
 // Write implements io.Writer.
-func (w *throttle) Write(data []byte) (int, error) {
+func (w *throttledWriter) Write(data []byte) (int, error) {
 	written := 0
 	for len(data) > 0 {
 		piece := data

@@ -10,35 +10,35 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// applier is the reflector's sink. It changes the store and passes the change to the handlers in
+// storeSink is the reflector's sink. It changes the store and passes the change to the handlers in
 // one step, under the informer's lock. It belongs to the reflector's goroutine.
-type applier struct {
+type storeSink struct {
 	informer *Informer
 	writer   *store.Writer
-	held     held
+	stale    staleItems
 	synced   bool // guarded by informer.mu
 }
 
 // Begin implements reflector.Sink.
-func (a *applier) Begin(newest bool) {
-	a.held.begin(a.writer.Reached())
-	a.writer.Begin(newest)
+func (a *storeSink) Begin(newest bool) {
+	a.stale.beginList(a.writer.Version())
+	a.writer.BeginList(newest)
 }
 
 // Put implements reflector.Sink.
-func (a *applier) Put(object *wire.Object) (stale bool) {
+func (a *storeSink) Put(object *wire.Object) (stale bool) {
 	a.informer.writing.RLock()
 	defer a.informer.writing.RUnlock()
 	plan := a.writer.Prepare(object, true)
-	if plan.Outcome == store.Stored && a.held.take(plan.Old, plan.New) {
+	if plan.Outcome == store.Stored && a.stale.deferIfStale(plan.Old, plan.New) {
 		return plan.Old != nil
 	}
-	a.put(plan, a.listCause())
+	a.storeAndNotify(plan, a.listCause())
 	return false
 }
 
 // listCause returns the cause of changes in a list.
-func (a *applier) listCause() watch.Cause {
+func (a *storeSink) listCause() watch.Cause {
 	if a.synced {
 		return watch.CauseRelist
 	}
@@ -46,35 +46,35 @@ func (a *applier) listCause() watch.Cause {
 }
 
 // Apply implements reflector.Sink.
-func (a *applier) Apply(t watch.EventType, object *wire.Object) (follows bool) {
+func (a *storeSink) Apply(t watch.EventType, object *wire.Object) (follows bool) {
 	a.informer.writing.RLock()
 	defer a.informer.writing.RUnlock()
 	switch t {
 	case watch.EventAdded, watch.EventModified:
-		return a.change(t, object)
+		return a.applyAddOrUpdate(t, object)
 	case watch.EventDeleted:
-		return a.delete(object)
+		return a.applyDelete(object)
 	}
 	return true
 }
 
-// change handles an ADDED or MODIFIED event. If the object is unknown and older than the store,
+// applyAddOrUpdate handles an ADDED or MODIFIED event. If the object is unknown and older than the store,
 // it may have been deleted. Then a list decides.
-func (a *applier) change(t watch.EventType, object *wire.Object) (follows bool) {
-	plan := a.writer.Prepare(object, a.held.listing && a.held.has(object.Key()))
+func (a *storeSink) applyAddOrUpdate(t watch.EventType, object *wire.Object) (follows bool) {
+	plan := a.writer.Prepare(object, a.stale.listing && a.stale.has(object.Key()))
 	switch {
 	case plan.Outcome != store.Stored:
-	case a.held.listing && a.held.take(plan.Old, plan.New):
+	case a.stale.listing && a.stale.deferIfStale(plan.Old, plan.New):
 		return true
-	case !a.held.listing && plan.Old == nil && object.Version().Older(a.writer.Reached()):
+	case !a.stale.listing && plan.Old == nil && object.Version().Older(a.writer.Version()):
 		plan.Outcome = store.Stale
 	}
-	a.put(plan, watch.CauseWatch)
+	a.storeAndNotify(plan, watch.CauseWatch)
 	return plan.Outcome == store.Stored && (t == watch.EventAdded) == (plan.Old == nil)
 }
 
-// put carries out a plan and passes the change to the handlers.
-func (a *applier) put(plan store.Plan, cause watch.Cause) {
+// storeAndNotify carries out a plan and passes the change to the handlers.
+func (a *storeSink) storeAndNotify(plan store.Plan, cause watch.Cause) {
 	if plan.Outcome != store.Stored {
 		return
 	}
@@ -85,35 +85,35 @@ func (a *applier) put(plan store.Plan, cause watch.Cause) {
 	i.notifyHandlers(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause})
 }
 
-// delete handles a DELETED event. It ignores an event for an earlier object of the same key.
-func (a *applier) delete(final *wire.Object) (follows bool) {
+// applyDelete handles a DELETED event. It ignores an event for an earlier object of the same key.
+func (a *storeSink) applyDelete(final *wire.Object) (follows bool) {
 	i := a.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	a.held.deleted(final)
-	current := a.writer.Watched(final.Key())
+	a.stale.recordDeletion(final)
+	current := a.writer.GetStored(final.Key())
 	if current == nil || current.UID() != final.UID() && final.Version().Older(current.Version()) {
 		return false
 	}
-	a.writer.Reach(final.Version())
+	a.writer.AnnounceVersion(final.Version())
 	a.writer.Delete(current.Key())
 	i.notifyHandlers(delta.Change{Key: current.Key(), Old: current, Final: final.CloneWithKey(current.Key()), Cause: watch.CauseWatch})
 	return current.UID() == final.UID()
 }
 
 // Commit implements reflector.Sink.
-func (a *applier) Commit(version wire.Version, keep bool) {
+func (a *storeSink) Commit(version wire.Version, keep bool) {
 	a.informer.writing.RLock()
 	defer a.informer.writing.RUnlock()
 	cause := a.listCause()
-	for _, object := range a.held.end() {
-		a.put(a.writer.Prepare(object, true), cause)
+	for _, object := range a.stale.endList() {
+		a.storeAndNotify(a.writer.Prepare(object, true), cause)
 	}
-	a.writer.Reach(version)
+	a.writer.AnnounceVersion(version)
 	observed := a.informer.store.store.Stats().Observed > 0 // no event may follow for these
-	for _, k := range a.writer.End(version) {
+	for _, k := range a.writer.EndList(version) {
 		if !keep {
-			a.sweep(k, cause)
+			a.deleteUnlisted(k, cause)
 		}
 	}
 	a.writer.Advance(version)
@@ -128,14 +128,14 @@ func (a *applier) Commit(version wire.Version, keep bool) {
 	if !a.synced {
 		a.synced = true
 		for _, r := range i.handlers {
-			if r.newsSynced = r.queue == nil; !r.newsSynced {
+			if r.nextBatchSynced = r.queue == nil; !r.nextBatchSynced {
 				r.queue.Mark(r.synced)
 			}
 		}
 	}
 }
 
-func (a *applier) sweep(k watch.Key, cause watch.Cause) {
+func (a *storeSink) deleteUnlisted(k watch.Key, cause watch.Cause) {
 	i := a.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -144,24 +144,24 @@ func (a *applier) sweep(k watch.Key, cause watch.Cause) {
 }
 
 // Advance implements reflector.Sink.
-func (a *applier) Advance(version wire.Version) {
+func (a *storeSink) Advance(version wire.Version) {
 	a.informer.writing.RLock()
 	defer a.informer.writing.RUnlock()
 	a.writer.Advance(version)
 }
 
 // Flush implements reflector.Sink. It calls the quick handlers and wakes the others.
-func (a *applier) Flush() {
-	handlers, ctx := a.wake()
+func (a *storeSink) Flush() {
+	handlers, ctx := a.wakeHandlers()
 	for _, r := range handlers {
 		if len(r.batch) > 0 || r.complete {
-			r.catchUp(ctx)
+			r.deliverBatch(ctx)
 		}
 	}
 }
 
-// wake wakes the handlers with a queue, and prepares the batch of the others.
-func (a *applier) wake() ([]*Registration, context.Context) {
+// wakeHandlers wakes the handlers with a queue, and prepares the batch of the others.
+func (a *storeSink) wakeHandlers() ([]*Registration, context.Context) {
 	i := a.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -170,8 +170,8 @@ func (a *applier) wake() ([]*Registration, context.Context) {
 			r.queue.Wake()
 			continue
 		}
-		r.batch, r.news = r.news, r.batch[:0]
-		r.complete, r.newsSynced = r.newsSynced, false
+		r.batch, r.nextBatch = r.nextBatch, r.batch[:0]
+		r.complete, r.nextBatchSynced = r.nextBatchSynced, false
 	}
 	return i.handlers, i.run
 }
@@ -183,7 +183,7 @@ func (i *Informer) notifyHandlers(change delta.Change) {
 		if r.queue != nil {
 			r.queue.Push(change)
 		} else {
-			r.news = change.AppendEvents(r.news)
+			r.nextBatch = change.AppendEvents(r.nextBatch)
 		}
 	}
 }

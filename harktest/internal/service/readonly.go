@@ -26,29 +26,29 @@ func clearStatus(obj runtime.Object) {
 	}
 }
 
-// keepOld restores the fields that a request cannot change. An update of the
+// restoreReadOnlyFields restores the fields that a request cannot change. An update of the
 // object keeps the status. An update of a subresource keeps everything outside it.
 // next gets parts of old, so old must be a copy.
-func keepOld(t Target, next, old runtime.Object) {
+func restoreReadOnlyFields(t Target, next, old runtime.Object) {
 	switch {
 	case t.Subresource == "status":
-		keepAllBut(next, old, "status")
-		keepStatusMetadata(t.Kind, next, old)
-		completeStatus(next, old)
+		restoreAllFieldsExcept(next, old, "status")
+		restoreStatusMetadata(t.Kind, next, old)
+		defaultStatus(next, old)
 	case t.Subresource == ephemeralPart, t.Subresource == resizePart:
-		keepAllButPart(t.Subresource, next.(*corev1.Pod), old.(*corev1.Pod))
+		restoreOutsideSubresource(t.Subresource, next.(*corev1.Pod), old.(*corev1.Pod))
 	case t.Subresource == "approval":
-		keepAllBut(next, old, "status")
+		restoreAllFieldsExcept(next, old, "status")
 	case t.Subresource == "" && t.Kind.Status:
-		keepPart(next, old, "status")
+		restoreField(next, old, "status")
 	}
 	if namespace, ok := next.(*corev1.Namespace); ok && t.Subresource == "" {
 		namespace.Spec.Finalizers = old.(*corev1.Namespace).Spec.Finalizers
 	}
 }
 
-// completeStatus sets what a client may leave out of a status.
-func completeStatus(next, old runtime.Object) {
+// defaultStatus sets what a client may leave out of a status.
+func defaultStatus(next, old runtime.Object) {
 	switch o := next.(type) {
 	case *corev1.Pod:
 		setDefault(&o.Status.QOSClass, old.(*corev1.Pod).Status.QOSClass)
@@ -61,9 +61,9 @@ func completeStatus(next, old runtime.Object) {
 	}
 }
 
-// keepStatusMetadata restores the metadata that an update of the status cannot
+// restoreStatusMetadata restores the metadata that an update of the status cannot
 // change: all of it for custom resources, part of it for other kinds.
-func keepStatusMetadata(k *kind.Kind, next, old runtime.Object) {
+func restoreStatusMetadata(k *kind.Kind, next, old runtime.Object) {
 	m, err := meta.Accessor(next)
 	if err != nil {
 		return
@@ -75,7 +75,7 @@ func keepStatusMetadata(k *kind.Kind, next, old runtime.Object) {
 	if k.GVK.Group == "apps" || k.Custom {
 		m.SetLabels(from.GetLabels())
 	}
-	if k.Custom || k.Storage() == "pods" {
+	if k.Custom || k.StorageName() == "pods" {
 		m.SetDeletionTimestamp(from.GetDeletionTimestamp())
 	}
 	if k.Custom {
@@ -85,7 +85,7 @@ func keepStatusMetadata(k *kind.Kind, next, old runtime.Object) {
 	m.SetOwnerReferences(from.GetOwnerReferences())
 }
 
-func keepPart(next, old runtime.Object, part string) {
+func restoreField(next, old runtime.Object, part string) {
 	if u, ok := next.(*unstructured.Unstructured); ok {
 		if value, found := old.(*unstructured.Unstructured).Object[part]; found {
 			u.Object[part] = value
@@ -100,7 +100,7 @@ func keepPart(next, old runtime.Object, part string) {
 	}
 }
 
-func keepAllBut(next, old runtime.Object, part string) {
+func restoreAllFieldsExcept(next, old runtime.Object, part string) {
 	if u, ok := next.(*unstructured.Unstructured); ok {
 		for name := range u.Object {
 			if !isMeta(name) && name != part {

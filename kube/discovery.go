@@ -24,19 +24,19 @@ import (
 	"github.com/gocampus/hark/internal/bounded"
 )
 
-// catalog has the kinds that the server serves.
-type catalog struct {
+// discoveryCache has the kinds that the server serves.
+type discoveryCache struct {
 	config   *rest.Config
 	http     *http.Client
 	timeout  time.Duration // of one discovery
 	interval time.Duration // between discoveries that unknown kinds cause
 
 	turn    chan struct{} // capacity 1: one discovery at a time
-	current atomic.Pointer[edition]
+	current atomic.Pointer[discoveryResult]
 }
 
-// edition is the result of one discovery. It does not change.
-type edition struct {
+// discoveryResult is the result of one discovery. It does not change.
+type discoveryResult struct {
 	fetched   time.Time
 	mapper    meta.RESTMapper
 	resources map[schema.GroupVersion][]metav1.APIResource
@@ -52,13 +52,13 @@ type shortName struct {
 	resource schema.GroupResource
 }
 
-func newCatalog(config *rest.Config, client *http.Client, timeout, interval time.Duration) *catalog {
-	return &catalog{config: config, http: client, timeout: timeout, interval: interval, turn: make(chan struct{}, 1)}
+func newCatalog(config *rest.Config, client *http.Client, timeout, interval time.Duration) *discoveryCache {
+	return &discoveryCache{config: config, http: client, timeout: timeout, interval: interval, turn: make(chan struct{}, 1)}
 }
 
-// find returns the kind that match finds in the current edition. If it finds nothing, and the edition
+// findKind returns the kind that match finds in the current edition. If it finds nothing, and the edition
 // is older than the interval, it asks the server again.
-func (c *catalog) find(ctx context.Context, match func(*edition) (Kind, error)) (Kind, error) {
+func (c *discoveryCache) findKind(ctx context.Context, match func(*discoveryResult) (Kind, error)) (Kind, error) {
 	known := c.current.Load()
 	if known != nil {
 		kind, err := match(known)
@@ -75,13 +75,13 @@ func (c *catalog) find(ctx context.Context, match func(*edition) (Kind, error)) 
 
 // findInGroup asks only for the kinds of one group and version, unless all kinds are known. Other
 // groups may be slow or broken.
-func (c *catalog) findInGroup(ctx context.Context, gvk schema.GroupVersionKind) (Kind, bool) {
+func (c *discoveryCache) findInGroup(ctx context.Context, gvk schema.GroupVersionKind) (Kind, bool) {
 	if gvk.Version == "" || c.current.Load() != nil {
 		return Kind{}, false
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	client, err := c.discovery(ctx)
+	client, err := c.newDiscoveryClient(ctx)
 	if err != nil {
 		return Kind{}, false
 	}
@@ -98,7 +98,7 @@ func (c *catalog) findInGroup(ctx context.Context, gvk schema.GroupVersionKind) 
 }
 
 // refresh returns an edition newer than known. Concurrent callers share one discovery.
-func (c *catalog) refresh(ctx context.Context, known *edition) (*edition, error) {
+func (c *discoveryCache) refresh(ctx context.Context, known *discoveryResult) (*discoveryResult, error) {
 	select {
 	case c.turn <- struct{}{}:
 	case <-ctx.Done():
@@ -119,10 +119,10 @@ func (c *catalog) refresh(ctx context.Context, known *edition) (*edition, error)
 // maxDiscovery limits the bytes of one discovery. It is enough for 20,000 custom resources.
 const maxDiscovery = 16 << 20
 
-// discovery returns a client whose requests end with the context.
-func (c *catalog) discovery(ctx context.Context) (*discovery.DiscoveryClient, error) {
+// newDiscoveryClient returns a client whose requests end with the context.
+func (c *discoveryCache) newDiscoveryClient(ctx context.Context) (*discovery.DiscoveryClient, error) {
 	limited := bounded.Client(c.http, maxDiscovery)
-	limited.Transport = contextual{ctx, limited.Transport}
+	limited.Transport = contextTransport{ctx, limited.Transport}
 	limited.CheckRedirect = func(next *http.Request, via []*http.Request) error {
 		if c.http.CheckRedirect(next, via) == nil {
 			return nil
@@ -136,23 +136,23 @@ func (c *catalog) discovery(ctx context.Context) (*discovery.DiscoveryClient, er
 	return client, nil
 }
 
-// contextual ends requests with a context. client-go's discovery takes no context before 0.37.
-type contextual struct {
+// contextTransport ends requests with a context. client-go's discovery takes no context before 0.37.
+type contextTransport struct {
 	ctx  context.Context
 	next http.RoundTripper
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t contextual) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t contextTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.next.RoundTrip(r.WithContext(t.ctx))
 }
 
-// hasOther asks the server, by one small request, whether it has the API group of gv in
+// hasOtherVersion asks the server, by one small request, whether it has the API group of gv in
 // another version.
-func (c *catalog) hasOther(ctx context.Context, gv schema.GroupVersion) bool {
+func (c *discoveryCache) hasOtherVersion(ctx context.Context, gv schema.GroupVersion) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	client, err := c.discovery(ctx)
+	client, err := c.newDiscoveryClient(ctx)
 	if err != nil {
 		return false
 	}
@@ -163,10 +163,10 @@ func (c *catalog) hasOther(ctx context.Context, gv schema.GroupVersion) bool {
 	return slices.ContainsFunc(group.Versions, func(v metav1.GroupVersionForDiscovery) bool { return v.Version != gv.Version })
 }
 
-func (c *catalog) fetch(ctx context.Context, known *edition) (*edition, error) {
+func (c *discoveryCache) fetch(ctx context.Context, known *discoveryResult) (*discoveryResult, error) {
 	limited, cancel := context.WithTimeoutCause(ctx, c.timeout, errNoAnswer)
 	defer cancel()
-	client, err := c.discovery(limited)
+	client, err := c.newDiscoveryClient(limited)
 	if err != nil {
 		return nil, err
 	}
@@ -180,11 +180,11 @@ func (c *catalog) fetch(ctx context.Context, known *edition) (*edition, error) {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case limited.Err() != nil:
-		return nil, discoveryRequest.unanswered(c.timeout)
+		return nil, discoveryRequest.timeoutError(c.timeout)
 	case err != nil && !partial:
-		return nil, discoveryRequest.clientGo(err)
+		return nil, discoveryRequest.clientGoError(err)
 	case len(groups) == 0:
-		return nil, discoveryRequest.clientGo(errNoGroups)
+		return nil, discoveryRequest.clientGoError(errNoGroups)
 	}
 	return newEdition(groups, lists, failed, known), nil
 }
@@ -194,8 +194,8 @@ var discoveryRequest = request{"discover", "what the server serves"}
 var errNoGroups = errors.New("the server serves no API group")
 
 func newEdition(groups []*metav1.APIGroup, lists []*metav1.APIResourceList,
-	failed map[schema.GroupVersion]error, known *edition) *edition {
-	e := &edition{
+	failed map[schema.GroupVersion]error, known *discoveryResult) *discoveryResult {
+	e := &discoveryResult{
 		fetched:   time.Now(),
 		resources: make(map[schema.GroupVersion][]metav1.APIResource, len(lists)),
 		failed:    failed,
@@ -210,12 +210,12 @@ func newEdition(groups []*metav1.APIGroup, lists []*metav1.APIResourceList,
 			e.resources[gv] = known.resources[gv]
 		}
 	}
-	e.index(groups)
+	e.buildMapper(groups)
 	return e
 }
 
-// index builds the mapper and the short names in the server's order of groups.
-func (e *edition) index(groups []*metav1.APIGroup) {
+// buildMapper builds the mapper and the short names in the server's order of groups.
+func (e *discoveryResult) buildMapper(groups []*metav1.APIGroup) {
 	byGroup := make([]*restmapper.APIGroupResources, 0, len(groups))
 	for _, group := range groups {
 		g := &restmapper.APIGroupResources{Group: *group, VersionedResources: map[string][]metav1.APIResource{}}
@@ -231,7 +231,7 @@ func (e *edition) index(groups []*metav1.APIGroup) {
 	e.mapper = restmapper.NewDiscoveryRESTMapper(byGroup)
 }
 
-func (e *edition) addShortNames(gv schema.GroupVersion, resources []metav1.APIResource) {
+func (e *discoveryResult) addShortNames(gv schema.GroupVersion, resources []metav1.APIResource) {
 	for _, resource := range resources {
 		for _, name := range resource.ShortNames {
 			e.shortNames = append(e.shortNames, shortName{name, gv.WithResource(resource.Name).GroupResource()})
@@ -239,8 +239,8 @@ func (e *edition) addShortNames(gv schema.GroupVersion, resources []metav1.APIRe
 	}
 }
 
-// expand replaces a short name by the name of the resource.
-func (e *edition) expand(r schema.GroupVersionResource) schema.GroupVersionResource {
+// expandShortName replaces a short name by the name of the resource.
+func (e *discoveryResult) expandShortName(r schema.GroupVersionResource) schema.GroupVersionResource {
 	if e.hasName(r) {
 		return r
 	}
@@ -253,14 +253,14 @@ func (e *edition) expand(r schema.GroupVersionResource) schema.GroupVersionResou
 	return r
 }
 
-func (e *edition) hasName(r schema.GroupVersionResource) bool {
+func (e *discoveryResult) hasName(r schema.GroupVersionResource) bool {
 	name := strings.ToLower(r.Resource)
 	for gv, resources := range e.resources {
 		if r.Group != "" && r.Group != gv.Group {
 			continue
 		}
 		for i := range resources {
-			if resources[i].Name == name || singular(&resources[i]) == name {
+			if resources[i].Name == name || singularName(&resources[i]) == name {
 				return true
 			}
 		}
@@ -268,14 +268,14 @@ func (e *edition) hasName(r schema.GroupVersionResource) bool {
 	return false
 }
 
-// singular returns a resource's singular name. Some aggregated servers leave it out.
-func singular(resource *metav1.APIResource) string {
+// singularName returns a resource's singular name. Some aggregated servers leave it out.
+func singularName(resource *metav1.APIResource) string {
 	return cmp.Or(resource.SingularName, strings.ToLower(resource.Kind))
 }
 
-// kind returns the Kind of a mapping. The mapper also returns resources that the server does
+// kindOfMapping returns the Kind of a mapping. The mapper also returns resources that the server does
 // not have, such as that of a list kind. For these ok is false.
-func (e *edition) kind(mapping *meta.RESTMapping) (Kind, bool) {
+func (e *discoveryResult) kindOfMapping(mapping *meta.RESTMapping) (Kind, bool) {
 	for _, resource := range e.resources[mapping.Resource.GroupVersion()] {
 		if resource.Name == mapping.Resource.Resource {
 			return newKind(mapping.Resource.GroupVersion(), &resource), true
@@ -288,15 +288,15 @@ func newKind(gv schema.GroupVersion, resource *metav1.APIResource) Kind {
 	return Kind{
 		GVR:        gv.WithResource(resource.Name),
 		GVK:        gv.WithKind(resource.Kind),
-		Singular:   singular(resource),
+		Singular:   singularName(resource),
 		Namespaced: resource.Namespaced,
 		Protobuf:   hasProtobuf(gv.WithKind(resource.Kind)),
 		Watchable:  slices.Contains(resource.Verbs, "list") && slices.Contains(resource.Verbs, "watch"),
 	}
 }
 
-// silent returns an error that names the API groups that did not answer, or nil.
-func (e *edition) silent() error {
+// failedGroupsError returns an error that names the API groups that did not answer, or nil.
+func (e *discoveryResult) failedGroupsError() error {
 	if len(e.failed) == 0 {
 		return nil
 	}

@@ -26,8 +26,8 @@ import (
 // gone.
 const cleanupFinalizer = "customresourcecleanup.apiextensions.k8s.io"
 
-// served holds the served kinds of one definition.
-type served struct {
+// servedDefinition holds the served kinds of one definition.
+type servedDefinition struct {
 	uid         types.UID
 	generation  int64
 	names       definitionNames
@@ -47,12 +47,12 @@ func (s *Service) commit(t Target, c change) error {
 		if err := s.commitDefinition(c); err != nil {
 			return err
 		}
-		s.settle(c.Key.Name)
+		s.reconcileDefinitions(c.Key.Name)
 		return nil
 	case t.Kind.Definition != "" && c.Expect == 0:
 		s.publishing.RLock()
 		defer s.publishing.RUnlock()
-		if err := s.admitObject(t); err != nil {
+		if err := s.admitCustomResource(t); err != nil {
 			return err
 		}
 	}
@@ -60,18 +60,18 @@ func (s *Service) commit(t Target, c change) error {
 		return err
 	}
 	if c.Delete && t.Kind.Definition != "" {
-		s.finalize(c.Resource) // the definition has the same name
+		s.finalizeDefinition(c.Resource) // the definition has the same name
 	}
 	return nil
 }
 
-// admitObject rejects a new object whose definition is gone or being deleted. The
+// admitCustomResource rejects a new object whose definition is gone or being deleted. The
 // caller holds s.publishing.
-func (s *Service) admitObject(t Target) error {
-	d := s.defined[t.Kind.Storage()]
+func (s *Service) admitCustomResource(t Target) error {
+	d := s.defined[t.Kind.StorageName()]
 	switch {
 	case d == nil || d.uid != t.Kind.Definition:
-		return Generic(http.StatusNotFound, "404 page not found")
+		return GenericStatusError(http.StatusNotFound, "404 page not found")
 	case d.terminating:
 		return apierrors.NewForbidden(t.Kind.Resource(), t.Name, errors.New("create not allowed while custom resource definition is terminating"))
 	}
@@ -86,20 +86,20 @@ func (s *Service) commitDefinition(c change) error {
 		if _, err := s.store.Commit(c); err != nil {
 			return err
 		}
-		return s.serve(c.Key.Name, nil, nil)
+		return s.updateServedKinds(c.Key.Name, nil, nil)
 	}
-	d, err := s.withNames(c.Value)
+	d, err := s.withAcceptedNames(c.Value)
 	if err != nil {
 		return err
 	}
 	if _, err := s.store.Commit(c); err != nil {
 		return err
 	}
-	return s.serve(c.Key.Name, d, c.Value)
+	return s.updateServedKinds(c.Key.Name, d, c.Value)
 }
 
-// withNames sets the accepted names of a definition that is about to be stored.
-func (s *Service) withNames(v *object.Version) (*definition, error) {
+// withAcceptedNames sets the accepted names of a definition that is about to be stored.
+func (s *Service) withAcceptedNames(v *object.Version) (*definition, error) {
 	d, err := readDefinition(v.Object())
 	if err != nil {
 		return nil, err
@@ -119,9 +119,9 @@ func (s *Service) withNames(v *object.Version) (*definition, error) {
 	return d, writeStatus(v.Object().(*unstructured.Unstructured), d.Status)
 }
 
-// handler returns a function that gets the handler of a definition's objects from
+// lazyCustomResources returns a function that gets the handler of a definition's objects from
 // the extension, once.
-func (s *Service) handler(definition *object.Version) func() kind.CustomResources {
+func (s *Service) lazyCustomResources(definition *object.Version) func() kind.CustomResources {
 	if s.extension == nil {
 		return nil
 	}
@@ -130,40 +130,40 @@ func (s *Service) handler(definition *object.Version) func() kind.CustomResource
 	})
 }
 
-// serve updates the registry for a new version of a definition, or removes its
+// updateServedKinds updates the registry for a new version of a definition, or removes its
 // kinds if v is nil. The caller holds s.publishing for writing.
-func (s *Service) serve(name string, d *definition, v *object.Version) error {
+func (s *Service) updateServedKinds(name string, d *definition, v *object.Version) error {
 	old := s.defined[name]
 	if old == nil {
-		old = &served{}
+		old = &servedDefinition{}
 	}
 	if d == nil {
 		delete(s.defined, name)
 		return s.kinds.Replace(old.kinds, nil)
 	}
-	next := &served{
+	next := &servedDefinition{
 		uid: d.Metadata.UID, generation: d.Metadata.Generation, names: d.Status.AcceptedNames, kinds: old.kinds,
 		terminating: d.Metadata.DeletionTimestamp != nil, purging: old.purging,
 	}
 	s.defined[name] = next
-	established := d.Status.is(conditionEstablished)
+	established := d.Status.isConditionTrue(conditionEstablished)
 	if old.uid == next.uid && old.generation == next.generation && equality.Semantic.DeepEqual(old.names, next.names) && established == (len(old.kinds) > 0) {
 		return nil // the served kinds have not changed
 	}
-	s.forgetManagers(old.kinds)
-	next.kinds = d.kinds(s.handler(v))
+	s.dropFieldManagers(old.kinds)
+	next.kinds = d.kinds(s.lazyCustomResources(v))
 	return s.kinds.Replace(old.kinds, next.kinds)
 }
 
-// forgetManagers removes the field managers of kinds that are no longer served.
-func (s *Service) forgetManagers(old []*kind.Kind) {
+// dropFieldManagers removes the field managers of kinds that are no longer served.
+func (s *Service) dropFieldManagers(old []*kind.Kind) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.managers, func(k managerKey, _ func() (*fieldManager, error)) bool { return slices.Contains(old, k.kind) })
 }
 
-// Served returns the served kind of a group, version and plural, or nil.
-func (s *Service) Served(gvr schema.GroupVersionResource) *kind.Kind {
+// ServedKind returns the served kind of a group, version and plural, or nil.
+func (s *Service) ServedKind(gvr schema.GroupVersionResource) *kind.Kind {
 	if k := s.kinds.ByResource(gvr); k != nil {
 		return k
 	}
@@ -172,15 +172,15 @@ func (s *Service) Served(gvr schema.GroupVersionResource) *kind.Kind {
 	return s.kinds.ByResource(gvr)
 }
 
-// settle handles the consequences of a changed definition: it is removed if it is
+// reconcileDefinitions handles the consequences of a changed definition: it is removed if it is
 // being deleted and has no objects, and names that became free go to other
 // definitions.
-func (s *Service) settle(name string) {
-	s.finalize(name)
+func (s *Service) reconcileDefinitions(name string) {
+	s.finalizeDefinition(name)
 	_, group, _ := strings.Cut(name, ".") // its name is that of the resource
-	for record := range s.store.Newest(crdStorage).All("", key.Key{}) {
+	for record := range s.store.LatestSnapshot(crdStorage).All("", key.Key{}) {
 		d, err := readDefinition(record.Value.Object())
-		if err != nil || d.Spec.Group != group || d.Metadata.Name == name || d.Status.is(conditionNamesAccepted) || d.Metadata.DeletionTimestamp != nil {
+		if err != nil || d.Spec.Group != group || d.Metadata.Name == name || d.Status.isConditionTrue(conditionNamesAccepted) || d.Metadata.DeletionTimestamp != nil {
 			continue
 		}
 		s.editDefinition(d.Metadata.Name, func(u *unstructured.Unstructured) bool {
@@ -193,7 +193,7 @@ func (s *Service) settle(name string) {
 			s.publishing.RLock()
 			next.acceptNames(s.takenNames(next.Spec.Group, next.Metadata.Name))
 			s.publishing.RUnlock()
-			return next.Status.is(conditionNamesAccepted) || !equality.Semantic.DeepEqual(before, next.Status.AcceptedNames)
+			return next.Status.isConditionTrue(conditionNamesAccepted) || !equality.Semantic.DeepEqual(before, next.Status.AcceptedNames)
 		})
 	}
 }
@@ -213,10 +213,10 @@ func (s *Service) editDefinition(name string, edit func(*unstructured.Unstructur
 		t := Target{Kind: record.Value.Kind(), Name: name}
 		version := object.New(t.Kind, u)
 		var err error
-		if finished(version.Meta()) {
-			_, err = s.removed(t, record)
+		if isReadyForRemoval(version.Meta()) {
+			_, err = s.commitRemoval(t, record)
 		} else {
-			_, err = s.replace(t, record, version, false)
+			_, err = s.commitUpdate(t, record, version, false)
 		}
 		if !errors.Is(err, mvcc.ErrConflict) {
 			return
@@ -224,8 +224,8 @@ func (s *Service) editDefinition(name string, edit func(*unstructured.Unstructur
 	}
 }
 
-// markDefinition starts the deletion of a definition.
-func markDefinition(u *unstructured.Unstructured) error {
+// markDefinitionDeleting starts the deletion of a definition.
+func markDefinitionDeleting(u *unstructured.Unstructured) error {
 	now := metav1.Time{Time: time.Now().UTC().Truncate(time.Second)}
 	u.SetDeletionTimestamp(&now)
 	if finalizers := u.GetFinalizers(); !slices.Contains(finalizers, cleanupFinalizer) {
@@ -239,24 +239,24 @@ func setTerminating(u *unstructured.Unstructured, reason, message string) error 
 	if err != nil {
 		return err
 	}
-	d.Status.set(definitionCondition{Type: conditionTerminating, Status: "True", Reason: reason, Message: message})
+	d.Status.setCondition(definitionCondition{Type: conditionTerminating, Status: "True", Reason: reason, Message: message})
 	return writeStatus(u, d.Status)
 }
 
-// finalize deletes the objects of a definition that is being deleted, and then the
+// finalizeDefinition deletes the objects of a definition that is being deleted, and then the
 // definition. It is called again when the last object is removed.
-func (s *Service) finalize(name string) {
+func (s *Service) finalizeDefinition(name string) {
 	kinds, ok := s.beginPurge(name)
 	if !ok {
 		return
 	}
 	if len(kinds) > 0 {
-		s.purge(kinds[0])
+		s.deleteAllOfKind(kinds[0])
 	}
 	s.endPurge(name)
 	// This check comes after endPurge, because later removals call finalize again.
 	empty := true
-	for range s.store.Newest(name).All("", key.Key{}) {
+	for range s.store.LatestSnapshot(name).All("", key.Key{}) {
 		empty = false
 		break
 	}
@@ -297,12 +297,12 @@ func (s *Service) endPurge(name string) {
 	}
 }
 
-// purge deletes all objects of a kind. Objects with finalizers stay for now.
-func (s *Service) purge(k *kind.Kind) {
+// deleteAllOfKind deletes all objects of a kind. Objects with finalizers stay for now.
+func (s *Service) deleteAllOfKind(k *kind.Kind) {
 	t := Target{Kind: k}
-	for record := range s.store.Newest(k.Storage()).All("", key.Key{}) {
+	for record := range s.store.LatestSnapshot(k.StorageName()).All("", key.Key{}) {
 		t.Namespace, t.Name = record.Key.Namespace, record.Key.Name
 		// The object may be gone already.
-		_, _, _ = s.deleteBy(t, deletion{unseen: true})
+		_, _, _ = s.deleteTarget(t, deleteRequest{skipAdmission: true})
 	}
 }
