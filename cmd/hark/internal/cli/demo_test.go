@@ -42,7 +42,7 @@ var demoInEnglish = []string{
 	`(?m)^\[\d\d:\d\d:\d\d\] Modified default/tmp phase=Running deleting$`,
 	`(?m)^\[\d\d:\d\d:\d\d\] Deleted  default/tmp$`,
 	`2/4 A burst: 1000 changes to the one key default/burst`,
-	`1000 changes in \S+: 1000 events arrived, the handler added the key \d+ times, the worker ran \d+ times. Its last run read change 1000\.\nWhile the handler is busy`,
+	`1000 changes in \S+: 1000 events arrived, the handler added the key \d+ times, the worker ran \d+ times. Its last run read change 1000\.\nThe informer's handler only adds the key to the workqueue`,
 	`3/4 A key that fails is retried: default/flaky needs configmaps/flaky-input`,
 	`try 1 failed: configmaps "flaky-input" not found`,
 	`try 2, \S+ later, failed: configmaps "flaky-input" not found`,
@@ -58,6 +58,7 @@ var demoInEnglish = []string{
 	`(?m)^\[\d\d:\d\d:\d\d\] Modified Deployment default/web ready=3/3$`,
 	`Try it yourself:`,
 	`Two keys fail on purpose\. The dashboard shows why: http://127\.0\.0\.1:\d+/#token=`,
+	`lessons/README\.md`,
 }
 
 var demoInChinese = []string{
@@ -67,7 +68,7 @@ var demoInChinese = []string{
 	`Added    default/tmp\n`, `phase=Pending\n`, `phase=Running\n`, `Deleted  default/tmp\n`,
 	`2/4 短时间内的大量变化`, `内修改 1000 次：收到 1000 个事件，回调入队 \d+ 次，worker 只运行了 \d+ 次；最后一次读到的是第 1000 次修改`,
 	`3/4 失败自动重试`, `第 1 次失败`, `第 2 次失败`, `第 3 次成功`,
-	`4/4 一个控制器`, `控制器：default/web 现有 replicas=1，期望 3`, `ready=3/3\n`, `自己试试`,
+	`4/4 一个控制器`, `控制器：default/web 现有 replicas=1，期望 3`, `ready=3/3\n`, `自己试试`, `Informer 与 Workqueue .*lessons/README\.zh\.md`,
 }
 
 func TestDemo_showsAllFourParts(t *testing.T) {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -28,14 +27,14 @@ const (
 
 // burst changes one object 1,000 times. It counts the events, the added keys and
 // the runs.
-func (p *play) burst(ctx context.Context, h *helpers) error {
+func (p *player) burst(ctx context.Context, tasks *taskGroup) error {
 	object := watch.Key{Namespace: namespace, Name: "burst"}
 	p.screen.title(text.DemoBurstTitle, "changes", strconv.Itoa(burstChanges), "key", object.String())
 	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(errPlayed)
+	defer cancel(errFinished)
 
 	b := &burstWorker{first: make(chan struct{}), last: make(chan struct{})}
-	if err := p.startBurst(ctx, h, object, b); err != nil {
+	if err := p.startBurst(ctx, tasks, object, b); err != nil {
 		return err
 	}
 	events, adds, runs := b.counts()
@@ -50,7 +49,7 @@ func (p *play) burst(ctx context.Context, h *helpers) error {
 		return err
 	}
 	allEvents, allAdds, allRuns := b.counts()
-	p.screen.stamped(text.DemoBurstDone,
+	p.screen.sayWithTime(text.DemoBurstDone,
 		"changes", strconv.Itoa(burstChanges), "duration", took.Round(time.Millisecond).String(),
 		"events", fmt.Sprint(allEvents-events), "adds", fmt.Sprint(allAdds-adds),
 		"runs", fmt.Sprint(allRuns-runs), "last", strconv.Itoa(burstChanges))
@@ -60,13 +59,10 @@ func (p *play) burst(ctx context.Context, h *helpers) error {
 
 // startBurst creates the object and a pipeline for it, and returns when the
 // worker has seen it.
-func (p *play) startBurst(ctx context.Context, h *helpers, object watch.Key, b *burstWorker) error {
-	line, err := p.configMapPipeline(ctx, object.Name, b.work, workqueue.PoolOptions[watch.Key]{})
-	if err != nil {
+func (p *player) startBurst(ctx context.Context, tasks *taskGroup, object watch.Key, b *burstWorker) error {
+	if err := p.startPipeline(ctx, tasks, &b.pipeline, object.Name, b.work, workqueue.PoolOptions[watch.Key]{}); err != nil {
 		return err
 	}
-	b.pipeline = line
-	h.start(ctx, line.run)
 	if err := p.createConfigMap(ctx, object.Name, map[string]string{burstData: "0"}); err != nil {
 		return err
 	}
@@ -74,45 +70,30 @@ func (p *play) startBurst(ctx context.Context, h *helpers, object watch.Key, b *
 }
 
 // change writes the number of a change into the object, as kubectl patch would.
-func (p *play) change(ctx context.Context, name string, number int) error {
+func (p *player) change(ctx context.Context, name string, number int) error {
 	patch := fmt.Appendf(nil, `{"data":{%q:"%d"}}`, burstData, number)
 	_, err := p.api.CoreV1().ConfigMaps(namespace).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-patch"})
 	return err
 }
 
-func (p *play) createConfigMap(ctx context.Context, name string, data map[string]string) error {
+func (p *player) createConfigMap(ctx context.Context, name string, data map[string]string) error {
 	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
 	_, err := p.api.CoreV1().ConfigMaps(namespace).Create(ctx, object, metav1.CreateOptions{FieldManager: "kubectl-create"})
 	return err
 }
 
-// configMapPipeline returns a pipeline for the ConfigMap of that name.
-func (p *play) configMapPipeline(ctx context.Context, name string, work workFunc, o workqueue.PoolOptions[watch.Key]) (*pipeline, error) {
-	kind, err := kube.KindOf[corev1.ConfigMap](ctx, p.client)
-	if err != nil {
-		return nil, err
-	}
-	return newPipeline(p.client.Source(kind, kube.SourceOptions{
-		Namespace: namespace, FieldSelector: "metadata.name=" + name,
-	}), work, o)
-}
-
 // burstWorker handles the key of the burst.
 type burstWorker struct {
-	pipeline *pipeline
+	pipeline pipeline
 	runs     atomic.Uint64
 	read     string        // the last value
 	first    chan struct{} // closed when the first value was read
 	last     chan struct{} // closed when the last value was read
 }
 
-func (b *burstWorker) work(ctx context.Context, line *pipeline, k watch.Key) error {
+func (b *burstWorker) work(ctx context.Context, k watch.Key) error {
 	b.runs.Add(1)
-	object, ok := line.informer.Store().Get(k)
-	if !ok {
-		return nil
-	}
-	configMap, err := kube.As[corev1.ConfigMap](object)
+	configMap, err := b.pipeline.informer.Get(k)
 	if err != nil {
 		return err
 	}
@@ -132,5 +113,5 @@ func (b *burstWorker) work(ctx context.Context, line *pipeline, k watch.Key) err
 // counts returns the number of watch events, of keys that the handler added, and
 // of runs of the worker.
 func (b *burstWorker) counts() (events, adds, runs uint64) {
-	return b.pipeline.informer.Status().Reflector.Counts.Events, b.pipeline.adds.Load(), b.runs.Load()
+	return b.pipeline.informer.Untyped().Status().Reflector.Counts.Events, b.pipeline.adds.Load(), b.runs.Load()
 }

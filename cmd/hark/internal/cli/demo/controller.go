@@ -29,7 +29,7 @@ const (
 // controller creates a Deployment with one replica. When that is ready, it starts
 // a controller that scales every Deployment to three. The controller keeps
 // running.
-func (p *play) controller(ctx context.Context, h *helpers) error {
+func (p *player) controller(ctx context.Context, tasks *taskGroup) error {
 	web := hark.Key{Namespace: namespace, Name: "web"}
 	p.screen.title(text.DemoControllerTitle, "wanted", strconv.Itoa(wantedReplicas), "namespace", namespace,
 		"key", web.String(), "replicas", strconv.Itoa(firstReplicas))
@@ -37,14 +37,14 @@ func (p *play) controller(ctx context.Context, h *helpers) error {
 	if err != nil {
 		return err
 	}
-	if err := p.show(ctx, h, kind, printer.Options{ShowKind: true, Kinds: []printer.Kind{follow.PrintedKind(kind)}}); err != nil {
+	if err := p.printChanges(ctx, tasks, kind, printer.Options{ShowKind: true, Kinds: []printer.Kind{follow.PrintedKind(kind)}}); err != nil {
 		return err
 	}
 	haveReady := func(replicas int32) <-chan struct{} {
-		return p.audience.expect(func(e informer.Event) bool { return e.Key == web && readyReplicas(e) == replicas })
+		return p.events.expect(func(e informer.Event) bool { return e.Key == web && readyReplicas(e) == replicas })
 	}
 	ready := haveReady(firstReplicas)
-	p.screen.typed("kubectl create deployment web --image=nginx:1.27")
+	p.screen.printCommand("kubectl create deployment web --image=nginx:1.27")
 	if _, err := p.api.AppsV1().Deployments(namespace).Create(ctx, deployment(web.Name), metav1.CreateOptions{FieldManager: "kubectl-create"}); err != nil {
 		return err
 	}
@@ -54,14 +54,14 @@ func (p *play) controller(ctx context.Context, h *helpers) error {
 	p.pause(ctx)
 
 	ready = haveReady(wantedReplicas)
-	p.screen.stamped(text.DemoControllerStarts)
-	s := &scaler{play: p, kind: kind, scaled: map[hark.Key]bool{}}
+	p.screen.sayWithTime(text.DemoControllerStarts)
+	s := &scaler{player: p, kind: kind, scaled: map[hark.Key]bool{}}
 	scaling := hark.New(p.client, hark.Options[appsv1.Deployment]{
 		Name: "three-replicas", Namespaces: []string{namespace}, Reconcile: s.reconcile,
 		Observers: []observe.Observer{p.options.Dash},
 		Logger:    slog.New(slog.DiscardHandler), // the screen shows the runs
 	})
-	h.start(ctx, scaling.Run)
+	tasks.start(ctx, scaling.Run)
 	return p.await(ctx, ready)
 }
 
@@ -95,8 +95,8 @@ func readyReplicas(e informer.Event) int32 {
 
 // scaler scales Deployments up to the wanted number of replicas.
 type scaler struct {
-	play *play
-	kind kube.Kind
+	player *player
+	kind   kube.Kind
 
 	mu     sync.Mutex
 	scaled map[hark.Key]bool // and not yet seen to be in order
@@ -104,34 +104,34 @@ type scaler struct {
 
 func (s *scaler) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
 	if d == nil {
-		s.note(k, false)
+		s.swapScaled(k, false)
 		return hark.Result{}, nil // deleted: nothing to bring in order
 	}
 	// The controller and the printer have separate informers. Wait until this
 	// version is on the screen, so that the lines below come after it.
 	if version, err := strconv.ParseUint(d.ResourceVersion, 10, 64); err == nil {
-		s.play.stage.shown.wait(ctx, s.kind.GVR, version)
+		s.player.cluster.printed.wait(ctx, s.kind.GVR, version)
 	}
 	replicas := ptr.Deref(d.Spec.Replicas, 1) // an absent number means 1
 	if replicas >= wantedReplicas {
-		if s.note(k, false) {
-			s.play.screen.stamped(text.DemoInOrder, "key", k.String(), "replicas", fmt.Sprint(replicas))
+		if s.swapScaled(k, false) {
+			s.player.screen.sayWithTime(text.DemoInOrder, "key", k.String(), "replicas", fmt.Sprint(replicas))
 		}
 		return hark.Result{}, nil
 	}
-	s.play.screen.stamped(text.DemoScaling, "key", k.String(), "replicas", fmt.Sprint(replicas), "wanted", strconv.Itoa(wantedReplicas))
+	s.player.screen.sayWithTime(text.DemoScaling, "key", k.String(), "replicas", fmt.Sprint(replicas), "wanted", strconv.Itoa(wantedReplicas))
 	d.Spec.Replicas = new(int32(wantedReplicas)) // decoded for this run alone
-	if _, err := s.play.api.AppsV1().Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{}); err != nil {
+	if _, err := s.player.api.AppsV1().Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{}); err != nil {
 		// Probably a conflict with a status update. The queue retries the key.
-		s.play.screen.stamped(text.DemoRejected, "key", k.String(), "error", err.Error())
+		s.player.screen.sayWithTime(text.DemoRejected, "key", k.String(), "error", err.Error())
 		return hark.Result{}, err
 	}
-	s.note(k, true)
+	s.swapScaled(k, true)
 	return hark.Result{}, nil
 }
 
-// note stores whether a key was scaled, and returns the previous value.
-func (s *scaler) note(k hark.Key, scaled bool) (before bool) {
+// swapScaled stores whether a key was scaled, and returns the previous value.
+func (s *scaler) swapScaled(k hark.Key, scaled bool) (before bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before = s.scaled[k]

@@ -22,7 +22,7 @@ import (
 
 // Options configures a demo. Out is required.
 type Options struct {
-	// Out takes the whole play.
+	// Out receives all output.
 	Out io.Writer
 	// Lang is the language of the narration. Default English.
 	Lang text.Lang
@@ -41,14 +41,14 @@ type Options struct {
 
 const (
 	namespace = "default"
-	// patience limits the time of each step.
-	patience = 30 * time.Second
+	// stepTimeout limits the time of each step.
+	stepTimeout = 30 * time.Second
 	// playSeconds is the approximate duration of all parts with the default pauses.
 	playSeconds = "15"
 )
 
-// errPlayed is the cause that ends the helpers when the demo is over.
-var errPlayed = errors.New("demo: the part was played")
+// errFinished is the cause that ends the tasks when the demo is over.
+var errFinished = errors.New("demo: finished")
 
 // Run plays all parts, and then keeps the server running until ctx ends. The end
 // of ctx is never an error. If its cause is context.DeadlineExceeded, Run prints
@@ -61,74 +61,74 @@ func Run(ctx context.Context, o Options) error {
 		o.Pause = time.Second
 	}
 	started := time.Now()
-	stage, err := openStage(o)
+	cluster, err := startCluster(o)
 	if err != nil {
 		return err
 	}
-	p := &play{
-		options: o, started: started, stage: stage, api: stage.api, client: stage.client,
+	p := &player{
+		options: o, started: started, cluster: cluster, api: cluster.api, client: cluster.client,
 		screen: &screen{lang: o.Lang, out: o.Out},
 	}
-	return errors.Join(p.run(ctx), stage.close())
+	return errors.Join(p.run(ctx), cluster.close())
 }
 
-// play is one performance.
-type play struct {
-	options  Options
-	started  time.Time
-	stage    *stage
-	client   *kube.Client
-	api      kubernetes.Interface
-	screen   *screen
-	audience audience
+// player holds the state of one demo.
+type player struct {
+	options Options
+	started time.Time
+	cluster *cluster
+	client  *kube.Client
+	api     kubernetes.Interface
+	screen  *screen
+	events  eventWaiter
 
 	part int // that is played, from 1
 }
 
-// run plays the parts while the helpers run.
-func (p *play) run(ctx context.Context) error {
+// run plays the parts while the tasks run.
+func (p *player) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
-	helpers := &helpers{cancel: cancel}
-	defer helpers.running.Wait()
-	defer cancel(errPlayed)
+	tasks := &taskGroup{cancel: cancel}
+	defer tasks.running.Wait()
+	defer cancel(errFinished)
 
-	helpers.start(ctx, p.stage.story)
-	p.screen.line("kubeconfig: " + p.stage.kubeconfig)
+	tasks.start(ctx, p.cluster.simulate)
+	p.screen.line("kubeconfig: " + p.cluster.kubeconfig)
 	if p.options.Dash != nil {
 		p.screen.say(text.Dashboard, "url", p.options.DashURL)
-		helpers.start(ctx, p.runFailing)
+		tasks.start(ctx, p.runFailing)
 	}
-	p.screen.say(text.DemoIntro, "path", p.stage.kubeconfig)
-	err := p.parts(ctx, helpers)
+	p.screen.say(text.DemoIntro, "path", p.cluster.kubeconfig)
+	err := p.playParts(ctx, tasks)
 	switch {
-	case p.screen.failed() != nil:
-		return p.screen.failed()
+	case p.screen.firstError() != nil:
+		return p.screen.firstError()
 	case ctx.Err() == nil && err == nil:
-		p.yourTurn(ctx)
-		p.timeUp(ctx, text.DemoTimeUp)
-	case ctx.Err() != nil && helpers.failed() == nil:
-		p.timeUp(ctx, text.DemoCutShort, "seconds", playSeconds)
+		p.suggestCommands(ctx)
+		p.printIfTimeIsUp(ctx, text.DemoTimeUp)
+	case ctx.Err() != nil && tasks.firstError() == nil:
+		p.printIfTimeIsUp(ctx, text.DemoCutShort, "seconds", playSeconds)
 		return nil
 	}
-	return errors.Join(err, helpers.failed())
+	return errors.Join(err, tasks.firstError())
 }
 
-// timeUp prints a message if the demo ended because its time was up.
-func (p *play) timeUp(ctx context.Context, m text.Message, pairs ...string) {
+// printIfTimeIsUp prints a message if the demo ended because its time was up.
+func (p *player) printIfTimeIsUp(ctx context.Context, m text.Message, pairs ...string) {
 	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		p.screen.line("")
 		p.screen.say(m, pairs...)
 	}
 }
 
-// parts plays one part after the other.
-func (p *play) parts(ctx context.Context, h *helpers) error {
-	if err := p.showPods(ctx, h); err != nil {
+// playParts plays one part after the other.
+func (p *player) playParts(ctx context.Context, tasks *taskGroup) error {
+	if err := p.showPods(ctx, tasks); err != nil {
 		return err
 	}
-	for i, part := range []func(context.Context, *helpers) error{p.podLife, p.burst, p.retry, p.controller} {
+	for i, part := range []func(context.Context, *taskGroup) error{p.podLife, p.burst, p.retry, p.controller} {
 		p.part = i + 1
-		if err := part(ctx, h); err != nil {
+		if err := part(ctx, tasks); err != nil {
 			return err
 		}
 		p.pause(ctx)
@@ -136,19 +136,20 @@ func (p *play) parts(ctx context.Context, h *helpers) error {
 	return nil
 }
 
-// yourTurn suggests commands to the user, and waits until ctx ends.
-func (p *play) yourTurn(ctx context.Context) {
+// suggestCommands suggests commands to the user, and waits until ctx ends.
+func (p *player) suggestCommands(ctx context.Context) {
 	p.screen.line("")
 	p.screen.say(text.DemoYourTurn)
 	for _, command := range []string{
 		"run hello --image=nginx:1.27", "delete pod hello", "scale deployment web --replicas=1",
 	} {
-		p.screen.typed("kubectl --kubeconfig " + p.stage.kubeconfig + " " + command)
+		p.screen.printCommand("kubectl --kubeconfig " + p.cluster.kubeconfig + " " + command)
 	}
 	p.screen.say(text.DemoShown, "namespace", namespace)
 	if p.options.Dash != nil {
-		p.screen.say(text.DemoTroubled, "url", p.options.DashURL)
+		p.screen.say(text.DemoFailingKeys, "url", p.options.DashURL)
 	}
+	p.screen.say(text.DemoLessons)
 	if p.options.For == 0 {
 		p.screen.say(text.DemoGoesOn)
 	} else {
@@ -159,7 +160,7 @@ func (p *play) yourTurn(ctx context.Context) {
 }
 
 // pause lets people read.
-func (p *play) pause(ctx context.Context) {
+func (p *player) pause(ctx context.Context) {
 	_ = sleep.For(ctx, p.options.Pause) // the next step sees the end itself
 }
 
@@ -177,8 +178,8 @@ func (e *StuckError) Error() string { return "demo: stuck: " + e.Reason.Error() 
 func (e *StuckError) Unwrap() error { return e.Reason }
 
 // await waits until happened is closed. It returns a *StuckError after a timeout.
-func (p *play) await(ctx context.Context, happened <-chan struct{}) error {
-	timer := time.NewTimer(patience)
+func (p *player) await(ctx context.Context, happened <-chan struct{}) error {
+	timer := time.NewTimer(stepTimeout)
 	defer timer.Stop()
 	select {
 	case <-happened:
@@ -186,12 +187,12 @@ func (p *play) await(ctx context.Context, happened <-chan struct{}) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-timer.C:
-		return &StuckError{Part: p.part, After: patience, Reason: context.DeadlineExceeded}
+		return &StuckError{Part: p.part, After: stepTimeout, Reason: context.DeadlineExceeded}
 	}
 }
 
-// helpers are goroutines that run beside the parts. The first error ends the demo.
-type helpers struct {
+// taskGroup runs goroutines beside the parts. The first error ends the demo.
+type taskGroup struct {
 	running sync.WaitGroup
 	cancel  context.CancelCauseFunc
 
@@ -199,31 +200,31 @@ type helpers struct {
 	err error
 }
 
-// start runs a helper until ctx ends.
-func (h *helpers) start(ctx context.Context, run func(context.Context) error) {
-	h.running.Go(func() {
+// start runs a task until ctx ends.
+func (tasks *taskGroup) start(ctx context.Context, run func(context.Context) error) {
+	tasks.running.Go(func() {
 		err := run(ctx)
 		if err == nil || ctx.Err() != nil && (errors.Is(err, context.Cause(ctx)) || errors.Is(err, ctx.Err())) {
 			return
 		}
-		h.mu.Lock()
-		if h.err == nil {
-			h.err = err
+		tasks.mu.Lock()
+		if tasks.err == nil {
+			tasks.err = err
 		}
-		h.mu.Unlock()
-		h.cancel(err)
+		tasks.mu.Unlock()
+		tasks.cancel(err)
 	})
 }
 
-func (h *helpers) failed() error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.err
+func (tasks *taskGroup) firstError() error {
+	tasks.mu.Lock()
+	defer tasks.mu.Unlock()
+	return tasks.err
 }
 
-// show prints the changes of all objects of a kind, as "hark watch" does. It
+// printChanges prints the changes of all objects of a kind, as "hark watch" does. It
 // returns when the existing objects are on the screen.
-func (p *play) show(ctx context.Context, h *helpers, kind kube.Kind, printing printer.Options) error {
+func (p *player) printChanges(ctx context.Context, tasks *taskGroup, kind kube.Kind, printing printer.Options) error {
 	ready := make(chan struct{})
 	printing.Color, printing.Lang = p.options.Color, p.options.Lang
 	f := follow.New(follow.Options{
@@ -236,16 +237,16 @@ func (p *play) show(ctx context.Context, h *helpers, kind kube.Kind, printing pr
 		},
 		Printed: func(e informer.Event) {
 			if object := e.Object(); object != nil {
-				p.stage.shown.move(kind.GVR, (*wire.Object)(object).Version().Number())
+				p.cluster.printed.advance(kind.GVR, (*wire.Object)(object).Version().Number())
 			}
-			p.audience.saw(e)
+			p.events.markPrinted(e)
 		},
 	})
 	target := follow.Target{Selection: follow.Selection{Namespace: namespace}, Resolve: func(context.Context) (kube.Kind, error) { return kind, nil }}
-	h.start(ctx, func(ctx context.Context) error { return f.Run(ctx, []follow.Target{target}) })
+	tasks.start(ctx, func(ctx context.Context) error { return f.Run(ctx, []follow.Target{target}) })
 	if err := p.await(ctx, ready); err != nil {
 		return err
 	}
-	p.stage.shown.move(kind.GVR, 0)
+	p.cluster.printed.advance(kind.GVR, 0)
 	return nil
 }

@@ -8,24 +8,25 @@ import (
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/watch"
 )
 
-func TestAnExpectationIsMetOnce(t *testing.T) {
-	var a audience
+func TestEventWaiter_meetsAnExpectationOnce(t *testing.T) {
+	var a eventWaiter
 	added := a.expect(func(e informer.Event) bool { return e.Type == watch.EventAdded })
-	deleted := a.expect(func(e informer.Event) bool { return e.Type == watch.EventDeleted })
-	a.saw(informer.Event{Type: watch.EventModified})
-	if closed(added) || closed(deleted) {
+	a.markPrinted(informer.Event{Type: watch.EventModified})
+	if closed(added) {
 		t.Fatal("met by something else")
 	}
-	a.saw(informer.Event{Type: watch.EventAdded})
-	a.saw(informer.Event{Type: watch.EventAdded})
-	if !closed(added) || closed(deleted) {
-		t.Error("not met by what matches, or met by something else")
+	a.markPrinted(informer.Event{Type: watch.EventAdded})
+	a.markPrinted(informer.Event{Type: watch.EventAdded})
+	if !closed(added) {
+		t.Error("not met by what matches")
 	}
 }
 
@@ -41,25 +42,25 @@ func closed(c <-chan struct{}) bool {
 func TestAPartOfTheDemoHasATimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		started := time.Now()
-		p := &play{part: 2}
+		p := &player{part: 2}
 		err := p.await(t.Context(), make(chan struct{}))
 		stuck, ok := errors.AsType[*StuckError](err)
-		if !ok || stuck.Part != 2 || stuck.After != patience {
+		if !ok || stuck.Part != 2 || stuck.After != stepTimeout {
 			t.Errorf("await: %v; want that part 2 is stuck", err)
 		}
-		if took := time.Since(started); took != patience {
-			t.Errorf("given up after %s; want %s", took, patience)
+		if took := time.Since(started); took != stepTimeout {
+			t.Errorf("given up after %s; want %s", took, stepTimeout)
 		}
 	})
 }
 
-func TestActorsWaitUntilTheirObjectIsShown(t *testing.T) {
+func TestPrintedVersions_waitsUntilAVersionIsPrinted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pods := schema.GroupVersionResource{Version: "v1", Resource: "pods"}
-		var s shown
+		var s printedVersions
 		s.wait(t.Context(), pods, 7) // returns, because no pods are shown at all
-		s.move(pods, 0)
-		s.move(pods, 5)
+		s.advance(pods, 0)
+		s.advance(pods, 5)
 		s.wait(t.Context(), pods, 5) // was already shown
 		acted := make(chan struct{})
 		go func() {
@@ -67,35 +68,43 @@ func TestActorsWaitUntilTheirObjectIsShown(t *testing.T) {
 			close(acted)
 		}()
 		for _, version := range []uint64{6, 3} {
-			s.move(pods, version)
+			s.advance(pods, version)
 			synctest.Wait()
 			if closed(acted) {
 				t.Fatalf("acted upon version 7 when %d was shown", version)
 			}
 		}
-		s.move(pods, 8)
+		s.advance(pods, 8)
 		synctest.Wait()
 		if !closed(acted) {
 			t.Error("did not act although version 8 was shown")
 		}
 		started := time.Now()
 		s.wait(t.Context(), pods, 9)
-		if took := time.Since(started); took != screenPatience {
-			t.Errorf("a line that never came was waited for %s; want %s", took, screenPatience)
+		if took := time.Since(started); took != printTimeout {
+			t.Errorf("a line that never came was waited for %s; want %s", took, printTimeout)
 		}
 	})
 }
 
-func TestAHelperDoesNotFailWhenTheDemoEnds(t *testing.T) {
+func TestTaskGroup_ignoresTheEndOfTheDemo(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
-	h := &helpers{cancel: cancel}
-	h.start(ctx, func(ctx context.Context) error {
+	tasks := &taskGroup{cancel: cancel}
+	tasks.start(ctx, func(ctx context.Context) error {
 		<-ctx.Done()
 		return fmt.Errorf("GET pods: %w", ctx.Err()) // HTTP clients return ctx.Err, not the cause
 	})
 	cancel(errors.New("the time is up"))
-	h.running.Wait()
-	if err := h.failed(); err != nil {
-		t.Errorf("the helper failed: %v", err)
+	tasks.running.Wait()
+	if err := tasks.firstError(); err != nil {
+		t.Errorf("the task failed: %v", err)
+	}
+}
+
+func TestCheckSettings_failsInTheLanguageOfTheDemo(t *testing.T) {
+	p := &player{options: Options{Lang: text.Chinese}}
+	_, err := p.checkSettings(t.Context(), nil, watch.Key{}, &corev1.ConfigMap{Data: map[string]string{workersField: "three"}})
+	if want := `data.workers："three" 不是数字`; fmt.Sprint(err) != want {
+		t.Errorf("got %v; want %s", err, want)
 	}
 }

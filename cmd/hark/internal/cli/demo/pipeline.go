@@ -2,10 +2,13 @@ package demo
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 
-	"github.com/gocampus/hark/informer"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -13,37 +16,27 @@ import (
 // pipeline is the chapter's pattern. An informer's handler only adds the key to a
 // queue. Workers then read the newest object of the key.
 type pipeline struct {
-	informer *informer.Informer
-	queue    *workqueue.Queue[watch.Key]
-	pool     *workqueue.Pool[watch.Key]
+	informer *factory.Informer[corev1.ConfigMap]
 	adds     atomic.Uint64 // by the handler
 }
 
-// workFunc handles one key. The object is in the store of line.informer.
-type workFunc func(ctx context.Context, line *pipeline, k watch.Key) error
-
-func newPipeline(source watch.Source, work workFunc, o workqueue.PoolOptions[watch.Key]) (*pipeline, error) {
-	p := &pipeline{
-		informer: informer.New(source, informer.Options{}),
-		queue:    workqueue.New(workqueue.Options[watch.Key]{}),
+// startPipeline runs line for the ConfigMap of that name, until ctx ends.
+func (p *player) startPipeline(ctx context.Context, tasks *taskGroup, line *pipeline, name string,
+	work func(context.Context, watch.Key) error, o workqueue.PoolOptions[watch.Key],
+) (err error) {
+	f := factory.New(p.client, factory.Options{})
+	selection := kube.SourceOptions{Namespace: namespace, FieldSelector: "metadata.name=" + name}
+	if line.informer, err = factory.Select[corev1.ConfigMap](ctx, f, schema.GroupVersionKind{}, selection); err != nil {
+		return err
 	}
-	p.pool = workqueue.NewPool(p.queue, func(ctx context.Context, k watch.Key) (workqueue.Result, error) {
-		return workqueue.Result{}, work(ctx, p, k)
-	}, o)
-	_, err := p.informer.Handle(p.enqueue, informer.HandlerOptions{Name: "enqueue"})
-	return p, err
-}
-
-func (p *pipeline) enqueue(e informer.Event) {
-	p.adds.Add(1)
-	p.queue.Add(e.Key)
-}
-
-// run runs the pipeline until ctx ends.
-func (p *pipeline) run(ctx context.Context) error {
-	var running sync.WaitGroup
-	running.Go(func() { _ = p.informer.Run(ctx) }) // it ends with ctx alone
-	err := p.pool.Run(ctx)
-	running.Wait()
+	queue := workqueue.New(workqueue.Options[watch.Key]{})
+	tasks.start(ctx, f.Run)
+	tasks.start(ctx, workqueue.NewPool(queue, func(ctx context.Context, k watch.Key) (workqueue.Result, error) {
+		return workqueue.Result{}, work(ctx, k)
+	}, o).Run)
+	_, err = line.informer.AddHandler(factory.Handler[corev1.ConfigMap]{OnKey: func(k watch.Key) {
+		line.adds.Add(1)
+		queue.Add(k)
+	}})
 	return err
 }

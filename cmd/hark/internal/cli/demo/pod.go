@@ -15,12 +15,12 @@ import (
 )
 
 // showPods prints the changes of pods until the end.
-func (p *play) showPods(ctx context.Context, h *helpers) error {
+func (p *player) showPods(ctx context.Context, tasks *taskGroup) error {
 	kind, err := kube.KindOf[corev1.Pod](ctx, p.client)
 	if err != nil {
 		return err
 	}
-	return p.show(ctx, h, kind, printer.Options{Status: chapterStatus})
+	return p.printChanges(ctx, tasks, kind, printer.Options{Status: chapterStatus})
 }
 
 // chapterStatus returns a pod's phase once it has changed, as the chapter's
@@ -35,17 +35,17 @@ func chapterStatus(e printer.Event) string {
 
 // podLife is the chapter's section 4: a pod is created, becomes Pending and
 // Running, and is deleted.
-func (p *play) podLife(ctx context.Context, _ *helpers) error {
+func (p *player) podLife(ctx context.Context, _ *taskGroup) error {
 	const image = "nginx:1.27"
 	tmp := watch.Key{Namespace: namespace, Name: "tmp"}
 	p.screen.title(text.DemoPodTitle)
 	p.screen.say(text.WatchingNamespace, "kinds", "Pod", "namespace", namespace)
 	p.pause(ctx)
 
-	running := p.audience.expect(func(e informer.Event) bool {
+	running := p.events.expect(func(e informer.Event) bool {
 		return e.Key == tmp && e.Type == watch.EventModified && phaseOf(e) == corev1.PodRunning
 	})
-	p.screen.typed("kubectl run tmp --image=" + image)
+	p.screen.printCommand("kubectl run tmp --image=" + image)
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: tmp.Name, Labels: map[string]string{"run": tmp.Name}},
 		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: tmp.Name, Image: image}}},
@@ -58,8 +58,8 @@ func (p *play) podLife(ctx context.Context, _ *helpers) error {
 	}
 	p.pause(ctx)
 
-	gone := p.audience.expect(func(e informer.Event) bool { return e.Key == tmp && e.Type == watch.EventDeleted })
-	p.screen.typed("kubectl delete pod tmp")
+	gone := p.events.expect(func(e informer.Event) bool { return e.Key == tmp && e.Type == watch.EventDeleted })
+	p.screen.printCommand("kubectl delete pod tmp")
 	if err := p.api.CoreV1().Pods(namespace).Delete(ctx, tmp.Name, metav1.DeleteOptions{}); err != nil {
 		return err
 	}

@@ -14,24 +14,23 @@ import (
 
 // retry shows a key whose work needs a ConfigMap that does not exist yet. It fails
 // twice, then the ConfigMap is created, and the third try succeeds.
-func (p *play) retry(ctx context.Context, h *helpers) error {
+func (p *player) retry(ctx context.Context, tasks *taskGroup) error {
 	const missing = "flaky-input"
 	object := watch.Key{Namespace: namespace, Name: "flaky"}
 	p.screen.title(text.DemoRetryTitle, "key", object.String(), "missing", "configmaps/"+missing)
 	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(errPlayed)
+	defer cancel(errFinished)
 
-	tries := &tries{screen: p.screen, succeeded: make(chan struct{}), failed: make(chan error, 1)}
+	tries := &attemptPrinter{screen: p.screen, succeeded: make(chan struct{}), failed: make(chan error, 1)}
 	tries.afterSecond = func() error { return p.showCreate(ctx, missing) }
-	work := func(ctx context.Context, _ *pipeline, _ watch.Key) error {
+	work := func(ctx context.Context, _ watch.Key) error {
 		_, err := p.api.CoreV1().ConfigMaps(namespace).Get(ctx, missing, metav1.GetOptions{})
 		return err
 	}
-	line, err := p.configMapPipeline(ctx, object.Name, work, workqueue.PoolOptions[watch.Key]{Workers: 1, OnEnd: tries.ended})
+	err := p.startPipeline(ctx, tasks, &pipeline{}, object.Name, work, workqueue.PoolOptions[watch.Key]{Workers: 1, OnEnd: tries.print})
 	if err != nil {
 		return err
 	}
-	h.start(ctx, line.run)
 	if err := p.showCreate(ctx, object.Name); err != nil {
 		return err
 	}
@@ -47,13 +46,13 @@ func (p *play) retry(ctx context.Context, h *helpers) error {
 }
 
 // showCreate prints the kubectl command that creates a ConfigMap, and creates it.
-func (p *play) showCreate(ctx context.Context, name string) error {
-	p.screen.typed("kubectl create configmap " + name)
+func (p *player) showCreate(ctx context.Context, name string) error {
+	p.screen.printCommand("kubectl create configmap " + name)
 	return p.createConfigMap(ctx, name, nil)
 }
 
-// tries prints the runs of one key. Only one worker calls its methods.
-type tries struct {
+// attemptPrinter prints the runs of one key. Only one worker calls its methods.
+type attemptPrinter struct {
 	screen      *screen
 	afterSecond func() error
 	last        time.Time // end of the last try
@@ -62,7 +61,7 @@ type tries struct {
 	failed      chan error    // receives the error of afterSecond
 }
 
-func (t *tries) ended(run workqueue.Attempt[watch.Key]) {
+func (t *attemptPrinter) print(run workqueue.Attempt[watch.Key]) {
 	if t.done {
 		return
 	}
@@ -70,13 +69,13 @@ func (t *tries) ended(run workqueue.Attempt[watch.Key]) {
 	gap := run.Started.Sub(t.last).Round(100 * time.Microsecond).String()
 	switch {
 	case run.Err == nil:
-		t.screen.stamped(text.DemoTryDone, "try", number, "gap", gap)
+		t.screen.sayWithTime(text.DemoTryDone, "try", number, "gap", gap)
 		t.done = true
 		close(t.succeeded)
 	case run.Tries == 1:
-		t.screen.stamped(text.DemoTryFailed, "try", number, "error", run.Err.Error())
+		t.screen.sayWithTime(text.DemoTryFailed, "try", number, "error", run.Err.Error())
 	default:
-		t.screen.stamped(text.DemoTryAgain, "try", number, "gap", gap, "error", run.Err.Error())
+		t.screen.sayWithTime(text.DemoTryAgain, "try", number, "gap", gap, "error", run.Err.Error())
 	}
 	t.last = run.Started.Add(run.Duration)
 	if run.Tries == 2 && run.Err != nil {

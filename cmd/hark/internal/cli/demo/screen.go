@@ -31,7 +31,7 @@ func (s *screen) Write(line []byte) (int, error) {
 
 // line writes one line unchanged.
 func (s *screen) line(line string) {
-	_, _ = s.Write([]byte(line + "\n")) // failed returns the error
+	_, _ = s.Write([]byte(line + "\n")) // firstError returns the error
 }
 
 // say writes an explanation.
@@ -42,16 +42,16 @@ func (s *screen) title(m text.Message, pairs ...string) {
 	s.line("\n" + s.lang.Say(m, pairs...))
 }
 
-// stamped writes an explanation with the time, in the format of an event's line.
-func (s *screen) stamped(m text.Message, pairs ...string) {
+// sayWithTime writes an explanation with the time, in the format of an event's line.
+func (s *screen) sayWithTime(m text.Message, pairs ...string) {
 	s.line(time.Now().Format("[15:04:05] ") + s.lang.Say(m, pairs...))
 }
 
-// typed writes a command as in a terminal.
-func (s *screen) typed(command string) { s.line("$ " + command) }
+// printCommand writes a command as in a terminal.
+func (s *screen) printCommand(command string) { s.line("$ " + command) }
 
-// failed returns the first write error.
-func (s *screen) failed() error {
+// firstError returns the first write error.
+func (s *screen) firstError() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.err

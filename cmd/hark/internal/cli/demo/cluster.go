@@ -17,26 +17,26 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// stage is the API server of the demo, with its clients.
-type stage struct {
+// cluster is the API server of the demo, with its clients.
+type cluster struct {
 	server     *harktest.Server
 	kubeconfig string // path
 	client     *kube.Client
 	api        kubernetes.Interface
-	pace       time.Duration // of the story around the server
-	shown      shown
+	delay      time.Duration // of the simulated kubelet and controllers
+	printed    printedVersions
 }
 
-// openStage starts the server, writes its kubeconfig and connects to it.
-func openStage(o Options) (*stage, error) {
-	s := &stage{pace: o.Pause}
+// startCluster starts the server, writes its kubeconfig and connects to it.
+func startCluster(o Options) (*cluster, error) {
+	s := &cluster{delay: o.Pause}
 	if err := s.open(); err != nil {
 		return nil, errors.Join(fmt.Errorf("demo: %w", err), s.close())
 	}
 	return s, nil
 }
 
-func (s *stage) open() (err error) {
+func (s *cluster) open() (err error) {
 	if s.server, err = harktest.New(harktest.Options{Token: rand.Text(), TrackManagedFields: true}); err != nil {
 		return err
 	}
@@ -68,26 +68,26 @@ func (e *FolderError) Error() string { return "kubeconfig: " + e.Err.Error() }
 // Unwrap returns the cause.
 func (e *FolderError) Unwrap() error { return e.Err }
 
-// story simulates a scheduler, a kubelet and the controllers of Deployments,
+// simulate simulates a scheduler, a kubelet and the controllers of Deployments,
 // slowly enough for people to follow.
-func (s *stage) story(ctx context.Context) error {
+func (s *cluster) simulate(ctx context.Context) error {
 	return s.server.RunStory(ctx, harktest.StoryOptions{
-		ScheduleDelay: s.pace / 2,
-		StartDelay:    s.pace + s.pace/2,
-		StopDelay:     s.pace,
+		ScheduleDelay: s.delay / 2,
+		StartDelay:    s.delay + s.delay/2,
+		StopDelay:     s.delay,
 		// A pod is shown before it gets a node, and a Deployment before its pods are
 		// created.
 		BeforeReaction: func(ctx context.Context, resource schema.GroupVersionResource, object metav1.Object) {
 			version, err := strconv.ParseUint(object.GetResourceVersion(), 10, 64)
 			if err == nil && object.GetNamespace() == namespace {
-				s.shown.wait(ctx, resource, version)
+				s.printed.wait(ctx, resource, version)
 			}
 		},
 	})
 }
 
 // close ends the server and removes its kubeconfig.
-func (s *stage) close() error {
+func (s *cluster) close() error {
 	if s.client != nil {
 		s.client.CloseIdle()
 	}

@@ -8,23 +8,23 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// shown stores, for each resource on the screen, the newest version that has been
-// shown. Each resource has its own watch. A helper that reacts to a change
+// printedVersions stores, for each resource on the screen, the newest version that has been
+// shown. Each resource has its own watch. A task that reacts to a change
 // therefore waits until the change is shown, so that its reaction is printed below
 // it. The zero value is ready to use.
-type shown struct {
+type printedVersions struct {
 	mu       sync.Mutex
 	versions map[schema.GroupVersionResource]uint64
 	moved    chan struct{} // closed when a version has moved on
 }
 
-// screenPatience limits the wait for a line. A blocked screen, or lines in another
+// printTimeout limits the wait for a line. A blocked screen, or lines in another
 // order, must not stop the cluster.
-const screenPatience = 5 * time.Second
+const printTimeout = 5 * time.Second
 
-// move reports that the changes of a resource up to version have been shown. The
+// advance reports that the changes of a resource up to version have been shown. The
 // first call, with version 0, registers the resource.
-func (s *shown) move(resource schema.GroupVersionResource, version uint64) {
+func (s *printedVersions) advance(resource schema.GroupVersionResource, version uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.versions == nil {
@@ -38,13 +38,13 @@ func (s *shown) move(resource schema.GroupVersionResource, version uint64) {
 }
 
 // wait returns when the changes of a resource up to version have been shown, when
-// ctx ends, or after screenPatience. It returns at once for a resource that is not
+// ctx ends, or after printTimeout. It returns at once for a resource that is not
 // shown.
-func (s *shown) wait(ctx context.Context, resource schema.GroupVersionResource, version uint64) {
-	timer := time.NewTimer(screenPatience)
+func (s *printedVersions) wait(ctx context.Context, resource schema.GroupVersionResource, version uint64) {
+	timer := time.NewTimer(printTimeout)
 	defer timer.Stop()
 	for {
-		moved := s.after(resource, version)
+		moved := s.nextAdvance(resource, version)
 		if moved == nil {
 			return
 		}
@@ -58,10 +58,10 @@ func (s *shown) wait(ctx context.Context, resource schema.GroupVersionResource, 
 	}
 }
 
-// after returns a channel that is closed when further changes have been shown. It
+// nextAdvance returns a channel that is closed when further changes have been shown. It
 // returns nil if there is nothing to wait for: the version has been shown, or the
 // resource is not shown at all.
-func (s *shown) after(resource schema.GroupVersionResource, version uint64) <-chan struct{} {
+func (s *printedVersions) nextAdvance(resource schema.GroupVersionResource, version uint64) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if now, isShown := s.versions[resource]; !isShown || now >= version {

@@ -2,7 +2,7 @@ package demo
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"log/slog"
 	"strconv"
 	"time"
@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -24,7 +25,7 @@ const (
 // runFailing runs a controller with failing keys for the dashboard. One key needs
 // an object that does not exist, and one has an invalid value, which no retry can
 // fix.
-func (p *play) runFailing(ctx context.Context) error {
+func (p *player) runFailing(ctx context.Context) error {
 	for name, data := range map[string]map[string]string{
 		"catalog":  {workersField: "2"},
 		"checkout": {needsField: "payment-gateway"},
@@ -35,27 +36,27 @@ func (p *play) runFailing(ctx context.Context) error {
 		}
 	}
 	return hark.New(p.client, hark.Options[corev1.ConfigMap]{
-		Name: "check-settings", Namespaces: []string{namespace}, Reconcile: checkSettings,
+		Name: "check-settings", Namespaces: []string{namespace}, Reconcile: p.checkSettings,
 		Backoff:   workqueue.Backoff{Base: time.Second, Max: time.Minute},
 		Observers: []observe.Observer{p.options.Dash},
 		Logger:    slog.New(slog.DiscardHandler), // the dashboard shows the errors
 	}).Run(ctx)
 }
 
-func checkSettings(_ context.Context, c *hark.Cache, k hark.Key, settings *corev1.ConfigMap) (hark.Result, error) {
+func (p *player) checkSettings(_ context.Context, c *hark.Cache, k hark.Key, settings *corev1.ConfigMap) (hark.Result, error) {
 	if settings == nil {
 		return hark.Result{}, nil
 	}
 	if needed := settings.Data[needsField]; needed != "" {
 		if _, err := hark.Get[corev1.ConfigMap](c, hark.Key{Namespace: k.Namespace, Name: needed}); apierrors.IsNotFound(err) {
-			return hark.Result{}, fmt.Errorf("%s needs the ConfigMap %q, which does not exist", k, needed)
+			return hark.Result{}, errors.New(p.options.Lang.Say(text.DemoMissingConfigMap, "key", k.String(), "name", strconv.Quote(needed)))
 		} else if err != nil {
 			return hark.Result{}, err
 		}
 	}
 	if workers := settings.Data[workersField]; workers != "" {
 		if _, err := strconv.Atoi(workers); err != nil {
-			return hark.Result{}, hark.Permanent(fmt.Errorf("data.%s: %q is not a number", workersField, workers))
+			return hark.Result{}, hark.Permanent(errors.New(p.options.Lang.Say(text.DemoNotANumber, "field", workersField, "value", strconv.Quote(workers))))
 		}
 	}
 	return hark.Result{}, nil
