@@ -15,32 +15,44 @@ func TestExercises_failUntilTheyAreSolved(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiles the exercises")
 	}
-	here, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
+	if out, err := testExercises(t, nil, "./..."); err == nil || strings.Count(out, "提示") < 6 || strings.Contains(out, "panic") {
+		t.Errorf("unsolved: %v; want failures with hints\n%s", err, out)
+	}
+	solved := map[string]string{
+		"03_watch/solution.go":     read(t, "testdata/03_watch.go.txt"),
+		"04_workqueue/solution.go": read(t, "testdata/04_workqueue.go.txt"),
+		"04_workqueue/main.go": strings.Replace(read(t, "exercises/04_workqueue/main.go"),
+			"return nil", `if key == "default/nginx-1" { return os.ErrInvalid }; return nil`, 1),
+	}
+	if out, err := testExercises(t, solved, "./..."); err != nil {
+		t.Errorf("solved: %v\n%s", err, out)
+	}
+	solved["04_workqueue/solution.go"] = strings.Replace(solved["04_workqueue/solution.go"], "range n", "range 1", 1)
+	if out, err := testExercises(t, solved, "-run=ProcessAllItems", "./04_workqueue"); err == nil || !strings.Contains(out, "只有 1 个 key") {
+		t.Errorf("with one worker: %v; want a failure with a hint\n%s", err, out)
+	}
+}
+
+// testExercises runs "go test" with other contents for some files. It leaves out vet, which would
+// analyze all of client-go.
+func testExercises(t *testing.T, contents map[string]string, args ...string) (string, error) {
+	write := func(content []byte) string {
+		path := filepath.Join(t.TempDir(), "file")
+		if err := os.WriteFile(path, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
 	}
 	replace := map[string]string{}
-	for _, name := range []string{"03_watch", "04_workqueue"} {
-		replace[filepath.Join(here, "exercises", name, "solution.go")] = filepath.Join(here, "testdata", name+".go.txt")
+	for name, content := range contents {
+		replace[name] = write([]byte(content))
 	}
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := filepath.Join(t.TempDir(), "overlay.json")
-	if err := os.WriteFile(file, overlay, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	run := func(args ...string) (string, error) {
-		cmd := exec.Command("go", append([]string{"test", "-tags", "exercise"}, args...)...)
-		cmd.Dir = "exercises"
-		out, err := cmd.CombinedOutput()
-		return string(out), err
-	}
-	if out, err := run("./..."); err == nil || strings.Count(out, "提示") < 6 || strings.Contains(out, "panic") {
-		t.Errorf("unsolved: %v; want failures with hints\n%s", err, out)
-	}
-	if out, err := run("-overlay", file, "./..."); err != nil {
-		t.Errorf("solved: %v\n%s", err, out)
-	}
+	cmd := exec.Command("go", append([]string{"test", "-vet=off", "-tags=exercise", "-overlay", write(overlay)}, args...)...)
+	cmd.Dir = "exercises"
+	out, err := cmd.CombinedOutput()
+	return string(out), err
 }

@@ -16,11 +16,11 @@ import (
 
 func main() {
 	log.SetFlags(0)
-	period := flag.Duration("period", 5*time.Second, "time between two polls")
-	duration := flag.Duration("for", 30*time.Second, "how long to change pods")
+	period := flag.Duration("period", 5*time.Second, "轮询间隔")
+	duration := flag.Duration("for", 30*time.Second, "测量时长")
 	flag.Parse()
 	if *period <= 0 {
-		log.Fatal("-period must be positive; try: -period 5s")
+		log.Fatal("-period 必须大于 0，试试 -period 5s")
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -37,11 +37,11 @@ func main() {
 	fmt.Printf("               %12s %12s\n", "poll", "watch")
 	fmt.Printf("平均延迟       %12v %12v\n", round(polled.Delay), round(watched.Delay))
 	fmt.Printf("收到的数据     %12s %12s\n", kib(polled.Bytes), kib(watched.Bytes))
-	fmt.Printf("没看见的变化   %12s %12s\n", of(polled.Missed, changes), of(watched.Missed, changes))
+	fmt.Printf("漏掉的变化     %12s %12s\n", fraction(polled.Missed, changes), fraction(watched.Missed, changes))
 }
 
 func round(d time.Duration) time.Duration { return d.Round(100 * time.Microsecond) }
 
 func kib(bytes int64) string { return fmt.Sprintf("%d KiB", bytes>>10) }
 
-func of(part, whole int) string { return fmt.Sprintf("%d/%d", part, whole) }
+func fraction(part, whole int) string { return fmt.Sprintf("%d/%d", part, whole) }

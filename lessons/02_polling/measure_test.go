@@ -35,7 +35,7 @@ func TestPollingIsLateTransfersMoreAndMissesChanges(t *testing.T) {
 
 func TestFigures_countMissedChanges(t *testing.T) {
 	begin := time.Now()
-	o := &observer{when: map[string]time.Time{"a": begin.Add(2 * time.Second), "b": begin.Add(5 * time.Second), "other": begin}}
+	o := &observer{observedAt: map[string]time.Time{"a": begin.Add(2 * time.Second), "b": begin.Add(5 * time.Second), "other": begin}}
 	o.bytes.Store(7)
 	got := o.figures(map[string]time.Time{"a": begin, "b": begin.Add(time.Second), "never": begin})
 	if want := (figures{Delay: 3 * time.Second, Bytes: 7, Missed: 1}); got != want {

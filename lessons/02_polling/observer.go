@@ -12,29 +12,25 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
-// everyChange is the number of events that may wait for the handler without being
-// merged.
-const everyChange = 10_000
-
 // observer observes the pods over its own connection, whose bytes are counted.
 type observer struct {
 	source watch.Source
-	close  func()
+	client *kube.Client
 	bytes  atomic.Int64 // received from the server
 
-	// mu guards when.
-	mu   sync.Mutex
-	when map[string]time.Time // when each change was observed, by its name
+	// mu guards observedAt.
+	mu         sync.Mutex
+	observedAt map[string]time.Time // when each change was observed, by its name
 }
 
 func newObserver(ctx context.Context, cfg *rest.Config) (*observer, error) {
-	o := &observer{when: map[string]time.Time{}}
-	client, err := kube.New(counted(cfg, &o.bytes), kube.Options{})
+	o := &observer{observedAt: map[string]time.Time{}}
+	client, err := kube.New(countBytes(cfg, &o.bytes), kube.Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -43,19 +39,19 @@ func newObserver(ctx context.Context, cfg *rest.Config) (*observer, error) {
 		return nil, err
 	}
 	o.source = client.Source(kind, kube.SourceOptions{Namespace: namespace})
-	o.close = client.CloseIdle
+	o.client = client
 	o.bytes.Store(0) // do not count discovery, which both ways need
 	return o, nil
 }
 
-// version returns the name of a change to a version, and gone the name of a deletion.
-func version(k watch.Key, resourceVersion string) string { return k.String() + "@" + resourceVersion }
-func gone(k watch.Key) string                            { return k.String() + " gone" }
+// versionID returns the name of a change to a version, and deletionID the name of a deletion.
+func versionID(k watch.Key, resourceVersion string) string { return k.String() + "@" + resourceVersion }
+func deletionID(k watch.Key) string                        { return k.String() + " gone" }
 
-func (o *observer) note(change string) {
+func (o *observer) record(change string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.when[change] = time.Now()
+	o.observedAt[change] = time.Now()
 }
 
 // poll lists all pods once per period and compares them with the last list.
@@ -66,16 +62,16 @@ func (o *observer) poll(ctx context.Context, period time.Duration) error {
 	for {
 		now, err := o.list(ctx)
 		if err != nil {
-			return unlessEnded(ctx, err)
+			return ignoreCanceled(ctx, err)
 		}
 		for k, v := range now {
 			if before[k] != v {
-				o.note(version(k, v))
+				o.record(versionID(k, v))
 			}
 		}
 		for k := range before {
 			if _, there := now[k]; !there {
-				o.note(gone(k))
+				o.record(deletionID(k))
 			}
 		}
 		before = now
@@ -107,34 +103,35 @@ func (o *observer) list(ctx context.Context) (map[watch.Key]string, error) {
 	}
 }
 
-// listen gets changes from an informer.
-func (o *observer) listen(ctx context.Context) error {
-	pods := informer.New(o.source, informer.Options{})
-	if _, err := pods.Handle(o.handle, informer.HandlerOptions{MaxPending: everyChange}); err != nil {
+// watchPods gets changes from an informer.
+func (o *observer) watchPods(ctx context.Context) error {
+	f := factory.New(o.client, factory.Options{Namespace: namespace})
+	pods, err := factory.For[corev1.Pod](ctx, f)
+	if err != nil {
 		return err
 	}
-	return unlessEnded(ctx, pods.Run(ctx))
-}
-
-func (o *observer) handle(e informer.Event) {
-	if e.Type == watch.EventDeleted {
-		o.note(gone(e.Key))
-	} else {
-		o.note(version(e.Key, e.New.ResourceVersion()))
+	key := func(pod *corev1.Pod) watch.Key { return watch.Key{Namespace: pod.Namespace, Name: pod.Name} }
+	if _, err := pods.AddHandler(factory.Handler[corev1.Pod]{
+		OnAdd:    func(pod *corev1.Pod) { o.record(versionID(key(pod), pod.ResourceVersion)) },
+		OnUpdate: func(_, pod *corev1.Pod) { o.record(versionID(key(pod), pod.ResourceVersion)) },
+		OnDelete: func(pod *corev1.Pod) { o.record(deletionID(key(pod))) },
+	}); err != nil {
+		return err
 	}
+	return f.Run(ctx)
 }
 
-// unlessEnded returns err, or nil if err is the end of ctx.
-func unlessEnded(ctx context.Context, err error) error {
+// ignoreCanceled returns err, or nil if err is the end of ctx.
+func ignoreCanceled(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil
 	}
 	return err
 }
 
-// counted returns a configuration whose connections add the bytes that they read
+// countBytes returns a configuration whose connections add the bytes that they read
 // to n.
-func counted(cfg *rest.Config, n *atomic.Int64) *rest.Config {
+func countBytes(cfg *rest.Config, n *atomic.Int64) *rest.Config {
 	cfg = rest.CopyConfig(cfg)
 	dial := cfg.Dial
 	if dial == nil {

@@ -9,8 +9,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// listenWithClientGo does the same as listenWithHark with client-go's informer.
-func listenWithClientGo(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error {
+// watchWithClientGo does the same as watchWithHark with client-go's informer.
+func watchWithClientGo(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error {
 	transport, err := rest.HTTPClientFor(cfg)
 	if err != nil {
 		return err
@@ -24,32 +24,18 @@ func listenWithClientGo(ctx context.Context, cfg *rest.Config, namespace string,
 	if err != nil {
 		return err
 	}
-	if _, err := pods.AddEventHandler(printer(print)); err != nil {
+	if _, err := pods.AddEventHandler(cache.ResourceEventHandlerFuncs{
+		AddFunc:    func(obj any) { print(formatEvent("Added", obj.(*corev1.Pod))) },
+		UpdateFunc: func(old, obj any) { print(formatUpdate(old.(*corev1.Pod), obj.(*corev1.Pod))) },
+		DeleteFunc: func(obj any) {
+			if missed, ok := obj.(cache.DeletedFinalStateUnknown); ok {
+				obj = missed.Obj // a tombstone: only a list has shown the deletion
+			}
+			print(formatEvent("Deleted", obj.(*corev1.Pod)))
+		},
+	}); err != nil {
 		return err
 	}
 	pods.RunWithContext(ctx)
 	return nil
-}
-
-// printer returns the handlers. Their arguments are of type any.
-func printer(print func(line string)) cache.ResourceEventHandlerFuncs {
-	return cache.ResourceEventHandlerFuncs{
-		AddFunc: func(obj any) { print(stamp("Added    %s", cache.MetaObjectToName(obj.(*corev1.Pod)))) },
-		UpdateFunc: func(before, after any) {
-			old, pod := before.(*corev1.Pod), after.(*corev1.Pod)
-			// A resync is recognized by its equal versions.
-			resync := old.ResourceVersion == pod.ResourceVersion
-			print(stamp("Modified %s phase=%s%s", cache.MetaObjectToName(pod), pod.Status.Phase, resyncMark(resync)))
-		},
-		DeleteFunc: func(obj any) {
-			// If the watch missed the deletion, obj is a tombstone
-			// (DeletedFinalStateUnknown), which this function unwraps.
-			name, err := cache.DeletionHandlingObjectToName(obj)
-			if err != nil {
-				print(stamp("Deleted  %v", err))
-				return
-			}
-			print(stamp("Deleted  %s", name))
-		},
-	}
 }

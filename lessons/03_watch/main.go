@@ -9,42 +9,55 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/lessons/internal/look"
+	"github.com/gocampus/hark/lessons/internal/cluster"
 )
+
+// resyncPeriod is the interval at which the handler gets all objects of the cache again.
+const resyncPeriod = 30 * time.Second
 
 // An engine watches the pods of a namespace until ctx ends, and prints a line for
 // each event.
 type engine func(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error
 
 var engines = map[string]engine{
-	"hark":      listenWithHark,
-	"client-go": listenWithClientGo,
+	"hark":      watchWithHark,
+	"client-go": watchWithClientGo,
 }
 
 func main() {
 	log.SetFlags(0)
-	name := flag.String("engine", "hark", "whose informer listens: hark or client-go")
-	namespace := flag.String("n", "default", "the namespace to listen to")
+	name := flag.String("engine", "hark", "使用哪个库：hark 或 client-go")
+	namespace := flag.String("n", "default", "要监听的 namespace")
 	flag.Parse()
-	listen, ok := engines[*name]
+	watchPods, ok := engines[*name]
 	if !ok {
-		log.Fatalf("there is no engine %q; try: -engine hark", *name)
-	}
-	cfg, _, err := kube.LoadConfig(kube.ConfigOptions{})
-	if err != nil {
-		log.Fatalf("%v\ntry: go run ../../cmd/hark demo, and export KUBECONFIG=PATH with the path that it prints", err)
+		log.Fatalf("没有名为 %q 的实现，试试 -engine hark", *name)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	fmt.Printf("监听 namespace=%s 的 Pod 事件，Ctrl+C 退出\n", *namespace)
-	if missing := look.Namespace(ctx, cfg, *namespace); missing != "" {
-		log.Print(missing)
-	}
-	if err := listen(ctx, cfg, *namespace, func(line string) { fmt.Println(line) }); err != nil {
+	cfg, err := cluster.Config(ctx, *namespace)
+	if err != nil {
 		log.Fatal(err)
 	}
+	fmt.Printf("监听 namespace=%s 的 Pod 事件，Ctrl+C 退出\n", *namespace)
+	if err := watchPods(ctx, cfg, *namespace, func(line string) { fmt.Println(line) }); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func formatEvent(event string, pod *corev1.Pod) string {
+	return fmt.Sprintf("[%s] %-8s %s/%s", time.Now().Format(time.TimeOnly), event, pod.Namespace, pod.Name)
+}
+
+func formatUpdate(old, pod *corev1.Pod) string {
+	line := formatEvent("Modified", pod) + " phase=" + string(pod.Status.Phase)
+	if old.ResourceVersion == pod.ResourceVersion {
+		line += " (resync)"
+	}
+	return line
 }

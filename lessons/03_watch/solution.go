@@ -1,16 +1,12 @@
 package main
 
 import (
-	"context"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -72,16 +68,4 @@ func Summarize(events []string) []PodEvent {
 func BuildInformer(client kubernetes.Interface, namespace string) (cache.SharedIndexInformer, error) {
 	factory := informers.NewSharedInformerFactoryWithOptions(client, resyncPeriod, informers.WithNamespace(namespace))
 	return factory.Core().V1().Pods().Informer(), nil
-}
-
-// BuildHarkInformer returns Hark's informer for the same pods. It asks the server
-// for the name of the resource. The resync is an option of each handler. Run
-// starts the informer.
-func BuildHarkInformer(ctx context.Context, client *kube.Client, namespace string) (*informer.Informer, error) {
-	kind, err := kube.KindOf[corev1.Pod](ctx, client)
-	if err != nil {
-		return nil, err
-	}
-	source := client.Source(kind, kube.SourceOptions{Namespace: namespace})
-	return informer.New(source, informer.Options{Reflector: reportTrouble()}), nil
 }

@@ -6,10 +6,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"log"
 	"os"
 	"os/signal"
-	"sync/atomic"
+	"time"
 
 	"github.com/gocampus/hark/lessons/04_workqueue/answer"
 	"github.com/gocampus/hark/lessons/04_workqueue/miniqueue"
@@ -19,11 +20,11 @@ const workers = 2
 
 func main() {
 	log.SetFlags(0)
-	engine := flag.String("engine", "own", "queue to use: own, hark or client-go")
-	failures := flag.Int64("fail", 0, "number of failures of the first key before it succeeds")
+	engine := flag.String("engine", "own", "使用哪个队列：own、hark 或 client-go")
+	failures := flag.Int64("fail", 0, "第一个 key 失败几次之后才成功")
 	flag.Parse()
 	keys := []string{"default/nginx-1", "default/nginx-2", "default/nginx-3"}
-	q, process, err := choose(*engine, unreliable(keys[0], *failures))
+	q, process, err := newQueue(*engine, failFirst(os.Stdout, keys[0], *failures))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -35,8 +36,8 @@ func main() {
 	RunWorker(ctx, q, workers, process)
 }
 
-// choose returns the engine's queue, and process with the retries of that queue.
-func choose(engine string, process ProcessFunc) (Queue, ProcessFunc, error) {
+// newQueue returns the engine's queue, and process with the retries of that queue.
+func newQueue(engine string, process ProcessFunc) (Queue, ProcessFunc, error) {
 	switch engine {
 	case "own":
 		return miniqueue.New(), process, nil
@@ -47,20 +48,23 @@ func choose(engine string, process ProcessFunc) (Queue, ProcessFunc, error) {
 		q := answer.ClientGo()
 		return q, answer.WithBackoff(q, process), nil
 	default:
-		return nil, nil, fmt.Errorf("there is no engine %q; try: -engine own", engine)
+		return nil, nil, fmt.Errorf("没有名为 %q 的实现，试试 -engine own", engine)
 	}
 }
 
-// unreliable returns a function that prints each key, and fails for one key the
-// given number of times.
-func unreliable(bad string, failures int64) ProcessFunc {
-	var left atomic.Int64
-	left.Store(failures)
+// failFirst returns a function that prints each key, and fails for one key the
+// given number of times. It prints the pause before each retry.
+func failFirst(out io.Writer, bad string, failures int64) ProcessFunc {
+	var lastFailure time.Time // needs no lock: only one worker at a time has the key
 	return func(key string) error {
-		if key == bad && left.Add(-1) >= 0 {
+		if key == bad && !lastFailure.IsZero() {
+			fmt.Fprintf(out, "等待 %v 后重试 %s\n", time.Since(lastFailure).Round(time.Millisecond), key)
+		}
+		if key == bad && failures > 0 {
+			failures, lastFailure = failures-1, time.Now()
 			return errors.New("模拟的失败")
 		}
-		fmt.Println("处理", key)
+		fmt.Fprintln(out, "处理", key)
 		return nil
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -46,7 +47,7 @@ func TestWorkersProcessAllItems(t *testing.T) {
 			mu.Unlock()
 			return nil
 		})
-		pass(time.Minute)
+		advanceTime(time.Minute)
 		if diff := cmp.Diff(want, runs); diff != "" {
 			t.Errorf("runs of each key (-want +got):\n%s", diff)
 		}
@@ -130,7 +131,7 @@ func TestKeyAddedDuringItsRunIsRunOnceMoreAndNeverTwiceAtOnce(t *testing.T) {
 		for range 5 {
 			q.Add("default/tmp")
 		}
-		pass(time.Minute)
+		advanceTime(time.Minute)
 		if runs != 2 {
 			t.Errorf("%d runs; want the one under way and one more", runs)
 		}
@@ -203,7 +204,7 @@ func TestAnswersRetryAfterAGrowingPause(t *testing.T) {
 				for range 2 { // the second time shows that a success resets the backoff
 					begin = time.Now()
 					q.Add("bad")
-					pass(time.Second)
+					advanceTime(time.Second)
 				}
 				const ms = time.Millisecond
 				want := []time.Duration{0, 10 * ms, 30 * ms, 70 * ms, 0, 10 * ms, 30 * ms, 70 * ms}
@@ -215,8 +216,24 @@ func TestAnswersRetryAfterAGrowingPause(t *testing.T) {
 	}
 }
 
-// pass lets time pass, and then waits until all goroutines are blocked.
-func pass(d time.Duration) {
+func TestFailFirst_printsThePauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var printed strings.Builder
+		q, process, err := newQueue("hark", failFirst(&printed, "a", 3))
+		if err != nil {
+			t.Fatal(err)
+		}
+		start(t, q, workers, process)
+		q.Add("a")
+		advanceTime(time.Second)
+		if want := "等待 10ms 后重试 a\n等待 20ms 后重试 a\n等待 40ms 后重试 a\n处理 a\n"; printed.String() != want {
+			t.Errorf("printed %q; want %q", &printed, want)
+		}
+	})
+}
+
+// advanceTime lets time pass, and then waits until all goroutines are blocked.
+func advanceTime(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }

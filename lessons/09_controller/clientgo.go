@@ -74,7 +74,7 @@ func (c *clientGoController) enqueue(obj any) {
 	}
 }
 
-// processNext does the work of Hark's worker.Pool. It lacks timeouts, a limit of
+// processNext does the work of Hark's workqueue.Pool. It lacks timeouts, a limit of
 // tries, a list of failed keys, and the handling of panics.
 func (c *clientGoController) processNext(ctx context.Context) bool {
 	key, shutdown := c.queue.Get()
@@ -87,10 +87,10 @@ func (c *clientGoController) processNext(ctx context.Context) bool {
 		c.queue.Forget(key)
 	case errors.Is(err, errLabel):
 		c.queue.Forget(key)
-		c.print(failure(key, err, false))
+		c.print(formatFailure(key, err, false))
 	default:
 		c.queue.AddRateLimited(key)
-		c.print(failure(key, err, true))
+		c.print(formatFailure(key, err, true))
 	}
 	return true
 }

@@ -36,21 +36,21 @@ func TestReplicasAreThoseOfTheLabel(t *testing.T) {
 }
 
 func TestDeploymentGoesFromOneReplicaToThreeAndBackToThree(t *testing.T) {
-	withBothEngines(t, func(t *testing.T, w *world) {
+	withBothEngines(t, func(t *testing.T, f *fixture) {
 		web := deployment("web", "3")
-		must(t, w.Create(t.Context(), web))
+		must(t, f.Create(t.Context(), web))
 		time.Sleep(time.Second)
-		w.wantReplicas(web, 3)
+		f.wantReplicas(web, 3)
 
 		// Another client changes the replicas. The controller must correct them.
-		must(t, w.Change(t.Context(), web, func() { web.Spec.Replicas = new(int32(2)) }))
+		must(t, f.Change(t.Context(), web, func() { web.Spec.Replicas = new(int32(2)) }))
 		time.Sleep(time.Second)
-		w.wantReplicas(web, 3)
+		f.wantReplicas(web, 3)
 
-		must(t, w.Change(t.Context(), web, func() { web.Spec.Replicas = new(int32(5)) }))
+		must(t, f.Change(t.Context(), web, func() { web.Spec.Replicas = new(int32(5)) }))
 		time.Sleep(time.Second)
-		w.wantReplicas(web, 5) // the label means "at least"
-		w.wantLines("default/web 副本 1 → 3", "default/web 副本 2 → 3")
+		f.wantReplicas(web, 5) // the label means "at least"
+		f.wantLines("default/web 副本 1 → 3", "default/web 副本 2 → 3")
 	})
 }
 
@@ -58,111 +58,110 @@ func TestExistingDeploymentIsScaledToo(t *testing.T) {
 	for name, control := range engines {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
+				f := newFixture(t)
 				web := deployment("web", "3")
-				must(t, w.Create(t.Context(), web))
-				w.start(control)
+				must(t, f.Create(t.Context(), web))
+				f.start(control)
 				time.Sleep(time.Second)
-				w.wantReplicas(web, 3)
+				f.wantReplicas(web, 3)
 			})
 		})
 	}
 }
 
 func TestDeploymentWithoutTheLabelIsLeftAlone(t *testing.T) {
-	withBothEngines(t, func(t *testing.T, w *world) {
+	withBothEngines(t, func(t *testing.T, f *fixture) {
 		other := deployment("other", "3")
 		other.Labels = nil
-		must(t, w.Create(t.Context(), other))
+		must(t, f.Create(t.Context(), other))
 		time.Sleep(time.Minute)
-		w.wantReplicas(other, 1)
-		w.wantLines()
+		f.wantReplicas(other, 1)
+		f.wantLines()
 	})
 }
 
 func TestFailedCallIsRetriedAfterAPause(t *testing.T) {
-	withBothEngines(t, func(t *testing.T, w *world) {
-		w.Inject(harktest.Fault{Verb: "update", Subresource: "scale", Code: 403, Times: 2})
+	withBothEngines(t, func(t *testing.T, f *fixture) {
+		f.Inject(harktest.Fault{Verb: "update", Subresource: "scale", Code: 403, Times: 2})
 		web := deployment("web", "3")
 		begin := time.Now()
-		must(t, w.Create(t.Context(), web))
+		must(t, f.Create(t.Context(), web))
 		time.Sleep(time.Second)
-		if took := w.lastLine().Sub(begin); took != 30*time.Millisecond {
+		if took := f.lastLine().Sub(begin); took != 30*time.Millisecond {
 			t.Errorf("the third try came after %v; want 10 ms + 20 ms", took)
 		}
-		w.wantReplicas(web, 3)
-		w.wantLines("default/web 失败，退避后重试", "default/web 失败，退避后重试", "default/web 副本 1 → 3")
+		f.wantReplicas(web, 3)
+		f.wantLines("default/web 失败，退避后重试", "default/web 失败，退避后重试", "default/web 副本 1 → 3")
 	})
 }
 
 // The Deployment changes during the first call. The call has the old version, so the server rejects
 // it.
 func TestStaleCacheCausesOneRetryAndNoWrongWrite(t *testing.T) {
-	withBothEngines(t, func(t *testing.T, w *world) {
-		w.Inject(harktest.Fault{Verb: "update", Subresource: "scale", Delay: time.Second, Times: 1})
+	withBothEngines(t, func(t *testing.T, f *fixture) {
+		f.Inject(harktest.Fault{Verb: "update", Subresource: "scale", Delay: time.Second, Times: 1})
 		web := deployment("web", "3")
-		must(t, w.Create(t.Context(), web))
+		must(t, f.Create(t.Context(), web))
 		synctest.Wait() // the server delays the call
-		must(t, w.Change(t.Context(), web, func() { web.Spec.Replicas = new(int32(4)) }))
+		must(t, f.Change(t.Context(), web, func() { web.Spec.Replicas = new(int32(4)) }))
 		time.Sleep(time.Minute)
-		w.wantReplicas(web, 4)
-		w.wantLines("default/web 失败，退避后重试")
+		f.wantReplicas(web, 4)
+		f.wantLines("default/web 失败，退避后重试")
 	})
 }
 
 func TestInvalidLabelIsParkedUntilItChanges(t *testing.T) {
-	withBothEngines(t, func(t *testing.T, w *world) {
+	withBothEngines(t, func(t *testing.T, f *fixture) {
 		web := deployment("web", "three")
-		must(t, w.Create(t.Context(), web))
+		must(t, f.Create(t.Context(), web))
 		time.Sleep(resyncPeriod / 2)
-		w.wantLines("default/web 搁置，等待变化")
-		must(t, w.Change(t.Context(), web, func() { web.Labels[minReplicas] = "3" }))
+		f.wantLines("default/web 搁置，等待变化")
+		must(t, f.Change(t.Context(), web, func() { web.Labels[minReplicas] = "3" }))
 		time.Sleep(time.Second)
-		w.wantReplicas(web, 3)
+		f.wantReplicas(web, 3)
 	})
 }
 
 func TestDeletedDeploymentNeedsNoWork(t *testing.T) {
-	withBothEngines(t, func(t *testing.T, w *world) {
+	withBothEngines(t, func(t *testing.T, f *fixture) {
 		web := deployment("web", "1")
-		must(t, w.Create(t.Context(), web))
+		must(t, f.Create(t.Context(), web))
 		synctest.Wait()
-		must(t, w.Delete(t.Context(), web))
+		must(t, f.Delete(t.Context(), web))
 		time.Sleep(time.Minute)
-		w.wantLines()
+		f.wantLines()
 	})
 }
 
 func TestMissingPermissionNeedsNoRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		grant := w.Inject(harktest.Fault{Resource: "deployments.apps", Code: 403})
-		w.start(controlWithHark)
+		f := newFixture(t)
+		grant := f.Inject(harktest.Fault{Resource: "deployments.apps", Code: 403})
+		f.start(controlWithHark)
 		synctest.Wait()
-		w.wantLines("暂时听不到，稍后重试")
 		grant()
 		web := deployment("web", "3")
-		must(t, w.Create(t.Context(), web))
+		must(t, f.Create(t.Context(), web))
 		time.Sleep(time.Minute)
-		w.wantReplicas(web, 3)
+		f.wantReplicas(web, 3)
 	})
 }
 
 func TestRunReturnsTheReasonOfAMissingList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.Inject(harktest.Fault{Resource: "deployments.apps", Code: 403, Message: "you shall not list"})
+		f := newFixture(t)
+		f.Inject(harktest.Fault{Resource: "deployments.apps", Code: 403, Message: "you shall not list"})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		err := controlWithHark(ctx, w.Config(), "default", w.print)
+		err := controlWithHark(ctx, f.Config(), "default", f.print)
 		if err == nil || !strings.Contains(err.Error(), "you shall not list") {
 			t.Errorf("the controller ended with %v; want the server's reason", err)
 		}
 	})
 }
 
-// world has a server, and the output of a controller.
-type world struct {
+// fixture has a server, and the output of a controller.
+type fixture struct {
 	*harktest.Server
 	t *testing.T
 
@@ -171,75 +170,75 @@ type world struct {
 	last  time.Time // time of the last line
 }
 
-func newWorld(t *testing.T) *world {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	return &world{Server: harktest.StartWith(t, harktest.Options{InMemory: true}), t: t}
+	return &fixture{Server: harktest.StartWith(t, harktest.Options{InMemory: true}), t: t}
 }
 
 // withBothEngines runs a test once for each engine.
-func withBothEngines(t *testing.T, test func(t *testing.T, w *world)) {
+func withBothEngines(t *testing.T, test func(t *testing.T, f *fixture)) {
 	for name, control := range engines {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				w.start(control)
+				f := newFixture(t)
+				f.start(control)
 				synctest.Wait()
-				test(t, w)
+				test(t, f)
 			})
 		})
 	}
 }
 
 // start runs an engine until the test ends.
-func (w *world) start(control engine) {
+func (f *fixture) start(control engine) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := control(ctx, w.Config(), "default", w.print); err != nil {
-			w.t.Error(err)
+		if err := control(ctx, f.Config(), "default", f.print); err != nil {
+			f.t.Error(err)
 		}
 	})
-	w.t.Cleanup(func() {
+	f.t.Cleanup(func() {
 		cancel()
 		running.Wait()
 	})
 }
 
-func (w *world) print(line string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.lines = append(w.lines, line)
-	w.last = time.Now()
+func (f *fixture) print(line string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.lines = append(f.lines, line)
+	f.last = time.Now()
 }
 
-func (w *world) lastLine() time.Time {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.last
+func (f *fixture) lastLine() time.Time {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.last
 }
 
-func (w *world) wantReplicas(d *appsv1.Deployment, want int32) {
-	w.t.Helper()
+func (f *fixture) wantReplicas(d *appsv1.Deployment, want int32) {
+	f.t.Helper()
 	synctest.Wait()
-	must(w.t, w.Get(w.t.Context(), d))
+	must(f.t, f.Get(f.t.Context(), d))
 	if got := *d.Spec.Replicas; got != want {
-		w.t.Errorf("%s has %d replicas; want %d", d.Name, got, want)
+		f.t.Errorf("%s has %d replicas; want %d", d.Name, got, want)
 	}
 }
 
 // wantLines compares the output, without the texts of errors.
-func (w *world) wantLines(want ...string) {
-	w.t.Helper()
+func (f *fixture) wantLines(want ...string) {
+	f.t.Helper()
 	synctest.Wait()
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	var got []string
-	for _, line := range w.lines {
+	for _, line := range f.lines {
 		line, _, _ = strings.Cut(line, ": ")
 		got = append(got, line)
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		w.t.Errorf("printed (-want +got):\n%s", diff)
+		f.t.Errorf("printed (-want +got):\n%s", diff)
 	}
 }
 

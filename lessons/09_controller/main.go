@@ -13,8 +13,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/lessons/internal/look"
+	"github.com/gocampus/hark/lessons/internal/cluster"
 )
 
 // An engine runs the controller for a namespace until ctx ends, and prints its
@@ -28,24 +27,21 @@ var engines = map[string]engine{
 
 func main() {
 	log.SetFlags(0)
-	name := flag.String("engine", "hark", "library to use: hark or client-go")
-	namespace := flag.String("n", "default", "namespace of the Deployments")
+	name := flag.String("engine", "hark", "使用哪个库：hark 或 client-go")
+	namespace := flag.String("n", "default", "要监听的 namespace")
 	flag.Parse()
 	control, ok := engines[*name]
 	if !ok {
-		log.Fatalf("there is no engine %q; try: -engine hark", *name)
-	}
-	cfg, _, err := kube.LoadConfig(kube.ConfigOptions{})
-	if err != nil {
-		log.Fatalf("%v\ntry: go run ../../cmd/hark demo, and export KUBECONFIG=PATH with the path that it prints", err)
+		log.Fatalf("没有名为 %q 的实现，试试 -engine hark", *name)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
+	cfg, err := cluster.Config(ctx, *namespace)
+	if err != nil {
+		log.Fatal(err)
+	}
 	fmt.Printf("控制 namespace=%s 中带 %s 标签的 Deployment，Ctrl+C 退出\n", *namespace, minReplicas)
 	print := func(line string) { fmt.Println(time.Now().Format("[15:04:05]"), line) }
-	if missing := look.Namespace(ctx, cfg, *namespace); missing != "" {
-		log.Print(missing)
-	}
 	if err := control(ctx, cfg, *namespace, print); err != nil {
 		log.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 const minReplicas = "min-replicas"
 
 // errLabel is wrapped by errors that need a change of the label.
-var errLabel = errors.New("bad label " + minReplicas)
+var errLabel = errors.New("无效的标签 " + minReplicas)
 
 // replicas returns the current and the wanted number of replicas of a Deployment.
 // It is a pure function.
@@ -54,8 +54,8 @@ func scale(ctx context.Context, api appsclient.DeploymentsGetter, d *appsv1.Depl
 	return err
 }
 
-// failure formats the line for a failed run.
-func failure(key string, err error, again bool) string {
+// formatFailure formats the line for a failed run.
+func formatFailure(key string, err error, again bool) string {
 	if again {
 		return fmt.Sprintf("%s 失败，退避后重试: %v", key, err)
 	}

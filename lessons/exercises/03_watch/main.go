@@ -13,8 +13,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/lessons/04_workqueue/miniqueue"
+	"github.com/gocampus/hark/lessons/internal/cluster"
 )
 
 // handler 返回 informer 的回调。练习 4：让 AddFunc 把 key（命名空间/名称）加入队列 q。
@@ -41,9 +41,9 @@ func clock() string { return time.Now().Format("15:04:05") }
 
 func main() {
 	log.SetFlags(0)
-	config, _, err := kube.LoadConfig(kube.ConfigOptions{})
+	config, err := cluster.Config(context.Background(), "default")
 	if err != nil {
-		log.Fatalf("找不到集群：%v\n没有集群时，在仓库根目录运行 go run ./cmd/hark demo，再按它打印的路径设置 KUBECONFIG", err)
+		log.Fatal(err)
 	}
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/gocampus/hark/lessons/04_workqueue/miniqueue"
 )
 
-// process 处理一个 key。练习 3：让 default/nginx-1 第一次处理时返回 error，观察"重新入队"的日志。
+// process 处理一个 key。练习 3：让 default/nginx-1 返回 error，观察"重新入队"的日志。
+// 一直失败的 key 会一直重试；也可以只让它失败一次。
 func process(key string) error {
 	fmt.Println("处理", key)
 	return nil

@@ -14,20 +14,32 @@ import (
 	"github.com/gocampus/hark/lessons/04_workqueue/miniqueue"
 )
 
-// patience 是测试最多等待的时间；正确的答案只需要一两秒。
-const patience = 10 * time.Second
+// timeout 是测试最多等待的时间；正确的答案只需要一两秒。
+const timeout = 5 * time.Second
 
 func TestWorkersProcessAllItems(t *testing.T) {
 	const items = 6
-	q := newCounting(t)
+	q := newCountingQueue(t)
 	done := make(chan string, 10*items)
-	end := start(t, q, 3, func(item string) error {
+	const workers = 3
+	started, release := make(chan struct{}, 10*items), make(chan struct{})
+	end := start(t, q, workers, func(item string) error {
+		started <- struct{}{}
+		<-release // 每个 worker 都拿到一个 key 之后才继续
 		done <- item
 		return nil
 	})
 	for n := range items {
 		q.Add(fmt.Sprintf("default/nginx-%d", n))
 	}
+	for n := range workers {
+		select {
+		case <-started:
+		case <-time.After(timeout):
+			t.Fatalf("只有 %d 个 key 在同时处理，应为 %d 个。提示：StartWorkers 要启动 n 个 goroutine，调用 fn 时不要持有锁", n, workers)
+		}
+	}
+	close(release)
 	seen := map[string]bool{}
 	for len(seen) < items {
 		select {
@@ -36,7 +48,7 @@ func TestWorkersProcessAllItems(t *testing.T) {
 				t.Fatalf("%s 处理了两次。提示：成功之后不要再调用 q.Add", item)
 			}
 			seen[item] = true
-		case <-time.After(patience):
+		case <-time.After(timeout):
 			t.Fatalf("%d 个 key 只处理了 %d 个。提示：StartWorkers 启动 n 个 goroutine，每个都循环执行 Get、fn、Done", items, len(seen))
 		}
 	}
@@ -50,7 +62,7 @@ func TestWorkersProcessAllItems(t *testing.T) {
 }
 
 func TestWorkersRetryOnError(t *testing.T) {
-	q := newCounting(t)
+	q := newCountingQueue(t)
 	attempts := make(chan int, 100)
 	n := 0
 	end := start(t, q, 2, func(string) error { // 同一个 key 不会同时处理两次
@@ -65,7 +77,7 @@ func TestWorkersRetryOnError(t *testing.T) {
 	for last := 0; last < 3; {
 		select {
 		case last = <-attempts:
-		case <-time.After(patience):
+		case <-time.After(timeout):
 			t.Fatalf("只尝试了 %d 次，应为 3 次。提示：fn 返回 error 时调用 q.Add(item) 重新入队；无论成败都要调用 q.Done(item)", last)
 		}
 	}
@@ -79,14 +91,9 @@ func TestWorkersRetryOnError(t *testing.T) {
 }
 
 // 练习 3。
-func TestProcessFailsOnce(t *testing.T) {
+func TestProcessFailsForTheFirstKey(t *testing.T) {
 	if process("default/nginx-1") == nil {
-		t.Skip("练习 3 还没有完成。提示：在 main.go 里让 process 第一次处理 default/nginx-1 时返回 error")
-	}
-	for n := 0; process("default/nginx-1") != nil; n++ {
-		if n == 100 {
-			t.Fatal("default/nginx-1 一直失败。提示：用一个变量记住它已经失败过，之后返回 nil")
-		}
+		t.Skip("练习 3 还没有完成。提示：在 main.go 里让 process 处理 default/nginx-1 时返回 error")
 	}
 	if err := process("default/nginx-2"); err != nil {
 		t.Errorf("其他 key 不应当失败：%v", err)
@@ -113,31 +120,33 @@ func start(t *testing.T, q Queue, n int, fn ProcessFunc) (end func()) {
 		q.ShutDown()
 		select {
 		case <-returned:
-		case <-time.After(patience):
+		case <-time.After(timeout):
 			t.Fatal("worker 没有退出。提示：Get 返回的 shutdown 为 true 时要 return，并且每个 worker 都要调用 wg.Done()")
 		}
 	}
 }
 
-// counting 统计调用次数。
-type counting struct {
+// countingQueue 统计调用次数。
+type countingQueue struct {
 	*miniqueue.Queue
 	t *testing.T
 
-	mu                 sync.Mutex
-	adds, dones, after int
+	mu                             sync.Mutex
+	adds, dones, getsAfterShutdown int
 }
 
-func newCounting(t *testing.T) *counting { return &counting{Queue: miniqueue.New(), t: t} }
+func newCountingQueue(t *testing.T) *countingQueue {
+	return &countingQueue{Queue: miniqueue.New(), t: t}
+}
 
-func (c *counting) Add(item string) {
+func (c *countingQueue) Add(item string) {
 	c.mu.Lock()
 	c.adds++
 	c.mu.Unlock()
 	c.Queue.Add(item)
 }
 
-func (c *counting) Done(item string) {
+func (c *countingQueue) Done(item string) {
 	c.mu.Lock()
 	c.dones++
 	c.mu.Unlock()
@@ -145,12 +154,12 @@ func (c *counting) Done(item string) {
 }
 
 // Get 结束无视 shutdown、不停循环的 worker。
-func (c *counting) Get() (string, bool) {
+func (c *countingQueue) Get() (string, bool) {
 	item, shutdown := c.Queue.Get()
 	if shutdown {
 		c.mu.Lock()
-		c.after++
-		tooOften := c.after > 1000
+		c.getsAfterShutdown++
+		tooOften := c.getsAfterShutdown > 1000
 		c.mu.Unlock()
 		if tooOften {
 			c.t.Error("队列已经关闭，worker 还在循环。提示：检查 Get 返回的 shutdown")
@@ -160,7 +169,7 @@ func (c *counting) Get() (string, bool) {
 	return item, shutdown
 }
 
-func (c *counting) counts() (adds, dones int) {
+func (c *countingQueue) counts() (adds, dones int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.adds, c.dones

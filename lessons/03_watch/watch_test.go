@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"log"
 	"os"
 	"strings"
@@ -16,40 +15,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/kube"
 )
-
-// The test needs no cluster: it uses an in-memory server and virtual time.
-func TestBuildHarkInformer_getsTheEventsOfAPod(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		client, err := kube.New(server.Config(), kube.Options{})
-		must(t, err)
-		t.Cleanup(client.CloseIdle)
-		pods, err := BuildHarkInformer(t.Context(), client, "default")
-		must(t, err)
-		var printed output
-		_, err = pods.Handle(func(e informer.Event) { printed.print(fmt.Sprint(e.Type, " ", e.Key)) }, informer.HandlerOptions{})
-		must(t, err)
-		stop := start(t, func(ctx context.Context) { _ = pods.Run(ctx) })
-
-		playTheChapter(t, server)
-		stop()
-		want := []string{"ADDED default/tmp", "MODIFIED default/tmp", "MODIFIED default/tmp", "DELETED default/tmp"}
-		if diff := cmp.Diff(want, printed.lines); diff != "" {
-			t.Errorf("output (-want +got):\n%s", diff)
-		}
-		if n := pods.Store().Len(); n != 0 {
-			t.Errorf("the cache has %d pods; want none, as the server", n)
-		}
-	})
-}
 
 func TestBothEnginesPrintTheLinesOfTheChapter(t *testing.T) {
 	withBothEngines(t, func(t *testing.T, server *harktest.Server, printed *output) {
 		begin := time.Now()
-		playTheChapter(t, server)
+		runPodLifecycle(t, server)
 		after := func(seconds int) string {
 			return begin.Add(time.Duration(seconds) * time.Second).Format("[15:04:05] ")
 		}
@@ -67,8 +38,8 @@ func TestBothEnginesPrintTheLinesOfTheChapter(t *testing.T) {
 
 func TestSlowTerminalGetsALineForEveryChange(t *testing.T) {
 	withBothEngines(t, func(t *testing.T, server *harktest.Server, printed *output) {
-		printed.slow(10 * time.Second)
-		playTheChapter(t, server)
+		printed.setPause(10 * time.Second)
+		runPodLifecycle(t, server)
 		time.Sleep(time.Minute)
 		if n := len(printed.take()); n != 4 {
 			t.Errorf("%d lines; want 4", n)
@@ -113,13 +84,13 @@ func TestDeletionDuringADisconnectionIsPrinted(t *testing.T) {
 
 // withBothEngines runs a test once for each engine.
 func withBothEngines(t *testing.T, test func(t *testing.T, server *harktest.Server, printed *output)) {
-	for name, listen := range engines {
+	for name, watchPods := range engines {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				server := harktest.StartWith(t, harktest.Options{InMemory: true})
 				var printed output
 				start(t, func(ctx context.Context) {
-					if err := listen(ctx, server.Config(), "default", printed.print); err != nil {
+					if err := watchPods(ctx, server.Config(), "default", printed.print); err != nil {
 						t.Error(err)
 					}
 				})
@@ -130,9 +101,9 @@ func withBothEngines(t *testing.T, test func(t *testing.T, server *harktest.Serv
 	}
 }
 
-// playTheChapter makes the changes of the lesson, one per second: a pod is created, scheduled,
+// runPodLifecycle makes the changes of the lesson, one per second: a pod is created, scheduled,
 // started and deleted.
-func playTheChapter(t *testing.T, server *harktest.Server) {
+func runPodLifecycle(t *testing.T, server *harktest.Server) {
 	t.Helper()
 	tmp := pod("tmp")
 	steps := []func() error{
@@ -190,7 +161,7 @@ func (p *output) print(line string) {
 	time.Sleep(pause)
 }
 
-func (p *output) slow(pause time.Duration) {
+func (p *output) setPause(pause time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.pause = pause
@@ -222,25 +193,25 @@ func must(t *testing.T, err error) {
 }
 
 func TestMissingPermissionIsPrintedAtOnceAndOnlyOnce(t *testing.T) {
-	var said strings.Builder
-	log.SetOutput(&said)
+	var logged strings.Builder
+	log.SetOutput(&logged)
 	defer log.SetOutput(os.Stderr)
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		server.Inject(harktest.Fault{Resource: "pods", Code: 403})
 		stop := start(t, func(ctx context.Context) {
-			if err := listenWithHark(ctx, server.Config(), "default", func(string) {}); err != nil {
+			if err := watchWithHark(ctx, server.Config(), "default", func(string) {}); err != nil {
 				t.Error(err)
 			}
 		})
 		synctest.Wait() // no time has passed
-		if got := strings.Count(said.String(), "pods is forbidden"); got != 1 {
-			t.Errorf("said %d times at once; want once: %q", got, said.String())
+		if got := strings.Count(logged.String(), "pods is forbidden"); got != 1 {
+			t.Errorf("logged %d times at once; want once: %q", got, logged.String())
 		}
 		time.Sleep(time.Minute)
 		stop()
-		if got := strings.Count(said.String(), "pods is forbidden"); got != 1 {
-			t.Errorf("said %d times in a minute; want once: %q", got, said.String())
+		if got := strings.Count(logged.String(), "pods is forbidden"); got != 1 {
+			t.Errorf("logged %d times in a minute; want once: %q", got, logged.String())
 		}
 	})
 }

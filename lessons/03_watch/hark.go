@@ -1,0 +1,34 @@
+package main
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/kube"
+)
+
+// watchWithHark prints a line for each event of the pods of a namespace until
+// ctx ends.
+func watchWithHark(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error {
+	client, err := kube.New(cfg, kube.Options{})
+	if err != nil {
+		return err
+	}
+	defer client.CloseIdle()
+	f := factory.New(client, factory.Options{Namespace: namespace, Resync: resyncPeriod})
+	pods, err := factory.For[corev1.Pod](ctx, f)
+	if err != nil {
+		return err
+	}
+	if _, err := pods.AddHandler(factory.Handler[corev1.Pod]{
+		OnAdd:    func(pod *corev1.Pod) { print(formatEvent("Added", pod)) },
+		OnUpdate: func(old, pod *corev1.Pod) { print(formatUpdate(old, pod)) },
+		OnDelete: func(pod *corev1.Pod) { print(formatEvent("Deleted", pod)) },
+	}); err != nil {
+		return err
+	}
+	return f.Run(ctx)
+}

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	appsclient "k8s.io/client-go/kubernetes/typed/apps/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+const (
+	workers = 2
+	// resyncPeriod is the interval at which every key is queued again. It repairs
+	// mistakes in handling, not missed events.
+	resyncPeriod = 30 * time.Second
+)
+
+// controlWithHark runs the controller until ctx ends:
+//
+//	server ──watch──► informer ──key──► queue ──key──► workers ──► API
+//	                     └──── newest object ────────────┘
+//
+// The queue holds keys and no objects, so a worker always reads the newest
+// version.
+func controlWithHark(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error {
+	client, err := kube.New(cfg, kube.Options{})
+	if err != nil {
+		return err
+	}
+	defer client.CloseIdle()
+	api, err := appsclient.NewForConfigAndClient(client.Config(), client.HTTP())
+	if err != nil {
+		return err
+	}
+	f := factory.New(client, factory.Options{Resync: resyncPeriod})
+	selection := kube.SourceOptions{Namespace: namespace, LabelSelector: minReplicas}
+	deployments, err := factory.Select[appsv1.Deployment](ctx, f, schema.GroupVersionKind{}, selection)
+	if err != nil {
+		return err
+	}
+	queue := workqueue.New(workqueue.Options[watch.Key]{})
+	if _, err := deployments.AddHandler(factory.Handler[appsv1.Deployment]{OnKey: queue.Add}); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { _ = f.Run(ctx) }) // ends only with ctx
+
+	// Workers start when the cache is complete.
+	if err := f.WaitSync(ctx); err != nil {
+		return err // it has the reason, such as a missing permission
+	}
+	c := &controller{api: api, deployments: deployments, print: print}
+	return workqueue.NewPool(queue, c.reconcile, workqueue.PoolOptions[watch.Key]{Workers: workers, OnEnd: c.printFailure}).Run(ctx)
+}
+
+type controller struct {
+	api         appsclient.DeploymentsGetter
+	deployments *factory.Informer[appsv1.Deployment]
+	print       func(line string)
+}
+
+// reconcile brings one Deployment to the wanted state. It does not depend on the
+// event that queued the key.
+func (c *controller) reconcile(ctx context.Context, k watch.Key) (workqueue.Result, error) {
+	d, err := c.deployments.Get(k)
+	if errors.Is(err, factory.ErrOutsideSelection) {
+		return workqueue.Result{}, nil // deleted, or without the label now
+	} else if err != nil {
+		return workqueue.Result{}, err
+	}
+	if err = scale(ctx, c.api, d, c.print); errors.Is(err, errLabel) {
+		err = workqueue.Permanent(err)
+	}
+	return workqueue.Result{}, err
+}
+
+// printFailure prints a failed reconcile. The pool retries or parks its key.
+func (c *controller) printFailure(r workqueue.Attempt[watch.Key]) {
+	if r.Err != nil {
+		c.print(formatFailure(r.Item.String(), r.Err, r.Outcome == workqueue.Retried))
+	}
+}
