@@ -1,0 +1,47 @@
+package replicas_test
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
+)
+
+// A process works only while it holds the Lease.
+func Example() {
+	server, err := harktest.New(harktest.Options{}) // for a real cluster, see kube.LoadConfig
+	if err != nil {
+		panic(err)
+	}
+	defer server.Close()
+	client, err := kube.New(server.Config(), kube.Options{})
+	if err != nil {
+		panic(err)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+
+	elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "example", Identity: "pod-1"})
+	if err != nil {
+		panic(err)
+	}
+	member := elector.Join(func(ctx context.Context, term *replicas.Term) {
+		fmt.Println("leading")
+		stop() // ends the example
+		select {
+		case <-term.Ending():
+			fmt.Println("handing over")
+		case <-ctx.Done():
+			fmt.Println("lost the Lease")
+		}
+	})
+	member.SetReady(nil)
+	if err := elector.Run(ctx); err != nil {
+		panic(err)
+	}
+	// Output:
+	// leading
+	// handing over
+}
