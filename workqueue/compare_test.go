@@ -16,8 +16,8 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// rival is the interface of both queues.
-type rival = clientgo.TypedRateLimitingInterface[string]
+// comparedQueue is the interface of both queues.
+type comparedQueue = clientgo.TypedRateLimitingInterface[string]
 
 // row is one comparison with client-go's queue. The function run does ops operations. If fresh is
 // set, each run gets a new queue.
@@ -25,7 +25,7 @@ type row struct {
 	name  string
 	ops   int
 	fresh bool
-	run   func(q rival)
+	run   func(q comparedQueue)
 }
 
 var (
@@ -34,8 +34,8 @@ var (
 )
 
 var rows = []row{
-	{"queue-cycle", 100_000, false, func(q rival) { cycle(q, thousand[:500], 200) }},
-	{"queue-burst", 100_000, true, func(q rival) {
+	{"queue-cycle", 100_000, false, func(q comparedQueue) { cycle(q, thousand[:500], 200) }},
+	{"queue-burst", 100_000, true, func(q comparedQueue) {
 		for _, item := range hundredThousand {
 			q.Add(item)
 		}
@@ -44,7 +44,7 @@ var rows = []row{
 			q.Done(item)
 		}
 	}},
-	{"queue-burst-again", 20_000, false, func(q rival) {
+	{"queue-burst-again", 20_000, false, func(q comparedQueue) {
 		for _, item := range hundredThousand[:20_000] {
 			q.Add(item)
 		}
@@ -53,25 +53,25 @@ var rows = []row{
 			q.Done(item)
 		}
 	}},
-	{"queue-parallel", 100_000, true, func(q rival) { parallel(q, hundredThousand) }},
-	{"queue-after-new", 100_000, true, func(q rival) {
+	{"queue-parallel", 100_000, true, func(q comparedQueue) { parallel(q, hundredThousand) }},
+	{"queue-after-new", 100_000, true, func(q comparedQueue) {
 		for _, item := range hundredThousand {
 			q.AddAfter(item, time.Hour)
 		}
 	}},
-	{"queue-after-merged", 100_000, false, func(q rival) {
+	{"queue-after-merged", 100_000, false, func(q comparedQueue) {
 		for range 100 {
 			for _, item := range thousand {
 				q.AddAfter(item, time.Hour)
 			}
 		}
 	}},
-	{"queue-ratelimited-new", 100_000, true, func(q rival) {
+	{"queue-ratelimited-new", 100_000, true, func(q comparedQueue) {
 		for _, item := range hundredThousand {
 			q.AddRateLimited(item)
 		}
 	}},
-	{"queue-ratelimited-merged", 100_000, false, func(q rival) {
+	{"queue-ratelimited-merged", 100_000, false, func(q comparedQueue) {
 		for range 100 {
 			for _, item := range thousand {
 				q.AddRateLimited(item)
@@ -80,7 +80,7 @@ var rows = []row{
 	}},
 }
 
-func cycle(q rival, items []string, times int) {
+func cycle(q comparedQueue, items []string, times int) {
 	for range times {
 		for _, item := range items {
 			q.Add(item)
@@ -91,7 +91,7 @@ func cycle(q rival, items []string, times int) {
 }
 
 // parallel passes each item from two producers to four workers.
-func parallel(q rival, items []string) {
+func parallel(q comparedQueue, items []string) {
 	var all, done sync.WaitGroup
 	done.Add(len(items))
 	for range 4 {
@@ -151,11 +151,11 @@ func processorTime() time.Duration {
 func BenchmarkAgainstClientgo(b *testing.B) {
 	for _, r := range rows {
 		b.Run(r.name, func(b *testing.B) {
-			makers := map[string]func() rival{
-				"hark":     func() rival { return workqueue.New(workqueue.Options[string]{}) },
+			makers := map[string]func() comparedQueue{
+				"hark":     func() comparedQueue { return workqueue.New(workqueue.Options[string]{}) },
 				"clientgo": newClientgo,
 			}
-			queues := map[string]rival{"hark": makers["hark"](), "clientgo": makers["clientgo"]()}
+			queues := map[string]comparedQueue{"hark": makers["hark"](), "clientgo": makers["clientgo"]()}
 			costs := map[string][]cost{}
 			for b.Loop() {
 				for name, q := range queues {

@@ -21,12 +21,12 @@ func TestKubectlWorksAgainstTheServer(t *testing.T) {
 	needs(t, "kubectl", "sh", "sed", "tail")
 	folder := filepath.Join("testdata", "kubectl")
 	_, ready := serves(t, "--story", "--load", filepath.Join(folder, "loaded.yaml"))
-	typist := &typist{t: t, folder: folder, environment: append(os.Environ(),
+	runner := &scriptRunner{t: t, folder: folder, environment: append(os.Environ(),
 		"KUBECONFIG="+ready.Kubeconfig, "HOME="+t.TempDir(), "KUBECTL_EXTERNAL_DIFF=")}
 
 	file := filepath.Join(folder, "transcript.txt")
 	recorded := read(t, file)
-	got := typist.play(recorded)
+	got := runner.runScript(recorded)
 	if *rewrite {
 		write(t, file, got)
 	} else if d := cmp.Diff(recorded, got); d != "" {
@@ -49,8 +49,8 @@ func needs(t *testing.T, programs ...string) {
 	}
 }
 
-// typist runs commands and records their output.
-type typist struct {
+// scriptRunner runs commands and records their output.
+type scriptRunner struct {
 	t           *testing.T
 	folder      string
 	environment []string
@@ -58,19 +58,19 @@ type typist struct {
 	seen        int         // lines of it that were recorded
 }
 
-// play returns the script with the current output below each command.
-func (y *typist) play(script string) string {
+// runScript returns the script with the current output below each command.
+func (r *scriptRunner) runScript(script string) string {
 	var out strings.Builder
 	for line := range strings.Lines(script) {
 		mark, command, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 		switch mark {
 		case "$":
-			out.WriteString(line + y.run(command))
+			out.WriteString(line + r.run(command))
 		case "&":
 			out.WriteString(line)
-			y.goOn(command)
+			r.startInBackground(command)
 		case "%":
-			out.WriteString(line + y.until(command))
+			out.WriteString(line + r.waitForLine(command))
 		case "#", "":
 			out.WriteString(line)
 		}
@@ -79,21 +79,21 @@ func (y *typist) play(script string) string {
 }
 
 // command returns a command that runs a line in a shell.
-func (y *typist) command(ctx context.Context, line string) *exec.Cmd {
+func (r *scriptRunner) command(ctx context.Context, line string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "sh", "-c", line)
-	cmd.Dir, cmd.Env = y.folder, y.environment
+	cmd.Dir, cmd.Env = r.folder, r.environment
 	cmd.WaitDelay = time.Second // a child of the shell may keep the output open
 	return cmd
 }
 
 // run runs a command and returns its output.
-func (y *typist) run(line string) string {
-	ctx, cancel := context.WithTimeout(y.t.Context(), commandTimeout)
+func (r *scriptRunner) run(line string) string {
+	ctx, cancel := context.WithTimeout(r.t.Context(), commandTimeout)
 	defer cancel()
-	y.t.Log(line)
-	out, err := y.command(ctx, line).CombinedOutput()
+	r.t.Log(line)
+	out, err := r.command(ctx, line).CombinedOutput()
 	if ctx.Err() != nil {
-		y.t.Fatalf("%s does not end:\n%s", line, out)
+		r.t.Fatalf("%s does not end:\n%s", line, out)
 	}
 	said := normalized(string(bytes.TrimLeft(out, "\n")))
 	if err != nil {
@@ -102,40 +102,40 @@ func (y *typist) run(line string) string {
 	return said
 }
 
-// goOn starts a command that runs until the test ends.
-func (y *typist) goOn(line string) {
+// startInBackground starts a command that runs until the test ends.
+func (r *scriptRunner) startInBackground(line string) {
 	ctx, cancel := context.WithCancel(context.Background())
-	cmd := y.command(ctx, "exec "+line)
-	y.watch, y.seen = newTranscript(), 0
-	cmd.Stdout = y.watch
+	cmd := r.command(ctx, "exec "+line)
+	r.watch, r.seen = newTranscript(), 0
+	cmd.Stdout = r.watch
 	if err := cmd.Start(); err != nil {
 		cancel()
-		y.t.Fatal(err)
+		r.t.Fatal(err)
 	}
-	y.t.Cleanup(func() {
+	r.t.Cleanup(func() {
 		cancel()
 		_ = cmd.Wait() // a killed process returns an error
 	})
 }
 
-// until waits for a line of the background command. It returns its new lines.
-func (y *typist) until(beginning string) string {
+// waitForLine waits for a line of the background command. It returns its new lines.
+func (r *scriptRunner) waitForLine(beginning string) string {
 	limit := time.NewTimer(commandTimeout)
 	defer limit.Stop()
 	for {
-		text, changed := y.watch.now()
+		text, changed := r.watch.now()
 		lines := strings.SplitAfter(normalized(text), "\n")
-		for i, line := range lines[y.seen:max(y.seen, len(lines)-1)] { // the last line may be incomplete
+		for i, line := range lines[r.seen:max(r.seen, len(lines)-1)] { // the last line may be incomplete
 			if strings.HasPrefix(strings.Join(strings.Fields(line), " "), beginning) {
-				from := y.seen
-				y.seen += i + 1
-				return strings.Join(lines[from:y.seen], "")
+				from := r.seen
+				r.seen += i + 1
+				return strings.Join(lines[from:r.seen], "")
 			}
 		}
 		select {
 		case <-changed:
 		case <-limit.C:
-			y.t.Fatalf("no line begins %q in\n%s", beginning, text)
+			r.t.Fatalf("no line begins %q in\n%s", beginning, text)
 		}
 	}
 }
