@@ -1,4 +1,4 @@
-// Package hark runs Kubernetes controllers.
+// Package hark runs Kubernetes controllers, made of an informer and a workqueue.
 //
 // A Controller watches the objects of one kind, and calls a function for each object that has
 // changed. It can watch and read further kinds:
@@ -18,22 +18,14 @@
 //
 // These packages can be used without a Controller:
 //
-//	key        namespace and name of an object
-//	watch      objects, events, errors, and the Source of a list and watch
-//	informer   keeps a local copy of the objects of one kind, and calls handlers
-//	workqueue  holds the keys that need work, with delays and backoff
-//	worker     runs a function for every item of a work queue
-//	kube       connects to a server, lists, watches and decodes
-//	observe    the interface of observers; dash, metrics, tracing and record are below it
-//	harktest   an in-process API server for tests
+//	informer/factory  shared informers of Go types, with handlers, reads and indexes
+//	informer          one untyped informer: a local copy of objects, and handlers
+//	workqueue         the keys that need work, with delays, backoff and workers
+//	watch             keys, objects, events, errors, and the Source of a list and watch
+//	kube              connects to a server, lists, watches and decodes
+//	replicas          leader election and shards
+//	observe           the interface of observers; dash, metrics, tracing and record are below it
+//	harktest          an in-process API server for tests
 //
-// Internal packages, in the order of the path:
-//
-//	wire       reads objects and their metadata from the server's bytes
-//	reflector  the list and watch protocol
-//	store      the newest version of each object, with indexes
-//	delta      the events that wait for a handler
-//	informers  informers that controllers share
-//	lease      decides which process may work
-//	controller joins all of these, for Controller and for "hark run"
+// ARCHITECTURE.md describes the internal ones.
 package hark

@@ -22,21 +22,16 @@ func TestEveryGuaranteeNamesTestsThatExist(t *testing.T) {
 	}
 }
 
-// The READMEs must show the current code of examples/first.
-func TestREADMEsShowTheFirstController(t *testing.T) {
-	for _, readme := range []string{"README.md", "README.zh.md"} {
-		text, err := os.ReadFile(readme)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, file := range []string{"examples/first/main.go", "examples/first/main_test.go"} {
-			code, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if !strings.Contains(string(text), "```go\n"+string(code)+"```") {
-				t.Errorf("%s does not have %s as it is", readme, file)
-			}
+func TestREADMEs_showOnlyCodeThatIsCompiled(t *testing.T) {
+	read := func(file string) string {
+		text, err := os.ReadFile(file)
+		must(t, err)
+		return strings.ReplaceAll(string(text), "\t", "")
+	}
+	compiled := read("examples/pods/main.go") + read("example_test.go")
+	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read("README.md")+read("README.zh.md"), -1) {
+		if !strings.Contains(compiled, block[1]) {
+			t.Errorf("no example has:\n%s", block[1])
 		}
 	}
 }

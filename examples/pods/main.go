@@ -1,0 +1,61 @@
+// Command pods joins an informer to a work queue. It prints the phase of each pod of the namespace default.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+func main() {
+	config, _, err := kube.LoadConfig(kube.ConfigOptions{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	client, err := kube.New(config, kube.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	if err := run(ctx, client); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context, client *kube.Client) error {
+	f := factory.New(client, factory.Options{Namespace: "default", Resync: 30 * time.Second})
+	pods, err := factory.For[corev1.Pod](ctx, f)
+	if err != nil {
+		return err
+	}
+	queue := workqueue.New(workqueue.Options[watch.Key]{})
+	pods.AddHandler(factory.Handler[corev1.Pod]{OnKey: queue.Add}) // or OnAdd, OnUpdate, OnDelete
+	go f.Run(ctx)
+	if err := f.WaitSync(ctx); err != nil {
+		return err
+	}
+	work := func(_ context.Context, key watch.Key) (workqueue.Result, error) {
+		switch pod, err := pods.Get(key); {
+		case apierrors.IsNotFound(err):
+			fmt.Println(key, "is deleted")
+		case err != nil:
+			return workqueue.Result{}, err // retried after 10 ms, 20 ms, 40 ms …
+		default:
+			fmt.Println(key, "is", pod.Status.Phase)
+		}
+		return workqueue.Result{}, nil
+	}
+	return workqueue.NewPool(queue, work, workqueue.PoolOptions[watch.Key]{Workers: 2}).Run(ctx)
+}
