@@ -2,8 +2,7 @@
 // with a handler that enqueues keys, and a worker.
 //
 //	client-go     its informer factory and work queue; the worker reads each object
-//	hark          informer and work queue of this project
-//	hark-read     the same, and the worker decodes each object
+//	hark          informer and work queue of this project; the worker decodes each object
 //	hark-compact  the same as hark with the compact store
 //	floor         reads the same stream and drops it
 //
@@ -72,12 +71,14 @@ const (
 	SyncMemory = "sync memory" // of the process, at most, until synced
 	ProgramRSS = "program"     // memory pages of the program's file, which SyncMemory does not include
 	Heap       = "heap"        // live, an object
+	ListCPU    = "list cpu"    // of reading all objects from the cache
 	IdleCPU    = "idle cpu"    // a second
 )
 
 // follower records the calls of the handler and the worker.
 type follower struct {
 	job     *Job
+	list    func() // reads all objects; may be nil
 	synced  chan struct{}
 	last    chan struct{} // one for each update of the pod that ends a run
 	mu      sync.Mutex    // guards heard
@@ -134,7 +135,7 @@ func (j *Job) do() (Result, error) {
 	}
 	f := &follower{job: j, synced: make(chan struct{}), last: make(chan struct{}, 1), initial: j.Objects}
 	side, _, _ := strings.Cut(j.Side, "+")
-	start := map[string]func(*follower) error{"client-go": clientGo, "hark": hark, "hark-read": hark, "hark-compact": hark, "floor": floor}[side]
+	start := map[string]func(*follower) error{"client-go": clientGo, "hark": hark, "hark-compact": hark, "floor": floor}[side]
 	if start == nil {
 		return nil, fmt.Errorf("client: no side %q", j.Side)
 	}
@@ -162,6 +163,15 @@ func (j *Job) do() (Result, error) {
 		if err := j.profiled(run.Name, func() error { return f.follow(run, result) }); err != nil {
 			return nil, fmt.Errorf("%s: %w", run.Name, err)
 		}
+	}
+	if f.list != nil {
+		const lists = 5
+		runtime.GC()
+		began := cpu()
+		for range lists {
+			f.list()
+		}
+		result[ListCPU] = (cpu() - began).Seconds() / lists
 	}
 	return result, nil
 }

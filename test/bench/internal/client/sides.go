@@ -13,6 +13,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/dynamic/dynamicinformer"
@@ -55,6 +56,7 @@ func clientGo(f *follower) error {
 	}); err != nil {
 		return err
 	}
+	f.list = func() { objects.GetIndexer().List() }
 	last := f.job.Server.Last
 	go work(f, q, last.Namespace+"/"+last.Name, func(k string) error {
 		_, _, err := objects.GetIndexer().GetByKey(k)
@@ -119,18 +121,22 @@ func hark(f *follower) error {
 	if _, err := objects.Handle(func(e informer.Event) {
 		f.handled()
 		q.Add(e.Key)
-	}, informer.HandlerOptions{Quick: true}); err != nil {
+	}, informer.HandlerOptions{}); err != nil {
 		return err
 	}
-	read := func(watch.Key) error { return nil }
-	if strings.HasPrefix(f.job.Side, "hark-read") {
-		read = func(k watch.Key) error {
-			object, ok := objects.Store().Get(k)
-			if !ok {
-				return nil
-			}
-			_, err := kube.As[corev1.Pod](object)
-			return err
+	read := func(k watch.Key) error {
+		object, ok := objects.Store().Get(k)
+		switch {
+		case !ok:
+			return nil
+		case f.job.Kind.Protobuf:
+			return f.job.Kind.Decode(object, new(corev1.Pod))
+		}
+		return f.job.Kind.Decode(object, new(unstructured.Unstructured))
+	}
+	f.list = func() {
+		for object := range objects.Store().All() {
+			_ = read(object.Key()) // the worker has read it before
 		}
 	}
 	go work(f, q, f.job.Server.Last, read)
@@ -138,12 +144,12 @@ func hark(f *follower) error {
 	return nil
 }
 
-// startController starts a whole controller that decodes the metadata of each object.
+// startController starts a whole controller that decodes each pod.
 func startController(f *follower, client *kube.Client) {
-	o := controller.Options[metav1.PartialObjectMetadata]{
+	o := controller.Options[corev1.Pod]{
 		GVK: f.job.Kind.GVK, Workers: 1, Compact: strings.HasPrefix(f.job.Side, "hark-compact"), Logger: slog.New(slog.DiscardHandler),
 		Observers: []observe.Observer{f},
-		Reconcile: func(_ context.Context, _ *controller.Cache, k watch.Key, _ *metav1.PartialObjectMetadata) (controller.Result, error) {
+		Reconcile: func(_ context.Context, _ *controller.Cache, k watch.Key, _ *corev1.Pod) (controller.Result, error) {
 			f.worked(k == f.job.Server.Last)
 			return controller.Result{}, nil
 		},
@@ -157,7 +163,7 @@ func startController(f *follower, client *kube.Client) {
 // Attach implements observe.Observer. It counts the events.
 func (f *follower) Attach(observe.Controller) observe.Hooks {
 	return observe.Hooks{Informer: func(_ *kube.Source, i *informer.Informer) {
-		if _, err := i.Handle(func(informer.Event) { f.handled() }, informer.HandlerOptions{Quick: true}); err != nil {
+		if _, err := i.Handle(func(informer.Event) { f.handled() }, informer.HandlerOptions{}); err != nil {
 			panic(err)
 		}
 	}}

@@ -73,7 +73,7 @@ func (r *Runner) real(ctx context.Context, s Scale) (samples, error) {
 		Kubeconfig: c.Kubeconfig("bench", "system:masters"), Control: control.URL, Last: set.Key(s.Objects - 1),
 	}}
 	sides := slices.DeleteFunc(slices.Clone(r.Sides), func(side string) bool {
-		return strings.HasPrefix(side, "hark-read") || strings.HasPrefix(side, "floor")
+		return strings.HasPrefix(side, "floor")
 	})
 	return r.turns(ctx, sides, s.Rounds, job, func(string) []client.Run {
 		return []client.Run{{Name: "real", Updates: s.RealUpdates}}

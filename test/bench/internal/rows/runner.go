@@ -49,7 +49,7 @@ func (s samples) add(side string, result client.Result) {
 // followers returns the sides that handle updates of any kind.
 func (r *Runner) followers() []string {
 	return slices.DeleteFunc(slices.Clone(r.Sides), func(side string) bool {
-		return side == compact || strings.HasPrefix(side, "hark-read") || strings.HasPrefix(side, "floor")
+		return side == compact || strings.HasPrefix(side, "floor")
 	})
 }
 
@@ -62,8 +62,6 @@ func (r *Runner) pods(ctx context.Context, s Scale) (samples, error) {
 		switch side {
 		case compact:
 			return nil
-		case "hark-read":
-			return s.run("1000")
 		}
 		return s.Runs
 	})
