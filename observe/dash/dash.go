@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -42,6 +43,8 @@ type Dashboard struct {
 	token   string
 	started time.Time
 	turns   chan struct{} // has a value for each call of replyInTurn that builds its document
+	mux     http.ServeMux
+	origins http.CrossOriginProtection
 	marker  *redact.Marker
 	size    atomic.Int32 // of controllers
 
@@ -56,7 +59,9 @@ func New(o Options) *Dashboard {
 	if o.Program == "" {
 		o.Program = strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
 	}
-	return &Dashboard{options: o, token: rand.Text(), marker: redact.NewMarker(), started: time.Now(), turns: make(chan struct{}, maxBuilding)}
+	d := &Dashboard{options: o, token: rand.Text(), marker: redact.NewMarker(), started: time.Now(), turns: make(chan struct{}, maxBuilding)}
+	d.addRoutes()
+	return d
 }
 
 // AskServer asks the API server for its version, which the page shows. A dashboard with a

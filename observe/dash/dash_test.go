@@ -434,6 +434,7 @@ func TestDashboard_requeuesWithTheToken(t *testing.T) {
 			{http.StatusUnauthorized, []string{"Authorization", ""}},
 			{http.StatusForbidden, []string{"Origin", "http://evil.example.com"}},
 			{http.StatusForbidden, []string{"Origin", "null"}},
+			{http.StatusForbidden, []string{"Sec-Fetch-Site", "cross-site"}},
 			{http.StatusUnsupportedMediaType, []string{"Content-Type", "text/plain"}},
 		} {
 			if answer := w.request(http.MethodPost, "/api/requeue", body, append(slices.Clone(good), wrong.header...)...); answer.Code != wrong.code {

@@ -1,6 +1,7 @@
 package dash
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"embed"
 	"encoding/json"
@@ -10,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -40,43 +40,42 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	name := strings.TrimPrefix(r.URL.Path, "/")
-	if !d.expects(r.Host) {
+	if !d.acceptsHost(r.Host) {
 		fail(w, http.StatusForbidden, fmt.Errorf("the dashboard does not answer under the name %q: use its IP address or localhost, or add the name with --dash-host or dash.Options.Hosts", r.Host))
 		return
 	}
-	if name == "api/requeue" {
-		d.requeue(w, r)
+	if !strings.HasPrefix(r.URL.Path, "/") { // StripPrefix has removed the slash too
+		r = r.Clone(r.Context())
+		r.URL.Path = "/" + r.URL.Path
+	}
+	d.mux.ServeHTTP(w, r)
+}
+
+func (d *Dashboard) addRoutes() {
+	d.mux.HandleFunc("GET /{$}", servePage)
+	d.mux.HandleFunc("GET /{file}", servePage)
+	d.mux.HandleFunc("GET /api/state", func(w http.ResponseWriter, _ *http.Request) { reply(w, http.StatusOK, d.state()) })
+	d.mux.HandleFunc("GET /api/informers", d.serveInformers)
+	d.mux.HandleFunc("GET /api/keys", d.serveKeys)
+	d.mux.HandleFunc("GET /api/keys/{id...}", func(w http.ResponseWriter, r *http.Request) {
+		d.replyInTurn(w, r, func() (any, error) { return d.detailsByID(r.PathValue("id")) })
+	})
+	d.mux.HandleFunc("GET /api/events", d.events)
+	d.mux.HandleFunc("POST /api/requeue", d.requeue)
+}
+
+func (d *Dashboard) serveInformers(w http.ResponseWriter, _ *http.Request) {
+	list, _ := d.informerList(time.Now())
+	reply(w, http.StatusOK, dashapi.InformerList{Time: time.Now(), Informers: list})
+}
+
+func (d *Dashboard) serveKeys(w http.ResponseWriter, r *http.Request) {
+	q, err := parseQuery(r.URL.Query())
+	if err != nil {
+		fail(w, http.StatusBadRequest, err)
 		return
 	}
-	if r.Method != http.MethodGet && r.Method != http.MethodHead {
-		h.Set("Allow", "GET, HEAD")
-		fail(w, http.StatusMethodNotAllowed, fmt.Errorf("%s is not allowed here", r.Method))
-		return
-	}
-	id, isKey := strings.CutPrefix(name, "api/keys/")
-	switch {
-	case name == "api/state":
-		reply(w, http.StatusOK, d.state())
-	case name == "api/informers":
-		list, _ := d.informerList(time.Now())
-		reply(w, http.StatusOK, dashapi.InformerList{Time: time.Now(), Informers: list})
-	case name == "api/keys":
-		q, err := parseQuery(r.URL.Query())
-		if err != nil {
-			fail(w, http.StatusBadRequest, err)
-			return
-		}
-		d.replyInTurn(w, r, func() (any, error) { return d.keys(q), nil })
-	case isKey:
-		d.replyInTurn(w, r, func() (any, error) { return d.detailsByID(id) })
-	case name == "api/events":
-		d.events(w, r)
-	case strings.HasPrefix(name, "api/"):
-		fail(w, http.StatusNotFound, fmt.Errorf("there is no %s", name))
-	default:
-		servePage(w, r, name)
-	}
+	d.replyInTurn(w, r, func() (any, error) { return d.keys(q), nil })
 }
 
 // maxBuilding limits the documents about keys that are built at once. Building one takes
@@ -111,12 +110,9 @@ func (d *Dashboard) detailsByID(id string) (*dashapi.KeyDetails, error) {
 	return d.details(r, k)
 }
 
-func servePage(w http.ResponseWriter, r *http.Request, name string) {
-	if name == "" {
-		name = "index.html"
-	}
+func servePage(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-cache")
-	http.ServeFileFS(w, r, files, path.Join("page", name))
+	http.ServeFileFS(w, r, files, "page/"+cmp.Or(r.PathValue("file"), "index.html"))
 }
 
 func reply(w http.ResponseWriter, code int, document any) {
@@ -136,9 +132,9 @@ func fail(w http.ResponseWriter, code int, err error) {
 	reply(w, code, document)
 }
 
-// expects reports whether the dashboard accepts a host name. This prevents DNS
+// acceptsHost reports whether the dashboard accepts a host name. This prevents DNS
 // rebinding, where another site's name resolves to the dashboard's address.
-func (d *Dashboard) expects(host string) bool {
+func (d *Dashboard) acceptsHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
@@ -184,10 +180,7 @@ const maxRequeue = 1 << 20
 
 // requeue handles a request to requeue keys.
 func (d *Dashboard) requeue(w http.ResponseWriter, r *http.Request) {
-	if code, err := d.allows(r); err != nil {
-		if code == http.StatusMethodNotAllowed {
-			w.Header().Set("Allow", "POST")
-		}
+	if code, err := d.authorize(r); err != nil {
 		fail(w, code, err)
 		return
 	}
@@ -234,19 +227,15 @@ func (d *Dashboard) requeueKey(id string) string {
 
 var errReadOnly = errors.New("the dashboard is read-only: start the program with --dash-actions, or set dash.Options.Actions")
 
-// allows checks a request to requeue keys. The request must have the token, and
+// authorize checks a request to requeue keys. The request must have the token, and
 // come from the dashboard's own page or from a program.
-func (d *Dashboard) allows(r *http.Request) (code int, err error) {
-	if r.Method != http.MethodPost {
-		return http.StatusMethodNotAllowed, errors.New("only POST is allowed here")
-	}
+func (d *Dashboard) authorize(r *http.Request) (code int, err error) {
 	if !d.options.Actions {
 		return http.StatusForbidden, errReadOnly
 	}
-	if origin := r.Header.Get("Origin"); origin != "" {
-		if from, err := url.Parse(origin); err != nil || from.Host != r.Host && !d.hasName(from.Hostname()) { // a proxy may change Host
-			return http.StatusForbidden, fmt.Errorf("the request comes from another page: %s", origin)
-		}
+	origin, err := url.Parse(r.Header.Get("Origin"))
+	if trusted := err == nil && d.hasName(origin.Hostname()); !trusted && d.origins.Check(r) != nil { // a proxy may change Host
+		return http.StatusForbidden, fmt.Errorf("the request comes from another page: %s", r.Header.Get("Origin"))
 	}
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
 		return http.StatusUnsupportedMediaType, errors.New("Content-Type must be application/json")

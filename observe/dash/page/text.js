@@ -52,8 +52,8 @@ const texts = {
   waitsFor: ['Not started: waits for {informer}', '未启动：等待 {informer}'],
 
   // What needs attention
-  attention: ['Needs attention', '需要处理'],
-  allWell: ['Nothing needs attention.', '一切正常，没有需要处理的问题。'],
+  attention: ['Needs attention', '需要关注'],
+  allWell: ['Nothing needs attention.', '一切正常，没有需要关注的问题。'],
   othersWork: [
     'This page does not show the runs and failures of {others}. Look at {o:its dashboard|their dashboards}.',
     '本页不显示 {others} 的运行和失败情况，请查看对方的仪表盘。'],
