@@ -1,13 +1,11 @@
 // Package record writes the events of informers to a file, and replays them.
 //
-//	Recorder ── file ── Reader ── Recording ── Player ── watch.Source
+//	Recorder ── file ── Reader ── Recording ── Player
 //
 // A Recorder receives the same events as the handlers of informers and writes them
-// to a file. A Reader reads one file, and a File reads all parts of a rotated
-// recording. A Recording holds the events in memory. A Player replays them at a
-// chosen speed and is the watch.Source of each stream, so that an informer can use
-// it in the place of a server. Package recordtest tests code against a recording,
-// in virtual time.
+// to a file. A Reader reads them back. A Recording holds the events in memory, and
+// a Player replays them at a chosen speed. Package recordtest applies them to a
+// harktest server.
 //
 // # Format
 //

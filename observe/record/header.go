@@ -14,17 +14,15 @@ const Schema = "hark.record/v1"
 
 // Header describes a recording.
 type Header struct {
-	// ID is random and the same in all parts of a recording.
+	// ID is random.
 	ID string
-	// Part is the number of this file in the recording, from 1.
-	Part int
-	// Time when the part was begun.
+	// Time when the recording was begun.
 	Time time.Time
 	// Server is the version of the API server, such as "v1.37.2"; "" if unknown.
 	Server string
 	// Redacted lists the redacted paths, besides the values of Secrets.
 	Redacted []string
-	// Streams lists the streams known when the part began. More may follow.
+	// Streams lists the streams known when the recording began. More may follow.
 	Streams []Stream
 }
 

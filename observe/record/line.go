@@ -15,13 +15,11 @@ import (
 // The kinds of line. Unknown kinds are skipped, so that new ones can be added to
 // the schema.
 const (
-	headerLine  = "header"
-	newStream   = "stream"
-	eventLine   = "event"
-	stateLine   = "state"  // the state of an object when a part begins
-	syncedLine  = "synced" // all existing objects of a stream were recorded
-	endLine     = "end"    // the recording was closed properly
-	rotatedLine = "next"   // the recording continues in the next part
+	headerLine = "header"
+	newStream  = "stream"
+	eventLine  = "event"
+	syncedLine = "synced" // all existing objects of a stream were recorded
+	endLine    = "end"    // the recording was closed properly
 )
 
 // line is one line of a recording.
@@ -32,7 +30,6 @@ type line struct {
 
 	// Of a header.
 	ID       string       `json:"id,omitempty"`
-	Part     int          `json:"part,omitempty"`
 	Server   string       `json:"server,omitempty"`
 	Redacted []string     `json:"redacted,omitempty"`
 	Streams  []streamLine `json:"streams,omitempty"`

@@ -39,19 +39,17 @@ func (e *DamageError) Error() string {
 // Unwrap returns the cause.
 func (e *DamageError) Unwrap() error { return e.Err }
 
-// Reader reads one file of a recording. It is not safe for concurrent use.
+// Reader reads a recording. It is not safe for concurrent use.
 type Reader struct {
+	path   string // for errors
 	frames *frames
 	rest   []byte // of the frame
 	err    error  // final
 
-	header  Header
-	read    bool // the header was
-	synced  map[int]time.Time
-	ended   bool
-	rotated bool
-	// skipState skips the initial state, which the part before already gave.
-	skipState bool
+	header Header
+	read   bool // the header was
+	synced map[int]time.Time
+	ended  bool
 }
 
 // NewReader returns a Reader, which reads ahead. Close frees its memory and leaves
@@ -72,13 +70,13 @@ func (r *Reader) Header() (Header, error) {
 	l, err := r.line()
 	switch {
 	case err == io.EOF:
-		r.err = &DamageError{Cut: true, Err: io.ErrUnexpectedEOF}
+		r.err = &DamageError{Path: r.path, Cut: true, Err: io.ErrUnexpectedEOF}
 	case err != nil:
 		r.err = err
 	case l.Record != headerLine:
-		r.err = &DamageError{Err: errors.New("the file does not begin with a header")}
+		r.err = &DamageError{Path: r.path, Err: errors.New("the file does not begin with a header")}
 	default:
-		r.header = Header{ID: l.ID, Part: max(l.Part, 1), Time: l.Time, Server: l.Server, Redacted: l.Redacted}
+		r.header = Header{ID: l.ID, Time: l.Time, Server: l.Server, Redacted: l.Redacted}
 		for _, s := range l.Streams {
 			r.header.Streams = append(r.header.Streams, s.stream())
 		}
@@ -109,10 +107,6 @@ func (r *Reader) Synced(stream int) (time.Time, bool) {
 // io.EOF.
 func (r *Reader) Ended() bool { return r.ended }
 
-// Continues reports whether the recording continues in another part. The result is
-// valid once Next has returned io.EOF.
-func (r *Reader) Continues() bool { return r.rotated }
-
 // Next returns the next event. It returns io.EOF after the last one, and a
 // *DamageError if the file cannot be read any further. It returns the same error
 // again afterwards.
@@ -126,9 +120,9 @@ func (r *Reader) Next() (Event, error) {
 			r.err = err
 			break
 		}
-		e, ok, err := r.take(l)
+		e, ok, err := r.applyLine(l)
 		if err != nil {
-			r.err = &DamageError{Offset: r.frames.start, Err: err}
+			r.err = &DamageError{Path: r.path, Offset: r.frames.start, Err: err}
 			break
 		}
 		if ok {
@@ -138,8 +132,8 @@ func (r *Reader) Next() (Event, error) {
 	return Event{}, r.err
 }
 
-// take parses one line and reports whether it is an event.
-func (r *Reader) take(l *line) (e Event, ok bool, err error) {
+// applyLine parses one line and reports whether it is an event.
+func (r *Reader) applyLine(l *line) (e Event, ok bool, err error) {
 	switch l.Record {
 	case newStream:
 		if l.New == nil {
@@ -150,15 +144,11 @@ func (r *Reader) take(l *line) (e Event, ok bool, err error) {
 		if l.Stream != nil {
 			r.synced[*l.Stream] = l.Time
 		}
-	case rotatedLine:
-		r.rotated = true
 	case endLine:
 		r.ended = true
-	case eventLine, stateLine:
-		if e, err = l.event(len(r.header.Streams)); err != nil {
-			return Event{}, false, err
-		}
-		return e, l.Record == eventLine || !r.skipState, nil
+	case eventLine:
+		e, err = l.event(len(r.header.Streams))
+		return e, err == nil, err
 	}
 	return Event{}, false, nil
 }
@@ -172,7 +162,7 @@ func (r *Reader) line() (*line, error) {
 				return nil, err
 			}
 			if err != nil {
-				return nil, &DamageError{Offset: r.frames.start, Cut: errors.Is(err, io.ErrUnexpectedEOF), Err: err}
+				return nil, &DamageError{Path: r.path, Offset: r.frames.start, Cut: errors.Is(err, io.ErrUnexpectedEOF), Err: err}
 			}
 			r.rest = content
 		}
@@ -183,7 +173,7 @@ func (r *Reader) line() (*line, error) {
 		}
 		l, err := parseLine(raw)
 		if err != nil {
-			return nil, &DamageError{Offset: r.frames.start, Err: err}
+			return nil, &DamageError{Path: r.path, Offset: r.frames.start, Err: err}
 		}
 		return l, nil
 	}

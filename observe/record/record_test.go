@@ -19,8 +19,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
@@ -139,7 +141,7 @@ func TestReader_returnsTheRecordedEvents(t *testing.T) {
 		in := NewReader(&out)
 		defer in.Close()
 		header := must(in.Header())(t)
-		if header.Server != "v1.37.2" || header.Part != 1 || header.ID == "" || !header.Time.Equal(time.Now()) || !slices.Equal(header.Redacted, []string{"spec.x"}) {
+		if header.Server != "v1.37.2" || header.ID == "" || !header.Time.Equal(time.Now()) || !slices.Equal(header.Redacted, []string{"spec.x"}) {
 			t.Errorf("header %+v", header)
 		}
 		wantStreams := []Stream{{Kind: pods, Namespace: "default", LabelSelector: "app=web"}}
@@ -404,15 +406,16 @@ func (m *memory) now() []byte {
 
 func TestAttach_recordsAllEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		recording := &Recording{Streams: []Stream{{Kind: pods}}}
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		var pod *corev1.Pod
 		for i := range 3 {
-			o := object(fmt.Sprint("p", i), i+1, "")
-			recording.Initial = append(recording.Initial, Event{Type: watch.EventAdded, Key: o.Key(), Object: o, Cause: watch.CauseInitial, Time: time.Now()})
+			pod = &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}}}
+			pod.Namespace, pod.Name = "default", fmt.Sprint("p", i)
+			must(0, server.Create(t.Context(), pod))(t)
 		}
-		o := object("p0", 9, "")
-		recording.Events = []Event{{Time: time.Now().Add(time.Hour), Type: watch.EventModified, Key: o.Key(), Object: o, Cause: watch.CauseWatch}}
-		player := NewPlayer(recording, PlayerOptions{})
-		i := informer.New(player.Source(0), informer.Options{})
+		client := must(kube.New(server.Config(), kube.Options{}))(t)
+		defer client.CloseIdle()
+		i := informer.New(client.Source(pods, kube.SourceOptions{JSON: true}), informer.Options{})
 		out := &memory{}
 		r := must(New(out, Options{}))(t)
 		must(r.AddInformer(i, pods, kube.SourceOptions{}))(t)
@@ -428,7 +431,7 @@ func TestAttach_recordsAllEvents(t *testing.T) {
 			t.Errorf("synced at %v, %v", at, ok)
 		}
 		in.Close()
-		if err := player.Run(t.Context()); err != nil {
+		if err := server.Change(t.Context(), pod, func() { pod.Spec.Containers[0].Image = "j" }); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -436,7 +439,7 @@ func TestAttach_recordsAllEvents(t *testing.T) {
 		in = NewReader(bytes.NewReader(out.now()))
 		defer in.Close()
 		got, err := readAll(in.Next)
-		if len(got) != 4 || got[3] != "0 MODIFIED watch p0@9" || err != io.EOF || !in.Ended() {
+		if len(got) != 4 || got[3] != "0 MODIFIED watch p2@"+pod.ResourceVersion || err != io.EOF || !in.Ended() {
 			t.Errorf("%q, %v", got, err)
 		}
 		if _, err := r.AddInformer(i, pods, kube.SourceOptions{}); err != nil {
@@ -471,55 +474,6 @@ func TestCreate_isPrivateAndNeverOverwrites(t *testing.T) {
 	if _, err := os.Stat(path + "2"); err == nil {
 		t.Error("a file was made before the options were checked")
 	}
-}
-
-// A complete part is renamed in the folder of the link's target, and the link stays. The target may
-// be missing.
-func TestCreate_putsPartsIntoTheFolderOfALinksTarget(t *testing.T) {
-	for _, there := range []bool{false, true} {
-		dir := t.TempDir()
-		near, far := filepath.Join(dir, "near"), filepath.Join(dir, "far")
-		must(0, errors.Join(os.Mkdir(near, 0o700), os.Mkdir(far, 0o700)))(t)
-		link, file := filepath.Join(near, "tape"), filepath.Join(far, "tape")
-		if err := os.Symlink("../far/tape", link); err != nil {
-			t.Skip(err)
-		}
-		if there {
-			must(0, os.WriteFile(file, nil, 0o600))(t)
-		}
-		r := must(Create(link, Options{MaxSize: 300}))(t)
-		recordAll(t, r)
-		must(0, r.Close())(t)
-		if entries := must(os.ReadDir(near))(t); len(entries) != 1 || entries[0].Type() != fs.ModeSymlink {
-			t.Errorf("there %t: beside the link are %v", there, entries)
-		}
-		if _, err := os.Stat(partPath(file, 2)); err != nil {
-			t.Errorf("there %t: no second part: %v", there, err)
-		}
-		if there { // the target is missing if the program ended between two parts
-			must(0, os.Remove(file))(t)
-		}
-		f := must(Open(link))(t)
-		if h := f.Header(); h.Part != 1 {
-			t.Errorf("there %t: the link is read from part %d", there, h.Part)
-		}
-		must(0, f.Close())(t)
-		if _, err := Create(link, Options{MaxSize: 300}); !errors.Is(err, fs.ErrExist) {
-			t.Errorf("there %t: parts in the way: %v", there, err)
-		}
-	}
-}
-
-func TestCreate_rejectsANameTooLongForParts(t *testing.T) {
-	path := filepath.Join(t.TempDir(), strings.Repeat("n", 254))
-	if _, err := Create(path, Options{MaxSize: 300}); err == nil {
-		t.Error("with parts it is created")
-	}
-	r, err := Create(path, Options{})
-	if err != nil {
-		t.Skip(err) // the file system does not accept such a name
-	}
-	must(0, r.Close())(t)
 }
 
 // fullDisk is an Output with a limited size.

@@ -30,12 +30,7 @@ type Options struct {
 	// FlushInterval is how long events may wait in memory; 0 means half a second. 1
 	// MiB of events is flushed at once.
 	FlushInterval time.Duration
-	// MaxSize is the size in bytes at which a file is rotated, without the state at
-	// its beginning; 0 means never. See Create.
-	MaxSize int64
-	// Keep is the number of parts to keep, including the newest one; 0 means all.
-	Keep int
-	// OpenFile opens the files that Create writes. The default creates them with
+	// OpenFile opens the file that Create writes. The default creates it with
 	// mode 0600 and refuses files that are not empty.
 	OpenFile func(path string) (Output, error)
 }
@@ -89,35 +84,31 @@ type Recorder struct {
 	// observed has, for each informer of a controller, the function that adds it once.
 	observed sync.Map
 
-	mu     sync.Mutex // held while the file is written, to keep the order
-	out    *part
-	buffer []byte // lines that wait for a flush
-	packed []byte
-	header Header
-	begun  bool // the header is in buffer or written
-	// rotating is set while a new part begins.
-	rotating bool
-	taps     []*Tap
-	failure  error
-	stats    Stats
+	mu      sync.Mutex // held while the file is written, to keep the order
+	out     *frameWriter
+	buffer  []byte // lines that wait for a flush
+	packed  []byte
+	header  Header
+	begun   bool // the header is in buffer or written
+	taps    []*Tap
+	failure error
+	stats   Stats
 }
 
 // Stats are the figures of a Recorder.
 type Stats struct {
 	Events  int   // written or waiting events
-	Bytes   int64 // written bytes in all parts
-	Part    int   // number of the current part
+	Bytes   int64 // written bytes
 	Flushed time.Time
 }
 
-// New returns a Recorder that writes to w, without rotation. Nothing is written
+// New returns a Recorder that writes to w. Nothing is written
 // before Run, Flush or Close. New returns an error if Options.Redact is invalid.
 func New(w io.Writer, o Options) (*Recorder, error) {
-	o.MaxSize, o.Keep = 0, 0
-	return newRecorder(&part{out: plainWriter{w}}, o)
+	return newRecorder(&frameWriter{out: plainWriter{w}}, o)
 }
 
-func newRecorder(out *part, o Options) (*Recorder, error) {
+func newRecorder(out *frameWriter, o Options) (*Recorder, error) {
 	if o.FlushInterval <= 0 {
 		o.FlushInterval = defaultFlushInterval
 	}
@@ -136,7 +127,7 @@ func newRecorder(out *part, o Options) (*Recorder, error) {
 	for i, stream := range o.Streams {
 		r.taps = append(r.taps, &Tap{recorder: r, stream: stream, index: i, announced: true})
 	}
-	r.header = Header{ID: rand.Text(), Part: 1, Time: time.Now(), Server: o.Server, Redacted: o.Redact}
+	r.header = Header{ID: rand.Text(), Time: time.Now(), Server: o.Server, Redacted: o.Redact}
 	return r, nil
 }
 
@@ -193,9 +184,7 @@ func (r *Recorder) Close() error {
 func (r *Recorder) Stats() Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := r.stats
-	s.Part = r.header.Part
-	return s
+	return r.stats
 }
 
 // fail ends the recording with an error, which may be nil. The caller holds mu.
@@ -205,9 +194,6 @@ func (r *Recorder) fail(err error) {
 	}
 	r.failure = &WriteError{Path: r.out.path, Err: err}
 	r.buffer, r.packed = nil, nil
-	for _, t := range r.taps {
-		t.state = nil
-	}
 	close(r.failed)
 }
 
@@ -234,7 +220,7 @@ func (r *Recorder) append(l *line) {
 
 func (r *Recorder) headerLine() *line {
 	l := &line{
-		Record: headerLine, Time: r.header.Time, ID: r.header.ID, Part: r.header.Part,
+		Record: headerLine, Time: r.header.Time, ID: r.header.ID,
 		Server: r.header.Server, Redacted: r.header.Redacted,
 	}
 	for _, t := range r.taps {
@@ -259,8 +245,7 @@ func (r *Recorder) flush() {
 	}
 }
 
-// write writes the buffer as one frame and rotates the file if it is due. The
-// caller holds mu.
+// write writes the buffer as one frame. The caller holds mu.
 func (r *Recorder) write() {
 	r.packed = r.encoder.EncodeAll(r.buffer, r.packed[:0])
 	if err := r.out.write(r.packed); err != nil {
@@ -271,9 +256,6 @@ func (r *Recorder) write() {
 	r.stats.Flushed = time.Now()
 	if r.buffer = r.buffer[:0]; cap(r.buffer) > 4*flushSize {
 		r.buffer, r.packed = nil, nil // free the memory of a huge object
-	}
-	if r.options.MaxSize > 0 && !r.rotating && r.out.size-r.out.state >= r.options.MaxSize {
-		r.rotate()
 	}
 }
 

@@ -49,10 +49,9 @@ type Events interface {
 	Next() (Event, error)
 	Streams() []Stream
 	Ended() bool
-	Continues() bool
 }
 
-// Load opens a recording with all its parts and loads it. A damaged file is not an
+// Load opens a recording and loads it. A damaged file is not an
 // error: Recording.Damage describes it.
 func Load(path string, o LoadOptions) (*Recording, error) {
 	f, err := Open(path)

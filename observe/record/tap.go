@@ -23,8 +23,7 @@ type Tap struct {
 	index    int
 
 	// Guarded by recorder.mu.
-	state  map[watch.Key]*watch.Object // the current state, for the next part; nil without rotation
-	waits  <-chan struct{}             // closed when all existing objects were recorded; nil after the Synced line
+	waits  <-chan struct{} // closed when all existing objects were recorded; nil after the Synced line
 	synced bool
 	// announced is set while the stream is in Options.Streams and not registered
 	// yet.
@@ -121,7 +120,7 @@ func (t *Tap) Record(at time.Time, e informer.Event) {
 		return
 	default:
 	}
-	l := t.line(eventLine, e.Key, e.Object())
+	l := t.line(e.Key, e.Object())
 	l.Time, l.Type, l.Cause = at, string(e.Type), e.Cause.String()
 	l.FinalStateUnknown, l.Merged = e.FinalStateUnknown, e.Merged
 	r.mu.Lock()
@@ -131,29 +130,12 @@ func (t *Tap) Record(at time.Time, e informer.Event) {
 	}
 	t.checkSynced(at)
 	r.stats.Events++
-	t.remember(e)
 	r.append(l)
 }
 
-// remember updates the state with which the next part begins. The caller holds
-// recorder.mu.
-func (t *Tap) remember(e informer.Event) {
-	if t.recorder.options.MaxSize <= 0 {
-		return
-	}
-	if t.state == nil {
-		t.state = map[watch.Key]*watch.Object{}
-	}
-	if e.Type == watch.EventDeleted {
-		delete(t.state, e.Key)
-	} else {
-		t.state[e.Key] = e.New
-	}
-}
-
 // line returns the line of an object, or nil if its state is unknown.
-func (t *Tap) line(record string, k watch.Key, object *watch.Object) *line {
-	l := &line{Record: record, Stream: &t.index, Namespace: k.Namespace, Name: k.Name}
+func (t *Tap) line(k watch.Key, object *watch.Object) *line {
+	l := &line{Record: eventLine, Stream: &t.index, Namespace: k.Namespace, Name: k.Name}
 	if object == nil {
 		return l
 	}

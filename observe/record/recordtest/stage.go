@@ -1,3 +1,6 @@
+// Package recordtest replays a recording on a harktest server, to test a controller of any library.
+// Load the initial objects with [Stage.Load], start the controller, and pass the events of a
+// [record.Player] to [Stage.Apply].
 package recordtest
 
 import (

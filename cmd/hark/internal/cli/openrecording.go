@@ -10,7 +10,7 @@ import (
 	"github.com/gocampus/hark/observe/record"
 )
 
-// openedRecording is an open recording: a file with its parts, or standard input.
+// openedRecording is an open recording: a file or standard input.
 type openedRecording struct {
 	record.Events
 	header record.Header
@@ -57,17 +57,11 @@ func (s *session) notARecording(name string, err error) error {
 	return newFailure(s.say(text.NotARecording, "file", name, "reason", reason.Error()), try, err)
 }
 
-// openEnd reports on standard error that a recording has no end, or continues in
-// another file.
+// openEnd reports on standard error that a recording has no end.
 func (s *session) openEnd(t *openedRecording) {
-	said := text.RecordingOpen
-	switch {
-	case t.Ended():
-		return
-	case t.Continues():
-		said = text.RecordingGoesOn
+	if !t.Ended() {
+		s.note(s.say(text.RecordingOpen))
 	}
-	s.note(s.say(said))
 }
 
 // damaged reports where a recording is damaged. An end that was cut off, as by a

@@ -2,11 +2,8 @@ package cli
 
 import (
 	"cmp"
-	"errors"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/redact"
@@ -15,12 +12,10 @@ import (
 // recordFlags holds the flags for recording: -o of "hark record", or --record of
 // other commands.
 type recordFlags struct {
-	path, rotate string
-	redact       []string
-	keep         int
-	own          bool // -o, which is needed
+	path   string
+	redact []string
+	own    bool // -o, which is needed
 
-	maxSize int64 // of rotate; set by check
 }
 
 // addRecordFlag adds --record and its companions to a command that also does
@@ -36,8 +31,6 @@ func addRecordFlag(cmd *cobra.Command) *recordFlags {
 func (f *recordFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.redact, "redact", nil, "")
-	flags.StringVar(&f.rotate, "rotate", "", "")
-	flags.IntVar(&f.keep, "keep", 0, "")
 }
 
 // newRecord is "hark record".
@@ -87,57 +80,26 @@ func (f *recordFlags) check(s *session, cmd *cobra.Command) error {
 	wrong := func(m text.Message, pairs ...string) error {
 		return usageError(s.say(m, pairs...), s.tryHelp(cmd))
 	}
-	for _, name := range [...]string{"redact", "rotate", "keep"} {
-		if !f.own && f.path == "" && cmd.Flags().Changed(name) {
-			return wrong(text.OnlyWithRecord, "flag", name)
-		}
-	}
 	switch {
+	case f.path == "" && !f.own && len(f.redact) > 0:
+		return wrong(text.OnlyWithRecord, "flag", "redact")
 	case f.path == "" && f.own:
 		return wrong(text.NeedsFile)
 	case f.path == standardOutput && !f.own:
 		return wrong(text.StdoutTaken)
 	case f.path == standardOutput && isTerminal(s.Out):
 		return wrong(text.NotOnTerminal)
-	case f.path == standardOutput && f.rotate != "":
-		return wrong(text.OnlyFiles)
-	case f.keep < 0 || f.keep > 0 && f.rotate == "":
-		return wrong(text.BadKeep)
 	}
 	for _, path := range f.redact {
 		if _, err := redact.ParsePath(path); err != nil {
 			return usageError("--redact: "+err.Error(), s.tryHelp(cmd))
 		}
 	}
-	if f.rotate == "" {
-		return nil
-	}
-	var err error
-	if f.maxSize, err = parseSize(f.rotate); err != nil {
-		return wrong(text.BadSize, "value", f.rotate)
-	}
 	return nil
 }
 
 // standardOutput is the file name for standard output.
 const standardOutput = "-"
-
-// parseSize parses sizes such as 100M, 100MB, 64Mi and 1G. K is the same as k.
-func parseSize(value string) (int64, error) {
-	value = strings.TrimSuffix(value, "B")
-	if thousands, ok := strings.CutSuffix(value, "K"); ok {
-		value = thousands + "k" // ParseQuantity accepts only k
-	}
-	quantity, err := resource.ParseQuantity(value)
-	if err != nil {
-		return 0, err
-	}
-	size, ok := quantity.AsInt64()
-	if !ok || size <= 0 {
-		return 0, errors.New("a size is above 0")
-	}
-	return size, nil
-}
 
 // said returns the name of the file for messages.
 func (f *recordFlags) said(s *session) string {

@@ -391,9 +391,6 @@ func TestErrorsOfRecordingsSuggestAFix(t *testing.T) {
 		"record pods": "a file is needed: -o FILE",
 		"record -o x": "Required resource not specified.",
 		"record -o x pods --redact metadata.name": "cannot be redacted",
-		"record -o x pods --rotate large":         "--rotate must be a size such as 100M or 64Mi, not large",
-		"record -o x pods --keep 3":               "--keep must be 0 or more, and needs --rotate",
-		"record -o - pods --rotate 1M":            "--rotate needs a file",
 		"record -o x pods --for -1s":              "--for must not be negative",
 		"watch pods --redact data":                "--redact needs --record FILE",
 		"watch pods --record -":                   "--record needs a file",
@@ -445,17 +442,6 @@ func TestTheFlagsOfRecordShowAreInTheCatalogue(t *testing.T) {
 			if got.code != exitDone || strings.ContainsAny(got.out, "{}") || !strings.Contains(got.out, "hark "+command) {
 				t.Errorf("help of %s in %s: %s", command, lang, got)
 			}
-		}
-	}
-}
-
-func TestSizesAreReadAsUsersWriteThem(t *testing.T) {
-	for value, want := range map[string]int64{
-		"100M": 100_000_000, "100MB": 100_000_000, "64Mi": 64 << 20, "2K": 2000, "2KB": 2000, "2k": 2000, "2Ki": 2048, "700": 700,
-		"0": 0, "-1M": 0, "large": 0, "K": 0, "": 0,
-	} {
-		if got, err := parseSize(value); got != want || (err == nil) != (want > 0) {
-			t.Errorf("parseSize(%q) = %d, %v; want %d", value, got, err, want)
 		}
 	}
 }

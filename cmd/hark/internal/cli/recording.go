@@ -104,7 +104,7 @@ func brokenBy(err error) string {
 
 // open opens the file to record to. The caller runs the recorder.
 func (f *recordFlags) open(s *session, server string, streams []record.Stream) (*record.Recorder, error) {
-	o := record.Options{Server: server, Streams: streams, Redact: f.redact, MaxSize: f.maxSize, Keep: f.keep, OpenFile: s.hooks.recordTo}
+	o := record.Options{Server: server, Streams: streams, Redact: f.redact, OpenFile: s.hooks.recordTo}
 	if f.path == standardOutput {
 		return record.New(s.out, o)
 	}

@@ -15,7 +15,7 @@ KEY, print its state, its last runs with their causes, and the object.
 
 ADDR is the address of the dashboard, HOST:PORT or a URL. KEY is
 CONTROLLER/NAMESPACE/NAME. NAMESPACE/NAME or NAME is enough if only one key matches.`,
-		`打印程序仪表盘上的内容：需要处理的问题、控制器、informer 和失败的 key。
+		`打印程序仪表盘上的内容：需要关注的问题、控制器、informer 和失败的 key。
 指定 KEY 时，打印它的状态、最近几次运行及其原因，以及对象本身。
 
 ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE/NAME；
@@ -50,7 +50,7 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。`)
 
 	DashUp      = message("up {age}", "已运行 {age}")
 	DashServer  = message("API server {version}", "API server {version}")
-	DashAllWell = message("Nothing needs attention.", "没有需要处理的问题。")
+	DashAllWell = message("Nothing needs attention.", "没有需要关注的问题。")
 	DashGap     = message("… {runs} more {runs:try|tries}", "……另有 {runs} 次尝试")
 
 	DashStandsBy   = message("This process is standing by.", "本进程正在待命。")
@@ -78,12 +78,12 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。`)
 	HeadState      = message("STATE", "状态")
 	HeadSince      = message("FOR", "持续")
 	HeadQueued     = message("QUEUED", "排队")
-	HeadOldest     = message("OLDEST", "最久等待")
+	HeadOldest     = message("OLDEST", "最长等待")
 	HeadRunning    = message("RUNNING", "运行")
 	HeadRetrying   = message("RETRYING", "重试")
 	HeadParked     = message("PARKED", "搁置")
 	HeadScheduled  = message("SCHEDULED", "已安排")
-	HeadRuns       = message("RUNS/S", "每秒运行")
+	HeadRuns       = message("RUNS/S", "每秒调谐")
 	HeadHandled    = message("LAST CHANGE", "最近处理")
 	HeadObjects    = message("OBJECTS", "对象")
 	HeadEvents     = message("EVENTS/S", "每秒事件")

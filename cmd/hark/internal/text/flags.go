@@ -24,8 +24,6 @@ var flags = map[string]Message{
 	"record output": message("File to record to; it must be new or empty; - for standard output", "录制到的文件，必须不存在或为空；- 表示标准输出"),
 	"redact": message("Hide this field of all objects in the recording, such as data or spec.containers.env.value; may be repeated",
 		"在录制中隐去所有对象的这个字段，如 data、spec.containers.env.value；可重复"),
-	"rotate":             message("Start a new file at this size, such as 100M; older files become FILE.1, FILE.2 and so on", "录制文件达到此大小（如 100M）后换下一个；旧文件依次为 FILE.1、FILE.2……"),
-	"keep":               message("With --rotate: number of files to keep; 0 keeps all", "与 --rotate 合用：保留多少个文件；0 表示全部保留"),
 	"speed":              message("1 is the recorded speed, 10 is ten times as fast, max has no pauses", "以录制时的多少倍速播放；max 表示不停顿"),
 	"from":               message("Start at this time: 2026-03-01T10:12:00Z, 10:12:00, or 90s after the beginning", "从此时刻的状态开始：2026-03-01T10:12:00Z、10:12:00，或 90s（从头算起）"),
 	"to":                 message("End at this time, written as for --from", "到此时刻结束，写法同 --from"),

@@ -90,7 +90,7 @@ kubectl from another terminal.`,
 {command} demo --for 25s`,
 		`# 直到 Ctrl+C
 {command} demo
-# 演完即止
+# 演示结束后退出
 {command} demo --for 25s`)
 
 	VersionShort = message("Print the version", "显示版本")

@@ -2,7 +2,7 @@ package text
 
 // Messages of "hark manifest".
 var (
-	ManifestShort = message("Print a Deployment that runs a program as a controller", "输出以 Deployment 运行控制器程序的清单")
+	ManifestShort = message("Print a Deployment that runs a program as a controller", "生成部署清单，以 Deployment 方式运行控制器")
 	ManifestLong  = message(`Print the manifest of a Deployment that runs "hark run TYPE -- CMD" in the cluster. It
 includes a service account with the permissions that hark needs for these types, Leases
 for the leader election, and a disruption budget.

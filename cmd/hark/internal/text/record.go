@@ -9,28 +9,26 @@ document per line: zstdcat FILE | jq
 
 Only you can read the file, and it never replaces another one. A crash loses less than
 the last second. Values of Secrets are never written. --redact hides other fields, but
-still shows when they change. With --rotate a large recording becomes several files.
-Each begins with the state at its time.
+still shows when they change.
 
 TYPE and NAME work as for "hark watch".`,
 		`录制对象发生的变化：先是初始状态，再是每个事件及其时间和原因。文件是压缩的逐行 JSON，
 可用 "zstdcat FILE | jq" 查看，用 hark replay 重放。
 
 文件只有本人可读，且从不覆盖已有文件。崩溃时最多丢失最后一秒的内容。Secret 的值
-一律不会写入；--redact 可隐去其他字段，但仍能看出它们何时变化。加 --rotate 时，
-大的录制会分成多个文件，每个都从当时的状态开始。
+一律不会写入；--redact 可隐去其他字段，但仍能看出它们何时变化。
 
 TYPE 的写法、等待和筛选与 hark watch 相同。`)
 	RecordExamples = message(`# Pods of the current namespace, until Ctrl+C
 {command} record -o pods.hark pods
-# Several kinds in all namespaces, in files of 100 MB; keep the last ten
-{command} record -o shop.hark pods,deployments,configmaps -A --redact data --rotate 100M --keep 10
+# Several kinds in all namespaces, without their data
+{command} record -o shop.hark pods,deployments,configmaps -A --redact data
 # Show the content
 {command} record show shop.hark`,
 		`# 当前命名空间的 Pod，直到 Ctrl+C
 {command} record -o pods.hark pods
-# 所有命名空间的几种类型，每个文件 100 MB，保留最近十个
-{command} record -o shop.hark pods,deployments,configmaps -A --redact data --rotate 100M --keep 10
+# 所有命名空间的几种类型，隐去 data 字段
+{command} record -o shop.hark pods,deployments,configmaps -A --redact data
 # 显示录制的内容
 {command} record show shop.hark`)
 
@@ -47,22 +45,20 @@ TYPE/NAME it also shows each version of an object, and what changed.`,
 # 单个对象的历史
 {command} record show shop.hark deployment/web`)
 
-	ReplayShort = message("Replay a recording", "重放录制")
+	ReplayShort = message("Replay a recording", "重放录制文件")
 	ReplayLong  = message(`Print a recording as "hark watch" would have printed it, at the recorded speed or faster.
 
 --from and --to select a part. Objects that exist at --from come first, as Added. A file
 that was cut off by a crash is played up to its end, and a message on stderr says so.
-FILE can be - for standard input. All parts of a rotated recording (FILE.1, FILE.2 and so
-on) are played, unless one of them is named.
+FILE can be - for standard input.
 
 With -- CMD the program runs for the changed objects, as with "hark run". hark ends when
 the recording is over and all objects are done or parked. The program gets the recorded
 objects. Its KUBECONFIG leads to no cluster, unless --context or --kubeconfig names one.`,
-		`重放录制，输出与 hark watch 当时的输出相同，速度可与录制时相同，也可更快。
+		`重放录制文件，输出与 hark watch 当时的输出相同，速度可与录制时相同，也可更快。
 
 --from 和 --to 选取其中一段：--from 时刻已有的对象先以 Added 列出。因崩溃而不完整的
-文件会播放到断点为止，并在 stderr 上说明。FILE 为 - 时从标准输入读取。分成多个文件的
-录制（FILE.1、FILE.2……）会一并播放，除非指定其中一个。
+文件会播放到断点为止，并在 stderr 上说明。FILE 为 - 时从标准输入读取。
 
 加 -- CMD 时，与 hark run 一样为变化的对象运行程序。录制播放完毕，且所有对象都已完成
 或搁置后，hark 结束。程序收到的是对象当时的状态。它的 KUBECONFIG 默认不指向任何集群；
@@ -96,10 +92,7 @@ hark-apiserver --load pods.hark --replay`)
 	NeedsFile       = message("a file is needed: -o FILE, or -o - for standard output", "需要指定文件：-o FILE，或 -o - 表示标准输出")
 	NotOnTerminal   = message("a recording cannot be written to a terminal", "录制内容不能输出到终端")
 	OnlyWithRecord  = message("--{flag} needs --record FILE", "--{flag} 需要与 --record FILE 合用")
-	OnlyFiles       = message("--rotate needs a file, not standard output", "--rotate 需要文件，不能是标准输出")
 	StdoutTaken     = message("--record needs a file: events go to standard output", "--record 需要文件：标准输出用于打印事件")
-	BadSize         = message("--rotate must be a size such as 100M or 64Mi, not {value}", "--rotate 必须是大小，如 100M 或 64Mi，不能是 {value}")
-	BadKeep         = message("--keep must be 0 or more, and needs --rotate", "--keep 必须是不小于 0 的整数，且需要 --rotate")
 	BadSpeed        = message("--speed must be a number above 0, or max, not {value}", "--speed 必须是大于 0 的数，或 max，不能是 {value}")
 	BadTime         = message("--{flag} must be a time such as 2026-03-01T10:12:00Z, 10:12:00 or 90s, not {value}", "--{flag} 必须是时间，如 2026-03-01T10:12:00Z、10:12:00 或 90s，不能是 {value}")
 	FromAfterEnd    = message("the last change was recorded at {time}, before --from: this is the state after it", "最后一次变化录制于 {time}，早于 --from：以下是其后的状态")
@@ -112,7 +105,6 @@ hark-apiserver --load pods.hark --replay`)
 	NotARecording   = message("{file} is not a recording: {reason}", "{file} 不是录制文件：{reason}")
 	RecordingCut    = message("the recording ends here, the file is incomplete (byte {offset}): {file}", "录制到此为止，文件不完整（第 {offset} 字节处）：{file}")
 	RecordingOpen   = message("the recording has no end: its program was killed or crashed, or is still recording", "录制没有结束标记：程序被终止或崩溃了，或仍在录制")
-	RecordingGoesOn = message("the recording goes on in its next part", "录制在下一个分段文件中继续")
 	RecordingDamage = message("the recording is damaged: {reason}", "录制文件已损坏，无法继续读取：{reason}")
 	TryWhole        = message("zstd -t {file}; everything before byte {offset} was read", "zstd -t {file}；第 {offset} 字节之前的内容已读出")
 	Replaying       = message("Replaying {kinds} events of {time} from {file}, Ctrl+C to quit", "重放 {file} 中 {time} 的 {kinds} 事件，Ctrl+C 退出")
