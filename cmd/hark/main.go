@@ -7,11 +7,12 @@ import (
 	"os"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 )
 
 func main() {
-	ctx, stop := cli.Interruptible(context.Background())
-	code := cli.Main(ctx, cli.Process{
+	ctx, stop := cmdutil.Interruptible(context.Background())
+	code := cli.Main(ctx, cmdutil.Process{
 		Args: os.Args, In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv,
 	})
 	stop()

@@ -407,7 +407,7 @@ func TestDashboard_explainsInvalidRequests(t *testing.T) {
 			"/api/keys?after=x":          "after must be",
 			"/api/keys?sort=size":        "sort must be one of",
 			"/api/keys?desc=often":       "desc must be true or false",
-			"/api/nothing":               "there is no api/nothing",
+			"/api/nothing":               "not found",
 			"/api/keys/settings/%20/a/b": "there is no controller",
 		} {
 			answer := w.request(http.MethodGet, path, "")

@@ -1,6 +1,10 @@
 package cli
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+)
 
 func TestColor_needsATerminalUnlessItIsForced(t *testing.T) {
 	for _, tc := range []struct {
@@ -17,7 +21,7 @@ func TestColor_needsATerminalUnlessItIsForced(t *testing.T) {
 		{"always", false, environment{"NO_COLOR": "1", "TERM": "dumb"}, true},
 		{"never", true, nil, false},
 	} {
-		if got := wantsColor(tc.mode, tc.terminal, tc.env.get); got != tc.want {
+		if got := cmdutil.WantsColor(tc.mode, tc.terminal, tc.env.get); got != tc.want {
 			t.Errorf("--color=%s, terminal %v, %v: %v; want %v", tc.mode, tc.terminal, tc.env, got, tc.want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -18,7 +19,7 @@ func (c *cluster) complete(args ...string) []string {
 	c.t.Helper()
 	all := append([]string{"hark", "__complete"}, args...)
 	result := run(c.t.Context(), nil, all...)
-	if result.code != exitDone {
+	if result.code != cmdutil.ExitDone {
 		c.t.Fatalf("completion of %q: %s", args, result)
 	}
 	lines := strings.Split(strings.TrimSuffix(result.out, "\n"), "\n")
@@ -94,7 +95,7 @@ func TestCompletion_isEmptyWithoutAServer(t *testing.T) {
 	for _, at := range []string{"--kubeconfig=" + path, "--kubeconfig=" + dir + "/none"} {
 		for _, args := range [][]string{{""}, {"pods", ""}, {"pod/"}, {"pods", "-n", ""}, {"--context", "x"}} {
 			got := run(t.Context(), nil, append([]string{"hark", "__complete", "watch", at}, args...)...)
-			if got.out != ":4\n" || got.code != exitDone {
+			if got.out != ":4\n" || got.code != cmdutil.ExitDone {
 				t.Errorf("%q: %s", args, got)
 			}
 		}
@@ -123,7 +124,7 @@ func TestCompletion_hasAScriptForEachShell(t *testing.T) {
 		"bash": "complete -o default -F __start_hark hark", "zsh": "#compdef hark", "fish": "complete -c hark", "powershell": "Register-ArgumentCompleter",
 	} {
 		got := run(t.Context(), nil, "hark", "completion", shell)
-		if got.code != exitDone || !strings.Contains(got.out, part) {
+		if got.code != cmdutil.ExitDone || !strings.Contains(got.out, part) {
 			t.Errorf("completion %s lacks %q", shell, part)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
@@ -12,25 +13,25 @@ import (
 var shells = []string{"bash", "zsh", "fish", "powershell"}
 
 // newCompletion is "hark completion SHELL".
-func newCompletion(s *session) *cobra.Command {
+func newCompletion(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:       "completion bash|zsh|fish|powershell",
-		Short:     s.say(text.CompletionShort),
-		Long:      s.say(text.CompletionLong),
-		Example:   s.say(text.CompletionExamples, "command", s.command),
+		Short:     env.Say(text.CompletionShort),
+		Long:      env.Say(text.CompletionLong),
+		Example:   env.Say(text.CompletionExamples, "command", env.ProgramName),
 		ValidArgs: shells,
-		Args:      s.oneShell,
+		Args:      func(cmd *cobra.Command, args []string) error { return requireShell(env, cmd, args) },
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return writeCompletion(cmd.Root(), args[0])
 		},
 	}
 }
 
-func (s *session) oneShell(cmd *cobra.Command, args []string) error {
+func requireShell(env *cmdutil.Env, cmd *cobra.Command, args []string) error {
 	if len(args) == 1 && slices.Contains(shells, args[0]) {
 		return nil
 	}
-	return usageError(s.say(text.BadShell), s.tryHelp(cmd))
+	return cmdutil.UsageError(env.Say(text.BadShell), env.TryHelp(cmd))
 }
 
 func writeCompletion(root *cobra.Command, shell string) error {
@@ -44,24 +45,4 @@ func writeCompletion(root *cobra.Command, shell string) error {
 		return root.GenFishCompletion(out, true)
 	}
 	return root.GenPowerShellCompletionWithDesc(out)
-}
-
-// annotate marks a flag for help.
-func annotate(cmd *cobra.Command, flag, annotation, value string) {
-	if err := cmd.Flags().SetAnnotation(flag, annotation, []string{value}); err != nil {
-		panic(err) // the flag is defined a line above
-	}
-}
-
-// completeWords completes the value of a flag from a fixed list.
-func completeWords(cmd *cobra.Command, flag string, words ...string) {
-	completeFlag(cmd, flag, func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-		return words, cobra.ShellCompDirectiveNoFileComp
-	})
-}
-
-func completeFlag(cmd *cobra.Command, flag string, complete cobra.CompletionFunc) {
-	if err := cmd.RegisterFlagCompletionFunc(flag, complete); err != nil {
-		panic(err) // the flag is defined a line above
-	}
 }

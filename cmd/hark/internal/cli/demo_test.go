@@ -16,6 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 )
 
 // inOrder returns the first pattern that does not follow the previous ones, or "".
@@ -87,7 +89,7 @@ func TestDemo_showsAllFourParts(t *testing.T) {
 			if code := get(t, config.Host+"/api/v1/secrets"); code != http.StatusUnauthorized {
 				t.Errorf("/api/v1/secrets without the token: %d; want %d", code, http.StatusUnauthorized)
 			}
-			if code := hark.interrupt(); code != exitDone || hark.err.String() != "" {
+			if code := hark.interrupt(); code != cmdutil.ExitDone || hark.err.String() != "" {
 				t.Errorf("exit %d; stderr:\n%s", code, hark.err)
 			}
 			if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
@@ -145,7 +147,7 @@ func TestDemo_namesAFolderThatCannotBeWritten(t *testing.T) {
 	}
 	got := run(t.Context(), nil, "hark", "demo")
 	want := "\ntry: TMPDIR=DIR hark demo, with a writable directory; " + missing + " is not writable\n"
-	if got.code != exitError || !strings.HasPrefix(got.err, "error: kubeconfig: ") || !strings.HasSuffix(got.err, want) {
+	if got.code != cmdutil.ExitError || !strings.HasPrefix(got.err, "error: kubeconfig: ") || !strings.HasSuffix(got.err, want) {
 		t.Errorf("%s; want %q at the end", got, want)
 	}
 }
@@ -199,9 +201,9 @@ func TestDemo_reactsToChangesOfTheUser(t *testing.T) {
 }
 
 func TestDemo_endsInTimeAndCleansUp(t *testing.T) {
-	slow := hooks{pause: time.Hour}
+	slow := cmdutil.Hooks{DemoPause: time.Hour}
 	hark := startWith(t, slow, nil, "hark", "demo", "--for", "1s")
-	if code := hark.exit(); code != exitDone || !strings.Contains(hark.out.String(), "Time is up") {
+	if code := hark.exit(); code != cmdutil.ExitDone || !strings.Contains(hark.out.String(), "Time is up") {
 		t.Errorf("exit %d:\n%s%s", code, hark.out, hark.err)
 	}
 	if _, err := os.Stat(kubeconfigOf(t, hark)); !errors.Is(err, os.ErrNotExist) {
@@ -214,7 +216,7 @@ func TestDemo_endsWithoutAnErrorWhenItsOutputIsClosed(t *testing.T) {
 	hark.prints("kubeconfig: ")
 	path := kubeconfigOf(t, hark)
 	hark.out.fail(syscall.EPIPE)
-	if code := hark.exit(); code != exitDone || hark.err.String() != "" {
+	if code := hark.exit(); code != cmdutil.ExitDone || hark.err.String() != "" {
 		t.Errorf("exit %d; stderr:\n%s", code, hark.err)
 	}
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {

@@ -6,5 +6,6 @@
 // program at once. An error is one line in kubectl's words. A second line,
 // beginning with "try:", gives advice.
 //
-// The subpackages do the work: follow watches and prints, engine runs programs.
+// Each command has a package below ../cmd. The packages below this one are shared by
+// commands. The tests of all commands are here, and call Main.
 package cli

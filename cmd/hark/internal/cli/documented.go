@@ -5,28 +5,26 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 )
 
 // Documented returns the command hark with the English description of each flag, for
 // programs that write manuals.
 func Documented() *cobra.Command {
-	s := newSession(Process{Args: []string{"hark"}, Getenv: func(string) string { return "" }})
-	root := newRoot(s)
-	describeFlags(s, root)
+	env := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Getenv: func(string) string { return "" }})
+	root := newRoot(env)
+	prepareForManual(root)
 	return root
 }
 
-func describeFlags(s *session, cmd *cobra.Command) {
+func prepareForManual(cmd *cobra.Command) {
 	cmd.DisableAutoGenTag = true // it has the date
-	describe := func(flag *pflag.Flag) {
-		if m, ok := flagText(cmd, flag); ok {
-			flag.Usage = s.say(m)
-		}
-	}
+	describe := func(flag *pflag.Flag) { _, flag.Usage = pflag.UnquoteUsage(flag) }
 	cmd.Flags().VisitAll(describe)
 	cmd.PersistentFlags().VisitAll(describe)
 	for _, sub := range cmd.Commands() {
-		describeFlags(s, sub)
+		prepareForManual(sub)
 	}
 }
 

@@ -11,8 +11,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/demo"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
+	democmd "github.com/gocampus/hark/cmd/hark/internal/cmd/demo"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -35,19 +38,19 @@ func TestErrorsReadLikeThoseOfKubectl(t *testing.T) {
 		{"refused by a proxy", &net.OpError{Op: "proxyconnect", Err: errors.New("dial tcp 127.0.0.1:2: connection refused")},
 			"Unable to connect to the proxy: dial tcp 127.0.0.1:2: connection refused", true},
 	} {
-		s := newSession(Process{Args: []string{"hark"}, Getenv: environment(nil).get})
-		f := s.failureOf(&serverError{host: "https://127.0.0.1:1", err: tc.err})
-		if f.message != tc.want || f.code != exitError || (f.try != "") != tc.try {
+		s := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Getenv: environment(nil).get})
+		f := connect.Explain(s, &connect.ServerError{Host: "https://127.0.0.1:1", Err: tc.err})
+		if f.Message != tc.want || f.Code != cmdutil.ExitError || (f.Try != "") != tc.try {
 			t.Errorf("%s: %+v; want %q", tc.name, f, tc.want)
 		}
 	}
 }
 
 func TestARejectedWatchIsAnErrorFromTheServer(t *testing.T) {
-	s := newSession(Process{Args: []string{"hark"}, Getenv: environment(nil).get})
-	f := s.failureOf(&follow.RefusedError{Err: &watch.Error{Kind: watch.KindInvalid, Code: 400, Message: "bad selector"}})
-	if want := "Error from server (BadRequest): bad selector"; f.message != want {
-		t.Errorf("message %q; want %q", f.message, want)
+	s := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Getenv: environment(nil).get})
+	f := connect.Explain(s, &follow.RefusedError{Err: &watch.Error{Kind: watch.KindInvalid, Code: 400, Message: "bad selector"}})
+	if want := "Error from server (BadRequest): bad selector"; f.Message != want {
+		t.Errorf("message %q; want %q", f.Message, want)
 	}
 }
 
@@ -57,15 +60,15 @@ func TestAStuckDemoNamesItsPartInBothLanguages(t *testing.T) {
 		"en": "error: part 2 of the demo made no progress within 30s: context deadline exceeded",
 		"zh": "error: 演示的第 2 部分在 30s 内没有进展：context deadline exceeded",
 	} {
-		s := newSession(Process{Args: []string{"hark", "--lang", lang}, Getenv: environment(nil).get})
-		if f := s.failureOf(stuck); f.message != want || f.code != exitError {
+		s := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark", "--lang", lang}, Getenv: environment(nil).get})
+		if f := connect.Explain(s, democmd.Explain(s, stuck)); f.Message != want || f.Code != cmdutil.ExitError {
 			t.Errorf("%s: %+v; want %q", lang, f, want)
 		}
 	}
 }
 
 func TestAMessageOfSeveralLinesBecomesOne(t *testing.T) {
-	if got, want := oneLine("a\nb\r\n\nc\n"), "a; b; c"; got != want {
+	if got, want := cmdutil.OneLine("a\nb\r\n\nc\n"), "a; b; c"; got != want {
 		t.Errorf("oneLine = %q; want %q", got, want)
 	}
 }

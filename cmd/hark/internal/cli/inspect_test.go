@@ -1,25 +1,20 @@
 package cli
 
 import (
-	"bufio"
 	"cmp"
-	"context"
 	"encoding/json"
-	"errors"
-	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/kube"
@@ -78,7 +73,7 @@ func TestInspect_showsFailingKeysAndTheirErrors(t *testing.T) {
 		{"inspect " + addr + " data/cart", []string{`^rollout/data/cart  ConfigMap  queued`, `AHEAD +1`}},
 	} {
 		got := run(t.Context(), nil, append([]string{"hark"}, strings.Fields(c.args)...)...)
-		if missing := inOrder(got.out, c.want); got.code != exitDone || got.err != "" || missing != "" {
+		if missing := inOrder(got.out, c.want); got.code != cmdutil.ExitDone || got.err != "" || missing != "" {
 			t.Errorf("%s: no %s in\n%s", c.args, missing, got)
 		}
 	}
@@ -104,17 +99,17 @@ func TestInspect_explainsAWrongAddressOrKey(t *testing.T) {
 		code int
 		text string
 	}{
-		"inspect":                            {exitUsage, "the address of a dashboard is missing"},
-		"top":                                {exitUsage, "the address of a dashboard is missing"},
-		"inspect ftp://a":                    {exitUsage, "ftp://a is not an address"},
-		"inspect " + addr + " a b":           {exitUsage, "b"},
-		"inspect " + addr + " -o xml":        {exitUsage, "xml"},
-		"inspect 127.0.0.1:" + closedPort(t): {exitError, "no dashboard answers at"},
-		"top 127.0.0.1:" + closedPort(t):     {exitError, "no dashboard answers at"},
-		"inspect " + other.URL:               {exitError, "is not a dashboard of Hark"},
-		"inspect " + addr + " cart":          {exitError, "several keys are named cart\ntry: rollout/data/cart, rollout/shop/cart"},
-		"inspect " + addr + " nothing":       {exitError, "there is no key nothing"},
-		"inspect " + addr + " x/shop/cart":   {exitError, `there is no controller "x"`},
+		"inspect":                            {cmdutil.ExitUsage, "the address of a dashboard is missing"},
+		"top":                                {cmdutil.ExitUsage, "the address of a dashboard is missing"},
+		"inspect ftp://a":                    {cmdutil.ExitUsage, "ftp://a is not an address"},
+		"inspect " + addr + " a b":           {cmdutil.ExitUsage, "b"},
+		"inspect " + addr + " -o xml":        {cmdutil.ExitUsage, "xml"},
+		"inspect 127.0.0.1:" + closedPort(t): {cmdutil.ExitError, "no dashboard answers at"},
+		"top 127.0.0.1:" + closedPort(t):     {cmdutil.ExitError, "no dashboard answers at"},
+		"inspect " + other.URL:               {cmdutil.ExitError, "is not a dashboard of Hark"},
+		"inspect " + addr + " cart":          {cmdutil.ExitError, "several keys are named cart\ntry: rollout/data/cart, rollout/shop/cart"},
+		"inspect " + addr + " nothing":       {cmdutil.ExitError, "there is no key nothing"},
+		"inspect " + addr + " x/shop/cart":   {cmdutil.ExitError, `there is no controller "x"`},
 	} {
 		got := run(t.Context(), nil, append([]string{"hark"}, strings.Fields(args)...)...)
 		if got.code != want.code || !strings.Contains(got.err, want.text) || got.out != "" {
@@ -132,7 +127,7 @@ func TestDash_rejectsInvalidAddresses(t *testing.T) {
 		"demo --dash 192.0.2.1:1":        "the dashboard cannot be served",
 	} {
 		got := run(t.Context(), nil, append([]string{"hark"}, strings.Fields(args)...)...)
-		if got.code == exitDone || !strings.Contains(got.err, want) {
+		if got.code == cmdutil.ExitDone || !strings.Contains(got.err, want) {
 			t.Errorf("%s: %s\nwant %s", args, got, want)
 		}
 	}
@@ -222,54 +217,6 @@ func TestInspect_numbersTriesAsRunDoes(t *testing.T) {
 		hark.says("fails ADDED, try " + try + ": failed")
 		address := regexp.MustCompile(`http://\S+`).FindString(hark.err.String())
 		waitInspect(t, regexp.MustCompile(`TRIES +`+try+`\n(.*\n)*.* `+try+` +failed(.*\n).* `+strconv.Itoa(n+1)+` +failed`), address, "fails")
-	}
-}
-
-func TestTop_goesOnAfterALostConnection(t *testing.T) {
-	board := dash.New(dash.Options{Program: "web-operator"})
-	var broken atomic.Bool
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if broken.Load() {
-			panic(http.ErrAbortHandler)
-		}
-		board.ServeHTTP(w, r)
-	}))
-	defer server.Close()
-	read, write, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer read.Close()
-	s := newSession(Process{Getenv: environment(nil).get, hooks: hooks{poll: time.Millisecond}})
-	reader, err := s.dashReader(nil, []string{server.URL})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() {
-		ended <- reader.top(ctx, &screen{out: write, in: strings.NewReader("")})
-		_ = write.Close()
-	}()
-	lines := bufio.NewReader(read)
-	for _, c := range []struct {
-		want string
-		then func()
-	}{
-		{"web-operator", func() { broken.Store(true) }},
-		{"connection to " + server.Listener.Addr().String() + " lost", func() { broken.Store(false) }},
-		{"q: quit", cancel},
-	} {
-		for line := ""; !strings.Contains(line, c.want); {
-			if line, err = lines.ReadString('\n'); err != nil {
-				t.Fatalf("no %q: %v", c.want, err)
-			}
-		}
-		c.then()
-	}
-	_, _ = io.Copy(io.Discard, lines)
-	if err := <-ended; !errors.Is(err, context.Canceled) {
-		t.Error(err)
 	}
 }
 

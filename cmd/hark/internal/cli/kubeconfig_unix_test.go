@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -23,11 +24,11 @@ func init() {
 func TestKubeconfig_mustBeSmall(t *testing.T) {
 	home(t)
 	want := "error: the kubeconfig /dev/zero has more than 16 MiB\ntry: hark watch --kubeconfig PATH\n"
-	if got := run(t.Context(), nil, "hark", "watch", "pods", "--kubeconfig", "/dev/zero"); got.err != want || got.code != exitError {
+	if got := run(t.Context(), nil, "hark", "watch", "pods", "--kubeconfig", "/dev/zero"); got.err != want || got.code != cmdutil.ExitError {
 		t.Errorf("%s", got)
 	}
 	t.Setenv("KUBECONFIG", "/dev/null:/dev/zero")
-	if got := run(t.Context(), nil, "hark", "watch", "pods"); got.err != want || got.code != exitError {
+	if got := run(t.Context(), nil, "hark", "watch", "pods"); got.err != want || got.code != cmdutil.ExitError {
 		t.Errorf("%s", got)
 	}
 }
@@ -35,7 +36,7 @@ func TestKubeconfig_mustBeSmall(t *testing.T) {
 func TestCertificates_mustBeSmall(t *testing.T) {
 	c := newCluster(t, harktest.Options{TLS: true})
 	hark := c.watch("pods", "--certificate-authority", "/dev/zero")
-	if want := "error: /dev/zero is too large for a certificate or key\n"; hark.exit() != exitError || !strings.HasPrefix(hark.err.String(), want) {
+	if want := "error: /dev/zero is too large for a certificate or key\n"; hark.exit() != cmdutil.ExitError || !strings.HasPrefix(hark.err.String(), want) {
 		t.Errorf("%s; want %s", hark.err, want)
 	}
 }
@@ -57,7 +58,7 @@ func TestKubeconfig_canBeAPipe(t *testing.T) {
 			args = append(args[:4], args[6:]...)
 		}
 		got := run(t.Context(), nil, args...)
-		if strings.Count(got.out, "| true <nil>\n") != 2 || got.code != exitDone {
+		if strings.Count(got.out, "| true <nil>\n") != 2 || got.code != cmdutil.ExitDone {
 			t.Errorf("%s", got)
 		}
 		if left, err := os.ReadDir(temporary); len(left) > 0 || err != nil {

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/watch"
 )
@@ -69,10 +70,10 @@ type live struct {
 }
 
 // hurried has hooks with short pauses.
-var hurried = hooks{
-	reflector: watch.ReflectorOptions{MinBackoff: 5 * time.Millisecond, MaxBackoff: 50 * time.Millisecond},
-	poll:      10 * time.Millisecond,
-	pause:     10 * time.Millisecond,
+var hurried = cmdutil.Hooks{
+	Reflector: watch.ReflectorOptions{MinBackoff: 5 * time.Millisecond, MaxBackoff: 50 * time.Millisecond},
+	Poll:      10 * time.Millisecond,
+	DemoPause: 10 * time.Millisecond,
 }
 
 // start runs the command with short pauses until the test ends or interrupts it.
@@ -81,13 +82,13 @@ func start(t *testing.T, env environment, args ...string) *live {
 	return startWith(t, hurried, env, args...)
 }
 
-func startWith(t *testing.T, h hooks, env environment, args ...string) *live {
+func startWith(t *testing.T, h cmdutil.Hooks, env environment, args ...string) *live {
 	t.Helper()
-	return startProcess(t, Process{Args: args, In: strings.NewReader(""), Getenv: env.get, hooks: h})
+	return startProcess(t, cmdutil.Process{Args: args, In: strings.NewReader(""), Getenv: env.get, Hooks: h})
 }
 
 // startProcess runs the command with the given streams.
-func startProcess(t *testing.T, p Process) *live {
+func startProcess(t *testing.T, p cmdutil.Process) *live {
 	t.Helper()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	l := &live{
@@ -95,7 +96,7 @@ func startProcess(t *testing.T, p Process) *live {
 		ready: make(chan struct{}, 8), ended: make(chan struct{}),
 	}
 	p.Out, p.Err = l.out, l.err
-	p.hooks.ready = func() { l.ready <- struct{}{} }
+	p.Hooks.Ready = func() { l.ready <- struct{}{} }
 	go func() {
 		defer close(l.ended)
 		l.code = Main(ctx, p)
@@ -156,7 +157,7 @@ func (l *live) says(text string) {
 
 // interrupt stops the command as Ctrl+C does, and returns the exit code.
 func (l *live) interrupt() int {
-	l.cancel(errInterrupted)
+	l.cancel(cmdutil.ErrInterrupted)
 	return l.exit()
 }
 

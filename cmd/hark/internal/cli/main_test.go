@@ -11,9 +11,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"unicode"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
@@ -23,16 +28,16 @@ func TestTheNameOfTheProgramSelectsItsUsage(t *testing.T) {
 		"kubectl-hark": "kubectl hark", "/opt/bin/kubectl-hark": "kubectl hark", "kubectl-hark.exe": "kubectl hark",
 		"/opt/bin/kubectl_complete-hark": "kubectl hark",
 	} {
-		s := newSession(Process{Args: []string{program, "watch", ""}, Getenv: environment(nil).get})
-		if s.command != want {
-			t.Errorf("%s is called as %q; want %q", program, s.command, want)
+		s := cmdutil.NewEnv(cmdutil.Process{Args: []string{program, "watch", ""}, Getenv: environment(nil).get})
+		if s.ProgramName != want {
+			t.Errorf("%s is called as %q; want %q", program, s.ProgramName, want)
 		}
 		wantArgs := []string{"watch", ""}
 		if strings.Contains(program, "complete") {
 			wantArgs = []string{"__complete", "watch", ""}
 		}
-		if !slices.Equal(s.args, wantArgs) {
-			t.Errorf("%s parses %q; want %q", program, s.args, wantArgs)
+		if !slices.Equal(s.Arguments, wantArgs) {
+			t.Errorf("%s parses %q; want %q", program, s.Arguments, wantArgs)
 		}
 	}
 }
@@ -50,31 +55,31 @@ func TestSession_readsTheLanguageFromItsArguments(t *testing.T) {
 		{"watch pods -- --lang zh", text.English},
 		{"watch pods --language zh", text.English},
 	} {
-		s := newSession(Process{Args: append([]string{"hark"}, strings.Fields(tc.args)...), Getenv: environment(nil).get})
-		if s.lang != tc.want {
-			t.Errorf("%s speaks %q; want %q", tc.args, s.lang, tc.want)
+		s := cmdutil.NewEnv(cmdutil.Process{Args: append([]string{"hark"}, strings.Fields(tc.args)...), Getenv: environment(nil).get})
+		if s.Lang != tc.want {
+			t.Errorf("%s speaks %q; want %q", tc.args, s.Lang, tc.want)
 		}
 	}
 }
 
 func TestTheLocaleChoosesTheLanguageOfHelp(t *testing.T) {
 	got := run(t.Context(), environment{"LANG": "zh_CN.UTF-8"}, "hark", "--help")
-	if !strings.Contains(got.out, "用法：") || got.code != exitDone {
+	if !strings.Contains(got.out, "用法：") || got.code != cmdutil.ExitDone {
 		t.Errorf("help with a Chinese locale:\n%s", got)
 	}
 }
 
 func TestArgumentsBecomeTargets(t *testing.T) {
-	for args, want := range map[string][]target{
-		"pods":                       {{kind: "pods"}},
-		"pods tmp":                   {{kind: "pods", name: "tmp"}},
-		"pods,deployments.v1.apps":   {{kind: "pods"}, {kind: "deployments.v1.apps"}},
-		"pods,svc a b":               {{kind: "pods", name: "a"}, {kind: "pods", name: "b"}, {kind: "svc", name: "a"}, {kind: "svc", name: "b"}},
-		"pod/tmp deploy/web pod/tmp": {{kind: "pod", name: "tmp"}, {kind: "deploy", name: "web"}},
-		"pods,pods":                  {{kind: "pods"}},
+	for args, want := range map[string][]selection.Target{
+		"pods":                       {{Kind: "pods"}},
+		"pods tmp":                   {{Kind: "pods", Name: "tmp"}},
+		"pods,deployments.v1.apps":   {{Kind: "pods"}, {Kind: "deployments.v1.apps"}},
+		"pods,svc a b":               {{Kind: "pods", Name: "a"}, {Kind: "pods", Name: "b"}, {Kind: "svc", Name: "a"}, {Kind: "svc", Name: "b"}},
+		"pod/tmp deploy/web pod/tmp": {{Kind: "pod", Name: "tmp"}, {Kind: "deploy", Name: "web"}},
+		"pods,pods":                  {{Kind: "pods"}},
 	} {
-		got, err := parseTargets(strings.Fields(args))
-		if d := cmp.Diff(want, got, cmp.AllowUnexported(target{})); d != "" || err != nil {
+		got, err := selection.ParseTargets(strings.Fields(args))
+		if d := cmp.Diff(want, got, cmp.AllowUnexported(selection.Target{})); d != "" || err != nil {
 			t.Errorf("parseTargets(%s): %v (-want +got):\n%s", args, err, d)
 		}
 	}
@@ -99,19 +104,19 @@ func TestAClosedPipeIsNoErrorButAFullDiskIs(t *testing.T) {
 		code int
 		said string
 	}{
-		{syscall.EPIPE, exitDone, ""},
-		{io.ErrClosedPipe, exitDone, ""},
-		{errors.New("no space left on device"), exitError, "error: no space left on device\n"},
+		{syscall.EPIPE, cmdutil.ExitDone, ""},
+		{io.ErrClosedPipe, cmdutil.ExitDone, ""},
+		{errors.New("no space left on device"), cmdutil.ExitError, "error: no space left on device\n"},
 	} {
 		var said strings.Builder
-		s := newSession(Process{Out: &failingWriter{err: tc.err, writes: 1}, Err: &said, Getenv: environment(nil).get})
-		_, err := s.out.Write([]byte("x"))
-		if code := s.finish(err); code != tc.code || said.String() != tc.said {
+		s := cmdutil.NewEnv(cmdutil.Process{Out: &failingWriter{err: tc.err, writes: 1}, Err: &said, Getenv: environment(nil).get})
+		_, err := s.Stdout.Write([]byte("x"))
+		if code := reportResult(s, err); code != tc.code || said.String() != tc.said {
 			t.Errorf("%v: exit %d, %q; want %d, %q", tc.err, code, said.String(), tc.code, tc.said)
 		}
 		// The result is the same if the command ignores the error of Write.
 		said.Reset()
-		if code := s.finish(nil); code != tc.code || said.String() != tc.said {
+		if code := reportResult(s, nil); code != tc.code || said.String() != tc.said {
 			t.Errorf("%v, unseen: exit %d, %q; want %d, %q", tc.err, code, said.String(), tc.code, tc.said)
 		}
 	}
@@ -119,7 +124,7 @@ func TestAClosedPipeIsNoErrorButAFullDiskIs(t *testing.T) {
 
 func TestNothingIsWrittenAfterAnError(t *testing.T) {
 	w := &failingWriter{err: syscall.EPIPE, writes: 1}
-	o := &output{w: w}
+	o := cmdutil.NewEnv(cmdutil.Process{Out: w, Getenv: environment(nil).get}).Stdout
 	for range 3 {
 		if _, err := o.Write([]byte("x")); err != syscall.EPIPE {
 			t.Errorf("Write: %v; want the first error", err)
@@ -132,15 +137,15 @@ func TestNothingIsWrittenAfterAnError(t *testing.T) {
 
 func TestTheContextOfForHasNoDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := endsAfter(t.Context(), time.Minute, errTimeUp)
+		ctx, cancel := cmdutil.EndsAfter(t.Context(), time.Minute, cmdutil.ErrTimeUp)
 		defer cancel()
 		if deadline, ok := ctx.Deadline(); ok {
 			t.Errorf("it shows %s, which makes client-go's rate limiter fail early", deadline)
 		}
 		time.Sleep(time.Minute) // virtual time
 		synctest.Wait()
-		if context.Cause(ctx) != errTimeUp {
-			t.Errorf("cause %v; want %v", context.Cause(ctx), errTimeUp)
+		if context.Cause(ctx) != cmdutil.ErrTimeUp {
+			t.Errorf("cause %v; want %v", context.Cause(ctx), cmdutil.ErrTimeUp)
 		}
 	})
 }
@@ -183,18 +188,17 @@ func TestVersionIsTextOrJSON(t *testing.T) {
 }
 
 func TestEveryFlagIsExplainedInBothLanguages(t *testing.T) {
-	s := newSession(Process{Args: []string{"hark"}, Getenv: environment(nil).get})
-	root := newRoot(s)
-	seen := 0
-	for _, cmd := range append(root.Commands(), root) {
-		for _, flag := range visibleFlags(cmd) {
-			seen++
-			if _, ok := text.Flag(flag); !ok {
-				t.Errorf("%s --%s is not in the catalogue", cmd.CommandPath(), flag)
-			}
+	for _, lang := range []string{"en", "zh"} {
+		commands := []*cobra.Command{newRoot(cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark", "--lang", lang}, Getenv: environment(nil).get}))}
+		for i := 0; i < len(commands); i++ {
+			commands = append(commands, commands[i].Commands()...)
+			commands[i].LocalFlags().VisitAll(func(flag *pflag.Flag) {
+				value, usage := pflag.UnquoteUsage(flag)
+				chinese := strings.ContainsFunc(usage, func(r rune) bool { return unicode.Is(unicode.Han, r) })
+				if usage == "" || chinese != (lang == "zh") || strings.HasPrefix(value, "string") {
+					t.Errorf("%s --%s in %s: value %q, help %q", commands[i].CommandPath(), flag.Name, lang, value, usage)
+				}
+			})
 		}
-	}
-	if seen < 30 {
-		t.Errorf("only %d flags were looked at", seen)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -11,7 +12,7 @@ func TestManifest_passesFlagsOn(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "-n", "team", "configmaps,deploy", "--image", "i:1", "--grace", "1m",
 		"--on", "add,delete", "-A", "--shards", "2", "--", "./Sync_All.sh", "a  b", "$(date) $$")
-	if got.code != exitDone {
+	if got.code != cmdutil.ExitDone {
 		t.Fatalf("exit %d; want 0\n%s", got.code, got.err)
 	}
 	for _, want := range []string{
@@ -75,7 +76,7 @@ func TestManifest_grantsRightsOnlyForANamedObject(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "deploy/web", "--image", "i:1", "--", "./x")
 	want := "  resourceNames:\n  - web\n  resources:\n  - deployments\n"
-	if got.code != exitDone || !strings.Contains(got.out, want) || strings.Contains(got.out, "ClusterRole") {
+	if got.code != cmdutil.ExitDone || !strings.Contains(got.out, want) || strings.Contains(got.out, "ClusterRole") {
 		t.Errorf("exit %d without %s:\n%s%s", got.code, want, got.out, got.err)
 	}
 }
@@ -83,7 +84,7 @@ func TestManifest_grantsRightsOnlyForANamedObject(t *testing.T) {
 func TestManifest_suggestsNoFlagOfOtherCommands(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "widgets", "--image", "i:1", "--", "./x")
-	if got.code != exitError || !strings.HasSuffix(got.err, "\ntry: kubectl api-resources\n") {
+	if got.code != cmdutil.ExitError || !strings.HasSuffix(got.err, "\ntry: kubectl api-resources\n") {
 		t.Errorf("exit %d\n%s", got.code, got.err)
 	}
 }
@@ -100,8 +101,8 @@ func TestManifest_rejectsFlagsThatCannotWorkInAPod(t *testing.T) {
 		"configmaps --image i -- sh -c echo${IFS}{name}": "error: ",
 	} {
 		got := run(t.Context(), nil, append([]string{"hark", "manifest", "-s", "127.0.0.1:1"}, strings.Fields(args)...)...)
-		if got.code != exitUsage || !strings.Contains(got.err, want) {
-			t.Errorf("%s: exit %d, want %d and %q\n%s", args, got.code, exitUsage, want, got.err)
+		if got.code != cmdutil.ExitUsage || !strings.Contains(got.err, want) {
+			t.Errorf("%s: exit %d, want %d and %q\n%s", args, got.code, cmdutil.ExitUsage, want, got.err)
 		}
 	}
 }

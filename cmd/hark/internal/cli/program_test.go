@@ -11,6 +11,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -48,7 +49,7 @@ func TestRun_refusesProgramsThatCannotStart(t *testing.T) {
 		{[]string{"sh", "-c", "echo '{name}'"}, "error: an object's name cannot be put into code, where it could be a command: echo '{name}'\ntry: \"$HARK_NAME\""},
 	} {
 		got := run(t.Context(), nil, append([]string{"hark", "run", "pods", "--"}, tc.program...)...)
-		if got.code == exitDone || !strings.Contains(got.err, tc.want) {
+		if got.code == cmdutil.ExitDone || !strings.Contains(got.err, tc.want) {
 			t.Errorf("%q: exit %d; want\n%s\ngot\n%s", tc.program, got.code, tc.want, got.err)
 		}
 	}
@@ -72,7 +73,7 @@ func TestProgram_withoutDashesIsAnErrorWithTheRightCommand(t *testing.T) {
 		"manifest pods --image i:1 ./bad.sh --ab": "hark manifest pods --image i:1 -- ./bad.sh --ab",
 	} {
 		got := run(t.Context(), nil, append([]string{"hark"}, strings.Fields(typed)...)...)
-		if got.code != exitUsage || !strings.HasSuffix(got.err, "\ntry: "+want+"\n") {
+		if got.code != cmdutil.ExitUsage || !strings.HasSuffix(got.err, "\ntry: "+want+"\n") {
 			t.Errorf("%s: %s\nwant try: %s", typed, got, want)
 		}
 	}

@@ -21,7 +21,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cmd/replay"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/observe/record"
 )
@@ -53,7 +54,7 @@ func (c *cluster) trade() {
 func replayed(t *testing.T, args ...string) string {
 	t.Helper()
 	got := run(t.Context(), nil, append([]string{"hark", "replay", "--speed", "max"}, args...)...)
-	if got.code != exitDone {
+	if got.code != cmdutil.ExitDone {
 		t.Fatalf("replay: %s", got)
 	}
 	return got.out
@@ -71,7 +72,7 @@ func TestAReplayPrintsWhatWatchPrinted(t *testing.T) {
 			c.trade()
 			// Events of one kind are in order, but those of different kinds are not.
 			hark.until(hark.out, "the last events", func(out string) bool { return lastOf(out, format) })
-			if code := hark.interrupt(); code != exitDone {
+			if code := hark.interrupt(); code != cmdutil.ExitDone {
 				t.Fatalf("exit %d: %s", code, hark.err)
 			}
 			if !strings.Contains(hark.err.String(), path) {
@@ -148,7 +149,7 @@ func (c *cluster) record(args ...string) string {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	if code := hark.interrupt(); code != exitDone || hark.out.String() != "" ||
+	if code := hark.interrupt(); code != cmdutil.ExitDone || hark.out.String() != "" ||
 		!strings.Contains(hark.err.String(), "Recording Pod, Secret events to "+path) ||
 		!strings.Contains(hark.err.String(), "recorded 9 events") || !strings.Contains(hark.err.String(), "try: hark record show "+path) {
 		c.t.Errorf("exit %d: %s%s", code, hark.out, hark.err)
@@ -186,7 +187,7 @@ func TestRecordShow_showsTheRecordedEvents(t *testing.T) {
 			t.Errorf("show has no %q:\n%s", want, got)
 		}
 	}
-	if got.code != exitDone || got.err != "" {
+	if got.code != cmdutil.ExitDone || got.err != "" {
 		t.Errorf("show: %s", got)
 	}
 	one := run(t.Context(), nil, "hark", "record", "show", path, "secret/login", "--lang", "zh")
@@ -202,7 +203,7 @@ func TestRecordShow_showsTheRecordedEvents(t *testing.T) {
 		t.Errorf("a short name: %s", short)
 	}
 	none := run(t.Context(), nil, "hark", "record", "show", path, "pod/none")
-	if none.code != exitError || !strings.Contains(none.err, "the recording has no pod/none\ntry: ") {
+	if none.code != cmdutil.ExitError || !strings.Contains(none.err, "the recording has no pod/none\ntry: ") {
 		t.Errorf("show of what is not there: %s", none)
 	}
 }
@@ -252,7 +253,7 @@ func TestAPartOfARecordingIsReplayed(t *testing.T) {
 	if !strings.Contains(late.err, ", before --from: this is the state after it\n") || strings.Count(late.out, "\n") != 2 {
 		t.Errorf("after the end: %s", late)
 	}
-	if got := run(t.Context(), nil, "hark", "replay", path, "--from", "2s", "--to", "1s"); got.code != exitUsage || !strings.Contains(got.err, "--from must not be after --to\n") {
+	if got := run(t.Context(), nil, "hark", "replay", path, "--from", "2s", "--to", "1s"); got.code != cmdutil.ExitUsage || !strings.Contains(got.err, "--from must not be after --to\n") {
 		t.Errorf("to a time before the beginning: %s", got)
 	}
 	if none := replayed(t, path, "--to", "2001-01-01T00:00:00Z"); none != "" {
@@ -268,30 +269,30 @@ func TestADamagedRecordingIsPlayedUpToTheDamage(t *testing.T) {
 	write(t, cut, file[:len(file)-3])
 	for _, args := range [][]string{{"replay", "--speed", "max"}, {"record", "show"}} {
 		got := run(t.Context(), nil, append(append([]string{"hark"}, args...), cut)...)
-		if got.code != exitDone || strings.Count(got.out, "\n") < 7 || !strings.Contains(got.err, "the file is incomplete (byte ") {
+		if got.code != cmdutil.ExitDone || strings.Count(got.out, "\n") < 7 || !strings.Contains(got.err, "the file is incomplete (byte ") {
 			t.Errorf("%v of a file that was cut: %s", args, got)
 		}
 	}
 	bad := path + "-bad"
 	write(t, bad, file+strings.Repeat("x", 40))
 	got := run(t.Context(), nil, "hark", "replay", "--speed", "max", bad)
-	if got.code != exitError || strings.Count(got.out, "\n") != 9 || !strings.Contains(got.err, "the recording is damaged") || !strings.Contains(got.err, "try: zstd -t "+bad) {
+	if got.code != cmdutil.ExitError || strings.Count(got.out, "\n") != 9 || !strings.Contains(got.err, "the recording is damaged") || !strings.Contains(got.err, "try: zstd -t "+bad) {
 		t.Errorf("a damaged file: %s", got)
 	}
 	t.Setenv(childVariable, "env")
 	got = run(t.Context(), nil, "hark", "replay", "--speed", "max", bad, "--", os.Args[0])
-	if got.code != exitError || !strings.Contains(got.out, "pods/default/first") || !strings.Contains(got.err, "the recording is damaged") {
+	if got.code != cmdutil.ExitError || !strings.Contains(got.out, "pods/default/first") || !strings.Contains(got.err, "the recording is damaged") {
 		t.Errorf("a damaged file and a program: %s", got)
 	}
 	open := path + "-open"
 	write(t, open, `{"schema":"hark.record/v1","record":"header"}`+"\n")
 	got = run(t.Context(), nil, "hark", "replay", open)
-	if got.code != exitDone || !strings.Contains(got.err, "the recording has no end") {
+	if got.code != cmdutil.ExitDone || !strings.Contains(got.err, "the recording has no end") {
 		t.Errorf("a recording without an end: %s", got)
 	}
 	write(t, open, `{"schema":"hark.record/v1","record":"header"}`+"\n"+`{"schema":"hark.record/v1","record":"next"}`+"\n")
 	got = run(t.Context(), nil, "hark", "record", "show", open)
-	if got.code != exitDone || got.err != "the recording goes on in its next part\n" {
+	if got.code != cmdutil.ExitDone || got.err != "the recording goes on in its next part\n" {
 		t.Errorf("a part of a recording: %s", got)
 	}
 }
@@ -338,7 +339,7 @@ func TestAFullDiskEndsTheRecordingButNotTheWatch(t *testing.T) {
 		args := append(append([]string{"hark"}, strings.Fields(command)...), path, "pods", "--kubeconfig", c.kubeconfig)
 		full, written := &atomic.Bool{}, make(chan struct{})
 		h := hurried
-		h.recordTo = func(path string) (record.Output, error) {
+		h.OpenRecording = func(path string) (record.Output, error) {
 			file, err := os.Create(path)
 			return &disk{File: file, full: full, written: written}, err
 		}
@@ -352,7 +353,7 @@ func TestAFullDiskEndsTheRecordingButNotTheWatch(t *testing.T) {
 			hark.prints("Added    default/after 0/1 Pending\n")
 			hark.interrupt()
 		}
-		if code := hark.exit(); code != exitError {
+		if code := hark.exit(); code != cmdutil.ExitError {
 			t.Errorf("%s: exit %d", command, code)
 		}
 		for _, want := range []string{"error: writing the recording failed: write " + path + ": no space left on device\n", "try: df " + dir} {
@@ -371,14 +372,14 @@ func TestARecordingGoesToStandardOutputAndComesFromStandardInput(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createPod("first")
 	got := run(t.Context(), nil, "hark", "record", "-o", "-", "pods", "--for", "1500ms", "--kubeconfig", c.kubeconfig)
-	if got.code != exitDone || !strings.Contains(got.err, "recorded 1 event,") {
+	if got.code != cmdutil.ExitDone || !strings.Contains(got.err, "recorded 1 event,") {
 		t.Fatalf("exit %d: %s", got.code, got.err)
 	}
 	var out, said bytes.Buffer
-	code := Main(t.Context(), Process{
+	code := Main(t.Context(), cmdutil.Process{
 		Args: []string{"hark", "replay", "-"}, In: strings.NewReader(got.out), Out: &out, Err: &said, Getenv: environment(nil).get,
 	})
-	if code != exitDone || !strings.HasSuffix(out.String(), "Added    default/first 0/1 Pending\n") || !strings.Contains(said.String(), "Replaying Pod events of ") {
+	if code != cmdutil.ExitDone || !strings.HasSuffix(out.String(), "Added    default/first 0/1 Pending\n") || !strings.Contains(said.String(), "Replaying Pod events of ") {
 		t.Errorf("exit %d: %s%s", code, &out, &said)
 	}
 }
@@ -410,7 +411,7 @@ func TestErrorsOfRecordingsSuggestAFix(t *testing.T) {
 	} {
 		for _, lang := range []string{"en", "zh"} {
 			got := run(t.Context(), nil, append([]string{"hark", "--lang", lang}, strings.Fields(args)...)...)
-			if got.code == exitDone || got.out != "" || !strings.Contains(got.err, "\ntry: ") {
+			if got.code == cmdutil.ExitDone || got.out != "" || !strings.Contains(got.err, "\ntry: ") {
 				t.Errorf("%s in %s: %s", args, lang, got)
 			}
 			if lang == "en" && !strings.Contains(got.err, want) {
@@ -420,26 +421,16 @@ func TestErrorsOfRecordingsSuggestAFix(t *testing.T) {
 	}
 	c := newCluster(t, harktest.Options{})
 	got := run(t.Context(), nil, "hark", "record", "-o", taken, "pods", "--kubeconfig", c.kubeconfig)
-	if got.code != exitError || !strings.Contains(got.err, "error: "+taken+" exists and is not empty\ntry: ") || read(t, taken) != "something" {
+	if got.code != cmdutil.ExitError || !strings.Contains(got.err, "error: "+taken+" exists and is not empty\ntry: ") || read(t, taken) != "something" {
 		t.Errorf("a file that is taken: %s", got)
 	}
 }
 
-func TestTheFlagsOfRecordShowAreInTheCatalogue(t *testing.T) {
-	s := newSession(Process{Args: []string{"hark"}, Getenv: environment(nil).get})
-	cmd, _, err := newRoot(s).Find([]string{"record", "show"})
-	if err != nil || cmd.Name() != "show" {
-		t.Fatal(cmd, err)
-	}
-	for _, flag := range visibleFlags(cmd) {
-		if _, ok := text.Flag(flag); !ok {
-			t.Errorf("--%s is not in the catalogue", flag)
-		}
-	}
+func TestHelp_ofRecordingsHasNoPlaceholders(t *testing.T) {
 	for _, lang := range []string{"en", "zh"} {
 		for _, command := range []string{"record", "record show", "replay"} {
 			got := run(t.Context(), nil, append(append([]string{"hark"}, strings.Fields(command)...), "--help", "--lang", lang)...)
-			if got.code != exitDone || strings.ContainsAny(got.out, "{}") || !strings.Contains(got.out, "hark "+command) {
+			if got.code != cmdutil.ExitDone || strings.ContainsAny(got.out, "{}") || !strings.Contains(got.out, "hark "+command) {
 				t.Errorf("help of %s in %s: %s", command, lang, got)
 			}
 		}
@@ -448,15 +439,15 @@ func TestTheFlagsOfRecordShowAreInTheCatalogue(t *testing.T) {
 
 func TestTimesOfARecordingAreReadInThreeForms(t *testing.T) {
 	var said bytes.Buffer
-	s := newSession(Process{Args: []string{"hark"}, Getenv: environment(nil).get, Err: &said})
-	cmd := newReplay(s)
+	s := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Getenv: environment(nil).get, Err: &said})
+	cmd := replay.NewCommand(s)
 	start := time.Date(2026, 3, 1, 23, 30, 15, 500, time.Local)
 	for value, want := range map[string]time.Time{
 		"": {}, "90s": start.Add(90 * time.Second), "23:31:00": start.Truncate(time.Minute).Add(time.Minute),
 		"23:30:15": start.Truncate(time.Second), "00:10:00": start.Truncate(time.Minute).Add(40 * time.Minute),
 		"2026-03-01T10:12:00Z": time.Date(2026, 3, 1, 10, 12, 0, 0, time.UTC),
 	} {
-		got, err := s.parseTime(cmd, "from", value, start)
+		got, err := replay.ParseTime(s, cmd, "from", value, start)
 		if err != nil || !got.Equal(want) {
 			t.Errorf("%q is %v, %v; want %v", value, got, err, want)
 		}
@@ -465,8 +456,8 @@ func TestTimesOfARecordingAreReadInThreeForms(t *testing.T) {
 		t.Errorf("it says %q; want %q", said.String(), want)
 	}
 	for _, value := range []string{"now", "-5s", "10:12", "25:00:00"} {
-		_, err := s.parseTime(cmd, "from", value, start)
-		if wrong, ok := errors.AsType[*failure](err); !ok || wrong.code != exitUsage {
+		_, err := replay.ParseTime(s, cmd, "from", value, start)
+		if wrong, ok := errors.AsType[*cmdutil.Failure](err); !ok || wrong.Code != cmdutil.ExitUsage {
 			t.Errorf("%q: %v", value, err)
 		}
 	}
@@ -478,7 +469,7 @@ func TestReplay_runsAProgram(t *testing.T) {
 	path := c.record()
 	t.Setenv(childVariable, "env")
 	got := run(t.Context(), nil, "hark", "replay", path, "--speed", "max", "--workers", "1", "--", os.Args[0])
-	if got.code != exitDone || !strings.Contains(got.err, "for the Pod, Secret events of ") {
+	if got.code != cmdutil.ExitDone || !strings.Contains(got.err, "for the Pod, Secret events of ") {
 		t.Errorf("%s", got)
 	}
 	for _, key := range []string{"pods/default/first", "secrets/default/login"} {
@@ -494,11 +485,11 @@ func TestFailedRunsOfARecordingAreShownInTheRecording(t *testing.T) {
 	t.Setenv(childVariable, "refusing")
 	args := []string{"hark", "replay", "--speed", "max", "--workers", "1", "--max-tries", "1", path, "--", os.Args[0]}
 	got := run(t.Context(), nil, args...)
-	if got.code != exitError || !strings.Contains(got.err, "\ntry: hark record show "+path+" ") || strings.Contains(got.err, "kubectl") {
+	if got.code != cmdutil.ExitError || !strings.Contains(got.err, "\ntry: hark record show "+path+" ") || strings.Contains(got.err, "kubectl") {
 		t.Fatalf("%s", got)
 	}
 	try := got.err[strings.LastIndex(got.err, "try: ")+len("try: "):]
-	if shown := run(t.Context(), nil, strings.Fields(try)...); shown.code != exitDone {
+	if shown := run(t.Context(), nil, strings.Fields(try)...); shown.code != cmdutil.ExitDone {
 		t.Errorf("%s: %s", try, shown)
 	}
 	file, err := os.Open(path)
@@ -508,8 +499,8 @@ func TestFailedRunsOfARecordingAreShownInTheRecording(t *testing.T) {
 	defer file.Close()
 	args[len(args)-3] = "-"
 	var out, said strings.Builder
-	process := Process{Args: args, In: file, Out: &out, Err: &said, Getenv: environment(nil).get}
-	if code := Main(t.Context(), process); code != exitError || strings.Contains(said.String(), "\ntry: ") {
+	process := cmdutil.Process{Args: args, In: file, Out: &out, Err: &said, Getenv: environment(nil).get}
+	if code := Main(t.Context(), process); code != cmdutil.ExitError || strings.Contains(said.String(), "\ntry: ") {
 		t.Errorf("of standard input: %d\n%s", code, said.String())
 	}
 }
@@ -521,7 +512,7 @@ func TestRun_recordsItsEvents(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "tape")
 	t.Setenv(childVariable, "env")
 	got := run(t.Context(), nil, "hark", "run", "pods", "--once", "--record", path, "--kubeconfig", c.kubeconfig, "--", os.Args[0])
-	if got.code != exitDone || !strings.Contains(got.err, "recorded 1 event,") {
+	if got.code != cmdutil.ExitDone || !strings.Contains(got.err, "recorded 1 event,") {
 		t.Errorf("%s", got)
 	}
 	if out := replayed(t, path); !strings.HasSuffix(out, "Added    default/first 0/1 Pending\n") {

@@ -7,9 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gocampus/hark/cmd/hark/internal/printer"
-	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/observe/record"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 )
 
 // stampedLines records when lines are written.
@@ -33,32 +31,24 @@ func TestAReplayKeepsThePace(t *testing.T) {
 	}
 	file := `{"schema":"hark.record/v1","record":"header","time":"2026-03-01T10:00:00Z","streams":[{"version":"v1","kind":"Pod","resource":"pods","namespaced":true}]}` + "\n" +
 		line(0, "ADDED", "initial", "a") + line(1, "ADDED", "watch", "b") + line(2, "DELETED", "watch", "b") + line(4, "MODIFIED", "watch", "a") + line(9, "MODIFIED", "watch", "a")
-	at := func(minute int) time.Time { return time.Date(2026, 3, 1, 10, minute, 0, 0, time.UTC) }
 	for _, tc := range []struct {
 		speed    float64
-		from, to time.Time
+		from, to string
 		want     string
 	}{
 		{speed: 1, want: "0s Added a|1m0s Added b|2m0s Deleted b|4m0s Modified a|9m0s Modified a"},
 		{speed: 10, want: "0s Added a|6s Added b|12s Deleted b|24s Modified a|54s Modified a"},
-		{speed: 0.5, to: at(2), want: "0s Added a|2m0s Added b|4m0s Deleted b"},
-		{speed: 1, from: at(2), to: at(4), want: "0s Added a|0s Added b|0s Deleted b|2m0s Modified a"},
-		{speed: 1, from: at(5), want: "0s Added a|4m0s Modified a"},
-		{speed: 1, from: at(20), want: "0s Added a"},
+		{speed: 0.5, to: "2m", want: "0s Added a|2m0s Added b|4m0s Deleted b"},
+		{speed: 1, from: "2m", to: "4m", want: "0s Added a|0s Added b|0s Deleted b|2m0s Modified a"},
+		{speed: 1, from: "5m", want: "0s Added a|4m0s Modified a"},
+		{speed: 1, from: "20m", want: "0s Added a"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			out := &stampedLines{began: time.Now()}
-			s := newSession(Process{In: strings.NewReader(file), Out: out, Err: &strings.Builder{}, Getenv: environment(nil).get})
-			tape, err := s.openRecording(standardInput)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer tape.close()
-			r := &replaying{session: s, recording: tape, speed: tc.speed, from: tc.from, to: tc.to, state: record.NewState(),
-				printing: printer.Options{Lang: text.English}}
-			r.banner()
-			if err := r.run(t.Context(), r.print); err != nil {
-				t.Fatal(err)
+			args := []string{"hark", "replay", "-", "--speed", fmt.Sprint(tc.speed), "--from", tc.from, "--to", tc.to}
+			var stderr strings.Builder
+			if code := Main(t.Context(), cmdutil.Process{Args: args, In: strings.NewReader(file), Out: out, Err: &stderr, Getenv: environment(nil).get}); code != cmdutil.ExitDone {
+				t.Fatalf("exit %d: %s", code, &stderr)
 			}
 			var got []string
 			for _, line := range out.lines {

@@ -9,22 +9,33 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/runner"
+	"github.com/gocampus/hark/cmd/hark/internal/cmd/demo"
+	"github.com/gocampus/hark/cmd/hark/internal/cmd/inspect"
+	"github.com/gocampus/hark/cmd/hark/internal/cmd/manifest"
+	"github.com/gocampus/hark/cmd/hark/internal/cmd/record"
+	"github.com/gocampus/hark/cmd/hark/internal/cmd/replay"
+	runcmd "github.com/gocampus/hark/cmd/hark/internal/cmd/run"
+	"github.com/gocampus/hark/cmd/hark/internal/cmd/watch"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/console"
 )
 
-// newRoot builds the tree of commands for one session.
-func newRoot(s *session) *cobra.Command {
+// newRoot builds the tree of commands for one invocation.
+func newRoot(env *cmdutil.Env) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "hark",
-		Annotations:   map[string]string{cobra.CommandDisplayNameAnnotation: s.command},
-		Short:         s.say(text.RootShort),
-		Long:          s.say(text.RootLong),
-		SilenceErrors: true, // finish reports them
+		Annotations:   map[string]string{cobra.CommandDisplayNameAnnotation: env.ProgramName},
+		Short:         env.Say(text.RootShort),
+		Long:          env.Say(text.RootLong),
+		SilenceErrors: true, // reportResult reports them
 		SilenceUsage:  true,
-		Args:          s.knownCommand,
+		Args:          func(cmd *cobra.Command, args []string) error { return rejectUnknownCommand(env, cmd, args) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if version, _ := cmd.Flags().GetBool("version"); version {
-				return s.printVersion(cmd, "text")
+				return printVersion(env, cmd, "text")
 			}
 			return cmd.Help()
 		},
@@ -32,51 +43,52 @@ func newRoot(s *session) *cobra.Command {
 		SuggestionsMinimumDistance: 2,
 	}
 	root.CompletionOptions.DisableDefaultCmd = true // completion.go has our own
-	root.Flags().Bool("version", false, "")
-	root.PersistentFlags().BoolP("help", "h", false, "")
-	root.PersistentFlags().String("lang", "", "")
-	completeWords(root, "lang", string(text.English), string(text.Chinese))
+	root.Flags().Bool("version", false, env.Pick("Show the version", "显示版本"))
+	root.PersistentFlags().BoolP("help", "h", false, env.Pick("Show this help", "显示帮助"))
+	root.PersistentFlags().String("lang", "", env.Pick("`Language`: en or zh; by default from LC_ALL, LC_MESSAGES or LANG",
+		"`语言`：en 或 zh；默认由 LC_ALL、LC_MESSAGES 或 LANG 决定"))
+	cmdutil.CompleteWords(root, "lang", string(text.English), string(text.Chinese))
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		s.path, s.canWait = cmd.CommandPath(), cmd.Flags().Lookup("wait") != nil
-		if err := s.checkLang(cmd); err != nil {
+		env.CommandPath, env.CanWait = cmd.CommandPath(), cmd.Flags().Lookup("wait") != nil
+		if err := checkLang(env, cmd); err != nil {
 			return err
 		}
-		return s.settleKubeconfigs(cmd)
+		return connect.CopyPipedFiles(env, cmd)
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		if strings.Contains(cmd.Use, "-- CMD") && !slices.Contains(s.args, "--") {
-			if try, found := s.withDashes(cmd); found { // the flag is the program's
-				return usageError(err.Error(), try)
+		if strings.Contains(cmd.Use, "-- CMD") && !slices.Contains(env.Arguments, "--") {
+			if try, found := runner.SuggestDashes(env, cmd); found { // the flag is the program's
+				return cmdutil.UsageError(err.Error(), try)
 			}
 		}
 		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 			if flag := similarFlag(cmd.Flags(), unknown.GetSpecifiedName()); flag != "" {
-				return usageError(err.Error(), "--"+flag)
+				return cmdutil.UsageError(err.Error(), "--"+flag)
 			}
 		}
-		return usageError(err.Error(), s.tryHelp(cmd))
+		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	})
-	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { s.help(cmd) })
-	root.AddCommand(newWatch(s), newRun(s), newManifest(s), newRecord(s), newReplay(s), newDemo(s), newTop(s), newInspect(s), newMoved(s, "apiserver", "hark-apiserver"), newMoved(s, "envtest", "hark-apiserver envtest"), newVersion(s), newCompletion(s))
-	root.SetHelpCommand(newHelp(s))
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { printHelp(env, cmd) })
+	root.AddCommand(watch.NewCommand(env), runcmd.NewCommand(env), manifest.NewCommand(env), record.NewCommand(env), replay.NewCommand(env), demo.NewCommand(env), inspect.NewTopCommand(env), inspect.NewCommand(env), newMoved(env, "apiserver", "hark-apiserver"), newMoved(env, "envtest", "hark-apiserver envtest"), newVersion(env), newCompletion(env))
+	root.SetHelpCommand(newHelp(env))
 	return root
 }
 
-// knownCommand rejects arguments of a command with subcommands: such an argument
+// rejectUnknownCommand rejects arguments of a command with subcommands: such an argument
 // is an unknown subcommand.
-func (s *session) knownCommand(parent *cobra.Command, args []string) error {
+func rejectUnknownCommand(env *cmdutil.Env, parent *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	path := parent.CommandPath()
 	message := fmt.Sprintf("unknown command %q for %q", args[0], path)
 	if alike := parent.SuggestionsFor(args[0]); len(alike) > 0 {
-		typed := slices.Clone(s.args)
+		typed := slices.Clone(env.Arguments)
 		typed[slices.Index(typed, args[0])] = alike[0]
-		return usageError(message, s.typed(typed))
+		return cmdutil.UsageError(message, env.CommandLine(typed))
 	}
-	return usageError(message, s.tryHelp(parent))
+	return cmdutil.UsageError(message, env.TryHelp(parent))
 }
 
 // similarFlag returns the flag whose name is most similar to a mistyped one, or
@@ -98,39 +110,30 @@ func similarFlag(flags *pflag.FlagSet, typed string) string {
 	return ""
 }
 
-// checkLang rejects an invalid --lang. newSession has read the flag before it was
+// checkLang rejects an invalid --lang. NewEnv has read the flag before it was
 // parsed.
-func (s *session) checkLang(cmd *cobra.Command) error {
+func checkLang(env *cmdutil.Env, cmd *cobra.Command) error {
 	flag := cmd.Flags().Lookup("lang")
 	if flag == nil || !flag.Changed {
 		return nil
 	}
 	value := flag.Value.String()
 	if _, err := text.ParseLang(value); err != nil {
-		return usageError(s.say(text.BadLang, "value", fmt.Sprintf("%q", value)), s.tryHelp(cmd))
+		return cmdutil.UsageError(env.Say(text.BadLang, "value", fmt.Sprintf("%q", value)), env.TryHelp(cmd))
 	}
 	return nil
 }
 
-// noArguments rejects all arguments.
-func (s *session) noArguments(cmd *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return nil
-	}
-	message := s.say(text.TooMany, "command", cmd.CommandPath(), "value", strings.Join(args, " "))
-	return usageError(message, s.tryHelp(cmd))
-}
-
 // newMoved is a hidden command that names its counterpart in the program hark-apiserver.
-func newMoved(s *session, name, counterpart string) *cobra.Command {
+func newMoved(env *cmdutil.Env, name, counterpart string) *cobra.Command {
 	return &cobra.Command{
-		Use: name, Short: s.say(text.Moved), Hidden: true, DisableFlagParsing: true,
+		Use: name, Short: env.Say(text.Moved), Hidden: true, DisableFlagParsing: true,
 		RunE: func(_ *cobra.Command, args []string) error {
 			line := counterpart
 			for _, arg := range args {
-				line += " " + shellWord(arg)
+				line += " " + console.Quote(arg)
 			}
-			return usageError(s.say(text.Moved), s.say(text.TryMoved, "command", line))
+			return cmdutil.UsageError(env.Say(text.Moved), env.Say(text.TryMoved, "command", line))
 		},
 	}
 }

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -19,7 +20,7 @@ func TestRunOnce_endsWith1WhenItIsInterrupted(t *testing.T) {
 	}
 	hark := c.run("configmaps", "--once", "--workers", "2", "--grace", "50ms", "--", program(t, "endless")).listens(1)
 	hark.until(hark.out, "two runs", func(out string) bool { return strings.Count(out, "| begun\n") == 2 })
-	if code := hark.interrupt(); code != exitError {
+	if code := hark.interrupt(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want 1", code)
 	}
 	want := "] 3 objects: 0 done, 2 interrupted, 1 not run (2 runs)\nerror: 3 of 3 objects are not done\n"
@@ -34,7 +35,7 @@ func TestRunOnce_endsWith1WhenItCouldNotList(t *testing.T) {
 	c.createConfigMap("a", "1")
 	for _, args := range [][]string{{"--for", "100ms"}, {"--for", "1ns"}} { // the second one ends before the first request
 		hark := c.run(append([]string{"configmaps", "--once", "--lang", "en"}, append(args, "--", program(t, "env"))...)...)
-		if code := hark.exit(); code != exitError || !strings.HasSuffix(hark.err.String(), "error: hark ended before it had listed all objects: some were not run\n") {
+		if code := hark.exit(); code != cmdutil.ExitError || !strings.HasSuffix(hark.err.String(), "error: hark ended before it had listed all objects: some were not run\n") {
 			t.Errorf("%s: exit %d; want 1\n%s", args, code, hark.err)
 		}
 	}
@@ -50,7 +51,7 @@ func TestRunOnce_failsAtOnceForAMissingType(t *testing.T) {
 		c := newCluster(t, harktest.Options{})
 		c.Inject(harktest.Fault{Resource: "pods", Code: 403, Message: forbiddenPods})
 		hark := c.run(append(strings.Fields(args), "--once", "--", program(t, "env"))...)
-		if code := hark.exit(); code != exitError || !strings.Contains(hark.err.String(), want) {
+		if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), want) {
 			t.Errorf("%s: exit %d, want 1 and %q:\n%s", args, code, want, hark.err)
 		}
 	}
@@ -64,7 +65,7 @@ func TestRunOnce_givesUpAListThatKeepsFailing(t *testing.T) {
 	} {
 		lift := c.Inject(fault)
 		hark := c.run("configmaps", "--once", "--", program(t, "env"))
-		if code := hark.exit(); code != exitError || !strings.Contains(hark.err.String(), "\n"+want) {
+		if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "\n"+want) {
 			t.Errorf("exit %d; want 1 and %q\n%s", code, want, hark.err)
 		}
 		lift()
@@ -75,7 +76,7 @@ func TestRunOnce_triesFiveTimes(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("fails", "1")
 	hark := c.run("configmaps", "--once", "--", program(t, "by-name"))
-	if code := hark.exit(); code != exitError || !strings.Contains(hark.err.String(), "parked: configmaps/default/fails, after 5 tries: exit code 3\n") {
+	if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "parked: configmaps/default/fails, after 5 tries: exit code 3\n") {
 		t.Errorf("exit %d; want 1 and five tries\n%s", code, hark.err)
 	}
 }
@@ -84,7 +85,7 @@ func TestReplay_triesFiveTimes(t *testing.T) {
 	path := newCluster(t, harktest.Options{}).record()
 	t.Setenv(childVariable, "refusing")
 	got := run(t.Context(), nil, "hark", "replay", path, "--speed", "max", "--backoff", "1ms..10ms", "--", program(t, "refusing"))
-	if got.code != exitError || !strings.Contains(got.err, ", after 5 tries: exit code 1\n") {
+	if got.code != cmdutil.ExitError || !strings.Contains(got.err, ", after 5 tries: exit code 1\n") {
 		t.Errorf("exit %d; want 1 and five tries\n%s", got.code, got.err)
 	}
 }
@@ -92,7 +93,7 @@ func TestReplay_triesFiveTimes(t *testing.T) {
 func TestReplay_endsWith1BeforeTheEndOfTheRecording(t *testing.T) {
 	path := newCluster(t, harktest.Options{}).record()
 	got := run(t.Context(), nil, "hark", "replay", path, "--speed", "0.000001", "--for", "300ms", "--", program(t, "env"))
-	if got.code != exitError || !strings.HasSuffix(got.err, "error: hark ended before the end of the recording: some changes were not run\n") {
+	if got.code != cmdutil.ExitError || !strings.HasSuffix(got.err, "error: hark ended before the end of the recording: some changes were not run\n") {
 		t.Errorf("exit %d; want 1\n%s", got.code, got.err)
 	}
 }
@@ -100,7 +101,7 @@ func TestReplay_endsWith1BeforeTheEndOfTheRecording(t *testing.T) {
 func TestRun_endsAfterTheTimeOfFor(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.run("configmaps", "--for", "1s", "--", program(t, "env"))
-	if code := hark.exit(); code != exitDone {
+	if code := hark.exit(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
 	}
 }
@@ -110,18 +111,18 @@ func TestRun_retriesParkedObjectsWhenAsked(t *testing.T) {
 	c.createConfigMap("permanent", "1")
 	state := filepath.Join(t.TempDir(), "state.json")
 	args := []string{"configmaps", "--once", "--state", state}
-	if code := c.run(append(args, "--", program(t, "by-name"))...).exit(); code != exitError {
+	if code := c.run(append(args, "--", program(t, "by-name"))...).exit(); code != cmdutil.ExitError {
 		t.Fatalf("exit %d; want that it is parked", code)
 	}
 	mended := program(t, "env")
-	if code := c.run(append(args, "--", mended)...).exit(); code != exitError {
+	if code := c.run(append(args, "--", mended)...).exit(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want that it stays parked", code)
 	}
 	hark := c.run(append(args, "--retry-parked", "--", mended)...)
-	if code := hark.exit(); code != exitDone || !strings.Contains(hark.err.String(), "] 1 object: 1 done (1 run)\n") {
+	if code := hark.exit(); code != cmdutil.ExitDone || !strings.Contains(hark.err.String(), "] 1 object: 1 done (1 run)\n") {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
 	}
-	if hark := c.run("configmaps", "--retry-parked", "--", mended); hark.exit() != exitUsage {
+	if hark := c.run("configmaps", "--retry-parked", "--", mended); hark.exit() != cmdutil.ExitUsage {
 		t.Errorf("without --state: %s", hark.err)
 	}
 }
@@ -133,7 +134,7 @@ func TestRun_refusesAStateFileInUseOrOfOtherObjects(t *testing.T) {
 	first := c.run("configmaps", "--state", state, "--", program(t, "by-name"))
 	first.says("parked until")
 	second := c.run("secrets", "--state", state, "--", program(t, "env"))
-	if code := second.exit(); code != exitError || !strings.Contains(second.err.String(), "error: --state "+state+" is in use by process ") {
+	if code := second.exit(); code != cmdutil.ExitError || !strings.Contains(second.err.String(), "error: --state "+state+" is in use by process ") {
 		t.Errorf("a second process: exit %d\n%s", code, second.err)
 	}
 	first.interrupt()
@@ -143,11 +144,11 @@ func TestRun_refusesAStateFileInUseOrOfOtherObjects(t *testing.T) {
 		"configmaps -l a": `selector "", not "a"`,
 	} {
 		other := c.run(append(strings.Fields(args), "--state", state, "--once", "--", program(t, "env"))...)
-		if code := other.exit(); code != exitError || !strings.Contains(other.err.String(), want) {
+		if code := other.exit(); code != cmdutil.ExitError || !strings.Contains(other.err.String(), want) {
 			t.Errorf("%s: exit %d, want 1 and %q:\n%s", args, code, want, other.err)
 		}
 	}
-	if again := c.run("configmaps", "--state", state, "--once", "--", program(t, "env")); again.exit() != exitError ||
+	if again := c.run("configmaps", "--state", state, "--once", "--", program(t, "env")); again.exit() != cmdutil.ExitError ||
 		!strings.Contains(again.err.String(), "1 object: 0 done, 1 parked (0 runs)\n") {
 		t.Errorf("the same objects again:\n%s", again.err)
 	}
@@ -157,7 +158,7 @@ func TestRun_reportsTheEndOfAQuietRun(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
 	hark := c.run("configmaps", "--once", "--", program(t, "quiet"))
-	if code := hark.exit(); code != exitDone || !strings.Contains(hark.err.String(), "] configmaps/default/a ADDED: done in ") {
+	if code := hark.exit(); code != cmdutil.ExitDone || !strings.Contains(hark.err.String(), "] configmaps/default/a ADDED: done in ") {
 		t.Errorf("exit %d\n%s", code, hark.err)
 	}
 	hark = c.run("configmaps", "--once", "--", program(t, "env"))
@@ -183,7 +184,7 @@ func TestRun_dryRunReportsNoRunAsDone(t *testing.T) {
 	c.createConfigMap("a", "1")
 	hark := c.run("configmaps", "--once", "--dry-run", "--", program(t, "env"))
 	want := "] dry run: the program would run for 1 object, nothing was run\n"
-	if code := hark.exit(); code != exitDone || !strings.HasSuffix(hark.err.String(), want) || strings.Contains(hark.err.String(), "done") {
+	if code := hark.exit(); code != cmdutil.ExitDone || !strings.HasSuffix(hark.err.String(), want) || strings.Contains(hark.err.String(), "done") {
 		t.Errorf("exit %d; want 0 and %q\n%s", code, want, hark.err)
 	}
 }
@@ -193,7 +194,7 @@ func TestRun_reportsTypesWithoutSelectedObjects(t *testing.T) {
 	c.do(c.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", Labels: map[string]string{"sync": "true"}}}))
 	hark := c.run("configmaps,namespaces", "-l", "sync=true", "--once", "--", program(t, "env"))
 	want := "] no Namespace matches sync=true: the selector is for all types\ntry: "
-	if code := hark.exit(); code != exitDone || !strings.Contains(hark.err.String(), want) || strings.Contains(hark.err.String(), "no ConfigMap") {
+	if code := hark.exit(); code != cmdutil.ExitDone || !strings.Contains(hark.err.String(), want) || strings.Contains(hark.err.String(), "no ConfigMap") {
 		t.Errorf("exit %d; want 0 and %q\n%s", code, want, hark.err)
 	}
 }
@@ -201,7 +202,7 @@ func TestRun_reportsTypesWithoutSelectedObjects(t *testing.T) {
 func TestWhen_pointsAtTheMistake(t *testing.T) {
 	got := run(t.Context(), nil, "hark", "run", "pods", "--when", `a = "b"`, "--", program(t, "env"))
 	want := "error: --when: 1:3: Syntax error: token recognition error at: '= '\n | a = \"b\"\n | ..^\ntry: --when 'a == \"b\"'\n"
-	if got.code != exitUsage || got.err != want {
+	if got.code != cmdutil.ExitUsage || got.err != want {
 		t.Errorf("exit %d:\n%s\nwant\n%s", got.code, got.err, want)
 	}
 }

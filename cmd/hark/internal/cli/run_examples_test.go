@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -44,7 +45,7 @@ func TestTheBashExampleKeepsALabelOnEveryNamespace(t *testing.T) {
 	hark.prints("namespaces/shop ADDED | namespace/shop labeled\n")
 	c.do(c.Change(t.Context(), shop, func() { delete(shop.Labels, "team") }))
 	hark.until(hark.out, "the label again", func(out string) bool { return strings.Count(out, "| namespace/shop labeled\n") == 2 })
-	if code := hark.interrupt(); code != exitDone {
+	if code := hark.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
 	}
 }
@@ -72,7 +73,7 @@ func TestThePythonExampleStreams(t *testing.T) {
 	hark.says("deployments.apps/default/bad ADDED: parked until the object changes: no fixed tag: nginx\n")
 	c.do(c.Change(t.Context(), bad, func() { bad.Spec.Template.Spec.Containers[0].Image = "nginx:1.27" }))
 	hark.says("deployments.apps/default/bad MODIFIED | 1 images checked\n")
-	if code := hark.interrupt(); code != exitDone {
+	if code := hark.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
 	}
 }
@@ -103,7 +104,7 @@ func TestTheGoExampleDeletesWhenTheTimeIsUp(t *testing.T) {
 		}
 	}
 	c.do(c.Get(t.Context(), later))
-	if code := hark.interrupt(); code != exitError { // because one object is parked
+	if code := hark.interrupt(); code != cmdutil.ExitError { // because one object is parked
 		t.Errorf("exit %d; want 1\n%s", code, hark.err)
 	}
 }

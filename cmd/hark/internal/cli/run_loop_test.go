@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -45,7 +46,7 @@ func TestRun_reportsAHotLoopWithItsFields(t *testing.T) {
 			hark.says("HOT LOOP: configmaps/default/a was run more than 3 times within 1m0s")
 			hark.says("    ~ data.seen: \"")
 			hark.says("try: " + try)
-			if code := hark.interrupt(); code != exitDone {
+			if code := hark.interrupt(); code != cmdutil.ExitDone {
 				t.Errorf("exit %d; want 0\n%s", code, hark.err)
 			}
 		})

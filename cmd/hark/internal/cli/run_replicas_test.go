@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -26,7 +27,7 @@ func TestRun_handsOverToTheProcessThatStandsBy(t *testing.T) {
 	first.says("held by this process since ")
 	second := c.run(command...).listens(1)
 	second.says(", standing by")
-	if code := first.interrupt(); code != exitDone {
+	if code := first.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, first.err)
 	}
 	second.prints("configmaps/default/a takeover")
@@ -39,7 +40,7 @@ func TestRun_handsOverToTheProcessThatStandsBy(t *testing.T) {
 	if !strings.Contains(second.err.String(), named[1]) {
 		t.Errorf("the second process has another lease than %s:\n%s", named[1], second.err)
 	}
-	if code := second.interrupt(); code != exitDone {
+	if code := second.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, second.err)
 	}
 }
@@ -83,8 +84,8 @@ func TestRun_rejectsFlagsThatConflictWithReplicas(t *testing.T) {
 		t.Run(flags, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			hark := start(t, nil, append([]string{"hark", "run", "configmaps", "-s", "127.0.0.1:1"}, append(strings.Fields(flags), "--", program(t, "env"))...)...)
-			if code := hark.exit(); code != exitUsage || !strings.Contains(hark.err.String(), want) {
-				t.Errorf("exit %d, want %d and %q:\n%s", code, exitUsage, want, hark.err)
+			if code := hark.exit(); code != cmdutil.ExitUsage || !strings.Contains(hark.err.String(), want) {
+				t.Errorf("exit %d, want %d and %q:\n%s", code, cmdutil.ExitUsage, want, hark.err)
 			}
 		})
 	}
@@ -241,7 +242,7 @@ func TestRun_saysThatAHandOverHasLeftDeletions(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.says("configmaps/default/fails DELETED")
-	if code := r.interrupt(); code != exitError || !strings.Contains(r.err.String(), "may not see the change: configmaps/default/fails") {
+	if code := r.interrupt(); code != cmdutil.ExitError || !strings.Contains(r.err.String(), "may not see the change: configmaps/default/fails") {
 		t.Errorf("exit %d; want 1, and the object in:\n%s", code, r.err)
 	}
 }

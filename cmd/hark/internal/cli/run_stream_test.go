@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -34,7 +35,7 @@ func TestRun_streamLabelsStderrWithItsOwnObject(t *testing.T) {
 		c.createConfigMap(fmt.Sprintf("c%d", i), "1")
 	}
 	hark := c.run("configmaps", "--once", "--stream", "--", program(t, "logging"))
-	if code := hark.exit(); code != exitDone {
+	if code := hark.exit(); code != cmdutil.ExitDone {
 		t.Fatalf("exit %d; want 0\n%s", code, hark.err)
 	}
 	right := 0

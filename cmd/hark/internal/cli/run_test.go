@@ -17,6 +17,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/runner"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -93,7 +95,7 @@ func program(t *testing.T, role string) string {
 func (c *cluster) run(args ...string) *live {
 	c.t.Helper()
 	h := hurried
-	h.killAfter = 50 * time.Millisecond
+	h.KillAfter = 50 * time.Millisecond
 	return startWith(c.t, h, nil, append([]string{"hark", "run", "--kubeconfig", c.kubeconfig, "--backoff", "10ms..1s"}, args...)...)
 }
 
@@ -111,7 +113,7 @@ func TestRun_handlesEachExitCode(t *testing.T) {
 	}
 	hark := c.run("configmaps", "--once", "--max-tries", "3", "--workers", "4",
 		"--", program(t, "by-name"), "{kind}/{namespace}/{name}", "$HOME {other}")
-	if code := hark.exit(); code != exitError {
+	if code := hark.exit(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want 1, for keys are parked", code)
 	}
 	for _, want := range []string{
@@ -146,7 +148,7 @@ func TestRun_endsAndRetriesARunAfterItsTimeout(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("endless", "1")
 	hark := c.run("configmaps", "--once", "--max-tries", "2", "--timeout", "200ms", "--", program(t, "by-name"))
-	if code := hark.exit(); code != exitError {
+	if code := hark.exit(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want 1", code)
 	}
 	for _, want := range []string{
@@ -166,7 +168,7 @@ func TestRun_continuesUntilItIsInterrupted(t *testing.T) {
 	hark.prints("| configmaps/default/a initial ")
 	c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "2" }))
 	hark.prints("| configmaps/default/a watch")
-	if code := hark.interrupt(); code != exitDone {
+	if code := hark.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0", code)
 	}
 	if !strings.Contains(hark.err.String(), "] 1 object: 1 done (2 runs)\n") {
@@ -179,7 +181,7 @@ func TestRun_endsRunsAfterTheGracePeriod(t *testing.T) {
 	c.createConfigMap("a", "1")
 	hark := c.run("configmaps", "--grace", "50ms", "--", program(t, "endless"))
 	hark.prints("a ADDED | begun")
-	if code := hark.interrupt(); code != exitError {
+	if code := hark.interrupt(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want 1", code)
 	}
 	for _, want := range []string{
@@ -195,7 +197,7 @@ func TestRun_passesTheObjectOfTheServer(t *testing.T) {
 	c := newCluster(t, harktest.Options{TrackManagedFields: true})
 	c.createConfigMap("a", "<1>")
 	hark := c.run("configmaps", "--once", "--", program(t, "echo"))
-	if code := hark.exit(); code != exitDone {
+	if code := hark.exit(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
 	}
 	got := normal(regexp.MustCompile(`"(resourceVersion|deadline)":"[^"]*"`).ReplaceAllString(hark.out.String(), `"$1":"…"`))
@@ -232,14 +234,14 @@ func TestRunKeepsParkedKeysInAFile(t *testing.T) {
 			c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "2" }))
 		}
 		hark := c.run(args...)
-		if code := hark.exit(); code != exitError || !strings.Contains(hark.err.String(), want) ||
+		if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), want) ||
 			!strings.Contains(hark.err.String(), "parked: configmaps/default/permanent, after 1 try: exit code 100: no such team") ||
 			!strings.HasSuffix(hark.err.String(), "try: fix the program, then run it again with --retry-parked\n") {
 			t.Errorf("invocation %d: exit %d; want 1 and %q\n%s", i+1, code, want, hark.err)
 		}
 	}
 	write(t, state, "a diary")
-	if hark := c.run(args...); hark.exit() != exitError || !strings.Contains(hark.err.String(), "error: --state: "+state+": this is no state of hark run") {
+	if hark := c.run(args...); hark.exit() != cmdutil.ExitError || !strings.Contains(hark.err.String(), "error: --state: "+state+": this is no state of hark run") {
 		t.Errorf("a foreign file:\n%s", hark.err)
 	}
 }
@@ -250,7 +252,7 @@ func TestAStreamSurvivesCrashesOfItsProgram(t *testing.T) {
 		c.createConfigMap(name, "1")
 	}
 	hark := c.run("configmaps", "--once", "--stream", "--", program(t, "streaming"))
-	if code := hark.exit(); code != exitDone {
+	if code := hark.exit(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
 	}
 	for _, name := range []string{"a", "b", "crash", "d"} {
@@ -284,7 +286,7 @@ func TestRun_distinguishesKindsOfTheSameName(t *testing.T) {
 	c.createConfigMap("same", "1")
 	c.createPod("same")
 	hark := c.run("pods,configmaps", "--once", "--fair-by", "namespace", "--", program(t, "by-name"))
-	if code := hark.exit(); code != exitDone || !strings.Contains(hark.out.String(), "pods/default/same ADDED") ||
+	if code := hark.exit(); code != cmdutil.ExitDone || !strings.Contains(hark.out.String(), "pods/default/same ADDED") ||
 		!strings.Contains(hark.out.String(), "configmaps/default/same ADDED") {
 		t.Errorf("exit %d\n%s%s", code, hark.out, hark.err)
 	}
@@ -308,16 +310,16 @@ func TestOutputThatCannotBeWrittenEndsTheRun(t *testing.T) {
 	hark := c.run("configmaps", "--", program(t, "by-name"))
 	hark.out.fail(fmt.Errorf("no space left on device"))
 	c.createConfigMap("more", "1")
-	if code := hark.exit(); code != exitError || !strings.Contains(hark.err.String(), "error: no space left on device\n") {
+	if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "error: no space left on device\n") {
 		t.Errorf("exit %d\n%s", code, hark.err)
 	}
 }
 
 func TestOutputCannotControlTheTerminal(t *testing.T) {
-	if got, want := string(withPrefix("p| ", []byte("a\tb\x1b[2J\nc\n"), true)), "p| a    b\ufffd[2J\np| c\n"; got != want {
+	if got, want := string(runner.WithPrefix("p| ", []byte("a\tb\x1b[2J\nc\n"), true)), "p| a    b\ufffd[2J\np| c\n"; got != want {
 		t.Errorf("on a terminal %q; want %q", got, want)
 	}
-	if got, want := string(withPrefix("p| ", []byte("a\tb\x1b[2J\xff\nc\n"), false)), "p| a\tb\x1b[2J\xff\np| c\n"; got != want {
+	if got, want := string(runner.WithPrefix("p| ", []byte("a\tb\x1b[2J\xff\nc\n"), false)), "p| a\tb\x1b[2J\xff\np| c\n"; got != want {
 		t.Errorf("elsewhere %q; want %q", got, want)
 	}
 }
@@ -351,7 +353,7 @@ func TestRun_doesNotTakeAnUnselectedObjectForDeleted(t *testing.T) {
 		r.prints("configmaps/default/goes DELETED")
 		code := r.interrupt()
 		_, after, _ := strings.Cut(r.out.String(), "default/leaves ")
-		if got, _, _ := strings.Cut(after, " "); got != want || code != exitDone {
+		if got, _, _ := strings.Cut(after, " "); got != want || code != cmdutil.ExitDone {
 			t.Errorf("--on %s: exit %d and type %q; want 0 and %q", on, code, got, want)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -28,8 +29,8 @@ const lifelineVariable = "HARK_TEST_LIFELINE"
 func init() {
 	roles["hark"] = func() { // the complete command, with signal handling
 		_ = os.Setenv(childVariable, os.Getenv(programVariable))
-		ctx, stop := Interruptible(context.Background())
-		code := Main(ctx, Process{Args: os.Args, In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: func(string) string { return "" }})
+		ctx, stop := cmdutil.Interruptible(context.Background())
+		code := Main(ctx, cmdutil.Process{Args: os.Args, In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: func(string) string { return "" }})
 		stop()
 		os.Exit(code)
 	}
@@ -150,8 +151,8 @@ func TestASecondInterruptKillsProgramsAndTheirChildren(t *testing.T) {
 	signalTo(t, hark.cmd, syscall.SIGTERM)
 	hark.says("Ending: current runs and waiting deletions may take up to 30s; Ctrl+C again kills them\n")
 	signalTo(t, hark.cmd, os.Interrupt)
-	if code := exitCode(t, hark.cmd.Wait()); code != exitInterrupted {
-		t.Errorf("exit %d; want %d\n%s", code, exitInterrupted, hark.err)
+	if code := exitCode(t, hark.cmd.Wait()); code != cmdutil.ExitInterrupted {
+		t.Errorf("exit %d; want %d\n%s", code, cmdutil.ExitInterrupted, hark.err)
 	}
 	expectGone(t, first)
 	expectGone(t, second)

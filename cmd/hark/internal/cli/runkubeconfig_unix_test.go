@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -155,7 +156,7 @@ func TestReplay_givesTheProgramOnlyANamedCluster(t *testing.T) {
 	t.Setenv("KUBECONFIG", c.kubeconfig)
 	for flag, want := range map[string]string{"--workers=1": ".invalid", "--context=harktest": c.Config().Host, "--kubeconfig=" + c.kubeconfig: c.Config().Host} {
 		got := run(t.Context(), nil, "hark", "replay", path, "--speed", "max", flag, "--", program(t, "server"))
-		if got.code != exitDone || !strings.Contains(got.out, want+"\n") {
+		if got.code != cmdutil.ExitDone || !strings.Contains(got.out, want+"\n") {
 			t.Errorf("%s: %s; want %s", flag, got, want)
 		}
 	}

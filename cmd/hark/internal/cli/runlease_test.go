@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/runner"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -22,7 +23,7 @@ func TestLease_survivesOtherArgumentsWithAWarning(t *testing.T) {
 }
 
 func TestLease_differsBetweenScripts(t *testing.T) {
-	if !isExecutable("sh") {
+	if !runner.IsExecutable("sh") {
 		t.Skip("there is no shell")
 	}
 	c := newCluster(t, harktest.Options{})

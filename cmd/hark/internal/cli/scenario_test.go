@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write what happens now to testdata instead of comparing")
@@ -49,7 +49,7 @@ func (e environment) get(name string) string { return e[name] }
 // run runs the command and returns its result.
 func run(ctx context.Context, env environment, args ...string) invocation {
 	var out, err bytes.Buffer
-	code := Main(ctx, Process{
+	code := Main(ctx, cmdutil.Process{
 		Args: args, In: strings.NewReader(""), Out: &out, Err: &err, Getenv: env.get,
 	})
 	return invocation{out.String(), err.String(), code}
@@ -126,12 +126,4 @@ func TestUsageAndConfigurationErrors_matchTheRecordedOutput(t *testing.T) {
 	} else if d := cmp.Diff(string(recorded), got.String()); d != "" {
 		t.Errorf("-want +got:\n%s", d)
 	}
-}
-
-// visibleFlags returns the names of a command's flags.
-func visibleFlags(cmd *cobra.Command) []string {
-	var names []string
-	cmd.InitDefaultHelpFlag()
-	cmd.Flags().VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
-	return names
 }

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -41,7 +42,7 @@ func TestSelection_printsRecordsAndRunsEachObjectOnce(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "recording")
 		watched := c.watch(append(strings.Fields(input.args), "--record", file)...).listens(input.informers)
 		ran := c.run(append(strings.Fields(input.args), "--once", "--", program(t, "echo"))...)
-		if watched.interrupt() != exitDone || ran.exit() != exitDone || !strings.Contains(watched.err.String(), input.banner) {
+		if watched.interrupt() != cmdutil.ExitDone || ran.exit() != cmdutil.ExitDone || !strings.Contains(watched.err.String(), input.banner) {
 			t.Errorf("%s:\n%s%s", input.args, watched.err, ran.err)
 		}
 		runs := strings.Join(regexp.MustCompile(".*hark.run/v1").FindAllString(ran.out.String(), -1), "\n")
@@ -69,7 +70,7 @@ func TestSelection_refusesOverlapsAndMistakes(t *testing.T) {
 		"cm -n a,b/c":       "invalid namespace",
 		"cm -n a,missing":   "not found",
 	} {
-		if hark := c.watch(strings.Fields(args)...); hark.exit() == exitDone || !strings.Contains(hark.err.String(), want) {
+		if hark := c.watch(strings.Fields(args)...); hark.exit() == cmdutil.ExitDone || !strings.Contains(hark.err.String(), want) {
 			t.Errorf("%s: want %q in\n%s", args, want, hark.err)
 		}
 	}
@@ -79,7 +80,7 @@ func TestSelection_isTheScopeOfAStateFile(t *testing.T) {
 	c, state := threeNamespaces(t), filepath.Join(t.TempDir(), "state")
 	for i, args := range []string{"cm -n a,b", "cm -n b -n a", "cm -n a", "cm:l=x -n a,b"} {
 		hark := c.run(append(strings.Fields(args), "--once", "--state", state, "--", program(t, "echo"))...)
-		if same := i < 2; (hark.exit() == exitDone) != same {
+		if same := i < 2; (hark.exit() == cmdutil.ExitDone) != same {
 			t.Errorf("%s:\n%s", args, hark.err)
 		}
 	}

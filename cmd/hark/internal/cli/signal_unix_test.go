@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/internal/console"
 )
 
@@ -24,7 +25,7 @@ func init() {
 
 // stubborn is a program that does not end when it is asked to.
 func stubborn() {
-	ctx, stop := Interruptible(context.Background())
+	ctx, stop := cmdutil.Interruptible(context.Background())
 	defer stop()
 	fmt.Println("ready, SIGHUP ignored:", signal.Ignored(syscall.SIGHUP))
 	<-ctx.Done()
@@ -38,7 +39,7 @@ func stubborn() {
 
 // writer writes until its output is closed. Its exit code shows whether it could clean up.
 func writer() int {
-	ctx, stop := Interruptible(context.Background())
+	ctx, stop := cmdutil.Interruptible(context.Background())
 	defer stop()
 	for ctx.Err() == nil {
 		if _, err := fmt.Println("line"); err != nil {
@@ -99,8 +100,8 @@ func TestASecondInterruptEndsAtOnceWith130(t *testing.T) {
 	signalTo(t, cmd, os.Interrupt)
 	expectLine(t, out, "asked to end: interrupted")
 	signalTo(t, cmd, os.Interrupt)
-	if code := exitCode(t, cmd.Wait()); code != exitInterrupted {
-		t.Errorf("exit %d; want %d", code, exitInterrupted)
+	if code := exitCode(t, cmd.Wait()); code != cmdutil.ExitInterrupted {
+		t.Errorf("exit %d; want %d", code, cmdutil.ExitInterrupted)
 	}
 }
 

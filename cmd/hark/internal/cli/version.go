@@ -2,14 +2,13 @@ package cli
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
-	"io"
 	"runtime"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
@@ -31,53 +30,27 @@ type build struct {
 	ClientGo string `json:"clientGo,omitempty"`
 }
 
-func newVersion(s *session) *cobra.Command {
+func newVersion(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "version [flags]",
-		Short: s.say(text.VersionShort),
-		Args:  s.noArguments,
+		Short: env.Say(text.VersionShort),
+		Args:  env.NoArguments,
 	}
-	format := addFormatFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return s.printVersion(cmd, *format) }
+	format := cmdutil.AddFormatFlag(env, cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return printVersion(env, cmd, *format) }
 	return cmd
 }
 
-func (s *session) printVersion(cmd *cobra.Command, format string) error {
-	if err := s.checkFormat(cmd, format); err != nil {
+func printVersion(env *cmdutil.Env, cmd *cobra.Command, format string) error {
+	if err := env.CheckFormat(cmd, format); err != nil {
 		return err
 	}
 	info, _ := debug.ReadBuildInfo()
 	b := buildOf(info)
 	if format == "json" {
-		return writeJSON(s.out, b)
+		return cmdutil.WriteJSON(env.Stdout, b)
 	}
-	_, err := fmt.Fprintln(s.out, b)
-	return err
-}
-
-// addFormatFlag adds --output to a command that prints text or one JSON document.
-func addFormatFlag(cmd *cobra.Command) *string {
-	format := cmd.Flags().StringP("output", "o", "text", "")
-	annotate(cmd, "output", valueWords, "text|json")
-	completeWords(cmd, "output", "text", "json")
-	return format
-}
-
-// checkFormat rejects other formats than text and json.
-func (s *session) checkFormat(cmd *cobra.Command, format string) error {
-	if format == "text" || format == "json" {
-		return nil
-	}
-	message := fmt.Sprintf("unable to match a printer suitable for the output format %q, allowed formats are: text,json", format)
-	return usageError(message, s.tryHelp(cmd))
-}
-
-func writeJSON(w io.Writer, document any) error {
-	line, err := json.Marshal(document)
-	if err != nil {
-		return err
-	}
-	_, err = w.Write(append(text.PrintableJSON(line), '\n'))
+	_, err := fmt.Fprintln(env.Stdout, b)
 	return err
 }
 

@@ -19,6 +19,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/kube"
 )
@@ -36,7 +38,7 @@ func TestWatch_waitsForAMissingPermission(t *testing.T) {
 	lift()
 	hark.prints("Added    default/a 0/1 Pending\n")
 	hark.says("Pod: reconnected")
-	if code := hark.interrupt(); code != exitDone {
+	if code := hark.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0", code)
 	}
 	if said := strings.Count(hark.err.String(), "forbidden, retrying"); said != 1 {
@@ -65,7 +67,7 @@ func TestWatch_waitsForAMissingType(t *testing.T) {
 			hark.says("the server has the resource type " + args[0] + " now\n")
 			c.createWidget("w")
 			hark.prints("Added    default/w\n")
-			if code := hark.interrupt(); code != exitDone {
+			if code := hark.interrupt(); code != cmdutil.ExitDone {
 				t.Errorf("exit %d; want 0", code)
 			}
 		})
@@ -95,7 +97,7 @@ func TestWatch_doesNotDelayExistingTypesForMissingOnes(t *testing.T) {
 func TestWatch_rejectsAnUnknownType(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.watch("pods,x")
-	if code := hark.exit(); code != exitError {
+	if code := hark.exit(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want 1", code)
 	}
 	want := "error: the server doesn't have a resource type \"x\"\n" +
@@ -103,7 +105,7 @@ func TestWatch_rejectsAnUnknownType(t *testing.T) {
 	if hark.err.String() != want || hark.out.String() != "" {
 		t.Errorf("stderr %q, stdout %q; want %q", hark.err, hark.out, want)
 	}
-	if code := c.run("x", "--", program(t, "env")).exit(); code != exitError {
+	if code := c.run("x", "--", program(t, "env")).exit(); code != cmdutil.ExitError {
 		t.Errorf("hark run: exit %d; want 1", code)
 	}
 }
@@ -121,7 +123,7 @@ func TestWatch_doesNotWaitForAnImpossibleType(t *testing.T) {
 		"ingresses.v2.networking.k8s.io --wait": "error: the server doesn't have a resource type \"ingresses\" in group \"networking.k8s.io\" and version \"v2\", but in version \"v1\"\ntry: ingresses.networking.k8s.io, without a version\n",
 	} {
 		hark := c.watch(strings.Fields(args)...)
-		if code := hark.exit(); code != exitError || !strings.HasPrefix(hark.err.String(), want) {
+		if code := hark.exit(); code != cmdutil.ExitError || !strings.HasPrefix(hark.err.String(), want) {
 			t.Errorf("%s: exit %d, %q; want %q", args, code, hark.err, want)
 		}
 	}
@@ -137,7 +139,7 @@ func TestNoWait_failsAtOnce(t *testing.T) {
 		c := newCluster(t, harktest.Options{})
 		c.Inject(harktest.Fault{Resource: "pods", Code: 403, Message: forbiddenPods})
 		hark := c.watch(args, "--no-wait")
-		if code := hark.exit(); code != exitError || !strings.HasSuffix(hark.err.String(), want) {
+		if code := hark.exit(); code != cmdutil.ExitError || !strings.HasSuffix(hark.err.String(), want) {
 			t.Errorf("%s: exit %d, %q; want %q", args, code, hark.err, want)
 		}
 	}
@@ -169,7 +171,7 @@ func TestManagedFieldsAreShownWhereAsked(t *testing.T) {
 func TestAKindThatCannotBeWatchedIsAnError(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.watch("tokenreviews")
-	if code := hark.exit(); code != exitError || !strings.Contains(hark.err.String(), "(MethodNotAllowed)") ||
+	if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "(MethodNotAllowed)") ||
 		!strings.HasSuffix(hark.err.String(), "try: kubectl api-resources --verbs=list,watch\n") {
 		t.Errorf("exit %d: %s", code, hark.err)
 	}
@@ -178,7 +180,7 @@ func TestAKindThatCannotBeWatchedIsAnError(t *testing.T) {
 func TestANamespaceThatDoesNotExistIsAnErrorOrWaitedFor(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.watch("pods", "-n", "shop")
-	if code := hark.exit(); code != exitError {
+	if code := hark.exit(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want 1", code)
 	}
 	want := "Error from server (NotFound): namespaces \"shop\" not found\n" +
@@ -235,7 +237,7 @@ func TestWatch_rejectsInvalidSelectors(t *testing.T) {
 		"pods --field-selector spec.colour=red": "field label not supported: spec.colour\ntry: --field-selector metadata.name=NAME",
 	} {
 		hark := c.watch(strings.Fields(args)...)
-		if code := hark.exit(); code == exitDone || !strings.Contains(hark.err.String(), want) {
+		if code := hark.exit(); code == cmdutil.ExitDone || !strings.Contains(hark.err.String(), want) {
 			t.Errorf("%s: exit %d\n%s\nwant %s", args, code, hark.err, want)
 		}
 	}
@@ -246,7 +248,7 @@ func TestWatch_failsIfTheFirstRequestIsUnauthorized(t *testing.T) {
 		c := newCluster(t, harktest.Options{})
 		c.Inject(harktest.Fault{Resource: resource, Code: 401})
 		hark := c.watch("pods")
-		if code := hark.exit(); code != exitError {
+		if code := hark.exit(); code != cmdutil.ExitError {
 			t.Errorf("exit %d; want 1", code)
 		}
 		if !strings.Contains(hark.err.String(), "error: You must be logged in to the server (Unauthorized)\ntry: ") {
@@ -283,7 +285,7 @@ func TestWatch_reportsAndSkipsAnInvalidObject(t *testing.T) {
 func TestFor_endsWithExitCode0(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.watch("pods", "--for", "3s")
-	if code := hark.exit(); code != exitDone {
+	if code := hark.exit(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
 	}
 }
@@ -296,7 +298,7 @@ func TestWatch_endsWithoutAnErrorWhenItsOutputIsClosed(t *testing.T) {
 	hark.out.fail(syscall.EPIPE)
 	before := hark.err.String()
 	c.createPod("b")
-	if code := hark.exit(); code != exitDone || hark.err.String() != before {
+	if code := hark.exit(); code != cmdutil.ExitDone || hark.err.String() != before {
 		t.Errorf("exit %d; stderr:\n%s", code, hark.err)
 	}
 }
@@ -307,7 +309,7 @@ func TestAFullDiskEndsTheWatchWithAnError(t *testing.T) {
 	hark.says("Watching")
 	hark.out.fail(errors.New("no space left on device"))
 	c.createPod("a")
-	if code := hark.exit(); code != exitError || !strings.HasSuffix(hark.err.String(), "error: no space left on device\n") {
+	if code := hark.exit(); code != cmdutil.ExitError || !strings.HasSuffix(hark.err.String(), "error: no space left on device\n") {
 		t.Errorf("exit %d; stderr:\n%s", code, hark.err)
 	}
 }
@@ -332,20 +334,20 @@ func TestASilentServerIsAnErrorAfter10Seconds(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		started := time.Now()
-		_, err := briefly(t.Context(), client, connectTimeout, func(ctx context.Context) (int, error) {
+		_, err := connect.WithTimeout(t.Context(), client, connect.DefaultTimeout, func(ctx context.Context) (int, error) {
 			<-ctx.Done()
 			return 0, context.Cause(ctx)
 		})
 		if took := time.Since(started); took > 10*time.Second {
 			t.Errorf("given up after %s", took)
 		}
-		inChinese := newSession(Process{Args: []string{"hark", "--lang", "zh"}, Getenv: environment(nil).get})
-		if f := inChinese.failureOf(err); f.message != "Unable to connect to the server: 127.0.0.1:9: 8s 内没有响应" {
-			t.Errorf("in Chinese: %q", f.message)
+		inChinese := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark", "--lang", "zh"}, Getenv: environment(nil).get})
+		if f := connect.Explain(inChinese, err); f.Message != "Unable to connect to the server: 127.0.0.1:9: 8s 内没有响应" {
+			t.Errorf("in Chinese: %q", f.Message)
 		}
-		s := newSession(Process{Args: []string{"hark"}, Getenv: environment(nil).get})
-		f := s.failureOf(err)
-		if want := "Unable to connect to the server: 127.0.0.1:9: no answer within 8s"; f.message != want || f.code != exitError || f.try == "" {
+		s := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Getenv: environment(nil).get})
+		f := connect.Explain(s, err)
+		if want := "Unable to connect to the server: 127.0.0.1:9: no answer within 8s"; f.Message != want || f.Code != cmdutil.ExitError || f.Try == "" {
 			t.Errorf("failure %+v; want %q", f, want)
 		}
 	})
@@ -405,7 +407,7 @@ func TestWait_includesTheServer(t *testing.T) {
 func TestRun_doesNotWaitForTheServerWithOnce(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.GoDown()
-	if code := c.run("configmaps", "--once", "--", "true").exit(); code != exitError {
-		t.Errorf("exit %d; want %d", code, exitError)
+	if code := c.run("configmaps", "--once", "--", "true").exit(); code != cmdutil.ExitError {
+		t.Errorf("exit %d; want %d", code, cmdutil.ExitError)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -33,7 +34,7 @@ func TestWatch_showsTheLifeOfAPod(t *testing.T) {
 			hark.says(banner)
 			c.lifeOfAPod()
 			hark.prints("Deleted  default/tmp\n")
-			if code := hark.interrupt(); code != exitDone {
+			if code := hark.interrupt(); code != cmdutil.ExitDone {
 				t.Errorf("exit %d after Ctrl+C; want 0", code)
 			}
 			want := "[hh:mm:ss] Added    default/tmp 0/1 Pending\n" +

@@ -12,6 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/kube"
 )
@@ -21,7 +23,7 @@ func TestWatch_failsIfItsTimeEndsBeforeTheFirstList(t *testing.T) {
 	c.Inject(harktest.Fault{Resource: "secrets", Code: 500})
 	for _, kinds := range []string{"secrets", "pods,secrets", "pods,widgets.example.com"} {
 		hark := c.watch(kinds, "--for", "300ms")
-		if code := hark.exit(); code != exitError || !strings.Contains(hark.err.String(), "before the first list") {
+		if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "before the first list") {
 			t.Errorf("%s: exit %d; stderr:\n%s", kinds, code, hark.err)
 		}
 	}
@@ -47,7 +49,7 @@ func TestBriefly_waitsForACredentialPlugin(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.CloseIdle()
-	if _, err := briefly(t.Context(), client, 3*time.Second, func(ctx context.Context) (kube.Kind, error) { return client.Resolve(ctx, "pods") }); err != nil {
+	if _, err := connect.WithTimeout(t.Context(), client, 3*time.Second, func(ctx context.Context) (kube.Kind, error) { return client.Resolve(ctx, "pods") }); err != nil {
 		t.Error(err)
 	}
 }

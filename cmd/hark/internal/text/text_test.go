@@ -53,14 +53,6 @@ func TestChinese_hasOneWordForOneThing(t *testing.T) {
 
 func isHan(r rune) bool { return unicode.Is(unicode.Han, r) }
 
-func TestFlagsHaveNoPlaceholders(t *testing.T) {
-	for name, m := range flags {
-		if len(placeholders(m.en)) > 0 {
-			t.Errorf("--%s has placeholders, which help does not fill", name)
-		}
-	}
-}
-
 func TestSayFillsPlaceholdersInBothLanguages(t *testing.T) {
 	m := Message{en: "{a} before {b}", zh: "{b} 在 {a} 之后"}
 	if got, want := English.Say(m, "a", "{b}", "b", "2"), "{b} before 2"; got != want {

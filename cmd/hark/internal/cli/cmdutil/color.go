@@ -1,0 +1,46 @@
+package cmdutil
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// IsTerminal reports whether a stream is a terminal.
+func IsTerminal(stream io.Writer) bool {
+	file, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(file.Fd()))
+}
+
+var colorModes = []string{"auto", "always", "never"}
+
+// AddColorFlag adds --color to a command.
+func AddColorFlag(env *Env, cmd *cobra.Command) *string {
+	mode := cmd.Flags().String("color", "auto", env.Pick("`When` to use colour: auto (on a terminal), always or never",
+		"颜色`模式`：auto（仅终端）、always 或 never"))
+	CompleteWords(cmd, "color", colorModes...)
+	return mode
+}
+
+// UseColor reports whether to colour standard output. Without --color it does so on
+// a terminal, unless NO_COLOR (https://no-color.org) or TERM=dumb is set.
+func (env *Env) UseColor(cmd *cobra.Command, mode string) (bool, error) {
+	if !slices.Contains(colorModes, mode) {
+		return false, UsageError(env.Say(text.BadColor, "value", fmt.Sprintf("%q", mode)), env.TryHelp(cmd))
+	}
+	return WantsColor(mode, IsTerminal(env.Out), env.Getenv), nil
+}
+
+// WantsColor applies a valid value of --color.
+func WantsColor(mode string, terminal bool, getenv func(string) string) bool {
+	if mode != "auto" {
+		return mode == "always"
+	}
+	return terminal && getenv("NO_COLOR") == "" && getenv("TERM") != "dumb"
+}

@@ -1,0 +1,62 @@
+package cmdutil
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// The exit codes.
+const (
+	ExitDone        = 0
+	ExitError       = 1
+	ExitUsage       = 2
+	ExitInterrupted = 130
+)
+
+// Failure is an error for the user: message, advice and exit code.
+type Failure struct {
+	Code    int
+	Message string // complete, with kubectl's "error: " where kubectl has it
+	Excerpt string // lines that show the place of the error, or ""
+	Try     string // "" when there is nothing to try
+	Err     error  // the cause, or nil
+	Undone  bool   // report it even if standard output has no reader
+}
+
+func (f *Failure) Error() string { return f.Message }
+
+func (f *Failure) Unwrap() error { return f.Err }
+
+// NewFailure returns an error with advice and exit code 1. err is the cause, or nil.
+func NewFailure(message, try string, err error) *Failure {
+	return &Failure{Code: ExitError, Message: "error: " + message, Try: try, Err: err}
+}
+
+// UsageError is an error of the command line, with exit code 2.
+func UsageError(message, try string) *Failure {
+	return &Failure{Code: ExitUsage, Message: "error: " + message, Try: try}
+}
+
+// TryHelp is the advice after wrong usage of cmd.
+func (env *Env) TryHelp(cmd *cobra.Command) string {
+	return env.Say(text.TryHelp, "command", cmd.CommandPath())
+}
+
+// OneLine joins the lines of a message.
+func OneLine(message string) string {
+	return strings.Join(strings.FieldsFunc(message, func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
+}
+
+// AsUsageError makes err a usage error, with advice to read the help unless it has other advice.
+func AsUsageError(env *Env, cmd *cobra.Command, err error) error {
+	if f, ok := errors.AsType[*Failure](err); ok {
+		f.Try = cmp.Or(f.Try, env.TryHelp(cmd))
+		return f
+	}
+	return UsageError(err.Error(), env.TryHelp(cmd))
+}

@@ -1,0 +1,95 @@
+package cmdutil
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gocampus/hark/cmd/hark/internal/printer"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// CompleteWords completes the value of a flag from a fixed list.
+func CompleteWords(cmd *cobra.Command, flag string, words ...string) {
+	CompleteFlag(cmd, flag, func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+		return words, cobra.ShellCompDirectiveNoFileComp
+	})
+}
+
+// CompleteFlag registers the completion of a flag. It panics if the flag is not defined.
+func CompleteFlag(cmd *cobra.Command, flag string, complete cobra.CompletionFunc) {
+	if err := cmd.RegisterFlagCompletionFunc(flag, complete); err != nil {
+		panic(err) // the flag is defined a line above
+	}
+}
+
+// CompletePaths completes paths for the flags that take one.
+func CompletePaths(cmd *cobra.Command, flags ...string) {
+	for _, flag := range flags {
+		CompleteFlag(cmd, flag, func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+			return nil, cobra.ShellCompDirectiveDefault
+		})
+	}
+}
+
+// CompleteOneFile completes the single file argument of a command.
+func CompleteOneFile(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	return nil, cobra.ShellCompDirectiveDefault
+}
+
+// NoArguments rejects all arguments.
+func (env *Env) NoArguments(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	message := env.Say(text.TooMany, "command", cmd.CommandPath(), "value", strings.Join(args, " "))
+	return UsageError(message, env.TryHelp(cmd))
+}
+
+// AddFormatFlag adds --output to a command that prints text or one JSON document.
+func AddFormatFlag(env *Env, cmd *cobra.Command) *string {
+	format := cmd.Flags().StringP("output", "o", "text", env.Pick("Output `format`: text or json", "输出`格式`：text 或 json"))
+	CompleteWords(cmd, "output", "text", "json")
+	return format
+}
+
+// CheckFormat rejects other formats than text and json.
+func (env *Env) CheckFormat(cmd *cobra.Command, format string) error {
+	if format == "text" || format == "json" {
+		return nil
+	}
+	message := fmt.Sprintf("unable to match a printer suitable for the output format %q, allowed formats are: text,json", format)
+	return UsageError(message, env.TryHelp(cmd))
+}
+
+// PrintFlags are the flags of commands that print events.
+type PrintFlags struct {
+	output        string
+	color         *string
+	diff, explain bool
+}
+
+// AddPrintFlags adds these flags to a command.
+func AddPrintFlags(env *Env, cmd *cobra.Command) *PrintFlags {
+	f, flags := &PrintFlags{color: AddColorFlag(env, cmd)}, cmd.Flags()
+	flags.StringVarP(&f.output, "output", "o", string(printer.Text), env.Pick("Output `format`: text, json, yaml or name", "输出`格式`：text、json、yaml 或 name"))
+	flags.BoolVar(&f.diff, "diff", false, env.Pick("Show the changed fields of a modification", "显示修改了哪些字段"))
+	flags.BoolVar(&f.explain, "explain", false, env.Pick("Say what happened, such as: scheduled on node-1; container web was OOMKilled",
+		"说明发生了什么，如：已调度到 node-1；容器 web 因内存超限被终止"))
+	CompleteWords(cmd, "output", "text", "json", "yaml", "name")
+	return f
+}
+
+// Options returns the options of the printer, or a usage error.
+func (f *PrintFlags) Options(env *Env, cmd *cobra.Command) (printer.Options, error) {
+	format, err := printer.ParseFormat(f.output)
+	if err != nil {
+		return printer.Options{}, UsageError(err.Error(), env.TryHelp(cmd))
+	}
+	color, err := env.UseColor(cmd, *f.color)
+	return printer.Options{Format: format, Lang: env.Lang, Diff: f.diff, Explain: f.explain, Color: color}, err
+}

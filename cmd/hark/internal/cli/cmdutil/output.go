@@ -1,0 +1,71 @@
+package cmdutil
+
+import (
+	"encoding/json"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// Note writes a line to standard error and ignores errors.
+func (env *Env) Note(line string) { env.WriteStderr([]byte(text.Printable(line) + "\n")) }
+
+// Output is standard output. It remembers the first error, so that a closed pipe
+// can be distinguished from other errors.
+type Output struct {
+	mu       sync.Mutex
+	w        io.Writer
+	firstErr error
+}
+
+// Write implements io.Writer. After an error it writes nothing.
+func (o *Output) Write(p []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.firstErr != nil {
+		return 0, o.firstErr
+	}
+	n, err := o.w.Write(p)
+	o.firstErr = err
+	return n, err
+}
+
+// Err returns the first error of Write.
+func (o *Output) Err() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.firstErr
+}
+
+// ClockFormat is the time format of a line, as in "hark watch".
+const ClockFormat = "15:04:05"
+
+// LogMessage is Log for a text of the catalogue.
+func (env *Env) LogMessage(m text.Message, pairs ...string) { env.Log(env.Say(m, pairs...)) }
+
+// Log writes lines about the progress of a command to standard error.
+func (env *Env) Log(lines string) {
+	if env.Timestamps {
+		lines = "[" + time.Now().Format(ClockFormat) + "] " + lines
+	}
+	env.WriteStderr([]byte(text.PrintableLines(lines) + "\n"))
+}
+
+// WriteStderr writes to standard error and ignores errors. It is safe for concurrent use.
+func (env *Env) WriteStderr(block []byte) {
+	env.stderrMu.Lock()
+	defer env.stderrMu.Unlock()
+	_, _ = env.Err.Write(block)
+}
+
+// WriteJSON writes a document on one line, without control characters.
+func WriteJSON(w io.Writer, document any) error {
+	line, err := json.Marshal(document)
+	if err != nil {
+		return err
+	}
+	_, err = w.Write(append(text.PrintableJSON(line), '\n'))
+	return err
+}

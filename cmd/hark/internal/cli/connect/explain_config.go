@@ -1,0 +1,57 @@
+package connect
+
+import (
+	"errors"
+	"os"
+	"strings"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// flagMistakes maps parts of client-go's configuration errors to advice about the
+// flag that causes them. These errors have no type.
+var flagMistakes = []struct {
+	part string
+	try  text.Message
+}{
+	{"without impersonating a user", text.TryAs},
+	{"Invalid timeout value", text.TryTimeout},
+	{"invalid 'proxy-url'", text.TryProxy},
+	{"kube: server address", text.TryServerURL},
+}
+
+// explainConfig describes an invalid configuration.
+func explainConfig(env *cmdutil.Env, f *cmdutil.Failure, wrong *ConfigError) {
+	f.Message, f.Try = "error: "+wrong.Error(), env.Say(text.TryContexts)
+	for _, mistake := range flagMistakes {
+		if strings.Contains(wrong.Error(), mistake.part) {
+			f.Code, f.Try = cmdutil.ExitUsage, env.Say(mistake.try)
+			return
+		}
+	}
+	switch {
+	case !errors.Is(wrong, os.ErrNotExist):
+	case strings.Contains(wrong.Error(), "invalid configuration"): // a file that it names
+		f.Try = env.Say(text.TryFiles)
+	default: // the kubeconfig itself
+		f.Try = env.Say(text.TryDemo, "command", env.CommandPath, "demo", env.ProgramName)
+	}
+}
+
+// translatePlaces lists where a configuration was searched, in the user's language. kube
+// returns English phrases, and the catalogue has their translations.
+func translatePlaces(env *cmdutil.Env, looked []string) string {
+	translated := make([]string, len(looked))
+	for i, place := range looked {
+		for _, part := range text.ConfigPlaces {
+			place = strings.Replace(place, text.English.Say(part), env.Say(part), 1)
+		}
+		translated[i] = place
+	}
+	separator := "; "
+	if env.Lang == text.Chinese {
+		separator = "；"
+	}
+	return strings.Join(translated, separator)
+}

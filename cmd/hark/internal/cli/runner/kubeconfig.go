@@ -1,0 +1,106 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/atomicfile"
+	"github.com/gocampus/hark/internal/sleep"
+)
+
+// ShareConnection gives the program a kubeconfig that has hark's connection and nothing else.
+// The file gets renewed credentials until stop is called.
+func (r *Runner) ShareConnection(c *connect.Flags, namespace string) (stop func(), err error) {
+	if r.flags.dryRun {
+		return func() {}, nil
+	}
+	content, err := connect.KubeconfigFor(c.Resolved, c.Overrides.CurrentContext, namespace)
+	if err != nil {
+		return nil, &connect.ConfigError{Err: err}
+	}
+	path, err := r.setKubeconfig(content)
+	if err != nil {
+		if c.InPod() && connect.IsDefaultConnection(r.env, content) { // a pod may have no writable directory
+			return func() {}, nil
+		}
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var renewing sync.WaitGroup
+	renewing.Go(func() { r.renewKubeconfig(ctx, c, namespace, path) })
+	return func() { cancel(); renewing.Wait() }, nil
+}
+
+// noCluster is the server of a replay's program. The name never resolves (RFC 6761), and
+// appears in the program's errors.
+const noCluster = "http://hark-replay-needs--context-or--kubeconfig.invalid"
+
+// ShareReplayConnection is ShareConnection for a replay. Old events must not change a cluster
+// by accident, so the program gets a cluster only if a flag names it.
+func (r *Runner) ShareReplayConnection(c *connect.Flags) (stop func(), err error) {
+	if c.Kubeconfig != "" || c.Overrides.CurrentContext != "" {
+		_, namespace, err := c.Config()
+		if err != nil {
+			return nil, err
+		}
+		return r.ShareConnection(c, namespace)
+	}
+	content, err := connect.KubeconfigFor(&rest.Config{Host: noCluster}, "", "default")
+	if err == nil {
+		_, err = r.setKubeconfig(content)
+	}
+	return func() {}, err
+}
+
+// setKubeconfig writes a temporary file, and names it in the program's KUBECONFIG.
+func (r *Runner) setKubeconfig(content []byte) (path string, err error) {
+	env := r.env
+	if path, err = env.WritePrivate(content); err != nil {
+		return "", err
+	}
+	if strings.ContainsRune(path, filepath.ListSeparator) {
+		return "", cmdutil.NewFailure(env.Say(text.PathIsList, "file", path), env.Say(text.TryOtherTempDir, "command", env.CommandPath, "separator", string(filepath.ListSeparator)), nil)
+	}
+	r.Command.Env = append(r.Command.Env, "KUBECONFIG="+path)
+	return path, nil
+}
+
+// renewKubeconfig copies new credentials from the user's kubeconfig to the program's, until ctx
+// ends. Server, namespace and impersonation never change. It also writes the file once an hour,
+// because systems remove old temporary files.
+func (r *Runner) renewKubeconfig(ctx context.Context, c *connect.Flags, namespace, path string) {
+	config, seen := c.Resolved, ""
+	for sleep.For(ctx, r.env.PollInterval()) == nil {
+		version := fmt.Sprint(time.Now().Hour())
+		for _, file := range c.Loader().ConfigAccess().GetLoadingPrecedence() {
+			if info, err := os.Stat(file); err == nil {
+				version += fmt.Sprintln(file, info.ModTime(), info.Size())
+			}
+		}
+		if version == seen {
+			continue
+		}
+		seen = version
+		if newer, err := c.Loader().ClientConfig(); err == nil && newer.Host == config.Host {
+			newer.Impersonate = config.Impersonate
+			config = newer
+		}
+		content, err := connect.KubeconfigFor(config, c.Overrides.CurrentContext, namespace)
+		if err == nil {
+			err = atomicfile.Write(path, content, 0o600)
+		}
+		if err != nil {
+			r.env.LogMessage(text.KubeconfigFailed, "reason", err.Error())
+		}
+	}
+}

@@ -1,0 +1,302 @@
+package runner
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/cmd/hark/internal/printer"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/console"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/diff"
+	"github.com/gocampus/hark/internal/redact"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// reporter prints the results of runs, and passes on the programs' output: stdout
+// to stdout, stderr to stderr.
+type reporter struct {
+	env *cmdutil.Env
+	// abort ends the command when standard output cannot be written.
+	abort       context.CancelCauseFunc
+	loops       controller.LoopOptions
+	leftChanges atomic.Bool // a hand-over has left changes
+
+	mu       sync.Mutex // guards the fields below
+	reported map[string]bool
+	printed  map[string]bool // keys whose run has printed something
+}
+
+// label identifies a run in each line about it: the object, the type of its change
+// and, from the second try on, the number of the try.
+func (o *reporter) label(key string, change watch.EventType, attempt int) string {
+	label := text.Printable(key) + " " + string(change)
+	if attempt > 1 {
+		label += o.env.Say(text.RunTry, "attempt", strconv.Itoa(attempt))
+	}
+	return label
+}
+
+// Pass implements hook.Output. Each line gets the time and the label of its run.
+func (o *reporter) Pass(r *hook.Request, stderr bool, lines []byte) {
+	prefix := "[" + time.Now().Format(cmdutil.ClockFormat) + "] "
+	if r != nil {
+		key := r.Key.String()
+		prefix += o.label(key, r.Type, r.Attempt) + " "
+		o.markPrinted(key)
+	}
+	prefix += "| "
+	if !stderr {
+		if _, err := o.env.Stdout.Write(WithPrefix(prefix, lines, cmdutil.IsTerminal(o.env.Out))); err != nil {
+			o.abort(err)
+		}
+		return
+	}
+	o.env.WriteStderr(WithPrefix(prefix, lines, cmdutil.IsTerminal(o.env.Err)))
+}
+
+// markPrinted notes that the run of a key prints something.
+func (o *reporter) markPrinted(key string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.printed[key] = true
+}
+
+// WithPrefix puts a prefix before each line. For a terminal it replaces control
+// characters. Otherwise it passes on each byte unchanged.
+func WithPrefix(prefix string, lines []byte, onTerminal bool) []byte {
+	out := make([]byte, 0, len(lines)+(bytes.Count(lines, []byte("\n"))+1)*len(prefix))
+	for line := range bytes.Lines(lines) {
+		out = append(out, prefix...)
+		if onTerminal {
+			shown := strings.ReplaceAll(strings.TrimSuffix(string(line), "\n"), "\t", "    ")
+			line = append([]byte(text.Printable(shown)), '\n')
+		}
+		out = append(out, line...)
+	}
+	return out
+}
+
+// outcomes are the results of a run.
+var outcomes = map[workqueue.Outcome]text.Message{
+	workqueue.Succeeded: text.RunDone, workqueue.Requeued: text.RunRequeued, workqueue.Retried: text.RunFailed,
+	workqueue.Parked: text.RunParked, workqueue.Interrupted: text.RunBroken,
+}
+
+// printResult prints the result of a run. A successful run that has printed something gets
+// no further line.
+func (o *reporter) printResult(r *controller.Reconcile) {
+	key := r.Key.String()
+	o.mu.Lock()
+	printed := o.printed[key]
+	delete(o.printed, key)
+	o.mu.Unlock()
+	outcome := outcomes[r.Outcome]
+	switch {
+	case printed && r.Err == nil:
+		return
+	case errors.Is(r.Err, replicas.ErrLeaseLost):
+		outcome = text.RunSuspended
+	case r.Outcome == workqueue.Retried && errors.Is(r.Err, hook.ErrAgain):
+		outcome = text.RunAgain
+	}
+	line := o.env.Say(outcome, "run", o.label(key, engine.TypeOf(r), r.Tries), "took", rounded(r.Duration).String(),
+		"pause", rounded(r.Next).String(), "reason", failureReason(r.Err))
+	o.env.Log(text.Printable(cmdutil.OneLine(line)))
+}
+
+// rounded rounds a duration to two or three digits.
+func rounded(d time.Duration) time.Duration {
+	if d < time.Second {
+		return d.Round(time.Millisecond)
+	}
+	return d.Round(100 * time.Millisecond)
+}
+
+// failureReason returns why a run failed, without the last lines of its program, which were
+// already printed.
+func failureReason(err error) string {
+	if exit, ok := errors.AsType[*hook.ExitError](err); ok {
+		return (&hook.ExitError{Code: exit.Code, Err: exit.Err}).Error()
+	}
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+// printHotLoop reports a hot loop, with the fields that keep changing.
+func (o *reporter) printHotLoop(r *hook.Request, l *observe.Loop) {
+	say := o.env.Say
+	block := []byte(say(text.HotLoop, "key", text.Printable(r.Key.String()), "runs", strconv.Itoa(o.loops.Runs),
+		"window", o.loops.Window.String(), "pause", l.Delay.String()) + "\n")
+	block = appendChanges(block, r)
+	try := say(text.TryHotLoop)
+	if !l.Certain {
+		try = say(text.TryFieldManager)
+	}
+	o.env.Log(string(block) + "try: " + try)
+}
+
+// appendChanges appends a line for each changed field of a request.
+func appendChanges(block []byte, r *hook.Request) []byte {
+	for _, c := range r.Causes {
+		if c.Diff != nil {
+			for _, change := range maskSecrets(r, *c.Diff) {
+				block = printer.AppendChange(block, change)
+			}
+		}
+	}
+	return block
+}
+
+// maskSecrets redacts the changed values of a Secret.
+func maskSecrets(r *hook.Request, changes []diff.Change) []diff.Change {
+	group, _, grouped := strings.Cut(r.Key.APIVersion, "/")
+	if !grouped {
+		group = ""
+	}
+	if !redact.Applies(group, r.Key.Kind) {
+		return changes
+	}
+	changes = slices.Clone(changes)
+	for i := range changes {
+		c := &changes[i]
+		if c.Op != diff.Added {
+			c.Old = redact.Mask
+		}
+		if c.Op != diff.Removed {
+			c.New = redact.MaskChanged
+		}
+	}
+	return changes
+}
+
+// maxProblems limits the number of different complaints that are printed.
+const maxProblems = 100
+
+// isNewProblem reports whether a complaint is new.
+func (o *reporter) isNewProblem(complaint string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.reported[complaint] || len(o.reported) >= maxProblems {
+		return false
+	}
+	if o.reported == nil {
+		o.reported = map[string]bool{}
+	}
+	o.reported[complaint] = true
+	return true
+}
+
+// printWhenError prints an error of --when once.
+func (o *reporter) printWhenError(k controller.Key, err error) {
+	if o.isNewProblem("when: " + err.Error()) {
+		line := o.env.Say(text.WhenFailed, "key", k.String(), "reason", err.Error())
+		o.env.Log(text.Printable(cmdutil.OneLine(line)) + "\ntry: " + o.env.Say(text.TryWhen))
+	}
+}
+
+// printProblem prints a failure of the controller outside of a run.
+func (o *reporter) printProblem(what string, err error) {
+	say, line := o.env.Say, what+": "+err.Error()
+	if unfinished, ok := errors.AsType[*controller.UnfinishedError](err); ok {
+		o.leftChanges.Store(true)
+		keys := fmt.Sprint(unfinished.Left[:min(len(unfinished.Left), maxListed)])
+		line = say(text.ChangesLeft, "keys", keys[1:len(keys)-1], "number", strconv.Itoa(len(unfinished.Left)))
+	} else if !o.isNewProblem(line) {
+		return
+	} else if what == controller.LookupFailed {
+		line = say(text.LookupFailed, "reason", err.Error())
+	}
+	o.env.Log(text.Printable(cmdutil.OneLine(line)))
+}
+
+// printSaveError prints an error of the state file once.
+func (o *reporter) printSaveError(err error) {
+	if o.isNewProblem("state: " + err.Error()) {
+		o.env.Log(text.Printable(cmdutil.OneLine(o.env.Say(text.StateFailed, "reason", err.Error()))))
+	}
+}
+
+// maxListed limits the number of keys that the summary lists for each result.
+const maxListed = 20
+
+// printSummary prints how many objects had which result.
+func (o *reporter) printSummary(s *controller.Summary, dry bool) {
+	say := o.env.Say
+	counts := []string{say(text.CountDone, "number", strconv.Itoa(s.Done))}
+	for _, c := range [...]struct {
+		message text.Message
+		number  int
+	}{
+		{text.CountParked, len(s.ParkedKeys)}, {text.CountFailing, len(s.FailingKeys)},
+		{text.CountBroken, s.Interrupted}, {text.CountNotRun, s.NotRun},
+	} {
+		if c.number > 0 {
+			counts = append(counts, say(c.message, "number", strconv.Itoa(c.number)))
+		}
+	}
+	line := say(text.RunSummary, "objects", strconv.Itoa(s.Done+s.Undone()), "counts", o.env.Lang.List(counts), "runs", strconv.Itoa(s.Runs))
+	if dry {
+		line = say(text.DrySummary, "objects", strconv.Itoa(s.Done))
+	}
+	o.env.Log(line + o.listFailures(text.SummaryParked, s.ParkedKeys) + o.listFailures(text.SummaryFailing, s.FailingKeys))
+}
+
+// listFailures returns a line for each object, each after a line end.
+func (o *reporter) listFailures(m text.Message, troubles []controller.Failure) string {
+	var lines strings.Builder
+	for i, t := range troubles {
+		if i == maxListed {
+			lines.WriteString("\n" + o.env.Say(text.SummaryMore, "number", strconv.Itoa(len(troubles)-maxListed)))
+			break
+		}
+		line := o.env.Say(m, "key", t.Key.String(), "tries", strconv.Itoa(t.Tries), "reason", t.Error)
+		lines.WriteString("\n  " + text.Printable(cmdutil.OneLine(line)))
+	}
+	return lines.String()
+}
+
+// dryRun is a program that only prints what would be run, and why.
+type dryRun struct {
+	command hook.Command
+	output  *reporter
+}
+
+func (d *dryRun) Run(_ context.Context, r *hook.Request) (hook.Result, error) {
+	args, err := d.command.For(r.Key)
+	if err != nil {
+		return hook.Result{}, err
+	}
+	d.output.markPrinted(r.Key.String())
+	words := []string{console.Quote(d.command.Path)}
+	for _, arg := range args {
+		words = append(words, console.Quote(arg))
+	}
+	var causes []string
+	for _, c := range r.Causes {
+		causes = append(causes, string(c.Type)+" ("+c.Cause+")")
+	}
+	env := d.output.env
+	line := env.Say(text.WouldRun, "key", r.Key.String(), "command", strings.Join(words, " "), "causes", env.Lang.List(causes))
+	block := []byte("[" + time.Now().Format(cmdutil.ClockFormat) + "] " + text.Printable(line) + "\n")
+	if _, err := env.Stdout.Write(appendChanges(block, r)); err != nil {
+		d.output.abort(fmt.Errorf("standard output: %w", err))
+	}
+	return hook.Result{}, nil
+}

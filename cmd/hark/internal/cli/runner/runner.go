@@ -1,0 +1,142 @@
+// Package runner runs a program for the changes of a cluster or a recording, and reports the results.
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/tracing"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/console"
+	"github.com/gocampus/hark/internal/controller"
+)
+
+// Runner runs a program for the changes of a Source.
+type Runner struct {
+	Command   hook.Command
+	Options   engine.Options
+	KillAfter time.Duration // from TERM to KILL; 0 means process.DefaultKillAfter
+	Unlock    func()        // gives up the state file
+
+	env    *cmdutil.Env
+	flags  *Flags
+	output *reporter
+}
+
+// Source is a cluster or a recording.
+type Source interface {
+	// Start is called before the engine runs, and stop after its last run.
+	Start(context.Context, *engine.Engine) (stop func() error)
+	// Feed delivers the changes until they or ctx end.
+	Feed(context.Context, *engine.Engine) error
+	// CheckSummary returns an error if work is left.
+	CheckSummary(*controller.Summary) error
+}
+
+// New checks the program and its flags, and locks the state file until Unlock. finite
+// means that the command ends by itself.
+func New(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []string, finite bool) (*Runner, error) {
+	options, err := f.EngineOptions(cmd, finite)
+	if err != nil {
+		return nil, cmdutil.AsUsageError(env, cmd, err)
+	}
+	command, err := checkProgram(env, cmd, f, program)
+	if err != nil {
+		return nil, err
+	}
+	env.Timestamps = true
+	r := &Runner{env: env, flags: f, Command: command, Options: options, KillAfter: env.Hooks.KillAfter, Unlock: func() {}}
+	return r, r.readState()
+}
+
+// Run runs the program for the changes of a source, and prints the summary.
+func (r *Runner) Run(ctx context.Context, source Source) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	r.output = &reporter{env: r.env, abort: cancel, loops: r.Options.Loops, printed: map[string]bool{}}
+	program, closeProgram := r.newProgram()
+	traces, endTraces := tracing.Observer(r.env.Getenv, func(err error) {
+		r.env.LogMessage(text.TracesFailed, "reason", err.Error())
+	})
+	defer endTraces()
+	r.Options.Program, r.Options.Name = program, strings.ToValidUTF8(filepath.Base(r.Command.Path), "\uFFFD")
+	r.Options.OnEnd, r.Options.OnLoop, r.Options.OnProblem = r.output.printResult, r.output.printHotLoop, r.output.printProblem
+	r.Options.OnWhenError, r.Options.OnSaveError = r.output.printWhenError, r.output.printSaveError
+	awaitNotice := r.logShutdown(ctx)
+	runs := engine.New(r.Options)
+	if traces != nil {
+		runs.Attach(traces, "")
+	}
+	stop := source.Start(ctx, runs)
+	summary, err := runs.Run(ctx, func(ctx context.Context) error { return source.Feed(ctx, runs) })
+	stopErr := stop()
+	closeProgram()
+	awaitNotice() // the message must come before the summary
+	if err == nil || summary.Runs > 0 {
+		r.output.printSummary(&summary, r.flags.dryRun)
+	}
+	if failed := r.env.Stdout.Err(); err == nil && !console.ReaderGone(failed) {
+		err = failed
+	}
+	return cmp.Or(err, source.CheckSummary(&summary), stopErr)
+}
+
+// logShutdown prints, when ctx ends, that the end has begun because of Ctrl+C or
+// --for. stop cancels it, or waits until the message is printed.
+func (r *Runner) logShutdown(ctx context.Context) (stop func()) {
+	printed := make(chan struct{})
+	cancel := context.AfterFunc(ctx, func() {
+		defer close(printed)
+		switch cause := context.Cause(ctx); {
+		case errors.Is(cause, cmdutil.ErrInterrupted):
+			r.env.LogMessage(text.RunEnding, "grace", r.flags.Grace.String())
+		case errors.Is(cause, cmdutil.ErrTimeUp):
+			r.env.LogMessage(text.RunTimeUp, "grace", r.flags.Grace.String())
+		}
+	})
+	return func() {
+		if !cancel() {
+			<-printed
+		}
+	}
+}
+
+// newProgram returns the program for each key, and a function that closes it.
+func (r *Runner) newProgram() (engine.Program, func()) {
+	switch {
+	case r.flags.dryRun:
+		return &dryRun{command: r.Command, output: r.output}, func() {}
+	case r.flags.stream:
+		stream := &hook.Stream{Command: r.Command, Output: r.output, KillAfter: r.KillAfter}
+		return stream, stream.Close
+	}
+	return &hook.Once{Command: r.Command, Output: r.output, KillAfter: r.KillAfter}, func() {}
+}
+
+// RequireAllDone returns a failure with this advice if objects are not done.
+func (r *Runner) RequireAllDone(s *controller.Summary, try string) error {
+	if s.Clean() {
+		return nil
+	}
+	f := r.UndoneError(r.env.Say(text.NotAllDone, "left", strconv.Itoa(s.Undone()), "objects", strconv.Itoa(s.Undone()+s.Done)))
+	f.Try = try
+	return f
+}
+
+// LeftChanges reports, after Run, whether a hand-over has left changes that the next process may not see.
+func (r *Runner) LeftChanges() bool { return r.output.leftChanges.Load() }
+
+// UndoneError returns a failure about work that was not done.
+func (r *Runner) UndoneError(message string) *cmdutil.Failure {
+	return &cmdutil.Failure{Code: cmdutil.ExitError, Message: "error: " + message, Undone: r.Options.Finite}
+}

@@ -1,0 +1,68 @@
+// Package demo implements "hark demo".
+package demo
+
+import (
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/dashserver"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/demo"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// NewCommand is "hark demo".
+func NewCommand(env *cmdutil.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "demo [flags]",
+		Short:   env.Say(text.DemoShort),
+		Long:    env.Say(text.DemoLong),
+		Example: env.Say(text.DemoExamples, "command", env.ProgramName),
+		Args:    env.NoArguments,
+	}
+	f := &demoOptions{limit: cmdutil.AddForFlag(env, cmd), color: cmdutil.AddColorFlag(env, cmd), dash: dashserver.AddFlags(env, cmd, "127.0.0.1:0", true)}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runDemo(env, cmd, f) }
+	return cmd
+}
+
+// demoOptions are the flags of "hark demo".
+type demoOptions struct {
+	limit *time.Duration
+	color *string
+	dash  *dashserver.Flags
+}
+
+// runDemo runs the demo until ctx ends.
+func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoOptions) error {
+	colored, err := env.UseColor(cmd, *f.color)
+	if err != nil {
+		return err
+	}
+	options := demo.Options{Out: env.Stdout, Lang: env.Lang, Color: colored, Pause: env.Hooks.DemoPause, For: *f.limit}
+	board, err := dashserver.Start(env, cmd, f.dash, "hark demo")
+	if err != nil {
+		return err
+	}
+	defer board.Close()
+	options.Dash, options.DashURL = board.Dashboard, board.Url
+	ctx, cancel, err := env.CommandContext(cmd, *f.limit)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	return Explain(env, cmdutil.IgnoreEnd(ctx, demo.Run(ctx, options)))
+}
+
+// Explain puts the errors of the demo in the user's language, and returns others unchanged.
+func Explain(env *cmdutil.Env, err error) error {
+	if stuck, ok := errors.AsType[*demo.StuckError](err); ok {
+		return cmdutil.NewFailure(env.Say(text.DemoStuck, "part", strconv.Itoa(stuck.Part), "time", stuck.After.String(), "reason", stuck.Reason.Error()), "", err)
+	}
+	if folder, ok := errors.AsType[*demo.FolderError](err); ok {
+		return cmdutil.NewFailure(folder.Error(), env.Say(text.TryFolder, "folder", folder.Folder, "command", env.ProgramName+" demo"), err)
+	}
+	return err
+}

@@ -1,0 +1,58 @@
+package run
+
+import (
+	"cmp"
+	"fmt"
+	"hash/fnv"
+	"os"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/rand"
+
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/replicas"
+)
+
+// defaultLease returns the name of the Lease, and this process's identity in it.
+//
+// Other arguments may mean a rollout or another job, and hark cannot know which. Two leaders do
+// more harm than a job that stands by, so the name leaves out the arguments of a program or script.
+// The identity has a hash of them, for warnOfOtherCommand. A command such as kubectl is nothing
+// but its arguments. They are part of its name, and defaultLease prints that.
+func (c *clusterSource) defaultLease() (name, identity string) {
+	scope := c.scope()
+	job, named := c.runner.Command.Job()
+	words := []string{scope.Types, scope.Namespace, scope.Selector, scope.FieldSelector, job}
+	if !named {
+		words = append(words, c.runner.Command.Args...)
+		c.env.LogMessage(text.LeaseByArguments, "command", job)
+	}
+	host, _ := os.Hostname() // the random part is enough
+	return fmt.Sprintf("hark-%s-%s-%s", Slug(scope.Types), cmp.Or(Slug(job), "run"), hashWords(words)),
+		cmp.Or(os.Getenv("POD_NAME"), host) + "_" + rand.String(10) + c.commandSuffix()
+}
+
+func (c *clusterSource) commandSuffix() string {
+	return "_" + hashWords(append([]string{c.runner.Command.Path}, c.runner.Command.Args...))
+}
+
+func hashWords(words []string) string {
+	hash := fnv.New32a()
+	_, _ = fmt.Fprintf(hash, "%q", words) // never fails
+	return fmt.Sprintf("%08x", hash.Sum32())
+}
+
+// warnOfOtherCommand prints a warning if a process with another command holds a Lease of the
+// default name. It reports whether it did.
+func (c *clusterSource) warnOfOtherCommand(status replicas.Status) bool {
+	if c.flags.Replicas.Options.Name != "" {
+		return false
+	}
+	for _, l := range status.Leases {
+		if l.Holder != "" && !strings.HasSuffix(l.Holder, c.commandSuffix()) {
+			c.env.LogMessage(text.LeaseOfOtherCommand, "lease", l.Lease, "holder", text.Printable(l.Holder))
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,108 @@
+// Package run implements "hark run".
+package run
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/dashserver"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/recordfile"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/runner"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// Options are the flags of "hark run".
+type Options struct {
+	Selection *selection.Flags
+	Program   *runner.Flags
+	recording *recordfile.Flags
+	Dash      *dashserver.Flags
+	Replicas  ReplicaFlags
+	health    string
+}
+
+// NewCommand is "hark run".
+func NewCommand(env *cmdutil.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:                   "run TYPE[,TYPE...] [flags] -- CMD [ARGS...]",
+		Short:                 env.Say(text.RunShort),
+		Long:                  env.Say(text.RunLong, "namespace", "{namespace}", "name", "{name}", "kind", "{kind}"),
+		Example:               env.Say(text.RunExamples, "command", env.ProgramName, "namespace", "{namespace}", "name", "{name}"),
+		DisableFlagsInUseLine: true,
+	}
+	f := AddFlags(env, cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return f.run(env, cmd, args) }
+	return cmd
+}
+
+// AddFlags adds all flags of "hark run" to a command.
+func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Options {
+	f := &Options{Selection: selection.AddFlags(env, cmd), Program: &runner.Flags{}, recording: recordfile.AddRecordFlag(env, cmd), Dash: dashserver.AddFlags(env, cmd, "", false)}
+	cmd.Flags().StringVar(&f.health, "health", "", env.Pick("Serve /healthz, /readyz and /metrics at this `address`, such as :8080; hark is ready when all objects are known",
+		"在此`地址`（如 :8080）提供 /healthz、/readyz 和 /metrics；列出全部对象后即为就绪"))
+	f.Program.AddTo(env, cmd)
+	f.Replicas.add(env, cmd)
+	types := cmd.ValidArgsFunction
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		// After "--" the shell completes commands and files. cobra removes it from args.
+		if slices.Contains(env.Arguments, "--") && typed != "--" {
+			return nil, cobra.ShellCompDirectiveDefault
+		}
+		return types(cmd, args, typed)
+	}
+	return f
+}
+
+// ParseArgs checks the arguments and the flags about the cluster. It returns the targets and the
+// words after "--", or a usage error.
+func (f *Options) ParseArgs(env *cmdutil.Env, cmd *cobra.Command, args []string) (targets []selection.Target, program []string, err error) {
+	dash := cmd.ArgsLenAtDash()
+	if dash < 0 || dash == len(args) {
+		return nil, nil, runner.NoProgramError(env, cmd)
+	}
+	if targets, err = f.Selection.ParseArgs(args[:dash]); err != nil {
+		return nil, nil, cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
+	}
+	return targets, args[dash:], cmp.Or(f.recording.Check(env, cmd), f.Replicas.check(env, cmd))
+}
+
+// run checks the flags and arguments, then runs the program until the command's context ends.
+func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error {
+	targets, program, err := f.ParseArgs(env, cmd, args)
+	if err != nil {
+		return err
+	}
+	if f.Program.Once && !f.Selection.Wait {
+		f.Selection.NoWait = true
+	}
+	c := &clusterSource{env: env, flags: f}
+	if c.runner, err = runner.New(env, cmd, f.Program, program, f.Program.Once); err != nil {
+		return err
+	}
+	defer c.runner.Unlock()
+	c.runner.KillAfter = f.Replicas.killAfter(c.runner.KillAfter)
+	ctx, cancel, err := env.CommandContext(cmd, *f.Selection.Limit)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	if c.board, err = dashserver.Start(env, cmd, f.Dash, "hark run "+filepath.Base(c.runner.Command.Path)); err != nil {
+		return err
+	}
+	defer c.board.Close()
+	stop, err := c.serveHealth()
+	if err != nil {
+		return err
+	}
+	defer stop()
+	if c.cluster, err = selection.Connect(env, f.Selection, targets); err != nil {
+		return err
+	}
+	defer c.cluster.Client.CloseIdle()
+	return cmdutil.IgnoreEnd(ctx, c.run(ctx))
+}

@@ -1,0 +1,180 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/dashserver"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/runner"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe/record"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/watch"
+)
+
+// clusterSource is the runner.Source of a cluster.
+type clusterSource struct {
+	env      *cmdutil.Env
+	flags    *Options
+	runner   *runner.Runner
+	cluster  *selection.Cluster
+	found    []selection.ResolvedTarget
+	board    *dashserver.Server
+	health   *health           // nil without --health
+	recorder *record.Recorder  // nil without --record
+	elector  *replicas.Elector // nil without --leader-elect
+}
+
+// run looks up the targets, prints what is run, and runs it.
+func (c *clusterSource) run(ctx context.Context) error {
+	stopSharing, err := c.runner.ShareConnection(c.flags.Selection.Connection, c.cluster.DefaultNamespace)
+	if err != nil {
+		return err
+	}
+	defer stopSharing()
+	if err := c.runner.ClaimState(c.scope()); err != nil {
+		return err
+	}
+	if c.found, err = c.cluster.AwaitTargets(ctx, !c.flags.Program.Once); err != nil {
+		if c.flags.Program.Once && cmdutil.IgnoreEnd(ctx, err) == nil {
+			return c.runner.UndoneError(c.env.Say(text.RunIncomplete))
+		}
+		return err
+	}
+	if err := c.createElector(); err != nil {
+		return err
+	}
+	c.health.addReason(c.env.Say(text.ListingObjects))
+	return c.flags.recording.RecordDuring(ctx, c.env, c.cluster.Client, c.found, func(ctx context.Context, recorder *record.Recorder) error {
+		c.recorder = recorder
+		c.printBanner()
+		c.board.Announce(ctx, c.env, c.cluster.Client)
+		return c.runner.Run(ctx, c)
+	})
+}
+
+// Start implements runner.Source.
+func (c *clusterSource) Start(ctx context.Context, runs *engine.Engine) (stop func() error) {
+	c.health.observe(runs)
+	return c.joinElection(ctx)
+}
+
+// CheckSummary implements runner.Source. With replicas only changes count that the next process may not see.
+func (c *clusterSource) CheckSummary(s *controller.Summary) error {
+	try := ""
+	switch {
+	case !s.Complete:
+		return c.runner.UndoneError(c.env.Say(text.RunIncomplete))
+	case c.elector != nil && (c.runner.LeftChanges() || s.ParkedRemovals > 0):
+		return cmdutil.NewFailure(c.env.Say(text.HandOverFailed), c.env.Say(text.TryLongerGrace), nil)
+	case c.elector != nil:
+		return nil
+	case len(s.ParkedKeys) > 0 && c.flags.Program.State != "":
+		try = c.env.Say(text.TryRetryParked)
+	case len(s.ParkedKeys)+len(s.FailingKeys) > 0:
+		try = c.env.Say(text.TryMend)
+	}
+	return c.runner.RequireAllDone(s, try)
+}
+
+func (c *clusterSource) reportMissing(ctx context.Context, resource, namespace string, reason error) {
+	c.health.addReason(c.env.Say(text.WaitingForKind, "kind", resource, "reason", reason.Error()))
+	c.board.ShowMissing(ctx, resource, namespace, reason)
+}
+
+// printBanner prints the program and its targets.
+func (c *clusterSource) printBanner() {
+	kinds, namespaced := c.cluster.Describe(c.found)
+	command := filepath.Base(c.runner.Command.Path)
+	switch {
+	case !namespaced:
+		c.env.LogMessage(text.RunningCluster, "command", command, "kinds", kinds)
+	case c.cluster.Namespaces == "":
+		c.env.LogMessage(text.RunningAll, "command", command, "kinds", kinds)
+	default:
+		c.env.LogMessage(text.RunningNamespace, "command", command, "kinds", kinds, "namespace", c.cluster.Namespaces)
+	}
+}
+
+// Feed implements runner.Source.
+func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
+	var left atomic.Int64 // targets whose existing objects have not all arrived
+	left.Store(int64(len(c.found)))
+	var kinds sync.Map // that have objects
+	options := c.cluster.FollowOptions(c.recorder)
+	options.Say = func(line string) { c.health.addReason(line); c.env.Log(line) }
+	if c.flags.Program.Once {
+		options.Tries = runner.FiniteTries
+	}
+	// JSON, as the server writes it. Protobuf would lose fields that this program's
+	// client-go does not know, and a program may write back its input.
+	options.JSON = true
+	options.Handle = func(kind kube.Kind, _ informer.Event) { kinds.Store(kind, true) }
+	options.Ready = func() {
+		if left.Add(-1) == 0 {
+			c.warnOfEmptySelections(&kinds)
+			_ = runs.Sync(ctx) // it fails only at the end
+		}
+		if c.env.Hooks.Ready != nil {
+			c.env.Hooks.Ready()
+		}
+	}
+	var shown sync.Map // resources on the dashboard
+	options.Attach = func(source *kube.Source, i *informer.Informer) error {
+		resource := source.Kind().String()
+		if _, known := shown.LoadOrStore(resource, true); !known && c.board.Dashboard != nil {
+			runs.Attach(c.board.Dashboard, resource)
+		}
+		return runs.AddSource(runs.Source(source, i))
+	}
+	err := follow.New(options).Run(ctx, c.cluster.FollowTargets(c.found, c.reportMissing))
+	if refused, ok := errors.AsType[*follow.RefusedError](err); ok && refused.Err.Kind == watch.KindUnavailable {
+		return &connect.ServerError{Host: c.cluster.Client.Config().Host, Err: refused.Err}
+	}
+	return err
+}
+
+// warnOfEmptySelections names the types for which a selector matches nothing. The selector
+// may be meant for another type.
+func (c *clusterSource) warnOfEmptySelections(kinds *sync.Map) {
+	selector := cmp.Or(c.flags.Selection.Selector, c.flags.Selection.FieldSelector)
+	if selector == "" || len(c.cluster.Targets) < 2 {
+		return
+	}
+	for _, found := range c.found {
+		if selector != cmp.Or(found.LabelSelector, found.FieldSelector) {
+			continue
+		}
+		if _, has := kinds.LoadOrStore(found.Kind, true); !has && found.Missing == nil {
+			c.env.Log(c.env.Say(text.NoneSelected, "kind", found.Kind.GVK.Kind, "selector", selector) + "\ntry: " + c.env.Say(text.TryOneType))
+		}
+	}
+}
+
+// scope returns the objects that the state covers. It uses the types as the user
+// wrote them, because the server may not have them yet.
+func (c *clusterSource) scope() engine.Scope {
+	var types []string
+	for _, t := range c.cluster.Targets {
+		types = append(types, t.String())
+	}
+	slices.Sort(types)
+	return engine.Scope{
+		Cluster: c.cluster.Client.Config().Host, Types: strings.Join(types, ","), Namespace: c.cluster.Namespaces,
+		Selector: c.flags.Selection.Selector, FieldSelector: c.flags.Selection.FieldSelector,
+	}
+}

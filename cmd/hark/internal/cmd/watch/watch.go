@@ -1,0 +1,110 @@
+// Package watch implements "hark watch".
+package watch
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/dashserver"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/recordfile"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
+	"github.com/gocampus/hark/cmd/hark/internal/printer"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/observe/record"
+)
+
+type options struct {
+	selection     *selection.Flags
+	printing      *cmdutil.PrintFlags
+	recording     *recordfile.Flags
+	dash          *dashserver.Flags
+	managedFields bool
+}
+
+// NewCommand is "hark watch".
+func NewCommand(env *cmdutil.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "watch TYPE[,TYPE...] [NAME...] [flags]",
+		Short:   env.Say(text.WatchShort),
+		Long:    env.Say(text.WatchLong),
+		Example: env.Say(text.WatchExamples, "command", env.ProgramName),
+
+		SuggestFor: []string{"get", "events"}, // of kubectl
+	}
+	o := &options{selection: selection.AddFlags(env, cmd), printing: cmdutil.AddPrintFlags(env, cmd), recording: recordfile.AddRecordFlag(env, cmd), dash: dashserver.AddFlags(env, cmd, "", false)}
+	cmd.Flags().BoolVar(&o.managedFields, "show-managed-fields", false, env.Pick("Keep metadata.managedFields in objects", "保留对象的 metadata.managedFields"))
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return o.run(env, cmd, args) }
+	return cmd
+}
+
+// run checks the flags and arguments, then watches until the command's context ends.
+func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error {
+	targets, err := o.selection.ParseArgs(args)
+	if err != nil {
+		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
+	}
+	printing, err := o.printing.Options(env, cmd)
+	if err != nil {
+		return err
+	}
+	if err := o.recording.Check(env, cmd); err != nil {
+		return err
+	}
+	ctx, cancel, err := env.CommandContext(cmd, *o.selection.Limit)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	board, err := dashserver.Start(env, cmd, o.dash, "hark watch")
+	if err != nil {
+		return err
+	}
+	defer board.Close()
+	cluster, err := selection.Connect(env, o.selection, targets)
+	if err != nil {
+		return err
+	}
+	defer cluster.Client.CloseIdle()
+	found, err := cluster.AwaitTargets(ctx, false)
+	if err != nil {
+		return cmdutil.IgnoreEnd(ctx, cluster.FailIfTimeUp(err))
+	}
+	return cmdutil.IgnoreEnd(ctx, o.recording.RecordDuring(ctx, env, cluster.Client, found, func(ctx context.Context, recorder *record.Recorder) error {
+		printBanner(env, cluster, found)
+		board.Announce(ctx, env, cluster.Client)
+		following := cluster.FollowOptions(recorder)
+		following.Printer, following.Out, following.HideManagedFields = newPrinter(printing, found), env.Stdout, !o.managedFields
+		if board.Dashboard != nil {
+			following.Show = board.InformerReporter
+		}
+		// Protobuf would lose the fields that this program's client-go does not know.
+		following.JSON = recorder != nil || printing.Diff || printing.Format == printer.JSON || printing.Format == printer.YAML
+		return cluster.Follow(ctx, following, cluster.FollowTargets(found, board.ShowMissing))
+	}))
+}
+
+func newPrinter(o printer.Options, found []selection.ResolvedTarget) *printer.Printer {
+	for _, f := range found {
+		if f.Missing == nil {
+			o.Kinds = append(o.Kinds, follow.PrintedKind(f.Kind))
+		}
+		o.ShowKind = o.ShowKind || f.Target != found[0].Target
+	}
+	return printer.New(o)
+}
+
+// printBanner prints what is watched, in the chapter's wording.
+func printBanner(env *cmdutil.Env, cluster *selection.Cluster, found []selection.ResolvedTarget) {
+	list, namespaced := cluster.Describe(found)
+	switch {
+	case !namespaced:
+		env.LogMessage(text.WatchingCluster, "kinds", list)
+	case cluster.Namespaces == "":
+		env.LogMessage(text.WatchingAll, "kinds", list)
+	default:
+		env.LogMessage(text.WatchingNamespace, "kinds", list, "namespace", cluster.Namespaces)
+	}
+}
