@@ -1,8 +1,7 @@
 package main
 
 import (
-	"bytes"
-	"context"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,27 +10,30 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/gocampus/hark/harktest"
 )
 
 const commandTimeout = time.Minute
 
-// The test runs the commands in transcript.txt and compares their output.
 func TestKubectlWorksAgainstTheServer(t *testing.T) {
 	needs(t, "kubectl", "sh", "sed", "tail")
-	folder := filepath.Join("testdata", "kubectl")
-	_, ready := serves(t, "--story", "--load", filepath.Join(folder, "loaded.yaml"))
-	runner := &scriptRunner{t: t, folder: folder, environment: append(os.Environ(),
-		"KUBECONFIG="+ready.Kubeconfig, "HOME="+t.TempDir(), "KUBECTL_EXTERNAL_DIFF=")}
+	_, ready := serves(t, "--story", "--load", filepath.Join("testdata", "kubectl", "loaded.yaml"))
+	runScript(t, "apiserver.txtar", ready.Kubeconfig)
+}
 
-	file := filepath.Join(folder, "transcript.txt")
-	recorded := read(t, file)
-	got := runner.runScript(recorded)
-	if *rewrite {
-		write(t, file, got)
-	} else if d := cmp.Diff(recorded, got); d != "" {
-		t.Errorf("-want +got (update with -rewrite):\n%s", d)
+// This test is not in package harktest, so that the library does not require testscript.
+func TestKubectlWorksAgainstHarktest(t *testing.T) {
+	needs(t, "kubectl", "sh", "sed", "tail")
+	server := harktest.StartWith(t, harktest.Options{Story: &harktest.StoryOptions{
+		ScheduleDelay: time.Millisecond, StartDelay: time.Millisecond, StopDelay: time.Millisecond,
+	}})
+	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+	if err := server.WriteKubeconfig(kubeconfig); err != nil {
+		t.Fatal(err)
 	}
+	runScript(t, "harktest.txtar", kubeconfig)
 }
 
 // needs skips a test that lacks a program. In CI the test fails instead.
@@ -49,95 +51,51 @@ func needs(t *testing.T, programs ...string) {
 	}
 }
 
-// scriptRunner runs commands and records their output.
-type scriptRunner struct {
-	t           *testing.T
-	folder      string
-	environment []string
-	watch       *transcript // output of the command in the background
-	seen        int         // lines of it that were recorded
-}
-
-// runScript returns the script with the current output below each command.
-func (r *scriptRunner) runScript(script string) string {
-	var out strings.Builder
-	for line := range strings.Lines(script) {
-		mark, command, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
-		switch mark {
-		case "$":
-			out.WriteString(line + r.run(command))
-		case "&":
-			out.WriteString(line)
-			r.startInBackground(command)
-		case "%":
-			out.WriteString(line + r.waitForLine(command))
-		case "#", "":
-			out.WriteString(line)
-		}
-	}
-	return out.String()
-}
-
-// command returns a command that runs a line in a shell.
-func (r *scriptRunner) command(ctx context.Context, line string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "sh", "-c", line)
-	cmd.Dir, cmd.Env = r.folder, r.environment
-	cmd.WaitDelay = time.Second // a child of the shell may keep the output open
-	return cmd
-}
-
-// run runs a command and returns its output.
-func (r *scriptRunner) run(line string) string {
-	ctx, cancel := context.WithTimeout(r.t.Context(), commandTimeout)
-	defer cancel()
-	r.t.Log(line)
-	out, err := r.command(ctx, line).CombinedOutput()
-	if ctx.Err() != nil {
-		r.t.Fatalf("%s does not end:\n%s", line, out)
-	}
-	said := normalized(string(bytes.TrimLeft(out, "\n")))
-	if err != nil {
-		said += "[" + err.Error() + "]\n"
-	}
-	return said
-}
-
-// startInBackground starts a command that runs until the test ends.
-func (r *scriptRunner) startInBackground(line string) {
-	ctx, cancel := context.WithCancel(context.Background())
-	cmd := r.command(ctx, "exec "+line)
-	r.watch, r.seen = newTranscript(), 0
-	cmd.Stdout = r.watch
-	if err := cmd.Start(); err != nil {
-		cancel()
-		r.t.Fatal(err)
-	}
-	r.t.Cleanup(func() {
-		cancel()
-		_ = cmd.Wait() // a killed process returns an error
+// runScript runs a testscript with three further commands, which print normalized text to stdout:
+//
+//	kubectl ARGS   both streams of kubectl
+//	sh LINE        both streams of a shell
+//	await PREFIX   the next lines of watch.out, up to one with the prefix
+func runScript(t *testing.T, name, kubeconfig string) {
+	seen := 0
+	testscript.Run(t, testscript.Params{
+		Files:         []string{filepath.Join("testdata", "kubectl", name)},
+		UpdateScripts: *rewrite,
+		Setup: func(env *testscript.Env) error {
+			env.Vars = append(env.Vars, "KUBECONFIG="+kubeconfig, "HOME="+env.WorkDir)
+			return nil
+		},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){
+			"kubectl": execNormalized("kubectl"),
+			"sh":      execNormalized("sh", "-c"),
+			"await":   func(ts *testscript.TestScript, _ bool, args []string) { seen = awaitLine(ts, seen, args[0]) },
+		},
 	})
 }
 
-// waitForLine waits for a line of the background command. It returns its new lines.
-func (r *scriptRunner) waitForLine(beginning string) string {
-	limit := time.NewTimer(commandTimeout)
-	defer limit.Stop()
-	for {
-		text, changed := r.watch.now()
-		lines := strings.SplitAfter(normalized(text), "\n")
-		for i, line := range lines[r.seen:max(r.seen, len(lines)-1)] { // the last line may be incomplete
-			if strings.HasPrefix(strings.Join(strings.Fields(line), " "), beginning) {
-				from := r.seen
-				r.seen += i + 1
-				return strings.Join(lines[from:r.seen], "")
+func execNormalized(program string, first ...string) func(*testscript.TestScript, bool, []string) {
+	return func(ts *testscript.TestScript, wantFailure bool, args []string) {
+		if err := ts.Exec(program, append(first, args...)...); (err != nil) != wantFailure {
+			ts.Fatalf("error %v; want a failure: %t", err, wantFailure)
+		}
+		output := normalized(ts.ReadFile("stderr") + ts.ReadFile("stdout"))
+		_, _ = io.WriteString(ts.Stdout(), output)
+	}
+}
+
+// awaitLine returns the number of lines that it and earlier calls have printed.
+func awaitLine(ts *testscript.TestScript, seen int, prefix string) int {
+	for began := time.Now(); time.Since(began) < commandTimeout; time.Sleep(10 * time.Millisecond) {
+		lines := strings.SplitAfter(normalized(ts.ReadFile("watch.out")), "\n")
+		for i := seen; i < len(lines)-1; i++ { // the last line may be incomplete
+			if strings.HasPrefix(strings.Join(strings.Fields(lines[i]), " "), prefix) {
+				_, _ = io.WriteString(ts.Stdout(), strings.Join(lines[seen:i+1], ""))
+				return i + 1
 			}
 		}
-		select {
-		case <-changed:
-		case <-limit.C:
-			r.t.Fatalf("no line begins %q in\n%s", beginning, text)
-		}
 	}
+	ts.Fatalf("no line begins with %q in\n%s", prefix, ts.ReadFile("watch.out"))
+	return seen
 }
 
 // These patterns replace text that differs between runs or between versions of kubectl.
@@ -152,7 +110,7 @@ var differences = []struct {
 	{regexp.MustCompile(`\bweb-[0-9a-z]{6,10}\b`), "web-HASH"},
 	{regexp.MustCompile(`(?m) +$`), ""},
 	{regexp.MustCompile(` {2,}`), "  "},
-	{regexp.MustCompile(`(?m)^\n`), ""}, // in the script, empty lines separate sections
+	{regexp.MustCompile(`(?m)^\n`), ""},
 }
 
 func normalized(text string) string {
