@@ -82,6 +82,7 @@ stdout 的最后一行可以是 {"requeueAfter":"30s"} 或 {"park":"原因"}；�
 	TryFieldManager = message("compare before you write; and write with --field-manager \"$HARK_FIELD_MANAGER\", so that hark recognizes the program's own changes",
 		"先比较再写入；并用 --field-manager \"$HARK_FIELD_MANAGER\" 写入，以便 hark 识别程序自己的修改")
 	WhenFailed   = message("{key}: --when failed, so the change is skipped: {reason}", "{key}：--when 出错，已跳过这次变化：{reason}")
+	WhenSkipped  = message("--when failed for {number} {number:change|changes}", "有 {number} 个变化因 --when 求值失败而被跳过")
 	TryWhen      = message("object != null && has(object.spec.x), or object.?spec.?x.orValue(0); object is null after a deletion, old before a creation", "object != null && has(object.spec.x)，或 object.?spec.?x.orValue(0)；删除后 object 为 null，新建时 old 为 null")
 	TracesFailed = message("traces cannot be sent: {reason}", "无法发送 trace：{reason}")
 	StateFailed  = message("the state could not be saved, retrying: {reason}", "无法保存状态，会继续尝试：{reason}")
@@ -99,6 +100,8 @@ stdout 的最后一行可以是 {"requeueAfter":"30s"} 或 {"park":"原因"}；�
 
 	NotAllDone       = message("{left} of {objects} {objects:object|objects} {left:is|are} not done", "{objects} 个对象中有 {left} 个没有完成")
 	ChangesLeft      = message("Not run, and the next process may not see the change: {keys} ({number} in all)", "以下对象的变化没有处理，下一个进程可能看不到：{keys}（共 {number} 个）")
+	NoWorker         = message("no process was known to work under Lease {lease}", "没有发现任何进程持有 Lease {lease} 并工作")
+	TryLease         = message("see the lines about the Lease above; hark needs get, list, watch, create and update on leases", "查看上面关于 Lease 的输出；hark 需要 leases 的 get、list、watch、create 和 update 权限")
 	HandOverFailed   = message("some changes were not run before the hand-over", "交接之前有些变化没有处理")
 	TryLongerGrace   = message("fix failing runs, or give a longer --grace; only a finalizer guarantees a clean-up", "修好失败的运行，或加大 --grace；只有 finalizer 能保证完成清理")
 	LookupFailed     = message("Cannot tell whether an object was deleted, retrying: {reason}", "无法确认对象是否已删除，稍后重试：{reason}")

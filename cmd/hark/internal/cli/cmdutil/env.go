@@ -43,7 +43,7 @@ type Hooks struct {
 	// Poll is the first pause between checks for something that does not exist yet;
 	// 0 means a second.
 	Poll time.Duration
-	// DemoPause of the demo; 0 means its default.
+	// DemoPause is the pause between parts of the demo; 0 means its default.
 	DemoPause time.Duration
 	// OpenRecording opens the file of a recording; nil opens files of the system.
 	OpenRecording func(path string) (record.Output, error)

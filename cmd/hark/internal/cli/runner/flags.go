@@ -105,7 +105,10 @@ func (f *Flags) EngineOptions(cmd *cobra.Command, finite bool) (engine.Options, 
 		return o, err
 	}
 	o.Loops.FieldManager, o.Loops.Named = f.fieldManager, cmd.Flags().Changed("field-manager")
-	o.EdgeTriggered = !o.On[watch.EventAdded] || strings.Contains(f.when, "old")
+	o.EdgeTriggered = !o.On[watch.EventAdded]
+	if f.Once && !o.On[watch.EventAdded] && f.State == "" {
+		return o, errors.New("--once sees existing objects as added, so nothing would run: put add into --on, or leave out --once")
+	}
 	switch f.fairBy {
 	case "":
 	case "namespace":
@@ -128,7 +131,7 @@ func (f *Flags) EngineOptions(cmd *cobra.Command, finite bool) (engine.Options, 
 	if err != nil {
 		return o, fmt.Errorf("--when: %w", err)
 	}
-	o.When = expression.Match
+	o.When, o.EdgeTriggered = expression.Match, o.EdgeTriggered || expression.UsesOld()
 	return o, nil
 }
 

@@ -35,6 +35,7 @@ type reporter struct {
 	abort       context.CancelCauseFunc
 	loops       controller.LoopOptions
 	leftChanges atomic.Bool // a hand-over has left changes
+	whenErrors  atomic.Int64
 
 	mu       sync.Mutex // guards the fields below
 	reported map[string]bool
@@ -205,6 +206,7 @@ func (o *reporter) isNewProblem(complaint string) bool {
 
 // printWhenError prints an error of --when once.
 func (o *reporter) printWhenError(k controller.Key, err error) {
+	o.whenErrors.Add(1)
 	if o.isNewProblem("when: " + err.Error()) {
 		line := o.env.Say(text.WhenFailed, "key", k.String(), "reason", err.Error())
 		o.env.Log(text.Printable(cmdutil.OneLine(line)) + "\ntry: " + o.env.Say(text.TryWhen))

@@ -88,7 +88,16 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	if failed := r.env.Stdout.Err(); err == nil && !console.ReaderGone(failed) {
 		err = failed
 	}
-	return cmp.Or(err, source.CheckSummary(&summary), stopErr)
+	return cmp.Or(err, source.CheckSummary(&summary), r.checkWhenErrors(), stopErr)
+}
+
+// checkWhenErrors fails a command that ends by itself if an error of --when has skipped a change.
+func (r *Runner) checkWhenErrors() error {
+	skipped := r.output.whenErrors.Load()
+	if skipped == 0 || !r.Options.Finite {
+		return nil
+	}
+	return r.UndoneError(r.env.Say(text.WhenSkipped, "number", strconv.FormatInt(skipped, 10)))
 }
 
 // logShutdown prints, when ctx ends, that the end has begun because of Ctrl+C or

@@ -23,7 +23,20 @@ import (
 const maxCost = 10_000_000
 
 // Expr is a compiled expression. It is safe for concurrent use.
-type Expr struct{ program cel.Program }
+type Expr struct {
+	program cel.Program
+	ast     *cel.Ast
+}
+
+// UsesOld reports whether the expression reads a variable named old.
+func (e *Expr) UsesOld() bool {
+	for _, reference := range e.ast.NativeRep().ReferenceMap() {
+		if strings.TrimPrefix(reference.Name, ".") == "old" {
+			return true
+		}
+	}
+	return false
+}
 
 // Error is returned by Compile for an invalid expression.
 type Error struct {
@@ -41,8 +54,8 @@ func (e *Error) Error() string { return e.Message + "\n" + e.Excerpt }
 // newError converts the first error of the compiler. Further errors often follow from it.
 func newError(expression string, first *cel.Error) *Error {
 	e := &Error{}
-	said := first.ToDisplayString(common.NewTextSource(expression))
-	e.Message, e.Excerpt, _ = strings.Cut(strings.TrimPrefix(said, "ERROR: <input>:"), "\n")
+	message := first.ToDisplayString(common.NewTextSource(expression))
+	e.Message, e.Excerpt, _ = strings.Cut(strings.TrimPrefix(message, "ERROR: <input>:"), "\n")
 	lines := strings.SplitAfter(expression, "\n")
 	at := first.Location
 	if at.Line() < 1 || at.Line() > len(lines) {
@@ -78,7 +91,7 @@ func Compile(text string) (*Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Expr{program}, nil
+	return &Expr{program, ast}, nil
 }
 
 // Match evaluates the expression; nil stands for null. It returns an error if a

@@ -129,3 +129,14 @@ func TestExpr_keepsValuesOfSecretsOutOfErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestUsesOld_findsOnlyTheVariable(t *testing.T) {
+	for source, want := range map[string]bool{
+		`old == null`: true, `has(old.spec)`: true, `[1].exists(n, old.?n.orValue(0) == n)`: true,
+		`object.old`: false, `object.threshold > 1`: false, `object.tier == "gold" // old`: false,
+	} {
+		if e, err := Compile(source); err != nil || e.UsesOld() != want {
+			t.Errorf("%s: error %v; want UsesOld %t", source, err, want)
+		}
+	}
+}

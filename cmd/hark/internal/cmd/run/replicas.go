@@ -141,16 +141,20 @@ func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 	if c.elector == nil {
 		return func() error { return nil }
 	}
-	taking, leave := context.WithCancel(ctx)
+	c.unworked = map[string]string{}
+	for _, l := range c.elector.Status().Leases {
+		c.unworked[l.Lease] = l.Reason
+	}
+	electionCtx, leave := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	var unreleased error
 	var running sync.WaitGroup
 	changed := c.elector.StatusChanged()
 	running.Go(func() {
 		defer close(ended)
-		unreleased = c.elector.Run(taking)
+		unreleased = c.elector.Run(electionCtx)
 	})
-	running.Go(func() { c.logLeases(taking, changed, ended) })
+	running.Go(func() { c.logLeases(electionCtx, changed, ended) })
 	working, finish := context.WithCancel(context.WithoutCancel(ctx))
 	running.Go(func() { process.Watchdog(working, c.flags.Replicas.safetyMargin()*4/5) })
 	return func() error {
@@ -164,7 +168,7 @@ func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 // logLeases prints which process works, or why none does, until ended is closed. It
 // prints problems only if they last for a second, and the shares of several shards once a
 // second at most.
-func (c *clusterSource) logLeases(taking context.Context, changed, ended <-chan struct{}) {
+func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-chan struct{}) {
 	printed, worked, warned := "", false, false
 	var pause <-chan time.Time
 	for {
@@ -180,10 +184,11 @@ func (c *clusterSource) logLeases(taking context.Context, changed, ended <-chan 
 			return
 		}
 		changed = c.elector.StatusChanged()
-		if taking.Err() != nil {
+		if electionCtx.Err() != nil {
 			continue
 		}
 		status := c.elector.Status()
+		c.trackWorkers(status)
 		warned = warned || c.warnOfOtherCommand(status)
 		worked = slices.ContainsFunc(status.Leases, func(l replicas.LeaseStatus) bool { return l.Working })
 		if !late && (len(status.Leases) > 1 || status.Leases[0].Reason != "") {
@@ -197,6 +202,29 @@ func (c *clusterSource) logLeases(taking context.Context, changed, ended <-chan 
 			c.env.Log(text.Printable(cmdutil.OneLine(line)))
 		}
 	}
+}
+
+func (c *clusterSource) trackWorkers(status replicas.Status) {
+	for _, l := range status.Leases {
+		if l.Working || l.Reason == "" && l.Holder != "" {
+			delete(c.unworked, l.Lease)
+		} else if _, ok := c.unworked[l.Lease]; ok {
+			c.unworked[l.Lease] = l.Reason
+		}
+	}
+}
+
+// requireWorker returns an error if no process was seen to work at all, or if the Lease of a shard
+// was never usable. Other shards may only have waited for their turn.
+func (c *clusterSource) requireWorker(runs int) error {
+	leases := c.elector.Status().Leases
+	none := runs == 0 && len(c.unworked) == len(leases)
+	for _, l := range leases {
+		if reason := c.unworked[l.Lease]; none || reason == "Forbidden" || reason == "RequestFailed" {
+			return cmdutil.NewFailure(c.env.Say(text.NoWorker, "lease", l.Lease), c.env.Say(text.TryLease), nil)
+		}
+	}
+	return nil
 }
 
 // holdsLease reports whether a Lease names this process.

@@ -37,6 +37,9 @@ type clusterSource struct {
 	health   *health           // nil without --health
 	recorder *record.Recorder  // nil without --record
 	elector  *replicas.Elector // nil without --leader-elect
+	// unworked has the Leases under which no process was seen to work, each with its last reason.
+	// logLeases owns it until the election ends.
+	unworked map[string]string
 }
 
 // run looks up the targets, prints what is run, and runs it.
@@ -82,7 +85,7 @@ func (c *clusterSource) CheckSummary(s *controller.Summary) error {
 	case c.elector != nil && (c.runner.LeftChanges() || s.ParkedRemovals > 0):
 		return cmdutil.NewFailure(c.env.Say(text.HandOverFailed), c.env.Say(text.TryLongerGrace), nil)
 	case c.elector != nil:
-		return nil
+		return c.requireWorker(s.Runs)
 	case len(s.ParkedKeys) > 0 && c.flags.Program.State != "":
 		try = c.env.Say(text.TryRetryParked)
 	case len(s.ParkedKeys)+len(s.FailingKeys) > 0:
