@@ -56,7 +56,7 @@ func (d *Dashboard) details(r *recorder, k watch.Key) (*dashapi.KeyDetails, erro
 	details := &dashapi.KeyDetails{Time: now, WaitsFor: status.WaitsFor, Runs: []dashapi.Run{}}
 	object, exists := r.controller.Object(k)
 	if exists && !slices.Contains(v.objects, k) {
-		r.renew()
+		r.invalidateView()
 		v = r.view()
 	}
 	i, known := v.places[k]

@@ -189,9 +189,9 @@ func (d *Dashboard) keys(q query) dashapi.KeyList {
 	controllers, _ := d.all()
 	for _, r := range controllers {
 		s.list.Controllers = append(s.list.Controllers, r.name)
-		r.each(func(k *entry) { s.see(r, k) })
+		r.each(func(k *entry) { s.addKey(r, k) })
 		if s.text != "" {
-			s.seeDeleted(r)
+			s.addDeletedKeys(r)
 		}
 	}
 	s.list.Namespaces = slices.AppendSeq([]string{}, maps.Keys(s.namespaces)) // not null
@@ -214,11 +214,11 @@ func (d *Dashboard) keys(q query) dashapi.KeyList {
 	return s.list
 }
 
-// each calls see for all keys of a controller.
-func (r *recorder) each(see func(*entry)) {
+// each calls visit for all keys of a controller.
+func (r *recorder) each(visit func(*entry)) {
 	v := r.view()
 	for i := range v.keys {
-		see(&v.keys[i])
+		visit(&v.keys[i])
 	}
 	var k entry
 	for _, name := range v.objects {
@@ -226,7 +226,7 @@ func (r *recorder) each(see func(*entry)) {
 			continue
 		}
 		k = v.idle(name)
-		see(&k)
+		visit(&k)
 	}
 }
 
@@ -251,8 +251,8 @@ func (v *view) gone(name watch.Key) entry {
 	return k
 }
 
-// see counts a key, and adds it to the page if it matches the query.
-func (s *search) see(r *recorder, k *entry) {
+// addKey counts a key, and adds it to the page if it matches the query.
+func (s *search) addKey(r *recorder, k *entry) {
 	s.list.Total++
 	if !s.namespaces[k.name.Namespace] && k.name.Namespace != "" {
 		s.namespaces[k.name.Namespace] = true
@@ -281,8 +281,8 @@ func (s *search) see(r *recorder, k *entry) {
 	}
 }
 
-// seeDeleted finds keys whose objects do not exist any more, but whose runs are remembered.
-func (s *search) seeDeleted(r *recorder) {
+// addDeletedKeys finds keys whose objects do not exist any more, but whose runs are remembered.
+func (s *search) addDeletedKeys(r *recorder) {
 	v := r.view()
 	for name := range v.ended {
 		k := v.gone(name)
@@ -290,7 +290,7 @@ func (s *search) seeDeleted(r *recorder) {
 			continue
 		}
 		if _, exists := r.controller.Object(name); !exists {
-			s.see(r, &k)
+			s.addKey(r, &k)
 		}
 	}
 }

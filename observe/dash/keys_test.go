@@ -134,7 +134,7 @@ func BenchmarkKeys(b *testing.B) {
 			r := d.add("a", m)
 			q, _ := parseQuery(url.Values{"q": {"object-99"}})
 			for b.Loop() {
-				r.renew()
+				r.invalidateView()
 				d.keys(q)
 			}
 		})

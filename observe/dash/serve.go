@@ -221,7 +221,7 @@ func (d *Dashboard) requeueKey(id string) string {
 		r.update(k, func(m *memory) { m.manual = false })
 		return elsewhere
 	}
-	r.renew()
+	r.invalidateView()
 	return ""
 }
 

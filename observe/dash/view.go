@@ -91,8 +91,8 @@ func (r *recorder) informers() []dashapi.Informer {
 	return list
 }
 
-// renew makes the next call of view take a new snapshot.
-func (r *recorder) renew() {
+// invalidateView makes the next call of view take a new snapshot.
+func (r *recorder) invalidateView() {
 	r.views.mu.Lock()
 	defer r.views.mu.Unlock()
 	r.views.newest = nil

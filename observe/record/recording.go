@@ -72,7 +72,7 @@ func ReadAll(in Events, o LoadOptions) (*Recording, error) {
 	if o.MaxBytes == 0 {
 		o.MaxBytes = DefaultMaxBytes
 	}
-	l := loading{options: o, recording: &Recording{}, state: NewState()}
+	l := loader{options: o, recording: &Recording{}, state: NewState()}
 	for {
 		e, err := in.Next()
 		if damage, ok := errors.AsType[*DamageError](err); ok {
@@ -97,15 +97,15 @@ func ReadAll(in Events, o LoadOptions) (*Recording, error) {
 	return l.recording, nil
 }
 
-// loading is one ReadAll.
-type loading struct {
+// loader is one ReadAll.
+type loader struct {
 	options   LoadOptions
 	recording *Recording
 	state     *State
 	bytes     int64
 }
 
-func (l *loading) add(e Event) error {
+func (l *loader) add(e Event) error {
 	if e.Cause == watch.CauseInitial && e.Type == watch.EventAdded || e.Time.Before(l.options.From) {
 		// The cause says that this object existed before, although it was recorded
 		// late.
@@ -166,7 +166,7 @@ func (r *Recording) Start() time.Time {
 // State is the current state of all objects while events are applied to it. Use
 // NewState to make one. It is not safe for concurrent use.
 type State struct {
-	objects map[place]*stated
+	objects map[place]*stateEntry
 	order   int
 }
 
@@ -176,14 +176,14 @@ type place struct {
 	key    watch.Key
 }
 
-// stated is an object that exists.
-type stated struct {
+// stateEntry is an object that exists.
+type stateEntry struct {
 	event Event
 	order int
 }
 
 // NewState returns a state of nothing.
-func NewState() *State { return &State{objects: map[place]*stated{}} }
+func NewState() *State { return &State{objects: map[place]*stateEntry{}} }
 
 // Apply applies an event. If the object existed, Apply returns the event that last
 // changed it.
@@ -200,7 +200,7 @@ func (s *State) Apply(e Event) (before Event, existed bool) {
 		known.event = e // in its place
 	default:
 		s.order++
-		s.objects[at] = &stated{e, s.order}
+		s.objects[at] = &stateEntry{e, s.order}
 	}
 	return before, existed
 }
@@ -208,11 +208,11 @@ func (s *State) Apply(e Event) (before Event, existed bool) {
 // Events returns the state as events of type Added with CauseInitial, in the order
 // in which the objects were created. Times before from are set to from.
 func (s *State) Events(from time.Time) []Event {
-	all := make([]*stated, 0, len(s.objects))
+	all := make([]*stateEntry, 0, len(s.objects))
 	for _, known := range s.objects {
 		all = append(all, known)
 	}
-	slices.SortFunc(all, func(a, b *stated) int { return a.order - b.order })
+	slices.SortFunc(all, func(a, b *stateEntry) int { return a.order - b.order })
 	events := make([]Event, len(all))
 	for i, known := range all {
 		e := known.event

@@ -143,7 +143,7 @@ func (t *Tap) line(k watch.Key, object *watch.Object) *line {
 	document, err := t.recorder.document(t.stream.Kind, object)
 	if err != nil {
 		l.Error = err.Error()
-		document = bare(t.stream.Kind, object)
+		document = metadataOnly(t.stream.Kind, object)
 	}
 	l.Object = document
 	return l
@@ -188,8 +188,8 @@ func (r *Recorder) redacted(document []byte, secret bool) ([]byte, error) {
 	return bytes.TrimSuffix(out.Bytes(), []byte{'\n'}), err
 }
 
-// bare returns an object that has only its kind, name and version.
-func bare(kind kube.Kind, object *watch.Object) []byte {
+// metadataOnly returns an object that has only its kind, name and version.
+func metadataOnly(kind kube.Kind, object *watch.Object) []byte {
 	type metadata struct {
 		Namespace       string `json:"namespace,omitempty"`
 		Name            string `json:"name"`

@@ -28,7 +28,7 @@ func Modified(lang text.Lang, group, kind string, old, new map[string]any, chang
 	s.metadata()
 	s.conditions()
 	s.fields()
-	return s.said
+	return s.sentences
 }
 
 // Added returns sentences about a new object: its owner, and for a pod its
@@ -44,7 +44,7 @@ func Added(lang text.Lang, group, kind string, object map[string]any) []string {
 	if group == "" && kind == "Pod" {
 		s.pod()
 	}
-	return s.said
+	return s.sentences
 }
 
 // byKind holds the functions for single kinds.
@@ -63,15 +63,15 @@ var byKind = map[string]func(*story){
 
 // story collects the sentences about one event.
 type story struct {
-	lang     text.Lang
-	old, new map[string]any
-	changes  []diff.Change // that no sentence was about
-	minor    []string      // condition types to mention only if there is nothing else to say
-	said     []string
+	lang      text.Lang
+	old, new  map[string]any
+	changes   []diff.Change // that no sentence was about
+	minor     []string      // condition types to mention only if there is nothing else to say
+	sentences []string
 }
 
 func (s *story) say(m text.Message, pairs ...string) {
-	s.said = append(s.said, s.lang.Say(m, pairs...))
+	s.sentences = append(s.sentences, s.lang.Say(m, pairs...))
 }
 
 // take returns the changes at and below the path, and marks them as described.
@@ -181,7 +181,7 @@ func (s *story) conditions() {
 			s.condition(c)
 		}
 	}
-	if len(s.said) == 0 {
+	if len(s.sentences) == 0 {
 		for _, c := range minor {
 			s.condition(c)
 		}
@@ -241,7 +241,7 @@ func (s *story) fields() {
 		switch {
 		case c.Path == "status.observedGeneration":
 			observed = true
-		case strings.HasSuffix(c.Path, "Time"), len(s.said) > 0 && inStatus(c):
+		case strings.HasSuffix(c.Path, "Time"), len(s.sentences) > 0 && inStatus(c):
 		default:
 			fields = append(fields, c)
 		}
@@ -261,7 +261,7 @@ func (s *story) fields() {
 	switch left := len(fields) - shownFields; {
 	case left > 0:
 		s.say(text.FieldsMore, "count", strconv.Itoa(left))
-	case len(s.said) > 0:
+	case len(s.sentences) > 0:
 	case observed:
 		s.say(text.Observed)
 	default:

@@ -69,7 +69,7 @@ func (s *story) container(old, now corev1.ContainerStatus) {
 		sentence = s.lang.Say(text.Started, "name", now.Name)
 	}
 	if sentence != "" {
-		s.said = append(s.said, sentence)
+		s.sentences = append(s.sentences, sentence)
 	}
 	waiting := now.State.Waiting
 	if waiting == nil || old.State.Waiting != nil && old.State.Waiting.Reason == waiting.Reason {

@@ -34,9 +34,9 @@ func (p *Printer) appendText(dst []byte, event Event, changes []diff.Change) []b
 	dst = p.kinds.append(dst, event.Kind)
 	dst = append(dst, text.Printable(event.Key.String())...)
 	dst = p.appendStatus(dst, event)
-	if said := p.explain(event, changes); said != "" {
+	if summary := p.explain(event, changes); summary != "" {
 		dst = append(dst, p.options.Lang.Colon()...)
-		dst = append(dst, text.Printable(said)...)
+		dst = append(dst, text.Printable(summary)...)
 	}
 	dst = append(dst, '\n')
 	if p.options.Diff {
@@ -50,15 +50,15 @@ func (p *Printer) appendText(dst []byte, event Event, changes []diff.Change) []b
 // appendStatus writes the status of the object, and "deleting" if the object is
 // marked for deletion and the status does not show it.
 func (p *Printer) appendStatus(dst []byte, event Event) []byte {
-	said := ""
+	summary := ""
 	if event.Object != nil && showsStatus(event) {
-		said = p.options.Status(event)
+		summary = p.options.Status(event)
 	}
-	if said != "" {
+	if summary != "" {
 		dst = append(dst, ' ')
-		dst = append(dst, text.Truncate(text.Printable(said), statusCells)...)
+		dst = append(dst, text.Truncate(text.Printable(summary), statusCells)...)
 	}
-	if isDeleting(event) && !strings.Contains(said, "Terminating") {
+	if isDeleting(event) && !strings.Contains(summary, "Terminating") {
 		dst = append(dst, " deleting"...)
 	}
 	return dst

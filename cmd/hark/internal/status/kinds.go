@@ -171,15 +171,15 @@ func general(o map[string]any) string {
 // "BackOff: Back-off restarting … (x3)". In events.k8s.io the message is called
 // note.
 func occurrence(o map[string]any) string {
-	said, message := text(o, "reason"), cmp.Or(text(o, "message"), text(o, "note"))
-	if said != "" && message != "" {
-		said += ": "
+	summary, message := text(o, "reason"), cmp.Or(text(o, "message"), text(o, "note"))
+	if summary != "" && message != "" {
+		summary += ": "
 	}
-	said += message
+	summary += message
 	for _, path := range [...][]string{{"series", "count"}, {"count"}, {"deprecatedCount"}} {
 		if n, _ := count(o, path...); n > 1 {
-			return fmt.Sprintf("%s (x%d)", said, n)
+			return fmt.Sprintf("%s (x%d)", summary, n)
 		}
 	}
-	return said
+	return summary
 }

@@ -18,22 +18,22 @@ type link struct {
 	troubles map[string]bool // the kinds of reason that were printed since the first failure; nil while connected
 }
 
-// said is one line to print.
-type said struct {
+// notice is one line to print.
+type notice struct {
 	message text.Message
 	pairs   []string
 }
 
 // next takes the next state and returns the line to print, or "".
-func (l *link) next(now watch.Status) []said {
+func (l *link) next(now watch.Status) []notice {
 	switch {
 	case now.Reason == nil:
 		if l.troubles == nil || now.Phase == watch.PhaseStopped {
 			return nil
 		}
 		l.troubles = nil
-		return []said{{text.Connected, []string{"kind", l.kind.GVK.Kind}}}
-	case !worthSaying(now), now.Reason.Kind == watch.KindObject: // see stream.badObject
+		return []notice{{text.Connected, []string{"kind", l.kind.GVK.Kind}}}
+	case !shouldReport(now), now.Reason.Kind == watch.KindObject: // see stream.badObject
 		return nil
 	case now.Reason.Kind == watch.KindExpired && l.kind.GVK.Kind == "Event": // without bookmarks each quiet watch expires
 		return nil
@@ -46,20 +46,20 @@ func (l *link) next(now watch.Status) []said {
 		l.troubles = map[string]bool{}
 	}
 	l.troubles[why.kind] = true
-	lines := []said{{troubles[now.Reason.Kind], []string{"kind", l.kind.GVK.Kind, "reason", why.said}}}
+	lines := []notice{{troubles[now.Reason.Kind], []string{"kind", l.kind.GVK.Kind, "reason", why.message}}}
 	switch {
 	case now.Reason.Kind == watch.KindForbidden:
-		lines = append(lines, said{text.Try, []string{"command", l.check(now.Reason)}})
+		lines = append(lines, notice{text.Try, []string{"command", l.check(now.Reason)}})
 	case why.unreachable:
-		lines = append(lines, said{text.TryClusterInfo, nil})
+		lines = append(lines, notice{text.TryClusterInfo, nil})
 	}
 	return lines
 }
 
-// worthSaying reports whether a failure interrupts events or makes everything be
+// shouldReport reports whether a failure interrupts events or makes everything be
 // listed again. Other failures are handled at once, such as a server without
 // streaming lists.
-func worthSaying(now watch.Status) bool {
+func shouldReport(now watch.Status) bool {
 	return now.Phase == watch.PhaseWatching || now.Phase == watch.PhaseWaiting || now.Reason.Kind == watch.KindExpired
 }
 

@@ -204,7 +204,7 @@ func TestAReasonIsReadable(t *testing.T) {
 
 func TestTheMessageOfTheServerIsShown(t *testing.T) {
 	unavailable := &watch.Error{Kind: watch.KindUnavailable, Code: 503, Message: "the server is currently unable to handle the request"}
-	if got := reasonOf(unavailable, text.English); got.said != unavailable.Message || got.unreachable {
+	if got := reasonOf(unavailable, text.English); got.message != unavailable.Message || got.unreachable {
 		t.Errorf("%+v; want the server's words", got)
 	}
 }

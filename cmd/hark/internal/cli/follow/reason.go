@@ -14,7 +14,7 @@ import (
 
 // reason says in plain words why a connection failed.
 type reason struct {
-	said string
+	message string
 	// kind distinguishes reasons. A reason of the same kind is reported once.
 	kind        string
 	unreachable bool // the server does not answer at all
@@ -27,25 +27,25 @@ func reasonOf(e *watch.Error, lang text.Lang) reason {
 		kind += ", served in " + other.Served
 	}
 	if e.Kind != watch.KindUnavailable || e.Code != 0 {
-		return reason{said: e.Error(), kind: kind}
+		return reason{message: e.Error(), kind: kind}
 	}
 	lookup, unknownHost := errors.AsType[*net.DNSError](e.Err)
 	timeout, _ := errors.AsType[net.Error](e.Err)
 	proxy, _ := errors.AsType[*net.OpError](e.Err)
 	switch {
 	case proxy != nil && proxy.Op == "proxyconnect":
-		return reason{said: lang.Say(text.ReasonProxy, "reason", proxy.Err.Error()), kind: kind + ", proxy"}
+		return reason{message: lang.Say(text.ReasonProxy, "reason", proxy.Err.Error()), kind: kind + ", proxy"}
 	case errors.Is(e.Err, syscall.ECONNREFUSED):
-		return reason{said: lang.Say(text.ReasonRefused, "server", serverOf(e.Err)), kind: kind + ", refused", unreachable: true}
+		return reason{message: lang.Say(text.ReasonRefused, "server", serverOf(e.Err)), kind: kind + ", refused", unreachable: true}
 	case unknownHost:
-		return reason{said: lang.Say(text.ReasonNoHost, "host", lookup.Name), kind: kind + ", no host", unreachable: true}
+		return reason{message: lang.Say(text.ReasonNoHost, "host", lookup.Name), kind: kind + ", no host", unreachable: true}
 	case timeout != nil && timeout.Timeout() || strings.Contains(e.Message, ": no answer within "):
-		return reason{said: lang.Say(text.ReasonSilent), kind: kind + ", silent", unreachable: true}
+		return reason{message: lang.Say(text.ReasonSilent), kind: kind + ", silent", unreachable: true}
 	case errors.Is(e.Err, io.EOF), errors.Is(e.Err, io.ErrUnexpectedEOF), errors.Is(e.Err, syscall.ECONNRESET),
 		strings.Contains(e.Message, ": the connection was lost: "):
-		return reason{said: lang.Say(text.ReasonCut), kind: kind + ", cut"}
+		return reason{message: lang.Say(text.ReasonCut), kind: kind + ", cut"}
 	}
-	return reason{said: e.Error(), kind: kind}
+	return reason{message: e.Error(), kind: kind}
 }
 
 // serverOf returns the address in a dial error, or "".

@@ -106,7 +106,7 @@ func (f *Follower) firstMerge() bool {
 // status reports the state of the connection, and ends the Follower if the server
 // refuses a request and a retry cannot help.
 func (s *stream) status(now watch.Status) {
-	if final(now, s.follower.options.NoWait) || s.givesUp(now) {
+	if final(now, s.follower.options.NoWait) || s.shouldGiveUp(now) {
 		refused := &RefusedError{Err: now.Reason}
 		if now.Reason.Kind == watch.KindForbidden {
 			refused.Check = s.link.check(now.Reason)
@@ -119,8 +119,8 @@ func (s *stream) status(now watch.Status) {
 	}
 }
 
-// givesUp reports whether the first list has failed too often.
-func (s *stream) givesUp(now watch.Status) bool {
+// shouldGiveUp reports whether the first list has failed too often.
+func (s *stream) shouldGiveUp(now watch.Status) bool {
 	limit := s.follower.options.Tries
 	return limit > 0 && !now.Synced && now.Reason != nil && now.Failures >= limit
 }

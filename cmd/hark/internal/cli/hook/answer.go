@@ -66,14 +66,14 @@ func (a answer) isResult() bool {
 
 // outcome converts an answer to the result of a run.
 func (a answer) outcome() (Result, error) {
-	said := 0
+	results := 0
 	for _, given := range [...]bool{a.RequeueAfter != nil, a.Park != nil, a.Retry != nil, a.Error != nil} {
 		if given {
-			said++
+			results++
 		}
 	}
 	switch {
-	case said > 1:
+	case results > 1:
 		return Result{}, errors.New("the answer says several things at once")
 	case a.RequeueAfter != nil:
 		return requeueAfter(*a.RequeueAfter)

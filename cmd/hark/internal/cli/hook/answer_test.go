@@ -66,7 +66,7 @@ func FuzzLines_passEverythingOn(f *testing.F) {
 }
 
 func TestClip_keepsWholeCharacters(t *testing.T) {
-	if got := clip(strings.Repeat("错", 1000)); !utf8.ValidString(got) || len(got) < maxSaid-3 {
+	if got := clip(strings.Repeat("错", 1000)); !utf8.ValidString(got) || len(got) < maxQuoted-3 {
 		t.Errorf("%d bytes that end in %q", len(got), got[len(got)-5:])
 	}
 }

@@ -43,7 +43,7 @@ func (l *lines) Write(p []byte) (int, error) {
 
 // add passes a line on with the next flush, or holds it back.
 func (l *lines) add(line []byte) {
-	l.unhold()
+	l.releaseHeld()
 	line = bytes.TrimSuffix(line, []byte("\r"))
 	if l.takes != nil && bytes.HasPrefix(bytes.TrimLeft(line, " \t"), []byte("{")) {
 		l.flush()
@@ -65,14 +65,14 @@ func (l *lines) accept(line []byte) {
 	if line = bytes.TrimSpace(line); len(line) == 0 {
 		return
 	}
-	if len(l.last) == maxSaidLines {
+	if len(l.last) == maxQuotedLines {
 		l.last = append(l.last[:0], l.last[1:]...)
 	}
 	l.last = append(l.last, string(line))
 }
 
-// unhold passes on the line that was held back, because it was not the last one.
-func (l *lines) unhold() {
+// releaseHeld passes on the line that was held back, because it was not the last one.
+func (l *lines) releaseHeld() {
 	if l.held != nil {
 		l.accept(l.held)
 		l.held = nil

@@ -23,10 +23,10 @@ type ExitError struct {
 	// Code is the exit code, or -1 if a signal ended the program. Err then names the
 	// signal.
 	Code int
-	// Said has the program's last lines on stderr, or else on stdout, without the values of
+	// LastOutput has the program's last lines on stderr, or else on stdout, without the values of
 	// the run's Secret.
-	Said string
-	Err  error
+	LastOutput string
+	Err        error
 }
 
 // Error implements error.
@@ -35,8 +35,8 @@ func (e *ExitError) Error() string {
 	if e.Code >= 0 {
 		how = fmt.Sprintf("exit code %d", e.Code)
 	}
-	if e.Said != "" {
-		how += ": " + e.Said
+	if e.LastOutput != "" {
+		how += ": " + e.LastOutput
 	}
 	return how
 }
@@ -86,7 +86,7 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	stderr.close()
 	a, _ := parseAnswer(stdout.close())
 	r.redactAnswer(&a)
-	return outcome(err, a, r.said(stderr.last, stdout.last))
+	return outcome(err, a, r.lastOutput(stderr.last, stdout.last))
 }
 
 func killAfter(d time.Duration) time.Duration {
@@ -105,7 +105,7 @@ func isResult(line []byte) bool {
 
 // outcome converts the end of a program to the result of a run. a is the result
 // that the program wrote, if any.
-func outcome(err error, a answer, said string) (Result, error) {
+func outcome(err error, a answer, lastOutput string) (Result, error) {
 	exit, exited := errors.AsType[*exec.ExitError](err)
 	switch {
 	case err == nil:
@@ -113,7 +113,7 @@ func outcome(err error, a answer, said string) (Result, error) {
 	case !exited:
 		return Result{}, err
 	}
-	failed := &ExitError{Code: exit.ExitCode(), Said: said, Err: err}
+	failed := &ExitError{Code: exit.ExitCode(), LastOutput: lastOutput, Err: err}
 	switch {
 	case failed.Code == exitAgain:
 		return Result{}, ErrAgain

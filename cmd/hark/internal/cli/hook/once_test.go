@@ -87,13 +87,13 @@ func TestExitCodesAndLastLinesBecomeOutcomes(t *testing.T) {
 		var out collected
 		once := &Once{Command: command("exit", append([]string{strconv.Itoa(tc.code)}, tc.lines...)...), Output: &out}
 		result, err := once.Run(t.Context(), question("web"))
-		said := ""
+		lastOutput := ""
 		if err != nil {
-			said = err.Error()
+			lastOutput = err.Error()
 		}
-		if result != tc.result || said != tc.err || out.stdout() != tc.passed {
+		if result != tc.result || lastOutput != tc.err || out.stdout() != tc.passed {
 			t.Errorf("exit %d %q: %+v, error %q, passed on %q\nwant %+v, %q, %q", tc.code, tc.lines,
-				result, said, out.stdout(), tc.result, tc.err, tc.passed)
+				result, lastOutput, out.stdout(), tc.result, tc.err, tc.passed)
 		}
 		_, parks := errors.AsType[*ParkError](err)
 		if wantPark := tc.code == 100 || strings.HasPrefix(tc.err, "no such"); parks != wantPark {

@@ -11,12 +11,12 @@ import (
 
 // resident is a running program that answers requests, one at a time.
 type resident struct {
-	process *process.Process
-	stdin   *os.File
-	stderr  *stderr
-	answers chan answer   // room for one
-	ended   chan struct{} // closed when the program has ended and all its output was passed on
-	said    string        // the last lines for the last request; set before ended is closed
+	process    *process.Process
+	stdin      *os.File
+	stderr     *stderr
+	answers    chan answer   // room for one
+	ended      chan struct{} // closed when the program has ended and all its output was passed on
+	lastOutput string        // the last lines for the last request; set before ended is closed
 
 	mu      sync.Mutex // guards the fields below
 	request *Request   // the request without an answer yet; nil for none
@@ -30,8 +30,8 @@ func startResident(command Command, env []string, output Output) (*resident, err
 	}
 	defer func() { _ = read.Close() }() // the program has its own
 	r := &resident{stdin: write, answers: make(chan answer, 1), ended: make(chan struct{})}
-	stdout := &lines{pass: func(block []byte) { output.Pass(r.asked(), false, block) }, takes: r.answered}
-	r.stderr, err = newStderr(func(block []byte) { passStderr(output, r.asked(), block) })
+	stdout := &lines{pass: func(block []byte) { output.Pass(r.currentRequest(), false, block) }, takes: r.answered}
+	r.stderr, err = newStderr(func(block []byte) { passStderr(output, r.currentRequest(), block) })
 	if err != nil {
 		_ = write.Close()
 		return nil, err
@@ -48,14 +48,14 @@ func startResident(command Command, env []string, output Output) (*resident, err
 		defer close(r.ended)
 		<-r.process.Ended()
 		last := r.stderr.close()
-		r.said = r.asked().said(last, stdout.last)
+		r.lastOutput = r.currentRequest().lastOutput(last, stdout.last)
 	}()
 	return r, nil
 }
 
-// asked returns the request to which the program's current output belongs: the
+// currentRequest returns the request to which the program's current output belongs: the
 // last one that was sent.
-func (r *resident) asked() *Request {
+func (r *resident) currentRequest() *Request {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.latest
@@ -130,7 +130,7 @@ func (r *resident) lastAnswer() (answer, error) {
 		return a, nil
 	default:
 	}
-	return answer{}, endedError(r.process.Err(), r.said)
+	return answer{}, endedError(r.process.Err(), r.lastOutput)
 }
 
 // end ends the program.

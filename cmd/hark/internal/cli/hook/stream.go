@@ -28,13 +28,13 @@ type Stream struct {
 	KillAfter time.Duration
 
 	mu    sync.Mutex // guards the fields below
-	idle  []*seat
+	idle  []*streamSlot
 	seats int
 }
 
-// seat holds one program at a time, and its replacement after a crash. Only one
+// streamSlot holds one program at a time, and its replacement after a crash. Only one
 // run uses a seat at a time.
-type seat struct {
+type streamSlot struct {
 	number  int
 	program *resident // nil when there is none
 	crashes int       // since the last answer
@@ -46,33 +46,33 @@ type seat struct {
 // starts a new program. When ctx ends, Run ends the program, and its error wraps
 // the cause and ErrSilent.
 func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
-	seat := s.take()
-	defer s.put(seat)
-	if err := s.ensure(ctx, seat); err != nil {
+	streamSlot := s.take()
+	defer s.put(streamSlot)
+	if err := s.ensure(ctx, streamSlot); err != nil {
 		return Result{}, err
 	}
-	a, err := seat.program.ask(ctx, r, killAfter(s.KillAfter))
+	a, err := streamSlot.program.ask(ctx, r, killAfter(s.KillAfter))
 	switch {
 	case err == nil:
-		seat.crashes = 0
+		streamSlot.crashes = 0
 		r.redactAnswer(&a)
 		return a.outcome()
 	case ctx.Err() != nil:
-		seat.program.end(killAfter(s.KillAfter))
-		seat.program = nil
+		streamSlot.program.end(killAfter(s.KillAfter))
+		streamSlot.program = nil
 		return Result{}, fmt.Errorf("%w: %w", context.Cause(ctx), ErrSilent)
 	}
-	seat.crash(killAfter(s.KillAfter))
+	streamSlot.crash(killAfter(s.KillAfter))
 	return Result{}, err
 }
 
 // take returns a free seat, preferably one with a running program.
-func (s *Stream) take() *seat {
+func (s *Stream) take() *streamSlot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.idle) == 0 {
 		s.seats++
-		return &seat{number: s.seats}
+		return &streamSlot{number: s.seats}
 	}
 	best := 0
 	for i, candidate := range s.idle {
@@ -80,19 +80,19 @@ func (s *Stream) take() *seat {
 			best = i
 		}
 	}
-	seat := s.idle[best]
+	streamSlot := s.idle[best]
 	s.idle = slices.Delete(s.idle, best, best+1)
-	return seat
+	return streamSlot
 }
 
-func (s *Stream) put(seat *seat) {
+func (s *Stream) put(streamSlot *streamSlot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.idle = append(s.idle, seat)
+	s.idle = append(s.idle, streamSlot)
 }
 
 // running reports whether the seat has a program that has not ended.
-func (s *seat) running() bool {
+func (s *streamSlot) running() bool {
 	if s.program == nil {
 		return false
 	}
@@ -106,7 +106,7 @@ func (s *seat) running() bool {
 
 // crash removes a program that has ended or closed its stdin, and counts the
 // crash.
-func (s *seat) crash(killAfter time.Duration) {
+func (s *streamSlot) crash(killAfter time.Duration) {
 	s.program.end(killAfter)
 	s.program = nil
 	s.crashes++
@@ -115,15 +115,15 @@ func (s *seat) crash(killAfter time.Duration) {
 
 // ensure starts a program if none is running. After several crashes in a row it
 // waits first.
-func (s *Stream) ensure(ctx context.Context, seat *seat) error {
-	if seat.running() {
+func (s *Stream) ensure(ctx context.Context, streamSlot *streamSlot) error {
+	if streamSlot.running() {
 		return nil
 	}
-	if seat.program != nil {
-		seat.crash(killAfter(s.KillAfter))
+	if streamSlot.program != nil {
+		streamSlot.crash(killAfter(s.KillAfter))
 	}
-	if seat.crashes > 1 {
-		timer := time.NewTimer(time.Until(seat.crashed.Add(restarts.Delay(seat.crashes - 1))))
+	if streamSlot.crashes > 1 {
+		timer := time.NewTimer(time.Until(streamSlot.crashed.Add(restarts.Delay(streamSlot.crashes - 1))))
 		defer timer.Stop()
 		select {
 		case <-timer.C:
@@ -131,14 +131,14 @@ func (s *Stream) ensure(ctx context.Context, seat *seat) error {
 			return context.Cause(ctx)
 		}
 	}
-	env := slices.Concat(s.Command.Env, []string{"HARK_SCHEMA=" + Schema, "HARK_STREAM=1", "HARK_WORKER=" + strconv.Itoa(seat.number)})
+	env := slices.Concat(s.Command.Env, []string{"HARK_SCHEMA=" + Schema, "HARK_STREAM=1", "HARK_WORKER=" + strconv.Itoa(streamSlot.number)})
 	program, err := startResident(s.Command, env, s.Output)
 	if err != nil {
-		seat.crashes++
-		seat.crashed = time.Now()
+		streamSlot.crashes++
+		streamSlot.crashed = time.Now()
 		return err
 	}
-	seat.program = program
+	streamSlot.program = program
 	return nil
 }
 
@@ -150,18 +150,18 @@ func (s *Stream) Close() {
 	s.idle = nil
 	s.mu.Unlock()
 	var ending sync.WaitGroup
-	for _, seat := range idle {
-		if seat.program != nil {
-			ending.Go(func() { seat.program.finish(killAfter(s.KillAfter)) })
+	for _, streamSlot := range idle {
+		if streamSlot.program != nil {
+			ending.Go(func() { streamSlot.program.finish(killAfter(s.KillAfter)) })
 		}
 	}
 	ending.Wait()
 }
 
 // endedError returns the error for a program that ended without an answer.
-func endedError(err error, said string) error {
+func endedError(err error, lastOutput string) error {
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		return &ExitError{Code: exit.ExitCode(), Said: said, Err: err}
+		return &ExitError{Code: exit.ExitCode(), LastOutput: lastOutput, Err: err}
 	}
 	if err != nil {
 		return err

@@ -122,10 +122,10 @@ func TestStream_waitsLongerAfterEachCrash(t *testing.T) {
 			t.Errorf("%s; want exit code 4", got)
 		}
 	}
-	seat := s.take()
-	defer s.put(seat)
-	if next := restarts.Delay(seat.crashes - 1); seat.crashes != 3 || next != 200*time.Millisecond {
-		t.Errorf("%d crashes, the next start after %s; want 3 and 200ms", seat.crashes, next)
+	streamSlot := s.take()
+	defer s.put(streamSlot)
+	if next := restarts.Delay(streamSlot.crashes - 1); streamSlot.crashes != 3 || next != 200*time.Millisecond {
+		t.Errorf("%d crashes, the next start after %s; want 3 and 200ms", streamSlot.crashes, next)
 	}
 }
 
@@ -168,19 +168,19 @@ func TestConcurrentRunsHaveTheirOwnPrograms(t *testing.T) {
 	pids := make(chan string, workers)
 	var running sync.WaitGroup
 	for range workers {
-		seat := s.take() // all at the same time
+		streamSlot := s.take() // all at the same time
 		running.Go(func() {
-			if err := s.ensure(t.Context(), seat); err != nil {
+			if err := s.ensure(t.Context(), streamSlot); err != nil {
 				t.Error(err)
 			}
-			a, err := seat.program.ask(t.Context(), question("pid"), time.Second)
+			a, err := streamSlot.program.ask(t.Context(), question("pid"), time.Second)
 			if err != nil {
 				t.Error(err)
 				return
 			}
 			pids <- *a.Error
 		})
-		t.Cleanup(func() { s.put(seat); s.Close() })
+		t.Cleanup(func() { s.put(streamSlot); s.Close() })
 	}
 	running.Wait()
 	close(pids)

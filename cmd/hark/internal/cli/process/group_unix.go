@@ -15,7 +15,7 @@ type group struct{ leader *os.Process }
 // start starts the program in a session of its own.
 func (g *group) start(cmd *exec.Cmd) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	tie(cmd.SysProcAttr)
+	endWithParent(cmd.SysProcAttr)
 	if err := cmd.Start(); err != nil {
 		return err
 	}

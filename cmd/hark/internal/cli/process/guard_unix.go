@@ -120,14 +120,14 @@ func (g *guarded) add(session int) {
 		g.running = map[int]bool{}
 	}
 	g.running[session] = true
-	g.tell(order{what: begun, number: session})
+	g.notifyGuard(order{what: begun, number: session})
 }
 
 func (g *guarded) remove(session int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.running, session)
-	g.tell(order{what: over, number: session})
+	g.notifyGuard(order{what: over, number: session})
 }
 
 // guardDir tells the guard whether a temporary directory exists.
@@ -138,12 +138,12 @@ func guardDir(dir string, exists bool) {
 	}
 	sessions.mu.Lock()
 	defer sessions.mu.Unlock()
-	sessions.tell(o)
+	sessions.notifyGuard(o)
 }
 
-// tell gives the guard an order. If no guard is running, tell starts one and sends
+// notifyGuard gives the guard an order. If no guard is running, it starts one and sends
 // it all sessions and directories. If that fails, the next order tries again.
-func (g *guarded) tell(o order) {
+func (g *guarded) notifyGuard(o order) {
 	if g.send(o) {
 		return
 	}

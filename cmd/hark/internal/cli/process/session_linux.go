@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tie makes the kernel kill the program when this process ends. The guard kills
+// endWithParent makes the kernel kill the program when this process ends. The guard kills
 // the whole session, but learns of it only after the start.
-func tie(attributes *syscall.SysProcAttr) { attributes.Pdeathsig = syscall.SIGKILL }
+func endWithParent(attributes *syscall.SysProcAttr) { attributes.Pdeathsig = syscall.SIGKILL }
 
 // signalSession sends s to all processes of a session, and reports whether any is
 // running. Signal 0 only checks. It covers processes outside the leader's process

@@ -4,8 +4,8 @@ package process
 
 import "syscall"
 
-// tie does nothing, because this kernel cannot signal the parent's death.
-func tie(*syscall.SysProcAttr) {}
+// endWithParent does nothing, because this kernel cannot signal the parent's death.
+func endWithParent(*syscall.SysProcAttr) {}
 
 // signalSession sends s to the process group of a session's leader, and reports
 // whether the group has processes. Signal 0 only checks.

@@ -8,27 +8,27 @@ import (
 
 // Limits of the output that an error quotes.
 const (
-	maxSaid      = 512 // bytes
-	maxSaidLines = 3
+	maxQuoted      = 512 // bytes
+	maxQuotedLines = 3
 )
 
-// said returns the last lines of stderr, or of stdout if there are none, as one line for an error.
+// lastOutput returns the last lines of stderr, or of stdout if there are none, as one line for an error.
 // It redacts before it cuts, because a value that was cut may not be found.
-func (r *Request) said(stderr, stdout []string) string {
+func (r *Request) lastOutput(stderr, stdout []string) string {
 	last := stderr
 	if len(last) == 0 {
 		last = stdout
 	}
 	last = strings.Split(r.redacted(strings.Join(last, "\n")), "\n")
-	for len(last) > 1 && len(strings.Join(last, "; ")) > maxSaid {
+	for len(last) > 1 && len(strings.Join(last, "; ")) > maxQuoted {
 		last = last[1:]
 	}
 	return clip(strings.Join(last, "; "))
 }
 
 func clip(text string) string {
-	if len(text) > maxSaid {
-		text = strings.ToValidUTF8(strings.Clone(text[:maxSaid]), "") // without half a character
+	if len(text) > maxQuoted {
+		text = strings.ToValidUTF8(strings.Clone(text[:maxQuoted]), "") // without half a character
 	}
 	return text
 }
