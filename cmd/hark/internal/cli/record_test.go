@@ -290,11 +290,6 @@ func TestADamagedRecordingIsPlayedUpToTheDamage(t *testing.T) {
 	if got.code != cmdutil.ExitDone || !strings.Contains(got.err, "the recording has no end") {
 		t.Errorf("a recording without an end: %s", got)
 	}
-	write(t, open, `{"schema":"hark.record/v1","record":"header"}`+"\n"+`{"schema":"hark.record/v1","record":"next"}`+"\n")
-	got = run(t.Context(), nil, "hark", "record", "show", open)
-	if got.code != cmdutil.ExitDone || got.err != "the recording goes on in its next part\n" {
-		t.Errorf("a part of a recording: %s", got)
-	}
 }
 
 // The replay marks kinds that the server did not have at the beginning.

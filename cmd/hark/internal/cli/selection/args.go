@@ -41,7 +41,7 @@ func (t Target) String() string {
 // TYPE[/NAME][:n=NS,…][:l=SELECTOR][:f=SELECTOR] in each argument.
 func ParseTargets(args []string) ([]Target, error) {
 	if len(args) == 0 {
-		return nil, errors.New("Required resource not specified.") //nolint:staticcheck // the words of kubectl
+		return nil, errors.New("Required resource not specified.") // the words of kubectl
 	}
 	if !slices.ContainsFunc(args, func(arg string) bool { return strings.Contains(arg, "/") || optionStart.MatchString(arg) }) {
 		return typesAndNames(args[0], args[1:])

@@ -48,7 +48,8 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 	f := &options{printing: cmdutil.AddPrintFlags(env, cmd), limit: cmdutil.AddForFlag(env, cmd)}
 	f.addProgramFlags(env, cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&f.speed, "speed", "1", "")
+	flags.StringVar(&f.speed, "speed", "1", env.Pick("1 is the recorded `speed`, 10 is ten times as fast, max has no pauses",
+		"以录制时的多少`倍速`播放；max 表示不停顿"))
 	cmdutil.CompleteWords(cmd, "speed", "1", "10", "max")
 	flags.StringVar(&f.from, "from", "", env.Pick("Start at this `time`: 2026-03-01T10:12:00Z, 10:12:00, or 90s after the beginning",
 		"从此`时刻`的状态开始：2026-03-01T10:12:00Z、10:12:00，或 90s（从头算起）"))
