@@ -49,7 +49,7 @@ type cachedKind struct {
 	goType  reflect.Type
 	gvk     schema.GroupVersionKind
 	watches []Watch
-	owned   bool // one of them is of Owns
+	owned   bool // one of the watches was made by Owns
 	indexes []Index
 
 	// Set before Cache.connected is closed.
@@ -225,7 +225,8 @@ func decodeMetadata[T any](raw *watch.Object) *T {
 // object is a pointer to a watched type, or to another type with the apiVersion and kind of one.
 // Otherwise the error wraps ErrNotWatched. Observe also fails for an object without a name or a
 // resourceVersion. A kind that is watched as metav1.PartialObjectMetadata takes any type, and keeps
-// only the metadata. One that is watched as Unstructured takes no other type, which might lack fields.
+// only the metadata. A kind that is watched as Unstructured takes only Unstructured, because other
+// types might lack fields.
 func (c *Cache) Observe(object any) error {
 	encoded, err := kube.Encode(object)
 	if err != nil {

@@ -48,8 +48,8 @@ const (
 )
 
 // LastState says why Reconcile has got no object. For Deleted and Unselected, last is the last known
-// state, with its UID; only its metadata if the rest cannot be decoded. c is the argument of Reconcile.
-// LastState panics if T is not the controller's type.
+// state, with its UID. If that state cannot be decoded, last has only the metadata. c is the
+// argument of Reconcile. LastState panics if T is not the controller's type.
 //
 // A retry gets the same last state, also if a new object has the name by then. The new object waits until
 // that reconcile has succeeded or is parked. When it has waited for a minute, the next failure is logged as
@@ -112,7 +112,7 @@ type Options[T any] struct {
 	// once for all readers: see kube.View.
 	ReadOnly bool
 	// Replicas divides the keys among several processes, or lets one of them work while the
-	// others stand by. Nil means that this process works alone. Run also runs the Replicas.
+	// others stand by. Nil means that this process works alone. Run also runs the Elector.
 	// Controllers that share one must be passed to the same Run.
 	Replicas *replicas.Elector
 	// Factory shares the controller's informers with its other users. It must have the same client. Run
@@ -189,7 +189,7 @@ func (c *Controller[T]) decodeAndReconcile(ctx context.Context, r *controller.Re
 	return c.reconcile(ctx, &cache, r.Item, state)
 }
 
-// Run runs this controller alone: see the function Run.
+// Run runs this controller alone: see the function Run, also for the errors.
 func (c *Controller[T]) Run(ctx context.Context) error { return Run(ctx, c) }
 
 func (c *Controller[T]) untyped() *runner { return &c.runner }
@@ -207,7 +207,7 @@ func (c *Controller[T]) Synced() <-chan struct{} { return c.runner.core.Synced()
 var ErrNotWorking = controller.ErrNotWorking
 
 // Enqueue reconciles a key, after a delay if that is positive. It does not pass the key to another
-// process, and skips it if the server has its object outside of the selectors.
+// process, and skips a key whose object exists but does not match the selectors.
 // The error wraps ErrNotWorking, ErrOutsideSelection, or before Synced ErrNotSynced.
 func (c *Controller[T]) Enqueue(k Key, after time.Duration) error {
 	err := ErrNotSynced

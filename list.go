@@ -62,7 +62,8 @@ type fieldValue struct {
 	value string
 }
 
-// InNamespace selects the objects of a namespace. "" selects all, as does any for a cluster-scoped kind.
+// InNamespace selects the objects of a namespace. "" selects all. For a cluster-scoped kind the
+// namespace is ignored.
 func InNamespace(namespace string) ListOption {
 	return func(q *listQuery) {
 		if namespace == "" || !q.kind.kind.Namespaced {

@@ -41,14 +41,14 @@ type Watch struct {
 	dropManagedFields bool
 }
 
-// mapping returns the keys to run for an object.
+// mapping returns the keys to reconcile for an object.
 type mapping func(*Cache, kube.Kind, *watch.Object) ([]Key, error)
 
 // filter reports whether an event leads to reconciles.
 type filter func(*kube.Kind, informer.Event) bool
 
-// combineFilters returns a filter that needs the consent of all functions, or nil if there are none. Objects
-// that cannot be decoded lead to runs.
+// combineFilters returns a filter that passes an update if all functions do, or nil if there are
+// none. Objects that cannot be decoded pass.
 func combineFilters[T any](filters ...func(old, new *T) bool) filter {
 	if len(filters) == 0 {
 		return nil
@@ -137,9 +137,9 @@ func newWatch[T any]() Watch {
 	}}
 }
 
-// Owns watches the objects that the controller's objects own. A change runs the key of the
+// Owns watches the objects that the controller's objects own. A change reconciles the key of the
 // controlling owner, unless the selectors in Options leave the owner out. An update leads to a
-// run only if all filters return true: see Options.Filter.
+// reconcile only if all filters return true: see Options.Filter.
 func Owns[T any](filters ...func(old, new *T) bool) Watch {
 	w := newWatch[T]()
 	w.owns, w.keys, w.filter = true, ownerKey, combineFilters(filters...)
@@ -148,8 +148,8 @@ func Owns[T any](filters ...func(old, new *T) bool) Watch {
 
 // Watches watches another kind, or the controller's own kind if its objects refer to
 // each other. A change calls keys for the old object and for the new one. keys returns
-// the keys to run, and must not modify the object. If keys is nil, changes lead to no
-// runs. An update leads to runs only if all filters return true: see Options.Filter.
+// the keys to reconcile, and must not modify the object. If keys is nil, changes lead to no
+// reconciles. An update leads to reconciles only if all filters return true: see Options.Filter.
 //
 // keys must be safe for concurrent use. If it fails or panics, or the object cannot be decoded, the
 // controller logs that and reconciles all keys.
@@ -190,7 +190,7 @@ func ownerKey(c *Cache, _ kube.Kind, raw *watch.Object) ([]Key, error) {
 
 // GenerationChanged is a filter for Options, Owns and Watches. It ignores updates of the status
 // and the metadata, which do not change metadata.generation. It does not ignore updates of
-// objects without a generation, such as ConfigMaps.
+// objects without a generation, such as ConfigMaps. It panics if *T is not a metav1.Object.
 func GenerationChanged[T any](old, new *T) bool {
 	before, ok := any(old).(metav1.Object)
 	if !ok {

@@ -58,7 +58,8 @@ func (s *Server) Kubeconfig() []byte {
 	return data
 }
 
-// WriteKubeconfig writes Kubeconfig to a file with mode 0600.
+// WriteKubeconfig writes Kubeconfig to a file with mode 0600. It returns an error if the file
+// cannot be written.
 func (s *Server) WriteKubeconfig(path string) error {
 	if err := os.WriteFile(path, s.Kubeconfig(), 0o600); err != nil {
 		return fmt.Errorf("harktest: kubeconfig: %w", err)

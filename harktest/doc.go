@@ -44,9 +44,11 @@
 //   - Services: ports, types and cluster IPs.
 //   - Config maps and secrets: the keys. Events: the namespace.
 //   - CustomResourceDefinitions: names, versions and changes, but not schemas.
-//   - Updates of pods, workloads, config maps, secrets and definitions: immutable fields.
+//   - Common mistakes in volumes and claims, storage and priority classes, ingresses, network
+//     policies, endpoint slices, disruption budgets, leases, roles and role bindings.
+//   - Updates: the immutable fields of common kinds.
 //
-// The specs of other kinds are stored unchecked.
+// So a real server may reject an object that this one accepts.
 //
 // # What it does not do
 //

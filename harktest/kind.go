@@ -54,7 +54,8 @@ func (s *Server) Register(k Kind) error {
 }
 
 // Convert returns obj as another kind that shares its stored objects, such as version 1 of
-// a HorizontalPodAutoscaler as version 2. The result may share memory with obj.
+// a HorizontalPodAutoscaler as version 2. The result may share memory with obj. Convert fails if a
+// kind is unknown, if the kinds share no objects, or if obj cannot be converted.
 func (s *Server) Convert(obj runtime.Object, to schema.GroupVersionKind) (runtime.Object, error) {
 	from, target := s.kinds.ByObject(obj), s.kinds.ByKind(to)
 	if from == nil || target == nil || from.StorageKind() != target.StorageKind() {

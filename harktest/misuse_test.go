@@ -57,12 +57,12 @@ func TestChange_returnsAConflictOfItsCallback(t *testing.T) {
 	s := harktest.Start(t)
 	m := configMap("default", "a", nil)
 	create(t, s, m)
-	for what, spoil := range map[string]func(){
+	for what, corrupt := range map[string]func(){
 		"another UID":             func() { m.UID = "other" },
 		"another resourceVersion": func() { m.ResourceVersion = "1" },
 	} {
 		calls := 0
-		err := s.Change(ctx, m, func() { calls++; spoil() })
+		err := s.Change(ctx, m, func() { calls++; corrupt() })
 		if !apierrors.IsConflict(err) || calls != 1 {
 			t.Errorf("%s: %v after %d calls; want a conflict after one", what, err, calls)
 		}

@@ -106,7 +106,8 @@ func kindMismatchError(k *kind.Kind, u *unstructured.Unstructured, err error) st
 }
 
 // Create stores a new object, as a POST does, and sets obj to the result. It
-// returns the API's errors, so apierrors.IsAlreadyExists and the like work.
+// returns the API's errors, so apierrors.IsAlreadyExists and the like work. It also fails if the
+// kind is unknown or ctx has ended.
 func (s *Server) Create(ctx context.Context, obj Object) error {
 	return s.accessObject(ctx, obj, func(t service.Target) (*object.Version, error) {
 		created, err := toTyped(t.Kind, obj)
@@ -117,18 +118,20 @@ func (s *Server) Create(ctx context.Context, obj Object) error {
 	})
 }
 
-// Get reads an object into obj, which names it by type, namespace and name.
+// Get reads an object into obj, which names it by type, namespace and name. It returns errors as
+// Create does, such as NotFound.
 func (s *Server) Get(ctx context.Context, obj Object) error {
 	return s.accessObject(ctx, obj, s.service.Get)
 }
 
 // Update replaces an object, as a PUT does, and sets obj to the result. If obj has
-// a resourceVersion, it must be the newest one.
+// a resourceVersion, it must be the newest one. Update returns errors as Create does, such as
+// NotFound, Conflict and Invalid.
 func (s *Server) Update(ctx context.Context, obj Object) error {
 	return s.update(ctx, obj, "")
 }
 
-// UpdateStatus replaces an object's status and sets obj to the result.
+// UpdateStatus replaces an object's status and sets obj to the result. It returns the errors of Update.
 func (s *Server) UpdateStatus(ctx context.Context, obj Object) error {
 	return s.update(ctx, obj, "status")
 }
@@ -149,12 +152,12 @@ func (s *Server) update(ctx context.Context, obj Object, subresource string) err
 // Change reads the object named by obj, calls change on it, and writes it back.
 // After a conflict it starts again, so change may be called more than once. obj is
 // set to the result. If change itself sets another UID or resourceVersion, the
-// conflict is returned.
+// conflict is returned. Other errors are those of Get and Update.
 func (s *Server) Change(ctx context.Context, obj Object, change func()) error {
 	return s.readModifyWrite(ctx, obj, "", change)
 }
 
-// ChangeStatus is Change for the status.
+// ChangeStatus is Change for the status, with the same errors.
 func (s *Server) ChangeStatus(ctx context.Context, obj Object, change func()) error {
 	return s.readModifyWrite(ctx, obj, "status", change)
 }
@@ -183,7 +186,8 @@ func (s *Server) isAt(t service.Target, resourceVersion string) bool {
 }
 
 // Patch applies a JSON, merge, strategic merge or apply patch to the object named
-// by obj, and sets obj to the result.
+// by obj, and sets obj to the result. It returns the errors of Update, and an error for a patch
+// that cannot be applied.
 func (s *Server) Patch(ctx context.Context, obj Object, patchType types.PatchType, patch []byte) error {
 	return s.accessObject(ctx, obj, func(t service.Target) (*object.Version, error) {
 		o := service.WriteOptions{Manager: directManager}
@@ -198,7 +202,8 @@ func (s *Server) Patch(ctx context.Context, obj Object, patchType types.PatchTyp
 // Delete deletes the object named by obj. Without options the API's defaults
 // apply: a pod on a node gets its grace period. A pod without a grace period is
 // deleted with a single event. A client's request over the API marks the pod
-// first, as on a real server. At most one value of options is allowed.
+// first, as on a real server. At most one value of options is allowed. Delete returns errors as
+// Create does, such as NotFound, or Conflict for a failed precondition.
 func (s *Server) Delete(ctx context.Context, obj Object, options ...metav1.DeleteOptions) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
@@ -219,7 +224,7 @@ func (s *Server) Delete(ctx context.Context, obj Object, options ...metav1.Delet
 // Preload stores objects quickly and unchecked, including their status, as the
 // initial state of a test. Names are required. Missing namespaces are created, and
 // existing ones are replaced. Missing defaults, UIDs, times, generations and pod
-// phases are filled in. The server owns the objects from then on. Preload stops at
+// phases are filled in. The server owns the objects from then on. Preload stops with an error at
 // the first object that exists, has an unknown kind, or has an invalid name.
 func (s *Server) Preload(objects ...Object) error {
 	for _, obj := range objects {
@@ -249,7 +254,8 @@ func (s *Server) preload(obj Object) error {
 }
 
 // List returns the objects of a type in a namespace, or in all namespaces for "",
-// in the order of the API: List[*corev1.Pod](server, "default").
+// in the order of the API: List[*corev1.Pod](server, "default"). It returns an error if T is not a
+// pointer to a kind that the server stores.
 func List[T Object](s *Server, namespace string) ([]T, error) {
 	of := reflect.TypeFor[T]()
 	if of.Kind() != reflect.Pointer {

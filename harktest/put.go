@@ -11,7 +11,7 @@ import (
 // and replaces existing ones. It is meant to replay what another server did.
 // Nothing is validated, and finalizers are ignored. Missing namespaces are
 // created. The stored objects get new resourceVersions; the arguments are not
-// changed. Put stops at the first object of an unknown kind.
+// changed. Put stops with an error at the first object that has an unknown kind or cannot be stored.
 func (s *Server) Put(objects ...Object) error {
 	for _, obj := range objects {
 		t, err := s.resolveTarget(obj)
@@ -32,7 +32,7 @@ func (s *Server) Put(objects ...Object) error {
 }
 
 // Drop removes objects at once, without a grace period and despite finalizers.
-// Objects that do not exist are ignored.
+// Objects that do not exist are ignored. Drop stops with an error at the first object of an unknown kind.
 func (s *Server) Drop(objects ...Object) error {
 	for _, obj := range objects {
 		t, err := s.resolveTarget(obj)

@@ -138,7 +138,7 @@ func Start(t testing.TB) *Server {
 	return StartWith(t, Options{})
 }
 
-// StartWith starts a server and closes it when the test ends.
+// StartWith starts a server and closes it when the test ends. If the server cannot start, the test fails.
 func StartWith(t testing.TB, o Options) *Server {
 	t.Helper()
 	s, err := New(o)

@@ -25,4 +25,6 @@
 //
 // After a write, pass the server's response to Informer.Observe. Reads of the Store then see the
 // write before the watch delivers it.
+//
+// The counterpart in client-go is https://pkg.go.dev/k8s.io/client-go/tools/cache#SharedInformer.
 package informer

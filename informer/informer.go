@@ -22,8 +22,8 @@ type Options struct {
 	// Indexes of the store, by name.
 	Indexes map[string]IndexFunc
 	// Compact stores the common parts of similar objects once, such as the pods of a
-	// ReplicaSet. Pods then take a fifth of the memory. Storing and reading take a
-	// little longer.
+	// ReplicaSet. The saving depends on how similar the objects are:
+	// docs/decisions/0009-compact-store.md has figures. Storing and reading take a little longer.
 	Compact bool
 	// OnPanic is called for each panic of a handler, in its goroutine. The handler gets the
 	// next event all the same. See also HandlerStatus.
@@ -45,7 +45,7 @@ type Informer struct {
 	mu       sync.Mutex
 	handlers []*Registration // copied before a removal, so that it can be read without mu
 	state    lifeCycle
-	ended    chan struct{}   // closed when life becomes stopped
+	ended    chan struct{}   // closed when state becomes stopped
 	run      context.Context // of Run, while it runs
 	running  sync.WaitGroup  // handler goroutines
 }

@@ -20,104 +20,104 @@ type storeSink struct {
 }
 
 // Begin implements reflector.Sink.
-func (a *storeSink) Begin(newest bool) {
-	a.stale.beginList(a.writer.Version())
-	a.writer.BeginList(newest)
+func (s *storeSink) Begin(newest bool) {
+	s.stale.beginList(s.writer.Version())
+	s.writer.BeginList(newest)
 }
 
 // Put implements reflector.Sink.
-func (a *storeSink) Put(object *wire.Object) (stale bool) {
-	a.informer.writing.RLock()
-	defer a.informer.writing.RUnlock()
-	plan := a.writer.Prepare(object, true)
-	if plan.Outcome == store.Stored && a.stale.deferIfStale(plan.Old, plan.New) {
+func (s *storeSink) Put(object *wire.Object) (stale bool) {
+	s.informer.writing.RLock()
+	defer s.informer.writing.RUnlock()
+	plan := s.writer.Prepare(object, true)
+	if plan.Outcome == store.Stored && s.stale.deferIfStale(plan.Old, plan.New) {
 		return plan.Old != nil
 	}
-	a.storeAndNotify(plan, a.listCause())
+	s.storeAndNotify(plan, s.listCause())
 	return false
 }
 
 // listCause returns the cause of changes in a list.
-func (a *storeSink) listCause() watch.Cause {
-	if a.synced {
+func (s *storeSink) listCause() watch.Cause {
+	if s.synced {
 		return watch.CauseRelist
 	}
 	return watch.CauseInitial
 }
 
 // Apply implements reflector.Sink.
-func (a *storeSink) Apply(t watch.EventType, object *wire.Object) (follows bool) {
-	a.informer.writing.RLock()
-	defer a.informer.writing.RUnlock()
+func (s *storeSink) Apply(t watch.EventType, object *wire.Object) (follows bool) {
+	s.informer.writing.RLock()
+	defer s.informer.writing.RUnlock()
 	switch t {
 	case watch.EventAdded, watch.EventModified:
-		return a.applyAddOrUpdate(t, object)
+		return s.applyAddOrUpdate(t, object)
 	case watch.EventDeleted:
-		return a.applyDelete(object)
+		return s.applyDelete(object)
 	}
 	return true
 }
 
 // applyAddOrUpdate handles an ADDED or MODIFIED event. If the object is unknown and older than the store,
 // it may have been deleted. Then a list decides.
-func (a *storeSink) applyAddOrUpdate(t watch.EventType, object *wire.Object) (follows bool) {
-	plan := a.writer.Prepare(object, a.stale.listing && a.stale.has(object.Key()))
+func (s *storeSink) applyAddOrUpdate(t watch.EventType, object *wire.Object) (follows bool) {
+	plan := s.writer.Prepare(object, s.stale.listing && s.stale.has(object.Key()))
 	switch {
 	case plan.Outcome != store.Stored:
-	case a.stale.listing && a.stale.deferIfStale(plan.Old, plan.New):
+	case s.stale.listing && s.stale.deferIfStale(plan.Old, plan.New):
 		return true
-	case !a.stale.listing && plan.Old == nil && object.Version().Older(a.writer.Version()):
+	case !s.stale.listing && plan.Old == nil && object.Version().Older(s.writer.Version()):
 		plan.Outcome = store.Stale
 	}
-	a.storeAndNotify(plan, watch.CauseWatch)
+	s.storeAndNotify(plan, watch.CauseWatch)
 	return plan.Outcome == store.Stored && (t == watch.EventAdded) == (plan.Old == nil)
 }
 
 // storeAndNotify carries out a plan and passes the change to the handlers.
-func (a *storeSink) storeAndNotify(plan store.Plan, cause watch.Cause) {
+func (s *storeSink) storeAndNotify(plan store.Plan, cause watch.Cause) {
 	if plan.Outcome != store.Stored {
 		return
 	}
-	i := a.informer
+	i := s.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	a.writer.Store(plan)
+	s.writer.Store(plan)
 	i.notifyHandlers(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause})
 }
 
 // applyDelete handles a DELETED event. It ignores an event for an earlier object of the same key.
-func (a *storeSink) applyDelete(final *wire.Object) (follows bool) {
-	i := a.informer
+func (s *storeSink) applyDelete(final *wire.Object) (follows bool) {
+	i := s.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	a.stale.recordDeletion(final)
-	current := a.writer.GetStored(final.Key())
+	s.stale.recordDeletion(final)
+	current := s.writer.GetStored(final.Key())
 	if current == nil || current.UID() != final.UID() && final.Version().Older(current.Version()) {
 		return false
 	}
-	a.writer.AnnounceVersion(final.Version())
-	a.writer.Delete(current.Key())
+	s.writer.AnnounceVersion(final.Version())
+	s.writer.Delete(current.Key())
 	i.notifyHandlers(delta.Change{Key: current.Key(), Old: current, Final: final.CloneWithKey(current.Key()), Cause: watch.CauseWatch})
 	return current.UID() == final.UID()
 }
 
 // Commit implements reflector.Sink.
-func (a *storeSink) Commit(version wire.Version, keep bool) {
-	a.informer.writing.RLock()
-	defer a.informer.writing.RUnlock()
-	cause := a.listCause()
-	for _, object := range a.stale.endList() {
-		a.storeAndNotify(a.writer.Prepare(object, true), cause)
+func (s *storeSink) Commit(version wire.Version, keep bool) {
+	s.informer.writing.RLock()
+	defer s.informer.writing.RUnlock()
+	cause := s.listCause()
+	for _, object := range s.stale.endList() {
+		s.storeAndNotify(s.writer.Prepare(object, true), cause)
 	}
-	a.writer.AnnounceVersion(version)
-	observed := a.informer.store.store.Stats().Observed > 0 // no event may follow for these
-	for _, k := range a.writer.EndList(version) {
+	s.writer.AnnounceVersion(version)
+	observed := s.informer.store.store.Stats().Observed > 0 // no event may follow for these
+	for _, k := range s.writer.EndList(version) {
 		if !keep {
-			a.deleteUnlisted(k, cause)
+			s.deleteUnlisted(k, cause)
 		}
 	}
-	a.writer.Advance(version)
-	i := a.informer
+	s.writer.Advance(version)
+	i := s.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, r := range i.handlers {
@@ -125,8 +125,8 @@ func (a *storeSink) Commit(version wire.Version, keep bool) {
 			r.queue.MarkOverflow()
 		}
 	}
-	if !a.synced {
-		a.synced = true
+	if !s.synced {
+		s.synced = true
 		for _, r := range i.handlers {
 			if r.nextBatchSynced = r.queue == nil; !r.nextBatchSynced {
 				r.queue.Mark(r.synced)
@@ -135,24 +135,24 @@ func (a *storeSink) Commit(version wire.Version, keep bool) {
 	}
 }
 
-func (a *storeSink) deleteUnlisted(k watch.Key, cause watch.Cause) {
-	i := a.informer
+func (s *storeSink) deleteUnlisted(k watch.Key, cause watch.Cause) {
+	i := s.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	old := a.writer.Delete(k)
+	old := s.writer.Delete(k)
 	i.notifyHandlers(delta.Change{Key: k, Old: old, Cause: cause})
 }
 
 // Advance implements reflector.Sink.
-func (a *storeSink) Advance(version wire.Version) {
-	a.informer.writing.RLock()
-	defer a.informer.writing.RUnlock()
-	a.writer.Advance(version)
+func (s *storeSink) Advance(version wire.Version) {
+	s.informer.writing.RLock()
+	defer s.informer.writing.RUnlock()
+	s.writer.Advance(version)
 }
 
 // Flush implements reflector.Sink. It calls the quick handlers and wakes the others.
-func (a *storeSink) Flush() {
-	handlers, ctx := a.wakeHandlers()
+func (s *storeSink) Flush() {
+	handlers, ctx := s.wakeHandlers()
 	for _, r := range handlers {
 		if len(r.batch) > 0 || r.complete {
 			r.deliverBatch(ctx)
@@ -161,8 +161,8 @@ func (a *storeSink) Flush() {
 }
 
 // wakeHandlers wakes the handlers with a queue, and prepares the batch of the others.
-func (a *storeSink) wakeHandlers() ([]*Registration, context.Context) {
-	i := a.informer
+func (s *storeSink) wakeHandlers() ([]*Registration, context.Context) {
+	i := s.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, r := range i.handlers {

@@ -17,57 +17,57 @@ type staleItems struct {
 }
 
 // beginList starts a list. version is the store's version.
-func (h *staleItems) beginList(version wire.Version) {
-	if version.Number() < h.lastDeletion.Number() {
-		version = h.lastDeletion
+func (s *staleItems) beginList(version wire.Version) {
+	if version.Number() < s.lastDeletion.Number() {
+		version = s.lastDeletion
 	}
-	*h = staleItems{listing: true, startVersion: version, lastDeletion: h.lastDeletion}
+	*s = staleItems{listing: true, startVersion: version, lastDeletion: s.lastDeletion}
 }
 
-// deferIfStale holds an object if it is older than the store, and reports whether it does. old is the
-// store's version of it, or nil.
-func (h *staleItems) deferIfStale(old, object *wire.Object) bool {
+// deferIfStale defers an object to the end of the list if it is older than the store. It reports
+// whether it has done so. old is the store's version of it, or nil.
+func (s *staleItems) deferIfStale(old, object *wire.Object) bool {
 	k := object.Key()
-	if !h.isStale(old, object) {
-		delete(h.objects, k)
+	if !s.isStale(old, object) {
+		delete(s.objects, k)
 		return false
 	}
-	if h.objects == nil {
-		h.objects = map[watch.Key]*wire.Object{}
+	if s.objects == nil {
+		s.objects = map[watch.Key]*wire.Object{}
 	}
-	if before := h.objects[k]; before == nil || !object.Version().Older(before.Version()) {
-		h.objects[k] = object
+	if before := s.objects[k]; before == nil || !object.Version().Older(before.Version()) {
+		s.objects[k] = object
 	}
 	return true
 }
 
 // isStale reports whether an object is older than the store.
-func (h *staleItems) isStale(old, object *wire.Object) bool {
+func (s *staleItems) isStale(old, object *wire.Object) bool {
 	if old != nil {
 		return object.Version().Older(old.Version())
 	}
-	return object.Version().Older(h.startVersion)
+	return object.Version().Older(s.startVersion)
 }
 
-// has reports whether the object of a key is held.
-func (h *staleItems) has(k watch.Key) bool {
-	_, ok := h.objects[k]
+// has reports whether the object of a key is deferred.
+func (s *staleItems) has(k watch.Key) bool {
+	_, ok := s.objects[k]
 	return ok
 }
 
-// recordDeletion handles a deletion: older versions of the object are not held any more.
-func (h *staleItems) recordDeletion(final *wire.Object) {
-	if version := final.Version(); version.Number() > h.lastDeletion.Number() {
-		h.lastDeletion = version
+// recordDeletion handles a deletion: older versions of the object are dropped.
+func (s *staleItems) recordDeletion(final *wire.Object) {
+	if version := final.Version(); version.Number() > s.lastDeletion.Number() {
+		s.lastDeletion = version
 	}
-	if object := h.objects[final.Key()]; object != nil && !final.Version().Older(object.Version()) {
-		delete(h.objects, final.Key())
+	if object := s.objects[final.Key()]; object != nil && !final.Version().Older(object.Version()) {
+		delete(s.objects, final.Key())
 	}
 }
 
-// endList returns the held objects at the end of the list.
-func (h *staleItems) endList() map[watch.Key]*wire.Object {
-	objects := h.objects
-	*h = staleItems{}
+// endList returns the deferred objects at the end of the list.
+func (s *staleItems) endList() map[watch.Key]*wire.Object {
+	objects := s.objects
+	*s = staleItems{}
 	return objects
 }

@@ -48,7 +48,8 @@ func (s *Store) Indexed(index, value string) iter.Seq[*watch.Object] {
 	return toWatchObjects(s.store.Indexed(index, value))
 }
 
-// Unindexed is like Indexed, for the objects for which the function of the index has failed.
+// Unindexed is like Indexed, for the objects for which the function of the index has failed. It
+// panics if there is no such index.
 func (s *Store) Unindexed(index string) iter.Seq[*watch.Object] {
 	return s.Indexed(index, store.Unindexed)
 }
@@ -63,8 +64,8 @@ func toWatchObjects(all iter.Seq[*wire.Object]) iter.Seq[*watch.Object] {
 // before the first complete list.
 func (s *Store) Version() string { return s.store.Version() }
 
-// WaitVersion waits until the store has every change up to resourceVersion, or ctx ends. It
-// returns an error if resourceVersion is not an integer.
+// WaitVersion waits until the store has every change up to resourceVersion, or ctx ends. It returns
+// the cause of ctx, or an error if resourceVersion is not an integer.
 func (s *Store) WaitVersion(ctx context.Context, resourceVersion string) error {
 	return s.store.WaitVersion(ctx, resourceVersion)
 }

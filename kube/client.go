@@ -58,7 +58,8 @@ type Client struct {
 // configuration's transport, authentication, proxies, user agent and rate limit. The default
 // user agent is client-go's, which begins with the program's name. The configuration's Timeout
 // limits only the time until a response begins: see Options.ResponseTimeout. As in client-go,
-// watches do not wait for the rate limit.
+// watches do not wait for the rate limit. New returns an error if cfg is nil, if its host, TLS
+// settings or credentials are invalid, or if Options.Partition is out of range.
 func New(cfg *rest.Config, o Options) (*Client, error) {
 	if cfg == nil {
 		return nil, errors.New("kube: no configuration")
@@ -113,7 +114,7 @@ func (c *Client) Unrestricted() *Client {
 func (c *Client) HTTP() *http.Client { return c.http }
 
 // InPartition reports whether a key belongs to Options.Partition. A cluster-scoped object belongs to
-// the partition of the namespace with its name. A Controller runs only keys of its partition.
+// the partition of the namespace with its name. A Controller reconciles only keys of its partition.
 func (c *Client) InPartition(k watch.Key) bool {
 	return c.partition == nil || c.partition.has(cmp.Or(k.Namespace, k.Name))
 }

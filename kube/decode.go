@@ -16,7 +16,8 @@ import (
 )
 
 // As decodes an object into a new T, such as corev1.Pod. The object must be of T's kind. The caller
-// may modify the result, which shares no memory with the object. The error names the object.
+// may modify the result, which shares no memory with the object. As fails if the object is nil or
+// cannot be decoded into T. The error names the object.
 //
 // For an object in JSON, T may be any struct with JSON tags. For one in protobuf, types without
 // generated code are an error. SourceOptions.For chooses the right format.
@@ -28,9 +29,9 @@ func As[T any](obj *watch.Object) (*T, error) {
 	return into, nil
 }
 
-// Decode decodes an object of this kind, as As does. into is a pointer to an API type, an
-// unstructured.Unstructured or a metav1.PartialObjectMetadata, or for an object in JSON to any
-// struct with JSON tags. Decode replaces its content, and sets apiVersion and kind.
+// Decode decodes an object of this kind, as As does and with the same errors. into is a pointer to
+// an API type, an unstructured.Unstructured or a metav1.PartialObjectMetadata, or for an object in
+// JSON to any struct with JSON tags. Decode replaces its content, and sets apiVersion and kind.
 //
 // An Unstructured of a built-in kind has only the fields that this program's client-go knows,
 // unless the Source reads JSON: see SourceOptions.For.

@@ -43,7 +43,7 @@ type discoveryResult struct {
 	// shortNames are in the server's order of groups, as kubectl uses them.
 	shortNames []shortName
 	// failed has the group versions that did not answer, such as an aggregated API whose
-	// server is down. Their resources are those of the previous edition.
+	// server is down. Their resources are those of the previous result.
 	failed map[schema.GroupVersion]error
 }
 
@@ -56,7 +56,7 @@ func newCatalog(config *rest.Config, client *http.Client, timeout, interval time
 	return &discoveryCache{config: config, http: client, timeout: timeout, interval: interval, turn: make(chan struct{}, 1)}
 }
 
-// findKind returns the kind that match finds in the current edition. If it finds nothing, and the edition
+// findKind returns the kind that match finds in the current result. If it finds nothing, and the result
 // is older than the interval, it asks the server again.
 func (c *discoveryCache) findKind(ctx context.Context, match func(*discoveryResult) (Kind, error)) (Kind, error) {
 	known := c.current.Load()
@@ -97,7 +97,7 @@ func (c *discoveryCache) findInGroup(ctx context.Context, gvk schema.GroupVersio
 	return Kind{}, false
 }
 
-// refresh returns an edition newer than known. Concurrent callers share one discovery.
+// refresh returns a result newer than known. Concurrent callers share one discovery.
 func (c *discoveryCache) refresh(ctx context.Context, known *discoveryResult) (*discoveryResult, error) {
 	select {
 	case c.turn <- struct{}{}:

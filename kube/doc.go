@@ -5,8 +5,9 @@
 //	Resolve     finds a Kind by a name such as "po" or "widgets.example.com"
 //	Source      lists and watches a Kind without decoding the objects
 //	As, Decode  decode an object into a Go type
-//	Replicas    lets one of several processes work at a time
 //
 // client-go does authentication, TLS, proxies, credential plugins, rate limits, discovery
 // and the rules of kubeconfig files.
+//
+// The protocol is described in https://kubernetes.io/docs/reference/using-api/api-concepts/.
 package kube

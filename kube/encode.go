@@ -10,7 +10,8 @@ import (
 
 // Encode returns a decoded object as a watch.Object, such as the response of a typed client for
 // informer.Informer.Observe. object is a pointer to an API type or to an
-// unstructured.Unstructured. It must have a name.
+// unstructured.Unstructured. Encode returns an error if the object has no name or cannot be
+// marshaled to JSON.
 func Encode(object any) (*watch.Object, error) {
 	raw, err := json.Marshal(object)
 	if err != nil {

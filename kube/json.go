@@ -13,7 +13,7 @@ import (
 )
 
 // JSON returns an object of this kind as JSON on one line. apiVersion and kind come first.
-// The error names the object.
+// JSON fails if the object cannot be decoded. The error names the object.
 func (k Kind) JSON(object *watch.Object) ([]byte, error) {
 	obj := (*wire.Object)(object)
 	var document []byte

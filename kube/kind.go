@@ -107,7 +107,7 @@ func KindOf[T any](ctx context.Context, c *Client) (Kind, error) {
 }
 
 // GVKFor returns the kind that the client's scheme has for the type of object, which is a
-// pointer to an API type. It sends nothing.
+// pointer to an API type. It sends nothing. It returns an error if the scheme does not have the type.
 func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 	known, ok := object.(runtime.Object)
 	if !ok {

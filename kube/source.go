@@ -113,7 +113,8 @@ func (s *Source) String() string {
 	return kind.String()
 }
 
-// List opens a list, or one page of it.
+// List opens a list, or one page of it. It returns a *watch.Error if the request fails, or the
+// cause of ctx.
 func (s *Source) List(ctx context.Context, o watch.ListOptions) (watch.ListStream, error) {
 	b, err := s.open(ctx, "list", s.listParameters(o))
 	if err != nil {
@@ -125,7 +126,7 @@ func (s *Source) List(ctx context.Context, o watch.ListOptions) (watch.ListStrea
 	return partitionList{newListStream(b, s.reading), s.partition()}, nil
 }
 
-// Watch opens a watch.
+// Watch opens a watch. It returns a *watch.Error if the request fails, or the cause of ctx.
 func (s *Source) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream, error) {
 	b, err := s.open(ctx, "watch", s.watchParameters(o))
 	if err != nil {

@@ -127,7 +127,7 @@ func (b *responseBody) endRead() {
 }
 
 // failRead ends a failed read and returns the error for the caller. Unless the next object can be
-// read, the error is final, and fail frees the connection.
+// read, the error is final, and failRead frees the connection.
 func (b *responseBody) failRead(err error) error {
 	err = b.translateError(err)
 	e, ok := err.(*watch.Error)

@@ -28,7 +28,8 @@ type viewKey struct {
 
 // View is like As but returns a shared, read-only result: all callers that hold the result of
 // one version get the same pointer. Do not modify it. To modify an object, use As or make a
-// DeepCopy. The result is freed when no caller holds it. View is safe for concurrent use.
+// DeepCopy. The result is freed when no caller holds it. View is safe for concurrent use. It
+// returns the errors of As.
 func View[T any](kind Kind, object *watch.Object) (*T, error) {
 	if object == nil {
 		return nil, errors.New("view: there is no object")
@@ -56,8 +57,8 @@ func cachedView[T any](k viewKey) *T {
 	return known.Value()
 }
 
-// cacheView adds a result until its collection. If another goroutine has added one meanwhile, share
-// returns that one.
+// cacheView adds a result until it is garbage collected. If another goroutine has added one
+// meanwhile, cacheView returns that one.
 func cacheView[T any](k viewKey, result *T) *T {
 	views.Lock()
 	defer views.Unlock()

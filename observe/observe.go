@@ -20,8 +20,8 @@ type Observer interface {
 	Attach(Controller) Hooks
 }
 
-// Hooks are the functions that a controller calls, as httptrace.ClientTrace has those of a
-// request. Each may be nil. They must be safe for concurrent use and must not panic.
+// Hooks are the functions that a controller calls, in the style of httptrace.ClientTrace. Each may
+// be nil. They must be safe for concurrent use and must not panic.
 //
 // The controller holds no lock during a call. A hook that blocks stops the worker or handler that
 // called it. It does not delay the loss of a Lease. It delays a release only while deletions may wait

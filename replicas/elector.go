@@ -159,7 +159,7 @@ func podNamespace() string {
 // an error if a Lease could not be released. Other processes must then wait until
 // the Lease expires. A second call returns an error.
 //
-// hark.Run calls it for controllers with hark.Options.Elector.
+// hark.Run calls it for controllers with hark.Options.Replicas.
 func (r *Elector) Run(ctx context.Context) error {
 	r.mu.Lock()
 	again := r.started

@@ -81,10 +81,10 @@ type Term struct {
 	// Resumed is set if this process had the previous term and has kept the Lease, but
 	// renewed it late. No other process can have worked on the shard since.
 	Resumed bool
-	// Released is when the previous holder released the Lease by its clock, or when this process
-	// saw that if it is earlier. It is zero if the Lease expired, or if that holder was not ready or not
-	// working. It is also zero unless this process saw that holder within RenewDeadline
-	// before: the release may be much older then.
+	// Released is when the previous holder released the Lease. It is the earlier of that holder's
+	// timestamp and the time at which this process saw the release. It is zero if the Lease expired, or
+	// if that holder was not ready or not working. It is also zero unless this process saw that holder
+	// within RenewDeadline before: the release may be much older then.
 	Released time.Time
 
 	shard    *shard
@@ -193,7 +193,7 @@ func (s *shard) continuesPreviousTerm() bool {
 	return holders == 0 || holders == 1
 }
 
-// beginTerm calls lead of each member. Each call is a run of the machine.
+// beginTerm calls lead of each member. The machine counts each call as active work.
 func (s *shard) beginTerm(now time.Time) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	t := &Term{

@@ -44,7 +44,7 @@ func (k ErrorKind) String() string {
 	return errorKindNames[k]
 }
 
-// MarshalText implements encoding.TextMarshaler.
+// MarshalText implements encoding.TextMarshaler. It never fails.
 func (k ErrorKind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
 // Error is the error of a list or watch.

@@ -36,7 +36,7 @@ func (c Cause) String() string {
 	return causeNames[c]
 }
 
-// MarshalText implements encoding.TextMarshaler.
+// MarshalText implements encoding.TextMarshaler. It never fails.
 func (c Cause) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 
 // Event is one event of a Stream. Handlers get an informer.Event.

@@ -73,5 +73,5 @@ func (p Phase) String() string {
 	return phaseNames[p]
 }
 
-// MarshalText implements encoding.TextMarshaler.
+// MarshalText implements encoding.TextMarshaler. It never fails.
 func (p Phase) MarshalText() ([]byte, error) { return []byte(p.String()), nil }

@@ -64,10 +64,10 @@ func (o Outcome) String() string {
 	return outcomeNames[o]
 }
 
-// MarshalText implements encoding.TextMarshaler.
+// MarshalText implements encoding.TextMarshaler. It never fails.
 func (o Outcome) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
 
-// runAttempt calls the function for one item, and then finish, also after a panic.
+// runAttempt calls the function for one item, and then finishAttempt, also after a panic.
 func (p *Pool[T]) runAttempt(runs context.Context, item T) {
 	r := Attempt[T]{Item: item, Waited: p.queue.Waited(item), Started: time.Now(), Err: errGoexit}
 	if !p.beginAttempt(item, r.Started) {
@@ -95,8 +95,9 @@ func (p *Pool[T]) runAttempt(runs context.Context, item T) {
 	_ = r.Err.Error() // if Err holds a nil pointer, this panics here and not in a log call
 }
 
-// beginAttempt notes a run. It returns false for an item that is running already: the queue hands
-// it out if the function has called Done itself. The item is then queued after its run.
+// beginAttempt records the start of a run. It returns false for an item that is running already:
+// the queue hands it out if the function has called Done itself. The item is then queued after its
+// run.
 func (p *Pool[T]) beginAttempt(item T, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

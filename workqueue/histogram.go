@@ -12,7 +12,7 @@ type Histogram struct {
 	Sum    time.Duration
 }
 
-// Bound returns the upper bound of a bucket that has one.
+// Bound returns the upper bound of a bucket other than the last. It panics if bucket is negative.
 func (*Histogram) Bound(bucket int) time.Duration { return time.Millisecond << bucket }
 
 func (h *Histogram) add(d time.Duration) {

@@ -120,17 +120,17 @@ func (p *Pool[T]) endRun() error {
 	return nil
 }
 
-// runWorker runs items until take ends or the queue is shut down. The contexts of the runs
+// runWorker runs items until ctx ends or the queue is shut down. The contexts of the runs
 // come from runs.
-func (p *Pool[T]) runWorker(take, runs context.Context, workers *sync.WaitGroup) {
+func (p *Pool[T]) runWorker(ctx, runs context.Context, workers *sync.WaitGroup) {
 	ended := false
 	defer func() {
 		if !ended { // a run has called runtime.Goexit, which ends this goroutine
-			workers.Go(func() { p.runWorker(take, runs, workers) })
+			workers.Go(func() { p.runWorker(ctx, runs, workers) })
 		}
 	}()
 	for {
-		item, err := p.queue.GetContext(take)
+		item, err := p.queue.GetContext(ctx)
 		if err != nil {
 			ended = true
 			return
@@ -175,8 +175,8 @@ func (p *Pool[T]) Failure(item T) (Attempt[T], bool) {
 	return r, ok
 }
 
-// Restore continues after a result of Failure, such as one of an earlier process. It queues an item
-// that is retried.
+// Restore sets the failure state of an item from a result of Failure, such as one that an earlier
+// process has saved. It queues an item that is retried.
 func (p *Pool[T]) Restore(r Attempt[T]) {
 	p.mu.Lock()
 	p.setLastAttempt(r)

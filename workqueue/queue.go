@@ -47,7 +47,7 @@ type Queue[T comparable] struct {
 	ready      sync.Cond   // signalled for each item that is queued
 	drained    sync.Cond   // signalled when a Drain may have ended
 	timer      *time.Timer // calls onTimer
-	timerDue   instant     // when the timer rings; 0 while it is not set
+	timerDue   instant     // when the timer fires; 0 while it is not set
 }
 
 // instant is a time on the monotonic clock, since Queue.start. 0 means none.
@@ -254,7 +254,7 @@ func (q *Queue[T]) nowIfTimed() instant {
 	return q.now()
 }
 
-// setTimer makes the timer ring when the first delayed item is due, or earlier.
+// setTimer makes the timer fire when the first delayed item is due, or earlier.
 func (q *Queue[T]) setTimer() {
 	if len(q.delayed) == 0 || q.timerDue != 0 && q.timerDue <= q.delayed[0].at {
 		return

@@ -1,4 +1,4 @@
-// Command example is an operator as in production: two controllers with health checks, metrics
+// Command production is an operator as in production: two controllers with health checks, metrics
 // and a clean stop.
 //
 //	go run ./examples/production -listen localhost:8080
@@ -39,7 +39,7 @@ func main() {
 	}
 }
 
-// run returns after a signal, when the current runs have ended.
+// run returns after a signal, when the current reconciles have ended.
 func run(ctx context.Context, listen string) error {
 	cfg, _, err := kube.LoadConfig(kube.ConfigOptions{})
 	if err != nil {

@@ -12,4 +12,6 @@
 //
 // The package is a separate module, because those libraries double the size of a
 // program.
+//
+// See https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/.
 package apiserver

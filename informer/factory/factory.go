@@ -98,7 +98,7 @@ func (f *Factory) Run(ctx context.Context) error {
 }
 
 // WaitSync waits until the stores of all informers have all objects. If ctx or Run ends first, the
-// error names each of the others and its reason, such as a missing permission.
+// error names each informer that is not synced and its reason, such as a missing permission.
 func (f *Factory) WaitSync(ctx context.Context) error {
 	f.mu.Lock()
 	shared := f.shared

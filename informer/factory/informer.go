@@ -32,7 +32,8 @@ type Informer[T any] struct {
 	factory *Factory
 }
 
-// For returns the informer of all objects of a type, such as corev1.Pod, in Options.Namespace. See Select.
+// For returns the informer of all objects of a type, such as corev1.Pod, in Options.Namespace. It
+// waits and fails as Select does.
 func For[T any](ctx context.Context, f *Factory) (*Informer[T], error) {
 	return Select[T](ctx, f, schema.GroupVersionKind{}, kube.SourceOptions{Namespace: f.options.Namespace})
 }
@@ -213,8 +214,9 @@ func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T]
 	return &Index[T]{i, name}, nil
 }
 
-// List returns the objects that have a value. The errors are those of Informer.List. It also returns
-// one while the index lacks an object, because that cannot be decoded or values has panicked.
+// List returns the objects that have a value. The errors are those of Informer.List. List also
+// fails while an object is missing from the index: it cannot be decoded, or the index function has
+// panicked.
 func (x *Index[T]) List(value string) ([]*T, error) {
 	s := x.informer.shared
 	objects, err := x.informer.decodeMatching(s.Store().Indexed(x.name, value), nil)

@@ -1,5 +1,5 @@
 // Package controller joins informers, a work queue, workers and Leases. It is untyped.
-// hark.Controller and "hark run" are its two faces.
+// hark.Controller and "hark run" are both built on it.
 //
 //	source → filter → mapping → entry and queue → term → worker → Options.Reconcile
 //

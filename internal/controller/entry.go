@@ -210,7 +210,8 @@ func (c *Controller) limitParkedRemovals(k Key) {
 	}
 }
 
-// updateEntryState follows each change of an entry. It updates what depends on it, and removes it if it has no use.
+// updateEntryState must be called after each change of an entry. It updates the state that is
+// derived from the entry, and removes an entry that is no longer needed.
 func (c *Controller) updateEntryState(k Key, n *entry) {
 	c.causeBytes -= n.bytes
 	n.bytes = 0
@@ -247,7 +248,7 @@ func (c *Controller) updateEntryState(k Key, n *entry) {
 }
 
 // sweepEntries removes entries without work until ctx ends. An entry stays for the changes that its
-// last reconcile has made, and until the handlers have got every state which that may have read.
+// last reconcile has made, and until the handlers have got every state that this reconcile may have read.
 func (c *Controller) sweepEntries(ctx context.Context) {
 	for {
 		select {

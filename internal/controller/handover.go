@@ -93,7 +93,8 @@ func (c *Controller) handOverLease(ctx context.Context, s *shard, t *term) (comp
 
 // handOver reconciles the work that a successor cannot see, until ctx ends. It waits in rounds: first for
 // the keys that have such work or run, then for those that have got it meanwhile. After DrainTimeout
-// it waits for no retries, and begins one last round. At the end of Run it returns then.
+// it waits for no retries, and begins one last round. If Run is ending, it returns after
+// DrainTimeout instead.
 func (c *Controller) handOver(ctx context.Context, t *term) {
 	overdue := time.NewTimer(c.options.DrainTimeout)
 	defer overdue.Stop()

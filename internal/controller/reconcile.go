@@ -18,7 +18,7 @@ import (
 type Reconcile struct {
 	observe.Reconcile
 	Key Key
-	// Secrets are those that it has read. Its error hides their values.
+	// Secrets has the Secrets that the reconcile has read. Its error hides their values.
 	Secrets Secrets
 	// Loop is set if a hot loop begins with it, or gets a longer delay.
 	Loop *observe.Loop
@@ -26,7 +26,7 @@ type Reconcile struct {
 	entry     *entry
 	source    *Source
 	term      *term
-	removal   *removal // nil unless it is for one
+	removal   *removal // nil unless a removal is reconciled
 	entered   bool     // the term has allowed it, and counts it
 	dropped   bool     // its work is not needed
 	obsolete  bool     // skipRemovals will drop its removal
@@ -135,7 +135,8 @@ func (c *Controller) newObjectWaits(k Key, n *entry) bool {
 	return len(n.causes) > 0 && c.objectOf(k) != nil
 }
 
-// skipRemovals drops those that are obsolete, and a parked one that keeps other work waiting. The caller holds mu.
+// skipRemovals drops the removals that are obsolete, and a parked one that keeps other work
+// waiting. The caller holds mu.
 func (c *Controller) skipRemovals(k Key, n *entry) {
 	for ; len(n.removals) > 0; n.removals = slices.Delete(n.removals, 0, 1) {
 		gone, next := n.removals[0], &n.causes
@@ -154,8 +155,8 @@ func (c *Controller) skipRemovals(k Key, n *entry) {
 	}
 }
 
-// firstRemovalIsObsolete reports whether its object is selected again, or whether it has succeeded and
-// would keep a new object waiting. The caller holds mu.
+// firstRemovalIsObsolete reports whether the removed object is selected again, or whether the
+// removal has succeeded and would keep a new object waiting. The caller holds mu.
 func (c *Controller) firstRemovalIsObsolete(k Key, n *entry) bool {
 	if len(n.removals) == 0 {
 		return false
@@ -276,7 +277,7 @@ func (c *Controller) recordOutcome(run workqueue.Attempt[Key]) *Reconcile {
 	return r
 }
 
-// withPlainKey returns a run with the key alone as its item.
+// withPlainKey returns an attempt with the key alone as its item.
 func withPlainKey(r workqueue.Attempt[Key]) workqueue.Attempt[watch.Key] {
 	return workqueue.Attempt[watch.Key]{
 		Item: r.Item.Key, Waited: r.Waited, Started: r.Started, Duration: r.Duration, Tries: r.Tries, Failures: r.Failures,

@@ -10,7 +10,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Secrets are those that a function of the user has read. A nil *Secrets remembers none.
+// Secrets remembers the Secrets that a function of the user has read. A nil *Secrets remembers none.
 type Secrets struct {
 	mu   sync.Mutex
 	read []secret

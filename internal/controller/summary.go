@@ -37,7 +37,7 @@ func failureOf(run workqueue.Attempt[Key]) Failure {
 
 func compareFailures(a, b Failure) int { return compareKeys(a.Key, b.Key) }
 
-// Failures returns those of existing objects, sorted by key, for Options.Restore of a later process.
+// Failures returns the failures of existing objects, sorted by key, for Options.Restore of a later process.
 func (c *Controller) Failures() []Failure {
 	c.mu.Lock()
 	defer c.mu.Unlock()

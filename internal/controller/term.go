@@ -31,7 +31,7 @@ type shard struct {
 type term struct {
 	lease    *replicas.Term                  // nil without Options.Replicas
 	afterEnd func(func()) (stop func() bool) // context.AfterFunc for the lease
-	ended    chan struct{}                   // closed when lead has returned
+	ended    chan struct{}                   // closed when runTerm has returned
 	progress chan struct{}                   // wakes handOver
 
 	phase     phase
@@ -72,7 +72,8 @@ func (c *Controller) shardOf(k Key) *shard {
 	return &c.shards[c.options.Replicas.ShardOf(k.Key)]
 }
 
-// runTerm is one term of a Lease. ctx ends if the Lease is lost. The Lease is released when lead returns.
+// runTerm is one term of a Lease. ctx ends if the Lease is lost. The Lease is released when runTerm
+// returns.
 func (c *Controller) runTerm(ctx context.Context, lease *replicas.Term) {
 	t := &term{
 		lease: lease, ended: make(chan struct{}), progress: make(chan struct{}, 1),
@@ -197,7 +198,8 @@ func initialEvent(o *watch.Object) informer.Event {
 	return informer.Event{Type: watch.EventAdded, Key: o.Key(), New: o, Cause: watch.CauseInitial, Received: time.Now()}
 }
 
-// enqueueTakeover queues a key if it has an object, or if it has none.
+// enqueueTakeover queues a key after a takeover. hasObject selects the keys with an object, or
+// those without one.
 func (c *Controller) enqueueTakeover(k Key, cause observe.Cause, hasObject bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -297,8 +299,9 @@ func (c *Controller) monitorReplica(ctx context.Context) {
 	}
 }
 
-// failingInformers returns those that keep this process from working, and a reason. A catching up that
-// stalls is a reason too. It gets twice the time of the last one, so that some process completes a slow one.
+// failingInformers returns the informers that keep this process from working, and a reason. A
+// stalled refreshStores is a reason too. Its limit is twice the duration of the last call, so that
+// a slow list can still complete.
 func (c *Controller) failingInformers() (failing []*informer.Informer, problem error) {
 	c.mu.Lock()
 	holds, stalls := slices.ContainsFunc(c.shards, func(s shard) bool { return s.term != nil }), false

@@ -126,7 +126,7 @@ func (w world) steps(with mutation, yield func(string, world)) {
 			}
 		}
 		try("begins a run", func(w *world, p *process) bool {
-			return !w.divided() && p.machine.runs == 0 && p.machine.BeginWork(w.now) // with different layouts, workers checks Holds and Agreed
+			return !w.divided() && p.machine.runs == 0 && p.machine.BeginWork(w.now) // with different layouts, workers checks HoldsLease and LayoutAgreed
 		})
 		try("begins to drain", func(w *world, p *process) bool {
 			possible := !p.machine.draining && p.machine.HoldsLease(w.now)

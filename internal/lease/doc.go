@@ -1,7 +1,7 @@
 // Package lease decides when one process holds one Lease (coordination.k8s.io).
 //
 // Machine is the whole protocol as a plain value. It has no goroutine, lock, clock
-// or I/O: package kube sends its requests and passes the responses to it. Six rules
+// or I/O: package replicas sends its requests and passes the responses to it. Six rules
 // keep two holders from working at the same time, whatever the network does:
 //
 //   - The holder may work for Times.Deadline after it sent its last acknowledged write.

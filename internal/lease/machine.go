@@ -184,7 +184,7 @@ func (m *Machine) updateLayoutAgreement(from time.Time, r Record) {
 }
 
 // HandleFailure handles a request that failed or timed out. A write may still take effect
-// later. Failed reports whether the machine was waiting for this write.
+// later. HandleFailure reports whether the machine was waiting for this write.
 func (m *Machine) HandleFailure(request Request) bool {
 	if request != m.pending {
 		return false
@@ -253,7 +253,7 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 const released = time.Second
 
 // NextRequest returns a request to send now; call it again for further ones. If there is none,
-// the Action is None, and Next returns the time of the next call. That time is zero if
+// the Action is None, and NextRequest returns the time of the next call. That time is zero if
 // only an input can change the result.
 func (m *Machine) NextRequest(now time.Time) (Request, time.Time) {
 	action, at := m.writeDue(now)
@@ -455,7 +455,7 @@ func (m *Machine) BeginWork(now time.Time) bool {
 	return true
 }
 
-// EndWork records the end of a run that Begin has allowed.
+// EndWork records the end of a run that BeginWork has allowed.
 func (m *Machine) EndWork() { m.runs-- }
 
 // Drain allows no further runs. The Lease is released when the last run has ended.

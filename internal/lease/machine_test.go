@@ -17,7 +17,7 @@ func (m *Machine) answer(now time.Time, r Record) {
 	m.HandleResponse(now, cmp.Or(m.pending, Request{Read, m.record, m.read}), r)
 }
 
-// nextWatched is Next for a machine that trusts its watch, and so does not poll.
+// nextWatched is NextRequest for a machine that trusts its watch, and so does not poll.
 func (m *Machine) nextWatched(now time.Time) (Request, time.Time) {
 	m.watched = now.Add(time.Hour)
 	return m.NextRequest(now)

@@ -202,18 +202,18 @@ func (m *machine) acceptListOrRelist(version wire.Version, stale bool, now time.
 
 // finishList handles the end of a list at a version.
 func (m *machine) finishList(version wire.Version, now time.Time, out *effects) {
-	spoiled := m.list.incomplete
+	incomplete := m.list.incomplete
 	if version.String() == "0" { // it means "any"
 		version = wire.Version{}
 	}
 	m.resume, m.refusal = version, nil
 	m.list, m.synced, m.consistent = listState{}, true, false
 	m.due, m.listed, m.failures, m.retries, m.silence = time.Time{}, now, 0, 0, 0
-	if spoiled {
+	if incomplete {
 		m.scheduleRelist(now, m.tuning.reread)
 	}
 	m.extendDeadline(now, m.tuning.idle)
-	out.add(effect{kind: commit, version: version, keep: spoiled})
+	out.add(effect{kind: commit, version: version, keep: incomplete})
 }
 
 // handlePageEnd handles the end of a list or of one page.

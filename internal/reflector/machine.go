@@ -28,8 +28,8 @@ type machine struct {
 	due time.Time
 	// consistent makes the next list a consistent read: one without a resourceVersion.
 	consistent bool
-	// relists counts the lists since the last calm time (see relistResetInterval). The pause before
-	// the next list grows with it.
+	// relists counts the lists since the last long time without one (see relistResetInterval). The
+	// pause before the next list grows with it.
 	relists int
 	// listed is when the last list was complete.
 	listed time.Time

@@ -34,7 +34,7 @@ func (w *Writer) AddIndex(name string, values IndexFunc) error {
 		}
 		return values
 	}
-	for _, r := range s.records { // readers use neither x nor under
+	for _, r := range s.records { // readers use neither x nor record.buckets
 		for _, value := range compute(r.object) {
 			r.buckets = append(r.buckets, x.add(r, value))
 		}

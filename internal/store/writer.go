@@ -10,7 +10,7 @@ import (
 // shrinkFrom is the size from which shrink copies the maps.
 const shrinkFrom = 1024
 
-// Writer has the writing methods. It is for one goroutine, except for Observe, Watched and
+// Writer has the writing methods. It is for one goroutine, except for Observe, GetStored and
 // AllStored.
 type Writer struct {
 	store      *Store
@@ -53,7 +53,7 @@ type Plan struct {
 //
 // listed says that the object comes from a list. It then also replaces a newer
 // version, or the same version with other content, unless the key has changed
-// since Begin. A server that was restored from a backup uses versions again. So may a
+// since BeginList. A server that was restored from a backup uses versions again. So may a
 // server whose lists have no version.
 func (w *Writer) Prepare(object *wire.Object, listed bool) Plan {
 	p := Plan{New: object, record: w.store.records[object.Key()]} // only the writer writes: no lock to read

@@ -33,7 +33,7 @@ type Family struct {
 	members  int32
 	nextBase *Object // a member that may become the base
 	grown    int     // bytes added by members since the last comparison
-	saved    int     // bytes that the rival would have saved
+	saved    int     // bytes that nextBase would have saved
 }
 
 // maxCompact is the size limit of compacted objects. It is more than etcd accepts.
@@ -92,9 +92,9 @@ func (o *Object) withPatch(patch, base string, k key.Key) *Object {
 const maxMixed = 32 << 10
 
 // chooseBase chooses the base of a family. It is called for each new object. Now and
-// then it compares the base with a candidate: the bytes of an earlier object, the
-// rival, followed by a part of the old base. The candidate becomes the base when
-// it would have saved more memory than it costs (price).
+// then it compares the base with a candidate: the bytes of an earlier object (nextBase), followed
+// by a part of the old base. The candidate becomes the base when it would have saved more memory
+// than it costs (price).
 //
 // Only added bytes count, so frequent updates of one object do not affect the
 // choice. The price rises with the number of members, because the old base stays

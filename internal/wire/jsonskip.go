@@ -117,7 +117,7 @@ func (s *scanner) closingBracket(depth int) byte {
 	return ']'
 }
 
-// The functions below return the next position, or -1 if hop must stop.
+// The functions below return the next position, or -1 if fastSkip must stop.
 
 // fastEnter returns the position of the first value in a container.
 func fastEnter(b []byte, i int) int {

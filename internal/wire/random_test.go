@@ -119,8 +119,8 @@ func (r *random) owner() {
 	}, "apiVersion", "kind", "name", "uid", "controller", "controller")
 }
 
-// spoil sometimes changes one byte.
-func (r *random) spoil(raw []byte) []byte {
+// corrupt sometimes changes one byte.
+func (r *random) corrupt(raw []byte) []byte {
 	if len(raw) > 0 && r.IntN(8) == 0 {
 		raw[r.IntN(len(raw))] = `{}[]:,"\ 0-.ean`[r.IntN(15)]
 	}
@@ -137,7 +137,7 @@ func TestScanAgreesWithADecoderOnRandomJSON(t *testing.T) {
 	r := newRandom(t)
 	accepted := 0
 	for range 20_000 {
-		raw := r.spoil([]byte(r.object()))
+		raw := r.corrupt([]byte(r.object()))
 		if raw[0] != '{' {
 			continue
 		}

@@ -46,4 +46,6 @@
 //	hark_lease_status_reason{name,reason}              why no process works, or why this one is about to stop
 //
 // replicas.LeaseStatus lists the reasons.
+//
+// See https://book.kubebuilder.io/reference/metrics-reference for controller-runtime's metrics.
 package metrics

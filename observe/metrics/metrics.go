@@ -132,7 +132,7 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 		status := controller.Status()
 		collectController(out, controller.name, &status)
 		for _, i := range status.Informers {
-			name := sanitizeLabel(i.Name) // of several with one name the last counts, but it hides no failures
+			name := sanitizeLabel(i.Name) // informers may share a name: report the last one, but hide no failures
 			i.Reflector.Failures = max(i.Reflector.Failures, informers[name].Reflector.Failures)
 			informers[name] = i.Status
 		}

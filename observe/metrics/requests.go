@@ -10,7 +10,7 @@ import (
 
 // CountRequests returns a copy of a client configuration whose requests are counted as
 // rest_client_requests_total. Use it for kube.New and for clients of client-go. A request
-// without a response has the code "<error>".
+// without a response has the code "<error>". CountRequests panics if the registry has this metric already.
 func CountRequests(config *rest.Config, registry prometheus.Registerer) *rest.Config {
 	requests := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "rest_client_requests_total", Help: "Number of HTTP requests, partitioned by status code, method, and host.",

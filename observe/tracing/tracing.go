@@ -1,8 +1,10 @@
-// Package tracing makes an OpenTelemetry span of each run of a controller.
+// Package tracing makes an OpenTelemetry span of each reconcile of a controller.
 //
 //	Observers: []observe.Observer{tracing.New(provider)},
 //
 // The reconcile's context carries the span, so that requests made with it belong to it.
+//
+// Annotation has the format of https://www.w3.org/TR/trace-context/.
 package tracing
 
 import (
@@ -24,7 +26,7 @@ import (
 )
 
 // Annotation holds the W3C trace context of the last change of an object. Programs that set
-// it with Annotate link their trace to the runs that the change causes.
+// it with Annotate link their trace to the reconciles that the change causes.
 const Annotation = "hark.gocampus.github.io/traceparent"
 
 const scope = "github.com/gocampus/hark/observe/tracing"

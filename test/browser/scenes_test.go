@@ -329,30 +329,30 @@ func beginning() scene {
 func hostile() scene {
 	const markup = `"'><img src=x onerror="window.broken=1"><script>window.broken=1</script>&lt;b&gt;`
 	texts := []string{"error", "message", "by", "path", "old", "new", "kind", "field", "program", "server", "yaml", "scope"}
-	var spoil func(v any) any
-	spoil = func(v any) any {
+	var corrupt func(v any) any
+	corrupt = func(v any) any {
 		switch v := v.(type) {
 		case object:
-			spoilt := object{}
+			corrupted := object{}
 			for name, value := range v {
-				spoilt[name] = spoil(value)
+				corrupted[name] = corrupt(value)
 				if text, ok := value.(string); ok && slices.Contains(texts, name) {
-					spoilt[name] = text + markup + strings.Repeat("long", 40)
+					corrupted[name] = text + markup + strings.Repeat("long", 40)
 				}
 			}
-			return spoilt
+			return corrupted
 		case []object:
-			spoilt := make([]object, len(v))
+			corrupted := make([]object, len(v))
 			for i := range v {
-				spoilt[i] = spoil(v[i]).(object)
+				corrupted[i] = corrupt(v[i]).(object)
 			}
-			return spoilt
+			return corrupted
 		}
 		return v
 	}
 	s := trouble()
-	s.state, s.key = spoil(s.state).(object), spoil(s.key).(object)
-	s.keys, s.informers = spoil(s.keys).([]object), spoil(s.informers).([]object)
+	s.state, s.key = corrupt(s.state).(object), corrupt(s.key).(object)
+	s.keys, s.informers = corrupt(s.keys).([]object), corrupt(s.informers).([]object)
 	s.keys[0]["id"] = "rollout/" + strings.Repeat("namespace", 7) + "/" + strings.Repeat("name-", 50) + "<b>"
 	return s
 }

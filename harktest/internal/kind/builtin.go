@@ -33,7 +33,7 @@ import (
 )
 
 // builtinEntry is a line of the table of built-in kinds. names is the plural and the
-// short names; traits are words:
+// short names; features are words:
 // cluster (not namespaced), status, scale, gen (has a generation),
 // all, ext (categories), nocollection (no deletecollection), create (only). Kinds without
 // an object are named after their plural.
@@ -224,8 +224,8 @@ func (e builtinEntry) toKind(group, version string) *Kind {
 		kindName = k.typ.Name()
 	}
 	k.GVK = schema.GroupVersionKind{Group: group, Version: version, Kind: kindName}
-	for _, trait := range strings.Fields(e.features) {
-		k.enableFeature(trait)
+	for _, feature := range strings.Fields(e.features) {
+		k.enableFeature(feature)
 	}
 	return k
 }
@@ -239,8 +239,8 @@ func newIfAvailable(gvk schema.GroupVersionKind) runtime.Object {
 	return object
 }
 
-func (k *Kind) enableFeature(trait string) {
-	switch trait {
+func (k *Kind) enableFeature(feature string) {
+	switch feature {
 	case "cluster":
 		k.Namespaced = false
 	case "status":
@@ -258,7 +258,7 @@ func (k *Kind) enableFeature(trait string) {
 	case "nocollection":
 		k.Verbs = []string{"create", "delete", "get", "list", "patch", "update", "watch"}
 	default:
-		panic("kind: unknown trait " + trait)
+		panic("kind: unknown feature " + feature)
 	}
 }
 

@@ -28,7 +28,7 @@ type Store[V Value] struct {
 	mu        sync.RWMutex // guards everything below
 	version   uint64
 	compacted uint64 // versions below it can neither be listed nor watched from
-	epoch     uint64 // counts Rebase calls; older cursors get ErrReset
+	epoch     uint64 // counts SimulateRestore calls; older cursors get ErrReset
 	tables    map[string]*table[V]
 	wake      chan struct{} // closed at the next change of any resource; nil while nobody waits
 }

@@ -26,7 +26,7 @@ type Version struct {
 
 	json, protobuf lazyEncoding
 	fields         func() fields.Set // made when it is first needed
-	// views caches the results of In by group, version and kind.
+	// views caches the results of ConvertTo by group, version and kind.
 	views atomic.Pointer[[]*Version]
 }
 
@@ -84,7 +84,7 @@ func (v *Version) PrepareForPack() {
 }
 
 // Pack encodes v and releases the decoded object, which needs several times the
-// memory. It has no effect unless Packable was called.
+// memory. It has no effect unless PrepareForPack was called.
 func (v *Version) Pack() {
 	obj := v.object.Load()
 	if obj == nil {

@@ -24,7 +24,7 @@ func (it workItem) target() service.Target {
 // earliest time.
 type delayQueue struct {
 	items map[workItem]dueTime
-	added int // appointments ever
+	added int // items added so far
 }
 
 // dueTime is the time of an item. Items with the same time keep their order.
@@ -33,37 +33,37 @@ type dueTime struct {
 	order int
 }
 
-func (a *delayQueue) add(it workItem, at time.Time) {
-	if old, found := a.items[it]; found && !at.Before(old.at) {
+func (q *delayQueue) add(it workItem, at time.Time) {
+	if old, found := q.items[it]; found && !at.Before(old.at) {
 		return
 	}
-	a.added++
-	a.items[it] = dueTime{at, a.added}
+	q.added++
+	q.items[it] = dueTime{at, q.added}
 }
 
 // nextDue returns when the next item is due. It is zero if there is none.
-func (a *delayQueue) nextDue() (first time.Time) {
-	for _, appointment := range a.items {
-		if first.IsZero() || appointment.at.Before(first) {
-			first = appointment.at
+func (q *delayQueue) nextDue() (first time.Time) {
+	for _, entry := range q.items {
+		if first.IsZero() || entry.at.Before(first) {
+			first = entry.at
 		}
 	}
 	return first
 }
 
 // popDue removes and returns the items that are due now, the earliest first.
-func (a *delayQueue) popDue(now time.Time) []workItem {
+func (q *delayQueue) popDue(now time.Time) []workItem {
 	var due []workItem
-	for it, appointment := range a.items {
-		if !appointment.at.After(now) {
+	for it, entry := range q.items {
+		if !entry.at.After(now) {
 			due = append(due, it)
 		}
 	}
 	slices.SortFunc(due, func(x, y workItem) int {
-		return cmp.Or(a.items[x].at.Compare(a.items[y].at), cmp.Compare(a.items[x].order, a.items[y].order))
+		return cmp.Or(q.items[x].at.Compare(q.items[y].at), cmp.Compare(q.items[x].order, q.items[y].order))
 	})
 	for _, it := range due {
-		delete(a.items, it)
+		delete(q.items, it)
 	}
 	return due
 }
