@@ -127,7 +127,7 @@ type Options[T any] struct {
 // Controller watches objects of type T and calls Reconcile for each key that has changed. Its
 // methods are safe for concurrent use. Only Run blocks.
 type Controller[T any] struct {
-	runner    runner
+	runner    untypedController
 	reconcile Reconcile[T]
 }
 
@@ -192,7 +192,7 @@ func (c *Controller[T]) decodeAndReconcile(ctx context.Context, r *controller.Re
 // Run runs this controller alone: see the function Run, also for the errors.
 func (c *Controller[T]) Run(ctx context.Context) error { return Run(ctx, c) }
 
-func (c *Controller[T]) untyped() *runner { return &c.runner }
+func (c *Controller[T]) untyped() *untypedController { return &c.runner }
 
 // Name returns Options.Name, or the name of the Go type.
 func (c *Controller[T]) Name() string { return c.runner.name }

@@ -26,11 +26,11 @@ type Runnable interface {
 	Status() observe.Status
 	Synced() <-chan struct{}
 
-	untyped() *runner
+	untyped() *untypedController
 }
 
-// runner is the part of a Controller that does not depend on its type.
-type runner struct {
+// untypedController is the part of a Controller that does not depend on its type.
+type untypedController struct {
 	name    string
 	client  *kube.Client
 	elector *replicas.Elector // may be nil
@@ -125,7 +125,7 @@ func prefixControllerName(c Runnable, err error) error {
 }
 
 // checkOptions makes the checks that need no server.
-func (r *runner) checkOptions() error {
+func (r *untypedController) checkOptions() error {
 	if r.started.Swap(true) {
 		return errors.New("the controller has run already; create a new one")
 	}
@@ -149,12 +149,12 @@ func (r *runner) checkOptions() error {
 }
 
 // reportMissingKind shows a kind that the server has not confirmed in the status.
-func (r *runner) reportMissingKind(k *cachedKind, reason error) {
+func (r *untypedController) reportMissingKind(k *cachedKind, reason error) {
 	resource, _ := meta.UnsafeGuessKindToResource(k.gvk)
 	r.core.SetMissing(kube.Kind{GVK: k.gvk, GVR: resource, Namespaced: true}, k.watches[0].sourceOptions()[0], reason)
 }
 
-func (r *runner) run(ctx context.Context) error {
+func (r *untypedController) run(ctx context.Context) error {
 	err := r.core.Run(ctx, func(running context.Context) error {
 		var finding sync.WaitGroup
 		for _, k := range r.cache.kinds {
@@ -191,7 +191,7 @@ func (r *runner) run(ctx context.Context) error {
 }
 
 // logReconcile logs a failed reconcile, with the stack of a panic.
-func (r *runner) logReconcile(ended *controller.Reconcile) {
+func (r *untypedController) logReconcile(ended *controller.Reconcile) {
 	if ended.Err == nil {
 		return
 	}

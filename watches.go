@@ -33,23 +33,23 @@ type Watch struct {
 
 	goType  reflect.Type
 	typeGVK func(*kube.Client) (schema.GroupVersionKind, error)
-	keys    mapping // may be nil
-	filter  filter  // may be nil
+	keys    mapFunc    // may be nil
+	filter  filterFunc // may be nil
 	owns    bool
 	primary bool // it stands for the controller's own objects
 
 	dropManagedFields bool
 }
 
-// mapping returns the keys to reconcile for an object.
-type mapping func(*Cache, kube.Kind, *watch.Object) ([]Key, error)
+// mapFunc returns the keys to reconcile for an object.
+type mapFunc func(*Cache, kube.Kind, *watch.Object) ([]Key, error)
 
-// filter reports whether an event leads to reconciles.
-type filter func(*kube.Kind, informer.Event) bool
+// filterFunc reports whether an event leads to reconciles.
+type filterFunc func(*kube.Kind, informer.Event) bool
 
 // combineFilters returns a filter that passes an update if all functions do, or nil if there are
 // none. Objects that cannot be decoded pass.
-func combineFilters[T any](filters ...func(old, new *T) bool) filter {
+func combineFilters[T any](filters ...func(old, new *T) bool) filterFunc {
 	if len(filters) == 0 {
 		return nil
 	}
@@ -100,9 +100,9 @@ func (c *Cache) connectInformers(f *factory.Factory) (sources []*controller.Sour
 			for _, shared := range k.informers {
 				s := &controller.Source{Informer: shared.Informer, Selection: shared.Source, Filter: w.filter}
 				if slices.Contains(own[i], shared) {
-					s.Primary, s.Map = w.primary, c.mapper(k, w.keys, nil)
+					s.Primary, s.Map = w.primary, c.toControllerMapFunc(k, w.keys, nil)
 				} else { // Reconcile may read the objects of the Watch from this informer too
-					s.Map = c.mapper(k, w.keys, own[i])
+					s.Map = c.toControllerMapFunc(k, w.keys, own[i])
 				}
 				sources = append(sources, s)
 			}
@@ -111,8 +111,8 @@ func (c *Cache) connectInformers(f *factory.Factory) (sources []*controller.Sour
 	return sources, nil
 }
 
-// mapper returns a mapping for the controller, or nil. It ignores objects outside of only, unless that is nil.
-func (c *Cache) mapper(k *cachedKind, keys mapping, only []*factory.Shared) controller.MapFunc {
+// toControllerMapFunc returns a mapping for the controller, or nil. It ignores objects outside of only, unless that is nil.
+func (c *Cache) toControllerMapFunc(k *cachedKind, keys mapFunc, only []*factory.Shared) controller.MapFunc {
 	if keys == nil {
 		return nil
 	}

@@ -32,8 +32,7 @@ type Options struct {
 	Setup func(*Server) error
 	// SystemObjects creates the objects that a real server creates: the service
 	// "kubernetes" in the namespace default, and the priority classes
-	// system-node-critical and system-cluster-critical. Default only the system's
-	// namespaces.
+	// system-node-critical and system-cluster-critical. By default only the system's namespaces exist.
 	SystemObjects bool
 	// Extend returns the server's extension. New calls it before Setup.
 	Extend func(*Server) Extension
@@ -68,7 +67,7 @@ type Options struct {
 	// accepts it.
 	NoCompression bool
 	// TrackManagedFields records managedFields for every write, as a real server
-	// does. This costs more than the write itself. Default only for objects changed
+	// does. This costs more than the write itself. By default they are recorded only for objects changed
 	// by server-side apply.
 	TrackManagedFields bool
 	// Version is the server's version. Default "v1.37.2".

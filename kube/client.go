@@ -94,7 +94,7 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		limiter:         limiterOf(config),
 		responseTimeout: timeout,
 		scheme:          cmp.Or(o.Scheme, scheme.Scheme),
-		discovery:       newCatalog(config, client, timeout, firstPositive(o.RediscoverInterval, defaultRediscoverInterval)),
+		discovery:       newDiscoveryCache(config, client, timeout, firstPositive(o.RediscoverInterval, defaultRediscoverInterval)),
 		partition:       partition,
 	}, nil
 }

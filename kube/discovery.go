@@ -52,7 +52,7 @@ type shortName struct {
 	resource schema.GroupResource
 }
 
-func newCatalog(config *rest.Config, client *http.Client, timeout, interval time.Duration) *discoveryCache {
+func newDiscoveryCache(config *rest.Config, client *http.Client, timeout, interval time.Duration) *discoveryCache {
 	return &discoveryCache{config: config, http: client, timeout: timeout, interval: interval, turn: make(chan struct{}, 1)}
 }
 
@@ -186,14 +186,14 @@ func (c *discoveryCache) fetch(ctx context.Context, known *discoveryResult) (*di
 	case len(groups) == 0:
 		return nil, discoveryRequest.clientGoError(errNoGroups)
 	}
-	return newEdition(groups, lists, failed, known), nil
+	return newDiscoveryResult(groups, lists, failed, known), nil
 }
 
-var discoveryRequest = request{"discover", "what the server serves"}
+var discoveryRequest = requestInfo{"discover", "what the server serves"}
 
 var errNoGroups = errors.New("the server serves no API group")
 
-func newEdition(groups []*metav1.APIGroup, lists []*metav1.APIResourceList,
+func newDiscoveryResult(groups []*metav1.APIGroup, lists []*metav1.APIResourceList,
 	failed map[schema.GroupVersion]error, known *discoveryResult) *discoveryResult {
 	e := &discoveryResult{
 		fetched:   time.Now(),

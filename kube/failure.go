@@ -23,10 +23,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// request names a request in errors: "list", "pods in all namespaces".
-type request struct{ verb, what string }
+// requestInfo names a request in errors: "list", "pods in all namespaces".
+type requestInfo struct{ verb, what string }
 
-func (r request) String() string { return r.verb + " " + r.what }
+func (r requestInfo) String() string { return r.verb + " " + r.what }
 
 // errorResponse is a response with an error, or the ERROR event of a watch.
 type errorResponse struct {
@@ -45,7 +45,7 @@ func parseStatus(body []byte) (status metav1.Status, text string) {
 }
 
 // responseError returns the error for a refusal.
-func (r request) responseError(a errorResponse) *watch.Error {
+func (r requestInfo) responseError(a errorResponse) *watch.Error {
 	if a.retryAfter == 0 && a.status.Details != nil {
 		a.retryAfter = time.Duration(max(0, a.status.Details.RetryAfterSeconds)) * time.Second
 	}
@@ -59,7 +59,7 @@ const plainNotFound = `"404 page not found"`
 
 // errorMessage returns the message for a refusal. It does not repeat the request if the server's
 // message names it.
-func (r request) errorMessage(kind watch.ErrorKind, a errorResponse) string {
+func (r requestInfo) errorMessage(kind watch.ErrorKind, a errorResponse) string {
 	message := a.status.Message
 	switch {
 	case kind == watch.KindNotFound && (a.text == "" || a.text == plainNotFound) && message == "":
@@ -135,7 +135,7 @@ func parseRetryAfter(header string, now time.Time) time.Duration {
 }
 
 // transportError returns the error for a request without a response.
-func (r request) transportError(err error) *watch.Error {
+func (r requestInfo) transportError(err error) *watch.Error {
 	var host string
 	if urlError, ok := errors.AsType[*url.Error](err); ok {
 		if u, parseErr := url.Parse(urlError.URL); parseErr == nil {
@@ -156,7 +156,7 @@ func (r request) transportError(err error) *watch.Error {
 // a Timeout.
 var errNoAnswer = fmt.Errorf("no answer in time: %w", os.ErrDeadlineExceeded)
 
-func (r request) timeoutError(after time.Duration) *watch.Error {
+func (r requestInfo) timeoutError(after time.Duration) *watch.Error {
 	return &watch.Error{
 		Kind:    watch.KindUnavailable,
 		Message: fmt.Sprintf("%s: no answer within %s", r, after),
@@ -166,7 +166,7 @@ func (r request) timeoutError(after time.Duration) *watch.Error {
 
 // readError returns the error for a body that cannot be read. A wire.Error with a cause means
 // that the connection broke: unavailable. Without a cause the content is wrong: malformed.
-func (r request) readError(err error) *watch.Error {
+func (r requestInfo) readError(err error) *watch.Error {
 	wireError, ok := errors.AsType[*wire.Error](err)
 	switch {
 	case ok && wireError.Object:
@@ -178,7 +178,7 @@ func (r request) readError(err error) *watch.Error {
 }
 
 // clientGoError returns the error for a request of client-go, such as discovery.
-func (r request) clientGoError(err error) *watch.Error {
+func (r requestInfo) clientGoError(err error) *watch.Error {
 	if long, ok := errors.AsType[*bounded.TooLongError](err); ok {
 		return &watch.Error{Kind: watch.KindMalformed, Message: r.String() + ": " + long.Error() + "; is this an API server?", Err: long}
 	}

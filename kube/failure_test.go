@@ -141,7 +141,7 @@ func FuzzStatusIn(f *testing.F) {
 		if text != "" && !equality.Semantic.DeepEqual(status, metav1.Status{}) {
 			t.Errorf("statusIn(%q) = %v and %q", body, status, text)
 		}
-		if err := (request{"list", "pods"}).responseError(errorResponse{status: status, text: text}); err.Message == "" || err.RetryAfter < 0 {
+		if err := (requestInfo{"list", "pods"}).responseError(errorResponse{status: status, text: text}); err.Message == "" || err.RetryAfter < 0 {
 			t.Errorf("%q: %+v", body, err)
 		}
 	})
@@ -343,7 +343,7 @@ func TestARedirectIsFollowedOnTheHostOnly(t *testing.T) {
 }
 
 func TestReadErrors_showWhetherARetryCanHelp(t *testing.T) {
-	r := request{"watch", "pods"}
+	r := requestInfo{"watch", "pods"}
 	for _, tc := range []struct {
 		err  error
 		want watch.ErrorKind

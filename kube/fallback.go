@@ -11,9 +11,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// fallback decides when a Source repeats a failed request without its optional parts. Proxies and
+// fallbackState decides when a Source repeats a failed request without its optional parts. Proxies and
 // aggregated servers refuse these parts with all kinds of errors.
-type fallback struct {
+type fallbackState struct {
 	worked   atomic.Bool  // a request with the optional parts has succeeded
 	plain    atomic.Bool  // only a request without them has
 	failures atomic.Int32 // since the last success
@@ -21,7 +21,7 @@ type fallback struct {
 
 // shouldTryPlain counts a failure, and reports whether to try the plain request. Most failures are outages,
 // so only every eighth leads to a try, beginning with the second.
-func (f *fallback) shouldTryPlain(err error) bool {
+func (f *fallbackState) shouldTryPlain(err error) bool {
 	e, ok := err.(*watch.Error)
 	if !ok || e.RetryAfter > 0 || errors.Is(e, syscall.ECONNREFUSED) {
 		return false

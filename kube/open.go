@@ -25,7 +25,7 @@ const (
 
 // open sends a GET request and returns the body of a successful response. It applies the response
 // timeout. A list waits for the rate limit. Errors: a *watch.Error, or the cause of ctx.
-func (c *Client) open(ctx context.Context, r request, target *url.URL, accept string) (*responseBody, error) {
+func (c *Client) open(ctx context.Context, r requestInfo, target *url.URL, accept string) (*responseBody, error) {
 	if r.verb == "list" {
 		if err := c.limiter.Wait(ctx); err != nil {
 			if ctx.Err() != nil {
@@ -56,7 +56,7 @@ func (c *Client) open(ctx context.Context, r request, target *url.URL, accept st
 	return nil, err
 }
 
-func (c *Client) send(ctx context.Context, r request, target *url.URL, accept string) (*responseBody, error) {
+func (c *Client) send(ctx context.Context, r requestInfo, target *url.URL, accept string) (*responseBody, error) {
 	var conn net.Conn
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(info httptrace.GotConnInfo) { conn = info.Conn },
@@ -119,7 +119,7 @@ func withoutQuery(location string) string {
 
 // notAPIServerError returns the error for a response that is not from an API server, such as the
 // login page of a proxy.
-func (r request) notAPIServerError(contentType string, err error, from io.Reader) *watch.Error {
+func (r requestInfo) notAPIServerError(contentType string, err error, from io.Reader) *watch.Error {
 	raw, _ := io.ReadAll(io.LimitReader(from, maxSample)) // for an excerpt
 	text := r.String() + ": the answer is " + contentType + " and not an API object"
 	if sample := excerpt(raw); sample != "" {

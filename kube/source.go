@@ -62,7 +62,7 @@ type Source struct {
 	jsonOnly       atomic.Bool // the server refused protobuf or metadata only
 	lookupWhole    atomic.Bool // each failure of Lookup changes the format of the next one
 	readable       atomic.Bool // an object was read, so the encoding works
-	lists, watches fallback
+	lists, watches fallbackState
 }
 
 var _ watch.Source = (*Source)(nil)
@@ -133,9 +133,9 @@ func (s *Source) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream,
 		return nil, err
 	}
 	if s.partition() == nil {
-		return newStream(b, s.reading), nil
+		return newWatchStream(b, s.reading), nil
 	}
-	return &partitionStream{newStream(b, s.reading), s.partition(), o.SendInitialEvents}, nil
+	return &partitionStream{newWatchStream(b, s.reading), s.partition(), o.SendInitialEvents}, nil
 }
 
 // partition returns the part of the namespaces that is read, or nil for all.
@@ -154,7 +154,7 @@ const (
 // open opens a request. If the server does not have the version of the kind, open
 // looks for another version.
 func (s *Source) open(ctx context.Context, verb string, parameters url.Values) (*responseBody, error) {
-	r := request{verb, s.String()}
+	r := requestInfo{verb, s.String()}
 	kind := s.Kind()
 	b, err := s.openVersion(ctx, r, kind, parameters)
 	missing, ok := err.(*watch.Error)
@@ -175,7 +175,7 @@ func (s *Source) open(ctx context.Context, verb string, parameters url.Values) (
 }
 
 // openVersion opens a request with its optional parts, or without them if only that works.
-func (s *Source) openVersion(ctx context.Context, r request, kind Kind, parameters url.Values) (*responseBody, error) {
+func (s *Source) openVersion(ctx context.Context, r requestInfo, kind Kind, parameters url.Values) (*responseBody, error) {
 	if wrong := content.IsPathSegmentName(s.namespace); len(wrong) > 0 {
 		return nil, &watch.Error{
 			Kind:    watch.KindInvalid,
@@ -253,7 +253,7 @@ const metadataKind = "PartialObjectMetadata"
 // listParameters are the query parameters of a list. The server refuses a resourceVersion
 // beside a continue token.
 func (s *Source) listParameters(o watch.ListOptions) url.Values {
-	q := s.selectors()
+	q := s.selectorParameters()
 	if o.Limit > 0 {
 		q.Set("limit", strconv.FormatInt(o.Limit, 10))
 	}
@@ -271,7 +271,7 @@ func (s *Source) listParameters(o watch.ListOptions) url.Values {
 
 // watchParameters are the query parameters of a watch.
 func (s *Source) watchParameters(o watch.WatchOptions) url.Values {
-	q := s.selectors()
+	q := s.selectorParameters()
 	q.Set("watch", "1")
 	q.Set("allowWatchBookmarks", "true")
 	if o.ResourceVersion != "" {
@@ -288,7 +288,7 @@ func (s *Source) watchParameters(o watch.WatchOptions) url.Values {
 	return q
 }
 
-func (s *Source) selectors() url.Values {
+func (s *Source) selectorParameters() url.Values {
 	q := url.Values{}
 	if s.options.LabelSelector != "" {
 		q.Set("labelSelector", s.options.LabelSelector)

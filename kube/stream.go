@@ -18,7 +18,7 @@ type watchStream struct {
 	reader *wire.WatchReader
 }
 
-func newStream(b *responseBody, reading wire.Options) *watchStream {
+func newWatchStream(b *responseBody, reading wire.Options) *watchStream {
 	return &watchStream{responseBody: b, reader: wire.NewWatchReader(b.stream, b.encoding, reading)}
 }
 
@@ -84,7 +84,7 @@ func (l *listStream) Meta() (resourceVersion, continueToken string) {
 // another one, also during a read.
 type responseBody struct {
 	source   *Source
-	request  request
+	request  requestInfo
 	encoding wire.Encoding
 	stream   io.ReadCloser
 	conn     net.Conn

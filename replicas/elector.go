@@ -121,7 +121,7 @@ func New(client *kube.Client, o Options) (*Elector, error) {
 	}
 	r := &Elector{client: c, options: o, times: times, logs: make(chan slog.Record, maxWaitingLogs), changed: make(chan struct{})}
 	for i := range o.Shards {
-		name, layout := o.Name, o.layout()
+		name, layout := o.Name, o.shardLayout()
 		if i > 0 {
 			name, layout = fmt.Sprintf("%s-%d", o.Name, i), ""
 		}
@@ -136,9 +136,9 @@ func New(client *kube.Client, o Options) (*Elector, error) {
 	return r, nil
 }
 
-// layout says how the keys are divided. Processes with different layouts do not work at the
+// shardLayout says how the keys are divided. Processes with different layouts do not work at the
 // same time.
-func (o Options) layout() string {
+func (o Options) shardLayout() string {
 	switch {
 	case o.Shards == 1:
 		return ""
@@ -252,7 +252,7 @@ func (r *Elector) balance(now time.Time) {
 // another way. Then this process may take only the first Lease. The caller holds
 // mu.
 func (r *Elector) layoutDiffers() bool {
-	return r.shards[0].machine.Record().Layout != r.options.layout()
+	return r.shards[0].machine.Record().Layout != r.options.shardLayout()
 }
 
 // A process leaves a free Lease to others for delayPerLease times the number of Leases

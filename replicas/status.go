@@ -95,7 +95,7 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 		return "ShardsDiffer", "the number of shards changes: work begins when all processes with another number have stopped"
 	case s.layoutDiffers() && (first.Layout != "" || first.Holder != ""):
 		return "ShardsDiffer", fmt.Sprintf("the number of shards is %s in other processes and %s in this one, which waits until they have stopped",
-			cmp.Or(first.Layout, "1"), cmp.Or(s.options.layout(), "1"))
+			cmp.Or(first.Layout, "1"), cmp.Or(s.options.shardLayout(), "1"))
 	case s.machine.Draining() && record.Wanted != "":
 		return "Moving", "the lease is given to " + record.Wanted + " when the last run has ended"
 	case s.notReadyReason() != nil:

@@ -70,10 +70,10 @@ func isReplaceable(content []byte) bool {
 		len(config.Clusters) == 1 && config.Clusters[ownContext] != nil
 }
 
-// newKubeFile writes a kubeconfig with mode 0600; "" creates a temporary file. It
+// newKubeconfigFile writes a kubeconfig with mode 0600; "" creates a temporary file. It
 // follows links. The file appears with its whole content, for programs that wait
 // for it.
-func newKubeFile(path string, content []byte) (*kubeconfigFile, error) {
+func newKubeconfigFile(path string, content []byte) (*kubeconfigFile, error) {
 	if path == "" {
 		file, err := os.CreateTemp("", "hark-*.kubeconfig")
 		if err != nil {

@@ -81,8 +81,8 @@ func (r *recordings) add(server *harktest.Server, path string) error {
 	return nil
 }
 
-// load stores the initial states.
-func (r *recordings) load() (objects int, err error) {
+// loadInitialStates stores the initial states.
+func (r *recordings) loadInitialStates() (objects int, err error) {
 	for _, on := range r.playbacks {
 		n, err := on.stage.Load()
 		if objects += n; err != nil {

@@ -44,7 +44,7 @@ func (s *session) serve(ctx context.Context, f *serverFlags) (err error) {
 	if err != nil {
 		return err
 	}
-	file, err := newKubeFile(f.kubeconfig, kubeconfig)
+	file, err := newKubeconfigFile(f.kubeconfig, kubeconfig)
 	if err != nil {
 		return s.writeError(f.kubeconfig, err)
 	}
@@ -65,7 +65,7 @@ func (s *session) newServer(ctx context.Context, f *serverFlags, show *recording
 			return loading
 		}
 		var played int
-		played, loading = show.load()
+		played, loading = show.loadInitialStates()
 		loaded += played
 		return loading
 	}})
@@ -85,7 +85,7 @@ func (s *session) announceAndWait(ctx context.Context, server *harktest.Server, 
 	if f.story {
 		story.Go(func() { cancel(server.RunStory(playing, harktest.StoryOptions{})) })
 	}
-	if err := s.announce(f.format, ready); err != nil {
+	if err := s.printReady(f.format, ready); err != nil {
 		return err
 	}
 	story.Go(func() { // start after the announcement, so that clients can see all changes
@@ -100,8 +100,8 @@ func (s *session) announceAndWait(ctx context.Context, server *harktest.Server, 
 	return context.Cause(playing)
 }
 
-// announce prints that the server is ready.
-func (s *session) announce(format string, ready readyDocument) error {
+// printReady prints that the server is ready.
+func (s *session) printReady(format string, ready readyDocument) error {
 	if format == "json" {
 		return json.NewEncoder(s.out).Encode(ready)
 	}

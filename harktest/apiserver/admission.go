@@ -91,7 +91,7 @@ func (p *admissionPlugins) start(e *extension, registrations func(informers.Shar
 	if err != nil {
 		return err
 	}
-	p.objects, p.ended = newObjects(e), make(chan struct{})
+	p.objects, p.ended = newObjectScheme(e), make(chan struct{})
 	p.informers = informers.NewSharedInformerFactory(client, 0)
 	tools := initializer.New(client, dynamicClient, p.informers, authorizerfactory.NewAlwaysAllowAuthorizer(),
 		utilfeature.DefaultFeatureGate, compatibility.DefaultBuildEffectiveVersion(), p.ended,

@@ -27,35 +27,35 @@ import (
 	"k8s.io/apiserver/pkg/util/webhook"
 )
 
-// definition handles the custom resources of one CustomResourceDefinition. It
+// crdHandler handles the custom resources of one CustomResourceDefinition. It
 // implements harktest.CustomResources.
-type definition struct {
+type crdHandler struct {
 	kind      schema.GroupKind
 	served    []schema.GroupVersionResource
-	versions  map[string]*version
+	versions  map[string]*crdVersion
 	converter runtime.ObjectConvertor
 	types     func() managedfields.TypeConverter
 	err       error // why objects cannot be handled
 }
 
-// version is one version of a definition.
-type version struct {
+// crdVersion is one version of a definition.
+type crdVersion struct {
 	schema          *structural.Structural // nil for none
 	preserveUnknown bool
 	validator       validation.SchemaValidator
 	rules           func() *cel.Validator // compiled when they are first needed
 }
 
-// newDefinition compiles the schemas of a definition.
-func newDefinition(u *unstructured.Unstructured) *definition {
+// newCRDHandler compiles the schemas of a definition.
+func newCRDHandler(u *unstructured.Unstructured) *crdHandler {
 	crd := &apiextensionsv1.CustomResourceDefinition{}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, crd); err != nil {
-		return &definition{err: err}
+		return &crdHandler{err: err}
 	}
 	apiextensionsv1.SetDefaults_CustomResourceDefinitionSpec(&crd.Spec)
-	d := &definition{
+	d := &crdHandler{
 		kind:     schema.GroupKind{Group: crd.Spec.Group, Kind: crd.Spec.Names.Kind},
-		versions: map[string]*version{},
+		versions: map[string]*crdVersion{},
 	}
 	if d.converter, d.err = newConverter(crd); d.err != nil {
 		return d
@@ -64,7 +64,7 @@ func newDefinition(u *unstructured.Unstructured) *definition {
 		if v.Served {
 			d.served = append(d.served, schema.GroupVersionResource{Group: crd.Spec.Group, Version: v.Name, Resource: crd.Spec.Names.Plural})
 		}
-		if d.versions[v.Name], d.err = newVersion(crd, v.Name); d.err != nil {
+		if d.versions[v.Name], d.err = newCRDVersion(crd, v.Name); d.err != nil {
 			return d
 		}
 	}
@@ -87,8 +87,8 @@ func newConverter(crd *apiextensionsv1.CustomResourceDefinition) (runtime.Object
 	return safe, err
 }
 
-func newVersion(crd *apiextensionsv1.CustomResourceDefinition, name string) (*version, error) {
-	v := &version{
+func newCRDVersion(crd *apiextensionsv1.CustomResourceDefinition, name string) (*crdVersion, error) {
+	v := &crdVersion{
 		preserveUnknown: crd.Spec.PreserveUnknownFields,
 		rules:           func() *cel.Validator { return nil },
 	}
@@ -111,12 +111,12 @@ func newVersion(crd *apiextensionsv1.CustomResourceDefinition, name string) (*ve
 }
 
 // versionOf returns the version of an object, or nil.
-func (d *definition) versionOf(obj *unstructured.Unstructured) *version {
+func (d *crdHandler) versionOf(obj *unstructured.Unstructured) *crdVersion {
 	return d.versions[obj.GroupVersionKind().Version]
 }
 
 // Complete implements harktest.CustomResources.
-func (d *definition) Complete(obj *unstructured.Unstructured) []string {
+func (d *crdHandler) Complete(obj *unstructured.Unstructured) []string {
 	v := d.versionOf(obj)
 	if v == nil || v.schema == nil {
 		return nil
@@ -133,7 +133,7 @@ func (d *definition) Complete(obj *unstructured.Unstructured) []string {
 }
 
 // Validate implements harktest.CustomResources.
-func (d *definition) Validate(obj, old *unstructured.Unstructured) field.ErrorList {
+func (d *crdHandler) Validate(obj, old *unstructured.Unstructured) field.ErrorList {
 	if d.err != nil {
 		return field.ErrorList{field.InternalError(nil, d.err)}
 	}
@@ -180,7 +180,7 @@ func blocksRules(errs field.ErrorList) bool {
 }
 
 // Convert implements harktest.CustomResources.
-func (d *definition) Convert(obj *unstructured.Unstructured, version string) (*unstructured.Unstructured, error) {
+func (d *crdHandler) Convert(obj *unstructured.Unstructured, version string) (*unstructured.Unstructured, error) {
 	if d.err != nil {
 		return nil, d.err
 	}
@@ -196,7 +196,7 @@ func (d *definition) Convert(obj *unstructured.Unstructured, version string) (*u
 }
 
 // TypeConverter implements harktest.CustomResources.
-func (d *definition) TypeConverter() managedfields.TypeConverter {
+func (d *crdHandler) TypeConverter() managedfields.TypeConverter {
 	if d.err != nil {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 
 // Extend returns the extension of a server, for harktest.Options.
 func Extend(s *harktest.Server) harktest.Extension {
-	return &extension{server: s, equivalents: runtime.NewEquivalentResourceRegistryWithIdentity(storageName), definitions: map[schema.GroupKind]*definition{}}
+	return &extension{server: s, equivalents: runtime.NewEquivalentResourceRegistryWithIdentity(storageName), definitions: map[schema.GroupKind]*crdHandler{}}
 }
 
 // storageName returns the name that resources with the same stored objects share, or "" for
@@ -33,7 +33,7 @@ type extension struct {
 	builtin     sync.Once                          // adds those of the built-in ones
 
 	mu          sync.Mutex // guards the fields below
-	definitions map[schema.GroupKind]*definition
+	definitions map[schema.GroupKind]*crdHandler
 	policies    *admissionPlugins // nil until the server has a policy
 	webhooks    *admissionPlugins // nil until the server has a webhook
 	closed      bool
@@ -118,7 +118,7 @@ func (e *extension) Close() {
 
 // Define implements harktest.Extension.
 func (e *extension) Define(u *unstructured.Unstructured) harktest.CustomResources {
-	d := newDefinition(u)
+	d := newCRDHandler(u)
 	for _, v := range d.served {
 		for _, subresource := range []string{"", "status", "scale"} {
 			e.equivalents.RegisterKindFor(v, subresource, d.kind.WithVersion(v.Version))
@@ -130,8 +130,8 @@ func (e *extension) Define(u *unstructured.Unstructured) harktest.CustomResource
 	return d
 }
 
-// definition returns the handler of a kind's custom resources, or nil.
-func (e *extension) definition(kind schema.GroupKind) *definition {
+// crdHandlerFor returns the handler of a kind's custom resources, or nil.
+func (e *extension) crdHandlerFor(kind schema.GroupKind) *crdHandler {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.definitions[kind]

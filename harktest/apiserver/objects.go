@@ -11,9 +11,9 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
-// newObjects returns the interfaces with which the admission plugins create and
+// newObjectScheme returns the interfaces with which the admission plugins create and
 // convert objects.
-func newObjects(e *extension) admission.ObjectInterfaces {
+func newObjectScheme(e *extension) admission.ObjectInterfaces {
 	o := &objectScheme{Scheme: scheme.Scheme, extension: e}
 	return &admission.RuntimeObjectInterfaces{
 		ObjectCreater: o, ObjectTyper: o, ObjectDefaulter: o, ObjectConvertor: o, EquivalentResourceMapper: e.equivalents,
@@ -40,7 +40,7 @@ func (o *objectScheme) New(gvk schema.GroupVersionKind) (runtime.Object, error) 
 // kinds itself, after all mutations.
 func (o *objectScheme) Default(obj runtime.Object) {
 	if u, ok := obj.(*unstructured.Unstructured); ok {
-		if d := o.extension.definition(u.GroupVersionKind().GroupKind()); d != nil {
+		if d := o.extension.crdHandlerFor(u.GroupVersionKind().GroupKind()); d != nil {
 			d.Complete(u)
 		}
 	}
@@ -77,7 +77,7 @@ func (o *objectScheme) convertCustom(u *unstructured.Unstructured, version strin
 	if version == "" || u.GroupVersionKind().Version == version {
 		return u, nil
 	}
-	d := o.extension.definition(u.GroupVersionKind().GroupKind())
+	d := o.extension.crdHandlerFor(u.GroupVersionKind().GroupKind())
 	if d == nil {
 		return nil, fmt.Errorf("no CustomResourceDefinition of %v is known", u.GroupVersionKind())
 	}

@@ -44,7 +44,7 @@ var metadata = sync.OnceValue(func() spec.Schema {
 
 // typeConverter returns the rules by which server-side apply merges the fields of a
 // definition's objects. It returns nil if a schema does not allow it.
-func typeConverter(d *definition, preserveUnknown bool) managedfields.TypeConverter {
+func typeConverter(d *crdHandler, preserveUnknown bool) managedfields.TypeConverter {
 	models := map[string]*spec.Schema{}
 	for name, v := range d.versions {
 		if v.schema == nil {

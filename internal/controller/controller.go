@@ -91,8 +91,8 @@ type Controller struct {
 	sources          []*Source                   // only appended to
 	observers        []observer                  // only appended to
 	missing          []observe.Informer          // kinds that the server has not confirmed
-	resources        map[string]*resource
-	entries          map[Key]*entry
+	resources        map[string]*primaryResource
+	entries          map[Key]*keyEntry
 	peak             int   // largest len(entries) since the map was made
 	busy             int   // entries that are busy
 	idleKeys         []Key // entries without work: see sweepEntries
@@ -111,7 +111,7 @@ type Controller struct {
 // New returns a controller. It does nothing before Run.
 func New(o Options) *Controller {
 	c := &Controller{
-		options: o, managerConfirmed: o.Loops.Named, resources: map[string]*resource{}, entries: map[Key]*entry{}, catchUps: map[*time.Time]bool{},
+		options: o, managerConfirmed: o.Loops.Named, resources: map[string]*primaryResource{}, entries: map[Key]*keyEntry{}, catchUps: map[*time.Time]bool{},
 		synced: make(chan struct{}), expired: make(chan struct{}),
 		idle: make(chan struct{}, 1), sweeps: make(chan struct{}, 1), remaps: make(chan struct{}, 1),
 	}
@@ -246,12 +246,12 @@ func (c *Controller) endInput() {
 // stopIfIdle ends Run if the input has ended and no key has work. The caller holds mu.
 func (c *Controller) stopIfIdle() {
 	if c.inputEnded && c.busy == 0 {
-		signal(c.idle)
+		trySignal(c.idle)
 	}
 }
 
-// signal puts a value into a channel that has room for one.
-func signal(c chan<- struct{}) {
+// trySignal puts a value into a channel that has room for one.
+func trySignal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

@@ -22,8 +22,8 @@ const (
 	maxParkedRemovals = 1000     // parked keys without an object; the oldest is forgotten
 )
 
-// entry is the work of one key. The pool has its tries, and the queue its next time.
-type entry struct {
+// keyEntry is the work of one key. The pool has its tries, and the queue its next time.
+type keyEntry struct {
 	removals []*removal      // the oldest first; they come before the causes
 	causes   []observe.Cause // of the next reconcile of the present object, or of none
 	running  *Reconcile
@@ -55,14 +55,14 @@ type removal struct {
 	ours  bool // it has waited in a term of this process
 }
 
-func (n *entry) hasWork() bool { return len(n.removals) > 0 || len(n.causes) > 0 || n.requeue }
+func (n *keyEntry) hasWork() bool { return len(n.removals) > 0 || len(n.causes) > 0 || n.requeue }
 
-// entryOf returns the entry of a key, and makes it if necessary. The caller holds mu, as for all
+// ensureEntry returns the entry of a key, and makes it if necessary. The caller holds mu, as for all
 // functions of this file but sweepEntries.
-func (c *Controller) entryOf(k Key) *entry {
+func (c *Controller) ensureEntry(k Key) *keyEntry {
 	n := c.entries[k]
 	if n == nil {
-		n = &entry{}
+		n = &keyEntry{}
 		c.entries[k] = n
 		c.peak = max(c.peak, len(c.entries))
 	}
@@ -70,15 +70,15 @@ func (c *Controller) entryOf(k Key) *entry {
 }
 
 // isParked reports whether a key is parked, and nothing has woken it.
-func (c *Controller) isParked(k Key, n *entry) bool { return !n.woken && c.pool.IsParked(k) }
+func (c *Controller) isParked(k Key, n *keyEntry) bool { return !n.woken && c.pool.IsParked(k) }
 
 // enqueue adds a cause to a key, and queues the key if this process works on it.
-func (c *Controller) enqueue(k Key, cause observe.Cause, by author) {
+func (c *Controller) enqueue(k Key, cause observe.Cause, by changeAuthor) {
 	t := c.shardOf(k).term
 	if t == nil || t.phase == catchingUp || t.phase == closed || t.phase == handingOver && c.member == nil {
 		// The next term reconciles all objects. It needs only what it cannot see in them.
 		if c.member != nil && cause.IsChange() && (c.options.EdgeTriggered || c.objectOf(k) == nil) {
-			n := c.entryOf(k)
+			n := c.ensureEntry(k)
 			c.addCause(n, cause)
 			c.updateEntryState(k, n)
 		}
@@ -91,7 +91,7 @@ func (c *Controller) enqueue(k Key, cause observe.Cause, by author) {
 	if by == own && c.pool.IsParked(k) {
 		return
 	}
-	n := c.entryOf(k)
+	n := c.ensureEntry(k)
 	c.addCause(n, cause)
 	defer c.updateEntryState(k, n)
 	if by == own && (failing || n.running != nil) {
@@ -112,7 +112,7 @@ func (c *Controller) enqueue(k Key, cause observe.Cause, by author) {
 	c.queue.AddWith(k, o)
 }
 
-func (c *Controller) addCause(n *entry, cause observe.Cause) {
+func (c *Controller) addCause(n *keyEntry, cause observe.Cause) {
 	if !c.options.FromEvents && (len(c.observers) == 0 || c.causeBytes > maxCauseBytes) {
 		cause.Old, cause.New = nil, nil
 	}
@@ -140,11 +140,11 @@ var errTooManyRemovals = errors.New("too many earlier objects of this name wait 
 
 // removeObject handles an object that has left the cache. If that leads to no reconcile, the object's
 // other work is dropped too. The error says that the removal was given up.
-func (c *Controller) removeObject(r *resource, k Key, cause observe.Cause, leads bool) error {
+func (c *Controller) removeObject(r *primaryResource, k Key, cause observe.Cause, leads bool) error {
 	known := r.objects[k.Key]
 	delete(r.objects, k.Key)
 	r.objects = shrinkMap(r.objects, &r.peak)
-	n := c.entryOf(k)
+	n := c.ensureEntry(k)
 	defer c.updateEntryState(k, n)
 	t := c.shardOf(k).term
 	if !leads || c.member == nil && t.phase == closed {
@@ -212,7 +212,7 @@ func (c *Controller) limitParkedRemovals(k Key) {
 
 // updateEntryState must be called after each change of an entry. It updates the state that is
 // derived from the entry, and removes an entry that is no longer needed.
-func (c *Controller) updateEntryState(k Key, n *entry) {
+func (c *Controller) updateEntryState(k Key, n *keyEntry) {
 	c.causeBytes -= n.bytes
 	n.bytes = 0
 	for i := range n.causes {
@@ -223,7 +223,7 @@ func (c *Controller) updateEntryState(k Key, n *entry) {
 	c.causeBytes += n.bytes
 	if t := c.shardOf(k).term; t != nil && t.awaited[k] && !c.delaysHandOver(t, k, n) {
 		delete(t.awaited, k)
-		signal(t.progress)
+		trySignal(t.progress)
 	}
 	switch {
 	case n.running != nil || n.hasWork() || n.idle || c.pool.IsParked(k):
@@ -232,7 +232,7 @@ func (c *Controller) updateEntryState(k Key, n *entry) {
 	default:
 		n.idle = true
 		c.idleKeys = append(c.idleKeys, k)
-		signal(c.sweeps)
+		trySignal(c.sweeps)
 	}
 	if len(c.entries) == 0 {
 		c.entries = shrinkMap(c.entries, &c.peak)

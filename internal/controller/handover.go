@@ -41,7 +41,7 @@ func (e *UnfinishedError) Error() string {
 func (e *UnfinishedError) Unwrap() error { return ErrUnfinished }
 
 // needsHandOver reports whether an entry has work that a new process would not find. The caller holds mu.
-func (c *Controller) needsHandOver(n *entry) bool {
+func (c *Controller) needsHandOver(n *keyEntry) bool {
 	return n.hasOurRemovals() || c.options.EdgeTriggered && c.member != nil && slices.ContainsFunc(n.causes, isUpdate)
 }
 
@@ -50,7 +50,7 @@ func isUpdate(cause observe.Cause) bool {
 	return cause.IsChange() || cause.Reason == observe.ReasonTakeover && cause.Old != nil
 }
 
-func (n *entry) hasOurRemovals() bool {
+func (n *keyEntry) hasOurRemovals() bool {
 	return slices.ContainsFunc(n.removals, func(gone *removal) bool { return gone.ours && gone.isPending() })
 }
 
@@ -61,7 +61,7 @@ const (
 )
 
 // delaysHandOver reports whether handOver waits for a key. The caller holds mu.
-func (c *Controller) delaysHandOver(t *term, k Key, n *entry) bool {
+func (c *Controller) delaysHandOver(t *term, k Key, n *keyEntry) bool {
 	if n.running != nil && n.running.entered {
 		return true
 	}
@@ -194,7 +194,7 @@ func (c *Controller) endTerm(s *shard, t *term) {
 
 // dropTermState drops what the next term of a key does not need. At the end of Run all stays, for the summary.
 // The caller holds mu.
-func (c *Controller) dropTermState(k Key, n *entry) {
+func (c *Controller) dropTermState(k Key, n *keyEntry) {
 	if isClosed(c.stopped) {
 		return
 	}

@@ -36,11 +36,11 @@ type loopDetector struct {
 	delay  time.Duration // of the controller's own changes
 }
 
-// author says who made a change.
-type author uint8
+// changeAuthor says who made a change.
+type changeAuthor uint8
 
 const (
-	unknown author = iota
+	unknown changeAuthor = iota
 	foreign
 	own
 )
@@ -48,7 +48,7 @@ const (
 // IsOwn reports whether managedFields show that the controller made a change.
 func (c *Controller) IsOwn(cause *observe.Cause) bool { return c.authorOf(cause) == own }
 
-func (c *Controller) authorOf(cause *observe.Cause) author {
+func (c *Controller) authorOf(cause *observe.Cause) changeAuthor {
 	if !cause.IsChange() {
 		return foreign
 	}
@@ -73,7 +73,7 @@ func (c *Controller) authorOf(cause *observe.Cause) author {
 
 // throttledAuthor returns the author of a change of a primary object. It returns foreign without
 // decoding if the author makes no difference.
-func (c *Controller) throttledAuthor(cause *observe.Cause) author {
+func (c *Controller) throttledAuthor(cause *observe.Cause) changeAuthor {
 	if !c.options.Loops.Throttle || cause.Old == nil {
 		return foreign
 	}
@@ -87,7 +87,7 @@ func (c *Controller) throttledAuthor(cause *observe.Cause) author {
 }
 
 // mayHaveCaused reports whether a change came during the last reconcile, or shortly after it.
-func (n *entry) mayHaveCaused(cause *observe.Cause) bool {
+func (n *keyEntry) mayHaveCaused(cause *observe.Cause) bool {
 	at := cause.Received
 	return cause.IsChange() && !n.started.IsZero() && !at.Before(n.started) && (n.ended.IsZero() || at.Before(n.ended.Add(ownWriteWindow)))
 }

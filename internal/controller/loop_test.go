@@ -22,7 +22,7 @@ func TestAuthorOf_readsManagedFields(t *testing.T) {
 		}
 		return map[string]any{"manager": manager, "operation": "Update", "time": at, "fieldsV1": owned}
 	}
-	judge := func(old, new map[string]any, manager string, named bool) author {
+	judge := func(old, new map[string]any, manager string, named bool) changeAuthor {
 		cause := observe.Cause{Reason: observe.ReasonWatch}
 		cause.Old, _ = kube.Encode(old) // nil for nil
 		cause.New, _ = kube.Encode(new)
@@ -31,7 +31,7 @@ func TestAuthorOf_readsManagedFields(t *testing.T) {
 	const early, late = "2026-01-01T00:00:00Z", "2026-01-01T00:00:09Z"
 	for name, tc := range map[string]struct {
 		old, new    map[string]any
-		named, bare author
+		named, bare changeAuthor
 	}{
 		"a new time":              {object(entry("me", early, "a"), entry("you", early, "b")), object(entry("me", late, "a"), entry("you", early, "b")), own, own},
 		"another's new time":      {object(entry("me", early, "a"), entry("you", early, "b")), object(entry("me", early, "a"), entry("you", late, "b")), foreign, unknown},

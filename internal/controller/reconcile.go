@@ -23,7 +23,7 @@ type Reconcile struct {
 	// Loop is set if a hot loop begins with it, or gets a longer delay.
 	Loop *observe.Loop
 
-	entry     *entry
+	entry     *keyEntry
 	source    *Source
 	term      *term
 	removal   *removal // nil unless a removal is reconciled
@@ -131,13 +131,13 @@ func (c *Controller) beginReconcile(k Key) (*Reconcile, []observer) {
 // newObjectPatience is how long a failing removal may keep a new object of its name waiting.
 const newObjectPatience = time.Minute
 
-func (c *Controller) newObjectWaits(k Key, n *entry) bool {
+func (c *Controller) newObjectWaits(k Key, n *keyEntry) bool {
 	return len(n.causes) > 0 && c.objectOf(k) != nil
 }
 
 // skipRemovals drops the removals that are obsolete, and a parked one that keeps other work
 // waiting. The caller holds mu.
-func (c *Controller) skipRemovals(k Key, n *entry) {
+func (c *Controller) skipRemovals(k Key, n *keyEntry) {
 	for ; len(n.removals) > 0; n.removals = slices.Delete(n.removals, 0, 1) {
 		gone, next := n.removals[0], &n.causes
 		if len(n.removals) > 1 {
@@ -157,7 +157,7 @@ func (c *Controller) skipRemovals(k Key, n *entry) {
 
 // firstRemovalIsObsolete reports whether the removed object is selected again, or whether the
 // removal has succeeded and would keep a new object waiting. The caller holds mu.
-func (c *Controller) firstRemovalIsObsolete(k Key, n *entry) bool {
+func (c *Controller) firstRemovalIsObsolete(k Key, n *keyEntry) bool {
 	if len(n.removals) == 0 {
 		return false
 	}
@@ -257,7 +257,7 @@ func (c *Controller) recordOutcome(run workqueue.Attempt[Key]) *Reconcile {
 	if r.entered {
 		n.ended, n.interrupted = time.Now(), run.Outcome == workqueue.Interrupted && !errors.Is(run.Err, replicas.ErrLeaseLost)
 		r.term.running--
-		signal(r.term.progress)
+		trySignal(r.term.progress)
 	}
 	switch {
 	case r.dropped, run.Outcome == workqueue.Succeeded, run.Outcome == workqueue.Requeued:
@@ -304,7 +304,7 @@ func (c *Controller) completeWork(r *Reconcile) {
 	case c.isRemoved(r):
 		c.finished++
 	case exists:
-		objects[k.Key] = object{o.Object, true, true}
+		objects[k.Key] = primaryObject{o.Object, true, true}
 		fallthrough
 	default:
 		n.requeue = again

@@ -37,24 +37,24 @@ func (s *Source) selectsByContent() bool {
 // MapFunc returns the keys to reconcile for an object. It adds the Secrets that it reads to read.
 type MapFunc func(object *watch.Object, read *Secrets) ([]Key, error)
 
-// resource is a kind whose objects are reconciled.
-type resource struct {
+// primaryResource is a kind whose objects are reconciled.
+type primaryResource struct {
 	name    string
 	kind    *kube.Kind
 	sources []*Source
-	objects map[watch.Key]object // as of the last event; a store may be ahead
-	peak    int                  // largest len(objects) since the map was made
+	objects map[watch.Key]primaryObject // as of the last event; a store may be ahead
+	peak    int                         // largest len(objects) since the map was made
 }
 
-// object is an object of a primary source.
-type object struct {
+// primaryObject is an object of a primary source.
+type primaryObject struct {
 	*watch.Object
 	selected   bool // the filter has passed one of its changes
 	reconciled bool // with success
 }
 
 // sourceOf returns the source that would have the object of a key, or nil.
-func (r *resource) sourceOf(k watch.Key) *Source {
+func (r *primaryResource) sourceOf(k watch.Key) *Source {
 	if r == nil {
 		return nil
 	}
@@ -88,11 +88,11 @@ func (c *Controller) AddSource(s *Source) error {
 }
 
 // resourceOf returns the resource of a primary source. The caller holds mu.
-func (c *Controller) resourceOf(s *Source, kind *kube.Kind) *resource {
+func (c *Controller) resourceOf(s *Source, kind *kube.Kind) *primaryResource {
 	name := kind.String()
 	r := c.resources[name]
 	if r == nil {
-		r = &resource{name: name, objects: map[watch.Key]object{}}
+		r = &primaryResource{name: name, objects: map[watch.Key]primaryObject{}}
 		c.resources[name] = r
 	}
 	if r.kind = kind; !slices.Contains(r.sources, s) {
@@ -154,7 +154,7 @@ func (c *Controller) Deliver(s *Source, kind *kube.Kind, e informer.Event) {
 	k := Key{r.name, e.Key}
 	if e.New != nil {
 		known := r.objects[e.Key]
-		r.objects[e.Key] = object{e.New, known.selected || passes, known.reconciled}
+		r.objects[e.Key] = primaryObject{e.New, known.selected || passes, known.reconciled}
 		r.peak = max(r.peak, len(r.objects))
 	}
 	leads := passes && !(c.options.Once && c.inputEnded)
@@ -307,7 +307,7 @@ func (c *Controller) Enqueue(k Key, after time.Duration) error {
 	if t := c.shardOf(k).term; t == nil || t.phase > working {
 		return fmt.Errorf("%s: %w", k, ErrNotWorking)
 	}
-	n := c.entryOf(k)
+	n := c.ensureEntry(k)
 	defer c.updateEntryState(k, n)
 	if o, exists := c.resources[k.Resource].objects[k.Key]; !exists || o.selected {
 		c.addCause(n, causeWithoutObject(observe.ReasonProgram))

@@ -74,8 +74,8 @@ func (c *Controller) SetMissing(guess kube.Kind, o kube.SourceOptions, reason er
 	}
 }
 
-// informers returns one source for each informer.
-func (c *Controller) informers() (distinct []*Source) {
+// distinctInformerSources returns one source for each informer.
+func (c *Controller) distinctInformerSources() (distinct []*Source) {
 	for _, s := range c.allSources() {
 		if !slices.ContainsFunc(distinct, func(other *Source) bool { return other.Informer == s.Informer }) {
 			distinct = append(distinct, s)
@@ -108,7 +108,7 @@ func (v observerView) Status() observe.Status {
 	for _, r := range pool.Running {
 		s.Running = append(s.Running, r.Started)
 	}
-	for _, from := range c.informers() {
+	for _, from := range c.distinctInformerSources() {
 		if kind := from.Selection.Kind(); v.includesResource(kind.String()) {
 			s.Informers = append(s.Informers, observe.Informer{
 				Name: from.Selection.Name(), Kind: kind, Options: from.Selection.Options(), Status: from.Informer.Status(),
@@ -258,13 +258,13 @@ func (c *Controller) describeKey(k Key, s observe.KeyStatus) observe.KeyStatus {
 }
 
 // selectedResource returns the resource of the view, or the only one. The caller holds mu.
-func (v observerView) selectedResource() *resource {
+func (v observerView) selectedResource() *primaryResource {
 	for _, r := range v.c.resources {
 		if v.includesResource(r.name) {
 			return r
 		}
 	}
-	return &resource{}
+	return &primaryResource{}
 }
 
 // Objects implements observe.Controller.

@@ -71,7 +71,7 @@ func (c *Controller) restoreFailure(k Key, e *informer.Event, leads bool) bool {
 		}
 		run.Outcome, run.Started = workqueue.Parked, f.Parked
 	}
-	c.entryOf(k)
+	c.ensureEntry(k)
 	c.pool.Restore(run)
 	return f.Parked.IsZero()
 }

@@ -34,21 +34,21 @@ type term struct {
 	ended    chan struct{}                   // closed when runTerm has returned
 	progress chan struct{}                   // wakes handOver
 
-	phase     phase
+	phase     termPhase
 	running   int          // reconciles that have entered it
 	awaited   map[Key]bool // the keys that handOver waits for
 	overdue   bool         // handOver has taken DrainTimeout
 	unflushed bool         // a slow handler may not have delivered all removals
 }
 
-// phase says which reconciles a term allows.
-type phase uint8
+// termPhase says which reconciles a term allows.
+type termPhase uint8
 
 const (
-	catchingUp  phase = iota // none: the caches may be older than the term
-	working                  // all
-	handingOver              // those that a successor cannot see: see needsHandOver
-	closed                   // none
+	catchingUp  termPhase = iota // none: the caches may be older than the term
+	working                      // all
+	handingOver                  // those that a successor cannot see: see needsHandOver
+	closed                       // none
 )
 
 func (t *term) valid() bool { return t.lease == nil || t.lease.Valid() }
@@ -132,7 +132,7 @@ func (c *Controller) refreshStores(ctx context.Context) error {
 		delete(c.catchUps, &began)
 		c.catchUpTime = time.Since(began)
 	}()
-	informers := c.informers()
+	informers := c.distinctInformerSources()
 	errs := make([]error, len(informers))
 	var listing sync.WaitGroup
 	for i, s := range informers {
@@ -183,7 +183,7 @@ func (c *Controller) takeOver(s *shard, t *term) bool {
 	}
 	t.phase, s.continuous, s.unmapped = working, true, true
 	c.mu.Unlock()
-	signal(c.remaps)
+	trySignal(c.remaps)
 
 	for _, o := range objects {
 		e := initialEvent(o.object)
@@ -211,7 +211,7 @@ func (c *Controller) enqueueTakeover(k Key, cause observe.Cause, hasObject bool)
 
 // prepareInheritedEntry prepares an entry whose work another process may have done. released is when that process
 // ended its hand-over, or zero. The caller holds mu.
-func (c *Controller) prepareInheritedEntry(k Key, n *entry, released time.Time) {
+func (c *Controller) prepareInheritedEntry(k Key, n *keyEntry, released time.Time) {
 	if c.objectOf(k) != nil { // a clean-up by name would hit an object that the other process has reconciled
 		n.removals = nil
 	}
@@ -309,7 +309,7 @@ func (c *Controller) failingInformers() (failing []*informer.Informer, problem e
 		stalls = stalls || time.Since(*began) >= max(failingLimit, 2*c.catchUpTime)
 	}
 	c.mu.Unlock()
-	for _, s := range c.informers() {
+	for _, s := range c.distinctInformerSources() {
 		status := s.Informer.Status().Reflector
 		if status.Reason != nil && (!holds || time.Since(status.Failing) >= failingLimit) {
 			failing, problem = append(failing, s.Informer), fmt.Errorf("%s: %w", s.Selection, status.Reason)

@@ -42,7 +42,7 @@ type eventList struct {
 // maxOld is the limit of eventList.old. Above it changes are merged.
 const maxOld = 64 << 20
 
-func newPending(bound int) *eventList {
+func newEventList(bound int) *eventList {
 	p := &eventList{bound: bound, last: map[watch.Key]*entry{}}
 	p.head.prev, p.head.next = &p.head, &p.head
 	return p

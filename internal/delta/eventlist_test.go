@@ -99,7 +99,7 @@ func TestChangesOfOneKeyCoalesceByTheRules(t *testing.T) {
 			[]string{"ADDED - > a@3 merged 1", "ADDED - > b@2"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			p := newPending(0)
+			p := newEventList(0)
 			for _, text := range tc.changes {
 				p.push(change(text))
 			}
@@ -111,7 +111,7 @@ func TestChangesOfOneKeyCoalesceByTheRules(t *testing.T) {
 }
 
 func TestPending_keepsEachChangeUpToTheBound(t *testing.T) {
-	p := newPending(2)
+	p := newEventList(2)
 	for _, text := range []string{"- > a@1", "a@1 > a@2", "a@2 > - final a@3", "- > a/2@4", "a/2@4 > a/2@5", "- > b@6"} {
 		p.push(change(text))
 	}
@@ -128,7 +128,7 @@ func TestPending_keepsEachChangeUpToTheBound(t *testing.T) {
 // The bytes of old versions are limited too.
 func TestPending_mergesWhenOldVersionsAreLarge(t *testing.T) {
 	const versions = 12
-	p := newPending(1000)
+	p := newEventList(1000)
 	large := strings.Repeat("x", maxOld/8)
 	var old *wire.Object
 	for version := range versions {
@@ -156,7 +156,7 @@ func TestPending_mergesWhenOldVersionsAreLarge(t *testing.T) {
 }
 
 func TestPop_ofADeletionStillMergesLaterChanges(t *testing.T) {
-	p := newPending(0)
+	p := newEventList(0)
 	p.push(change("a/1@1 > a/2@2"))
 	if e, _ := p.pop(); describe(e) != "DELETED a/1@1 > - final state unknown" {
 		t.Fatalf("first step: %s", describe(e))
@@ -168,7 +168,7 @@ func TestPop_ofADeletionStillMergesLaterChanges(t *testing.T) {
 }
 
 func TestPending_reportsAMergeAtTheNextMark(t *testing.T) {
-	p := newPending(0)
+	p := newEventList(0)
 	for _, marked := range []bool{false, true} {
 		p.push(change("- > a@1"))
 		if marked {
@@ -182,7 +182,7 @@ func TestPending_reportsAMergeAtTheNextMark(t *testing.T) {
 }
 
 func TestMarkComesAfterEarlierChanges(t *testing.T) {
-	p := newPending(0)
+	p := newEventList(0)
 	p.push(change("- > a@1"))
 	p.push(change("- > b@1"))
 	p.link(&entry{mark: true, reached: make(chan struct{})})
@@ -224,7 +224,7 @@ type history struct {
 
 func newHistory(t *testing.T, seed uint64, bound int) *history {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	return &history{t: t, rng: rng, keys: 6 + rng.IntN(24), p: newPending(bound),
+	return &history{t: t, rng: rng, keys: 6 + rng.IntN(24), p: newEventList(bound),
 		truth: map[watch.Key]*wire.Object{}, handled: map[watch.Key]*wire.Object{}}
 }
 
@@ -355,7 +355,7 @@ func TestChange_appendsTheEventsOfAQueue(t *testing.T) {
 		for _, e := range c.AppendEvents(nil) {
 			got = append(got, describe(e))
 		}
-		p := newPending(0)
+		p := newEventList(0)
 		p.push(c)
 		if diff := cmp.Diff(drain(p), got); diff != "" {
 			t.Errorf("%s (-queue +got)\n%s", text, diff)

@@ -23,7 +23,7 @@ type Queue struct {
 // New returns an empty queue. bound is the number of events that may wait behind the first one of
 // their key. Further changes are merged.
 func New(bound int) *Queue {
-	return &Queue{wake: make(chan struct{}, 1), pending: newPending(bound)}
+	return &Queue{wake: make(chan struct{}, 1), pending: newEventList(bound)}
 }
 
 // Push adds a change without waking Pop: call Wake after the last change. It never blocks. A closed
@@ -98,7 +98,7 @@ func (q *Queue) tryPop() (event Event, ok bool, err error) {
 // Close drops all events and ends Pop. It may be called more than once.
 func (q *Queue) Close() {
 	q.mu.Lock()
-	q.closed, q.pending = true, newPending(0)
+	q.closed, q.pending = true, newEventList(0)
 	q.mu.Unlock()
 	q.Wake()
 }

@@ -23,33 +23,33 @@ const pause = time.Second
 func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 	first := rest.CopyConfig(config)
 	config.Wrap(func(base http.RoundTripper) http.RoundTripper {
-		return &transport{load: load, base: base, first: authorizationHeader(first), login: &login{config: first, transport: base}}
+		return &renewingTransport{load: load, base: base, first: authorizationHeader(first), login: &authenticatedTransport{config: first, transport: base}}
 	})
 }
 
-// transport sends requests with the newest credentials.
-type transport struct {
+// renewingTransport sends requests with the newest credentials.
+type renewingTransport struct {
 	load  func() (*rest.Config, error)
 	base  http.RoundTripper
 	first string // the Authorization header of config
 
 	mu     sync.Mutex // guards the fields below, and is held during load
-	login  *login
+	login  *authenticatedTransport
 	loaded time.Time
 }
 
-// login is a configuration and a transport with its credentials. It does not change.
-type login struct {
+// authenticatedTransport is a configuration and a transport with its credentials. It does not change.
+type authenticatedTransport struct {
 	config    *rest.Config
 	transport http.RoundTripper
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t *renewingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Header.Get("Authorization") != t.first {
 		return t.base.RoundTrip(r)
 	}
-	used := t.currentLogin()
+	used := t.currentTransport()
 	response, err := t.send(used, r)
 	if !isRefused(response, err) {
 		return response, err
@@ -73,7 +73,7 @@ func isRefused(response *http.Response, err error) bool {
 	return response.StatusCode == http.StatusUnauthorized
 }
 
-func (t *transport) send(l *login, r *http.Request) (*http.Response, error) {
+func (t *renewingTransport) send(l *authenticatedTransport, r *http.Request) (*http.Response, error) {
 	if l.transport != t.base {
 		r = r.Clone(r.Context())
 		r.Header.Del("Authorization") // l.transport sets its own
@@ -81,14 +81,14 @@ func (t *transport) send(l *login, r *http.Request) (*http.Response, error) {
 	return l.transport.RoundTrip(r)
 }
 
-func (t *transport) currentLogin() *login {
+func (t *renewingTransport) currentTransport() *authenticatedTransport {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.login
 }
 
-// renew returns a new login after one was refused, or the same one if there is no other.
-func (t *transport) renew(refused *login) *login {
+// renew returns a new transport after one was refused, or the same one if there is no other.
+func (t *renewingTransport) renew(refused *authenticatedTransport) *authenticatedTransport {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.login != refused || time.Since(t.loaded) < pause {
@@ -100,14 +100,14 @@ func (t *transport) renew(refused *login) *login {
 		return refused // the server's response has the reason
 	}
 	if next, err := t.transportFor(config); err == nil {
-		t.login = &login{config: config, transport: next}
+		t.login = &authenticatedTransport{config: config, transport: next}
 	}
 	return t.login
 }
 
 // transportFor returns the transport for a configuration. It keeps the connections if only a token
 // or password is new.
-func (t *transport) transportFor(config *rest.Config) (http.RoundTripper, error) {
+func (t *renewingTransport) transportFor(config *rest.Config) (http.RoundTripper, error) {
 	if config.ExecProvider == nil && reflect.DeepEqual(config.TLSClientConfig, t.login.config.TLSClientConfig) {
 		return rest.HTTPWrappersForConfig(config, t.base)
 	}
@@ -133,10 +133,10 @@ func authorizationHeader(c *rest.Config) string {
 }
 
 // WrappedRoundTripper lets client-go find the connections' settings.
-func (t *transport) WrappedRoundTripper() http.RoundTripper { return t.base }
+func (t *renewingTransport) WrappedRoundTripper() http.RoundTripper { return t.base }
 
 // CloseIdleConnections closes the idle connections of all credentials.
-func (t *transport) CloseIdleConnections() {
+func (t *renewingTransport) CloseIdleConnections() {
 	utilnet.CloseIdleConnectionsFor(t.base)
-	utilnet.CloseIdleConnectionsFor(t.currentLogin().transport)
+	utilnet.CloseIdleConnectionsFor(t.currentTransport().transport)
 }

@@ -2,15 +2,15 @@ package wire
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// edit replaces the bytes [start, end) of an object by the varint of length, or removes them if
+// byteEdit replaces the bytes [start, end) of an object by the varint of length, or removes them if
 // length is cut.
-type edit struct{ start, end, length int }
+type byteEdit struct{ start, end, length int }
 
 // cut is the length of an edit that removes bytes.
 const cut = -1
 
 // resetEdits returns edits without its content, or nil if it is large.
-func resetEdits(edits []edit) []edit {
+func resetEdits(edits []byteEdit) []byteEdit {
 	if cap(edits) > 256 {
 		return nil
 	}
@@ -25,7 +25,7 @@ func (m *scannedMeta) beginMetadataField(object, meta *messageReader) {
 	if m.cutting {
 		_, _, tag := protowire.ConsumeTag(object.data[object.start:])
 		m.length = len(m.edits)
-		m.edits = append(m.edits, edit{object.base + object.start + tag, meta.base, len(meta.data)})
+		m.edits = append(m.edits, byteEdit{object.base + object.start + tag, meta.base, len(meta.data)})
 	}
 }
 
@@ -43,11 +43,11 @@ func (m *scannedMeta) removeRange(start, end int) {
 		m.edits[last].end = end
 		return
 	}
-	m.edits = append(m.edits, edit{start, end, cut})
+	m.edits = append(m.edits, byteEdit{start, end, cut})
 }
 
 // positionAfterEdits returns the position that the byte at pos has after the edits.
-func positionAfterEdits(edits []edit, pos int) int {
+func positionAfterEdits(edits []byteEdit, pos int) int {
 	at := pos
 	for _, e := range edits {
 		if e.end > pos {
@@ -62,7 +62,7 @@ func positionAfterEdits(edits []edit, pos int) int {
 }
 
 // appendEdited applies the edits to raw and appends the result to dst.
-func appendEdited(dst, raw []byte, edits []edit) []byte {
+func appendEdited(dst, raw []byte, edits []byteEdit) []byte {
 	pos := 0
 	for _, e := range edits {
 		dst = append(dst, raw[pos:e.start]...)

@@ -14,7 +14,7 @@ import (
 )
 
 // cutJSON returns a JSON object without managedFields, and the edits that remove them.
-func cutJSON(raw []byte) (kept []byte, edits []edit, err error) {
+func cutJSON(raw []byte) (kept []byte, edits []byteEdit, err error) {
 	s := newStreamScanner(bytes.NewReader(raw), len(raw))
 	if err := s.nextDocument(); err != nil {
 		return nil, nil, err
@@ -68,7 +68,7 @@ func (f fields) addVarint(num protowire.Number, v uint64) fields {
 }
 
 // editsProtobuf returns the edits that remove managedFields.
-func editsProtobuf(raw []byte) ([]edit, error) {
+func editsProtobuf(raw []byte) ([]byteEdit, error) {
 	m := scannedMeta{cutting: true}
 	err := scanProtobuf(raw, &m)
 	return m.edits, err

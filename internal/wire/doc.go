@@ -1,5 +1,5 @@
 // Package wire reads objects from the bytes of a list or watch without decoding them. It scans
-// the metadata, and removes metadata.managedFields. It reads protobuf and JSON.
+// the metadata, and can remove metadata.managedFields. It reads protobuf and JSON.
 //
 // Malformed input gives an *Error with its position. It never causes a panic, or an allocation
 // for bytes that have not arrived. Objects larger than Options.MaxObject are skipped with an

@@ -17,7 +17,7 @@ type scanner struct {
 	depth int   // of open objects and arrays
 	err   error // the first error; final
 
-	src   *window
+	src   *streamWindow
 	limit int  // the size limit of a value from a window
 	over  bool // the current value is over the limit; its bytes are dropped
 
@@ -25,8 +25,8 @@ type scanner struct {
 	nest [maxDepth/64 + 1]uint64
 }
 
-// span is a string in scanner.buf, without its quotes.
-type span struct {
+// stringSpan is a string in scanner.buf, without its quotes.
+type stringSpan struct {
 	start, end int
 	escaped    bool // it contains a backslash
 }
@@ -108,7 +108,7 @@ func (s *scanner) closeBracket() {
 // nextMember moves to the next value of the current object: it consumes the comma (unless first is
 // set), the key and the colon. At the end of the object it consumes the bracket and returns
 // false.
-func (s *scanner) nextMember(first bool) (key span, ok bool) {
+func (s *scanner) nextMember(first bool) (key stringSpan, ok bool) {
 	if !s.advanceToKey(first) {
 		return key, false
 	}

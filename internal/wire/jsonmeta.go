@@ -107,7 +107,7 @@ func (s *scanner) readString(dst *string, name string) {
 }
 
 // findMapEntry consumes a map of strings and looks an entry up.
-func (s *scanner) findMapEntry(l *lookup, in protowire.Number) {
+func (s *scanner) findMapEntry(l *mapLookup, in protowire.Number) {
 	if l.in != in {
 		s.skipValue()
 		return

@@ -36,7 +36,7 @@ func (s *scanner) scanLiteral(word string) bool {
 }
 
 // scanNumber consumes a number: -?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?
-func (s *scanner) scanNumber() (text span, ok bool) {
+func (s *scanner) scanNumber() (text stringSpan, ok bool) {
 	text.start = s.pos
 	if s.peek() == '-' {
 		s.pos++
@@ -85,7 +85,7 @@ func (s *scanner) peekAfterDigit() byte {
 }
 
 // scanString consumes a string and returns its content.
-func (s *scanner) scanString() (text span, ok bool) {
+func (s *scanner) scanString() (text stringSpan, ok bool) {
 	s.pos++ // the quote
 	text.start = s.pos
 	for {

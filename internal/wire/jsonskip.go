@@ -69,7 +69,7 @@ func (s *scanner) leaveSkipped(floor int) bool {
 }
 
 // fastSkip is the fast way through values without white space and escapes, as servers write them. It
-// stops at the depth floor, or at a value that walk must read. It returns true after a value, and
+// stops at the depth floor, or at a value that skipOrEnter must read. It returns true after a value, and
 // false before one.
 func (s *scanner) fastSkip(floor int) bool {
 	b := s.buf

@@ -4,7 +4,7 @@ import "io"
 
 // newStreamScanner returns a scanner that reads from a stream. It keeps the bytes of one value at a time.
 func newStreamScanner(r io.Reader, limit int) scanner {
-	return scanner{src: &window{r: r}, limit: limit}
+	return scanner{src: &streamWindow{r: r}, limit: limit}
 }
 
 // fillBuffer reads more bytes from the stream. It keeps the earlier bytes of the current value, unless
@@ -117,7 +117,7 @@ func (s *scanner) cutManagedFields(f *frame, start int) {
 		if last := len(f.edits) - 1; last >= 0 && f.edits[last].end == from-start {
 			f.edits[last].end = to - start
 		} else {
-			f.edits = append(f.edits, edit{from - start, to - start, cut})
+			f.edits = append(f.edits, byteEdit{from - start, to - start, cut})
 		}
 	}
 }

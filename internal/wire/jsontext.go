@@ -6,7 +6,7 @@ import (
 )
 
 // rawBytes returns a span with its escapes. It returns "" if the current value is over the limit.
-func (s *scanner) rawBytes(text span) string {
+func (s *scanner) rawBytes(text stringSpan) string {
 	if s.over {
 		return ""
 	}
@@ -14,7 +14,7 @@ func (s *scanner) rawBytes(text span) string {
 }
 
 // keyBytes returns a key. It does not replace invalid UTF-8, which no known name has.
-func (s *scanner) keyBytes(text span) string {
+func (s *scanner) keyBytes(text stringSpan) string {
 	if text.escaped && !s.over {
 		return unquote(s.buf[text.start:text.end])
 	}
@@ -22,7 +22,7 @@ func (s *scanner) keyBytes(text span) string {
 }
 
 // unquotedText returns the value of a span. It is a part of the bytes unless it has escapes.
-func (s *scanner) unquotedText(text span) string {
+func (s *scanner) unquotedText(text stringSpan) string {
 	if s.over {
 		return ""
 	}

@@ -29,7 +29,7 @@ const (
 // protobufItems reads a list in protobuf: the prefix, then a runtime.Unknown that contains the
 // list.
 type protobufItems struct {
-	window
+	streamWindow
 	limit  int
 	inside bool  // the current field belongs to the list, not to the envelope
 	end    int64 // of the list or envelope in the stream
@@ -39,7 +39,7 @@ type protobufItems struct {
 }
 
 func newProtobufItems(r io.Reader, limit int) *protobufItems {
-	return &protobufItems{window: window{r: r}, limit: limit, end: math.MaxInt64}
+	return &protobufItems{streamWindow: streamWindow{r: r}, limit: limit, end: math.MaxInt64}
 }
 
 func (p *protobufItems) listMeta() ListMeta { return p.meta }

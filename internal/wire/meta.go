@@ -15,19 +15,19 @@ type scannedMeta struct {
 	uid             string
 	resourceVersion string
 	deleting        bool
-	owner           Owner  // the controlling owner
-	owned           bool   // it was found
-	part            bool   // input: the bytes end after the metadata
-	parts           int    // number of metadata fields; protobuf allows several
-	end             int    // the end of the last one
-	cutting         bool   // input: find managedFields (protobuf only)
-	edits           []edit // the edits that remove them
-	length          int    // the edit of the current part's length
-	lookup          lookup
+	owner           Owner      // the controlling owner
+	owned           bool       // it was found
+	part            bool       // input: the bytes end after the metadata
+	parts           int        // number of metadata fields; protobuf allows several
+	end             int        // the end of the last one
+	cutting         bool       // input: find managedFields (protobuf only)
+	edits           []byteEdit // the edits that remove them
+	length          int        // the edit of the current part's length
+	lookup          mapLookup
 }
 
-// lookup finds one label or annotation. The zero lookup finds nothing.
-type lookup struct {
+// mapLookup finds one label or annotation. The zero lookup finds nothing.
+type mapLookup struct {
 	in    protowire.Number // input: metaLabels or metaAnnotations
 	name  string           // input
 	value string

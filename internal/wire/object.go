@@ -178,7 +178,7 @@ func (o *Object) Annotation(name string) (string, bool) { return o.findMapEntry(
 
 // findMapEntry returns an entry of a map in the metadata. A malformed map has none.
 func (o *Object) findMapEntry(in protowire.Number, name string) (string, bool) {
-	m := scannedMeta{lookup: lookup{in: in, name: name}}
+	m := scannedMeta{lookup: mapLookup{in: in, name: name}}
 	if o.scanMetadata(&m) != nil {
 		return "", false
 	}

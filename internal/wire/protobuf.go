@@ -178,7 +178,7 @@ func scanObjectMeta(f *messageReader, m *scannedMeta) error {
 }
 
 // scanEntry reads an entry of a map. The last one of a name counts.
-func (l *lookup) scanEntry(f messageReader) error {
+func (l *mapLookup) scanEntry(f messageReader) error {
 	var name, value string
 	for f.next() {
 		switch f.num {

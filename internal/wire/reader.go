@@ -71,9 +71,9 @@ type frame struct {
 	offset    int64  // of object in the stream; without an object, that of the frame
 
 	// In JSON these were found together with the object's end.
-	kindAt span
-	edits  []edit // these remove managedFields
-	parts  int    // the number of members "metadata"
+	kindAt stringSpan
+	edits  []byteEdit // these remove managedFields
+	parts  int        // the number of members "metadata"
 }
 
 // frameSource finds the frames of a watch or the items of a list.
@@ -141,7 +141,7 @@ func (r *reader) readObject() (*Object, error) {
 
 // applyEdits applies the edits to raw and returns the result. It is valid until the next
 // call.
-func (r *reader) applyEdits(raw []byte, edits []edit) []byte {
+func (r *reader) applyEdits(raw []byte, edits []byteEdit) []byte {
 	if len(edits) == 0 {
 		return raw
 	}
@@ -213,7 +213,7 @@ func NewWatchReader(r io.Reader, encoding Encoding, o Options) *WatchReader {
 	if encoding == JSON {
 		w.frames = &jsonFrames{newStreamScanner(r, o.maxObjectSize())}
 	} else {
-		w.frames = &protobufFrames{window: window{r: r}, limit: o.maxObjectSize()}
+		w.frames = &protobufFrames{streamWindow: streamWindow{r: r}, limit: o.maxObjectSize()}
 	}
 	return w
 }
@@ -253,7 +253,7 @@ const initialEventsEnd = "k8s.io/initial-events-end"
 
 // readBookmark reads a BOOKMARK event.
 func (r *WatchReader) readBookmark(e *WatchEvent) error {
-	m := scannedMeta{lookup: lookup{in: metaAnnotations, name: initialEventsEnd}}
+	m := scannedMeta{lookup: mapLookup{in: metaAnnotations, name: initialEventsEnd}}
 	if err := scanMetadata(r.encoding, r.frame.object, &m); err != nil {
 		return shiftErrorOffset(err, r.frame.offset)
 	}

@@ -18,7 +18,7 @@ const (
 // protobufFrames reads the frames of a watch in protobuf. Each has a length and a
 // metav1.WatchEvent, whose object is in an envelope.
 type protobufFrames struct {
-	window
+	streamWindow
 	limit int
 }
 
@@ -110,7 +110,7 @@ func (s *scanner) scanEvent(f *frame) (bad error) {
 		return nil
 	}
 	s.openBracket()
-	var name, object span
+	var name, object stringSpan
 	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
 		switch what, c := s.keyBytes(key), s.peek(); {
 		case what == "type" && c == '"':

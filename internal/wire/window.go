@@ -23,9 +23,9 @@ var (
 	busyBuffers = sync.Pool{New: func() any { return new([busySize]byte) }}
 )
 
-// window has the bytes of a stream that were read and not yet skipped. It grows only when it is
+// streamWindow has the bytes of a stream that were read and not yet skipped. It grows only when it is
 // full, so that a wrong length in the stream causes no large allocation.
-type window struct {
+type streamWindow struct {
 	r          io.Reader
 	buf        []byte // from a pool, unless it is larger
 	start, end int    // the window is buf[start:end]
@@ -35,19 +35,19 @@ type window struct {
 }
 
 // bytes returns the bytes in the window. They are valid until the next fill or release.
-func (w *window) bytes() []byte { return w.buf[w.start:w.end] }
+func (w *streamWindow) bytes() []byte { return w.buf[w.start:w.end] }
 
 // size returns the number of bytes in the window.
-func (w *window) size() int { return w.end - w.start }
+func (w *streamWindow) size() int { return w.end - w.start }
 
 // skip drops the first n bytes of the window.
-func (w *window) skip(n int) {
+func (w *streamWindow) skip(n int) {
 	w.start += n
 	w.offset += int64(n)
 }
 
 // fillAtLeast reads until the window has n bytes.
-func (w *window) fillAtLeast(n int) error {
+func (w *streamWindow) fillAtLeast(n int) error {
 	for w.size() < n {
 		if err := w.fill(n); err != nil {
 			return err
@@ -57,7 +57,7 @@ func (w *window) fillAtLeast(n int) error {
 }
 
 // discard skips n bytes, and reads them if necessary.
-func (w *window) discard(n int64) error {
+func (w *streamWindow) discard(n int64) error {
 	for {
 		if size := int64(w.size()); size < n {
 			n -= size
@@ -74,7 +74,7 @@ func (w *window) discard(n int64) error {
 
 // fill reads at least one more byte, or returns io.EOF or an *Error. want is the number of bytes
 // that the window should have in the end.
-func (w *window) fill(want int) error {
+func (w *streamWindow) fill(want int) error {
 	if w.err != nil {
 		return w.err
 	}
@@ -101,7 +101,7 @@ func (w *window) fill(want int) error {
 }
 
 // fail ends the stream because its reader failed with err.
-func (w *window) fail(err error) {
+func (w *streamWindow) fail(err error) {
 	if err != io.EOF {
 		err = &Error{Offset: w.offset + int64(w.size()), What: "the stream cannot be read", Err: err}
 	}
@@ -109,12 +109,12 @@ func (w *window) fail(err error) {
 }
 
 // makeRoom makes space at the end of buf.
-func (w *window) makeRoom(want int) {
+func (w *streamWindow) makeRoom(want int) {
 	size := w.size()
 	if size == 0 {
 		w.start, w.end = 0, 0
 		if len(w.buf) > keepBuffer || len(w.buf) == busySize && !w.busy {
-			w.recycle()
+			w.returnToPool()
 		}
 	}
 	switch room := len(w.buf) - w.end; {
@@ -131,14 +131,14 @@ func (w *window) makeRoom(want int) {
 }
 
 // replaceBuffer replaces buf by a larger buffer.
-func (w *window) replaceBuffer(buf []byte) {
+func (w *streamWindow) replaceBuffer(buf []byte) {
 	n := copy(buf, w.bytes())
-	w.recycle()
+	w.returnToPool()
 	w.buf, w.start, w.end = buf, 0, n
 }
 
-// recycle returns buf to its pool.
-func (w *window) recycle() {
+// returnToPool returns buf to its pool.
+func (w *streamWindow) returnToPool() {
 	switch len(w.buf) {
 	case bufferSize:
 		buffers.Put((*[bufferSize]byte)(w.buf))
@@ -149,14 +149,14 @@ func (w *window) recycle() {
 }
 
 // release frees the buffer. Every later fill returns err.
-func (w *window) release(err error) {
+func (w *streamWindow) release(err error) {
 	w.start, w.end = 0, 0
 	w.err = err
-	w.recycle()
+	w.returnToPool()
 }
 
 // unexpectedEOFError returns err, or an *Error for an io.EOF inside something.
-func (w *window) unexpectedEOFError(err error, inside string) error {
+func (w *streamWindow) unexpectedEOFError(err error, inside string) error {
 	if err == io.EOF {
 		return &Error{Offset: w.offset + int64(w.size()), What: "stream ends inside " + inside, Err: io.ErrUnexpectedEOF}
 	}

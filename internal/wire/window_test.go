@@ -18,7 +18,7 @@ func TestWindow_returnsTheBytesOfTheStream(t *testing.T) {
 		for i := range data {
 			data[i] = byte(rng.Uint32())
 		}
-		w := window{r: iotest.HalfReader(bytes.NewReader(data))}
+		w := streamWindow{r: iotest.HalfReader(bytes.NewReader(data))}
 		for pos := 0; ; {
 			if w.offset != int64(pos) {
 				t.Fatalf("offset = %d; want %d", w.offset, pos)
@@ -56,7 +56,7 @@ func TestWindow_returnsTheBytesOfTheStream(t *testing.T) {
 
 func TestWindow_releasesAHugeBufferWhenItIsEmpty(t *testing.T) {
 	huge := make([]byte, 4*keepBuffer)
-	w := window{r: io.MultiReader(bytes.NewReader(huge), bytes.NewReader([]byte("next")))}
+	w := streamWindow{r: io.MultiReader(bytes.NewReader(huge), bytes.NewReader([]byte("next")))}
 	if err := w.fillAtLeast(len(huge)); err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ func TestWindow_releasesAHugeBufferWhenItIsEmpty(t *testing.T) {
 
 func TestWindow_hasALargeBufferOnlyForBusyStreams(t *testing.T) {
 	much := bytes.Repeat([]byte("0123456789"), 30_000)
-	w := window{r: io.MultiReader(bytes.NewReader(much), bytes.NewReader([]byte("a few")), bytes.NewReader([]byte("more")))}
+	w := streamWindow{r: io.MultiReader(bytes.NewReader(much), bytes.NewReader([]byte("a few")), bytes.NewReader([]byte("more")))}
 	const frame = 100
 	for range len(much) / frame {
 		if err := w.fillAtLeast(frame); err != nil {
@@ -100,7 +100,7 @@ func TestWindow_hasALargeBufferOnlyForBusyStreams(t *testing.T) {
 // A TLS connection returns at most one record per Read, which does not fill the large buffer.
 func TestWindow_staysLargeWhileReadsAreLarge(t *testing.T) {
 	const record, frame = bufferSize, bufferSize / 4
-	w := window{r: &records{size: record, left: 50}}
+	w := streamWindow{r: &records{size: record, left: 50}}
 	smaller := 0
 	for before := 0; w.fillAtLeast(frame) == nil; w.skip(frame) {
 		if len(w.buf) < before {

@@ -72,7 +72,7 @@ func (h *Handler) readObjectOfKind(w http.ResponseWriter, r *http.Request, gvk s
 	return obj, err
 }
 
-// parseFieldValidation reads the parameter parseFieldValidation. Unknown fields are an
+// parseFieldValidation reads the parameter fieldValidation. Unknown fields are an
 // error, cause a warning (the default), or are ignored. parseWriteOptions has already
 // refused other values.
 func parseFieldValidation(w http.ResponseWriter, r *http.Request) object.FieldValidation {

@@ -17,7 +17,8 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 )
 
-// serveWithFaults carries out the faults that apply to a request and serves it otherwise.
+// serveWithFaults carries out the faults that apply to a request. It serves the request unless a
+// fault has answered it.
 func (h *Handler) serveWithFaults(w http.ResponseWriter, r *http.Request, info RequestInfo) {
 	effects := h.matchFaults(r, info)
 	if slices.ContainsFunc(effects, appliedFault.delaysResponse) && bufferBody(r) != nil {

@@ -35,7 +35,7 @@ func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, t service.T
 	if bufferBody(r) != nil { // no watch has a body, but a client may send one
 		return nil
 	}
-	faults := newEventEffects(effects)
+	faults := newWatchFaults(effects)
 	if faults.ignoreVersion && o.SendInitialEvents == nil {
 		o.ResourceVersion = ""
 	}
@@ -55,8 +55,7 @@ func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, t service.T
 	return nil
 }
 
-// isSentAsEvent reports whether an error is sent as a watch event. Errors about the
-// version are.
+// isSentAsEvent reports whether an error is sent as a watch event, as errors about the resourceVersion are.
 func isSentAsEvent(err error) bool {
 	return apierrors.IsResourceExpired(err) || apierrors.IsTimeout(err)
 }
@@ -74,7 +73,7 @@ func (h *Handler) refuseStreamingList(o metainternal.ListOptions) error {
 // streamEvents sends the events of a watch until it ends.
 func (h *Handler) streamEvents(r *http.Request, k *kind.Kind, changes *service.Watch, o metainternal.ListOptions, s *watchWriter) {
 	ends := h.watchesClosed()
-	clock := newWatchClock(&h.options, o)
+	clock := newWatchTimers(&h.options, o)
 	defer clock.stop()
 	if !s.applyInterruptFault() || !s.writeInitialEvents(changes) {
 		return
@@ -134,7 +133,7 @@ type watchTimers struct {
 // bookmarkLead is how long before its timeout a watch sends a last bookmark.
 const bookmarkLead = 2 * time.Second
 
-func newWatchClock(options *Options, o metainternal.ListOptions) watchTimers {
+func newWatchTimers(options *Options, o metainternal.ListOptions) watchTimers {
 	timeout := options.WatchTimeout
 	if o.TimeoutSeconds != nil && *o.TimeoutSeconds > 0 {
 		timeout = time.Duration(*o.TimeoutSeconds) * time.Second

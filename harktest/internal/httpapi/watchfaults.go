@@ -21,7 +21,7 @@ type watchFault struct {
 	recent              []service.Event // the last ones, for a replay
 }
 
-func newEventEffects(effects []appliedFault) watchFaults {
+func newWatchFaults(effects []appliedFault) watchFaults {
 	var all watchFaults
 	for _, e := range effects {
 		all.list = append(all.list, &watchFault{appliedFault: e})

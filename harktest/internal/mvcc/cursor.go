@@ -29,7 +29,7 @@ func (s *Store[V]) Watch(resource string, version uint64, lag int) (*Cursor[V], 
 	if oldest := s.oldestVersion(resource); version < oldest {
 		return nil, &CompactedError{Version: version, Oldest: oldest}
 	}
-	t := s.table(resource)
+	t := s.ensureTable(resource)
 	return s.newCursor(resource, t.first+uint64(t.indexAfter(version)), version, lag), nil
 }
 
@@ -37,7 +37,7 @@ func (s *Store[V]) Watch(resource string, version uint64, lag int) (*Cursor[V], 
 func (s *Store[V]) WatchNewest(resource string, lag int) (Snapshot[V], *Cursor[V]) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	t := s.table(resource)
+	t := s.ensureTable(resource)
 	return s.latestSnapshot(resource), s.newCursor(resource, t.first+uint64(len(t.window)), s.version, lag)
 }
 

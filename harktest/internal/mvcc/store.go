@@ -29,7 +29,7 @@ type Store[V Value] struct {
 	version   uint64
 	compacted uint64 // versions below it can neither be listed nor watched from
 	epoch     uint64 // counts SimulateRestore calls; older cursors get ErrReset
-	tables    map[string]*table[V]
+	tables    map[string]*resourceTable[V]
 	wake      chan struct{} // closed at the next change of any resource; nil while nobody waits
 }
 
@@ -38,7 +38,7 @@ func New[V Value](o Options) *Store[V] {
 	if o.History <= 0 {
 		o.History = DefaultHistory
 	}
-	return &Store[V]{history: o.History, version: o.Start, tables: map[string]*table[V]{}}
+	return &Store[V]{history: o.History, version: o.Start, tables: map[string]*resourceTable[V]{}}
 }
 
 // ErrConflict is returned by Commit when the key is not at the expected version.
@@ -94,7 +94,7 @@ func (s *Store[V]) Commit(c Change[V]) (*Record[V], error) {
 func (s *Store[V]) commit(c Change[V]) (*Record[V], [2]chan struct{}, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	t := s.table(c.Resource)
+	t := s.ensureTable(c.Resource)
 	prev := Snapshot[V]{root: t.root}.Get(c.Key)
 	if at := prev.version(); at != c.Expect || (c.Delete && prev == nil) {
 		return nil, [2]chan struct{}{}, ErrConflict
@@ -125,12 +125,12 @@ func (r *Record[V]) version() uint64 {
 	return r.Version
 }
 
-// table returns the table of a resource; s.mu is held for writing.
-func (s *Store[V]) table(resource string) *table[V] {
+// ensureTable returns the table of a resource; s.mu is held for writing.
+func (s *Store[V]) ensureTable(resource string) *resourceTable[V] {
 	t := s.tables[resource]
 	if t == nil {
 		empty := newTree[V]()
-		t = &table[V]{limit: s.history, root: empty, floorRoot: empty}
+		t = &resourceTable[V]{limit: s.history, root: empty, floorRoot: empty}
 		s.tables[resource] = t
 	}
 	return t

@@ -7,9 +7,9 @@ import (
 	"sort"
 )
 
-// table is one resource: its newest state and its window of events.
+// resourceTable is one resource: its newest state and its window of events.
 // The store's lock guards it.
-type table[V any] struct {
+type resourceTable[V any] struct {
 	limit int
 	root  *tree[V]
 	// window holds the newest events, oldest first; first is the sequence number of window[0].
@@ -29,7 +29,7 @@ type historyEntry[V any] struct {
 }
 
 // applyChange records a change and returns the channel to close, or nil.
-func (t *table[V]) applyChange(prev, record *Record[V], remove bool) chan struct{} {
+func (t *resourceTable[V]) applyChange(prev, record *Record[V], remove bool) chan struct{} {
 	event := Event[V]{Type: Updated, Prev: prev, Current: record}
 	t.root = t.root.Clone()
 	if remove {
@@ -45,7 +45,7 @@ func (t *table[V]) applyChange(prev, record *Record[V], remove bool) chan struct
 
 // trimHistory forgets the oldest events. It moves only the start of the slice. append
 // copies the window now and then, so a write costs constant time on average.
-func (t *table[V]) trimHistory() {
+func (t *resourceTable[V]) trimHistory() {
 	excess := len(t.window) - t.limit
 	if excess <= 0 {
 		return
@@ -57,19 +57,19 @@ func (t *table[V]) trimHistory() {
 	t.first += uint64(excess)
 }
 
-func (t *table[V]) detachWakeChannel() chan struct{} {
+func (t *resourceTable[V]) detachWakeChannel() chan struct{} {
 	wake := t.wake
 	t.wake = nil
 	return wake
 }
 
 // indexAfter returns the index in the window of the first event after version.
-func (t *table[V]) indexAfter(version uint64) int {
+func (t *resourceTable[V]) indexAfter(version uint64) int {
 	return sort.Search(len(t.window), func(i int) bool { return t.window[i].event.Version() > version })
 }
 
 // rootAt returns the state at a version that is not below the floor.
-func (t *table[V]) rootAt(version uint64) *tree[V] {
+func (t *resourceTable[V]) rootAt(version uint64) *tree[V] {
 	if i := t.indexAfter(version); i > 0 {
 		return t.window[i-1].root
 	}
@@ -77,7 +77,7 @@ func (t *table[V]) rootAt(version uint64) *tree[V] {
 }
 
 // renumber returns a store with the same objects under fresh versions.
-func renumber[V Value](tables map[string]*table[V], start uint64, history int, copyOf func(V) V) *Store[V] {
+func renumber[V Value](tables map[string]*resourceTable[V], start uint64, history int, copyOf func(V) V) *Store[V] {
 	type item struct {
 		resource string
 		record   *Record[V]
@@ -92,7 +92,7 @@ func renumber[V Value](tables map[string]*table[V], start uint64, history int, c
 	slices.SortFunc(items, func(a, b item) int { return cmp.Compare(a.record.Version, b.record.Version) })
 	fresh := New[V](Options{Start: start, History: history})
 	for _, resource := range slices.Sorted(maps.Keys(tables)) {
-		fresh.table(resource)
+		fresh.ensureTable(resource)
 	}
 	for _, it := range items {
 		fresh.version++

@@ -141,7 +141,7 @@ func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if v := version.Meta().GetResourceVersion(); v != "" && v != "0" {
 		return nil, errors.New("resourceVersion should not be set on objects to be created")
 	}
-	err := s.commit(t, change{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version})
+	err := s.commit(t, storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version})
 	if errors.Is(err, mvcc.ErrConflict) {
 		return nil, s.alreadyExistsError(t)
 	}

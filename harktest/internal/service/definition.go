@@ -97,7 +97,7 @@ func defaultDefinition(u *unstructured.Unstructured) {
 	if !ok {
 		return
 	}
-	spec["names"] = d.Spec.Names.fields()
+	spec["names"] = d.Spec.Names.toUnstructured()
 	if spec["preserveUnknownFields"] == false {
 		delete(spec, "preserveUnknownFields")
 	}
@@ -147,8 +147,8 @@ func addStoredVersion(u *unstructured.Unstructured, d *definition) error {
 	return nil
 }
 
-// fields returns the names as a definition's spec has them.
-func (n definitionNames) fields() map[string]any {
+// toUnstructured returns the names as a definition's spec has them.
+func (n definitionNames) toUnstructured() map[string]any {
 	fields := map[string]any{"plural": n.Plural, "kind": n.Kind}
 	for name, value := range map[string]string{"singular": n.Singular, "listKind": n.ListKind} {
 		if value != "" {
@@ -167,10 +167,10 @@ func (n definitionNames) fields() map[string]any {
 	return fields
 }
 
-// kinds returns the kinds that a definition serves, storage version first. It
+// servedKinds returns the kinds that a definition serves, storage version first. It
 // returns none until the names are accepted. handler handles their objects and may
 // be nil.
-func (d *definition) kinds(handler func() kind.CustomResources) []*kind.Kind {
+func (d *definition) servedKinds(handler func() kind.CustomResources) []*kind.Kind {
 	if !d.Status.isConditionTrue(conditionEstablished) {
 		return nil
 	}
@@ -185,11 +185,11 @@ func (d *definition) kinds(handler func() kind.CustomResources) []*kind.Kind {
 	})
 	var kinds []*kind.Kind
 	for i, v := range versions {
-		k := d.kind(v)
+		k := d.kindForVersion(v)
 		k.Handler = handler
-		k.FromHub = converter(k) // also of the first: objects may be stored as another version
+		k.FromHub = versionConverter(k) // also of the first: objects may be stored as another version
 		if i > 0 {
-			k.Hub, k.ToHub = kinds[0], converter(kinds[0])
+			k.Hub, k.ToHub = kinds[0], versionConverter(kinds[0])
 		}
 		if v.Served || v.Storage {
 			kinds = append(kinds, k)
@@ -198,7 +198,7 @@ func (d *definition) kinds(handler func() kind.CustomResources) []*kind.Kind {
 	return kinds
 }
 
-func (d *definition) kind(v definitionVersion) *kind.Kind {
+func (d *definition) kindForVersion(v definitionVersion) *kind.Kind {
 	names := d.Status.AcceptedNames
 	k := &kind.Kind{
 		GVK:        schema.GroupVersionKind{Group: d.Spec.Group, Version: v.Name, Kind: names.Kind},
@@ -249,9 +249,9 @@ func (d *definition) deprecationWarning(v definitionVersion) string {
 	return warning
 }
 
-// converter converts custom resources to another version: with the definition's
+// versionConverter converts custom resources to another version: with the definition's
 // handler or, for the strategy None, by changing apiVersion.
-func converter(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
+func versionConverter(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
 	return func(obj runtime.Object) (runtime.Object, error) {
 		u, ok := obj.(*unstructured.Unstructured)
 		if !ok {

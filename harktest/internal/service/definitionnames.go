@@ -67,7 +67,7 @@ func writeStatus(u *unstructured.Unstructured, s definitionStatus) error {
 	if err := unstructured.SetNestedSlice(u.Object, conditions, "status", "conditions"); err != nil {
 		return err
 	}
-	return unstructured.SetNestedMap(u.Object, s.AcceptedNames.fields(), "status", "acceptedNames")
+	return unstructured.SetNestedMap(u.Object, s.AcceptedNames.toUnstructured(), "status", "acceptedNames")
 }
 
 // takenNames holds the names of a group that are taken.
@@ -131,11 +131,11 @@ func (d *definition) acceptNames(taken takenNames) {
 	names.Categories = want.Categories
 	d.Status.AcceptedNames = names
 	d.Status.setCondition(accepted)
-	d.establish(accepted.Status == "True")
+	d.setEstablished(accepted.Status == "True")
 }
 
-// establish sets the condition Established, which stays true once it was.
-func (d *definition) establish(accepted bool) {
+// setEstablished sets the condition Established, which stays true once it was.
+func (d *definition) setEstablished(accepted bool) {
 	switch {
 	case d.Status.isConditionTrue(conditionEstablished):
 	case accepted:

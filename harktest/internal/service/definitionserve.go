@@ -36,12 +36,12 @@ type servedDefinition struct {
 	purging     bool // somebody is deleting the objects
 }
 
-type change = mvcc.Change[*object.Version]
+type storeChange = mvcc.Change[*object.Version]
 
 // commit makes a change together with its consequences. Storing a definition also
 // updates the served kinds, so a client that sees the definition can use them. New
 // custom resources are rejected as soon as their definition is being deleted.
-func (s *Service) commit(t Target, c change) error {
+func (s *Service) commit(t Target, c storeChange) error {
 	switch {
 	case c.Resource == crdStorage:
 		if err := s.commitDefinition(c); err != nil {
@@ -79,7 +79,7 @@ func (s *Service) admitCustomResource(t Target) error {
 }
 
 // commitDefinition stores a definition and updates the served kinds.
-func (s *Service) commitDefinition(c change) error {
+func (s *Service) commitDefinition(c storeChange) error {
 	s.publishing.Lock()
 	defer s.publishing.Unlock()
 	if c.Delete {
@@ -111,7 +111,7 @@ func (s *Service) withAcceptedNames(v *object.Version) (*definition, error) {
 		return d, nil
 	}
 	d.acceptNames(s.takenNames(d.Spec.Group, d.Metadata.Name))
-	for _, k := range d.kinds(nil) {
+	for _, k := range d.servedKinds(nil) {
 		if other := s.kinds.ByResource(k.GVR()); other != nil && other.Definition == "" {
 			return nil, apierrors.NewForbidden(v.Kind().Resource(), d.Metadata.Name, errors.New(k.GVR().String()+" is served already"))
 		}
@@ -151,7 +151,7 @@ func (s *Service) updateServedKinds(name string, d *definition, v *object.Versio
 		return nil // the served kinds have not changed
 	}
 	s.dropFieldManagers(old.kinds)
-	next.kinds = d.kinds(s.lazyCustomResources(v))
+	next.kinds = d.servedKinds(s.lazyCustomResources(v))
 	return s.kinds.Replace(old.kinds, next.kinds)
 }
 

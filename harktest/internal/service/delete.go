@@ -142,7 +142,7 @@ func (s *Service) removeRecord(t Target, record *Record, answer *object.Version,
 // resourceVersion.
 func (s *Service) commitRemoval(t Target, record *Record) (*object.Version, error) {
 	last := object.New(t.Kind, record.Value.Copy())
-	err := s.commit(t, change{Resource: t.Kind.StorageName(), Key: t.Key(), Expect: record.Version, Value: last, Delete: true})
+	err := s.commit(t, storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Expect: record.Version, Value: last, Delete: true})
 	if err != nil {
 		return nil, err
 	}

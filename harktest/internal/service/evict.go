@@ -30,7 +30,7 @@ func (s *Service) Evict(t Target, e *policyv1.Eviction, o WriteOptions) error {
 		return err
 	}
 	t.Subresource = "eviction"
-	admitted, err := s.admit(t, admissionv1.Create, e, nil, o)
+	admitted, err := s.runAdmission(t, admissionv1.Create, e, nil, o)
 	if err != nil {
 		return err
 	}

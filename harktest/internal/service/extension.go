@@ -120,8 +120,8 @@ func (s *Service) runValidatingAdmission(t Target, operation admissionv1.Operati
 	return err
 }
 
-// admit shows the extension a request that does not store its object itself.
-func (s *Service) admit(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) (runtime.Object, error) {
+// runAdmission shows the extension a request that does not store its object itself.
+func (s *Service) runAdmission(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) (runtime.Object, error) {
 	obj, err := s.runMutatingAdmission(t, operation, obj, old, o)
 	if err != nil {
 		return nil, err

@@ -73,7 +73,7 @@ func (s *Service) load(t Target, obj runtime.Object, replace bool) error {
 	fillRequiredMetadata(t.Kind, m, obj)
 	version := object.New(t.Kind, obj)
 	version.PrepareForPack()
-	c := change{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version}
+	c := storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version}
 	if there := s.store.Get(c.Resource, c.Key); there != nil && replace {
 		c.Expect = there.Version
 	}

@@ -27,7 +27,7 @@ func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Ver
 		return nil, BadRequest("the target of a binding needs a name")
 	}
 	t.Subresource = "binding"
-	admitted, err := s.admit(t, admissionv1.Create, b, nil, o)
+	admitted, err := s.runAdmission(t, admissionv1.Create, b, nil, o)
 	if err != nil {
 		return nil, err
 	}

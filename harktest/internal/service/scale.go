@@ -95,7 +95,7 @@ func (s *Service) UpdateScale(t Target, change func(*autoscalingv1.Scale) (*auto
 		if err != nil {
 			return nil, err
 		}
-		admitted, err := s.admit(whole, admissionv1.Update, wanted, scale, o)
+		admitted, err := s.runAdmission(whole, admissionv1.Update, wanted, scale, o)
 		if err != nil {
 			return nil, err
 		}

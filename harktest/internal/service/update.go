@@ -149,7 +149,7 @@ func (s *Service) commitUpdate(t Target, record *Record, version *object.Version
 	if dryRun {
 		return version, nil
 	}
-	err := s.commit(t, change{Resource: t.Kind.StorageName(), Key: t.Key(), Expect: record.Version, Value: version})
+	err := s.commit(t, storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Expect: record.Version, Value: version})
 	if err != nil {
 		return nil, err
 	}

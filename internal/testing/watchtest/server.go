@@ -152,7 +152,7 @@ func (s *Server) List(ctx context.Context, o watch.ListOptions) (watch.ListStrea
 		answer.Steps = answer.Steps[:s.rng.IntN(len(answer.Steps)+1)]
 		answer.End = &watch.Error{Kind: watch.KindMalformed}
 	}
-	return &list{stream: stream{ctx: ctx, answer: answer}}, nil
+	return &listStream{stream: stream{ctx: ctx, answer: answer}}, nil
 }
 
 func (s *Server) sortedObjects() []*wire.Object {

@@ -83,7 +83,7 @@ func (s *Source) List(ctx context.Context, o watch.ListOptions) (watch.ListStrea
 	if answer.End == nil && answer.Meta.ResourceVersion != "" {
 		answer.End = io.EOF
 	}
-	return &list{stream: stream{ctx: ctx, answer: answer}}, nil
+	return &listStream{stream: stream{ctx: ctx, answer: answer}}, nil
 }
 
 // Watch implements watch.Source.
@@ -170,21 +170,21 @@ func (s *Step) wait(ctx context.Context) error {
 // Close implements watch.Stream.
 func (s *stream) Close() error { return nil }
 
-type list struct{ stream stream }
+type listStream struct{ stream stream }
 
 // Next implements watch.ListStream.
-func (l *list) Next() (*watch.Object, error) {
+func (l *listStream) Next() (*watch.Object, error) {
 	event, err := l.stream.Next()
 	return event.Object, err
 }
 
 // Meta implements watch.ListStream.
-func (l *list) Meta() (resourceVersion, continueToken string) {
+func (l *listStream) Meta() (resourceVersion, continueToken string) {
 	return l.stream.answer.Meta.ResourceVersion, l.stream.answer.Meta.Continue
 }
 
 // Close implements watch.ListStream.
-func (l *list) Close() error { return nil }
+func (l *listStream) Close() error { return nil }
 
 // Added, Modified and Deleted make the steps of a watch.
 func Added(text string) Step { return eventStep(watch.EventAdded, text) }
