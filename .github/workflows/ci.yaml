@@ -22,6 +22,7 @@ jobs:
           - cross
           - vuln VULN=required
           - browser
+          - compat-quick
           - conformance suites-quick
         include:
           - {os: macos-latest, make: test}

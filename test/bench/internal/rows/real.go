@@ -37,6 +37,10 @@ func (r *Runner) real(ctx context.Context, s Scale) (samples, error) {
 		return nil, err
 	}
 	defer c.Close()
+	kubeconfig, err := c.Kubeconfig("bench", "system:masters")
+	if err != nil {
+		return nil, err
+	}
 	config := c.Config()
 	config.QPS = -1
 	api, err := kubernetes.NewForConfig(config)
@@ -70,7 +74,7 @@ func (r *Runner) real(ctx context.Context, s Scale) (samples, error) {
 	})
 	defer control.Close()
 	job := client.Job{Kind: input.Pods, Objects: s.Objects, Server: apiserver.Hello{
-		Kubeconfig: c.Kubeconfig("bench", "system:masters"), Control: control.URL, Last: set.Key(s.Objects - 1),
+		Kubeconfig: kubeconfig, Control: control.URL, Last: set.Key(s.Objects - 1),
 	}}
 	sides := slices.DeleteFunc(slices.Clone(r.Sides), func(side string) bool {
 		return strings.HasPrefix(side, "floor")
