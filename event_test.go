@@ -74,7 +74,7 @@ func marshal(object k8sruntime.ProtobufMarshaller) ([]byte, error) {
 type bytesSource struct{ body io.Reader }
 
 func (s bytesSource) List(context.Context, watch.ListOptions) (watch.ListStream, error) {
-	return nil, &watch.Error{Kind: watch.KindUnavailable}
+	return nil, &watch.Error{Type: watch.ErrorUnavailable}
 }
 
 func (s bytesSource) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream, error) {

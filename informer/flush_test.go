@@ -49,13 +49,13 @@ func later(step watchtest.Step) watchtest.Step {
 // TestHandlersGetTheirEventsBeforeTheNextRequest checks that handlers do not wait for the answer
 // to the next request.
 func TestHandlersGetTheirEventsBeforeTheNextRequest(t *testing.T) {
-	initial, b, expires := watchtest.List("5", "a@5"), later(watchtest.Added("b@6")), later(watchtest.Error(watch.KindExpired))
+	initial, b, expires := watchtest.List("5", "a@5"), later(watchtest.Added("b@6")), later(watchtest.Error(watch.ErrorExpired))
 	for name, test := range map[string]struct {
 		answers []watchtest.Answer
 		want    string // the last event
 	}{
 		"a watch that expires": {
-			[]watchtest.Answer{initial, watchtest.Watch(b, watchtest.Error(watch.KindExpired))},
+			[]watchtest.Answer{initial, watchtest.Watch(b, watchtest.Error(watch.ErrorExpired))},
 			"ADDED - > b@6 watch",
 		},
 		"a watch that breaks off": {
@@ -68,7 +68,7 @@ func TestHandlersGetTheirEventsBeforeTheNextRequest(t *testing.T) {
 		},
 		"a list of which one item cannot be read": {
 			[]watchtest.Answer{initial, watchtest.Watch(expires),
-				{Meta: watchtest.List("9").Meta, Steps: []watchtest.Step{b, {Err: &watch.Error{Kind: watch.KindObject}}}}},
+				{Meta: watchtest.List("9").Meta, Steps: []watchtest.Step{b, {Err: &watch.Error{Type: watch.ErrorBadObject}}}}},
 			"ADDED - > b@6 relist",
 		},
 	} {
@@ -92,10 +92,10 @@ func TestHandlersGetTheirEventsBeforeTheNextRequest(t *testing.T) {
 // TestHandlersGetTheirEventsBeforeACallback checks that handlers do not wait for a callback such as
 // OnStatus. The callback may wait for a handler.
 func TestHandlersGetTheirEventsBeforeACallback(t *testing.T) {
-	bad := watchtest.Step{Err: &watch.Error{Kind: watch.KindObject}}
+	bad := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}
 	for name, last := range map[string]watchtest.Step{
 		"of a malformed object":   bad,
-		"of an error":             watchtest.Error(watch.KindForbidden),
+		"of an error":             watchtest.Error(watch.ErrorForbidden),
 		"of a version going back": watchtest.Bookmark("3"),
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -109,7 +109,7 @@ func TestHandlersGetTheInitialStateAndEveryChange(t *testing.T) {
 
 func TestListAndWatchGiveTheSameAsAStreamingList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		source := watchtest.New(watchtest.Refuse(watch.KindInvalid), watchtest.List("10", "a@3", "b@4"),
+		source := watchtest.New(watchtest.Refuse(watch.ErrorInvalid), watchtest.List("10", "a@3", "b@4"),
 			watchtest.Watch(watchtest.Modified("a@11")))
 		i := New(source, Options{})
 		var l recorder
@@ -126,7 +126,7 @@ func TestListAndWatchGiveTheSameAsAStreamingList(t *testing.T) {
 func TestCase01_RelistDoesNotRestoreADeletedObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(watchtest.Stream("5", nil, watchtest.Added("o@6")).ThenEnd(io.ErrUnexpectedEOF),
-			watchtest.Refuse(watch.KindExpired), watchtest.Stream("9", nil))
+			watchtest.Refuse(watch.ErrorExpired), watchtest.Stream("9", nil))
 		i := New(source, Options{})
 		block := make(chan struct{})
 		var slow, quick recorder
@@ -147,7 +147,7 @@ func TestCase01_RelistDoesNotRestoreADeletedObject(t *testing.T) {
 func TestCase03_ChangeDuringDisconnectionReachesEveryHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(watchtest.Stream("5", []string{"o@5", "same@4"}, watchtest.Bookmark("5")).ThenEnd(io.ErrUnexpectedEOF),
-			watchtest.Refuse(watch.KindExpired), watchtest.Stream("7", []string{"o@7", "same@4"}))
+			watchtest.Refuse(watch.ErrorExpired), watchtest.Stream("7", []string{"o@7", "same@4"}))
 		i := New(source, Options{})
 		var plain, resyncing recorder
 		handle(t, i, plain.handle, HandlerOptions{MaxPending: 10})
@@ -223,8 +223,8 @@ func TestCase07_EndBookmarkNeverComes(t *testing.T) {
 func TestCase08_TooLargeVersionLeadsToAConsistentList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(watchtest.List("100", "a@90", "b@100"),
-			watchtest.Watch(watchtest.Error(watch.KindExpired)),
-			watchtest.Refuse(watch.KindTooLargeVersion), watchtest.List("50", "a@40"), watchtest.Watch())
+			watchtest.Watch(watchtest.Error(watch.ErrorExpired)),
+			watchtest.Refuse(watch.ErrorTooLargeVersion), watchtest.List("50", "a@40"), watchtest.Watch())
 		i := New(source, Options{Reflector: watch.ReflectorOptions{NoStreaming: true}})
 		var l recorder
 		handle(t, i, l.handle, HandlerOptions{MaxPending: 10})
@@ -240,7 +240,7 @@ func TestCase08_TooLargeVersionLeadsToAConsistentList(t *testing.T) {
 
 func TestCase11_OneBadObjectLeavesTheOthersUsable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		bad := watchtest.Step{Err: &watch.Error{Kind: watch.KindObject, Message: "item 2"}}
+		bad := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject, Message: "item 2"}}
 		answer := watchtest.Answer{
 			Steps: []watchtest.Step{watchtest.Added("one@1"), bad, watchtest.Added("three@3"), watchtest.InitialEnd("5"),
 				bad, watchtest.Modified("three@6"), watchtest.Added("two@7")},
@@ -261,7 +261,7 @@ func TestCase12_ForbiddenIsAStateWithAReason(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var answers []watchtest.Answer
 		for range 20 {
-			answers = append(answers, watchtest.Answer{Err: &watch.Error{Kind: watch.KindForbidden, Code: 403, Message: `pods is forbidden`}})
+			answers = append(answers, watchtest.Answer{Err: &watch.Error{Type: watch.ErrorForbidden, Code: 403, Message: `pods is forbidden`}})
 		}
 		i := New(watchtest.New(append(answers, watchtest.Stream("5", []string{"a@5"}))...), Options{})
 		run(t, i)
@@ -269,7 +269,7 @@ func TestCase12_ForbiddenIsAStateWithAReason(t *testing.T) {
 		defer cancel()
 		err := i.WaitSync(ctx)
 		known, ok := errors.AsType[*watch.Error](err)
-		if !ok || known.Kind != watch.KindForbidden || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "pods is forbidden") {
+		if !ok || known.Type != watch.ErrorForbidden || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "pods is forbidden") {
 			t.Fatalf("WaitSync = %v; want the deadline and the reason", err)
 		}
 		began := time.Now()
@@ -290,7 +290,7 @@ func TestCase15_AnotherUIDIsDeleteAndAdd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(
 			watchtest.Stream("5", []string{"o/U1@5"}, watchtest.Bookmark("5")).ThenEnd(io.ErrUnexpectedEOF),
-			watchtest.Refuse(watch.KindExpired),
+			watchtest.Refuse(watch.ErrorExpired),
 			watchtest.Stream("9", []string{"o/U2@8"}, watchtest.Deleted("o/U2@10"), watchtest.Added("o/U3@11")))
 		i := New(source, Options{})
 		var l recorder
@@ -349,7 +349,7 @@ func TestCase23_StopInterruptsABackoffAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var answers []watchtest.Answer
 		for range 1000 {
-			answers = append(answers, watchtest.Refuse(watch.KindUnavailable))
+			answers = append(answers, watchtest.Refuse(watch.ErrorUnavailable))
 		}
 		i := New(watchtest.New(answers...), Options{})
 		stop := run(t, i)
@@ -578,7 +578,7 @@ func TestEventsRepeatedDuringAListAreNotDelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(
 			watchtest.Stream("9", []string{"a@5", "b@9"}, watchtest.Modified("b@10"), watchtest.Deleted("a@11"),
-				watchtest.Error(watch.KindExpired)),
+				watchtest.Error(watch.ErrorExpired)),
 			watchtest.Watch(watchtest.Added("b@10"), watchtest.Modified("b@12"),
 				watchtest.Added("a@5"), watchtest.Modified("a@6"), watchtest.Deleted("b@9"),
 				watchtest.Added("c@13"), watchtest.InitialEnd("13")),
@@ -624,8 +624,8 @@ func TestStatusShowsEachPhase(t *testing.T) {
 			}
 			seen = append(seen, text)
 		}}
-		i := New(watchtest.New(watchtest.Refuse(watch.KindUnavailable), watchtest.Refuse(watch.KindUnavailable),
-			watchtest.Stream("5", nil, watchtest.Bookmark("6")).ThenEnd(&watch.Error{Kind: watch.KindUnavailable, Message: "cut"}),
+		i := New(watchtest.New(watchtest.Refuse(watch.ErrorUnavailable), watchtest.Refuse(watch.ErrorUnavailable),
+			watchtest.Stream("5", nil, watchtest.Bookmark("6")).ThenEnd(&watch.Error{Type: watch.ErrorUnavailable, Message: "cut"}),
 			watchtest.Watch()), Options{Reflector: o})
 		stop := run(t, i)
 		time.Sleep(10 * time.Second)
@@ -688,10 +688,10 @@ func TestWaitSyncEndsWithItsHandlerOrInformer(t *testing.T) {
 // is missing there. A later complete list may delete it.
 func TestUnreadableItemIsNotADeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		bad := watchtest.Step{Err: &watch.Error{Kind: watch.KindObject, Message: "item 2 is no object"}}
+		bad := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject, Message: "item 2 is no object"}}
 		source := watchtest.New(
 			watchtest.Stream("5", []string{"a@3", "b@4", "c@5"}).ThenEnd(io.ErrUnexpectedEOF),
-			watchtest.Refuse(watch.KindExpired),
+			watchtest.Refuse(watch.ErrorExpired),
 			watchtest.Answer{Steps: []watchtest.Step{watchtest.Added("a@3"), bad, watchtest.InitialEnd("9")}},
 			watchtest.Stream("12", []string{"a@3", "b@8"}))
 		i := New(source, Options{})
@@ -715,7 +715,7 @@ func TestUnreadableItemIsNotADeletion(t *testing.T) {
 // TestUnreadableEventLeadsToAList checks that a list delivers the change of a malformed event.
 func TestUnreadableEventLeadsToAList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		bad := watchtest.Step{Err: &watch.Error{Kind: watch.KindObject}}
+		bad := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}
 		source := watchtest.New(watchtest.Stream("5", []string{"a@5"}, bad, watchtest.Modified("b@7")), watchtest.Stream("8", []string{"a@6", "b@7"}))
 		i := New(source, Options{})
 		run(t, i)
@@ -732,7 +732,7 @@ func TestHandlersGetABatchBeforeTheNextWait(t *testing.T) {
 		"a wait":      watchtest.Watch(watchtest.Step{Wait: time.Hour, Event: watch.Event{Type: watch.EventBookmark, ResourceVersion: "9"}}),
 		"an end":      watchtest.Watch().ThenEnd(io.EOF),
 		"a break":     watchtest.Watch().ThenEnd(errors.New("broken")),
-		"a bad frame": watchtest.Watch(watchtest.Step{Err: &watch.Error{Kind: watch.KindObject}}),
+		"a bad frame": watchtest.Watch(watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}),
 		"a bookmark":  watchtest.Watch(watchtest.Bookmark("9")),
 	} {
 		for _, more := range []bool{true, false} {

@@ -16,7 +16,7 @@ import (
 func gone(n int) []watchtest.Answer {
 	var answers []watchtest.Answer
 	for range n {
-		answers = append(answers, watchtest.Refuse(watch.KindNotFound))
+		answers = append(answers, watchtest.Refuse(watch.ErrorNotFound))
 	}
 	return answers
 }
@@ -60,7 +60,7 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 			t.Errorf("states %q while parked; want none", states)
 		}
 		s := i.Status().Reflector
-		if s.Phase != watch.PhaseWaiting || s.Reason == nil || s.Reason.Kind != watch.KindNotFound || !s.Retry.After(time.Now()) {
+		if s.Phase != watch.PhaseWaiting || s.Reason == nil || s.Reason.Type != watch.ErrorNotFound || !s.Retry.After(time.Now()) {
 			t.Errorf("status %+v; want waiting for a kind that is not found", s)
 		}
 		expect(t, "store", content(i.Store()), []string{"x@90", "y@95"})
@@ -106,7 +106,7 @@ func TestCase13_InformerWaitsForAKindThatNeverExisted(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		err := i.WaitSync(ctx)
-		if known, ok := errors.AsType[*watch.Error](err); !ok || known.Kind != watch.KindNotFound {
+		if known, ok := errors.AsType[*watch.Error](err); !ok || known.Type != watch.ErrorNotFound {
 			t.Errorf("WaitSync = %v; want NotFound", err)
 		}
 		if err := i.WaitSync(t.Context()); err != nil {

@@ -27,7 +27,7 @@ func TestOnlyACompleteListRestoresDeletedObjects(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				source := watchtest.New(
-					watchtest.Stream("9", []string{"a@5", "b@9"}, watchtest.Deleted("a@11"), watchtest.Error(watch.KindExpired)),
+					watchtest.Stream("9", []string{"a@5", "b@9"}, watchtest.Deleted("a@11"), watchtest.Error(watch.ErrorExpired)),
 					watchtest.Watch(watchtest.Added("b@9"), watchtest.Added("a@5")).ThenEnd(io.EOF), // unfinished
 					watchtest.List("9", "a@5", "b@9"), // older than asked for
 					watchtest.Watch(watchtest.Added("a@5"), watchtest.Added("b@9"), watchtest.Modified("c@10")).ThenEnd(io.EOF),
@@ -52,9 +52,9 @@ func TestOnlyACompleteListRestoresDeletedObjects(t *testing.T) {
 func TestListAfterAnUnfinishedOneIsNotOlder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(
-			watchtest.Stream("9", []string{"a@5", "b@9"}, watchtest.Error(watch.KindExpired)),
+			watchtest.Stream("9", []string{"a@5", "b@9"}, watchtest.Error(watch.ErrorExpired)),
 			watchtest.Watch(watchtest.Added("a@5"), watchtest.Added("b@12"), watchtest.Deleted("a@13")).ThenEnd(io.EOF),
-			watchtest.List("15", "b@12", "c@15").ThenEnd(&watch.Error{Kind: watch.KindUnavailable}),
+			watchtest.List("15", "b@12", "c@15").ThenEnd(&watch.Error{Type: watch.ErrorUnavailable}),
 			watchtest.List("13", "b@12"), // from another server, which is behind
 			watchtest.List("15", "b@12", "c@15"),
 			watchtest.Watch())

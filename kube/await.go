@@ -90,8 +90,8 @@ func (w *definitionWatch) handleStatus(s watch.Status) {
 	if s.Phase != watch.PhaseWaiting || s.Reason == nil {
 		return
 	}
-	switch s.Reason.Kind {
-	case watch.KindUnauthorized, watch.KindForbidden, watch.KindNotFound, watch.KindInvalid:
+	switch s.Reason.Type {
+	case watch.ErrorUnauthorized, watch.ErrorForbidden, watch.ErrorNotFound, watch.ErrorInvalid:
 		w.end(fmt.Errorf("kube: the definition cannot be watched: %w", s.Reason))
 	}
 }

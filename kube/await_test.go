@@ -92,11 +92,11 @@ func TestAwait_returnsErrorsOfTheServer(t *testing.T) {
 		if err := client.Source(podKind, SourceOptions{}).Await(t.Context()); err != errNotCustom {
 			t.Errorf("Await = %v of a built-in kind", err)
 		}
-		for code, kind := range map[int]watch.ErrorKind{401: watch.KindUnauthorized, 403: watch.KindForbidden, 404: watch.KindNotFound} {
+		for code, kind := range map[int]watch.ErrorType{401: watch.ErrorUnauthorized, 403: watch.ErrorForbidden, 404: watch.ErrorNotFound} {
 			lift := server.Inject(harktest.Fault{Resource: "customresourcedefinitions", Code: code})
 			err := client.Source(widgetKind, SourceOptions{}).Await(t.Context())
 			lift()
-			if known, ok := errors.AsType[*watch.Error](err); !ok || known.Kind != kind {
+			if known, ok := errors.AsType[*watch.Error](err); !ok || known.Type != kind {
 				t.Errorf("Await = %v when definitions are answered by %d", err, code)
 			}
 		}

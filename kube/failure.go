@@ -50,7 +50,7 @@ func (r requestInfo) responseError(a errorResponse) *watch.Error {
 		a.retryAfter = time.Duration(max(0, a.status.Details.RetryAfterSeconds)) * time.Second
 	}
 	kind := classifyStatus(a.status)
-	return &watch.Error{Kind: kind, Code: int(a.status.Code), Message: r.errorMessage(kind, a), RetryAfter: a.retryAfter}
+	return &watch.Error{Type: kind, Code: int(a.status.Code), Message: r.errorMessage(kind, a), RetryAfter: a.retryAfter}
 }
 
 // plainNotFound is an API server's response for an unknown path, such as that of a kind whose
@@ -59,17 +59,17 @@ const plainNotFound = `"404 page not found"`
 
 // errorMessage returns the message for a refusal. It does not repeat the request if the server's
 // message names it.
-func (r requestInfo) errorMessage(kind watch.ErrorKind, a errorResponse) string {
+func (r requestInfo) errorMessage(kind watch.ErrorType, a errorResponse) string {
 	message := a.status.Message
 	switch {
-	case kind == watch.KindNotFound && (a.text == "" || a.text == plainNotFound) && message == "":
+	case kind == watch.ErrorNotFound && (a.text == "" || a.text == plainNotFound) && message == "":
 		message = "the server could not find the requested resource"
 	case message == "":
 		message = "the server answered " + codeText(int(a.status.Code))
 		if a.text != "" {
 			message += ": " + a.text
 		}
-	case kind == watch.KindForbidden && strings.Contains(message, "cannot "+r.verb+" "):
+	case kind == watch.ErrorForbidden && strings.Contains(message, "cannot "+r.verb+" "):
 		return message
 	}
 	return r.String() + ": " + message
@@ -82,28 +82,28 @@ func codeText(code int) string {
 	return strings.TrimSpace(strconv.Itoa(code) + " " + http.StatusText(code))
 }
 
-// classifyStatus returns the kind of a Status. It looks at the reason first, because a code can have
+// classifyStatus returns the error type of a Status. It looks at the reason first, because a code can have
 // several: 504 means a too large version or a timeout.
-func classifyStatus(status metav1.Status) watch.ErrorKind {
+func classifyStatus(status metav1.Status) watch.ErrorType {
 	err := &apierrors.StatusError{ErrStatus: status}
 	switch {
 	case isTooLargeVersion(err):
-		return watch.KindTooLargeVersion
+		return watch.ErrorTooLargeVersion
 	case apierrors.IsResourceExpired(err), apierrors.IsGone(err):
-		return watch.KindExpired
+		return watch.ErrorExpired
 	case apierrors.IsTooManyRequests(err):
-		return watch.KindTooManyRequests
+		return watch.ErrorTooManyRequests
 	case apierrors.IsUnauthorized(err):
-		return watch.KindUnauthorized
+		return watch.ErrorUnauthorized
 	case apierrors.IsForbidden(err):
-		return watch.KindForbidden
+		return watch.ErrorForbidden
 	case apierrors.IsNotFound(err):
-		return watch.KindNotFound
+		return watch.ErrorNotFound
 	case apierrors.IsBadRequest(err), apierrors.IsInvalid(err), apierrors.IsMethodNotSupported(err),
 		apierrors.IsNotAcceptable(err), apierrors.IsUnsupportedMediaType(err):
-		return watch.KindInvalid
+		return watch.ErrorInvalid
 	}
-	return watch.KindUnavailable
+	return watch.ErrorUnavailable
 }
 
 // isTooLargeVersion reports whether the server has not reached the requested version. Servers
@@ -149,7 +149,7 @@ func (r requestInfo) transportError(err error) *watch.Error {
 	} else if errors.Is(err, syscall.ECONNREFUSED) && host != "" {
 		text = "the connection to the server " + host + " was refused"
 	}
-	return &watch.Error{Kind: watch.KindUnavailable, Message: r.String() + ": " + text, Err: err}
+	return &watch.Error{Type: watch.ErrorUnavailable, Message: r.String() + ": " + text, Err: err}
 }
 
 // errNoAnswer is the cause of a request's end after the response timeout: a net.Error with
@@ -158,7 +158,7 @@ var errNoAnswer = fmt.Errorf("no answer in time: %w", os.ErrDeadlineExceeded)
 
 func (r requestInfo) timeoutError(after time.Duration) *watch.Error {
 	return &watch.Error{
-		Kind:    watch.KindUnavailable,
+		Type:    watch.ErrorUnavailable,
 		Message: fmt.Sprintf("%s: no answer within %s", r, after),
 		Err:     errNoAnswer,
 	}
@@ -170,17 +170,17 @@ func (r requestInfo) readError(err error) *watch.Error {
 	wireError, ok := errors.AsType[*wire.Error](err)
 	switch {
 	case ok && wireError.Object:
-		return &watch.Error{Kind: watch.KindObject, Message: r.String() + ": " + err.Error(), Err: err}
+		return &watch.Error{Type: watch.ErrorBadObject, Message: r.String() + ": " + err.Error(), Err: err}
 	case ok && wireError.Err == nil:
-		return &watch.Error{Kind: watch.KindMalformed, Message: r.String() + ": " + err.Error(), Err: err}
+		return &watch.Error{Type: watch.ErrorMalformed, Message: r.String() + ": " + err.Error(), Err: err}
 	}
-	return &watch.Error{Kind: watch.KindUnavailable, Message: r.String() + ": the connection was lost: " + err.Error(), Err: err}
+	return &watch.Error{Type: watch.ErrorUnavailable, Message: r.String() + ": the connection was lost: " + err.Error(), Err: err}
 }
 
 // clientGoError returns the error for a request of client-go, such as discovery.
 func (r requestInfo) clientGoError(err error) *watch.Error {
 	if long, ok := errors.AsType[*bounded.TooLongError](err); ok {
-		return &watch.Error{Kind: watch.KindMalformed, Message: r.String() + ": " + long.Error() + "; is this an API server?", Err: long}
+		return &watch.Error{Type: watch.ErrorMalformed, Message: r.String() + ": " + long.Error() + "; is this an API server?", Err: long}
 	}
 	var api apierrors.APIStatus // not an error type, which errors.AsType needs
 	if !errors.As(err, &api) {

@@ -24,45 +24,45 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-func TestStatus_hasTheRightErrorKind(t *testing.T) {
+func TestStatus_hasTheRightErrorType(t *testing.T) {
 	const none = metav1.StatusReasonUnknown
 	for _, tc := range []struct {
 		code   int
 		reason metav1.StatusReason
 		text   string
 		cause  metav1.CauseType
-		want   watch.ErrorKind
+		want   watch.ErrorType
 	}{
-		{410, metav1.StatusReasonExpired, "too old resource version: 1 (2)", "", watch.KindExpired},
-		{410, metav1.StatusReasonGone, "", "", watch.KindExpired},
-		{410, none, "", "", watch.KindExpired},
-		{200, metav1.StatusReasonExpired, "", "", watch.KindExpired},
-		{504, metav1.StatusReasonTimeout, "Timeout: Too large resource version: 9, current: 5", "ResourceVersionTooLarge", watch.KindTooLargeVersion},
-		{504, metav1.StatusReasonTimeout, "Timeout: Too large resource version: 9, current: 5", "", watch.KindTooLargeVersion},
-		{504, none, "Too large resource version: 9, current: 5", "", watch.KindTooLargeVersion},
-		{504, metav1.StatusReasonTimeout, "request did not complete", "", watch.KindUnavailable},
-		{500, none, "Too large resource version", "", watch.KindUnavailable},
-		{429, metav1.StatusReasonTooManyRequests, "", "", watch.KindTooManyRequests},
-		{429, none, "", "", watch.KindTooManyRequests},
-		{401, metav1.StatusReasonUnauthorized, "Unauthorized", "", watch.KindUnauthorized},
-		{401, none, "", "", watch.KindUnauthorized},
-		{403, metav1.StatusReasonForbidden, "", "", watch.KindForbidden},
-		{403, none, "", "", watch.KindForbidden},
-		{404, metav1.StatusReasonNotFound, "", "", watch.KindNotFound},
-		{404, none, "", "", watch.KindNotFound},
-		{400, metav1.StatusReasonBadRequest, "", "", watch.KindInvalid},
-		{400, none, "", "", watch.KindInvalid},
-		{405, metav1.StatusReasonMethodNotAllowed, "", "", watch.KindInvalid},
-		{405, none, "", "", watch.KindInvalid},
-		{406, metav1.StatusReasonNotAcceptable, "", "", watch.KindInvalid},
-		{415, metav1.StatusReasonUnsupportedMediaType, "", "", watch.KindInvalid},
-		{422, metav1.StatusReasonInvalid, "", "", watch.KindInvalid},
-		{422, none, "", "", watch.KindInvalid},
-		{500, metav1.StatusReasonInternalError, "", "", watch.KindUnavailable},
-		{503, metav1.StatusReasonServiceUnavailable, "", "", watch.KindUnavailable},
-		{502, none, "", "", watch.KindUnavailable},
-		{409, metav1.StatusReasonConflict, "", "", watch.KindUnavailable},
-		{204, none, "", "", watch.KindUnavailable},
+		{410, metav1.StatusReasonExpired, "too old resource version: 1 (2)", "", watch.ErrorExpired},
+		{410, metav1.StatusReasonGone, "", "", watch.ErrorExpired},
+		{410, none, "", "", watch.ErrorExpired},
+		{200, metav1.StatusReasonExpired, "", "", watch.ErrorExpired},
+		{504, metav1.StatusReasonTimeout, "Timeout: Too large resource version: 9, current: 5", "ResourceVersionTooLarge", watch.ErrorTooLargeVersion},
+		{504, metav1.StatusReasonTimeout, "Timeout: Too large resource version: 9, current: 5", "", watch.ErrorTooLargeVersion},
+		{504, none, "Too large resource version: 9, current: 5", "", watch.ErrorTooLargeVersion},
+		{504, metav1.StatusReasonTimeout, "request did not complete", "", watch.ErrorUnavailable},
+		{500, none, "Too large resource version", "", watch.ErrorUnavailable},
+		{429, metav1.StatusReasonTooManyRequests, "", "", watch.ErrorTooManyRequests},
+		{429, none, "", "", watch.ErrorTooManyRequests},
+		{401, metav1.StatusReasonUnauthorized, "Unauthorized", "", watch.ErrorUnauthorized},
+		{401, none, "", "", watch.ErrorUnauthorized},
+		{403, metav1.StatusReasonForbidden, "", "", watch.ErrorForbidden},
+		{403, none, "", "", watch.ErrorForbidden},
+		{404, metav1.StatusReasonNotFound, "", "", watch.ErrorNotFound},
+		{404, none, "", "", watch.ErrorNotFound},
+		{400, metav1.StatusReasonBadRequest, "", "", watch.ErrorInvalid},
+		{400, none, "", "", watch.ErrorInvalid},
+		{405, metav1.StatusReasonMethodNotAllowed, "", "", watch.ErrorInvalid},
+		{405, none, "", "", watch.ErrorInvalid},
+		{406, metav1.StatusReasonNotAcceptable, "", "", watch.ErrorInvalid},
+		{415, metav1.StatusReasonUnsupportedMediaType, "", "", watch.ErrorInvalid},
+		{422, metav1.StatusReasonInvalid, "", "", watch.ErrorInvalid},
+		{422, none, "", "", watch.ErrorInvalid},
+		{500, metav1.StatusReasonInternalError, "", "", watch.ErrorUnavailable},
+		{503, metav1.StatusReasonServiceUnavailable, "", "", watch.ErrorUnavailable},
+		{502, none, "", "", watch.ErrorUnavailable},
+		{409, metav1.StatusReasonConflict, "", "", watch.ErrorUnavailable},
+		{204, none, "", "", watch.ErrorUnavailable},
 	} {
 		status := metav1.Status{Code: int32(tc.code), Reason: tc.reason, Message: tc.text}
 		if tc.cause != "" {
@@ -80,15 +80,15 @@ func TestStatus_hasTheRightErrorKind(t *testing.T) {
 }
 
 // checkAnswer refuses a list with status.
-func checkAnswer(t *testing.T, mediaType string, status metav1.Status, want watch.ErrorKind) {
+func checkAnswer(t *testing.T, mediaType string, status metav1.Status, want watch.ErrorType) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", mediaType)
 		w.WriteHeader(int(status.Code))
 		io.WriteString(w, failure(t, mediaType, status))
 	})
 	err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
-	if err.Kind != want || err.Code != int(status.Code) {
-		t.Errorf("the list fails with %s, code %d; want %s", err.Kind, err.Code, want)
+	if err.Type != want || err.Code != int(status.Code) {
+		t.Errorf("the list fails with %s, code %d; want %s", err.Type, err.Code, want)
 	}
 	if !strings.HasPrefix(err.Message, "list pods in all namespaces: ") || !strings.Contains(err.Message, status.Message) {
 		t.Errorf("the message is %q; want the request and what the server said", err.Message)
@@ -96,7 +96,7 @@ func checkAnswer(t *testing.T, mediaType string, status metav1.Status, want watc
 }
 
 // checkErrorEvent ends a watch with an ERROR event of status.
-func checkErrorEvent(t *testing.T, mediaType string, status metav1.Status, want watch.ErrorKind) {
+func checkErrorEvent(t *testing.T, mediaType string, status metav1.Status, want watch.ErrorType) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", mediaType+";stream=watch")
 		status.Status = metav1.StatusFailure
@@ -108,7 +108,7 @@ func checkErrorEvent(t *testing.T, mediaType string, status metav1.Status, want 
 	}
 	defer stream.Close()
 	event, err := stream.Next()
-	if err != nil || event.Type != watch.EventError || event.Err.Kind != want || event.Err.Code != int(status.Code) {
+	if err != nil || event.Type != watch.EventError || event.Err.Type != want || event.Err.Code != int(status.Code) {
 		t.Errorf("the event is %+v, %v; want an ERROR that is %s", event, err, want)
 	}
 }
@@ -124,8 +124,8 @@ func TestWatch_quotesAnErrorEventWithoutAStatus(t *testing.T) {
 			t.Fatalf("the event is %+v, %v; want an ERROR", event, err)
 		}
 		const want = "watch pods in all namespaces: the server answered with an error and no reason: "
-		if event.Err.Kind != watch.KindUnavailable || !strings.HasPrefix(event.Err.Message, want) || !strings.Contains(event.Err.Message, "strange") {
-			t.Errorf("the error is %s, %q; want unavailable, %q and the object", event.Err.Kind, event.Err.Message, want)
+		if event.Err.Type != watch.ErrorUnavailable || !strings.HasPrefix(event.Err.Message, want) || !strings.Contains(event.Err.Message, "strange") {
+			t.Errorf("the error is %s, %q; want unavailable, %q and the object", event.Err.Type, event.Err.Message, want)
 		}
 	})
 }
@@ -189,8 +189,8 @@ func TestRetryAfter_isReadFromTheResponse(t *testing.T) {
 					}))
 				})
 				err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
-				if err.RetryAfter != tc.want || err.Kind != watch.KindTooManyRequests {
-					t.Errorf("%s, wait %s; want %s", err.Kind, err.RetryAfter, tc.want)
+				if err.RetryAfter != tc.want || err.Type != watch.ErrorTooManyRequests {
+					t.Errorf("%s, wait %s; want %s", err.Type, err.RetryAfter, tc.want)
 				}
 			})
 		})
@@ -221,25 +221,25 @@ func TestList_quotesAResponseThatIsNotFromAnAPIServer(t *testing.T) {
 		code        int
 		contentType string
 		body        string
-		kind        watch.ErrorKind
+		kind        watch.ErrorType
 		want        string
 	}{
-		{"a proxy's page", 502, "text/html", "<html><head><Title>\n502 Bad  Gateway</title></head><body>…</body>", watch.KindUnavailable,
+		{"a proxy's page", 502, "text/html", "<html><head><Title>\n502 Bad  Gateway</title></head><body>…</body>", watch.ErrorUnavailable,
 			`list pods in all namespaces: the server answered 502 Bad Gateway: "502 Bad Gateway"`},
-		{"plain text", 503, "text/plain", "upstream connect error\n\x1b[31mreset\n", watch.KindUnavailable,
+		{"plain text", 503, "text/plain", "upstream connect error\n\x1b[31mreset\n", watch.ErrorUnavailable,
 			`list pods in all namespaces: the server answered 503 Service Unavailable: "upstream connect error \x1b[31mreset"`},
-		{"nothing", 500, "", "", watch.KindUnavailable,
+		{"nothing", 500, "", "", watch.ErrorUnavailable,
 			`list pods in all namespaces: the server answered 500 Internal Server Error`},
-		{"a path that is not served", 404, "text/plain; charset=utf-8", "404 page not found\n", watch.KindNotFound,
+		{"a path that is not served", 404, "text/plain; charset=utf-8", "404 page not found\n", watch.ErrorNotFound,
 			`list pods in all namespaces: the server could not find the requested resource`},
-		{"an unknown code", 599, "text/plain", "?", watch.KindUnavailable, `list pods in all namespaces: the server answered 599: "?"`},
-		{"a long text", 500, "text/plain", long, watch.KindUnavailable,
+		{"an unknown code", 599, "text/plain", "?", watch.ErrorUnavailable, `list pods in all namespaces: the server answered 599: "?"`},
+		{"a long text", 500, "text/plain", long, watch.ErrorUnavailable,
 			`list pods in all namespaces: the server answered 500 Internal Server Error: "` + long[:160] + `…"`},
-		{"a Status that does not end", 403, "application/json", `{"kind":"Status","message":"no`, watch.KindForbidden,
+		{"a Status that does not end", 403, "application/json", `{"kind":"Status","message":"no`, watch.ErrorForbidden,
 			`list pods in all namespaces: the server answered 403 Forbidden: "{\"kind\":\"Status\",\"message\":\"no"`},
-		{"JSON that is no Status", 404, "application/json", `{"error":"no such cluster"}`, watch.KindNotFound,
+		{"JSON that is no Status", 404, "application/json", `{"error":"no such cluster"}`, watch.ErrorNotFound,
 			`list pods in all namespaces: the server answered 404 Not Found: "{\"error\":\"no such cluster\"}"`},
-		{"a login page", 200, "text/html; charset=utf-8", "<title>Sign in</title>", watch.KindMalformed,
+		{"a login page", 200, "text/html; charset=utf-8", "<title>Sign in</title>", watch.ErrorMalformed,
 			`list pods in all namespaces: the answer is text/html; charset=utf-8 and not an API object: "Sign in"`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -252,8 +252,8 @@ func TestList_quotesAResponseThatIsNotFromAnAPIServer(t *testing.T) {
 				io.WriteString(w, tc.body)
 			})
 			err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
-			if err.Kind != tc.kind || err.Message != tc.want || err.Code != tc.code {
-				t.Errorf("the error is %s, %d, %s; want %s, %s", err.Kind, err.Code, err.Message, tc.kind, tc.want)
+			if err.Type != tc.kind || err.Message != tc.want || err.Code != tc.code {
+				t.Errorf("the error is %s, %d, %s; want %s, %s", err.Type, err.Code, err.Message, tc.kind, tc.want)
 			}
 		})
 	}
@@ -299,8 +299,8 @@ func TestErrorsOfTheNetworkAreUnavailableWithTheirCause(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			client := connect(t, &rest.Config{Host: tc.host}, Options{})
 			err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
-			if err.Kind != watch.KindUnavailable || !tc.cause(err.Err) || err.Code != 0 {
-				t.Errorf("the error is %s, code %d, cause %v; want unavailable", err.Kind, err.Code, err.Err)
+			if err.Type != watch.ErrorUnavailable || !tc.cause(err.Err) || err.Code != 0 {
+				t.Errorf("the error is %s, code %d, cause %v; want unavailable", err.Type, err.Code, err.Err)
 			}
 			if !strings.HasPrefix(err.Message, "list pods in all namespaces: ") || !strings.HasSuffix(err.Message, tc.want) {
 				t.Errorf("the message is %q; want the request, then %q", err.Message, tc.want)
@@ -333,8 +333,8 @@ func TestARedirectIsFollowedOnTheHostOnly(t *testing.T) {
 		"far":  `list pods in namespace "far": the server answered 302 Found: a redirect that is not followed, to ` + login.Config().Host + "/login",
 	} {
 		err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{Namespace: namespace})))
-		if err.Kind != watch.KindUnavailable || err.Message != want {
-			t.Errorf("the error is %s, %q; want unavailable, %q", err.Kind, err.Message, want)
+		if err.Type != watch.ErrorUnavailable || err.Message != want {
+			t.Errorf("the error is %s, %q; want unavailable, %q", err.Type, err.Message, want)
 		}
 	}
 	if asked {
@@ -346,17 +346,17 @@ func TestReadErrors_showWhetherARetryCanHelp(t *testing.T) {
 	r := requestInfo{"watch", "pods"}
 	for _, tc := range []struct {
 		err  error
-		want watch.ErrorKind
+		want watch.ErrorType
 	}{
-		{&wire.Error{What: "bad tag"}, watch.KindMalformed},
-		{&wire.Error{What: "bad name", Object: true}, watch.KindObject},
-		{&wire.Error{What: "stream ends inside a frame", Err: io.ErrUnexpectedEOF}, watch.KindUnavailable},
-		{io.ErrUnexpectedEOF, watch.KindUnavailable},
-		{syscall.ECONNRESET, watch.KindUnavailable},
+		{&wire.Error{What: "bad tag"}, watch.ErrorMalformed},
+		{&wire.Error{What: "bad name", Object: true}, watch.ErrorBadObject},
+		{&wire.Error{What: "stream ends inside a frame", Err: io.ErrUnexpectedEOF}, watch.ErrorUnavailable},
+		{io.ErrUnexpectedEOF, watch.ErrorUnavailable},
+		{syscall.ECONNRESET, watch.ErrorUnavailable},
 	} {
 		got := r.readError(tc.err)
-		if got.Kind != tc.want || !errors.Is(got, tc.err) || !strings.HasPrefix(got.Message, "watch pods: ") {
-			t.Errorf("broken(%v) = %s, %q; want %s", tc.err, got.Kind, got.Message, tc.want)
+		if got.Type != tc.want || !errors.Is(got, tc.err) || !strings.HasPrefix(got.Message, "watch pods: ") {
+			t.Errorf("broken(%v) = %s, %q; want %s", tc.err, got.Type, got.Message, tc.want)
 		}
 	}
 }
@@ -365,20 +365,20 @@ func TestClientGoErrors_haveTheSameKinds(t *testing.T) {
 	pods := schema.GroupResource{Resource: "pods"}
 	for _, tc := range []struct {
 		err  error
-		want watch.ErrorKind
+		want watch.ErrorType
 	}{
-		{apierrors.NewForbidden(pods, "", errors.New("no")), watch.KindForbidden},
-		{apierrors.NewUnauthorized("who?"), watch.KindUnauthorized},
-		{apierrors.NewResourceExpired("old"), watch.KindExpired},
-		{apierrors.NewTooManyRequests("slowly", 9), watch.KindTooManyRequests},
-		{fmt.Errorf("wrapped: %w", apierrors.NewNotFound(pods, "x")), watch.KindNotFound},
-		{syscall.ECONNRESET, watch.KindUnavailable},
+		{apierrors.NewForbidden(pods, "", errors.New("no")), watch.ErrorForbidden},
+		{apierrors.NewUnauthorized("who?"), watch.ErrorUnauthorized},
+		{apierrors.NewResourceExpired("old"), watch.ErrorExpired},
+		{apierrors.NewTooManyRequests("slowly", 9), watch.ErrorTooManyRequests},
+		{fmt.Errorf("wrapped: %w", apierrors.NewNotFound(pods, "x")), watch.ErrorNotFound},
+		{syscall.ECONNRESET, watch.ErrorUnavailable},
 	} {
 		got := discoveryRequest.clientGoError(tc.err)
-		if got.Kind != tc.want || !errors.Is(got, tc.err) {
-			t.Errorf("%v: %s; want %s", tc.err, got.Kind, tc.want)
+		if got.Type != tc.want || !errors.Is(got, tc.err) {
+			t.Errorf("%v: %s; want %s", tc.err, got.Type, tc.want)
 		}
-		if wait := got.RetryAfter; tc.want == watch.KindTooManyRequests && wait != 9*time.Second {
+		if wait := got.RetryAfter; tc.want == watch.ErrorTooManyRequests && wait != 9*time.Second {
 			t.Errorf("RetryAfter is %s; want 9s", wait)
 		}
 	}
@@ -406,8 +406,8 @@ func TestRequests_endWithoutAResponseInTime(t *testing.T) {
 					client := connect(t, &rest.Config{Host: "server.test", Transport: behaviour}, o)
 					start := time.Now()
 					err := watchError(t, listError(t.Context(), client.Source(nodeKind, SourceOptions{})))
-					if waited := time.Since(start); waited != timeout || err.Kind != watch.KindUnavailable {
-						t.Errorf("after %s: %s; want unavailable after %s", waited, err.Kind, timeout)
+					if waited := time.Since(start); waited != timeout || err.Type != watch.ErrorUnavailable {
+						t.Errorf("after %s: %s; want unavailable after %s", waited, err.Type, timeout)
 					}
 					if want := fmt.Sprintf("list nodes: no answer within %s", timeout); err.Message != want {
 						t.Errorf("the message is %q; want %q", err.Message, want)

@@ -26,10 +26,10 @@ func (f *fallbackState) shouldTryPlain(err error) bool {
 	if !ok || e.RetryAfter > 0 || errors.Is(e, syscall.ECONNREFUSED) {
 		return false
 	}
-	switch e.Kind {
-	case watch.KindExpired, watch.KindTooLargeVersion, watch.KindTooManyRequests, watch.KindUnauthorized, watch.KindNotFound:
+	switch e.Type {
+	case watch.ErrorExpired, watch.ErrorTooLargeVersion, watch.ErrorTooManyRequests, watch.ErrorUnauthorized, watch.ErrorNotFound:
 		return false
-	case watch.KindInvalid:
+	case watch.ErrorInvalid:
 		return f.failures.Add(1)%8 == 1
 	}
 	return f.failures.Add(1)%8 == 2 && !f.worked.Load()

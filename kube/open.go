@@ -125,7 +125,7 @@ func (r requestInfo) notAPIServerError(contentType string, err error, from io.Re
 	if sample := excerpt(raw); sample != "" {
 		text += ": " + sample
 	}
-	return &watch.Error{Kind: watch.KindMalformed, Code: http.StatusOK, Message: text, Err: err}
+	return &watch.Error{Type: watch.ErrorMalformed, Code: http.StatusOK, Message: text, Err: err}
 }
 
 // handleWarnings passes the server's warnings to the configuration's handler.

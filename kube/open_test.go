@@ -141,8 +141,8 @@ func TestRequests_failIfTheRateLimitExceedsTheDeadline(t *testing.T) {
 		defer cancel()
 		source := client.Source(podKind, SourceOptions{})
 		listError(ctx, source)
-		if err := watchError(t, listError(ctx, source)); err.Kind != watch.KindUnavailable {
-			t.Errorf("the error is %s (%v); want unavailable", err.Kind, err)
+		if err := watchError(t, listError(ctx, source)); err.Type != watch.ErrorUnavailable {
+			t.Errorf("the error is %s (%v); want unavailable", err.Type, err)
 		}
 	})
 }
@@ -201,7 +201,7 @@ func TestRequests_rejectAResponseAtTheTimeout(t *testing.T) {
 			return a, nil
 		})}, Options{})
 		stream, err := client.Source(podKind, SourceOptions{}).Watch(t.Context(), watch.WatchOptions{})
-		if stream != nil || watchError(t, err).Kind != watch.KindUnavailable || body.closed != 1 {
+		if stream != nil || watchError(t, err).Type != watch.ErrorUnavailable || body.closed != 1 {
 			t.Errorf("Watch = %v, %v, body closed %d times; want no stream, unavailable, once", stream, err, body.closed)
 		}
 	})

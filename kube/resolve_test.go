@@ -256,14 +256,14 @@ func TestResolve_findsOtherKindsIfOneGroupFails(t *testing.T) {
 func TestResolve_triesAgainAfterAFailedDiscovery(t *testing.T) {
 	server := newAPIServer()
 	client := server.client(t)
-	for code, want := range map[int]watch.ErrorKind{
-		http.StatusForbidden: watch.KindForbidden, http.StatusUnauthorized: watch.KindUnauthorized,
-		http.StatusInternalServerError: watch.KindUnavailable,
+	for code, want := range map[int]watch.ErrorType{
+		http.StatusForbidden: watch.ErrorForbidden, http.StatusUnauthorized: watch.ErrorUnauthorized,
+		http.StatusInternalServerError: watch.ErrorUnavailable,
 	} {
 		server.set(func() { server.broken["/apis"] = code })
 		_, err := client.Resolve(t.Context(), "pods")
-		if e := watchError(t, err); e.Kind != want || !strings.HasPrefix(e.Message, "discover what the server serves: ") {
-			t.Errorf("%d: %s, %q; want %s", code, e.Kind, e.Message, want)
+		if e := watchError(t, err); e.Type != want || !strings.HasPrefix(e.Message, "discover what the server serves: ") {
+			t.Errorf("%d: %s, %q; want %s", code, e.Type, e.Message, want)
 		}
 	}
 	server.set(func() { clear(server.broken) })
@@ -336,8 +336,8 @@ func TestResolve_limitsTheSizeOfDiscovery(t *testing.T) {
 	})}, Options{})
 	_, err := client.Resolve(t.Context(), "pods")
 	want := "discover what the server serves: an answer over the limit of 16 MiB; is this an API server?"
-	if e := watchError(t, err); e.Kind != watch.KindMalformed || e.Message != want {
-		t.Errorf("the error is %s, %q; want %q", e.Kind, e.Message, want)
+	if e := watchError(t, err); e.Type != watch.ErrorMalformed || e.Message != want {
+		t.Errorf("the error is %s, %q; want %q", e.Type, e.Message, want)
 	}
 	if read := 200<<20 - body.N; read > 20<<20 {
 		t.Errorf("%d MiB were read", read>>20)

@@ -175,7 +175,7 @@ func isKindMissing(err error) bool {
 		return false
 	}
 	_, otherVersion := e.Err.(*NoKindError)
-	return e.Kind == watch.KindNotFound && !otherVersion
+	return e.Type == watch.ErrorNotFound && !otherVersion
 }
 
 // LabelsOf returns the labels of an object for a selector. It does not decode the object.

@@ -163,8 +163,8 @@ func TestSelectorsAreTheServers(t *testing.T) {
 		}
 	}
 	err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{LabelSelector: "a in ("})))
-	if err.Kind != watch.KindInvalid {
-		t.Errorf("a selector that does not parse: %s (%v); want invalid", err.Kind, err)
+	if err.Type != watch.ErrorInvalid {
+		t.Errorf("a selector that does not parse: %s (%v); want invalid", err.Type, err)
 	}
 }
 
@@ -221,17 +221,17 @@ func TestVersionsThatAServerCannotServeHaveTheirKinds(t *testing.T) {
 	}
 	create(t, server, newPod("c"))
 	server.Compact()
-	checkRefused := func(name string, err error, want watch.ErrorKind) {
+	checkRefused := func(name string, err error, want watch.ErrorType) {
 		t.Helper()
-		if e := watchError(t, err); e.Kind != want {
-			t.Errorf("%s: %s (%v); want %s", name, e.Kind, e, want)
+		if e := watchError(t, err); e.Type != want {
+			t.Errorf("%s: %s (%v); want %s", name, e.Type, e, want)
 		}
 	}
 	_, token := list.Meta()
 	_, err = source.List(t.Context(), watch.ListOptions{Continue: token, Limit: 1})
-	checkRefused("a token that is too old", err, watch.KindExpired)
+	checkRefused("a token that is too old", err, watch.ErrorExpired)
 	_, err = source.List(t.Context(), watch.ListOptions{ResourceVersion: "1000000"})
-	checkRefused("a version that is too large", err, watch.KindTooLargeVersion)
+	checkRefused("a version that is too large", err, watch.ErrorTooLargeVersion)
 
 	stream, err := source.Watch(t.Context(), watch.WatchOptions{ResourceVersion: "1"})
 	if err == nil {
@@ -242,21 +242,21 @@ func TestVersionsThatAServerCannotServeHaveTheirKinds(t *testing.T) {
 		}
 		err = event.Err
 	}
-	checkRefused("a watch from a version that is too old", err, watch.KindExpired)
+	checkRefused("a watch from a version that is too old", err, watch.ErrorExpired)
 }
 
 func TestFaultsOfAServerHaveTheirKinds(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		fault harktest.Fault
-		want  watch.ErrorKind
+		want  watch.ErrorType
 	}{
-		{"forbidden", harktest.Fault{Code: 403}, watch.KindForbidden},
-		{"unauthorized", harktest.Fault{Code: 401}, watch.KindUnauthorized},
-		{"too many requests", harktest.Fault{Code: 429, RetryAfter: 7 * time.Second}, watch.KindTooManyRequests},
-		{"an internal error", harktest.Fault{Code: 500}, watch.KindUnavailable},
-		{"no answer at all", harktest.Fault{Refuse: true}, watch.KindUnavailable},
-		{"a cut within the body", harktest.Fault{CutAfterBytes: 40}, watch.KindUnavailable},
+		{"forbidden", harktest.Fault{Code: 403}, watch.ErrorForbidden},
+		{"unauthorized", harktest.Fault{Code: 401}, watch.ErrorUnauthorized},
+		{"too many requests", harktest.Fault{Code: 429, RetryAfter: 7 * time.Second}, watch.ErrorTooManyRequests},
+		{"an internal error", harktest.Fault{Code: 500}, watch.ErrorUnavailable},
+		{"no answer at all", harktest.Fault{Refuse: true}, watch.ErrorUnavailable},
+		{"a cut within the body", harktest.Fault{CutAfterBytes: 40}, watch.ErrorUnavailable},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			server, client := apiOf(t, harktest.Options{})
@@ -264,8 +264,8 @@ func TestFaultsOfAServerHaveTheirKinds(t *testing.T) {
 			tc.fault.Verb, tc.fault.Resource = "list", "pods"
 			defer server.Inject(tc.fault)()
 			err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
-			if err.Kind != tc.want || err.RetryAfter != tc.fault.RetryAfter {
-				t.Errorf("%s, wait %s (%v); want %s, %s", err.Kind, err.RetryAfter, err, tc.want, tc.fault.RetryAfter)
+			if err.Type != tc.want || err.RetryAfter != tc.fault.RetryAfter {
+				t.Errorf("%s, wait %s (%v); want %s, %s", err.Type, err.RetryAfter, err, tc.want, tc.fault.RetryAfter)
 			}
 		})
 	}
@@ -275,11 +275,11 @@ func TestFaultsWithinAWatchHaveTheirKinds(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		fault harktest.Fault
-		want  watch.ErrorKind
+		want  watch.ErrorType
 	}{
-		{"a cut within an event", harktest.Fault{AfterEvents: 1, CutEvent: true}, watch.KindUnavailable},
-		{"an object that does not decode", harktest.Fault{AfterEvents: 1, MalformedEvent: true}, watch.KindObject},
-		{"an expired version, as an event", harktest.Fault{AfterEvents: 1, EventError: true, Code: 410, Reason: metav1.StatusReasonExpired}, watch.KindExpired},
+		{"a cut within an event", harktest.Fault{AfterEvents: 1, CutEvent: true}, watch.ErrorUnavailable},
+		{"an object that does not decode", harktest.Fault{AfterEvents: 1, MalformedEvent: true}, watch.ErrorBadObject},
+		{"an expired version, as an event", harktest.Fault{AfterEvents: 1, EventError: true, Code: 410, Reason: metav1.StatusReasonExpired}, watch.ErrorExpired},
 	} {
 		for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
 			t.Run(tc.name+" "+encoding.String(), func(t *testing.T) {
@@ -299,10 +299,10 @@ func TestFaultsWithinAWatchHaveTheirKinds(t *testing.T) {
 				if event.Err != nil {
 					err = event.Err
 				}
-				if e := watchError(t, err); e.Kind != tc.want {
-					t.Errorf("%s (%v); want %s", e.Kind, e, tc.want)
+				if e := watchError(t, err); e.Type != tc.want {
+					t.Errorf("%s (%v); want %s", e.Type, e, tc.want)
 				}
-				if tc.want == watch.KindObject {
+				if tc.want == watch.ErrorBadObject {
 					if event, err := stream.Next(); err != nil || event.Object.Key().Name != "c" {
 						t.Errorf("the event after it is %+v, %v; want c", event, err)
 					}
@@ -316,8 +316,8 @@ func TestARefusedConnectionIsUnavailable(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	up := server.GoDown()
 	err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
-	if err.Kind != watch.KindUnavailable || !strings.Contains(err.Message, "was refused") {
-		t.Errorf("%s, %q; want unavailable, and that it was refused", err.Kind, err.Message)
+	if err.Type != watch.ErrorUnavailable || !strings.Contains(err.Message, "was refused") {
+		t.Errorf("%s, %q; want unavailable, and that it was refused", err.Type, err.Message)
 	}
 	if err := up(); err != nil {
 		t.Fatal(err)
@@ -333,8 +333,8 @@ func TestASilentServerIsBoundedInTime(t *testing.T) {
 		defer server.Inject(harktest.Fault{Verb: "list", Silent: true})()
 		start := time.Now()
 		err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
-		if err.Kind != watch.KindUnavailable || time.Since(start) != defaultResponseTimeout {
-			t.Errorf("%s after %s; want unavailable after %s", err.Kind, time.Since(start), defaultResponseTimeout)
+		if err.Type != watch.ErrorUnavailable || time.Since(start) != defaultResponseTimeout {
+			t.Errorf("%s after %s; want unavailable after %s", err.Type, time.Since(start), defaultResponseTimeout)
 		}
 	})
 }

@@ -158,7 +158,7 @@ func (s *Source) open(ctx context.Context, verb string, parameters url.Values) (
 	kind := s.Kind()
 	b, err := s.openVersion(ctx, r, kind, parameters)
 	missing, ok := err.(*watch.Error)
-	if !ok || missing.Kind != watch.KindNotFound || kind.GVR.Group == "" {
+	if !ok || missing.Type != watch.ErrorNotFound || kind.GVR.Group == "" {
 		return b, err
 	}
 	other, found := s.client.otherVersion(ctx, kind)
@@ -178,7 +178,7 @@ func (s *Source) open(ctx context.Context, verb string, parameters url.Values) (
 func (s *Source) openVersion(ctx context.Context, r requestInfo, kind Kind, parameters url.Values) (*responseBody, error) {
 	if wrong := content.IsPathSegmentName(s.namespace); len(wrong) > 0 {
 		return nil, &watch.Error{
-			Kind:    watch.KindInvalid,
+			Type:    watch.ErrorInvalid,
 			Message: r.String() + ": the namespace " + strings.Join(wrong, ", "),
 		}
 	}

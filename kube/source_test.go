@@ -127,8 +127,8 @@ func TestList_rejectsANamespaceThatIsAPath(t *testing.T) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) { t.Errorf("%s was requested", r.URL) })
 	for _, namespace := range []string{"..", ".", "a/b", "a%2fb"} {
 		err := listError(t.Context(), client.Source(podKind, SourceOptions{Namespace: namespace}))
-		if e := watchError(t, err); e.Kind != watch.KindInvalid {
-			t.Errorf("namespace %q: %s; want invalid", namespace, e.Kind)
+		if e := watchError(t, err); e.Type != watch.ErrorInvalid {
+			t.Errorf("namespace %q: %s; want invalid", namespace, e.Type)
 		}
 	}
 }
@@ -208,8 +208,8 @@ func TestACompressedListThatIsCutIsUnavailable(t *testing.T) {
 		w.Write(whole.Bytes()[:whole.Len()/2])
 	})
 	err := listError(t.Context(), client.Source(podKind, SourceOptions{}))
-	if e := watchError(t, err); e.Kind != watch.KindUnavailable || !strings.Contains(e.Message, "connection was lost") {
-		t.Errorf("the error is %s, %q; want unavailable, and that the connection was lost", e.Kind, e.Message)
+	if e := watchError(t, err); e.Type != watch.ErrorUnavailable || !strings.Contains(e.Message, "connection was lost") {
+		t.Errorf("the error is %s, %q; want unavailable, and that the connection was lost", e.Type, e.Message)
 	}
 }
 
@@ -254,8 +254,8 @@ func TestSource_namesTheVersionThatIsServed(t *testing.T) {
 	_, err := replaced(t).Source(widgetKind, SourceOptions{}).List(t.Context(), watch.ListOptions{})
 	want := "list widgets.example.com in all namespaces: " +
 		`the server doesn't have a resource type "widgets" in group "example.com" and version "v1", but in version "v2"`
-	if e := watchError(t, err); e.Kind != watch.KindNotFound || e.Message != want {
-		t.Errorf("the error is %s, %q; want %q", e.Kind, e.Message, want)
+	if e := watchError(t, err); e.Type != watch.ErrorNotFound || e.Message != want {
+		t.Errorf("the error is %s, %q; want %q", e.Type, e.Message, want)
 	}
 }
 

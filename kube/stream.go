@@ -131,10 +131,10 @@ func (b *responseBody) endRead() {
 func (b *responseBody) failRead(err error) error {
 	err = b.translateError(err)
 	e, ok := err.(*watch.Error)
-	if ok && e.Kind == watch.KindMalformed && b.encoding == wire.Protobuf && !b.source.readable.Load() {
+	if ok && e.Type == watch.ErrorMalformed && b.encoding == wire.Protobuf && !b.source.readable.Load() {
 		b.source.jsonOnly.Store(true)
 	}
-	if ok && e.Kind == watch.KindObject {
+	if ok && e.Type == watch.ErrorBadObject {
 		b.endRead()
 		return err
 	}
@@ -202,7 +202,7 @@ func (b *responseBody) translateError(err error) error {
 
 func (b *responseBody) closedError() error {
 	return &watch.Error{
-		Kind:    watch.KindUnavailable,
+		Type:    watch.ErrorUnavailable,
 		Message: b.request.String() + ": the stream was closed",
 		Err:     net.ErrClosed,
 	}

@@ -124,8 +124,8 @@ func TestWatch_reportsATruncatedStream(t *testing.T) {
 					}
 					return
 				}
-				if e := watchError(t, err); e.Kind != watch.KindUnavailable || !strings.Contains(e.Message, "connection was lost") {
-					t.Errorf("the end is %s, %q; want unavailable, and that the connection was lost", e.Kind, e.Message)
+				if e := watchError(t, err); e.Type != watch.ErrorUnavailable || !strings.Contains(e.Message, "connection was lost") {
+					t.Errorf("the end is %s, %q; want unavailable, and that the connection was lost", e.Type, e.Message)
 				}
 				if _, again := stream.Next(); again != err {
 					t.Errorf("Next after the end: %v; want %v again", again, err)
@@ -145,8 +145,8 @@ func TestOneBadFrameDoesNotEndTheWatch(t *testing.T) {
 		stream := open(t, client)
 		stream.Next()
 		_, err := stream.Next()
-		if e := watchError(t, err); e.Kind != watch.KindObject {
-			t.Errorf("the second frame: %s; want a bad object", e.Kind)
+		if e := watchError(t, err); e.Type != watch.ErrorBadObject {
+			t.Errorf("the second frame: %s; want a bad object", e.Type)
 		}
 		if event, err := stream.Next(); err != nil || event.Object.Key().Name != "c" {
 			t.Errorf("the third event is %+v, %v; want c", event, err)
@@ -168,8 +168,8 @@ func TestAFrameOverTheLimitIsABadObject(t *testing.T) {
 		}
 		defer stream.Close()
 		_, err = stream.Next()
-		if e := watchError(t, err); e.Kind != watch.KindObject {
-			t.Errorf("the huge frame: %s (%v); want a bad object", e.Kind, err)
+		if e := watchError(t, err); e.Type != watch.ErrorBadObject {
+			t.Errorf("the huge frame: %s (%v); want a bad object", e.Type, err)
 		}
 		if event, err := stream.Next(); err != nil || event.Object.Key().Name != "a" {
 			t.Errorf("the next event is %+v, %v; want a", event, err)
@@ -181,19 +181,19 @@ func TestWatch_reportsBytesThatAreNotFrames(t *testing.T) {
 	for _, tc := range []struct {
 		mediaType string
 		body      string
-		want      watch.ErrorKind
+		want      watch.ErrorType
 	}{
-		{wire.ContentTypeJSON, "<html>not what the header says</html>", watch.KindMalformed},
-		{wire.ContentTypeProtobuf, "\x00\x00\x00\x04\xff\xff\xff\xff", watch.KindObject}, // its end is known
-		{wire.ContentTypeProtobuf, "\xff\xff\xff\xff", watch.KindUnavailable},            // ends too early
+		{wire.ContentTypeJSON, "<html>not what the header says</html>", watch.ErrorMalformed},
+		{wire.ContentTypeProtobuf, "\x00\x00\x00\x04\xff\xff\xff\xff", watch.ErrorBadObject}, // its end is known
+		{wire.ContentTypeProtobuf, "\xff\xff\xff\xff", watch.ErrorUnavailable},               // ends too early
 	} {
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", tc.mediaType)
 			io.WriteString(w, tc.body)
 		})
 		_, err := open(t, client).Next()
-		if e := watchError(t, err); e.Kind != tc.want {
-			t.Errorf("%s %q: %s (%v); want %s", tc.mediaType, tc.body, e.Kind, err, tc.want)
+		if e := watchError(t, err); e.Type != tc.want {
+			t.Errorf("%s %q: %s (%v); want %s", tc.mediaType, tc.body, e.Type, err, tc.want)
 		}
 	}
 }
@@ -215,8 +215,8 @@ func TestCloseMakesABlockedNextReturn(t *testing.T) {
 		blocked <- err
 	}()
 	stream.Close()
-	if err := watchError(t, <-blocked); err.Kind != watch.KindUnavailable || !errors.Is(err, net.ErrClosed) {
-		t.Errorf("the blocked Next returned %s, %v; want that it was closed", err.Kind, err)
+	if err := watchError(t, <-blocked); err.Type != watch.ErrorUnavailable || !errors.Is(err, net.ErrClosed) {
+		t.Errorf("the blocked Next returned %s, %v; want that it was closed", err.Type, err)
 	}
 	if _, err := stream.Next(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Next after Close: %v; want net.ErrClosed", err)

@@ -5,51 +5,51 @@ import (
 	"time"
 )
 
-// ErrorKind says how an informer handles an error.
-type ErrorKind uint8
+// ErrorType says how an informer handles an error.
+type ErrorType uint8
 
 const (
-	// KindUnavailable: no response, or a server error.
-	KindUnavailable ErrorKind = iota
-	// KindExpired: 410, the resourceVersion or continue token is too old.
-	KindExpired
-	// KindTooLargeVersion: 504, the server has not reached the requested resourceVersion.
-	KindTooLargeVersion
-	// KindTooManyRequests: 429.
-	KindTooManyRequests
-	// KindUnauthorized: 401.
-	KindUnauthorized
-	// KindForbidden: 403.
-	KindForbidden
-	// KindNotFound: 404, the server does not have the kind.
-	KindNotFound
-	// KindInvalid: 400, 405, 406, 415 or 422, the server refuses the parameters.
-	KindInvalid
-	// KindMalformed: the response cannot be read.
-	KindMalformed
-	// KindObject: one object or event cannot be read. The next one can.
-	KindObject
+	// ErrorUnavailable: no response, or a server error.
+	ErrorUnavailable ErrorType = iota
+	// ErrorExpired: 410, the resourceVersion or continue token is too old.
+	ErrorExpired
+	// ErrorTooLargeVersion: 504, the server has not reached the requested resourceVersion.
+	ErrorTooLargeVersion
+	// ErrorTooManyRequests: 429.
+	ErrorTooManyRequests
+	// ErrorUnauthorized: 401.
+	ErrorUnauthorized
+	// ErrorForbidden: 403.
+	ErrorForbidden
+	// ErrorNotFound: 404, the server does not have the kind.
+	ErrorNotFound
+	// ErrorInvalid: 400, 405, 406, 415 or 422, the server refuses the parameters.
+	ErrorInvalid
+	// ErrorMalformed: the response cannot be read.
+	ErrorMalformed
+	// ErrorBadObject: one object or event cannot be read. The next one can.
+	ErrorBadObject
 )
 
-var errorKindNames = [...]string{
+var errorTypeNames = [...]string{
 	"unavailable", "expired", "too large resource version", "too many requests",
 	"unauthorized", "forbidden", "not found", "invalid", "malformed", "bad object",
 }
 
-// String returns the kind in lower-case words, such as "too many requests".
-func (k ErrorKind) String() string {
-	if int(k) >= len(errorKindNames) {
-		return fmt.Sprintf("error kind %d", uint8(k))
+// String returns the type in lower-case words, such as "too many requests".
+func (t ErrorType) String() string {
+	if int(t) >= len(errorTypeNames) {
+		return fmt.Sprintf("error kind %d", uint8(t))
 	}
-	return errorKindNames[k]
+	return errorTypeNames[t]
 }
 
 // MarshalText implements encoding.TextMarshaler. It never fails.
-func (k ErrorKind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
+func (t ErrorType) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 
 // Error is the error of a list or watch.
 type Error struct {
-	Kind ErrorKind
+	Type ErrorType
 	// Code is the HTTP status code, or 0 without a response.
 	Code int
 	// Message names the verb, the resource, the namespace and the reason.
@@ -66,9 +66,9 @@ func (e *Error) Error() string {
 	case e.Message != "":
 		return e.Message
 	case e.Err != nil:
-		return e.Kind.String() + ": " + e.Err.Error()
+		return e.Type.String() + ": " + e.Err.Error()
 	}
-	return e.Kind.String()
+	return e.Type.String()
 }
 
 // Unwrap returns the cause.

@@ -46,7 +46,7 @@ type WatchOptions struct {
 type ListStream interface {
 	// Next returns the next object, or io.EOF after the last one. The object may be valid
 	// only until the next call; Clone returns one that stays valid. After an *Error of
-	// KindObject the next call returns the next object.
+	// ErrorBadObject the next call returns the next object.
 	Next() (*Object, error)
 	// Meta returns the list's resourceVersion and its continue token. It is complete once
 	// Next has returned io.EOF.
@@ -60,7 +60,7 @@ type ListStream interface {
 type Stream interface {
 	// Next waits for the next event. It returns io.EOF when the server has ended the watch
 	// regularly. The event's Object may be valid only until the next call; Clone returns
-	// one that stays valid. After an *Error of KindObject the next call returns the next
+	// one that stays valid. After an *Error of type ErrorBadObject the next call returns the next
 	// event.
 	Next() (Event, error)
 	// Close frees the connection and ends a blocked Next. It may be called more than once.

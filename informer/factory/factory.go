@@ -198,7 +198,7 @@ func (f *Factory) logStatus(ctx context.Context, s *Shared) {
 // isRoutine reports whether healthy servers fail in this way, too: versions expire, and a watch cache
 // that starts asks for a pause.
 func isRoutine(s watch.Status) bool {
-	return s.Reason != nil && s.Failures < 3 && (s.Reason.Kind == watch.KindExpired || s.Reason.Kind == watch.KindTooManyRequests)
+	return s.Reason != nil && s.Failures < 3 && (s.Reason.Type == watch.ErrorExpired || s.Reason.Type == watch.ErrorTooManyRequests)
 }
 
 // failureLogger returns a function that logs each new reason why a watch fails, and its recovery.

@@ -69,7 +69,7 @@ func (c *Controller) SetMissing(guess kube.Kind, o kube.SourceOptions, reason er
 	if !errors.As(reason, &status.Reason) {
 		status.Reason = &watch.Error{Message: reason.Error(), Err: reason}
 		if _, missing := errors.AsType[*kube.NoKindError](reason); missing {
-			status.Reason.Kind = watch.KindNotFound
+			status.Reason.Type = watch.ErrorNotFound
 		}
 	}
 }

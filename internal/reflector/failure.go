@@ -21,14 +21,14 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 		}
 		m.skipVersionCheck(now, out)
 	case m.needsListFallback(err):
-		m.noStream = err.Kind == watch.KindInvalid
+		m.noStream = err.Type == watch.ErrorInvalid
 		m.openList(now, out)
 	case m.needsUnpagedList(err):
 		m.listUnpaged(now, out)
-	case versionRefused(err.Kind) && m.list.read != "":
+	case versionRefused(err.Type) && m.list.read != "":
 		m.consistent = true
 		m.openNextRequest(now, out)
-	case err.Kind == watch.KindNotFound:
+	case err.Type == watch.ErrorNotFound:
 		m.waitForKind(out)
 	default:
 		m.list.unpaged = m.list.unpaged || m.list.token != ""
@@ -48,11 +48,11 @@ func (m *machine) isExpectedFailure(err *watch.Error, now time.Time) bool {
 // follows at once.
 func (m *machine) needsUnpagedList(err *watch.Error) bool {
 	return m.phase == watch.PhaseListing && m.list.token != "" && !m.list.unpaged &&
-		err.Kind != watch.KindTooManyRequests && err.RetryAfter == 0
+		err.Type != watch.ErrorTooManyRequests && err.RetryAfter == 0
 }
 
 // isCut reports whether the connection failed. Proxies cut healthy watches.
-func isCut(err *watch.Error) bool { return err.Kind == watch.KindUnavailable && err.Code == 0 }
+func isCut(err *watch.Error) bool { return err.Type == watch.ErrorUnavailable && err.Code == 0 }
 
 // isTransient reports whether early retries do no harm: the server has named their time, or the
 // network has failed.
@@ -67,15 +67,15 @@ func (m *machine) needsListFallback(err *watch.Error) bool {
 	switch {
 	case m.phase != watch.PhaseStreaming, errors.Is(err, syscall.ECONNREFUSED):
 		return false
-	case err.Kind == watch.KindExpired, err.Kind == watch.KindTooLargeVersion:
+	case err.Type == watch.ErrorExpired, err.Type == watch.ErrorTooLargeVersion:
 		return m.list.read == "" // else the version is the cause
 	}
-	return err.Kind != watch.KindTooManyRequests && err.RetryAfter == 0 // else LIST follows the pause
+	return err.Type != watch.ErrorTooManyRequests && err.RetryAfter == 0 // else LIST follows the pause
 }
 
 // versionRefused reports whether the server refused the requested resourceVersion.
-func versionRefused(kind watch.ErrorKind) bool {
-	return kind == watch.KindExpired || kind == watch.KindTooLargeVersion || kind == watch.KindInvalid
+func versionRefused(kind watch.ErrorType) bool {
+	return kind == watch.ErrorExpired || kind == watch.ErrorTooLargeVersion || kind == watch.ErrorInvalid
 }
 
 // handleWatchFailure handles a watch that broke or could not be opened. If the server
@@ -83,11 +83,11 @@ func versionRefused(kind watch.ErrorKind) bool {
 // longer, because the server works.
 func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effects) {
 	switch {
-	case versionRefused(err.Kind):
-		m.consistent = m.consistent || err.Kind != watch.KindExpired
+	case versionRefused(err.Type):
+		m.consistent = m.consistent || err.Type != watch.ErrorExpired
 		m.scheduleRelist(now, m.tuning.backoff)
 		m.openAfter(max(m.due.Sub(now), capRetryAfter(err.RetryAfter)), now, out)
-	case err.Kind == watch.KindNotFound: // a list shows whether the kind is gone
+	case err.Type == watch.ErrorNotFound: // a list shows whether the kind is gone
 		m.consistent = true
 		m.scheduleRelist(now, m.tuning.backoff)
 		m.backOff(max(m.due.Sub(now), err.RetryAfter), out)
@@ -117,7 +117,7 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 		m.openAfter(capRetryAfter(err.RetryAfter), now, out)
 	case m.polling || m.listHadNoVersion():
 		m.backOff(max(m.due.Sub(now), err.RetryAfter), out)
-	case m.progress || err.Kind == watch.KindTooManyRequests || err.Kind == watch.KindUnauthorized,
+	case m.progress || err.Type == watch.ErrorTooManyRequests || err.Type == watch.ErrorUnauthorized,
 		isTransient(err) && m.retries < 10, errors.Is(err, syscall.ECONNREFUSED), err.RetryAfter > 0:
 		m.retryAfterFailure(err, out)
 	default:

@@ -65,7 +65,7 @@ func (m *machine) listDue(now time.Time) bool { return !m.due.IsZero() && !now.B
 
 // errContradiction is the reason for a list after a contradictory event.
 var errContradiction = &watch.Error{
-	Kind: watch.KindMalformed, Message: "the server contradicted an earlier answer; listing again",
+	Type: watch.ErrorMalformed, Message: "the server contradicted an earlier answer; listing again",
 }
 
 // handleContradiction handles an event that contradicts the sink. The server may have sent it twice, may
@@ -185,7 +185,7 @@ func (m *machine) raiseVersionFloor(object *wire.Object) {
 }
 
 // errSamePage is the error of a page that leads to itself. Its list would never end.
-var errSamePage = &watch.Error{Kind: watch.KindMalformed, Message: "the list repeats a page"}
+var errSamePage = &watch.Error{Type: watch.ErrorMalformed, Message: "the list repeats a page"}
 
 // acceptListOrRelist reports whether a complete list can be used; otherwise it lists again. If the list
 // is older than the wanted version, the server is wrong or was restored from a backup. Then a

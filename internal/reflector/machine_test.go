@@ -180,7 +180,7 @@ func parseInput(t *testing.T, words []string) input {
 	case "closed":
 		return input{kind: closed}
 	case "unreadable":
-		return input{kind: unreadable, err: &watch.Error{Kind: watch.KindObject}}
+		return input{kind: unreadable, err: &watch.Error{Type: watch.ErrorBadObject}}
 	case "page":
 		if word(2) == "stale" {
 			return input{kind: pageEnded, version: wire.ParseVersion(word(1)), stale: true}
@@ -190,9 +190,9 @@ func parseInput(t *testing.T, words []string) input {
 		return input{kind: contradicted}
 	case "fail", "refused":
 		retry, _ := time.ParseDuration(word(2))
-		return input{kind: failed, err: &watch.Error{Kind: parseKind(t, word(1)), RetryAfter: retry}}
+		return input{kind: failed, err: &watch.Error{Type: parseKind(t, word(1)), RetryAfter: retry}}
 	case "ERROR":
-		return input{kind: received, event: &watch.Event{Type: watch.EventError, Err: &watch.Error{Kind: parseKind(t, word(1))}}}
+		return input{kind: received, event: &watch.Event{Type: watch.EventError, Err: &watch.Error{Type: parseKind(t, word(1))}}}
 	case "BOOKMARK":
 		return input{kind: received, event: &watch.Event{
 			Type: watch.EventBookmark, ResourceVersion: version(word(1)), InitialEventsEnd: word(2) == "end"}}
@@ -208,8 +208,8 @@ func version(word string) string {
 	return word
 }
 
-func parseKind(t *testing.T, name string) watch.ErrorKind {
-	for kind := watch.KindUnavailable; kind <= watch.KindObject; kind++ {
+func parseKind(t *testing.T, name string) watch.ErrorType {
+	for kind := watch.ErrorUnavailable; kind <= watch.ErrorBadObject; kind++ {
 		if strings.ReplaceAll(kind.String(), " ", "-") == name {
 			return kind
 		}

@@ -36,4 +36,4 @@ func (l *loop) waitForKind(ctx context.Context) {
 // isWaitingForKind reports whether the reflector waits for a missing kind.
 func (l *loop) isWaitingForKind() bool { return l.parking > 0 && isMissing(l.reason) }
 
-func isMissing(err *watch.Error) bool { return err != nil && err.Kind == watch.KindNotFound }
+func isMissing(err *watch.Error) bool { return err != nil && err.Type == watch.ErrorNotFound }

@@ -84,8 +84,8 @@ func (l *loop) readEventAfterFailure() (event watch.Event, err error) {
 }
 
 var (
-	errNoObject = &watch.Error{Kind: watch.KindObject, Message: "an event or list item has no object"}
-	errNoAnswer = &watch.Error{Kind: watch.KindMalformed, Message: "the source returned neither a stream nor an error"}
+	errNoObject = &watch.Error{Type: watch.ErrorBadObject, Message: "an event or list item has no object"}
+	errNoAnswer = &watch.Error{Type: watch.ErrorMalformed, Message: "the source returned neither a stream nor an error"}
 )
 
 // isWellFormed reports whether an event has the fields of its type.
@@ -106,8 +106,8 @@ func (l *loop) inputForError(err error) input {
 	case l.guard.hasExpired():
 		return input{kind: timedOut}
 	case !ok:
-		known = &watch.Error{Kind: watch.KindUnavailable, Err: err}
-	case known.Kind == watch.KindObject:
+		known = &watch.Error{Type: watch.ErrorUnavailable, Err: err}
+	case known.Type == watch.ErrorBadObject:
 		return l.inputForBadObject(known)
 	}
 	return input{kind: failed, err: known}

@@ -110,7 +110,7 @@ func (m *machine) handleWatchEnd(now time.Time, out *effects) {
 }
 
 // errEnded is the reason for a pause after a short watch without events.
-var errEnded = &watch.Error{Kind: watch.KindUnavailable, Message: "the server ended the watch before the first event"}
+var errEnded = &watch.Error{Type: watch.ErrorUnavailable, Message: "the server ended the watch before the first event"}
 
 // watchWasHealthy reports whether the running watch has stayed open for long enough that the next one
 // may start at once.
@@ -146,7 +146,7 @@ func (m *machine) handleTimeout(now time.Time, out *effects) {
 }
 
 // errSilent is the reason for a request that has passed its deadline.
-var errSilent = &watch.Error{Kind: watch.KindUnavailable, Message: "no object was received for too long; closed the request"}
+var errSilent = &watch.Error{Type: watch.ErrorUnavailable, Message: "no object was received for too long; closed the request"}
 
 // silenceExpected reports whether a deadline passes without a fault of the server.
 func (m *machine) silenceExpected(now time.Time) bool {

@@ -11,10 +11,10 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// author returns the field manager that made changes, or "" if it is not known. writers are
+// authorOf returns the field manager that made changes, or "" if it is not known. writers are
 // those of Cause.Writers. If there are several, the author is the one that owns the first
 // changed field. A pod is bound to a node without an entry.
-func author(kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []dashapi.FieldChange) string {
+func authorOf(kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []dashapi.FieldChange) string {
 	if len(changes) > 0 && changes[0].Path == "spec.nodeName" && kind.GVK.GroupKind() == (schema.GroupKind{Kind: "Pod"}) {
 		return ""
 	}
@@ -24,7 +24,7 @@ func author(kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []dash
 	for _, c := range changes {
 		owner, longest := "", 0
 		for _, w := range writers {
-			switch length := owned(w.FieldsV1, c.Path); {
+			switch length := ownedPrefixLen(w.FieldsV1, c.Path); {
 			case length > longest:
 				owner, longest = w.Manager, length
 			case length == longest && w.Manager != owner:
@@ -38,9 +38,9 @@ func author(kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []dash
 	return ""
 }
 
-// owned returns the length of the longest path that path has in common with one of the fields:
+// ownedPrefixLen returns the length of the longest path that path has in common with one of the fields:
 // that of the field, if path is inside of it, or that of path, if the field is inside of path.
-func owned(fields *metav1.FieldsV1, path string) (longest int) {
+func ownedPrefixLen(fields *metav1.FieldsV1, path string) (longest int) {
 	if fields == nil {
 		return 0
 	}
@@ -49,15 +49,15 @@ func owned(fields *metav1.FieldsV1, path string) (longest int) {
 		return 0
 	}
 	for _, field := range diff.Managed(raw) {
-		if inside(field, path) || inside(path, field) {
+		if isSubpath(field, path) || isSubpath(path, field) {
 			longest = max(longest, min(len(field), len(path)))
 		}
 	}
 	return longest
 }
 
-// inside reports whether path is outer or a part of it.
-func inside(path, outer string) bool {
+// isSubpath reports whether path is outer or a part of it.
+func isSubpath(path, outer string) bool {
 	rest, ok := strings.CutPrefix(path, outer)
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 }

@@ -54,12 +54,12 @@ func TestAuthor_ownsTheChangedField(t *testing.T) {
 		for path := range strings.FieldsSeq(test.changed) {
 			changes = append(changes, dashapi.FieldChange{Path: path})
 		}
-		if got := author(&kube.Kind{GVK: schema.GroupVersionKind{Version: "v1", Kind: "Pod"}}, test.writers, changes); got != test.want {
+		if got := authorOf(&kube.Kind{GVK: schema.GroupVersionKind{Version: "v1", Kind: "Pod"}}, test.writers, changes); got != test.want {
 			t.Errorf("%s: %q; want %q", test.changed, got, test.want)
 		}
 	}
 	claim := &kube.Kind{GVK: schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Claim"}}
-	if got := author(claim, []metav1.ManagedFieldsEntry{{Manager: "only"}}, []dashapi.FieldChange{{Path: "spec.nodeName"}}); got != "only" {
+	if got := authorOf(claim, []metav1.ManagedFieldsEntry{{Manager: "only"}}, []dashapi.FieldChange{{Path: "spec.nodeName"}}); got != "only" {
 		t.Errorf("the node of another kind: %q; want only", got)
 	}
 }

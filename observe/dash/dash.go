@@ -90,9 +90,9 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 	if d == nil {
 		return observe.Hooks{}
 	}
-	r, clients := d.add(c.Status().Name, c), make(chan *kube.Client, 1)
+	r, clients := d.addController(c.Status().Name, c), make(chan *kube.Client, 1)
 	return observe.Hooks{
-		Started: r.runStarted, Ended: r.runEnded, Filtered: r.filtered,
+		Started: r.runStarted, Ended: r.runEnded, Filtered: r.recordFiltered,
 		Informer: func(s *kube.Source, _ *informer.Informer) {
 			select {
 			case clients <- s.Client():
@@ -112,7 +112,7 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 	}
 }
 
-func (d *Dashboard) add(name string, c observe.Controller) *recorder {
+func (d *Dashboard) addController(name string, c observe.Controller) *recorder {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	taken := func(name string) bool {
@@ -122,7 +122,7 @@ func (d *Dashboard) add(name string, c observe.Controller) *recorder {
 	for n := 2; taken(unique); n++ {
 		unique = name + "-" + strconv.Itoa(n)
 	}
-	r := &recorder{board: d, name: unique, controller: c, keys: map[watch.Key]*memory{}}
+	r := &recorder{board: d, name: unique, controller: c, keys: map[watch.Key]*keyHistory{}}
 	d.controllers = append(d.controllers, r)
 	d.size.Add(1)
 	return r

@@ -19,7 +19,7 @@ import (
 // noNamespace stands for the namespace of a cluster-scoped object in an ID.
 const noNamespace = "-"
 
-func (r *recorder) id(k watch.Key) string {
+func (r *recorder) keyID(k watch.Key) string {
 	namespace := k.Namespace
 	if namespace == "" {
 		namespace = noNamespace
@@ -27,8 +27,8 @@ func (r *recorder) id(k watch.Key) string {
 	return r.name + "/" + namespace + "/" + k.Name
 }
 
-// find returns the controller and the key that an ID names.
-func (d *Dashboard) find(id string) (*recorder, watch.Key, error) {
+// findKey returns the controller and the key that an ID names.
+func (d *Dashboard) findKey(id string) (*recorder, watch.Key, error) {
 	parts := strings.Split(id, "/") // a controller's name may have slashes
 	n := len(parts)
 	if n < 3 || parts[n-1] == "" || parts[n-2] == "" {
@@ -38,7 +38,7 @@ func (d *Dashboard) find(id string) (*recorder, watch.Key, error) {
 	if k.Namespace == noNamespace {
 		k.Namespace = ""
 	}
-	controllers, _ := d.all()
+	controllers, _ := d.controllersAndInformers()
 	for _, r := range controllers {
 		if r.name == strings.Join(parts[:n-2], "/") {
 			return r, k, nil
@@ -47,17 +47,17 @@ func (d *Dashboard) find(id string) (*recorder, watch.Key, error) {
 	return nil, k, fmt.Errorf("there is no controller %q", strings.Join(parts[:n-2], "/"))
 }
 
-// details returns the document of /api/keys/ID. The error says why there is no such key.
-func (d *Dashboard) details(r *recorder, k watch.Key) (*dashapi.KeyDetails, error) {
+// keyDetails returns the document of /api/keys/ID. The error says why there is no such key.
+func (d *Dashboard) keyDetails(r *recorder, k watch.Key) (*dashapi.KeyDetails, error) {
 	now := time.Now()
 	_, ids := d.informerList(now)
 	status := r.status(now, ids)
-	v := r.view()
+	v := r.snapshot()
 	details := &dashapi.KeyDetails{Time: now, WaitsFor: status.WaitsFor, Runs: []dashapi.Run{}}
 	object, exists := r.controller.Object(k)
 	if exists && !slices.Contains(v.objects, k) {
 		r.invalidateView()
-		v = r.view()
+		v = r.snapshot()
 	}
 	i, known := v.places[k]
 	var found entry
@@ -65,9 +65,9 @@ func (d *Dashboard) details(r *recorder, k watch.Key) (*dashapi.KeyDetails, erro
 	case known:
 		found = v.keys[i]
 	case exists:
-		found = v.idle(k)
+		found = v.idleEntry(k)
 	case v.ended[k] != nil:
-		found = v.gone(k)
+		found = v.historyOnlyEntry(k)
 	default:
 		return nil, r.whyUnknown(k, &status)
 	}
@@ -78,24 +78,24 @@ func (d *Dashboard) details(r *recorder, k watch.Key) (*dashapi.KeyDetails, erro
 			}
 		}
 	}
-	details.Key = r.complete(found)
+	details.Key = r.addIDAndCause(found)
 	details.Loop = r.loopOf(&found, now)
 	for _, informer := range r.informers() {
 		if informer.Synced && inTrouble(&informer) {
-			details.Stale = append(details.Stale, dashapi.Stale{Informer: ids[identity(&informer)], Since: informer.Since})
+			details.Stale = append(details.Stale, dashapi.Stale{Informer: ids[informerID(&informer)], Since: informer.Since})
 		}
 	}
-	r.remembered(&found, details)
+	r.addHistory(&found, details)
 	if exists {
-		details.Object = d.show(v.kind, object)
+		details.Object = d.redactedObject(v.kind, object)
 	}
 	return details, nil
 }
 
-// unknown is the error of a key that a controller does not have.
-type unknown struct{ code, text string }
+// unknownKeyError is the error of a key that a controller does not have.
+type unknownKeyError struct{ code, text string }
 
-func (e *unknown) Error() string { return e.text }
+func (e *unknownKeyError) Error() string { return e.text }
 
 // whyUnknown says why a controller does not have an object.
 func (r *recorder) whyUnknown(k watch.Key, status *dashapi.Controller) error {
@@ -108,18 +108,18 @@ func (r *recorder) whyUnknown(k watch.Key, status *dashapi.Controller) error {
 	}
 	switch {
 	case len(scopes) == 0 || !synced:
-		return &unknown{"not-synced", status.Kind + " has not been listed yet"}
+		return &unknownKeyError{"not-synced", status.Kind + " has not been listed yet"}
 	case scopes[0] == "all namespaces" || scopes[0] == "cluster":
-		return &unknown{"not-watched", fmt.Sprintf("there is no %s %s", status.ObjectKind, k)}
+		return &unknownKeyError{"not-watched", fmt.Sprintf("there is no %s %s", status.ObjectKind, k)}
 	}
-	return &unknown{"not-watched", fmt.Sprintf("there is no %s %s among those that %s watches (%s)", status.ObjectKind, k, r.name, strings.Join(scopes, "; "))}
+	return &unknownKeyError{"not-watched", fmt.Sprintf("there is no %s %s among those that %s watches (%s)", status.ObjectKind, k, r.name, strings.Join(scopes, "; "))}
 }
 
 // maxYAML limits the bytes of an object on its page.
 const maxYAML = 64 << 10
 
-// show writes an object without the values of Secrets.
-func (d *Dashboard) show(kind kube.Kind, object *watch.Object) *dashapi.Object {
+// redactedObject writes an object without the values of Secrets.
+func (d *Dashboard) redactedObject(kind kube.Kind, object *watch.Object) *dashapi.Object {
 	var decoded unstructured.Unstructured
 	err := kind.Decode(object, &decoded)
 	if err != nil {
@@ -139,9 +139,9 @@ func (d *Dashboard) show(kind kube.Kind, object *watch.Object) *dashapi.Object {
 	return &dashapi.Object{ResourceVersion: object.ResourceVersion(), YAML: string(text)}
 }
 
-// remembered adds the remembered runs and dropped changes of a key.
-func (r *recorder) remembered(k *entry, d *dashapi.KeyDetails) {
-	m := r.recall(k.name)
+// addHistory adds the remembered runs and dropped changes of a key.
+func (r *recorder) addHistory(k *entry, d *dashapi.KeyDetails) {
+	m := r.copyHistory(k.name)
 	if m.dropped.Count > 0 {
 		d.Dropped = &m.dropped
 	}
@@ -149,15 +149,15 @@ func (r *recorder) remembered(k *entry, d *dashapi.KeyDetails) {
 		if i == 0 && m.gap > 0 {
 			d.Runs = append(d.Runs, dashapi.Run{Gap: m.gap})
 		}
-		shown := r.show(run)
+		shown := r.runDocument(run)
 		shown.Key = ""
 		d.Runs = append(d.Runs, shown)
 	}
-	d.Steps = steps(k, m.runs)
+	d.Steps = stepTimes(k, m.runs)
 }
 
-// steps returns when the newest change of a key reached each step.
-func steps(k *entry, runs []*run) *dashapi.Steps {
+// stepTimes returns when the newest change of a key reached each step.
+func stepTimes(k *entry, runs []*finishedRun) *dashapi.Steps {
 	s := &dashapi.Steps{Stored: new(0.0)}
 	at := func(t time.Time) *float64 { return new(max(0, t.Sub(s.Received).Seconds())) }
 	if c := k.cause; c != nil && !c.Tried && !c.Received.IsZero() && (k.State == queued || k.State == running) {
@@ -187,12 +187,12 @@ func steps(k *entry, runs []*run) *dashapi.Steps {
 	return s
 }
 
-// show returns the document of a run.
-func (r *recorder) show(run *run) dashapi.Run {
+// runDocument returns the document of a run.
+func (r *recorder) runDocument(run *finishedRun) dashapi.Run {
 	shown := run.Run
-	shown.Key = r.id(run.key)
+	shown.Key = r.keyID(run.key)
 	for _, c := range run.changes {
-		shown.Causes = append(shown.Causes, r.describe(c))
+		shown.Causes = append(shown.Causes, r.changeDocument(c))
 	}
 	return shown
 }

@@ -20,9 +20,9 @@ const (
 	maxValue  = 400 // bytes of a value in it
 )
 
-// describe returns the document of a change. The first call adds the author and the changed
+// changeDocument returns the document of a change. The first call adds the author and the changed
 // fields, if the versions are still remembered.
-func (r *recorder) describe(c *change) dashapi.Cause {
+func (r *recorder) changeDocument(c *change) dashapi.Cause {
 	r.mu.Lock()
 	shown, v := c.Cause, c.versions
 	r.mu.Unlock()
@@ -30,18 +30,18 @@ func (r *recorder) describe(c *change) dashapi.Cause {
 		return shown
 	}
 	if v.Old != nil {
-		shown.Diff = compare(v.Kind, v.Old, v.New)
+		shown.Diff = diffVersions(v.Kind, v.Old, v.New)
 	}
 	writers, _ := v.Writers()
-	shown.By = author(v.Kind, writers, shown.Diff)
+	shown.By = authorOf(v.Kind, writers, shown.Diff)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c.By, c.Diff, c.versions = shown.By, shown.Diff, nil
 	return shown
 }
 
-// compare returns the fields that differ between two versions, or none if one cannot be decoded.
-func compare(kind *kube.Kind, from, to *watch.Object) (changes []dashapi.FieldChange) {
+// diffVersions returns the fields that differ between two versions, or none if one cannot be decoded.
+func diffVersions(kind *kube.Kind, from, to *watch.Object) (changes []dashapi.FieldChange) {
 	var old, new unstructured.Unstructured
 	if kind.Decode(from, &old) != nil || kind.Decode(to, &new) != nil {
 		return nil
@@ -50,26 +50,26 @@ func compare(kind *kube.Kind, from, to *watch.Object) (changes []dashapi.FieldCh
 		redact.Pair(old.Object, new.Object)
 	}
 	found := diff.Compare(old.Object, new.Object)
-	slices.SortStableFunc(found, func(a, b diff.Change) int { return weight(a.Path) - weight(b.Path) })
+	slices.SortStableFunc(found, func(a, b diff.Change) int { return fieldSortWeight(a.Path) - fieldSortWeight(b.Path) })
 	for _, d := range found {
 		if len(changes) == maxFields {
 			break
 		}
 		change := dashapi.FieldChange{Path: d.Path}
 		if d.Op != diff.Added {
-			change.Old = short(d.Old)
+			change.Old = encodeShortValue(d.Old)
 		}
 		if d.Op != diff.Removed {
-			change.New = short(d.New)
+			change.New = encodeShortValue(d.New)
 		}
 		changes = append(changes, change)
 	}
 	return changes
 }
 
-// weight sorts timestamps, generations and conditions to the end, because people
+// fieldSortWeight sorts timestamps, generations and conditions to the end, because people
 // look at the first field.
-func weight(path string) int {
+func fieldSortWeight(path string) int {
 	switch {
 	case strings.HasSuffix(path, "Time"), path == "metadata.generation", path == "status.observedGeneration":
 		return 2
@@ -79,9 +79,9 @@ func weight(path string) int {
 	return 0
 }
 
-// short encodes a value. If the JSON is too long, the result is a string with its
+// encodeShortValue encodes a value. If the JSON is too long, the result is a string with its
 // beginning.
-func short(value any) json.RawMessage {
+func encodeShortValue(value any) json.RawMessage {
 	encoded, err := json.Marshal(value)
 	if err != nil || len(encoded) <= maxValue { // decoded JSON always encodes
 		return encoded

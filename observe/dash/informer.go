@@ -39,7 +39,7 @@ func (d *Dashboard) ShowInformer(ctx context.Context, status func() observe.Info
 	defer ticker.Stop()
 	for {
 		s := informerOf(status())
-		l.samples.add(sample{time: time.Now(), events: map[string]uint64{identity(&s): s.Counts.Events}})
+		l.samples.add(sample{time: time.Now(), events: map[string]uint64{informerID(&s): s.Counts.Events}})
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -53,7 +53,7 @@ func informerOf(status observe.Informer) dashapi.Informer {
 	kind, s := status.Kind, status.Status
 	r := s.Reflector
 	i := dashapi.Informer{
-		ID: kind.String(), Resource: kind.String(), Scope: scope(kind, status.Options), Version: kind.GVR.GroupVersion().String(),
+		ID: kind.String(), Resource: kind.String(), Scope: describeSelection(kind, status.Options), Version: kind.GVR.GroupVersion().String(),
 		State: r.Phase.String(), Phase: r.Phase.String(), Since: r.Since, Synced: r.Synced,
 		Failures: r.Failures, Retry: r.Retry, LastEvent: r.LastEvent, ResourceVersion: r.ResourceVersion, Objects: s.Objects, Bytes: s.Bytes,
 		Counts: dashapi.InformerCounts{
@@ -69,8 +69,8 @@ func informerOf(status observe.Informer) dashapi.Informer {
 		i.State = "watching"
 	}
 	if r.Reason != nil {
-		i.Reason = &dashapi.Reason{Kind: r.Reason.Kind.String(), Message: r.Reason.Error()}
-		if state := trouble(r.Reason); state != "" && i.Phase != "stopped" {
+		i.Reason = &dashapi.Reason{Kind: r.Reason.Type.String(), Message: r.Reason.Error()}
+		if state := failureState(r.Reason); state != "" && i.Phase != "stopped" {
 			i.State, i.Since = state, r.Failing
 			if state == "silent" && !r.LastEvent.IsZero() {
 				i.Since = r.LastEvent
@@ -83,8 +83,8 @@ func informerOf(status observe.Informer) dashapi.Informer {
 	return i
 }
 
-// scope says which objects are selected.
-func scope(kind kube.Kind, o kube.SourceOptions) string {
+// describeSelection says which objects are selected.
+func describeSelection(kind kube.Kind, o kube.SourceOptions) string {
 	parts := []string{"all namespaces"}
 	switch {
 	case !kind.Namespaced:
@@ -100,19 +100,19 @@ func scope(kind kube.Kind, o kube.SourceOptions) string {
 	return strings.Join(parts, ", ")
 }
 
-// trouble returns the state of an informer after a failure, or "" if the informer
+// failureState returns the state of an informer after a failure, or "" if the informer
 // recovers at once.
-func trouble(reason *watch.Error) string {
-	switch reason.Kind {
-	case watch.KindForbidden:
+func failureState(reason *watch.Error) string {
+	switch reason.Type {
+	case watch.ErrorForbidden:
 		return "forbidden"
-	case watch.KindUnauthorized:
+	case watch.ErrorUnauthorized:
 		return "unauthorized"
-	case watch.KindNotFound:
+	case watch.ErrorNotFound:
 		return "missing"
-	case watch.KindTooManyRequests:
+	case watch.ErrorTooManyRequests:
 		return "throttled"
-	case watch.KindUnavailable, watch.KindInvalid, watch.KindMalformed:
+	case watch.ErrorUnavailable, watch.ErrorInvalid, watch.ErrorMalformed:
 		timeout, ok := errors.AsType[net.Error](error(reason))
 		if ok && timeout.Timeout() || reason.Code == 0 && reason.Err == nil {
 			return "silent"

@@ -20,15 +20,15 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// query are the parameters of /api/keys.
-type query struct {
+// keyQuery are the parameters of /api/keys.
+type keyQuery struct {
 	states                      []string
 	controller, namespace, kind string
 	text                        string
 	sort                        string
 	descending                  bool
 	limit                       int
-	after                       *place // the last row of the page before
+	after                       *sortPosition // the last row of the page before
 }
 
 const (
@@ -54,8 +54,8 @@ var (
 	allSorts  = []string{"urgency", "age", "tries", "duration", "next", "key"}
 )
 
-func parseQuery(v url.Values) (q query, err error) {
-	q = query{
+func parseQuery(v url.Values) (q keyQuery, err error) {
+	q = keyQuery{
 		controller: v.Get("controller"), namespace: v.Get("namespace"), kind: v.Get("kind"),
 		text: strings.ToLower(v.Get("q")), sort: cmp.Or(v.Get("sort"), "urgency"), limit: defaultLimit,
 	}
@@ -88,38 +88,38 @@ func parseQuery(v url.Values) (q query, err error) {
 	return q, nil
 }
 
-// place is the position of a key in a sorted list.
-type place struct {
+// sortPosition is the position of a key in a sorted list.
+type sortPosition struct {
 	By         float64
 	Since      int64
 	Controller string
 	Key        watch.Key
 }
 
-func (p *place) String() string {
+func (p *sortPosition) String() string {
 	encoded, _ := json.Marshal(p) // numbers and texts always encode
 	return base64.RawURLEncoding.EncodeToString(encoded)
 }
 
-func parsePlace(text string) (*place, error) {
+func parsePlace(text string) (*sortPosition, error) {
 	encoded, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
 		return nil, err
 	}
-	p := new(place)
+	p := new(sortPosition)
 	return p, json.Unmarshal(encoded, p)
 }
 
-func (p *place) compare(other *place) int {
+func (p *sortPosition) compare(other *sortPosition) int {
 	return cmp.Or(cmp.Compare(p.By, other.By), cmp.Compare(p.Since, other.Since), p.Key.Compare(other.Key), cmp.Compare(p.Controller, other.Controller))
 }
 
 // urgency sorts the states that need attention to the top.
 var urgency = map[string]float64{parked: 0, retrying: 1, running: 2, queued: 3}
 
-// place returns the position of a key.
-func (q *query) place(controller string, k *entry) place {
-	p := place{Since: math.MaxInt64, Controller: controller, Key: k.name}
+// positionOf returns the position of a key.
+func (q *keyQuery) positionOf(controller string, k *entry) sortPosition {
+	p := sortPosition{Since: math.MaxInt64, Controller: controller, Key: k.name}
 	if !k.Since.IsZero() {
 		p.Since = k.Since.UnixMicro()
 	}
@@ -143,53 +143,55 @@ func (q *query) place(controller string, k *entry) place {
 	return p
 }
 
-// row is a key with its position.
-type row struct {
-	place
+// keyRow is a key with its position.
+type keyRow struct {
+	sortPosition
 	recorder *recorder
 	entry    entry
 }
 
-// page keeps the first rows of a sorted list: a heap with the last one on top.
-type page struct {
-	rows       []row
+// pageHeap keeps the first rows of a sorted list: a heap with the last one on top.
+type pageHeap struct {
+	rows       []keyRow
 	descending bool
 }
 
-func (p *page) before(a, b *place) bool {
+func (p *pageHeap) before(a, b *sortPosition) bool {
 	if p.descending {
 		a, b = b, a
 	}
 	return a.compare(b) < 0
 }
 
-func (p *page) Len() int           { return len(p.rows) }
-func (p *page) Less(i, j int) bool { return p.before(&p.rows[j].place, &p.rows[i].place) }
-func (p *page) Swap(i, j int)      { p.rows[i], p.rows[j] = p.rows[j], p.rows[i] }
-func (p *page) Push(x any)         { p.rows = append(p.rows, x.(row)) }
-func (p *page) Pop() any {
+func (p *pageHeap) Len() int { return len(p.rows) }
+func (p *pageHeap) Less(i, j int) bool {
+	return p.before(&p.rows[j].sortPosition, &p.rows[i].sortPosition)
+}
+func (p *pageHeap) Swap(i, j int) { p.rows[i], p.rows[j] = p.rows[j], p.rows[i] }
+func (p *pageHeap) Push(x any)    { p.rows = append(p.rows, x.(keyRow)) }
+func (p *pageHeap) Pop() any {
 	last := p.rows[len(p.rows)-1]
 	p.rows = p.rows[:len(p.rows)-1]
 	return last
 }
 
-// search is one pass over all keys. It sorts no more than a page.
-type search struct {
-	query
-	page
+// keySearch is one pass over all keys. It sorts no more than a page.
+type keySearch struct {
+	keyQuery
+	pageHeap
 	list       dashapi.KeyList
 	namespaces map[string]bool
 	kinds      map[string]bool
 }
 
-// keys returns the document of /api/keys.
-func (d *Dashboard) keys(q query) dashapi.KeyList {
-	s := search{query: q, page: page{descending: q.descending}, namespaces: map[string]bool{}, kinds: map[string]bool{}}
+// listKeys returns the document of /api/keys.
+func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
+	s := keySearch{keyQuery: q, pageHeap: pageHeap{descending: q.descending}, namespaces: map[string]bool{}, kinds: map[string]bool{}}
 	s.list = dashapi.KeyList{Time: time.Now(), Controllers: []string{}, Keys: []dashapi.Key{}}
-	controllers, _ := d.all()
+	controllers, _ := d.controllersAndInformers()
 	for _, r := range controllers {
 		s.list.Controllers = append(s.list.Controllers, r.name)
-		r.each(func(k *entry) { s.addKey(r, k) })
+		r.forEachKey(func(k *entry) { s.addKey(r, k) })
 		if s.text != "" {
 			s.addDeletedKeys(r)
 		}
@@ -198,25 +200,25 @@ func (d *Dashboard) keys(q query) dashapi.KeyList {
 	s.list.Kinds = slices.AppendSeq([]string{}, maps.Keys(s.kinds))
 	slices.Sort(s.list.Namespaces)
 	slices.Sort(s.list.Kinds)
-	slices.SortFunc(s.rows, func(a, b row) int {
-		if s.before(&a.place, &b.place) {
+	slices.SortFunc(s.rows, func(a, b keyRow) int {
+		if s.before(&a.sortPosition, &b.sortPosition) {
 			return -1
 		}
 		return 1
 	})
 	if len(s.rows) > q.limit {
 		s.rows = s.rows[:q.limit]
-		s.list.Next = s.rows[q.limit-1].place.String()
+		s.list.Next = s.rows[q.limit-1].sortPosition.String()
 	}
 	for _, row := range s.rows {
-		s.list.Keys = append(s.list.Keys, row.recorder.complete(row.entry))
+		s.list.Keys = append(s.list.Keys, row.recorder.addIDAndCause(row.entry))
 	}
 	return s.list
 }
 
-// each calls visit for all keys of a controller.
-func (r *recorder) each(visit func(*entry)) {
-	v := r.view()
+// forEachKey calls visit for all keys of a controller.
+func (r *recorder) forEachKey(visit func(*entry)) {
+	v := r.snapshot()
 	for i := range v.keys {
 		visit(&v.keys[i])
 	}
@@ -225,13 +227,13 @@ func (r *recorder) each(visit func(*entry)) {
 		if _, known := v.places[name]; known {
 			continue
 		}
-		k = v.idle(name)
+		k = v.idleEntry(name)
 		visit(&k)
 	}
 }
 
-// idle is the state of an object whose key is not in the queue.
-func (v *view) idle(name watch.Key) entry {
+// idleEntry is the state of an object whose key is not in the queue.
+func (v *controllerSnapshot) idleEntry(name watch.Key) entry {
 	k := entry{name: name, Key: dashapi.Key{Kind: v.status.ObjectKind, State: done}}
 	if v.status.State == notStarted {
 		k.State = queued
@@ -242,9 +244,9 @@ func (v *view) idle(name watch.Key) entry {
 	return k
 }
 
-// gone is the state of a key that has only remembered runs.
-func (v *view) gone(name watch.Key) entry {
-	k := v.idle(name)
+// historyOnlyEntry is the state of a key that has only remembered runs.
+func (v *controllerSnapshot) historyOnlyEntry(name watch.Key) entry {
+	k := v.idleEntry(name)
 	if last := v.ended[name]; last.failed {
 		k.State, k.Error = abandoned, last.Error
 	}
@@ -252,7 +254,7 @@ func (v *view) gone(name watch.Key) entry {
 }
 
 // addKey counts a key, and adds it to the page if it matches the query.
-func (s *search) addKey(r *recorder, k *entry) {
+func (s *keySearch) addKey(r *recorder, k *entry) {
 	s.list.Total++
 	if !s.namespaces[k.name.Namespace] && k.name.Namespace != "" {
 		s.namespaces[k.name.Namespace] = true
@@ -264,28 +266,28 @@ func (s *search) addKey(r *recorder, k *entry) {
 		s.kind != "" && s.kind != k.Kind || !s.contains(k) {
 		return
 	}
-	count(&s.list.Counts, k.State)
+	countKey(&s.list.Counts, k.State)
 	if len(s.states) > 0 && !slices.Contains(s.states, k.State) {
 		return
 	}
 	s.list.Matched++
-	place := s.place(r.name, k)
+	place := s.positionOf(r.name, k)
 	if s.after != nil && !s.before(s.after, &place) {
 		return
 	}
 	if len(s.rows) <= s.limit { // one row more than the page has: it shows that there is a next page
-		heap.Push(&s.page, row{place, r, *k})
-	} else if s.before(&place, &s.rows[0].place) {
-		s.rows[0] = row{place, r, *k}
-		heap.Fix(&s.page, 0)
+		heap.Push(&s.pageHeap, keyRow{place, r, *k})
+	} else if s.before(&place, &s.rows[0].sortPosition) {
+		s.rows[0] = keyRow{place, r, *k}
+		heap.Fix(&s.pageHeap, 0)
 	}
 }
 
 // addDeletedKeys finds keys whose objects do not exist any more, but whose runs are remembered.
-func (s *search) addDeletedKeys(r *recorder) {
-	v := r.view()
+func (s *keySearch) addDeletedKeys(r *recorder) {
+	v := r.snapshot()
 	for name := range v.ended {
-		k := v.gone(name)
+		k := v.historyOnlyEntry(name)
 		if _, known := v.places[name]; known || !s.contains(&k) {
 			continue
 		}
@@ -296,7 +298,7 @@ func (s *search) addDeletedKeys(r *recorder) {
 }
 
 // contains looks for the text in the name, which is in lower case, and in the last error.
-func (s *search) contains(k *entry) bool {
+func (s *keySearch) contains(k *entry) bool {
 	switch {
 	case s.text == "", strings.Contains(k.name.Name, s.text), strings.Contains(k.name.Namespace, s.text):
 		return true
@@ -306,16 +308,16 @@ func (s *search) contains(k *entry) bool {
 	return k.Error != "" && strings.Contains(strings.ToLower(k.Error), s.text)
 }
 
-// complete adds the ID and the cause, which only the keys on the page need.
-func (r *recorder) complete(k entry) dashapi.Key {
-	k.ID = r.id(k.name)
-	m, due := r.recall(k.name), k.State == queued || k.State == running
+// addIDAndCause adds the ID and the cause, which only the keys on the page need.
+func (r *recorder) addIDAndCause(k entry) dashapi.Key {
+	k.ID = r.keyID(k.name)
+	m, due := r.copyHistory(k.name), k.State == queued || k.State == running
 	switch last := m.lastRun(); {
 	case k.State == elsewhere:
 	case k.cause != nil && (due || !k.cause.Tried):
-		k.Cause = new(r.describe(m.changeOf(*k.cause, k.Since)))
+		k.Cause = new(r.changeDocument(m.changeOf(*k.cause, k.Since)))
 	case !due && last != nil && len(last.changes) > 0:
-		k.Cause = new(r.describe(last.changes[len(last.changes)-1]))
+		k.Cause = new(r.changeDocument(last.changes[len(last.changes)-1]))
 	}
 	return k.Key
 }

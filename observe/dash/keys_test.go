@@ -64,13 +64,13 @@ func listKeys(t *testing.T, d *Dashboard, parameters string) dashapi.KeyList {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return d.keys(q)
+	return d.listKeys(q)
 }
 
 func TestKeys_pagesHaveEachKeyOnceAndInOrder(t *testing.T) {
 	d := New(Options{})
-	d.add("a", newMany(500))
-	d.add("b", newMany(300))
+	d.addController("a", newMany(500))
+	d.addController("b", newMany(300))
 	for _, sort := range allSorts {
 		for _, desc := range []string{"", "1"} {
 			whole := listKeys(t, d, "limit=500&sort="+sort+"&desc="+desc)
@@ -98,7 +98,7 @@ func TestKeys_pagesHaveEachKeyOnceAndInOrder(t *testing.T) {
 
 func TestKeys_countsMatchTheFilteredLists(t *testing.T) {
 	d := New(Options{})
-	d.add("a", newMany(1000))
+	d.addController("a", newMany(1000))
 	filters := "&namespace=ns-0&q=OBJECT-1&kind=Widget&controller=a"
 	all := listKeys(t, d, filters)
 	for state, count := range map[string]int{parked: all.Counts.Parked, queued: all.Counts.Queued, done: all.Counts.Done} {
@@ -116,9 +116,9 @@ func TestKeys_allocatesLittleForIdleKeys(t *testing.T) {
 	d := New(Options{})
 	m := newMany(100_000)
 	m.keys = m.keys[:100]
-	d.add("a", m)
+	d.addController("a", m)
 	q, _ := parseQuery(url.Values{})
-	if allocations := testing.AllocsPerRun(3, func() { d.keys(q) }); allocations > 5000 {
+	if allocations := testing.AllocsPerRun(3, func() { d.listKeys(q) }); allocations > 5000 {
 		t.Errorf("%.0f allocations for a page of 100,000 keys; want at most 5,000", allocations)
 	}
 }
@@ -131,11 +131,11 @@ func BenchmarkKeys(b *testing.B) {
 			if !waiting {
 				m.keys = m.keys[:100]
 			}
-			r := d.add("a", m)
+			r := d.addController("a", m)
 			q, _ := parseQuery(url.Values{"q": {"object-99"}})
 			for b.Loop() {
 				r.invalidateView()
-				d.keys(q)
+				d.listKeys(q)
 			}
 		})
 	}

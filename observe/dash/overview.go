@@ -10,18 +10,18 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// all returns the controllers and informers, in the order in which they were
+// controllersAndInformers returns the controllers and informers, in the order in which they were
 // added.
-func (d *Dashboard) all() ([]*recorder, []*informerView) {
+func (d *Dashboard) controllersAndInformers() ([]*recorder, []*informerView) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.controllers), slices.Clone(d.informers)
 }
 
-// state returns the document of /api/state.
-func (d *Dashboard) state() dashapi.Status {
+// stateDocument returns the document of /api/state.
+func (d *Dashboard) stateDocument() dashapi.Status {
 	now := time.Now()
-	controllers, _ := d.all()
+	controllers, _ := d.controllersAndInformers()
 	informers, ids := d.informerList(now)
 	s := dashapi.Status{
 		Schema: dashapi.Schema, Time: now, Program: d.options.Program, Started: d.started, Server: d.serverVersion(),
@@ -36,7 +36,7 @@ func (d *Dashboard) state() dashapi.Status {
 	}
 	slices.SortStableFunc(s.Runs, func(a, b dashapi.Run) int { return b.Ended.Compare(a.Ended) })
 	s.Runs = s.Runs[:min(len(s.Runs), maxLast)]
-	s.Attention = d.attention(&s, controllers)
+	s.Attention = d.findProblems(&s, controllers)
 	return s
 }
 
@@ -46,23 +46,23 @@ func (d *Dashboard) serverVersion() string {
 	return d.server
 }
 
-// identity returns a text that is different for each informer.
-func identity(s *dashapi.Informer) string { return s.Resource + " " + s.Version + " " + s.Scope }
+// informerID returns a text that is different for each informer.
+func informerID(s *dashapi.Informer) string { return s.Resource + " " + s.Version + " " + s.Scope }
 
 // informerList returns each informer once, also if several controllers use it. ids
 // has the IDs by identity.
 func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids map[string]string) {
-	controllers, informers := d.all()
+	controllers, informers := d.controllersAndInformers()
 	list, ids = []dashapi.Informer{}, map[string]string{}
 	ofResource := map[string]int{}
 	add := func(s dashapi.Informer, samples []sample) {
-		identity := identity(&s)
+		identity := informerID(&s)
 		if ids[identity] != "" {
 			return
 		}
 		ids[identity] = s.ID
 		ofResource[s.Resource]++
-		if before, ok := recent(samples, now); ok {
+		if before, ok := rateBaseline(samples, now); ok {
 			s.EventsPerSecond = rate(s.Counts.Events, before.events[identity], now.Sub(before.time))
 		}
 		list = append(list, s)
@@ -81,7 +81,7 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 	for i := range list {
 		if s := &list[i]; ofResource[s.Resource] > 1 {
 			s.ID += " (" + s.Scope + ")"
-			ids[identity(s)] = s.ID
+			ids[informerID(s)] = s.ID
 		}
 	}
 	return list, ids
@@ -89,7 +89,7 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 
 // status completes the status of a controller. ids are those of informers, by identity.
 func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controller {
-	v := r.view()
+	v := r.snapshot()
 	c := v.status
 	c.Counts = r.totals(c.Keys.Queued)
 	informers := r.informers()
@@ -98,7 +98,7 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 	}
 	c.Handlers = []dashapi.Handler{}
 	for _, i := range informers {
-		h := dashapi.Handler{Informer: ids[identity(&i)], Synced: i.Synced}
+		h := dashapi.Handler{Informer: ids[informerID(&i)], Synced: i.Synced}
 		for _, other := range i.Handlers {
 			if other.Controller == v.handlers {
 				h.Pending, h.Delivered, h.Panics = h.Pending+other.Pending, h.Delivered+other.Delivered, h.Panics+other.Panics
@@ -111,7 +111,7 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 	}
 	samples := r.samples.all()
 	c.History = history(samples)
-	if before, ok := recent(samples, now); ok {
+	if before, ok := rateBaseline(samples, now); ok {
 		elapsed := now.Sub(before.time)
 		c.PerSecond = dashapi.Rates{
 			Queued:   rate(c.Counts.Queued, before.counts.Queued, elapsed),
@@ -129,7 +129,7 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 	case c.State != "":
 	case c.Keys.Running+c.Keys.Queued == 0:
 		c.State = "idle"
-	case behind(samples, &c, now):
+	case isFallingBehind(samples, &c, now):
 		c.State = "behind"
 	default:
 		c.State = "keeping-up"
@@ -141,10 +141,10 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 // runs.
 const window = 5 * time.Minute
 
-// behind reports whether a controller is too slow: the oldest key has waited for more
+// isFallingBehind reports whether a controller is too slow: the oldest key has waited for more
 // than ten seconds, and more keys were queued than run in the window. A key that has
 // waited for longer than the window is enough, too.
-func behind(list []sample, c *dashapi.Controller, now time.Time) bool {
+func isFallingBehind(list []sample, c *dashapi.Controller, now time.Time) bool {
 	waited := now.Sub(c.OldestQueued)
 	switch {
 	case c.OldestQueued.IsZero() || waited <= 10*time.Second || len(list) == 0:
@@ -159,8 +159,8 @@ func behind(list []sample, c *dashapi.Controller, now time.Time) bool {
 	return c.Counts.Queued+before.Runs > c.Counts.Runs+before.Queued
 }
 
-// count counts a key in a state.
-func count(c *dashapi.KeyCounts, state string) {
+// countKey counts a key in a state.
+func countKey(c *dashapi.KeyCounts, state string) {
 	switch state {
 	case running:
 		c.Running++
@@ -188,7 +188,7 @@ func (r *recorder) lastRuns() []dashapi.Run {
 	r.mu.Unlock()
 	var runs []dashapi.Run
 	for _, run := range last {
-		runs = append(runs, r.show(run))
+		runs = append(runs, r.runDocument(run))
 	}
 	return runs
 }
@@ -203,14 +203,14 @@ var urgent = []string{
 	noWorker, "behind", "overrun", "panic", parked, retrying, "loop",
 }
 
-// attention returns the problems, the worst first.
-func (d *Dashboard) attention(s *dashapi.Status, controllers []*recorder) []dashapi.Attention {
+// findProblems returns the problems, the worst first.
+func (d *Dashboard) findProblems(s *dashapi.Status, controllers []*recorder) []dashapi.Attention {
 	list := []dashapi.Attention{}
 	for _, i := range s.Informers {
 		if heals := i.State == "throttled" || i.State == "unreachable" || i.State == "silent"; inTrouble(&i) && (!heals || s.Time.Sub(i.Since) >= settled) {
 			a := dashapi.Attention{Code: i.State, Informer: i.ID, Error: i.Reason.Message, Since: i.Since}
 			for _, c := range s.Controllers {
-				if uses(&c, i.ID) {
+				if usesInformer(&c, i.ID) {
 					a.Controllers = append(a.Controllers, c.Name)
 					if c.State == notStarted {
 						a.Keys += c.Keys.Queued
@@ -233,9 +233,9 @@ func (d *Dashboard) attention(s *dashapi.Status, controllers []*recorder) []dash
 			list = append(list, dashapi.Attention{Code: c.State, Controllers: []string{c.Name}, Keys: c.Keys.Queued, Since: c.OldestQueued, PerSecond: &c.PerSecond})
 		}
 	}
-	list = append(list, failing(controllers)...)
+	list = append(list, groupFailingKeys(controllers)...)
 	for _, r := range controllers {
-		list = append(list, r.loops(s.Time)...)
+		list = append(list, r.loopingKeys(s.Time)...)
 	}
 	slices.SortStableFunc(list, func(a, b dashapi.Attention) int {
 		return cmp.Or(slices.Index(urgent, a.Code)-slices.Index(urgent, b.Code), a.Since.Compare(b.Since))
@@ -246,16 +246,16 @@ func (d *Dashboard) attention(s *dashapi.Status, controllers []*recorder) []dash
 // A handler with this number of pending events or more is too slow.
 const overrun = 1000
 
-func uses(c *dashapi.Controller, informer string) bool {
+func usesInformer(c *dashapi.Controller, informer string) bool {
 	return slices.ContainsFunc(c.Handlers, func(h dashapi.Handler) bool { return h.Informer == informer })
 }
 
-// failing groups the failing keys into parked, retrying and panic. Each group has
+// groupFailingKeys groups the failing keys into parked, retrying and panic. Each group has
 // its most frequent error.
-func failing(controllers []*recorder) []dashapi.Attention {
+func groupFailingKeys(controllers []*recorder) []dashapi.Attention {
 	groups, same := map[string]*dashapi.Attention{}, map[[2]string]int{}
 	for _, r := range controllers {
-		for _, k := range r.view().keys {
+		for _, k := range r.snapshot().keys {
 			code := k.State
 			switch {
 			case code != parked && code != retrying:
@@ -269,7 +269,7 @@ func failing(controllers []*recorder) []dashapi.Attention {
 				groups[code] = a
 			}
 			if a.Keys++; a.Keys == 1 {
-				a.Key = r.id(k.name)
+				a.Key = r.keyID(k.name)
 			} else {
 				a.Key = ""
 			}
@@ -294,12 +294,12 @@ func failing(controllers []*recorder) []dashapi.Attention {
 // panicked is the beginning of the error of a run that panicked.
 var panicked = strings.TrimSuffix((&workqueue.PanicError{}).Error(), "<nil>")
 
-// loops returns the keys that are in a loop.
-func (r *recorder) loops(now time.Time) []dashapi.Attention {
+// loopingKeys returns the keys that are in a loop.
+func (r *recorder) loopingKeys(now time.Time) []dashapi.Attention {
 	var list []dashapi.Attention
-	for _, k := range r.view().keys {
+	for _, k := range r.snapshot().keys {
 		if l := r.loopOf(&k, now); l != nil {
-			list = append(list, dashapi.Attention{Code: "loop", Key: r.id(k.name), Field: l.Field, Runs: l.Runs, Since: l.Since})
+			list = append(list, dashapi.Attention{Code: "loop", Key: r.keyID(k.name), Field: l.Field, Runs: l.Runs, Since: l.Since})
 		}
 	}
 	return list
@@ -312,9 +312,9 @@ func (r *recorder) loopOf(k *entry, now time.Time) *dashapi.Loop {
 	}
 	minutes := max(now.Sub(k.loop.Since), time.Second).Minutes()
 	l := &dashapi.Loop{Runs: max(1, int(float64(k.loop.Runs)/minutes)), Since: k.loop.Since}
-	for _, run := range slices.Backward(r.recall(k.name).runs) {
+	for _, run := range slices.Backward(r.copyHistory(k.name).runs) {
 		for _, c := range run.changes {
-			if fields := r.describe(c).Diff; len(fields) > 0 {
+			if fields := r.changeDocument(c).Diff; len(fields) > 0 {
 				l.Field = fields[0].Path
 				return l
 			}

@@ -31,33 +31,33 @@ type recorder struct {
 	board      *Dashboard
 	name       string
 	controller observe.Controller
-	views      views
+	views      snapshotCache
 	samples    samples
 
 	mu             sync.Mutex // guards the fields below, and all changes
-	keys           map[watch.Key]*memory
-	failed, others list.List // of keys, the least recently used first
-	last           []*run    // of all keys, the newest last
-	versions       []*change // that have their versions, the oldest first
-	bytes          int       // of those versions
-	started        uint64    // runs
+	keys           map[watch.Key]*keyHistory
+	failed, others list.List      // of keys, the least recently used first
+	last           []*finishedRun // of all keys, the newest last
+	versions       []*change      // that have their versions, the oldest first
+	bytes          int            // of those versions
+	started        uint64         // runs
 	counts         dashapi.ControllerCounts
 	handled        time.Time
 	stopped        bool
 }
 
-// memory has the runs of a key.
-type memory struct {
-	runs    []*run // the oldest first; the first of a series of failures is kept
-	gap     int    // runs that were forgotten behind the first one
+// keyHistory has the runs of a key.
+type keyHistory struct {
+	runs    []*finishedRun // the oldest first; the first of a series of failures is kept
+	gap     int            // runs that were forgotten behind the first one
 	dropped dashapi.Dropped
 	manual  bool // the dashboard has requeued the key
 	list    *list.List
 	element *list.Element
 }
 
-// run is a run that has ended. Its document has no Key and no Causes.
-type run struct {
+// finishedRun is a run that has ended. Its document has no Key and no Causes.
+type finishedRun struct {
 	dashapi.Run
 	key     watch.Key
 	failed  bool
@@ -81,12 +81,12 @@ func (r *recorder) runStarted(ctx context.Context, _ *observe.Reconcile) context
 }
 
 func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
-	this := &run{key: ended.Item.Clone(), failed: ended.Err != nil, next: ended.Next, Run: dashapi.Run{
+	this := &finishedRun{key: ended.Item.Clone(), failed: ended.Err != nil, next: ended.Next, Run: dashapi.Run{
 		Try: ended.Tries, Started: ended.Started, Ended: ended.Started.Add(ended.Duration),
 		Waited: ended.Waited.Seconds(), Duration: ended.Duration.Seconds(), Outcome: ended.Outcome.String(),
 	}}
 	if this.failed {
-		this.Error = clip(ended.Err.Error())
+		this.Error = truncate(ended.Err.Error())
 	}
 	if ended.Absence != observe.Present {
 		this.Absence = ended.Absence.String()
@@ -107,7 +107,7 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 	if panicked {
 		r.counts.Panics++
 	}
-	m := r.remember(this.key, this.failed)
+	m := r.touchHistory(this.key, this.failed)
 	for i, cause := range ended.Causes {
 		if cause.IsChange() && !this.failed {
 			r.handled = this.Ended
@@ -129,7 +129,7 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 	}
 }
 
-func clip(text string) string {
+func truncate(text string) string {
 	if len(text) > maxError {
 		text = strings.ToValidUTF8(text[:maxError], "") + "…"
 	}
@@ -137,7 +137,7 @@ func clip(text string) string {
 }
 
 // changeOf converts a cause of the run that follows those of m, and is queued or starts at a time.
-func (m *memory) changeOf(cause observe.Cause, at time.Time) *change {
+func (m *keyHistory) changeOf(cause observe.Cause, at time.Time) *change {
 	c := &change{Cause: dashapi.Cause{Type: string(cause.Reason), Time: cause.Queued, Merged: cause.Merged}, received: cause.Received}
 	last := m.lastRun()
 	switch {
@@ -178,11 +178,11 @@ func (r *recorder) keepVersions(c *change) {
 	}
 }
 
-// remember returns the memory of a key, which becomes the newest of its list. The caller holds mu.
-func (r *recorder) remember(k watch.Key, failed bool) *memory {
+// touchHistory returns the history of a key, which becomes the newest of its list. The caller holds mu.
+func (r *recorder) touchHistory(k watch.Key, failed bool) *keyHistory {
 	m := r.keys[k]
 	if m == nil {
-		m = &memory{}
+		m = &keyHistory{}
 		r.keys[k] = m
 	} else {
 		m.list.Remove(m.element)
@@ -197,23 +197,23 @@ func (r *recorder) remember(k watch.Key, failed bool) *memory {
 	return m
 }
 
-// update changes the memory of a key between its runs.
-func (r *recorder) update(k watch.Key, change func(*memory)) {
+// updateHistory changes the history of a key between its runs.
+func (r *recorder) updateHistory(k watch.Key, change func(*keyHistory)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last := r.keys[k].lastRun()
-	change(r.remember(k.Clone(), last != nil && last.failed))
+	change(r.touchHistory(k.Clone(), last != nil && last.failed))
 }
 
-func (r *recorder) filtered(k watch.Key) {
-	r.update(k, func(m *memory) { m.dropped = dashapi.Dropped{Count: m.dropped.Count + 1, Last: time.Now()} })
+func (r *recorder) recordFiltered(k watch.Key) {
+	r.updateHistory(k, func(m *keyHistory) { m.dropped = dashapi.Dropped{Count: m.dropped.Count + 1, Last: time.Now()} })
 }
 
-// recall returns a copy of the memory of a key, which may be empty.
-func (r *recorder) recall(k watch.Key) *memory {
+// copyHistory returns a copy of the history of a key, which may be empty.
+func (r *recorder) copyHistory(k watch.Key) *keyHistory {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var m memory
+	var m keyHistory
 	if known := r.keys[k]; known != nil {
 		m = *known
 		m.runs = slices.Clone(m.runs)
@@ -222,7 +222,7 @@ func (r *recorder) recall(k watch.Key) *memory {
 }
 
 // lastRun returns nil if m is nil or has no runs.
-func (m *memory) lastRun() *run {
+func (m *keyHistory) lastRun() *finishedRun {
 	if m == nil || len(m.runs) == 0 {
 		return nil
 	}
@@ -230,7 +230,7 @@ func (m *memory) lastRun() *run {
 }
 
 // firstTry returns the index of the first try of the last run.
-func (m *memory) firstTry() int {
+func (m *keyHistory) firstTry() int {
 	i := len(m.runs) - 1
 	for i > 0 && m.runs[i-1].failed {
 		i--
@@ -240,7 +240,7 @@ func (m *memory) firstTry() int {
 
 // add remembers a run. If there are too many, it forgets the oldest one. It keeps the first
 // failure since the last success, because that run shows what has changed.
-func (m *memory) add(r *run) {
+func (m *keyHistory) add(r *finishedRun) {
 	if last := m.lastRun(); last != nil && last.Error == r.Error {
 		r.Error = last.Error // keep equal texts once
 	}

@@ -68,7 +68,7 @@ func TestDashboard_ignoresSkippedRuns(t *testing.T) {
 	d := New(Options{})
 	hooks, r := d.Attach(&many{}), reconcileOf("a", workqueue.Skipped, workqueue.ErrSkipped)
 	hooks.Ended(hooks.Started(t.Context(), r), r)
-	s := d.state()
+	s := d.stateDocument()
 	if c := s.Controllers[0].Counts; len(s.Runs) > 0 || c.Queued+c.Runs+c.Failures > 0 {
 		t.Errorf("runs %+v, counts %+v; want none", s.Runs, c)
 	}

@@ -47,7 +47,7 @@ func (r *recorder) takeSamples(ctx context.Context) {
 	ticker := time.NewTicker(step)
 	defer ticker.Stop()
 	for {
-		r.samples.add(r.sample())
+		r.samples.add(r.takeSample())
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -59,14 +59,14 @@ func (r *recorder) takeSamples(ctx context.Context) {
 	}
 }
 
-func (r *recorder) sample() sample {
+func (r *recorder) takeSample() sample {
 	s := sample{time: time.Now(), events: map[string]uint64{}}
 	if r.controller.Status().Queue.Queued > 0 { // the queue may have keys of other kinds too
-		s.depth = r.view().status.Keys.Queued
+		s.depth = r.snapshot().status.Keys.Queued
 	}
 	s.counts = r.totals(s.depth)
 	for _, i := range r.informers() {
-		s.events[identity(&i)] = i.Counts.Events
+		s.events[informerID(&i)] = i.Counts.Events
 	}
 	return s
 }
@@ -93,8 +93,8 @@ func rate(now, before uint64, elapsed time.Duration) float64 {
 // round keeps two decimals.
 func round(x float64) float64 { return float64(int64(x*100+0.5)) / 100 }
 
-// recent returns the newest sample that is old enough to compute a rate.
-func recent(list []sample, now time.Time) (sample, bool) {
+// rateBaseline returns the newest sample that is old enough to compute a rate.
+func rateBaseline(list []sample, now time.Time) (sample, bool) {
 	for i := len(list) - 1; i >= 0; i-- {
 		if now.Sub(list[i].time) >= step/2 || i == 0 {
 			return list[i], true

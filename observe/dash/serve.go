@@ -41,7 +41,7 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	if !d.acceptsHost(r.Host) {
-		fail(w, http.StatusForbidden, fmt.Errorf("the dashboard does not answer under the name %q: use its IP address or localhost, or add the name with --dash-host or dash.Options.Hosts", r.Host))
+		writeError(w, http.StatusForbidden, fmt.Errorf("the dashboard does not answer under the name %q: use its IP address or localhost, or add the name with --dash-host or dash.Options.Hosts", r.Host))
 		return
 	}
 	if !strings.HasPrefix(r.URL.Path, "/") { // StripPrefix has removed the slash too
@@ -54,28 +54,28 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (d *Dashboard) addRoutes() {
 	d.mux.HandleFunc("GET /{$}", servePage)
 	d.mux.HandleFunc("GET /{file}", servePage)
-	d.mux.HandleFunc("GET /api/state", func(w http.ResponseWriter, _ *http.Request) { reply(w, http.StatusOK, d.state()) })
+	d.mux.HandleFunc("GET /api/state", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, d.stateDocument()) })
 	d.mux.HandleFunc("GET /api/informers", d.serveInformers)
 	d.mux.HandleFunc("GET /api/keys", d.serveKeys)
 	d.mux.HandleFunc("GET /api/keys/{id...}", func(w http.ResponseWriter, r *http.Request) {
 		d.replyInTurn(w, r, func() (any, error) { return d.detailsByID(r.PathValue("id")) })
 	})
-	d.mux.HandleFunc("GET /api/events", d.events)
-	d.mux.HandleFunc("POST /api/requeue", d.requeue)
+	d.mux.HandleFunc("GET /api/events", d.serveEvents)
+	d.mux.HandleFunc("POST /api/requeue", d.serveRequeue)
 }
 
 func (d *Dashboard) serveInformers(w http.ResponseWriter, _ *http.Request) {
 	list, _ := d.informerList(time.Now())
-	reply(w, http.StatusOK, dashapi.InformerList{Time: time.Now(), Informers: list})
+	writeJSON(w, http.StatusOK, dashapi.InformerList{Time: time.Now(), Informers: list})
 }
 
 func (d *Dashboard) serveKeys(w http.ResponseWriter, r *http.Request) {
 	q, err := parseQuery(r.URL.Query())
 	if err != nil {
-		fail(w, http.StatusBadRequest, err)
+		writeError(w, http.StatusBadRequest, err)
 		return
 	}
-	d.replyInTurn(w, r, func() (any, error) { return d.keys(q), nil })
+	d.replyInTurn(w, r, func() (any, error) { return d.listKeys(q), nil })
 }
 
 // maxBuilding limits the documents about keys that are built at once. Building one takes
@@ -88,7 +88,7 @@ func (d *Dashboard) replyInTurn(w http.ResponseWriter, r *http.Request, build fu
 	select {
 	case d.turns <- struct{}{}:
 	case <-r.Context().Done():
-		fail(w, http.StatusServiceUnavailable, errors.New("the dashboard is busy: try again"))
+		writeError(w, http.StatusServiceUnavailable, errors.New("the dashboard is busy: try again"))
 		return
 	}
 	document, err := func() (any, error) {
@@ -96,18 +96,18 @@ func (d *Dashboard) replyInTurn(w http.ResponseWriter, r *http.Request, build fu
 		return build()
 	}()
 	if err != nil {
-		fail(w, http.StatusNotFound, err)
+		writeError(w, http.StatusNotFound, err)
 		return
 	}
-	reply(w, http.StatusOK, document)
+	writeJSON(w, http.StatusOK, document)
 }
 
 func (d *Dashboard) detailsByID(id string) (*dashapi.KeyDetails, error) {
-	r, k, err := d.find(id)
+	r, k, err := d.findKey(id)
 	if err != nil {
 		return nil, err
 	}
-	return d.details(r, k)
+	return d.keyDetails(r, k)
 }
 
 func servePage(w http.ResponseWriter, r *http.Request) {
@@ -115,7 +115,7 @@ func servePage(w http.ResponseWriter, r *http.Request) {
 	http.ServeFileFS(w, r, files, "page/"+cmp.Or(r.PathValue("file"), "index.html"))
 }
 
-func reply(w http.ResponseWriter, code int, document any) {
+func writeJSON(w http.ResponseWriter, code int, document any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(code)
@@ -124,12 +124,12 @@ func reply(w http.ResponseWriter, code int, document any) {
 	_ = encoder.Encode(document) // the client has gone
 }
 
-func fail(w http.ResponseWriter, code int, err error) {
+func writeError(w http.ResponseWriter, code int, err error) {
 	document := map[string]string{"error": err.Error()}
-	if why, ok := errors.AsType[*unknown](err); ok {
+	if why, ok := errors.AsType[*unknownKeyError](err); ok {
 		document["code"] = why.code
 	}
-	reply(w, code, document)
+	writeJSON(w, code, document)
 }
 
 // acceptsHost reports whether the dashboard accepts a host name. This prevents DNS
@@ -147,8 +147,8 @@ func (d *Dashboard) hasName(name string) bool {
 	return slices.ContainsFunc(d.options.Hosts, func(host string) bool { return strings.EqualFold(host, name) })
 }
 
-// events sends the state once a second as server-sent events.
-func (d *Dashboard) events(w http.ResponseWriter, r *http.Request) {
+// serveEvents sends the state once a second as server-sent events.
+func (d *Dashboard) serveEvents(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no") // nginx would keep the events back
@@ -160,7 +160,7 @@ func (d *Dashboard) events(w http.ResponseWriter, r *http.Request) {
 	defer ticker.Stop()
 	for {
 		allowTime(w)
-		document, err := json.Marshal(d.state())
+		document, err := json.Marshal(d.stateDocument())
 		if err == nil {
 			_, err = fmt.Fprintf(w, "event: state\ndata: %s\n\n", document)
 		}
@@ -178,17 +178,17 @@ func (d *Dashboard) events(w http.ResponseWriter, r *http.Request) {
 // maxRequeue bounds the body of a request to requeue.
 const maxRequeue = 1 << 20
 
-// requeue handles a request to requeue keys.
-func (d *Dashboard) requeue(w http.ResponseWriter, r *http.Request) {
+// serveRequeue handles a request to requeue keys.
+func (d *Dashboard) serveRequeue(w http.ResponseWriter, r *http.Request) {
 	if code, err := d.authorize(r); err != nil {
-		fail(w, code, err)
+		writeError(w, code, err)
 		return
 	}
 	var asked struct {
 		Keys []string `json:"keys"`
 	}
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequeue)).Decode(&asked); err != nil || len(asked.Keys) == 0 {
-		fail(w, http.StatusBadRequest, errors.New(`the body must be like {"keys": ["CONTROLLER/NAMESPACE/NAME"]}`))
+		writeError(w, http.StatusBadRequest, errors.New(`the body must be like {"keys": ["CONTROLLER/NAMESPACE/NAME"]}`))
 		return
 	}
 	done := dashapi.Requeued{}
@@ -199,16 +199,16 @@ func (d *Dashboard) requeue(w http.ResponseWriter, r *http.Request) {
 		}
 		done.Requeued++
 	}
-	reply(w, http.StatusOK, done)
+	writeJSON(w, http.StatusOK, done)
 }
 
 // requeueKey returns why a key was not requeued, or "".
 func (d *Dashboard) requeueKey(id string) string {
-	r, k, err := d.find(id)
+	r, k, err := d.findKey(id)
 	if err != nil {
 		return "unknown"
 	}
-	v := r.view()
+	v := r.snapshot()
 	if i, ok := v.places[k]; ok {
 		if state := v.keys[i].State; state == queued || state == running {
 			return state
@@ -216,9 +216,9 @@ func (d *Dashboard) requeueKey(id string) string {
 	} else if _, exists := r.controller.Object(k); !exists {
 		return "unknown"
 	}
-	r.update(k, func(m *memory) { m.manual = true })
+	r.updateHistory(k, func(m *keyHistory) { m.manual = true })
 	if r.controller.Requeue(k) != nil {
-		r.update(k, func(m *memory) { m.manual = false })
+		r.updateHistory(k, func(m *keyHistory) { m.manual = false })
 		return elsewhere
 	}
 	r.invalidateView()

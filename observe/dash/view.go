@@ -11,8 +11,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// view is a snapshot of a controller and its keys.
-type view struct {
+// controllerSnapshot is a snapshot of a controller and its keys.
+type controllerSnapshot struct {
 	time     time.Time
 	took     time.Duration
 	kind     kube.Kind
@@ -20,11 +20,11 @@ type view struct {
 	handlers string // the name of its event handlers
 	objects  []watch.Key
 	keys     []entry
-	places   map[watch.Key]int  // in keys
-	ended    map[watch.Key]*run // the last runs of remembered keys
+	places   map[watch.Key]int          // in keys
+	ended    map[watch.Key]*finishedRun // the last runs of remembered keys
 }
 
-// entry is a key and its document, without ID and Cause: see recorder.complete.
+// entry is a key and its document, without ID and Cause: see recorder.addIDAndCause.
 type entry struct {
 	name watch.Key
 	dashapi.Key
@@ -32,10 +32,10 @@ type entry struct {
 	loop  *observe.Loop
 }
 
-// views caches the newest view, because copying a long queue blocks it.
-type views struct {
+// snapshotCache caches the newest view, because copying a long queue blocks it.
+type snapshotCache struct {
 	mu     sync.Mutex
-	newest *view
+	newest *controllerSnapshot
 }
 
 // A view is reused for minAge, or for 30 times as long as it took to make if that is longer. So
@@ -45,8 +45,8 @@ const (
 	costFactor = 30
 )
 
-// view returns a snapshot of the controller. It may be slightly old.
-func (r *recorder) view() *view {
+// snapshot returns a snapshot of the controller. It may be slightly old.
+func (r *recorder) snapshot() *controllerSnapshot {
 	r.views.mu.Lock()
 	defer r.views.mu.Unlock()
 	now := time.Now()
@@ -55,7 +55,7 @@ func (r *recorder) view() *view {
 	}
 	objects := slices.Collect(r.controller.Objects) // before the keys, or a new object would seem done
 	s, keys := r.controller.Status(), r.controller.Keys()
-	v := &view{time: now, kind: s.Kind, handlers: s.Name, objects: objects, ended: map[watch.Key]*run{}, status: dashapi.Controller{
+	v := &controllerSnapshot{time: now, kind: s.Kind, handlers: s.Name, objects: objects, ended: map[watch.Key]*finishedRun{}, status: dashapi.Controller{
 		Name: r.name, Kind: s.Kind.String(), ObjectKind: s.Kind.GVK.Kind, Manager: s.FieldManager, Workers: s.Workers,
 	}}
 	c := &v.status
@@ -66,9 +66,9 @@ func (r *recorder) view() *view {
 	v.keys, v.places = make([]entry, len(keys)), make(map[watch.Key]int, len(keys))
 	for i, k := range keys {
 		v.places[k.Key], v.keys[i] = i, entry{k.Key, dashapi.Key{
-			Kind: c.ObjectKind, State: string(k.State), Since: k.Since, Tries: k.Tries, Error: clip(k.Error), Next: k.Next, Holder: k.Holder,
+			Kind: c.ObjectKind, State: string(k.State), Since: k.Since, Tries: k.Tries, Error: truncate(k.Error), Next: k.Next, Holder: k.Holder,
 		}, k.Cause, k.Loop}
-		count(&c.Keys, string(k.State))
+		countKey(&c.Keys, string(k.State))
 		if k.State == observe.Queued && !k.Since.IsZero() && (c.OldestQueued.IsZero() || k.Since.Before(c.OldestQueued)) {
 			c.OldestQueued = k.Since
 		}
@@ -99,7 +99,7 @@ func (r *recorder) invalidateView() {
 }
 
 // addRuns adds the remembered runs of the keys.
-func (r *recorder) addRuns(v *view) {
+func (r *recorder) addRuns(v *controllerSnapshot) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for k, m := range r.keys {

@@ -19,9 +19,9 @@ const MaxFrame = 64 << 20
 // maxBlock is the maximum size of a block in a frame (RFC 8878, 3.1.1.2.4).
 const maxBlock = 128 << 10
 
-// frames reads a file frame by frame. It returns only whole frames whose checksum
+// frameReader reads a file frame by frame. It returns only whole frames whose checksum
 // is right. An uncompressed file is read line by line.
-type frames struct {
+type frameReader struct {
 	in      *bufio.Reader
 	decoder *zstd.Decoder
 	plain   bool
@@ -32,13 +32,13 @@ type frames struct {
 	content []byte
 }
 
-func newFrames(in io.Reader) *frames {
-	return &frames{in: bufio.NewReaderSize(in, maxBlock)}
+func newFrames(in io.Reader) *frameReader {
+	return &frameReader{in: bufio.NewReaderSize(in, maxBlock)}
 }
 
 // next returns the content of the next frame, valid until the next call. At the
 // end of the file it returns io.EOF.
-func (f *frames) next() ([]byte, error) {
+func (f *frameReader) next() ([]byte, error) {
 	if !f.began {
 		f.began = true
 		first, err := f.in.Peek(1)
@@ -49,10 +49,10 @@ func (f *frames) next() ([]byte, error) {
 	}
 	f.start = f.offset
 	if f.plain {
-		return f.line()
+		return f.readLine()
 	}
 	for {
-		skipped, err := f.pack()
+		skipped, err := f.readCompressedFrame()
 		if err != nil {
 			return nil, err
 		}
@@ -61,12 +61,12 @@ func (f *frames) next() ([]byte, error) {
 		}
 		f.start = f.offset
 	}
-	return f.unpack()
+	return f.decompress()
 }
 
-// line reads one line of an uncompressed file, with its line feed. A line without
+// readLine reads one line of an uncompressed file, with its line feed. A line without
 // a line feed was cut off.
-func (f *frames) line() ([]byte, error) {
+func (f *frameReader) readLine() ([]byte, error) {
 	f.content = f.content[:0]
 	for {
 		part, err := f.in.ReadSlice('\n')
@@ -85,9 +85,9 @@ func (f *frames) line() ([]byte, error) {
 	}
 }
 
-// pack reads the bytes of one frame into packed, up to its end. The buffer grows
+// readCompressedFrame reads the bytes of one frame into packed, up to its end. The buffer grows
 // with the bytes read, not with the size that the frame claims.
-func (f *frames) pack() (skipped bool, err error) {
+func (f *frameReader) readCompressedFrame() (skipped bool, err error) {
 	f.packed = f.packed[:0]
 	var header zstd.Header
 	begin, err := f.in.Peek(zstd.HeaderMaxSize)
@@ -104,18 +104,18 @@ func (f *frames) pack() (skipped bool, err error) {
 		size := int64(header.HeaderSize) + int64(header.SkippableSize)
 		n, err := io.CopyN(io.Discard, f.in, size)
 		f.offset += n
-		return true, unexpected(err)
+		return true, noEOF(err)
 	}
-	if err := f.take(header.HeaderSize); err != nil {
+	if err := f.readBytes(header.HeaderSize); err != nil {
 		return false, err
 	}
 	for last := false; !last; {
-		if last, err = f.block(); err != nil {
+		if last, err = f.readBlock(); err != nil {
 			return false, err
 		}
 	}
 	if header.HasCheckSum {
-		if err := f.take(4); err != nil {
+		if err := f.readBytes(4); err != nil {
 			return false, err
 		}
 	}
@@ -123,10 +123,10 @@ func (f *frames) pack() (skipped bool, err error) {
 	return false, nil
 }
 
-// block reads one block: a header of three bytes with type and size, then the
+// readBlock reads one block: a header of three bytes with type and size, then the
 // content (RFC 8878, 3.1.1.2).
-func (f *frames) block() (last bool, err error) {
-	if err := f.take(3); err != nil {
+func (f *frameReader) readBlock() (last bool, err error) {
+	if err := f.readBytes(3); err != nil {
 		return false, err
 	}
 	var four [4]byte
@@ -139,22 +139,22 @@ func (f *frames) block() (last bool, err error) {
 	case kind == 3 || size > maxBlock:
 		return false, fmt.Errorf("a block has the invalid type %d or size %d", kind, size)
 	}
-	return header&1 == 1, f.take(size)
+	return header&1 == 1, f.readBytes(size)
 }
 
-// take appends n bytes of the file to packed.
-func (f *frames) take(n int) error {
+// readBytes appends n bytes of the file to packed.
+func (f *frameReader) readBytes(n int) error {
 	if len(f.packed)+n > MaxFrame {
 		return fmt.Errorf("a frame is longer than %d bytes", MaxFrame)
 	}
 	have := len(f.packed)
 	f.packed = append(f.packed, make([]byte, n)...)
 	_, err := io.ReadFull(f.in, f.packed[have:])
-	return unexpected(err)
+	return noEOF(err)
 }
 
-// unpack decodes packed and checks its checksum.
-func (f *frames) unpack() ([]byte, error) {
+// decompress decodes packed and checks its checksum.
+func (f *frameReader) decompress() ([]byte, error) {
 	if f.decoder == nil {
 		var err error
 		f.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(MaxFrame), zstd.WithDecoderLowmem(true))
@@ -167,8 +167,8 @@ func (f *frames) unpack() ([]byte, error) {
 	return f.content, err
 }
 
-// unexpected turns io.EOF within a frame into io.ErrUnexpectedEOF.
-func unexpected(err error) error {
+// noEOF turns io.EOF within a frame into io.ErrUnexpectedEOF.
+func noEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}
@@ -176,7 +176,7 @@ func unexpected(err error) error {
 }
 
 // close frees the decoder.
-func (f *frames) close() {
+func (f *frameReader) close() {
 	if f.decoder != nil {
 		f.decoder.Close()
 	}

@@ -64,8 +64,8 @@ func lineOf(s Stream) streamLine {
 	}
 }
 
-// stream is the inverse of lineOf. Recorded objects are always in JSON.
-func (l streamLine) stream() Stream {
+// toStream is the inverse of lineOf. Recorded objects are always in JSON.
+func (l streamLine) toStream() Stream {
 	gvk := schema.GroupVersionKind{Group: l.Group, Version: l.Version, Kind: l.Kind}
 	return Stream{
 		Kind: kube.Kind{

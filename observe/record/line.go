@@ -79,8 +79,8 @@ func parseLine(raw []byte) (*line, error) {
 
 var errNotRecording = errors.New("this is not a recording of hark")
 
-// event returns the event of a line. streams is the number of known streams.
-func (l *line) event(streams int) (Event, error) {
+// toEvent returns the event of a line. streams is the number of known streams.
+func (l *line) toEvent(streams int) (Event, error) {
 	e := Event{
 		Time: l.Time, Type: watch.EventType(l.Type), Key: watch.Key{Namespace: l.Namespace, Name: l.Name},
 		FinalStateUnknown: l.FinalStateUnknown, Merged: l.Merged, Err: l.Error,

@@ -42,7 +42,7 @@ func (e *DamageError) Unwrap() error { return e.Err }
 // Reader reads a recording. It is not safe for concurrent use.
 type Reader struct {
 	path   string // for errors
-	frames *frames
+	frames *frameReader
 	rest   []byte // of the frame
 	err    error  // final
 
@@ -67,7 +67,7 @@ func (r *Reader) Header() (Header, error) {
 	if r.read || r.err != nil {
 		return r.header, r.headerError()
 	}
-	l, err := r.line()
+	l, err := r.nextLine()
 	switch {
 	case err == io.EOF:
 		r.err = &DamageError{Path: r.path, Cut: true, Err: io.ErrUnexpectedEOF}
@@ -78,7 +78,7 @@ func (r *Reader) Header() (Header, error) {
 	default:
 		r.header = Header{ID: l.ID, Time: l.Time, Server: l.Server, Redacted: l.Redacted}
 		for _, s := range l.Streams {
-			r.header.Streams = append(r.header.Streams, s.stream())
+			r.header.Streams = append(r.header.Streams, s.toStream())
 		}
 		r.read = true
 	}
@@ -115,7 +115,7 @@ func (r *Reader) Next() (Event, error) {
 		return Event{}, err
 	}
 	for r.err == nil {
-		l, err := r.line()
+		l, err := r.nextLine()
 		if err != nil {
 			r.err = err
 			break
@@ -139,7 +139,7 @@ func (r *Reader) applyLine(l *line) (e Event, ok bool, err error) {
 		if l.New == nil {
 			return Event{}, false, errors.New("a stream line has no stream")
 		}
-		r.header.Streams = append(r.header.Streams, l.New.stream())
+		r.header.Streams = append(r.header.Streams, l.New.toStream())
 	case syncedLine:
 		if l.Stream != nil {
 			r.synced[*l.Stream] = l.Time
@@ -147,14 +147,14 @@ func (r *Reader) applyLine(l *line) (e Event, ok bool, err error) {
 	case endLine:
 		r.ended = true
 	case eventLine:
-		e, err = l.event(len(r.header.Streams))
+		e, err = l.toEvent(len(r.header.Streams))
 		return e, err == nil, err
 	}
 	return Event{}, false, nil
 }
 
-// line returns the next non-blank line.
-func (r *Reader) line() (*line, error) {
+// nextLine returns the next non-blank line.
+func (r *Reader) nextLine() (*line, error) {
 	for {
 		for len(r.rest) == 0 {
 			content, err := r.frames.next()

@@ -150,7 +150,8 @@ func (r *Recorder) Run(ctx context.Context) error {
 	}
 }
 
-// Flush writes all waiting events.
+// Flush writes all waiting events. It returns a *WriteError if the recording has failed, and
+// ErrClosed after Close.
 func (r *Recorder) Flush() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -165,7 +166,7 @@ func (r *Recorder) Close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.failure == nil {
-		r.append(&line{Record: endLine, Time: time.Now()})
+		r.appendLine(&line{Record: endLine, Time: time.Now()})
 		r.flush()
 	}
 	if err := r.out.close(); r.failure == nil {
@@ -197,15 +198,15 @@ func (r *Recorder) fail(err error) {
 	close(r.failed)
 }
 
-// append adds a line to the buffer, after the header if that is still missing. The
+// appendLine adds a line to the buffer, after the header if that is still missing. The
 // caller holds mu.
-func (r *Recorder) append(l *line) {
+func (r *Recorder) appendLine(l *line) {
 	if r.failure != nil {
 		return
 	}
 	if !r.begun {
 		r.begun = true
-		r.append(r.headerLine())
+		r.appendLine(r.headerLine())
 	}
 	l.Time = l.Time.UTC()
 	var err error
@@ -214,7 +215,7 @@ func (r *Recorder) append(l *line) {
 		return
 	}
 	if len(r.buffer) >= flushSize {
-		r.write()
+		r.writeFrame()
 	}
 }
 
@@ -234,19 +235,19 @@ func (r *Recorder) headerLine() *line {
 func (r *Recorder) flush() {
 	if r.failure == nil && !r.begun {
 		r.begun = true
-		r.append(r.headerLine())
+		r.appendLine(r.headerLine())
 	}
 	if r.failure != nil || len(r.buffer) == 0 {
 		return
 	}
-	r.write()
+	r.writeFrame()
 	if r.failure == nil {
 		r.fail(r.out.sync())
 	}
 }
 
-// write writes the buffer as one frame. The caller holds mu.
-func (r *Recorder) write() {
+// writeFrame writes the buffer as one frame. The caller holds mu.
+func (r *Recorder) writeFrame() {
 	r.packed = r.encoder.EncodeAll(r.buffer, r.packed[:0])
 	if err := r.out.write(r.packed); err != nil {
 		r.fail(err)
@@ -275,7 +276,7 @@ func (r *Recorder) Tap(kind kube.Kind, o kube.SourceOptions) *Tap {
 	r.taps = append(r.taps, t)
 	if r.begun {
 		described := lineOf(t.stream)
-		r.append(&line{Record: newStream, Time: time.Now(), New: &described, Stream: &t.index})
+		r.appendLine(&line{Record: newStream, Time: time.Now(), New: &described, Stream: &t.index})
 	}
 	return t
 }

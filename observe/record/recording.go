@@ -110,17 +110,17 @@ func (l *loader) add(e Event) error {
 		// The cause says that this object existed before, although it was recorded
 		// late.
 		before, _ := l.state.Apply(e)
-		l.bytes -= size(before.Object)
+		l.bytes -= objectSize(before.Object)
 	} else {
 		l.recording.Events = append(l.recording.Events, e)
 	}
-	if l.bytes += size(e.Object); l.bytes > l.options.MaxBytes {
+	if l.bytes += objectSize(e.Object); l.bytes > l.options.MaxBytes {
 		return fmt.Errorf("%w: more than %d bytes", ErrTooLarge, l.options.MaxBytes)
 	}
 	return nil
 }
 
-func size(o *watch.Object) int64 {
+func objectSize(o *watch.Object) int64 {
 	if o == nil {
 		return 0
 	}
@@ -166,12 +166,12 @@ func (r *Recording) Start() time.Time {
 // State is the current state of all objects while events are applied to it. Use
 // NewState to make one. It is not safe for concurrent use.
 type State struct {
-	objects map[place]*stateEntry
+	objects map[objectID]*stateEntry
 	order   int
 }
 
-// place identifies an object of a stream.
-type place struct {
+// objectID identifies an object of a stream.
+type objectID struct {
 	stream int
 	key    watch.Key
 }
@@ -183,12 +183,12 @@ type stateEntry struct {
 }
 
 // NewState returns a state of nothing.
-func NewState() *State { return &State{objects: map[place]*stateEntry{}} }
+func NewState() *State { return &State{objects: map[objectID]*stateEntry{}} }
 
 // Apply applies an event. If the object existed, Apply returns the event that last
 // changed it.
 func (s *State) Apply(e Event) (before Event, existed bool) {
-	at := place{e.Stream, e.Key}
+	at := objectID{e.Stream, e.Key}
 	known, existed := s.objects[at]
 	if existed {
 		before = known.event

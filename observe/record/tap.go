@@ -83,7 +83,7 @@ func (t *Tap) noteSynced(at time.Time) {
 		return
 	}
 	t.synced, t.waits = true, nil
-	t.recorder.append(&line{Record: syncedLine, Time: at, Stream: &t.index})
+	t.recorder.appendLine(&line{Record: syncedLine, Time: at, Stream: &t.index})
 }
 
 // noteSynced writes the Synced lines of streams without new events.
@@ -120,7 +120,7 @@ func (t *Tap) Record(at time.Time, e informer.Event) {
 		return
 	default:
 	}
-	l := t.line(e.Key, e.Object())
+	l := t.lineFor(e.Key, e.Object())
 	l.Time, l.Type, l.Cause = at, string(e.Type), e.Cause.String()
 	l.FinalStateUnknown, l.Merged = e.FinalStateUnknown, e.Merged
 	r.mu.Lock()
@@ -130,17 +130,17 @@ func (t *Tap) Record(at time.Time, e informer.Event) {
 	}
 	t.checkSynced(at)
 	r.stats.Events++
-	r.append(l)
+	r.appendLine(l)
 }
 
-// line returns the line of an object, or nil if its state is unknown.
-func (t *Tap) line(k watch.Key, object *watch.Object) *line {
+// lineFor returns the line of an object, or nil if its state is unknown.
+func (t *Tap) lineFor(k watch.Key, object *watch.Object) *line {
 	l := &line{Record: eventLine, Stream: &t.index, Namespace: k.Namespace, Name: k.Name}
 	if object == nil {
 		return l
 	}
 	l.ResourceVersion = object.ResourceVersion()
-	document, err := t.recorder.document(t.stream.Kind, object)
+	document, err := t.recorder.encodeObject(t.stream.Kind, object)
 	if err != nil {
 		l.Error = err.Error()
 		document = metadataOnly(t.stream.Kind, object)
@@ -149,15 +149,15 @@ func (t *Tap) line(k watch.Key, object *watch.Object) *line {
 	return l
 }
 
-// document returns the recorded form of an object.
-func (r *Recorder) document(kind kube.Kind, object *watch.Object) ([]byte, error) {
+// encodeObject returns the recorded form of an object.
+func (r *Recorder) encodeObject(kind kube.Kind, object *watch.Object) ([]byte, error) {
 	document, err := kind.JSON(object)
 	if err != nil {
 		return nil, err
 	}
 	secret := redact.Applies(kind.GVK.Group, kind.GVK.Kind)
 	if secret || len(r.paths) > 0 {
-		if document, err = r.redacted(document, secret); err != nil {
+		if document, err = r.redactObject(document, secret); err != nil {
 			return nil, fmt.Errorf("redact %s: %w", object, err)
 		}
 	}
@@ -167,8 +167,8 @@ func (r *Recorder) document(kind kube.Kind, object *watch.Object) ([]byte, error
 	return document, nil
 }
 
-// redacted removes the values to hide. Other objects are returned unchanged.
-func (r *Recorder) redacted(document []byte, secret bool) ([]byte, error) {
+// redactObject removes the values to hide. Other objects are returned unchanged.
+func (r *Recorder) redactObject(document []byte, secret bool) ([]byte, error) {
 	decoder := json.NewDecoder(bytes.NewReader(document))
 	decoder.UseNumber() // do not change numbers
 	var decoded map[string]any

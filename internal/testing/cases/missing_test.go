@@ -39,7 +39,7 @@ func (w *world) checkHour(i *informer.Informer, states *recorder, most int) {
 	}
 	expect(w.t, "states in an hour", states.take(), "")
 	s := status(i)
-	if s.Phase != watch.PhaseWaiting || s.Reason == nil || s.Reason.Kind != watch.KindNotFound || !strings.Contains(s.Reason.Error(), "widgets.example.com") {
+	if s.Phase != watch.PhaseWaiting || s.Reason == nil || s.Reason.Type != watch.ErrorNotFound || !strings.Contains(s.Reason.Error(), "widgets.example.com") {
 		w.t.Errorf("status %+v; want waiting for the kind, by name", s)
 	}
 }

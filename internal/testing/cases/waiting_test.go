@@ -117,7 +117,7 @@ func TestCase12_PermissionIsLostAndGivenAgain(t *testing.T) {
 		settle(time.Hour)
 		w.set("a=2")
 		w.Compact()
-		if s := status(i); !s.Synced || s.Phase != watch.PhaseWaiting || s.Reason.Kind != watch.KindForbidden {
+		if s := status(i); !s.Synced || s.Phase != watch.PhaseWaiting || s.Reason.Type != watch.ErrorForbidden {
 			t.Errorf("status %+v; want waiting, because it is forbidden", s)
 		}
 		expect(t, "store, kept meanwhile", content(i), "a=1")
@@ -201,7 +201,7 @@ func TestCase29_UnknownKindDoesNotBlockItsSiblings(t *testing.T) {
 		bad, good := w.acquire(set, widgetKind), w.acquire(set, w.kind)
 		must(t, good.WaitSync(within(t, time.Second)))
 		known, ok := errors.AsType[*watch.Error](bad.WaitSync(within(t, time.Minute)))
-		if !ok || known.Kind != watch.KindNotFound {
+		if !ok || known.Type != watch.ErrorNotFound {
 			t.Errorf("WaitSync of the unknown kind = %v; want NotFound", known)
 		}
 	})

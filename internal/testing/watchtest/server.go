@@ -111,12 +111,12 @@ func (s *Server) shouldInjectFault(kind string) bool {
 // randomError returns a random error, or nil.
 func (s *Server) randomError() error {
 	for kind, err := range map[string]*watch.Error{
-		"unavailable":       {Kind: watch.KindUnavailable},
-		"forbidden":         {Kind: watch.KindForbidden},
-		"not found":         {Kind: watch.KindNotFound},
-		"too many requests": {Kind: watch.KindTooManyRequests},
-		"expired":           {Kind: watch.KindExpired},
-		"too large":         {Kind: watch.KindTooLargeVersion},
+		"unavailable":       {Type: watch.ErrorUnavailable},
+		"forbidden":         {Type: watch.ErrorForbidden},
+		"not found":         {Type: watch.ErrorNotFound},
+		"too many requests": {Type: watch.ErrorTooManyRequests},
+		"expired":           {Type: watch.ErrorExpired},
+		"too large":         {Type: watch.ErrorTooLargeVersion},
 	} {
 		if s.shouldInjectFault(kind) {
 			return err
@@ -135,7 +135,7 @@ func (s *Server) List(ctx context.Context, o watch.ListOptions) (watch.ListStrea
 	start, version := 0, s.version
 	if o.Continue != "" {
 		if n, _ := fmt.Sscanf(o.Continue, "%d-%d", &version, &start); n != 2 || version != s.version {
-			return nil, &watch.Error{Kind: watch.KindExpired}
+			return nil, &watch.Error{Type: watch.ErrorExpired}
 		}
 	}
 	items := s.sortedObjects()[start:]
@@ -150,7 +150,7 @@ func (s *Server) List(ctx context.Context, o watch.ListOptions) (watch.ListStrea
 	answer.End = io.EOF
 	if s.shouldInjectFault("list cut") {
 		answer.Steps = answer.Steps[:s.rng.IntN(len(answer.Steps)+1)]
-		answer.End = &watch.Error{Kind: watch.KindMalformed}
+		answer.End = &watch.Error{Type: watch.ErrorMalformed}
 	}
 	return &listStream{stream: stream{ctx: ctx, answer: answer}}, nil
 }
@@ -188,10 +188,10 @@ func (s *Server) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream,
 	}
 	version, err := strconv.Atoi(o.ResourceVersion)
 	if err != nil {
-		return nil, &watch.Error{Kind: watch.KindInvalid}
+		return nil, &watch.Error{Type: watch.ErrorInvalid}
 	}
 	if version < s.oldest {
-		return nil, &watch.Error{Kind: watch.KindExpired}
+		return nil, &watch.Error{Type: watch.ErrorExpired}
 	}
 	w.version = version
 	return w, nil
@@ -234,7 +234,7 @@ func (w *serverWatch) tryNext() (watch.Event, <-chan struct{}, error) {
 	case w.ctx.Err() != nil:
 		return watch.Event{}, nil, context.Cause(w.ctx)
 	case s.shouldInjectFault("watch cut"):
-		return watch.Event{}, nil, &watch.Error{Kind: watch.KindUnavailable}
+		return watch.Event{}, nil, &watch.Error{Type: watch.ErrorUnavailable}
 	case s.shouldInjectFault("watch closed"):
 		return watch.Event{}, nil, io.EOF
 	case s.rng.IntN(10) == 0 && s.shouldInjectFault("half-open"): // rare, because it takes minutes
@@ -244,7 +244,7 @@ func (w *serverWatch) tryNext() (watch.Event, <-chan struct{}, error) {
 		w.pending = w.pending[1:]
 		return e, nil, nil
 	case w.version < s.oldest && w.version < s.version:
-		return watch.Event{Type: watch.EventError, Err: &watch.Error{Kind: watch.KindExpired}}, nil, nil
+		return watch.Event{Type: watch.EventError, Err: &watch.Error{Type: watch.ErrorExpired}}, nil, nil
 	}
 	next, _ := slices.BinarySearchFunc(s.history, w.version+1, func(c historyEntry, v int) int { return c.version - v })
 	if next == len(s.history) {

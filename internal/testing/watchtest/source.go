@@ -210,8 +210,8 @@ func InitialEnd(version string) Step {
 }
 
 // Error makes an ERROR event.
-func Error(kind watch.ErrorKind) Step {
-	return Step{Event: watch.Event{Type: watch.EventError, Err: &watch.Error{Kind: kind}}}
+func Error(kind watch.ErrorType) Step {
+	return Step{Event: watch.Event{Type: watch.EventError, Err: &watch.Error{Type: kind}}}
 }
 
 // List makes the answer to a list: its version, then its items.
@@ -237,7 +237,7 @@ func Stream(version string, items []string, steps ...Step) Answer {
 }
 
 // Refuse makes an answer that refuses the request.
-func Refuse(kind watch.ErrorKind) Answer { return Answer{Err: &watch.Error{Kind: kind}} }
+func Refuse(kind watch.ErrorType) Answer { return Answer{Err: &watch.Error{Type: kind}} }
 
 // ThenEnd ends the answer's stream with err (io.EOF: regularly).
 func (a Answer) ThenEnd(err error) Answer {

@@ -34,7 +34,7 @@ func NewStage(server *harktest.Server, r *record.Recording) *Stage {
 }
 
 // Load defines the recording's kinds on the server if necessary, and creates the
-// objects of the initial state. It returns their number.
+// objects of the initial state. It returns their number, and the errors of Apply.
 func (s *Stage) Load() (int, error) {
 	for _, kind := range s.kinds {
 		if scheme.Scheme.Recognizes(kind.GVK) {
@@ -47,7 +47,8 @@ func (s *Stage) Load() (int, error) {
 	return len(s.recording.Initial), s.Apply(s.recording.Initial)
 }
 
-// Apply makes the changes of the events on the server.
+// Apply makes the changes of the events on the server. It stops with an error at the first object
+// that cannot be decoded or stored.
 func (s *Stage) Apply(events []record.Event) error {
 	for _, e := range events {
 		if err := s.apply(e); err != nil {

@@ -9,9 +9,9 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 )
 
-// Documented returns the command hark with the English description of each flag, for
+// CommandForManual returns the command hark with the English description of each flag, for
 // programs that write manuals.
-func Documented() *cobra.Command {
+func CommandForManual() *cobra.Command {
 	env := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Getenv: func(string) string { return "" }})
 	root := newRoot(env)
 	prepareForManual(root)
@@ -30,7 +30,7 @@ func prepareForManual(cmd *cobra.Command) {
 
 // CompletionScript returns what "hark completion SHELL" prints.
 func CompletionScript(shell string) ([]byte, error) {
-	root := Documented()
+	root := CommandForManual()
 	var script bytes.Buffer
 	root.SetOut(&script)
 	err := writeCompletion(root, shell)

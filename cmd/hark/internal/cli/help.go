@@ -91,7 +91,7 @@ func writeCommands(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) 
 			rows = append(rows, [2]string{sub.Name(), sub.Short})
 		}
 	}
-	table(page, rows)
+	writeTable(page, rows)
 }
 
 // writeFlags lists the command's flags, then those of the connection.
@@ -107,10 +107,10 @@ func writeFlags(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) {
 		}
 	})
 	fmt.Fprintf(page, "\n%s\n", env.Say(text.HelpFlags))
-	table(page, own)
+	writeTable(page, own)
 	if len(connection) > 0 {
 		fmt.Fprintf(page, "\n%s\n", env.Say(text.HelpConnect))
-		table(page, connection)
+		writeTable(page, connection)
 	}
 }
 
@@ -131,8 +131,8 @@ func flagRow(env *cmdutil.Env, flag *pflag.Flag) [2]string {
 	return [2]string{left, about}
 }
 
-// table writes rows of two columns.
-func table(page *strings.Builder, rows [][2]string) {
+// writeTable writes rows of two columns.
+func writeTable(page *strings.Builder, rows [][2]string) {
 	width := 0
 	for _, row := range rows {
 		width = max(width, text.Width(row[0]))

@@ -56,12 +56,12 @@ func reportResult(env *cmdutil.Env, err error) int {
 		return cmdutil.ExitDone
 	}
 	f := connect.Explain(env, err)
-	report(env.Err, f)
+	printFailure(env.Err, f)
 	return f.Code
 }
 
-// report prints a failure to standard error and ignores errors of writing.
-func report(w io.Writer, f *cmdutil.Failure) {
+// printFailure prints a failure to standard error and ignores errors of writing.
+func printFailure(w io.Writer, f *cmdutil.Failure) {
 	_, _ = fmt.Fprintln(w, text.Printable(cmdutil.OneLine(f.Message)))
 	if f.Excerpt != "" {
 		for line := range strings.SplitSeq(f.Excerpt, "\n") {

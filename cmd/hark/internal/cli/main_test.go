@@ -158,7 +158,7 @@ func TestVersion_showsTheBuild(t *testing.T) {
 			{Key: "vcs.revision", Value: "0123456789abcdef"}, {Key: "vcs.modified", Value: "true"}, {Key: "vcs.time", Value: "2026-01-02T03:04:05Z"},
 		},
 	})
-	want := build{
+	want := buildDescription{
 		Schema: "hark.version/v1", Version: "v0.2.0", Commit: "0123456789abcdef", Date: "2026-01-02T03:04:05Z",
 		Modified: true, Go: got.Go, Platform: got.Platform, ClientGo: "v0.37.2",
 	}

@@ -18,8 +18,8 @@ const versionSchema = "hark.version/v1"
 // released is the version of a release, set by the linker.
 var released string
 
-// build describes how this program was built.
-type build struct {
+// buildDescription describes how this program was built.
+type buildDescription struct {
 	Schema   string `json:"schema"`
 	Version  string `json:"version"` // of the module; "devel" outside of a release
 	Commit   string `json:"commit,omitempty"`
@@ -55,7 +55,7 @@ func printVersion(env *cmdutil.Env, cmd *cobra.Command, format string) error {
 }
 
 // String writes the build on one line.
-func (b build) String() string {
+func (b buildDescription) String() string {
 	line := fmt.Sprintf("hark %s (%s, %s", b.Version, b.Go, b.Platform)
 	if len(b.Commit) >= 12 {
 		line += ", commit " + b.Commit[:12]
@@ -67,8 +67,8 @@ func (b build) String() string {
 }
 
 // buildOf reads the build information that the go command stores in programs.
-func buildOf(info *debug.BuildInfo) build {
-	b := build{
+func buildOf(info *debug.BuildInfo) buildDescription {
+	b := buildDescription{
 		Schema: versionSchema, Version: "devel", Go: runtime.Version(),
 		Platform: runtime.GOOS + "/" + runtime.GOARCH,
 	}

@@ -21,48 +21,48 @@ func Modified(lang text.Lang, group, kind string, old, new map[string]any, chang
 	if kind == "Event" {
 		return nil
 	}
-	s := &story{lang: lang, old: old, new: new, changes: changes}
+	s := &explanation{lang: lang, old: old, new: new, changes: changes}
 	if say := byKind[group+"/"+kind]; say != nil {
 		say(s)
 	}
-	s.metadata()
-	s.conditions()
-	s.fields()
+	s.describeMetadata()
+	s.describeConditions()
+	s.describeOtherFields()
 	return s.sentences
 }
 
 // Added returns sentences about a new object: its owner, and for a pod its
 // progress. There may be none.
 func Added(lang text.Lang, group, kind string, object map[string]any) []string {
-	s := &story{lang: lang, new: object}
+	s := &explanation{lang: lang, new: object}
 	references, _, _ := unstructured.NestedSlice(object, "metadata", "ownerReferences")
 	for _, r := range references {
 		if owner, _ := r.(map[string]any); owner["controller"] == true {
-			s.say(text.BelongsTo, "owner", fmt.Sprintf("%v/%v", owner["kind"], owner["name"]))
+			s.addSentence(text.BelongsTo, "owner", fmt.Sprintf("%v/%v", owner["kind"], owner["name"]))
 		}
 	}
 	if group == "" && kind == "Pod" {
-		s.pod()
+		s.describePod()
 	}
 	return s.sentences
 }
 
 // byKind holds the functions for single kinds.
-var byKind = map[string]func(*story){
-	"/Pod":             (*story).pod,
-	"/Node":            (*story).node,
-	"/Service":         (*story).service,
-	"/ConfigMap":       (*story).data,
-	"/Secret":          (*story).data,
-	"apps/Deployment":  (*story).deployment,
-	"apps/ReplicaSet":  (*story).replicaSet,
-	"apps/StatefulSet": (*story).statefulSet,
-	"apps/DaemonSet":   (*story).daemonSet,
-	"batch/Job":        (*story).job,
+var byKind = map[string]func(*explanation){
+	"/Pod":             (*explanation).describePod,
+	"/Node":            (*explanation).describeNode,
+	"/Service":         (*explanation).describeService,
+	"/ConfigMap":       (*explanation).describeData,
+	"/Secret":          (*explanation).describeData,
+	"apps/Deployment":  (*explanation).describeDeployment,
+	"apps/ReplicaSet":  (*explanation).replicaSet,
+	"apps/StatefulSet": (*explanation).statefulSet,
+	"apps/DaemonSet":   (*explanation).daemonSet,
+	"batch/Job":        (*explanation).describeJob,
 }
 
-// story collects the sentences about one event.
-type story struct {
+// explanation collects the sentences about one event.
+type explanation struct {
 	lang      text.Lang
 	old, new  map[string]any
 	changes   []diff.Change // that no sentence was about
@@ -70,12 +70,12 @@ type story struct {
 	sentences []string
 }
 
-func (s *story) say(m text.Message, pairs ...string) {
+func (s *explanation) addSentence(m text.Message, pairs ...string) {
 	s.sentences = append(s.sentences, s.lang.Say(m, pairs...))
 }
 
-// take returns the changes at and below the path, and marks them as described.
-func (s *story) take(path string) []diff.Change {
+// consumeChanges returns the changes at and below the path, and marks them as described.
+func (s *explanation) consumeChanges(path string) []diff.Change {
 	var taken []diff.Change
 	s.changes = slices.DeleteFunc(slices.Clone(s.changes), func(c diff.Change) bool {
 		rest, below := strings.CutPrefix(c.Path, path)
@@ -87,11 +87,11 @@ func (s *story) take(path string) []diff.Change {
 	return taken
 }
 
-// entries takes the changes of the map at the path. Their Path is the name of the
+// consumeMapChanges takes the changes of the map at the path. Their Path is the name of the
 // entry.
-func (s *story) entries(path string) []diff.Change {
+func (s *explanation) consumeMapChanges(path string) []diff.Change {
 	var out []diff.Change
-	for _, c := range s.take(path) {
+	for _, c := range s.consumeChanges(path) {
 		rest := strings.TrimPrefix(c.Path, path)
 		if rest != "" {
 			c.Path = strings.TrimPrefix(rest, ".")
@@ -114,49 +114,49 @@ func (s *story) entries(path string) []diff.Change {
 	return out
 }
 
-// metadata describes changes of deletion, finalizers, labels and annotations.
-func (s *story) metadata() {
-	s.take("metadata.generation")
+// describeMetadata describes changes of deletion, finalizers, labels and annotations.
+func (s *explanation) describeMetadata() {
+	s.consumeChanges("metadata.generation")
 	had, _, _ := unstructured.NestedStringSlice(s.old, "metadata", "finalizers")
 	has, _, _ := unstructured.NestedStringSlice(s.new, "metadata", "finalizers")
-	marked, grace := s.take("metadata.deletionTimestamp"), s.take("metadata.deletionGracePeriodSeconds")
+	marked, grace := s.consumeChanges("metadata.deletionTimestamp"), s.consumeChanges("metadata.deletionGracePeriodSeconds")
 	switch {
 	case len(marked) > 0 && marked[0].Op == diff.Added && len(has) > 0:
-		s.say(text.MarkedAndWaits, "finalizers", s.lang.List(has))
+		s.addSentence(text.MarkedAndWaits, "finalizers", s.lang.List(has))
 	case len(marked) > 0 && marked[0].Op == diff.Added:
-		s.say(text.Marked)
+		s.addSentence(text.Marked)
 	case len(grace) > 0 && fmt.Sprint(grace[0].New) == "0":
-		s.say(text.GraceOver)
+		s.addSentence(text.GraceOver)
 	}
-	if len(s.take("metadata.finalizers")) > 0 {
+	if len(s.consumeChanges("metadata.finalizers")) > 0 {
 		for _, name := range had {
 			if !slices.Contains(has, name) {
-				s.say(text.FinalizerRemoved, "name", name)
+				s.addSentence(text.FinalizerRemoved, "name", name)
 			}
 		}
 		for _, name := range has {
 			if !slices.Contains(had, name) {
-				s.say(text.FinalizerAdded, "name", name)
+				s.addSentence(text.FinalizerAdded, "name", name)
 			}
 		}
 	}
-	for _, c := range s.entries("metadata.labels") {
-		if value, _ := short(c.New); c.Op != diff.Removed {
-			s.say(text.LabelSet, "name", c.Path, "value", value)
+	for _, c := range s.consumeMapChanges("metadata.labels") {
+		if value, _ := shortValueText(c.New); c.Op != diff.Removed {
+			s.addSentence(text.LabelSet, "name", c.Path, "value", value)
 		} else {
-			s.say(text.LabelRemoved, "name", c.Path)
+			s.addSentence(text.LabelRemoved, "name", c.Path)
 		}
 	}
-	for _, c := range s.entries("metadata.annotations") {
-		value, isShort := short(c.New)
+	for _, c := range s.consumeMapChanges("metadata.annotations") {
+		value, isShort := shortValueText(c.New)
 		switch {
 		case quiet[c.Path]:
 		case c.Op == diff.Removed:
-			s.say(text.AnnotationRemoved, "name", c.Path)
+			s.addSentence(text.AnnotationRemoved, "name", c.Path)
 		case isShort:
-			s.say(text.AnnotationSet, "name", c.Path, "value", value)
+			s.addSentence(text.AnnotationSet, "name", c.Path, "value", value)
 		default:
-			s.say(text.AnnotationChanged, "name", c.Path)
+			s.addSentence(text.AnnotationChanged, "name", c.Path)
 		}
 	}
 }
@@ -169,45 +169,45 @@ var quiet = map[string]bool{
 	"deployment.kubernetes.io/max-replicas":            true,
 }
 
-// conditions describes conditions with a new status or reason. Minor conditions
+// describeConditions describes conditions with a new status or reason. Minor conditions
 // are mentioned only if there is nothing else to say.
-func (s *story) conditions() {
-	s.take("status.conditions")
+func (s *explanation) describeConditions() {
+	s.consumeChanges("status.conditions")
 	var minor []condition
-	for _, c := range s.turned() {
+	for _, c := range s.changedConditions() {
 		if slices.Contains(s.minor, c.kind) {
 			minor = append(minor, c)
 		} else {
-			s.condition(c)
+			s.describeCondition(c)
 		}
 	}
 	if len(s.sentences) == 0 {
 		for _, c := range minor {
-			s.condition(c)
+			s.describeCondition(c)
 		}
 	}
 }
 
-func (s *story) condition(c condition) {
+func (s *explanation) describeCondition(c condition) {
 	switch reason := cmp.Or(c.message, c.reason); {
 	case reason != "":
-		s.say(text.ConditionBecause, "type", c.kind, "status", c.status, "reason", brief(reason))
+		s.addSentence(text.ConditionBecause, "type", c.kind, "status", c.status, "reason", shortenMessage(reason))
 	case c.status == "True" || c.before != "":
-		s.say(text.ConditionIs, "type", c.kind, "status", c.status)
+		s.addSentence(text.ConditionIs, "type", c.kind, "status", c.status)
 	}
 }
 
 // condition is an entry of status.conditions with its previous status.
 type condition struct{ kind, status, reason, message, before string }
 
-// turned returns the conditions that are new or have a new status or reason.
-func (s *story) turned() []condition {
+// changedConditions returns the conditions that are new or have a new status or reason.
+func (s *explanation) changedConditions() []condition {
 	before := map[string]condition{}
-	for _, c := range conditions(s.old) {
+	for _, c := range conditionsOf(s.old) {
 		before[c.kind] = c
 	}
 	var out []condition
-	for _, c := range conditions(s.new) {
+	for _, c := range conditionsOf(s.new) {
 		if was := before[c.kind]; was.status != c.status || was.reason != c.reason {
 			c.before = was.status
 			out = append(out, c)
@@ -216,7 +216,7 @@ func (s *story) turned() []condition {
 	return out
 }
 
-func conditions(object map[string]any) []condition {
+func conditionsOf(object map[string]any) []condition {
 	list, _, _ := unstructured.NestedFieldNoCopy(object, "status", "conditions")
 	elements, _ := list.([]any)
 	var out []condition
@@ -231,9 +231,9 @@ func conditions(object map[string]any) []condition {
 // shownFields is the maximum number of fields to name.
 const shownFields = 3
 
-// fields names the changed fields that no sentence describes. Fields of the status
+// describeOtherFields names the changed fields that no sentence describes. Fields of the status
 // are named only if there is nothing else to say.
-func (s *story) fields() {
+func (s *explanation) describeOtherFields() {
 	inStatus := func(c diff.Change) bool { return c.Path == "status" || strings.HasPrefix(c.Path, "status.") }
 	var fields []diff.Change
 	observed := false
@@ -256,38 +256,38 @@ func (s *story) fields() {
 		return 1
 	})
 	for _, c := range fields[:min(len(fields), shownFields)] {
-		s.field(c)
+		s.describeField(c)
 	}
 	switch left := len(fields) - shownFields; {
 	case left > 0:
-		s.say(text.FieldsMore, "count", strconv.Itoa(left))
+		s.addSentence(text.FieldsMore, "count", strconv.Itoa(left))
 	case len(s.sentences) > 0:
 	case observed:
-		s.say(text.Observed)
+		s.addSentence(text.Observed)
 	default:
-		s.say(text.NothingToTell)
+		s.addSentence(text.NothingToTell)
 	}
 }
 
-func (s *story) field(c diff.Change) {
-	old, oldShort := short(c.Old)
-	value, newShort := short(c.New)
+func (s *explanation) describeField(c diff.Change) {
+	old, oldShort := shortValueText(c.Old)
+	value, newShort := shortValueText(c.New)
 	switch {
 	case c.Op == diff.Removed:
-		s.say(text.FieldRemoved, "path", c.Path)
+		s.addSentence(text.FieldRemoved, "path", c.Path)
 	case c.Op == diff.Changed && oldShort && newShort:
-		s.say(text.FieldChanged, "path", c.Path, "old", old, "new", value)
+		s.addSentence(text.FieldChanged, "path", c.Path, "old", old, "new", value)
 	case newShort:
-		s.say(text.FieldSet, "path", c.Path, "new", value)
+		s.addSentence(text.FieldSet, "path", c.Path, "new", value)
 	case c.Op == diff.Added:
-		s.say(text.FieldAdded, "path", c.Path)
+		s.addSentence(text.FieldAdded, "path", c.Path)
 	default:
-		s.say(text.FieldTouched, "path", c.Path)
+		s.addSentence(text.FieldTouched, "path", c.Path)
 	}
 }
 
-// short returns the text of a value, and false for objects, lists and long texts.
-func short(value any) (string, bool) {
+// shortValueText returns the text of a value, and false for objects, lists and long texts.
+func shortValueText(value any) (string, bool) {
 	switch value := value.(type) {
 	case map[string]any, []any:
 		return "", false
@@ -300,5 +300,5 @@ func short(value any) (string, bool) {
 	return fmt.Sprint(value), true
 }
 
-// brief shortens a message of the cluster.
-func brief(message string) string { return text.Truncate(message, 200) }
+// shortenMessage shortens a message of the cluster.
+func shortenMessage(message string) string { return text.Truncate(message, 200) }

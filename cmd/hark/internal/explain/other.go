@@ -10,14 +10,14 @@ import (
 	"github.com/gocampus/hark/internal/diff"
 )
 
-func (s *story) node() {
-	for _, c := range s.turned() {
+func (s *explanation) describeNode() {
+	for _, c := range s.changedConditions() {
 		switch {
 		case c.kind != "Ready":
 		case c.status == "True":
-			s.say(text.NodeReady)
+			s.addSentence(text.NodeReady)
 		default:
-			s.say(text.NodeNotReady, "reason", brief(cmp.Or(c.message, c.reason, c.status)))
+			s.addSentence(text.NodeNotReady, "reason", shortenMessage(cmp.Or(c.message, c.reason, c.status)))
 		}
 	}
 	s.minor = []string{"Ready"}
@@ -25,28 +25,28 @@ func (s *story) node() {
 	if !decode(s.old, &old) || !decode(s.new, &now) {
 		return
 	}
-	switch changed := len(s.take("spec.unschedulable")) > 0; {
+	switch changed := len(s.consumeChanges("spec.unschedulable")) > 0; {
 	case changed && now.Spec.Unschedulable:
-		s.say(text.Cordoned)
+		s.addSentence(text.Cordoned)
 	case changed:
-		s.say(text.Uncordoned)
+		s.addSentence(text.Uncordoned)
 	}
-	s.take("spec.taints")
+	s.consumeChanges("spec.taints")
 	for _, t := range now.Spec.Taints {
 		if !slices.ContainsFunc(old.Spec.Taints, func(o corev1.Taint) bool { return o.MatchTaint(&t) && o.Value == t.Value }) {
-			s.say(text.TaintAdded, "taint", t.ToString())
+			s.addSentence(text.TaintAdded, "taint", t.ToString())
 		}
 	}
 	for _, t := range old.Spec.Taints {
 		if !slices.ContainsFunc(now.Spec.Taints, func(n corev1.Taint) bool { return n.MatchTaint(&t) }) {
-			s.say(text.TaintRemoved, "taint", t.ToString())
+			s.addSentence(text.TaintRemoved, "taint", t.ToString())
 		}
 	}
 }
 
-func (s *story) service() {
+func (s *explanation) describeService() {
 	var now corev1.Service
-	if len(s.take("status.loadBalancer")) == 0 || !decode(s.new, &now) {
+	if len(s.consumeChanges("status.loadBalancer")) == 0 || !decode(s.new, &now) {
 		return
 	}
 	var addresses []string
@@ -54,22 +54,22 @@ func (s *story) service() {
 		addresses = append(addresses, cmp.Or(i.IP, i.Hostname))
 	}
 	if len(addresses) > 0 {
-		s.say(text.Reachable, "address", s.lang.List(addresses))
+		s.addSentence(text.Reachable, "address", s.lang.List(addresses))
 	} else {
-		s.say(text.Unreachable)
+		s.addSentence(text.Unreachable)
 	}
 }
 
-// data names the keys of a ConfigMap or Secret.
-func (s *story) data() {
-	for _, c := range append(s.entries("data"), s.entries("binaryData")...) {
+// describeData names the keys of a ConfigMap or Secret.
+func (s *explanation) describeData() {
+	for _, c := range append(s.consumeMapChanges("data"), s.consumeMapChanges("binaryData")...) {
 		switch c.Op {
 		case diff.Added:
-			s.say(text.KeyAdded, "name", c.Path)
+			s.addSentence(text.KeyAdded, "name", c.Path)
 		case diff.Removed:
-			s.say(text.KeyRemoved, "name", c.Path)
+			s.addSentence(text.KeyRemoved, "name", c.Path)
 		default:
-			s.say(text.KeyChanged, "name", c.Path)
+			s.addSentence(text.KeyChanged, "name", c.Path)
 		}
 	}
 }

@@ -10,15 +10,15 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// pod describes scheduling and the containers' states.
-func (s *story) pod() {
+// describePod describes scheduling and the containers' states.
+func (s *explanation) describePod() {
 	var old, now corev1.Pod
 	if !decode(s.old, &old) || !decode(s.new, &now) {
 		return
 	}
 	if now.Spec.NodeName != old.Spec.NodeName {
-		s.take("spec.nodeName")
-		s.say(text.Scheduled, "node", now.Spec.NodeName)
+		s.consumeChanges("spec.nodeName")
+		s.addSentence(text.Scheduled, "node", now.Spec.NodeName)
 	}
 	for _, containers := range [][2][]corev1.ContainerStatus{
 		{old.Status.InitContainerStatuses, now.Status.InitContainerStatuses},
@@ -29,42 +29,42 @@ func (s *story) pod() {
 			before[c.Name] = c
 		}
 		for _, c := range containers[1] {
-			s.container(before[c.Name], c)
+			s.describeContainer(before[c.Name], c)
 		}
 	}
-	for _, c := range s.turned() {
+	for _, c := range s.changedConditions() {
 		switch kind := corev1.PodConditionType(c.kind); {
 		case kind == corev1.PodScheduled && c.status == "False":
-			s.say(text.Unschedulable, "reason", brief(cmp.Or(c.message, c.reason)))
+			s.addSentence(text.Unschedulable, "reason", shortenMessage(cmp.Or(c.message, c.reason)))
 		case kind == corev1.PodReady && c.status == "True":
-			s.say(text.PodReady)
+			s.addSentence(text.PodReady)
 		case kind == corev1.PodReady && c.before == "True":
-			s.say(text.PodNotReady)
+			s.addSentence(text.PodNotReady)
 		}
 	}
 	if now.Status.Phase != old.Status.Phase {
 		switch reason := cmp.Or(now.Status.Message, now.Status.Reason); {
 		case now.Status.Phase == corev1.PodSucceeded:
-			s.say(text.PodSucceeded)
+			s.addSentence(text.PodSucceeded)
 		case now.Status.Phase == corev1.PodFailed && reason != "":
-			s.say(text.PodFailed, "reason", brief(reason))
+			s.addSentence(text.PodFailed, "reason", shortenMessage(reason))
 		}
 	}
 	s.minor = []string{string(corev1.PodScheduled), string(corev1.PodReady), string(corev1.ContainersReady), string(corev1.PodInitialized), string(corev1.PodReadyToStartContainers)}
 }
 
-// container describes a container: how it ended, that it was started, or why it
+// describeContainer describes a container: how it ended, that it was started, or why it
 // waits.
-func (s *story) container(old, now corev1.ContainerStatus) {
+func (s *explanation) describeContainer(old, now corev1.ContainerStatus) {
 	sentence := ""
 	if end := lastEnd(now); end != nil && !isEnd(old, end) {
-		sentence = s.ended(now.Name, end)
+		sentence = s.describeTermination(now.Name, end)
 	}
 	switch restarts := int(now.RestartCount); {
 	case restarts > int(old.RestartCount) && sentence != "":
-		sentence += s.lang.Say(text.AndRestarted, "count", s.nth(restarts))
+		sentence += s.lang.Say(text.AndRestarted, "count", s.ordinal(restarts))
 	case restarts > int(old.RestartCount):
-		sentence = s.lang.Say(text.Restarted, "name", now.Name, "count", s.nth(restarts))
+		sentence = s.lang.Say(text.Restarted, "name", now.Name, "count", s.ordinal(restarts))
 	case now.State.Running != nil && old.State.Running == nil:
 		sentence = s.lang.Say(text.Started, "name", now.Name)
 	}
@@ -78,9 +78,9 @@ func (s *story) container(old, now corev1.ContainerStatus) {
 	switch waiting.Reason {
 	case "", "PodInitializing":
 	case "ContainerCreating":
-		s.say(text.Creating, "name", now.Name)
+		s.addSentence(text.Creating, "name", now.Name)
 	default:
-		s.say(text.Waits, "name", now.Name, "reason", brief(cmp.Or(waiting.Message, waiting.Reason)))
+		s.addSentence(text.Waits, "name", now.Name, "reason", shortenMessage(cmp.Or(waiting.Message, waiting.Reason)))
 	}
 }
 
@@ -95,7 +95,7 @@ func isEnd(c corev1.ContainerStatus, end *corev1.ContainerStateTerminated) bool 
 	return was != nil && was.ContainerID == end.ContainerID && was.FinishedAt.Equal(&end.FinishedAt)
 }
 
-func (s *story) ended(name string, end *corev1.ContainerStateTerminated) string {
+func (s *explanation) describeTermination(name string, end *corev1.ContainerStateTerminated) string {
 	code := strconv.Itoa(int(end.ExitCode))
 	switch end.Reason {
 	case "OOMKilled":
@@ -106,8 +106,8 @@ func (s *story) ended(name string, end *corev1.ContainerStateTerminated) string 
 	return s.lang.Say(text.EndedBecause, "name", name, "code", code, "reason", end.Reason)
 }
 
-// nth returns 5th in English and 5 in Chinese.
-func (s *story) nth(n int) string {
+// ordinal returns 5th in English and 5 in Chinese.
+func (s *explanation) ordinal(n int) string {
 	number := strconv.Itoa(n)
 	switch {
 	case s.lang == text.Chinese:

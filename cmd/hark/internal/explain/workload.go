@@ -12,86 +12,86 @@ import (
 	"github.com/gocampus/hark/internal/diff"
 )
 
-func (s *story) deployment() {
-	s.scaled()
-	s.rollout()
-	s.counts("spec.replicas", "status.updatedReplicas", text.ReplicasUpdated)
-	s.counts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
-	for _, c := range s.turned() {
+func (s *explanation) describeDeployment() {
+	s.describeScaling()
+	s.describeRollout()
+	s.describeReplicaCounts("spec.replicas", "status.updatedReplicas", text.ReplicasUpdated)
+	s.describeReplicaCounts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
+	for _, c := range s.changedConditions() {
 		if c.kind != "Progressing" || c.status != "True" {
 			continue
 		}
 		s.minor = []string{c.kind}
 		if c.reason == "NewReplicaSetAvailable" {
-			s.say(text.RolloutDone)
+			s.addSentence(text.RolloutDone)
 		}
 	}
 }
 
-func (s *story) replicaSet() {
-	s.scaled()
-	s.counts("spec.replicas", "status.replicas", text.PodsExist)
-	s.counts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
+func (s *explanation) replicaSet() {
+	s.describeScaling()
+	s.describeReplicaCounts("spec.replicas", "status.replicas", text.PodsExist)
+	s.describeReplicaCounts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
 }
 
-func (s *story) statefulSet() {
-	s.scaled()
-	s.rollout()
-	s.counts("spec.replicas", "status.updatedReplicas", text.ReplicasUpdated)
-	s.counts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
+func (s *explanation) statefulSet() {
+	s.describeScaling()
+	s.describeRollout()
+	s.describeReplicaCounts("spec.replicas", "status.updatedReplicas", text.ReplicasUpdated)
+	s.describeReplicaCounts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
 	rolling := func(o map[string]any) bool {
-		return value(o, "status.currentRevision") != value(o, "status.updateRevision")
+		return valueText(o, "status.currentRevision") != valueText(o, "status.updateRevision")
 	}
 	if rolling(s.old) && !rolling(s.new) {
-		s.say(text.RolloutDone)
+		s.addSentence(text.RolloutDone)
 	}
 }
 
-func (s *story) daemonSet() {
-	s.rollout()
-	s.counts("status.desiredNumberScheduled", "status.updatedNumberScheduled", text.PodsUpdated)
-	s.counts("status.desiredNumberScheduled", "status.numberReady", text.PodsReady)
+func (s *explanation) daemonSet() {
+	s.describeRollout()
+	s.describeReplicaCounts("status.desiredNumberScheduled", "status.updatedNumberScheduled", text.PodsUpdated)
+	s.describeReplicaCounts("status.desiredNumberScheduled", "status.numberReady", text.PodsReady)
 }
 
-func (s *story) job() {
-	s.counts("spec.completions", "status.succeeded", text.JobSucceeded)
-	s.counts("spec.completions", "status.failed", text.JobFailures)
-	for _, c := range s.turned() {
+func (s *explanation) describeJob() {
+	s.describeReplicaCounts("spec.completions", "status.succeeded", text.JobSucceeded)
+	s.describeReplicaCounts("spec.completions", "status.failed", text.JobFailures)
+	for _, c := range s.changedConditions() {
 		switch {
 		case c.kind == "Complete" && c.status == "True":
-			s.say(text.JobComplete)
+			s.addSentence(text.JobComplete)
 		case c.kind == "Failed" && c.status == "True":
-			s.say(text.JobFailed, "reason", brief(cmp.Or(c.message, c.reason)))
+			s.addSentence(text.JobFailed, "reason", shortenMessage(cmp.Or(c.message, c.reason)))
 		}
 	}
 	s.minor = []string{"Complete", "Failed"}
 }
 
-func (s *story) scaled() {
-	if len(s.take("spec.replicas")) > 0 {
-		s.say(text.Scaled, "old", value(s.old, "spec.replicas"), "new", value(s.new, "spec.replicas"))
+func (s *explanation) describeScaling() {
+	if len(s.consumeChanges("spec.replicas")) > 0 {
+		s.addSentence(text.Scaled, "old", valueText(s.old, "spec.replicas"), "new", valueText(s.new, "spec.replicas"))
 	}
 }
 
-// counts describes a changed number of replicas. A missing number means 0.
-func (s *story) counts(wanted, path string, m text.Message) {
-	if len(s.take(path)) == 0 {
+// describeReplicaCounts describes a changed number of replicas. A missing number means 0.
+func (s *explanation) describeReplicaCounts(wanted, path string, m text.Message) {
+	if len(s.consumeChanges(path)) == 0 {
 		return
 	}
-	count, _ := strconv.Atoi(value(s.new, path))
-	want, err := strconv.Atoi(value(s.new, wanted))
+	count, _ := strconv.Atoi(valueText(s.new, path))
+	want, err := strconv.Atoi(valueText(s.new, wanted))
 	if err != nil {
 		want = 1
 	}
 	if m == text.ReplicasReady && (count > want || want == 0) { // others are to go
 		m = text.MoreReady
 	}
-	s.say(m, "count", strconv.Itoa(count), "wanted", strconv.Itoa(want))
+	s.addSentence(m, "count", strconv.Itoa(count), "wanted", strconv.Itoa(want))
 }
 
-// rollout describes a change of the pod template.
-func (s *story) rollout() {
-	if value(s.new, "spec.updateStrategy.type") == "OnDelete" {
+// describeRollout describes a change of the pod template.
+func (s *explanation) describeRollout() {
+	if valueText(s.new, "spec.updateStrategy.type") == "OnDelete" {
 		return
 	}
 	restarted := func(o map[string]any) string {
@@ -99,8 +99,8 @@ func (s *story) rollout() {
 		return at
 	}
 	if restarted(s.old) != restarted(s.new) {
-		s.take("spec.template.metadata")
-		s.say(text.RolloutRestart)
+		s.consumeChanges("spec.template.metadata")
+		s.addSentence(text.RolloutRestart)
 		return
 	}
 	var images []string
@@ -114,14 +114,14 @@ func (s *story) rollout() {
 	})
 	switch {
 	case len(images) > 0:
-		s.say(text.Rollout, "images", s.lang.List(images))
+		s.addSentence(text.Rollout, "images", s.lang.List(images))
 	case slices.ContainsFunc(s.changes, func(c diff.Change) bool { return strings.HasPrefix(c.Path, "spec.template.") }):
-		s.say(text.RolloutTemplate)
+		s.addSentence(text.RolloutTemplate)
 	}
 }
 
-// value returns a text or number of an object, or "".
-func value(object map[string]any, path string) string {
+// valueText returns a text or number of an object, or "".
+func valueText(object map[string]any, path string) string {
 	found, _, _ := unstructured.NestedFieldNoCopy(object, strings.Split(path, ".")...)
 	switch found := found.(type) {
 	case string:

@@ -31,7 +31,7 @@ func write(dir string) error {
 			return err
 		}
 	}
-	if err := doc.GenManTree(cli.Documented(), &doc.GenManHeader{Source: "hark", Manual: "Hark"}, pages); err != nil {
+	if err := doc.GenManTree(cli.CommandForManual(), &doc.GenManHeader{Source: "hark", Manual: "Hark"}, pages); err != nil {
 		return err
 	}
 	for _, shell := range []struct{ name, file string }{

@@ -28,7 +28,7 @@ type document struct {
 	Changes         *[]diff.Change `json:"changes,omitempty"` // with --diff, for MODIFIED
 }
 
-func (p *Printer) document(event Event, changes []diff.Change) document {
+func (p *Printer) toDocument(event Event, changes []diff.Change) document {
 	d := document{
 		Schema:          Schema,
 		Time:            event.Time.UTC().Format(time.RFC3339Nano),
@@ -60,7 +60,7 @@ func (p *Printer) appendJSON(dst []byte, event Event, changes []diff.Change) ([]
 	buffer := &bytes.Buffer{}
 	encoder := json.NewEncoder(buffer)
 	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(p.document(event, changes)); err != nil {
+	if err := encoder.Encode(p.toDocument(event, changes)); err != nil {
 		return dst, fmt.Errorf("printer: %s: %w", event.Key, err)
 	}
 	return append(dst, text.PrintableJSON(buffer.Bytes())...), nil

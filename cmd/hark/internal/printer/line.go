@@ -119,17 +119,17 @@ func AppendChange(dst []byte, change diff.Change) []byte {
 	line += text.Printable(change.Path) + ": "
 	switch change.Op {
 	case diff.Added:
-		line += value(change.New)
+		line += formatValue(change.New)
 	case diff.Removed:
-		line += value(change.Old)
+		line += formatValue(change.Old)
 	default:
-		line += value(change.Old) + " → " + value(change.New)
+		line += formatValue(change.Old) + " → " + formatValue(change.New)
 	}
 	return append(append(dst, line...), '\n')
 }
 
-// value formats a value as compact JSON of at most valueCells.
-func value(v any) string {
+// formatValue formats a value as compact JSON of at most valueCells.
+func formatValue(v any) string {
 	var b strings.Builder
 	encoder := json.NewEncoder(&b)
 	encoder.SetEscapeHTML(false)

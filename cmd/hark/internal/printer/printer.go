@@ -66,7 +66,7 @@ type Event struct {
 	Key   watch.Key
 	// ResourceVersion of the newest known state.
 	ResourceVersion string
-	// Object and Old are the decoded states. They are required only if Needs says
+	// Object and Old are the decoded states. They are required only if NeededStates says
 	// so. The Printer may change them.
 	Object, Old map[string]any
 	// Deleting is true if the object has a deletionTimestamp and still exists.
@@ -126,9 +126,9 @@ func (p *Printer) ShowKinds(show bool, kinds []Kind) {
 	p.kinds = newKindColumn(p.options)
 }
 
-// Needs reports which decoded states Append needs for an event. It looks at the
+// NeededStates reports which decoded states Append needs for an event. It looks at the
 // event's type, cause and kind.
-func (p *Printer) Needs(event Event) (object, old bool) {
+func (p *Printer) NeededStates(event Event) (object, old bool) {
 	old = event.Type == watch.EventModified && (p.options.Diff || p.options.Explain)
 	switch p.options.Format {
 	case JSON, YAML:
@@ -146,7 +146,7 @@ func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
 	if p.options.Format == Name {
 		return appendName(dst, event), nil
 	}
-	changes := p.changes(event)
+	changes := p.diffStates(event)
 	switch p.options.Format {
 	case JSON:
 		return p.appendJSON(dst, event, changes)
@@ -159,10 +159,10 @@ func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
 	return p.appendText(dst, event, changes), nil
 }
 
-// changes completes, redacts and compares the states of an event.
-func (p *Printer) changes(event Event) []diff.Change {
-	complete(event.Object, event.Kind)
-	complete(event.Old, event.Kind)
+// diffStates completes, redacts and compares the states of an event.
+func (p *Printer) diffStates(event Event) []diff.Change {
+	fillTypeMeta(event.Object, event.Kind)
+	fillTypeMeta(event.Old, event.Kind)
 	secret := redact.Applies(event.Kind.Group, event.Kind.Kind)
 	var changes []diff.Change
 	if event.Type == watch.EventModified && event.Object != nil && event.Old != nil {
@@ -177,8 +177,8 @@ func (p *Printer) changes(event Event) []diff.Change {
 	return changes
 }
 
-// complete sets a missing apiVersion and kind, as in items of a list.
-func complete(object map[string]any, kind Kind) {
+// fillTypeMeta sets a missing apiVersion and kind, as in items of a list.
+func fillTypeMeta(object map[string]any, kind Kind) {
 	if object == nil {
 		return
 	}

@@ -183,7 +183,7 @@ func TestNeeds_listsAllPartsThatArePrinted(t *testing.T) {
 			p := New(options)
 			lean := recordedEvents(t)
 			for i := range lean {
-				object, old := p.Needs(lean[i])
+				object, old := p.NeededStates(lean[i])
 				if !object {
 					lean[i].Object = nil
 				}

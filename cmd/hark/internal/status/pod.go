@@ -10,12 +10,12 @@ import (
 	"github.com/gocampus/hark/internal/podstatus"
 )
 
-// pod returns the status that "kubectl get pods" shows, and why a container last
+// podStatus returns the status that "kubectl get pods" shows, and why a container last
 // ended: 0/1 CrashLoopBackOff restarts=5 (OOMKilled).
-func pod(o map[string]any) string {
+func podStatus(o map[string]any) string {
 	var p corev1.Pod
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(o, &p); err != nil {
-		return text(o, "status", "phase")
+		return textAt(o, "status", "phase")
 	}
 	s := podstatus.Of(&p)
 	line := strings.TrimSpace(fmt.Sprintf("%d/%d %s", s.Ready, s.Containers, s.Status))

@@ -14,66 +14,68 @@ func Of(group, kind string, object map[string]any) string {
 	if say, known := byKind[group+"/"+kind]; known {
 		return say(object)
 	}
-	return general(object)
+	return genericStatus(object)
 }
 
 // byKind holds the functions for the built-in kinds.
 var byKind = map[string]func(map[string]any) string{
-	"/Pod":                   pod,
-	"/Namespace":             phase,
-	"/PersistentVolume":      phase,
-	"/PersistentVolumeClaim": phase,
-	"/Node":                  node,
-	"/Service":               service,
-	"/Event":                 occurrence,
-	"/ConfigMap":             data,
-	"/Secret":                data,
+	"/Pod":                   podStatus,
+	"/Namespace":             phaseStatus,
+	"/PersistentVolume":      phaseStatus,
+	"/PersistentVolumeClaim": phaseStatus,
+	"/Node":                  nodeStatus,
+	"/Service":               serviceStatus,
+	"/Event":                 eventStatus,
+	"/ConfigMap":             dataStatus,
+	"/Secret":                dataStatus,
 	"/Endpoints":             func(map[string]any) string { return "" },
 	"/ReplicationController": readyReplicas,
 
-	"apps/Deployment":  func(o map[string]any) string { return readyReplicas(o) + rollout(o) },
-	"apps/StatefulSet": func(o map[string]any) string { return readyReplicas(o) + rollout(o) },
+	"apps/Deployment":  func(o map[string]any) string { return readyReplicas(o) + rolloutStatus(o) },
+	"apps/StatefulSet": func(o map[string]any) string { return readyReplicas(o) + rolloutStatus(o) },
 	"apps/ReplicaSet":  readyReplicas,
-	"apps/DaemonSet":   daemons,
+	"apps/DaemonSet":   daemonSetStatus,
 
-	"batch/Job":     job,
+	"batch/Job":     jobStatus,
 	"batch/CronJob": cronJob,
 
-	"networking.k8s.io/Ingress":           address,
-	"discovery.k8s.io/EndpointSlice":      endpoints,
-	"coordination.k8s.io/Lease":           func(o map[string]any) string { return named("holder", text(o, "spec", "holderIdentity")) },
-	"policy/PodDisruptionBudget":          healthy,
-	"autoscaling/HorizontalPodAutoscaler": scale,
-	"events.k8s.io/Event":                 occurrence,
+	"networking.k8s.io/Ingress":           addressStatus,
+	"discovery.k8s.io/EndpointSlice":      endpointsStatus,
+	"coordination.k8s.io/Lease":           func(o map[string]any) string { return formatNamed("holder", textAt(o, "spec", "holderIdentity")) },
+	"policy/PodDisruptionBudget":          budgetStatus,
+	"autoscaling/HorizontalPodAutoscaler": autoscalerStatus,
+	"events.k8s.io/Event":                 eventStatus,
 
 	"apiextensions.k8s.io/CustomResourceDefinition": func(o map[string]any) string {
-		return named("established", text(condition(o, "Established"), "status"))
+		return formatNamed("established", textAt(findCondition(o, "Established"), "status"))
 	},
-	"storage.k8s.io/VolumeAttachment": attached,
+	"storage.k8s.io/VolumeAttachment": attachmentStatus,
 }
 
-func phase(o map[string]any) string { return text(o, "status", "phase") }
+func phaseStatus(o map[string]any) string { return textAt(o, "status", "phase") }
 
-// named returns name=value, or "" without a value.
-func named(name, value string) string {
+// formatNamed returns name=value, or "" without a value.
+func formatNamed(name, value string) string {
 	if value == "" {
 		return ""
 	}
 	return name + "=" + value
 }
 
-// ratio returns name=1/3.
-func ratio(name string, have, want int64) string { return fmt.Sprintf("%s=%d/%d", name, have, want) }
+// formatRatio returns name=1/3.
+func formatRatio(name string, have, want int64) string {
+	return fmt.Sprintf("%s=%d/%d", name, have, want)
+}
 
-// text returns the text at the path, or "".
-func text(o map[string]any, path ...string) string {
-	value, _ := at(o, path...).(string)
+// textAt returns the text at the path, or "".
+func textAt(o map[string]any, path ...string) string {
+	value, _ := valueAt(o, path...).(string)
 	return value
 }
 
-// condition returns the condition of the type, or nil.
-func condition(o map[string]any, kind string) map[string]any {
-	conditions, _ := at(o, "status", "conditions").([]any)
+// findCondition returns the condition of the type, or nil.
+func findCondition(o map[string]any, kind string) map[string]any {
+	conditions, _ := valueAt(o, "status", "conditions").([]any)
 	for _, element := range conditions {
 		if c, _ := element.(map[string]any); c["type"] == kind {
 			return c
@@ -82,8 +84,8 @@ func condition(o map[string]any, kind string) map[string]any {
 	return nil
 }
 
-// at returns the value at the path, or nil.
-func at(o map[string]any, path ...string) any {
+// valueAt returns the value at the path, or nil.
+func valueAt(o map[string]any, path ...string) any {
 	var value any = o
 	for _, name := range path {
 		object, ok := value.(map[string]any)
@@ -95,9 +97,9 @@ func at(o map[string]any, path ...string) any {
 	return value
 }
 
-// count returns the whole number at the path, and whether there is one.
-func count(o map[string]any, path ...string) (int64, bool) {
-	switch n := at(o, path...).(type) {
+// intAt returns the whole number at the path, and whether there is one.
+func intAt(o map[string]any, path ...string) (int64, bool) {
+	switch n := valueAt(o, path...).(type) {
 	case int64:
 		return n, true
 	case float64:

@@ -24,7 +24,7 @@ func (l Lang) Say(m Message, pairs ...string) string {
 	if len(pairs) == 0 {
 		return sentence
 	}
-	sentence = agree(sentence, pairs)
+	sentence = applyPlurals(sentence, pairs)
 	replacements := make([]string, len(pairs))
 	for i, part := range pairs {
 		replacements[i] = part
@@ -38,8 +38,8 @@ func (l Lang) Say(m Message, pairs ...string) string {
 // counted is a word with its singular and plural.
 var counted = regexp.MustCompile(`\{([a-z]+):([^{}|]*)\|([^{}|]*)\}`)
 
-// agree replaces counted words by the form for their number.
-func agree(sentence string, pairs []string) string {
+// applyPlurals replaces counted words by the form for their number.
+func applyPlurals(sentence string, pairs []string) string {
 	return counted.ReplaceAllStringFunc(sentence, func(word string) string {
 		forms := counted.FindStringSubmatch(word)
 		for i := 0; i+1 < len(pairs); i += 2 {

@@ -111,16 +111,16 @@ func statusOf(err error) (metav1.Status, bool) {
 		return api.Status(), true
 	}
 	if refused, ok := errors.AsType[*watch.Error](err); ok && refused.Code != 0 {
-		return metav1.Status{Code: int32(refused.Code), Message: refused.Message, Reason: reasons[refused.Kind]}, true
+		return metav1.Status{Code: int32(refused.Code), Message: refused.Message, Reason: reasons[refused.Type]}, true
 	}
 	return metav1.Status{}, false
 }
 
 // reasons are the API's words for errors. Others have no reason.
-var reasons = map[watch.ErrorKind]metav1.StatusReason{
-	watch.KindForbidden: metav1.StatusReasonForbidden, watch.KindUnauthorized: metav1.StatusReasonUnauthorized,
-	watch.KindNotFound: metav1.StatusReasonNotFound, watch.KindInvalid: metav1.StatusReasonBadRequest,
-	watch.KindTooManyRequests: metav1.StatusReasonTooManyRequests,
+var reasons = map[watch.ErrorType]metav1.StatusReason{
+	watch.ErrorForbidden: metav1.StatusReasonForbidden, watch.ErrorUnauthorized: metav1.StatusReasonUnauthorized,
+	watch.ErrorNotFound: metav1.StatusReasonNotFound, watch.ErrorInvalid: metav1.StatusReasonBadRequest,
+	watch.ErrorTooManyRequests: metav1.StatusReasonTooManyRequests,
 }
 
 // explainStatus formats the server's error as kubectl does.
@@ -157,7 +157,7 @@ func IsUnreachable(err error) bool {
 	if _, ok := errors.AsType[*kube.NoKindError](server.Err); ok {
 		return false // the server has answered
 	}
-	if e, ok := errors.AsType[*watch.Error](server.Err); ok && e.Kind == watch.KindMalformed {
+	if e, ok := errors.AsType[*watch.Error](server.Err); ok && e.Type == watch.ErrorMalformed {
 		return false // the response is not from an API server
 	}
 	answer, answered := statusOf(server.Err)

@@ -98,7 +98,7 @@ func (b *Server) ShowMissing(ctx context.Context, resource, namespace string, re
 		Kind:    kube.Kind{GVR: schema.ParseGroupResource(resource).WithVersion(""), Namespaced: true},
 		Options: kube.SourceOptions{Namespace: namespace},
 		Status: informer.Status{Reflector: watch.Status{
-			Phase: watch.PhaseWaiting, Failing: time.Now(), Reason: &watch.Error{Kind: watch.KindNotFound, Message: reason.Error()},
+			Phase: watch.PhaseWaiting, Failing: time.Now(), Reason: &watch.Error{Type: watch.ErrorNotFound, Message: reason.Error()},
 		}},
 	}
 	b.ShowInformer(ctx, func() observe.Informer { return missing })

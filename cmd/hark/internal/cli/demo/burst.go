@@ -25,11 +25,11 @@ const (
 	burstData = "change"
 )
 
-// burst changes one object 1,000 times. It counts the events, the added keys and
+// playBurst changes one object 1,000 times. It counts the events, the added keys and
 // the runs.
-func (p *player) burst(ctx context.Context, tasks *taskGroup) error {
+func (p *player) playBurst(ctx context.Context, tasks *taskGroup) error {
 	object := watch.Key{Namespace: namespace, Name: "burst"}
-	p.screen.title(text.DemoBurstTitle, "changes", strconv.Itoa(burstChanges), "key", object.String())
+	p.screen.printTitle(text.DemoBurstTitle, "changes", strconv.Itoa(burstChanges), "key", object.String())
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(errFinished)
 
@@ -40,7 +40,7 @@ func (p *player) burst(ctx context.Context, tasks *taskGroup) error {
 	events, adds, runs := b.counts()
 	started := time.Now()
 	for i := range burstChanges {
-		if err := p.change(ctx, object.Name, i+1); err != nil {
+		if err := p.writeChangeNumber(ctx, object.Name, i+1); err != nil {
 			return err
 		}
 	}
@@ -53,7 +53,7 @@ func (p *player) burst(ctx context.Context, tasks *taskGroup) error {
 		"changes", strconv.Itoa(burstChanges), "duration", took.Round(time.Millisecond).String(),
 		"events", fmt.Sprint(allEvents-events), "adds", fmt.Sprint(allAdds-adds),
 		"runs", fmt.Sprint(allRuns-runs), "last", strconv.Itoa(burstChanges))
-	p.screen.say(text.DemoBurstWhy)
+	p.screen.printExplanation(text.DemoBurstWhy)
 	return nil
 }
 
@@ -69,8 +69,8 @@ func (p *player) startBurst(ctx context.Context, tasks *taskGroup, object watch.
 	return p.await(ctx, b.first)
 }
 
-// change writes the number of a change into the object, as kubectl patch would.
-func (p *player) change(ctx context.Context, name string, number int) error {
+// writeChangeNumber writes the number of a change into the object, as kubectl patch would.
+func (p *player) writeChangeNumber(ctx context.Context, name string, number int) error {
 	patch := fmt.Appendf(nil, `{"data":{%q:"%d"}}`, burstData, number)
 	_, err := p.api.CoreV1().ConfigMaps(namespace).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-patch"})
 	return err

@@ -26,12 +26,12 @@ const (
 	firstReplicas  = 1
 )
 
-// controller creates a Deployment with one replica. When that is ready, it starts
+// playController creates a Deployment with one replica. When that is ready, it starts
 // a controller that scales every Deployment to three. The controller keeps
 // running.
-func (p *player) controller(ctx context.Context, tasks *taskGroup) error {
+func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 	web := hark.Key{Namespace: namespace, Name: "web"}
-	p.screen.title(text.DemoControllerTitle, "wanted", strconv.Itoa(wantedReplicas), "namespace", namespace,
+	p.screen.printTitle(text.DemoControllerTitle, "wanted", strconv.Itoa(wantedReplicas), "namespace", namespace,
 		"key", web.String(), "replicas", strconv.Itoa(firstReplicas))
 	kind, err := kube.KindOf[appsv1.Deployment](ctx, p.client)
 	if err != nil {
@@ -45,7 +45,7 @@ func (p *player) controller(ctx context.Context, tasks *taskGroup) error {
 	}
 	ready := haveReady(firstReplicas)
 	p.screen.printCommand("kubectl create deployment web --image=nginx:1.27")
-	if _, err := p.api.AppsV1().Deployments(namespace).Create(ctx, deployment(web.Name), metav1.CreateOptions{FieldManager: "kubectl-create"}); err != nil {
+	if _, err := p.api.AppsV1().Deployments(namespace).Create(ctx, newDeployment(web.Name), metav1.CreateOptions{FieldManager: "kubectl-create"}); err != nil {
 		return err
 	}
 	if err := p.await(ctx, ready); err != nil {
@@ -65,7 +65,7 @@ func (p *player) controller(ctx context.Context, tasks *taskGroup) error {
 	return p.await(ctx, ready)
 }
 
-func deployment(name string) *appsv1.Deployment {
+func newDeployment(name string) *appsv1.Deployment {
 	labels := map[string]string{"app": name}
 	return &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels},

@@ -93,12 +93,12 @@ func (p *player) run(ctx context.Context) error {
 	defer cancel(errFinished)
 
 	tasks.start(ctx, p.cluster.simulate)
-	p.screen.line("kubeconfig: " + p.cluster.kubeconfig)
+	p.screen.printLine("kubeconfig: " + p.cluster.kubeconfig)
 	if p.options.Dash != nil {
-		p.screen.say(text.Dashboard, "url", p.options.DashURL)
+		p.screen.printExplanation(text.Dashboard, "url", p.options.DashURL)
 		tasks.start(ctx, p.runFailing)
 	}
-	p.screen.say(text.DemoIntro, "path", p.cluster.kubeconfig)
+	p.screen.printExplanation(text.DemoIntro, "path", p.cluster.kubeconfig)
 	err := p.playParts(ctx, tasks)
 	switch {
 	case p.screen.firstError() != nil:
@@ -116,8 +116,8 @@ func (p *player) run(ctx context.Context) error {
 // printIfTimeIsUp prints a message if the demo ended because its time was up.
 func (p *player) printIfTimeIsUp(ctx context.Context, m text.Message, pairs ...string) {
 	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
-		p.screen.line("")
-		p.screen.say(m, pairs...)
+		p.screen.printLine("")
+		p.screen.printExplanation(m, pairs...)
 	}
 }
 
@@ -126,7 +126,7 @@ func (p *player) playParts(ctx context.Context, tasks *taskGroup) error {
 	if err := p.showPods(ctx, tasks); err != nil {
 		return err
 	}
-	for i, part := range []func(context.Context, *taskGroup) error{p.podLife, p.burst, p.retry, p.controller} {
+	for i, part := range []func(context.Context, *taskGroup) error{p.podLife, p.playBurst, p.playRetry, p.playController} {
 		p.part = i + 1
 		if err := part(ctx, tasks); err != nil {
 			return err
@@ -138,23 +138,23 @@ func (p *player) playParts(ctx context.Context, tasks *taskGroup) error {
 
 // suggestCommands suggests commands to the user, and waits until ctx ends.
 func (p *player) suggestCommands(ctx context.Context) {
-	p.screen.line("")
-	p.screen.say(text.DemoYourTurn)
+	p.screen.printLine("")
+	p.screen.printExplanation(text.DemoYourTurn)
 	for _, command := range []string{
 		"run hello --image=nginx:1.27", "delete pod hello", "scale deployment web --replicas=1",
 	} {
 		p.screen.printCommand("kubectl --kubeconfig " + p.cluster.kubeconfig + " " + command)
 	}
-	p.screen.say(text.DemoShown, "namespace", namespace)
+	p.screen.printExplanation(text.DemoShown, "namespace", namespace)
 	if p.options.Dash != nil {
-		p.screen.say(text.DemoFailingKeys, "url", p.options.DashURL)
+		p.screen.printExplanation(text.DemoFailingKeys, "url", p.options.DashURL)
 	}
-	p.screen.say(text.DemoLessons)
+	p.screen.printExplanation(text.DemoLessons)
 	if p.options.For == 0 {
-		p.screen.say(text.DemoGoesOn)
+		p.screen.printExplanation(text.DemoGoesOn)
 	} else {
 		left := max(0, p.options.For-time.Since(p.started)).Round(time.Second)
-		p.screen.say(text.DemoGoesOnFor, "time", left.String(), "limit", p.options.For.String())
+		p.screen.printExplanation(text.DemoGoesOnFor, "time", left.String(), "limit", p.options.For.String())
 	}
 	<-ctx.Done()
 }
@@ -229,7 +229,7 @@ func (p *player) printChanges(ctx context.Context, tasks *taskGroup, kind kube.K
 	printing.Color, printing.Lang = p.options.Color, p.options.Lang
 	f := follow.New(follow.Options{
 		Client: p.client, Printer: printer.New(printing),
-		Out: p.screen, Say: p.screen.line, Lang: p.options.Lang, Ready: func() { close(ready) },
+		Out: p.screen, Say: p.screen.printLine, Lang: p.options.Lang, Ready: func() { close(ready) },
 		Show: func(kind kube.Kind, o kube.SourceOptions, i *informer.Informer) func(context.Context) {
 			return func(ctx context.Context) {
 				p.options.Dash.ShowInformer(ctx, func() observe.Informer { return observe.Informer{Kind: kind, Options: o, Status: i.Status()} })

@@ -38,8 +38,8 @@ func chapterStatus(e printer.Event) string {
 func (p *player) podLife(ctx context.Context, _ *taskGroup) error {
 	const image = "nginx:1.27"
 	tmp := watch.Key{Namespace: namespace, Name: "tmp"}
-	p.screen.title(text.DemoPodTitle)
-	p.screen.say(text.WatchingNamespace, "kinds", "Pod", "namespace", namespace)
+	p.screen.printTitle(text.DemoPodTitle)
+	p.screen.printExplanation(text.WatchingNamespace, "kinds", "Pod", "namespace", namespace)
 	p.pause(ctx)
 
 	running := p.events.expect(func(e informer.Event) bool {
@@ -66,7 +66,7 @@ func (p *player) podLife(ctx context.Context, _ *taskGroup) error {
 	if err := p.await(ctx, gone); err != nil {
 		return err
 	}
-	p.screen.say(text.DemoPodDone)
+	p.screen.printExplanation(text.DemoPodDone)
 	return nil
 }
 

@@ -12,12 +12,12 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// retry shows a key whose work needs a ConfigMap that does not exist yet. It fails
+// playRetry shows a key whose work needs a ConfigMap that does not exist yet. It fails
 // twice, then the ConfigMap is created, and the third try succeeds.
-func (p *player) retry(ctx context.Context, tasks *taskGroup) error {
+func (p *player) playRetry(ctx context.Context, tasks *taskGroup) error {
 	const missing = "flaky-input"
 	object := watch.Key{Namespace: namespace, Name: "flaky"}
-	p.screen.title(text.DemoRetryTitle, "key", object.String(), "missing", "configmaps/"+missing)
+	p.screen.printTitle(text.DemoRetryTitle, "key", object.String(), "missing", "configmaps/"+missing)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(errFinished)
 

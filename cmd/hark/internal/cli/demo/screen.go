@@ -29,26 +29,28 @@ func (s *screen) Write(line []byte) (int, error) {
 	return n, err
 }
 
-// line writes one line unchanged.
-func (s *screen) line(line string) {
+// printLine writes one line unchanged.
+func (s *screen) printLine(line string) {
 	_, _ = s.Write([]byte(line + "\n")) // firstError returns the error
 }
 
-// say writes an explanation.
-func (s *screen) say(m text.Message, pairs ...string) { s.line(s.lang.Say(m, pairs...)) }
+// printExplanation writes an explanation.
+func (s *screen) printExplanation(m text.Message, pairs ...string) {
+	s.printLine(s.lang.Say(m, pairs...))
+}
 
-// title writes the title of a part, after an empty line.
-func (s *screen) title(m text.Message, pairs ...string) {
-	s.line("\n" + s.lang.Say(m, pairs...))
+// printTitle writes the title of a part, after an empty line.
+func (s *screen) printTitle(m text.Message, pairs ...string) {
+	s.printLine("\n" + s.lang.Say(m, pairs...))
 }
 
 // sayWithTime writes an explanation with the time, in the format of an event's line.
 func (s *screen) sayWithTime(m text.Message, pairs ...string) {
-	s.line(time.Now().Format("[15:04:05] ") + s.lang.Say(m, pairs...))
+	s.printLine(time.Now().Format("[15:04:05] ") + s.lang.Say(m, pairs...))
 }
 
 // printCommand writes a command as in a terminal.
-func (s *screen) printCommand(command string) { s.line("$ " + command) }
+func (s *screen) printCommand(command string) { s.printLine("$ " + command) }
 
 // firstError returns the first write error.
 func (s *screen) firstError() error {

@@ -77,7 +77,7 @@ func New(o Options) *Engine {
 
 // Source returns a source with the engine's filter. For a recording both arguments are nil.
 func (e *Engine) Source(selection *kube.Source, i *informer.Informer) *controller.Source {
-	return &controller.Source{Informer: i, Selection: selection, Primary: true, Filter: e.selects}
+	return &controller.Source{Informer: i, Selection: selection, Primary: true, Filter: e.causesRun}
 }
 
 // Run is controller.Controller.Run. It returns the errors of the feed and of the last Save. The
@@ -113,8 +113,8 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (con
 	return summary, err
 }
 
-// selects reports whether a change causes a run.
-func (e *Engine) selects(kind *kube.Kind, event informer.Event) bool {
+// causesRun reports whether a change causes a run.
+func (e *Engine) causesRun(kind *kube.Kind, event informer.Event) bool {
 	if on := e.options.On; !on[event.Type] && !(event.Type == watch.EventDeleted && on[hook.Unselected]) {
 		return false
 	}
@@ -122,8 +122,8 @@ func (e *Engine) selects(kind *kube.Kind, event informer.Event) bool {
 		return true
 	}
 	decoded := decoder{kind: kind}
-	object, err := decoded.object(event.New)
-	old, oldErr := decoded.object(event.Old)
+	object, err := decoded.decodeObject(event.New)
+	old, oldErr := decoded.decodeObject(event.Old)
 	if err != nil || oldErr != nil {
 		return true // the run reports the error
 	}
@@ -136,7 +136,7 @@ func (e *Engine) selects(kind *kube.Kind, event informer.Event) bool {
 
 // reconcile runs the program, and gives its errors the meanings of package workqueue.
 func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
-	request, err := e.request(ctx, r)
+	request, err := e.buildRequest(ctx, r)
 	if err != nil {
 		return workqueue.Result{}, workqueue.Permanent(err)
 	}

@@ -22,8 +22,8 @@ type decoder struct {
 	done map[*watch.Object]map[string]any
 }
 
-// object decodes a state. Nil stays nil.
-func (d *decoder) object(o *watch.Object) (map[string]any, error) {
+// decodeObject decodes a state. Nil stays nil.
+func (d *decoder) decodeObject(o *watch.Object) (map[string]any, error) {
 	if o == nil {
 		return nil, nil
 	}
@@ -41,14 +41,14 @@ func (d *decoder) object(o *watch.Object) (map[string]any, error) {
 	return u.Object, nil
 }
 
-// request makes the program's input.
-func (e *Engine) request(ctx context.Context, r *controller.Reconcile) (*hook.Request, error) {
+// buildRequest makes the program's input.
+func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile) (*hook.Request, error) {
 	decoded := decoder{kind: r.Kind}
-	object, err := decoded.object(r.Object)
+	object, err := decoded.decodeObject(r.Object)
 	if err != nil {
 		return nil, err
 	}
-	last, _ := decoded.object(r.Last) // a malformed last state is left out; the deletion still counts
+	last, _ := decoded.decodeObject(r.Last) // a malformed last state is left out; the deletion still counts
 	request := &hook.Request{
 		Schema: hook.Schema, Type: TypeOf(r), Object: withoutManagedFields(object), Last: withoutManagedFields(last), Attempt: r.Tries, Merged: -1,
 		Key: hook.Key{
@@ -94,8 +94,8 @@ func (e *Engine) describeCause(c *observe.Cause, decoded *decoder) hook.Cause {
 	if newest := cmp.Or(c.New, c.Old); newest != nil {
 		described.ResourceVersion = newest.ResourceVersion()
 	}
-	old, _ := decoded.object(c.Old) // a state that cannot be read has no diff
-	object, _ := decoded.object(c.New)
+	old, _ := decoded.decodeObject(c.Old) // a state that cannot be read has no diff
+	object, _ := decoded.decodeObject(c.New)
 	if c.Type == watch.EventModified && object != nil && old != nil {
 		described.Diff = new(append([]diff.Change{}, diff.Compare(old, object)...))
 	}

@@ -14,7 +14,7 @@ import (
 // State is what an engine saves: the keys whose last run did not succeed.
 type State struct {
 	Scope *Scope // nil when it is not known
-	Keys  []Kept
+	Keys  []SavedKey
 }
 
 // Scope describes the objects that a state covers. Keys outside it would look
@@ -50,8 +50,8 @@ func (s *State) RetryParked() {
 	}
 }
 
-// Kept is the saved state of one key.
-type Kept struct {
+// SavedKey is the saved state of one key.
+type SavedKey struct {
 	Resource  string `json:"resource"`
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name"`
@@ -81,11 +81,11 @@ func (s *State) failures() map[controller.Key]controller.Failure {
 }
 
 func stateOf(failures []controller.Failure) *State {
-	s := &State{Keys: []Kept{}}
+	s := &State{Keys: []SavedKey{}}
 	for _, f := range failures {
-		s.Keys = append(s.Keys, Kept{
+		s.Keys = append(s.Keys, SavedKey{
 			Resource: f.Key.Resource, Namespace: f.Key.Namespace, Name: f.Key.Name, ResourceVersion: f.ResourceVersion,
-			Tries: f.Tries, Failures: f.Failures, Error: clip(f.Error), Parked: f.Parked,
+			Tries: f.Tries, Failures: f.Failures, Error: truncate(f.Error), Parked: f.Parked,
 		})
 	}
 	return s
@@ -109,4 +109,4 @@ func (e *Engine) saveChanges(ctx context.Context, saved []controller.Failure) {
 // maxError is the number of bytes that are kept of an error.
 const maxError = 512
 
-func clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxError)], "") }
+func truncate(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxError)], "") }

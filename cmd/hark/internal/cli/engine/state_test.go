@@ -83,7 +83,7 @@ func TestParkedKeysAndFailuresSurviveARestart(t *testing.T) {
 
 func TestARestartKeepsStateForKeysThatNeedAChange(t *testing.T) {
 	parked := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	kept := &State{Keys: []Kept{
+	kept := &State{Keys: []SavedKey{
 		{Resource: "pods", Namespace: "default", Name: "fails", ResourceVersion: "7", Tries: 2, Failures: 2, Error: "no"},
 		{Resource: "pods", Namespace: "default", Name: "parked", ResourceVersion: "2", Tries: 1, Failures: 1, Error: "no", Parked: parked},
 	}}
@@ -108,7 +108,7 @@ func TestRetryParked_runsObjectsThatHaveNotChanged(t *testing.T) {
 	var kept *State
 	options := settings{
 		On:    map[watch.EventType]bool{watch.EventModified: true}, // an existing object causes no run
-		State: &State{Keys: []Kept{{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "1", Tries: 5, Failures: 5, Parked: time.Unix(1, 0)}}},
+		State: &State{Keys: []SavedKey{{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "1", Tries: 5, Failures: 5, Parked: time.Unix(1, 0)}}},
 		Save:  func(s *State) error { kept = s; return nil },
 	}
 	options.State.RetryParked()
@@ -164,7 +164,7 @@ func TestAStateFileIsReadAsItWasWritten(t *testing.T) {
 	if s, err := ReadState(path); err != nil || len(s.Keys) != 0 {
 		t.Errorf("no file: %+v, %v; want an empty state", s, err)
 	}
-	want := &State{Scope: &Scope{Cluster: "https://127.0.0.1:1", Types: "pods,nodes", Selector: "a=b"}, Keys: []Kept{
+	want := &State{Scope: &Scope{Cluster: "https://127.0.0.1:1", Types: "pods,nodes", Selector: "a=b"}, Keys: []SavedKey{
 		{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "7", Tries: 3, Failures: 2, Error: "no\n\"x\"", Parked: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)},
 		{Resource: "nodes", Name: "b", Tries: 1},
 	}}
@@ -236,7 +236,7 @@ func FuzzAStateFileNeverPanics(f *testing.F) {
 }
 
 func TestClip_keepsWholeCharacters(t *testing.T) {
-	if got := clip(strings.Repeat("错", 1000)); !utf8.ValidString(got) || len(got) < maxError-3 {
+	if got := truncate(strings.Repeat("错", 1000)); !utf8.ValidString(got) || len(got) < maxError-3 {
 		t.Errorf("%d bytes that end in %q", len(got), got[len(got)-5:])
 	}
 }
@@ -260,7 +260,7 @@ func TestState_doesNotPassAFailedDeletionToANewObject(t *testing.T) {
 
 func TestState_wakesAParkedObjectThatWasUpdatedMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventModified: true}, State: &State{Keys: []Kept{
+		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventModified: true}, State: &State{Keys: []SavedKey{
 			{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "0", Parked: time.Unix(1, 0)}}}}, nil)
 		w.deliver(pods, "a", watch.CauseInitial)
 		w.expectRuns(1)

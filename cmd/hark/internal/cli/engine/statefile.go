@@ -17,9 +17,9 @@ const stateSchema = "hark.run.state/v1"
 
 // stateFile is the content of a state file.
 type stateFile struct {
-	Schema string `json:"schema"`
-	Scope  *Scope `json:"scope,omitempty"`
-	Keys   []Kept `json:"keys"`
+	Schema string     `json:"schema"`
+	Scope  *Scope     `json:"scope,omitempty"`
+	Keys   []SavedKey `json:"keys"`
 }
 
 // ErrNoState is wrapped by the error of ReadState for a file that is not a state
@@ -62,7 +62,7 @@ func parseState(content []byte) (*State, error) {
 		if kept.Resource == "" || kept.Name == "" || kept.Tries < 0 || kept.Failures < 0 {
 			return nil, fmt.Errorf("%w: key %d is incomplete", ErrNoState, i+1)
 		}
-		kept.Error = clip(kept.Error)
+		kept.Error = truncate(kept.Error)
 	}
 	return &State{Scope: f.Scope, Keys: f.Keys}, nil
 }
@@ -70,16 +70,16 @@ func parseState(content []byte) (*State, error) {
 // WriteState replaces a state file atomically: a reader finds the old or the new
 // state, also after a crash. It follows a symbolic link and replaces its target.
 func WriteState(path string, s *State) error {
-	content, err := json.MarshalIndent(stateFile{Schema: stateSchema, Scope: s.Scope, Keys: s.rounded()}, "", "  ")
+	content, err := json.MarshalIndent(stateFile{Schema: stateSchema, Scope: s.Scope, Keys: s.withRoundedTimes()}, "", "  ")
 	if err != nil {
 		return err
 	}
 	return atomicfile.Write(path, append(content, '\n'), 0o600)
 }
 
-// rounded returns the keys with their times in UTC and whole seconds.
-func (s *State) rounded() []Kept {
-	keys := make([]Kept, len(s.Keys))
+// withRoundedTimes returns the keys with their times in UTC and whole seconds.
+func (s *State) withRoundedTimes() []SavedKey {
+	keys := make([]SavedKey, len(s.Keys))
 	for i, kept := range s.Keys {
 		kept.Parked = kept.Parked.UTC().Truncate(time.Second)
 		keys[i] = kept

@@ -156,9 +156,9 @@ func (f *Follower) follow(ctx context.Context, cancel context.CancelCauseFunc, t
 	read := choice
 	read.AnyVersion = target.AnyVersion
 	source := f.options.Client.Source(kind, read)
-	stream := f.stream(kind, source, target.Name, cancel)
+	stream := f.newStream(kind, source, target.Name, cancel)
 	tuning := f.options.Reflector
-	tuning.OnStatus = stream.status
+	tuning.OnStatus = stream.handleStatus
 	tuning.OnBadObject = stream.badObject
 	i := informer.New(source, informer.Options{
 		Reflector: tuning,
@@ -167,7 +167,7 @@ func (f *Follower) follow(ctx context.Context, cancel context.CancelCauseFunc, t
 	if f.options.Record != nil {
 		stream.tap = f.options.Record.Tap(kind, choice)
 	}
-	registration, err := i.Handle(stream.event, informer.HandlerOptions{
+	registration, err := i.Handle(stream.handleEvent, informer.HandlerOptions{
 		Name: kind.String(), MaxPending: f.options.Waiting,
 	})
 	if err == nil && f.options.Attach != nil {
@@ -180,7 +180,7 @@ func (f *Follower) follow(ctx context.Context, cancel context.CancelCauseFunc, t
 		stream.tap.Await(registration.Synced())
 	}
 	var waiting sync.WaitGroup
-	waiting.Go(func() { stream.ready(ctx, i, registration) })
+	waiting.Go(func() { stream.waitInitialPrinted(ctx, i, registration) })
 	if f.options.Show != nil {
 		show := f.options.Show(kind, choice, i)
 		waiting.Go(func() { show(ctx) })
@@ -207,7 +207,7 @@ func fieldSelector(selector, name string) string {
 	return "metadata.name=" + name + "," + selector
 }
 
-// say writes a line about a connection.
-func (f *Follower) say(m text.Message, pairs ...string) {
+// printNotice writes a line about a connection.
+func (f *Follower) printNotice(m text.Message, pairs ...string) {
 	f.options.Say(text.Printable(f.options.Lang.Say(m, pairs...)))
 }

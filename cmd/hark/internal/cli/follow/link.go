@@ -8,9 +8,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// link decides which states of a connection are printed: the first failure, each
+// connectionReporter decides which states of a connection are printed: the first failure, each
 // failure for another kind of reason, and the recovery. Retries are not printed.
-type link struct {
+type connectionReporter struct {
 	kind      kube.Kind
 	namespace string
 	lang      text.Lang
@@ -24,8 +24,8 @@ type notice struct {
 	pairs   []string
 }
 
-// next takes the next state and returns the line to print, or "".
-func (l *link) next(now watch.Status) []notice {
+// nextNotice takes the next state and returns the line to print, or "".
+func (l *connectionReporter) nextNotice(now watch.Status) []notice {
 	switch {
 	case now.Reason == nil:
 		if l.troubles == nil || now.Phase == watch.PhaseStopped {
@@ -33,9 +33,9 @@ func (l *link) next(now watch.Status) []notice {
 		}
 		l.troubles = nil
 		return []notice{{text.Connected, []string{"kind", l.kind.GVK.Kind}}}
-	case !shouldReport(now), now.Reason.Kind == watch.KindObject: // see stream.badObject
+	case !shouldReport(now), now.Reason.Type == watch.ErrorBadObject: // see stream.badObject
 		return nil
-	case now.Reason.Kind == watch.KindExpired && l.kind.GVK.Kind == "Event": // without bookmarks each quiet watch expires
+	case now.Reason.Type == watch.ErrorExpired && l.kind.GVK.Kind == "Event": // without bookmarks each quiet watch expires
 		return nil
 	}
 	why := reasonOf(now.Reason, l.lang)
@@ -46,10 +46,10 @@ func (l *link) next(now watch.Status) []notice {
 		l.troubles = map[string]bool{}
 	}
 	l.troubles[why.kind] = true
-	lines := []notice{{troubles[now.Reason.Kind], []string{"kind", l.kind.GVK.Kind, "reason", why.message}}}
+	lines := []notice{{troubles[now.Reason.Type], []string{"kind", l.kind.GVK.Kind, "reason", why.message}}}
 	switch {
-	case now.Reason.Kind == watch.KindForbidden:
-		lines = append(lines, notice{text.Try, []string{"command", l.check(now.Reason)}})
+	case now.Reason.Type == watch.ErrorForbidden:
+		lines = append(lines, notice{text.Try, []string{"command", l.permissionCheckCommand(now.Reason)}})
 	case why.unreachable:
 		lines = append(lines, notice{text.TryClusterInfo, nil})
 	}
@@ -60,35 +60,35 @@ func (l *link) next(now watch.Status) []notice {
 // listed again. Other failures are handled at once, such as a server without
 // streaming lists.
 func shouldReport(now watch.Status) bool {
-	return now.Phase == watch.PhaseWatching || now.Phase == watch.PhaseWaiting || now.Reason.Kind == watch.KindExpired
+	return now.Phase == watch.PhaseWatching || now.Phase == watch.PhaseWaiting || now.Reason.Type == watch.ErrorExpired
 }
 
 // troubles says each kind of error.
-var troubles = map[watch.ErrorKind]text.Message{
-	watch.KindUnavailable:     text.ConnectionLost,
-	watch.KindExpired:         text.Expired,
-	watch.KindTooLargeVersion: text.Expired,
-	watch.KindTooManyRequests: text.Throttled,
-	watch.KindUnauthorized:    text.Unauthorized,
-	watch.KindForbidden:       text.Forbidden,
-	watch.KindNotFound:        text.KindGone,
-	watch.KindInvalid:         text.OtherFailure,
-	watch.KindMalformed:       text.Malformed,
+var troubles = map[watch.ErrorType]text.Message{
+	watch.ErrorUnavailable:     text.ConnectionLost,
+	watch.ErrorExpired:         text.Expired,
+	watch.ErrorTooLargeVersion: text.Expired,
+	watch.ErrorTooManyRequests: text.Throttled,
+	watch.ErrorUnauthorized:    text.Unauthorized,
+	watch.ErrorForbidden:       text.Forbidden,
+	watch.ErrorNotFound:        text.KindGone,
+	watch.ErrorInvalid:         text.OtherFailure,
+	watch.ErrorMalformed:       text.Malformed,
 }
 
-// check returns the command that checks the missing permission. Listing and
+// permissionCheckCommand returns the command that checks the missing permission. Listing and
 // watching are separate permissions, and the server's message names the missing
 // one.
-func (l *link) check(reason *watch.Error) string {
+func (l *connectionReporter) permissionCheckCommand(reason *watch.Error) string {
 	verb := "list"
 	if strings.Contains(reason.Message, "cannot watch ") {
 		verb = "watch"
 	}
-	return l.lang.Say(text.CanI, "verb", verb, "resource", l.kind.String(), "scope", l.scope())
+	return l.lang.Say(text.CanI, "verb", verb, "resource", l.kind.String(), "scope", l.namespaceFlags())
 }
 
-// scope returns kubectl's flags for the namespace.
-func (l *link) scope() string {
+// namespaceFlags returns kubectl's flags for the namespace.
+func (l *connectionReporter) namespaceFlags() string {
 	switch {
 	case !l.kind.Namespaced:
 		return ""

@@ -24,28 +24,28 @@ var pods = kube.Kind{
 }
 
 // messages returns the messages for a sequence of states.
-func messages(l *link, lang text.Lang, states ...watch.Status) []string {
+func messages(l *connectionReporter, lang text.Lang, states ...watch.Status) []string {
 	l.lang = lang
 	var lines []string
 	for _, state := range states {
-		for _, line := range l.next(state) {
+		for _, line := range l.nextNotice(state) {
 			lines = append(lines, lang.Say(line.message, line.pairs...))
 		}
 	}
 	return lines
 }
 
-func failing(phase watch.Phase, kind watch.ErrorKind, message string) watch.Status {
-	return watch.Status{Phase: phase, Reason: &watch.Error{Kind: kind, Message: message}}
+func failing(phase watch.Phase, kind watch.ErrorType, message string) watch.Status {
+	return watch.Status{Phase: phase, Reason: &watch.Error{Type: kind, Message: message}}
 }
 
 var well = watch.Status{Phase: watch.PhaseWatching, Synced: true}
 
 func TestALostConnectionIsReportedOnce(t *testing.T) {
-	refused := failing(watch.PhaseWaiting, watch.KindUnavailable, "refused")
-	got := messages(&link{kind: pods}, text.English,
+	refused := failing(watch.PhaseWaiting, watch.ErrorUnavailable, "refused")
+	got := messages(&connectionReporter{kind: pods}, text.English,
 		well, refused,
-		failing(watch.PhaseWatching, watch.KindUnavailable, "refused"), refused, refused, // failed attempts
+		failing(watch.PhaseWatching, watch.ErrorUnavailable, "refused"), refused, refused, // failed attempts
 		well, well, refused, well)
 	want := []string{
 		"Pod: connection lost, reconnecting: refused",
@@ -59,8 +59,8 @@ func TestALostConnectionIsReportedOnce(t *testing.T) {
 }
 
 func TestAShortDisconnectionIsReportedToo(t *testing.T) {
-	got := messages(&link{kind: pods}, text.English,
-		well, failing(watch.PhaseWatching, watch.KindUnavailable, "reset"), well)
+	got := messages(&connectionReporter{kind: pods}, text.English,
+		well, failing(watch.PhaseWatching, watch.ErrorUnavailable, "reset"), well)
 	want := []string{
 		"Pod: connection lost, reconnecting: reset",
 		"Pod: reconnected; missed changes follow",
@@ -71,10 +71,10 @@ func TestAShortDisconnectionIsReportedToo(t *testing.T) {
 }
 
 func TestANewReasonIsReported(t *testing.T) {
-	got := messages(&link{kind: pods, namespace: "shop"}, text.Chinese,
-		failing(watch.PhaseWaiting, watch.KindUnavailable, "refused"),
-		failing(watch.PhaseWaiting, watch.KindForbidden, `pods is forbidden: User "u" cannot list resource "pods"`),
-		failing(watch.PhaseWaiting, watch.KindForbidden, `pods is forbidden: User "u" cannot list resource "pods"`),
+	got := messages(&connectionReporter{kind: pods, namespace: "shop"}, text.Chinese,
+		failing(watch.PhaseWaiting, watch.ErrorUnavailable, "refused"),
+		failing(watch.PhaseWaiting, watch.ErrorForbidden, `pods is forbidden: User "u" cannot list resource "pods"`),
+		failing(watch.PhaseWaiting, watch.ErrorForbidden, `pods is forbidden: User "u" cannot list resource "pods"`),
 		well)
 	want := []string{
 		"Pod：连接断开，正在重连：refused",
@@ -88,9 +88,9 @@ func TestANewReasonIsReported(t *testing.T) {
 }
 
 func TestErrorsWithAWorkaroundAreNotReported(t *testing.T) {
-	got := messages(&link{kind: pods}, text.English,
-		failing(watch.PhaseStreaming, watch.KindInvalid, "sendInitialEvents is forbidden"), // an old server without streaming lists
-		failing(watch.PhaseListing, watch.KindInvalid, "sendInitialEvents is forbidden"),
+	got := messages(&connectionReporter{kind: pods}, text.English,
+		failing(watch.PhaseStreaming, watch.ErrorInvalid, "sendInitialEvents is forbidden"), // an old server without streaming lists
+		failing(watch.PhaseListing, watch.ErrorInvalid, "sendInitialEvents is forbidden"),
 		well,
 		watch.Status{Phase: watch.PhaseStopped})
 	if len(got) > 0 {
@@ -101,15 +101,15 @@ func TestErrorsWithAWorkaroundAreNotReported(t *testing.T) {
 func TestTheCheckNamesTheMissingVerbAndTheScope(t *testing.T) {
 	nodes := kube.Kind{GVR: schema.GroupVersionResource{Version: "v1", Resource: "nodes"}}
 	for _, tc := range []struct {
-		link    link
+		link    connectionReporter
 		message string
 		want    string
 	}{
-		{link{kind: pods, namespace: "shop"}, `cannot watch resource "pods"`, "try: kubectl auth can-i watch pods -n shop"},
-		{link{kind: pods}, `cannot list resource "pods"`, "try: kubectl auth can-i list pods -A"},
-		{link{kind: nodes, namespace: "shop"}, `cannot list resource "nodes"`, "try: kubectl auth can-i list nodes"},
+		{connectionReporter{kind: pods, namespace: "shop"}, `cannot watch resource "pods"`, "try: kubectl auth can-i watch pods -n shop"},
+		{connectionReporter{kind: pods}, `cannot list resource "pods"`, "try: kubectl auth can-i list pods -A"},
+		{connectionReporter{kind: nodes, namespace: "shop"}, `cannot list resource "nodes"`, "try: kubectl auth can-i list nodes"},
 	} {
-		got := messages(&tc.link, text.English, failing(watch.PhaseWaiting, watch.KindForbidden, tc.message))
+		got := messages(&tc.link, text.English, failing(watch.PhaseWaiting, watch.ErrorForbidden, tc.message))
 		if len(got) != 2 || got[1] != tc.want {
 			t.Errorf("said %q; want %q", got, tc.want)
 		}
@@ -117,15 +117,15 @@ func TestTheCheckNamesTheMissingVerbAndTheScope(t *testing.T) {
 }
 
 func TestEveryKindOfErrorHasAMessage(t *testing.T) {
-	for kind := watch.KindUnavailable; kind < watch.KindObject; kind++ {
+	for kind := watch.ErrorUnavailable; kind < watch.ErrorBadObject; kind++ {
 		for _, lang := range []text.Lang{text.English, text.Chinese} {
-			got := messages(&link{kind: pods}, lang, failing(watch.PhaseWaiting, kind, "the reason"))
+			got := messages(&connectionReporter{kind: pods}, lang, failing(watch.PhaseWaiting, kind, "the reason"))
 			if len(got) == 0 || !strings.Contains(got[0], "the reason") || !strings.Contains(got[0], "Pod") || strings.ContainsAny(got[0], "{}") {
 				t.Errorf("%s in %s: %q", kind, lang, got)
 			}
 		}
 	}
-	if kind := watch.KindObject + 1; !strings.HasPrefix(kind.String(), "error kind") {
+	if kind := watch.ErrorBadObject + 1; !strings.HasPrefix(kind.String(), "error kind") {
 		t.Errorf("%s is not in this test", kind)
 	}
 }
@@ -135,19 +135,19 @@ func TestOnlyAFirstRejectionIsFinal(t *testing.T) {
 		status watch.Status
 		want   bool
 	}{
-		{failing(watch.PhaseWaiting, watch.KindInvalid, ""), true},
-		{failing(watch.PhaseWaiting, watch.KindUnauthorized, ""), true},
-		{failing(watch.PhaseWaiting, watch.KindForbidden, ""), false},
-		{failing(watch.PhaseWaiting, watch.KindUnavailable, ""), false},
-		{failing(watch.PhaseStreaming, watch.KindInvalid, ""), false},
-		{watch.Status{Phase: watch.PhaseWaiting, Synced: true, Reason: &watch.Error{Kind: watch.KindUnauthorized}}, false},
+		{failing(watch.PhaseWaiting, watch.ErrorInvalid, ""), true},
+		{failing(watch.PhaseWaiting, watch.ErrorUnauthorized, ""), true},
+		{failing(watch.PhaseWaiting, watch.ErrorForbidden, ""), false},
+		{failing(watch.PhaseWaiting, watch.ErrorUnavailable, ""), false},
+		{failing(watch.PhaseStreaming, watch.ErrorInvalid, ""), false},
+		{watch.Status{Phase: watch.PhaseWaiting, Synced: true, Reason: &watch.Error{Type: watch.ErrorUnauthorized}}, false},
 		{well, false},
 	} {
-		if got := final(tc.status, false); got != tc.want {
+		if got := isPermanent(tc.status, false); got != tc.want {
 			t.Errorf("final(%+v) = %v; want %v", tc.status, got, tc.want)
 		}
-		waits := tc.status.Reason == nil || tc.status.Phase == watch.PhaseStreaming || tc.status.Reason.Kind == watch.KindUnavailable
-		if got := final(tc.status, true); got == waits {
+		waits := tc.status.Reason == nil || tc.status.Phase == watch.PhaseStreaming || tc.status.Reason.Type == watch.ErrorUnavailable
+		if got := isPermanent(tc.status, true); got == waits {
 			t.Errorf("final(%+v) without waiting = %v; want %v", tc.status, got, !waits)
 		}
 	}
@@ -166,7 +166,7 @@ func TestANameIsAddedToTheFieldSelector(t *testing.T) {
 // While the server is down, each reason is printed once, with a hint where to look.
 func TestAReasonIsReadable(t *testing.T) {
 	failed := func(err error) watch.Status {
-		return watch.Status{Phase: watch.PhaseWaiting, Reason: &watch.Error{Kind: watch.KindUnavailable, Message: "watch pods: " + err.Error(), Err: err}}
+		return watch.Status{Phase: watch.PhaseWaiting, Reason: &watch.Error{Type: watch.ErrorUnavailable, Message: "watch pods: " + err.Error(), Err: err}}
 	}
 	address := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8001}
 	cut := failed(fmt.Errorf("wire: at byte 6977: the stream cannot be read: %w", io.ErrUnexpectedEOF))
@@ -193,7 +193,7 @@ func TestAReasonIsReadable(t *testing.T) {
 			"Pod：已重新连接，随后显示错过的变化",
 		},
 	} {
-		got := messages(&link{kind: pods}, lang, cut, refused, refused, cut, refused,
+		got := messages(&connectionReporter{kind: pods}, lang, cut, refused, refused, cut, refused,
 			failed(&net.DNSError{Name: "nowhere.test", Err: "no such host", IsNotFound: true}),
 			failed(os.ErrDeadlineExceeded), well)
 		if d := cmp.Diff(want, got); d != "" {
@@ -203,7 +203,7 @@ func TestAReasonIsReadable(t *testing.T) {
 }
 
 func TestTheMessageOfTheServerIsShown(t *testing.T) {
-	unavailable := &watch.Error{Kind: watch.KindUnavailable, Code: 503, Message: "the server is currently unable to handle the request"}
+	unavailable := &watch.Error{Type: watch.ErrorUnavailable, Code: 503, Message: "the server is currently unable to handle the request"}
 	if got := reasonOf(unavailable, text.English); got.message != unavailable.Message || got.unreachable {
 		t.Errorf("%+v; want the server's words", got)
 	}

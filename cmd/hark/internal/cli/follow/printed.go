@@ -11,9 +11,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Printed converts an informer's event for a printer. Only the states that the
+// ToPrinterEvent converts an informer's event for a printer. Only the states that the
 // printer needs are decoded.
-func Printed(p *printer.Printer, kind kube.Kind, e informer.Event, at time.Time) printer.Event {
+func ToPrinterEvent(p *printer.Printer, kind kube.Kind, e informer.Event, at time.Time) printer.Event {
 	object := e.Object()
 	event := printer.Event{
 		Time: at, Type: e.Type, Cause: e.Cause, Kind: PrintedKind(kind), Key: e.Key, Merged: e.Merged,
@@ -21,7 +21,7 @@ func Printed(p *printer.Printer, kind kube.Kind, e informer.Event, at time.Time)
 	if object != nil {
 		event.ResourceVersion, event.Deleting = object.ResourceVersion(), object.Deleting()
 	}
-	needsObject, needsOld := p.Needs(event)
+	needsObject, needsOld := p.NeededStates(event)
 	if needsObject {
 		event.Object, event.Err = decode(kind, object)
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// reason says in plain words why a connection failed.
-type reason struct {
+// failureReason says in plain words why a connection failed.
+type failureReason struct {
 	message string
 	// kind distinguishes reasons. A reason of the same kind is reported once.
 	kind        string
@@ -21,31 +21,31 @@ type reason struct {
 }
 
 // reasonOf describes an error. Messages of the server stay as they are.
-func reasonOf(e *watch.Error, lang text.Lang) reason {
-	kind := e.Kind.String()
+func reasonOf(e *watch.Error, lang text.Lang) failureReason {
+	kind := e.Type.String()
 	if other, ok := errors.AsType[*kube.NoKindError](e.Err); ok {
 		kind += ", served in " + other.Served
 	}
-	if e.Kind != watch.KindUnavailable || e.Code != 0 {
-		return reason{message: e.Error(), kind: kind}
+	if e.Type != watch.ErrorUnavailable || e.Code != 0 {
+		return failureReason{message: e.Error(), kind: kind}
 	}
 	lookup, unknownHost := errors.AsType[*net.DNSError](e.Err)
 	timeout, _ := errors.AsType[net.Error](e.Err)
 	proxy, _ := errors.AsType[*net.OpError](e.Err)
 	switch {
 	case proxy != nil && proxy.Op == "proxyconnect":
-		return reason{message: lang.Say(text.ReasonProxy, "reason", proxy.Err.Error()), kind: kind + ", proxy"}
+		return failureReason{message: lang.Say(text.ReasonProxy, "reason", proxy.Err.Error()), kind: kind + ", proxy"}
 	case errors.Is(e.Err, syscall.ECONNREFUSED):
-		return reason{message: lang.Say(text.ReasonRefused, "server", serverOf(e.Err)), kind: kind + ", refused", unreachable: true}
+		return failureReason{message: lang.Say(text.ReasonRefused, "server", serverOf(e.Err)), kind: kind + ", refused", unreachable: true}
 	case unknownHost:
-		return reason{message: lang.Say(text.ReasonNoHost, "host", lookup.Name), kind: kind + ", no host", unreachable: true}
+		return failureReason{message: lang.Say(text.ReasonNoHost, "host", lookup.Name), kind: kind + ", no host", unreachable: true}
 	case timeout != nil && timeout.Timeout() || strings.Contains(e.Message, ": no answer within "):
-		return reason{message: lang.Say(text.ReasonSilent), kind: kind + ", silent", unreachable: true}
+		return failureReason{message: lang.Say(text.ReasonSilent), kind: kind + ", silent", unreachable: true}
 	case errors.Is(e.Err, io.EOF), errors.Is(e.Err, io.ErrUnexpectedEOF), errors.Is(e.Err, syscall.ECONNRESET),
 		strings.Contains(e.Message, ": the connection was lost: "):
-		return reason{message: lang.Say(text.ReasonCut), kind: kind + ", cut"}
+		return failureReason{message: lang.Say(text.ReasonCut), kind: kind + ", cut"}
 	}
-	return reason{message: e.Error(), kind: kind}
+	return failureReason{message: e.Error(), kind: kind}
 }
 
 // serverOf returns the address in a dial error, or "".

@@ -23,14 +23,14 @@ type stream struct {
 	source   *kube.Source
 	name     string
 	cancel   context.CancelCauseFunc // ends the whole Follower
-	link     link
+	link     connectionReporter
 	tap      *record.Tap // nil when nothing is recorded
 }
 
-func (f *Follower) stream(kind kube.Kind, source *kube.Source, name string, cancel context.CancelCauseFunc) *stream {
+func (f *Follower) newStream(kind kube.Kind, source *kube.Source, name string, cancel context.CancelCauseFunc) *stream {
 	return &stream{
 		follower: f, kind: kind, source: source, name: name, cancel: cancel,
-		link: link{kind: kind, namespace: source.Options().Namespace, lang: f.options.Lang},
+		link: connectionReporter{kind: kind, namespace: source.Options().Namespace, lang: f.options.Lang},
 	}
 }
 
@@ -39,8 +39,8 @@ func PrintedKind(kind kube.Kind) printer.Kind {
 	return printer.Kind{Group: kind.GVK.Group, Version: kind.GVK.Version, Kind: kind.GVK.Kind}
 }
 
-// event records and handles one event. Calls do not overlap.
-func (s *stream) event(e informer.Event) {
+// handleEvent records and handles one event. Calls do not overlap.
+func (s *stream) handleEvent(e informer.Event) {
 	f := s.follower
 	now := time.Now()
 	if f.options.Handle != nil {
@@ -48,12 +48,12 @@ func (s *stream) event(e informer.Event) {
 		f.options.Handle(s.source.Kind(), e)
 		return
 	}
-	event := Printed(f.options.Printer, s.kind, e, now)
+	event := ToPrinterEvent(f.options.Printer, s.kind, e, now)
 	if f.options.HideManagedFields {
 		unstructured.RemoveNestedField(event.Object, "metadata", "managedFields")
 	}
 	if event.Err != nil {
-		f.say(text.Undecodable, "kind", s.kind.GVK.Kind, "key", e.Key.String(), "reason", event.Err.Error())
+		f.printNotice(text.Undecodable, "kind", s.kind.GVK.Kind, "key", e.Key.String(), "reason", event.Err.Error())
 	}
 	if err := f.print(event, func() { s.record(now, e) }); err != nil {
 		s.cancel(err)
@@ -75,7 +75,7 @@ func (s *stream) record(at time.Time, e informer.Event) {
 // printed.
 func (f *Follower) print(event printer.Event, record func()) error {
 	if event.Merged > 0 && f.firstMerge() {
-		f.say(text.Merged)
+		f.printNotice(text.Merged)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -103,19 +103,19 @@ func (f *Follower) firstMerge() bool {
 	return first
 }
 
-// status reports the state of the connection, and ends the Follower if the server
+// handleStatus reports the state of the connection, and ends the Follower if the server
 // refuses a request and a retry cannot help.
-func (s *stream) status(now watch.Status) {
-	if final(now, s.follower.options.NoWait) || s.shouldGiveUp(now) {
+func (s *stream) handleStatus(now watch.Status) {
+	if isPermanent(now, s.follower.options.NoWait) || s.shouldGiveUp(now) {
 		refused := &RefusedError{Err: now.Reason}
-		if now.Reason.Kind == watch.KindForbidden {
-			refused.Check = s.link.check(now.Reason)
+		if now.Reason.Type == watch.ErrorForbidden {
+			refused.Check = s.link.permissionCheckCommand(now.Reason)
 		}
 		s.cancel(refused)
 		return
 	}
-	for _, line := range s.link.next(now) {
-		s.follower.say(line.message, line.pairs...)
+	for _, line := range s.link.nextNotice(now) {
+		s.follower.printNotice(line.message, line.pairs...)
 	}
 }
 
@@ -125,43 +125,43 @@ func (s *stream) shouldGiveUp(now watch.Status) bool {
 	return limit > 0 && !now.Synced && now.Reason != nil && now.Failures >= limit
 }
 
-// final reports whether a retry cannot help after this error of a first request:
+// isPermanent reports whether a retry cannot help after this error of a first request:
 // the request itself is invalid, or the credentials are. Credentials of a watch
 // that has worked may be renewed. With NoWait a missing permission or resource is
 // final too.
-func final(now watch.Status, noWait bool) bool {
+func isPermanent(now watch.Status, noWait bool) bool {
 	if now.Phase != watch.PhaseWaiting || now.Reason == nil {
 		return false
 	}
-	switch now.Reason.Kind {
-	case watch.KindForbidden, watch.KindNotFound:
+	switch now.Reason.Type {
+	case watch.ErrorForbidden, watch.ErrorNotFound:
 		return noWait
-	case watch.KindUnauthorized:
+	case watch.ErrorUnauthorized:
 		return noWait || !now.Synced
-	case watch.KindInvalid:
+	case watch.ErrorInvalid:
 		return !now.Synced
 	}
 	return false
 }
 
 func (s *stream) badObject(bad *watch.Error) {
-	s.follower.say(text.BadObject, "kind", s.kind.GVK.Kind, "reason", bad.Error())
+	s.follower.printNotice(text.BadObject, "kind", s.kind.GVK.Kind, "reason", bad.Error())
 }
 
-// ready waits until the existing objects have been printed. If a single named object does not
+// waitInitialPrinted waits until the existing objects have been printed. If a single named object does not
 // exist, it prints a message, or ends the Follower with NoWait.
-func (s *stream) ready(ctx context.Context, i *informer.Informer, handler *informer.Registration) {
+func (s *stream) waitInitialPrinted(ctx context.Context, i *informer.Informer, handler *informer.Registration) {
 	if handler.WaitSync(ctx) != nil {
 		return // ctx has ended
 	}
 	if s.name != "" && i.Store().Len() == 0 {
 		if s.follower.options.NoWait {
 			s.cancel(&RefusedError{Err: &watch.Error{
-				Kind: watch.KindNotFound, Code: http.StatusNotFound, Message: fmt.Sprintf("%s %q not found", s.kind, s.name),
+				Type: watch.ErrorNotFound, Code: http.StatusNotFound, Message: fmt.Sprintf("%s %q not found", s.kind, s.name),
 			}})
 			return
 		}
-		s.follower.say(text.WaitingForName, "name", s.kind.String()+"/"+s.name)
+		s.follower.printNotice(text.WaitingForName, "name", s.kind.String()+"/"+s.name)
 	}
 	if s.follower.options.Ready != nil {
 		s.follower.options.Ready()

@@ -64,8 +64,8 @@ func (a answer) isResult() bool {
 	return a.Retry == nil && a.Error == nil && (a.RequeueAfter == nil) != (a.Park == nil)
 }
 
-// outcome converts an answer to the result of a run.
-func (a answer) outcome() (Result, error) {
+// toResult converts an answer to the result of a run.
+func (a answer) toResult() (Result, error) {
 	results := 0
 	for _, given := range [...]bool{a.RequeueAfter != nil, a.Park != nil, a.Retry != nil, a.Error != nil} {
 		if given {
@@ -80,7 +80,7 @@ func (a answer) outcome() (Result, error) {
 	case a.Park != nil:
 		return Result{}, &ParkError{Reason: *a.Park}
 	case a.Error != nil:
-		return Result{}, errors.New(clip(*a.Error))
+		return Result{}, errors.New(truncate(*a.Error))
 	case a.Retry != nil && *a.Retry:
 		return Result{}, ErrAgain
 	}
@@ -90,7 +90,7 @@ func (a answer) outcome() (Result, error) {
 func requeueAfter(text string) (Result, error) {
 	after, err := time.ParseDuration(text)
 	if err != nil || after <= 0 {
-		return Result{}, fmt.Errorf("requeueAfter is %q; want a time such as 30s", clip(text))
+		return Result{}, fmt.Errorf("requeueAfter is %q; want a time such as 30s", truncate(text))
 	}
 	return Result{RequeueAfter: after}, nil
 }

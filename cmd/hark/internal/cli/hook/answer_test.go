@@ -29,7 +29,7 @@ func FuzzAnswersNeverPanic(f *testing.F) {
 		if !ok {
 			return
 		}
-		if result, err := a.outcome(); result.RequeueAfter < 0 || err != nil && result != (Result{}) {
+		if result, err := a.toResult(); result.RequeueAfter < 0 || err != nil && result != (Result{}) {
 			t.Errorf("%q: %+v, %v", line, result, err)
 		}
 	})
@@ -43,7 +43,7 @@ func FuzzLines_passEverythingOn(f *testing.F) {
 	f.Fuzz(func(t *testing.T, output []byte, seed uint64) {
 		passed := func(cut func(rest int) int) (string, string) {
 			var out bytes.Buffer
-			l := &lines{pass: func(block []byte) { out.Write(block) }, holds: isResult}
+			l := &lineWriter{pass: func(block []byte) { out.Write(block) }, holds: isResult}
 			for rest := output; len(rest) > 0; {
 				n := cut(len(rest))
 				_, _ = l.Write(rest[:n])
@@ -66,7 +66,7 @@ func FuzzLines_passEverythingOn(f *testing.F) {
 }
 
 func TestClip_keepsWholeCharacters(t *testing.T) {
-	if got := clip(strings.Repeat("错", 1000)); !utf8.ValidString(got) || len(got) < maxQuoted-3 {
+	if got := truncate(strings.Repeat("错", 1000)); !utf8.ValidString(got) || len(got) < maxQuoted-3 {
 		t.Errorf("%d bytes that end in %q", len(got), got[len(got)-5:])
 	}
 }

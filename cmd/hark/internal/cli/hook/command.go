@@ -98,9 +98,9 @@ var (
 // scriptPath matches a path with a directory or an extension.
 var scriptPath = regexp.MustCompile(`^[\pL\w:./\\-]*[./\\]\pL[\pL\w.-]*$`)
 
-// Job returns the file name of the program, or of the script that it runs. named is false if
+// ProgramName returns the file name of the program, or of the script that it runs. named is false if
 // only the arguments say what the command does, as with kubectl and sh -c.
-func (c Command) Job() (name string, named bool) {
+func (c Command) ProgramName() (name string, named bool) {
 	name = filepath.Base(c.Path)
 	program := programOf(name)
 	options, interprets := interpreters[program]
@@ -113,7 +113,7 @@ func (c Command) Job() (name string, named bool) {
 	for i, arg := range c.Args {
 		_, interprets := interpreters[programOf(arg)]
 		if interprets || slices.Contains(clients, arg) || !strings.HasPrefix(arg, "-") && scriptPath.MatchString(arg) {
-			return Command{Path: arg, Args: c.Args[i+1:]}.Job()
+			return Command{Path: arg, Args: c.Args[i+1:]}.ProgramName()
 		}
 	}
 	return name, false
@@ -124,10 +124,10 @@ func programOf(path string) string {
 	return strings.TrimRight(strings.TrimSuffix(filepath.Base(path), ".exe"), "0123456789.")
 }
 
-// For returns the arguments for one object. Placeholders within an inserted value
+// ArgsFor returns the arguments for one object. Placeholders within an inserted value
 // are not replaced. For returns a *ParkError if a value would turn an argument
 // into an option.
-func (c Command) For(k Key) ([]string, error) {
+func (c Command) ArgsFor(k Key) ([]string, error) {
 	replacer := strings.NewReplacer("{namespace}", k.Namespace, "{name}", k.Name, "{kind}", k.Kind)
 	args := make([]string, len(c.Args))
 	for i, arg := range c.Args {

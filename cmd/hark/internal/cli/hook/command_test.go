@@ -49,7 +49,7 @@ func TestCommand_parksNamesThatAreOptions(t *testing.T) {
 		{"delete|--name={name}", "--all", "delete|--name=--all"},
 		{"delete|Role/{name}", "--all", "delete|Role/--all"},
 	} {
-		args, err := Command{Path: "/bin/kubectl", Args: strings.Split(tc.args, "|")}.For(Key{Name: tc.name})
+		args, err := Command{Path: "/bin/kubectl", Args: strings.Split(tc.args, "|")}.ArgsFor(Key{Name: tc.name})
 		if (err != nil) != (tc.want == "") || err == nil && !slices.Equal(args, strings.Split(tc.want, "|")) {
 			t.Errorf("%s for %s: %q, %v", tc.args, tc.name, args, err)
 		}
@@ -65,7 +65,7 @@ func TestCommand_jobIsTheProgramOrItsScript(t *testing.T) {
 		"": {{"sh", "-c", "./a.sh"}, {"kubectl", "apply", "-f", "a.yaml"}, {"sudo", "kubectl", "-f", "a.yaml"}, {"python3", "-m", "a"}},
 	} {
 		for _, words := range commands {
-			if got, named := (Command{Path: words[0], Args: words[1:]}).Job(); named != (want != "") || named && got != want {
+			if got, named := (Command{Path: words[0], Args: words[1:]}).ProgramName(); named != (want != "") || named && got != want {
 				t.Errorf("%q: %s, %t; want %q", words, got, named, want)
 			}
 		}

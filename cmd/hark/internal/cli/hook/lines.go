@@ -6,9 +6,9 @@ import "bytes"
 // output, is passed on in pieces.
 const maxLine = 64 << 10
 
-// lines is a writer that splits a program's output into lines. It passes on all
+// lineWriter is a writer that splits a program's output into lines. It passes on all
 // complete lines of one Write together. It is not safe for concurrent use.
-type lines struct {
+type lineWriter struct {
 	pass func(block []byte)
 	// holds reports whether to hold a line back until another one comes. Nil holds
 	// none.
@@ -24,7 +24,7 @@ type lines struct {
 }
 
 // Write implements io.Writer. It never fails.
-func (l *lines) Write(p []byte) (int, error) {
+func (l *lineWriter) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
 		line, after, ended := bytes.Cut(rest, []byte("\n"))
 		if room := maxLine - len(l.begun); len(line) > room {
@@ -42,7 +42,7 @@ func (l *lines) Write(p []byte) (int, error) {
 }
 
 // add passes a line on with the next flush, or holds it back.
-func (l *lines) add(line []byte) {
+func (l *lineWriter) add(line []byte) {
 	l.releaseHeld()
 	line = bytes.TrimSuffix(line, []byte("\r"))
 	if l.takes != nil && bytes.HasPrefix(bytes.TrimLeft(line, " \t"), []byte("{")) {
@@ -56,11 +56,11 @@ func (l *lines) add(line []byte) {
 		l.held = bytes.Clone(line)
 		return
 	}
-	l.accept(line)
+	l.appendToBlock(line)
 }
 
-// accept adds a line to the next block.
-func (l *lines) accept(line []byte) {
+// appendToBlock adds a line to the next block.
+func (l *lineWriter) appendToBlock(line []byte) {
 	l.block = append(append(l.block, line...), '\n')
 	if line = bytes.TrimSpace(line); len(line) == 0 {
 		return
@@ -72,14 +72,14 @@ func (l *lines) accept(line []byte) {
 }
 
 // releaseHeld passes on the line that was held back, because it was not the last one.
-func (l *lines) releaseHeld() {
+func (l *lineWriter) releaseHeld() {
 	if l.held != nil {
-		l.accept(l.held)
+		l.appendToBlock(l.held)
 		l.held = nil
 	}
 }
 
-func (l *lines) flush() {
+func (l *lineWriter) flush() {
 	if len(l.block) > 0 {
 		l.pass(l.block)
 		l.block = l.block[:0]
@@ -88,7 +88,7 @@ func (l *lines) flush() {
 
 // close passes on an incomplete last line. It returns the line that is held back,
 // or nil.
-func (l *lines) close() (held []byte) {
+func (l *lineWriter) close() (held []byte) {
 	if len(l.begun) > 0 {
 		l.add(l.begun)
 		l.begun = nil

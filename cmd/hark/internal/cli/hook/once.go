@@ -65,16 +65,16 @@ type Once struct {
 // ctx ends, it ends the program with all its processes, and returns the cause of
 // ctx.
 func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
-	request, err := r.line()
+	request, err := r.jsonLine()
 	if err != nil {
 		return Result{}, err
 	}
-	args, err := o.Command.For(r.Key)
+	args, err := o.Command.ArgsFor(r.Key)
 	if err != nil {
 		return Result{}, err
 	}
-	stdout := &lines{pass: func(block []byte) { o.Output.Pass(r, false, block) }, holds: isResult}
-	stderr := &lines{pass: func(block []byte) { passStderr(o.Output, r, block) }}
+	stdout := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, false, block) }, holds: isResult}
+	stderr := &lineWriter{pass: func(block []byte) { passStderr(o.Output, r, block) }}
 	p, err := process.Start(process.Spec{
 		Path: o.Command.Path, Args: args, Env: slices.Concat(o.Command.Env, r.environment()),
 		Stdin: bytes.NewReader(request), Stdout: stdout, Stderr: stderr,
@@ -86,7 +86,7 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	stderr.close()
 	a, _ := parseAnswer(stdout.close())
 	r.redactAnswer(&a)
-	return outcome(err, a, r.lastOutput(stderr.last, stdout.last))
+	return resultOfExit(err, a, r.lastOutput(stderr.last, stdout.last))
 }
 
 func killAfter(d time.Duration) time.Duration {
@@ -103,13 +103,13 @@ func isResult(line []byte) bool {
 	return ok && a.isResult()
 }
 
-// outcome converts the end of a program to the result of a run. a is the result
+// resultOfExit converts the end of a program to the result of a run. a is the result
 // that the program wrote, if any.
-func outcome(err error, a answer, lastOutput string) (Result, error) {
+func resultOfExit(err error, a answer, lastOutput string) (Result, error) {
 	exit, exited := errors.AsType[*exec.ExitError](err)
 	switch {
 	case err == nil:
-		return a.outcome()
+		return a.toResult()
 	case !exited:
 		return Result{}, err
 	}
@@ -118,7 +118,7 @@ func outcome(err error, a answer, lastOutput string) (Result, error) {
 	case failed.Code == exitAgain:
 		return Result{}, ErrAgain
 	case failed.Code == exitPark && a.Park != nil && *a.Park != "":
-		return a.outcome()
+		return a.toResult()
 	case failed.Code == exitPark:
 		return Result{}, &ParkError{Reason: failed.Error(), Err: failed}
 	}

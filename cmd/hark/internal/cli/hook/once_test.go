@@ -133,7 +133,7 @@ func TestAProgramGetsTheWholeRequest(t *testing.T) {
 func TestADeletedObjectIsNullWithItsLastState(t *testing.T) {
 	r := question("web")
 	r.Object, r.Last, r.Deadline = nil, r.Object, nil
-	line, err := r.line()
+	line, err := r.jsonLine()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,23 +19,23 @@ func (r *Request) lastOutput(stderr, stdout []string) string {
 	if len(last) == 0 {
 		last = stdout
 	}
-	last = strings.Split(r.redacted(strings.Join(last, "\n")), "\n")
+	last = strings.Split(r.redactSecret(strings.Join(last, "\n")), "\n")
 	for len(last) > 1 && len(strings.Join(last, "; ")) > maxQuoted {
 		last = last[1:]
 	}
-	return clip(strings.Join(last, "; "))
+	return truncate(strings.Join(last, "; "))
 }
 
-func clip(text string) string {
+func truncate(text string) string {
 	if len(text) > maxQuoted {
 		text = strings.ToValidUTF8(strings.Clone(text[:maxQuoted]), "") // without half a character
 	}
 	return text
 }
 
-// redacted returns a text without the old and new values of the request's Secret. The text is
+// redactSecret returns a text without the old and new values of the request's Secret. The text is
 // unchanged for other kinds, and if r is nil.
-func (r *Request) redacted(text string) string {
+func (r *Request) redactSecret(text string) string {
 	if r == nil || r.Key.APIVersion != "v1" || r.Key.Kind != "Secret" || text == "" {
 		return text
 	}
@@ -59,17 +59,17 @@ func (r *Request) redacted(text string) string {
 func (r *Request) redactAnswer(a *answer) {
 	for _, text := range [...]*string{a.Park, a.Error} {
 		if text != nil {
-			*text = r.redacted(*text)
+			*text = r.redactSecret(*text)
 		}
 	}
 	if a.RequeueAfter != nil {
 		if _, err := requeueAfter(*a.RequeueAfter); err != nil {
-			*a.RequeueAfter = r.redacted(*a.RequeueAfter)
+			*a.RequeueAfter = r.redactSecret(*a.RequeueAfter)
 		}
 	}
 }
 
 // passStderr passes lines on without the values of the request's Secret.
 func passStderr(output Output, r *Request, block []byte) {
-	output.Pass(r, true, []byte(r.redacted(string(block))))
+	output.Pass(r, true, []byte(r.redactSecret(string(block))))
 }

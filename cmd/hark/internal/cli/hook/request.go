@@ -90,8 +90,8 @@ func (t *Time) UnmarshalText(text []byte) error {
 	return err
 }
 
-// line returns the request as one line of JSON.
-func (r *Request) line() ([]byte, error) {
+// jsonLine returns the request as one line of JSON.
+func (r *Request) jsonLine() ([]byte, error) {
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)
 	encoder.SetEscapeHTML(false)
@@ -111,7 +111,7 @@ func (r *Request) environment() []string {
 		"HARK_NAMESPACE=" + r.Key.Namespace,
 		"HARK_NAME=" + r.Key.Name,
 		"HARK_RESOURCE_VERSION=" + r.resourceVersion(),
-		"HARK_CAUSE=" + r.cause(),
+		"HARK_CAUSE=" + r.joinCauses(),
 		"HARK_MERGED=" + strconv.Itoa(r.Merged),
 		"HARK_ATTEMPT=" + strconv.Itoa(r.Attempt),
 		"HARK_DEADLINE=",
@@ -137,8 +137,8 @@ func (r *Request) resourceVersion() string {
 	return version
 }
 
-// cause joins the different causes: "watch", or "initial,watch".
-func (r *Request) cause() string {
+// joinCauses joins the different causes: "watch", or "initial,watch".
+func (r *Request) joinCauses() string {
 	var names []string
 	seen := map[string]bool{}
 	for _, c := range r.Causes {

@@ -9,11 +9,11 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/process"
 )
 
-// resident is a running program that answers requests, one at a time.
-type resident struct {
+// residentProgram is a running program that answers requests, one at a time.
+type residentProgram struct {
 	process    *process.Process
 	stdin      *os.File
-	stderr     *stderr
+	stderr     *stderrReader
 	answers    chan answer   // room for one
 	ended      chan struct{} // closed when the program has ended and all its output was passed on
 	lastOutput string        // the last lines for the last request; set before ended is closed
@@ -23,14 +23,14 @@ type resident struct {
 	latest  *Request   // the last request that was sent
 }
 
-func startResident(command Command, env []string, output Output) (*resident, error) {
+func startResident(command Command, env []string, output Output) (*residentProgram, error) {
 	read, write, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = read.Close() }() // the program has its own
-	r := &resident{stdin: write, answers: make(chan answer, 1), ended: make(chan struct{})}
-	stdout := &lines{pass: func(block []byte) { output.Pass(r.currentRequest(), false, block) }, takes: r.answered}
+	r := &residentProgram{stdin: write, answers: make(chan answer, 1), ended: make(chan struct{})}
+	stdout := &lineWriter{pass: func(block []byte) { output.Pass(r.currentRequest(), false, block) }, takes: r.handleAnswerLine}
 	r.stderr, err = newStderr(func(block []byte) { passStderr(output, r.currentRequest(), block) })
 	if err != nil {
 		_ = write.Close()
@@ -55,15 +55,15 @@ func startResident(command Command, env []string, output Output) (*resident, err
 
 // currentRequest returns the request to which the program's current output belongs: the
 // last one that was sent.
-func (r *resident) currentRequest() *Request {
+func (r *residentProgram) currentRequest() *Request {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.latest
 }
 
-// answered handles a line of stdout. It returns true if the line answers the
+// handleAnswerLine handles a line of stdout. It returns true if the line answers the
 // current request. Without a request a line is never an answer.
-func (r *resident) answered(line []byte) bool {
+func (r *residentProgram) handleAnswerLine(line []byte) bool {
 	a, ok := parseAnswer(line)
 	if !ok {
 		return false
@@ -78,14 +78,14 @@ func (r *resident) answered(line []byte) bool {
 	return true
 }
 
-// ask sends a request and waits for the answer. After an error the program cannot
+// roundTrip sends a request and waits for the answer. After an error the program cannot
 // be used any more.
-func (r *resident) ask(ctx context.Context, request *Request, killAfter time.Duration) (answer, error) {
+func (r *residentProgram) roundTrip(ctx context.Context, request *Request, killAfter time.Duration) (answer, error) {
 	if err := r.stderr.flush(ctx); err != nil {
 		return answer{}, err
 	}
 	if err := r.send(ctx, request, killAfter); err != nil {
-		r.end(killAfter) // it has ended, or does not read its stdin
+		r.terminate(killAfter) // it has ended, or does not read its stdin
 		return r.lastAnswer()
 	}
 	select {
@@ -100,8 +100,8 @@ func (r *resident) ask(ctx context.Context, request *Request, killAfter time.Dur
 
 // send writes a request. It returns soon after ctx ends, even if the program does
 // not read.
-func (r *resident) send(ctx context.Context, request *Request, killAfter time.Duration) error {
-	line, err := request.line()
+func (r *residentProgram) send(ctx context.Context, request *Request, killAfter time.Duration) error {
+	line, err := request.jsonLine()
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (r *resident) send(ctx context.Context, request *Request, killAfter time.Du
 	stop := context.AfterFunc(ctx, func() {
 		defer close(woken)
 		if r.stdin.SetWriteDeadline(time.Unix(1, 0)) != nil {
-			r.process.End(killAfter) // this system has no deadlines for pipes
+			r.process.Terminate(killAfter) // this system has no deadlines for pipes
 		}
 	})
 	_, err = r.stdin.Write(line)
@@ -124,7 +124,7 @@ func (r *resident) send(ctx context.Context, request *Request, killAfter time.Du
 
 // lastAnswer returns the answer of a program that has ended, or the error with
 // which it ended.
-func (r *resident) lastAnswer() (answer, error) {
+func (r *residentProgram) lastAnswer() (answer, error) {
 	select {
 	case a := <-r.answers:
 		return a, nil
@@ -133,22 +133,22 @@ func (r *resident) lastAnswer() (answer, error) {
 	return answer{}, endedError(r.process.Err(), r.lastOutput)
 }
 
-// end ends the program.
-func (r *resident) end(killAfter time.Duration) {
+// terminate ends the program.
+func (r *residentProgram) terminate(killAfter time.Duration) {
 	_ = r.stdin.Close()
-	r.process.End(killAfter)
+	r.process.Terminate(killAfter)
 	<-r.ended
 }
 
-// finish closes the program's stdin. If the program has not ended after killAfter,
-// finish ends it.
-func (r *resident) finish(killAfter time.Duration) {
+// closeAndWait closes the program's stdin. If the program has not ended after killAfter,
+// closeAndWait ends it.
+func (r *residentProgram) closeAndWait(killAfter time.Duration) {
 	_ = r.stdin.Close()
 	timer := time.NewTimer(killAfter)
 	defer timer.Stop()
 	select {
 	case <-r.ended:
 	case <-timer.C:
-		r.end(killAfter)
+		r.terminate(killAfter)
 	}
 }

@@ -12,33 +12,33 @@ import (
 // process keeps it open.
 const linger = time.Second
 
-// stderr reads the standard error of a program that answers one request after the
+// stderrReader reads the standard error of a program that answers one request after the
 // other. Stdout and stderr are two pipes, so an answer can overtake the lines before it.
 // This process therefore writes a mark into the program's stderr between two requests:
 // the lines before it belong to the first one.
-type stderr struct {
+type stderrReader struct {
 	read, write *os.File
 	mark        []byte        // a zero byte and random text
 	marks       chan struct{} // gets a value for each mark that was read; room for one
 	ended       chan struct{}
-	lines       lines // for the reading goroutine until ended
+	lines       lineWriter // for the reading goroutine until ended
 }
 
-func newStderr(pass func(block []byte)) (*stderr, error) {
+func newStderr(pass func(block []byte)) (*stderrReader, error) {
 	read, write, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	e := &stderr{
+	e := &stderrReader{
 		read: read, write: write, mark: []byte("\x00" + rand.Text()),
-		marks: make(chan struct{}, 1), ended: make(chan struct{}), lines: lines{pass: pass},
+		marks: make(chan struct{}, 1), ended: make(chan struct{}), lines: lineWriter{pass: pass},
 	}
-	go e.pass()
+	go e.forwardLines()
 	return e, nil
 }
 
-// pass passes lines on until the pipe ends.
-func (e *stderr) pass() {
+// forwardLines passes lines on until the pipe ends.
+func (e *stderrReader) forwardLines() {
 	defer close(e.ended)
 	defer e.lines.close()
 	buffer, begun := make([]byte, 32<<10), 0 // begun is the number of bytes that may be the beginning of a mark
@@ -70,7 +70,7 @@ func (e *stderr) pass() {
 
 // flush returns when all output that the program has written so far has been
 // passed on. It returns the cause of ctx if that ends first.
-func (e *stderr) flush(ctx context.Context) error {
+func (e *stderrReader) flush(ctx context.Context) error {
 	if _, err := e.write.Write(e.mark); err != nil {
 		return nil // the program has ended, which the caller will see
 	}
@@ -85,7 +85,7 @@ func (e *stderr) flush(ctx context.Context) error {
 
 // close waits until all output of an ended program has been passed on. It returns
 // the last lines for the last request.
-func (e *stderr) close() (last []string) {
+func (e *stderrReader) close() (last []string) {
 	_ = e.write.Close()
 	timer := time.AfterFunc(linger, func() { _ = e.read.Close() })
 	defer timer.Stop()

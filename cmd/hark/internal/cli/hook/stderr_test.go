@@ -70,7 +70,7 @@ func FuzzStderrPartsAtMarks(f *testing.F) {
 			t.Fatal(err)
 		}
 		var want bytes.Buffer
-		plain := lines{pass: func(block []byte) { want.Write(block) }}
+		plain := lineWriter{pass: func(block []byte) { want.Write(block) }}
 		random := rand.New(rand.NewPCG(seed, 0))
 		for i, part := range bytes.Split(output, []byte("|")) {
 			if i > 0 {

@@ -29,16 +29,16 @@ type Stream struct {
 
 	mu    sync.Mutex // guards the fields below
 	idle  []*streamSlot
-	seats int
+	slots int
 }
 
 // streamSlot holds one program at a time, and its replacement after a crash. Only one
-// run uses a seat at a time.
+// run uses a slot at a time.
 type streamSlot struct {
 	number  int
-	program *resident // nil when there is none
-	crashes int       // since the last answer
-	crashed time.Time // the last time
+	program *residentProgram // nil when there is none
+	crashes int              // since the last answer
+	crashed time.Time        // the last time
 }
 
 // Run implements engine.Program. It sends the request and waits for the answer. If
@@ -46,37 +46,37 @@ type streamSlot struct {
 // starts a new program. When ctx ends, Run ends the program, and its error wraps
 // the cause and ErrSilent.
 func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
-	streamSlot := s.take()
-	defer s.put(streamSlot)
-	if err := s.ensure(ctx, streamSlot); err != nil {
+	streamSlot := s.acquireSlot()
+	defer s.releaseSlot(streamSlot)
+	if err := s.ensureRunning(ctx, streamSlot); err != nil {
 		return Result{}, err
 	}
-	a, err := streamSlot.program.ask(ctx, r, killAfter(s.KillAfter))
+	a, err := streamSlot.program.roundTrip(ctx, r, killAfter(s.KillAfter))
 	switch {
 	case err == nil:
 		streamSlot.crashes = 0
 		r.redactAnswer(&a)
-		return a.outcome()
+		return a.toResult()
 	case ctx.Err() != nil:
-		streamSlot.program.end(killAfter(s.KillAfter))
+		streamSlot.program.terminate(killAfter(s.KillAfter))
 		streamSlot.program = nil
 		return Result{}, fmt.Errorf("%w: %w", context.Cause(ctx), ErrSilent)
 	}
-	streamSlot.crash(killAfter(s.KillAfter))
+	streamSlot.recordCrash(killAfter(s.KillAfter))
 	return Result{}, err
 }
 
-// take returns a free seat, preferably one with a running program.
-func (s *Stream) take() *streamSlot {
+// acquireSlot returns a free slot, preferably one with a running program.
+func (s *Stream) acquireSlot() *streamSlot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.idle) == 0 {
-		s.seats++
-		return &streamSlot{number: s.seats}
+		s.slots++
+		return &streamSlot{number: s.slots}
 	}
 	best := 0
 	for i, candidate := range s.idle {
-		if candidate.running() || candidate.crashes < s.idle[best].crashes && !s.idle[best].running() {
+		if candidate.isRunning() || candidate.crashes < s.idle[best].crashes && !s.idle[best].isRunning() {
 			best = i
 		}
 	}
@@ -85,14 +85,14 @@ func (s *Stream) take() *streamSlot {
 	return streamSlot
 }
 
-func (s *Stream) put(streamSlot *streamSlot) {
+func (s *Stream) releaseSlot(streamSlot *streamSlot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.idle = append(s.idle, streamSlot)
 }
 
-// running reports whether the seat has a program that has not ended.
-func (s *streamSlot) running() bool {
+// isRunning reports whether the slot has a program that has not ended.
+func (s *streamSlot) isRunning() bool {
 	if s.program == nil {
 		return false
 	}
@@ -104,23 +104,23 @@ func (s *streamSlot) running() bool {
 	}
 }
 
-// crash removes a program that has ended or closed its stdin, and counts the
+// recordCrash removes a program that has ended or closed its stdin, and counts the
 // crash.
-func (s *streamSlot) crash(killAfter time.Duration) {
-	s.program.end(killAfter)
+func (s *streamSlot) recordCrash(killAfter time.Duration) {
+	s.program.terminate(killAfter)
 	s.program = nil
 	s.crashes++
 	s.crashed = time.Now()
 }
 
-// ensure starts a program if none is running. After several crashes in a row it
+// ensureRunning starts a program if none is running. After several crashes in a row it
 // waits first.
-func (s *Stream) ensure(ctx context.Context, streamSlot *streamSlot) error {
-	if streamSlot.running() {
+func (s *Stream) ensureRunning(ctx context.Context, streamSlot *streamSlot) error {
+	if streamSlot.isRunning() {
 		return nil
 	}
 	if streamSlot.program != nil {
-		streamSlot.crash(killAfter(s.KillAfter))
+		streamSlot.recordCrash(killAfter(s.KillAfter))
 	}
 	if streamSlot.crashes > 1 {
 		timer := time.NewTimer(time.Until(streamSlot.crashed.Add(restarts.Delay(streamSlot.crashes - 1))))
@@ -152,7 +152,7 @@ func (s *Stream) Close() {
 	var ending sync.WaitGroup
 	for _, streamSlot := range idle {
 		if streamSlot.program != nil {
-			ending.Go(func() { streamSlot.program.finish(killAfter(s.KillAfter)) })
+			ending.Go(func() { streamSlot.program.closeAndWait(killAfter(s.KillAfter)) })
 		}
 	}
 	ending.Wait()

@@ -122,8 +122,8 @@ func TestStream_waitsLongerAfterEachCrash(t *testing.T) {
 			t.Errorf("%s; want exit code 4", got)
 		}
 	}
-	streamSlot := s.take()
-	defer s.put(streamSlot)
+	streamSlot := s.acquireSlot()
+	defer s.releaseSlot(streamSlot)
 	if next := restarts.Delay(streamSlot.crashes - 1); streamSlot.crashes != 3 || next != 200*time.Millisecond {
 		t.Errorf("%d crashes, the next start after %s; want 3 and 200ms", streamSlot.crashes, next)
 	}
@@ -168,19 +168,19 @@ func TestConcurrentRunsHaveTheirOwnPrograms(t *testing.T) {
 	pids := make(chan string, workers)
 	var running sync.WaitGroup
 	for range workers {
-		streamSlot := s.take() // all at the same time
+		streamSlot := s.acquireSlot() // all at the same time
 		running.Go(func() {
-			if err := s.ensure(t.Context(), streamSlot); err != nil {
+			if err := s.ensureRunning(t.Context(), streamSlot); err != nil {
 				t.Error(err)
 			}
-			a, err := streamSlot.program.ask(t.Context(), question("pid"), time.Second)
+			a, err := streamSlot.program.roundTrip(t.Context(), question("pid"), time.Second)
 			if err != nil {
 				t.Error(err)
 				return
 			}
 			pids <- *a.Error
 		})
-		t.Cleanup(func() { s.put(streamSlot); s.Close() })
+		t.Cleanup(func() { s.releaseSlot(streamSlot); s.Close() })
 	}
 	running.Wait()
 	close(pids)

@@ -24,8 +24,8 @@ func (g *group) start(cmd *exec.Cmd) error {
 	return nil
 }
 
-// leftovers reports whether the session has processes after its leader has ended.
-func (g *group) leftovers() bool { return g.signal(0) }
+// hasLeftovers reports whether the session has processes after its leader has ended.
+func (g *group) hasLeftovers() bool { return g.signal(0) }
 
 func (g *group) terminate() { g.signal(syscall.SIGTERM) }
 

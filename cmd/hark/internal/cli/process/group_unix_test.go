@@ -73,7 +73,7 @@ func start(t *testing.T, s Spec) *Process {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { p.End(0) })
+	t.Cleanup(func() { p.Terminate(0) })
 	return p
 }
 

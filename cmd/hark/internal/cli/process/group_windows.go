@@ -86,8 +86,8 @@ type accounting struct {
 
 const basicAccountingInformation = 1 // JobObjectBasicAccountingInformation
 
-// leftovers reports whether the job has processes.
-func (g *group) leftovers() bool {
+// hasLeftovers reports whether the job has processes.
+func (g *group) hasLeftovers() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.job == 0 {

@@ -23,13 +23,13 @@ const guardName = "hark-run-guard"
 // most packages are initialized, so that it stays small.
 func init() {
 	if os.Args[0] == guardName {
-		guard()
+		runGuard()
 		os.Exit(0)
 	}
 }
 
-// order is a line that the guard reads: a letter, a number and a quoted path.
-type order struct {
+// guardCommand is a line that the guard reads: a letter, a number and a quoted path.
+type guardCommand struct {
 	what   rune
 	number int
 	path   string
@@ -43,17 +43,17 @@ const (
 	removed = 'r' // it is gone
 )
 
-// guard follows orders until the other process has ended, and then kills the sessions that
+// runGuard follows orders until the other process has ended, and then kills the sessions that
 // are left. It also does so when an order that was announced does not come. At its end it
 // removes the temporary directories.
-func guard() {
+func runGuard() {
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP) // it ends with the other process
-	orders := make(chan order)
+	orders := make(chan guardCommand)
 	go func() {
 		defer close(orders)
 		in := bufio.NewReader(os.Stdin)
 		for {
-			var o order
+			var o guardCommand
 			if _, err := fmt.Fscanf(in, "%c%d %q\n", &o.what, &o.number, &o.path); err != nil {
 				return
 			}
@@ -103,36 +103,36 @@ func guard() {
 const guardPatience = 10 * time.Second
 
 // sessions holds the running sessions.
-var sessions guarded
+var sessions guardedSessions
 
-// guarded holds the sessions that the guard knows.
-type guarded struct {
+// guardedSessions holds the sessions that the guard knows.
+type guardedSessions struct {
 	mu      sync.Mutex // guards the fields below
 	running map[int]bool
 	guard   *os.File      // a pipe to the guard, nil when there is none
 	silence time.Duration // see Watchdog; 0 means none
 }
 
-func (g *guarded) add(session int) {
+func (g *guardedSessions) add(session int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.running == nil {
 		g.running = map[int]bool{}
 	}
 	g.running[session] = true
-	g.notifyGuard(order{what: begun, number: session})
+	g.notifyGuard(guardCommand{what: begun, number: session})
 }
 
-func (g *guarded) remove(session int) {
+func (g *guardedSessions) remove(session int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.running, session)
-	g.notifyGuard(order{what: over, number: session})
+	g.notifyGuard(guardCommand{what: over, number: session})
 }
 
 // guardDir tells the guard whether a temporary directory exists.
 func guardDir(dir string, exists bool) {
-	o := order{what: removed, path: dir}
+	o := guardCommand{what: removed, path: dir}
 	if exists {
 		o.what = created
 	}
@@ -143,22 +143,22 @@ func guardDir(dir string, exists bool) {
 
 // notifyGuard gives the guard an order. If no guard is running, it starts one and sends
 // it all sessions and directories. If that fails, the next order tries again.
-func (g *guarded) notifyGuard(o order) {
+func (g *guardedSessions) notifyGuard(o guardCommand) {
 	if g.send(o) {
 		return
 	}
 	_ = g.guard.Close() // of nil it is an error
 	g.guard = startGuard()
 	for session := range g.running {
-		g.send(order{what: begun, number: session})
+		g.send(guardCommand{what: begun, number: session})
 	}
 	for dir := range tempDirs.Range {
-		g.send(order{what: created, path: dir.(string)})
+		g.send(guardCommand{what: created, path: dir.(string)})
 	}
-	g.send(order{what: alive, number: int(g.silence.Milliseconds())})
+	g.send(guardCommand{what: alive, number: int(g.silence.Milliseconds())})
 }
 
-func (g *guarded) send(o order) bool {
+func (g *guardedSessions) send(o guardCommand) bool {
 	_, err := fmt.Fprintf(g.guard, "%c%d %q\n", o.what, o.number, o.path) // of nil, too
 	return err == nil
 }
@@ -172,7 +172,7 @@ func Watchdog(ctx context.Context, limit time.Duration) {
 		sessions.mu.Lock()
 		defer sessions.mu.Unlock()
 		sessions.silence = limit
-		sessions.send(order{what: alive, number: int(limit.Milliseconds())})
+		sessions.send(guardCommand{what: alive, number: int(limit.Milliseconds())})
 	}
 	defer announce(0)
 	for {

@@ -83,11 +83,11 @@ func (p *Process) run(started chan<- error) {
 // gives up on a process that hangs in the kernel.
 func (p *Process) endLeftovers() {
 	defer p.group.release()
-	if !p.group.leftovers() {
+	if !p.group.hasLeftovers() {
 		return
 	}
 	p.group.terminate()
-	for asked := time.Now(); p.group.leftovers() && time.Since(asked) < 2*leftoverGrace; time.Sleep(pollPause) {
+	for asked := time.Now(); p.group.hasLeftovers() && time.Since(asked) < 2*leftoverGrace; time.Sleep(pollPause) {
 		if time.Since(asked) > leftoverGrace {
 			p.group.kill()
 		}
@@ -109,14 +109,14 @@ func (p *Process) Wait(ctx context.Context, killAfter time.Duration) error {
 	case <-p.ended:
 		return p.err
 	case <-ctx.Done():
-		p.End(killAfter)
+		p.Terminate(killAfter)
 		return context.Cause(ctx)
 	}
 }
 
-// End asks the group to end, kills it after killAfter, and returns when it has
+// Terminate asks the group to end, kills it after killAfter, and returns when it has
 // ended.
-func (p *Process) End(killAfter time.Duration) {
+func (p *Process) Terminate(killAfter time.Duration) {
 	p.group.terminate()
 	timer := time.NewTimer(killAfter)
 	defer timer.Stop()

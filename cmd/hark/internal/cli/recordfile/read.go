@@ -66,7 +66,7 @@ func notARecording(env *cmdutil.Env, name string, err error) error {
 // WarnIfUnfinished reports on standard error that a recording has no end.
 func WarnIfUnfinished(env *cmdutil.Env, t *File) {
 	if !t.Ended() {
-		env.Note(env.Say(text.RecordingOpen))
+		env.PrintNotice(env.Say(text.RecordingOpen))
 	}
 }
 
@@ -82,7 +82,7 @@ func CheckDamage(env *cmdutil.Env, err error) error {
 		name = "stdin"
 	}
 	if damage.Cut {
-		env.Note(env.Say(text.RecordingCut, "offset", offset, "file", name))
+		env.PrintNotice(env.Say(text.RecordingCut, "offset", offset, "file", name))
 		return nil
 	}
 	return cmdutil.NewFailure(env.Say(text.RecordingDamage, "reason", err.Error()), env.Say(text.TryWhole, "file", console.Quote(name), "offset", offset), err)
@@ -98,7 +98,7 @@ func fileError(env *cmdutil.Env, path string, err error) *cmdutil.Failure {
 
 // PrintedEvent converts a recorded event for the printer.
 func PrintedEvent(p *printer.Printer, stream record.Stream, e record.Event, before *record.Event) printer.Event {
-	event := follow.Printed(p, stream.Kind, InformerEvent(e, before), e.Time.Local())
+	event := follow.ToPrinterEvent(p, stream.Kind, InformerEvent(e, before), e.Time.Local())
 	if e.Err != "" { // the object has nothing but its metadata
 		event.Object, event.Err = nil, errors.New(e.Err)
 	}

@@ -115,13 +115,13 @@ func (o *reporter) printResult(r *controller.Reconcile) {
 	case r.Outcome == workqueue.Retried && errors.Is(r.Err, hook.ErrAgain):
 		outcome = text.RunAgain
 	}
-	line := o.env.Say(outcome, "run", o.label(key, engine.TypeOf(r), r.Tries), "took", rounded(r.Duration).String(),
-		"pause", rounded(r.Next).String(), "reason", failureReason(r.Err))
+	line := o.env.Say(outcome, "run", o.label(key, engine.TypeOf(r), r.Tries), "took", roundDuration(r.Duration).String(),
+		"pause", roundDuration(r.Next).String(), "reason", failureReason(r.Err))
 	o.env.Log(text.Printable(cmdutil.OneLine(line)))
 }
 
-// rounded rounds a duration to two or three digits.
-func rounded(d time.Duration) time.Duration {
+// roundDuration rounds a duration to two or three digits.
+func roundDuration(d time.Duration) time.Duration {
 	if d < time.Second {
 		return d.Round(time.Millisecond)
 	}
@@ -281,7 +281,7 @@ type dryRun struct {
 }
 
 func (d *dryRun) Run(_ context.Context, r *hook.Request) (hook.Result, error) {
-	args, err := d.command.For(r.Key)
+	args, err := d.command.ArgsFor(r.Key)
 	if err != nil {
 		return hook.Result{}, err
 	}

@@ -65,7 +65,7 @@ func ParseTargets(args []string) ([]Target, error) {
 			out = append(out, options)
 		}
 	}
-	return unique(out), nil
+	return uniqueTargets(out), nil
 }
 
 // optionStart needs the equals sign, because names such as system:node have colons.
@@ -119,7 +119,7 @@ func typesAndNames(list string, names []string) ([]Target, error) {
 			out = append(out, Target{Kind: kind, Name: name})
 		}
 	}
-	return unique(out), nil
+	return uniqueTargets(out), nil
 }
 
 // ParseTypeAndName reads TYPE/NAME.
@@ -134,8 +134,8 @@ func ParseTypeAndName(arg string) (Target, error) {
 	return Target{Kind: kind, Name: name}, nil
 }
 
-// unique keeps the first of equal targets.
-func unique(targets []Target) []Target {
+// uniqueTargets keeps the first of equal targets.
+func uniqueTargets(targets []Target) []Target {
 	var out []Target
 	for _, t := range targets {
 		if !slices.Contains(out, t) {

@@ -54,7 +54,7 @@ var namespacesResource = schema.GroupVersionResource{Version: "v1", Resource: "n
 // namespaceLists completes the last namespace of a list.
 func (f *Flags) namespaceLists(ctx context.Context, typed string) []string {
 	last := strings.LastIndexAny(typed, ",=") + 1
-	return prefixed(typed[:last], f.objectNames(ctx, namespacesResource, "", typed[last:]))
+	return addPrefix(typed[:last], f.objectNames(ctx, namespacesResource, "", typed[last:]))
 }
 
 // completeArgument completes TYPE, TYPE,TYPE, TYPE NAME, TYPE/NAME and :n=NS. After an
@@ -65,18 +65,18 @@ func (f *Flags) completeArgument(ctx context.Context, args []string, typed strin
 	case len(options) > 0 && options[len(options)-1] == ":n=":
 		return f.namespaceLists(ctx, typed), cobra.ShellCompDirectiveNoFileComp
 	case slashed:
-		return prefixed(kind+"/", f.namesOf(ctx, kind, name)), cobra.ShellCompDirectiveNoFileComp
+		return addPrefix(kind+"/", f.namesOf(ctx, kind, name)), cobra.ShellCompDirectiveNoFileComp
 	case len(args) == 0 || strings.ContainsAny(args[0], "/="):
 		comma := strings.LastIndexByte(typed, ',') + 1
-		return prefixed(typed[:comma], f.kinds(typed[comma:])), cobra.ShellCompDirectiveNoFileComp
+		return addPrefix(typed[:comma], f.matchingKinds(typed[comma:])), cobra.ShellCompDirectiveNoFileComp
 	case strings.Contains(args[0], ","):
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	return f.namesOf(ctx, args[0], typed), cobra.ShellCompDirectiveNoFileComp
 }
 
-// kinds returns the types that can be watched and begin with the typed text.
-func (f *Flags) kinds(typed string) []string {
+// matchingKinds returns the types that can be watched and begin with the typed text.
+func (f *Flags) matchingKinds(typed string) []string {
 	config, _, err := f.Connection.Config()
 	if err != nil {
 		return nil
@@ -157,8 +157,8 @@ func beginningWith(typed string, choices []string) []string {
 	return slices.Compact(out)
 }
 
-// prefixed adds the text before the completed word to each choice.
-func prefixed(before string, choices []string) []string {
+// addPrefix adds the text before the completed word to each choice.
+func addPrefix(before string, choices []string) []string {
 	for i := range choices {
 		choices[i] = before + choices[i]
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/gocampus/hark/internal/dashapi"
 )
 
-// columns aligns the cells of rows, two blanks apart. The last one is not padded.
-func columns(rows [][]string) []string {
+// alignColumns aligns the cells of rows, two blanks apart. The last one is not padded.
+func alignColumns(rows [][]string) []string {
 	var widths []int
 	for _, row := range rows {
 		for i, cell := range row {
@@ -41,8 +41,8 @@ func columns(rows [][]string) []string {
 	return lines
 }
 
-// age writes the time between two moments as kubectl does, and "-" if there is none.
-func age(since, now time.Time) string {
+// formatAge writes the time between two moments as kubectl does, and "-" if there is none.
+func formatAge(since, now time.Time) string {
 	if since.IsZero() {
 		return "-"
 	}
@@ -59,11 +59,11 @@ func formatDuration(d time.Duration) string {
 	return duration.HumanDuration(d)
 }
 
-func seconds(s float64) string { return formatDuration(time.Duration(s * float64(time.Second))) }
+func formatSeconds(s float64) string { return formatDuration(time.Duration(s * float64(time.Second))) }
 
 // formatOverview writes a dashboard's state.
 func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key) []string {
-	head := []string{st.Program, env.Say(text.DashUp, "age", age(st.Started, st.Time))}
+	head := []string{st.Program, env.Say(text.DashUp, "age", formatAge(st.Started, st.Time))}
 	if st.Server != "" {
 		head = append(head, env.Say(text.DashServer, "version", st.Server))
 	}
@@ -74,21 +74,21 @@ func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key)
 		text.HeadParked, text.HeadScheduled, text.HeadRuns, text.HeadHandled)}
 	for _, c := range st.Controllers {
 		rows = append(rows, []string{
-			c.Name, translateState(env, c.State), fmt.Sprint(c.Keys.Queued), age(c.OldestQueued, st.Time), fmt.Sprintf("%d/%d", c.Keys.Running, c.Workers),
-			fmt.Sprint(c.Keys.Retrying), fmt.Sprint(c.Keys.Parked), fmt.Sprint(c.Keys.Scheduled), fmt.Sprintf("%.1f", c.PerSecond.Runs), age(c.LastHandled, st.Time),
+			c.Name, translateState(env, c.State), fmt.Sprint(c.Keys.Queued), formatAge(c.OldestQueued, st.Time), fmt.Sprintf("%d/%d", c.Keys.Running, c.Workers),
+			fmt.Sprint(c.Keys.Retrying), fmt.Sprint(c.Keys.Parked), fmt.Sprint(c.Keys.Scheduled), fmt.Sprintf("%.1f", c.PerSecond.Runs), formatAge(c.LastHandled, st.Time),
 		})
 	}
 	if len(st.Controllers) > 0 {
-		lines = append(append(lines, columns(rows)...), "")
+		lines = append(append(lines, alignColumns(rows)...), "")
 	}
 
 	rows = [][]string{headerRow(env, text.HeadInformer, text.HeadState, text.HeadSince, text.HeadObjects, text.HeadEvents, text.HeadLast)}
 	for _, i := range st.Informers {
 		rows = append(rows, []string{
-			i.ID, translateState(env, i.State), age(i.Since, st.Time), fmt.Sprint(i.Objects), fmt.Sprintf("%.1f", i.EventsPerSecond), age(i.LastEvent, st.Time),
+			i.ID, translateState(env, i.State), formatAge(i.Since, st.Time), fmt.Sprint(i.Objects), fmt.Sprintf("%.1f", i.EventsPerSecond), formatAge(i.LastEvent, st.Time),
 		})
 	}
-	lines = append(lines, columns(rows)...)
+	lines = append(lines, alignColumns(rows)...)
 	if len(failing) == 0 {
 		return lines
 	}
@@ -98,9 +98,9 @@ func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key)
 		if !k.Next.IsZero() {
 			next = formatDuration(k.Next.Sub(st.Time))
 		}
-		rows = append(rows, []string{k.ID, translateState(env, k.State), age(k.Since, st.Time), fmt.Sprint(k.Tries), next, cmdutil.OneLine(k.Error)})
+		rows = append(rows, []string{k.ID, translateState(env, k.State), formatAge(k.Since, st.Time), fmt.Sprint(k.Tries), next, cmdutil.OneLine(k.Error)})
 	}
-	return append(append(lines, ""), columns(rows)...)
+	return append(append(lines, ""), alignColumns(rows)...)
 }
 
 // formatProblems says what needs attention, and which other processes work.
@@ -111,7 +111,7 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 		if a.Different > 1 {
 			reason = env.Say(text.DashDifferent, "count", fmt.Sprint(a.Different), "error", reason)
 		}
-		rows = append(rows, []string{"! " + describeProblem(env, &a), age(a.Since, st.Time), reason})
+		rows = append(rows, []string{"! " + describeProblem(env, &a), formatAge(a.Since, st.Time), reason})
 	}
 	var others []string
 	calm := text.DashStandsBy
@@ -123,7 +123,7 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 	if len(others) == 0 {
 		calm = text.DashAllWell
 	}
-	lines := columns(rows)
+	lines := alignColumns(rows)
 	if len(lines) == 0 {
 		lines = append(lines, env.Say(calm))
 	}
@@ -182,7 +182,7 @@ func formatKey(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []string {
 	if state == "done" && k.Object == nil && len(k.Runs) > 0 {
 		state = cmp.Or(k.Runs[0].Absence, "not found")
 	}
-	lines := []string{strings.Join([]string{k.ID, k.Kind, translateState(env, state), age(k.Since, k.Time)}, "  ")}
+	lines := []string{strings.Join([]string{k.ID, k.Kind, translateState(env, state), formatAge(k.Since, k.Time)}, "  ")}
 	facts := [][]string{}
 	fact := func(name text.Message, value string) {
 		if value != "" {
@@ -203,7 +203,7 @@ func formatKey(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []string {
 	}
 	fact(text.HeadWaitsFor, strings.Join(k.WaitsFor, ", "))
 	for _, stale := range k.Stale {
-		fact(text.HeadStale, stale.Informer+" "+age(stale.Since, k.Time))
+		fact(text.HeadStale, stale.Informer+" "+formatAge(stale.Since, k.Time))
 	}
 	if k.Dropped != nil {
 		fact(text.HeadDropped, fmt.Sprint(k.Dropped.Count))
@@ -211,7 +211,7 @@ func formatKey(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []string {
 	if k.Loop != nil {
 		fact(text.HeadLoop, env.Say(text.AttentionLoop, "key", k.ID, "runs", fmt.Sprint(k.Loop.Runs), "field", k.Loop.Field))
 	}
-	lines = append(lines, columns(facts)...)
+	lines = append(lines, alignColumns(facts)...)
 	rows := [][]string{headerRow(env, text.HeadTime, text.HeadTry, text.HeadResult, text.HeadWaited, text.HeadRan, text.HeadWhy)}
 	for _, r := range k.Runs {
 		if r.Gap > 0 {
@@ -223,11 +223,11 @@ func formatKey(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []string {
 			why = append(why, describeCause(env, &c))
 		}
 		rows = append(rows, []string{
-			r.Ended.Local().Format(cmdutil.ClockFormat), fmt.Sprint(r.Try), translateState(env, r.Outcome), seconds(r.Waited), seconds(r.Duration), strings.Join(why, "; "),
+			r.Ended.Local().Format(cmdutil.ClockFormat), fmt.Sprint(r.Try), translateState(env, r.Outcome), formatSeconds(r.Waited), formatSeconds(r.Duration), strings.Join(why, "; "),
 		})
 	}
 	if len(rows) > 1 {
-		lines = append(append(lines, ""), columns(rows)...)
+		lines = append(append(lines, ""), alignColumns(rows)...)
 	}
 	if k.Object != nil {
 		lines = append(lines, "")
@@ -249,9 +249,9 @@ func describeCause(env *cmdutil.Env, c *dashapi.Cause) string {
 	why := translateState(env, c.Type)
 	switch {
 	case c.Backoff > 0:
-		return why + " " + seconds(c.Backoff)
+		return why + " " + formatSeconds(c.Backoff)
 	case c.After > 0:
-		return why + " " + seconds(c.After)
+		return why + " " + formatSeconds(c.After)
 	case c.Kind == "":
 		return why
 	}

@@ -80,7 +80,7 @@ func (r *dashReader) read(ctx context.Context, path string, document any) (json.
 	}
 	answer, err := r.client.Do(request)
 	if err != nil {
-		return nil, r.unreachable(ctx, err)
+		return nil, r.unreachableError(ctx, err)
 	}
 	defer answer.Body.Close()
 	var raw json.RawMessage
@@ -100,7 +100,7 @@ func (r *dashReader) read(ctx context.Context, path string, document any) (json.
 	return raw, nil
 }
 
-func (r *dashReader) unreachable(ctx context.Context, err error) error {
+func (r *dashReader) unreachableError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -118,7 +118,7 @@ func (r *dashReader) noDashboard() error {
 	return cmdutil.NewFailure(r.env.Say(text.NoDashboard, "addr", r.base.Host), r.env.Say(text.TryDashRuns), nil)
 }
 
-func (r *dashReader) status(ctx context.Context) (*dashapi.Status, json.RawMessage, error) {
+func (r *dashReader) fetchStatus(ctx context.Context) (*dashapi.Status, json.RawMessage, error) {
 	var status dashapi.Status
 	raw, err := r.read(ctx, "api/state", &status)
 	if err == nil && status.Schema != dashapi.Schema {
@@ -130,23 +130,23 @@ func (r *dashReader) status(ctx context.Context) (*dashapi.Status, json.RawMessa
 // inspect prints the state of all.
 func (r *dashReader) inspect(ctx context.Context, format string) error {
 	if format == "json" {
-		_, raw, err := r.status(ctx)
+		_, raw, err := r.fetchStatus(ctx)
 		if err != nil {
 			return err
 		}
 		return cmdutil.WriteJSON(r.env.Stdout, raw)
 	}
-	lines, err := r.page(ctx)
+	lines, err := r.overviewPage(ctx)
 	if err != nil {
 		return err
 	}
 	return printLines(r.env, lines)
 }
 
-// page returns the state of all, and the first keys that are parked or wait for a
+// overviewPage returns the state of all, and the first keys that are parked or wait for a
 // retry.
-func (r *dashReader) page(ctx context.Context) ([]string, error) {
-	status, _, err := r.status(ctx)
+func (r *dashReader) overviewPage(ctx context.Context) ([]string, error) {
+	status, _, err := r.fetchStatus(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +214,7 @@ func (r *dashReader) runsAgain(ctx context.Context, k *dashapi.KeyDetails) (stri
 	if k.State != "parked" {
 		return "", nil
 	}
-	status, _, err := r.status(ctx)
+	status, _, err := r.fetchStatus(ctx)
 	if err != nil || len(status.Actions) == 0 {
 		return r.env.Say(text.AgainIfChanged), err
 	}

@@ -41,7 +41,7 @@ func NewTopCommand(env *cmdutil.Env) *cobra.Command {
 		if !isTerm || !cmdutil.IsTerminal(out) {
 			return reader.inspect(ctx, "text")
 		}
-		return cmdutil.IgnoreEnd(ctx, reader.top(ctx, &screen{out: out, in: env.In}))
+		return cmdutil.IgnoreEnd(ctx, reader.runTop(ctx, &screen{out: out, in: env.In}))
 	}
 	return cmd
 }
@@ -49,10 +49,10 @@ func NewTopCommand(env *cmdutil.Env) *cobra.Command {
 // errQuit is the cause when the user has pressed q.
 var errQuit = fmt.Errorf("q was pressed: %w", context.Canceled)
 
-// top shows the state each second, until ctx ends or q is pressed. It returns an error
+// runTop shows the state each second, until ctx ends or q is pressed. It returns an error
 // if the first request fails. After later failures it tries again.
-func (r *dashReader) top(ctx context.Context, to *screen) error {
-	page, err := r.page(ctx)
+func (r *dashReader) runTop(ctx context.Context, to *screen) error {
+	page, err := r.overviewPage(ctx)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (r *dashReader) top(ctx context.Context, to *screen) error {
 		if err := sleep.For(ctx, r.env.PollInterval()); err != nil {
 			return err
 		}
-		newer, err := r.page(ctx)
+		newer, err := r.overviewPage(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)

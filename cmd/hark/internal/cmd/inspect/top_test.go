@@ -40,7 +40,7 @@ func TestTop_goesOnAfterALostConnection(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- reader.top(ctx, &screen{out: write, in: strings.NewReader("")})
+		ended <- reader.runTop(ctx, &screen{out: write, in: strings.NewReader("")})
 		_ = write.Close()
 	}()
 	lines := bufio.NewReader(read)

@@ -94,7 +94,7 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []stri
 		return cmdutil.UsageError(fmt.Sprintf("--replicas must be at least 1, not %d", f.replicas), env.TryHelp(cmd))
 	}
 	if f.name == "" {
-		base, _ := hook.Command{Path: program[0], Args: program[1:]}.Job()
+		base, _ := hook.Command{Path: program[0], Args: program[1:]}.ProgramName()
 		f.name = run.Slug(strings.TrimSuffix(base, filepath.Ext(base)))
 	}
 	if wrong := validation.IsDNS1123Label(f.name); len(wrong) > 0 {
@@ -109,8 +109,8 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []stri
 	if err != nil {
 		return err
 	}
-	m := deployment{options: f, namespace: cluster.DefaultNamespace, labels: map[string]string{"app.kubernetes.io/name": f.name}}
-	documents, err := m.documents(env, found, f.arguments(cmd, args[:cmd.ArgsLenAtDash()], program))
+	m := manifestBuilder{options: f, namespace: cluster.DefaultNamespace, labels: map[string]string{"app.kubernetes.io/name": f.name}}
+	documents, err := m.yamlDocuments(env, found, f.podArguments(cmd, args[:cmd.ArgsLenAtDash()], program))
 	if err != nil {
 		return err
 	}
@@ -127,8 +127,8 @@ func (f *options) healthPort() int32 {
 	return 8080
 }
 
-// arguments returns the command line of "hark" in the pod.
-func (f *options) arguments(cmd *cobra.Command, types, program []string) []string {
+// podArguments returns the command line of "hark" in the pod.
+func (f *options) podArguments(cmd *cobra.Command, types, program []string) []string {
 	args := append([]string{"run"}, types...)
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		switch flag.Name {
@@ -157,26 +157,26 @@ func (f *options) arguments(cmd *cobra.Command, types, program []string) []strin
 	return args
 }
 
-// deployment makes the objects of a manifest.
-type deployment struct {
+// manifestBuilder makes the objects of a manifest.
+type manifestBuilder struct {
 	*options
 	namespace string
 	labels    map[string]string
 }
 
-// meta returns the metadata of an object with the deployment's name.
-func (d *deployment) meta() metav1.ObjectMeta {
+// objectMeta returns the metadata of an object with the deployment's name.
+func (d *manifestBuilder) objectMeta() metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: d.namespace, Name: d.name, Labels: d.labels}
 }
 
-// documents returns the objects as YAML.
-func (d *deployment) documents(env *cmdutil.Env, found []selection.ResolvedTarget, args []string) ([]byte, error) {
+// yamlDocuments returns the objects as YAML.
+func (d *manifestBuilder) yamlDocuments(env *cmdutil.Env, found []selection.ResolvedTarget, args []string) ([]byte, error) {
 	rights := d.rbacRules(found)
 	everywhere := rights[metav1.NamespaceAll]
 	delete(rights, metav1.NamespaceAll)
-	objects := []runtime.Object{&corev1.ServiceAccount{TypeMeta: typeMeta("v1", "ServiceAccount"), ObjectMeta: d.meta()}}
-	for _, name := range d.leases() {
-		lease := &coordinationv1.Lease{TypeMeta: typeMeta("coordination.k8s.io/v1", "Lease"), ObjectMeta: d.meta()}
+	objects := []runtime.Object{&corev1.ServiceAccount{TypeMeta: typeMeta("v1", "ServiceAccount"), ObjectMeta: d.objectMeta()}}
+	for _, name := range d.leaseNames() {
+		lease := &coordinationv1.Lease{TypeMeta: typeMeta("coordination.k8s.io/v1", "Lease"), ObjectMeta: d.objectMeta()}
 		lease.Name = name
 		objects = append(objects, lease)
 	}
@@ -184,7 +184,7 @@ func (d *deployment) documents(env *cmdutil.Env, found []selection.ResolvedTarge
 	account := []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: d.namespace, Name: d.name}}
 	fullName := "hark:" + d.namespace + ":" + d.name // unique outside of its namespace
 	for _, namespace := range slices.Sorted(maps.Keys(rights)) {
-		meta := d.meta()
+		meta := d.objectMeta()
 		if namespace != d.namespace {
 			meta.Namespace, meta.Name = namespace, fullName
 		}
@@ -247,8 +247,8 @@ func withoutEmpty(content map[string]any) map[string]any {
 	return content
 }
 
-// leases returns the names of the Leases, as replicas.Options builds them.
-func (d *deployment) leases() []string {
+// leaseNames returns the names of the Leases, as replicas.Options builds them.
+func (d *manifestBuilder) leaseNames() []string {
 	names := []string{d.name}
 	for i := 1; i < d.run.Replicas.Options.Shards; i++ {
 		names = append(names, fmt.Sprintf("%s-%d", d.name, i))
@@ -257,10 +257,10 @@ func (d *deployment) leases() []string {
 }
 
 // rbacRules returns the smallest set of RBAC rules for hark by namespace; "" is the cluster.
-func (d *deployment) rbacRules(found []selection.ResolvedTarget) map[string][]rbacv1.PolicyRule {
+func (d *manifestBuilder) rbacRules(found []selection.ResolvedTarget) map[string][]rbacv1.PolicyRule {
 	rules := map[string][]rbacv1.PolicyRule{}
 	rules[d.namespace] = []rbacv1.PolicyRule{{
-		APIGroups: []string{coordinationv1.GroupName}, Resources: []string{"leases"}, ResourceNames: d.leases(),
+		APIGroups: []string{coordinationv1.GroupName}, Resources: []string{"leases"}, ResourceNames: d.leaseNames(),
 		Verbs: []string{"get", "list", "watch", "update"},
 	}}
 	for _, f := range found {
@@ -276,9 +276,9 @@ func (d *deployment) rbacRules(found []selection.ResolvedTarget) map[string][]rb
 }
 
 // disruptionBudget allows the nodes to be drained one pod at a time.
-func (d *deployment) disruptionBudget() *policyv1.PodDisruptionBudget {
+func (d *manifestBuilder) disruptionBudget() *policyv1.PodDisruptionBudget {
 	return &policyv1.PodDisruptionBudget{
-		TypeMeta: typeMeta("policy/v1", "PodDisruptionBudget"), ObjectMeta: d.meta(),
+		TypeMeta: typeMeta("policy/v1", "PodDisruptionBudget"), ObjectMeta: d.objectMeta(),
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			MaxUnavailable: new(intstr.FromInt32(1)),
 			Selector:       &metav1.LabelSelector{MatchLabels: d.labels},
@@ -290,7 +290,7 @@ func (d *deployment) disruptionBudget() *policyv1.PodDisruptionBudget {
 // release its Leases.
 const releaseTime = 15 * time.Second
 
-func (d *deployment) deploymentObject(args []string) *appsv1.Deployment {
+func (d *manifestBuilder) deploymentObject(args []string) *appsv1.Deployment {
 	selector := &metav1.LabelSelector{MatchLabels: d.labels}
 	probe := func(path string) *corev1.Probe {
 		return &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path, Port: intstr.FromString("health")}}}
@@ -305,7 +305,7 @@ func (d *deployment) deploymentObject(args []string) *appsv1.Deployment {
 	}
 	grace := (d.run.Program.Grace + releaseTime + time.Second - 1) / time.Second
 	return &appsv1.Deployment{
-		TypeMeta: typeMeta("apps/v1", "Deployment"), ObjectMeta: d.meta(),
+		TypeMeta: typeMeta("apps/v1", "Deployment"), ObjectMeta: d.objectMeta(),
 		Spec: appsv1.DeploymentSpec{
 			Replicas: &d.replicas, Selector: selector,
 			Strategy: appsv1.DeploymentStrategy{

@@ -139,7 +139,7 @@ func (w *report) addEvent(p *printer.Printer, e record.Event) {
 	} else {
 		w.events[e.Stream]++
 	}
-	o := w.object(e)
+	o := w.historyOf(e)
 	o.last, o.events, o.exists = e.Time, o.events+1, e.Type != watch.EventDeleted
 	if !w.versions {
 		return
@@ -152,8 +152,8 @@ func (w *report) addEvent(p *printer.Printer, e record.Event) {
 	o.history, _ = p.Append(o.history, recordfile.PrintedEvent(p, w.recording.Streams()[e.Stream], e, old))
 }
 
-// object returns the output for the object of an event.
-func (w *report) object(e record.Event) *objectHistory {
+// historyOf returns the output for the object of an event.
+func (w *report) historyOf(e record.Event) *objectHistory {
 	at := objectKey{e.Stream, e.Key}
 	o := w.objects[at]
 	if o == nil {
@@ -217,7 +217,7 @@ func (w *report) write() error {
 		if w.chosen != nil && w.initial[i]+w.events[i] == 0 {
 			continue
 		}
-		say(text.ShowStream, "kind", stream.Kind.GVK.Kind, "scope", w.scope(stream), "initial", fmt.Sprint(w.initial[i]),
+		say(text.ShowStream, "kind", stream.Kind.GVK.Kind, "scope", w.describeSelection(stream), "initial", fmt.Sprint(w.initial[i]),
 			"events", fmt.Sprint(w.events[i]), "final", fmt.Sprint(final[i]))
 	}
 	for _, o := range w.order {
@@ -227,8 +227,8 @@ func (w *report) write() error {
 	return err
 }
 
-// scope describes the recorded selection of a kind.
-func (w *report) scope(s record.Stream) string {
+// describeSelection describes the recorded selection of a kind.
+func (w *report) describeSelection(s record.Stream) string {
 	var scope string
 	switch {
 	case !s.Kind.Namespaced:

@@ -157,7 +157,7 @@ func ParseTime(env *cmdutil.Env, cmd *cobra.Command, flag, value string, start t
 		at := time.Date(day.Year(), day.Month(), day.Day(), clock.Hour(), clock.Minute(), clock.Second(), clock.Nanosecond(), time.Local)
 		if at.Before(start.Truncate(time.Second)) { // it is after midnight
 			at = at.AddDate(0, 0, 1)
-			env.Note(env.Say(text.NextDay, "flag", flag, "time", at.Format(time.DateTime)))
+			env.PrintNotice(env.Say(text.NextDay, "flag", flag, "time", at.Format(time.DateTime)))
 		}
 		return at, nil
 	}
@@ -198,7 +198,7 @@ func (r *player) run(ctx context.Context, handle eventHandler) error {
 		if !passed {
 			passed = true
 			if err == io.EOF && !last.IsZero() {
-				r.env.Note(r.env.Say(text.FromAfterEnd, "time", last.Local().Format(time.DateTime)))
+				r.env.PrintNotice(r.env.Say(text.FromAfterEnd, "time", last.Local().Format(time.DateTime)))
 			}
 			for _, e := range r.state.Events(r.from) {
 				if err := handle(e, nil); err != nil {
@@ -242,7 +242,7 @@ func (r *player) printBanner() {
 	r.printer = printer.New(r.printing)
 	r.addKinds()
 	env := r.env
-	env.Note(env.Say(text.Replaying, "kinds", r.kinds(), "time", r.recording.Header.Time.Local().Format(time.DateTime), "file", r.recording.Name))
+	env.PrintNotice(env.Say(text.Replaying, "kinds", r.kinds(), "time", r.recording.Header.Time.Local().Format(time.DateTime), "file", r.recording.Name))
 }
 
 // kinds lists the recorded kinds.

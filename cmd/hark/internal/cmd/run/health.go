@@ -55,8 +55,8 @@ func (h *health) unreadyReason() string {
 	return cmp.Or(strings.Join(h.recentLines, "\n"), h.initialReason)
 }
 
-// observe serves the state of an engine from now on.
-func (h *health) observe(e *engine.Engine) {
+// setEngine serves the state of an engine from now on.
+func (h *health) setEngine(e *engine.Engine) {
 	if h == nil {
 		return
 	}

@@ -20,8 +20,8 @@ import (
 // The identity has a hash of them, for warnOfOtherCommand. A command such as kubectl is nothing
 // but its arguments. They are part of its name, and defaultLease prints that.
 func (c *clusterSource) defaultLease() (name, identity string) {
-	scope := c.scope()
-	job, named := c.runner.Command.Job()
+	scope := c.stateScope()
+	job, named := c.runner.Command.ProgramName()
 	words := []string{scope.Types, scope.Namespace, scope.Selector, scope.FieldSelector, job}
 	if !named {
 		words = append(words, c.runner.Command.Args...)

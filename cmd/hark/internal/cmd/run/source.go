@@ -49,7 +49,7 @@ func (c *clusterSource) run(ctx context.Context) error {
 		return err
 	}
 	defer stopSharing()
-	if err := c.runner.ClaimState(c.scope()); err != nil {
+	if err := c.runner.ClaimState(c.stateScope()); err != nil {
 		return err
 	}
 	if c.found, err = c.cluster.AwaitTargets(ctx, !c.flags.Program.Once); err != nil {
@@ -72,7 +72,7 @@ func (c *clusterSource) run(ctx context.Context) error {
 
 // Start implements runner.Source.
 func (c *clusterSource) Start(ctx context.Context, runs *engine.Engine) (stop func() error) {
-	c.health.observe(runs)
+	c.health.setEngine(runs)
 	return c.joinElection(ctx)
 }
 
@@ -145,7 +145,7 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 		return runs.AddSource(runs.Source(source, i))
 	}
 	err := follow.New(options).Run(ctx, c.cluster.FollowTargets(c.found, c.reportMissing))
-	if refused, ok := errors.AsType[*follow.RefusedError](err); ok && refused.Err.Kind == watch.KindUnavailable {
+	if refused, ok := errors.AsType[*follow.RefusedError](err); ok && refused.Err.Type == watch.ErrorUnavailable {
 		return &connect.ServerError{Host: c.cluster.Client.Config().Host, Err: refused.Err}
 	}
 	return err
@@ -168,9 +168,9 @@ func (c *clusterSource) warnOfEmptySelections(kinds *sync.Map) {
 	}
 }
 
-// scope returns the objects that the state covers. It uses the types as the user
+// stateScope returns the objects that the state covers. It uses the types as the user
 // wrote them, because the server may not have them yet.
-func (c *clusterSource) scope() engine.Scope {
+func (c *clusterSource) stateScope() engine.Scope {
 	var types []string
 	for _, t := range c.cluster.Targets {
 		types = append(types, t.String())
