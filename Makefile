@@ -17,19 +17,19 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 wind
 help: ## what each target does
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 16
 
-test: ## the tests of the library and the tool
-	$(GO) test $(PACKAGES)
+test: ## the tests of the library and the tool; make lint runs vet
+	$(GO) test -vet=off $(PACKAGES)
 
 .PHONY: oldest
 oldest: ## the library's tests with the versions in go.mod, the oldest that it supports
-	GOWORK=off $(GO) test ./...
+	GOWORK=off $(GO) test -vet=off ./...
 
 test-rest: ## the tests of the other modules that need no real server or browser
 	$(GO) test ./harktest/apiserver/... ./cmd/hark-apiserver/... ./test/bench/... ./test/cast ./test/suites
 	$(GO) test -short ./test/cluster/...
 
 race: ## make test under the race detector
-	$(GO) test -race $(PACKAGES)
+	$(GO) test -vet=off -race $(PACKAGES)
 
 check: fmt lint tidy cross race ## what CI runs besides make test
 

@@ -105,7 +105,7 @@ func TestEventNeedsNoDecodeAndFewAllocations(t *testing.T) {
 	gate, body := updates(t, events)
 	i := informer.New(bytesSource{io.MultiReader(body...)}, informer.Options{})
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
-	if _, err := i.Handle(func(e informer.Event) { queue.Add(e.Key) }, informer.HandlerOptions{Quick: true}); err != nil {
+	if _, err := i.Handle(func(e informer.Event) { queue.Add(e.Key) }, informer.HandlerOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	runs := make(chan watch.Key, 1024)

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
-	"time"
 
 	"github.com/gocampus/hark/internal/delta"
-	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -38,30 +36,6 @@ func (r *Registration) run(ctx context.Context) {
 			r.callHandler(ctx, event)
 		}
 	}
-}
-
-// deliverInitial calls a quick handler for the objects that existed when it was registered.
-func (r *Registration) deliverInitial(ctx context.Context, objects []*wire.Object, synced bool) {
-	defer close(r.initialDelivered)
-	for _, o := range objects {
-		r.callHandler(ctx, delta.Event{Type: watch.EventAdded, Key: o.Key(), New: o, Cause: watch.CauseInitial, Received: time.Now()})
-	}
-	if synced && !r.closed.Load() {
-		close(r.synced)
-	}
-}
-
-// deliverBatch calls a quick handler for its batch.
-func (r *Registration) deliverBatch(ctx context.Context) {
-	<-r.initialDelivered
-	for _, event := range r.batch {
-		r.callHandler(ctx, event)
-	}
-	clear(r.batch) // free the objects
-	if r.complete && !r.closed.Load() {
-		close(r.synced)
-	}
-	r.complete = false
 }
 
 // errGoexit is the PanicError.Value of a handler that called runtime.Goexit.

@@ -4,8 +4,7 @@
 //
 // All handlers of an Informer share one list and one watch. Each has its own queue and
 // goroutine, so a slow handler delays no other. The queue has a bound: see
-// HandlerOptions.MaxPending. With HandlerOptions.Quick a handler has no queue:
-// the goroutine that reads the watch calls it. A panic of a handler does not affect others.
+// HandlerOptions.MaxPending. A panic of a handler does not affect others.
 //
 // # Events
 //

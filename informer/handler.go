@@ -31,11 +31,6 @@ type HandlerOptions struct {
 	// Resync is the interval at which the handler gets all objects again, as Modified events
 	// with CauseResync. It causes no requests. 0 means never.
 	Resync time.Duration
-	// Quick is for handlers that return at once, such as one that only adds a key to a queue.
-	// The goroutine that reads the watch calls them, which saves CPU. A slow handler would
-	// delay the watch and all other handlers. A quick handler must not call runtime.Goexit or
-	// t.FailNow. Quick has no effect with MaxPending, OnOverflow or Resync.
-	Quick bool
 }
 
 // Registration is a registered handler. Its methods are safe for concurrent use, also from within
@@ -44,19 +39,10 @@ type Registration struct {
 	informer *Informer
 	handle   func(Event)
 	options  HandlerOptions
-	queue    *delta.Queue  // nil for a quick handler
+	queue    *delta.Queue
 	closing  chan struct{} // closed by Close
 	done     chan struct{} // closed after Close and the last call
 	synced   chan struct{}
-
-	// For quick handlers, guarded by the informer's mu.
-	nextBatch       []delta.Event // events for the next Flush
-	nextBatchSynced bool          // nextBatch has the last initial event
-
-	// For quick handlers, used by the goroutine that reads the watch.
-	initialDelivered chan struct{} // closed after the calls for existing objects
-	batch            []delta.Event // the events of this Flush
-	complete         bool          // batch has the last initial event
 
 	delivered atomic.Uint64
 	closed    atomic.Bool // set under mu
@@ -102,16 +88,6 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Registration, 
 	}
 	i.handlers = append(i.handlers, r)
 	objects, synced := i.sink.writer.AllStored(), i.sink.synced
-	if o.Quick && o.MaxPending == 0 && o.Resync == 0 && o.OnOverflow == nil {
-		r.initialDelivered = make(chan struct{})
-		if i.state != started {
-			close(r.initialDelivered) // the store is empty
-			return r, nil
-		}
-		ctx := i.run
-		i.running.Go(func() { r.deliverInitial(ctx, objects, synced) })
-		return r, nil
-	}
 	r.queue = delta.New(cmp.Or(o.MaxPending, defaultMaxPending))
 	now := time.Now()
 	for _, object := range objects {
@@ -150,9 +126,7 @@ func (i *Informer) removeHandler(r *Registration) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.handlers = slices.DeleteFunc(slices.Clone(i.handlers), func(other *Registration) bool { return other == r })
-	if r.queue != nil {
-		r.queue.Close()
-	}
+	r.queue.Close()
 }
 
 // Synced is closed when the handler has handled all objects that existed when it was registered, or
@@ -180,11 +154,8 @@ func (r *Registration) WaitSync(ctx context.Context) error {
 }
 
 // Flush waits until the handler has handled all changes that are in the Store. It returns the cause
-// of ctx, ErrStopped, or another error if the handler is closed or quick. Do not call it in the handler.
+// of ctx, ErrStopped, or another error if the handler is closed. Do not call it in the handler.
 func (r *Registration) Flush(ctx context.Context) error {
-	if r.queue == nil {
-		return errors.New("informer: a quick handler cannot be flushed")
-	}
 	reached := make(chan struct{})
 	r.informer.mu.Lock() // a change is stored and queued in one step
 	r.queue.Mark(reached)
@@ -212,9 +183,6 @@ func (r *Registration) notSyncedError(ctx context.Context) error {
 
 // pendingEvents returns the number of waiting events.
 func (r *Registration) pendingEvents() int {
-	if r.queue == nil {
-		return 0
-	}
 	return r.queue.Len()
 }
 
@@ -222,7 +190,7 @@ func (r *Registration) pendingEvents() int {
 type HandlerStatus struct {
 	Name      string
 	Synced    bool
-	Pending   int    // waiting events; always 0 for a quick handler
+	Pending   int    // waiting events
 	Delivered uint64 // calls of the handler
 	Panics    uint64
 	LastPanic *PanicError // or nil

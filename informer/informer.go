@@ -98,7 +98,7 @@ func (i *Informer) Run(ctx context.Context) error {
 	if err := i.start(ctx); err != nil {
 		return err
 	}
-	defer func() { // also when a quick handler ends this goroutine
+	defer func() {
 		i.stop()
 		cancel(ErrStopped)
 		i.running.Wait()
@@ -132,9 +132,7 @@ func (i *Informer) stop() {
 // startHandler starts the goroutines of a handler. The caller holds mu.
 func (i *Informer) startHandler(r *Registration) {
 	ctx := i.run
-	if r.queue != nil {
-		i.running.Go(func() { r.run(ctx) })
-	}
+	i.running.Go(func() { r.run(ctx) })
 	if r.options.Resync > 0 {
 		i.running.Go(func() { r.resyncLoop(ctx) })
 	}

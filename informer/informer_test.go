@@ -461,20 +461,18 @@ func TestCloseFromWithinTheHandlerDoesNotDeadlock(t *testing.T) {
 }
 
 func TestClose_ofTwoHandlersByEachOtherDoesNotDeadlock(t *testing.T) {
-	for _, o := range []HandlerOptions{{}, quick} {
-		synctest.Test(t, func(t *testing.T) {
-			i := New(watchtest.New(watchtest.Stream("5", []string{"a@1"})), Options{})
-			var one, two *Registration
-			var both sync.WaitGroup
-			both.Add(2)
-			one = handle(t, i, func(Event) { both.Done(); both.Wait(); two.Close() }, HandlerOptions{})
-			two = handle(t, i, func(Event) { both.Done(); both.Wait(); one.Close() }, o)
-			run(t, i)
-			synctest.Wait()
-			<-one.Done()
-			<-two.Done()
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1"})), Options{})
+		var one, two *Registration
+		var both sync.WaitGroup
+		both.Add(2)
+		one = handle(t, i, func(Event) { both.Done(); both.Wait(); two.Close() }, HandlerOptions{})
+		two = handle(t, i, func(Event) { both.Done(); both.Wait(); one.Close() }, HandlerOptions{})
+		run(t, i)
+		synctest.Wait()
+		<-one.Done()
+		<-two.Done()
+	})
 }
 
 func TestLateHandlerGetsTheStoredObjects(t *testing.T) {

@@ -1,7 +1,6 @@
 package informer
 
 import (
-	"context"
 	"time"
 
 	"github.com/gocampus/hark/internal/delta"
@@ -124,15 +123,11 @@ func (s *storeSink) Commit(version wire.Version, keep bool) {
 		if observed && r.options.OnOverflow != nil {
 			r.queue.MarkOverflow()
 		}
-	}
-	if !s.synced {
-		s.synced = true
-		for _, r := range i.handlers {
-			if r.nextBatchSynced = r.queue == nil; !r.nextBatchSynced {
-				r.queue.Mark(r.synced)
-			}
+		if !s.synced {
+			r.queue.Mark(r.synced)
 		}
 	}
+	s.synced = true
 }
 
 func (s *storeSink) deleteUnlisted(k watch.Key, cause watch.Cause) {
@@ -150,40 +145,19 @@ func (s *storeSink) Advance(version wire.Version) {
 	s.writer.Advance(version)
 }
 
-// Flush implements reflector.Sink. It calls the quick handlers and wakes the others.
+// Flush implements reflector.Sink.
 func (s *storeSink) Flush() {
-	handlers, ctx := s.wakeHandlers()
-	for _, r := range handlers {
-		if len(r.batch) > 0 || r.complete {
-			r.deliverBatch(ctx)
-		}
+	s.informer.mu.Lock()
+	defer s.informer.mu.Unlock()
+	for _, r := range s.informer.handlers {
+		r.queue.Wake()
 	}
-}
-
-// wakeHandlers wakes the handlers with a queue, and prepares the batch of the others.
-func (s *storeSink) wakeHandlers() ([]*Registration, context.Context) {
-	i := s.informer
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	for _, r := range i.handlers {
-		if r.queue != nil {
-			r.queue.Wake()
-			continue
-		}
-		r.batch, r.nextBatch = r.nextBatch, r.batch[:0]
-		r.complete, r.nextBatchSynced = r.nextBatchSynced, false
-	}
-	return i.handlers, i.run
 }
 
 // notifyHandlers adds a change for each handler. Flush delivers it. The caller holds mu.
 func (i *Informer) notifyHandlers(change delta.Change) {
 	change.Received = time.Now()
 	for _, r := range i.handlers {
-		if r.queue != nil {
-			r.queue.Push(change)
-		} else {
-			r.nextBatch = change.AppendEvents(r.nextBatch)
-		}
+		r.queue.Push(change)
 	}
 }

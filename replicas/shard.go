@@ -78,7 +78,7 @@ func (s *shard) watchLease(ctx context.Context) {
 			s.machine.HandleWatchEvent(now, record)
 			s.setObject(object)
 		})
-	}, informer.HandlerOptions{Quick: true})
+	}, informer.HandlerOptions{})
 	if err == nil {
 		_ = i.Run(ctx) // ends only with ctx
 	}

@@ -346,19 +346,3 @@ func texts(objects map[watch.Key]*wire.Object) map[string]string {
 	}
 	return out
 }
-
-// AppendEvents must return the same events as a queue that merges nothing.
-func TestChange_appendsTheEventsOfAQueue(t *testing.T) {
-	for _, text := range []string{"- > a@1", "a@1 > a@2", "a@1 > -", "a@1 > - final a@2", "a/1@1 > - final a/2@2", "a/1@1 > a/2@2", "- > -"} {
-		c := change(text)
-		var got []string
-		for _, e := range c.AppendEvents(nil) {
-			got = append(got, describe(e))
-		}
-		p := newEventList(0)
-		p.push(c)
-		if diff := cmp.Diff(drain(p), got); diff != "" {
-			t.Errorf("%s (-queue +got)\n%s", text, diff)
-		}
-	}
-}

@@ -1,7 +1,6 @@
 package informer
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"runtime"
@@ -10,12 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gocampus/hark/internal/delta"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
 )
-
-var quick = HandlerOptions{Quick: true}
 
 // at delays a step until a channel is closed.
 func at(s watchtest.Step, when <-chan struct{}) watchtest.Step {
@@ -23,14 +19,14 @@ func at(s watchtest.Step, when <-chan struct{}) watchtest.Step {
 	return s
 }
 
-func TestQuickHandlersGetTheSameEventsAsOthers(t *testing.T) {
+func TestHandlersGetTheSameEventsAsOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		more := make(chan struct{})
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b/1@2"},
 			at(watchtest.Modified("a@6"), more), watchtest.Added("b/2@7"), watchtest.Added("c@8"), watchtest.Deleted("c@9"))), Options{})
-		recorders := make([]recorder, 4)
+		recorders := make([]recorder, 2)
 		var registrations []*Registration
-		for n, o := range []HandlerOptions{quick, {MaxPending: 100}, quick, {Quick: true, MaxPending: 100}} {
+		for n, o := range []HandlerOptions{{}, {MaxPending: 100}} {
 			registrations = append(registrations, handle(t, i, recorders[n].handle, o))
 		}
 		run(t, i)
@@ -52,9 +48,9 @@ func TestQuickHandlersGetTheSameEventsAsOthers(t *testing.T) {
 	})
 }
 
-// TestQuickHandlersConvergeWhileOthersAreAddedAndClosed has handlers that are registered, closed and panic at
+// TestHandlersConvergeWhileOthersAreAddedAndClosed has handlers that are registered, closed and panic at
 // random, and a server that fails at random.
-func TestQuickHandlersConvergeWhileOthersAreAddedAndClosed(t *testing.T) {
+func TestHandlersConvergeWhileOthersAreAddedAndClosed(t *testing.T) {
 	seed := rand.Uint64()
 	t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
@@ -80,7 +76,7 @@ func TestQuickHandlersConvergeWhileOthersAreAddedAndClosed(t *testing.T) {
 	})
 }
 
-// crew has quick handlers that are registered and closed at random.
+// crew has handlers that are registered and closed at random.
 type crew struct {
 	t        *testing.T
 	rng      *rand.Rand
@@ -122,7 +118,7 @@ func (c *crew) join() {
 	if k.kind == 3 {
 		k.fold.pause = 50 * time.Millisecond // lets events wait
 	}
-	k.r = handle(c.t, c.informer, k.handle, quick)
+	k.r = handle(c.t, c.informer, k.handle, HandlerOptions{})
 	c.members = append(c.members, k)
 }
 
@@ -151,7 +147,7 @@ func (c *crew) check(want []string) {
 	}
 }
 
-func TestLateQuickHandlerGetsTheStoredObjectsThenEveryChange(t *testing.T) {
+func TestLateHandlerGetsTheStoredObjectsThenEveryChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		more := make(chan struct{})
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b@2"},
@@ -160,7 +156,7 @@ func TestLateQuickHandlerGetsTheStoredObjectsThenEveryChange(t *testing.T) {
 		synctest.Wait()
 		block := make(chan struct{})
 		var late recorder
-		r := handle(t, i, func(e Event) { <-block; late.handle(e) }, quick)
+		r := handle(t, i, func(e Event) { <-block; late.handle(e) }, HandlerOptions{})
 		close(more) // the changes wait for the first call
 		synctest.Wait()
 		if r.Status().Synced {
@@ -180,17 +176,17 @@ func TestLateQuickHandlerGetsTheStoredObjectsThenEveryChange(t *testing.T) {
 	})
 }
 
-// TestLateQuickHandlerIsNotSyncedBeforeTheStore registers a handler before the store is synced.
-func TestLateQuickHandlerIsNotSyncedBeforeTheStore(t *testing.T) {
+// TestLateHandlerIsNotSyncedBeforeTheStore registers a handler before the store is synced.
+func TestLateHandlerIsNotSyncedBeforeTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		end := make(chan struct{})
 		source := watchtest.New(watchtest.Watch(watchtest.Added("a@3"), at(watchtest.InitialEnd("10"), end)))
 		i := New(source, Options{})
-		handle(t, i, func(Event) {}, quick)
+		handle(t, i, func(Event) {}, HandlerOptions{})
 		run(t, i)
 		synctest.Wait()
 		var l recorder
-		r := handle(t, i, l.handle, quick)
+		r := handle(t, i, l.handle, HandlerOptions{})
 		synctest.Wait()
 		expect(t, "events", l.take(), []string{"ADDED - > a@3 initial"})
 		if r.Status().Synced {
@@ -203,100 +199,8 @@ func TestLateQuickHandlerIsNotSyncedBeforeTheStore(t *testing.T) {
 	})
 }
 
-// TestQuickHandler_isCalledByTheReader checks that the reader waits for the handler.
-func TestQuickHandler_isCalledByTheReader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1"}, later(watchtest.Modified("a@6")), later(watchtest.Modified("a@7")))), Options{})
-		step := make(chan struct{})
-		var apart recorder
-		handle(t, i, func(Event) { <-step }, quick)
-		handle(t, i, apart.handle, HandlerOptions{MaxPending: 10})
-		run(t, i)
-		for _, want := range []string{"a@1", "a@6", "a@7"} {
-			time.Sleep(time.Minute)
-			expect(t, "store", content(i.Store()), []string{want})
-			step <- struct{}{}
-		}
-		synctest.Wait()
-		if n := len(apart.take()); n != 3 {
-			t.Errorf("the other handler got %d events; want 3", n)
-		}
-	})
-}
-
-func TestQuickHandlerClosesItselfAndOthersFromWithin(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b@2", "c@3"})), Options{})
-		var first, second, third recorder
-		var closer, victim *Registration
-		closer = handle(t, i, func(e Event) {
-			first.handle(e)
-			if e.Key.Name == "b" {
-				victim.Close()
-				closer.Close()
-			}
-		}, quick)
-		victim = handle(t, i, second.handle, quick)
-		r := handle(t, i, third.handle, quick)
-		run(t, i)
-		if err := r.WaitSync(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		all := []string{"ADDED - > a@1 initial", "ADDED - > b@2 initial", "ADDED - > c@3 initial"}
-		expect(t, "the handler that closes", first.take(), all[:2])
-		expect(t, "the other handler", third.take(), all)
-		for _, line := range second.take() { // the events of the batch before Close
-			if line == all[2] {
-				t.Error("the closed handler got c")
-			}
-		}
-		if n := len(i.Status().Handlers); n != 1 {
-			t.Errorf("%d handlers are left; want 1", n)
-		}
-	})
-}
-
-func TestHandlerClosedBeforeItsTurnIsNeverCalled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b@2"})), Options{})
-		block := make(chan struct{})
-		var l recorder
-		handle(t, i, func(Event) { <-block }, quick)
-		next := handle(t, i, l.handle, quick)
-		run(t, i)
-		synctest.Wait()
-		next.Close()
-		close(block)
-		synctest.Wait()
-		expect(t, "events", l.take(), nil)
-		if next.Status().Synced {
-			t.Error("a closed handler became synced")
-		}
-	})
-}
-
-// TestStopCallsNoFurtherHandler stops the informer during an event.
-func TestStopCallsNoFurtherHandler(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1"})), Options{})
-		block := make(chan struct{})
-		var l recorder
-		handle(t, i, func(Event) { <-block }, quick)
-		handle(t, i, l.handle, quick)
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error)
-		go func() { done <- i.Run(ctx) }()
-		synctest.Wait()
-		cancel()
-		synctest.Wait()
-		close(block)
-		<-done
-		expect(t, "events", l.take(), nil)
-	})
-}
-
-// TestPanicOfOneQuickHandlerDoesNotAffectOthers has panics during the initial events and later.
-func TestPanicOfOneQuickHandlerDoesNotAffectOthers(t *testing.T) {
+// TestPanicOfOneHandlerDoesNotAffectOthers has panics during the initial events and later.
+func TestPanicOfOneHandlerDoesNotAffectOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		more := make(chan struct{})
 		var reported []string
@@ -313,7 +217,7 @@ func TestPanicOfOneQuickHandlerDoesNotAffectOthers(t *testing.T) {
 				if name == "panics" {
 					panic("no")
 				}
-			}, HandlerOptions{Name: name, Quick: true})
+			}, HandlerOptions{Name: name})
 			defer func() {
 				got := l.take()
 				slices.Sort(got)
@@ -328,23 +232,6 @@ func TestPanicOfOneQuickHandlerDoesNotAffectOthers(t *testing.T) {
 		synctest.Wait()
 		slices.Sort(reported)
 		expect(t, "reported", reported, []string{"panics a no", "panics b no", "panics c no", "panics d no"})
-	})
-}
-
-// TestQuickHandlerThatEndsTheReaderStopsTheInformer checks that Run returns after runtime.Goexit.
-func TestQuickHandlerThatEndsTheReaderStopsTheInformer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1"})), Options{})
-		r := handle(t, i, func(Event) { runtime.Goexit() }, quick)
-		other := handle(t, i, func(Event) {}, HandlerOptions{Resync: time.Minute})
-		go i.Run(t.Context())
-		<-i.ended
-		synctest.Wait()
-		if s := r.Status(); s.Panics != 1 {
-			t.Errorf("status %+v; want the end reported as a panic", s)
-		}
-		other.Close()
-		<-other.Done()
 	})
 }
 
@@ -364,26 +251,4 @@ func TestGoexitAfterCloseEndsTheHandler(t *testing.T) {
 			t.Errorf("%d calls; want none after Close", calls)
 		}
 	})
-}
-
-func TestQuickHandler_costsNoAllocation(t *testing.T) {
-	i := New(watchtest.New(), Options{})
-	i.run = t.Context()
-	calls := 0
-	for range 10 {
-		handle(t, i, func(Event) { calls++ }, quick)
-	}
-	a, b := watchtest.Object("a@1"), watchtest.Object("a@2")
-	round := func() {
-		i.notifyHandlers(delta.Change{Key: a.Key(), Old: a, New: b, Cause: watch.CauseWatch})
-		i.sink.Flush()
-	}
-	round()
-	round() // informers swap two slices of events
-	if n := testing.AllocsPerRun(1000, round); n != 0 {
-		t.Errorf("%v allocations an event; want 0", n)
-	}
-	if calls != 10*1003 {
-		t.Errorf("%d calls; want one per handler and event", calls)
-	}
 }
