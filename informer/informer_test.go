@@ -774,3 +774,20 @@ func (s oneByOneStream) Next() (watch.Event, error) {
 	e.More = false
 	return e, err
 }
+
+// The first watch stays open and silent, as behind a proxy that has lost its server.
+func TestRefresh_waitsForAConsistentList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := watchtest.New(watchtest.Stream("5", []string{"a@1", "b@2"}), watchtest.Stream("9", []string{"a@8"}))
+		i := New(source, Options{})
+		stop := run(t, i)
+		if err := i.Refresh(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		expect(t, "store", content(i.Store()), []string{"a@8"})
+		expect(t, "requests", source.Requests(), []string{`watch rv="" initial`, `watch rv="" initial`})
+		if stop(); !errors.Is(i.Refresh(t.Context()), ErrStopped) {
+			t.Error("Refresh after Run does not return ErrStopped")
+		}
+	})
+}

@@ -10,15 +10,18 @@ type refreshWaiters struct {
 }
 
 // Refresh waits for a consistent list that begins after the call. It ends the watch or the pause for
-// that. Calls during such a list share the next one. It returns the cause of ctx, or ErrStopped.
+// that. Calls during such a list share the next one. The error wraps the cause of ctx, or is ErrStopped.
 func (r *Reflector) Refresh(ctx context.Context) error {
+	if err := r.WaitSync(ctx); err != nil { // the first list may come from the server's cache
+		return err
+	}
 	r.mu.Lock()
 	f := &r.refresh
 	if f.next == nil {
 		f.next = make(chan struct{})
 	}
 	listed := f.next
-	if f.interrupt != nil && (len(f.served) == 0 || !r.status.Retry.IsZero()) {
+	if len(f.served) == 0 || !r.status.Retry.IsZero() {
 		f.interrupt()
 	}
 	r.mu.Unlock()
