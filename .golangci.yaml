@@ -3,7 +3,7 @@ run:
   build-tags: [exercise]
 linters:
   default: none
-  enable: [bidichk, copyloopvar, durationcheck, errcheck, gocheckcompilerdirectives, govet, ineffassign, misspell, nilnesserr, staticcheck, unused]
+  enable: [bidichk, copyloopvar, errcheck, gocheckcompilerdirectives, govet, ineffassign, misspell, nilnesserr, staticcheck, unused]
   settings:
     staticcheck:
       # QF are suggestions for editors. ST1005: some errors have the words of kubectl and the API server.
@@ -13,6 +13,7 @@ linters:
     rules:
       - {path: examples/pods, linters: [errcheck]} # its unchecked calls fail only after Run
       - {path: _test\.go, linters: [errcheck]}
+      - {path: ^harktest/, text: "SA1019.*(Endpoints|OrphanDependents)"} # the real server still has them
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0

@@ -41,7 +41,7 @@ func TestRun_explainsItsUsageInBothLanguages(t *testing.T) {
 		{"now", exitUsage, `unknown command "now"`, "未知的命令"},
 		{"envtest pth", exitUsage, "try: hark-apiserver envtest path", "未知的命令"},
 		{"envtest path --dir empty/x", exitError, "--dir FOLDER", "--dir FOLDER"},
-		{"--stroy", exitUsage, "unknown flag", "unknown flag"},
+		{"--nope", exitUsage, "unknown flag", "unknown flag"},
 		{"-o yaml", exitUsage, "text or json, not yaml", "不能是 yaml"},
 		{"--for -1s", exitUsage, "negative: -1s", "负数：-1s"},
 		{"--speed -1", exitUsage, "not -1", "不能是 -1"},
