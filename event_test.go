@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -101,6 +103,9 @@ func (s *bytesStream) Close() error { return nil }
 // TestEventNeedsNoDecodeAndFewAllocations counts allocations from the server's bytes to the worker's
 // key. Decoding a pod takes about 300 allocations, so the limit shows that no pod is decoded.
 func TestEventNeedsNoDecodeAndFewAllocations(t *testing.T) {
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("the race detector adds allocations")
+	}
 	const events = 5000
 	gate, body := updates(t, events)
 	i := informer.New(bytesSource{io.MultiReader(body...)}, informer.Options{})

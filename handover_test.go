@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"path"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -27,7 +28,7 @@ type replica struct {
 	*hark.Controller[corev1.ConfigMap]
 	stop func() error
 	seen lines // see describe
-	// cut is a resource whose new requests fail, or with "hang " before it get no answer.
+	// cut is a resource or group whose new requests fail, or with "hang " before it get no answer.
 	cut atomic.Value
 }
 
@@ -45,7 +46,7 @@ func startReplica(t *testing.T, w world, shards int, cut string, o hark.Options[
 			if "hang "+path.Base(request.URL.Path) == r.cut.Load() {
 				<-request.Context().Done()
 			}
-			if path.Base(request.URL.Path) == r.cut.Load() {
+			if cut := r.cut.Load().(string); cut != "" && strings.Contains(request.URL.Path, cut) {
 				return nil, errors.New("no route")
 			}
 			return next.RoundTrip(request)
@@ -119,6 +120,26 @@ func TestTerm_goesToAReplicaThatCanSync(t *testing.T) {
 				healthy.seen.want(t, "a present, b present, c present, d present")
 			})
 		}
+	}
+}
+
+// Such a cache follows the server by lists alone. That is better than no work.
+func TestTerm_beginsIfNoReplicaMayWatch(t *testing.T) {
+	for _, shards := range []int{1, 4} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			w.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", Code: http.StatusForbidden})
+			must(t, w.Create(t.Context(), configMap("a")))
+			first := startReplica(t, w, shards, "", idle)
+			settle(30 * time.Second)
+			first.seen.want(t, "a present")
+			second := startReplica(t, w, shards, "", idle)
+			settle(5 * time.Minute)
+			second.seen.want(t, "")
+			first.cut.Store("coordination")
+			settle(30 * time.Second)
+			second.seen.want(t, "a present")
+		})
 	}
 }
 

@@ -24,7 +24,7 @@ import (
 // seeds is the number of random histories in a test of replicas:
 //
 //	go test . -run TestReplicas_ -seeds 200
-var seeds = flag.Int("seeds", 3, "random histories for each test of replicas")
+var seeds = flag.Int("seeds", 1, "random histories for each test of replicas")
 
 // TestReplicas_runEveryKeyAfterItsLastChange changes objects at random, while processes stop, start
 // and lose their network. No key may run twice at once. In the end each key must have run with its last

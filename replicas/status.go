@@ -29,6 +29,8 @@ type LeaseStatus struct {
 	Since time.Time
 	// Working is set while this process may work.
 	Working bool
+	// Vacant is set if this process does not work, and no other one holds the Lease and renews it.
+	Vacant bool
 	// Reason is one word that says why no process works, or why this one is about to
 	// stop: NotStarted, Forbidden, RequestFailed, Stopping, ShardsDiffer, Moving,
 	// NotRenewed, NotSynced or NoHolder. It is "" if one process works and the others
@@ -74,6 +76,7 @@ func (s *shard) status(now time.Time) LeaseStatus {
 	if !record.Missing && record.Holder != "" {
 		status.Holder, status.Since = record.Holder, record.Acquired
 	}
+	status.Vacant = !status.Working && (status.Holder == "" || s.machine.IsRecordedHolder() || s.machine.Expired(now))
 	return status
 }
 

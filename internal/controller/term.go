@@ -61,6 +61,8 @@ const (
 	// failingLimit is how long a holder's watch may fail, or its catching up may stall, before it offers
 	// its Leases to others.
 	failingLimit = 15 * time.Second
+	// vacancyLimit is how long a process that can list but not watch leaves a free Lease to others.
+	vacancyLimit = 5 * time.Second
 	// catchUpGrace is how long a term may still catch up when it is asked to end.
 	catchUpGrace = 2 * time.Second
 )
@@ -132,14 +134,11 @@ func (c *Controller) refreshStores(ctx context.Context) error {
 		delete(c.catchUps, &began)
 		c.catchUpTime = time.Since(began)
 	}()
-	informers := c.distinctInformerSources()
-	errs := make([]error, len(informers))
-	var listing sync.WaitGroup
-	for i, s := range informers {
-		listing.Go(func() { errs[i] = s.Informer.Refresh(ctx) })
+	var informers []*informer.Informer
+	for _, s := range c.distinctInformerSources() {
+		informers = append(informers, s.Informer)
 	}
-	listing.Wait()
-	if err := errors.Join(errs...); err != nil {
+	if err := refreshAll(ctx, informers); err != nil {
 		return err
 	}
 	return c.flushHandlers(ctx, false)
@@ -277,19 +276,32 @@ func (c *Controller) monitorReplica(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	hurried := false
+	var (
+		hurried   bool
+		vacantFor time.Duration
+		listed    <-chan struct{} // closed if lists have succeeded since vacantFor reached vacancyLimit
+	)
 	for elapsed := time.Duration(0); ; elapsed += time.Second {
 		failing, problem := c.failingInformers()
+		if len(failing) > 0 && isClosed(listed) {
+			problem = nil
+		}
 		c.member.SetReady(problem)
-		needed := problem != nil && slices.ContainsFunc(c.options.Replicas.Status().Leases, func(l replicas.LeaseStatus) bool {
-			return l.Reason == "NotSynced" && !l.Working
-		})
-		if needed && !hurried { // the server answers for the Lease, so a pause of a watch may be too long
-			for _, i := range failing {
-				c.launch(func(ctx context.Context) { _ = i.Refresh(ctx) }) // the status has the result
+		needed, vacant := false, false
+		if len(failing) > 0 {
+			for _, l := range c.options.Replicas.Status().Leases {
+				needed, vacant = needed || l.Reason == "NotSynced" && !l.Working, vacant || l.Vacant
 			}
 		}
+		if needed && !hurried { // the server answers for the Lease, so a pause of a watch may be too long
+			c.startRefresh(failing)
+		}
 		hurried = needed
+		if vacantFor += time.Second; !vacant {
+			vacantFor, listed = 0, nil
+		} else if vacantFor == vacancyLimit {
+			listed = c.startRefresh(failing)
+		}
 		if elapsed%forgetInterval == 0 {
 			c.dropChangesHandledElsewhere()
 		}
@@ -297,6 +309,27 @@ func (c *Controller) monitorReplica(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// startRefresh makes the informers list. The channel is closed when all have succeeded.
+func (c *Controller) startRefresh(informers []*informer.Informer) <-chan struct{} {
+	listed := make(chan struct{})
+	c.launch(func(ctx context.Context) {
+		if refreshAll(ctx, informers) == nil {
+			close(listed)
+		}
+	})
+	return listed
+}
+
+func refreshAll(ctx context.Context, informers []*informer.Informer) error {
+	errs := make([]error, len(informers))
+	var listing sync.WaitGroup
+	for n, i := range informers {
+		listing.Go(func() { errs[n] = i.Refresh(ctx) })
+	}
+	listing.Wait()
+	return errors.Join(errs...)
 }
 
 // failingInformers returns the informers that keep this process from working, and a reason. A

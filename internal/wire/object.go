@@ -95,7 +95,7 @@ func (o *Object) UID() string { return o.uid }
 // in memory.
 func (o *Object) Owner() Owner {
 	var m scannedMeta
-	o.scanMetadata(&m)
+	_ = o.scanMetadata(&m) // it succeeded when the object was read
 	return m.owner
 }
 

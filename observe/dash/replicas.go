@@ -17,7 +17,9 @@ func addReplicas(c *dashapi.Controller, s replicas.Status) {
 	c.Identity = s.Identity
 	working := len(s.Leases) == 0
 	for _, l := range s.Leases {
-		lease := dashapi.Lease(l)
+		lease := dashapi.Lease{
+			Lease: l.Lease, Holder: l.Holder, Since: l.Since, Working: l.Working, Reason: l.Reason, Message: l.Message,
+		}
 		c.Leases, working = append(c.Leases, lease), working || l.Working
 		if !l.Working && !isVacant(lease, s.Identity) && !slices.Contains(c.Others, l.Holder) {
 			c.Others = append(c.Others, l.Holder)
