@@ -65,7 +65,7 @@ func (s *storeSink) applyAddOrUpdate(t watch.EventType, object *wire.Object) (fo
 	case plan.Outcome != store.Stored:
 	case s.stale.listing && s.stale.deferIfStale(plan.Old, plan.New):
 		return true
-	case !s.stale.listing && plan.Old == nil && object.Version().Older(s.writer.Version()):
+	case !s.stale.listing && plan.Old == nil && object.Version().Older(s.writer.Version()) && !s.writer.HasFixedVersion(object):
 		plan.Outcome = store.Stale
 	}
 	s.storeAndNotify(plan, watch.CauseWatch)

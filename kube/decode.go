@@ -63,7 +63,7 @@ func decodeInto(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	if err == nil {
 		err = decodeTyped(obj, into)
 	}
-	if object, ok := into.(runtime.Object); ok && err == nil && !known.Empty() {
+	if object, ok := into.(interface{ GetObjectKind() schema.ObjectKind }); ok && err == nil && !known.Empty() {
 		object.GetObjectKind().SetGroupVersionKind(known)
 	}
 	return err

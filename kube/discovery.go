@@ -273,9 +273,13 @@ func singularName(resource *metav1.APIResource) string {
 	return cmp.Or(resource.SingularName, strings.ToLower(resource.Kind))
 }
 
-// kindOfMapping returns the Kind of a mapping. The mapper also returns resources that the server does
+// kindOf returns a kind, by default in its preferred version. The mapper also returns resources that the server does
 // not have, such as that of a list kind. For these ok is false.
-func (e *discoveryResult) kindOfMapping(mapping *meta.RESTMapping) (Kind, bool) {
+func (e *discoveryResult) kindOf(kind schema.GroupKind, versions ...string) (Kind, bool) {
+	mapping, err := e.mapper.RESTMapping(kind, versions...)
+	if err != nil {
+		return Kind{}, false
+	}
 	for _, resource := range e.resources[mapping.Resource.GroupVersion()] {
 		if resource.Name == mapping.Resource.Resource {
 			return newKind(mapping.Resource.GroupVersion(), &resource), true

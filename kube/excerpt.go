@@ -1,7 +1,7 @@
 package kube
 
 import (
-	"bytes"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -12,8 +12,8 @@ const maxExcerpt = 160
 // excerpt quotes the title of an HTML page, or the beginning of another text on one line. It
 // returns "" for an empty body.
 func excerpt(body []byte) string {
-	if title, ok := htmlTitle(body); ok {
-		body = title
+	if title := htmlTitle.FindSubmatch(body); title != nil {
+		body = title[1]
 	}
 	text := strings.Join(strings.Fields(string(body)), " ")
 	if text == "" {
@@ -25,20 +25,4 @@ func excerpt(body []byte) string {
 	return strconv.Quote(text)
 }
 
-// htmlTitle returns the text between <title> and </title>.
-func htmlTitle(body []byte) ([]byte, bool) {
-	lower := bytes.ToLower(body)
-	if len(lower) != len(body) {
-		return nil, false // the offsets differ
-	}
-	_, rest, found := bytes.Cut(lower, []byte("<title>"))
-	if !found {
-		return nil, false
-	}
-	start := len(body) - len(rest)
-	end := bytes.Index(rest, []byte("</title>"))
-	if end < 0 || len(bytes.TrimSpace(rest[:end])) == 0 {
-		return nil, false
-	}
-	return body[start : start+end], true
-}
+var htmlTitle = regexp.MustCompile(`(?is)<title>\s*([^\s<].*?)</title>`)

@@ -111,10 +111,8 @@ func classifyStatus(status metav1.Status) watch.ErrorType {
 func isTooLargeVersion(err *apierrors.StatusError) bool {
 	const words = "Too large resource version"
 	details := err.ErrStatus.Details
-	if details != nil && slices.ContainsFunc(details.Causes, func(c metav1.StatusCause) bool { return c.Message == words }) {
-		return true
-	}
-	return apierrors.HasStatusCause(err, metav1.CauseTypeResourceVersionTooLarge) ||
+	return details != nil && slices.ContainsFunc(details.Causes, func(c metav1.StatusCause) bool { return c.Message == words }) ||
+		apierrors.HasStatusCause(err, metav1.CauseTypeResourceVersionTooLarge) ||
 		(apierrors.IsTimeout(err) || err.ErrStatus.Code == http.StatusGatewayTimeout) &&
 			strings.Contains(err.ErrStatus.Message, words)
 }

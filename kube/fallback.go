@@ -3,25 +3,30 @@ package kube
 import (
 	"errors"
 	"maps"
-	"net/http"
 	"net/url"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/gocampus/hark/watch"
 )
+
+// fallback leaves out the optional parts of requests for a short time. Its cause may pass.
+type fallback struct {
+	until time.Time
+	json  bool // whole objects in JSON
+}
 
 // fallbackState decides when a Source repeats a failed request without its optional parts. Proxies and
 // aggregated servers refuse these parts with all kinds of errors.
 type fallbackState struct {
 	worked   atomic.Bool  // a request with the optional parts has succeeded
-	plain    atomic.Bool  // only a request without them has
 	failures atomic.Int32 // since the last success
 }
 
 // shouldTryPlain counts a failure, and reports whether to try the plain request. Most failures are outages,
-// so only every eighth leads to a try, beginning with the second.
-func (f *fallbackState) shouldTryPlain(err error) bool {
+// so only every eighth leads to a try, beginning with the second, or with the first if a try has helped before.
+func (f *fallbackState) shouldTryPlain(err error, helped bool) bool {
 	e, ok := err.(*watch.Error)
 	if !ok || e.RetryAfter > 0 || errors.Is(e, syscall.ECONNREFUSED) {
 		return false
@@ -32,7 +37,8 @@ func (f *fallbackState) shouldTryPlain(err error) bool {
 	case watch.ErrorInvalid:
 		return f.failures.Add(1)%8 == 1
 	}
-	return f.failures.Add(1)%8 == 2 && !f.worked.Load()
+	n := f.failures.Add(1)
+	return (n%8 == 2 || helped && n == 1) && !f.worked.Load()
 }
 
 // withoutOptionalParameters returns the parameters that every server understands.
@@ -44,7 +50,10 @@ func withoutOptionalParameters(parameters url.Values) url.Values {
 	return plain
 }
 
-func isEncodingRefused(err error) bool {
-	e, ok := err.(*watch.Error)
-	return ok && (e.Code == http.StatusNotAcceptable || e.Code == http.StatusUnsupportedMediaType)
+// statusCode returns the HTTP code of a failure, or 0.
+func statusCode(err error) int {
+	if e, ok := err.(*watch.Error); ok {
+		return int(e.Code)
+	}
+	return 0
 }

@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
@@ -46,6 +49,80 @@ func TestClient_worksWithoutEachOptionalPart(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestSource_fallbackEndsWithTheOutage(t *testing.T) {
+	for _, c := range []struct {
+		codes    []int // of the first responses
+		metadata bool
+		wait     time.Duration
+	}{
+		{[]int{503, 503}, true, 0},
+		{[]int{500, 500}, true, 0},
+		{[]int{403, 403}, false, 0},
+		{[]int{503, 503, 200, 503}, true, 2 * time.Minute},
+		{[]int{500, 500, 200, 500}, false, 2 * time.Minute},
+	} {
+		for _, verb := range []string{"list", "watch"} {
+			synctest.Test(t, func(t *testing.T) {
+				var sent []string
+				source := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(r *http.Request) (*http.Response, error) {
+					if sent = append(sent, r.URL.RawQuery+" "+r.Header.Get("Accept")); len(sent) <= len(c.codes) {
+						return answer(c.codes[len(sent)-1], acceptJSON, ""), nil
+					}
+					return answer(200, acceptJSON, ""), nil
+				})}, Options{Partitions: 2}).Source(podKind, SourceOptions{MetadataOnly: c.metadata})
+				for range 3 {
+					time.Sleep(c.wait)
+					if verb == "list" {
+						listError(t.Context(), source)
+					} else if stream, err := source.Watch(t.Context(), watch.WatchOptions{}); err == nil {
+						stream.Close()
+					}
+				}
+				if sent[len(sent)-1] != sent[0] || c.codes[0] == 503 && !strings.Contains(sent[2], metadataKind) {
+					t.Errorf("%s after %v:\n%s", verb, c.codes, strings.Join(sent, "\n"))
+				}
+			})
+		}
+	}
+}
+
+func TestLookup_believesA404OnlyIfDiscoveryAgrees(t *testing.T) {
+	server := harktest.Start(t)
+	for _, c := range []struct {
+		kind    Kind
+		refused string
+		gone    bool
+	}{{podKind, "/pods", false}, {definitionKind, "/customresource", false}, {widgetKind, "/", false}, {widgetKind, "/apis", false}, {widgetKind, "/widgets", true}} {
+		config := server.Config()
+		config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+			return transport(func(r *http.Request) (*http.Response, error) {
+				if strings.Contains(r.URL.Path, c.refused) {
+					return answer(404, "text/plain", "no"), nil
+				}
+				return next.RoundTrip(r)
+			})
+		})
+		_, _, err := connect(t, config, Options{}).Source(c.kind, SourceOptions{}).Lookup(t.Context(), watch.Key{Name: "a"})
+		if (err == nil) != c.gone {
+			t.Errorf("%s with 404 for %s: %v", c.kind, c.refused, err)
+		}
+	}
+}
+
+func TestDecode_setsTheKindOfAnOwnStruct(t *testing.T) {
+	var own struct{ metav1.TypeMeta }
+	o := SourceOptions{MetadataOnly: true}.For(reflect.TypeOf(own))
+	if !o.MetadataOnly {
+		t.Error("For has cleared MetadataOnly")
+	}
+	listed, _ := items(t, connect(t, &rest.Config{Host: "server.test", Transport: transport(func(*http.Request) (*http.Response, error) {
+		return answer(200, acceptJSON, `{"metadata":{},"items":[{"metadata":{"name":"a"}}]}`), nil
+	})}, Options{}).Source(podKind, o), watch.ListOptions{})
+	if err := podKind.Decode(listed[0], &own); err != nil || own.GroupVersionKind() != podKind.GVK {
+		t.Errorf("Decode = %+v, %v", own, err)
 	}
 }
 

@@ -3,11 +3,12 @@ package kube
 import (
 	"context"
 	"fmt"
+	"maps"
 	"reflect"
 	"regexp"
 	"slices"
+	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -74,18 +75,18 @@ func (e *NoKindError) Unwrap() error { return e.Err }
 // or the cause of ctx.
 func (c *Client) Resolve(ctx context.Context, arg string) (Kind, error) {
 	return c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
-		if kind, ok := e.resolve(ctx, arg); ok {
+		if kind, ok := e.resolve(arg); ok {
 			return kind, nil
 		}
 		if full, _ := schema.ParseResourceArg(arg); full != nil {
-			if kind, ok := e.resolve(ctx, full.GroupResource().String()); ok && kind.GVR.Group == full.Group {
+			if kind, ok := e.resolve(full.GroupResource().String()); ok && kind.GVR.Group == full.Group {
 				return Kind{}, &NoKindError{Resource: full.Resource, Group: full.Group, Version: full.Version, Served: kind.GVR.Version, Err: e.failedGroupsError()}
 			}
 		}
 		// As kubectl does, take "a.b" as resource and group.
 		resource := schema.ParseGroupResource(arg)
 		missing := &NoKindError{Resource: resource.Resource, Group: resource.Group, Err: e.failedGroupsError()}
-		if kind, ok := e.resolve(ctx, resource.Resource); ok && isVersion(resource.Group) {
+		if kind, ok := e.resolve(resource.Resource); ok && isVersion(resource.Group) {
 			missing.Served = kind.GVR.Version
 		}
 		return Kind{}, missing
@@ -130,7 +131,7 @@ func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind
 		return kind, nil
 	}
 	return c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
-		if kind, ok := e.kindIfMapped(e.mapper.RESTMapping(gvk.GroupKind(), gvk.Version)); ok {
+		if kind, ok := e.kindOf(gvk.GroupKind(), gvk.Version); ok {
 			return kind, nil
 		}
 		return Kind{}, &NoKindError{Resource: gvk.Kind, Group: gvk.Group, Version: gvk.Version, Err: e.failedGroupsError()}
@@ -144,13 +145,24 @@ func (c *Client) otherVersion(ctx context.Context, gone Kind) (Kind, bool) {
 	}
 	kind, err := c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
 		isGone := func(r metav1.APIResource) bool { return r.Name == gone.GVR.Resource }
-		kind, ok := e.resolve(ctx, gone.GVR.GroupResource().String())
+		kind, ok := e.resolve(gone.GVR.GroupResource().String())
 		if !ok || slices.ContainsFunc(e.resources[gone.GVR.GroupVersion()], isGone) {
 			return Kind{}, &NoKindError{Resource: gone.GVR.Resource, Group: gone.GVR.Group}
 		}
 		return kind, nil
 	})
 	return kind, err == nil
+}
+
+// isGone reports whether a recent discovery shows that the server has a kind in no version.
+func (c *Client) isGone(ctx context.Context, kind Kind) bool {
+	e, err := c.discovery.current.Load(), error(nil)
+	if e == nil || time.Since(e.fetched) >= c.discovery.interval {
+		e, err = c.discovery.refresh(ctx, e)
+	}
+	_, stable := stableKind(kind.GVK)
+	inGroup := func(gv schema.GroupVersion) bool { return gv.Group == kind.GVR.Group }
+	return err == nil && !stable && !e.hasName(kind.GVR) && !slices.ContainsFunc(slices.Collect(maps.Keys(e.failed)), inGroup)
 }
 
 // hasProtobuf reports whether client-go has a generated type that decodes the kind from
@@ -162,7 +174,7 @@ func hasProtobuf(gvk schema.GroupVersionKind) bool {
 
 // resolve finds a kind as kubectl does: by resource, version and group, by resource and
 // group, or by the kind's name.
-func (e *discoveryResult) resolve(ctx context.Context, arg string) (Kind, bool) {
+func (e *discoveryResult) resolve(arg string) (Kind, bool) {
 	full, plain := schema.ParseResourceArg(arg)
 	var gvk schema.GroupVersionKind
 	if full != nil {
@@ -171,26 +183,14 @@ func (e *discoveryResult) resolve(ctx context.Context, arg string) (Kind, bool) 
 	if gvk.Empty() {
 		gvk, _ = e.mapper.KindFor(e.expandShortName(plain.WithVersion("")))
 	}
-	if gvk.Empty() {
-		return e.resolveKind(ctx, arg)
+	if !gvk.Empty() {
+		return e.kindOf(gvk.GroupKind(), gvk.Version)
 	}
-	return e.kindIfMapped(e.mapper.RESTMapping(gvk.GroupKind(), gvk.Version))
-}
-
-// resolveKind reads arg as Kind.group or Kind.version.group.
-func (e *discoveryResult) resolveKind(ctx context.Context, arg string) (Kind, bool) {
-	full, plain := schema.ParseKindArg(arg)
-	if full != nil {
-		if kind, ok := e.kindIfMapped(e.mapper.RESTMapping(full.GroupKind(), full.Version)); ok {
+	versioned, groupKind := schema.ParseKindArg(arg)
+	if versioned != nil {
+		if kind, ok := e.kindOf(versioned.GroupKind(), versioned.Version); ok {
 			return kind, true
 		}
 	}
-	return e.kindIfMapped(e.mapper.RESTMapping(plain))
-}
-
-func (e *discoveryResult) kindIfMapped(mapping *meta.RESTMapping, err error) (Kind, bool) {
-	if err != nil {
-		return Kind{}, false
-	}
-	return e.kindOfMapping(mapping)
+	return e.kindOf(groupKind)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	utilnet "k8s.io/apimachinery/pkg/util/net"
+	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -28,10 +29,7 @@ const (
 func (c *Client) open(ctx context.Context, r requestInfo, target *url.URL, accept string) (*responseBody, error) {
 	if r.verb == "list" {
 		if err := c.limiter.Wait(ctx); err != nil {
-			if ctx.Err() != nil {
-				return nil, context.Cause(ctx)
-			}
-			return nil, r.transportError(err)
+			return nil, cmp.Or[error](context.Cause(ctx), r.transportError(err))
 		}
 	}
 	requestCtx, cancel := context.WithCancelCause(ctx)
@@ -128,17 +126,16 @@ func (r requestInfo) notAPIServerError(contentType string, err error, from io.Re
 	return &watch.Error{Type: watch.ErrorMalformed, Code: http.StatusOK, Message: text, Err: err}
 }
 
-// handleWarnings passes the server's warnings to the configuration's handler.
+// handleWarnings passes the server's warnings to the configuration's handler, or else to client-go's log.
 func (c *Client) handleWarnings(ctx context.Context, header http.Header) {
-	if c.config.WarningHandler == nil && c.config.WarningHandlerWithContext == nil {
-		return
-	}
 	warnings, _ := utilnet.ParseWarningHeaders(header["Warning"]) // malformed ones are left out
 	for _, w := range warnings {
 		if c.config.WarningHandlerWithContext != nil {
 			c.config.WarningHandlerWithContext.HandleWarningHeaderWithContext(ctx, w.Code, w.Agent, w.Text)
-		} else {
+		} else if c.config.WarningHandler != nil {
 			c.config.WarningHandler.HandleWarningHeader(w.Code, w.Agent, w.Text)
+		} else {
+			rest.WarningLogger{}.HandleWarningHeaderWithContext(ctx, w.Code, w.Agent, w.Text)
 		}
 	}
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/ktesting"
 
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -218,6 +220,7 @@ func (w *warnings) HandleWarningHeaderWithContext(_ context.Context, _ int, _ st
 
 func TestWarningsOfTheServerReachTheHandler(t *testing.T) {
 	var plain, contextual warnings
+	logger := ktesting.NewLogger(t, ktesting.NewConfig(ktesting.BufferLogs(true)))
 	for _, config := range []*rest.Config{{WarningHandler: &plain}, {WarningHandlerWithContext: &contextual}, {}} {
 		config.Host = "server.test"
 		config.Transport = transport(func(*http.Request) (*http.Response, error) {
@@ -225,9 +228,12 @@ func TestWarningsOfTheServerReachTheHandler(t *testing.T) {
 			a.Header.Set("Warning", `299 - "v1 ComponentStatus is deprecated"`)
 			return a, nil
 		})
-		listError(t.Context(), connect(t, config, Options{}).Source(podKind, SourceOptions{}))
+		listError(klog.NewContext(t.Context(), logger), connect(t, config, Options{}).Source(podKind, SourceOptions{}))
 	}
 	want := warnings{"v1 ComponentStatus is deprecated"}
+	if log := logger.GetSink().(ktesting.Underlier).GetBuffer().Data(); len(log) != 1 {
+		t.Errorf("without a handler the log has %v; want the warning", log)
+	}
 	if diff := cmp.Diff([]warnings{plain, contextual}, []warnings{want, want}); diff != "" {
 		t.Errorf("the handlers were told (-got +want):\n%s", diff)
 	}

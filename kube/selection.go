@@ -138,18 +138,21 @@ func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bo
 	if len(content.IsPathSegmentName(k.Name))+len(content.IsPathSegmentName(k.Namespace)) > 0 {
 		return "", false, nil
 	}
-	whole := s.lookupWhole.Load()
-	defer func() {
-		if err != nil {
-			s.lookupWhole.Store(!whole)
-		}
-	}()
-	one := s.client.Source(s.Kind(), SourceOptions{Namespace: k.Namespace, MaxObject: s.options.MaxObject, MetadataOnly: true})
-	one.jsonOnly.Store(whole || s.jsonOnly.Load())
-	b, err := one.open(ctx, "look up", url.Values{"fieldSelector": {fields.OneTermEqualSelector(nameField, k.Name).String()}})
-	if isKindMissing(err) { // its objects were deleted with its definition
+	uid, exists, err = s.lookupOnce(ctx, k, s.jsonOnly.Load())
+	switch code := statusCode(err); {
+	case code == 404 && s.client.isGone(ctx, s.Kind()): // its objects were deleted with its definition
 		return "", false, nil
+	case err != nil && code != 429:
+		return s.lookupOnce(ctx, k, true)
 	}
+	return uid, exists, err
+}
+
+// lookupOnce asks for the metadata of an object, or for the whole object in JSON.
+func (s *Source) lookupOnce(ctx context.Context, k watch.Key, whole bool) (uid string, exists bool, err error) {
+	one := s.client.Source(s.Kind(), SourceOptions{Namespace: k.Namespace, MaxObject: s.options.MaxObject, MetadataOnly: true})
+	one.jsonOnly.Store(whole)
+	b, err := one.open(ctx, "look up", url.Values{"fieldSelector": {fields.OneTermEqualSelector(nameField, k.Name).String()}})
 	if err != nil {
 		return "", false, err
 	}
@@ -166,16 +169,6 @@ func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bo
 			uid, exists = strings.Clone(object.UID()), true
 		}
 	}
-}
-
-// isKindMissing reports whether the server has a kind in no version.
-func isKindMissing(err error) bool {
-	e, ok := err.(*watch.Error)
-	if !ok {
-		return false
-	}
-	_, otherVersion := e.Err.(*NoKindError)
-	return e.Type == watch.ErrorNotFound && !otherVersion
 }
 
 // LabelsOf returns the labels of an object for a selector. It does not decode the object.

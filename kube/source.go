@@ -47,7 +47,7 @@ type SourceOptions struct {
 // other types, such as unstructured.Unstructured, get JSON, which has all fields of the server.
 func (o SourceOptions) For(t reflect.Type) SourceOptions {
 	o.JSON = o.JSON || !isGenerated(t)
-	o.MetadataOnly = t == reflect.TypeFor[metav1.PartialObjectMetadata]()
+	o.MetadataOnly = o.MetadataOnly || t == reflect.TypeFor[metav1.PartialObjectMetadata]()
 	return o
 }
 
@@ -59,9 +59,9 @@ type Source struct {
 	options        SourceOptions
 	reading        wire.Options
 	selection      selection
-	jsonOnly       atomic.Bool // the server refused protobuf or metadata only
-	lookupWhole    atomic.Bool // each failure of Lookup changes the format of the next one
-	readable       atomic.Bool // an object was read, so the encoding works
+	jsonOnly       atomic.Bool              // the server refused protobuf or metadata only
+	readable       atomic.Bool              // an object was read, so the encoding works
+	fallback       atomic.Pointer[fallback] // the last one, or nil
 	lists, watches fallbackState
 }
 
@@ -182,13 +182,12 @@ func (s *Source) openVersion(ctx context.Context, r requestInfo, kind Kind, para
 			Message: r.String() + ": the namespace " + strings.Join(wrong, ", "),
 		}
 	}
-	target := *s.client.base
-	target.Path += resourcePath(kind, s.namespace)
 	send := func(parameters url.Values, accept string) (*responseBody, error) {
-		target := target
+		target := *s.client.base
+		target.Path += resourcePath(kind, s.namespace)
 		target.RawQuery = parameters.Encode()
 		b, err := s.client.open(ctx, r, &target, accept)
-		if accept != acceptJSON && isEncodingRefused(err) {
+		if code := statusCode(err); accept != acceptJSON && (code == 406 || code == 415) {
 			s.jsonOnly.Store(true)
 			b, err = s.client.open(ctx, r, &target, acceptJSON)
 		}
@@ -202,30 +201,35 @@ func (s *Source) openVersion(ctx context.Context, r requestInfo, kind Kind, para
 		f = &s.watches
 	}
 	partial := parameters.Has("sendInitialEvents") || parameters.Has("continue") // the reflector falls back
-	if f.plain.Load() && !partial {
-		b, err := send(withoutOptionalParameters(parameters), accept)
-		f.plain.Store(err == nil) // after a failure the server may be another one
-		return b, err
+	last, plainAccept := s.fallback.Load(), accept
+	if last != nil && last.json {
+		plainAccept = acceptJSON
+	}
+	if last != nil && time.Now().Before(last.until) && !partial {
+		return send(withoutOptionalParameters(parameters), plainAccept)
 	}
 	b, err := send(parameters, accept)
+	if !partial && f.shouldTryPlain(err, last != nil) {
+		outage := statusCode(err) == 0 || statusCode(err) > 500
+		if !s.readable.Load() && !(outage && s.options.MetadataOnly) {
+			plainAccept = acceptJSON
+		}
+		plain, plainErr := send(withoutOptionalParameters(parameters), plainAccept)
+		if plainErr != nil {
+			return nil, cmp.Or(context.Cause(ctx), err)
+		}
+		f.failures.Store(0)
+		if b, err = send(parameters, accept); err != nil { // else an outage has just ended
+			s.fallback.Store(&fallback{time.Now().Add(time.Minute), plainAccept == acceptJSON})
+			return plain, nil
+		}
+		_ = plain.Close()
+	}
 	if err == nil {
 		f.worked.Store(true)
 		f.failures.Store(0)
 	}
-	if partial || !f.shouldTryPlain(err) {
-		return b, err
-	}
-	if !s.readable.Load() {
-		accept = acceptJSON
-	}
-	b, plainErr := send(withoutOptionalParameters(parameters), accept)
-	if plainErr != nil {
-		return nil, cmp.Or(context.Cause(ctx), err)
-	}
-	f.plain.Store(true)
-	f.failures.Store(0)
-	s.jsonOnly.CompareAndSwap(false, accept == acceptJSON)
-	return b, nil
+	return b, err
 }
 
 // acceptHeader returns the Accept header of a request.

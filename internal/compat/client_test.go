@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/leaderelection"
@@ -40,6 +41,7 @@ type kind struct {
 
 var (
 	configMaps = &kind{corev1.SchemeGroupVersion.WithKind("ConfigMap"), `,"data":{"a":"b"}`, &corev1.ConfigMap{}, runHark[corev1.ConfigMap]}
+	partial    = &kind{configMaps.gvk, "", &metav1.PartialObjectMetadata{}, runHark[metav1.PartialObjectMetadata]}
 	events     = &kind{corev1.SchemeGroupVersion.WithKind("Event"), `,"reason":"Test"`, &corev1.Event{}, runHark[corev1.Event]}
 	widgets    = &kind{schema.FromAPIVersionAndKind("example.com/v1", "Widget"), `,"spec":{"size":1}`, &unstructured.Unstructured{}, runHark[unstructured.Unstructured]}
 )
@@ -203,6 +205,13 @@ func runClientGo(ctx context.Context, c *client) error {
 		source = &cache.ListWatch{
 			ListWithContextFunc:  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return custom.List(ctx, o) },
 			WatchFuncWithContext: custom.Watch,
+		}
+	}
+	if _, ok := w.kind.example.(*metav1.PartialObjectMetadata); ok {
+		only := metadata.NewForConfigOrDie(c.config).Resource(resource).Namespace(w.namespace)
+		source = &cache.ListWatch{
+			ListWithContextFunc:  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return only.List(ctx, o) },
+			WatchFuncWithContext: only.Watch,
 		}
 	}
 	informer := cache.NewSharedInformer(source, w.kind.example, 0)

@@ -122,8 +122,11 @@ func (w *world) judge(fresh map[string]string) {
 	if w.lease {
 		w.figures += fmt.Sprintf(", Lease kept %t/%t", hark.kept, oracle.kept)
 	}
-	if !w.hopeless && (oracle.difference != "" || w.lease && !oracle.kept) {
-		w.t.Errorf("client-go does not work here, so nothing is compared\n%.500s", oracle.difference)
+	if oracle.difference != "" || w.lease && !oracle.kept {
+		w.figures += " (client-go fails here)"
+		if !w.hopeless {
+			w.t.Errorf("client-go does not work here, so nothing is compared\n%.500s", oracle.difference)
+		}
 	}
 	if hark.difference != "" && oracle.difference == "" {
 		w.t.Errorf("Hark differs from a fresh list:\n%.500s", hark.difference)

@@ -176,7 +176,7 @@ func credentialRows(s *server) []situation {
 	return []situation{
 		{name: "the least permissions", healthy: true, lease: true, play: halfAMinute, setup: func(w *world) { w.config.BearerToken = w.account(s, "least") }},
 		{name: "each request takes 2.5 s", lease: true, bend: delay(2500 * time.Millisecond).on(between(5, 25)), play: changes(7, 5*time.Second)},
-		{name: "plugin: takes 20 s", setup: plugin("sleep 20", time.Hour)},
+		{name: "plugin: takes 20 s", healthy: true, setup: plugin("sleep 20", time.Hour)},
 		{name: "plugin: fails once", setup: plugin(`if mkdir "$0-$1" 2>/dev/null; then exit 1; fi`, time.Hour)},
 		{name: "plugin: its token is always expired", report: "tilt-dev/tilt#2702", healthy: true, lease: true, play: halfAMinute, setup: plugin(":", -time.Hour)},
 		{name: "plugin: its token is revoked", report: "fabric8io/kubernetes-client#2612", lease: true,

@@ -68,6 +68,7 @@ func outage(d time.Duration) func(*world) {
 var reflectorRows = []situation{
 	{name: "a quiet day", healthy: true, play: changes(4, 6*time.Hour)},
 	{name: "a quiet day without bookmarks", healthy: true, server: old, bend: set("allowWatchBookmarks", ""), play: changes(4, 6*time.Hour)},
+	{name: "metadata only", healthy: true, kind: partial},
 	{name: "streaming list: refused", healthy: true, server: old},
 	{name: "streaming list: ERROR event", healthy: true, bend: errorEvent(500).on(streams)},
 	{name: "streaming list: 403", healthy: true, bend: refuse(403).on(streams)},
@@ -90,6 +91,8 @@ var reflectorRows = []situation{
 	{name: "watch: 500 for an old version", bend: errorEvent(500).on(watches, not(streams)), play: reconnect},
 	{name: "watch: forbidden, list allowed", report: "nginx/nginx-gateway-fabric#1551", random: true,
 		bend: refuse(403).on(watches), play: changes(8, 47*time.Second)},
+	{name: "watch: forbidden, and 503 for lists for 10 s", random: true, play: changes(8, 47*time.Second),
+		bend: refuse(403).on(watches).then(refuse(503).on(between(0.1, 10)))},
 	{name: "list: forbidden, watch allowed", healthy: true, bend: refuse(403).on(lists).then(cut(20*time.Second, io.EOF)), play: changes(4, 95*time.Second)},
 	{name: "permission comes after 20 s", random: true, bend: refuse(403).on(between(0, 20))},
 	{name: "list: only the watch cache answers", server: old, bend: refuse(500).on(lists, not(with("resourceVersion")))},
@@ -142,11 +145,12 @@ var aggregatedRows = []situation{
 	{name: "aggregated: a list of version 0", healthy: true, server: old, bend: listVersion("0")},
 	{name: "aggregated: no versions at all", healthy: true, server: old, bend: listVersion("").then(objectVersion(""))},
 	{name: "aggregated: all objects have version 1", healthy: true, server: old, bend: listVersion("").then(objectVersion("1"))},
+	{name: "aggregated: only the version of lists changes", healthy: true, server: old, bend: objectVersion("1")},
 	{name: "aggregated: versions are no numbers", healthy: true, bend: rewriteMetadata(func(m tree) { m["resourceVersion"] = "a/" + m["resourceVersion"].(string) })},
 	{name: "aggregated: 405 for watches", report: "kubernetes/kubernetes#75438", random: true, bend: refuse(405).on(watches), play: changes(8, 47*time.Second)},
 	{name: "aggregated: neither versions nor watches", report: "kube-rs/kube#1092", random: true,
 		bend: refuse(405).on(watches).then(listVersion("")).then(objectVersion("")), play: changes(8, 47*time.Second)},
-	{name: "aggregated: a watch begins with all objects", server: old, bend: set("resourceVersion", "").on(watches), play: changes(6, time.Hour)},
+	{name: "aggregated: a watch begins with all objects", healthy: true, server: old, bend: set("resourceVersion", "").on(watches), play: changes(6, time.Hour)},
 	{name: "aggregated: changes come as ADDED", server: old, play: changes(6, time.Hour), bend: rewrite(func(event tree) {
 		if event["type"] == "MODIFIED" {
 			event["type"] = "ADDED"

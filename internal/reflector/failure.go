@@ -16,9 +16,6 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	case m.phase == watch.PhaseWatching:
 		m.handleWatchFailure(err, now, out)
 	case m.phase == watch.PhaseChecking:
-		if m.refusal != nil {
-			m.refusals -= 16 // lists fail too: spare the server
-		}
 		m.skipVersionCheck(now, out)
 	case m.needsListFallback(err):
 		m.noStream = err.Type == watch.ErrorInvalid

@@ -77,7 +77,9 @@ func (m *machine) handleContradiction(now time.Time, out *effects) {
 	}
 	m.consistent = true
 	m.scheduleRelist(now, m.tuning.reread)
-	out.add(effect{kind: reportError, err: errContradiction})
+	if !m.replaying { // a replay is no failure, but it lacks deletions
+		out.add(effect{kind: reportError, err: errContradiction})
+	}
 	if m.listDue(now) {
 		m.openNextRequest(now, out)
 		return

@@ -41,7 +41,7 @@ type machine struct {
 	failures int
 	// retries is the number of those failures that were transient.
 	retries int
-	// refusals counts the watches in a row that failed at once. A failed check lowers it.
+	// refusals counts the watches in a row that failed at once.
 	refusals int
 	// refusal is the error of the last of them, during the check that follows it.
 	refusal *watch.Error
@@ -53,6 +53,8 @@ type machine struct {
 	answered time.Time
 	// progress is set when the running watch has delivered an event.
 	progress bool
+	// replaying is set while it has delivered only ADDED events. Some servers begin with all objects.
+	replaying bool
 	// silence is how long watches have been open since the last event, list or check.
 	silence time.Duration
 	// bookmarks is set once a watch has delivered a bookmark.
@@ -196,7 +198,7 @@ func (m *machine) openNextRequest(now time.Time, out *effects) {
 // startDeadlines starts the times of a request: something must arrive within idle, and the request
 // ends after limit.
 func (m *machine) startDeadlines(phase watch.Phase, now time.Time, idle, limit time.Duration) {
-	m.phase, m.answered, m.progress = phase, time.Time{}, false
+	m.phase, m.answered, m.progress, m.replaying = phase, time.Time{}, false, phase == watch.PhaseWatching
 	m.opened, m.limit = now, now.Add(limit)
 	m.extendDeadline(now, idle)
 }

@@ -41,14 +41,7 @@ func jitter(d time.Duration) time.Duration {
 // exponentialBackoff returns least for the first failure, and doubles it with each further one up to
 // most.
 func exponentialBackoff(least, most time.Duration, failures int) time.Duration {
-	delay := least
-	for range failures - 1 {
-		if delay >= most/2 {
-			return most
-		}
-		delay *= 2
-	}
-	return min(delay, most)
+	return time.Duration(min(math.Ldexp(float64(least), max(failures-1, 0)), float64(most)))
 }
 
 // gradualBackoff returns least for ten retries, and a seventh more for each further one up to most. So

@@ -35,7 +35,7 @@ func (l *loop) nextItem() input {
 				l.r.sink.Flush()
 			}
 		case err == nil:
-			return l.inputForBadObject(errNoObject)
+			return input{kind: unreadable, err: errNoObject}
 		case err == io.EOF:
 			version, token := l.list.Meta()
 			return input{kind: pageEnded, version: wire.ParseVersion(version), token: token, stale: l.stale}
@@ -57,7 +57,7 @@ func (l *loop) nextEvent() input {
 	case err != nil:
 		return l.inputForError(err)
 	case !isWellFormed(&event):
-		return l.inputForBadObject(errNoObject)
+		return input{kind: unreadable, err: errNoObject}
 	}
 	l.event = event
 	return input{kind: received, event: &l.event, stale: l.stale}
@@ -108,12 +108,10 @@ func (l *loop) inputForError(err error) input {
 	case !ok:
 		known = &watch.Error{Type: watch.ErrorUnavailable, Err: err}
 	case known.Type == watch.ErrorBadObject:
-		return l.inputForBadObject(known)
+		return input{kind: unreadable, err: known}
 	}
 	return input{kind: failed, err: known}
 }
-
-func (l *loop) inputForBadObject(bad *watch.Error) input { return input{kind: unreadable, err: bad} }
 
 func (l *loop) openList(ctx context.Context, o watch.ListOptions) {
 	ctx = l.newRequest(ctx)

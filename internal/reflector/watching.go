@@ -67,6 +67,7 @@ func (m *machine) skipVersionCheck(now time.Time, out *effects) {
 // handleEvent handles an event of a watch.
 func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 	e := in.event
+	m.replaying = m.replaying && e.Type == watch.EventAdded
 	switch {
 	case e.Type == watch.EventError:
 		m.handleFailure(e.Err, now, out)

@@ -50,18 +50,17 @@ type Plan struct {
 // before any other change.
 //
 // Versions are compared as integers. Other versions count as newer if they differ.
+// The same version with other content counts as newer: some servers use versions again.
 //
 // listed says that the object comes from a list. It then also replaces a newer
-// version, or the same version with other content, unless the key has changed
-// since BeginList. A server that was restored from a backup uses versions again. So may a
-// server whose lists have no version.
+// version, unless the key has changed since BeginList.
 func (w *Writer) Prepare(object *wire.Object, listed bool) Plan {
 	p := Plan{New: object, record: w.store.records[object.Key()]} // only the writer writes: no lock to read
 	if p.record != nil {
 		p.Old = p.record.object
 		listed = listed && p.record.round != w.round
 		switch order := compareVersions(p.Old, object); {
-		case order == 0 && !((listed || w.store.version == wire.Version{}) && !sameContent(p.Old, object)):
+		case order == 0 && sameContent(p.Old, object):
 			p.Outcome = Known
 		case order > 0 && !listed:
 			p.Outcome = Stale
@@ -81,6 +80,18 @@ func (w *Writer) Prepare(object *wire.Object, listed bool) Plan {
 	}
 	w.computeIndexes(p.New)
 	return p
+}
+
+// HasFixedVersion reports whether the store has objects, and a sample of them all have the version
+// of object. Some aggregated APIs never change it.
+func (w *Writer) HasFixedVersion(object *wire.Object) bool {
+	n := 0
+	for _, r := range w.store.records {
+		if n++; n > 8 || r.object.Version() != object.Version() {
+			return n > 8
+		}
+	}
+	return n > 0
 }
 
 // Store carries out a plan. It changes nothing unless the Outcome is Stored.
