@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -134,8 +135,12 @@ func TestTerm_beginsIfNoReplicaMayWatch(t *testing.T) {
 			settle(30 * time.Second)
 			first.seen.want(t, "a present")
 			second := startReplica(t, w, shards, "", idle)
+			settle(time.Minute) // it may ask for Leases before its first watch has failed
+			before := second.Status().Replicas.Leases
 			settle(5 * time.Minute)
-			second.seen.want(t, "")
+			if after := second.Status().Replicas.Leases; !slices.EqualFunc(before, after, func(a, b replicas.LeaseStatus) bool { return a.Since.Equal(b.Since) }) {
+				t.Errorf("the Leases keep moving: %v, then %v", before, after)
+			}
 			first.cut.Store("coordination")
 			settle(30 * time.Second)
 			second.seen.want(t, "a present")
