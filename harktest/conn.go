@@ -53,8 +53,8 @@ func (c *connections) trackState(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// breakAll resets every connection, as the end of a process does.
-func (c *connections) breakAll() {
+// closeAll resets every connection, as the end of a process does.
+func (c *connections) closeAll() {
 	c.mu.Lock()
 	broken := maps.Clone(c.open)
 	c.mu.Unlock()

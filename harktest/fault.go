@@ -152,7 +152,7 @@ func (s *Server) Restart(o RestartOptions) {
 	case o.Forget:
 		s.store.Compact(0)
 	}
-	s.conns.breakAll()
+	s.conns.closeAll()
 }
 
 // GoDown closes the port and breaks all connections. Clients get "connection
@@ -168,6 +168,6 @@ func (s *Server) GoDown() (up func() error) {
 	}
 	_ = listener.Close()
 	<-accepted
-	s.conns.breakAll()
+	s.conns.closeAll()
 	return func() error { return s.listen(addr) }
 }

@@ -254,7 +254,7 @@ func (s *Server) Close() {
 	if accepted != nil {
 		<-accepted
 	}
-	s.conns.breakAll()
+	s.conns.closeAll()
 	s.serving.Wait()
 	s.conns.served.Wait()
 }

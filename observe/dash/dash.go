@@ -42,16 +42,16 @@ type Dashboard struct {
 	options Options
 	token   string
 	started time.Time
-	turns   chan struct{} // has a value for each call of replyInTurn that builds its document
+	turns   chan struct{} // has a value for each call of serveLimited that builds its document
 	mux     http.ServeMux
 	origins http.CrossOriginProtection
 	marker  *redact.Marker
 	size    atomic.Int32 // of controllers
+	server  atomic.Value // its version as a string, once it is known
 
 	mu          sync.Mutex // guards the fields below
 	controllers []*recorder
 	informers   []*informerView
-	server      string // its version, once it is known
 }
 
 // New returns a dashboard that shows nothing yet.
@@ -73,12 +73,9 @@ func (d *Dashboard) AskServer(ctx context.Context, client *kube.Client) {
 	}
 	answer, err := api.RESTClient().Get().AbsPath("/version").Do(ctx).Raw()
 	var server version.Info
-	if err != nil || json.Unmarshal(answer, &server) != nil {
-		return
+	if err == nil && json.Unmarshal(answer, &server) == nil {
+		d.server.Store(server.GitVersion)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.server = server.GitVersion
 }
 
 // Token returns the token that a request to requeue keys needs. The page takes it

@@ -2,6 +2,7 @@ package dash
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,11 +21,7 @@ import (
 const noNamespace = "-"
 
 func (r *recorder) keyID(k watch.Key) string {
-	namespace := k.Namespace
-	if namespace == "" {
-		namespace = noNamespace
-	}
-	return r.name + "/" + namespace + "/" + k.Name
+	return r.name + "/" + cmp.Or(k.Namespace, noNamespace) + "/" + k.Name
 }
 
 // findKey returns the controller and the key that an ID names.
@@ -48,7 +45,11 @@ func (d *Dashboard) findKey(id string) (*recorder, watch.Key, error) {
 }
 
 // keyDetails returns the document of /api/keys/ID. The error says why there is no such key.
-func (d *Dashboard) keyDetails(r *recorder, k watch.Key) (*dashapi.KeyDetails, error) {
+func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
+	r, k, err := d.findKey(id)
+	if err != nil {
+		return nil, err
+	}
 	now := time.Now()
 	_, ids := d.informerList(now)
 	status := r.status(now, ids)
@@ -56,7 +57,7 @@ func (d *Dashboard) keyDetails(r *recorder, k watch.Key) (*dashapi.KeyDetails, e
 	details := &dashapi.KeyDetails{Time: now, WaitsFor: status.WaitsFor, Runs: []dashapi.Run{}}
 	object, exists := r.controller.Object(k)
 	if exists && !slices.Contains(v.objects, k) {
-		r.invalidateView()
+		r.invalidateSnapshot()
 		v = r.snapshot()
 	}
 	i, known := v.places[k]
@@ -69,7 +70,7 @@ func (d *Dashboard) keyDetails(r *recorder, k watch.Key) (*dashapi.KeyDetails, e
 	case v.ended[k] != nil:
 		found = v.historyOnlyEntry(k)
 	default:
-		return nil, r.whyUnknown(k, &status)
+		return nil, r.explainUnknownKey(k, &status)
 	}
 	if found.State == queued {
 		for _, other := range v.keys[:max(i, 0)] {
@@ -78,10 +79,10 @@ func (d *Dashboard) keyDetails(r *recorder, k watch.Key) (*dashapi.KeyDetails, e
 			}
 		}
 	}
-	details.Key = r.addIDAndCause(found)
+	details.Key = r.keyDocument(found)
 	details.Loop = r.loopOf(&found, now)
 	for _, informer := range r.informers() {
-		if informer.Synced && inTrouble(&informer) {
+		if informer.Synced && isFailing(&informer) {
 			details.Stale = append(details.Stale, dashapi.Stale{Informer: ids[informerID(&informer)], Since: informer.Since})
 		}
 	}
@@ -97,8 +98,8 @@ type unknownKeyError struct{ code, text string }
 
 func (e *unknownKeyError) Error() string { return e.text }
 
-// whyUnknown says why a controller does not have an object.
-func (r *recorder) whyUnknown(k watch.Key, status *dashapi.Controller) error {
+// explainUnknownKey says why a controller does not have an object.
+func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) error {
 	var scopes []string
 	synced := true
 	for _, i := range r.informers() {

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -51,10 +50,7 @@ func diffVersions(kind *kube.Kind, from, to *watch.Object) (changes []dashapi.Fi
 	}
 	found := diff.Compare(old.Object, new.Object)
 	slices.SortStableFunc(found, func(a, b diff.Change) int { return fieldSortWeight(a.Path) - fieldSortWeight(b.Path) })
-	for _, d := range found {
-		if len(changes) == maxFields {
-			break
-		}
+	for _, d := range found[:min(len(found), maxFields)] {
 		change := dashapi.FieldChange{Path: d.Path}
 		if d.Op != diff.Added {
 			change.Old = encodeShortValue(d.Old)
@@ -86,10 +82,6 @@ func encodeShortValue(value any) json.RawMessage {
 	if err != nil || len(encoded) <= maxValue { // decoded JSON always encodes
 		return encoded
 	}
-	cut := encoded[:maxValue]
-	for !utf8.Valid(cut) {
-		cut = cut[:len(cut)-1]
-	}
-	encoded, _ = json.Marshal(string(cut) + "…")
+	encoded, _ = json.Marshal(strings.ToValidUTF8(string(encoded[:maxValue]), "") + "…")
 	return encoded
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/wait"
+
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -35,17 +37,10 @@ func (d *Dashboard) ShowInformer(ctx context.Context, status func() observe.Info
 		defer d.mu.Unlock()
 		d.informers = slices.DeleteFunc(d.informers, func(other *informerView) bool { return other == l })
 	}()
-	ticker := time.NewTicker(step)
-	defer ticker.Stop()
-	for {
+	wait.NonSlidingUntil(func() {
 		s := informerOf(status())
 		l.samples.add(sample{time: time.Now(), events: map[string]uint64{informerID(&s): s.Counts.Events}})
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+	}, step, ctx.Done())
 }
 
 // informerOf converts the state of an informer for the documents.
@@ -122,8 +117,8 @@ func failureState(reason *watch.Error) string {
 	return ""
 }
 
-// inTrouble reports whether an informer does not receive changes now.
-func inTrouble(i *dashapi.Informer) bool {
+// isFailing reports whether an informer does not receive changes now.
+func isFailing(i *dashapi.Informer) bool {
 	switch i.State {
 	case "watching", "listing", "stopped":
 		return false

@@ -2,18 +2,18 @@ package dash
 
 import (
 	"cmp"
-	"container/heap"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/observe"
@@ -81,7 +81,7 @@ func parseQuery(v url.Values) (q keyQuery, err error) {
 		}
 	}
 	if after := v.Get("after"); after != "" {
-		if q.after, err = parsePlace(after); err != nil {
+		if q.after, err = parseSortPosition(after); err != nil {
 			return q, errors.New("after must be the next of the page before")
 		}
 	}
@@ -101,7 +101,7 @@ func (p *sortPosition) String() string {
 	return base64.RawURLEncoding.EncodeToString(encoded)
 }
 
-func parsePlace(text string) (*sortPosition, error) {
+func parseSortPosition(text string) (*sortPosition, error) {
 	encoded, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
 		return nil, err
@@ -110,7 +110,10 @@ func parsePlace(text string) (*sortPosition, error) {
 	return p, json.Unmarshal(encoded, p)
 }
 
-func (p *sortPosition) compare(other *sortPosition) int {
+func (q *keyQuery) compare(p, other *sortPosition) int {
+	if q.descending {
+		p, other = other, p
+	}
 	return cmp.Or(cmp.Compare(p.By, other.By), cmp.Compare(p.Since, other.Since), p.Key.Compare(other.Key), cmp.Compare(p.Controller, other.Controller))
 }
 
@@ -150,43 +153,19 @@ type keyRow struct {
 	entry    entry
 }
 
-// pageHeap keeps the first rows of a sorted list: a heap with the last one on top.
-type pageHeap struct {
-	rows       []keyRow
-	descending bool
-}
-
-func (p *pageHeap) before(a, b *sortPosition) bool {
-	if p.descending {
-		a, b = b, a
-	}
-	return a.compare(b) < 0
-}
-
-func (p *pageHeap) Len() int { return len(p.rows) }
-func (p *pageHeap) Less(i, j int) bool {
-	return p.before(&p.rows[j].sortPosition, &p.rows[i].sortPosition)
-}
-func (p *pageHeap) Swap(i, j int) { p.rows[i], p.rows[j] = p.rows[j], p.rows[i] }
-func (p *pageHeap) Push(x any)    { p.rows = append(p.rows, x.(keyRow)) }
-func (p *pageHeap) Pop() any {
-	last := p.rows[len(p.rows)-1]
-	p.rows = p.rows[:len(p.rows)-1]
-	return last
-}
-
-// keySearch is one pass over all keys. It sorts no more than a page.
+// keySearch is one pass over all keys. It sorts no more than two pages at a time.
 type keySearch struct {
 	keyQuery
-	pageHeap
+	rows       []keyRow      // candidates for the page
+	cutoff     *sortPosition // later rows are not on the page; nil if unknown
 	list       dashapi.KeyList
-	namespaces map[string]bool
-	kinds      map[string]bool
+	namespaces sets.Set[string]
+	kinds      sets.Set[string]
 }
 
 // listKeys returns the document of /api/keys.
 func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
-	s := keySearch{keyQuery: q, pageHeap: pageHeap{descending: q.descending}, namespaces: map[string]bool{}, kinds: map[string]bool{}}
+	s := keySearch{keyQuery: q, namespaces: sets.Set[string]{}, kinds: sets.Set[string]{}}
 	s.list = dashapi.KeyList{Time: time.Now(), Controllers: []string{}, Keys: []dashapi.Key{}}
 	controllers, _ := d.controllersAndInformers()
 	for _, r := range controllers {
@@ -196,22 +175,14 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 			s.addDeletedKeys(r)
 		}
 	}
-	s.list.Namespaces = slices.AppendSeq([]string{}, maps.Keys(s.namespaces)) // not null
-	s.list.Kinds = slices.AppendSeq([]string{}, maps.Keys(s.kinds))
-	slices.Sort(s.list.Namespaces)
-	slices.Sort(s.list.Kinds)
-	slices.SortFunc(s.rows, func(a, b keyRow) int {
-		if s.before(&a.sortPosition, &b.sortPosition) {
-			return -1
-		}
-		return 1
-	})
+	s.list.Namespaces, s.list.Kinds = sets.List(s.namespaces.Delete("")), sets.List(s.kinds)
+	s.trimRows()
 	if len(s.rows) > q.limit {
 		s.rows = s.rows[:q.limit]
 		s.list.Next = s.rows[q.limit-1].sortPosition.String()
 	}
 	for _, row := range s.rows {
-		s.list.Keys = append(s.list.Keys, row.recorder.addIDAndCause(row.entry))
+		s.list.Keys = append(s.list.Keys, row.recorder.keyDocument(row.entry))
 	}
 	return s.list
 }
@@ -256,12 +227,8 @@ func (v *controllerSnapshot) historyOnlyEntry(name watch.Key) entry {
 // addKey counts a key, and adds it to the page if it matches the query.
 func (s *keySearch) addKey(r *recorder, k *entry) {
 	s.list.Total++
-	if !s.namespaces[k.name.Namespace] && k.name.Namespace != "" {
-		s.namespaces[k.name.Namespace] = true
-	}
-	if !s.kinds[k.Kind] {
-		s.kinds[k.Kind] = true
-	}
+	s.namespaces.Insert(k.name.Namespace)
+	s.kinds.Insert(k.Kind)
 	if s.controller != "" && s.controller != r.name || s.namespace != "" && s.namespace != k.name.Namespace ||
 		s.kind != "" && s.kind != k.Kind || !s.contains(k) {
 		return
@@ -272,14 +239,19 @@ func (s *keySearch) addKey(r *recorder, k *entry) {
 	}
 	s.list.Matched++
 	place := s.positionOf(r.name, k)
-	if s.after != nil && !s.before(s.after, &place) {
+	if s.after != nil && s.compare(&place, s.after) <= 0 || s.cutoff != nil && s.compare(&place, s.cutoff) > 0 {
 		return
 	}
-	if len(s.rows) <= s.limit { // one row more than the page has: it shows that there is a next page
-		heap.Push(&s.pageHeap, keyRow{place, r, *k})
-	} else if s.before(&place, &s.rows[0].sortPosition) {
-		s.rows[0] = keyRow{place, r, *k}
-		heap.Fix(&s.pageHeap, 0)
+	if s.rows = append(s.rows, keyRow{place, r, *k}); len(s.rows) > 2*s.limit {
+		s.trimRows()
+	}
+}
+
+// trimRows sorts the rows. It keeps one more than the page has, which shows that there is a next page.
+func (s *keySearch) trimRows() {
+	slices.SortFunc(s.rows, func(a, b keyRow) int { return s.compare(&a.sortPosition, &b.sortPosition) })
+	if len(s.rows) > s.limit {
+		s.rows, s.cutoff = s.rows[:s.limit+1], new(s.rows[s.limit].sortPosition)
 	}
 }
 
@@ -308,8 +280,8 @@ func (s *keySearch) contains(k *entry) bool {
 	return k.Error != "" && strings.Contains(strings.ToLower(k.Error), s.text)
 }
 
-// addIDAndCause adds the ID and the cause, which only the keys on the page need.
-func (r *recorder) addIDAndCause(k entry) dashapi.Key {
+// keyDocument completes an entry with the ID and the cause, which only the keys on the page need.
+func (r *recorder) keyDocument(k entry) dashapi.Key {
 	k.ID = r.keyID(k.name)
 	m, due := r.copyHistory(k.name), k.State == queued || k.State == running
 	switch last := m.lastRun(); {

@@ -134,7 +134,7 @@ func BenchmarkKeys(b *testing.B) {
 			r := d.addController("a", m)
 			q, _ := parseQuery(url.Values{"q": {"object-99"}})
 			for b.Loop() {
-				r.invalidateView()
+				r.invalidateSnapshot()
 				d.listKeys(q)
 			}
 		})

@@ -24,9 +24,10 @@ func (d *Dashboard) stateDocument() dashapi.Status {
 	controllers, _ := d.controllersAndInformers()
 	informers, ids := d.informerList(now)
 	s := dashapi.Status{
-		Schema: dashapi.Schema, Time: now, Program: d.options.Program, Started: d.started, Server: d.serverVersion(),
+		Schema: dashapi.Schema, Time: now, Program: d.options.Program, Started: d.started,
 		Actions: []string{}, Attention: []dashapi.Attention{}, Informers: informers, Controllers: []dashapi.Controller{}, Runs: []dashapi.Run{},
 	}
+	s.Server, _ = d.server.Load().(string)
 	if d.options.Actions {
 		s.Actions = append(s.Actions, "requeue")
 	}
@@ -38,12 +39,6 @@ func (d *Dashboard) stateDocument() dashapi.Status {
 	s.Runs = s.Runs[:min(len(s.Runs), maxLast)]
 	s.Attention = d.findProblems(&s, controllers)
 	return s
-}
-
-func (d *Dashboard) serverVersion() string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.server
 }
 
 // informerID returns a text that is different for each informer.
@@ -207,7 +202,7 @@ var urgent = []string{
 func (d *Dashboard) findProblems(s *dashapi.Status, controllers []*recorder) []dashapi.Attention {
 	list := []dashapi.Attention{}
 	for _, i := range s.Informers {
-		if heals := i.State == "throttled" || i.State == "unreachable" || i.State == "silent"; inTrouble(&i) && (!heals || s.Time.Sub(i.Since) >= settled) {
+		if heals := i.State == "throttled" || i.State == "unreachable" || i.State == "silent"; isFailing(&i) && (!heals || s.Time.Sub(i.Since) >= settled) {
 			a := dashapi.Attention{Code: i.State, Informer: i.ID, Error: i.Reason.Message, Since: i.Since}
 			for _, c := range s.Controllers {
 				if usesInformer(&c, i.ID) {

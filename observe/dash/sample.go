@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/wait"
+
 	"github.com/gocampus/hark/internal/dashapi"
 )
 
@@ -44,19 +46,10 @@ func (s *samples) all() []sample {
 // takeSamples takes samples for the rates and the history until ctx ends. From then on the controller
 // is shown as stopped.
 func (r *recorder) takeSamples(ctx context.Context) {
-	ticker := time.NewTicker(step)
-	defer ticker.Stop()
-	for {
-		r.samples.add(r.takeSample())
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			r.stopped = true
-			return
-		}
-	}
+	wait.NonSlidingUntil(func() { r.samples.add(r.takeSample()) }, step, ctx.Done())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stopped = true
 }
 
 func (r *recorder) takeSample() sample {

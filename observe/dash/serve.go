@@ -25,16 +25,16 @@ var files embed.FS
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// allowTime gives the client 30 seconds to read the next document. A client that
+// extendWriteDeadline gives the client 30 seconds to read the next document. A client that
 // never reads would keep its goroutine forever.
-func allowTime(w http.ResponseWriter) {
+func extendWriteDeadline(w http.ResponseWriter) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(30 * time.Second)) // not every writer has a deadline
 }
 
 // ServeHTTP implements http.Handler. The dashboard may be served below a prefix, with
 // http.StripPrefix.
 func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	allowTime(w)
+	extendWriteDeadline(w)
 	h := w.Header()
 	h.Set("Content-Security-Policy", policy)
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -58,7 +58,7 @@ func (d *Dashboard) addRoutes() {
 	d.mux.HandleFunc("GET /api/informers", d.serveInformers)
 	d.mux.HandleFunc("GET /api/keys", d.serveKeys)
 	d.mux.HandleFunc("GET /api/keys/{id...}", func(w http.ResponseWriter, r *http.Request) {
-		d.replyInTurn(w, r, func() (any, error) { return d.detailsByID(r.PathValue("id")) })
+		d.serveLimited(w, r, func() (any, error) { return d.keyDetails(r.PathValue("id")) })
 	})
 	d.mux.HandleFunc("GET /api/events", d.serveEvents)
 	d.mux.HandleFunc("POST /api/requeue", d.serveRequeue)
@@ -75,16 +75,16 @@ func (d *Dashboard) serveKeys(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, err)
 		return
 	}
-	d.replyInTurn(w, r, func() (any, error) { return d.listKeys(q), nil })
+	d.serveLimited(w, r, func() (any, error) { return d.listKeys(q), nil })
 }
 
 // maxBuilding limits the documents about keys that are built at once. Building one takes
 // memory in proportion to the number of keys and the size of the object.
 const maxBuilding = 2
 
-// replyInTurn waits for its turn, builds a document and sends it. An error means 404. The turn ends
+// serveLimited waits for its turn, builds a document and sends it. An error means 404. The turn ends
 // before the sending, so a client that does not read delays no other.
-func (d *Dashboard) replyInTurn(w http.ResponseWriter, r *http.Request, build func() (any, error)) {
+func (d *Dashboard) serveLimited(w http.ResponseWriter, r *http.Request, build func() (any, error)) {
 	select {
 	case d.turns <- struct{}{}:
 	case <-r.Context().Done():
@@ -100,14 +100,6 @@ func (d *Dashboard) replyInTurn(w http.ResponseWriter, r *http.Request, build fu
 		return
 	}
 	writeJSON(w, http.StatusOK, document)
-}
-
-func (d *Dashboard) detailsByID(id string) (*dashapi.KeyDetails, error) {
-	r, k, err := d.findKey(id)
-	if err != nil {
-		return nil, err
-	}
-	return d.keyDetails(r, k)
 }
 
 func servePage(w http.ResponseWriter, r *http.Request) {
@@ -159,7 +151,7 @@ func (d *Dashboard) serveEvents(w http.ResponseWriter, r *http.Request) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for {
-		allowTime(w)
+		extendWriteDeadline(w)
 		document, err := json.Marshal(d.stateDocument())
 		if err == nil {
 			_, err = fmt.Fprintf(w, "event: state\ndata: %s\n\n", document)
@@ -221,7 +213,7 @@ func (d *Dashboard) requeueKey(id string) string {
 		r.updateHistory(k, func(m *keyHistory) { m.manual = false })
 		return elsewhere
 	}
-	r.invalidateView()
+	r.invalidateSnapshot()
 	return ""
 }
 

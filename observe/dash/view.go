@@ -24,7 +24,7 @@ type controllerSnapshot struct {
 	ended    map[watch.Key]*finishedRun // the last runs of remembered keys
 }
 
-// entry is a key and its document, without ID and Cause: see recorder.addIDAndCause.
+// entry is a key and its document, without ID and Cause: see recorder.keyDocument.
 type entry struct {
 	name watch.Key
 	dashapi.Key
@@ -91,8 +91,8 @@ func (r *recorder) informers() []dashapi.Informer {
 	return list
 }
 
-// invalidateView makes the next call of view take a new snapshot.
-func (r *recorder) invalidateView() {
+// invalidateSnapshot makes the next call of view take a new snapshot.
+func (r *recorder) invalidateSnapshot() {
 	r.views.mu.Lock()
 	defer r.views.mu.Unlock()
 	r.views.newest = nil

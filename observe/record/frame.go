@@ -32,7 +32,7 @@ type frameReader struct {
 	content []byte
 }
 
-func newFrames(in io.Reader) *frameReader {
+func newFrameReader(in io.Reader) *frameReader {
 	return &frameReader{in: bufio.NewReaderSize(in, maxBlock)}
 }
 

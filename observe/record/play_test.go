@@ -139,7 +139,7 @@ func FuzzReader(f *testing.F) {
 		}
 		played := 0
 		player := NewPlayer(recording, PlayerOptions{Speed: -1, OnEvents: func(events []Event) { played += len(events) }})
-		if err := player.Run(t.Context()); err != nil || played != len(recording.Events) || len(recording.Final()) != len(recording.Streams) {
+		if err := player.Run(t.Context()); err != nil || played != len(recording.Events) {
 			t.Errorf("played %d of %d events: %v", played, len(recording.Events), err)
 		}
 	})

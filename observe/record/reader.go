@@ -55,7 +55,7 @@ type Reader struct {
 // NewReader returns a Reader, which reads ahead. Close frees its memory and leaves
 // in open.
 func NewReader(in io.Reader) *Reader {
-	return &Reader{frames: newFrames(in), synced: map[int]time.Time{}}
+	return &Reader{frames: newFrameReader(in), synced: map[int]time.Time{}}
 }
 
 // Close frees the memory of the decompressor.
@@ -64,8 +64,11 @@ func (r *Reader) Close() { r.frames.close() }
 // Header returns the header. It returns the same errors as Next, except that an
 // empty file is damaged and not io.EOF.
 func (r *Reader) Header() (Header, error) {
-	if r.read || r.err != nil {
-		return r.header, r.headerError()
+	if r.read {
+		return r.header, nil
+	}
+	if r.err != nil {
+		return Header{}, r.err
 	}
 	l, err := r.nextLine()
 	switch {
@@ -82,14 +85,7 @@ func (r *Reader) Header() (Header, error) {
 		}
 		r.read = true
 	}
-	return r.header, r.headerError()
-}
-
-func (r *Reader) headerError() error {
-	if r.read {
-		return nil
-	}
-	return r.err
+	return r.header, r.err
 }
 
 // Streams returns the streams found so far, ordered by index.

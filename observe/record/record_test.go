@@ -104,7 +104,9 @@ func recordAll(t testing.TB, r *Recorder) (events []string) {
 		{Type: watch.EventModified, Key: watch.Key{Namespace: "default", Name: "c"}, New: object("c", 9, ""), Cause: watch.CauseResync},
 	} {
 		if e.Cause == watch.CauseWatch {
-			tap.Synced()
+			synced := make(chan struct{})
+			close(synced)
+			tap.Await(synced)
 		}
 		tap.Record(time.Now(), e)
 		if err := r.Flush(); err != nil {
@@ -189,7 +191,7 @@ func TestReader_readsUncompressedFiles(t *testing.T) {
 	r := must(New(&out, Options{}))(t)
 	want := recordAll(t, r)
 	must(0, r.Close())(t)
-	frames := newFrames(bytes.NewReader(out.Bytes()))
+	frames := newFrameReader(bytes.NewReader(out.Bytes()))
 	defer frames.close()
 	var plain bytes.Buffer
 	for {
@@ -218,7 +220,7 @@ func TestReader_readsUncompressedFiles(t *testing.T) {
 // frameEnds returns the end of each frame, and the number of events up to there.
 func frameEnds(t *testing.T, file []byte) (ends []int, events []int) {
 	t.Helper()
-	frames := newFrames(bytes.NewReader(file))
+	frames := newFrameReader(bytes.NewReader(file))
 	defer frames.close()
 	total := 0
 	for {

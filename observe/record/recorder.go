@@ -97,9 +97,8 @@ type Recorder struct {
 
 // Stats are the figures of a Recorder.
 type Stats struct {
-	Events  int   // written or waiting events
-	Bytes   int64 // written bytes
-	Flushed time.Time
+	Events int   // written or waiting events
+	Bytes  int64 // written bytes
 }
 
 // New returns a Recorder that writes to w. Nothing is written
@@ -254,7 +253,6 @@ func (r *Recorder) writeFrame() {
 		return
 	}
 	r.stats.Bytes += int64(len(r.packed))
-	r.stats.Flushed = time.Now()
 	if r.buffer = r.buffer[:0]; cap(r.buffer) > 4*flushSize {
 		r.buffer, r.packed = nil, nil // free the memory of a huge object
 	}

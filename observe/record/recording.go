@@ -1,9 +1,10 @@
 package record
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -30,26 +31,14 @@ type Recording struct {
 // DefaultMaxBytes is the default of LoadOptions.MaxBytes: 1 GiB.
 const DefaultMaxBytes = 1 << 30
 
-// LoadOptions selects what to load. The zero value loads everything.
+// LoadOptions configures Load and ReadAll. The zero value is ready to use.
 type LoadOptions struct {
-	// From is the time at which the changes begin. Earlier events become the initial
-	// state. The zero time is the beginning.
-	From time.Time
-	// To is the time of the last event to load. The zero time is the end.
-	To time.Time
 	// MaxBytes limits the memory of the objects; 0 means DefaultMaxBytes.
 	MaxBytes int64
 }
 
 // ErrTooLarge is returned when a recording needs more than LoadOptions.MaxBytes.
-var ErrTooLarge = errors.New("record: the recording is too large for memory; choose a shorter time")
-
-// Events is a *Reader or a *File.
-type Events interface {
-	Next() (Event, error)
-	Streams() []Stream
-	Ended() bool
-}
+var ErrTooLarge = errors.New("record: the recording is too large for memory; record a shorter time")
 
 // Load opens a recording and loads it. A damaged file is not an
 // error: Recording.Damage describes it.
@@ -58,66 +47,33 @@ func Load(path string, o LoadOptions) (*Recording, error) {
 	if err != nil {
 		return nil, err
 	}
-	recording, err := ReadAll(f, o)
-	if err = errors.Join(err, f.Close()); err != nil {
-		return nil, err
-	}
-	recording.Header = f.Header()
-	return recording, nil
+	defer f.Close() // it was only read
+	return ReadAll(f.Reader, o)
 }
 
 // ReadAll loads the remaining events. A *DamageError goes to Recording.Damage;
-// other errors are returned. The caller sets the Header.
-func ReadAll(in Events, o LoadOptions) (*Recording, error) {
-	if o.MaxBytes == 0 {
-		o.MaxBytes = DefaultMaxBytes
-	}
-	l := loader{options: o, recording: &Recording{}, state: NewState()}
+// the only error is ErrTooLarge.
+func ReadAll(in *Reader, o LoadOptions) (*Recording, error) {
+	r, initial := &Recording{}, NewState()
+	size, limit := int64(0), cmp.Or(o.MaxBytes, DefaultMaxBytes)
 	for {
 		e, err := in.Next()
-		if damage, ok := errors.AsType[*DamageError](err); ok {
-			l.recording.Damage = damage
-			break
-		}
-		if err == io.EOF {
-			break
-		}
 		if err != nil {
-			return nil, err
+			r.Damage, _ = errors.AsType[*DamageError](err) // nil for io.EOF
+			break
 		}
-		if !o.To.IsZero() && e.Time.After(o.To) {
-			continue // events of other streams may be slightly out of order
+		if e.Cause != watch.CauseInitial || e.Type != watch.EventAdded {
+			r.Events = append(r.Events, e)
+		} else if before := initial.Apply(e); before != nil {
+			size -= objectSize(before.Object)
 		}
-		if err := l.add(e); err != nil {
-			return nil, err
+		if size += objectSize(e.Object); size > limit {
+			return nil, fmt.Errorf("%w: more than %d bytes", ErrTooLarge, limit)
 		}
 	}
-	l.recording.Streams, l.recording.Ended = in.Streams(), in.Ended()
-	l.recording.Initial = l.state.Events(o.From)
-	return l.recording, nil
-}
-
-// loader is one ReadAll.
-type loader struct {
-	options   LoadOptions
-	recording *Recording
-	state     *State
-	bytes     int64
-}
-
-func (l *loader) add(e Event) error {
-	if e.Cause == watch.CauseInitial && e.Type == watch.EventAdded || e.Time.Before(l.options.From) {
-		// The cause says that this object existed before, although it was recorded
-		// late.
-		before, _ := l.state.Apply(e)
-		l.bytes -= objectSize(before.Object)
-	} else {
-		l.recording.Events = append(l.recording.Events, e)
-	}
-	if l.bytes += objectSize(e.Object); l.bytes > l.options.MaxBytes {
-		return fmt.Errorf("%w: more than %d bytes", ErrTooLarge, l.options.MaxBytes)
-	}
-	return nil
+	r.Header, r.Streams, r.Ended = in.header, in.Streams(), in.Ended()
+	r.Initial = initial.Events(time.Time{})
+	return r, nil
 }
 
 func objectSize(o *watch.Object) int64 {
@@ -125,24 +81,6 @@ func objectSize(o *watch.Object) int64 {
 		return 0
 	}
 	return int64((*wire.Object)(o).Size())
-}
-
-// Final returns the state at the end, one slice for each stream.
-func (r *Recording) Final() []map[watch.Key]*watch.Object {
-	final := make([]map[watch.Key]*watch.Object, len(r.Streams))
-	for i := range final {
-		final[i] = map[watch.Key]*watch.Object{}
-	}
-	for _, events := range [...][]Event{r.Initial, r.Events} {
-		for _, e := range events {
-			if e.Type == watch.EventDeleted {
-				delete(final[e.Stream], e.Key)
-			} else {
-				final[e.Stream][e.Key] = e.Object
-			}
-		}
-	}
-	return final
 }
 
 // Start is the time at which a player's clock begins: the time of the last initial
@@ -186,12 +124,12 @@ type stateEntry struct {
 func NewState() *State { return &State{objects: map[objectID]*stateEntry{}} }
 
 // Apply applies an event. If the object existed, Apply returns the event that last
-// changed it.
-func (s *State) Apply(e Event) (before Event, existed bool) {
+// changed it, and otherwise nil.
+func (s *State) Apply(e Event) (before *Event) {
 	at := objectID{e.Stream, e.Key}
 	known, existed := s.objects[at]
 	if existed {
-		before = known.event
+		before = new(known.event)
 	}
 	switch {
 	case e.Type == watch.EventDeleted:
@@ -202,17 +140,13 @@ func (s *State) Apply(e Event) (before Event, existed bool) {
 		s.order++
 		s.objects[at] = &stateEntry{e, s.order}
 	}
-	return before, existed
+	return before
 }
 
 // Events returns the state as events of type Added with CauseInitial, in the order
 // in which the objects were created. Times before from are set to from.
 func (s *State) Events(from time.Time) []Event {
-	all := make([]*stateEntry, 0, len(s.objects))
-	for _, known := range s.objects {
-		all = append(all, known)
-	}
-	slices.SortFunc(all, func(a, b *stateEntry) int { return a.order - b.order })
+	all := slices.SortedFunc(maps.Values(s.objects), func(a, b *stateEntry) int { return a.order - b.order })
 	events := make([]Event, len(all))
 	for i, known := range all {
 		e := known.event
@@ -223,4 +157,21 @@ func (s *State) Events(from time.Time) []Event {
 		events[i] = e
 	}
 	return events
+}
+
+// Newest returns e, unless another stream of its kind has the object in a newer version, or still has
+// it after the deletion e. Then it returns that state as a modification. Use it to join streams: an
+// object can move between their selectors, and two watches have no order.
+func (s *State) Newest(e Event, streams []Stream) Event {
+	version := func(e Event) uint64 { return (*wire.Object)(e.Object).Version().Number() }
+	for i, stream := range streams {
+		other := s.objects[objectID{i, e.Key}]
+		if other == nil || i == e.Stream || stream.Kind.GVK != streams[e.Stream].Kind.GVK {
+			continue
+		}
+		if e.Type == watch.EventDeleted || version(other.event) > version(e) {
+			e.Type, e.Object, e.FinalStateUnknown = watch.EventModified, other.event.Object, false
+		}
+	}
+	return e
 }

@@ -8,6 +8,9 @@ import (
 	"sync"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/redact"
 	"github.com/gocampus/hark/internal/wire"
@@ -23,16 +26,10 @@ type Tap struct {
 	index    int
 
 	// Guarded by recorder.mu.
-	waits  <-chan struct{} // closed when all existing objects were recorded; nil after the Synced line
-	synced bool
+	waits <-chan struct{} // closed when all existing objects were recorded; nil after the Synced line
 	// announced is set while the stream is in Options.Streams and not registered
 	// yet.
 	announced bool
-}
-
-// Handlers registers handlers; *informer.Informer implements it.
-type Handlers interface {
-	Handle(func(informer.Event), informer.HandlerOptions) (*informer.Registration, error)
 }
 
 // waiting is the number of events that may wait for the Recorder. Further changes of an object are
@@ -42,7 +39,7 @@ const waiting = 1 << 14
 // AddInformer records the events of an informer, beginning with the objects that exist.
 // Pass the kind and options of the informer's source, and run the Recorder. AddInformer
 // returns the error of Handle.
-func (r *Recorder) AddInformer(i Handlers, kind kube.Kind, o kube.SourceOptions) (*informer.Registration, error) {
+func (r *Recorder) AddInformer(i *informer.Informer, kind kube.Kind, o kube.SourceOptions) (*informer.Registration, error) {
 	t := r.Tap(kind, o)
 	known := make(chan struct{}) // registration is set
 	var registration *informer.Registration
@@ -63,27 +60,11 @@ func (r *Recorder) AddInformer(i Handlers, kind kube.Kind, o kube.SourceOptions)
 }
 
 // Await takes a channel that is closed when all existing objects have been
-// recorded, such as informer.Registration.Synced. Without such a channel call
-// Synced.
+// recorded, such as informer.Registration.Synced. Call it once.
 func (t *Tap) Await(synced <-chan struct{}) {
 	t.recorder.mu.Lock()
 	defer t.recorder.mu.Unlock()
 	t.waits = synced
-}
-
-// Synced records that all existing objects have been recorded.
-func (t *Tap) Synced() {
-	t.recorder.mu.Lock()
-	defer t.recorder.mu.Unlock()
-	t.noteSynced(time.Now())
-}
-
-func (t *Tap) noteSynced(at time.Time) {
-	if t.synced {
-		return
-	}
-	t.synced, t.waits = true, nil
-	t.recorder.appendLine(&line{Record: syncedLine, Time: at, Stream: &t.index})
 }
 
 // noteSynced writes the Synced lines of streams without new events.
@@ -98,12 +79,10 @@ func (r *Recorder) noteSynced() {
 // checkSynced writes the Synced line once the awaited channel is closed. The
 // caller holds the recorder's mu.
 func (t *Tap) checkSynced(at time.Time) {
-	if t.waits == nil {
-		return
-	}
 	select {
 	case <-t.waits:
-		t.noteSynced(at)
+		t.waits = nil
+		t.recorder.appendLine(&line{Record: syncedLine, Time: at, Stream: &t.index})
 	default:
 	}
 }
@@ -190,20 +169,11 @@ func (r *Recorder) redactObject(document []byte, secret bool) ([]byte, error) {
 
 // metadataOnly returns an object that has only its kind, name and version.
 func metadataOnly(kind kube.Kind, object *watch.Object) []byte {
-	type metadata struct {
-		Namespace       string `json:"namespace,omitempty"`
-		Name            string `json:"name"`
-		UID             string `json:"uid,omitempty"`
-		ResourceVersion string `json:"resourceVersion,omitempty"`
-	}
-	// Strings always encode.
-	document, _ := json.Marshal(struct {
-		APIVersion string   `json:"apiVersion"`
-		Kind       string   `json:"kind"`
-		Metadata   metadata `json:"metadata"`
-	}{
-		kind.GVK.GroupVersion().String(), kind.GVK.Kind,
-		metadata{object.Key().Namespace, object.Key().Name, object.UID(), object.ResourceVersion()},
-	})
+	k := object.Key()
+	m := metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
+		Namespace: k.Namespace, Name: k.Name, UID: types.UID(object.UID()), ResourceVersion: object.ResourceVersion(),
+	}}
+	m.SetGroupVersionKind(kind.GVK)
+	document, _ := json.Marshal(m) // strings always encode
 	return document
 }

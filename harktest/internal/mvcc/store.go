@@ -205,7 +205,7 @@ func (s *Store[V]) Compact(version uint64) {
 // clients have seen. copyOf copies a value, so that it can be stamped again.
 func (s *Store[V]) SimulateRestore(start uint64, copyOf func(V) V) {
 	s.mu.Lock()
-	fresh := renumber(s.tables, start, s.history, copyOf)
+	fresh := copyWithNewVersions(s.tables, start, s.history, copyOf)
 	wakes := []chan struct{}{s.wake}
 	s.wake = nil
 	for _, t := range s.tables {

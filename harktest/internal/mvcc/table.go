@@ -76,8 +76,8 @@ func (t *resourceTable[V]) rootAt(version uint64) *tree[V] {
 	return t.floorRoot
 }
 
-// renumber returns a store with the same objects under fresh versions.
-func renumber[V Value](tables map[string]*resourceTable[V], start uint64, history int, copyOf func(V) V) *Store[V] {
+// copyWithNewVersions returns a store with the same objects under fresh versions.
+func copyWithNewVersions[V Value](tables map[string]*resourceTable[V], start uint64, history int, copyOf func(V) V) *Store[V] {
 	type item struct {
 		resource string
 		record   *Record[V]

@@ -10,7 +10,6 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
 )
@@ -21,22 +20,19 @@ import (
 type Stage struct {
 	server    *harktest.Server
 	recording *record.Recording
-	kinds     []kube.Kind
+	state     *record.State
 }
 
 // NewStage returns a Stage. It does nothing before Load.
 func NewStage(server *harktest.Server, r *record.Recording) *Stage {
-	s := &Stage{server: server, recording: r}
-	for _, stream := range r.Streams {
-		s.kinds = append(s.kinds, stream.Kind)
-	}
-	return s
+	return &Stage{server: server, recording: r, state: record.NewState()}
 }
 
 // Load defines the recording's kinds on the server if necessary, and creates the
 // objects of the initial state. It returns their number, and the errors of Apply.
 func (s *Stage) Load() (int, error) {
-	for _, kind := range s.kinds {
+	for _, stream := range s.recording.Streams {
+		kind := stream.Kind
 		if scheme.Scheme.Recognizes(kind.GVK) {
 			continue
 		}
@@ -51,15 +47,16 @@ func (s *Stage) Load() (int, error) {
 // that cannot be decoded or stored.
 func (s *Stage) Apply(events []record.Event) error {
 	for _, e := range events {
-		if err := s.apply(e); err != nil {
-			return fmt.Errorf("recordtest: %s %s: %w", s.kinds[e.Stream].GVK.Kind, e.Key, err)
+		s.state.Apply(e)
+		if err := s.apply(s.state.Newest(e, s.recording.Streams)); err != nil {
+			return fmt.Errorf("recordtest: %s %s: %w", s.recording.Streams[e.Stream].Kind.GVK.Kind, e.Key, err)
 		}
 	}
 	return nil
 }
 
 func (s *Stage) apply(e record.Event) error {
-	kind := s.kinds[e.Stream]
+	kind := s.recording.Streams[e.Stream].Kind
 	u := &unstructured.Unstructured{Object: map[string]any{}}
 	if e.Type == watch.EventDeleted {
 		u.SetGroupVersionKind(kind.GVK)

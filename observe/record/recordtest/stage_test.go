@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -126,8 +127,10 @@ func TestAControllerRunsForARecordingFromAServer(t *testing.T) {
 			t.Error(err)
 		}
 		want := map[hark.Key]string{}
-		for k, object := range recording.Final()[0] {
-			want[k] = "i:" + object.ResourceVersion()
+		for _, e := range slices.Concat(recording.Initial, recording.Events) {
+			if want[e.Key] = "i:" + e.Object.ResourceVersion(); e.Type == watch.EventDeleted {
+				delete(want, e.Key)
+			}
 		}
 		if d := cmp.Diff(want, images); d != "" {
 			t.Errorf("the controller's last images (-want +got):\n%s", d)
@@ -177,5 +180,25 @@ func TestStage_registersUnknownKinds(t *testing.T) {
 	found, err := harktest.List[*corev1.Pod](server, "new")
 	if err != nil || len(found) != 1 || found[0].Status.Phase != corev1.PodFailed {
 		t.Errorf("%v, %v", found, err)
+	}
+}
+
+func TestStage_keepsAnObjectThatMovesBetweenStreams(t *testing.T) {
+	event := func(stream int, change watch.EventType, version int) record.Event {
+		pod := podAt("p", 1, version)
+		return record.Event{Stream: stream, Type: change, Key: pod.Key(), Object: pod}
+	}
+	for at := range 4 {
+		server := harktest.Start(t)
+		events := []record.Event{event(0, watch.EventAdded, 1), event(0, watch.EventModified, 2), event(0, watch.EventDeleted, 3)}
+		stage := NewStage(server, &record.Recording{Streams: []record.Stream{pods, pods}})
+		for i, e := range slices.Insert(events, at, event(1, watch.EventAdded, 3)) {
+			if err := stage.Apply([]record.Event{e}); err != nil {
+				t.Fatal(err)
+			}
+			if found, err := harktest.List[*corev1.Pod](server, "default"); i >= at && (len(found) != 1 || found[0].Spec.Containers[0].Image != "i:3") {
+				t.Errorf("arrival at %d, after event %d: %v, %v", at, i, found, err)
+			}
+		}
 	}
 }

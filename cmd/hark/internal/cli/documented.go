@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"bytes"
-
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -26,13 +24,4 @@ func prepareForManual(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		prepareForManual(sub)
 	}
-}
-
-// CompletionScript returns what "hark completion SHELL" prints.
-func CompletionScript(shell string) ([]byte, error) {
-	root := CommandForManual()
-	var script bytes.Buffer
-	root.SetOut(&script)
-	err := writeCompletion(root, shell)
-	return script.Bytes(), err
 }

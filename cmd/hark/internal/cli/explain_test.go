@@ -1,21 +1,17 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"net"
 	"net/http"
 	"testing"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
-	"github.com/gocampus/hark/cmd/hark/internal/cli/demo"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
-	democmd "github.com/gocampus/hark/cmd/hark/internal/cmd/demo"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -51,19 +47,6 @@ func TestARejectedWatchIsAnErrorFromTheServer(t *testing.T) {
 	f := connect.Explain(s, &follow.RefusedError{Err: &watch.Error{Type: watch.ErrorInvalid, Code: 400, Message: "bad selector"}})
 	if want := "Error from server (BadRequest): bad selector"; f.Message != want {
 		t.Errorf("message %q; want %q", f.Message, want)
-	}
-}
-
-func TestAStuckDemoNamesItsPartInBothLanguages(t *testing.T) {
-	stuck := &demo.StuckError{Part: 2, After: 30 * time.Second, Reason: context.DeadlineExceeded}
-	for lang, want := range map[string]string{
-		"en": "error: part 2 of the demo made no progress within 30s: context deadline exceeded",
-		"zh": "error: 演示的第 2 部分在 30s 内没有进展：context deadline exceeded",
-	} {
-		s := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark", "--lang", lang}, Getenv: environment(nil).get})
-		if f := connect.Explain(s, democmd.Explain(s, stuck)); f.Message != want || f.Code != cmdutil.ExitError {
-			t.Errorf("%s: %+v; want %q", lang, f, want)
-		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -50,10 +51,7 @@ func commandNames(root *cobra.Command, chosen []string) []string {
 // printHelp prints the help of a command to standard output.
 func printHelp(env *cmdutil.Env, cmd *cobra.Command) {
 	var page strings.Builder
-	about := cmd.Long
-	if about == "" {
-		about = cmd.Short
-	}
+	about := cmp.Or(cmd.Long, cmd.Short)
 	fmt.Fprintf(&page, "%s\n\n%s\n  %s\n", about, env.Say(text.HelpUsage), useLine(cmd))
 	if cmd.Example != "" {
 		fmt.Fprintf(&page, "\n%s\n%s\n", env.Say(text.HelpExamples), indent(cmd.Example))
@@ -85,10 +83,10 @@ func writeCommands(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) 
 		return
 	}
 	fmt.Fprintf(page, "\n%s\n", env.Say(text.HelpCommands))
-	var rows [][2]string
+	var rows [][]string
 	for _, sub := range cmd.Commands() {
 		if sub.IsAvailableCommand() || sub.Name() == "help" {
-			rows = append(rows, [2]string{sub.Name(), sub.Short})
+			rows = append(rows, []string{sub.Name(), sub.Short})
 		}
 	}
 	writeTable(page, rows)
@@ -96,7 +94,7 @@ func writeCommands(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) 
 
 // writeFlags lists the command's flags, then those of the connection.
 func writeFlags(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) {
-	var own, connection [][2]string
+	var own, connection [][]string
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		switch {
 		case flag.Hidden:
@@ -114,7 +112,7 @@ func writeFlags(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) {
 	}
 }
 
-func flagRow(env *cmdutil.Env, flag *pflag.Flag) [2]string {
+func flagRow(env *cmdutil.Env, flag *pflag.Flag) []string {
 	left := "    --" + flag.Name
 	if flag.Shorthand != "" {
 		left = "-" + flag.Shorthand + ", --" + flag.Name
@@ -128,16 +126,12 @@ func flagRow(env *cmdutil.Env, flag *pflag.Flag) [2]string {
 	default:
 		about += env.Say(text.HelpDefault, "value", flag.DefValue)
 	}
-	return [2]string{left, about}
+	return []string{left, about}
 }
 
 // writeTable writes rows of two columns.
-func writeTable(page *strings.Builder, rows [][2]string) {
-	width := 0
-	for _, row := range rows {
-		width = max(width, text.Width(row[0]))
-	}
-	for _, row := range rows {
-		fmt.Fprintf(page, "  %s   %s\n", text.Pad(row[0], width), row[1])
+func writeTable(page *strings.Builder, rows [][]string) {
+	for _, line := range text.Columns(rows, "   ") {
+		fmt.Fprintln(page, indent(line))
 	}
 }

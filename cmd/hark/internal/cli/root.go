@@ -70,7 +70,7 @@ func newRoot(env *cmdutil.Env) *cobra.Command {
 		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	})
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { printHelp(env, cmd) })
-	root.AddCommand(watch.NewCommand(env), runcmd.NewCommand(env), manifest.NewCommand(env), record.NewCommand(env), replay.NewCommand(env), demo.NewCommand(env), inspect.NewTopCommand(env), inspect.NewCommand(env), newMoved(env, "apiserver", "hark-apiserver"), newMoved(env, "envtest", "hark-apiserver envtest"), newVersion(env), newCompletion(env))
+	root.AddCommand(watch.NewCommand(env), runcmd.NewCommand(env), manifest.NewCommand(env), record.NewCommand(env), replay.NewCommand(env), demo.NewCommand(env), inspect.NewTopCommand(env), inspect.NewCommand(env), newMovedCommand(env, "apiserver", "hark-apiserver"), newMovedCommand(env, "envtest", "hark-apiserver envtest"), newVersion(env), newCompletion(env))
 	root.SetHelpCommand(newHelp(env))
 	return root
 }
@@ -124,8 +124,8 @@ func checkLang(env *cmdutil.Env, cmd *cobra.Command) error {
 	return nil
 }
 
-// newMoved is a hidden command that names its counterpart in the program hark-apiserver.
-func newMoved(env *cmdutil.Env, name, counterpart string) *cobra.Command {
+// newMovedCommand is a hidden command that names its counterpart in the program hark-apiserver.
+func newMovedCommand(env *cmdutil.Env, name, counterpart string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: env.Say(text.Moved), Hidden: true, DisableFlagParsing: true,
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -58,17 +58,20 @@ func TestSelection_printsRecordsAndRunsEachObjectOnce(t *testing.T) {
 func TestSelection_refusesOverlapsAndMistakes(t *testing.T) {
 	c := threeNamespaces(t)
 	for args, want := range map[string]string{
-		"cm configmaps/x":   "the same configmaps/x",
-		"cm:l=a=1 cm:l=a=2": "the same configmaps",
-		"cm:n=ALL cm:n=a":   "the same configmaps",
-		"ns:n=a ns/a:n=b":   "the same namespaces/a",
-		"cm:n=":             "once, with a value",
-		"cm:l=a:l=b":        "once, with a value",
-		"cm:n=a/x":          "invalid namespace",
-		"cm:f=a":            "invalid selector",
-		"cm -n a,":          "may not be empty",
-		"cm -n a,b/c":       "invalid namespace",
-		"cm -n a,missing":   "not found",
+		"cm configmaps/x":            "the same configmaps/x",
+		"cm:l=a=1 cm:l=b=2":          "the same configmaps",
+		"cm:l=a!=1 cm:l=a!=2":        "the same configmaps",
+		"cm/x cm:f=metadata.name!=y": "the same configmaps",
+		"cm:l=a=1 cm:l=a":            "the same configmaps",
+		"cm:n=ALL cm:n=a":            "the same configmaps",
+		"ns:n=a ns/a:n=b":            "the same namespaces/a",
+		"cm:n=":                      "once, with a value",
+		"cm:l=a:l=b":                 "once, with a value",
+		"cm:n=a/x":                   "invalid namespace",
+		"cm:f=a":                     "invalid selector",
+		"cm -n a,":                   "may not be empty",
+		"cm -n a,b/c":                "invalid namespace",
+		"cm -n a,missing":            "not found",
 	} {
 		if hark := c.watch(strings.Fields(args)...); hark.exit() == cmdutil.ExitDone || !strings.Contains(hark.err.String(), want) {
 			t.Errorf("%s: want %q in\n%s", args, want, hark.err)
@@ -109,5 +112,25 @@ func TestWatch_hidesManagedFieldsBesideADashboard(t *testing.T) {
 	hark := threeNamespaces(t).watch("cm", "-n", "a", "-o", "json", "--dash", "127.0.0.1:0").listens(1)
 	if out := hark.out.String(); out == "" || strings.Contains(out, "managedFields") {
 		t.Error(out)
+	}
+}
+
+func TestSelection_acceptsExclusiveSelectorsExceptForRun(t *testing.T) {
+	c := threeNamespaces(t)
+	for _, pair := range []string{"cm:l=e.io/is=x cm:l=e.io/is=y", "cm:l=e.io/is!=x cm:l=e.io/is=x", "cm:l=v cm:l=!v", "cm/x cm:f=metadata.name!=x"} {
+		if out := c.watch(strings.Fields(pair + " -n a")...).listens(2).out.String(); strings.Count(out, "a/x") != 1 || strings.Count(out, "a/y") != 1 {
+			t.Errorf("%s: %s", pair, out)
+		}
+		ran := c.run(append(strings.Fields(pair), "--once", "--", program(t, "echo"))...)
+		if ran.exit() != cmdutil.ExitUsage || !strings.Contains(ran.err.String(), "differ only in their selectors") {
+			t.Errorf("%s: %s", pair, ran.err)
+		}
+	}
+}
+
+func TestRun_showsManagedFieldsIfAsked(t *testing.T) {
+	ran := threeNamespaces(t).run("cm", "-n", "a", "--once", "--show-managed-fields", "--", program(t, "echo"))
+	if ran.exit() != cmdutil.ExitDone || !strings.Contains(ran.out.String(), "managedFields") {
+		t.Error(ran.out, ran.err)
 	}
 }

@@ -55,9 +55,9 @@ var byKind = map[string]func(*explanation){
 	"/ConfigMap":       (*explanation).describeData,
 	"/Secret":          (*explanation).describeData,
 	"apps/Deployment":  (*explanation).describeDeployment,
-	"apps/ReplicaSet":  (*explanation).replicaSet,
-	"apps/StatefulSet": (*explanation).statefulSet,
-	"apps/DaemonSet":   (*explanation).daemonSet,
+	"apps/ReplicaSet":  (*explanation).describeReplicaSet,
+	"apps/StatefulSet": (*explanation).describeStatefulSet,
+	"apps/DaemonSet":   (*explanation).describeDaemonSet,
 	"batch/Job":        (*explanation).describeJob,
 }
 

@@ -57,7 +57,7 @@ func (s *explanation) describePod() {
 // waits.
 func (s *explanation) describeContainer(old, now corev1.ContainerStatus) {
 	sentence := ""
-	if end := lastEnd(now); end != nil && !isEnd(old, end) {
+	if end := lastTermination(now); end != nil && !showsTermination(old, end) {
 		sentence = s.describeTermination(now.Name, end)
 	}
 	switch restarts := int(now.RestartCount); {
@@ -84,14 +84,14 @@ func (s *explanation) describeContainer(old, now corev1.ContainerStatus) {
 	}
 }
 
-// lastEnd returns the container's last termination, or nil.
-func lastEnd(c corev1.ContainerStatus) *corev1.ContainerStateTerminated {
+// lastTermination returns the container's last termination, or nil.
+func lastTermination(c corev1.ContainerStatus) *corev1.ContainerStateTerminated {
 	return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
 }
 
-// isEnd reports whether the old state already shows this termination.
-func isEnd(c corev1.ContainerStatus, end *corev1.ContainerStateTerminated) bool {
-	was := lastEnd(c)
+// showsTermination reports whether the old state already shows this termination.
+func showsTermination(c corev1.ContainerStatus, end *corev1.ContainerStateTerminated) bool {
+	was := lastTermination(c)
 	return was != nil && was.ContainerID == end.ContainerID && was.FinishedAt.Equal(&end.FinishedAt)
 }
 

@@ -28,13 +28,13 @@ func (s *explanation) describeDeployment() {
 	}
 }
 
-func (s *explanation) replicaSet() {
+func (s *explanation) describeReplicaSet() {
 	s.describeScaling()
 	s.describeReplicaCounts("spec.replicas", "status.replicas", text.PodsExist)
 	s.describeReplicaCounts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
 }
 
-func (s *explanation) statefulSet() {
+func (s *explanation) describeStatefulSet() {
 	s.describeScaling()
 	s.describeRollout()
 	s.describeReplicaCounts("spec.replicas", "status.updatedReplicas", text.ReplicasUpdated)
@@ -47,7 +47,7 @@ func (s *explanation) statefulSet() {
 	}
 }
 
-func (s *explanation) daemonSet() {
+func (s *explanation) describeDaemonSet() {
 	s.describeRollout()
 	s.describeReplicaCounts("status.desiredNumberScheduled", "status.updatedNumberScheduled", text.PodsUpdated)
 	s.describeReplicaCounts("status.desiredNumberScheduled", "status.numberReady", text.PodsReady)

@@ -4,6 +4,7 @@
 package main
 
 import (
+	"errors"
 	"log"
 	"os"
 	"path/filepath"
@@ -31,19 +32,12 @@ func write(dir string) error {
 			return err
 		}
 	}
-	if err := doc.GenManTree(cli.CommandForManual(), &doc.GenManHeader{Source: "hark", Manual: "Hark"}, pages); err != nil {
-		return err
-	}
-	for _, shell := range []struct{ name, file string }{
-		{"bash", "hark.bash"}, {"zsh", "_hark"}, {"fish", "hark.fish"}, {"powershell", "hark.ps1"},
-	} {
-		script, err := cli.CompletionScript(shell.name)
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(filepath.Join(scripts, shell.file), script, 0o644); err != nil {
-			return err
-		}
-	}
-	return nil
+	root := cli.CommandForManual()
+	return errors.Join(
+		doc.GenManTree(root, &doc.GenManHeader{Source: "hark", Manual: "Hark"}, pages),
+		root.GenBashCompletionFileV2(filepath.Join(scripts, "hark.bash"), true),
+		root.GenZshCompletionFile(filepath.Join(scripts, "_hark")),
+		root.GenFishCompletionFile(filepath.Join(scripts, "hark.fish"), true),
+		root.GenPowerShellCompletionFileWithDesc(filepath.Join(scripts, "hark.ps1")),
+	)
 }

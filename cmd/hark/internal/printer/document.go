@@ -34,7 +34,7 @@ func (p *Printer) toDocument(event Event, changes []diff.Change) document {
 		Time:            event.Time.UTC().Format(time.RFC3339Nano),
 		Type:            string(event.Type),
 		Cause:           event.Cause.String(),
-		APIVersion:      event.Kind.APIVersion(),
+		APIVersion:      event.Kind.GroupVersion().String(),
 		Kind:            event.Kind.Kind,
 		Namespace:       event.Key.Namespace,
 		Name:            event.Key.Name,
@@ -47,10 +47,7 @@ func (p *Printer) toDocument(event Event, changes []diff.Change) document {
 		d.Error = event.Err.Error()
 	}
 	if p.options.Diff && event.Old != nil && event.Object != nil {
-		if changes == nil {
-			changes = []diff.Change{}
-		}
-		d.Changes = &changes
+		d.Changes = new(append([]diff.Change{}, changes...))
 	}
 	return d
 }

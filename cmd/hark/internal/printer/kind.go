@@ -1,6 +1,8 @@
 package printer
 
 import (
+	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -38,22 +40,13 @@ func (c kindColumn) append(dst []byte, kind Kind) []byte {
 	if !c.shown {
 		return dst
 	}
-	label, known := c.labels[kind]
-	if !known {
-		label = kind.Kind
-	}
+	label := cmp.Or(c.labels[kind], kind.Kind)
 	return append(append(dst, text.Pad(text.Printable(label), c.width)...), ' ')
 }
 
 // appendName writes the name as kubectl -o name does: pod/tmp,
 // deployment.apps/web.
 func appendName(dst []byte, event Event) []byte {
-	name := strings.ToLower(event.Kind.Kind)
-	if event.Kind.Group != "" {
-		name += "." + event.Kind.Group
-	}
-	dst = append(dst, text.Printable(name)...)
-	dst = append(dst, '/')
-	dst = append(dst, text.Printable(event.Key.Name)...)
-	return append(dst, '\n')
+	name := strings.ToLower(event.Kind.GroupKind().String()) + "/" + event.Key.Name
+	return fmt.Appendln(dst, text.Printable(name))
 }

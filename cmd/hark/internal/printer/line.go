@@ -2,6 +2,7 @@ package printer
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 
 	"github.com/gocampus/hark/cmd/hark/internal/explain"
@@ -109,23 +110,14 @@ const valueCells = 120
 // AppendChange writes one indented line for a changed field. Its sign is ~ for
 // changed, + for added, - for removed.
 func AppendChange(dst []byte, change diff.Change) []byte {
-	line := "    ~ "
+	path := text.Printable(change.Path)
 	switch change.Op {
 	case diff.Added:
-		line = "    + "
+		return fmt.Appendf(dst, "    + %s: %s\n", path, formatValue(change.New))
 	case diff.Removed:
-		line = "    - "
+		return fmt.Appendf(dst, "    - %s: %s\n", path, formatValue(change.Old))
 	}
-	line += text.Printable(change.Path) + ": "
-	switch change.Op {
-	case diff.Added:
-		line += formatValue(change.New)
-	case diff.Removed:
-		line += formatValue(change.Old)
-	default:
-		line += formatValue(change.Old) + " → " + formatValue(change.New)
-	}
-	return append(append(dst, line...), '\n')
+	return fmt.Appendf(dst, "    ~ %s: %s → %s\n", path, formatValue(change.Old), formatValue(change.New))
 }
 
 // formatValue formats a value as compact JSON of at most valueCells.

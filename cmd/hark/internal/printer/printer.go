@@ -6,9 +6,12 @@
 package printer
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/diff"
@@ -44,15 +47,7 @@ func ParseFormat(value string) (Format, error) {
 
 // Kind is the kind of an event's object. The object may lack it, because items of
 // a list have no kind.
-type Kind struct{ Group, Version, Kind string }
-
-// APIVersion returns group/version, or only the version for the core group.
-func (k Kind) APIVersion() string {
-	if k.Group == "" {
-		return k.Version
-	}
-	return k.Group + "/" + k.Version
-}
+type Kind = schema.GroupVersionKind
 
 // Event is a change of one object.
 type Event struct {
@@ -108,12 +103,8 @@ type Printer struct {
 
 // New returns a Printer.
 func New(options Options) *Printer {
-	if options.Format == "" {
-		options.Format = Text
-	}
-	if options.Lang == "" {
-		options.Lang = text.English
-	}
+	options.Format = cmp.Or(options.Format, Text)
+	options.Lang = cmp.Or(options.Lang, text.English)
 	if options.Status == nil {
 		options.Status = statusOf
 	}
@@ -159,10 +150,8 @@ func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
 	return p.appendText(dst, event, changes), nil
 }
 
-// diffStates completes, redacts and compares the states of an event.
+// diffStates redacts and compares the states of an event.
 func (p *Printer) diffStates(event Event) []diff.Change {
-	fillTypeMeta(event.Object, event.Kind)
-	fillTypeMeta(event.Old, event.Kind)
 	secret := redact.Applies(event.Kind.Group, event.Kind.Kind)
 	var changes []diff.Change
 	if event.Type == watch.EventModified && event.Object != nil && event.Old != nil {
@@ -175,17 +164,4 @@ func (p *Printer) diffStates(event Event) []diff.Change {
 		redact.Secret(event.Object)
 	}
 	return changes
-}
-
-// fillTypeMeta sets a missing apiVersion and kind, as in items of a list.
-func fillTypeMeta(object map[string]any, kind Kind) {
-	if object == nil {
-		return
-	}
-	if object["apiVersion"] == nil {
-		object["apiVersion"] = kind.APIVersion()
-	}
-	if object["kind"] == nil {
-		object["kind"] = kind.Kind
-	}
 }

@@ -22,11 +22,11 @@ import (
 var rewrite = flag.Bool("rewrite", false, "write what is printed now to testdata instead of comparing")
 
 var (
-	pod        = Kind{"", "v1", "Pod"}
-	deployment = Kind{"apps", "v1", "Deployment"}
-	secret     = Kind{"", "v1", "Secret"}
-	widget     = Kind{"example.com", "v1beta1", "Widget"}
-	note       = Kind{"", "v1", "Event"}
+	pod        = Kind{Group: "", Version: "v1", Kind: "Pod"}
+	deployment = Kind{Group: "apps", Version: "v1", Kind: "Deployment"}
+	secret     = Kind{Group: "", Version: "v1", Kind: "Secret"}
+	widget     = Kind{Group: "example.com", Version: "v1beta1", Kind: "Widget"}
+	note       = Kind{Group: "", Version: "v1", Kind: "Event"}
 )
 
 // recordedEvents returns new events for each test, because a Printer may change the objects.
@@ -73,6 +73,13 @@ func recordedEvents(t *testing.T) []Event {
 	}
 	for i := 10; i < 13; i++ {
 		events[i].Deleting = true
+	}
+	for _, e := range events {
+		for _, state := range []map[string]any{e.Old, e.Object} {
+			if state != nil { // as kube.Kind.Decode does
+				state["apiVersion"], state["kind"] = e.Kind.ToAPIVersionAndKind()
+			}
+		}
 	}
 	events[2].Merged = 3
 	events[6].Err = errors.New("spec.containers: got a number, want a list")
@@ -199,7 +206,7 @@ func TestNeeds_listsAllPartsThatArePrinted(t *testing.T) {
 }
 
 func TestKindsWithTheSameNameAreDistinguished(t *testing.T) {
-	core, grouped := Kind{"", "v1", "Event"}, Kind{"events.k8s.io", "v1", "Event"}
+	core, grouped := Kind{Group: "", Version: "v1", Kind: "Event"}, Kind{Group: "events.k8s.io", Version: "v1", Kind: "Event"}
 	at := time.Date(2026, 3, 1, 1, 2, 3, 0, time.UTC)
 	got := printAll(t, Options{ShowKind: true, Kinds: []Kind{core, grouped}}, []Event{
 		{Time: at, Type: watch.EventAdded, Kind: core, Key: watch.Key{Namespace: "a", Name: "b"}},

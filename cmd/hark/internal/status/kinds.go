@@ -84,7 +84,7 @@ func jobStatus(o map[string]any) string {
 	return formatRatio("succeeded", have, want)
 }
 
-func cronJob(o map[string]any) string {
+func cronJobStatus(o map[string]any) string {
 	if valueAt(o, "spec", "suspend") == true {
 		return "suspend=true"
 	}

@@ -23,15 +23,15 @@ func podStatus(o map[string]any) string {
 		return line
 	}
 	line += fmt.Sprintf(" restarts=%d", s.Restarts)
-	if why := lastEnd(&p); why != "" {
+	if why := lastTerminationReason(&p); why != "" {
 		line += " (" + why + ")"
 	}
 	return line
 }
 
-// lastEnd returns the reason of the latest termination, such as OOMKilled or
+// lastTerminationReason returns the reason of the latest termination, such as OOMKilled or
 // ExitCode:1. It prefers the exit code to the reason Error, which says less.
-func lastEnd(p *corev1.Pod) string {
+func lastTerminationReason(p *corev1.Pod) string {
 	var last *corev1.ContainerStateTerminated
 	for _, containers := range [][]corev1.ContainerStatus{p.Status.ContainerStatuses, p.Status.InitContainerStatuses} {
 		for _, c := range containers {

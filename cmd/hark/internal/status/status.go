@@ -3,7 +3,11 @@
 // a custom resource.
 package status
 
-import "fmt"
+import (
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+)
 
 // Of returns the state of a decoded object: "0/1 Pending", or "ready=1/3". During
 // a rollout it adds the unfinished parts: "updated=1" is the number of replicas
@@ -37,7 +41,7 @@ var byKind = map[string]func(map[string]any) string{
 	"apps/DaemonSet":   daemonSetStatus,
 
 	"batch/Job":     jobStatus,
-	"batch/CronJob": cronJob,
+	"batch/CronJob": cronJobStatus,
 
 	"networking.k8s.io/Ingress":           addressStatus,
 	"discovery.k8s.io/EndpointSlice":      endpointsStatus,
@@ -86,14 +90,7 @@ func findCondition(o map[string]any, kind string) map[string]any {
 
 // valueAt returns the value at the path, or nil.
 func valueAt(o map[string]any, path ...string) any {
-	var value any = o
-	for _, name := range path {
-		object, ok := value.(map[string]any)
-		if !ok {
-			return nil
-		}
-		value = object[name]
-	}
+	value, _, _ := unstructured.NestedFieldNoCopy(o, path...)
 	return value
 }
 

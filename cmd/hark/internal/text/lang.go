@@ -6,7 +6,7 @@ import (
 	"github.com/gocampus/hark/internal/console"
 )
 
-// Lang is a language of the catalogue. The zero value is invalid.
+// Lang is a language of the catalogue. The zero value prints English.
 type Lang string
 
 const (

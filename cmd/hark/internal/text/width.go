@@ -34,10 +34,7 @@ func runeWidth(r rune) int {
 // Pad appends blanks until s has the given number of cells. A longer s is returned
 // unchanged.
 func Pad(s string, cells int) string {
-	if missing := cells - Width(s); missing > 0 {
-		return s + strings.Repeat(" ", missing)
-	}
-	return s
+	return s + strings.Repeat(" ", max(0, cells-Width(s)))
 }
 
 // Truncate shortens s to at most the given number of cells, which must be at least
@@ -97,4 +94,22 @@ func PrintableJSON(document []byte) []byte {
 
 func controlsTerminal(r rune) bool {
 	return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)
+}
+
+// Columns aligns the cells of rows, with gap between them. It makes the cells Printable.
+func Columns(rows [][]string, gap string) (lines []string) {
+	widths := map[int]int{}
+	for _, row := range rows {
+		for i, cell := range row {
+			widths[i] = max(widths[i], Width(Printable(cell)))
+		}
+	}
+	for _, row := range rows {
+		line := ""
+		for i, cell := range row {
+			line += Pad(Printable(cell), widths[i]) + gap
+		}
+		lines = append(lines, strings.TrimRight(line, " "))
+	}
+	return lines
 }

@@ -12,9 +12,7 @@ import (
 
 // CompleteWords completes the value of a flag from a fixed list.
 func CompleteWords(cmd *cobra.Command, flag string, words ...string) {
-	CompleteFlag(cmd, flag, func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-		return words, cobra.ShellCompDirectiveNoFileComp
-	})
+	CompleteFlag(cmd, flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 }
 
 // CompleteFlag registers the completion of a flag. It panics if the flag is not defined.
@@ -27,9 +25,7 @@ func CompleteFlag(cmd *cobra.Command, flag string, complete cobra.CompletionFunc
 // CompletePaths completes paths for the flags that take one.
 func CompletePaths(cmd *cobra.Command, flags ...string) {
 	for _, flag := range flags {
-		CompleteFlag(cmd, flag, func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-			return nil, cobra.ShellCompDirectiveDefault
-		})
+		CompleteFlag(cmd, flag, cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault))
 	}
 }
 

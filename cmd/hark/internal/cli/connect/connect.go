@@ -100,7 +100,7 @@ func (c *Flags) Config() (*rest.Config, string, error) {
 		return nil, "", &ConfigError{Err: err}
 	}
 	for _, path := range []string{config.CAFile, config.CertFile, config.KeyFile} {
-		if isEndless(path) {
+		if isTooLargeOrDevice(path) {
 			return nil, "", cmdutil.NewFailure(c.Env.Say(text.LargeCertificate, "file", path), c.Env.Say(text.TryFile, "file", console.Quote(path)), nil)
 		}
 	}

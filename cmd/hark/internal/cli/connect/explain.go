@@ -91,7 +91,7 @@ func explainServer(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError) {
 	case errors.Is(cause, syscall.ECONNREFUSED):
 		f.Message = fmt.Sprintf("The connection to the server %s was refused - did you specify the right host or port?", hostOf(e.Host))
 		f.Try = env.Say(text.TryServer, "demo", env.ProgramName)
-	case badCertificate(cause):
+	case isCertificateError(cause):
 		f.Message = "Unable to connect to the server: " + cause.Error()
 		f.Try = env.Say(text.TryCertificate)
 	default:
@@ -151,7 +151,7 @@ func explainStatus(env *cmdutil.Env, f *cmdutil.Failure, answer metav1.Status) {
 // IsUnreachable reports whether an error may disappear when the server has started.
 func IsUnreachable(err error) bool {
 	server, ok := errors.AsType[*ServerError](err)
-	if !ok || badCertificate(server.Err) {
+	if !ok || isCertificateError(server.Err) {
 		return false
 	}
 	if _, ok := errors.AsType[*kube.NoKindError](server.Err); ok {
@@ -164,7 +164,7 @@ func IsUnreachable(err error) bool {
 	return !answered || answer.Code >= http.StatusInternalServerError || answer.Code == http.StatusTooManyRequests
 }
 
-func badCertificate(err error) bool {
+func isCertificateError(err error) bool {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return true
 	}

@@ -49,9 +49,5 @@ func translatePlaces(env *cmdutil.Env, looked []string) string {
 		}
 		translated[i] = place
 	}
-	separator := "; "
-	if env.Lang == text.Chinese {
-		separator = "；"
-	}
-	return strings.Join(translated, separator)
+	return env.Lang.Sentences(translated)
 }

@@ -65,7 +65,7 @@ func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, err
 	case err != nil || info.IsDir():
 		return path, nil
 	case info.Size() > maxKubeconfig:
-		return "", largeKubeconfig(env, path)
+		return "", largeKubeconfigError(env, path)
 	case info.Mode().IsRegular():
 		return path, nil
 	}
@@ -82,7 +82,7 @@ func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, err
 	case err != nil:
 		return "", cmdutil.NewFailure(fmt.Sprintf("kubeconfig: %v", err), "", err)
 	case len(content) > maxKubeconfig:
-		return "", largeKubeconfig(env, path)
+		return "", largeKubeconfigError(env, path)
 	case len(content) == 0:
 		return path, nil
 	}
@@ -93,7 +93,7 @@ func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, err
 func copyPipedCertificates(env *cmdutil.Env, cmd *cobra.Command) error {
 	for _, name := range [...]string{clientcmd.FlagCAFile, clientcmd.FlagCertFile, clientcmd.FlagKeyFile} {
 		path, err := cmd.Flags().GetString(name)
-		if err != nil || path == "" || isEndless(path) { // connection.config reports the last case
+		if err != nil || path == "" || isTooLargeOrDevice(path) { // connection.config reports the last case
 			continue
 		}
 		if path, err = copyIfPipe(cmd.Context(), env, path); err != nil {
@@ -106,14 +106,14 @@ func copyPipedCertificates(env *cmdutil.Env, cmd *cobra.Command) error {
 	return nil
 }
 
-// isEndless reports whether a file is too large to be read at once, or a device such
+// isTooLargeOrDevice reports whether a file is too large to be read at once, or a device such
 // as /dev/zero. It returns false for a pipe.
-func isEndless(path string) bool {
+func isTooLargeOrDevice(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && (info.Size() > maxKubeconfig || info.Mode()&os.ModeDevice != 0)
 }
 
-func largeKubeconfig(env *cmdutil.Env, path string) error {
+func largeKubeconfigError(env *cmdutil.Env, path string) error {
 	return cmdutil.NewFailure(env.Say(text.LargeKubeconfig, "file", path), env.Say(text.TryKubeconfig, "command", env.CommandPath), nil)
 }
 

@@ -104,13 +104,6 @@ func (b *Server) ShowMissing(ctx context.Context, resource, namespace string, re
 	b.ShowInformer(ctx, func() observe.Informer { return missing })
 }
 
-// InformerReporter returns a function that shows an informer.
-func (b *Server) InformerReporter(kind kube.Kind, o kube.SourceOptions, i *informer.Informer) func(context.Context) {
-	return func(ctx context.Context) {
-		b.ShowInformer(ctx, func() observe.Informer { return observe.Informer{Kind: kind, Options: o, Status: i.Status()} })
-	}
-}
-
 // Announce prints the address of the dashboard, and shows the version of the server on it.
 func (b *Server) Announce(ctx context.Context, env *cmdutil.Env, client *kube.Client) {
 	if b.Dashboard != nil {

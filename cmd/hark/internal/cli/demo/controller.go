@@ -13,7 +13,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/informer"
@@ -37,7 +36,7 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 	if err != nil {
 		return err
 	}
-	if err := p.printChanges(ctx, tasks, kind, printer.Options{ShowKind: true, Kinds: []printer.Kind{follow.PrintedKind(kind)}}); err != nil {
+	if err := p.printChanges(ctx, tasks, kind, printer.Options{ShowKind: true, Kinds: []printer.Kind{kind.GVK}}); err != nil {
 		return err
 	}
 	haveReady := func(replicas int32) <-chan struct{} {
@@ -55,7 +54,7 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 
 	ready = haveReady(wantedReplicas)
 	p.screen.sayWithTime(text.DemoControllerStarts)
-	s := &scaler{player: p, kind: kind, scaled: map[hark.Key]bool{}}
+	s := &scaler{player: p, kind: kind}
 	scaling := hark.New(p.client, hark.Options[appsv1.Deployment]{
 		Name: "three-replicas", Namespaces: []string{namespace}, Reconcile: s.reconcile,
 		Observers: []observe.Observer{p.options.Dash},
@@ -83,9 +82,6 @@ func newDeployment(name string) *appsv1.Deployment {
 // readyReplicas decodes the newest state of a Deployment's event. It returns -1 if
 // there is none.
 func readyReplicas(e informer.Event) int32 {
-	if e.New == nil {
-		return -1
-	}
 	d, err := kube.As[appsv1.Deployment](e.New)
 	if err != nil {
 		return -1
@@ -98,23 +94,22 @@ type scaler struct {
 	player *player
 	kind   kube.Kind
 
-	mu     sync.Mutex
-	scaled map[hark.Key]bool // and not yet seen to be in order
+	scaled sync.Map // keys that were scaled and not yet seen to be in order
 }
 
 func (s *scaler) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
 	if d == nil {
-		s.swapScaled(k, false)
+		s.scaled.Delete(k)
 		return hark.Result{}, nil // deleted: nothing to bring in order
 	}
 	// The controller and the printer have separate informers. Wait until this
 	// version is on the screen, so that the lines below come after it.
 	if version, err := strconv.ParseUint(d.ResourceVersion, 10, 64); err == nil {
-		s.player.cluster.printed.wait(ctx, s.kind.GVR, version)
+		s.player.printed.wait(ctx, s.kind.GVR, version)
 	}
 	replicas := ptr.Deref(d.Spec.Replicas, 1) // an absent number means 1
 	if replicas >= wantedReplicas {
-		if s.swapScaled(k, false) {
+		if _, scaled := s.scaled.LoadAndDelete(k); scaled {
 			s.player.screen.sayWithTime(text.DemoInOrder, "key", k.String(), "replicas", fmt.Sprint(replicas))
 		}
 		return hark.Result{}, nil
@@ -126,19 +121,6 @@ func (s *scaler) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, d *ap
 		s.player.screen.sayWithTime(text.DemoRejected, "key", k.String(), "error", err.Error())
 		return hark.Result{}, err
 	}
-	s.swapScaled(k, true)
+	s.scaled.Store(k, nil)
 	return hark.Result{}, nil
-}
-
-// swapScaled stores whether a key was scaled, and returns the previous value.
-func (s *scaler) swapScaled(k hark.Key, scaled bool) (before bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	before = s.scaled[k]
-	if scaled {
-		s.scaled[k] = true
-	} else {
-		delete(s.scaled, k)
-	}
-	return before
 }

@@ -1,29 +1,34 @@
 package demo
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
-	"io"
+	"strconv"
 	"sync"
 	"time"
 
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
 )
 
-// Options configures a demo. Out is required.
+// Options configures a demo. Out and Kubeconfig are required.
 type Options struct {
 	// Out receives all output.
-	Out io.Writer
+	Out *cmdutil.Output
+	// Kubeconfig is the path to which the demo writes its kubeconfig. The caller removes the file.
+	Kubeconfig string
 	// Lang is the language of the narration. Default English.
 	Lang text.Lang
 	// Color marks event types.
@@ -54,29 +59,33 @@ var errFinished = errors.New("demo: finished")
 // of ctx is never an error. If its cause is context.DeadlineExceeded, Run prints
 // that the time is up.
 func Run(ctx context.Context, o Options) error {
-	if o.Lang == "" {
-		o.Lang = text.English
-	}
-	if o.Pause == 0 {
-		o.Pause = time.Second
-	}
+	o.Pause = cmp.Or(o.Pause, time.Second)
 	started := time.Now()
-	cluster, err := startCluster(o)
+	server, err := harktest.New(harktest.Options{Token: rand.Text(), TrackManagedFields: true})
 	if err != nil {
 		return err
 	}
-	p := &player{
-		options: o, started: started, cluster: cluster, api: cluster.api, client: cluster.client,
-		screen: &screen{lang: o.Lang, out: o.Out},
+	defer server.Close()
+	if err := server.WriteKubeconfig(o.Kubeconfig); err != nil {
+		return err
 	}
-	return errors.Join(p.run(ctx), cluster.close())
+	p := &player{options: o, started: started, server: server, screen: &screen{Output: o.Out, lang: o.Lang}}
+	if p.client, err = kube.New(server.Config(), kube.Options{}); err != nil {
+		return err
+	}
+	defer p.client.CloseIdle()
+	if p.api, err = kubernetes.NewForConfigAndClient(p.client.Config(), p.client.HTTP()); err != nil {
+		return err
+	}
+	return p.run(ctx)
 }
 
 // player holds the state of one demo.
 type player struct {
 	options Options
 	started time.Time
-	cluster *cluster
+	server  *harktest.Server
+	printed printedVersions
 	client  *kube.Client
 	api     kubernetes.Interface
 	screen  *screen
@@ -92,17 +101,17 @@ func (p *player) run(ctx context.Context) error {
 	defer tasks.running.Wait()
 	defer cancel(errFinished)
 
-	tasks.start(ctx, p.cluster.simulate)
-	p.screen.printLine("kubeconfig: " + p.cluster.kubeconfig)
+	tasks.start(ctx, p.simulate)
+	p.screen.printLine("kubeconfig: " + p.options.Kubeconfig)
 	if p.options.Dash != nil {
 		p.screen.printExplanation(text.Dashboard, "url", p.options.DashURL)
 		tasks.start(ctx, p.runFailing)
 	}
-	p.screen.printExplanation(text.DemoIntro, "path", p.cluster.kubeconfig)
+	p.screen.printExplanation(text.DemoIntro, "path", p.options.Kubeconfig)
 	err := p.playParts(ctx, tasks)
 	switch {
-	case p.screen.firstError() != nil:
-		return p.screen.firstError()
+	case p.screen.Err() != nil:
+		return p.screen.Err()
 	case ctx.Err() == nil && err == nil:
 		p.suggestCommands(ctx)
 		p.printIfTimeIsUp(ctx, text.DemoTimeUp)
@@ -126,7 +135,7 @@ func (p *player) playParts(ctx context.Context, tasks *taskGroup) error {
 	if err := p.showPods(ctx, tasks); err != nil {
 		return err
 	}
-	for i, part := range []func(context.Context, *taskGroup) error{p.podLife, p.playBurst, p.playRetry, p.playController} {
+	for i, part := range []func(context.Context, *taskGroup) error{p.playPodLifecycle, p.playBurst, p.playRetry, p.playController} {
 		p.part = i + 1
 		if err := part(ctx, tasks); err != nil {
 			return err
@@ -143,7 +152,7 @@ func (p *player) suggestCommands(ctx context.Context) {
 	for _, command := range []string{
 		"run hello --image=nginx:1.27", "delete pod hello", "scale deployment web --replicas=1",
 	} {
-		p.screen.printCommand("kubectl --kubeconfig " + p.cluster.kubeconfig + " " + command)
+		p.screen.printCommand("kubectl --kubeconfig " + p.options.Kubeconfig + " " + command)
 	}
 	p.screen.printExplanation(text.DemoShown, "namespace", namespace)
 	if p.options.Dash != nil {
@@ -164,30 +173,17 @@ func (p *player) pause(ctx context.Context) {
 	_ = sleep.For(ctx, p.options.Pause) // the next step sees the end itself
 }
 
-// StuckError is returned when a step takes too long.
-type StuckError struct {
-	Part   int // from 1
-	After  time.Duration
-	Reason error
-}
-
-// Error implements error.
-func (e *StuckError) Error() string { return "demo: stuck: " + e.Reason.Error() }
-
-// Unwrap returns the reason.
-func (e *StuckError) Unwrap() error { return e.Reason }
-
-// await waits until happened is closed. It returns a *StuckError after a timeout.
+// await waits until happened is closed. It returns an error after a timeout.
 func (p *player) await(ctx context.Context, happened <-chan struct{}) error {
-	timer := time.NewTimer(stepTimeout)
-	defer timer.Stop()
 	select {
 	case <-happened:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case <-timer.C:
-		return &StuckError{Part: p.part, After: stepTimeout, Reason: context.DeadlineExceeded}
+	case <-time.After(stepTimeout):
+		err := context.DeadlineExceeded
+		message := p.options.Lang.Say(text.DemoStuck, "part", strconv.Itoa(p.part), "time", stepTimeout.String(), "reason", err.Error())
+		return cmdutil.NewFailure(message, "", err)
 	}
 }
 
@@ -204,13 +200,11 @@ type taskGroup struct {
 func (tasks *taskGroup) start(ctx context.Context, run func(context.Context) error) {
 	tasks.running.Go(func() {
 		err := run(ctx)
-		if err == nil || ctx.Err() != nil && (errors.Is(err, context.Cause(ctx)) || errors.Is(err, ctx.Err())) {
+		if cmdutil.IgnoreEnd(ctx, err) == nil {
 			return
 		}
 		tasks.mu.Lock()
-		if tasks.err == nil {
-			tasks.err = err
-		}
+		tasks.err = cmp.Or(tasks.err, err)
 		tasks.mu.Unlock()
 		tasks.cancel(err)
 	})
@@ -230,14 +224,10 @@ func (p *player) printChanges(ctx context.Context, tasks *taskGroup, kind kube.K
 	f := follow.New(follow.Options{
 		Client: p.client, Printer: printer.New(printing),
 		Out: p.screen, Say: p.screen.printLine, Lang: p.options.Lang, Ready: func() { close(ready) },
-		Show: func(kind kube.Kind, o kube.SourceOptions, i *informer.Informer) func(context.Context) {
-			return func(ctx context.Context) {
-				p.options.Dash.ShowInformer(ctx, func() observe.Informer { return observe.Informer{Kind: kind, Options: o, Status: i.Status()} })
-			}
-		},
+		Dash: p.options.Dash,
 		Printed: func(e informer.Event) {
 			if object := e.Object(); object != nil {
-				p.cluster.printed.advance(kind.GVR, (*wire.Object)(object).Version().Number())
+				p.printed.advance(kind.GVR, (*wire.Object)(object).Version().Number())
 			}
 			p.events.markPrinted(e)
 		},
@@ -247,6 +237,6 @@ func (p *player) printChanges(ctx context.Context, tasks *taskGroup, kind kube.K
 	if err := p.await(ctx, ready); err != nil {
 		return err
 	}
-	p.cluster.printed.advance(kind.GVR, 0)
+	p.printed.advance(kind.GVR, 0)
 	return nil
 }

@@ -40,18 +40,21 @@ func closed(c <-chan struct{}) bool {
 }
 
 func TestAPartOfTheDemoHasATimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		started := time.Now()
-		p := &player{part: 2}
-		err := p.await(t.Context(), make(chan struct{}))
-		stuck, ok := errors.AsType[*StuckError](err)
-		if !ok || stuck.Part != 2 || stuck.After != stepTimeout {
-			t.Errorf("await: %v; want that part 2 is stuck", err)
-		}
-		if took := time.Since(started); took != stepTimeout {
-			t.Errorf("given up after %s; want %s", took, stepTimeout)
-		}
-	})
+	for lang, want := range map[text.Lang]string{
+		"en": "error: part 2 of the demo made no progress within 30s: context deadline exceeded",
+		"zh": "error: 演示的第 2 部分在 30s 内没有进展：context deadline exceeded",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			started := time.Now()
+			p := &player{part: 2, options: Options{Lang: lang}}
+			if err := p.await(t.Context(), make(chan struct{})); err == nil || err.Error() != want {
+				t.Errorf("await: %v; want %s", err, want)
+			}
+			if took := time.Since(started); took != stepTimeout {
+				t.Errorf("given up after %s; want %s", took, stepTimeout)
+			}
+		})
+	}
 }
 
 func TestPrintedVersions_waitsUntilAVersionIsPrinted(t *testing.T) {

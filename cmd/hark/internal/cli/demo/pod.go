@@ -33,9 +33,9 @@ func chapterStatus(e printer.Event) string {
 	return "phase=" + phase
 }
 
-// podLife is the chapter's section 4: a pod is created, becomes Pending and
+// playPodLifecycle is the chapter's section 4: a pod is created, becomes Pending and
 // Running, and is deleted.
-func (p *player) podLife(ctx context.Context, _ *taskGroup) error {
+func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 	const image = "nginx:1.27"
 	tmp := watch.Key{Namespace: namespace, Name: "tmp"}
 	p.screen.printTitle(text.DemoPodTitle)
@@ -73,9 +73,6 @@ func (p *player) podLife(ctx context.Context, _ *taskGroup) error {
 // phaseOf decodes the newest state of a pod's event. It returns "" if there is
 // none.
 func phaseOf(e informer.Event) corev1.PodPhase {
-	if e.New == nil {
-		return ""
-	}
 	pod, err := kube.As[corev1.Pod](e.New)
 	if err != nil {
 		return ""

@@ -21,8 +21,12 @@ func (p *player) playRetry(ctx context.Context, tasks *taskGroup) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(errFinished)
 
-	tries := &attemptPrinter{screen: p.screen, succeeded: make(chan struct{}), failed: make(chan error, 1)}
-	tries.afterSecond = func() error { return p.showCreate(ctx, missing) }
+	tries := &attemptPrinter{screen: p.screen, succeeded: make(chan struct{})}
+	tries.afterSecond = func() {
+		if err := p.showCreate(ctx, missing); err != nil {
+			cancel(err)
+		}
+	}
 	work := func(ctx context.Context, _ watch.Key) error {
 		_, err := p.api.CoreV1().ConfigMaps(namespace).Get(ctx, missing, metav1.GetOptions{})
 		return err
@@ -34,15 +38,7 @@ func (p *player) playRetry(ctx context.Context, tasks *taskGroup) error {
 	if err := p.showCreate(ctx, object.Name); err != nil {
 		return err
 	}
-	if err := p.await(ctx, tries.succeeded); err != nil {
-		return err
-	}
-	select {
-	case err := <-tries.failed:
-		return err
-	default:
-		return nil
-	}
+	return p.await(ctx, tries.succeeded)
 }
 
 // showCreate prints the kubectl command that creates a ConfigMap, and creates it.
@@ -54,11 +50,10 @@ func (p *player) showCreate(ctx context.Context, name string) error {
 // attemptPrinter prints the runs of one key. Only one worker calls its methods.
 type attemptPrinter struct {
 	screen      *screen
-	afterSecond func() error
+	afterSecond func()
 	last        time.Time // end of the last try
 	done        bool
 	succeeded   chan struct{} // closed at the first success
-	failed      chan error    // receives the error of afterSecond
 }
 
 func (t *attemptPrinter) print(run workqueue.Attempt[watch.Key]) {
@@ -79,8 +74,6 @@ func (t *attemptPrinter) print(run workqueue.Attempt[watch.Key]) {
 	}
 	t.last = run.Started.Add(run.Duration)
 	if run.Tries == 2 && run.Err != nil {
-		if err := t.afterSecond(); err != nil {
-			t.failed <- err
-		}
+		t.afterSecond()
 	}
 }

@@ -1,37 +1,21 @@
 package demo
 
 import (
-	"io"
-	"sync"
 	"time"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
 // screen writes events and explanations, one line at a time.
 type screen struct {
+	*cmdutil.Output
 	lang text.Lang
-
-	mu  sync.Mutex
-	out io.Writer
-	err error // the first write error
-}
-
-// Write writes one event, for a follower.
-func (s *screen) Write(line []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.err != nil {
-		return 0, s.err
-	}
-	n, err := s.out.Write(line)
-	s.err = err
-	return n, err
 }
 
 // printLine writes one line unchanged.
 func (s *screen) printLine(line string) {
-	_, _ = s.Write([]byte(line + "\n")) // firstError returns the error
+	_, _ = s.Write([]byte(line + "\n")) // Err returns the error
 }
 
 // printExplanation writes an explanation.
@@ -51,10 +35,3 @@ func (s *screen) sayWithTime(m text.Message, pairs ...string) {
 
 // printCommand writes a command as in a terminal.
 func (s *screen) printCommand(command string) { s.printLine("$ " + command) }
-
-// firstError returns the first write error.
-func (s *screen) firstError() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.err
-}

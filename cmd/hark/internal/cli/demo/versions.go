@@ -15,7 +15,7 @@ import (
 type printedVersions struct {
 	mu       sync.Mutex
 	versions map[schema.GroupVersionResource]uint64
-	moved    chan struct{} // closed when a version has moved on
+	moved    sync.Cond // signals a new version; its lock is mu
 }
 
 // printTimeout limits the wait for a line. A blocked screen, or lines in another
@@ -28,47 +28,26 @@ func (s *printedVersions) advance(resource schema.GroupVersionResource, version 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.versions == nil {
+		s.moved.L = &s.mu
 		s.versions = map[schema.GroupVersionResource]uint64{}
 	}
 	s.versions[resource] = max(s.versions[resource], version)
-	if s.moved != nil {
-		close(s.moved)
-		s.moved = nil
-	}
+	s.moved.Broadcast()
 }
 
 // wait returns when the changes of a resource up to version have been shown, when
 // ctx ends, or after printTimeout. It returns at once for a resource that is not
 // shown.
 func (s *printedVersions) wait(ctx context.Context, resource schema.GroupVersionResource, version uint64) {
-	timer := time.NewTimer(printTimeout)
-	defer timer.Stop()
-	for {
-		moved := s.nextAdvance(resource, version)
-		if moved == nil {
-			return
-		}
-		select {
-		case <-moved:
-		case <-timer.C:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// nextAdvance returns a channel that is closed when further changes have been shown. It
-// returns nil if there is nothing to wait for: the version has been shown, or the
-// resource is not shown at all.
-func (s *printedVersions) nextAdvance(resource schema.GroupVersionResource, version uint64) <-chan struct{} {
+	ctx, cancel := context.WithTimeout(ctx, printTimeout)
+	defer cancel()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now, isShown := s.versions[resource]; !isShown || now >= version {
-		return nil
+	if _, shown := s.versions[resource]; !shown {
+		return
 	}
-	if s.moved == nil {
-		s.moved = make(chan struct{})
+	defer context.AfterFunc(ctx, func() { s.advance(resource, 0) })() // wakes the loop
+	for s.versions[resource] < version && ctx.Err() == nil {
+		s.moved.Wait()
 	}
-	return s.moved
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/tracing"
 	"github.com/gocampus/hark/informer"
@@ -38,6 +39,8 @@ type Options struct {
 	// Finite means that the engine ends by itself. RequeueAfter is then ignored and every try counts
 	// for MaxTries, so that no program can keep the engine running.
 	Finite bool
+	// ManagedFields keeps metadata.managedFields in requests.
+	ManagedFields bool
 	// State is the state that an earlier engine saved, or nil.
 	State *State
 	// Save is called with the changed state, at most once a second and at the end. It may be nil.
@@ -121,9 +124,8 @@ func (e *Engine) causesRun(kind *kube.Kind, event informer.Event) bool {
 	if e.options.When == nil {
 		return true
 	}
-	decoded := decoder{kind: kind}
-	object, err := decoded.decodeObject(event.New)
-	old, oldErr := decoded.decodeObject(event.Old)
+	object, err := follow.Decode(*kind, event.New)
+	old, oldErr := follow.Decode(*kind, event.Old)
 	if err != nil || oldErr != nil {
 		return true // the run reports the error
 	}

@@ -359,7 +359,7 @@ func TestRunsMayFinishWithinTheGracePeriod(t *testing.T) {
 func TestARunThatTakesTooLongIsAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{Timeout: time.Minute, MaxTries: 1}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
-			if left := time.Until(time.Time(*r.Deadline)); left != time.Minute {
+			if left := time.Until(*r.Deadline); left != time.Minute {
 				t.Errorf("the deadline is in %s; want a minute", left)
 			}
 			<-ctx.Done()

@@ -3,11 +3,11 @@ package engine
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/diff"
@@ -16,41 +16,19 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// decoder decodes each state once.
-type decoder struct {
-	kind *kube.Kind
-	done map[*watch.Object]map[string]any
-}
-
-// decodeObject decodes a state. Nil stays nil.
-func (d *decoder) decodeObject(o *watch.Object) (map[string]any, error) {
-	if o == nil {
-		return nil, nil
-	}
-	if known, ok := d.done[o]; ok {
-		return known, nil
-	}
-	var u unstructured.Unstructured
-	if err := d.kind.Decode(o, &u); err != nil {
-		return nil, err
-	}
-	if d.done == nil {
-		d.done = map[*watch.Object]map[string]any{}
-	}
-	d.done[o] = u.Object
-	return u.Object, nil
-}
-
 // buildRequest makes the program's input.
 func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile) (*hook.Request, error) {
-	decoded := decoder{kind: r.Kind}
-	object, err := decoded.decodeObject(r.Object)
+	object, err := follow.Decode(*r.Kind, r.Object)
 	if err != nil {
 		return nil, err
 	}
-	last, _ := decoded.decodeObject(r.Last) // a malformed last state is left out; the deletion still counts
+	last, _ := follow.Decode(*r.Kind, r.Last) // a malformed last state is left out; the deletion still counts
+	if !e.options.ManagedFields {
+		unstructured.RemoveNestedField(object, "metadata", "managedFields")
+		unstructured.RemoveNestedField(last, "metadata", "managedFields")
+	}
 	request := &hook.Request{
-		Schema: hook.Schema, Type: TypeOf(r), Object: withoutManagedFields(object), Last: withoutManagedFields(last), Attempt: r.Tries, Merged: -1,
+		Schema: hook.Schema, Type: TypeOf(r), Object: object, Last: last, Attempt: r.Tries, Merged: -1,
 		Key: hook.Key{
 			APIVersion: r.Kind.GVK.GroupVersion().String(), Kind: r.Kind.GVK.Kind, Resource: r.Key.Resource,
 			Namespace: r.Key.Namespace, Name: r.Key.Name,
@@ -63,11 +41,11 @@ func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile) (*ho
 		if c.New == nil {
 			c.Type = request.Type
 		}
-		request.Causes = append(request.Causes, e.describeCause(&c, &decoded))
+		request.Causes = append(request.Causes, e.describeCause(&c, r.Kind))
 		request.Merged += 1 + c.Merged
 	}
 	if deadline, ok := ctx.Deadline(); ok {
-		request.Deadline = new(hook.Time(deadline))
+		request.Deadline = new(deadline.UTC())
 	}
 	return request, nil
 }
@@ -86,30 +64,21 @@ func TypeOf(r *controller.Reconcile) watch.EventType {
 }
 
 // describeCause returns a cause as the program gets it.
-func (e *Engine) describeCause(c *observe.Cause, decoded *decoder) hook.Cause {
-	described := hook.Cause{Type: c.Type, Cause: string(c.Reason), Time: hook.Time(c.Received), Own: e.IsOwn(c)}
+func (e *Engine) describeCause(c *observe.Cause, kind *kube.Kind) hook.Cause {
+	described := hook.Cause{Type: c.Type, Cause: string(c.Reason), Time: c.Received.UTC(), Own: e.IsOwn(c)}
 	if c.Reason == observe.ReasonProgram {
 		described.Cause = string(observe.ReasonRequeue)
 	}
 	if newest := cmp.Or(c.New, c.Old); newest != nil {
 		described.ResourceVersion = newest.ResourceVersion()
 	}
-	old, _ := decoded.decodeObject(c.Old) // a state that cannot be read has no diff
-	object, _ := decoded.decodeObject(c.New)
-	if c.Type == watch.EventModified && object != nil && old != nil {
+	if c.Type != watch.EventModified {
+		return described
+	}
+	old, _ := follow.Decode(*kind, c.Old) // a state that cannot be read has no diff
+	object, _ := follow.Decode(*kind, c.New)
+	if object != nil && old != nil {
 		described.Diff = new(append([]diff.Change{}, diff.Compare(old, object)...))
 	}
 	return described
-}
-
-// withoutManagedFields returns a copy of an object without managedFields.
-func withoutManagedFields(object map[string]any) map[string]any {
-	metadata, ok := object["metadata"].(map[string]any)
-	if !ok || metadata["managedFields"] == nil {
-		return object
-	}
-	object, metadata = maps.Clone(object), maps.Clone(metadata)
-	delete(metadata, "managedFields")
-	object["metadata"] = metadata
-	return object
 }

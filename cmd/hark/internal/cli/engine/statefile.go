@@ -70,19 +70,13 @@ func parseState(content []byte) (*State, error) {
 // WriteState replaces a state file atomically: a reader finds the old or the new
 // state, also after a crash. It follows a symbolic link and replaces its target.
 func WriteState(path string, s *State) error {
-	content, err := json.MarshalIndent(stateFile{Schema: stateSchema, Scope: s.Scope, Keys: s.withRoundedTimes()}, "", "  ")
+	keys := append([]SavedKey{}, s.Keys...) // not null
+	for i := range keys {
+		keys[i].Parked = keys[i].Parked.UTC().Truncate(time.Second)
+	}
+	content, err := json.MarshalIndent(stateFile{Schema: stateSchema, Scope: s.Scope, Keys: keys}, "", "  ")
 	if err != nil {
 		return err
 	}
 	return atomicfile.Write(path, append(content, '\n'), 0o600)
-}
-
-// withRoundedTimes returns the keys with their times in UTC and whole seconds.
-func (s *State) withRoundedTimes() []SavedKey {
-	keys := make([]SavedKey, len(s.Keys))
-	for i, kept := range s.Keys {
-		kept.Parked = kept.Parked.UTC().Truncate(time.Second)
-		keys[i] = kept
-	}
-	return keys
 }

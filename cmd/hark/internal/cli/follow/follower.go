@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
 )
@@ -61,39 +64,34 @@ type Options struct {
 	// Tries is how often a target's first list may fail before Run returns a
 	// *RefusedError; 0 means no limit.
 	Tries int
-	// HideManagedFields leaves metadata.managedFields out of the output. Without Show they are not stored.
+	// HideManagedFields leaves metadata.managedFields out of the output. Without Dash they are not stored.
 	HideManagedFields bool
 	// Waiting is the number of events of a target that may wait for Out before
 	// changes of one object are merged; 0 means DefaultWaiting.
 	Waiting int
 	// Attach is called for each informer before that runs. It may be nil.
 	Attach func(*kube.Source, *informer.Informer) error
-	// Show is called for each informer before that runs. The function that it returns runs
-	// beside the informer. It may be nil.
-	Show func(kube.Kind, kube.SourceOptions, *informer.Informer) func(context.Context)
+	// Dash shows the informers. It may be nil.
+	Dash *dash.Dashboard
+	// ByKey is passed to Selections.Add.
+	ByKey bool
 	// Reflector configures lists and watches. Its callbacks are set by the Follower.
 	Reflector watch.ReflectorOptions
 }
 
 // Follower watches targets and prints their events.
 type Follower struct {
-	options Options
-	synced  atomic.Int32
+	options     Options
+	synced      atomic.Int32
+	mergeNotice sync.Once
 
-	mu     sync.Mutex // one event at a time: it is held while Out and Record write
-	buffer []byte
-	merged bool // it was said that changes are merged
-	taken  Selections
+	mu    sync.Mutex // one event at a time: it is held while Out and Record write
+	taken Selections
 }
 
 // New returns a Follower. It does nothing before Run.
 func New(o Options) *Follower {
-	if o.Waiting == 0 {
-		o.Waiting = DefaultWaiting
-	}
-	if o.Lang == "" {
-		o.Lang = text.English
-	}
+	o.Waiting = cmp.Or(o.Waiting, DefaultWaiting)
 	if o.Say == nil {
 		o.Say = func(string) {}
 	}
@@ -142,7 +140,7 @@ func (f *Follower) follow(ctx context.Context, cancel context.CancelCauseFunc, t
 		return err
 	}
 	f.mu.Lock()
-	added, err := f.taken.Add(kind, target.Selection)
+	added, err := f.taken.Add(kind, target.Selection, f.options.ByKey)
 	f.mu.Unlock()
 	if err != nil {
 		return err
@@ -152,11 +150,14 @@ func (f *Follower) follow(ctx context.Context, cancel context.CancelCauseFunc, t
 		return nil // two targets that turned out to be one
 	}
 	choice := target.SourceOptions()
-	choice.JSON, choice.DropManagedFields = f.options.JSON, f.options.HideManagedFields && f.options.Show == nil
+	choice.JSON, choice.DropManagedFields = f.options.JSON, f.options.HideManagedFields && f.options.Dash == nil
 	read := choice
 	read.AnyVersion = target.AnyVersion
 	source := f.options.Client.Source(kind, read)
-	stream := f.newStream(kind, source, target.Name, cancel)
+	stream := &stream{
+		follower: f, kind: kind, source: source, name: target.Name, cancel: cancel,
+		link: connectionReporter{kind: kind, namespace: source.Options().Namespace, lang: f.options.Lang},
+	}
 	tuning := f.options.Reflector
 	tuning.OnStatus = stream.handleStatus
 	tuning.OnBadObject = stream.badObject
@@ -181,10 +182,9 @@ func (f *Follower) follow(ctx context.Context, cancel context.CancelCauseFunc, t
 	}
 	var waiting sync.WaitGroup
 	waiting.Go(func() { stream.waitInitialPrinted(ctx, i, registration) })
-	if f.options.Show != nil {
-		show := f.options.Show(kind, choice, i)
-		waiting.Go(func() { show(ctx) })
-	}
+	waiting.Go(func() {
+		f.options.Dash.ShowInformer(ctx, func() observe.Informer { return observe.Informer{Kind: kind, Options: choice, Status: i.Status()} })
+	})
 	err = i.Run(ctx)
 	waiting.Wait()
 	if i.Status().Reflector.Synced {

@@ -18,27 +18,21 @@ type connectionReporter struct {
 	troubles map[string]bool // the kinds of reason that were printed since the first failure; nil while connected
 }
 
-// notice is one line to print.
-type notice struct {
-	message text.Message
-	pairs   []string
-}
-
-// nextNotice takes the next state and returns the line to print, or "".
-func (l *connectionReporter) nextNotice(now watch.Status) []notice {
+// nextNotice takes the next state and returns the lines to print.
+func (l *connectionReporter) nextNotice(status watch.Status) []string {
 	switch {
-	case now.Reason == nil:
-		if l.troubles == nil || now.Phase == watch.PhaseStopped {
+	case status.Reason == nil:
+		if l.troubles == nil || status.Phase == watch.PhaseStopped {
 			return nil
 		}
 		l.troubles = nil
-		return []notice{{text.Connected, []string{"kind", l.kind.GVK.Kind}}}
-	case !shouldReport(now), now.Reason.Type == watch.ErrorBadObject: // see stream.badObject
+		return []string{l.lang.Say(text.Connected, "kind", l.kind.GVK.Kind)}
+	case !interruptsEvents(status), status.Reason.Type == watch.ErrorBadObject: // see stream.badObject
 		return nil
-	case now.Reason.Type == watch.ErrorExpired && l.kind.GVK.Kind == "Event": // without bookmarks each quiet watch expires
+	case status.Reason.Type == watch.ErrorExpired && l.kind.GVK.Kind == "Event": // without bookmarks each quiet watch expires
 		return nil
 	}
-	why := reasonOf(now.Reason, l.lang)
+	why := reasonOf(status.Reason, l.lang)
 	if l.troubles[why.kind] {
 		return nil
 	}
@@ -46,21 +40,21 @@ func (l *connectionReporter) nextNotice(now watch.Status) []notice {
 		l.troubles = map[string]bool{}
 	}
 	l.troubles[why.kind] = true
-	lines := []notice{{troubles[now.Reason.Type], []string{"kind", l.kind.GVK.Kind, "reason", why.message}}}
+	lines := []string{l.lang.Say(troubles[status.Reason.Type], "kind", l.kind.GVK.Kind, "reason", why.message)}
 	switch {
-	case now.Reason.Type == watch.ErrorForbidden:
-		lines = append(lines, notice{text.Try, []string{"command", l.permissionCheckCommand(now.Reason)}})
+	case status.Reason.Type == watch.ErrorForbidden:
+		lines = append(lines, l.lang.Say(text.Try, "command", l.permissionCheckCommand(status.Reason)))
 	case why.unreachable:
-		lines = append(lines, notice{text.TryClusterInfo, nil})
+		lines = append(lines, l.lang.Say(text.TryClusterInfo))
 	}
 	return lines
 }
 
-// shouldReport reports whether a failure interrupts events or makes everything be
+// interruptsEvents reports whether a failure interrupts events or makes everything be
 // listed again. Other failures are handled at once, such as a server without
 // streaming lists.
-func shouldReport(now watch.Status) bool {
-	return now.Phase == watch.PhaseWatching || now.Phase == watch.PhaseWaiting || now.Reason.Type == watch.ErrorExpired
+func interruptsEvents(status watch.Status) bool {
+	return status.Phase == watch.PhaseWatching || status.Phase == watch.PhaseWaiting || status.Reason.Type == watch.ErrorExpired
 }
 
 // troubles says each kind of error.

@@ -29,7 +29,7 @@ func messages(l *connectionReporter, lang text.Lang, states ...watch.Status) []s
 	var lines []string
 	for _, state := range states {
 		for _, line := range l.nextNotice(state) {
-			lines = append(lines, lang.Say(line.message, line.pairs...))
+			lines = append(lines, line)
 		}
 	}
 	return lines

@@ -16,23 +16,23 @@ import (
 func ToPrinterEvent(p *printer.Printer, kind kube.Kind, e informer.Event, at time.Time) printer.Event {
 	object := e.Object()
 	event := printer.Event{
-		Time: at, Type: e.Type, Cause: e.Cause, Kind: PrintedKind(kind), Key: e.Key, Merged: e.Merged,
+		Time: at, Type: e.Type, Cause: e.Cause, Kind: kind.GVK, Key: e.Key, Merged: e.Merged,
 	}
 	if object != nil {
 		event.ResourceVersion, event.Deleting = object.ResourceVersion(), object.Deleting()
 	}
 	needsObject, needsOld := p.NeededStates(event)
 	if needsObject {
-		event.Object, event.Err = decode(kind, object)
+		event.Object, event.Err = Decode(kind, object)
 	}
 	if needsOld {
-		event.Old, _ = decode(kind, e.Old) // an error was already reported when this state was new
+		event.Old, _ = Decode(kind, e.Old) // an error was already reported when this state was new
 	}
 	return event
 }
 
-// decode decodes an object. Nil, an unknown state, is no error.
-func decode(kind kube.Kind, object *watch.Object) (map[string]any, error) {
+// Decode decodes an object. Nil, an unknown state, is no error.
+func Decode(kind kube.Kind, object *watch.Object) (map[string]any, error) {
 	if object == nil {
 		return nil, nil
 	}

@@ -3,6 +3,13 @@ package follow
 import (
 	"cmp"
 	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/selection"
 
 	"github.com/gocampus/hark/kube"
 )
@@ -20,12 +27,13 @@ func (s Selection) SourceOptions() kube.SourceOptions {
 	return kube.SourceOptions{Namespace: s.Namespace, LabelSelector: s.LabelSelector, FieldSelector: fieldSelector(s.FieldSelector, s.Name)}
 }
 
-// Selections has selections of which no two cover the same key. Different selectors are not enough:
-// an object can move between them, and two watches have no order.
+// Selections has selections of which no two match an object at the same time.
 type Selections map[string][]Selection
 
 // Add adds a selection, unless an equal one is there. It returns an error for one that overlaps another.
-func (all Selections) Add(kind kube.Kind, s Selection) (added bool, err error) {
+// With byKey they must differ in namespace or name: an object can move between selectors, and two
+// watches have no order.
+func (all Selections) Add(kind kube.Kind, s Selection, byKey bool) (added bool, err error) {
 	if !kind.Namespaced {
 		s.Namespace = ""
 	}
@@ -34,14 +42,44 @@ func (all Selections) Add(kind kube.Kind, s Selection) (added bool, err error) {
 		if other == s {
 			return false, nil
 		}
-		if overlap(s.Namespace, other.Namespace) && overlap(s.Name, other.Name) {
-			what := kind.String()
-			if name := cmp.Or(s.Name, other.Name); name != "" {
-				what += "/" + name
-			}
-			return false, fmt.Errorf("two arguments can select the same %s: give them different namespaces or names, or use one selector such as 'app in (a,b)'", what)
+		if !overlap(s.Namespace, other.Namespace) || !overlap(s.Name, other.Name) {
+			continue
+		}
+		what := path.Join(kind.String(), cmp.Or(s.Name, other.Name))
+		const advice = "give them different namespaces or names, or use one selector such as -l 'v in (1,2)'"
+		if !labelsExclude(s.LabelSelector, other.LabelSelector) && !fieldsExclude(s.SourceOptions().FieldSelector, other.SourceOptions().FieldSelector) {
+			return false, fmt.Errorf("two arguments can select the same %s: %s", what, advice)
+		}
+		if byKey {
+			return false, fmt.Errorf("two arguments for %s differ only in their selectors, and a program needs one watch for each object: %s", what, advice)
 		}
 	}
 	all[kind.String()] = append(all[kind.String()], s)
 	return true, nil
+}
+
+// labelsExclude reports whether no labels match both selectors, which must be valid.
+func labelsExclude(a, b string) bool {
+	both, _ := labels.ParseToRequirements(strings.Trim(a+","+b, ","))
+	return slices.ContainsFunc(both, func(r labels.Requirement) bool {
+		isRejected := func(set labels.Set) bool {
+			return slices.ContainsFunc(both, func(other labels.Requirement) bool { return other.Key() == r.Key() && !other.Matches(set) })
+		}
+		switch r.Operator() {
+		case selection.DoesNotExist:
+			return isRejected(nil)
+		case selection.Equals, selection.DoubleEquals, selection.In:
+			return !slices.ContainsFunc(r.ValuesUnsorted(), func(value string) bool { return !isRejected(labels.Set{r.Key(): value}) })
+		}
+		return false
+	})
+}
+
+// fieldsExclude reports whether no fields match both selectors.
+func fieldsExclude(a, b string) bool {
+	both, err := fields.ParseSelector(a + "," + b)
+	return err == nil && slices.ContainsFunc(both.Requirements(), func(r fields.Requirement) bool {
+		value, required := both.RequiresExactMatch(r.Field)
+		return required && (value == r.Value) == (r.Operator == selection.NotEquals)
+	})
 }

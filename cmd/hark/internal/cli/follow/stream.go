@@ -27,18 +27,6 @@ type stream struct {
 	tap      *record.Tap // nil when nothing is recorded
 }
 
-func (f *Follower) newStream(kind kube.Kind, source *kube.Source, name string, cancel context.CancelCauseFunc) *stream {
-	return &stream{
-		follower: f, kind: kind, source: source, name: name, cancel: cancel,
-		link: connectionReporter{kind: kind, namespace: source.Options().Namespace, lang: f.options.Lang},
-	}
-}
-
-// PrintedKind converts a kind for the printer.
-func PrintedKind(kind kube.Kind) printer.Kind {
-	return printer.Kind{Group: kind.GVK.Group, Version: kind.GVK.Version, Kind: kind.GVK.Kind}
-}
-
 // handleEvent records and handles one event. Calls do not overlap.
 func (s *stream) handleEvent(e informer.Event) {
 	f := s.follower
@@ -74,72 +62,57 @@ func (s *stream) record(at time.Time, e informer.Event) {
 // print writes one event. Events are recorded in the order in which they are
 // printed.
 func (f *Follower) print(event printer.Event, record func()) error {
-	if event.Merged > 0 && f.firstMerge() {
-		f.printNotice(text.Merged)
+	if event.Merged > 0 {
+		f.mergeNotice.Do(func() { f.printNotice(text.Merged) })
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	record()
-	out, err := f.options.Printer.Append(f.buffer[:0], event)
+	out, err := f.options.Printer.Append(nil, event)
 	if err != nil {
 		return err
-	}
-	f.buffer = out
-	if cap(f.buffer) > largestBuffer {
-		f.buffer = nil
 	}
 	_, err = f.options.Out.Write(out)
 	return err
 }
 
-// largestBuffer limits the memory that is kept between events.
-const largestBuffer = 1 << 20
-
-func (f *Follower) firstMerge() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	first := !f.merged
-	f.merged = true
-	return first
-}
-
 // handleStatus reports the state of the connection, and ends the Follower if the server
 // refuses a request and a retry cannot help.
-func (s *stream) handleStatus(now watch.Status) {
-	if isPermanent(now, s.follower.options.NoWait) || s.shouldGiveUp(now) {
-		refused := &RefusedError{Err: now.Reason}
-		if now.Reason.Type == watch.ErrorForbidden {
-			refused.Check = s.link.permissionCheckCommand(now.Reason)
+func (s *stream) handleStatus(status watch.Status) {
+	if isPermanent(status, s.follower.options.NoWait) || s.shouldGiveUp(status) {
+		refused := &RefusedError{Err: status.Reason}
+		if status.Reason.Type == watch.ErrorForbidden {
+			refused.Check = s.link.permissionCheckCommand(status.Reason)
 		}
 		s.cancel(refused)
 		return
 	}
-	for _, line := range s.link.nextNotice(now) {
-		s.follower.printNotice(line.message, line.pairs...)
+	for _, line := range s.link.nextNotice(status) {
+		s.follower.options.Say(text.Printable(line))
 	}
 }
 
 // shouldGiveUp reports whether the first list has failed too often.
-func (s *stream) shouldGiveUp(now watch.Status) bool {
+func (s *stream) shouldGiveUp(status watch.Status) bool {
 	limit := s.follower.options.Tries
-	return limit > 0 && !now.Synced && now.Reason != nil && now.Failures >= limit
+	return limit > 0 && !status.Synced && status.Reason != nil && status.Failures >= limit
 }
 
 // isPermanent reports whether a retry cannot help after this error of a first request:
 // the request itself is invalid, or the credentials are. Credentials of a watch
 // that has worked may be renewed. With NoWait a missing permission or resource is
 // final too.
-func isPermanent(now watch.Status, noWait bool) bool {
-	if now.Phase != watch.PhaseWaiting || now.Reason == nil {
+func isPermanent(status watch.Status, noWait bool) bool {
+	if status.Phase != watch.PhaseWaiting || status.Reason == nil {
 		return false
 	}
-	switch now.Reason.Type {
+	switch status.Reason.Type {
 	case watch.ErrorForbidden, watch.ErrorNotFound:
 		return noWait
 	case watch.ErrorUnauthorized:
-		return noWait || !now.Synced
+		return noWait || !status.Synced
 	case watch.ErrorInvalid:
-		return !now.Synced
+		return !status.Synced
 	}
 	return false
 }

@@ -75,7 +75,7 @@ func (c *collected) stderr() string {
 // question returns a request about a pod.
 func question(name string) *Request {
 	changes := []diff.Change{{Path: "spec.x", Op: diff.Changed, Old: int64(1), New: int64(2)}}
-	deadline := Time(time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC))
+	deadline := time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC)
 	return &Request{
 		Schema: Schema, Type: watch.EventModified, Attempt: 2, Merged: 1, Deadline: &deadline,
 		Key:    Key{APIVersion: "v1", Kind: "Pod", Resource: "pods", Namespace: "default", Name: name},

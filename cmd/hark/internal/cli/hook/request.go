@@ -3,6 +3,7 @@ package hook
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -40,9 +41,9 @@ type Cause struct {
 	Type watch.EventType `json:"type"`
 	// Cause is initial, watch, relist or resync for a change, takeover if another process may
 	// have handled it, and requeue if the program or a person asked for the run.
-	Cause           string `json:"cause"`
-	ResourceVersion string `json:"resourceVersion"`
-	Time            Time   `json:"time"` // when it arrived
+	Cause           string    `json:"cause"`
+	ResourceVersion string    `json:"resourceVersion"`
+	Time            time.Time `json:"time"` // when it arrived, in UTC
 	// Own is true if the program made the change, according to its field manager.
 	Own bool `json:"own,omitempty"`
 	// Diff lists the changed fields of a modification, and is then never null. Other
@@ -55,7 +56,7 @@ type Request struct {
 	Schema string          `json:"schema"`
 	Key    Key             `json:"key"`
 	Type   watch.EventType `json:"type"` // of all causes in one
-	// Object is the newest state, without managedFields. It is null for a deleted
+	// Object is the newest state, by default without managedFields. It is null for a deleted
 	// object.
 	Object map[string]any `json:"object"`
 	// Last is the last known state of a deleted object. It is null if no state is
@@ -70,24 +71,9 @@ type Request struct {
 	Attempt int `json:"attempt"`
 	// Deadline is the time at which the program will be asked to end; null means
 	// never.
-	Deadline *Time `json:"deadline"`
+	Deadline *time.Time `json:"deadline"`
 	// TraceParent is the W3C trace context of the run; "" if it is not traced.
 	TraceParent string `json:"traceparent,omitempty"`
-}
-
-// Time is written as RFC 3339 with nanoseconds, in UTC.
-type Time time.Time
-
-// MarshalText implements encoding.TextMarshaler.
-func (t Time) MarshalText() ([]byte, error) {
-	return time.Time(t).UTC().AppendFormat(nil, time.RFC3339Nano), nil
-}
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (t *Time) UnmarshalText(text []byte) error {
-	parsed, err := time.Parse(time.RFC3339Nano, string(text))
-	*t = Time(parsed)
-	return err
 }
 
 // jsonLine returns the request as one line of JSON.
@@ -117,8 +103,7 @@ func (r *Request) environment() []string {
 		"HARK_DEADLINE=",
 	}
 	if r.Deadline != nil {
-		deadline, _ := r.Deadline.MarshalText() // it never fails
-		env[len(env)-1] += string(deadline)
+		env[len(env)-1] += r.Deadline.Format(time.RFC3339Nano)
 	}
 	if r.TraceParent != "" {
 		env = append(env, "TRACEPARENT="+r.TraceParent)
@@ -140,10 +125,8 @@ func (r *Request) resourceVersion() string {
 // joinCauses joins the different causes: "watch", or "initial,watch".
 func (r *Request) joinCauses() string {
 	var names []string
-	seen := map[string]bool{}
 	for _, c := range r.Causes {
-		if !seen[c.Cause] {
-			seen[c.Cause] = true
+		if !slices.Contains(names, c.Cause) {
 			names = append(names, c.Cause)
 		}
 	}

@@ -144,11 +144,9 @@ func (r *residentProgram) terminate(killAfter time.Duration) {
 // closeAndWait ends it.
 func (r *residentProgram) closeAndWait(killAfter time.Duration) {
 	_ = r.stdin.Close()
-	timer := time.NewTimer(killAfter)
-	defer timer.Stop()
 	select {
 	case <-r.ended:
-	case <-timer.C:
+	case <-time.After(killAfter):
 		r.terminate(killAfter)
 	}
 }

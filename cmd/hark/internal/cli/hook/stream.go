@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -123,12 +124,8 @@ func (s *Stream) ensureRunning(ctx context.Context, streamSlot *streamSlot) erro
 		streamSlot.recordCrash(killAfter(s.KillAfter))
 	}
 	if streamSlot.crashes > 1 {
-		timer := time.NewTimer(time.Until(streamSlot.crashed.Add(restarts.Delay(streamSlot.crashes - 1))))
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := sleep.For(ctx, time.Until(streamSlot.crashed.Add(restarts.Delay(streamSlot.crashes-1)))); err != nil {
+			return err
 		}
 	}
 	env := slices.Concat(s.Command.Env, []string{"HARK_SCHEMA=" + Schema, "HARK_STREAM=1", "HARK_WORKER=" + strconv.Itoa(streamSlot.number)})

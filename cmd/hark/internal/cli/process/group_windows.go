@@ -77,8 +77,8 @@ func (g *group) join() error {
 // stillActive is the exit code of a running process.
 const stillActive = 259
 
-// accounting is JOBOBJECT_BASIC_ACCOUNTING_INFORMATION.
-type accounting struct {
+// jobAccountingInfo is JOBOBJECT_BASIC_ACCOUNTING_INFORMATION.
+type jobAccountingInfo struct {
 	totalUserTime, totalKernelTime            int64
 	thisPeriodUserTime, thisPeriodKernelTime  int64
 	pageFaults, processes, active, terminated uint32
@@ -93,7 +93,7 @@ func (g *group) hasLeftovers() bool {
 	if g.job == 0 {
 		return false
 	}
-	var a accounting
+	var a jobAccountingInfo
 	err := windows.QueryInformationJobObject(g.job, basicAccountingInformation,
 		uintptr(unsafe.Pointer(&a)), uint32(unsafe.Sizeof(a)), nil)
 	return err == nil && a.active > 0

@@ -1,6 +1,7 @@
 package recordfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +19,7 @@ import (
 
 // File is an open recording: a file or standard input.
 type File struct {
-	record.Events
+	*record.Reader
 	Header record.Header
 	Name   string // for people
 	Path   string // as it was given
@@ -34,7 +35,7 @@ func Open(env *cmdutil.Env, path string) (*File, error) {
 			reader.Close()
 			return nil, notARecording(env, "stdin", err)
 		}
-		return &File{Events: reader, Header: header, Name: "stdin", Path: path, Close: reader.Close}, nil
+		return &File{Reader: reader, Header: header, Name: "stdin", Path: path, Close: reader.Close}, nil
 	}
 	file, err := record.Open(path)
 	if wrong, ok := errors.AsType[*fs.PathError](err); ok {
@@ -44,7 +45,7 @@ func Open(env *cmdutil.Env, path string) (*File, error) {
 		return nil, notARecording(env, path, err)
 	}
 	// The file was only read, so an error of closing is harmless.
-	return &File{Events: file, Header: file.Header(), Name: path, Path: path, Close: func() { _ = file.Close() }}, nil
+	return &File{Reader: file.Reader, Header: file.Header(), Name: path, Path: path, Close: func() { _ = file.Close() }}, nil
 }
 
 // notARecording returns the failure for a file that cannot be read at all.
@@ -77,10 +78,7 @@ func CheckDamage(env *cmdutil.Env, err error) error {
 	if !ok || errors.Is(err, io.EOF) {
 		return err
 	}
-	name, offset := damage.Path, fmt.Sprint(damage.Offset)
-	if name == "" {
-		name = "stdin"
-	}
+	name, offset := cmp.Or(damage.Path, "stdin"), fmt.Sprint(damage.Offset)
 	if damage.Cut {
 		env.PrintNotice(env.Say(text.RecordingCut, "offset", offset, "file", name))
 		return nil
@@ -108,14 +106,13 @@ func PrintedEvent(p *printer.Printer, stream record.Stream, e record.Event, befo
 // InformerEvent converts a recorded event to that of an informer.
 func InformerEvent(e record.Event, before *record.Event) informer.Event {
 	event := informer.Event{Type: e.Type, Cause: e.Cause, Key: e.Key, Merged: e.Merged, FinalStateUnknown: e.FinalStateUnknown}
-	switch {
-	case e.Type == watch.EventDeleted:
+	if e.Type == watch.EventDeleted {
 		event.Old = e.Object
-	case e.Type == watch.EventModified && before != nil:
-		event.Old = before.Object
+		return event
 	}
-	if e.Type != watch.EventDeleted {
-		event.New = e.Object
+	event.New = e.Object
+	if e.Type == watch.EventModified && before != nil {
+		event.Old = before.Object
 	}
 	return event
 }

@@ -2,7 +2,6 @@ package recordfile
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -126,15 +125,7 @@ func serverVersion(ctx context.Context, client *kube.Client) string {
 		if err != nil {
 			return nil, err
 		}
-		raw, err := api.RESTClient().Get().AbsPath("/version").DoRaw(ctx)
-		if err != nil {
-			return nil, err
-		}
-		var info version.Info
-		if err := json.Unmarshal(raw, &info); err != nil {
-			return nil, err
-		}
-		return &info, nil
+		return api.ServerVersionWithContext(ctx)
 	})
 	if err != nil {
 		return ""

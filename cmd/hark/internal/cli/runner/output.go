@@ -167,11 +167,7 @@ func appendChanges(block []byte, r *hook.Request) []byte {
 
 // maskSecrets redacts the changed values of a Secret.
 func maskSecrets(r *hook.Request, changes []diff.Change) []diff.Change {
-	group, _, grouped := strings.Cut(r.Key.APIVersion, "/")
-	if !grouped {
-		group = ""
-	}
-	if !redact.Applies(group, r.Key.Kind) {
+	if r.Key.APIVersion != "v1" || r.Key.Kind != "Secret" {
 		return changes
 	}
 	changes = slices.Clone(changes)
@@ -196,9 +192,6 @@ func (o *reporter) isNewProblem(complaint string) bool {
 	defer o.mu.Unlock()
 	if o.reported[complaint] || len(o.reported) >= maxProblems {
 		return false
-	}
-	if o.reported == nil {
-		o.reported = map[string]bool{}
 	}
 	o.reported[complaint] = true
 	return true

@@ -90,7 +90,7 @@ func programAdvice(env *cmdutil.Env, command hook.Command) string {
 	}
 	words := strings.Fields(name)
 	if len(words) > 1 && len(command.Args) == 0 {
-		if _, err := exec.LookPath(words[0]); err == nil { // a whole command line in quotes
+		if IsExecutable(words[0]) { // a whole command line in quotes
 			message := text.TryShell
 			if (hook.Command{Args: words}).HasPlaceholders() {
 				message = text.TryUnquoted

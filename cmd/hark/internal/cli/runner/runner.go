@@ -63,7 +63,7 @@ func New(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []string, finit
 func (r *Runner) Run(ctx context.Context, source Source) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	r.output = &reporter{env: r.env, abort: cancel, loops: r.Options.Loops, printed: map[string]bool{}}
+	r.output = &reporter{env: r.env, abort: cancel, loops: r.Options.Loops, printed: map[string]bool{}, reported: map[string]bool{}}
 	program, closeProgram := r.newProgram()
 	traces, endTraces := tracing.Observer(r.env.Getenv, func(err error) {
 		r.env.LogMessage(text.TracesFailed, "reason", err.Error())

@@ -127,12 +127,12 @@ func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) 
 			continue
 		case err != nil:
 			return nil, err
-		case !kind.Watchable:
+		case !kind.Watchable && !c.flags.ListOnly:
 			return nil, &cmdutil.Failure{Code: cmdutil.ExitError, Try: c.env.Say(text.TryWatchable), Message: fmt.Sprintf(
 				"Error from server (MethodNotAllowed): the server does not allow this method on the requested resource: watch %s", kind)}
 		}
 		for _, s := range c.selections(t, kind.Namespaced) {
-			added, err := taken.Add(kind, s)
+			added, err := taken.Add(kind, s, c.flags.ByKey)
 			if err != nil {
 				return nil, cmdutil.UsageError(err.Error(), c.env.ProgramName+" watch --help")
 			}
@@ -220,7 +220,7 @@ func (c *Cluster) poll(ctx context.Context, done func() bool) error {
 func (c *Cluster) FollowOptions(recorder *record.Recorder) follow.Options {
 	return follow.Options{
 		Client: c.Client, NoWait: c.flags.NoWait, Lang: c.env.Lang, Say: c.env.Log,
-		Reflector: c.env.Hooks.Reflector, Ready: c.env.Hooks.Ready, Record: recorder,
+		Reflector: c.env.Hooks.Reflector, Ready: c.env.Hooks.Ready, Record: recorder, ByKey: c.flags.ByKey,
 	}
 }
 
@@ -249,7 +249,7 @@ func (c *Cluster) kindResolver(f ResolvedTarget, onMissing MissingFunc) func(con
 		err := c.poll(ctx, func() bool {
 			var err error
 			kind, err = c.resolveKind(ctx, f.Target.Kind)
-			return err == nil && kind.Watchable
+			return err == nil && (kind.Watchable || c.flags.ListOnly)
 		})
 		if err == nil {
 			c.env.LogMessage(text.KindAppeared, "kind", f.Target.Kind)

@@ -44,7 +44,7 @@ func (f *Flags) addCompletions(cmd *cobra.Command) {
 			if err != nil {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			return beginningWith(typed, choices(&raw)), cobra.ShellCompDirectiveNoFileComp
+			return filterByPrefix(typed, choices(&raw)), cobra.ShellCompDirectiveNoFileComp
 		})
 	}
 }
@@ -99,7 +99,7 @@ func (f *Flags) matchingKinds(typed string) []string {
 			}
 		}
 	}
-	return beginningWith(typed, out)
+	return filterByPrefix(typed, out)
 }
 
 // namesOf returns the names of objects of a type that begin with the typed text.
@@ -122,8 +122,7 @@ func (f *Flags) namesOf(ctx context.Context, kind, typed string) []string {
 	for _, namespace := range slices.Compact(namespaces) {
 		names = append(names, f.objectNames(ctx, found.GVR, namespace, typed)...)
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return filterByPrefix(typed, names)
 }
 
 // objectNames lists only metadata, and limits the number of objects.
@@ -145,11 +144,11 @@ func (f *Flags) objectNames(ctx context.Context, resource schema.GroupVersionRes
 	for i := range list.Items {
 		names[i] = list.Items[i].Name
 	}
-	return beginningWith(typed, names)
+	return filterByPrefix(typed, names)
 }
 
-// beginningWith returns the sorted choices that begin with the typed text and are safe to print.
-func beginningWith(typed string, choices []string) []string {
+// filterByPrefix returns the sorted choices that begin with the typed text and are safe to print.
+func filterByPrefix(typed string, choices []string) []string {
 	out := slices.DeleteFunc(slices.Clone(choices), func(choice string) bool {
 		return !strings.HasPrefix(choice, typed) || text.Printable(choice) != choice
 	})

@@ -22,6 +22,11 @@ type Flags struct {
 	FieldSelector string
 	Wait, NoWait  bool
 	Limit         *time.Duration
+	ManagedFields bool
+
+	// The command sets these.
+	ByKey    bool // see follow.Selections.Add
+	ListOnly bool // accept kinds that cannot be watched
 }
 
 // AddFlags adds the flags of all commands that watch a cluster.
@@ -38,6 +43,7 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Flags {
 		"等待没有响应的 API server，以及尚不存在的资源类型和命名空间"))
 	flags.BoolVar(&f.NoWait, "no-wait", false, env.Pick("Fail if the server, a permission, a type or a name is missing",
 		"连不上 API server、没有权限，或者资源类型、名字不存在时，立即失败"))
+	flags.BoolVar(&f.ManagedFields, "show-managed-fields", false, env.Pick("Keep metadata.managedFields in objects", "保留对象的 metadata.managedFields"))
 	f.addCompletions(cmd)
 	return f
 }

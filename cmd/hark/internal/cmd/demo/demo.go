@@ -2,8 +2,8 @@
 package demo
 
 import (
-	"errors"
-	"strconv"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,6 +11,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/dashserver"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/demo"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/process"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
@@ -42,6 +43,10 @@ func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoOptions) error {
 		return err
 	}
 	options := demo.Options{Out: env.Stdout, Lang: env.Lang, Color: colored, Pause: env.Hooks.DemoPause, For: *f.limit}
+	if env.TempDir, err = process.TempDir(); err != nil {
+		return cmdutil.NewFailure("kubeconfig: "+err.Error(), env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath), err)
+	}
+	options.Kubeconfig = filepath.Join(env.TempDir, "demo.kubeconfig")
 	board, err := dashserver.Start(env, cmd, f.dash, "hark demo")
 	if err != nil {
 		return err
@@ -53,16 +58,5 @@ func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoOptions) error {
 		return err
 	}
 	defer cancel()
-	return Explain(env, cmdutil.IgnoreEnd(ctx, demo.Run(ctx, options)))
-}
-
-// Explain puts the errors of the demo in the user's language, and returns others unchanged.
-func Explain(env *cmdutil.Env, err error) error {
-	if stuck, ok := errors.AsType[*demo.StuckError](err); ok {
-		return cmdutil.NewFailure(env.Say(text.DemoStuck, "part", strconv.Itoa(stuck.Part), "time", stuck.After.String(), "reason", stuck.Reason.Error()), "", err)
-	}
-	if folder, ok := errors.AsType[*demo.FolderError](err); ok {
-		return cmdutil.NewFailure(folder.Error(), env.Say(text.TryFolder, "folder", folder.Folder, "command", env.ProgramName+" demo"), err)
-	}
-	return err
+	return cmdutil.IgnoreEnd(ctx, demo.Run(ctx, options))
 }

@@ -16,29 +16,7 @@ import (
 
 // alignColumns aligns the cells of rows, two blanks apart. The last one is not padded.
 func alignColumns(rows [][]string) []string {
-	var widths []int
-	for _, row := range rows {
-		for i, cell := range row {
-			if i == len(widths) {
-				widths = append(widths, 0)
-			}
-			row[i] = text.Printable(cell) // a replacement has a width
-			widths[i] = max(widths[i], text.Width(row[i]))
-		}
-	}
-	var lines []string
-	for _, row := range rows {
-		var line strings.Builder
-		for i, cell := range row {
-			if i == len(row)-1 {
-				line.WriteString(cell)
-				break
-			}
-			line.WriteString(text.Pad(cell, widths[i]) + "  ")
-		}
-		lines = append(lines, strings.TrimRight(line.String(), " "))
-	}
-	return lines
+	return text.Columns(rows, "  ")
 }
 
 // formatAge writes the time between two moments as kubectl does, and "-" if there is none.

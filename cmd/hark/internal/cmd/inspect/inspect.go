@@ -85,17 +85,17 @@ func (r *dashReader) read(ctx context.Context, path string, document any) (json.
 	defer answer.Body.Close()
 	var raw json.RawMessage
 	if json.NewDecoder(answer.Body).Decode(&raw) != nil {
-		return nil, r.noDashboard()
+		return nil, r.noDashboardError()
 	}
 	if answer.StatusCode != http.StatusOK {
 		var refusal struct{ Error string }
 		if json.Unmarshal(raw, &refusal) != nil || refusal.Error == "" {
-			return nil, r.noDashboard()
+			return nil, r.noDashboardError()
 		}
 		return nil, cmdutil.NewFailure(refusal.Error, "", nil)
 	}
 	if json.Unmarshal(raw, document) != nil {
-		return nil, r.noDashboard()
+		return nil, r.noDashboardError()
 	}
 	return raw, nil
 }
@@ -114,7 +114,7 @@ func (r *dashReader) unreachableError(ctx context.Context, err error) error {
 	return cmdutil.NewFailure(r.env.Say(text.NoDashThere, "addr", r.base.Host, "reason", reason), r.env.Say(text.TryDashRuns), err)
 }
 
-func (r *dashReader) noDashboard() error {
+func (r *dashReader) noDashboardError() error {
 	return cmdutil.NewFailure(r.env.Say(text.NoDashboard, "addr", r.base.Host), r.env.Say(text.TryDashRuns), nil)
 }
 
@@ -122,7 +122,7 @@ func (r *dashReader) fetchStatus(ctx context.Context) (*dashapi.Status, json.Raw
 	var status dashapi.Status
 	raw, err := r.read(ctx, "api/state", &status)
 	if err == nil && status.Schema != dashapi.Schema {
-		err = r.noDashboard()
+		err = r.noDashboardError()
 	}
 	return &status, raw, err
 }
@@ -202,15 +202,15 @@ func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
 	if format == "json" {
 		return cmdutil.WriteJSON(r.env.Stdout, raw)
 	}
-	again, err := r.runsAgain(ctx, &details)
+	again, err := r.describeNextRun(ctx, &details)
 	if err != nil {
 		return err
 	}
 	return printLines(r.env, formatKey(r.env, &details, again))
 }
 
-// runsAgain says when a parked key runs again. It returns "" for other keys.
-func (r *dashReader) runsAgain(ctx context.Context, k *dashapi.KeyDetails) (string, error) {
+// describeNextRun says when a parked key runs again. It returns "" for other keys.
+func (r *dashReader) describeNextRun(ctx context.Context, k *dashapi.KeyDetails) (string, error) {
 	if k.State != "parked" {
 		return "", nil
 	}

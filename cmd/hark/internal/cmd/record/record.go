@@ -16,9 +16,8 @@ import (
 )
 
 type options struct {
-	selection     *selection.Flags
-	file          *recordfile.Flags
-	managedFields bool
+	selection *selection.Flags
+	file      *recordfile.Flags
 }
 
 // NewCommand is "hark record".
@@ -32,7 +31,6 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		DisableFlagsInUseLine: true,
 	}
 	o := &options{selection: selection.AddFlags(env, cmd), file: recordfile.AddOutputFlag(env, cmd)}
-	cmd.Flags().BoolVar(&o.managedFields, "show-managed-fields", false, env.Pick("Keep metadata.managedFields in objects", "保留对象的 metadata.managedFields"))
 	cmd.AddCommand(newShowCommand(env))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return o.run(env, cmd, args) }
 	return cmd
@@ -65,7 +63,7 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 		kinds, _ := cluster.Describe(found)
 		env.LogMessage(text.Recording, "kinds", kinds, "file", o.file.DisplayName())
 		following := cluster.FollowOptions(recorder)
-		following.JSON, following.HideManagedFields = true, !o.managedFields
+		following.JSON, following.HideManagedFields = true, !o.selection.ManagedFields
 		following.Handle = func(kube.Kind, informer.Event) {}
 		return cluster.Follow(ctx, following, cluster.FollowTargets(found, nil))
 	}))

@@ -127,7 +127,7 @@ func (w *report) read() error {
 
 // addEvent takes in one event.
 func (w *report) addEvent(p *printer.Printer, e record.Event) {
-	before, known := w.state.Apply(e)
+	before := w.state.Apply(e)
 	if e.Time.After(w.last) {
 		w.last = e.Time
 	}
@@ -144,12 +144,8 @@ func (w *report) addEvent(p *printer.Printer, e record.Event) {
 	if !w.versions {
 		return
 	}
-	old := &before
-	if !known {
-		old = nil
-	}
 	// Appending text cannot fail.
-	o.history, _ = p.Append(o.history, recordfile.PrintedEvent(p, w.recording.Streams()[e.Stream], e, old))
+	o.history, _ = p.Append(o.history, recordfile.PrintedEvent(p, w.recording.Streams()[e.Stream], e, before))
 }
 
 // historyOf returns the output for the object of an event.

@@ -82,6 +82,9 @@ func (f *recordingSource) Feed(ctx context.Context, runs *engine.Engine) error {
 			synced = true
 			_ = runs.Sync(ctx) // there is no informer to wait for
 		}
+		if newest := f.player.state.Newest(e, f.player.recording.Streams()); newest != e {
+			e, before = newest, &newest
+		}
 		event := recordfile.InformerEvent(e, before)
 		event.Received = e.Time
 		runs.Deliver(source, &f.player.recording.Streams()[e.Stream].Kind, event)

@@ -14,7 +14,6 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
-	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/recordfile"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/runner"
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
@@ -174,7 +173,6 @@ type player struct {
 
 	printer *printer.Printer
 	state   *record.State
-	buffer  []byte
 	began   time.Time // here
 	clock   time.Time // in the recording, when it began; zero before
 }
@@ -230,11 +228,7 @@ func (r *player) play(ctx context.Context, e record.Event, handle eventHandler) 
 	if err := sleep.For(ctx, time.Until(due)); err != nil {
 		return err
 	}
-	old, known := r.state.Apply(e)
-	if known {
-		return handle(e, &old)
-	}
-	return handle(e, nil)
+	return handle(e, r.state.Apply(e))
 }
 
 // printBanner prints the name, time and kinds of the recording.
@@ -258,7 +252,7 @@ func (r *player) kinds() string {
 // the middle.
 func (r *player) addKinds() {
 	for _, stream := range r.recording.Streams()[len(r.printing.Kinds):] {
-		r.printing.Kinds = append(r.printing.Kinds, follow.PrintedKind(stream.Kind))
+		r.printing.Kinds = append(r.printing.Kinds, stream.Kind.GVK)
 	}
 	r.printing.ShowKind = len(r.printing.Kinds) > 1
 	r.printer.ShowKinds(r.printing.ShowKind, r.printing.Kinds)
@@ -270,11 +264,10 @@ func (r *player) print(e record.Event, before *record.Event) error {
 		r.addKinds()
 	}
 	event := recordfile.PrintedEvent(r.printer, r.recording.Streams()[e.Stream], e, before)
-	out, err := r.printer.Append(r.buffer[:0], event)
+	out, err := r.printer.Append(nil, event)
 	if err != nil {
 		return err
 	}
-	r.buffer = out
 	_, err = r.env.Stdout.Write(out)
 	return err
 }

@@ -45,6 +45,7 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Options {
 	f := &Options{Selection: selection.AddFlags(env, cmd), Program: &runner.Flags{}, recording: recordfile.AddRecordFlag(env, cmd), Dash: dashserver.AddFlags(env, cmd, "", false)}
 	cmd.Flags().StringVar(&f.health, "health", "", env.Pick("Serve /healthz, /readyz and /metrics at this `address`, such as :8080; hark is ready when all objects are known",
 		"在此`地址`（如 :8080）提供 /healthz、/readyz 和 /metrics；列出全部对象后即为就绪"))
+	f.Selection.ByKey = true
 	f.Program.AddTo(env, cmd)
 	f.Replicas.add(env, cmd)
 	types := cmd.ValidArgsFunction
@@ -80,11 +81,13 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	if f.Program.Once && !f.Selection.Wait {
 		f.Selection.NoWait = true
 	}
+	f.Selection.ListOnly = f.Program.Once
 	c := &clusterSource{env: env, flags: f}
 	if c.runner, err = runner.New(env, cmd, f.Program, program, f.Program.Once); err != nil {
 		return err
 	}
 	defer c.runner.Unlock()
+	c.runner.Options.ManagedFields = f.Selection.ManagedFields
 	c.runner.KillAfter = f.Replicas.killAfter(c.runner.KillAfter)
 	ctx, cancel, err := env.CommandContext(cmd, *f.Selection.Limit)
 	if err != nil {

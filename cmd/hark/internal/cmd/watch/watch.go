@@ -8,7 +8,6 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/dashserver"
-	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/recordfile"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
@@ -17,11 +16,10 @@ import (
 )
 
 type options struct {
-	selection     *selection.Flags
-	printing      *cmdutil.PrintFlags
-	recording     *recordfile.Flags
-	dash          *dashserver.Flags
-	managedFields bool
+	selection *selection.Flags
+	printing  *cmdutil.PrintFlags
+	recording *recordfile.Flags
+	dash      *dashserver.Flags
 }
 
 // NewCommand is "hark watch".
@@ -35,7 +33,6 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		SuggestFor: []string{"get", "events"}, // of kubectl
 	}
 	o := &options{selection: selection.AddFlags(env, cmd), printing: cmdutil.AddPrintFlags(env, cmd), recording: recordfile.AddRecordFlag(env, cmd), dash: dashserver.AddFlags(env, cmd, "", false)}
-	cmd.Flags().BoolVar(&o.managedFields, "show-managed-fields", false, env.Pick("Keep metadata.managedFields in objects", "保留对象的 metadata.managedFields"))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return o.run(env, cmd, args) }
 	return cmd
 }
@@ -76,10 +73,8 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 		printBanner(env, cluster, found)
 		board.Announce(ctx, env, cluster.Client)
 		following := cluster.FollowOptions(recorder)
-		following.Printer, following.Out, following.HideManagedFields = newPrinter(printing, found), env.Stdout, !o.managedFields
-		if board.Dashboard != nil {
-			following.Show = board.InformerReporter
-		}
+		following.Printer, following.Out, following.HideManagedFields = newPrinter(printing, found), env.Stdout, !o.selection.ManagedFields
+		following.Dash = board.Dashboard
 		// Protobuf would lose the fields that this program's client-go does not know.
 		following.JSON = recorder != nil || printing.Diff || printing.Format == printer.JSON || printing.Format == printer.YAML
 		return cluster.Follow(ctx, following, cluster.FollowTargets(found, board.ShowMissing))
@@ -89,7 +84,7 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 func newPrinter(o printer.Options, found []selection.ResolvedTarget) *printer.Printer {
 	for _, f := range found {
 		if f.Missing == nil {
-			o.Kinds = append(o.Kinds, follow.PrintedKind(f.Kind))
+			o.Kinds = append(o.Kinds, f.Kind.GVK)
 		}
 		o.ShowKind = o.ShowKind || f.Target != found[0].Target
 	}
