@@ -44,7 +44,7 @@ func TestDashboard_limitsItsMemoryAndKeepsRecording(t *testing.T) {
 		t.Errorf("%d MiB; want 30 at most", used>>20)
 	}
 	for prefix, want := range map[string]string{"many/-/o": abandoned, "many/-/": done} {
-		if k, err := d.detailsByID(fmt.Sprint(prefix, keys-1)); err != nil || k.State != want || len(k.Runs) != 1 {
+		if k, err := d.keyDetails(fmt.Sprint(prefix, keys-1)); err != nil || k.State != want || len(k.Runs) != 1 {
 			t.Errorf("%+v, %v; want a key that is %s, with its run", k, err, want)
 		}
 	}

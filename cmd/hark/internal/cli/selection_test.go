@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -132,5 +133,21 @@ func TestRun_showsManagedFieldsIfAsked(t *testing.T) {
 	ran := threeNamespaces(t).run("cm", "-n", "a", "--once", "--show-managed-fields", "--", program(t, "echo"))
 	if ran.exit() != cmdutil.ExitDone || !strings.Contains(ran.out.String(), "managedFields") {
 		t.Error(ran.out, ran.err)
+	}
+}
+
+func TestReplay_runsNoDeletionForAnObjectThatAnotherStreamHas(t *testing.T) {
+	const stream = `{"version":"v1","kind":"Node","resource":"nodes"}`
+	lines := `{"schema":"hark.record/v1","record":"header","streams":[` + stream + "," + stream + "]}\n"
+	for _, event := range []string{`0,"type":"ADDED"`, `1,"type":"ADDED"`, `0,"type":"DELETED"`} {
+		lines += `{"schema":"hark.record/v1","record":"event","stream":` + event + `,"cause":"watch","name":"a","object":{"metadata":{"name":"a","resourceVersion":"1"}}}` + "\n"
+	}
+	file := filepath.Join(t.TempDir(), "recording")
+	if err := os.WriteFile(file, []byte(lines), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got := run(t.Context(), nil, "hark", "replay", file, "--dry-run", "--", program(t, "echo"))
+	if got.code != cmdutil.ExitDone || !strings.Contains(got.out, "ADDED") || strings.Contains(got.out, "DELETED") {
+		t.Error(got)
 	}
 }

@@ -79,6 +79,9 @@ func (f *Follower) print(event printer.Event, record func()) error {
 // handleStatus reports the state of the connection, and ends the Follower if the server
 // refuses a request and a retry cannot help.
 func (s *stream) handleStatus(status watch.Status) {
+	if status.Synced && !s.kind.Watchable {
+		return // the list is all that this kind offers
+	}
 	if isPermanent(status, s.follower.options.NoWait) || s.shouldGiveUp(status) {
 		refused := &RefusedError{Err: status.Reason}
 		if status.Reason.Type == watch.ErrorForbidden {
