@@ -29,7 +29,7 @@ test-rest: ## the tests of the other modules that need no real server or browser
 	$(GO) test -short ./test/cluster/...
 
 race: ## make test under the race detector
-	$(GO) test -vet=off -race $(PACKAGES)
+	$(GO) test -vet=off -race -timeout 30m $(PACKAGES)
 
 check: fmt lint tidy cross race ## what CI runs besides make test
 

@@ -170,6 +170,9 @@ func TestHandOver_reconcilesDeletionsOrSaysSo(t *testing.T) {
 				first := startReplica(t, w, tc.shards, "", o)
 				for i := range 40 {
 					must(t, w.Create(t.Context(), configMap(fmt.Sprint("m", i))))
+				}
+				settle(time.Second)
+				for i := range 40 {
 					must(t, w.Delete(t.Context(), configMap(fmt.Sprint("m", i))))
 				}
 				startReplica(t, w, tc.shards, "", o)
@@ -182,6 +185,31 @@ func TestHandOver_reconcilesDeletionsOrSaysSo(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The holder's watch has not delivered the deletions, and the new process has never seen the objects.
+func TestHandOver_ofAShardFindsDeletionsThatAreLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		names := strings.Fields("a b c d e f")
+		for _, name := range names {
+			must(t, w.Create(t.Context(), configMap(name)))
+		}
+		first := startReplica(t, w, 4, "", idle)
+		first.seen.want(t, strings.Join(names, " present, ")+" present")
+		settle(time.Minute)
+		w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 1, DropEvents: 100})
+		w.CloseWatches()
+		settle(time.Second)
+		for _, name := range names {
+			must(t, w.Delete(t.Context(), configMap(name)))
+		}
+		settle(time.Second)
+		first.seen.want(t, "")
+		startReplica(t, w, 4, "", idle)
+		settle(10 * time.Second)
+		first.seen.want(t, strings.Join(names, " deleted, ")+" deleted")
+	})
 }
 
 // Nobody works for ten minutes. The key "s" has no object: only a mapping names it.

@@ -80,15 +80,24 @@ func (c *Controller) handOverLease(ctx context.Context, s *shard, t *term) (comp
 		defer c.mu.Unlock()
 		return len(c.unfinishedKeys(s)) == 0 && !t.unflushed
 	}
+	if !c.options.EdgeTriggered && !isClosed(c.stopped) {
+		// A process asks for a shard right after its first list, so it may never have seen an object
+		// whose deletion is still on its way here.
+		_ = c.refreshBriefly(ctx) // a holder that cannot list must still give way
+	}
 	if c.handOver(ctx, t); !c.options.EdgeTriggered || !nothingLeft() {
 		return false
 	}
-	listing, cancel := context.WithTimeout(ctx, catchUpGrace)
-	defer cancel()
 	began := time.Now()
-	err := c.refreshStores(listing)
+	err := c.refreshBriefly(ctx)
 	c.handOver(ctx, t)
 	return err == nil && nothingLeft() && time.Since(began) < ownWriteWindow
+}
+
+func (c *Controller) refreshBriefly(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, catchUpGrace)
+	defer cancel()
+	return c.refreshStores(ctx)
 }
 
 // handOver reconciles the work that a successor cannot see, until ctx ends. It waits in rounds: first for
