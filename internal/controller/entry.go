@@ -70,7 +70,9 @@ func (c *Controller) ensureEntry(k Key) *keyEntry {
 }
 
 // isParked reports whether a key is parked, and nothing has woken it.
-func (c *Controller) isParked(k Key, n *keyEntry) bool { return !n.woken && c.pool.IsParked(k) }
+func (c *Controller) isParked(k Key, n *keyEntry) bool {
+	return !n.woken && n.running == nil && c.pool.IsParked(k)
+}
 
 // enqueue adds a cause to a key, and queues the key if this process works on it.
 func (c *Controller) enqueue(k Key, cause observe.Cause, by changeAuthor) {
