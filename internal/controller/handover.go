@@ -42,7 +42,8 @@ func (e *UnfinishedError) Unwrap() error { return ErrUnfinished }
 
 // needsHandOver reports whether an entry has work that a new process would not find. The caller holds mu.
 func (c *Controller) needsHandOver(n *keyEntry) bool {
-	return n.hasOurRemovals() || c.options.EdgeTriggered && c.member != nil && slices.ContainsFunc(n.causes, isUpdate)
+	return n.hasOurRemovals() || c.options.EdgeTriggered && c.member != nil &&
+		(slices.ContainsFunc(n.causes, isUpdate) || n.running != nil && n.running.hasUpdate)
 }
 
 // isUpdate reports whether a cause is a change, also one from before a takeover.

@@ -31,6 +31,7 @@ type Reconcile struct {
 	dropped   bool     // its work is not needed
 	obsolete  bool     // skipRemovals will drop its removal
 	lastTry   bool     // a failure parks it
+	hasUpdate bool     // it has taken a cause of which isUpdate is true
 	lookupErr error
 	observers []observer      // whose Started was called
 	hookCtx   context.Context // their result, for Ended
@@ -116,6 +117,7 @@ func (c *Controller) beginReconcile(k Key) (*Reconcile, []observer) {
 			return nil, nil
 		}
 		r.Causes, n.causes = n.causes, nil
+		r.hasUpdate = slices.ContainsFunc(r.Causes, isUpdate)
 	}
 	if len(r.Causes) == 0 {
 		r.Causes = append(r.Causes, causeWithoutObject(observe.ReasonRequeue))
