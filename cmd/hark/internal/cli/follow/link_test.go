@@ -30,6 +30,174 @@ func messages(l *connectionReporter, lang text.Lang, states ...watch.Status) []s
 	for _, state := range states {
 		lines = append(lines, l.nextNotice(state)...)
 	}
+	return lines
+}
+
+func failing(phase watch.Phase, kind watch.ErrorType, message string) watch.Status {
+	return watch.Status{Phase: phase, Reason: &watch.Error{Type: kind, Message: message}}
+}
+
+var well = watch.Status{Phase: watch.PhaseWatching, Synced: true}
+
+func TestALostConnectionIsReportedOnce(t *testing.T) {
+	refused := failing(watch.PhaseWaiting, watch.ErrorUnavailable, "refused")
+	got := messages(&connectionReporter{kind: pods}, text.English,
+		well, refused,
+		failing(watch.PhaseWatching, watch.ErrorUnavailable, "refused"), refused, refused, // failed attempts
+		well, well, refused, well)
+	want := []string{
+		"Pod: connection lost, reconnecting: refused",
+		"Pod: reconnected; missed changes follow",
+		"Pod: connection lost, reconnecting: refused",
+		"Pod: reconnected; missed changes follow",
+	}
+	if d := cmp.Diff(want, got); d != "" {
+		t.Errorf("-want +got:\n%s", d)
+	}
+}
+
+func TestAShortDisconnectionIsReportedToo(t *testing.T) {
+	got := messages(&connectionReporter{kind: pods}, text.English,
+		well, failing(watch.PhaseWatching, watch.ErrorUnavailable, "reset"), well)
+	want := []string{
+		"Pod: connection lost, reconnecting: reset",
+		"Pod: reconnected; missed changes follow",
+	}
+	if d := cmp.Diff(want, got); d != "" {
+		t.Errorf("-want +got:\n%s", d)
+	}
+}
+
+func TestANewReasonIsReported(t *testing.T) {
+	got := messages(&connectionReporter{kind: pods, namespace: "shop"}, text.Chinese,
+		failing(watch.PhaseWaiting, watch.ErrorUnavailable, "refused"),
+		failing(watch.PhaseWaiting, watch.ErrorForbidden, `pods is forbidden: User "u" cannot list resource "pods"`),
+		failing(watch.PhaseWaiting, watch.ErrorForbidden, `pods is forbidden: User "u" cannot list resource "pods"`),
+		well)
+	want := []string{
+		"Pod：连接断开，正在重连：refused",
+		`Pod：没有权限；会一直重试，直到获得权限：pods is forbidden: User "u" cannot list resource "pods"`,
+		"try: kubectl auth can-i list pods -n shop",
+		"Pod：已重新连接，随后显示错过的变化",
+	}
+	if d := cmp.Diff(want, got); d != "" {
+		t.Errorf("-want +got:\n%s", d)
+	}
+}
+
+func TestErrorsWithAWorkaroundAreNotReported(t *testing.T) {
+	got := messages(&connectionReporter{kind: pods}, text.English,
+		failing(watch.PhaseStreaming, watch.ErrorInvalid, "sendInitialEvents is forbidden"), // an old server without streaming lists
+		failing(watch.PhaseListing, watch.ErrorInvalid, "sendInitialEvents is forbidden"),
+		well,
+		watch.Status{Phase: watch.PhaseStopped})
+	if len(got) > 0 {
+		t.Errorf("said %q", got)
+	}
+}
+
+func TestTheCheckNamesTheMissingVerbAndTheScope(t *testing.T) {
+	nodes := kube.Kind{GVR: schema.GroupVersionResource{Version: "v1", Resource: "nodes"}}
+	for _, tc := range []struct {
+		link    connectionReporter
+		message string
+		want    string
+	}{
+		{connectionReporter{kind: pods, namespace: "shop"}, `cannot watch resource "pods"`, "try: kubectl auth can-i watch pods -n shop"},
+		{connectionReporter{kind: pods}, `cannot list resource "pods"`, "try: kubectl auth can-i list pods -A"},
+		{connectionReporter{kind: nodes, namespace: "shop"}, `cannot list resource "nodes"`, "try: kubectl auth can-i list nodes"},
+	} {
+		got := messages(&tc.link, text.English, failing(watch.PhaseWaiting, watch.ErrorForbidden, tc.message))
+		if len(got) != 2 || got[1] != tc.want {
+			t.Errorf("said %q; want %q", got, tc.want)
+		}
+	}
+}
+
+func TestEveryKindOfErrorHasAMessage(t *testing.T) {
+	for kind := watch.ErrorUnavailable; kind < watch.ErrorBadObject; kind++ {
+		for _, lang := range []text.Lang{text.English, text.Chinese} {
+			got := messages(&connectionReporter{kind: pods}, lang, failing(watch.PhaseWaiting, kind, "the reason"))
+			if len(got) == 0 || !strings.Contains(got[0], "the reason") || !strings.Contains(got[0], "Pod") || strings.ContainsAny(got[0], "{}") {
+				t.Errorf("%s in %s: %q", kind, lang, got)
+			}
+		}
+	}
+	if kind := watch.ErrorBadObject + 1; !strings.HasPrefix(kind.String(), "error kind") {
+		t.Errorf("%s is not in this test", kind)
+	}
+}
+
+func TestOnlyAFirstRejectionIsFinal(t *testing.T) {
+	for _, tc := range []struct {
+		status watch.Status
+		want   bool
+	}{
+		{failing(watch.PhaseWaiting, watch.ErrorInvalid, ""), true},
+		{failing(watch.PhaseWaiting, watch.ErrorUnauthorized, ""), true},
+		{failing(watch.PhaseWaiting, watch.ErrorForbidden, ""), false},
+		{failing(watch.PhaseWaiting, watch.ErrorUnavailable, ""), false},
+		{failing(watch.PhaseStreaming, watch.ErrorInvalid, ""), false},
+		{watch.Status{Phase: watch.PhaseWaiting, Synced: true, Reason: &watch.Error{Type: watch.ErrorUnauthorized}}, false},
+		{well, false},
+	} {
+		if got := isPermanent(tc.status, false); got != tc.want {
+			t.Errorf("final(%+v) = %v; want %v", tc.status, got, tc.want)
+		}
+		waits := tc.status.Reason == nil || tc.status.Phase == watch.PhaseStreaming || tc.status.Reason.Type == watch.ErrorUnavailable
+		if got := isPermanent(tc.status, true); got == waits {
+			t.Errorf("final(%+v) without waiting = %v; want %v", tc.status, got, !waits)
+		}
+	}
+}
+
+func TestANameIsAddedToTheFieldSelector(t *testing.T) {
+	for _, tc := range [][3]string{
+		{"", "", ""}, {"a=b", "", "a=b"}, {"", "tmp", "metadata.name=tmp"}, {"a=b", "tmp", "metadata.name=tmp,a=b"},
+	} {
+		if got := fieldSelector(tc[0], tc[1]); got != tc[2] {
+			t.Errorf("fieldSelector(%q, %q) = %q; want %q", tc[0], tc[1], got, tc[2])
+		}
+	}
+}
+
+// While the server is down, each reason is printed once, with a hint where to look.
+func TestAReasonIsReadable(t *testing.T) {
+	failed := func(err error) watch.Status {
+		return watch.Status{Phase: watch.PhaseWaiting, Reason: &watch.Error{Type: watch.ErrorUnavailable, Message: "watch pods: " + err.Error(), Err: err}}
+	}
+	address := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8001}
+	cut := failed(fmt.Errorf("wire: at byte 6977: the stream cannot be read: %w", io.ErrUnexpectedEOF))
+	refused := failed(&net.OpError{Op: "dial", Addr: address, Err: syscall.ECONNREFUSED})
+	for lang, want := range map[text.Lang][]string{
+		text.English: {
+			"Pod: connection lost, reconnecting: the response ended too early",
+			"Pod: connection lost, reconnecting: connection refused by 127.0.0.1:8001",
+			"try: kubectl cluster-info, to see whether the cluster runs",
+			"Pod: connection lost, reconnecting: no such host nowhere.test",
+			"try: kubectl cluster-info, to see whether the cluster runs",
+			"Pod: connection lost, reconnecting: the server does not answer",
+			"try: kubectl cluster-info, to see whether the cluster runs",
+			"Pod: reconnected; missed changes follow",
+		},
+		text.Chinese: {
+			"Pod：连接断开，正在重连：响应意外中断",
+			"Pod：连接断开，正在重连：127.0.0.1:8001 拒绝连接",
+			"try: 用 kubectl cluster-info 查看集群是否在运行",
+			"Pod：连接断开，正在重连：找不到主机 nowhere.test",
+			"try: 用 kubectl cluster-info 查看集群是否在运行",
+			"Pod：连接断开，正在重连：API server 没有响应",
+			"try: 用 kubectl cluster-info 查看集群是否在运行",
+			"Pod：已重新连接，随后显示错过的变化",
+		},
+	} {
+		got := messages(&connectionReporter{kind: pods}, lang, cut, refused, refused, cut, refused,
+			failed(&net.DNSError{Name: "nowhere.test", Err: "no such host", IsNotFound: true}),
+			failed(os.ErrDeadlineExceeded), well)
+		if d := cmp.Diff(want, got); d != "" {
+			t.Errorf("%s (-want +got):\n%s", lang, d)
+		}
+	}
 }
 
 func TestTheMessageOfTheServerIsShown(t *testing.T) {
