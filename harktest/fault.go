@@ -169,5 +169,5 @@ func (s *Server) GoDown() (up func() error) {
 	_ = listener.Close()
 	<-accepted
 	s.conns.closeAll()
-	return func() error { return s.listen(addr) }
+	return func() error { return s.listenAndServe(addr) }
 }

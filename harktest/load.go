@@ -55,7 +55,7 @@ func (s *Server) loadItems(list *unstructured.Unstructured, items []any) (int, e
 	for i, item := range items {
 		n, err := 0, error(nil)
 		if fields, ok := item.(map[string]any); ok {
-			n, err = s.loadOne(itemOf(list, fields))
+			n, err = s.loadOne(listItemWithKind(list, fields))
 		} else {
 			err = fmt.Errorf("is no object but %T", item)
 		}
@@ -66,9 +66,9 @@ func (s *Server) loadItems(list *unstructured.Unstructured, items []any) (int, e
 	return stored, nil
 }
 
-// itemOf returns an item of a list. Items of a typed list have no kind of their
+// listItemWithKind returns an item of a list. Items of a typed list have no kind of their
 // own and get it from the list.
-func itemOf(list *unstructured.Unstructured, fields map[string]any) *unstructured.Unstructured {
+func listItemWithKind(list *unstructured.Unstructured, fields map[string]any) *unstructured.Unstructured {
 	u := &unstructured.Unstructured{Object: fields}
 	if of, typed := strings.CutSuffix(list.GetKind(), "List"); typed && of != "" && u.GetKind() == "" && u.GetAPIVersion() == "" {
 		u.SetKind(of)

@@ -87,14 +87,14 @@ func toTyped(k *kind.Kind, obj Object) (runtime.Object, error) {
 	}
 	out := k.New()
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, out); err != nil {
-		return nil, apierrors.NewBadRequest(kindMismatchError(k, u, err))
+		return nil, apierrors.NewBadRequest(decodeErrorMessage(k, u, err))
 	}
 	return out, nil
 }
 
-// kindMismatchError returns the error of an object that does not fit its kind. The JSON
+// decodeErrorMessage returns the error of an object that does not fit its kind. The JSON
 // decoder's error names the field, which the converter's does not.
-func kindMismatchError(k *kind.Kind, u *unstructured.Unstructured, err error) string {
+func decodeErrorMessage(k *kind.Kind, u *unstructured.Unstructured, err error) string {
 	raw, encoding := json.Marshal(u.Object)
 	if encoding != nil {
 		return err.Error()
@@ -173,14 +173,14 @@ func (s *Server) readModifyWrite(ctx context.Context, obj Object, subresource st
 		}
 		read := obj.GetResourceVersion()
 		change()
-		if err := s.update(ctx, obj, subresource); !apierrors.IsConflict(err) || s.isAt(t, read) {
+		if err := s.update(ctx, obj, subresource); !apierrors.IsConflict(err) || s.hasResourceVersion(t, read) {
 			return err
 		}
 	}
 }
 
-// isAt reports whether an object is still at a version.
-func (s *Server) isAt(t service.Target, resourceVersion string) bool {
+// hasResourceVersion reports whether an object is still at a version.
+func (s *Server) hasResourceVersion(t service.Target, resourceVersion string) bool {
 	version, err := s.service.Get(t)
 	return err == nil && version.Meta().GetResourceVersion() == resourceVersion
 }
@@ -236,7 +236,7 @@ func (s *Server) Preload(objects ...Object) error {
 }
 
 func (s *Server) preload(obj Object) error {
-	t, err := s.findTarget(obj)
+	t, err := s.resolveTargetUnprefixed(obj)
 	if err != nil {
 		return err
 	}

@@ -104,7 +104,7 @@ func New(o Options) (*Server, error) {
 			return nil, err
 		}
 	}
-	if err := s.listen(o.Addr); err != nil {
+	if err := s.listenAndServe(o.Addr); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}
 	s.startStory(story)
@@ -205,8 +205,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	s.handler.ServeHTTP(w, r)
 }
 
-// listen opens the listener and serves it.
-func (s *Server) listen(addr string) error {
+// listenAndServe opens the listener and serves it.
+func (s *Server) listenAndServe(addr string) error {
 	listener, err := s.newListener(addr)
 	if err != nil {
 		return err

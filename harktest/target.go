@@ -18,15 +18,15 @@ import (
 // resolveTarget returns the kind and key of an object. The default namespace is
 // "default".
 func (s *Server) resolveTarget(obj Object) (service.Target, error) {
-	t, err := s.findTarget(obj)
+	t, err := s.resolveTargetUnprefixed(obj)
 	if err != nil {
 		return t, fmt.Errorf("harktest: %w", err)
 	}
 	return t, nil
 }
 
-// findTarget is like resolveTarget, but its errors do not begin with the package's name.
-func (s *Server) findTarget(obj Object) (service.Target, error) {
+// resolveTargetUnprefixed is like resolveTarget, but its errors do not begin with the package's name.
+func (s *Server) resolveTargetUnprefixed(obj Object) (service.Target, error) {
 	k, err := s.kindOf(obj)
 	if err != nil {
 		return service.Target{}, err

@@ -34,11 +34,11 @@ func (s *Source) Await(ctx context.Context) error {
 	})
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	w := &definitionWatch{version: kind.GVR.Version, end: end}
+	w := &crdAwaitSink{version: kind.GVR.Version, end: end}
 	if s.options.AnyVersion {
 		w.version = ""
 	}
-	err := reflector.New(definitions, w, watch.ReflectorOptions{NoStreaming: true, OnStatus: w.handleStatus}).Run(ctx)
+	err := reflector.New(definitions, w, watch.ReflectorOptions{NoStreaming: true, OnStatus: w.stopOnPermanentFailure}).Run(ctx)
 	if err == errServed {
 		return nil
 	}
@@ -51,17 +51,17 @@ var definitionKind = Kind{
 	Singular: "customresourcedefinition", Watchable: true,
 }
 
-// definitionWatch is a reflector.Sink that ends Await when a definition serves the version.
-type definitionWatch struct {
+// crdAwaitSink is a reflector.Sink that ends Await when a definition serves the version.
+type crdAwaitSink struct {
 	version string // "" is any
 	end     context.CancelCauseFunc
 }
 
 // Begin implements reflector.Sink.
-func (w *definitionWatch) Begin(bool) {}
+func (w *crdAwaitSink) Begin(bool) {}
 
 // Put implements reflector.Sink.
-func (w *definitionWatch) Put(o *wire.Object) (stale bool) {
+func (w *crdAwaitSink) Put(o *wire.Object) (stale bool) {
 	if servesVersion(o, w.version) {
 		w.end(errServed)
 	}
@@ -69,10 +69,10 @@ func (w *definitionWatch) Put(o *wire.Object) (stale bool) {
 }
 
 // Commit implements reflector.Sink.
-func (w *definitionWatch) Commit(wire.Version, bool) {}
+func (w *crdAwaitSink) Commit(wire.Version, bool) {}
 
 // Apply implements reflector.Sink.
-func (w *definitionWatch) Apply(t watch.EventType, o *wire.Object) (follows bool) {
+func (w *crdAwaitSink) Apply(t watch.EventType, o *wire.Object) (follows bool) {
 	if t != watch.EventDeleted {
 		w.Put(o)
 	}
@@ -80,13 +80,13 @@ func (w *definitionWatch) Apply(t watch.EventType, o *wire.Object) (follows bool
 }
 
 // Advance implements reflector.Sink.
-func (w *definitionWatch) Advance(wire.Version) {}
+func (w *crdAwaitSink) Advance(wire.Version) {}
 
 // Flush implements reflector.Sink.
-func (*definitionWatch) Flush() {}
+func (*crdAwaitSink) Flush() {}
 
-// handleStatus ends Await after a failure that a retry does not cure.
-func (w *definitionWatch) handleStatus(s watch.Status) {
+// stopOnPermanentFailure ends Await after a failure that a retry does not cure.
+func (w *crdAwaitSink) stopOnPermanentFailure(s watch.Status) {
 	if s.Phase != watch.PhaseWaiting || s.Reason == nil {
 		return
 	}
@@ -96,8 +96,8 @@ func (w *definitionWatch) handleStatus(s watch.Status) {
 	}
 }
 
-// definition is the part of a CustomResourceDefinition that says whether it is served.
-type definition struct {
+// partialCRD is the part of a CustomResourceDefinition that says whether it is served.
+type partialCRD struct {
 	Spec struct {
 		Versions []struct {
 			Name   string `json:"name"`
@@ -114,7 +114,7 @@ type definition struct {
 
 // servesVersion reports whether a definition serves a version; "" means any.
 func servesVersion(o *wire.Object, version string) bool {
-	d, err := As[definition]((*watch.Object)(o))
+	d, err := As[partialCRD]((*watch.Object)(o))
 	if err != nil || o.Deleting() {
 		return false
 	}

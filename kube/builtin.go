@@ -32,8 +32,8 @@ var stableKinds = map[string]struct{ namespaced, cluster string }{
 	"storage.k8s.io/v1":               {"CSIStorageCapacity", "CSIDriver CSINode StorageClass VolumeAttachment"},
 }
 
-// stableKind returns one of stableKinds.
-func stableKind(gvk schema.GroupVersionKind) (Kind, bool) {
+// lookupBuiltInKind returns one of stableKinds.
+func lookupBuiltInKind(gvk schema.GroupVersionKind) (Kind, bool) {
 	kinds := stableKinds[gvk.GroupVersion().String()]
 	namespaced := slices.Contains(strings.Fields(kinds.namespaced), gvk.Kind)
 	if !namespaced && !slices.Contains(strings.Fields(kinds.cluster), gvk.Kind) {

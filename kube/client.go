@@ -51,7 +51,7 @@ type Client struct {
 	responseTimeout time.Duration
 	scheme          *runtime.Scheme
 	discovery       *discoveryCache
-	partition       *namespaceRange // nil means all namespaces
+	partition       *namespaceHashRange // nil means all namespaces
 }
 
 // New returns a Client for a configuration. It sends nothing. The Client uses the

@@ -96,13 +96,13 @@ func searchedLocations(o ConfigOptions, rules *clientcmd.ClientConfigLoadingRule
 			origin = "default file"
 		}
 		for _, path := range rules.Precedence {
-			looked = append(looked, fmt.Sprintf("%s %s (%s)", origin, path, fileState(path)))
+			looked = append(looked, fmt.Sprintf("%s %s (%s)", origin, path, describeConfigFile(path)))
 		}
 	}
 	return append(looked, "in-cluster service account (not in a pod)")
 }
 
-func fileState(path string) string {
+func describeConfigFile(path string) string {
 	if _, err := os.Stat(path); err != nil {
 		if errors.Is(err, os.ErrNotExist) {
 			return "does not exist"

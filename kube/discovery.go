@@ -73,9 +73,9 @@ func (c *discoveryCache) findKind(ctx context.Context, match func(*discoveryResu
 	return match(fresh)
 }
 
-// findInGroup asks only for the kinds of one group and version, unless all kinds are known. Other
+// discoverKindInGroup asks only for the kinds of one group and version, unless all kinds are known. Other
 // groups may be slow or broken.
-func (c *discoveryCache) findInGroup(ctx context.Context, gvk schema.GroupVersionKind) (Kind, bool) {
+func (c *discoveryCache) discoverKindInGroup(ctx context.Context, gvk schema.GroupVersionKind) (Kind, bool) {
 	if gvk.Version == "" || c.current.Load() != nil {
 		return Kind{}, false
 	}

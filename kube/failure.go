@@ -65,7 +65,7 @@ func (r requestInfo) errorMessage(kind watch.ErrorType, a errorResponse) string 
 	case kind == watch.ErrorNotFound && (a.text == "" || a.text == plainNotFound) && message == "":
 		message = "the server could not find the requested resource"
 	case message == "":
-		message = "the server answered " + codeText(int(a.status.Code))
+		message = "the server answered " + httpStatusText(int(a.status.Code))
 		if a.text != "" {
 			message += ": " + a.text
 		}
@@ -75,7 +75,7 @@ func (r requestInfo) errorMessage(kind watch.ErrorType, a errorResponse) string 
 	return r.String() + ": " + message
 }
 
-func codeText(code int) string {
+func httpStatusText(code int) string {
 	if code == 0 {
 		return "with an error and no reason"
 	}

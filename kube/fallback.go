@@ -17,16 +17,16 @@ type fallback struct {
 	json  bool // whole objects in JSON
 }
 
-// fallbackState decides when a Source repeats a failed request without its optional parts. Proxies and
+// plainRequestFallback decides when a Source repeats a failed request without its optional parts. Proxies and
 // aggregated servers refuse these parts with all kinds of errors.
-type fallbackState struct {
+type plainRequestFallback struct {
 	worked   atomic.Bool  // a request with the optional parts has succeeded
 	failures atomic.Int32 // since the last success
 }
 
 // shouldTryPlain counts a failure, and reports whether to try the plain request. Most failures are outages,
 // so only every eighth leads to a try, beginning with the second, or with the first if a try has helped before.
-func (f *fallbackState) shouldTryPlain(err error, helped bool) bool {
+func (f *plainRequestFallback) shouldTryPlain(err error, helped bool) bool {
 	e, ok := err.(*watch.Error)
 	if !ok || e.RetryAfter > 0 || errors.Is(e, syscall.ECONNREFUSED) {
 		return false

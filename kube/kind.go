@@ -75,18 +75,18 @@ func (e *NoKindError) Unwrap() error { return e.Err }
 // or the cause of ctx.
 func (c *Client) Resolve(ctx context.Context, arg string) (Kind, error) {
 	return c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
-		if kind, ok := e.resolve(arg); ok {
+		if kind, ok := e.resolveResourceOrKind(arg); ok {
 			return kind, nil
 		}
 		if full, _ := schema.ParseResourceArg(arg); full != nil {
-			if kind, ok := e.resolve(full.GroupResource().String()); ok && kind.GVR.Group == full.Group {
+			if kind, ok := e.resolveResourceOrKind(full.GroupResource().String()); ok && kind.GVR.Group == full.Group {
 				return Kind{}, &NoKindError{Resource: full.Resource, Group: full.Group, Version: full.Version, Served: kind.GVR.Version, Err: e.failedGroupsError()}
 			}
 		}
 		// As kubectl does, take "a.b" as resource and group.
 		resource := schema.ParseGroupResource(arg)
 		missing := &NoKindError{Resource: resource.Resource, Group: resource.Group, Err: e.failedGroupsError()}
-		if kind, ok := e.resolve(resource.Resource); ok && isVersion(resource.Group) {
+		if kind, ok := e.resolveResourceOrKind(resource.Resource); ok && isVersion(resource.Group) {
 			missing.Served = kind.GVR.Version
 		}
 		return Kind{}, missing
@@ -124,10 +124,10 @@ func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 // KindFor returns the kind with a GroupVersionKind. It sends nothing for the stable built-in kinds,
 // and one request for others that exist. It returns the errors of Resolve.
 func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind, error) {
-	if kind, ok := stableKind(gvk); ok {
+	if kind, ok := lookupBuiltInKind(gvk); ok {
 		return kind, nil
 	}
-	if kind, ok := c.discovery.findInGroup(ctx, gvk); ok {
+	if kind, ok := c.discovery.discoverKindInGroup(ctx, gvk); ok {
 		return kind, nil
 	}
 	return c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
@@ -138,14 +138,14 @@ func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind
 	})
 }
 
-// otherVersion returns the kind in another version, if the server has one.
-func (c *Client) otherVersion(ctx context.Context, gone Kind) (Kind, bool) {
+// findOtherServedVersion returns the kind in another version, if the server has one.
+func (c *Client) findOtherServedVersion(ctx context.Context, gone Kind) (Kind, bool) {
 	if !c.discovery.hasOtherVersion(ctx, gone.GVR.GroupVersion()) {
 		return Kind{}, false
 	}
 	kind, err := c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
 		isGone := func(r metav1.APIResource) bool { return r.Name == gone.GVR.Resource }
-		kind, ok := e.resolve(gone.GVR.GroupResource().String())
+		kind, ok := e.resolveResourceOrKind(gone.GVR.GroupResource().String())
 		if !ok || slices.ContainsFunc(e.resources[gone.GVR.GroupVersion()], isGone) {
 			return Kind{}, &NoKindError{Resource: gone.GVR.Resource, Group: gone.GVR.Group}
 		}
@@ -160,7 +160,7 @@ func (c *Client) isGone(ctx context.Context, kind Kind) bool {
 	if e == nil || time.Since(e.fetched) >= c.discovery.interval {
 		e, err = c.discovery.refresh(ctx, e)
 	}
-	_, stable := stableKind(kind.GVK)
+	_, stable := lookupBuiltInKind(kind.GVK)
 	inGroup := func(gv schema.GroupVersion) bool { return gv.Group == kind.GVR.Group }
 	return err == nil && !stable && !e.hasName(kind.GVR) && !slices.ContainsFunc(slices.Collect(maps.Keys(e.failed)), inGroup)
 }
@@ -169,12 +169,12 @@ func (c *Client) isGone(ctx context.Context, kind Kind) bool {
 // protobuf.
 func hasProtobuf(gvk schema.GroupVersionKind) bool {
 	object, err := scheme.Scheme.New(gvk)
-	return err == nil && isGenerated(reflect.TypeOf(object).Elem())
+	return err == nil && hasOwnUnmarshal(reflect.TypeOf(object).Elem())
 }
 
-// resolve finds a kind as kubectl does: by resource, version and group, by resource and
+// resolveResourceOrKind finds a kind as kubectl does: by resource, version and group, by resource and
 // group, or by the kind's name.
-func (e *discoveryResult) resolve(arg string) (Kind, bool) {
+func (e *discoveryResult) resolveResourceOrKind(arg string) (Kind, bool) {
 	full, plain := schema.ParseResourceArg(arg)
 	var gvk schema.GroupVersionKind
 	if full != nil {

@@ -24,9 +24,9 @@ const (
 	maxSample = 4 << 10
 )
 
-// open sends a GET request and returns the body of a successful response. It applies the response
+// getResponseBody sends a GET request and returns the body of a successful response. It applies the response
 // timeout. A list waits for the rate limit. Errors: a *watch.Error, or the cause of ctx.
-func (c *Client) open(ctx context.Context, r requestInfo, target *url.URL, accept string) (*responseBody, error) {
+func (c *Client) getResponseBody(ctx context.Context, r requestInfo, target *url.URL, accept string) (*responseBody, error) {
 	if r.verb == "list" {
 		if err := c.limiter.Wait(ctx); err != nil {
 			return nil, cmp.Or[error](context.Cause(ctx), r.transportError(err))

@@ -9,15 +9,15 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// namespaceRange selects the namespaces whose hash is in a range. API servers with KEP-5866 use the
+// namespaceHashRange selects the namespaces whose hash is in a range. API servers with KEP-5866 use the
 // same hash, and send only objects of these namespaces. Other servers ignore the parameter and
 // send all objects. Therefore the client always filters again.
-type namespaceRange struct {
+type namespaceHashRange struct {
 	first, last uint64 // hashes
 }
 
 // newNamespaceRange returns one of n partitions, or nil for n = 0.
-func newNamespaceRange(i, n int) (*namespaceRange, error) {
+func newNamespaceRange(i, n int) (*namespaceHashRange, error) {
 	switch {
 	case n == 0 && i == 0:
 		return nil, nil
@@ -28,7 +28,7 @@ func newNamespaceRange(i, n int) (*namespaceRange, error) {
 		quotient, _ := bits.Div64(uint64(i), 0, uint64(n))
 		return quotient
 	}
-	s := &namespaceRange{begin(i), ^uint64(0)}
+	s := &namespaceHashRange{begin(i), ^uint64(0)}
 	if i+1 < n {
 		s.last = begin(i+1) - 1
 	}
@@ -36,7 +36,7 @@ func newNamespaceRange(i, n int) (*namespaceRange, error) {
 }
 
 // selector returns the range as the API's parameter shardSelector.
-func (s *namespaceRange) selector() string {
+func (s *namespaceHashRange) selector() string {
 	end := "0x10000000000000000"
 	if s.last != ^uint64(0) {
 		end = fmt.Sprintf("0x%016x", s.last+1)
@@ -44,23 +44,23 @@ func (s *namespaceRange) selector() string {
 	return fmt.Sprintf("shardRange(object.metadata.namespace, '0x%016x', '%s')", s.first, end)
 }
 
-func (s *namespaceRange) has(namespace string) bool {
+func (s *namespaceHashRange) has(namespace string) bool {
 	hash := fnv.New64a()
 	_, _ = hash.Write([]byte(namespace))
 	h := hash.Sum64()
 	return s.first <= h && h <= s.last
 }
 
-// partitionStream leaves out the objects of other partitions.
-type partitionStream struct {
+// partitionFilteredWatch leaves out the objects of other partitions.
+type partitionFilteredWatch struct {
 	watch.Stream
-	partition *namespaceRange
+	partition *namespaceHashRange
 	initial   bool // the initial events have not ended
 }
 
 // Next implements watch.Stream. A change of another partition becomes a bookmark, because the
 // watch has got that far. The initial events have no order, so they are left out.
-func (s *partitionStream) Next() (watch.Event, error) {
+func (s *partitionFilteredWatch) Next() (watch.Event, error) {
 	for {
 		event, err := s.Stream.Next()
 		if err != nil || event.Object == nil || s.partition.has(event.Object.Key().Namespace) {
@@ -74,14 +74,14 @@ func (s *partitionStream) Next() (watch.Event, error) {
 	}
 }
 
-// partitionList leaves out the objects of other partitions.
-type partitionList struct {
+// partitionFilteredList leaves out the objects of other partitions.
+type partitionFilteredList struct {
 	watch.ListStream
-	partition *namespaceRange
+	partition *namespaceHashRange
 }
 
 // Next implements watch.ListStream.
-func (l partitionList) Next() (*watch.Object, error) {
+func (l partitionFilteredList) Next() (*watch.Object, error) {
 	for {
 		object, err := l.ListStream.Next()
 		if err != nil || l.partition.has(object.Key().Namespace) {

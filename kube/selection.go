@@ -17,8 +17,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// selection has the parsed selectors of a Source.
-type selection struct {
+// parsedSelectors has the parsed selectors of a Source.
+type parsedSelectors struct {
 	labels labels.Selector // nil without one
 	// byKey are the terms of the field selector about name and namespace, byContent the others.
 	byKey, byContent fields.Requirements
@@ -44,7 +44,7 @@ func (o SourceOptions) Validate() error {
 }
 
 // parseSelection ignores invalid selectors, which the server refuses.
-func parseSelection(o SourceOptions) (s selection) {
+func parseSelection(o SourceOptions) (s parsedSelectors) {
 	if parsed, err := labels.Parse(o.LabelSelector); err == nil && !parsed.Empty() {
 		s.labels = parsed
 	}
@@ -152,7 +152,7 @@ func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bo
 func (s *Source) lookupOnce(ctx context.Context, k watch.Key, whole bool) (uid string, exists bool, err error) {
 	one := s.client.Source(s.Kind(), SourceOptions{Namespace: k.Namespace, MaxObject: s.options.MaxObject, MetadataOnly: true})
 	one.jsonOnly.Store(whole)
-	b, err := one.open(ctx, "look up", url.Values{"fieldSelector": {fields.OneTermEqualSelector(nameField, k.Name).String()}})
+	b, err := one.openWithVersionFallback(ctx, "look up", url.Values{"fieldSelector": {fields.OneTermEqualSelector(nameField, k.Name).String()}})
 	if err != nil {
 		return "", false, err
 	}

@@ -46,7 +46,7 @@ type SourceOptions struct {
 // type. Generated API types get protobuf, and metav1.PartialObjectMetadata gets only metadata. All
 // other types, such as unstructured.Unstructured, get JSON, which has all fields of the server.
 func (o SourceOptions) For(t reflect.Type) SourceOptions {
-	o.JSON = o.JSON || !isGenerated(t)
+	o.JSON = o.JSON || !hasOwnUnmarshal(t)
 	o.MetadataOnly = o.MetadataOnly || t == reflect.TypeFor[metav1.PartialObjectMetadata]()
 	return o
 }
@@ -58,11 +58,11 @@ type Source struct {
 	namespace      string
 	options        SourceOptions
 	reading        wire.Options
-	selection      selection
+	selection      parsedSelectors
 	jsonOnly       atomic.Bool              // the server refused protobuf or metadata only
 	readable       atomic.Bool              // an object was read, so the encoding works
 	fallback       atomic.Pointer[fallback] // the last one, or nil
-	lists, watches fallbackState
+	lists, watches plainRequestFallback
 }
 
 var _ watch.Source = (*Source)(nil)
@@ -116,30 +116,30 @@ func (s *Source) String() string {
 // List opens a list, or one page of it. It returns a *watch.Error if the request fails, or the
 // cause of ctx.
 func (s *Source) List(ctx context.Context, o watch.ListOptions) (watch.ListStream, error) {
-	b, err := s.open(ctx, "list", s.listParameters(o))
+	b, err := s.openWithVersionFallback(ctx, "list", s.listParameters(o))
 	if err != nil {
 		return nil, err
 	}
 	if s.partition() == nil {
 		return newListStream(b, s.reading), nil
 	}
-	return partitionList{newListStream(b, s.reading), s.partition()}, nil
+	return partitionFilteredList{newListStream(b, s.reading), s.partition()}, nil
 }
 
 // Watch opens a watch. It returns a *watch.Error if the request fails, or the cause of ctx.
 func (s *Source) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream, error) {
-	b, err := s.open(ctx, "watch", s.watchParameters(o))
+	b, err := s.openWithVersionFallback(ctx, "watch", s.watchParameters(o))
 	if err != nil {
 		return nil, err
 	}
 	if s.partition() == nil {
 		return newWatchStream(b, s.reading), nil
 	}
-	return &partitionStream{newWatchStream(b, s.reading), s.partition(), o.SendInitialEvents}, nil
+	return &partitionFilteredWatch{newWatchStream(b, s.reading), s.partition(), o.SendInitialEvents}, nil
 }
 
 // partition returns the part of the namespaces that is read, or nil for all.
-func (s *Source) partition() *namespaceRange {
+func (s *Source) partition() *namespaceHashRange {
 	if !s.Kind().Namespaced {
 		return nil
 	}
@@ -151,31 +151,31 @@ const (
 	acceptBoth = wire.ContentTypeProtobuf + "," + wire.ContentTypeJSON
 )
 
-// open opens a request. If the server does not have the version of the kind, open
+// openWithVersionFallback opens a request. If the server does not have the version of the kind, open
 // looks for another version.
-func (s *Source) open(ctx context.Context, verb string, parameters url.Values) (*responseBody, error) {
+func (s *Source) openWithVersionFallback(ctx context.Context, verb string, parameters url.Values) (*responseBody, error) {
 	r := requestInfo{verb, s.String()}
 	kind := s.Kind()
-	b, err := s.openVersion(ctx, r, kind, parameters)
+	b, err := s.openWithPlainFallback(ctx, r, kind, parameters)
 	missing, ok := err.(*watch.Error)
 	if !ok || missing.Type != watch.ErrorNotFound || kind.GVR.Group == "" {
 		return b, err
 	}
-	other, found := s.client.otherVersion(ctx, kind)
+	other, found := s.client.findOtherServedVersion(ctx, kind)
 	switch {
 	case !found:
 		return nil, err
 	case s.options.AnyVersion:
 		s.kind.Store(&other)
-		return s.openVersion(ctx, r, other, parameters)
+		return s.openWithPlainFallback(ctx, r, other, parameters)
 	}
 	why := &NoKindError{Resource: kind.GVR.Resource, Group: kind.GVR.Group, Version: kind.GVR.Version, Served: other.GVR.Version}
 	missing.Message, missing.Err = r.String()+": "+why.Error(), why
 	return nil, missing
 }
 
-// openVersion opens a request with its optional parts, or without them if only that works.
-func (s *Source) openVersion(ctx context.Context, r requestInfo, kind Kind, parameters url.Values) (*responseBody, error) {
+// openWithPlainFallback opens a request with its optional parts, or without them if only that works.
+func (s *Source) openWithPlainFallback(ctx context.Context, r requestInfo, kind Kind, parameters url.Values) (*responseBody, error) {
 	if wrong := content.IsPathSegmentName(s.namespace); len(wrong) > 0 {
 		return nil, &watch.Error{
 			Type:    watch.ErrorInvalid,
@@ -186,10 +186,10 @@ func (s *Source) openVersion(ctx context.Context, r requestInfo, kind Kind, para
 		target := *s.client.base
 		target.Path += resourcePath(kind, s.namespace)
 		target.RawQuery = parameters.Encode()
-		b, err := s.client.open(ctx, r, &target, accept)
+		b, err := s.client.getResponseBody(ctx, r, &target, accept)
 		if code := statusCode(err); accept != acceptJSON && (code == 406 || code == 415) {
 			s.jsonOnly.Store(true)
-			b, err = s.client.open(ctx, r, &target, acceptJSON)
+			b, err = s.client.getResponseBody(ctx, r, &target, acceptJSON)
 		}
 		if err == nil {
 			b.source = s

@@ -19,16 +19,16 @@ func decodeTyped(obj *wire.Object, into any) error {
 	if obj.Encoding() == wire.JSON {
 		return decodeFromCopy(obj, func(raw []byte) error { return json.Unmarshal(raw, into) })
 	}
-	if !isGenerated(reflect.TypeOf(into).Elem()) {
+	if !hasOwnUnmarshal(reflect.TypeOf(into).Elem()) {
 		return errors.New("this type cannot be decoded from protobuf; use SourceOptions.For or set SourceOptions.JSON")
 	}
 	return decodeFromCopy(obj, into.(protobufDecoder).Unmarshal)
 }
 
-// isGenerated reports whether t is a whole API object with its own Unmarshal. A method that is
+// hasOwnUnmarshal reports whether t is a whole API object with its own Unmarshal. A method that is
 // promoted from an embedded field would read the wrong message, or fill only that field. TypeMeta
 // and ObjectMeta both have the method, so a struct that embeds both inherits none.
-func isGenerated(t reflect.Type) bool {
+func hasOwnUnmarshal(t reflect.Type) bool {
 	if _, ok := reflect.Zero(reflect.PointerTo(t)).Interface().(protobufDecoder); !ok || t.Kind() != reflect.Struct {
 		return false
 	}

@@ -76,7 +76,7 @@ func (s *shard) watchLease(ctx context.Context) {
 		record.Missing = e.New == nil
 		s.updateMachine(func(now time.Time) {
 			s.machine.HandleWatchEvent(now, record)
-			s.setObject(object)
+			s.setBaseLease(object)
 		})
 	}, informer.HandlerOptions{})
 	if err == nil {
@@ -84,8 +84,8 @@ func (s *shard) watchLease(ctx context.Context) {
 	}
 }
 
-// setObject sets the object that the next write is based on. The caller holds mu.
-func (s *shard) setObject(object *coordinationv1.Lease) {
+// setBaseLease sets the object that the next write is based on. The caller holds mu.
+func (s *shard) setBaseLease(object *coordinationv1.Lease) {
 	if newest := s.machine.Record(); object != nil && !newest.Missing && newest.Version == recordOf(object).Version {
 		s.object = object
 	}
@@ -177,7 +177,7 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 		if err == nil {
 			s.machine.SetLatency(now.Sub(sent))
 			s.machine.HandleResponse(now, request, recordOf(object))
-			s.setObject(object)
+			s.setBaseLease(object)
 			s.err, s.answered = nil, request.Sent
 			return
 		}

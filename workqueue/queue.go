@@ -72,7 +72,7 @@ type entry[T comparable] struct {
 	arrival    uint64        // by Queue.arrivals; orders delayed items that are due at the same time
 
 	lane          string
-	line          *line[T] // nil while the entry is not in a line
+	line          *laneQueue[T] // nil while the entry is not in a line
 	inLine, byAge link[entry[T]]
 }
 
@@ -90,7 +90,7 @@ const (
 // New returns a queue. It starts nothing.
 func New[T comparable](o Options[T]) *Queue[T] {
 	q := &Queue[T]{options: o, start: time.Now().Add(-1), processing: map[T]*entry[T]{}, others: map[T]*entry[T]{}}
-	q.queued.lines = map[lineKey]*line[T]{}
+	q.queued.lines = map[laneKey]*laneQueue[T]{}
 	q.ready.L, q.drained.L = &q.mu, &q.mu
 	return q
 }

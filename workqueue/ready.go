@@ -13,8 +13,8 @@ const aging = 10
 // with entries. The cost of an operation does not depend on the number of lanes.
 type readyQueue[T comparable] struct {
 	levels  []priorityLevel[T] // the highest priority first
-	lines   map[lineKey]*line[T]
-	emptied lineKey        // the only line that may be empty; it is kept because it is often needed next
+	lines   map[laneKey]*laneQueue[T]
+	emptied laneKey        // the only line that may be empty; it is kept because it is often needed next
 	byAge   list[entry[T]] // all entries, the oldest first
 	len     int            // entries
 	turns   int            // taken while priorities differ
@@ -23,22 +23,22 @@ type readyQueue[T comparable] struct {
 // priorityLevel has the lines of one priority. They take turns: the next one is first.
 type priorityLevel[T comparable] struct {
 	priority int
-	lines    list[line[T]]
+	lines    list[laneQueue[T]]
 }
 
-type lineKey struct {
+type laneKey struct {
 	priority int
 	lane     string
 }
 
-// line is a first-in, first-out list of entries.
-type line[T comparable] struct {
+// laneQueue is a first-in, first-out list of entries.
+type laneQueue[T comparable] struct {
 	entries list[entry[T]]
-	inLevel link[line[T]]
+	inLevel link[laneQueue[T]]
 }
 
 func (o *readyQueue[T]) push(e *entry[T]) {
-	o.joinLine(e)
+	o.appendToLane(e)
 	o.byAge.push(&e.byAge, e)
 	o.len++
 }
@@ -46,7 +46,7 @@ func (o *readyQueue[T]) push(e *entry[T]) {
 // remove takes an entry out. It does nothing if the entry is not queued.
 func (o *readyQueue[T]) remove(e *entry[T]) {
 	if e.line != nil {
-		o.leaveLine(e)
+		o.removeFromLane(e)
 		o.byAge.remove(&e.byAge)
 		o.len--
 	}
@@ -58,16 +58,16 @@ func (o *readyQueue[T]) setPriority(e *entry[T], priority int) {
 		e.priority = priority
 		return
 	}
-	o.leaveLine(e)
+	o.removeFromLane(e)
 	e.priority = priority
-	o.joinLine(e)
+	o.appendToLane(e)
 }
 
-// joinLine appends an entry to its line. A new line is the last of its level.
-func (o *readyQueue[T]) joinLine(e *entry[T]) {
-	key := lineKey{e.priority, e.lane}
+// appendToLane appends an entry to its line. A new line is the last of its level.
+func (o *readyQueue[T]) appendToLane(e *entry[T]) {
+	key := laneKey{e.priority, e.lane}
 	if e.line = o.lines[key]; e.line == nil {
-		e.line = &line[T]{}
+		e.line = &laneQueue[T]{}
 		o.lines[key] = e.line
 	}
 	if e.line.entries.first == nil {
@@ -80,13 +80,13 @@ func (o *readyQueue[T]) joinLine(e *entry[T]) {
 	e.line.entries.push(&e.inLine, e)
 }
 
-func (o *readyQueue[T]) leaveLine(e *entry[T]) {
+func (o *readyQueue[T]) removeFromLane(e *entry[T]) {
 	l := e.line
 	e.line = nil
 	if l.entries.remove(&e.inLine); l.entries.first != nil {
 		return
 	}
-	if key := (lineKey{e.priority, e.lane}); key != o.emptied {
+	if key := (laneKey{e.priority, e.lane}); key != o.emptied {
 		if kept := o.lines[o.emptied]; kept != nil && kept.entries.first == nil {
 			delete(o.lines, o.emptied)
 		}

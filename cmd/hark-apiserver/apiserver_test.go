@@ -21,11 +21,11 @@ import (
 )
 
 // serves starts "hark-apiserver -o json" and returns its output.
-func serves(t *testing.T, args ...string) (*live, readyDocument) {
+func serves(t *testing.T, args ...string) (*live, serverReadyJSON) {
 	t.Helper()
 	hark := start(t, append([]string{"-o", "json"}, args...)...)
 	hark.prints("}\n")
-	var ready readyDocument
+	var ready serverReadyJSON
 	if err := json.Unmarshal([]byte(hark.out.String()), &ready); err != nil {
 		t.Fatalf("%v in %s", err, hark.out)
 	}

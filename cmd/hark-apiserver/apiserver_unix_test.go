@@ -19,7 +19,7 @@ func TestAPIServer_removesItsKubeconfigAfterASignal(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var ready readyDocument
+		var ready serverReadyJSON
 		if err := json.Unmarshal(line, &ready); err != nil {
 			t.Fatalf("%v in %s", err, line)
 		}

@@ -37,11 +37,11 @@ KUBEBUILDER_ASSETS 指定的目录启动这两个程序。"hark-apiserver envtes
 	if err := s.parseFlags(flags, args, "envtest path", help); err != nil {
 		return err
 	}
-	return s.envtestPath(*folder)
+	return s.installEnvtestBinaries(*folder)
 }
 
-// envtestPath creates the programs that tests start, and prints their directory.
-func (s *session) envtestPath(folder string) error {
+// installEnvtestBinaries creates the programs that tests start, and prints their directory.
+func (s *session) installEnvtestBinaries(folder string) error {
 	const try = "hark-apiserver envtest path --dir FOLDER"
 	if folder == "" {
 		cache, err := os.UserCacheDir()

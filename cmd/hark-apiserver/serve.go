@@ -20,8 +20,8 @@ import (
 // apiServerSchema names the format of apiserver -o json.
 const apiServerSchema = "hark.apiserver/v1"
 
-// readyDocument is the document that announces a server.
-type readyDocument struct {
+// serverReadyJSON is the document that announces a server.
+type serverReadyJSON struct {
 	Schema     string `json:"schema"`
 	URL        string `json:"url"`
 	Kubeconfig string `json:"kubeconfig"` // absolute path
@@ -49,7 +49,7 @@ func (s *session) serve(ctx context.Context, f *serverFlags) (err error) {
 		return s.writeError(f.kubeconfig, err)
 	}
 	defer func() { err = errors.Join(err, file.remove()) }()
-	ready := readyDocument{Schema: apiServerSchema, URL: address, Kubeconfig: file.path, Loaded: loaded}
+	ready := serverReadyJSON{Schema: apiServerSchema, URL: address, Kubeconfig: file.path, Loaded: loaded}
 	return s.announceAndWait(ctx, server, f, show, ready)
 }
 
@@ -71,13 +71,13 @@ func (s *session) newServer(ctx context.Context, f *serverFlags, show *recording
 	}})
 	if err != nil && loading == nil {
 		try := s.localize("hark-apiserver without --addr, for a free port of this machine", "不加 --addr 运行 hark-apiserver，使用本机的空闲端口")
-		err = newFailure(listenError(err), try)
+		err = newFailure(listenErrorText(err), try)
 	}
 	return server, loaded, err
 }
 
 // announceAndWait announces the server, runs the story and waits for the end.
-func (s *session) announceAndWait(ctx context.Context, server *harktest.Server, f *serverFlags, show *recordings, ready readyDocument) error {
+func (s *session) announceAndWait(ctx context.Context, server *harktest.Server, f *serverFlags, show *recordings, ready serverReadyJSON) error {
 	playing, cancel := context.WithCancelCause(ctx)
 	var story sync.WaitGroup
 	defer story.Wait()
@@ -101,7 +101,7 @@ func (s *session) announceAndWait(ctx context.Context, server *harktest.Server, 
 }
 
 // printReady prints that the server is ready.
-func (s *session) printReady(format string, ready readyDocument) error {
+func (s *session) printReady(format string, ready serverReadyJSON) error {
 	if format == "json" {
 		return json.NewEncoder(s.out).Encode(ready)
 	}
@@ -137,8 +137,8 @@ func localEndpoint(server *harktest.Server) (kubeconfig []byte, address string, 
 	return kubeconfig, at.String(), err
 }
 
-// listenError returns the system's error without harktest's prefix.
-func listenError(err error) string {
+// listenErrorText returns the system's error without harktest's prefix.
+func listenErrorText(err error) string {
 	if inner, ok := errors.AsType[*net.OpError](err); ok {
 		return inner.Error()
 	}

@@ -158,8 +158,8 @@ func (p *admissionPlugins) waitSync() {
 	})
 }
 
-// mutate lets plugins change the object of a request.
-func mutate(r *admissionv1.AdmissionRequest, all []*admissionPlugins) ([]string, error) {
+// runMutatingPlugins lets plugins change the object of a request.
+func runMutatingPlugins(r *admissionv1.AdmissionRequest, all []*admissionPlugins) ([]string, error) {
 	attributes, warnings := attributesOf(r), &warningRecorder{}
 	ctx := warning.WithWarningRecorder(context.Background(), warnings)
 	admit := func() error {
@@ -182,8 +182,8 @@ func mutate(r *admissionv1.AdmissionRequest, all []*admissionPlugins) ([]string,
 	return warnings.texts, err
 }
 
-// validate lets plugins refuse a request.
-func validate(r *admissionv1.AdmissionRequest, all []*admissionPlugins) ([]string, error) {
+// runValidatingPlugins lets plugins refuse a request.
+func runValidatingPlugins(r *admissionv1.AdmissionRequest, all []*admissionPlugins) ([]string, error) {
 	attributes, warnings := attributesOf(r), &warningRecorder{}
 	ctx := warning.WithWarningRecorder(context.Background(), warnings)
 	for _, p := range all {

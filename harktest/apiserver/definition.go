@@ -161,15 +161,15 @@ func (d *crdHandler) Validate(obj, old *unstructured.Unstructured) field.ErrorLi
 	switch {
 	case rules == nil:
 		return errs
-	case blocksRules(errs):
+	case blocksCELValidation(errs):
 		return append(errs, field.Invalid(nil, nil, "some validation rules were not checked because the object was invalid; correct the existing errors to complete validation"))
 	}
 	broken, _ := rules.Validate(ctx, nil, v.schema, obj.Object, before, celconfig.RuntimeCELCostBudget, ratcheting...)
 	return append(errs, broken...)
 }
 
-// blocksRules reports whether earlier errors could keep the rules from running.
-func blocksRules(errs field.ErrorList) bool {
+// blocksCELValidation reports whether earlier errors could keep the rules from running.
+func blocksCELValidation(errs field.ErrorList) bool {
 	for _, err := range errs {
 		switch err.Type {
 		case field.ErrorTypeNotSupported, field.ErrorTypeRequired, field.ErrorTypeTooLong, field.ErrorTypeTooMany, field.ErrorTypeTypeInvalid:

@@ -14,12 +14,12 @@ import (
 
 // Extend returns the extension of a server, for harktest.Options.
 func Extend(s *harktest.Server) harktest.Extension {
-	return &extension{server: s, equivalents: runtime.NewEquivalentResourceRegistryWithIdentity(storageName), definitions: map[schema.GroupKind]*crdHandler{}}
+	return &extension{server: s, equivalents: runtime.NewEquivalentResourceRegistryWithIdentity(sharedStorageName), definitions: map[schema.GroupKind]*crdHandler{}}
 }
 
-// storageName returns the name that resources with the same stored objects share, or "" for
+// sharedStorageName returns the name that resources with the same stored objects share, or "" for
 // their own name.
-func storageName(r schema.GroupResource) string {
+func sharedStorageName(r schema.GroupResource) string {
 	if r.Group == "events.k8s.io" {
 		return r.Resource // of the core group
 	}
@@ -44,11 +44,11 @@ func (e *extension) Mutate(r *admissionv1.AdmissionRequest) ([]string, error) {
 	if r.Resource.Group == registrationGroup {
 		return nil, nil
 	}
-	active, err := e.activePlugins()
+	active, err := e.ensurePluginsStarted()
 	if err != nil || len(active) == 0 {
 		return nil, err
 	}
-	return mutate(r, active)
+	return runMutatingPlugins(r, active)
 }
 
 // Validate implements harktest.Extension.
@@ -59,18 +59,18 @@ func (e *extension) Validate(r *admissionv1.AdmissionRequest) ([]string, error) 
 		}
 	}
 	if r.Resource.Group == registrationGroup {
-		return nil, validateRegistration(r.Object.Object)
+		return nil, validateWebhookConfiguration(r.Object.Object)
 	}
-	active, err := e.activePlugins()
+	active, err := e.ensurePluginsStarted()
 	if err != nil || len(active) == 0 {
 		return nil, err
 	}
-	return validate(r, active)
+	return runValidatingPlugins(r, active)
 }
 
-// activePlugins returns the plugins that are needed. It starts them when the server has the first
+// ensurePluginsStarted returns the plugins that are needed. It starts them when the server has the first
 // webhook or policy, and waits until they are ready.
-func (e *extension) activePlugins() (active []*admissionPlugins, err error) {
+func (e *extension) ensurePluginsStarted() (active []*admissionPlugins, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed {

@@ -15,8 +15,8 @@ import (
 // and policies themselves.
 const registrationGroup = "admissionregistration.k8s.io"
 
-// validateRegistration rejects webhooks that lack what the API requires.
-func validateRegistration(obj runtime.Object) error {
+// validateWebhookConfiguration rejects webhooks that lack what the API requires.
+func validateWebhookConfiguration(obj runtime.Object) error {
 	var errs field.ErrorList
 	path := field.NewPath("webhooks")
 	switch o := obj.(type) {

@@ -50,7 +50,7 @@ func typeConverter(d *crdHandler, preserveUnknown bool) managedfields.TypeConver
 		if v.schema == nil {
 			return nil
 		}
-		models[d.kind.Group+"."+name+"."+d.kind.Kind] = modelOf(d.kind.WithVersion(name), v.schema)
+		models[d.kind.Group+"."+name+"."+d.kind.Kind] = openAPISchemaWithMeta(d.kind.WithVersion(name), v.schema)
 	}
 	converter, err := managedfields.NewTypeConverter(models, preserveUnknown)
 	if err != nil {
@@ -59,8 +59,8 @@ func typeConverter(d *crdHandler, preserveUnknown bool) managedfields.TypeConver
 	return converter
 }
 
-// modelOf returns the schema of one version with the fields that all objects have.
-func modelOf(gvk apischema.GroupVersionKind, s *schema.Structural) *spec.Schema {
+// openAPISchemaWithMeta returns the schema of one version with the fields that all objects have.
+func openAPISchemaWithMeta(gvk apischema.GroupVersionKind, s *schema.Structural) *spec.Schema {
 	model := s.ToKubeOpenAPI()
 	if model.Properties == nil {
 		model.Properties = map[string]spec.Schema{}

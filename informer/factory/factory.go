@@ -83,7 +83,7 @@ func (f *Factory) Run(ctx context.Context) error {
 	}
 	f.start = func(s *Shared) {
 		running.Go(func() { _ = s.Run(ctx) }) // it ends only with ctx
-		running.Go(func() { f.logStatus(ctx, s) })
+		running.Go(func() { f.logProblemsLoop(ctx, s) })
 	}
 	for _, s := range f.shared {
 		f.start(s)
@@ -175,13 +175,13 @@ func (f *Factory) WaitKind(ctx context.Context, gvk schema.GroupVersionKind, fai
 	}
 }
 
-// logStatus logs the failures of an informer until ctx ends, and a first list that takes long.
-func (f *Factory) logStatus(ctx context.Context, s *Shared) {
+// logProblemsLoop logs the failures of an informer until ctx ends, and a first list that takes long.
+func (f *Factory) logProblemsLoop(ctx context.Context, s *Shared) {
 	log, slow := f.failureLogger(s.Source.Name()), time.After(10*time.Second)
 	for status := s.Status().Reflector; ctx.Err() == nil; status = s.Status().Reflector {
 		if status.Reason == nil {
 			log(nil) // a nil *watch.Error is not a nil error
-		} else if !isRoutine(status) {
+		} else if !isExpectedFailure(status) {
 			log(status.Reason)
 		}
 		select {
@@ -195,9 +195,9 @@ func (f *Factory) logStatus(ctx context.Context, s *Shared) {
 	}
 }
 
-// isRoutine reports whether healthy servers fail in this way, too: versions expire, and a watch cache
+// isExpectedFailure reports whether healthy servers fail in this way, too: versions expire, and a watch cache
 // that starts asks for a pause.
-func isRoutine(s watch.Status) bool {
+func isExpectedFailure(s watch.Status) bool {
 	return s.Reason != nil && s.Failures < 3 && (s.Reason.Type == watch.ErrorExpired || s.Reason.Type == watch.ErrorTooManyRequests)
 }
 

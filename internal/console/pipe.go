@@ -20,7 +20,7 @@ func WhileRead(parent context.Context, out io.Writer) (ctx context.Context, stop
 	var watching sync.WaitGroup
 	if isFile {
 		watching.Go(func() {
-			if readerLeft(ctx, file) {
+			if waitForBrokenPipe(ctx, file) {
 				cancel(errReaderLeft)
 			}
 		})

@@ -17,10 +17,10 @@ func ReaderGone(err error) bool {
 	return errors.Is(err, syscall.EPIPE) || errors.Is(err, io.ErrClosedPipe)
 }
 
-// readerLeft blocks until a pipe loses its reader, and returns true, or until ctx
+// waitForBrokenPipe blocks until a pipe loses its reader, and returns true, or until ctx
 // ends. On a quiet cluster no write would show it. Other files than pipes and
 // sockets have no reader to lose.
-func readerLeft(ctx context.Context, out *os.File) bool {
+func waitForBrokenPipe(ctx context.Context, out *os.File) bool {
 	info, err := out.Stat()
 	if err != nil || info.Mode()&(os.ModeNamedPipe|os.ModeSocket) == 0 {
 		return false

@@ -14,5 +14,5 @@ func ReaderGone(err error) bool {
 	return errors.Is(err, windows.ERROR_BROKEN_PIPE) || errors.Is(err, windows.ERROR_NO_DATA) || errors.Is(err, io.ErrClosedPipe)
 }
 
-// readerLeft does nothing here. A failed write shows that the reader is gone.
-func readerLeft(context.Context, *os.File) bool { return false }
+// waitForBrokenPipe does nothing here. A failed write shows that the reader is gone.
+func waitForBrokenPipe(context.Context, *os.File) bool { return false }

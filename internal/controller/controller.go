@@ -84,7 +84,7 @@ type Controller struct {
 	stopped <-chan struct{}  // closed when Run begins to end; nil before Run
 	expired chan struct{}    // closed DrainTimeout later
 	sweeps  chan struct{}    // wakes sweepEntries
-	remaps  chan struct{}    // wakes remapObjects
+	remaps  chan struct{}    // wakes enqueueFromRelatedObjects
 
 	mu               sync.Mutex                  // guards the fields below, and all entries and terms
 	launch           func(func(context.Context)) // starts a goroutine that ends with Run; nil before Run
@@ -154,14 +154,14 @@ func (c *Controller) Run(ctx context.Context, feed func(context.Context) error) 
 	c.launch(c.sweepEntries)
 	if c.member != nil {
 		c.launch(c.monitorReplica)
-		c.launch(c.remapObjects)
+		c.launch(c.enqueueFromRelatedObjects)
 	}
 	failed := make(chan error, 1)
 	c.launch(func(ctx context.Context) {
 		if err := feed(ctx); err != nil {
 			failed <- err
 		} else if ctx.Err() == nil {
-			c.endInput()
+			c.stopAfterDrain()
 		}
 	})
 	working, interrupt := context.WithCancel(running)
@@ -227,7 +227,7 @@ func (c *Controller) Sync(ctx context.Context) error {
 	close(c.synced)
 	c.mu.Unlock()
 	if c.options.Once {
-		c.endInput()
+		c.stopAfterDrain()
 	}
 	return nil
 }
@@ -235,8 +235,8 @@ func (c *Controller) Sync(ctx context.Context) error {
 // Synced is closed when the controller has seen all objects.
 func (c *Controller) Synced() <-chan struct{} { return c.synced }
 
-// endInput lets Run end when all work is done.
-func (c *Controller) endInput() {
+// stopAfterDrain lets Run end when all work is done.
+func (c *Controller) stopAfterDrain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.inputEnded = true

@@ -140,9 +140,9 @@ func appendCauses(causes []observe.Cause, more ...observe.Cause) []observe.Cause
 
 var errTooManyRemovals = errors.New("too many earlier objects of this name wait for their reconcile")
 
-// removeObject handles an object that has left the cache. If that leads to no reconcile, the object's
+// handleObjectRemoval handles an object that has left the cache. If that leads to no reconcile, the object's
 // other work is dropped too. The error says that the removal was given up.
-func (c *Controller) removeObject(r *primaryResource, k Key, cause observe.Cause, leads bool) error {
+func (c *Controller) handleObjectRemoval(r *primaryResource, k Key, cause observe.Cause, leads bool) error {
 	known := r.objects[k.Key]
 	delete(r.objects, k.Key)
 	r.objects = shrinkMap(r.objects, &r.peak)
@@ -180,8 +180,8 @@ func (c *Controller) recordAbandoned(f Failure) {
 	c.abandoned = append(c.abandoned[max(0, len(c.abandoned)-maxParkedRemovals+1):], f)
 }
 
-// abandonFailure ends the retries or the parking of a key.
-func (c *Controller) abandonFailure(k Key) {
+// abandonFailedKey ends the retries or the parking of a key.
+func (c *Controller) abandonFailedKey(k Key) {
 	if last, failed := c.pool.Failure(k); failed {
 		c.recordAbandoned(failureOf(last))
 	}
@@ -192,13 +192,13 @@ func (c *Controller) abandonFailure(k Key) {
 // object may still exist, so its failure counts.
 func (c *Controller) forgetRemoved(k Key) {
 	if c.resources[k.Resource].sourceOf(k.Key).selectsByContent() {
-		c.abandonFailure(k)
+		c.abandonFailedKey(k)
 	}
 	c.pool.Forget(k)
 }
 
-// limitParkedRemovals notes that a key without an object is parked, and forgets the oldest one.
-func (c *Controller) limitParkedRemovals(k Key) {
+// recordParkedRemoval notes that a key without an object is parked, and forgets the oldest one.
+func (c *Controller) recordParkedRemoval(k Key) {
 	c.parkedRemovals = append(slices.DeleteFunc(c.parkedRemovals, func(other Key) bool { return other == k }), k)
 	if len(c.parkedRemovals) <= maxParkedRemovals {
 		return
@@ -206,7 +206,7 @@ func (c *Controller) limitParkedRemovals(k Key) {
 	oldest := c.parkedRemovals[0]
 	c.parkedRemovals = c.parkedRemovals[1:]
 	if n := c.entries[oldest]; n != nil && n.running == nil && c.objectOf(oldest) == nil && c.isParked(oldest, n) {
-		c.abandonFailure(oldest)
+		c.abandonFailedKey(oldest)
 		n.removals, n.causes = nil, nil
 		c.updateEntryState(oldest, n)
 	}

@@ -135,16 +135,16 @@ func (c *Controller) handOver(ctx context.Context, t *term) {
 		}
 		last = last || len(t.awaited) == 0
 		for len(t.awaited) > 0 {
-			if !c.awaitProgress(ctx, t, overdue.C) {
+			if !c.awaitHandOverProgress(ctx, t, overdue.C) {
 				return
 			}
 		}
 	}
 }
 
-// awaitProgress waits for a change of a hand-over, and returns false if that must end. The caller holds mu,
+// awaitHandOverProgress waits for a change of a hand-over, and returns false if that must end. The caller holds mu,
 // which is released meanwhile.
-func (c *Controller) awaitProgress(ctx context.Context, t *term, overdue <-chan time.Time) bool {
+func (c *Controller) awaitHandOverProgress(ctx context.Context, t *term, overdue <-chan time.Time) bool {
 	c.mu.Unlock()
 	late := false
 	select {
@@ -209,7 +209,7 @@ func (c *Controller) dropTermState(k Key, n *keyEntry) {
 		return
 	}
 	if len(n.removals) > 0 && c.isParked(k, n) {
-		c.abandonFailure(k)
+		c.abandonFailedKey(k)
 		n.removals = nil
 	}
 	c.pool.Forget(k)

@@ -71,9 +71,9 @@ func (c *Controller) authorOf(cause *observe.Cause) changeAuthor {
 	return foreign
 }
 
-// throttledAuthor returns the author of a change of a primary object. It returns foreign without
+// primaryChangeAuthor returns the author of a change of a primary object. It returns foreign without
 // decoding if the author makes no difference.
-func (c *Controller) throttledAuthor(cause *observe.Cause) changeAuthor {
+func (c *Controller) primaryChangeAuthor(cause *observe.Cause) changeAuthor {
 	if !c.options.Loops.Throttle || cause.Old == nil {
 		return foreign
 	}
@@ -121,14 +121,14 @@ func (c *Controller) detectLoop(r *Reconcile) {
 	l := &r.entry.loop
 	if !caused {
 		*l = loopDetector{}
-	} else if l.add(o, r.Started, certain) {
+	} else if l.recordSelfTriggered(o, r.Started, certain) {
 		r.Loop = l.hot
 	}
 }
 
-// add counts a reconcile that the one before has caused. It reports whether the loop has become hot,
+// recordSelfTriggered counts a reconcile that the one before has caused. It reports whether the loop has become hot,
 // or has got a longer delay.
-func (l *loopDetector) add(o LoopOptions, now time.Time, certain bool) bool {
+func (l *loopDetector) recordSelfTriggered(o LoopOptions, now time.Time, certain bool) bool {
 	next := observe.Loop{Certain: certain}
 	if l.hot != nil {
 		next.Runs, next.Since = l.hot.Runs+1, l.hot.Since

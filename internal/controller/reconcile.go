@@ -29,7 +29,7 @@ type Reconcile struct {
 	removal   *removal // nil unless a removal is reconciled
 	entered   bool     // the term has allowed it, and counts it
 	dropped   bool     // its work is not needed
-	obsolete  bool     // skipRemovals will drop its removal
+	obsolete  bool     // dropObsoleteRemovals will drop its removal
 	lastTry   bool     // a failure parks it
 	hasUpdate bool     // it has taken a cause of which isUpdate is true
 	lookupErr error
@@ -49,7 +49,7 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (result workqueue.Res
 		defer cancel(nil)
 		defer r.term.afterEnd(func() { cancel(replicas.ErrLeaseLost) })()
 	}
-	if r.lookupErr = c.determineAbsence(ctx, r); r.lookupErr != nil || r.dropped || r.obsolete {
+	if r.lookupErr = c.resolveAbsenceReason(ctx, r); r.lookupErr != nil || r.dropped || r.obsolete {
 		return result, workqueue.ErrSkipped
 	}
 	c.detectLoop(r)
@@ -59,7 +59,7 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (result workqueue.Res
 		}
 	}
 	r.observers, r.hookCtx = observers, ctx
-	if !c.enterTerm(r) {
+	if !c.admitReconcile(r) {
 		return result, workqueue.ErrSkipped
 	}
 	defer func() {
@@ -91,7 +91,7 @@ func (c *Controller) beginReconcile(k Key) (*Reconcile, []observer) {
 		return nil, nil
 	}
 	defer c.updateEntryState(k, n)
-	c.skipRemovals(k, n)
+	c.dropObsoleteRemovals(k, n)
 	if !n.hasWork() || c.isParked(k, n) || !(t.phase == working || t.phase == handingOver && c.needsHandOver(n)) || !t.valid() {
 		return nil, nil
 	}
@@ -137,9 +137,9 @@ func (c *Controller) newObjectWaits(k Key, n *keyEntry) bool {
 	return len(n.causes) > 0 && c.objectOf(k) != nil
 }
 
-// skipRemovals drops the removals that are obsolete, and a parked one that keeps other work
+// dropObsoleteRemovals drops the removals that are obsolete, and a parked one that keeps other work
 // waiting. The caller holds mu.
-func (c *Controller) skipRemovals(k Key, n *keyEntry) {
+func (c *Controller) dropObsoleteRemovals(k Key, n *keyEntry) {
 	for ; len(n.removals) > 0; n.removals = slices.Delete(n.removals, 0, 1) {
 		gone, next := n.removals[0], &n.causes
 		if len(n.removals) > 1 {
@@ -150,7 +150,7 @@ func (c *Controller) skipRemovals(k Key, n *keyEntry) {
 			*next = appendCauses(slices.DeleteFunc(gone.causes, func(cause observe.Cause) bool { return cause.Type == watch.EventDeleted }), *next...)
 			c.pool.Forget(k)
 		case gone.tried && c.pool.IsParked(k) && (len(n.removals) > 1 || c.newObjectWaits(k, n)):
-			c.abandonFailure(k)
+			c.abandonFailedKey(k)
 		default:
 			return
 		}
@@ -181,9 +181,9 @@ func (r *Reconcile) refreshObject() bool {
 	return true
 }
 
-// determineAbsence sets Absence for a key without an object. A watch reports an object that leaves its
+// resolveAbsenceReason sets Absence for a key without an object. A watch reports an object that leaves its
 // selectors as deleted, so only the server can tell the difference.
-func (c *Controller) determineAbsence(ctx context.Context, r *Reconcile) error {
+func (c *Controller) resolveAbsenceReason(ctx context.Context, r *Reconcile) error {
 	if r.Object != nil || r.Absence == observe.Deleted {
 		return nil
 	}
@@ -214,8 +214,8 @@ func (c *Controller) determineAbsence(ctx context.Context, r *Reconcile) error {
 	return nil
 }
 
-// enterTerm reports whether a reconcile may start. The Lease then waits for its end.
-func (c *Controller) enterTerm(r *Reconcile) bool {
+// admitReconcile reports whether a reconcile may start. The Lease then waits for its end.
+func (c *Controller) admitReconcile(r *Reconcile) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.entered = r.term.phase != closed && r.term.valid(); r.entered {
@@ -263,7 +263,7 @@ func (c *Controller) recordOutcome(run workqueue.Attempt[Key]) *Reconcile {
 	}
 	switch {
 	case r.dropped, run.Outcome == workqueue.Succeeded, run.Outcome == workqueue.Requeued:
-		c.completeWork(r)
+		c.recordSuccess(r)
 	case run.Outcome == workqueue.Parked:
 		c.parkWork(r)
 	default:
@@ -287,8 +287,8 @@ func withPlainKey(r workqueue.Attempt[Key]) workqueue.Attempt[watch.Key] {
 	}
 }
 
-// completeWork handles a success. The caller holds mu, as for parkWork and restoreCauses.
-func (c *Controller) completeWork(r *Reconcile) {
+// recordSuccess handles a success. The caller holds mu, as for parkWork and restoreCauses.
+func (c *Controller) recordSuccess(r *Reconcile) {
 	k, n, again := r.Key, r.entry, r.Outcome == workqueue.Requeued
 	objects := c.resources[k.Resource].objects
 	switch o, exists := objects[k.Key]; {
@@ -332,7 +332,7 @@ func (c *Controller) parkWork(r *Reconcile) {
 	k, n := r.Key, r.entry
 	if r.removal != nil {
 		c.restoreCauses(r)
-		if c.skipRemovals(k, n); !c.pool.IsParked(k) {
+		if c.dropObsoleteRemovals(k, n); !c.pool.IsParked(k) {
 			n.woken = true
 			c.queue.Add(k)
 		}
@@ -340,7 +340,7 @@ func (c *Controller) parkWork(r *Reconcile) {
 		n.causes = nil // its own changes
 	}
 	if c.objectOf(k) == nil {
-		c.limitParkedRemovals(k)
+		c.recordParkedRemoval(k)
 	}
 }
 

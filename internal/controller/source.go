@@ -113,7 +113,7 @@ func (c *Controller) registerHandler(s *Source) error {
 	if !c.options.FromEvents {
 		o.OnOverflow = c.enqueueAll
 	}
-	handle := c.mapEvent
+	handle := c.enqueueMappedKeys
 	if s.Primary {
 		handle, o.Resync = c.Deliver, c.options.Resync
 	}
@@ -147,7 +147,7 @@ func (c *Controller) Deliver(s *Source, kind *kube.Kind, e informer.Event) {
 	}
 	passes := c.passesFilter(s, kind, e)
 	cause := causeOf(kind, &e)
-	by := c.throttledAuthor(&cause)
+	by := c.primaryChangeAuthor(&cause)
 
 	c.mu.Lock()
 	r := c.resourceOf(s, kind)
@@ -160,7 +160,7 @@ func (c *Controller) Deliver(s *Source, kind *kube.Kind, e informer.Event) {
 	leads := passes && !(c.options.Once && c.inputEnded)
 	var err error
 	if e.New == nil {
-		err = c.removeObject(r, k, cause, leads)
+		err = c.handleObjectRemoval(r, k, cause, leads)
 	} else if c.restoreFailure(k, &e, leads) {
 		c.enqueue(k, cause, by)
 	}
@@ -218,16 +218,16 @@ func Protect(kind *kube.Kind, e informer.Event, f func(read *Secrets) error) (er
 	return f(&read)
 }
 
-// mapEvent handles an event of a source with a mapping.
-func (c *Controller) mapEvent(s *Source, kind *kube.Kind, e informer.Event) {
+// enqueueMappedKeys handles an event of a source with a mapping.
+func (c *Controller) enqueueMappedKeys(s *Source, kind *kube.Kind, e informer.Event) {
 	if !c.passesFilter(s, kind, e) {
 		return
 	}
-	keys, err := s.keysOf(kind, e)
+	keys, err := s.mapEventToKeys(kind, e)
 	cause := causeOf(kind, &e)
 	c.mu.Lock()
 	for _, k := range keys {
-		if c.coversKey(k) {
+		if c.inPrimaryScope(k) {
 			c.enqueue(k, cause, foreign)
 		}
 	}
@@ -240,8 +240,8 @@ func (c *Controller) mapEvent(s *Source, kind *kube.Kind, e informer.Event) {
 	}
 }
 
-// keysOf maps both states of an event. After an error the keys are incomplete.
-func (s *Source) keysOf(kind *kube.Kind, e informer.Event) (keys []Key, err error) {
+// mapEventToKeys maps both states of an event. After an error the keys are incomplete.
+func (s *Source) mapEventToKeys(kind *kube.Kind, e informer.Event) (keys []Key, err error) {
 	for _, state := range [...]*watch.Object{e.Old, e.New} {
 		if state == nil {
 			continue
@@ -259,9 +259,9 @@ func (s *Source) keysOf(kind *kube.Kind, e informer.Event) (keys []Key, err erro
 	return slices.Compact(keys), err
 }
 
-// coversKey reports whether a primary source would have the object of a key. Other keys must not be
+// inPrimaryScope reports whether a primary source would have the object of a key. Other keys must not be
 // reconciled: their objects would seem to be absent. The caller holds mu.
-func (c *Controller) coversKey(k Key) bool {
+func (c *Controller) inPrimaryScope(k Key) bool {
 	return c.inPartition(k.Key) && c.resources[k.Resource].sourceOf(k.Key) != nil
 }
 
@@ -301,7 +301,7 @@ var ErrNotWorking = errors.New("this process does not work on the key")
 func (c *Controller) Enqueue(k Key, after time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.coversKey(k) {
+	if !c.inPrimaryScope(k) {
 		return fmt.Errorf("%s: %w", k, factory.ErrOutsideSelection)
 	}
 	if t := c.shardOf(k).term; t == nil || t.phase > working {

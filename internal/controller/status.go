@@ -177,7 +177,7 @@ func (v observerView) Keys() []observe.KeyStatus {
 	listed := map[Key]bool{}
 	add := func(k Key, s observe.KeyStatus) {
 		if v.includesResource(k.Resource) && !listed[k] {
-			listed[k], keys = true, append(keys, c.describeKey(k, s))
+			listed[k], keys = true, append(keys, c.fillKeyStatus(k, s))
 		}
 	}
 	for k, n := range c.entries {
@@ -231,8 +231,8 @@ func (v observerView) Keys() []observe.KeyStatus {
 	return keys
 }
 
-// describeKey completes the status of a key. The caller holds mu.
-func (c *Controller) describeKey(k Key, s observe.KeyStatus) observe.KeyStatus {
+// fillKeyStatus completes the status of a key. The caller holds mu.
+func (c *Controller) fillKeyStatus(k Key, s observe.KeyStatus) observe.KeyStatus {
 	s.Key = k.Key
 	n := c.entries[k]
 	if n == nil || s.State == observe.Elsewhere {

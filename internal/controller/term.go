@@ -21,7 +21,7 @@ type shard struct {
 	term *term // nil while this process stands by
 	// continuous is set if no other process has worked since this one last did.
 	continuous bool
-	// unmapped is set until remapObjects has served the term.
+	// unmapped is set until enqueueFromRelatedObjects has served the term.
 	unmapped bool
 	// worked has the last times at which other processes were seen working, one for each forgetInterval.
 	worked []time.Time
@@ -202,7 +202,7 @@ func initialEvent(o *watch.Object) informer.Event {
 func (c *Controller) enqueueTakeover(k Key, cause observe.Cause, hasObject bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.coversKey(k) && (c.objectOf(k) != nil) == hasObject {
+	if c.inPrimaryScope(k) && (c.objectOf(k) != nil) == hasObject {
 		cause.Reason = observe.ReasonTakeover
 		c.enqueue(k, cause, foreign)
 	}
@@ -232,9 +232,9 @@ func (c *Controller) prepareInheritedEntry(k Key, n *keyEntry, released time.Tim
 	}
 }
 
-// remapObjects maps all related objects after a takeover, until ctx ends. That finds the keys without an
+// enqueueFromRelatedObjects maps all related objects after a takeover, until ctx ends. That finds the keys without an
 // object, such as that of an object which Reconcile is to create.
-func (c *Controller) remapObjects(ctx context.Context) {
+func (c *Controller) enqueueFromRelatedObjects(ctx context.Context) {
 	for {
 		select {
 		case <-c.remaps:
@@ -257,7 +257,7 @@ func (c *Controller) remapObjects(ctx context.Context) {
 					return
 				}
 				e := initialEvent(o)
-				keys, _ := s.keysOf(kind, e) // the handler has reported the error
+				keys, _ := s.mapEventToKeys(kind, e) // the handler has reported the error
 				for _, k := range keys {
 					if gained[c.shardOf(k)] {
 						c.enqueueTakeover(k, causeOf(kind, &e), false)

@@ -85,7 +85,7 @@ func (p *eventList) merge(e *entry, c Change) {
 	e.now, e.cause, e.received = c.New, c.Cause, c.Received
 	e.merged++
 	e.updateLastState(c)
-	if !e.isEvent() {
+	if !e.producesEvent() {
 		p.unlink(e)
 	}
 }
@@ -110,8 +110,8 @@ func (e *entry) updateLastState(c Change) {
 	}
 }
 
-// isEvent reports whether the entry causes an event: a change or a resync.
-func (e *entry) isEvent() bool {
+// producesEvent reports whether the entry causes an event: a change or a resync.
+func (e *entry) producesEvent() bool {
 	if e.cause == watch.CauseResync {
 		return e.now != nil
 	}

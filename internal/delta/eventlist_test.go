@@ -323,7 +323,7 @@ func (h *history) check() {
 		if before := last[e.key]; before != nil && before.now != e.seen {
 			h.t.Fatalf("the state after an entry of %s is not the state before the next one", e.key)
 		}
-		if !e.isEvent() {
+		if !e.producesEvent() {
 			h.t.Fatalf("an entry of %s causes no event", e.key)
 		}
 		last[e.key] = e

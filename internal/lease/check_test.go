@@ -367,7 +367,7 @@ func (w *world) ordered(order ...int) key {
 		for _, c := range []call{p.call, p.earlier} {
 			put(byte(c.request.Action))
 			flag(c.arrived, c.ok, c.request.Record.Version == w.lease.Version, c.answer.Version == w.lease.Version, c.answer.Missing,
-				c.request == m.pending, m.isNewest(c.request.Record))
+				c.request == m.pending, m.matchesKnownVersion(c.request.Record))
 			age(c.request.Sent, m.layout != "", modelTimes.Deadline)
 			switch {
 			case c.ok:

@@ -156,7 +156,7 @@ func (m *Machine) HandleResponse(now time.Time, request Request, r Record) {
 	if request == m.pending {
 		m.pending = Request{}
 	}
-	if m.isNewest(request.Record) || r.Version > m.record.Version {
+	if m.matchesKnownVersion(request.Record) || r.Version > m.record.Version {
 		m.adoptRecord(now, r)
 	}
 	m.updateLayoutAgreement(request.Sent, r)
@@ -171,8 +171,8 @@ func (m *Machine) SetLatency(d time.Duration) {
 	}
 }
 
-// isNewest reports whether r has the version of the known record.
-func (m *Machine) isNewest(r Record) bool {
+// matchesKnownVersion reports whether r has the version of the known record.
+func (m *Machine) matchesKnownVersion(r Record) bool {
 	return r.Version == m.record.Version && r.Missing == m.record.Missing
 }
 
@@ -256,7 +256,7 @@ const released = time.Second
 // the Action is None, and NextRequest returns the time of the next call. That time is zero if
 // only an input can change the result.
 func (m *Machine) NextRequest(now time.Time) (Request, time.Time) {
-	action, at := m.writeDue(now)
+	action, at := m.nextWriteDue(now)
 	if again := m.written.Add(m.times.Retry + m.latency); action != None && m.pending.Action != None && at.Before(again) {
 		at = again
 	}
@@ -328,8 +328,8 @@ func (m *Machine) nextLayout(now time.Time) string {
 	return Changing
 }
 
-// writeDue returns the next write and its time.
-func (m *Machine) writeDue(now time.Time) (Action, time.Time) {
+// nextWriteDue returns the next write and its time.
+func (m *Machine) nextWriteDue(now time.Time) (Action, time.Time) {
 	marked := m.record.State == NotReady
 	switch {
 	case m.mustRead:
@@ -350,7 +350,7 @@ func (m *Machine) writeDue(now time.Time) (Action, time.Time) {
 	case m.asking:
 		return Ask, now
 	}
-	return Acquire, m.freeAt()
+	return Acquire, m.acquirableAt()
 }
 
 // readDue returns the time of the next Read, if one is needed. Reads do not wait for
@@ -383,8 +383,8 @@ func (m *Machine) IsRecordedHolder() bool {
 	return m.record.Holder == m.identity && !m.record.Missing && !m.acquired.IsZero() && m.record.Acquired.Equal(m.acquired)
 }
 
-// freeAt returns when this process may take a Lease that is not its own.
-func (m *Machine) freeAt() time.Time {
+// acquirableAt returns when this process may take a Lease that is not its own.
+func (m *Machine) acquirableAt() time.Time {
 	at := m.observed.Add(m.wait)
 	switch m.record.Wanted {
 	case m.identity:

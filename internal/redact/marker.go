@@ -25,7 +25,7 @@ func NewMarker() *Marker {
 
 // Secret replaces the values of a Secret, as the function Secret does.
 func (m *Marker) Secret(secret map[string]any) {
-	maskSecret(secret, valuesOf(secret), m.replacerFor(secret))
+	maskSecret(secret, encodedAndDecodedValues(secret), m.replacerFor(secret))
 }
 
 // replacerFor returns the marks of one object.

@@ -26,12 +26,14 @@ func Applies(group, kind string) bool { return group == "" && kind == "Secret" }
 
 // Secret replaces all values of data and stringData, and labels and annotations that may contain a
 // copy of them, such as kubectl's last-applied-configuration. It keeps the names of the keys.
-func Secret(secret map[string]any) { maskSecret(secret, valuesOf(secret), maskReplacer(nil)) }
+func Secret(secret map[string]any) {
+	maskSecret(secret, encodedAndDecodedValues(secret), maskReplacer(nil))
+}
 
 // Pair replaces the values of two versions of one Secret. A comparison still shows which values
 // have changed.
 func Pair(old, new map[string]any) {
-	leaks := append(valuesOf(old), valuesOf(new)...) // either may have a copy of the other's
+	leaks := append(encodedAndDecodedValues(old), encodedAndDecodedValues(new)...) // either may have a copy of the other's
 	maskSecret(new, leaks, maskReplacer(old))
 	maskSecret(old, leaks, maskReplacer(nil))
 }
@@ -84,7 +86,7 @@ func maskSecret(secret map[string]any, leaks []string, replace replacer) {
 	metadata, _ := secret["metadata"].(map[string]any)
 	labels, _ := metadata["labels"].(map[string]any)
 	for name, value := range labels {
-		if written, _ := value.(string); search().replace(written) != written {
+		if written, _ := value.(string); search().maskMatches(written) != written {
 			labels[name] = Mask // the other replacements are not valid in a label
 		}
 	}
@@ -110,8 +112,8 @@ func maskAnnotations(object map[string]any, leaks func() patterns, replace repla
 // texts. Shorter values, such as "yes", occur in any text.
 const shortestLeak = 6
 
-// valuesOf returns the Secret's values, encoded and decoded.
-func valuesOf(secret map[string]any) []string {
+// encodedAndDecodedValues returns the Secret's values, encoded and decoded.
+func encodedAndDecodedValues(secret map[string]any) []string {
 	var out []string
 	keep := func(value string) {
 		if len(value) >= shortestLeak && !isMask(value) {
@@ -150,5 +152,5 @@ func mayContainSecret(name string, value any, leaks func() patterns) bool {
 			return true
 		}
 	}
-	return leaks().replace(written) != written
+	return leaks().maskMatches(written) != written
 }

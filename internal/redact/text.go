@@ -20,9 +20,9 @@ import (
 func Text(text string, secrets ...map[string]any) string {
 	var values []string
 	for _, secret := range secrets {
-		values = append(values, valuesOf(secret)...)
+		values = append(values, encodedAndDecodedValues(secret)...)
 	}
-	return patternsOf(values).replace(text)
+	return patternsOf(values).maskMatches(text)
 }
 
 // patterns is the set of texts to search for.
@@ -113,8 +113,8 @@ func (p patterns) addStrings(document any) {
 	}
 }
 
-// replace puts one Mask in the place of matches that overlap or touch.
-func (p patterns) replace(text string) string {
+// maskMatches puts one Mask in the place of matches that overlap or touch.
+func (p patterns) maskMatches(text string) string {
 	if len(p) == 0 {
 		return text
 	}

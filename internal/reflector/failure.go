@@ -30,15 +30,15 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	default:
 		m.list.unpaged = m.list.unpaged || m.list.token != ""
 		m.list.cached = m.phase == watch.PhaseListing && !m.synced && m.list.read == "" && err.Code >= 500
-		m.list.fallback = m.list.cached || (m.phase == watch.PhaseStreaming || isTransient(err)) && !errors.Is(err, syscall.ECONNREFUSED)
+		m.list.fallback = m.list.cached || (m.phase == watch.PhaseStreaming || allowsEarlyRetry(err)) && !errors.Is(err, syscall.ECONNREFUSED)
 		m.retryAfterFailure(err, out)
 	}
 }
 
-// isExpectedFailure reports whether another request takes the place of the failed one. Only the failure of
+// hasFallbackRequest reports whether another request takes the place of the failed one. Only the failure of
 // that request is reported.
-func (m *machine) isExpectedFailure(err *watch.Error, now time.Time) bool {
-	return m.phase == watch.PhaseChecking || m.needsListFallback(err) || m.needsUnpagedList(err) || isCut(err) && m.watchEndIsNormal(now)
+func (m *machine) hasFallbackRequest(err *watch.Error, now time.Time) bool {
+	return m.phase == watch.PhaseChecking || m.needsListFallback(err) || m.needsUnpagedList(err) || isConnectionFailure(err) && m.watchEndIsNormal(now)
 }
 
 // needsUnpagedList reports whether err ends a list after its first page, and a list without pages
@@ -48,12 +48,14 @@ func (m *machine) needsUnpagedList(err *watch.Error) bool {
 		err.Type != watch.ErrorTooManyRequests && err.RetryAfter == 0
 }
 
-// isCut reports whether the connection failed. Proxies cut healthy watches.
-func isCut(err *watch.Error) bool { return err.Type == watch.ErrorUnavailable && err.Code == 0 }
+// isConnectionFailure reports whether the connection failed. Proxies cut healthy watches.
+func isConnectionFailure(err *watch.Error) bool {
+	return err.Type == watch.ErrorUnavailable && err.Code == 0
+}
 
-// isTransient reports whether early retries do no harm: the server has named their time, or the
+// allowsEarlyRetry reports whether early retries do no harm: the server has named their time, or the
 // network has failed.
-func isTransient(err *watch.Error) bool {
+func allowsEarlyRetry(err *watch.Error) bool {
 	var network interface{ Timeout() bool } // errors of sockets have it
 	return err.RetryAfter > 0 || errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
@@ -96,7 +98,7 @@ func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effec
 // reopenAfterWatch makes the request after a watch: at once if the watch was healthy, else after a
 // pause. If a list is planned for later, it may come earlier now.
 func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects) {
-	healthy := m.watchWasHealthy(now) || isCut(err) && m.watchEndIsNormal(now)
+	healthy := m.watchWasHealthy(now) || isConnectionFailure(err) && m.watchEndIsNormal(now)
 	if healthy {
 		m.resetFailures()
 	}
@@ -115,7 +117,7 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 	case m.polling || m.listHadNoVersion():
 		m.backOff(max(m.due.Sub(now), err.RetryAfter), out)
 	case m.progress || err.Type == watch.ErrorTooManyRequests || err.Type == watch.ErrorUnauthorized,
-		isTransient(err) && m.retries < 10, errors.Is(err, syscall.ECONNREFUSED), err.RetryAfter > 0:
+		allowsEarlyRetry(err) && m.retries < 10, errors.Is(err, syscall.ECONNREFUSED), err.RetryAfter > 0:
 		m.retryAfterFailure(err, out)
 	default:
 		if m.refusals++; m.refusals > 1 {
@@ -133,7 +135,7 @@ func (m *machine) resetFailures() { m.failures, m.retries, m.refusals, m.polling
 // retryAfterFailure pauses after a failure.
 func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
 	m.noBookmarks = false
-	if !isTransient(err) {
+	if !allowsEarlyRetry(err) {
 		m.backOff(0, out)
 		return
 	}

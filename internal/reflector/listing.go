@@ -68,10 +68,10 @@ var errContradiction = &watch.Error{
 	Type: watch.ErrorMalformed, Message: "the server contradicted an earlier answer; listing again",
 }
 
-// handleContradiction handles an event that contradicts the sink. The server may have sent it twice, may
+// handleInconsistentEvent handles an event that contradicts the sink. The server may have sent it twice, may
 // have missed others, or may have been restored from a backup. A consistent list decides. The
 // watch continues until then.
-func (m *machine) handleContradiction(now time.Time, out *effects) {
+func (m *machine) handleInconsistentEvent(now time.Time, out *effects) {
 	if m.phase != watch.PhaseWatching || m.listHadNoVersion() || m.consistent && !m.due.IsZero() {
 		return
 	}

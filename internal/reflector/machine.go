@@ -167,7 +167,7 @@ func (m *machine) step(in input, now time.Time, out *effects) {
 	case received:
 		m.handleEvent(in, now, out)
 	case contradicted:
-		m.handleContradiction(now, out)
+		m.handleInconsistentEvent(now, out)
 	case pageEnded:
 		m.handlePageEnd(in, now, out)
 	case closed:
@@ -188,7 +188,7 @@ func (m *machine) openNextRequest(now time.Time, out *effects) {
 		m.openStreamingList(now, out)
 	case m.listDue(now):
 		m.openList(now, out)
-	case m.checkDue():
+	case m.versionCheckDue():
 		m.openVersionCheck(now, out)
 	default:
 		m.openWatch(now, out)

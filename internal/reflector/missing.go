@@ -34,6 +34,6 @@ func (l *loop) waitForKind(ctx context.Context) {
 }
 
 // isWaitingForKind reports whether the reflector waits for a missing kind.
-func (l *loop) isWaitingForKind() bool { return l.parking > 0 && isMissing(l.reason) }
+func (l *loop) isWaitingForKind() bool { return l.parking > 0 && isKindMissing(l.reason) }
 
-func isMissing(err *watch.Error) bool { return err != nil && err.Type == watch.ErrorNotFound }
+func isKindMissing(err *watch.Error) bool { return err != nil && err.Type == watch.ErrorNotFound }

@@ -41,7 +41,7 @@ func (r *Reflector) Run(ctx context.Context) error {
 	l := &loop{r: r, m: machine{tuning: settingsOf(r.options)}}
 	r.markStarted()
 	defer func() {
-		l.closeRequest()
+		l.flushAndCloseRequest()
 		close(r.stopped)
 		r.updateStatus(func(s *watch.Status) { s.Phase, s.Retry = watch.PhaseStopped, time.Time{} })
 	}()
@@ -176,7 +176,7 @@ func (l *loop) recordInput(in input, now time.Time) {
 	case in.kind == timedOut && l.m.phase == watch.PhaseWatching && l.m.listDue(now): // the list is due
 	case in.kind == timedOut:
 		l.counts.Timeouts++
-		if !l.m.silenceExpected(now) {
+		if !l.m.isTimeoutExpected(now) {
 			l.reportFailure(errSilent)
 		}
 	case in.kind == failed:
@@ -195,7 +195,7 @@ func (l *loop) recordInput(in input, now time.Time) {
 
 // reportRequestFailure reports the failure of a request, unless another one takes its place.
 func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
-	if !l.m.isExpectedFailure(err, now) {
+	if !l.m.hasFallbackRequest(err, now) {
 		l.reportFailure(err)
 	}
 }
@@ -205,7 +205,7 @@ func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
 func (l *loop) reportFailure(err *watch.Error) {
 	l.r.sink.Flush()
 	l.faulted = true
-	if !isMissing(err) || !isMissing(l.reason) || l.reason.Err == nil && err.Err != nil {
+	if !isKindMissing(err) || !isKindMissing(l.reason) || l.reason.Err == nil && err.Err != nil {
 		l.reason = err
 	}
 	l.publishState()
@@ -234,10 +234,10 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 		}
 		l.r.sink.Commit(e.version, e.keep)
 		if !e.keep {
-			l.r.endRefresh()
+			l.r.releaseRefreshWaiters()
 		}
 	case pause:
-		l.closeRequest()
+		l.flushAndCloseRequest()
 		l.pausing, l.parking, l.waiting = e.delay, e.parked, true
 	case reportError:
 		if e.err == errContradiction {

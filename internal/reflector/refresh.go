@@ -47,8 +47,8 @@ func (r *Reflector) cancelOnRefresh(ctx context.Context) context.Context {
 	return ctx
 }
 
-// endRefresh is called after a complete list.
-func (r *Reflector) endRefresh() {
+// releaseRefreshWaiters is called after a complete list.
+func (r *Reflector) releaseRefreshWaiters() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f := &r.refresh

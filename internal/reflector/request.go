@@ -114,7 +114,7 @@ func (l *loop) inputForError(err error) input {
 }
 
 func (l *loop) openList(ctx context.Context, o watch.ListOptions) {
-	ctx = l.newRequest(ctx)
+	ctx = l.replaceRequestContext(ctx)
 	l.counts.Lists++
 	l.list, l.failure = l.r.source.List(ctx, o)
 	if l.list == nil && l.failure == nil {
@@ -123,7 +123,7 @@ func (l *loop) openList(ctx context.Context, o watch.ListOptions) {
 }
 
 func (l *loop) openWatch(ctx context.Context, o watch.WatchOptions) {
-	ctx = l.newRequest(ctx)
+	ctx = l.replaceRequestContext(ctx)
 	l.counts.Watches++
 	if l.m.synced && !l.synced() { // a proxy may hold the response back until the first event
 		l.clearFailure()
@@ -138,16 +138,16 @@ func (l *loop) openWatch(ctx context.Context, o watch.WatchOptions) {
 	}
 }
 
-// newRequest ends the running request and returns the context of the next one.
-func (l *loop) newRequest(ctx context.Context) context.Context {
-	l.closeRequest()
+// replaceRequestContext ends the running request and returns the context of the next one.
+func (l *loop) replaceRequestContext(ctx context.Context) context.Context {
+	l.flushAndCloseRequest()
 	ctx, l.guard = startWatchdog(ctx, l.m.deadline)
 	return ctx
 }
 
-// closeRequest ends the running request. It flushes the sink first, because the next request
+// flushAndCloseRequest ends the running request. It flushes the sink first, because the next request
 // may take time.
-func (l *loop) closeRequest() {
+func (l *loop) flushAndCloseRequest() {
 	l.r.sink.Flush()
 	if l.guard != nil {
 		l.guard.stop(errNext)

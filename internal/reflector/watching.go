@@ -20,8 +20,8 @@ func (m *machine) openWatch(now time.Time, out *effects) {
 // then begins with all objects and cannot resume, so a list precedes each one.
 func (m *machine) listHadNoVersion() bool { return m.resume == wire.Version{} }
 
-// checkDue reports whether watches have been silent for so long that a check precedes the next one.
-func (m *machine) checkDue() bool {
+// versionCheckDue reports whether watches have been silent for so long that a check precedes the next one.
+func (m *machine) versionCheckDue() bool {
 	if m.noBookmarks {
 		return m.silence >= 12*m.tuning.idle
 	}
@@ -76,7 +76,7 @@ func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 	case e.Type == watch.EventBookmark:
 		m.bookmarks, m.noBookmarks = true, false
 		if version := wire.ParseVersion(e.ResourceVersion); version.Older(m.resume) {
-			m.handleContradiction(now, out)
+			m.handleInconsistentEvent(now, out)
 		} else {
 			m.recordProgress(version, now, out)
 		}
@@ -149,10 +149,10 @@ func (m *machine) handleTimeout(now time.Time, out *effects) {
 // errSilent is the reason for a request that has passed its deadline.
 var errSilent = &watch.Error{Type: watch.ErrorUnavailable, Message: "no object was received for too long; closed the request"}
 
-// silenceExpected reports whether a deadline passes without a fault of the server.
-func (m *machine) silenceExpected(now time.Time) bool {
+// isTimeoutExpected reports whether a deadline passes without a fault of the server.
+func (m *machine) isTimeoutExpected(now time.Time) bool {
 	if m.phase == watch.PhaseWatching {
 		return !m.bookmarks && !m.answered.IsZero() && now.Before(m.limit)
 	}
-	return m.isExpectedFailure(errSilent, now)
+	return m.hasFallbackRequest(errSilent, now)
 }

@@ -51,7 +51,7 @@ func (t *renewingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	used := t.currentTransport()
 	response, err := t.send(used, r)
-	if !isRefused(response, err) {
+	if !isAuthOrCertFailure(response, err) {
 		return response, err
 	}
 	next := t.renew(used)
@@ -64,8 +64,8 @@ func (t *renewingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.send(next, r)
 }
 
-// isRefused reports whether the server refuses the credentials, or the client the certificate.
-func isRefused(response *http.Response, err error) bool {
+// isAuthOrCertFailure reports whether the server refuses the credentials, or the client the certificate.
+func isAuthOrCertFailure(response *http.Response, err error) bool {
 	if err != nil {
 		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 		return untrusted

@@ -49,7 +49,7 @@ func (w *Writer) AddIndex(name string, values IndexFunc) error {
 		e.indexed = append(e.indexed, values)
 	}
 	s.indexes, w.scratch = append(s.indexes, x), append(w.scratch, nil)
-	s.countFailures(failures)
+	s.countIndexFailures(failures)
 	return nil
 }
 

@@ -55,7 +55,7 @@ func (w *Writer) Observe(object *wire.Object) bool {
 	}
 	e.lists = s.overlay.lists
 	s.overlay.entries[object.Key()] = e
-	s.countFailures(failures)
+	s.countIndexFailures(failures)
 	return true
 }
 

@@ -30,7 +30,7 @@ type Options struct {
 type Store struct {
 	mu      sync.RWMutex
 	version wire.Version // records has every change up to it
-	waiting map[*waiter]struct{}
+	waiting map[*versionWaiter]struct{}
 	records map[watch.Key]*record
 	overlay overlay
 	peak    int // largest len(records) since the map was made
@@ -93,7 +93,7 @@ func (s *Store) snapshot() []*wire.Object {
 // Indexed iterates over a snapshot of the objects that an index has under a value, in no
 // particular order. It panics if there is no such index.
 func (s *Store) Indexed(name, value string) iter.Seq[*wire.Object] {
-	i := s.indexNumber(name)
+	i := s.indexPosition(name)
 	return func(yield func(*wire.Object) bool) {
 		slices.Values(s.indexedObjects(i, value))(yield)
 	}
@@ -120,8 +120,8 @@ func (s *Store) indexedObjects(i int, value string) []*wire.Object {
 	return objects
 }
 
-// indexNumber returns the number of an index.
-func (s *Store) indexNumber(name string) int {
+// indexPosition returns the number of an index.
+func (s *Store) indexPosition(name string) int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for i, x := range s.indexes {

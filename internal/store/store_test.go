@@ -149,7 +149,7 @@ func names(s *Store, index, value string) []string {
 
 // values returns the values under which an index has objects.
 func values(s *Store, index string) []string {
-	i := s.indexNumber(index)
+	i := s.indexPosition(index)
 	all := slices.Collect(maps.Keys(s.indexes[i].sets))
 	for _, e := range s.overlay.entries {
 		all = append(all, e.indexed[i]...)

@@ -8,8 +8,8 @@ import (
 	"github.com/gocampus/hark/internal/wire"
 )
 
-// waiter waits for a version.
-type waiter struct {
+// versionWaiter waits for a version.
+type versionWaiter struct {
 	number uint64
 	done   chan struct{}
 }
@@ -46,21 +46,21 @@ func (s *Store) WaitVersion(ctx context.Context, resourceVersion string) error {
 }
 
 // addWaiter returns nil if the store has reached the version.
-func (s *Store) addWaiter(number uint64) *waiter {
+func (s *Store) addWaiter(number uint64) *versionWaiter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.version.Number() >= number && s.version != (wire.Version{}) {
 		return nil
 	}
-	w := &waiter{number: number, done: make(chan struct{})}
+	w := &versionWaiter{number: number, done: make(chan struct{})}
 	if s.waiting == nil {
-		s.waiting = map[*waiter]struct{}{}
+		s.waiting = map[*versionWaiter]struct{}{}
 	}
 	s.waiting[w] = struct{}{}
 	return w
 }
 
-func (s *Store) removeWaiter(w *waiter) {
+func (s *Store) removeWaiter(w *versionWaiter) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.waiting, w)

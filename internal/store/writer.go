@@ -122,7 +122,7 @@ func (w *Writer) Store(p Plan) {
 		r.setIndexValues(s.indexes, w.scratch)
 	}
 	if len(w.errs) > 0 {
-		s.countFailures(w.errs)
+		s.countIndexFailures(w.errs)
 	}
 }
 
@@ -184,8 +184,8 @@ func (w *Writer) computeIndexes(object *wire.Object) {
 	}
 }
 
-// countFailures counts failures of index functions. The caller holds mu.
-func (s *Store) countFailures(errs []error) {
+// countIndexFailures counts failures of index functions. The caller holds mu.
+func (s *Store) countIndexFailures(errs []error) {
 	s.failed += uint64(len(errs))
 	if len(errs) > 0 {
 		s.lastErr = errs[len(errs)-1]

@@ -15,9 +15,9 @@ import (
 // A Compactor is for one goroutine. The zero value is ready to use. Its objects stay valid
 // without it.
 type Compactor struct {
-	familyMatcher  matcher // for the bases of families, and for candidates
-	generalMatcher matcher // for the general base, whose table it keeps
-	candidate      []byte  // reused
+	familyMatcher  deltaEncoder // for the bases of families, and for candidates
+	generalMatcher deltaEncoder // for the general base, whose table it keeps
+	candidate      []byte       // reused
 	seed           maphash.Seed
 	hash           func(owner string) uint64 // nil means maphash
 	families       map[uint64]*Family

@@ -218,7 +218,7 @@ func FuzzPatch(f *testing.F) {
 	f.Add([]byte(""), []byte("new"))
 	f.Add([]byte("abcdefgh"), []byte("abcdefghabcdefgh"))
 	f.Add(bytes.Repeat([]byte("abcd"), 50), bytes.Repeat([]byte("abcd"), 60))
-	var m matcher // used again for each input, to test that no state is left
+	var m deltaEncoder // used again for each input, to test that no state is left
 	f.Fuzz(func(t *testing.T, base, raw []byte) {
 		m.makePatch(raw, string(base))
 		m.ensureContains("a text that follows the patch")
@@ -384,7 +384,7 @@ func TestMatcher_promisesCommonBytes(t *testing.T) {
 		return b
 	}
 	base := string(text(5000))
-	var m matcher
+	var m deltaEncoder
 	if m.looksSimilar(text(2000), base) {
 		t.Error("promises = true for random text")
 	}

@@ -20,8 +20,8 @@ func resetEdits(edits []byteEdit) []byteEdit {
 // To remove managedFields from protobuf, a scan makes edits for each metadata field: first its new
 // length, then the removed entries. The edits are in order and do not overlap.
 
-// beginMetadataField makes the edit of the length of meta, the current field of object.
-func (m *scannedMeta) beginMetadataField(object, meta *messageReader) {
+// beginMetadataLengthEdit makes the edit of the length of meta, the current field of object.
+func (m *scannedMeta) beginMetadataLengthEdit(object, meta *messageReader) {
 	if m.cutting {
 		_, _, tag := protowire.ConsumeTag(object.data[object.start:])
 		m.length = len(m.edits)
@@ -29,8 +29,8 @@ func (m *scannedMeta) beginMetadataField(object, meta *messageReader) {
 	}
 }
 
-// endMetadataField drops the edit of the length if nothing was removed.
-func (m *scannedMeta) endMetadataField() {
+// dropUnusedLengthEdit drops the edit of the length if nothing was removed.
+func (m *scannedMeta) dropUnusedLengthEdit() {
 	if m.cutting && len(m.edits) == m.length+1 {
 		m.edits = m.edits[:m.length]
 	}

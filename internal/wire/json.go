@@ -90,8 +90,8 @@ func (s *scanner) failUnexpected(want string) bool {
 	return false
 }
 
-// openBracket consumes the bracket that begins an object or an array.
-func (s *scanner) openBracket() bool {
+// enterObjectOrArray consumes the bracket that begins an object or an array.
+func (s *scanner) enterObjectOrArray() bool {
 	if s.depth++; s.depth > maxDepth {
 		return s.fail(fmt.Sprintf("JSON nests deeper than %d", maxDepth), nil)
 	}
@@ -99,8 +99,8 @@ func (s *scanner) openBracket() bool {
 	return true
 }
 
-// closeBracket consumes the bracket that ends an object or an array.
-func (s *scanner) closeBracket() {
+// leaveObjectOrArray consumes the bracket that ends an object or an array.
+func (s *scanner) leaveObjectOrArray() {
 	s.depth--
 	s.pos++
 }
@@ -120,7 +120,7 @@ func (s *scanner) nextMember(first bool) (key stringSpan, ok bool) {
 func (s *scanner) advanceToKey(first bool) bool {
 	switch c := s.peekToken(); {
 	case c == '}':
-		s.closeBracket()
+		s.leaveObjectOrArray()
 		return false
 	case first:
 	case c == ',':
@@ -145,7 +145,7 @@ func (s *scanner) consumeColon() bool {
 func (s *scanner) nextElement(first bool) bool {
 	switch c := s.peekToken(); {
 	case c == ']':
-		s.closeBracket()
+		s.leaveObjectOrArray()
 		return false
 	case first:
 		return s.err == nil

@@ -11,7 +11,7 @@ func scanJSON(raw []byte, m *scannedMeta) error {
 		s.failUnexpected("an object")
 		return s.err
 	}
-	s.openBracket()
+	s.enterObjectOrArray()
 	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
 		if s.keyBytes(key) != "metadata" {
 			s.skipValue()
@@ -66,7 +66,7 @@ func (s *scanner) scanMetadata(m *scannedMeta) {
 		case "annotations":
 			s.findMapEntry(&m.lookup, metaAnnotations)
 		case "ownerReferences":
-			s.scanOwners(&m.owner)
+			s.scanControllerRef(&m.owner)
 		default:
 			s.skipValue()
 		}
@@ -91,7 +91,7 @@ func (s *scanner) enterObject(name string) bool {
 	if s.peek() != '{' {
 		return s.failWrongType(name, "an object")
 	}
-	return s.openBracket()
+	return s.enterObjectOrArray()
 }
 
 // readString consumes a string and stores it. null does not change dst.
@@ -107,7 +107,7 @@ func (s *scanner) readString(dst *string, name string) {
 }
 
 // findMapEntry consumes a map of strings and looks an entry up.
-func (s *scanner) findMapEntry(l *mapLookup, in protowire.Number) {
+func (s *scanner) findMapEntry(l *labelOrAnnotationLookup, in protowire.Number) {
 	if l.in != in {
 		s.skipValue()
 		return
@@ -128,9 +128,9 @@ func (s *scanner) findMapEntry(l *mapLookup, in protowire.Number) {
 	}
 }
 
-// scanOwners consumes ownerReferences and stores the first controlling owner, or
+// scanControllerRef consumes ownerReferences and stores the first controlling owner, or
 // none, in dst.
-func (s *scanner) scanOwners(dst *Owner) {
+func (s *scanner) scanControllerRef(dst *Owner) {
 	*dst = Owner{}
 	if s.consumeNull() || s.err != nil {
 		return
@@ -139,7 +139,7 @@ func (s *scanner) scanOwners(dst *Owner) {
 		s.failWrongType("metadata.ownerReferences", "an array")
 		return
 	}
-	s.openBracket()
+	s.enterObjectOrArray()
 	owned := false
 	for ok := s.nextElement(true); ok; ok = s.nextElement(false) {
 		if owner, controls := s.scanOwner(); controls && !owned {

@@ -11,7 +11,7 @@ func (s *scanner) skipValue() bool {
 		if !s.fastSkip(floor) && !s.skipOrEnter() {
 			continue // before a value
 		}
-		if s.err != nil || !s.leaveSkipped(floor) {
+		if s.err != nil || !s.skipToNextValue(floor) {
 			return s.err == nil
 		}
 	}
@@ -24,11 +24,11 @@ func (s *scanner) skipOrEnter() bool {
 		s.scanScalar(c)
 		return true
 	}
-	if !s.openBracket() {
+	if !s.enterObjectOrArray() {
 		return true
 	}
 	s.recordContainerType(c == '{')
-	return !s.enterSkipped(c)
+	return !s.skipToFirstValue(c)
 }
 
 // recordContainerType records whether the new container is an object.
@@ -41,9 +41,9 @@ func (s *scanner) recordContainerType(object bool) {
 	}
 }
 
-// enterSkipped moves to the first value of the container that starts with c. It returns false if
+// skipToFirstValue moves to the first value of the container that starts with c. It returns false if
 // the container is empty.
-func (s *scanner) enterSkipped(c byte) bool {
+func (s *scanner) skipToFirstValue(c byte) bool {
 	if c == '{' {
 		_, ok := s.nextMember(true)
 		return ok
@@ -51,9 +51,9 @@ func (s *scanner) enterSkipped(c byte) bool {
 	return s.nextElement(true)
 }
 
-// leaveSkipped moves from the end of a value to the next value. It returns false at the depth
+// skipToNextValue moves from the end of a value to the next value. It returns false at the depth
 // floor.
-func (s *scanner) leaveSkipped(floor int) bool {
+func (s *scanner) skipToNextValue(floor int) bool {
 	for s.depth > floor && s.err == nil {
 		ok := false
 		if s.closingBracket(s.depth) == '}' {
@@ -91,7 +91,7 @@ func (s *scanner) fastSkip(floor int) bool {
 			continue
 		}
 		for s.depth > floor && s.pos < len(b) && b[s.pos] == s.closingBracket(s.depth) {
-			s.closeBracket()
+			s.leaveObjectOrArray()
 		}
 		if s.depth == floor || !s.setPosition(fastNextValue(b, s.pos, s.closingBracket(s.depth))) {
 			return true

@@ -66,10 +66,10 @@ func (s *scanner) valueError(what string) error {
 	return &Error{Offset: s.base + int64(s.pos), What: what, Object: true}
 }
 
-// scanObject consumes an object of a list or watch, and finds its managedFields.
-func (s *scanner) scanObject(f *frame) {
+// scanFrameObject consumes an object of a list or watch, and finds its managedFields.
+func (s *scanner) scanFrameObject(f *frame) {
 	start := s.pos
-	s.openBracket()
+	s.enterObjectOrArray()
 	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
 		if name := s.keyBytes(key); name != "metadata" {
 			if name == "kind" && s.peek() == '"' {
@@ -92,7 +92,7 @@ func (s *scanner) scanObject(f *frame) {
 // comma before them, or with the one after them if they are the first member. start is where the
 // whole object starts.
 func (s *scanner) cutManagedFields(f *frame, start int) {
-	s.openBracket()
+	s.enterObjectOrArray()
 	kept := false // an earlier member stays
 	for first := true; ; first = false {
 		s.peekToken()

@@ -23,7 +23,7 @@ func TestLabel_agreesWithAScan(t *testing.T) {
 		}
 		small := c.keep(whole)
 		for _, name := range names {
-			m := scannedMeta{lookup: mapLookup{in: metaLabels, name: name}}
+			m := scannedMeta{lookup: labelOrAnnotationLookup{in: metaLabels, name: name}}
 			if err := scanMetadata(Protobuf, raw, &m); err != nil {
 				t.Fatal(err)
 			}

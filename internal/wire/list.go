@@ -26,9 +26,9 @@ const (
 	statusMessage = 3
 )
 
-// protobufItems reads a list in protobuf: the prefix, then a runtime.Unknown that contains the
+// protobufListReader reads a list in protobuf: the prefix, then a runtime.Unknown that contains the
 // list.
-type protobufItems struct {
+type protobufListReader struct {
 	streamWindow
 	limit  int
 	inside bool  // the current field belongs to the list, not to the envelope
@@ -38,13 +38,13 @@ type protobufItems struct {
 	meta   ListMeta
 }
 
-func newProtobufItems(r io.Reader, limit int) *protobufItems {
-	return &protobufItems{streamWindow: streamWindow{r: r}, limit: limit, end: math.MaxInt64}
+func newProtobufItems(r io.Reader, limit int) *protobufListReader {
+	return &protobufListReader{streamWindow: streamWindow{r: r}, limit: limit, end: math.MaxInt64}
 }
 
-func (p *protobufItems) listMeta() ListMeta { return p.meta }
+func (p *protobufListReader) listMeta() ListMeta { return p.meta }
 
-func (p *protobufItems) next(f *frame) error {
+func (p *protobufListReader) next(f *frame) error {
 	if p.offset == 0 {
 		if err := p.readPrefix(); err != nil {
 			return err
@@ -85,7 +85,7 @@ func asListError(err error) error {
 	return err
 }
 
-func (p *protobufItems) readPrefix() error {
+func (p *protobufListReader) readPrefix() error {
 	if err := p.fillAtLeast(len(envelopePrefix)); err != nil {
 		return p.unexpectedEOFError(err, "the prefix of a list")
 	}
@@ -98,7 +98,7 @@ func (p *protobufItems) readPrefix() error {
 
 // readFieldHeader reads the tag and length of the next field. The length of a number is 0. It returns io.EOF
 // only if the stream ends before the field.
-func (p *protobufItems) readFieldHeader() (num protowire.Number, length int64, err error) {
+func (p *protobufListReader) readFieldHeader() (num protowire.Number, length int64, err error) {
 	began := p.offset
 	num, typ, n := protowire.ConsumeTag(p.bytes())
 	v, size := protowire.ConsumeVarint(p.bytes()[max(n, 0):])
@@ -123,7 +123,7 @@ func (p *protobufItems) readFieldHeader() (num protowire.Number, length int64, e
 }
 
 // readMessage reads a message. It is valid until the next field is read.
-func (p *protobufItems) readMessage(what string, length int64) (messageReader, error) {
+func (p *protobufListReader) readMessage(what string, length int64) (messageReader, error) {
 	if err := checkSize(what, p.offset, length, p.limit); err != nil {
 		return messageReader{}, cmp.Or(p.unexpectedEOFError(p.discard(length), what), err)
 	}
@@ -135,14 +135,14 @@ func (p *protobufItems) readMessage(what string, length int64) (messageReader, e
 	return m, nil
 }
 
-func (p *protobufItems) readItem(f *frame, length int64) error {
+func (p *protobufListReader) readItem(f *frame, length int64) error {
 	f.offset = p.offset
 	item, err := p.readMessage("item", length)
 	f.object = item.data
 	return err
 }
 
-func (p *protobufItems) readTypeMeta(length int64) error {
+func (p *protobufListReader) readTypeMeta(length int64) error {
 	m, err := p.readMessage("the type of a list", length)
 	for err == nil && m.next() {
 		if m.num == typeMetaKind {
@@ -153,7 +153,7 @@ func (p *protobufItems) readTypeMeta(length int64) error {
 	return cmp.Or(err, m.err)
 }
 
-func (p *protobufItems) readListMeta(length int64) error {
+func (p *protobufListReader) readListMeta(length int64) error {
 	m, err := p.readMessage("the metadata of a list", length)
 	for err == nil && m.next() {
 		switch m.num {
@@ -168,7 +168,7 @@ func (p *protobufItems) readListMeta(length int64) error {
 }
 
 // enterList enters the list in the envelope.
-func (p *protobufItems) enterList(length int64) error {
+func (p *protobufListReader) enterList(length int64) error {
 	switch {
 	case p.kind == statusKind:
 		began, text := p.offset, ""
@@ -186,9 +186,9 @@ func (p *protobufItems) enterList(length int64) error {
 	return nil
 }
 
-// jsonItems reads a list in JSON: an object whose member "items" is an array.
+// jsonListReader reads a list in JSON: an object whose member "items" is an array.
 // Members may come in any order.
-type jsonItems struct {
+type jsonListReader struct {
 	scanner
 	begun   bool // the list was entered
 	inItems bool
@@ -199,9 +199,9 @@ type jsonItems struct {
 	meta    ListMeta
 }
 
-func (j *jsonItems) listMeta() ListMeta { return j.meta }
+func (j *jsonListReader) listMeta() ListMeta { return j.meta }
 
-func (j *jsonItems) next(f *frame) error {
+func (j *jsonListReader) next(f *frame) error {
 	s := &j.scanner
 	if !j.begun {
 		if err := j.enterList(); err != nil {
@@ -228,7 +228,7 @@ func (j *jsonItems) next(f *frame) error {
 }
 
 // enterList goes into the body's object.
-func (j *jsonItems) enterList() error {
+func (j *jsonListReader) enterList() error {
 	s := &j.scanner
 	if err := s.nextDocument(); err != nil {
 		return s.src.unexpectedEOFError(err, "a list")
@@ -236,12 +236,12 @@ func (j *jsonItems) enterList() error {
 	if c := s.peek(); c != '{' {
 		return notAListError(s.base, fmt.Sprintf("it begins with %q", c))
 	}
-	j.begun, j.first = true, s.openBracket()
+	j.begun, j.first = true, s.enterObjectOrArray()
 	return nil
 }
 
 // readMember reads a member of the list, or goes into its items.
-func (j *jsonItems) readMember() error {
+func (j *jsonListReader) readMember() error {
 	s := &j.scanner
 	s.beginValue()
 	key, ok := s.scanString()
@@ -265,7 +265,7 @@ func (j *jsonItems) readMember() error {
 	case name == "items" && j.listed:
 		return &Error{Offset: at, What: "list has items twice"}
 	case name == "items" && s.peek() == '[':
-		j.inItems, j.first = true, s.openBracket()
+		j.inItems, j.first = true, s.enterObjectOrArray()
 		return nil
 	case name == "items" && s.peek() != 'n':
 		return notAListError(at, fmt.Sprintf("its items begin with %q", s.peek()))
@@ -285,14 +285,14 @@ func (j *jsonItems) readMember() error {
 }
 
 // readItem reads the current value into f.
-func (j *jsonItems) readItem(f *frame) error {
+func (j *jsonListReader) readItem(f *frame) error {
 	s := &j.scanner
 	s.beginValue()
 	began := s.base
 	f.offset = began
 	var bad error
 	if s.peek() == '{' {
-		s.scanObject(f)
+		s.scanFrameObject(f)
 	} else {
 		bad = s.valueError("item is not an object")
 		s.skipValue()
@@ -305,7 +305,7 @@ func (j *jsonItems) readItem(f *frame) error {
 }
 
 // finishList is called after the list's object.
-func (j *jsonItems) finishList() error {
+func (j *jsonListReader) finishList() error {
 	s := &j.scanner
 	switch {
 	case j.kind == statusKind:

@@ -21,8 +21,8 @@ const (
 	maxShift = 4
 )
 
-// matcher finds common parts of raw and a base. It may miss some. It is for one goroutine.
-type matcher struct {
+// deltaEncoder finds common parts of raw and a base. It may miss some. It is for one goroutine.
+type deltaEncoder struct {
 	patchWriter
 	base []byte
 
@@ -34,7 +34,7 @@ type matcher struct {
 }
 
 // makePatch returns a patch that makes raw from base. It is valid until the next call.
-func (m *matcher) makePatch(raw []byte, base string) []byte {
+func (m *deltaEncoder) makePatch(raw []byte, base string) []byte {
 	m.base = unsafeBytes(base)
 	m.reset(raw)
 	if len(base) >= minMatch {
@@ -46,7 +46,7 @@ func (m *matcher) makePatch(raw []byte, base string) []byte {
 
 // looksSimilar reports whether a sample of raw has something in common with the base. Most config
 // maps do not, and a full search would take long.
-func (m *matcher) looksSimilar(raw []byte, base string) bool {
+func (m *deltaEncoder) looksSimilar(raw []byte, base string) bool {
 	if m.base = unsafeBytes(base); len(base) < minMatch || len(raw) < probes*minMatch {
 		return true
 	}
@@ -64,7 +64,7 @@ func (m *matcher) looksSimilar(raw []byte, base string) bool {
 }
 
 // findMatches finds matches for raw.
-func (m *matcher) findMatches() {
+func (m *deltaEncoder) findMatches() {
 	for lo, hi := 0, len(m.raw); hi-lo >= minMatch; {
 		start, at, ok := m.nextMatch(lo, hi)
 		if !ok {
@@ -82,7 +82,7 @@ func (m *matcher) findMatches() {
 
 // nextMatch finds the next word of raw[lo:hi] in the base: at the expected place, near it, or
 // anywhere. The last needs the table, which takes long to make.
-func (m *matcher) nextMatch(lo, hi int) (start, at int, ok bool) {
+func (m *deltaEncoder) nextMatch(lo, hi int) (start, at int, ok bool) {
 	moved := m.expected - m.literal
 	near := min(hi, lo+horizon+minMatch)
 	if start, ok = m.findAligned(lo, near, moved); ok {
@@ -98,7 +98,7 @@ func (m *matcher) nextMatch(lo, hi int) (start, at int, ok bool) {
 }
 
 // findAnywhere finds the first word of raw[lo:hi] in the table.
-func (m *matcher) findAnywhere(lo, hi int) (start, at int, ok bool) {
+func (m *deltaEncoder) findAnywhere(lo, hi int) (start, at int, ok bool) {
 	for start := lo; start <= hi-minMatch; start += stride {
 		w := loadWord(m.raw[start:])
 		if at := int(m.table[m.hash(w)]) - 1; at >= 0 && w == loadWord(m.base[at:]) {
@@ -111,7 +111,7 @@ func (m *matcher) findAnywhere(lo, hi int) (start, at int, ok bool) {
 // findNearby finds the first word of raw[lo:hi] that is also near its expected place
 // in the base. The expected place is moved bytes later. It returns the word's
 // start and the actual distance.
-func (m *matcher) findNearby(lo, hi, moved int) (start, by int, ok bool) {
+func (m *deltaEncoder) findNearby(lo, hi, moved int) (start, by int, ok bool) {
 	for shift := 1; shift <= maxShift && !ok; shift++ {
 		if start, ok = m.findAligned(lo, hi, moved+shift); ok {
 			by = moved + shift
@@ -126,7 +126,7 @@ func (m *matcher) findNearby(lo, hi, moved int) (start, by int, ok bool) {
 
 // findAligned finds the first word of raw[lo:hi] that is also in the base, moved bytes
 // later.
-func (m *matcher) findAligned(lo, hi, moved int) (start int, ok bool) {
+func (m *deltaEncoder) findAligned(lo, hi, moved int) (start int, ok bool) {
 	lo, hi = max(lo, -moved), min(hi, len(m.base)-moved)
 	if hi-lo < minMatch {
 		return 0, false
@@ -142,12 +142,12 @@ func (m *matcher) findAligned(lo, hi, moved int) (start int, ok bool) {
 	return 0, false
 }
 
-func (m *matcher) isIndexed() bool {
+func (m *deltaEncoder) isIndexed() bool {
 	return len(m.indexed) == len(m.base) && unsafe.SliceData(m.indexed) == unsafe.SliceData(m.base)
 }
 
 // indexBase makes the table for the base.
-func (m *matcher) indexBase() {
+func (m *deltaEncoder) indexBase() {
 	size := max(bits.Len(uint(len(m.base)))+1, 4)
 	m.shift = uint(64 - size)
 	if cap(m.table) < 1<<size || cap(m.table) > keepBuffer {
@@ -161,7 +161,7 @@ func (m *matcher) indexBase() {
 	m.indexed = m.base
 }
 
-func (m *matcher) hash(word uint64) uint64 { return word * 0x9E3779B97F4A7C15 >> m.shift }
+func (m *deltaEncoder) hash(word uint64) uint64 { return word * 0x9E3779B97F4A7C15 >> m.shift }
 
 func loadWord(b []byte) uint64 { return binary.LittleEndian.Uint64(b) }
 
@@ -169,7 +169,7 @@ func loadWord(b []byte) uint64 { return binary.LittleEndian.Uint64(b) }
 func commonPrefix(a, b []byte) int {
 	n := min(len(a), len(b))
 	a, b = a[:n], b[:n]
-	for i := equalBlocks(a, b); i < n; i++ {
+	for i := commonBlockPrefixLen(a, b); i < n; i++ {
 		if n-i >= 8 {
 			diff := loadWord(a[i:]) ^ loadWord(b[i:])
 			if diff != 0 {
@@ -183,8 +183,8 @@ func commonPrefix(a, b []byte) int {
 	return n
 }
 
-// equalBlocks returns the number of equal first bytes in blocks of 32.
-func equalBlocks(a, b []byte) int {
+// commonBlockPrefixLen returns the number of equal first bytes in blocks of 32.
+func commonBlockPrefixLen(a, b []byte) int {
 	n := min(len(a), len(b)) &^ 31
 	for i := 0; i < n; i += 32 {
 		x, y := a[i:i+32:i+32], b[i:i+32:i+32]

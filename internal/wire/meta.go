@@ -23,11 +23,11 @@ type scannedMeta struct {
 	cutting         bool       // input: find managedFields (protobuf only)
 	edits           []byteEdit // the edits that remove them
 	length          int        // the edit of the current part's length
-	lookup          mapLookup
+	lookup          labelOrAnnotationLookup
 }
 
-// mapLookup finds one label or annotation. The zero lookup finds nothing.
-type mapLookup struct {
+// labelOrAnnotationLookup finds one label or annotation. The zero lookup finds nothing.
+type labelOrAnnotationLookup struct {
 	in    protowire.Number // input: metaLabels or metaAnnotations
 	name  string           // input
 	value string

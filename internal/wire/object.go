@@ -129,7 +129,7 @@ func (o *Object) Equal(other *Object) bool {
 		o, other = other, o // other should be in one piece
 	}
 	raw := unsafeString(other.prefixBytes(other.Size()))
-	for piece := range o.pieces {
+	for piece := range o.byteChunks {
 		if raw[:len(piece)] != piece {
 			return false
 		}
@@ -161,24 +161,26 @@ func (o *Object) appendPrefix(dst []byte, n int) []byte {
 	return append(dst, o.data[:n]...)
 }
 
-// pieces iterates over the bytes.
-func (o *Object) pieces(yield func(string) bool) {
+// byteChunks iterates over the bytes.
+func (o *Object) byteChunks(yield func(string) bool) {
 	if o.patched {
-		patchPieces(o.data, o.base, yield)
+		eachPatchedChunk(o.data, o.base, yield)
 	} else {
 		yield(o.data)
 	}
 }
 
 // Label returns the value of a label, and whether the object has it.
-func (o *Object) Label(name string) (string, bool) { return o.findMapEntry(metaLabels, name) }
+func (o *Object) Label(name string) (string, bool) { return o.findLabelOrAnnotation(metaLabels, name) }
 
 // Annotation returns the value of an annotation, and whether the object has it.
-func (o *Object) Annotation(name string) (string, bool) { return o.findMapEntry(metaAnnotations, name) }
+func (o *Object) Annotation(name string) (string, bool) {
+	return o.findLabelOrAnnotation(metaAnnotations, name)
+}
 
-// findMapEntry returns an entry of a map in the metadata. A malformed map has none.
-func (o *Object) findMapEntry(in protowire.Number, name string) (string, bool) {
-	m := scannedMeta{lookup: mapLookup{in: in, name: name}}
+// findLabelOrAnnotation returns an entry of a map in the metadata. A malformed map has none.
+func (o *Object) findLabelOrAnnotation(in protowire.Number, name string) (string, bool) {
+	m := scannedMeta{lookup: labelOrAnnotationLookup{in: in, name: name}}
 	if o.scanMetadata(&m) != nil {
 		return "", false
 	}

@@ -19,8 +19,8 @@ import (
 // length of the literal, as if the literal had replaced a text of the same length. No match
 // follows the last literal.
 
-// patchPieces iterates over the pieces that patch makes from base.
-func patchPieces(patch, base string, yield func(string) bool) {
+// eachPatchedChunk iterates over the pieces that patch makes from base.
+func eachPatchedChunk(patch, base string, yield func(string) bool) {
 	p := patchReader{rest: patch}
 	left := int(p.uvarint())
 	for at := 0; left > 0; {
@@ -45,7 +45,7 @@ func patchPieces(patch, base string, yield func(string) bool) {
 func appendPatched(dst []byte, patch, base string, n int) []byte {
 	dst = slices.Grow(dst, n)
 	end := len(dst) + n
-	for piece := range func(yield func(string) bool) { patchPieces(patch, base, yield) } {
+	for piece := range func(yield func(string) bool) { eachPatchedChunk(patch, base, yield) } {
 		dst = append(dst, piece[:min(len(piece), end-len(dst))]...)
 		if len(dst) == end {
 			break

@@ -133,11 +133,11 @@ func scanProtobuf(raw []byte, m *scannedMeta) error {
 			continue
 		}
 		meta := object.nestedMessage("metadata")
-		m.beginMetadataField(&object, &meta)
+		m.beginMetadataLengthEdit(&object, &meta)
 		if err := scanObjectMeta(&meta, m); err != nil {
 			return err
 		}
-		m.endMetadataField()
+		m.dropUnusedLengthEdit()
 		m.parts++
 		m.end = object.pos
 	}
@@ -178,7 +178,7 @@ func scanObjectMeta(f *messageReader, m *scannedMeta) error {
 }
 
 // scanEntry reads an entry of a map. The last one of a name counts.
-func (l *mapLookup) scanEntry(f messageReader) error {
+func (l *labelOrAnnotationLookup) scanEntry(f messageReader) error {
 	var name, value string
 	for f.next() {
 		switch f.num {

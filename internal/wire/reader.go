@@ -171,7 +171,7 @@ type ListReader struct {
 func NewListReader(r io.Reader, encoding Encoding, o Options) *ListReader {
 	l := &ListReader{reader: reader{encoding: encoding, keepManagedFields: o.KeepManagedFields}}
 	if encoding == JSON {
-		l.items = &jsonItems{scanner: newStreamScanner(r, o.maxObjectSize())}
+		l.items = &jsonListReader{scanner: newStreamScanner(r, o.maxObjectSize())}
 	} else {
 		l.items = newProtobufItems(r, o.maxObjectSize())
 	}
@@ -211,9 +211,9 @@ type WatchReader struct {
 func NewWatchReader(r io.Reader, encoding Encoding, o Options) *WatchReader {
 	w := &WatchReader{kind: o.Kind, reader: reader{encoding: encoding, keepManagedFields: o.KeepManagedFields}}
 	if encoding == JSON {
-		w.frames = &jsonFrames{newStreamScanner(r, o.maxObjectSize())}
+		w.frames = &jsonWatchReader{newStreamScanner(r, o.maxObjectSize())}
 	} else {
-		w.frames = &protobufFrames{streamWindow: streamWindow{r: r}, limit: o.maxObjectSize()}
+		w.frames = &protobufWatchReader{streamWindow: streamWindow{r: r}, limit: o.maxObjectSize()}
 	}
 	return w
 }
@@ -253,7 +253,7 @@ const initialEventsEnd = "k8s.io/initial-events-end"
 
 // readBookmark reads a BOOKMARK event.
 func (r *WatchReader) readBookmark(e *WatchEvent) error {
-	m := scannedMeta{lookup: mapLookup{in: metaAnnotations, name: initialEventsEnd}}
+	m := scannedMeta{lookup: labelOrAnnotationLookup{in: metaAnnotations, name: initialEventsEnd}}
 	if err := scanMetadata(r.encoding, r.frame.object, &m); err != nil {
 		return shiftErrorOffset(err, r.frame.offset)
 	}

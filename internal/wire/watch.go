@@ -15,14 +15,14 @@ const (
 	frameHeader = 4
 )
 
-// protobufFrames reads the frames of a watch in protobuf. Each has a length and a
+// protobufWatchReader reads the frames of a watch in protobuf. Each has a length and a
 // metav1.WatchEvent, whose object is in an envelope.
-type protobufFrames struct {
+type protobufWatchReader struct {
 	streamWindow
 	limit int
 }
 
-func (p *protobufFrames) next(f *frame) error {
+func (p *protobufWatchReader) next(f *frame) error {
 	if err := p.fillAtLeast(frameHeader); err != nil {
 		if p.size() == 0 {
 			return err // the end between two frames
@@ -43,7 +43,7 @@ func (p *protobufFrames) next(f *frame) error {
 	return readEvent(event, f)
 }
 
-func (p *protobufFrames) more() bool {
+func (p *protobufWatchReader) more() bool {
 	rest := p.bytes()
 	return len(rest) >= frameHeader && uint64(len(rest)) >= frameHeader+uint64(binary.BigEndian.Uint32(rest))
 }
@@ -82,10 +82,10 @@ func readEvent(event messageReader, f *frame) error {
 	return nil
 }
 
-// jsonFrames reads the frames of a watch in JSON. Each is a document with a type and an object.
-type jsonFrames struct{ scanner }
+// jsonWatchReader reads the frames of a watch in JSON. Each is a document with a type and an object.
+type jsonWatchReader struct{ scanner }
 
-func (j *jsonFrames) next(f *frame) error {
+func (j *jsonWatchReader) next(f *frame) error {
 	s := &j.scanner
 	if err := s.nextDocument(); err != nil {
 		return err
@@ -97,7 +97,7 @@ func (j *jsonFrames) next(f *frame) error {
 }
 
 // more looks for the end of a line, because servers write each frame on one line.
-func (j *jsonFrames) more() bool {
+func (j *jsonWatchReader) more() bool {
 	rest := bytes.TrimLeft(j.buf[j.pos:], " \t\r\n")
 	return bytes.IndexByte(rest, '\n') >= 0
 }
@@ -109,7 +109,7 @@ func (s *scanner) scanEvent(f *frame) (bad error) {
 		s.failUnexpected("an event")
 		return nil
 	}
-	s.openBracket()
+	s.enterObjectOrArray()
 	var name, object stringSpan
 	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
 		switch what, c := s.keyBytes(key), s.peek(); {
@@ -117,7 +117,7 @@ func (s *scanner) scanEvent(f *frame) (bad error) {
 			name, _ = s.scanString()
 		case what == "object" && c == '{':
 			object.start = s.pos
-			s.scanObject(f)
+			s.scanFrameObject(f)
 			object.end = s.pos
 		default:
 			if (what == "type" || what == "object") && c != 'n' && bad == nil {

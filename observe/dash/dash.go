@@ -51,7 +51,7 @@ type Dashboard struct {
 
 	mu          sync.Mutex // guards the fields below
 	controllers []*recorder
-	informers   []*informerView
+	informers   []*standaloneInformer
 }
 
 // New returns a dashboard that shows nothing yet.

@@ -61,7 +61,7 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 		v = r.snapshot()
 	}
 	i, known := v.places[k]
-	var found entry
+	var found keyEntry
 	switch {
 	case known:
 		found = v.keys[i]
@@ -80,7 +80,7 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 		}
 	}
 	details.Key = r.keyDocument(found)
-	details.Loop = r.loopOf(&found, now)
+	details.Loop = r.detectHotLoop(&found, now)
 	for _, informer := range r.informers() {
 		if informer.Synced && isFailing(&informer) {
 			details.Stale = append(details.Stale, dashapi.Stale{Informer: ids[informerID(&informer)], Since: informer.Since})
@@ -141,7 +141,7 @@ func (d *Dashboard) redactedObject(kind kube.Kind, object *watch.Object) *dashap
 }
 
 // addHistory adds the remembered runs and dropped changes of a key.
-func (r *recorder) addHistory(k *entry, d *dashapi.KeyDetails) {
+func (r *recorder) addHistory(k *keyEntry, d *dashapi.KeyDetails) {
 	m := r.copyHistory(k.name)
 	if m.dropped.Count > 0 {
 		d.Dropped = &m.dropped
@@ -158,7 +158,7 @@ func (r *recorder) addHistory(k *entry, d *dashapi.KeyDetails) {
 }
 
 // stepTimes returns when the newest change of a key reached each step.
-func stepTimes(k *entry, runs []*finishedRun) *dashapi.Steps {
+func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 	s := &dashapi.Steps{Stored: new(0.0)}
 	at := func(t time.Time) *float64 { return new(max(0, t.Sub(s.Received).Seconds())) }
 	if c := k.cause; c != nil && !c.Tried && !c.Received.IsZero() && (k.State == queued || k.State == running) {
@@ -172,7 +172,7 @@ func stepTimes(k *entry, runs []*finishedRun) *dashapi.Steps {
 		return nil
 	}
 	i := len(runs) - 1
-	for i > 0 && !slices.ContainsFunc(runs[i].changes, func(c *change) bool { return c.Kind != "" }) {
+	for i > 0 && !slices.ContainsFunc(runs[i].changes, func(c *runCause) bool { return c.Kind != "" }) {
 		i-- // tries that follow a change belong to it
 	}
 	first := runs[i]
@@ -193,7 +193,7 @@ func (r *recorder) runDocument(run *finishedRun) dashapi.Run {
 	shown := run.Run
 	shown.Key = r.keyID(run.key)
 	for _, c := range run.changes {
-		shown.Causes = append(shown.Causes, r.changeDocument(c))
+		shown.Causes = append(shown.Causes, r.causeDocument(c))
 	}
 	return shown
 }

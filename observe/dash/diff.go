@@ -19,9 +19,9 @@ const (
 	maxValue  = 400 // bytes of a value in it
 )
 
-// changeDocument returns the document of a change. The first call adds the author and the changed
+// causeDocument returns the document of a change. The first call adds the author and the changed
 // fields, if the versions are still remembered.
-func (r *recorder) changeDocument(c *change) dashapi.Cause {
+func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 	r.mu.Lock()
 	shown, v := c.Cause, c.versions
 	r.mu.Unlock()

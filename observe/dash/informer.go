@@ -16,8 +16,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// informerView is an informer that no controller uses.
-type informerView struct {
+// standaloneInformer is an informer that no controller uses.
+type standaloneInformer struct {
 	status  func() observe.Informer
 	samples samples
 }
@@ -28,23 +28,23 @@ func (d *Dashboard) ShowInformer(ctx context.Context, status func() observe.Info
 	if d == nil {
 		return
 	}
-	l := &informerView{status: status}
+	l := &standaloneInformer{status: status}
 	d.mu.Lock()
 	d.informers = append(d.informers, l)
 	d.mu.Unlock()
 	defer func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.informers = slices.DeleteFunc(d.informers, func(other *informerView) bool { return other == l })
+		d.informers = slices.DeleteFunc(d.informers, func(other *standaloneInformer) bool { return other == l })
 	}()
 	wait.NonSlidingUntil(func() {
-		s := informerOf(status())
+		s := informerDocument(status())
 		l.samples.add(sample{time: time.Now(), events: map[string]uint64{informerID(&s): s.Counts.Events}})
 	}, step, ctx.Done())
 }
 
-// informerOf converts the state of an informer for the documents.
-func informerOf(status observe.Informer) dashapi.Informer {
+// informerDocument converts the state of an informer for the documents.
+func informerDocument(status observe.Informer) dashapi.Informer {
 	kind, s := status.Kind, status.Status
 	r := s.Reflector
 	i := dashapi.Informer{

@@ -121,7 +121,7 @@ func (q *keyQuery) compare(p, other *sortPosition) int {
 var urgency = map[string]float64{parked: 0, retrying: 1, running: 2, queued: 3}
 
 // positionOf returns the position of a key.
-func (q *keyQuery) positionOf(controller string, k *entry) sortPosition {
+func (q *keyQuery) positionOf(controller string, k *keyEntry) sortPosition {
 	p := sortPosition{Since: math.MaxInt64, Controller: controller, Key: k.name}
 	if !k.Since.IsZero() {
 		p.Since = k.Since.UnixMicro()
@@ -150,7 +150,7 @@ func (q *keyQuery) positionOf(controller string, k *entry) sortPosition {
 type keyRow struct {
 	sortPosition
 	recorder *recorder
-	entry    entry
+	entry    keyEntry
 }
 
 // keySearch is one pass over all keys. It sorts no more than two pages at a time.
@@ -170,7 +170,7 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 	controllers, _ := d.controllersAndInformers()
 	for _, r := range controllers {
 		s.list.Controllers = append(s.list.Controllers, r.name)
-		r.forEachKey(func(k *entry) { s.addKey(r, k) })
+		r.forEachKey(func(k *keyEntry) { s.addKey(r, k) })
 		if s.text != "" {
 			s.addDeletedKeys(r)
 		}
@@ -188,12 +188,12 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 }
 
 // forEachKey calls visit for all keys of a controller.
-func (r *recorder) forEachKey(visit func(*entry)) {
+func (r *recorder) forEachKey(visit func(*keyEntry)) {
 	v := r.snapshot()
 	for i := range v.keys {
 		visit(&v.keys[i])
 	}
-	var k entry
+	var k keyEntry
 	for _, name := range v.objects {
 		if _, known := v.places[name]; known {
 			continue
@@ -204,8 +204,8 @@ func (r *recorder) forEachKey(visit func(*entry)) {
 }
 
 // idleEntry is the state of an object whose key is not in the queue.
-func (v *controllerSnapshot) idleEntry(name watch.Key) entry {
-	k := entry{name: name, Key: dashapi.Key{Kind: v.status.ObjectKind, State: done}}
+func (v *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
+	k := keyEntry{name: name, Key: dashapi.Key{Kind: v.status.ObjectKind, State: done}}
 	if v.status.State == notStarted {
 		k.State = queued
 	}
@@ -216,7 +216,7 @@ func (v *controllerSnapshot) idleEntry(name watch.Key) entry {
 }
 
 // historyOnlyEntry is the state of a key that has only remembered runs.
-func (v *controllerSnapshot) historyOnlyEntry(name watch.Key) entry {
+func (v *controllerSnapshot) historyOnlyEntry(name watch.Key) keyEntry {
 	k := v.idleEntry(name)
 	if last := v.ended[name]; last.failed {
 		k.State, k.Error = abandoned, last.Error
@@ -225,12 +225,12 @@ func (v *controllerSnapshot) historyOnlyEntry(name watch.Key) entry {
 }
 
 // addKey counts a key, and adds it to the page if it matches the query.
-func (s *keySearch) addKey(r *recorder, k *entry) {
+func (s *keySearch) addKey(r *recorder, k *keyEntry) {
 	s.list.Total++
 	s.namespaces.Insert(k.name.Namespace)
 	s.kinds.Insert(k.Kind)
 	if s.controller != "" && s.controller != r.name || s.namespace != "" && s.namespace != k.name.Namespace ||
-		s.kind != "" && s.kind != k.Kind || !s.contains(k) {
+		s.kind != "" && s.kind != k.Kind || !s.matchesText(k) {
 		return
 	}
 	countKey(&s.list.Counts, k.State)
@@ -260,7 +260,7 @@ func (s *keySearch) addDeletedKeys(r *recorder) {
 	v := r.snapshot()
 	for name := range v.ended {
 		k := v.historyOnlyEntry(name)
-		if _, known := v.places[name]; known || !s.contains(&k) {
+		if _, known := v.places[name]; known || !s.matchesText(&k) {
 			continue
 		}
 		if _, exists := r.controller.Object(name); !exists {
@@ -269,8 +269,8 @@ func (s *keySearch) addDeletedKeys(r *recorder) {
 	}
 }
 
-// contains looks for the text in the name, which is in lower case, and in the last error.
-func (s *keySearch) contains(k *entry) bool {
+// matchesText looks for the text in the name, which is in lower case, and in the last error.
+func (s *keySearch) matchesText(k *keyEntry) bool {
 	switch {
 	case s.text == "", strings.Contains(k.name.Name, s.text), strings.Contains(k.name.Namespace, s.text):
 		return true
@@ -281,15 +281,15 @@ func (s *keySearch) contains(k *entry) bool {
 }
 
 // keyDocument completes an entry with the ID and the cause, which only the keys on the page need.
-func (r *recorder) keyDocument(k entry) dashapi.Key {
+func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 	k.ID = r.keyID(k.name)
 	m, due := r.copyHistory(k.name), k.State == queued || k.State == running
 	switch last := m.lastRun(); {
 	case k.State == elsewhere:
 	case k.cause != nil && (due || !k.cause.Tried):
-		k.Cause = new(r.changeDocument(m.changeOf(*k.cause, k.Since)))
+		k.Cause = new(r.causeDocument(m.newRunCause(*k.cause, k.Since)))
 	case !due && last != nil && len(last.changes) > 0:
-		k.Cause = new(r.changeDocument(last.changes[len(last.changes)-1]))
+		k.Cause = new(r.causeDocument(last.changes[len(last.changes)-1]))
 	}
 	return k.Key
 }

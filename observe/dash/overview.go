@@ -12,7 +12,7 @@ import (
 
 // controllersAndInformers returns the controllers and informers, in the order in which they were
 // added.
-func (d *Dashboard) controllersAndInformers() ([]*recorder, []*informerView) {
+func (d *Dashboard) controllersAndInformers() ([]*recorder, []*standaloneInformer) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.controllers), slices.Clone(d.informers)
@@ -69,7 +69,7 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 		}
 	}
 	for _, l := range informers {
-		s := informerOf(l.status())
+		s := informerDocument(l.status())
 		s.Handlers = []dashapi.Handler{} // these handlers belong to no controller
 		add(s, l.samples.all())
 	}
@@ -293,15 +293,15 @@ var panicked = strings.TrimSuffix((&workqueue.PanicError{}).Error(), "<nil>")
 func (r *recorder) loopingKeys(now time.Time) []dashapi.Attention {
 	var list []dashapi.Attention
 	for _, k := range r.snapshot().keys {
-		if l := r.loopOf(&k, now); l != nil {
+		if l := r.detectHotLoop(&k, now); l != nil {
 			list = append(list, dashapi.Attention{Code: "loop", Key: r.keyID(k.name), Field: l.Field, Runs: l.Runs, Since: l.Since})
 		}
 	}
 	return list
 }
 
-// loopOf returns the hot loop of a key, or nil.
-func (r *recorder) loopOf(k *entry, now time.Time) *dashapi.Loop {
+// detectHotLoop returns the hot loop of a key, or nil.
+func (r *recorder) detectHotLoop(k *keyEntry, now time.Time) *dashapi.Loop {
 	if k.loop == nil {
 		return nil
 	}
@@ -309,7 +309,7 @@ func (r *recorder) loopOf(k *entry, now time.Time) *dashapi.Loop {
 	l := &dashapi.Loop{Runs: max(1, int(float64(k.loop.Runs)/minutes)), Since: k.loop.Since}
 	for _, run := range slices.Backward(r.copyHistory(k.name).runs) {
 		for _, c := range run.changes {
-			if fields := r.changeDocument(c).Diff; len(fields) > 0 {
+			if fields := r.causeDocument(c).Diff; len(fields) > 0 {
 				l.Field = fields[0].Path
 				return l
 			}

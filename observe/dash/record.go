@@ -38,7 +38,7 @@ type recorder struct {
 	keys           map[watch.Key]*keyHistory
 	failed, others list.List      // of keys, the least recently used first
 	last           []*finishedRun // of all keys, the newest last
-	versions       []*change      // that have their versions, the oldest first
+	versions       []*runCause    // that have their versions, the oldest first
 	bytes          int            // of those versions
 	started        uint64         // runs
 	counts         dashapi.ControllerCounts
@@ -62,11 +62,11 @@ type finishedRun struct {
 	key     watch.Key
 	failed  bool
 	next    time.Duration
-	changes []*change
+	changes []*runCause
 }
 
-// change is a cause of a run. describe completes its document.
-type change struct {
+// runCause is a cause of a run. describe completes its document.
+type runCause struct {
 	dashapi.Cause
 	received time.Time
 	versions *observe.Cause // nil once they are compared or forgotten
@@ -115,12 +115,12 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 		if cause.Tried && (i < len(ended.Causes)-1 || len(this.changes) > 0) {
 			continue // an earlier run shows it
 		}
-		c := m.changeOf(cause, ended.Started)
+		c := m.newRunCause(cause, ended.Started)
 		if ended.Absence == observe.Unselected && cause.Old == ended.Last && c.Event == "deleted" {
 			c.Event = this.Absence
 		}
 		m.manual = m.manual && c.Type != "manual"
-		r.keepVersions(c)
+		r.trackAndEvictVersions(c)
 		this.changes = append(this.changes, c)
 	}
 	m.add(this)
@@ -136,9 +136,9 @@ func truncate(text string) string {
 	return text
 }
 
-// changeOf converts a cause of the run that follows those of m, and is queued or starts at a time.
-func (m *keyHistory) changeOf(cause observe.Cause, at time.Time) *change {
-	c := &change{Cause: dashapi.Cause{Type: string(cause.Reason), Time: cause.Queued, Merged: cause.Merged}, received: cause.Received}
+// newRunCause converts a cause of the run that follows those of m, and is queued or starts at a time.
+func (m *keyHistory) newRunCause(cause observe.Cause, at time.Time) *runCause {
+	c := &runCause{Cause: dashapi.Cause{Type: string(cause.Reason), Time: cause.Queued, Merged: cause.Merged}, received: cause.Received}
 	last := m.lastRun()
 	switch {
 	case cause.Tried:
@@ -164,8 +164,8 @@ func (m *keyHistory) changeOf(cause observe.Cause, at time.Time) *change {
 	return c
 }
 
-// keepVersions counts the versions of a change, and forgets the oldest ones. The caller holds mu.
-func (r *recorder) keepVersions(c *change) {
+// trackAndEvictVersions counts the versions of a change, and forgets the oldest ones. The caller holds mu.
+func (r *recorder) trackAndEvictVersions(c *runCause) {
 	if c.versions == nil {
 		return
 	}

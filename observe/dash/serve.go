@@ -131,11 +131,11 @@ func (d *Dashboard) acceptsHost(host string) bool {
 		host = name
 	}
 	host = strings.Trim(host, "[]")
-	return net.ParseIP(host) != nil || strings.EqualFold(host, "localhost") || d.hasName(host)
+	return net.ParseIP(host) != nil || strings.EqualFold(host, "localhost") || d.isConfiguredHost(host)
 }
 
-// hasName reports whether Options.Hosts contains a name.
-func (d *Dashboard) hasName(name string) bool {
+// isConfiguredHost reports whether Options.Hosts contains a name.
+func (d *Dashboard) isConfiguredHost(name string) bool {
 	return slices.ContainsFunc(d.options.Hosts, func(host string) bool { return strings.EqualFold(host, name) })
 }
 
@@ -226,7 +226,7 @@ func (d *Dashboard) authorize(r *http.Request) (code int, err error) {
 		return http.StatusForbidden, errReadOnly
 	}
 	origin, err := url.Parse(r.Header.Get("Origin"))
-	if trusted := err == nil && d.hasName(origin.Hostname()); !trusted && d.origins.Check(r) != nil { // a proxy may change Host
+	if trusted := err == nil && d.isConfiguredHost(origin.Hostname()); !trusted && d.origins.Check(r) != nil { // a proxy may change Host
 		return http.StatusForbidden, fmt.Errorf("the request comes from another page: %s", r.Header.Get("Origin"))
 	}
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {

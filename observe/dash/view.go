@@ -19,13 +19,13 @@ type controllerSnapshot struct {
 	status   dashapi.Controller
 	handlers string // the name of its event handlers
 	objects  []watch.Key
-	keys     []entry
+	keys     []keyEntry
 	places   map[watch.Key]int          // in keys
 	ended    map[watch.Key]*finishedRun // the last runs of remembered keys
 }
 
-// entry is a key and its document, without ID and Cause: see recorder.keyDocument.
-type entry struct {
+// keyEntry is a key and its document, without ID and Cause: see recorder.keyDocument.
+type keyEntry struct {
 	name watch.Key
 	dashapi.Key
 	cause *observe.Cause
@@ -63,9 +63,9 @@ func (r *recorder) snapshot() *controllerSnapshot {
 		c.State = notStarted
 	}
 	addReplicas(c, s.Replicas)
-	v.keys, v.places = make([]entry, len(keys)), make(map[watch.Key]int, len(keys))
+	v.keys, v.places = make([]keyEntry, len(keys)), make(map[watch.Key]int, len(keys))
 	for i, k := range keys {
-		v.places[k.Key], v.keys[i] = i, entry{k.Key, dashapi.Key{
+		v.places[k.Key], v.keys[i] = i, keyEntry{k.Key, dashapi.Key{
 			Kind: c.ObjectKind, State: string(k.State), Since: k.Since, Tries: k.Tries, Error: truncate(k.Error), Next: k.Next, Holder: k.Holder,
 		}, k.Cause, k.Loop}
 		countKey(&c.Keys, string(k.State))
@@ -86,7 +86,7 @@ const notStarted = "not-started"
 func (r *recorder) informers() []dashapi.Informer {
 	var list []dashapi.Informer
 	for _, s := range r.controller.Status().Informers {
-		list = append(list, informerOf(s))
+		list = append(list, informerDocument(s))
 	}
 	return list
 }

@@ -56,7 +56,7 @@ type streamLine struct {
 	FieldSelector string `json:"fieldSelector,omitempty"`
 }
 
-func lineOf(s Stream) streamLine {
+func newStreamLine(s Stream) streamLine {
 	return streamLine{
 		Group: s.Kind.GVK.Group, Version: s.Kind.GVK.Version, Kind: s.Kind.GVK.Kind,
 		Resource: s.Kind.GVR.Resource, Singular: s.Kind.Singular, Namespaced: s.Kind.Namespaced,
@@ -64,7 +64,7 @@ func lineOf(s Stream) streamLine {
 	}
 }
 
-// toStream is the inverse of lineOf. Recorded objects are always in JSON.
+// toStream is the inverse of newStreamLine. Recorded objects are always in JSON.
 func (l streamLine) toStream() Stream {
 	gvk := schema.GroupVersionKind{Group: l.Group, Version: l.Version, Kind: l.Kind}
 	return Stream{

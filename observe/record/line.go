@@ -95,7 +95,7 @@ func (l *line) toEvent(streams int) (Event, error) {
 	}
 	e.Stream = *l.Stream
 	var err error
-	if e.Cause, err = causeOf(l.Cause); err != nil {
+	if e.Cause, err = parseCause(l.Cause); err != nil {
 		return Event{}, err
 	}
 	if l.Object == nil || bytes.Equal(l.Object, []byte("null")) {
@@ -115,8 +115,8 @@ func (l *line) toEvent(streams int) (Event, error) {
 	return e, nil
 }
 
-// causeOf reads what Cause.String writes.
-func causeOf(text string) (watch.Cause, error) {
+// parseCause reads what Cause.String writes.
+func parseCause(text string) (watch.Cause, error) {
 	for _, cause := range [...]watch.Cause{watch.CauseInitial, watch.CauseWatch, watch.CauseRelist} {
 		if cause.String() == text {
 			return cause, nil

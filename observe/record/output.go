@@ -50,17 +50,17 @@ func (w *frameWriter) close() error {
 	return out.Close()
 }
 
-// plainWriter turns an io.Writer into an Output. Close leaves the writer open.
-type plainWriter struct{ io.Writer }
+// nopCloseOutput turns an io.Writer into an Output. Close leaves the writer open.
+type nopCloseOutput struct{ io.Writer }
 
 // Close implements Output.
-func (plainWriter) Close() error { return nil }
+func (nopCloseOutput) Close() error { return nil }
 
 // Truncate implements Output.
-func (plainWriter) Truncate(int64) error { return errors.ErrUnsupported }
+func (nopCloseOutput) Truncate(int64) error { return errors.ErrUnsupported }
 
 // Sync implements Output.
-func (plainWriter) Sync() error { return nil }
+func (nopCloseOutput) Sync() error { return nil }
 
 // NotEmptyError is returned when the file to record to already has content.
 type NotEmptyError struct{ Path string }

@@ -104,7 +104,7 @@ type Stats struct {
 // New returns a Recorder that writes to w. Nothing is written
 // before Run, Flush or Close. New returns an error if Options.Redact is invalid.
 func New(w io.Writer, o Options) (*Recorder, error) {
-	return newRecorder(&frameWriter{out: plainWriter{w}}, o)
+	return newRecorder(&frameWriter{out: nopCloseOutput{w}}, o)
 }
 
 func newRecorder(out *frameWriter, o Options) (*Recorder, error) {
@@ -139,7 +139,7 @@ func (r *Recorder) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-ticker.C:
-			r.noteSynced()
+			r.writePendingSyncedLines()
 			_ = r.Flush() // r.failed is closed after an error
 		case <-r.failed:
 			return r.Close()
@@ -161,7 +161,7 @@ func (r *Recorder) Flush() error {
 // Close ends the recording and closes its file. It returns the write error, if
 // there was one. Further calls have no effect.
 func (r *Recorder) Close() error {
-	r.noteSynced()
+	r.writePendingSyncedLines()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.failure == nil {
@@ -224,7 +224,7 @@ func (r *Recorder) headerLine() *line {
 		Server: r.header.Server, Redacted: r.header.Redacted,
 	}
 	for _, t := range r.taps {
-		l.Streams = append(l.Streams, lineOf(t.stream))
+		l.Streams = append(l.Streams, newStreamLine(t.stream))
 	}
 	return l
 }
@@ -273,7 +273,7 @@ func (r *Recorder) Tap(kind kube.Kind, o kube.SourceOptions) *Tap {
 	t.index = len(r.taps)
 	r.taps = append(r.taps, t)
 	if r.begun {
-		described := lineOf(t.stream)
+		described := newStreamLine(t.stream)
 		r.appendLine(&line{Record: newStream, Time: time.Now(), New: &described, Stream: &t.index})
 	}
 	return t

@@ -67,18 +67,18 @@ func (t *Tap) Await(synced <-chan struct{}) {
 	t.waits = synced
 }
 
-// noteSynced writes the Synced lines of streams without new events.
-func (r *Recorder) noteSynced() {
+// writePendingSyncedLines writes the Synced lines of streams without new events.
+func (r *Recorder) writePendingSyncedLines() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, t := range r.taps {
-		t.checkSynced(time.Now())
+		t.writeLineIfSynced(time.Now())
 	}
 }
 
-// checkSynced writes the Synced line once the awaited channel is closed. The
+// writeLineIfSynced writes the Synced line once the awaited channel is closed. The
 // caller holds the recorder's mu.
-func (t *Tap) checkSynced(at time.Time) {
+func (t *Tap) writeLineIfSynced(at time.Time) {
 	select {
 	case <-t.waits:
 		t.waits = nil
@@ -107,7 +107,7 @@ func (t *Tap) Record(at time.Time, e informer.Event) {
 	if r.failure != nil {
 		return
 	}
-	t.checkSynced(at)
+	t.writeLineIfSynced(at)
 	r.stats.Events++
 	r.appendLine(l)
 }

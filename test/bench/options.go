@@ -46,7 +46,7 @@ func parse(args []string) (*options, error) {
 	if *match == "" && !*real {
 		*match = "pods|json|idle|queue"
 	}
-	if o.rows, err = pattern("rows", *match, rows.Groups()); err != nil {
+	if o.rows, err = compileFlagRegexp("rows", *match, rows.Groups()); err != nil {
 		return nil, err
 	}
 	known := append(slices.Clone(rows.Sides), "floor")
@@ -55,12 +55,12 @@ func parse(args []string) (*options, error) {
 			return nil, fmt.Errorf("-sides: %q is none of %s", name, strings.Join(known, ", "))
 		}
 	}
-	return o, o.prepare()
+	return o, o.checkOutputWritable()
 }
 
-// pattern compiles the regular expression of a flag, which must match one of the
+// compileFlagRegexp compiles the regular expression of a flag, which must match one of the
 // names.
-func pattern(flag, value string, names []string) (*regexp.Regexp, error) {
+func compileFlagRegexp(flag, value string, names []string) (*regexp.Regexp, error) {
 	p, err := regexp.Compile(value)
 	if err != nil {
 		return nil, fmt.Errorf("-%s: %w", flag, err)
@@ -71,8 +71,8 @@ func pattern(flag, value string, names []string) (*regexp.Regexp, error) {
 	return p, nil
 }
 
-// prepare checks that the results can be written.
-func (o *options) prepare() error {
+// checkOutputWritable checks that the results can be written.
+func (o *options) checkOutputWritable() error {
 	if o.profiles != "" {
 		if err := os.MkdirAll(o.profiles, 0o755); err != nil {
 			return fmt.Errorf("-profiles: %w", err)

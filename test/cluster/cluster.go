@@ -75,7 +75,7 @@ func New(ctx context.Context, o Options) (*Cluster, error) {
 		return nil, errors.Join(err, os.RemoveAll(c.dir))
 	}
 	if err = c.startServers(ctx, bin, o.APIServerArgs); err == nil && o.Nodes > 0 {
-		err = c.startNodes(ctx, bin, o.Nodes)
+		err = c.startControllersAndNodes(ctx, bin, o.Nodes)
 	}
 	if err != nil {
 		log, _ := os.ReadFile(c.LogPath())

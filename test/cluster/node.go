@@ -11,9 +11,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// startNodes starts the controllers, creates the nodes and waits until they accept pods. kwok makes
+// startControllersAndNodes starts the controllers, creates the nodes and waits until they accept pods. kwok makes
 // them ready, and the controllers remove the taint of a new node.
-func (c *Cluster) startNodes(ctx context.Context, bin string, count int) error {
+func (c *Cluster) startControllersAndNodes(ctx context.Context, bin string, count int) error {
 	for name, args := range map[string][]string{
 		managerBinary.name:   {"--leader-elect=false", "--secure-port=0", "--kube-api-qps=500", "--kube-api-burst=500"},
 		schedulerBinary.name: {"--leader-elect=false", "--secure-port=0"},

@@ -65,7 +65,7 @@ func (n *normalizer) collectVersions(at any) {
 		}
 	case map[string]any:
 		meta, _ := x["metadata"].(map[string]any)
-		if v, ok := parseVersion(meta["resourceVersion"]); ok && !isMark(x) {
+		if v, ok := parseVersion(meta["resourceVersion"]); ok && !isListOrBookmark(x) {
 			n.versions = append(n.versions, v)
 		}
 		for _, value := range x {
@@ -74,10 +74,10 @@ func (n *normalizer) collectVersions(at any) {
 	}
 }
 
-// isMark reports whether the version in a document is a point in the server's
+// isListOrBookmark reports whether the version in a document is a point in the server's
 // history, as in lists and bookmarks, and not the version of an object. Writes of
 // other clients change such versions.
-func isMark(object map[string]any) bool {
+func isListOrBookmark(object map[string]any) bool {
 	meta, _ := object["metadata"].(map[string]any)
 	return meta["uid"] == nil
 }
@@ -108,7 +108,7 @@ func (n *normalizer) normalizeValue(at any, key, parent string) any {
 }
 
 func (n *normalizer) normalizeObject(x map[string]any, parent string) any {
-	mark := isMark(x)
+	mark := isListOrBookmark(x)
 	prefix, _ := x["generateName"].(string)
 	for _, key := range slices.Sorted(maps.Keys(x)) { // sorted: uids are numbered as they appear
 		value := x[key]

@@ -87,7 +87,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		}
 		all = append(all, row)
 	}
-	return errors.Join(append(failed, all.print(out))...)
+	return errors.Join(append(failed, all.printAndCheckThresholds(out))...)
 }
 
 // compareServers runs a suite on harktest and on the real server.

@@ -26,7 +26,7 @@ type testBinary struct {
 
 // buildTests compiles the tests of a suite.
 func buildTests(ctx context.Context, folder string, s suite) (*testBinary, error) {
-	source, err := copyModule(ctx, folder)
+	source, err := prepareControllerRuntime(ctx, folder)
 	if err != nil {
 		return nil, err
 	}
@@ -44,9 +44,9 @@ func buildTests(ctx context.Context, folder string, s suite) (*testBinary, error
 	return p, nil
 }
 
-// copyModule copies the module into the folder, where tests may write, and returns the copy.
+// prepareControllerRuntime copies the module into the folder, where tests may write, and returns the copy.
 // It raises the copy's requirements to Hark's, so that the libraries are compiled once.
-func copyModule(ctx context.Context, folder string) (string, error) {
+func prepareControllerRuntime(ctx context.Context, folder string) (string, error) {
 	source := filepath.Join(folder, "source")
 	if _, err := os.Stat(source); err == nil {
 		return source, nil

@@ -53,9 +53,9 @@ type report []row
 // tolerated is the share of the tests that pass on the real server and may fail on harktest.
 const tolerated = 0.005
 
-// print writes the table, the tests that fail on harktest alone, and the sum. It fails if
+// printAndCheckThresholds writes the table, the tests that fail on harktest alone, and the sum. It fails if
 // a suite is below its floor, or if more tests than tolerated fail on harktest alone.
-func (rows report) print(out io.Writer) error {
+func (rows report) printAndCheckThresholds(out io.Writer) error {
 	fmt.Fprintf(out, "| %-50s | tests | harktest | real | s harktest | s real |\n|%s|--:|--:|--:|--:|--:|\n", "suite", strings.Repeat("-", 52))
 	var failed, low []string
 	passed, expected := 0, 0

@@ -68,7 +68,7 @@ func TestReport_countsTestsThatPassOnTheRealServer(t *testing.T) {
 		{row{suite: low, fake: fake}, "SUITES passed 1 of 3\n", false},
 	} {
 		var out strings.Builder
-		err := report{c.row}.print(&out)
+		err := report{c.row}.printAndCheckThresholds(&out)
 		if !strings.HasSuffix(out.String(), c.want) || (err == nil) != c.ok {
 			t.Errorf("the report is\n%s\nerror %v; want it to end with %s and success %v", out.String(), err, c.want, c.ok)
 		}

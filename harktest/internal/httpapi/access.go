@@ -16,9 +16,9 @@ import (
 // one without the token.
 func (h *Handler) checkAccess(r *http.Request) error {
 	switch {
-	case isForeign(r):
+	case isCrossOrigin(r):
 		return forbiddenError("requests of web pages are refused")
-	case isRebound(r):
+	case isDNSRebinding(r):
 		return forbiddenError(fmt.Sprintf("the host %q is not this server: use 127.0.0.1 or localhost", r.Host))
 	case h.options.Token == "" || isPublic(r.URL.Path):
 		return nil
@@ -33,8 +33,8 @@ func forbiddenError(message string) error {
 	return apierrors.NewGenericServerResponse(http.StatusForbidden, "", schema.GroupResource{}, "", message, 0, true)
 }
 
-// isForeign reports whether a browser sent a request for a page of another origin.
-func isForeign(r *http.Request) bool {
+// isCrossOrigin reports whether a browser sent a request for a page of another origin.
+func isCrossOrigin(r *http.Request) bool {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" {
 		return site != "same-origin" && site != "none"
 	}
@@ -43,9 +43,9 @@ func isForeign(r *http.Request) bool {
 	return origin != "" && (err != nil || u.Host != r.Host)
 }
 
-// isRebound reports whether a request to a loopback address names another host. A
+// isDNSRebinding reports whether a request to a loopback address names another host. A
 // web page of that host could send it (DNS rebinding).
-func isRebound(r *http.Request) bool {
+func isDNSRebinding(r *http.Request) bool {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	if !ok || !local.IP.IsLoopback() {
 		return false

@@ -57,7 +57,7 @@ func (h *Handler) readObject(w http.ResponseWriter, r *http.Request, k *kind.Kin
 }
 
 func (h *Handler) readObjectOfKind(w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind, types []string) (runtime.Object, error) {
-	mediaType, err := bodyType(r, types)
+	mediaType, err := requestMediaType(r, types)
 	if err != nil {
 		return nil, err
 	}
@@ -102,11 +102,11 @@ func parseWriteOptions(w http.ResponseWriter, r *http.Request) (service.WriteOpt
 		o.Manager, _, _ = strings.Cut(r.UserAgent(), "/")
 	}
 	o.DryRun = len(query["dryRun"]) > 0
-	return o, validateOptions(r)
+	return o, validateWriteOptions(r)
 }
 
-// validateOptions checks the parameters that all writes share.
-func validateOptions(r *http.Request) error {
+// validateWriteOptions checks the parameters that all writes share.
+func validateWriteOptions(r *http.Request) error {
 	query := r.URL.Query()
 	dryRun, fields, manager := query["dryRun"], query.Get("fieldValidation"), query.Get("fieldManager")
 	switch r.Method {

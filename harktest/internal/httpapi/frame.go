@@ -22,7 +22,7 @@ type frameEncoder struct {
 
 // appendEvent appends the frame of a change.
 func (f *frameEncoder) appendEvent(dst []byte, t watch.EventType, v *object.Version) ([]byte, error) {
-	body, err := encodeForm(f.request, f.media, f.kind, v, !f.columnsSent)
+	body, err := encodeNegotiated(f.request, f.media, f.kind, v, !f.columnsSent)
 	if err != nil {
 		return dst, err
 	}
@@ -47,7 +47,7 @@ func (f *frameEncoder) appendFrame(dst []byte, t watch.EventType, body []byte) (
 func (f *frameEncoder) appendBookmark(dst []byte, version uint64, end bool) ([]byte, error) {
 	obj := f.kind.New()
 	m := obj.(metav1.Object) // kinds are objects by registration
-	m.SetResourceVersion(formatVersion(version))
+	m.SetResourceVersion(formatResourceVersion(version))
 	if end {
 		m.SetAnnotations(map[string]string{metav1.InitialEventsAnnotationKey: "true"})
 	}

@@ -76,7 +76,7 @@ func (h *Handler) streamJSON(w http.ResponseWriter, r *http.Request, k *kind.Kin
 		}
 		size += len(raw)
 	}
-	out, finish := h.bodyWriter(w, r, m, size)
+	out, finish := h.beginCompressibleResponse(w, r, m, size)
 	// All items were encoded above, so an error means that the client has
 	// disconnected.
 	_ = writeJSONList(out, k, list)
@@ -129,7 +129,7 @@ func (h *Handler) streamProtobuf(w http.ResponseWriter, r *http.Request, k *kind
 		}
 		size += protowire.SizeTag(2) + protowire.SizeBytes(len(raw))
 	}
-	out, finish := h.bodyWriter(w, r, m, size)
+	out, finish := h.beginCompressibleResponse(w, r, m, size)
 	prefix := object.AppendEnvelopeHeader(nil, listKind(k), size)
 	prefix = protowire.AppendBytes(protowire.AppendTag(prefix, 1, protowire.BytesType), head)
 	_, _ = out.Write(prefix)
@@ -149,9 +149,9 @@ func (h *Handler) streamProtobuf(w http.ResponseWriter, r *http.Request, k *kind
 // compressAbove is the size in bytes from which the API compresses a response.
 const compressAbove = 128 << 10
 
-// bodyWriter begins a response of about size bytes, compressed when it is large
+// beginCompressibleResponse begins a response of about size bytes, compressed when it is large
 // and the client accepts it.
-func (h *Handler) bodyWriter(w http.ResponseWriter, r *http.Request, m responseFormat, size int) (out io.Writer, finish func()) {
+func (h *Handler) beginCompressibleResponse(w http.ResponseWriter, r *http.Request, m responseFormat, size int) (out io.Writer, finish func()) {
 	w.Header().Set("Content-Type", m.encoding)
 	w.Header().Set("Cache-Control", "no-cache, private")
 	if size > compressAbove && !h.options.NoCompression && acceptsGzip(r) {

@@ -18,20 +18,20 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// responseForm is how objects are answered.
-type responseForm uint8
+// objectRepresentation is how objects are answered.
+type objectRepresentation uint8
 
 const (
-	asWhole    responseForm = iota // as they are
-	asTable                        // as rows of a metav1.Table
-	asPartial                      // as metav1.PartialObjectMetadata
-	asPartials                     // as metav1.PartialObjectMetadataList
+	asWhole    objectRepresentation = iota // as they are
+	asTable                                // as rows of a metav1.Table
+	asPartial                              // as metav1.PartialObjectMetadata
+	asPartials                             // as metav1.PartialObjectMetadataList
 )
 
 // responseFormat is the negotiated form of a response.
 type responseFormat struct {
 	encoding string // object.MediaJSON, MediaYAML or MediaProtobuf
-	form     responseForm
+	form     objectRepresentation
 	pretty   bool
 }
 
@@ -102,7 +102,7 @@ func negotiate(r *http.Request, k *kind.Kind, objects bool) (responseFormat, err
 		return m, service.GenericStatusError(http.StatusNotAcceptable, "406: Not Acceptable\n\nAvailable representations: "+strings.Join(types, ", "))
 	}
 	for _, c := range clauses {
-		form, ok := c.form()
+		form, ok := c.representation()
 		if !ok || form != asWhole && !objects {
 			continue
 		}
@@ -125,7 +125,7 @@ func negotiate(r *http.Request, k *kind.Kind, objects bool) (responseFormat, err
 func negotiateOne(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	m, err := negotiate(r, k, true)
 	if err == nil && m.form == asPartials {
-		err = checkResponseForm("PartialObjectMetadataList", "not a list", k, "")
+		err = checkListFormMismatch("PartialObjectMetadataList", "not a list", k, "")
 	}
 	return m, err
 }
@@ -134,22 +134,22 @@ func negotiateOne(r *http.Request, k *kind.Kind) (responseFormat, error) {
 func negotiateList(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	m, err := negotiate(r, k, true)
 	if err == nil && m.form == asPartial {
-		err = checkResponseForm("PartialObjectMetadata", "a list", k, "List")
+		err = checkListFormMismatch("PartialObjectMetadata", "a list", k, "List")
 	}
 	return m, err
 }
 
-// checkResponseForm returns the API's error if the client wants the form of a list for one
+// checkListFormMismatch returns the API's error if the client wants the form of a list for one
 // object, or the reverse.
-func checkResponseForm(wanted, is string, k *kind.Kind, suffix string) error {
+func checkListFormMismatch(wanted, is string, k *kind.Kind, suffix string) error {
 	group, _, _ := strings.Cut(k.GVK.Group, ".")
 	err := notAcceptableError(nil).(*apierrors.StatusError)
 	err.ErrStatus.Message = fmt.Sprintf("you requested %s, but the requested object is %s (*%s.%s%s)", wanted, is, cmp.Or(group, "core"), k.GVK.Kind, suffix)
 	return err
 }
 
-// form reads the parameters as, g and v of an Accept clause.
-func (c acceptClause) form() (responseForm, bool) {
+// representation reads the parameters as, g and v of an Accept clause.
+func (c acceptClause) representation() (objectRepresentation, bool) {
 	as, named := c.params["as"]
 	if !named {
 		return asWhole, true
@@ -198,8 +198,8 @@ func unsupportedMediaError(types []string) error {
 	}}
 }
 
-// bodyType returns the media type of a request's body; none means JSON.
-func bodyType(r *http.Request, types []string) (string, error) {
+// requestMediaType returns the media type of a request's body; none means JSON.
+func requestMediaType(r *http.Request, types []string) (string, error) {
 	header := r.Header.Get("Content-Type")
 	if header == "" {
 		return object.MediaJSON, nil

@@ -28,7 +28,7 @@ func (h *Handler) serveOpenAPI(w http.ResponseWriter, r *http.Request, parts []s
 	case slices.Equal(parts, []string{"v2"}):
 		if r.Header.Get("Accept") == openAPIProtobuf {
 			w.Header().Set("Content-Type", "application/octet-stream")
-			_, _ = w.Write(h.openAPIMessage())
+			_, _ = w.Write(h.openAPIV2Protobuf())
 			return nil
 		}
 		if !acceptsJSON(r) {
@@ -45,7 +45,7 @@ func (h *Handler) serveOpenAPI(w http.ResponseWriter, r *http.Request, parts []s
 		}
 		return h.writePlainJSON(w, r, map[string]any{"paths": paths})
 	case len(parts) > 1 && parts[0] == "v3":
-		return h.serveOpenAPIVersion(w, r, strings.Join(parts[1:], "/"))
+		return h.serveOpenAPIGroupVersion(w, r, strings.Join(parts[1:], "/"))
 	}
 	http.NotFound(w, r)
 	return nil
@@ -55,10 +55,10 @@ func (h *Handler) serveOpenAPI(w http.ResponseWriter, r *http.Request, parts []s
 // document is missing.
 const openAPIProtobuf = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
 
-// openAPIMessage returns version 2 of the document in protobuf. Field 1 is
+// openAPIV2Protobuf returns version 2 of the document in protobuf. Field 1 is
 // swagger, field 2 is info with a title and a version, and field 8 is paths. The
 // document describes no kind.
-func (h *Handler) openAPIMessage() []byte {
+func (h *Handler) openAPIV2Protobuf() []byte {
 	text := func(dst []byte, number protowire.Number, value string) []byte {
 		return protowire.AppendString(protowire.AppendTag(dst, number, protowire.BytesType), value)
 	}
@@ -77,7 +77,7 @@ func (h *Handler) openAPIInfo() map[string]any {
 	return map[string]any{"title": "Kubernetes", "version": h.options.Version.GitVersion}
 }
 
-func (h *Handler) serveOpenAPIVersion(w http.ResponseWriter, r *http.Request, path string) error {
+func (h *Handler) serveOpenAPIGroupVersion(w http.ResponseWriter, r *http.Request, path string) error {
 	for _, g := range h.service.Kinds().Groups() {
 		for _, v := range g.Versions {
 			if versionPath(g.Name, v.Name) == path {

@@ -66,7 +66,7 @@ func FuzzParseAccept(f *testing.F) {
 	f.Add("application/json;as=Table;g=meta.k8s.io;v=v1,*/*;q=0.1")
 	f.Fuzz(func(t *testing.T, header string) {
 		for _, c := range parseAccept(header) {
-			if form, ok := c.form(); ok && form == asTable && c.mediaType == "application/vnd.kubernetes.protobuf" {
+			if form, ok := c.representation(); ok && form == asTable && c.mediaType == "application/vnd.kubernetes.protobuf" {
 				t.Errorf("a table in protobuf was accepted of %q", header)
 			}
 		}

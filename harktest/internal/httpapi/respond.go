@@ -20,8 +20,8 @@ import (
 // protobufTail ends an Unknown message: an empty content encoding and type.
 const protobufTail = "\x1a\x00\x22\x00"
 
-// encodeVersion encodes one object as kind k sees it, with its apiVersion and kind.
-func encodeVersion(k *kind.Kind, v *object.Version, protobuf bool) ([]byte, error) {
+// encodeStoredObject encodes one object as kind k sees it, with its apiVersion and kind.
+func encodeStoredObject(k *kind.Kind, v *object.Version, protobuf bool) ([]byte, error) {
 	if protobuf {
 		raw, err := v.Protobuf(k)
 		return wrapInEnvelope(k.GVK, raw), err
@@ -38,7 +38,7 @@ func wrapInEnvelope(gvk schema.GroupVersionKind, raw []byte) []byte {
 	return append(append(object.AppendEnvelopeHeader(nil, gvk, len(raw)), raw...), protobufTail...)
 }
 
-// encodeObject is encodeVersion for an object that has no version, such as a
+// encodeObject is encodeStoredObject for an object that has no version, such as a
 // Status or a Scale.
 func encodeObject(gvk schema.GroupVersionKind, obj runtime.Object, protobuf bool) ([]byte, error) {
 	if message, ok := obj.(interface{ Marshal() ([]byte, error) }); ok && protobuf {
@@ -55,7 +55,7 @@ func (h *Handler) writeStoredObject(w http.ResponseWriter, r *http.Request, code
 	if err != nil {
 		return err
 	}
-	body, err := encodeForm(r, m, k, v, true)
+	body, err := encodeNegotiated(r, m, k, v, true)
 	if err != nil {
 		return apierrors.NewInternalError(err)
 	}
@@ -63,15 +63,15 @@ func (h *Handler) writeStoredObject(w http.ResponseWriter, r *http.Request, code
 	return nil
 }
 
-// encodeForm encodes one object in the negotiated form. columns names those of a table.
-func encodeForm(r *http.Request, m responseFormat, k *kind.Kind, v *object.Version, columns bool) ([]byte, error) {
+// encodeNegotiated encodes one object in the negotiated form. columns names those of a table.
+func encodeNegotiated(r *http.Request, m responseFormat, k *kind.Kind, v *object.Version, columns bool) ([]byte, error) {
 	switch m.form {
 	case asTable:
 		return encodeTable(r, k, &tableInput{versions: []*object.Version{v}, columns: columns})
 	case asPartial:
 		return encodeObject(partialKind, object.PartialMetadata(v.Meta()), m.isProtobuf())
 	}
-	return encodeVersion(k, v, m.isProtobuf())
+	return encodeStoredObject(k, v, m.isProtobuf())
 }
 
 // writeObject writes an object that is not stored.

@@ -58,7 +58,7 @@ func tableRow(k *kind.Kind, v *object.Version, include string) (metav1.TableRow,
 	case metav1.IncludeNone:
 		return row, nil
 	case metav1.IncludeObject:
-		raw, err = encodeVersion(k, v, false)
+		raw, err = encodeStoredObject(k, v, false)
 	default:
 		raw, err = json.Marshal(object.PartialMetadata(v.Meta()))
 	}

@@ -126,7 +126,7 @@ func (h *Handler) readDeleteOptions(r *http.Request) (metav1.DeleteOptions, erro
 		return o, err
 	}
 	if len(body) > 0 {
-		mediaType, err := bodyType(r, supportedMediaTypes(nil))
+		mediaType, err := requestMediaType(r, supportedMediaTypes(nil))
 		if err != nil {
 			return o, err
 		}
@@ -153,7 +153,7 @@ func (h *Handler) serveDelete(w http.ResponseWriter, r *http.Request, t service.
 	if err != nil {
 		return err
 	}
-	if !gone || returnsDeleted(t.Kind) {
+	if !gone || deleteReturnsObject(t.Kind) {
 		return h.writeStoredObject(w, r, http.StatusOK, t.Kind, version)
 	}
 	return h.writeObject(w, r, http.StatusOK, statusKind, &metav1.Status{
@@ -164,9 +164,9 @@ func (h *Handler) serveDelete(w http.ResponseWriter, r *http.Request, t service.
 	})
 }
 
-// returnsDeleted reports whether the response to a deletion is the object and not
+// deleteReturnsObject reports whether the response to a deletion is the object and not
 // a Status.
-func returnsDeleted(k *kind.Kind) bool {
+func deleteReturnsObject(k *kind.Kind) bool {
 	switch k.StorageName() {
 	case "pods", "services", "namespaces", "persistentvolumes", "persistentvolumeclaims", "serviceaccounts", "podtemplates", "resourcequotas",
 		"storageclasses.storage.k8s.io", "volumeattachments.storage.k8s.io", "csidrivers.storage.k8s.io", "csinodes.storage.k8s.io",
@@ -200,4 +200,4 @@ func parseListOptions(r *http.Request) (metainternal.ListOptions, error) {
 	return o, nil
 }
 
-func formatVersion(v uint64) string { return strconv.FormatUint(v, 10) }
+func formatResourceVersion(v uint64) string { return strconv.FormatUint(v, 10) }

@@ -111,7 +111,7 @@ func (d *Decoder) Decode(body []byte, mediaType string, gvk schema.GroupVersionK
 		return nil, ErrMediaType
 	}
 	if k := d.kinds.ByKind(gvk); k != nil && k.Custom {
-		if err := checkCustom(body, mediaType, gvk); err != nil {
+		if err := checkCustomResourceGVK(body, mediaType, gvk); err != nil {
 			return nil, err
 		}
 	}
@@ -201,9 +201,9 @@ func (d *Decoder) DecodeDeleteOptions(body []byte, mediaType string) (*metav1.De
 	return options, nil
 }
 
-// checkCustom rejects a custom resource without apiVersion and kind, or with those
+// checkCustomResourceGVK rejects a custom resource without apiVersion and kind, or with those
 // of another kind. Other objects may omit them.
-func checkCustom(body []byte, mediaType string, want schema.GroupVersionKind) error {
+func checkCustomResourceGVK(body []byte, mediaType string, want schema.GroupVersionKind) error {
 	asJSON := body
 	if mediaType == MediaYAML {
 		if converted, err := yaml.YAMLToJSON(body); err == nil {
@@ -233,7 +233,7 @@ func checkCustom(body []byte, mediaType string, want schema.GroupVersionKind) er
 func checkKind(actual, want schema.GroupVersionKind) error {
 	if actual.Kind != want.Kind || actual.Group != want.Group {
 		return apierrors.NewBadRequest(fmt.Sprintf("%s in version %q cannot be handled as a %s: converting (%s.%s) to (%s.%s): unknown conversion",
-			actual.Kind, actual.Version, want.Kind, actual.Version, actual.Kind, internalGroup(want.Group), want.Kind))
+			actual.Kind, actual.Version, want.Kind, actual.Version, actual.Kind, conversionErrorGroupName(want.Group), want.Kind))
 	}
 	if actual.Version != want.Version {
 		return apierrors.NewBadRequest(fmt.Sprintf("the API version in the data (%s) does not match the expected API version (%s)",
@@ -242,8 +242,8 @@ func checkKind(actual, want schema.GroupVersionKind) error {
 	return nil
 }
 
-// internalGroup returns the name of a group in the API's conversion errors.
-func internalGroup(group string) string {
+// conversionErrorGroupName returns the name of a group in the API's conversion errors.
+func conversionErrorGroupName(group string) string {
 	if group == "" {
 		return "core"
 	}

@@ -45,7 +45,7 @@ func (s *Service) fieldManager(t Target) (*fieldManager, error) {
 }
 
 func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
-	c := fieldConverter{kinds: kinds, custom: t.Kind.CustomResources()}
+	c := fieldManagerScheme{kinds: kinds, custom: t.Kind.CustomResources()}
 	gv := t.Kind.GVK.GroupVersion()
 	if scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() {
 		types := applyconfigurations.NewTypeConverter(scheme.Scheme)
@@ -60,16 +60,16 @@ func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
 	return managedfields.NewDefaultCRDFieldManager(types, c, c, c, t.Kind.GVK, gv, t.Subresource, nil)
 }
 
-// fieldConverter is the part of a scheme that a field manager needs. A stored built-in
+// fieldManagerScheme is the part of a scheme that a field manager needs. A stored built-in
 // kind has one version, so only custom resources are converted to other versions: to those
 // that managers have used.
-type fieldConverter struct {
+type fieldManagerScheme struct {
 	kinds  *kind.Registry
 	custom kind.CustomResources // nil for none
 }
 
 // ConvertToVersion implements runtime.ObjectConvertor.
-func (c fieldConverter) ConvertToVersion(in runtime.Object, gv runtime.GroupVersioner) (runtime.Object, error) {
+func (c fieldManagerScheme) ConvertToVersion(in runtime.Object, gv runtime.GroupVersioner) (runtime.Object, error) {
 	u, ok := in.(*unstructured.Unstructured)
 	if !ok {
 		return in, nil
@@ -93,24 +93,24 @@ func (c fieldConverter) ConvertToVersion(in runtime.Object, gv runtime.GroupVers
 }
 
 // Convert implements runtime.ObjectConvertor.
-func (c fieldConverter) Convert(in, out, context any) error {
+func (c fieldManagerScheme) Convert(in, out, context any) error {
 	return errors.New("service: conversion into a given object is not needed")
 }
 
 // ConvertFieldLabel implements runtime.ObjectConvertor.
-func (c fieldConverter) ConvertFieldLabel(gvk schema.GroupVersionKind, label, value string) (string, string, error) {
+func (c fieldManagerScheme) ConvertFieldLabel(gvk schema.GroupVersionKind, label, value string) (string, string, error) {
 	return label, value, nil
 }
 
 // Default implements runtime.ObjectDefaulter.
-func (c fieldConverter) Default(in runtime.Object) {
+func (c fieldManagerScheme) Default(in runtime.Object) {
 	if k := c.kinds.ByObject(in); k != nil { // otherwise it is no longer served
 		applyDefaults(k, in)
 	}
 }
 
 // New implements runtime.ObjectCreater.
-func (c fieldConverter) New(gvk schema.GroupVersionKind) (runtime.Object, error) {
+func (c fieldManagerScheme) New(gvk schema.GroupVersionKind) (runtime.Object, error) {
 	obj, err := c.kinds.New(gvk)
 	if err == nil {
 		obj.GetObjectKind().SetGroupVersionKind(gvk)
@@ -124,18 +124,18 @@ func (s *Service) trackCreatedFields(t Target, obj runtime.Object, o WriteOption
 		return obj, nil
 	}
 	if !s.options.TrackFields {
-		return withoutManagers(obj), nil
+		return clearManagedFields(obj), nil
 	}
 	m, err := s.fieldManager(t)
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
-	empty, err := fieldConverter{kinds: s.kinds}.New(t.Kind.GVK)
+	empty, err := fieldManagerScheme{kinds: s.kinds}.New(t.Kind.GVK)
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
 	obj.GetObjectKind().SetGroupVersionKind(t.Kind.GVK)
-	return m.UpdateNoErrors(empty, withoutManagers(obj), o.Manager), nil
+	return m.UpdateNoErrors(empty, clearManagedFields(obj), o.Manager), nil
 }
 
 // trackUpdatedFields records the owners of changed fields, for an object that has
@@ -145,7 +145,7 @@ func (s *Service) trackUpdatedFields(t Target, old *object.Version, next runtime
 		return next, nil
 	}
 	if !s.options.TrackFields && len(old.Meta().GetManagedFields()) == 0 {
-		return withoutManagers(next), nil
+		return clearManagedFields(next), nil
 	}
 	m, err := s.fieldManager(t)
 	if err != nil {
@@ -159,13 +159,13 @@ func (s *Service) trackUpdatedFields(t Target, old *object.Version, next runtime
 	next.GetObjectKind().SetGroupVersionKind(t.Kind.GVK)
 	tracked := m.UpdateNoErrors(live, next, o.Manager)
 	if t.Subresource == "scale" {
-		dropScaleTimes(tracked)
+		clearScaleManagerTimestamps(tracked)
 	}
 	return tracked, nil
 }
 
-// dropScaleTimes removes the times of fields set by scaling, as the API does.
-func dropScaleTimes(obj runtime.Object) {
+// clearScaleManagerTimestamps removes the times of fields set by scaling, as the API does.
+func clearScaleManagerTimestamps(obj runtime.Object) {
 	m, err := meta.Accessor(obj)
 	if err != nil {
 		return
@@ -179,7 +179,7 @@ func dropScaleTimes(obj runtime.Object) {
 	m.SetManagedFields(fields)
 }
 
-func withoutManagers(obj runtime.Object) runtime.Object {
+func clearManagedFields(obj runtime.Object) runtime.Object {
 	if m, err := meta.Accessor(obj); err == nil && len(m.GetManagedFields()) > 0 {
 		m.SetManagedFields(nil)
 	}
@@ -229,7 +229,7 @@ func parseApplyBody(t Target, body []byte, o WriteOptions) (*unstructured.Unstru
 		return nil, fmt.Errorf("failed to create typed patch object (%s; %s): %w", t.Key(), t.Kind.GVK, err)
 	}
 	if wanted.GetNamespace() != "" { // without one it stays without until it is created
-		return wanted, ensureNamespace(t, wanted)
+		return wanted, setOrCheckNamespace(t, wanted)
 	}
 	return wanted, nil
 }
@@ -244,7 +244,7 @@ func (s *Service) apply(t Target, wanted *unstructured.Unstructured, o WriteOpti
 		if t.Subresource != "" {
 			return nil, false, t.notFoundError()
 		}
-		version, err := s.applyNew(t, m, wanted, o)
+		version, err := s.createByApply(t, m, wanted, o)
 		return version, true, err
 	}
 	version, err := s.tryUpdate(t, record, func(current runtime.Object) (runtime.Object, error) {
@@ -254,8 +254,8 @@ func (s *Service) apply(t Target, wanted *unstructured.Unstructured, o WriteOpti
 	return version, false, err
 }
 
-func (s *Service) applyNew(t Target, m *fieldManager, wanted *unstructured.Unstructured, o WriteOptions) (*object.Version, error) {
-	empty, err := fieldConverter{kinds: s.kinds}.New(t.Kind.GVK)
+func (s *Service) createByApply(t Target, m *fieldManager, wanted *unstructured.Unstructured, o WriteOptions) (*object.Version, error) {
+	empty, err := fieldManagerScheme{kinds: s.kinds}.New(t.Kind.GVK)
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}

@@ -79,7 +79,7 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if err != nil {
 		return nil, BadRequest("%v", err)
 	}
-	if err := s.admitCreate(t, accessor); err != nil {
+	if err := s.checkNamespaceForCreate(t, accessor); err != nil {
 		return nil, err
 	}
 	var sent runtime.Object
@@ -93,10 +93,10 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if obj, err = s.trackCreatedFields(t, obj, o); err != nil {
 		return nil, err
 	}
-	if err := s.applyAdmissionPlugins(obj); err != nil {
+	if err := s.applyBuiltinAdmission(obj); err != nil {
 		return nil, err
 	}
-	if obj, err = s.mutateStored(sentTo, admissionv1.Create, obj, nil, o); err != nil {
+	if obj, err = s.runMutatingAdmissionStored(sentTo, admissionv1.Create, obj, nil, o); err != nil {
 		return nil, err
 	}
 	if accessor, err = meta.Accessor(obj); err != nil {
@@ -115,11 +115,11 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if err := s.prepareForCreate(t, obj); err != nil {
 		return nil, err
 	}
-	errs := append(validateCreate(t.Kind, obj, accessor), validateCustom(sentTo.Kind, obj, nil)...)
+	errs := append(validateCreate(t.Kind, obj, accessor), validateCustomResource(sentTo.Kind, obj, nil)...)
 	if err := invalidError(t, accessor.GetName(), errs); err != nil {
 		return nil, err
 	}
-	if err := s.validateStored(sentTo, admissionv1.Create, obj, nil, o); err != nil {
+	if err := s.runValidatingAdmissionStored(sentTo, admissionv1.Create, obj, nil, o); err != nil {
 		return nil, err
 	}
 	return s.commitNew(t, obj, o)
@@ -162,9 +162,9 @@ func (s *Service) alreadyExistsError(t Target) error {
 	return err
 }
 
-// admitCreate checks the namespace.
-func (s *Service) admitCreate(t Target, m metav1.Object) error {
-	if err := ensureNamespace(t, m); err != nil {
+// checkNamespaceForCreate checks the namespace.
+func (s *Service) checkNamespaceForCreate(t Target, m metav1.Object) error {
+	if err := setOrCheckNamespace(t, m); err != nil {
 		return err
 	}
 	if !t.Kind.Namespaced {
@@ -189,9 +189,9 @@ func (s *Service) admitNamespace(t Target, name string) error {
 	return err
 }
 
-// ensureNamespace sets the namespace of the request, and rejects an object with
+// setOrCheckNamespace sets the namespace of the request, and rejects an object with
 // another one. Cluster-scoped objects lose their namespace.
-func ensureNamespace(t Target, m metav1.Object) error {
+func setOrCheckNamespace(t Target, m metav1.Object) error {
 	if t.Kind.Namespaced && m.GetNamespace() != "" && m.GetNamespace() != t.Namespace {
 		return BadRequest("the namespace of the provided object does not match the namespace sent on the request")
 	}

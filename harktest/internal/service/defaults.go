@@ -58,7 +58,7 @@ func applyDefaults(k *kind.Kind, obj runtime.Object) {
 	case *corev1.PersistentVolumeClaim:
 		setDefaultPointer(&o.Spec.VolumeMode, corev1.PersistentVolumeFilesystem)
 	case *corev1.PersistentVolume:
-		defaultVolumeOf(o)
+		setPersistentVolumeDefaults(o)
 	case *corev1.ReplicationController:
 		defaultReplicationController(o)
 	case *corev1.Node:
@@ -76,11 +76,11 @@ func applyDefaults(k *kind.Kind, obj runtime.Object) {
 		}
 	case *corev1.LimitRange:
 		for i := range o.Spec.Limits {
-			defaultLimits(&o.Spec.Limits[i])
+			setLimitRangeDefaults(&o.Spec.Limits[i])
 		}
 	case *unstructured.Unstructured:
 		if o.GroupVersionKind().GroupKind() == definitionKind {
-			defaultDefinition(o)
+			setDefinitionDefaults(o)
 		}
 	case *corev1.PodTemplate:
 		defaultPodSpec(&o.Template.Spec)
@@ -130,9 +130,9 @@ func defaultWorkload(obj runtime.Object) {
 			setDefaultPointer(&o.Spec.Parameters.Scope, networkingv1.IngressClassParametersReferenceScopeCluster)
 		}
 	case *rbacv1.RoleBinding:
-		defaultBinding(&o.RoleRef, o.Subjects)
+		setRoleBindingDefaults(&o.RoleRef, o.Subjects)
 	case *rbacv1.ClusterRoleBinding:
-		defaultBinding(&o.RoleRef, o.Subjects)
+		setRoleBindingDefaults(&o.RoleRef, o.Subjects)
 	case *batchv1.CronJob:
 		setDefault(&o.Spec.ConcurrencyPolicy, batchv1.AllowConcurrent)
 		setDefaultPointer(&o.Spec.Suspend, false)
@@ -140,7 +140,7 @@ func defaultWorkload(obj runtime.Object) {
 		setDefaultPointer(&o.Spec.FailedJobsHistoryLimit, 1)
 		defaultPodSpec(&o.Spec.JobTemplate.Spec.Template.Spec)
 	default:
-		defaultRegistration(obj)
+		setAdmissionDefaults(obj)
 	}
 }
 
@@ -234,9 +234,9 @@ func defaultAutoscaler(h *autoscalingv2.HorizontalPodAutoscaler) {
 		pods := autoscalingv2.HPAScalingPolicy{Type: autoscalingv2.PodsScalingPolicy, Value: 4, PeriodSeconds: 15}
 		setDefaultPointer(&b.ScaleUp, autoscalingv2.HPAScalingRules{})
 		setDefaultPointer(&b.ScaleUp.StabilizationWindowSeconds, 0)
-		defaultScaling(b.ScaleUp, pods, percent)
+		setScalingRulesDefaults(b.ScaleUp, pods, percent)
 		setDefaultPointer(&b.ScaleDown, autoscalingv2.HPAScalingRules{})
-		defaultScaling(b.ScaleDown, percent)
+		setScalingRulesDefaults(b.ScaleDown, percent)
 	}
 	if len(h.Spec.Metrics) > 0 {
 		return
@@ -264,7 +264,7 @@ func defaultSecret(s *corev1.Secret) {
 	s.StringData = nil
 }
 
-func defaultScaling(r *autoscalingv2.HPAScalingRules, policies ...autoscalingv2.HPAScalingPolicy) {
+func setScalingRulesDefaults(r *autoscalingv2.HPAScalingRules, policies ...autoscalingv2.HPAScalingPolicy) {
 	setDefaultPointer(&r.SelectPolicy, autoscalingv2.MaxChangePolicySelect)
 	if r.Policies == nil {
 		r.Policies = policies
@@ -285,7 +285,7 @@ func defaultReplicationController(c *corev1.ReplicationController) {
 	defaultPodSpec(&c.Spec.Template.Spec)
 }
 
-func defaultVolumeOf(v *corev1.PersistentVolume) {
+func setPersistentVolumeDefaults(v *corev1.PersistentVolume) {
 	setDefault(&v.Spec.PersistentVolumeReclaimPolicy, corev1.PersistentVolumeReclaimRetain)
 	setDefaultPointer(&v.Spec.VolumeMode, corev1.PersistentVolumeFilesystem)
 	if v.Spec.HostPath != nil {
@@ -296,9 +296,9 @@ func defaultVolumeOf(v *corev1.PersistentVolume) {
 	}
 }
 
-// defaultLimits completes the limits of containers: the default limit is the
+// setLimitRangeDefaults completes the limits of containers: the default limit is the
 // maximum, and the default request is the default limit or the minimum.
-func defaultLimits(l *corev1.LimitRangeItem) {
+func setLimitRangeDefaults(l *corev1.LimitRangeItem) {
 	if l.Type != corev1.LimitTypeContainer {
 		return
 	}
@@ -353,8 +353,8 @@ func defaultPolicyPorts(ports []networkingv1.NetworkPolicyPort) {
 	}
 }
 
-// defaultBinding sets the API groups of a binding's role and subjects.
-func defaultBinding(role *rbacv1.RoleRef, subjects []rbacv1.Subject) {
+// setRoleBindingDefaults sets the API groups of a binding's role and subjects.
+func setRoleBindingDefaults(role *rbacv1.RoleRef, subjects []rbacv1.Subject) {
 	setDefault(&role.APIGroup, rbacv1.GroupName)
 	for i := range subjects {
 		if kind := subjects[i].Kind; kind == rbacv1.UserKind || kind == rbacv1.GroupKind {

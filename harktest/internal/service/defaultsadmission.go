@@ -6,8 +6,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// defaultRegistration sets the defaults of webhooks and policies.
-func defaultRegistration(obj runtime.Object) {
+// setAdmissionDefaults sets the defaults of webhooks and policies.
+func setAdmissionDefaults(obj runtime.Object) {
 	switch o := obj.(type) {
 	case *registrationv1.MutatingWebhookConfiguration:
 		for i := range o.Webhooks {
@@ -22,14 +22,14 @@ func defaultRegistration(obj runtime.Object) {
 		}
 	case *registrationv1.ValidatingAdmissionPolicy:
 		setDefaultPointer(&o.Spec.FailurePolicy, registrationv1.Fail)
-		defaultMatch(o.Spec.MatchConstraints)
+		setMatchResourcesDefaults(o.Spec.MatchConstraints)
 	case *registrationv1.ValidatingAdmissionPolicyBinding:
-		defaultMatch(o.Spec.MatchResources)
+		setMatchResourcesDefaults(o.Spec.MatchResources)
 	case *registrationv1.MutatingAdmissionPolicy:
 		setDefaultPointer(&o.Spec.FailurePolicy, registrationv1.Fail)
-		defaultMatch(o.Spec.MatchConstraints)
+		setMatchResourcesDefaults(o.Spec.MatchConstraints)
 	case *registrationv1.MutatingAdmissionPolicyBinding:
-		defaultMatch(o.Spec.MatchResources)
+		setMatchResourcesDefaults(o.Spec.MatchResources)
 	}
 }
 
@@ -48,7 +48,7 @@ func defaultWebhook(failure **registrationv1.FailurePolicyType, match **registra
 	}
 }
 
-func defaultMatch(m *registrationv1.MatchResources) {
+func setMatchResourcesDefaults(m *registrationv1.MatchResources) {
 	if m == nil {
 		return
 	}

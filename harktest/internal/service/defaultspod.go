@@ -65,12 +65,12 @@ func defaultVolume(v *corev1.VolumeSource) {
 		setDefaultPointer(&v.Secret.DefaultMode, corev1.SecretVolumeSourceDefaultMode)
 	case v.DownwardAPI != nil:
 		setDefaultPointer(&v.DownwardAPI.DefaultMode, corev1.DownwardAPIVolumeSourceDefaultMode)
-		defaultFields(v.DownwardAPI.Items)
+		setDownwardAPIDefaults(v.DownwardAPI.Items)
 	case v.Projected != nil:
 		setDefaultPointer(&v.Projected.DefaultMode, corev1.ProjectedVolumeSourceDefaultMode)
 		for _, source := range v.Projected.Sources {
 			if source.DownwardAPI != nil {
-				defaultFields(source.DownwardAPI.Items)
+				setDownwardAPIDefaults(source.DownwardAPI.Items)
 			}
 			if source.ServiceAccountToken != nil {
 				setDefaultPointer(&source.ServiceAccountToken.ExpirationSeconds, 3600)
@@ -81,13 +81,13 @@ func defaultVolume(v *corev1.VolumeSource) {
 	case v.ISCSI != nil:
 		setDefault(&v.ISCSI.ISCSIInterface, "default")
 	case v.Image != nil:
-		setDefault(&v.Image.PullPolicy, pullPolicy(v.Image.Reference))
+		setDefault(&v.Image.PullPolicy, defaultPullPolicy(v.Image.Reference))
 	case v.Ephemeral != nil && v.Ephemeral.VolumeClaimTemplate != nil:
 		setDefaultPointer(&v.Ephemeral.VolumeClaimTemplate.Spec.VolumeMode, corev1.PersistentVolumeFilesystem)
 	}
 }
 
-func defaultFields(files []corev1.DownwardAPIVolumeFile) {
+func setDownwardAPIDefaults(files []corev1.DownwardAPIVolumeFile) {
 	for _, file := range files {
 		if file.FieldRef != nil {
 			setDefault(&file.FieldRef.APIVersion, "v1")
@@ -98,7 +98,7 @@ func defaultFields(files []corev1.DownwardAPIVolumeFile) {
 func defaultContainer(c *corev1.Container) {
 	setDefault(&c.TerminationMessagePath, corev1.TerminationMessagePathDefault)
 	setDefault(&c.TerminationMessagePolicy, corev1.TerminationMessageReadFile)
-	setDefault(&c.ImagePullPolicy, pullPolicy(c.Image))
+	setDefault(&c.ImagePullPolicy, defaultPullPolicy(c.Image))
 	for i := range c.Ports {
 		setDefault(&c.Ports[i].Protocol, corev1.ProtocolTCP)
 	}
@@ -142,8 +142,8 @@ func defaultHTTPGet(a *corev1.HTTPGetAction) {
 // untagged matches the valid images without a digest and without another tag than latest.
 var untagged = regexp.MustCompile(`^([\w.:\[\]-]+/)?[a-z0-9]+(([._]|__|-+|/)[a-z0-9]+)*(:latest)?$`)
 
-// pullPolicy returns Always for a valid image without a tag or with the tag latest.
-func pullPolicy(image string) corev1.PullPolicy {
+// defaultPullPolicy returns Always for a valid image without a tag or with the tag latest.
+func defaultPullPolicy(image string) corev1.PullPolicy {
 	name := image[strings.LastIndexByte(image, '/')+1:]
 	name, _, digest := strings.Cut(name, "@")
 	_, tag, tagged := strings.Cut(name, ":")

@@ -85,11 +85,11 @@ func readDefinition(obj runtime.Object) (*definition, error) {
 	return &d, nil
 }
 
-// defaultDefinition sets the defaults of a definition.
-func defaultDefinition(u *unstructured.Unstructured) {
+// setDefinitionDefaults sets the defaults of a definition.
+func setDefinitionDefaults(u *unstructured.Unstructured) {
 	d, err := readDefinition(u)
 	if err != nil {
-		return // prepareDefinition returns the error
+		return // initDefinitionStatus returns the error
 	}
 	setDefault(&d.Spec.Names.Singular, strings.ToLower(d.Spec.Names.Kind))
 	setDefault(&d.Spec.Names.ListKind, d.Spec.Names.Kind+"List")
@@ -110,8 +110,8 @@ func defaultDefinition(u *unstructured.Unstructured) {
 	}
 }
 
-// prepareDefinition sets the first status of a new definition.
-func prepareDefinition(obj runtime.Object) error {
+// initDefinitionStatus sets the first status of a new definition.
+func initDefinitionStatus(obj runtime.Object) error {
 	d, err := readDefinition(obj)
 	if err != nil {
 		return err

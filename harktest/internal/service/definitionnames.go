@@ -54,8 +54,8 @@ func (s *definitionStatus) setCondition(c definitionCondition) {
 	s.Conditions[i] = c
 }
 
-// writeStatus writes names and conditions to the status of an object.
-func writeStatus(u *unstructured.Unstructured, s definitionStatus) error {
+// setDefinitionStatus writes names and conditions to the status of an object.
+func setDefinitionStatus(u *unstructured.Unstructured, s definitionStatus) error {
 	var conditions []any
 	for _, c := range s.Conditions {
 		fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&c)

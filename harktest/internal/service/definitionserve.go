@@ -52,7 +52,7 @@ func (s *Service) commit(t Target, c storeChange) error {
 	case t.Kind.Definition != "" && c.Expect == 0:
 		s.publishing.RLock()
 		defer s.publishing.RUnlock()
-		if err := s.admitCustomResource(t); err != nil {
+		if err := s.checkDefinitionActive(t); err != nil {
 			return err
 		}
 	}
@@ -65,9 +65,9 @@ func (s *Service) commit(t Target, c storeChange) error {
 	return nil
 }
 
-// admitCustomResource rejects a new object whose definition is gone or being deleted. The
+// checkDefinitionActive rejects a new object whose definition is gone or being deleted. The
 // caller holds s.publishing.
-func (s *Service) admitCustomResource(t Target) error {
+func (s *Service) checkDefinitionActive(t Target) error {
 	d := s.defined[t.Kind.StorageName()]
 	switch {
 	case d == nil || d.uid != t.Kind.Definition:
@@ -88,7 +88,7 @@ func (s *Service) commitDefinition(c storeChange) error {
 		}
 		return s.updateServedKinds(c.Key.Name, nil, nil)
 	}
-	d, err := s.withAcceptedNames(c.Value)
+	d, err := s.setAcceptedNames(c.Value)
 	if err != nil {
 		return err
 	}
@@ -98,8 +98,8 @@ func (s *Service) commitDefinition(c storeChange) error {
 	return s.updateServedKinds(c.Key.Name, d, c.Value)
 }
 
-// withAcceptedNames sets the accepted names of a definition that is about to be stored.
-func (s *Service) withAcceptedNames(v *object.Version) (*definition, error) {
+// setAcceptedNames sets the accepted names of a definition that is about to be stored.
+func (s *Service) setAcceptedNames(v *object.Version) (*definition, error) {
 	d, err := readDefinition(v.Object())
 	if err != nil {
 		return nil, err
@@ -116,12 +116,12 @@ func (s *Service) withAcceptedNames(v *object.Version) (*definition, error) {
 			return nil, apierrors.NewForbidden(v.Kind().Resource(), d.Metadata.Name, errors.New(k.GVR().String()+" is served already"))
 		}
 	}
-	return d, writeStatus(v.Object().(*unstructured.Unstructured), d.Status)
+	return d, setDefinitionStatus(v.Object().(*unstructured.Unstructured), d.Status)
 }
 
-// lazyCustomResources returns a function that gets the handler of a definition's objects from
+// lazyCRDHandler returns a function that gets the handler of a definition's objects from
 // the extension, once.
-func (s *Service) lazyCustomResources(definition *object.Version) func() kind.CustomResources {
+func (s *Service) lazyCRDHandler(definition *object.Version) func() kind.CustomResources {
 	if s.extension == nil {
 		return nil
 	}
@@ -151,7 +151,7 @@ func (s *Service) updateServedKinds(name string, d *definition, v *object.Versio
 		return nil // the served kinds have not changed
 	}
 	s.dropFieldManagers(old.kinds)
-	next.kinds = d.servedKinds(s.lazyCustomResources(v))
+	next.kinds = d.servedKinds(s.lazyCRDHandler(v))
 	return s.kinds.Replace(old.kinds, next.kinds)
 }
 
@@ -240,7 +240,7 @@ func setTerminating(u *unstructured.Unstructured, reason, message string) error 
 		return err
 	}
 	d.Status.setCondition(definitionCondition{Type: conditionTerminating, Status: "True", Reason: reason, Message: message})
-	return writeStatus(u, d.Status)
+	return setDefinitionStatus(u, d.Status)
 }
 
 // finalizeDefinition deletes the objects of a definition that is being deleted, and then the

@@ -20,13 +20,13 @@ func validateDefinition(u *unstructured.Unstructured) field.ErrorList {
 	return d.validateSpec(field.NewPath("spec"))
 }
 
-// validateDefinitionStored checks the storage versions.
-func validateDefinitionStored(u *unstructured.Unstructured) field.ErrorList {
+// validateDefinitionStoredVersions checks the storage versions.
+func validateDefinitionStoredVersions(u *unstructured.Unstructured) field.ErrorList {
 	d, err := readDefinition(u)
 	if err != nil {
 		return nil // validateDefinition returns the error
 	}
-	return d.validateStored()
+	return d.validateStoredVersions()
 }
 
 // validateDefinitionName checks the name of a new definition. It cannot change
@@ -58,7 +58,7 @@ func validateDefinitionChange(next, old *unstructured.Unstructured) field.ErrorL
 	}
 	errs = append(errs, validation.ValidateImmutableField(a.Spec.Group, b.Spec.Group, spec.Child("group"))...)
 	errs = append(errs, validation.ValidateImmutableField(a.Spec.Names.Plural, b.Spec.Names.Plural, spec.Child("names", "plural"))...)
-	return append(errs, a.validateStored()...)
+	return append(errs, a.validateStoredVersions()...)
 }
 
 func (d *definition) validateSpec(path *field.Path) field.ErrorList {
@@ -150,8 +150,8 @@ func (n *definitionNames) validate(path *field.Path) field.ErrorList {
 	return errs
 }
 
-// validateStored checks status.storedVersions.
-func (d *definition) validateStored() field.ErrorList {
+// validateStoredVersions checks status.storedVersions.
+func (d *definition) validateStoredVersions() field.ErrorList {
 	path, stored := field.NewPath("status", "storedVersions"), d.Status.StoredVersions
 	if len(stored) == 0 {
 		return field.ErrorList{field.Invalid(path, stored, "must have at least one stored version")}

@@ -22,7 +22,7 @@ func (s *Service) Evict(t Target, e *policyv1.Eviction, o WriteOptions) error {
 	if e.Name != t.Name {
 		return BadRequest("name in URL does not match name in Eviction object")
 	}
-	if err := ensureNamespace(t, e); err != nil {
+	if err := setOrCheckNamespace(t, e); err != nil {
 		return err
 	}
 	pod, err := s.Get(t)

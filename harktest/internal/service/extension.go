@@ -72,12 +72,12 @@ func admissionRequest(t Target, operation admissionv1.Operation, obj, old runtim
 		Kind: requestKind, RequestKind: &requestKind, Resource: resource, RequestResource: &resource,
 		SubResource: t.Subresource, RequestSubResource: t.Subresource,
 		Object: runtime.RawExtension{Object: obj}, OldObject: runtime.RawExtension{Object: old},
-		Options: runtime.RawExtension{Object: optionsOf(operation, o)},
+		Options: runtime.RawExtension{Object: createOrUpdateOptions(operation, o)},
 	}
 }
 
-// optionsOf returns the create or update options of a write.
-func optionsOf(operation admissionv1.Operation, o WriteOptions) runtime.Object {
+// createOrUpdateOptions returns the create or update options of a write.
+func createOrUpdateOptions(operation admissionv1.Operation, o WriteOptions) runtime.Object {
 	var dryRun []string
 	if o.DryRun {
 		dryRun = []string{metav1.DryRunAll}
@@ -129,8 +129,8 @@ func (s *Service) runAdmission(t Target, operation admissionv1.Operation, obj, o
 	return obj, s.runValidatingAdmission(t, operation, obj, old, o)
 }
 
-// mutateStored is runMutatingAdmission for an object in its stored version.
-func (s *Service) mutateStored(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) (runtime.Object, error) {
+// runMutatingAdmissionStored is runMutatingAdmission for an object in its stored version.
+func (s *Service) runMutatingAdmissionStored(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) (runtime.Object, error) {
 	if s.extension == nil {
 		return obj, nil
 	}
@@ -145,8 +145,8 @@ func (s *Service) mutateStored(t Target, operation admissionv1.Operation, obj, o
 	return toStorageKind(t.Kind, obj)
 }
 
-// validateStored is runValidatingAdmission for an object in its stored version.
-func (s *Service) validateStored(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) error {
+// runValidatingAdmissionStored is runValidatingAdmission for an object in its stored version.
+func (s *Service) runValidatingAdmissionStored(t Target, operation admissionv1.Operation, obj, old runtime.Object, o WriteOptions) error {
 	if s.extension == nil {
 		return nil
 	}
@@ -157,9 +157,9 @@ func (s *Service) validateStored(t Target, operation admissionv1.Operation, obj,
 	return s.runValidatingAdmission(t, operation, obj, old, o)
 }
 
-// validateCustom checks a custom resource by the schema of the version in which it was
+// validateCustomResource checks a custom resource by the schema of the version in which it was
 // sent; old may be nil.
-func validateCustom(sent *kind.Kind, obj runtime.Object, old *object.Version) field.ErrorList {
+func validateCustomResource(sent *kind.Kind, obj runtime.Object, old *object.Version) field.ErrorList {
 	custom := sent.CustomResources()
 	if custom == nil {
 		return nil

@@ -36,8 +36,8 @@ type List struct {
 	Remaining *int64
 }
 
-// selection selects the objects of a list or watch.
-type selection struct {
+// objectSelector selects the objects of a list or watch.
+type objectSelector struct {
 	namespace string
 	name      string // from a field selector metadata.name=…, or ""
 	labels    labels.Selector
@@ -45,14 +45,14 @@ type selection struct {
 	shards    []sharding.ShardRangeRequirement // nil selects all
 }
 
-func (s *Service) newSelection(t Target, o ListOptions) (selection, error) {
-	sel := selection{namespace: t.Namespace, labels: labels.Everything(), fields: fields.Everything()}
+func (s *Service) newObjectSelector(t Target, o ListOptions) (objectSelector, error) {
+	sel := objectSelector{namespace: t.Namespace, labels: labels.Everything(), fields: fields.Everything()}
 	if o.LabelSelector != nil {
 		sel.labels = o.LabelSelector
 	}
 	if o.ShardSelector != "" && s.options.ShardSelectors {
 		var err error
-		if sel.shards, err = parseShards(o.ShardSelector); err != nil {
+		if sel.shards, err = parseShardSelector(o.ShardSelector); err != nil {
 			return sel, BadRequest("invalid shard selector: %v", err)
 		}
 	}
@@ -74,17 +74,17 @@ func (s *Service) newSelection(t Target, o ListOptions) (selection, error) {
 	return sel, nil
 }
 
-func (sel *selection) empty() bool {
+func (sel *objectSelector) empty() bool {
 	return sel.labels.Empty() && sel.fields.Empty() && sel.shards == nil
 }
 
-func (sel *selection) matches(r *Record) bool {
+func (sel *objectSelector) matches(r *Record) bool {
 	if sel.namespace != "" && r.Key.Namespace != sel.namespace || sel.name != "" && r.Key.Name != sel.name {
 		return false
 	}
 	return (sel.labels.Empty() || sel.labels.Matches(r.Value.Labels())) &&
 		(sel.fields.Empty() || sel.fields.Matches(r.Value.Fields())) &&
-		(sel.shards == nil || inPartitions(sel.shards, r))
+		(sel.shards == nil || inShardRanges(sel.shards, r))
 }
 
 // List returns the objects of a kind. For the options see
@@ -93,7 +93,7 @@ func (s *Service) List(t Target, o ListOptions) (*List, error) {
 	if errs := internalvalidation.ValidateListOptions(&o, true); len(errs) > 0 {
 		return nil, apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: "ListOptions"}, "", errs)
 	}
-	sel, err := s.newSelection(t, o)
+	sel, err := s.newObjectSelector(t, o)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (s *Service) snapshotForList(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*o
 	if o.Continue != "" {
 		return s.snapshotForContinue(k, o)
 	}
-	version, err := parseVersion(o.ResourceVersion)
+	version, err := parseResourceVersion(o.ResourceVersion)
 	if err != nil {
 		return none, key.Key{}, BadRequest("invalid resource version: %v", err)
 	}
@@ -130,7 +130,7 @@ func (s *Service) snapshotForList(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*o
 			return none, key.Key{}, apierrors.NewResourceExpired("The resourceVersion for the provided list is too old.")
 		}
 		if err != nil {
-			return none, key.Key{}, versionError(err)
+			return none, key.Key{}, storeErrorToAPI(err)
 		}
 		return snapshot, key.Key{}, nil
 	}
@@ -141,7 +141,7 @@ func (s *Service) snapshotForList(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*o
 	return snapshot, key.Key{}, nil
 }
 
-func (l *List) fillPage(snapshot mvcc.Snapshot[*object.Version], sel selection, start key.Key, limit int64) {
+func (l *List) fillPage(snapshot mvcc.Snapshot[*object.Version], sel objectSelector, start key.Key, limit int64) {
 	for record := range snapshot.All(sel.namespace, start) {
 		if !sel.matches(record) {
 			continue

@@ -26,7 +26,7 @@ import (
 // namespaces itself.
 func (s *Service) Load(t Target, obj runtime.Object) error {
 	_, isNamespace := obj.(*corev1.Namespace)
-	err := s.load(t, obj, isNamespace)
+	err := s.seedObject(t, obj, isNamespace)
 	if errors.Is(err, mvcc.ErrConflict) {
 		return apierrors.NewAlreadyExists(t.Kind.StorageKind().Resource(), t.Name)
 	}
@@ -36,16 +36,16 @@ func (s *Service) Load(t Target, obj runtime.Object) error {
 // LoadOrReplace is like Load, but replaces an existing object.
 func (s *Service) LoadOrReplace(t Target, obj runtime.Object) error {
 	for {
-		err := s.load(t, obj.DeepCopyObject(), true)
+		err := s.seedObject(t, obj.DeepCopyObject(), true)
 		if !errors.Is(err, mvcc.ErrConflict) {
 			return err
 		}
 	}
 }
 
-// load stores an object under the next version. mvcc.ErrConflict means that it exists, or with
+// seedObject stores an object under the next version. mvcc.ErrConflict means that it exists, or with
 // replace that another request has changed it meanwhile.
-func (s *Service) load(t Target, obj runtime.Object, replace bool) error {
+func (s *Service) seedObject(t Target, obj runtime.Object, replace bool) error {
 	if err := object.CheckMeta(obj); err != nil {
 		return err
 	}

@@ -19,10 +19,10 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// applyAdmissionPlugins changes a new object like the API's default admission plugins:
+// applyBuiltinAdmission changes a new object like the API's default admission plugins:
 // TaintNodesByCondition, Priority, DefaultTolerationSeconds, RuntimeClass,
 // DefaultStorageClass and StorageObjectInUseProtection.
-func (s *Service) applyAdmissionPlugins(obj runtime.Object) error {
+func (s *Service) applyBuiltinAdmission(obj runtime.Object) error {
 	switch o := obj.(type) {
 	case *corev1.Node:
 		taint := corev1.Taint{Key: corev1.TaintNodeNotReady, Effect: corev1.TaintEffectNoSchedule}

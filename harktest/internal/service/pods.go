@@ -20,7 +20,7 @@ func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Ver
 	if b.Name != t.Name {
 		return nil, BadRequest("name in URL does not match name in Binding object")
 	}
-	if err := ensureNamespace(t, b); err != nil {
+	if err := setOrCheckNamespace(t, b); err != nil {
 		return nil, err
 	}
 	if b.Target.Name == "" {

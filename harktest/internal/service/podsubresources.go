@@ -52,8 +52,8 @@ func withNewResources(next, old []corev1.Container) []corev1.Container {
 	return old
 }
 
-// validatePodPart checks what restoreOutsideSubresource has left.
-func validatePodPart(part string, next, old *corev1.Pod) field.ErrorList {
+// validatePodSubresourceUpdate checks what restoreOutsideSubresource has left.
+func validatePodSubresourceUpdate(part string, next, old *corev1.Pod) field.ErrorList {
 	path := field.NewPath("spec")
 	errs := validatePodSpec(&next.Spec, path)
 	if part == ephemeralPart {
@@ -121,12 +121,12 @@ func validateResize(next, old *corev1.Pod, path *field.Path) field.ErrorList {
 	if len(order) > 0 {
 		return append(errs, order...)
 	}
-	errs = append(errs, validateResized(next.Spec.InitContainers, old.Spec.InitContainers, path.Child("initContainers"))...)
-	errs = append(errs, validateResized(next.Spec.Containers, old.Spec.Containers, path.Child("containers"))...)
-	errs = append(errs, validateOnlyResourcesChanged(next.Spec.Containers, old.Spec.Containers, func(int) *field.Error {
+	errs = append(errs, validateNoResourcesRemoved(next.Spec.InitContainers, old.Spec.InitContainers, path.Child("initContainers"))...)
+	errs = append(errs, validateNoResourcesRemoved(next.Spec.Containers, old.Spec.Containers, path.Child("containers"))...)
+	errs = append(errs, validateOnlyResizableChanged(next.Spec.Containers, old.Spec.Containers, func(int) *field.Error {
 		return field.Forbidden(path, "only cpu and memory resources are mutable")
 	})...)
-	return append(errs, validateOnlyResourcesChanged(next.Spec.InitContainers, old.Spec.InitContainers, func(i int) *field.Error {
+	return append(errs, validateOnlyResizableChanged(next.Spec.InitContainers, old.Spec.InitContainers, func(i int) *field.Error {
 		return field.Forbidden(path.Child("initContainers").Index(i), "only cpu and memory resources for init or sidecar containers are mutable")
 	})...)
 }
@@ -156,8 +156,8 @@ func validateContainerOrder(next, old []corev1.Container, path *field.Path, name
 	return errs
 }
 
-// validateResized rejects the removal of a request or limit.
-func validateResized(next, old []corev1.Container, path *field.Path) field.ErrorList {
+// validateNoResourcesRemoved rejects the removal of a request or limit.
+func validateNoResourcesRemoved(next, old []corev1.Container, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	for i := range old {
 		at := path.Index(i).Child("resources")
@@ -180,8 +180,8 @@ func dropsResource(next, old corev1.ResourceList) bool {
 	return false
 }
 
-// validateOnlyResourcesChanged rejects changes of anything but cpu and memory.
-func validateOnlyResourcesChanged(next, old []corev1.Container, refuse func(i int) *field.Error) field.ErrorList {
+// validateOnlyResizableChanged rejects changes of anything but cpu and memory.
+func validateOnlyResizableChanged(next, old []corev1.Container, refuse func(i int) *field.Error) field.ErrorList {
 	var errs field.ErrorList
 	for i := range old {
 		c := next[i]

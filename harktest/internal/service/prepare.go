@@ -36,7 +36,7 @@ func (s *Service) prepareForCreate(t Target, obj runtime.Object) error {
 		generateJobSelector(o)
 	}
 	if t.Kind.StorageName() == crdStorage {
-		return prepareDefinition(obj)
+		return initDefinitionStatus(obj)
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func (s *Service) prepareKindForUpdate(t Target, next, old runtime.Object) error
 	}
 	switch o := next.(type) {
 	case *corev1.Service:
-		return s.updateService(o, old.(*corev1.Service))
+		return s.updateServiceAllocations(o, old.(*corev1.Service))
 	case *corev1.PersistentVolumeClaim:
 		syncClaimDataSource(&o.Spec)
 	case *corev1.Pod:

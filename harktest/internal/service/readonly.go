@@ -103,12 +103,12 @@ func restoreField(next, old runtime.Object, part string) {
 func restoreAllFieldsExcept(next, old runtime.Object, part string) {
 	if u, ok := next.(*unstructured.Unstructured); ok {
 		for name := range u.Object {
-			if !isMeta(name) && name != part {
+			if !isTypeOrObjectMeta(name) && name != part {
 				delete(u.Object, name)
 			}
 		}
 		for name, value := range old.(*unstructured.Unstructured).Object {
-			if !isMeta(name) && name != part {
+			if !isTypeOrObjectMeta(name) && name != part {
 				u.Object[name] = value
 			}
 		}
@@ -116,15 +116,15 @@ func restoreAllFieldsExcept(next, old runtime.Object, part string) {
 	}
 	to, from := reflect.ValueOf(next).Elem(), reflect.ValueOf(old).Elem()
 	for i := range to.NumField() {
-		if name := to.Type().Field(i).Name; !isMeta(name) && !strings.EqualFold(name, part) {
+		if name := to.Type().Field(i).Name; !isTypeOrObjectMeta(name) && !strings.EqualFold(name, part) {
 			to.Field(i).Set(from.Field(i))
 		}
 	}
 }
 
-// isMeta reports whether a field, by its JSON or Go name, is metadata, apiVersion
+// isTypeOrObjectMeta reports whether a field, by its JSON or Go name, is metadata, apiVersion
 // or kind.
-func isMeta(name string) bool {
+func isTypeOrObjectMeta(name string) bool {
 	switch name {
 	case "metadata", "apiVersion", "kind", "ObjectMeta", "TypeMeta":
 		return true
@@ -140,7 +140,7 @@ func specChanged(k *kind.Kind, next, old runtime.Object) bool {
 	to, from := reflect.ValueOf(next).Elem(), reflect.ValueOf(old).Elem()
 	for i := range to.NumField() {
 		name := to.Type().Field(i).Name
-		if isMeta(name) || name == "Status" {
+		if isTypeOrObjectMeta(name) || name == "Status" {
 			continue
 		}
 		if !equality.Semantic.DeepEqual(to.Field(i).Interface(), from.Field(i).Interface()) {
@@ -158,7 +158,7 @@ func specChanged(k *kind.Kind, next, old runtime.Object) bool {
 }
 
 func customSpecChanged(k *kind.Kind, next, old map[string]any) bool {
-	counts := func(name string) bool { return !isMeta(name) && !(k.Status && name == "status") }
+	counts := func(name string) bool { return !isTypeOrObjectMeta(name) && !(k.Status && name == "status") }
 	for name, value := range next {
 		if counts(name) && !equality.Semantic.DeepEqual(value, old[name]) {
 			return true

@@ -105,7 +105,7 @@ var ErrModified = errors.New("the object has been modified; please apply your ch
 
 // GetAt is Get with a minimum resourceVersion, which the server must have reached.
 func (s *Service) GetAt(t Target, resourceVersion string) (*object.Version, error) {
-	version, err := parseVersion(resourceVersion)
+	version, err := parseResourceVersion(resourceVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -129,8 +129,8 @@ func BadRequest(format string, args ...any) error {
 	return apierrors.NewBadRequest(fmt.Sprintf(format, args...))
 }
 
-// parseVersion parses the resourceVersion of a request.
-func parseVersion(text string) (uint64, error) {
+// parseResourceVersion parses the resourceVersion of a request.
+func parseResourceVersion(text string) (uint64, error) {
 	if text == "" {
 		return 0, nil
 	}
@@ -141,8 +141,8 @@ func parseVersion(text string) (uint64, error) {
 	return version, nil
 }
 
-// versionError converts an error of the store to the API's.
-func versionError(err error) error {
+// storeErrorToAPI converts an error of the store to the API's.
+func storeErrorToAPI(err error) error {
 	if future, ok := errors.AsType[*mvcc.FutureError](err); ok {
 		return tooLargeVersionError(future.Version, future.Current)
 	}

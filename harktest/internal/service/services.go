@@ -56,9 +56,9 @@ func hasNodePorts(s *corev1.Service) bool {
 	return s.Spec.Type == corev1.ServiceTypeNodePort || s.Spec.Type == corev1.ServiceTypeLoadBalancer
 }
 
-// updateService keeps the addresses and ports of a service that the client does
+// updateServiceAllocations keeps the addresses and ports of a service that the client does
 // not send, and assigns those that a new type needs.
-func (s *Service) updateService(next, old *corev1.Service) error {
+func (s *Service) updateServiceAllocations(next, old *corev1.Service) error {
 	if old.Spec.Type == corev1.ServiceTypeExternalName || next.Spec.Type == corev1.ServiceTypeExternalName {
 		if next.Spec.Type == old.Spec.Type {
 			return nil

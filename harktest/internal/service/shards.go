@@ -16,8 +16,8 @@ const (
 	shardNamespace = "object.metadata.namespace"
 )
 
-// inPartitions reports whether an object is in one of the ranges, which share a field.
-func inPartitions(ranges []sharding.ShardRangeRequirement, r *Record) bool {
+// inShardRanges reports whether an object is in one of the ranges, which share a field.
+func inShardRanges(ranges []sharding.ShardRangeRequirement, r *Record) bool {
 	value := string(r.Value.Meta().GetUID())
 	if ranges[0].Key == shardNamespace {
 		value = r.Key.Namespace
@@ -35,12 +35,12 @@ var (
 	integer    = regexp.MustCompile(`^(\d+|0x[0-9A-Fa-f]+)$`)
 )
 
-// parseShards parses a shardSelector such as
+// parseShardSelector parses a shardSelector such as
 //
 //	shardRange(object.metadata.uid, '0x0000000000000000', '0x8000000000000000') || shardRange(…)
 //
 // The texts of its errors are those of a real server, except for the syntax.
-func parseShards(text string) ([]sharding.ShardRangeRequirement, error) {
+func parseShardSelector(text string) ([]sharding.ShardRangeRequirement, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, errors.New("empty shard selector is not allowed; omit the parameter for unfiltered lists")
 	}

@@ -95,7 +95,7 @@ func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteO
 		return nil, err
 	}
 	if shown {
-		if err := s.validateStored(t, admissionv1.Update, next, before, o); err != nil {
+		if err := s.runValidatingAdmissionStored(t, admissionv1.Update, next, before, o); err != nil {
 			return nil, err
 		}
 	}
@@ -103,7 +103,7 @@ func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteO
 		if tracked, err = s.trackUpdatedFields(hub, old, tracked, o); err != nil {
 			return nil, err
 		}
-		if next, err = withManagersOf(next, tracked); err != nil {
+		if next, err = withManagedFieldsOf(next, tracked); err != nil {
 			return nil, err
 		}
 	}
@@ -118,8 +118,8 @@ func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteO
 	return s.commitUpdate(hub, record, version, o.DryRun)
 }
 
-// withManagersOf returns next with the managedFields of tracked.
-func withManagersOf(next, tracked runtime.Object) (runtime.Object, error) {
+// withManagedFieldsOf returns next with the managedFields of tracked.
+func withManagedFieldsOf(next, tracked runtime.Object) (runtime.Object, error) {
 	m, err := meta.Accessor(next)
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
@@ -205,7 +205,7 @@ func (s *Service) prepareUpdate(t Target, sent *kind.Kind, next runtime.Object, 
 		return err
 	}
 	m.SetResourceVersion(old.Meta().GetResourceVersion())
-	if err := ensureNamespace(t, m); err != nil {
+	if err := setOrCheckNamespace(t, m); err != nil {
 		return err
 	}
 	restoreReadOnlyFields(t, next, old.Copy())
@@ -219,7 +219,7 @@ func (s *Service) prepareUpdate(t Target, sent *kind.Kind, next runtime.Object, 
 	if t.affectsGeneration() && specChanged(t.Kind, next, old.Object()) {
 		m.SetGeneration(old.Meta().GetGeneration() + 1)
 	}
-	if err := invalidError(t, m.GetName(), append(validateUpdate(t, next, m, old), validateCustom(sent, next, old)...)); err != nil {
+	if err := invalidError(t, m.GetName(), append(validateUpdate(t, next, m, old), validateCustomResource(sent, next, old)...)); err != nil {
 		return err
 	}
 	return s.admitClaimResize(next, old.Object())

@@ -53,7 +53,7 @@ func validateCreate(k *kind.Kind, obj runtime.Object, m metav1.Object) field.Err
 	if definition, ok := obj.(*unstructured.Unstructured); ok && k.StorageName() == crdStorage {
 		errs = append(errs, validateDefinitionName(definition)...)
 		errs = append(errs, validateSpec(obj)...)
-		return append(errs, validateDefinitionStored(definition)...)
+		return append(errs, validateDefinitionStoredVersions(definition)...)
 	}
 	errs = append(errs, validateSpec(obj)...)
 	switch o := obj.(type) {
@@ -64,7 +64,7 @@ func validateCreate(k *kind.Kind, obj runtime.Object, m metav1.Object) field.Err
 			errs = append(errs, field.Invalid(field.NewPath("metadata", "name"), o.Name, fmt.Sprintf("must be no more than %d characters", maxCronJobName)))
 		}
 	case *batchv1.Job:
-		errs = append(errs, validateGenerated(o)...)
+		errs = append(errs, validateGeneratedJobSelector(o)...)
 	}
 	return errs
 }
@@ -94,14 +94,14 @@ func validateUpdate(t Target, next runtime.Object, m metav1.Object, old *object.
 	switch t.Subresource {
 	case "":
 	case ephemeralPart, resizePart:
-		return append(errs, validatePodPart(t.Subresource, next.(*corev1.Pod), old.Object().(*corev1.Pod))...)
+		return append(errs, validatePodSubresourceUpdate(t.Subresource, next.(*corev1.Pod), old.Object().(*corev1.Pod))...)
 	case "status":
 		return append(errs, validateStatus(next, old.Object())...)
 	default:
 		return errs
 	}
 	errs = append(errs, validateSpec(next)...)
-	return append(errs, validateChange(next, old.Object())...)
+	return append(errs, validateImmutableByKind(next, old.Object())...)
 }
 
 // validateSpec finds the most common mistakes, which would leave an object without
@@ -138,7 +138,7 @@ func validateSpec(obj runtime.Object) field.ErrorList {
 			return validateDefinition(o)
 		}
 	}
-	return validateOther(obj)
+	return validateOtherKinds(obj)
 }
 
 func validateWorkload(replicas *int32, selector *metav1.LabelSelector, template *corev1.PodTemplateSpec, spec *field.Path) field.ErrorList {
@@ -151,7 +151,7 @@ func validateWorkload(replicas *int32, selector *metav1.LabelSelector, template 
 			field.Invalid(spec.Child("template", "metadata", "labels"), template.Labels, "`selector` does not match template `labels`"))
 	} else {
 		errs = append(errs, metavalidation.ValidateLabelSelector(selector, metavalidation.LabelSelectorValidationOptions{}, spec.Child("selector"))...)
-		errs = append(errs, validateSelected(selector, template, spec)...)
+		errs = append(errs, validateSelectorAndTemplate(selector, template, spec)...)
 	}
 	errs = append(errs, metavalidation.ValidateLabels(template.Labels, spec.Child("template", "labels"))...)
 	pods := spec.Child("template", "spec")
@@ -162,7 +162,7 @@ func validateWorkload(replicas *int32, selector *metav1.LabelSelector, template 
 	return errs
 }
 
-func validateSelected(selector *metav1.LabelSelector, template *corev1.PodTemplateSpec, spec *field.Path) field.ErrorList {
+func validateSelectorAndTemplate(selector *metav1.LabelSelector, template *corev1.PodTemplateSpec, spec *field.Path) field.ErrorList {
 	parsed, err := metav1.LabelSelectorAsSelector(selector)
 	switch {
 	case err != nil:
@@ -175,8 +175,8 @@ func validateSelected(selector *metav1.LabelSelector, template *corev1.PodTempla
 	return nil
 }
 
-// validateChange checks what may not change.
-func validateChange(next, old runtime.Object) field.ErrorList {
+// validateImmutableByKind checks what may not change.
+func validateImmutableByKind(next, old runtime.Object) field.ErrorList {
 	switch o := next.(type) {
 	case *unstructured.Unstructured:
 		if o.GroupVersionKind().GroupKind() == definitionKind {

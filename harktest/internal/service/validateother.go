@@ -28,18 +28,18 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// validateOther checks the kinds that have neither pods nor data.
-func validateOther(obj runtime.Object) field.ErrorList {
+// validateOtherKinds checks the kinds that have neither pods nor data.
+func validateOtherKinds(obj runtime.Object) field.ErrorList {
 	spec := field.NewPath("spec")
 	switch o := obj.(type) {
 	case *corev1.PersistentVolumeClaim:
 		return validateClaim(&o.Spec, spec)
 	case *corev1.PersistentVolume:
-		return validateVolume(&o.Spec, spec)
+		return validatePersistentVolume(&o.Spec, spec)
 	case *corev1.PodTemplate:
 		return validatePodSpec(&o.Template.Spec, field.NewPath("template", "spec"))
 	case *corev1.ReplicationController:
-		return validateController(&o.Spec, spec)
+		return validateReplicationController(&o.Spec, spec)
 	case *discoveryv1.EndpointSlice:
 		return validateEnum(field.NewPath("addressType"), o.AddressType, discoveryv1.AddressTypeFQDN, discoveryv1.AddressTypeIPv4, discoveryv1.AddressTypeIPv6)
 	case *storagev1.StorageClass:
@@ -51,7 +51,7 @@ func validateOther(obj runtime.Object) field.ErrorList {
 	case *networkingv1.NetworkPolicy:
 		return validateNetworkPolicy(&o.Spec, spec)
 	case *policyv1.PodDisruptionBudget:
-		return validateBudget(&o.Spec, spec)
+		return validateDisruptionBudget(&o.Spec, spec)
 	case *coordinationv1.Lease:
 		return validateLease(&o.Spec, spec)
 	case *schedulingv1.PriorityClass:
@@ -63,9 +63,9 @@ func validateOther(obj runtime.Object) field.ErrorList {
 	case *rbacv1.ClusterRole:
 		return validateRules(o.Rules, false)
 	case *rbacv1.RoleBinding:
-		return validateBinding(o.RoleRef, o.Subjects, "Role", "ClusterRole")
+		return validateRoleBinding(o.RoleRef, o.Subjects, "Role", "ClusterRole")
 	case *rbacv1.ClusterRoleBinding:
-		return validateBinding(o.RoleRef, o.Subjects, "ClusterRole")
+		return validateRoleBinding(o.RoleRef, o.Subjects, "ClusterRole")
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func validateClaim(s *corev1.PersistentVolumeClaimSpec, path *field.Path) field.
 	return errs
 }
 
-func validateVolume(s *corev1.PersistentVolumeSpec, path *field.Path) field.ErrorList {
+func validatePersistentVolume(s *corev1.PersistentVolumeSpec, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if len(s.AccessModes) == 0 {
 		errs = append(errs, field.Required(path.Child("accessModes"), ""))
@@ -104,7 +104,7 @@ func validateVolume(s *corev1.PersistentVolumeSpec, path *field.Path) field.Erro
 	return errs
 }
 
-func validateController(s *corev1.ReplicationControllerSpec, path *field.Path) field.ErrorList {
+func validateReplicationController(s *corev1.ReplicationControllerSpec, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if len(s.Selector) == 0 {
 		errs = append(errs, field.Required(path.Child("selector"), ""))
@@ -245,7 +245,7 @@ func validatePeers(peers []networkingv1.NetworkPolicyPeer, path *field.Path) fie
 	return errs
 }
 
-func validateBudget(s *policyv1.PodDisruptionBudgetSpec, path *field.Path) field.ErrorList {
+func validateDisruptionBudget(s *policyv1.PodDisruptionBudgetSpec, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if s.MinAvailable != nil && s.MaxUnavailable != nil {
 		errs = append(errs, field.Invalid(path, *s, "minAvailable and maxUnavailable cannot be both set"))
@@ -257,7 +257,7 @@ func validateBudget(s *policyv1.PodDisruptionBudgetSpec, path *field.Path) field
 		if limit.value == nil {
 			continue
 		}
-		errs = append(errs, validateShare(limit.value, path.Child(limit.name))...)
+		errs = append(errs, validateIntOrPercent(limit.value, path.Child(limit.name))...)
 		if limit.value.Type == intstr.String && intOrPercentValue(limit.value) > 100 {
 			errs = append(errs, field.Invalid(path.Child(limit.name), *limit.value, "must not be greater than 100%"))
 		}
@@ -299,7 +299,7 @@ func validateRules(rules []rbacv1.PolicyRule, namespaced bool) field.ErrorList {
 	return errs
 }
 
-func validateBinding(role rbacv1.RoleRef, subjects []rbacv1.Subject, kinds ...string) field.ErrorList {
+func validateRoleBinding(role rbacv1.RoleRef, subjects []rbacv1.Subject, kinds ...string) field.ErrorList {
 	path := field.NewPath("roleRef")
 	errs := validateOptionalEnum(path.Child("apiGroup"), role.APIGroup, rbacv1.GroupName)
 	errs = append(errs, validateOptionalEnum(path.Child("kind"), role.Kind, kinds...)...)
@@ -340,7 +340,7 @@ type immutableField struct {
 	next, old any
 }
 
-func validateConstants(path *field.Path, constants ...immutableField) field.ErrorList {
+func validateImmutableFields(path *field.Path, constants ...immutableField) field.ErrorList {
 	var errs field.ErrorList
 	for _, c := range constants {
 		errs = append(errs, validation.ValidateImmutableField(c.next, c.old, path.Child(c.name))...)
@@ -349,7 +349,7 @@ func validateConstants(path *field.Path, constants ...immutableField) field.Erro
 }
 
 func validateStatefulSetChange(next, old *appsv1.StatefulSetSpec) field.ErrorList {
-	return validateConstants(field.NewPath("spec"),
+	return validateImmutableFields(field.NewPath("spec"),
 		immutableField{"selector", next.Selector, old.Selector},
 		immutableField{"volumeClaimTemplates", next.VolumeClaimTemplates, old.VolumeClaimTemplates},
 		immutableField{"serviceName", next.ServiceName, old.ServiceName},
@@ -371,9 +371,9 @@ func withClaimVolumes(s *appsv1.StatefulSetSpec) *corev1.PodTemplateSpec {
 	return template
 }
 
-// validateGenerated rejects a new job with a selector of the client's, unless it
+// validateGeneratedJobSelector rejects a new job with a selector of the client's, unless it
 // asks for that.
-func validateGenerated(j *batchv1.Job) field.ErrorList {
+func validateGeneratedJobSelector(j *batchv1.Job) field.ErrorList {
 	generated := map[string]string{batchv1.ControllerUidLabel: string(j.UID)}
 	if *j.Spec.ManualSelector || maps.Equal(j.Spec.Selector.MatchLabels, generated) && len(j.Spec.Selector.MatchExpressions) == 0 {
 		return nil
@@ -390,11 +390,11 @@ func validateJobChange(next, old *batchv1.Job) field.ErrorList {
 	path := field.NewPath("spec")
 	var errs field.ErrorList
 	if *a.CompletionMode != batchv1.IndexedCompletion {
-		errs = validateConstants(path, immutableField{"completions", a.Completions, b.Completions})
+		errs = validateImmutableFields(path, immutableField{"completions", a.Completions, b.Completions})
 	} else if a.Completions != nil && !equality.Semantic.DeepEqual(a.Completions, b.Completions) && *a.Completions != *a.Parallelism {
 		errs = append(errs, field.Invalid(path.Child("completions"), *a.Completions, "can only be modified in tandem with spec.parallelism"))
 	}
-	return append(errs, validateConstants(path,
+	return append(errs, validateImmutableFields(path,
 		immutableField{"selector", a.Selector, b.Selector},
 		immutableField{"template", a.Template, withAllowedJobChanges(next, old)},
 		immutableField{"completionMode", a.CompletionMode, b.CompletionMode},

@@ -49,8 +49,8 @@ func validateDeployment(s *appsv1.DeploymentSpec, path *field.Path) field.ErrorL
 
 func validateRollingUpdate(u *appsv1.RollingUpdateDeployment, path *field.Path) field.ErrorList {
 	unavailable := path.Child("maxUnavailable")
-	errs := validateShare(u.MaxUnavailable, unavailable)
-	errs = append(errs, validateShare(u.MaxSurge, path.Child("maxSurge"))...)
+	errs := validateIntOrPercent(u.MaxUnavailable, unavailable)
+	errs = append(errs, validateIntOrPercent(u.MaxSurge, path.Child("maxSurge"))...)
 	if intOrPercentValue(u.MaxUnavailable) == 0 && intOrPercentValue(u.MaxSurge) == 0 {
 		errs = append(errs, field.Invalid(unavailable, *u.MaxUnavailable, "may not be 0 when `maxSurge` is 0"))
 	}
@@ -60,8 +60,8 @@ func validateRollingUpdate(u *appsv1.RollingUpdateDeployment, path *field.Path) 
 	return errs
 }
 
-// validateShare checks a number or percentage of pods.
-func validateShare(share *intstr.IntOrString, path *field.Path) field.ErrorList {
+// validateIntOrPercent checks a number or percentage of pods.
+func validateIntOrPercent(share *intstr.IntOrString, path *field.Path) field.ErrorList {
 	if share.Type == intstr.String {
 		return toFieldErrors(path, *share, utilvalidation.IsValidPercent(share.StrVal))
 	}
@@ -84,7 +84,7 @@ func validateCronJob(s *batchv1.CronJobSpec, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	schedule := path.Child("schedule")
 	if s.Schedule != "" {
-		if err := parseSchedule(s.Schedule); err != nil {
+		if err := checkCronSchedule(s.Schedule); err != nil {
 			errs = append(errs, field.Invalid(schedule, s.Schedule, err.Error()))
 		}
 		if strings.Contains(s.Schedule, "TZ") {
@@ -107,9 +107,9 @@ func validateCronJob(s *batchv1.CronJobSpec, path *field.Path) field.ErrorList {
 	return errs
 }
 
-// parseSchedule returns the error of an invalid schedule. The parser panics for
+// checkCronSchedule returns the error of an invalid schedule. The parser panics for
 // some input.
-func parseSchedule(text string) (err error) {
+func checkCronSchedule(text string) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("invalid schedule format: %v", r)

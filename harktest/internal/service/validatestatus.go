@@ -16,15 +16,15 @@ func validateStatus(next, old runtime.Object) field.ErrorList {
 	switch o := next.(type) {
 	case *appsv1.Deployment:
 		s := &o.Status
-		return validateCounts(s.Replicas, s.ReadyReplicas, "readyReplicas",
+		return validateReplicaCounts(s.Replicas, s.ReadyReplicas, "readyReplicas",
 			podCount{"updatedReplicas", s.UpdatedReplicas}, podCount{"readyReplicas", s.ReadyReplicas}, podCount{"availableReplicas", s.AvailableReplicas})
 	case *appsv1.ReplicaSet:
 		s := &o.Status
-		return validateCounts(s.Replicas, s.ReadyReplicas, "readyReplicas",
+		return validateReplicaCounts(s.Replicas, s.ReadyReplicas, "readyReplicas",
 			podCount{"fullyLabeledReplicas", s.FullyLabeledReplicas}, podCount{"readyReplicas", s.ReadyReplicas}, podCount{"availableReplicas", s.AvailableReplicas})
 	case *appsv1.StatefulSet:
 		s := &o.Status
-		return validateCounts(s.Replicas, s.ReadyReplicas, "status.readyReplicas",
+		return validateReplicaCounts(s.Replicas, s.ReadyReplicas, "status.readyReplicas",
 			podCount{"readyReplicas", s.ReadyReplicas}, podCount{"currentReplicas", s.CurrentReplicas}, podCount{"updatedReplicas", s.UpdatedReplicas}, podCount{"availableReplicas", s.AvailableReplicas})
 	case *corev1.Service:
 		if o.Spec.Type != corev1.ServiceTypeLoadBalancer && len(o.Status.LoadBalancer.Ingress) > 0 {
@@ -42,9 +42,9 @@ type podCount struct {
 	value int32
 }
 
-// validateCounts checks the numbers of pods in a status. The last one is that of
+// validateReplicaCounts checks the numbers of pods in a status. The last one is that of
 // the available pods. readyName is the name of the ready ones in the API's error.
-func validateCounts(replicas, ready int32, readyName string, counts ...podCount) field.ErrorList {
+func validateReplicaCounts(replicas, ready int32, readyName string, counts ...podCount) field.ErrorList {
 	path := field.NewPath("status")
 	var errs field.ErrorList
 	for _, c := range append([]podCount{{"replicas", replicas}}, counts...) {

@@ -23,7 +23,7 @@ type Event struct {
 // Watch returns the changes of the selected objects. It is not safe for concurrent
 // use.
 type Watch struct {
-	selection selection
+	selection objectSelector
 	cursor    *mvcc.Cursor[*object.Version]
 	// initial holds the objects to send first.
 	initial []*Record
@@ -40,11 +40,11 @@ func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
 	if errs := internalvalidation.ValidateListOptions(&o, true); len(errs) > 0 {
 		return nil, apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: "ListOptions"}, "", errs)
 	}
-	sel, err := s.newSelection(t, o)
+	sel, err := s.newObjectSelector(t, o)
 	if err != nil {
 		return nil, err
 	}
-	version, err := parseVersion(o.ResourceVersion)
+	version, err := parseResourceVersion(o.ResourceVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
 		return w, nil
 	}
 	if w.cursor, err = s.store.Watch(t.Kind.StorageName(), version, lag); err != nil {
-		return nil, versionError(err)
+		return nil, storeErrorToAPI(err)
 	}
 	return w, nil
 }
@@ -118,7 +118,7 @@ func (w *Watch) Poll() (Batch, error) {
 // eventFor returns the event that a watch with this selection sends for a change. An
 // object that begins to match is ADDED. An object that no longer matches is
 // DELETED.
-func (sel *selection) eventFor(e *mvcc.Event[*object.Version]) (Event, bool) {
+func (sel *objectSelector) eventFor(e *mvcc.Event[*object.Version]) (Event, bool) {
 	if sel.namespace != "" && e.Current.Key.Namespace != sel.namespace {
 		return Event{}, false
 	}

@@ -37,7 +37,7 @@ func (s *Story) reconcileDeployment(it workItem) time.Duration {
 		if d.Spec.Paused {
 			return 0
 		}
-		return s.rollOut(it, d, hash, nextRevision(sets))
+		return s.createRolloutReplicaSet(it, d, hash, nextRevision(sets))
 	}
 	newest := sets[i]
 	old := slices.Delete(slices.Clone(sets), i, i+1)
@@ -53,16 +53,16 @@ func (s *Story) reconcileDeployment(it workItem) time.Duration {
 	return 0
 }
 
-// rollOut creates the replica set of a new template. The event of the new set
+// createRolloutReplicaSet creates the replica set of a new template. The event of the new set
 // schedules the deployment again. If the creation fails, the deployment's status
 // has the reason.
-func (s *Story) rollOut(it workItem, d *appsv1.Deployment, hash string, revision int) time.Duration {
+func (s *Story) createRolloutReplicaSet(it workItem, d *appsv1.Deployment, hash string, revision int) time.Duration {
 	name := replicaSetName(d.Name, hash)
 	err := s.createReplicaSet(d, name, hash, revision)
 	if err == nil {
 		return 0
 	}
-	s.reportFailure(it, fmt.Sprintf("Failed to create new replica set %q: %v", name, err))
+	s.reportDeploymentFailure(it, fmt.Sprintf("Failed to create new replica set %q: %v", name, err))
 	if apierrors.IsInvalid(err) {
 		return 0 // until the deployment changes
 	}
@@ -187,9 +187,9 @@ func (s *Story) updateDeploymentStatus(it workItem, newest *appsv1.ReplicaSet, s
 // created.
 const setFailed = "ReplicaSetCreateError"
 
-// reportFailure writes the reason of a failure to the deployment's status, and to
+// reportDeploymentFailure writes the reason of a failure to the deployment's status, and to
 // one Event.
-func (s *Story) reportFailure(it workItem, message string) {
+func (s *Story) reportDeploymentFailure(it workItem, message string) {
 	d := getObject[appsv1.Deployment](s, it)
 	if d == nil || slices.ContainsFunc(d.Status.Conditions, func(c appsv1.DeploymentCondition) bool { return c.Reason == setFailed && c.Message == message }) {
 		return

@@ -16,9 +16,9 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// updateOwnerIndex updates the index of owned objects, and schedules the objects that an
+// indexOwnersAndEnqueue updates the index of owned objects, and schedules the objects that an
 // event affects: old and new owners, and after a deletion the owned objects.
-func (s *Story) updateOwnerIndex(it workItem, e service.Event) {
+func (s *Story) indexOwnersAndEnqueue(it workItem, e service.Event) {
 	m := e.Version.Meta()
 	for _, ref := range s.refs[it] {
 		delete(s.owned[ref.UID], it)
@@ -82,14 +82,14 @@ func (s *Story) collectGarbage(it workItem) bool {
 	switch {
 	case m.GetDeletionTimestamp() == nil:
 		s.collectDependent(it, m)
-	case slices.ContainsFunc(m.GetFinalizers(), isProtection):
+	case slices.ContainsFunc(m.GetFinalizers(), isStorageProtectionFinalizer):
 		s.editMetadata(it, func(object metav1.Object) {
-			object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), isProtection))
+			object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), isStorageProtectionFinalizer))
 		})
 	case slices.Contains(m.GetFinalizers(), metav1.FinalizerOrphanDependents):
 		s.orphanDependents(m)
 		s.removeFinalizer(it, metav1.FinalizerOrphanDependents)
-	case deletesDependents(m):
+	case isDeletingInForeground(m):
 		s.enqueueDependents(m.GetUID())
 		if !s.hasBlockingDependents(m.GetUID()) {
 			s.removeFinalizer(it, metav1.FinalizerDeleteDependents)
@@ -98,15 +98,15 @@ func (s *Story) collectGarbage(it workItem) bool {
 	return false
 }
 
-// isProtection reports whether a finalizer protects a claim or volume in use. The story
+// isStorageProtectionFinalizer reports whether a finalizer protects a claim or volume in use. The story
 // removes it at once, because nothing is stored in volumes.
-func isProtection(finalizer string) bool {
+func isStorageProtectionFinalizer(finalizer string) bool {
 	return finalizer == "kubernetes.io/pvc-protection" || finalizer == "kubernetes.io/pv-protection"
 }
 
-// deletesDependents reports whether an object is being deleted in the foreground,
+// isDeletingInForeground reports whether an object is being deleted in the foreground,
 // after the objects that it owns.
-func deletesDependents(m metav1.Object) bool {
+func isDeletingInForeground(m metav1.Object) bool {
 	return m.GetDeletionTimestamp() != nil && slices.Contains(m.GetFinalizers(), metav1.FinalizerDeleteDependents)
 }
 
@@ -170,7 +170,7 @@ func (s *Story) existingOwners(it workItem, refs []metav1.OwnerReference) (livin
 		version, err := s.service.Get(workItem{owner, ownerKey(owner, it, ref)}.target())
 		switch {
 		case err != nil || version.Meta().GetUID() != ref.UID:
-		case deletesDependents(version.Meta()):
+		case isDeletingInForeground(version.Meta()):
 			waiting = true
 		default:
 			living = append(living, ref)
@@ -183,7 +183,7 @@ func (s *Story) existingOwners(it workItem, refs []metav1.OwnerReference) (livin
 // owned objects, which may include the first.
 func (s *Story) mayFormOwnerCycle(uid types.UID) bool {
 	for dependent := range s.owned[uid] {
-		if version, err := s.service.Get(dependent.target()); err == nil && deletesDependents(version.Meta()) {
+		if version, err := s.service.Get(dependent.target()); err == nil && isDeletingInForeground(version.Meta()) {
 			return true
 		}
 	}

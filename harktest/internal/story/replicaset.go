@@ -20,7 +20,7 @@ func (s *Story) reconcileReplicaSet(it workItem) time.Duration {
 	if set == nil {
 		return 0
 	}
-	pods := s.podsOf(set)
+	pods := s.podsInDeletionOrder(set)
 	if set.DeletionTimestamp == nil && !s.scalePods(set, pods) {
 		return retry
 	}
@@ -34,9 +34,9 @@ func (s *Story) reconcileReplicaSet(it workItem) time.Duration {
 	return 0
 }
 
-// podsOf returns the live pods of a replica set, in the order in which to delete
+// podsInDeletionOrder returns the live pods of a replica set, in the order in which to delete
 // them.
-func (s *Story) podsOf(set *appsv1.ReplicaSet) []*corev1.Pod {
+func (s *Story) podsInDeletionOrder(set *appsv1.ReplicaSet) []*corev1.Pod {
 	var pods []*corev1.Pod
 	for dependent := range s.owned[set.UID] {
 		if dependent.kind.StorageName() != "pods" {

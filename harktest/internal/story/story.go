@@ -139,7 +139,7 @@ func (s *Story) handleEvent(ctx context.Context, k *kind.Kind, e service.Event) 
 		s.options.Before(ctx, k.GVR(), m)
 	}
 	it := workItem{k, key.Key{Namespace: m.GetNamespace(), Name: m.GetName()}}
-	s.updateOwnerIndex(it, e)
+	s.indexOwnersAndEnqueue(it, e)
 	if _, played := s.reconcilerFor(k); played {
 		s.queue.add(it, time.Now())
 	} else if m.GetDeletionTimestamp() != nil || len(m.GetOwnerReferences()) > 0 {

@@ -56,12 +56,12 @@ func formatMetricTargets(h *autoscalingv2.HorizontalPodAutoscaler) string {
 		if i < len(h.Status.CurrentMetrics) && h.Status.CurrentMetrics[i].Resource != nil {
 			current = &h.Status.CurrentMetrics[i].Resource.Current
 		}
-		list = append(list, fmt.Sprintf("%s: %s", spec.Resource.Name, resourceTarget(spec.Resource.Target, current)))
+		list = append(list, fmt.Sprintf("%s: %s", spec.Resource.Name, formatResourceMetric(spec.Resource.Target, current)))
 	}
 	return orNone(strings.Join(list, ", "))
 }
 
-func resourceTarget(target autoscalingv2.MetricTarget, current *autoscalingv2.MetricValueStatus) string {
+func formatResourceMetric(target autoscalingv2.MetricTarget, current *autoscalingv2.MetricValueStatus) string {
 	now := "<unknown>"
 	if target.AverageValue != nil {
 		if current != nil && current.AverageValue != nil {

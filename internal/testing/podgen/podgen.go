@@ -50,7 +50,7 @@ func Pod(i int, o Options) *corev1.Pod {
 	set := i / o.Siblings
 	pod := sample().DeepCopy()
 	m := &podBuilder{set: seededRand(1, set), own: seededRand(2, i)}
-	m.setSharedFields(pod, set)
+	m.setReplicaSetFields(pod, set)
 	m.setIdentity(pod, i, (set*0x2545f+i%o.Siblings*0x9e375)&0xfffff, o.Generation)
 	m.setSpec(pod, i)
 	m.setStatus(pod, i, seededRand(3, i*1009+o.Generation))
@@ -80,8 +80,8 @@ func randomUID(r *rand.Rand) string {
 	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
 }
 
-// setSharedFields sets the fields that the pods of a ReplicaSet have in common.
-func (m *podBuilder) setSharedFields(pod *corev1.Pod, set int) {
+// setReplicaSetFields sets the fields that the pods of a ReplicaSet have in common.
+func (m *podBuilder) setReplicaSetFields(pod *corev1.Pod, set int) {
 	m.service = fmt.Sprintf("service-%d", set)
 	m.team = fmt.Sprintf("team-%d", set%97)
 	m.hash = randomHex(m.set, 10)

@@ -45,7 +45,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if len(os.Args) > 1 && os.Args[1] == "work" {
-		exit(work(ctx, os.Args[2:]))
+		exit(runControllerProcess(ctx, os.Args[2:]))
 	}
 	doc := flag.String("doc", "", "write the table into this document")
 	stops := flag.Int("stops", 100, "clean stops to measure")
@@ -95,7 +95,7 @@ func measure(ctx context.Context, kubeconfig, doc string, stops, kills int) erro
 	}
 	one := 0.0
 	for _, n := range []int{1, 2, 4, 8} {
-		rate, err := b.rate(n)
+		rate, err := b.measureThroughput(n)
 		if err != nil {
 			return err
 		}
@@ -107,14 +107,14 @@ func measure(ctx context.Context, kubeconfig, doc string, stops, kills int) erro
 		times int
 		how   syscall.Signal
 	}{{"clean stop", stops, syscall.SIGTERM}, {"kill", kills, syscall.SIGKILL}} {
-		pauses, err := b.handOvers(m.times, m.how)
+		pauses, err := b.measureFailoverPauses(m.times, m.how)
 		if err != nil {
 			return err
 		}
 		p := func(part float64) string { return report.Format(report.Quantile(pauses, part), report.Seconds) }
 		row(fmt.Sprintf("pause after a %s, %d times: median, p99, longest", m.what, m.times), "%s, %s, %s", p(0.5), p(0.99), p(1))
 	}
-	runs, doubled := b.doubled()
+	runs, doubled := b.countOverlappingRuns()
 	row("runs of one key at the same time in two processes", "%d of %d", doubled, runs)
 	if doc != "" {
 		if err := report.ReplaceFile(doc, table); err != nil {
@@ -237,8 +237,8 @@ func (b *bench) await(what string, since int, ok func([]run) bool) error {
 	return fmt.Errorf("waited a minute for %s", what)
 }
 
-// count returns the number of runs so far.
-func (b *bench) count() int {
+// runCount returns the number of runs so far.
+func (b *bench) runCount() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.runs)
@@ -258,11 +258,11 @@ func stop(how syscall.Signal, processes ...*process) error {
 	return errors.Join(errs...)
 }
 
-// rate returns the total number of runs per second of n processes.
-func (b *bench) rate(n int) (float64, error) {
+// measureThroughput returns the total number of runs per second of n processes.
+func (b *bench) measureThroughput(n int) (float64, error) {
 	var processes []*process
 	defer func() { _ = stop(syscall.SIGKILL, processes...) }()
-	begin := b.count()
+	begin := b.runCount()
 	for range n {
 		p, err := b.start("rate-"+strconv.Itoa(n), 2*n)
 		if err != nil {
@@ -295,13 +295,13 @@ func (b *bench) rate(n int) (float64, error) {
 	return float64(count) / to.Sub(from).Seconds(), nil
 }
 
-// handOvers runs three processes and repeatedly ends the one that works. It
+// measureFailoverPauses runs three processes and repeatedly ends the one that works. It
 // returns the seconds from the end of its last run to the start of the next
 // process's first one.
-func (b *bench) handOvers(times int, how syscall.Signal) (pauses []float64, err error) {
+func (b *bench) measureFailoverPauses(times int, how syscall.Signal) (pauses []float64, err error) {
 	processes := map[int]*process{}
 	defer func() { _ = stop(syscall.SIGKILL, slices.Collect(maps.Values(processes))...) }()
-	begin := b.count()
+	begin := b.runCount()
 	for range times {
 		for len(processes) < 3 {
 			p, err := b.start("hand-over-"+strconv.Itoa(int(how)), 1)
@@ -322,7 +322,7 @@ func (b *bench) handOvers(times int, how syscall.Signal) (pauses []float64, err 
 		}
 		working := processes[last.process]
 		delete(processes, last.process)
-		begin = b.count()
+		begin = b.runCount()
 		ended := time.Now() // a killed process ends with its runs
 		if err := stop(how, working); err != nil {
 			return nil, err
@@ -347,9 +347,9 @@ func (b *bench) handOvers(times int, how syscall.Signal) (pauses []float64, err 
 	return pauses, nil
 }
 
-// doubled counts overlapping runs: one process began a run of a key before another
+// countOverlappingRuns counts overlapping runs: one process began a run of a key before another
 // process had ended its run of that key.
-func (b *bench) doubled() (runs, doubled int) {
+func (b *bench) countOverlappingRuns() (runs, doubled int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	slices.SortFunc(b.runs, func(a, b run) int { return a.start.Compare(b.start) })

@@ -17,10 +17,10 @@ import (
 	"github.com/gocampus/hark/replicas"
 )
 
-// work is one process of the controller. It runs every key again and again, and writes a
+// runControllerProcess is one process of the controller. It runs every key again and again, and writes a
 // line for each run: the key, the start and the end. Its arguments are the name of the
 // Lease and the number of shards.
-func work(ctx context.Context, args []string) error {
+func runControllerProcess(ctx context.Context, args []string) error {
 	if len(args) != 2 {
 		return fmt.Errorf("work needs a Lease and a number of shards, not %q", args)
 	}

@@ -35,7 +35,7 @@ func runAPIServer(ctx context.Context, f flags, stderr io.Writer) error {
 		applyconfigurations.NewTypeConverter(scheme.Scheme)
 		debug.FreeOSMemory()
 	}()
-	versions, unknown := servedVersions(f["runtime-config"])
+	versions, unknown := splitRuntimeConfig(f["runtime-config"])
 	for _, version := range unknown {
 		fmt.Fprintf(stderr, "kube-apiserver of hark: --runtime-config=%s does nothing: the version is not known\n", version)
 	}
@@ -57,9 +57,9 @@ func runAPIServer(ctx context.Context, f flags, stderr io.Writer) error {
 	return nil
 }
 
-// servedVersions divides the values of --runtime-config into those that harktest
+// splitRuntimeConfig divides the values of --runtime-config into those that harktest
 // supports and the others.
-func servedVersions(values []string) (served string, unknown []string) {
+func splitRuntimeConfig(values []string) (served string, unknown []string) {
 	var known []string
 	for version := range strings.SplitSeq(strings.Join(values, ","), ",") {
 		trial, err := harktest.New(harktest.Options{InMemory: true, RuntimeConfig: version})

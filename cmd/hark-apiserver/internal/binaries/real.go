@@ -35,9 +35,9 @@ func CheckReal() error {
 // not needed any more.
 const stopTimeout = 5 * time.Second
 
-// runReal runs the real program of a name until it or the context ends, and returns its
+// runRealProgram runs the real program of a name until it or the context ends, and returns its
 // exit status.
-func runReal(ctx context.Context, args []string, stdout, stderr io.Writer) (int, error) {
+func runRealProgram(ctx context.Context, args []string, stdout, stderr io.Writer) (int, error) {
 	path, err := realProgramPath(args[0])
 	if err != nil {
 		return 1, err

@@ -30,10 +30,10 @@ func ProgramName(args []string) string {
 // with the context, or with the test that started it. With HARK_ENVTEST=real in
 // the environment it runs the real program.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	ctx = withParent(ctx)
+	ctx = cancelOnParentExit(ctx)
 	name := ProgramName(args)
 	if os.Getenv("HARK_ENVTEST") == "real" {
-		code, err := runReal(ctx, args, stdout, stderr)
+		code, err := runRealProgram(ctx, args, stdout, stderr)
 		if err != nil {
 			fmt.Fprintf(stderr, "%s: %v\n", name, err)
 		}

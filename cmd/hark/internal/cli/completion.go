@@ -12,8 +12,8 @@ import (
 // shells lists the shells with a completion script.
 var shells = []string{"bash", "zsh", "fish", "powershell"}
 
-// newCompletion is "hark completion SHELL".
-func newCompletion(env *cmdutil.Env) *cobra.Command {
+// newCompletionCommand is "hark completion SHELL".
+func newCompletionCommand(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:       "completion bash|zsh|fish|powershell",
 		Short:     env.Say(text.CompletionShort),

@@ -13,8 +13,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// newHelp is "hark help COMMAND".
-func newHelp(env *cmdutil.Env) *cobra.Command {
+// newHelpCommand is "hark help COMMAND".
+func newHelpCommand(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND]",
 		Short: env.Say(text.HelpShort),

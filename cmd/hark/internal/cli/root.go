@@ -70,8 +70,8 @@ func newRoot(env *cmdutil.Env) *cobra.Command {
 		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	})
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { printHelp(env, cmd) })
-	root.AddCommand(watch.NewCommand(env), runcmd.NewCommand(env), manifest.NewCommand(env), record.NewCommand(env), replay.NewCommand(env), demo.NewCommand(env), inspect.NewTopCommand(env), inspect.NewCommand(env), newMovedCommand(env, "apiserver", "hark-apiserver"), newMovedCommand(env, "envtest", "hark-apiserver envtest"), newVersion(env), newCompletion(env))
-	root.SetHelpCommand(newHelp(env))
+	root.AddCommand(watch.NewCommand(env), runcmd.NewCommand(env), manifest.NewCommand(env), record.NewCommand(env), replay.NewCommand(env), demo.NewCommand(env), inspect.NewTopCommand(env), inspect.NewCommand(env), newMovedCommand(env, "apiserver", "hark-apiserver"), newMovedCommand(env, "envtest", "hark-apiserver envtest"), newVersionCommand(env), newCompletionCommand(env))
+	root.SetHelpCommand(newHelpCommand(env))
 	return root
 }
 

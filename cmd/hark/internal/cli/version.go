@@ -30,7 +30,7 @@ type buildDescription struct {
 	ClientGo string `json:"clientGo,omitempty"`
 }
 
-func newVersion(env *cmdutil.Env) *cobra.Command {
+func newVersionCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "version [flags]",
 		Short: env.Say(text.VersionShort),

@@ -19,13 +19,13 @@ func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: manual FOLDER")
 	}
-	if err := write(os.Args[1]); err != nil {
+	if err := writeManualAndCompletions(os.Args[1]); err != nil {
 		log.Fatal("manual: ", err)
 	}
 }
 
-// write fills the folders man and completion below dir.
-func write(dir string) error {
+// writeManualAndCompletions fills the folders man and completion below dir.
+func writeManualAndCompletions(dir string) error {
 	pages, scripts := filepath.Join(dir, "man"), filepath.Join(dir, "completion")
 	for _, folder := range []string{pages, scripts} {
 		if err := os.MkdirAll(folder, 0o755); err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/gocampus/hark/internal/diff"
 )
 
-// document is the JSON form of an event. Its fields are written in this order.
-type document struct {
+// eventJSON is the JSON form of an event. Its fields are written in this order.
+type eventJSON struct {
 	Schema          string         `json:"schema"`
 	Time            string         `json:"time"` // RFC 3339 with nanoseconds, in UTC
 	Type            string         `json:"type"`
@@ -28,8 +28,8 @@ type document struct {
 	Changes         *[]diff.Change `json:"changes,omitempty"` // with --diff, for MODIFIED
 }
 
-func (p *Printer) toDocument(event Event, changes []diff.Change) document {
-	d := document{
+func (p *Printer) toEventJSON(event Event, changes []diff.Change) eventJSON {
+	d := eventJSON{
 		Schema:          Schema,
 		Time:            event.Time.UTC().Format(time.RFC3339Nano),
 		Type:            string(event.Type),
@@ -39,7 +39,7 @@ func (p *Printer) toDocument(event Event, changes []diff.Change) document {
 		Namespace:       event.Key.Namespace,
 		Name:            event.Key.Name,
 		ResourceVersion: event.ResourceVersion,
-		Description:     p.explain(event, changes),
+		Description:     p.explainChanges(event, changes),
 		Object:          event.Object,
 		Merged:          event.Merged,
 	}
@@ -57,7 +57,7 @@ func (p *Printer) appendJSON(dst []byte, event Event, changes []diff.Change) ([]
 	buffer := &bytes.Buffer{}
 	encoder := json.NewEncoder(buffer)
 	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(p.toDocument(event, changes)); err != nil {
+	if err := encoder.Encode(p.toEventJSON(event, changes)); err != nil {
 		return dst, fmt.Errorf("printer: %s: %w", event.Key, err)
 	}
 	return append(dst, text.PrintableJSON(buffer.Bytes())...), nil

@@ -30,12 +30,12 @@ func (p *Printer) appendText(dst []byte, event Event, changes []diff.Change) []b
 	dst = append(dst, '[')
 	dst = event.Time.AppendFormat(dst, clock)
 	dst = append(dst, "] "...)
-	dst = p.appendVerb(dst, event.Type)
+	dst = p.appendEventType(dst, event.Type)
 	dst = append(dst, ' ')
 	dst = p.kinds.append(dst, event.Kind)
 	dst = append(dst, text.Printable(event.Key.String())...)
 	dst = p.appendStatus(dst, event)
-	if summary := p.explain(event, changes); summary != "" {
+	if summary := p.explainChanges(event, changes); summary != "" {
 		dst = append(dst, p.options.Lang.Colon()...)
 		dst = append(dst, text.Printable(summary)...)
 	}
@@ -78,9 +78,9 @@ func statusOf(event Event) string {
 // isDeleting reports whether an object is marked for deletion and still exists.
 func isDeleting(event Event) bool { return event.Deleting && event.Type != watch.EventDeleted }
 
-// explain adds sentences about the change, if Options.Explain is set and there is
+// explainChanges adds sentences about the change, if Options.Explain is set and there is
 // more to say than the event type.
-func (p *Printer) explain(event Event, changes []diff.Change) string {
+func (p *Printer) explainChanges(event Event, changes []diff.Change) string {
 	var sentences []string
 	switch kind := event.Kind; {
 	case !p.options.Explain || event.Object == nil:
@@ -92,7 +92,7 @@ func (p *Printer) explain(event Event, changes []diff.Change) string {
 	return p.options.Lang.Sentences(sentences)
 }
 
-func (p *Printer) appendVerb(dst []byte, t watch.EventType) []byte {
+func (p *Printer) appendEventType(dst []byte, t watch.EventType) []byte {
 	verb, known := verbs[t]
 	switch {
 	case !known:

@@ -137,7 +137,7 @@ func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
 	if p.options.Format == Name {
 		return appendName(dst, event), nil
 	}
-	changes := p.diffStates(event)
+	changes := p.redactAndDiff(event)
 	switch p.options.Format {
 	case JSON:
 		return p.appendJSON(dst, event, changes)
@@ -150,8 +150,8 @@ func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
 	return p.appendText(dst, event, changes), nil
 }
 
-// diffStates redacts and compares the states of an event.
-func (p *Printer) diffStates(event Event) []diff.Change {
+// redactAndDiff redacts and compares the states of an event.
+func (p *Printer) redactAndDiff(event Event) []diff.Change {
 	secret := redact.Applies(event.Kind.Group, event.Kind.Kind)
 	var changes []diff.Change
 	if event.Type == watch.EventModified && event.Object != nil && event.Old != nil {

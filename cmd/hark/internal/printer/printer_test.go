@@ -235,7 +235,7 @@ func TestDocument_isDescribedInTheDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for field := range reflect.TypeFor[document]().Fields() {
+	for field := range reflect.TypeFor[eventJSON]().Fields() {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		if !regexp.MustCompile("(?m)^\\| [^|]*`" + name + "`").Match(page) {
 			t.Errorf("docs/watch.md does not describe %s", name)

@@ -21,8 +21,8 @@ func nodeStatus(o map[string]any) string {
 	return state
 }
 
-// dataStatus counts what a ConfigMap or Secret holds.
-func dataStatus(o map[string]any) string {
+// dataCountStatus counts what a ConfigMap or Secret holds.
+func dataCountStatus(o map[string]any) string {
 	texts, _ := o["data"].(map[string]any)
 	binary, _ := o["binaryData"].(map[string]any)
 	return fmt.Sprintf("data=%d", len(texts)+len(binary))
@@ -44,18 +44,18 @@ func readyReplicas(o map[string]any) string {
 // rolloutStatus compares the number of updated replicas, and the generation that the
 // controller has seen, with the wanted ones.
 func rolloutStatus(o map[string]any) string {
-	return unfinishedRollout(o, "updatedReplicas", wantedReplicas(o))
+	return rolloutProgressSuffix(o, "updatedReplicas", wantedReplicas(o))
 }
 
 func daemonSetStatus(o map[string]any) string {
 	have, _ := intAt(o, "status", "numberReady")
 	want, _ := intAt(o, "status", "desiredNumberScheduled")
-	return formatRatio("ready", have, want) + unfinishedRollout(o, "updatedNumberScheduled", want)
+	return formatRatio("ready", have, want) + rolloutProgressSuffix(o, "updatedNumberScheduled", want)
 }
 
-// unfinishedRollout returns the unfinished parts of a rollout, each after a blank. It returns
+// rolloutProgressSuffix returns the unfinished parts of a rollout, each after a blank. It returns
 // "" until a controller has seen the object.
-func unfinishedRollout(o map[string]any, updated string, want int64) string {
+func rolloutProgressSuffix(o map[string]any, updated string, want int64) string {
 	observed, seen := intAt(o, "status", "observedGeneration")
 	if !seen {
 		return ""
@@ -74,7 +74,7 @@ func unfinishedRollout(o map[string]any, updated string, want int64) string {
 // without completions needs one success.
 func jobStatus(o map[string]any) string {
 	if failed := findCondition(o, "Failed"); failed["status"] == "True" {
-		return formatNamed("failed", cmp.Or(textAt(failed, "reason"), "True"))
+		return formatKeyValue("failed", cmp.Or(textAt(failed, "reason"), "True"))
 	}
 	want, ok := intAt(o, "spec", "completions")
 	if !ok {
@@ -95,7 +95,7 @@ func cronJobStatus(o map[string]any) string {
 // serviceStatus returns the address of a load balancer, or the type of another service.
 func serviceStatus(o map[string]any) string {
 	if kind := textAt(o, "spec", "type"); kind != "LoadBalancer" {
-		return formatNamed("type", kind)
+		return formatKeyValue("type", kind)
 	}
 	return addressStatus(o)
 }
@@ -125,7 +125,7 @@ func endpointsStatus(o map[string]any) string {
 	return formatRatio("ready", have, int64(len(list)))
 }
 
-func budgetStatus(o map[string]any) string {
+func disruptionBudgetStatus(o map[string]any) string {
 	have, _ := intAt(o, "status", "currentHealthy")
 	want, _ := intAt(o, "status", "desiredHealthy")
 	return formatRatio("healthy", have, want)
@@ -153,12 +153,12 @@ func genericStatus(o map[string]any) string {
 		{"Accepted", "accepted"}, {"Programmed", "programmed"},
 	} {
 		if status := textAt(findCondition(o, c[0]), "status"); status != "" {
-			return formatNamed(c[1], status)
+			return formatKeyValue(c[1], status)
 		}
 	}
 	for _, name := range [...]string{"phase", "state"} {
 		if value := textAt(o, "status", name); value != "" {
-			return formatNamed(name, value)
+			return formatKeyValue(name, value)
 		}
 	}
 	have, hasReady := intAt(o, "status", "readyReplicas")

@@ -30,8 +30,8 @@ var byKind = map[string]func(map[string]any) string{
 	"/Node":                  nodeStatus,
 	"/Service":               serviceStatus,
 	"/Event":                 eventStatus,
-	"/ConfigMap":             dataStatus,
-	"/Secret":                dataStatus,
+	"/ConfigMap":             dataCountStatus,
+	"/Secret":                dataCountStatus,
 	"/Endpoints":             func(map[string]any) string { return "" },
 	"/ReplicationController": readyReplicas,
 
@@ -45,21 +45,21 @@ var byKind = map[string]func(map[string]any) string{
 
 	"networking.k8s.io/Ingress":           addressStatus,
 	"discovery.k8s.io/EndpointSlice":      endpointsStatus,
-	"coordination.k8s.io/Lease":           func(o map[string]any) string { return formatNamed("holder", textAt(o, "spec", "holderIdentity")) },
-	"policy/PodDisruptionBudget":          budgetStatus,
+	"coordination.k8s.io/Lease":           func(o map[string]any) string { return formatKeyValue("holder", textAt(o, "spec", "holderIdentity")) },
+	"policy/PodDisruptionBudget":          disruptionBudgetStatus,
 	"autoscaling/HorizontalPodAutoscaler": autoscalerStatus,
 	"events.k8s.io/Event":                 eventStatus,
 
 	"apiextensions.k8s.io/CustomResourceDefinition": func(o map[string]any) string {
-		return formatNamed("established", textAt(findCondition(o, "Established"), "status"))
+		return formatKeyValue("established", textAt(findCondition(o, "Established"), "status"))
 	},
 	"storage.k8s.io/VolumeAttachment": attachmentStatus,
 }
 
 func phaseStatus(o map[string]any) string { return textAt(o, "status", "phase") }
 
-// formatNamed returns name=value, or "" without a value.
-func formatNamed(name, value string) string {
+// formatKeyValue returns name=value, or "" without a value.
+func formatKeyValue(name, value string) string {
 	if value == "" {
 		return ""
 	}

@@ -58,7 +58,7 @@ func Truncate(s string, cells int) string {
 // from other users and must not move the cursor.
 func Printable(s string) string {
 	return strings.Map(func(r rune) rune {
-		if controlsTerminal(r) {
+		if isTerminalControl(r) {
 			return unicode.ReplacementChar
 		}
 		return r
@@ -77,7 +77,7 @@ func PrintableLines(s string) string {
 // PrintableJSON escapes the characters that control a terminal and that JSON allows in strings.
 // The document keeps its meaning.
 func PrintableJSON(document []byte) []byte {
-	needsEscape := func(r rune) bool { return r > '~' && controlsTerminal(r) }
+	needsEscape := func(r rune) bool { return r > '~' && isTerminalControl(r) }
 	if !bytes.ContainsFunc(document, needsEscape) {
 		return document
 	}
@@ -92,7 +92,7 @@ func PrintableJSON(document []byte) []byte {
 	return out.Bytes()
 }
 
-func controlsTerminal(r rune) bool {
+func isTerminalControl(r rune) bool {
 	return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)
 }
 

@@ -58,7 +58,7 @@ func Main(in io.Reader, out io.Writer, kind kube.Kind, objects int) error {
 	h.StartTLS()
 	defer h.Close()
 	defer h.CloseClientConnections()
-	control := Control(s.run)
+	control := Control(s.sendUpdates)
 	defer control.Close()
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: h.Certificate().Raw})
 	if err := json.NewEncoder(out).Encode(Hello{URL: h.URL, CA: ca, Control: control.URL, Last: set.Key(objects - 1)}); err != nil {
@@ -98,7 +98,7 @@ type server struct {
 	watches  map[chan event]bool
 }
 
-// event is a frame of a watch.
+// encodeWatchEvent returns a frame of a watch.
 type event struct {
 	frame []byte
 	sent  *int64          // takes the time when it is written
@@ -169,7 +169,7 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request) {
 	}()
 	if initial {
 		for n, v := range versions {
-			out.write(s.frame("ADDED", n, v))
+			out.write(s.encodeObjectEvent("ADDED", n, v))
 			if n%waiting == waiting-1 {
 				out.flush()
 			}
@@ -247,11 +247,11 @@ func (s *server) list(w http.ResponseWriter, zipped bool) {
 		return
 	}
 	meta := metav1.ListMeta{ResourceVersion: strconv.Itoa(version)}
-	list := field(nil, 1, must(meta.Marshal()))
+	list := appendBytesField(nil, 1, must(meta.Marshal()))
 	for n, v := range versions {
-		list = field(list, 2, s.set.Object(n, v))
+		list = appendBytesField(list, 2, s.set.Object(n, v))
 	}
-	_, _ = to.Write(s.unknown("List", list))
+	_, _ = to.Write(s.wrapInProtobufEnvelope("List", list))
 }
 
 func (s *server) contentType(parameters string) string {
@@ -261,8 +261,8 @@ func (s *server) contentType(parameters string) string {
 	return runtime.ContentTypeJSON
 }
 
-// field appends a field of bytes.
-func field(dst []byte, number protowire.Number, value []byte) []byte {
+// appendBytesField appends a field of bytes.
+func appendBytesField(dst []byte, number protowire.Number, value []byte) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(dst, number, protowire.BytesType), value)
 }
 
@@ -273,23 +273,23 @@ func must(raw []byte, err error) []byte {
 	return raw
 }
 
-// unknown wraps an encoded object or list in the API's protobuf envelope.
-func (s *server) unknown(suffix string, raw []byte) []byte {
+// wrapInProtobufEnvelope wraps an encoded object or list in the API's protobuf envelope.
+func (s *server) wrapInProtobufEnvelope(suffix string, raw []byte) []byte {
 	version, kind := s.set.Kind.GVK.ToAPIVersionAndKind()
 	u := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: version, Kind: kind + suffix}, Raw: raw}
 	return append([]byte("k8s\x00"), must(u.Marshal())...)
 }
 
-// frame returns an encoded event of an object.
-func (s *server) frame(event string, n, version int) []byte {
-	return s.event(event, s.set.Object(n, version))
+// encodeObjectEvent returns an encoded event of an object.
+func (s *server) encodeObjectEvent(event string, n, version int) []byte {
+	return s.encodeWatchEvent(event, s.set.Object(n, version))
 }
 
-func (s *server) event(event string, object []byte) []byte {
+func (s *server) encodeWatchEvent(event string, object []byte) []byte {
 	if !s.set.Kind.Protobuf {
 		return fmt.Appendf(nil, `{"type":%q,"object":%s}`+"\n", event, object)
 	}
-	e := metav1.WatchEvent{Type: event, Object: runtime.RawExtension{Raw: s.unknown("", object)}}
+	e := metav1.WatchEvent{Type: event, Object: runtime.RawExtension{Raw: s.wrapInProtobufEnvelope("", object)}}
 	frame := must(e.Marshal())
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)
 }
@@ -300,15 +300,15 @@ func (s *server) bookmark(version int) []byte {
 		ResourceVersion: strconv.Itoa(version), Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"},
 	}}
 	if s.set.Kind.Protobuf {
-		return s.event("BOOKMARK", must(object.Marshal())) // all kinds have their metadata in one place
+		return s.encodeWatchEvent("BOOKMARK", must(object.Marshal())) // all kinds have their metadata in one place
 	}
 	object.APIVersion, object.Kind = s.set.Kind.GVK.ToAPIVersionAndKind()
-	return s.event("BOOKMARK", must(json.Marshal(object)))
+	return s.encodeWatchEvent("BOOKMARK", must(json.Marshal(object)))
 }
 
-// watched waits until there is exactly one watch, and returns its channel. It
+// waitForSingleWatch waits until there is exactly one watch, and returns its channel. It
 // returns nil if ctx ends first.
-func (s *server) watched(ctx context.Context) chan event {
+func (s *server) waitForSingleWatch(ctx context.Context) chan event {
 	for ctx.Err() == nil {
 		s.mu.Lock()
 		for events := range s.watches {
@@ -323,9 +323,9 @@ func (s *server) watched(ctx context.Context) chan event {
 	return nil
 }
 
-// run sends updates to the only watch.
-func (s *server) run(ctx context.Context, updates, rate int) ([]int64, error) {
-	events := s.watched(ctx)
+// sendUpdates sends updates to the only watch.
+func (s *server) sendUpdates(ctx context.Context, updates, rate int) ([]int64, error) {
+	events := s.waitForSingleWatch(ctx)
 	sent, done := make([]int64, updates), make(chan struct{})
 	start := time.Now()
 	others := len(s.versions) - 1
@@ -343,7 +343,7 @@ func (s *server) run(ctx context.Context, updates, rate int) ([]int64, error) {
 		s.versions[n] = s.version
 		version := s.version
 		s.mu.Unlock()
-		e.frame = s.frame("MODIFIED", n, version)
+		e.frame = s.encodeObjectEvent("MODIFIED", n, version)
 		select {
 		case events <- e:
 		case <-ctx.Done():

@@ -75,8 +75,8 @@ const (
 	IdleCPU    = "idle cpu"    // a second
 )
 
-// follower records the calls of the handler and the worker.
-type follower struct {
+// callRecorder records the calls of the handler and the worker.
+type callRecorder struct {
 	job     *Job
 	list    func() // reads all objects; may be nil
 	synced  chan struct{}
@@ -86,16 +86,16 @@ type follower struct {
 	initial int           // initial objects that have not arrived; only the worker uses it
 }
 
-// handled is called by the handler.
-func (f *follower) handled() {
+// recordHandlerCall is called by the handler.
+func (f *callRecorder) recordHandlerCall() {
 	now := time.Now().UnixNano()
 	f.mu.Lock()
 	f.heard = append(f.heard, now)
 	f.mu.Unlock()
 }
 
-// worked is called by the worker.
-func (f *follower) worked(last bool) {
+// recordWorkerCall is called by the worker.
+func (f *callRecorder) recordWorkerCall(last bool) {
 	switch {
 	case f.initial > 0:
 		if f.initial--; f.initial == 0 {
@@ -128,27 +128,27 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 
 func (j *Job) do() (Result, error) {
 	if j.Queue > 0 {
-		return j.workQueue(), nil
+		return j.measureWorkQueue(), nil
 	}
 	if j.Idle > 0 {
-		return j.idle()
+		return j.measureIdleCPU()
 	}
-	f := &follower{job: j, synced: make(chan struct{}), last: make(chan struct{}, 1), initial: j.Objects}
+	f := &callRecorder{job: j, synced: make(chan struct{}), last: make(chan struct{}, 1), initial: j.Objects}
 	side, _, _ := strings.Cut(j.Side, "+")
-	start := map[string]func(*follower) error{"client-go": clientGo, "hark": hark, "hark-compact": hark, "floor": floor}[side]
+	start := map[string]func(*callRecorder) error{"client-go": startClientGoPipeline, "hark": startHarkPipeline, "hark-compact": startHarkPipeline, "floor": startRawWatch}[side]
 	if start == nil {
 		return nil, fmt.Errorf("client: no side %q", j.Side)
 	}
 	result := Result{}
 	err := j.profiled("sync", func() error {
-		began := cpu()
+		began := processCPUTime()
 		if err := start(f); err != nil {
 			return err
 		}
 		<-f.synced
-		result[SyncCPU] = (cpu() - began).Seconds() / float64(j.Objects)
-		result[ProgramRSS] = memory("RssFile")
-		result[SyncMemory] = memory("VmHWM") - result[ProgramRSS]
+		result[SyncCPU] = (processCPUTime() - began).Seconds() / float64(j.Objects)
+		result[ProgramRSS] = procStatusBytes("RssFile")
+		result[SyncMemory] = procStatusBytes("VmHWM") - result[ProgramRSS]
 		return nil
 	})
 	if err != nil {
@@ -160,28 +160,28 @@ func (j *Job) do() (Result, error) {
 	runtime.ReadMemStats(&stats)
 	result[Heap] = float64(stats.HeapAlloc) / float64(j.Objects)
 	for _, run := range j.Runs {
-		if err := j.profiled(run.Name, func() error { return f.follow(run, result) }); err != nil {
+		if err := j.profiled(run.Name, func() error { return f.measureRun(run, result) }); err != nil {
 			return nil, fmt.Errorf("%s: %w", run.Name, err)
 		}
 	}
 	if f.list != nil {
 		const lists = 5
 		runtime.GC()
-		began := cpu()
+		began := processCPUTime()
 		for range lists {
 			f.list()
 		}
-		result[ListCPU] = (cpu() - began).Seconds() / lists
+		result[ListCPU] = (processCPUTime() - began).Seconds() / lists
 	}
 	return result, nil
 }
 
-// follow measures one run.
-func (f *follower) follow(run Run, result Result) error {
+// measureRun measures one run.
+func (f *callRecorder) measureRun(run Run, result Result) error {
 	f.mu.Lock()
 	f.heard = make([]int64, 0, run.Updates)
 	f.mu.Unlock()
-	began := cpu()
+	began := processCPUTime()
 	url := fmt.Sprintf("%s/run?updates=%d&rate=%d", f.job.Server.Control, run.Updates, run.Rate)
 	response, err := http.Post(url, "", nil)
 	if err != nil {
@@ -193,7 +193,7 @@ func (f *follower) follow(run Run, result Result) error {
 		return errors.New(response.Status + ": " + string(text))
 	}
 	<-f.last
-	result[run.Name+" cpu"] = (cpu() - began).Seconds() / float64(run.Updates)
+	result[run.Name+" cpu"] = (processCPUTime() - began).Seconds() / float64(run.Updates)
 
 	var sent []int64
 	if err := json.NewDecoder(response.Body).Decode(&sent); err != nil {
@@ -231,11 +231,11 @@ func (j *Job) config() (*rest.Config, error) {
 	return c, nil
 }
 
-// idle measures for ten seconds the CPU time of informers that get only bookmarks.
-func (j *Job) idle() (Result, error) {
-	start := clientGoIdle
+// measureIdleCPU measures for ten seconds the CPU time of informers that get only bookmarks.
+func (j *Job) measureIdleCPU() (Result, error) {
+	start := startIdleClientGoInformer
 	if j.Side != "client-go" {
-		start = harkIdle
+		start = startIdleHarkInformer
 	}
 	config, err := j.config()
 	if err != nil {
@@ -247,9 +247,9 @@ func (j *Job) idle() (Result, error) {
 		}
 	}
 	const seconds = 10
-	began := cpu()
+	began := processCPUTime()
 	time.Sleep(seconds * time.Second)
-	return Result{IdleCPU: (cpu() - began).Seconds() / seconds}, nil
+	return Result{IdleCPU: (processCPUTime() - began).Seconds() / seconds}, nil
 }
 
 // profiled runs do, and writes a CPU profile of it if requested.
@@ -269,8 +269,8 @@ func (j *Job) profiled(name string, do func() error) error {
 	return errors.Join(err, file.Close())
 }
 
-// cpu returns the CPU time of this process, user and system.
-func cpu() time.Duration {
+// processCPUTime returns the CPU time of this process, user and system.
+func processCPUTime() time.Duration {
 	var usage syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
 		panic("client: getrusage: " + err.Error()) // it has no way to fail
@@ -278,9 +278,9 @@ func cpu() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// memory returns a value of /proc/self/status in bytes, or 0 on systems other than
+// procStatusBytes returns a value of /proc/self/status in bytes, or 0 on systems other than
 // Linux.
-func memory(name string) float64 {
+func procStatusBytes(name string) float64 {
 	status, _ := os.ReadFile("/proc/self/status")
 	_, rest, _ := strings.Cut(string(status), name+":")
 	if words := strings.Fields(rest); len(words) > 0 {

@@ -17,25 +17,25 @@ const QueueCPU = "queue cpu"
 // takes a tenth of a second or less.
 const queueRuns = 10
 
-// workQueue measures a work queue with two producers and four workers.
-func (j *Job) workQueue() Result {
+// measureWorkQueue measures a work queue with two producers and four workers.
+func (j *Job) measureWorkQueue() Result {
 	keys := make([]watch.Key, j.Queue)
 	for i := range keys {
 		keys[i] = watch.Key{Namespace: "team-" + strconv.Itoa(i%100), Name: "service-" + strconv.Itoa(i)}
 	}
-	began := cpu()
+	began := processCPUTime()
 	for range queueRuns {
 		if j.Side == "hark" {
-			pass(workqueue.New(workqueue.Options[watch.Key]{}), keys)
+			sendKeysThroughQueue(workqueue.New(workqueue.Options[watch.Key]{}), keys)
 		} else {
-			pass(clientqueue.NewTypedRateLimitingQueue(clientqueue.DefaultTypedControllerRateLimiter[watch.Key]()), keys)
+			sendKeysThroughQueue(clientqueue.NewTypedRateLimitingQueue(clientqueue.DefaultTypedControllerRateLimiter[watch.Key]()), keys)
 		}
 	}
-	return Result{QueueCPU: (cpu() - began).Seconds() / float64(queueRuns*len(keys))}
+	return Result{QueueCPU: (processCPUTime() - began).Seconds() / float64(queueRuns*len(keys))}
 }
 
-// pass sends keys through a queue and shuts it down.
-func pass(q interface {
+// sendKeysThroughQueue sends keys through a queue and shuts it down.
+func sendKeysThroughQueue(q interface {
 	queue[watch.Key]
 	Add(watch.Key)
 	ShutDown()

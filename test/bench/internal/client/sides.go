@@ -34,8 +34,8 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// clientGo starts an informer, a queue and a worker as client-go's documentation shows.
-func clientGo(f *follower) error {
+// startClientGoPipeline starts an informer, a queue and a worker as client-go's documentation shows.
+func startClientGoPipeline(f *callRecorder) error {
 	config, err := f.job.config()
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func clientGo(f *follower) error {
 	}
 	q := clientqueue.NewTypedRateLimitingQueue(clientqueue.DefaultTypedControllerRateLimiter[string]())
 	enqueue := func(obj any) {
-		f.handled()
+		f.recordHandlerCall()
 		if k, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj); err == nil {
 			q.Add(k)
 		}
@@ -85,7 +85,7 @@ func clientGoInformer(config *rest.Config, kind kube.Kind) (cache.SharedIndexInf
 	return informers.NewSharedInformerFactory(client, 0).Core().V1().Pods().Informer(), nil
 }
 
-func clientGoIdle(config *rest.Config) error {
+func startIdleClientGoInformer(config *rest.Config) error {
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return err
@@ -99,8 +99,8 @@ func clientGoIdle(config *rest.Config) error {
 	return nil
 }
 
-// hark starts the same pipeline with Hark.
-func hark(f *follower) error {
+// startHarkPipeline starts the same pipeline with Hark.
+func startHarkPipeline(f *callRecorder) error {
 	config, err := f.job.config()
 	if err != nil {
 		return err
@@ -119,7 +119,7 @@ func hark(f *follower) error {
 	objects := informer.New(source, o)
 	q := workqueue.New(workqueue.Options[watch.Key]{})
 	if _, err := objects.Handle(func(e informer.Event) {
-		f.handled()
+		f.recordHandlerCall()
 		q.Add(e.Key)
 	}, informer.HandlerOptions{}); err != nil {
 		return err
@@ -145,12 +145,12 @@ func hark(f *follower) error {
 }
 
 // startController starts a whole controller that decodes each pod.
-func startController(f *follower, client *kube.Client) {
+func startController(f *callRecorder, client *kube.Client) {
 	o := controller.Options[corev1.Pod]{
 		GVK: f.job.Kind.GVK, Workers: 1, Compact: strings.HasPrefix(f.job.Side, "hark-compact"), Logger: slog.New(slog.DiscardHandler),
 		Observers: []observe.Observer{f},
 		Reconcile: func(_ context.Context, _ *controller.Cache, k watch.Key, _ *corev1.Pod) (controller.Result, error) {
-			f.worked(k == f.job.Server.Last)
+			f.recordWorkerCall(k == f.job.Server.Last)
 			return controller.Result{}, nil
 		},
 	}
@@ -161,15 +161,15 @@ func startController(f *follower, client *kube.Client) {
 }
 
 // Attach implements observe.Observer. It counts the events.
-func (f *follower) Attach(observe.Controller) observe.Hooks {
+func (f *callRecorder) Attach(observe.Controller) observe.Hooks {
 	return observe.Hooks{Informer: func(_ *kube.Source, i *informer.Informer) {
-		if _, err := i.Handle(func(informer.Event) { f.handled() }, informer.HandlerOptions{}); err != nil {
+		if _, err := i.Handle(func(informer.Event) { f.recordHandlerCall() }, informer.HandlerOptions{}); err != nil {
 			panic(err)
 		}
 	}}
 }
 
-func harkIdle(config *rest.Config) error {
+func startIdleHarkInformer(config *rest.Config) error {
 	client, err := kube.New(config, kube.Options{})
 	if err != nil {
 		return err
@@ -185,7 +185,7 @@ type queue[K comparable] interface {
 	Done(K)
 }
 
-func work[K comparable](f *follower, q queue[K], last K, read func(K) error) {
+func work[K comparable](f *callRecorder, q queue[K], last K, read func(K) error) {
 	for {
 		k, shutdown := q.Get()
 		if shutdown {
@@ -194,13 +194,13 @@ func work[K comparable](f *follower, q queue[K], last K, read func(K) error) {
 		if err := read(k); err != nil {
 			panic("client: " + err.Error())
 		}
-		f.worked(k == last)
+		f.recordWorkerCall(k == last)
 		q.Done(k)
 	}
 }
 
-// floor reads the frames of a watch and drops them.
-func floor(f *follower) error {
+// startRawWatch reads the frames of a watch and drops them.
+func startRawWatch(f *callRecorder) error {
 	config, err := f.job.config()
 	if err != nil {
 		return err
@@ -223,12 +223,12 @@ func floor(f *follower) error {
 		response.Body.Close()
 		return fmt.Errorf("watch: %s", response.Status)
 	}
-	go f.drop(response.Body)
+	go f.countAndDiscardFrames(response.Body)
 	return nil
 }
 
-// drop counts the frames: the initial events, a bookmark, and those of each run.
-func (f *follower) drop(body io.ReadCloser) {
+// countAndDiscardFrames counts the frames: the initial events, a bookmark, and those of each run.
+func (f *callRecorder) countAndDiscardFrames(body io.ReadCloser) {
 	defer body.Close()
 	frames := bufio.NewReaderSize(body, 64<<10)
 	next := func() {
@@ -242,14 +242,14 @@ func (f *follower) drop(body io.ReadCloser) {
 	}
 	for range f.job.Objects {
 		next()
-		f.worked(false)
+		f.recordWorkerCall(false)
 	}
 	next()
 	for _, run := range f.job.Runs {
 		for range run.Updates {
 			next()
-			f.handled()
+			f.recordHandlerCall()
 		}
-		f.worked(true)
+		f.recordWorkerCall(true)
 	}
 }

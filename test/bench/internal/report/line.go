@@ -77,13 +77,13 @@ func Format(value float64, unit Unit) string {
 			}
 		}
 		if math.Abs(value) >= scale.above {
-			return digits(value/divisor) + scale.name
+			return formatNumber(value/divisor) + scale.name
 		}
 	}
-	return digits(value)
+	return formatNumber(value)
 }
 
-func digits(value float64) string {
+func formatNumber(value float64) string {
 	decimals := 2
 	switch {
 	case math.Abs(value) >= 99.95:

@@ -24,8 +24,8 @@ import (
 // writers is the number of concurrent requests to the real API server.
 const writers = 16
 
-// real measures informers of pods against a real API server and its store.
-func (r *Runner) real(ctx context.Context, s Scale) (samples, error) {
+// measureRealServer measures informers of pods against a real API server and its store.
+func (r *Runner) measureRealServer(ctx context.Context, s Scale) (samples, error) {
 	ctx, cancel := context.WithTimeout(ctx, 8*time.Minute) // after a timeout the other rows are still printed
 	defer cancel()
 	fmt.Fprintln(r.Log, "# starting a control plane")
@@ -52,7 +52,7 @@ func (r *Runner) real(ctx context.Context, s Scale) (samples, error) {
 		return nil, err
 	}
 	began := time.Now()
-	if err := each(ctx, s.Objects, func(n int) error { return create(ctx, api, set, n) }); err != nil {
+	if err := forEachParallel(ctx, s.Objects, func(n int) error { return createRunningPod(ctx, api, set, n) }); err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(r.Log, "# created %d pods: %.0fs\n", s.Objects, time.Since(began).Seconds())
@@ -66,7 +66,7 @@ func (r *Runner) real(ctx context.Context, s Scale) (samples, error) {
 	control := apiserver.Control(func(ctx context.Context, updates, _ int) ([]int64, error) {
 		changes++
 		others := s.Objects - 1
-		err := each(ctx, updates-1, func(i int) error { return update(ctx, i*7919%others, changes) })
+		err := forEachParallel(ctx, updates-1, func(i int) error { return update(ctx, i*7919%others, changes) })
 		if err != nil {
 			return nil, err
 		}
@@ -79,13 +79,13 @@ func (r *Runner) real(ctx context.Context, s Scale) (samples, error) {
 	sides := slices.DeleteFunc(slices.Clone(r.Sides), func(side string) bool {
 		return strings.HasPrefix(side, "floor")
 	})
-	return r.turns(ctx, sides, s.Rounds, job, func(string) []client.Run {
+	return r.runAlternatingRounds(ctx, sides, s.Rounds, job, func(string) []client.Run {
 		return []client.Run{{Name: "real", Updates: s.RealUpdates}}
 	})
 }
 
-// create creates a pod with the status of a running one.
-func create(ctx context.Context, api kubernetes.Interface, set *input.Set, n int) error {
+// createRunningPod creates a pod with the status of a running one.
+func createRunningPod(ctx context.Context, api kubernetes.Interface, set *input.Set, n int) error {
 	var pod corev1.Pod
 	if err := pod.Unmarshal(set.Object(n, input.FirstVersion+n)); err != nil {
 		return err
@@ -109,8 +109,8 @@ func create(ctx context.Context, api kubernetes.Interface, set *input.Set, n int
 	return err
 }
 
-// each calls do for the numbers below n, several at a time, until a call fails.
-func each(ctx context.Context, n int, do func(int) error) error {
+// forEachParallel calls do for the numbers below n, several at a time, until a call fails.
+func forEachParallel(ctx context.Context, n int, do func(int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var working sync.WaitGroup

@@ -35,8 +35,8 @@ var (
 	}}
 )
 
-// run returns the warm-up run and the run with this name.
-func (s Scale) run(name string) []client.Run {
+// warmUpAndNamedRun returns the warm-up run and the run with this name.
+func (s Scale) warmUpAndNamedRun(name string) []client.Run {
 	at := slices.IndexFunc(s.Runs, func(r client.Run) bool { return r.Name == name })
 	return []client.Run{s.Runs[0], s.Runs[at]}
 }
@@ -73,23 +73,23 @@ var groups = []group{
 		{name: "heap", work: "live heap an object", measure: client.Heap, unit: report.Bytes, goal: 1},
 		{name: "heap-compact", work: "the same with the compact store", measure: client.Heap, hark: compact, unit: report.Bytes, goal: 1},
 		{name: "list", work: "CPU to read all pods from the cache; client-go returns shared pointers", measure: client.ListCPU, unit: report.Seconds, goal: 1},
-	}, (*Runner).pods},
+	}, (*Runner).measurePodInformers},
 	{"json", []row{
 		{name: "json-update", work: "CPU an update of a custom resource, 1,000 a second", measure: "1000 cpu", unit: report.Seconds, goal: 1},
 		{name: "json-sync-cpu", work: "CPU a custom resource until synced", measure: client.SyncCPU, unit: report.Seconds, goal: 1},
-	}, (*Runner).widgets},
+	}, (*Runner).measureCustomResourceInformers},
 	{"idle", []row{
 		{name: "idle", work: "CPU a second of 30 informers that get nothing but a bookmark a second each", measure: client.IdleCPU, unit: report.Seconds},
-	}, (*Runner).idle},
+	}, (*Runner).measureIdleInformers},
 	{"queue", []row{
 		{name: "queue", work: "CPU of Add, Get and Done of a key, 2 producers and 4 workers", measure: client.QueueCPU, unit: report.Seconds, goal: 1},
-	}, (*Runner).queue},
+	}, (*Runner).measureWorkQueues},
 	{"real", []row{
 		{name: "real-update", work: "real API server: CPU an update, as many as it takes", measure: "real cpu", unit: report.Seconds, goal: 1},
 		{name: "real-sync-cpu", work: "real API server: CPU a pod until synced", measure: client.SyncCPU, unit: report.Seconds, goal: 1},
 		{name: "real-memory", work: "real API server: peak memory until synced", measure: client.SyncMemory, unit: report.Bytes, goal: 1},
 		{name: "real-memory-compact", work: "the same with the compact store", measure: client.SyncMemory, hark: compact, unit: report.Bytes, goal: 1},
-	}, (*Runner).real},
+	}, (*Runner).measureRealServer},
 }
 
 // Groups returns the names of the groups of rows.
@@ -131,7 +131,7 @@ func (r *Runner) All(ctx context.Context, s Scale, match *regexp.Regexp, out io.
 			}
 		}
 		if g.name == "real" {
-			fmt.Fprint(out, readme(measured, s.Objects))
+			fmt.Fprint(out, readmeTableLines(measured, s.Objects))
 		}
 	}
 	return all, errors.Join(errs...)
@@ -151,8 +151,8 @@ func summary(group string, s samples, side string) string {
 	return text
 }
 
-// readme returns the lines for the tables in the READMEs.
-func readme(s samples, pods int) string {
+// readmeTableLines returns the lines for the tables in the READMEs.
+func readmeTableLines(s samples, pods int) string {
 	var b strings.Builder
 	for _, language := range []struct{ head, memory, sync, update, list string }{
 		{"%d pods of a real API server | client-go | Hark | with `Compact`", "peak memory of the process until synced", "CPU until synced, a pod", "CPU, an update", "CPU to list all pods from the cache"},

@@ -46,8 +46,8 @@ func (s samples) add(side string, result client.Result) {
 	}
 }
 
-// followers returns the sides that handle updates of any kind.
-func (r *Runner) followers() []string {
+// sidesForAnyKind returns the sides that handle updates of any kind.
+func (r *Runner) sidesForAnyKind() []string {
 	return slices.DeleteFunc(slices.Clone(r.Sides), func(side string) bool {
 		return side == compact || strings.HasPrefix(side, "floor")
 	})
@@ -56,9 +56,9 @@ func (r *Runner) followers() []string {
 // both are the sides for groups that do not need the others.
 var both = []string{"client-go", "hark"}
 
-// pods measures informers of pods.
-func (r *Runner) pods(ctx context.Context, s Scale) (samples, error) {
-	return r.served(ctx, r.Sides, s.Rounds, client.Job{Kind: input.Pods, Objects: s.Objects}, func(side string) []client.Run {
+// measurePodInformers measures informers of pods.
+func (r *Runner) measurePodInformers(ctx context.Context, s Scale) (samples, error) {
+	return r.runSidesAgainstServer(ctx, r.Sides, s.Rounds, client.Job{Kind: input.Pods, Objects: s.Objects}, func(side string) []client.Run {
 		switch side {
 		case compact:
 			return nil
@@ -67,27 +67,27 @@ func (r *Runner) pods(ctx context.Context, s Scale) (samples, error) {
 	})
 }
 
-// widgets measures informers of custom resources.
-func (r *Runner) widgets(ctx context.Context, s Scale) (samples, error) {
+// measureCustomResourceInformers measures informers of custom resources.
+func (r *Runner) measureCustomResourceInformers(ctx context.Context, s Scale) (samples, error) {
 	job := client.Job{Kind: input.Widgets, Objects: s.Objects / 2}
-	return r.served(ctx, r.followers(), s.Rounds, job, func(side string) []client.Run {
+	return r.runSidesAgainstServer(ctx, r.sidesForAnyKind(), s.Rounds, job, func(side string) []client.Run {
 		if strings.HasPrefix(side, "client-go") {
-			return s.run("1000") // the others would take minutes
+			return s.warmUpAndNamedRun("1000") // the others would take minutes
 		}
 		return s.Runs
 	})
 }
 
-func (r *Runner) idle(ctx context.Context, s Scale) (samples, error) {
-	return r.served(ctx, both, min(s.Rounds, 2), client.Job{Kind: input.Pods, Objects: 1, Idle: 30}, func(string) []client.Run { return nil })
+func (r *Runner) measureIdleInformers(ctx context.Context, s Scale) (samples, error) {
+	return r.runSidesAgainstServer(ctx, both, min(s.Rounds, 2), client.Job{Kind: input.Pods, Objects: 1, Idle: 30}, func(string) []client.Run { return nil })
 }
 
-func (r *Runner) queue(ctx context.Context, s Scale) (samples, error) {
-	return r.turns(ctx, both, 2*s.Rounds, client.Job{Queue: 100_000}, nil)
+func (r *Runner) measureWorkQueues(ctx context.Context, s Scale) (samples, error) {
+	return r.runAlternatingRounds(ctx, both, 2*s.Rounds, client.Job{Queue: 100_000}, nil)
 }
 
-// served runs a job for each side against one server of objects.
-func (r *Runner) served(ctx context.Context, sides []string, rounds int, job client.Job, runs func(side string) []client.Run) (samples, error) {
+// runSidesAgainstServer runs a job for each side against one server of objects.
+func (r *Runner) runSidesAgainstServer(ctx context.Context, sides []string, rounds int, job client.Job, runs func(side string) []client.Run) (samples, error) {
 	ctx, stop := context.WithCancel(ctx) // ends the server
 	defer stop()
 	command := exec.CommandContext(ctx, r.Program, "serve", job.Kind.GVR.Resource, strconv.Itoa(job.Objects))
@@ -109,11 +109,11 @@ func (r *Runner) served(ctx context.Context, sides []string, rounds int, job cli
 	if err := json.NewDecoder(out).Decode(&job.Server); err != nil {
 		return nil, fmt.Errorf("the server did not start: %w", err)
 	}
-	return r.turns(ctx, sides, rounds, job, runs)
+	return r.runAlternatingRounds(ctx, sides, rounds, job, runs)
 }
 
-// turns runs a job for the sides in turn. Every other round has the reverse order.
-func (r *Runner) turns(ctx context.Context, sides []string, rounds int, job client.Job, runs func(side string) []client.Run) (samples, error) {
+// runAlternatingRounds runs a job for the sides in turn. Every other round has the reverse order.
+func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, rounds int, job client.Job, runs func(side string) []client.Run) (samples, error) {
 	all, order := samples{}, slices.Clone(sides)
 	for round := range rounds {
 		for _, job.Side = range order {
@@ -125,7 +125,7 @@ func (r *Runner) turns(ctx context.Context, sides []string, rounds int, job clie
 				job.Profile = filepath.Join(r.Profiles, job.Kind.Singular+"-"+job.Side)
 			}
 			began := time.Now()
-			result, err := r.do(ctx, job)
+			result, err := r.runInSubprocess(ctx, job)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", job.Side, err)
 			}
@@ -137,9 +137,9 @@ func (r *Runner) turns(ctx context.Context, sides []string, rounds int, job clie
 	return all, nil
 }
 
-// do runs one job in a new process. The process ends with ctx, and with this
+// runInSubprocess runs one job in a new process. The process ends with ctx, and with this
 // process.
-func (r *Runner) do(ctx context.Context, job client.Job) (client.Result, error) {
+func (r *Runner) runInSubprocess(ctx context.Context, job client.Job) (client.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // a side that hangs ends the benchmark
 	defer cancel()
 	argument, err := json.Marshal(job)

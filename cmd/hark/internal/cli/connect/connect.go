@@ -54,7 +54,7 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Flags {
 	names.ContextOverrideFlags.Namespace.LongName = ""
 	cmd.Flags().FuncP("namespace", "n", env.Pick("`Namespaces`, repeated or joined by commas; by default that of the context",
 		"`命名空间`，可重复指定或用逗号分隔；默认用 context 中的"), c.addNamespaces)
-	describeOverrides(env, &names)
+	localizeOverrideFlags(env, &names)
 	set := pflag.NewFlagSet("connection", pflag.ContinueOnError)
 	clientcmd.BindOverrideFlags(&c.Overrides, set, names)
 	set.StringVar(&c.Kubeconfig, "kubeconfig", "", env.Pick("`Path` of the kubeconfig file", "kubeconfig 文件的`路径`"))
@@ -222,8 +222,8 @@ func (e *ServerError) Error() string { return e.Host + ": " + e.Err.Error() }
 
 func (e *ServerError) Unwrap() error { return e.Err }
 
-// describeOverrides replaces the help of client-go's flags, which is only in English.
-func describeOverrides(env *cmdutil.Env, names *clientcmd.ConfigOverrideFlags) {
+// localizeOverrideFlags replaces the help of client-go's flags, which is only in English.
+func localizeOverrideFlags(env *cmdutil.Env, names *clientcmd.ConfigOverrideFlags) {
 	auth, server := &names.AuthOverrideFlags, &names.ClusterOverrideFlags
 	names.CurrentContext.Description = env.Pick("`Context` of the kubeconfig", "使用 kubeconfig 中的哪个 `context`")
 	names.ContextOverrideFlags.ClusterName.Description = env.Pick("`Cluster` of the kubeconfig", "使用 kubeconfig 中的哪个 `cluster`")

@@ -29,7 +29,7 @@ func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 	}
 	f := &cmdutil.Failure{Code: cmdutil.ExitError, Message: "error: " + err.Error(), Err: err}
 	if missing, ok := errors.AsType[*kube.NoConfigError](err); ok {
-		f.Message = "error: " + env.Say(text.NoConfig, "looked", translatePlaces(env, missing.Looked))
+		f.Message = "error: " + env.Say(text.NoConfig, "looked", translateSearchedLocations(env, missing.Looked))
 		f.Try = env.Say(text.TryDemo, "command", env.CommandPath, "demo", env.ProgramName)
 		return f
 	}
@@ -44,14 +44,14 @@ func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 		return f
 	}
 	if wrong, ok := errors.AsType[*ConfigError](err); ok {
-		explainConfig(env, f, wrong)
+		explainConfigError(env, f, wrong)
 		return f
 	}
 	if server, ok := errors.AsType[*ServerError](err); ok {
-		explainServer(env, f, server)
+		explainServerError(env, f, server)
 	}
 	if refused, ok := errors.AsType[*follow.RefusedError](err); ok {
-		explainServer(env, f, &ServerError{Err: refused.Err})
+		explainServerError(env, f, &ServerError{Err: refused.Err})
 		if refused.Check != "" {
 			f.Try = refused.Check
 		}
@@ -67,8 +67,8 @@ func kindWithoutVersion(e *kube.NoKindError) string {
 	return e.Resource + "." + e.Group
 }
 
-// explainServer describes the error of a request or a connection.
-func explainServer(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError) {
+// explainServerError describes the error of a request or a connection.
+func explainServerError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError) {
 	if answer, ok := statusOf(e.Err); ok {
 		explainStatus(env, f, answer)
 		if answer.Code == http.StatusBadRequest && f.Try == "" && e.Host != "" && !strings.HasPrefix(e.Host, "https://") {

@@ -21,8 +21,8 @@ var flagMistakes = []struct {
 	{"kube: server address", text.TryServerURL},
 }
 
-// explainConfig describes an invalid configuration.
-func explainConfig(env *cmdutil.Env, f *cmdutil.Failure, wrong *ConfigError) {
+// explainConfigError describes an invalid configuration.
+func explainConfigError(env *cmdutil.Env, f *cmdutil.Failure, wrong *ConfigError) {
 	f.Message, f.Try = "error: "+wrong.Error(), env.Say(text.TryContexts)
 	for _, mistake := range flagMistakes {
 		if strings.Contains(wrong.Error(), mistake.part) {
@@ -39,9 +39,9 @@ func explainConfig(env *cmdutil.Env, f *cmdutil.Failure, wrong *ConfigError) {
 	}
 }
 
-// translatePlaces lists where a configuration was searched, in the user's language. kube
+// translateSearchedLocations lists where a configuration was searched, in the user's language. kube
 // returns English phrases, and the catalogue has their translations.
-func translatePlaces(env *cmdutil.Env, looked []string) string {
+func translateSearchedLocations(env *cmdutil.Env, looked []string) string {
 	translated := make([]string, len(looked))
 	for i, place := range looked {
 		for _, part := range text.ConfigPlaces {

@@ -49,7 +49,7 @@ func (p *player) playBurst(ctx context.Context, tasks *taskGroup) error {
 		return err
 	}
 	allEvents, allAdds, allRuns := b.counts()
-	p.screen.sayWithTime(text.DemoBurstDone,
+	p.screen.printExplanationWithTime(text.DemoBurstDone,
 		"changes", strconv.Itoa(burstChanges), "duration", took.Round(time.Millisecond).String(),
 		"events", fmt.Sprint(allEvents-events), "adds", fmt.Sprint(allAdds-adds),
 		"runs", fmt.Sprint(allRuns-runs), "last", strconv.Itoa(burstChanges))

@@ -53,7 +53,7 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 	p.pause(ctx)
 
 	ready = haveReady(wantedReplicas)
-	p.screen.sayWithTime(text.DemoControllerStarts)
+	p.screen.printExplanationWithTime(text.DemoControllerStarts)
 	s := &scaler{player: p, kind: kind}
 	scaling := hark.New(p.client, hark.Options[appsv1.Deployment]{
 		Name: "three-replicas", Namespaces: []string{namespace}, Reconcile: s.reconcile,
@@ -110,15 +110,15 @@ func (s *scaler) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, d *ap
 	replicas := ptr.Deref(d.Spec.Replicas, 1) // an absent number means 1
 	if replicas >= wantedReplicas {
 		if _, scaled := s.scaled.LoadAndDelete(k); scaled {
-			s.player.screen.sayWithTime(text.DemoInOrder, "key", k.String(), "replicas", fmt.Sprint(replicas))
+			s.player.screen.printExplanationWithTime(text.DemoInOrder, "key", k.String(), "replicas", fmt.Sprint(replicas))
 		}
 		return hark.Result{}, nil
 	}
-	s.player.screen.sayWithTime(text.DemoScaling, "key", k.String(), "replicas", fmt.Sprint(replicas), "wanted", strconv.Itoa(wantedReplicas))
+	s.player.screen.printExplanationWithTime(text.DemoScaling, "key", k.String(), "replicas", fmt.Sprint(replicas), "wanted", strconv.Itoa(wantedReplicas))
 	d.Spec.Replicas = new(int32(wantedReplicas)) // decoded for this run alone
 	if _, err := s.player.api.AppsV1().Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{}); err != nil {
 		// Probably a conflict with a status update. The queue retries the key.
-		s.player.screen.sayWithTime(text.DemoRejected, "key", k.String(), "error", err.Error())
+		s.player.screen.printExplanationWithTime(text.DemoRejected, "key", k.String(), "error", err.Error())
 		return hark.Result{}, err
 	}
 	s.scaled.Store(k, nil)

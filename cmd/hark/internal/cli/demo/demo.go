@@ -105,7 +105,7 @@ func (p *player) run(ctx context.Context) error {
 	p.screen.printLine("kubeconfig: " + p.options.Kubeconfig)
 	if p.options.Dash != nil {
 		p.screen.printExplanation(text.Dashboard, "url", p.options.DashURL)
-		tasks.start(ctx, p.runFailing)
+		tasks.start(ctx, p.runFailingController)
 	}
 	p.screen.printExplanation(text.DemoIntro, "path", p.options.Kubeconfig)
 	err := p.playParts(ctx, tasks)

@@ -106,7 +106,7 @@ func TestTaskGroup_ignoresTheEndOfTheDemo(t *testing.T) {
 
 func TestCheckSettings_failsInTheLanguageOfTheDemo(t *testing.T) {
 	p := &player{options: Options{Lang: text.Chinese}}
-	_, err := p.checkSettings(t.Context(), nil, watch.Key{}, &corev1.ConfigMap{Data: map[string]string{workersField: "three"}})
+	_, err := p.reconcileSettings(t.Context(), nil, watch.Key{}, &corev1.ConfigMap{Data: map[string]string{workersField: "three"}})
 	if want := `data.workers："three" 不是数字`; fmt.Sprint(err) != want {
 		t.Errorf("got %v; want %s", err, want)
 	}

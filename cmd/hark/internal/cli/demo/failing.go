@@ -16,16 +16,16 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// The fields of a ConfigMap that checkSettings reads.
+// The fields of a ConfigMap that reconcileSettings reads.
 const (
 	needsField   = "needs"   // the name of another ConfigMap
 	workersField = "workers" // a number
 )
 
-// runFailing runs a controller with failing keys for the dashboard. One key needs
+// runFailingController runs a controller with failing keys for the dashboard. One key needs
 // an object that does not exist, and one has an invalid value, which no retry can
 // fix.
-func (p *player) runFailing(ctx context.Context) error {
+func (p *player) runFailingController(ctx context.Context) error {
 	for name, data := range map[string]map[string]string{
 		"catalog":  {workersField: "2"},
 		"checkout": {needsField: "payment-gateway"},
@@ -36,14 +36,14 @@ func (p *player) runFailing(ctx context.Context) error {
 		}
 	}
 	return hark.New(p.client, hark.Options[corev1.ConfigMap]{
-		Name: "check-settings", Namespaces: []string{namespace}, Reconcile: p.checkSettings,
+		Name: "check-settings", Namespaces: []string{namespace}, Reconcile: p.reconcileSettings,
 		Backoff:   workqueue.Backoff{Base: time.Second, Max: time.Minute},
 		Observers: []observe.Observer{p.options.Dash},
 		Logger:    slog.New(slog.DiscardHandler), // the dashboard shows the errors
 	}).Run(ctx)
 }
 
-func (p *player) checkSettings(_ context.Context, c *hark.Cache, k hark.Key, settings *corev1.ConfigMap) (hark.Result, error) {
+func (p *player) reconcileSettings(_ context.Context, c *hark.Cache, k hark.Key, settings *corev1.ConfigMap) (hark.Result, error) {
 	if settings == nil {
 		return hark.Result{}, nil
 	}

@@ -20,12 +20,12 @@ func (p *player) showPods(ctx context.Context, tasks *taskGroup) error {
 	if err != nil {
 		return err
 	}
-	return p.printChanges(ctx, tasks, kind, printer.Options{Status: chapterStatus})
+	return p.printChanges(ctx, tasks, kind, printer.Options{Status: changedPodPhase})
 }
 
-// chapterStatus returns a pod's phase once it has changed, as the chapter's
+// changedPodPhase returns a pod's phase once it has changed, as the chapter's
 // program prints it.
-func chapterStatus(e printer.Event) string {
+func changedPodPhase(e printer.Event) string {
 	if e.Type != watch.EventModified {
 		return ""
 	}

@@ -23,7 +23,7 @@ func (p *player) playRetry(ctx context.Context, tasks *taskGroup) error {
 
 	tries := &attemptPrinter{screen: p.screen, succeeded: make(chan struct{})}
 	tries.afterSecond = func() {
-		if err := p.showCreate(ctx, missing); err != nil {
+		if err := p.printAndCreateConfigMap(ctx, missing); err != nil {
 			cancel(err)
 		}
 	}
@@ -35,14 +35,14 @@ func (p *player) playRetry(ctx context.Context, tasks *taskGroup) error {
 	if err != nil {
 		return err
 	}
-	if err := p.showCreate(ctx, object.Name); err != nil {
+	if err := p.printAndCreateConfigMap(ctx, object.Name); err != nil {
 		return err
 	}
 	return p.await(ctx, tries.succeeded)
 }
 
-// showCreate prints the kubectl command that creates a ConfigMap, and creates it.
-func (p *player) showCreate(ctx context.Context, name string) error {
+// printAndCreateConfigMap prints the kubectl command that creates a ConfigMap, and creates it.
+func (p *player) printAndCreateConfigMap(ctx context.Context, name string) error {
 	p.screen.printCommand("kubectl create configmap " + name)
 	return p.createConfigMap(ctx, name, nil)
 }
@@ -64,13 +64,13 @@ func (t *attemptPrinter) print(run workqueue.Attempt[watch.Key]) {
 	gap := run.Started.Sub(t.last).Round(100 * time.Microsecond).String()
 	switch {
 	case run.Err == nil:
-		t.screen.sayWithTime(text.DemoTryDone, "try", number, "gap", gap)
+		t.screen.printExplanationWithTime(text.DemoTryDone, "try", number, "gap", gap)
 		t.done = true
 		close(t.succeeded)
 	case run.Tries == 1:
-		t.screen.sayWithTime(text.DemoTryFailed, "try", number, "error", run.Err.Error())
+		t.screen.printExplanationWithTime(text.DemoTryFailed, "try", number, "error", run.Err.Error())
 	default:
-		t.screen.sayWithTime(text.DemoTryAgain, "try", number, "gap", gap, "error", run.Err.Error())
+		t.screen.printExplanationWithTime(text.DemoTryAgain, "try", number, "gap", gap, "error", run.Err.Error())
 	}
 	t.last = run.Started.Add(run.Duration)
 	if run.Tries == 2 && run.Err != nil {

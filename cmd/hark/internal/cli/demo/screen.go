@@ -28,8 +28,8 @@ func (s *screen) printTitle(m text.Message, pairs ...string) {
 	s.printLine("\n" + s.lang.Say(m, pairs...))
 }
 
-// sayWithTime writes an explanation with the time, in the format of an event's line.
-func (s *screen) sayWithTime(m text.Message, pairs ...string) {
+// printExplanationWithTime writes an explanation with the time, in the format of an event's line.
+func (s *screen) printExplanationWithTime(m text.Message, pairs ...string) {
 	s.printLine(time.Now().Format("[15:04:05] ") + s.lang.Say(m, pairs...))
 }
 

@@ -91,7 +91,7 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (con
 	var saving sync.WaitGroup
 	if e.options.Save != nil {
 		restored := e.Failures()
-		saving.Go(func() { e.saveChanges(ctx, restored) })
+		saving.Go(func() { e.saveStatePeriodically(ctx, restored) })
 	}
 	var err error
 	ended := false

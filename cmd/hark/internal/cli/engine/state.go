@@ -91,8 +91,8 @@ func stateOf(failures []controller.Failure) *State {
 	return s
 }
 
-// saveChanges saves the state each second if it differs from saved, until ctx ends.
-func (e *Engine) saveChanges(ctx context.Context, saved []controller.Failure) {
+// saveStatePeriodically saves the state each second if it differs from saved, until ctx ends.
+func (e *Engine) saveStatePeriodically(ctx context.Context, saved []controller.Failure) {
 	for sleep.For(ctx, time.Second) == nil {
 		now := e.Failures()
 		if slices.Equal(now, saved) {

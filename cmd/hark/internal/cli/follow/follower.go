@@ -107,7 +107,7 @@ func (f *Follower) Run(ctx context.Context, targets []Target) error {
 	var running sync.WaitGroup
 	for _, target := range targets {
 		running.Go(func() {
-			if err := f.follow(ctx, cancel, target); err != nil {
+			if err := f.runInformer(ctx, cancel, target); err != nil {
 				cancel(err)
 			}
 		})
@@ -133,8 +133,8 @@ func (e *RefusedError) Error() string { return e.Err.Error() }
 // Unwrap returns the server's response.
 func (e *RefusedError) Unwrap() error { return e.Err }
 
-// follow runs one target's informer.
-func (f *Follower) follow(ctx context.Context, cancel context.CancelCauseFunc, target Target) error {
+// runInformer runs one target's informer.
+func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFunc, target Target) error {
 	kind, err := target.Resolve(ctx)
 	if err != nil {
 		return err
@@ -160,7 +160,7 @@ func (f *Follower) follow(ctx context.Context, cancel context.CancelCauseFunc, t
 	}
 	tuning := f.options.Reflector
 	tuning.OnStatus = stream.handleStatus
-	tuning.OnBadObject = stream.badObject
+	tuning.OnBadObject = stream.reportBadObject
 	i := informer.New(source, informer.Options{
 		Reflector: tuning,
 		OnPanic:   func(p *informer.PanicError) { cancel(fmt.Errorf("%w\n%s", p, p.Stack)) },

@@ -27,7 +27,7 @@ func (l *connectionReporter) nextNotice(status watch.Status) []string {
 		}
 		l.troubles = nil
 		return []string{l.lang.Say(text.Connected, "kind", l.kind.GVK.Kind)}
-	case !interruptsEvents(status), status.Reason.Type == watch.ErrorBadObject: // see stream.badObject
+	case !interruptsEvents(status), status.Reason.Type == watch.ErrorBadObject: // see stream.reportBadObject
 		return nil
 	case status.Reason.Type == watch.ErrorExpired && l.kind.GVK.Kind == "Event": // without bookmarks each quiet watch expires
 		return nil

@@ -120,7 +120,7 @@ func isPermanent(status watch.Status, noWait bool) bool {
 	return false
 }
 
-func (s *stream) badObject(bad *watch.Error) {
+func (s *stream) reportBadObject(bad *watch.Error) {
 	s.follower.printNotice(text.BadObject, "kind", s.kind.GVK.Kind, "reason", bad.Error())
 }
 

@@ -76,7 +76,7 @@ func (a answer) toResult() (Result, error) {
 	case results > 1:
 		return Result{}, errors.New("the answer says several things at once")
 	case a.RequeueAfter != nil:
-		return requeueAfter(*a.RequeueAfter)
+		return parseRequeueAfter(*a.RequeueAfter)
 	case a.Park != nil:
 		return Result{}, &ParkError{Reason: *a.Park}
 	case a.Error != nil:
@@ -87,7 +87,7 @@ func (a answer) toResult() (Result, error) {
 	return Result{}, nil
 }
 
-func requeueAfter(text string) (Result, error) {
+func parseRequeueAfter(text string) (Result, error) {
 	after, err := time.ParseDuration(text)
 	if err != nil || after <= 0 {
 		return Result{}, fmt.Errorf("requeueAfter is %q; want a time such as 30s", truncate(text))

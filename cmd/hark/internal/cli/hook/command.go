@@ -20,10 +20,10 @@ type Command struct {
 
 // HasPlaceholders reports whether the arguments depend on the object.
 func (c Command) HasPlaceholders() bool {
-	return slices.ContainsFunc(c.Args, func(arg string) bool { return hasName(arg) || strings.Contains(arg, "{kind}") })
+	return slices.ContainsFunc(c.Args, func(arg string) bool { return hasKeyPlaceholder(arg) || strings.Contains(arg, "{kind}") })
 }
 
-func hasName(arg string) bool {
+func hasKeyPlaceholder(arg string) bool {
 	return strings.Contains(arg, "{namespace}") || strings.Contains(arg, "{name}")
 }
 
@@ -46,8 +46,8 @@ var longCode = []string{"--eval", "--print", "--command"}
 func (c Command) CodeWithName() string {
 	words := append([]string{c.Path}, c.Args...)
 	for i, word := range words { // the first one may be env, sudo or timeout
-		if options, ok := interpreters[programOf(word)]; ok {
-			if code := codeOf(words[i+1:], options.code, options.value); hasName(code) {
+		if options, ok := interpreters[unversionedProgramName(word)]; ok {
+			if code := inlineScriptArg(words[i+1:], options.code, options.value); hasKeyPlaceholder(code) {
 				return code
 			}
 		}
@@ -55,10 +55,10 @@ func (c Command) CodeWithName() string {
 	return ""
 }
 
-// codeOf returns the code among the arguments of an interpreter, or "". The code
+// inlineScriptArg returns the code among the arguments of an interpreter, or "". The code
 // is within an option for code, or is the first argument after it that is no
 // option.
-func codeOf(args []string, letters, valued string) string {
+func inlineScriptArg(args []string, letters, valued string) string {
 	takesCode := false
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
@@ -71,14 +71,14 @@ func codeOf(args []string, letters, valued string) string {
 		case strings.HasPrefix(arg, "--"):
 			if option, _, _ := strings.Cut(arg, "="); slices.Contains(longCode, option) {
 				takesCode = true
-				if hasName(arg) {
+				if hasKeyPlaceholder(arg) {
 					return arg
 				}
 			}
 			continue
 		case strings.ContainsAny(arg, letters):
 			takesCode = true
-			if hasName(arg) {
+			if hasKeyPlaceholder(arg) {
 				return arg
 			}
 		}
@@ -102,16 +102,16 @@ var scriptPath = regexp.MustCompile(`^[\pL\w:./\\-]*[./\\]\pL[\pL\w.-]*$`)
 // only the arguments say what the command does, as with kubectl and sh -c.
 func (c Command) ProgramName() (name string, named bool) {
 	name = filepath.Base(c.Path)
-	program := programOf(name)
+	program := unversionedProgramName(name)
 	options, interprets := interpreters[program]
 	if !interprets && !slices.Contains(wrappers, program) {
 		return name, !slices.Contains(clients, program)
 	}
-	if codeOf(c.Args, options.code, options.value) != "" {
+	if inlineScriptArg(c.Args, options.code, options.value) != "" {
 		return name, false
 	}
 	for i, arg := range c.Args {
-		_, interprets := interpreters[programOf(arg)]
+		_, interprets := interpreters[unversionedProgramName(arg)]
 		if interprets || slices.Contains(clients, arg) || !strings.HasPrefix(arg, "-") && scriptPath.MatchString(arg) {
 			return Command{Path: arg, Args: c.Args[i+1:]}.ProgramName()
 		}
@@ -119,8 +119,8 @@ func (c Command) ProgramName() (name string, named bool) {
 	return name, false
 }
 
-// programOf returns the name of a program without its version: python for /bin/python3.12.
-func programOf(path string) string {
+// unversionedProgramName returns the name of a program without its version: python for /bin/python3.12.
+func unversionedProgramName(path string) string {
 	return strings.TrimRight(strings.TrimSuffix(filepath.Base(path), ".exe"), "0123456789.")
 }
 

@@ -74,7 +74,7 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 		return Result{}, err
 	}
 	stdout := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, false, block) }, holds: isResult}
-	stderr := &lineWriter{pass: func(block []byte) { passStderr(o.Output, r, block) }}
+	stderr := &lineWriter{pass: func(block []byte) { forwardRedactedStderr(o.Output, r, block) }}
 	p, err := process.Start(process.Spec{
 		Path: o.Command.Path, Args: args, Env: slices.Concat(o.Command.Env, r.environment()),
 		Stdin: bytes.NewReader(request), Stdout: stdout, Stderr: stderr,
@@ -82,14 +82,14 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	err = p.Wait(ctx, killAfter(o.KillAfter))
+	err = p.Wait(ctx, killAfterOrDefault(o.KillAfter))
 	stderr.close()
 	a, _ := parseAnswer(stdout.close())
 	r.redactAnswer(&a)
 	return resultOfExit(err, a, r.lastOutput(stderr.last, stdout.last))
 }
 
-func killAfter(d time.Duration) time.Duration {
+func killAfterOrDefault(d time.Duration) time.Duration {
 	if d <= 0 {
 		return process.DefaultKillAfter
 	}

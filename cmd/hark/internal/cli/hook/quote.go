@@ -63,13 +63,13 @@ func (r *Request) redactAnswer(a *answer) {
 		}
 	}
 	if a.RequeueAfter != nil {
-		if _, err := requeueAfter(*a.RequeueAfter); err != nil {
+		if _, err := parseRequeueAfter(*a.RequeueAfter); err != nil {
 			*a.RequeueAfter = r.redactSecret(*a.RequeueAfter)
 		}
 	}
 }
 
-// passStderr passes lines on without the values of the request's Secret.
-func passStderr(output Output, r *Request, block []byte) {
+// forwardRedactedStderr passes lines on without the values of the request's Secret.
+func forwardRedactedStderr(output Output, r *Request, block []byte) {
 	output.Pass(r, true, []byte(r.redactSecret(string(block))))
 }

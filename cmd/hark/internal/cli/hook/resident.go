@@ -31,7 +31,7 @@ func startResident(command Command, env []string, output Output) (*residentProgr
 	defer func() { _ = read.Close() }() // the program has its own
 	r := &residentProgram{stdin: write, answers: make(chan answer, 1), ended: make(chan struct{})}
 	stdout := &lineWriter{pass: func(block []byte) { output.Pass(r.currentRequest(), false, block) }, takes: r.handleAnswerLine}
-	r.stderr, err = newStderr(func(block []byte) { passStderr(output, r.currentRequest(), block) })
+	r.stderr, err = newStderrReader(func(block []byte) { forwardRedactedStderr(output, r.currentRequest(), block) })
 	if err != nil {
 		_ = write.Close()
 		return nil, err
@@ -140,7 +140,7 @@ func (r *residentProgram) terminate(killAfter time.Duration) {
 	<-r.ended
 }
 
-// closeAndWait closes the program's stdin. If the program has not ended after killAfter,
+// closeAndWait closes the program's stdin. If the program has not ended after killAfterOrDefault,
 // closeAndWait ends it.
 func (r *residentProgram) closeAndWait(killAfter time.Duration) {
 	_ = r.stdin.Close()

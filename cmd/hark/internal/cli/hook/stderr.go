@@ -24,7 +24,7 @@ type stderrReader struct {
 	lines       lineWriter // for the reading goroutine until ended
 }
 
-func newStderr(pass func(block []byte)) (*stderrReader, error) {
+func newStderrReader(pass func(block []byte)) (*stderrReader, error) {
 	read, write, err := os.Pipe()
 	if err != nil {
 		return nil, err

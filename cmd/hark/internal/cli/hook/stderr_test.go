@@ -65,7 +65,7 @@ func FuzzStderrPartsAtMarks(f *testing.F) {
 	f.Add([]byte(strings.Repeat("x", 70_000)+"|y"), uint64(3))
 	f.Fuzz(func(t *testing.T, output []byte, seed uint64) { // "|" represents a mark
 		var passed bytes.Buffer
-		e, err := newStderr(func(block []byte) { passed.Write(block) })
+		e, err := newStderrReader(func(block []byte) { passed.Write(block) })
 		if err != nil {
 			t.Fatal(err)
 		}

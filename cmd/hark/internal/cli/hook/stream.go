@@ -52,18 +52,18 @@ func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
 	if err := s.ensureRunning(ctx, streamSlot); err != nil {
 		return Result{}, err
 	}
-	a, err := streamSlot.program.roundTrip(ctx, r, killAfter(s.KillAfter))
+	a, err := streamSlot.program.roundTrip(ctx, r, killAfterOrDefault(s.KillAfter))
 	switch {
 	case err == nil:
 		streamSlot.crashes = 0
 		r.redactAnswer(&a)
 		return a.toResult()
 	case ctx.Err() != nil:
-		streamSlot.program.terminate(killAfter(s.KillAfter))
+		streamSlot.program.terminate(killAfterOrDefault(s.KillAfter))
 		streamSlot.program = nil
 		return Result{}, fmt.Errorf("%w: %w", context.Cause(ctx), ErrSilent)
 	}
-	streamSlot.recordCrash(killAfter(s.KillAfter))
+	streamSlot.recordCrash(killAfterOrDefault(s.KillAfter))
 	return Result{}, err
 }
 
@@ -121,7 +121,7 @@ func (s *Stream) ensureRunning(ctx context.Context, streamSlot *streamSlot) erro
 		return nil
 	}
 	if streamSlot.program != nil {
-		streamSlot.recordCrash(killAfter(s.KillAfter))
+		streamSlot.recordCrash(killAfterOrDefault(s.KillAfter))
 	}
 	if streamSlot.crashes > 1 {
 		if err := sleep.For(ctx, time.Until(streamSlot.crashed.Add(restarts.Delay(streamSlot.crashes-1)))); err != nil {
@@ -149,7 +149,7 @@ func (s *Stream) Close() {
 	var ending sync.WaitGroup
 	for _, streamSlot := range idle {
 		if streamSlot.program != nil {
-			ending.Go(func() { streamSlot.program.closeAndWait(killAfter(s.KillAfter)) })
+			ending.Go(func() { streamSlot.program.closeAndWait(killAfterOrDefault(s.KillAfter)) })
 		}
 	}
 	ending.Wait()

@@ -124,5 +124,5 @@ func (g *group) release() {
 // Watchdog waits for the end of ctx. Nothing kills programs while this process is stopped.
 func Watchdog(ctx context.Context, _ time.Duration) { <-ctx.Done() }
 
-// guardDir does nothing: Windows has no guard.
-func guardDir(string, bool) {}
+// notifyGuardOfDir does nothing: Windows has no guard.
+func notifyGuardOfDir(string, bool) {}

@@ -28,8 +28,8 @@ func init() {
 	}
 }
 
-// guardCommand is a line that the guard reads: a letter, a number and a quoted path.
-type guardCommand struct {
+// guardMessage is a line that the guard reads: a letter, a number and a quoted path.
+type guardMessage struct {
 	what   rune
 	number int
 	path   string
@@ -48,12 +48,12 @@ const (
 // removes the temporary directories.
 func runGuard() {
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP) // it ends with the other process
-	orders := make(chan guardCommand)
+	orders := make(chan guardMessage)
 	go func() {
 		defer close(orders)
 		in := bufio.NewReader(os.Stdin)
 		for {
-			var o guardCommand
+			var o guardMessage
 			if _, err := fmt.Fscanf(in, "%c%d %q\n", &o.what, &o.number, &o.path); err != nil {
 				return
 			}
@@ -120,19 +120,19 @@ func (g *guardedSessions) add(session int) {
 		g.running = map[int]bool{}
 	}
 	g.running[session] = true
-	g.notifyGuard(guardCommand{what: begun, number: session})
+	g.notifyGuard(guardMessage{what: begun, number: session})
 }
 
 func (g *guardedSessions) remove(session int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.running, session)
-	g.notifyGuard(guardCommand{what: over, number: session})
+	g.notifyGuard(guardMessage{what: over, number: session})
 }
 
-// guardDir tells the guard whether a temporary directory exists.
-func guardDir(dir string, exists bool) {
-	o := guardCommand{what: removed, path: dir}
+// notifyGuardOfDir tells the guard whether a temporary directory exists.
+func notifyGuardOfDir(dir string, exists bool) {
+	o := guardMessage{what: removed, path: dir}
 	if exists {
 		o.what = created
 	}
@@ -143,22 +143,22 @@ func guardDir(dir string, exists bool) {
 
 // notifyGuard gives the guard an order. If no guard is running, it starts one and sends
 // it all sessions and directories. If that fails, the next order tries again.
-func (g *guardedSessions) notifyGuard(o guardCommand) {
+func (g *guardedSessions) notifyGuard(o guardMessage) {
 	if g.send(o) {
 		return
 	}
 	_ = g.guard.Close() // of nil it is an error
 	g.guard = startGuard()
 	for session := range g.running {
-		g.send(guardCommand{what: begun, number: session})
+		g.send(guardMessage{what: begun, number: session})
 	}
 	for dir := range tempDirs.Range {
-		g.send(guardCommand{what: created, path: dir.(string)})
+		g.send(guardMessage{what: created, path: dir.(string)})
 	}
-	g.send(guardCommand{what: alive, number: int(g.silence.Milliseconds())})
+	g.send(guardMessage{what: alive, number: int(g.silence.Milliseconds())})
 }
 
-func (g *guardedSessions) send(o guardCommand) bool {
+func (g *guardedSessions) send(o guardMessage) bool {
 	_, err := fmt.Fprintf(g.guard, "%c%d %q\n", o.what, o.number, o.path) // of nil, too
 	return err == nil
 }
@@ -172,7 +172,7 @@ func Watchdog(ctx context.Context, limit time.Duration) {
 		sessions.mu.Lock()
 		defer sessions.mu.Unlock()
 		sessions.silence = limit
-		sessions.send(guardCommand{what: alive, number: int(limit.Milliseconds())})
+		sessions.send(guardMessage{what: alive, number: int(limit.Milliseconds())})
 	}
 	defer announce(0)
 	for {

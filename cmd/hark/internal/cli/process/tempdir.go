@@ -21,7 +21,7 @@ func TempDir() (string, error) {
 		return "", err
 	}
 	tempDirs.Store(dir, nil)
-	guardDir(dir, true)
+	notifyGuardOfDir(dir, true)
 	return dir, nil
 }
 
@@ -32,7 +32,7 @@ func RemoveTempDir(dir string) error {
 		return err
 	}
 	tempDirs.Delete(dir)
-	guardDir(dir, false)
+	notifyGuardOfDir(dir, false)
 	return nil
 }
 

@@ -33,7 +33,7 @@ func Open(env *cmdutil.Env, path string) (*File, error) {
 		header, err := reader.Header()
 		if err != nil {
 			reader.Close()
-			return nil, notARecording(env, "stdin", err)
+			return nil, notRecordingError(env, "stdin", err)
 		}
 		return &File{Reader: reader, Header: header, Name: "stdin", Path: path, Close: reader.Close}, nil
 	}
@@ -42,14 +42,14 @@ func Open(env *cmdutil.Env, path string) (*File, error) {
 		return nil, fileError(env, path, wrong)
 	}
 	if err != nil {
-		return nil, notARecording(env, path, err)
+		return nil, notRecordingError(env, path, err)
 	}
 	// The file was only read, so an error of closing is harmless.
 	return &File{Reader: file.Reader, Header: file.Header(), Name: path, Path: path, Close: func() { _ = file.Close() }}, nil
 }
 
-// notARecording returns the failure for a file that cannot be read at all.
-func notARecording(env *cmdutil.Env, name string, err error) error {
+// notRecordingError returns the failure for a file that cannot be read at all.
+func notRecordingError(env *cmdutil.Env, name string, err error) error {
 	reason := err
 	if damage, ok := errors.AsType[*record.DamageError](err); ok {
 		reason = damage.Err

@@ -26,7 +26,7 @@ func (f *Flags) RecordDuring(ctx context.Context, env *cmdutil.Env, client *kube
 	if f.path == "" {
 		return do(ctx, nil)
 	}
-	recorder, err := f.open(env, serverVersion(ctx, client), knownStreams(found))
+	recorder, err := f.openRecorder(env, serverVersion(ctx, client), knownStreams(found))
 	if err != nil {
 		return err
 	}
@@ -46,13 +46,13 @@ func (f *Flags) RecordDuring(ctx context.Context, env *cmdutil.Env, client *kube
 		if f.recordOnly {
 			cancel(writeErr)
 		} else {
-			env.LogMessage(text.RecordStopped, "reason", systemError(writeErr))
+			env.LogMessage(text.RecordStopped, "reason", systemErrorText(writeErr))
 		}
 	})
 	err = do(doing, recorder)
 	stop() // no more events can arrive
 	writing.Wait()
-	return f.reportEnd(ctx, env, recorder.Stats(), err, writeErr)
+	return f.recordingResult(ctx, env, recorder.Stats(), err, writeErr)
 }
 
 // knownStreams returns the streams that are known from the beginning.
@@ -66,9 +66,9 @@ func knownStreams(found []selection.ResolvedTarget) []record.Stream {
 	return streams
 }
 
-// reportEnd returns the result of a recording. Its error counts even if the
+// recordingResult returns the result of a recording. Its error counts even if the
 // command went on.
-func (f *Flags) reportEnd(ctx context.Context, env *cmdutil.Env, stats record.Stats, err, writeErr error) error {
+func (f *Flags) recordingResult(ctx context.Context, env *cmdutil.Env, stats record.Stats, err, writeErr error) error {
 	if writeErr == nil {
 		env.LogMessage(text.Recorded, "events", fmt.Sprint(stats.Events), "bytes", fmt.Sprint(stats.Bytes), "file", f.DisplayName())
 		if f.recordOnly && f.path != standardOutput {
@@ -87,23 +87,23 @@ func (f *Flags) reportEnd(ctx context.Context, env *cmdutil.Env, stats record.St
 
 // failure returns the failure of a recording, with advice for a full disk.
 func (f *Flags) failure(env *cmdutil.Env, writeErr error) error {
-	out := cmdutil.NewFailure(env.Say(text.RecordBroken, "reason", systemError(writeErr)), "", writeErr)
+	out := cmdutil.NewFailure(env.Say(text.RecordBroken, "reason", systemErrorText(writeErr)), "", writeErr)
 	if f.path != standardOutput {
 		out.Try = env.Say(text.TryShowBroken, "folder", console.Quote(filepath.Dir(f.path)), "command", env.ProgramName, "file", f.DisplayName())
 	}
 	return out
 }
 
-// systemError returns the system's error of a file.
-func systemError(err error) string {
+// systemErrorText returns the system's error of a file.
+func systemErrorText(err error) string {
 	if wrong, ok := errors.AsType[*record.WriteError](err); ok {
 		return wrong.Err.Error()
 	}
 	return err.Error()
 }
 
-// open opens the file to record to. The caller runs the recorder.
-func (f *Flags) open(env *cmdutil.Env, server string, streams []record.Stream) (*record.Recorder, error) {
+// openRecorder opens the file to record to. The caller runs the recorder.
+func (f *Flags) openRecorder(env *cmdutil.Env, server string, streams []record.Stream) (*record.Recorder, error) {
 	o := record.Options{Server: server, Streams: streams, Redact: f.redact, OpenFile: env.Hooks.OpenRecording}
 	if f.path == standardOutput {
 		return record.New(env.Stdout, o)

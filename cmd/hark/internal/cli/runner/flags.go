@@ -98,10 +98,10 @@ func (f *Flags) EngineOptions(cmd *cobra.Command, finite bool) (engine.Options, 
 	if o.Backoff, err = parseBackoff(f.backoff); err != nil {
 		return o, err
 	}
-	if o.Loops, err = parseLoop(f.hotLoop); err != nil {
+	if o.Loops, err = parseHotLoopLimit(f.hotLoop); err != nil {
 		return o, err
 	}
-	if o.On, err = parseOn(f.on); err != nil {
+	if o.On, err = parseEventTypes(f.on); err != nil {
 		return o, err
 	}
 	o.Loops.FieldManager, o.Loops.Named = f.fieldManager, cmd.Flags().Changed("field-manager")
@@ -166,8 +166,8 @@ func parseBackoff(value string) (workqueue.Backoff, error) {
 	return workqueue.Backoff{Base: base, Max: top}, nil
 }
 
-// parseLoop reads RUNS/TIME, or 0.
-func parseLoop(value string) (controller.LoopOptions, error) {
+// parseHotLoopLimit reads RUNS/TIME, or 0.
+func parseHotLoopLimit(value string) (controller.LoopOptions, error) {
 	if value == "0" {
 		return controller.LoopOptions{}, nil
 	}
@@ -180,8 +180,8 @@ func parseLoop(value string) (controller.LoopOptions, error) {
 	return controller.LoopOptions{Runs: n, Window: d}, nil
 }
 
-// parseOn reads the types of changes.
-func parseOn(words []string) (map[watch.EventType]bool, error) {
+// parseEventTypes reads the types of changes.
+func parseEventTypes(words []string) (map[watch.EventType]bool, error) {
 	if len(words) == 0 {
 		return nil, fmt.Errorf("--on must be of %s, not empty", strings.Join(onWords, ","))
 	}

@@ -28,7 +28,7 @@ func (r *Runner) ShareConnection(c *connect.Flags, namespace string) (stop func(
 	if err != nil {
 		return nil, &connect.ConfigError{Err: err}
 	}
-	path, err := r.setKubeconfig(content)
+	path, err := r.writeProgramKubeconfig(content)
 	if err != nil {
 		if c.InPod() && connect.IsDefaultConnection(r.env, content) { // a pod may have no writable directory
 			return func() {}, nil
@@ -37,7 +37,7 @@ func (r *Runner) ShareConnection(c *connect.Flags, namespace string) (stop func(
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var renewing sync.WaitGroup
-	renewing.Go(func() { r.renewKubeconfig(ctx, c, namespace, path) })
+	renewing.Go(func() { r.syncKubeconfigCredentials(ctx, c, namespace, path) })
 	return func() { cancel(); renewing.Wait() }, nil
 }
 
@@ -57,13 +57,13 @@ func (r *Runner) ShareReplayConnection(c *connect.Flags) (stop func(), err error
 	}
 	content, err := connect.KubeconfigFor(&rest.Config{Host: noCluster}, "", "default")
 	if err == nil {
-		_, err = r.setKubeconfig(content)
+		_, err = r.writeProgramKubeconfig(content)
 	}
 	return func() {}, err
 }
 
-// setKubeconfig writes a temporary file, and names it in the program's KUBECONFIG.
-func (r *Runner) setKubeconfig(content []byte) (path string, err error) {
+// writeProgramKubeconfig writes a temporary file, and names it in the program's KUBECONFIG.
+func (r *Runner) writeProgramKubeconfig(content []byte) (path string, err error) {
 	env := r.env
 	if path, err = env.WritePrivate(content); err != nil {
 		return "", err
@@ -75,10 +75,10 @@ func (r *Runner) setKubeconfig(content []byte) (path string, err error) {
 	return path, nil
 }
 
-// renewKubeconfig copies new credentials from the user's kubeconfig to the program's, until ctx
+// syncKubeconfigCredentials copies new credentials from the user's kubeconfig to the program's, until ctx
 // ends. Server, namespace and impersonation never change. It also writes the file once an hour,
 // because systems remove old temporary files.
-func (r *Runner) renewKubeconfig(ctx context.Context, c *connect.Flags, namespace, path string) {
+func (r *Runner) syncKubeconfigCredentials(ctx context.Context, c *connect.Flags, namespace, path string) {
 	config, seen := c.Resolved, ""
 	for sleep.For(ctx, r.env.PollInterval()) == nil {
 		version := fmt.Sprint(time.Now().Hour())

@@ -56,7 +56,7 @@ func New(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []string, finit
 	}
 	env.Timestamps = true
 	r := &Runner{env: env, flags: f, Command: command, Options: options, KillAfter: env.Hooks.KillAfter, Unlock: func() {}}
-	return r, r.readState()
+	return r, r.lockAndReadState()
 }
 
 // Run runs the program for the changes of a source, and prints the summary.

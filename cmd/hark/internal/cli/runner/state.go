@@ -11,8 +11,8 @@ import (
 	"github.com/gocampus/hark/internal/console"
 )
 
-// readState locks and reads the state file.
-func (r *Runner) readState() error {
+// lockAndReadState locks and reads the state file.
+func (r *Runner) lockAndReadState() error {
 	path := r.flags.State
 	if path == "" {
 		return nil

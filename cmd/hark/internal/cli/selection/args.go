@@ -44,7 +44,7 @@ func ParseTargets(args []string) ([]Target, error) {
 		return nil, errors.New("Required resource not specified.") // the words of kubectl
 	}
 	if !slices.ContainsFunc(args, func(arg string) bool { return strings.Contains(arg, "/") || optionStart.MatchString(arg) }) {
-		return typesAndNames(args[0], args[1:])
+		return parseTypesAndNames(args[0], args[1:])
 	}
 	var out []Target
 	for _, arg := range args {
@@ -52,7 +52,7 @@ func ParseTargets(args []string) ([]Target, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%q: %w", arg, err)
 		}
-		some, err := typesAndNames(head, nil)
+		some, err := parseTypesAndNames(head, nil)
 		if strings.Contains(head, "/") {
 			some = make([]Target, 1)
 			some[0], err = ParseTypeAndName(head)
@@ -100,7 +100,7 @@ func cutOptions(arg string) (head string, t Target, err error) {
 	return parts[0], t, err
 }
 
-func typesAndNames(list string, names []string) ([]Target, error) {
+func parseTypesAndNames(list string, names []string) ([]Target, error) {
 	var out []Target
 	for kind := range strings.SplitSeq(list, ",") {
 		if kind == "" {

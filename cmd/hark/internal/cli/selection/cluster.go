@@ -120,7 +120,7 @@ func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) 
 		switch {
 		case isMissing && t.Kind == "all": // kubectl get has this word for several types
 			return nil, cmdutil.NewFailure(missing.Error(), c.env.Say(text.TryTypes, "command", c.env.ProgramName), err)
-		case isMissing && c.waitsFor(t.Kind, missing):
+		case isMissing && c.shouldWaitForKind(t.Kind, missing):
 			for _, s := range c.selections(t, true) {
 				out = append(out, ResolvedTarget{Selection: s, Target: t, Missing: missing})
 			}
@@ -159,9 +159,9 @@ func (c *Cluster) selections(t Target, namespaced bool) (all []follow.Selection)
 	return all
 }
 
-// waitsFor reports whether to wait for an unknown type: with --wait, or if its
+// shouldWaitForKind reports whether to wait for an unknown type: with --wait, or if its
 // name contains its group. Only a custom resource can get another version.
-func (c *Cluster) waitsFor(kind string, missing *kube.NoKindError) bool {
+func (c *Cluster) shouldWaitForKind(kind string, missing *kube.NoKindError) bool {
 	return c.flags.Wait && missing.Served == "" || hasCustomGroup(kind) && !c.flags.NoWait
 }
 

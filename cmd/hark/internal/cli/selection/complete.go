@@ -31,7 +31,7 @@ func (f *Flags) addCompletions(cmd *cobra.Command) {
 		return f.completeArgument(cmd.Context(), args, typed)
 	}
 	cmdutil.CompleteFlag(cmd, "namespace", func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-		return f.namespaceLists(cmd.Context(), typed), cobra.ShellCompDirectiveNoFileComp
+		return f.completeNamespaceList(cmd.Context(), typed), cobra.ShellCompDirectiveNoFileComp
 	})
 	cmdutil.CompletePaths(cmd, "kubeconfig", "client-certificate", "client-key", "certificate-authority")
 	for flag, choices := range map[string]func(*api.Config) []string{
@@ -51,8 +51,8 @@ func (f *Flags) addCompletions(cmd *cobra.Command) {
 
 var namespacesResource = schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}
 
-// namespaceLists completes the last namespace of a list.
-func (f *Flags) namespaceLists(ctx context.Context, typed string) []string {
+// completeNamespaceList completes the last namespace of a list.
+func (f *Flags) completeNamespaceList(ctx context.Context, typed string) []string {
 	last := strings.LastIndexAny(typed, ",=") + 1
 	return addPrefix(typed[:last], f.objectNames(ctx, namespacesResource, "", typed[last:]))
 }
@@ -63,16 +63,16 @@ func (f *Flags) completeArgument(ctx context.Context, args []string, typed strin
 	kind, name, slashed := strings.Cut(typed, "/")
 	switch options := optionStart.FindAllString(typed, -1); {
 	case len(options) > 0 && options[len(options)-1] == ":n=":
-		return f.namespaceLists(ctx, typed), cobra.ShellCompDirectiveNoFileComp
+		return f.completeNamespaceList(ctx, typed), cobra.ShellCompDirectiveNoFileComp
 	case slashed:
-		return addPrefix(kind+"/", f.namesOf(ctx, kind, name)), cobra.ShellCompDirectiveNoFileComp
+		return addPrefix(kind+"/", f.completeObjectNames(ctx, kind, name)), cobra.ShellCompDirectiveNoFileComp
 	case len(args) == 0 || strings.ContainsAny(args[0], "/="):
 		comma := strings.LastIndexByte(typed, ',') + 1
 		return addPrefix(typed[:comma], f.matchingKinds(typed[comma:])), cobra.ShellCompDirectiveNoFileComp
 	case strings.Contains(args[0], ","):
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	return f.namesOf(ctx, args[0], typed), cobra.ShellCompDirectiveNoFileComp
+	return f.completeObjectNames(ctx, args[0], typed), cobra.ShellCompDirectiveNoFileComp
 }
 
 // matchingKinds returns the types that can be watched and begin with the typed text.
@@ -102,8 +102,8 @@ func (f *Flags) matchingKinds(typed string) []string {
 	return filterByPrefix(typed, out)
 }
 
-// namesOf returns the names of objects of a type that begin with the typed text.
-func (f *Flags) namesOf(ctx context.Context, kind, typed string) []string {
+// completeObjectNames returns the names of objects of a type that begin with the typed text.
+func (f *Flags) completeObjectNames(ctx context.Context, kind, typed string) []string {
 	client, namespace, err := f.Connection.Client()
 	if err != nil {
 		return nil

@@ -42,7 +42,7 @@ func Observer(getenv func(string) string, failed func(error)) (o observe.Observe
 		failed(err)
 		return nil, func() {}
 	}
-	e := &exporter{SpanExporter: sender, failed: failed}
+	e := &errorReportingExporter{SpanExporter: sender, failed: failed}
 	from, err := resource.New(ctx, resource.WithAttributes(attribute.String("service.name", "hark")), resource.WithFromEnv())
 	e.report(err) // the rest of the resource is usable
 	provider := sdk.NewTracerProvider(sdk.WithResource(from), sdk.WithBatcher(e))
@@ -56,20 +56,20 @@ func Observer(getenv func(string) string, failed func(error)) (o observe.Observe
 // Parent returns the value of TRACEPARENT for the span of ctx, or "".
 func Parent(ctx context.Context) string { return telemetry.Annotate(ctx, nil)[telemetry.Annotation] }
 
-// exporter reports the first error. The SDK would log all of them.
-type exporter struct {
+// errorReportingExporter reports the first error. The SDK would log all of them.
+type errorReportingExporter struct {
 	sdk.SpanExporter
 	failed func(error)
 	once   sync.Once
 }
 
 // ExportSpans implements sdk.SpanExporter.
-func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
+func (e *errorReportingExporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
 	e.report(e.SpanExporter.ExportSpans(ctx, spans))
 	return nil
 }
 
-func (e *exporter) report(err error) {
+func (e *errorReportingExporter) report(err error) {
 	if err != nil {
 		e.once.Do(func() { e.failed(err) })
 	}

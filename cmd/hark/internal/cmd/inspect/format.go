@@ -154,8 +154,8 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 		"runs", fmt.Sprint(a.Runs), "field", a.Field, "informer", a.Informer, "state", translateState(env, a.Code))
 }
 
-// formatKey writes the details of a key. again says when a parked one runs again.
-func formatKey(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []string {
+// formatKeyDetails writes the details of a key. again says when a parked one runs again.
+func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []string {
 	state := k.State
 	if state == "done" && k.Object == nil && len(k.Runs) > 0 {
 		state = cmp.Or(k.Runs[0].Absence, "not found")

@@ -42,7 +42,7 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		if len(args) == 2 {
 			return reader.inspectKey(cmd.Context(), args[1], *format)
 		}
-		return reader.inspect(cmd.Context(), *format)
+		return reader.printOverview(cmd.Context(), *format)
 	}
 	return cmd
 }
@@ -72,8 +72,8 @@ func newDashReader(env *cmdutil.Env, cmd *cobra.Command, args []string) (*dashRe
 	return &dashReader{env: env, base: base, client: &http.Client{Timeout: connect.DefaultTimeout}}, nil
 }
 
-// read reads a document. It returns the JSON, too.
-func (r *dashReader) read(ctx context.Context, path string, document any) (json.RawMessage, error) {
+// fetchJSON reads a document. It returns the JSON, too.
+func (r *dashReader) fetchJSON(ctx context.Context, path string, document any) (json.RawMessage, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.base.String()+path, nil)
 	if err != nil {
 		return nil, err
@@ -120,15 +120,15 @@ func (r *dashReader) noDashboardError() error {
 
 func (r *dashReader) fetchStatus(ctx context.Context) (*dashapi.Status, json.RawMessage, error) {
 	var status dashapi.Status
-	raw, err := r.read(ctx, "api/state", &status)
+	raw, err := r.fetchJSON(ctx, "api/state", &status)
 	if err == nil && status.Schema != dashapi.Schema {
 		err = r.noDashboardError()
 	}
 	return &status, raw, err
 }
 
-// inspect prints the state of all.
-func (r *dashReader) inspect(ctx context.Context, format string) error {
+// printOverview prints the state of all.
+func (r *dashReader) printOverview(ctx context.Context, format string) error {
 	if format == "json" {
 		_, raw, err := r.fetchStatus(ctx)
 		if err != nil {
@@ -151,7 +151,7 @@ func (r *dashReader) overviewPage(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	var failing dashapi.KeyList
-	if _, err := r.read(ctx, "api/keys?state=parked,retrying&limit=10", &failing); err != nil {
+	if _, err := r.fetchJSON(ctx, "api/keys?state=parked,retrying&limit=10", &failing); err != nil {
 		return nil, err
 	}
 	return formatOverview(r.env, status, failing.Keys), nil
@@ -172,7 +172,7 @@ func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
 	id := key
 	if strings.Count(key, "/") < 2 {
 		var list dashapi.KeyList
-		if _, err := r.read(ctx, "api/keys?limit=500&sort=key&q="+url.QueryEscape(strings.ToLower(key)), &list); err != nil {
+		if _, err := r.fetchJSON(ctx, "api/keys?limit=500&sort=key&q="+url.QueryEscape(strings.ToLower(key)), &list); err != nil {
 			return err
 		}
 		var alike []string
@@ -195,7 +195,7 @@ func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
 		}
 	}
 	var details dashapi.KeyDetails
-	raw, err := r.read(ctx, "api/keys/"+(&url.URL{Path: id}).EscapedPath(), &details)
+	raw, err := r.fetchJSON(ctx, "api/keys/"+(&url.URL{Path: id}).EscapedPath(), &details)
 	if err != nil {
 		return err
 	}
@@ -206,7 +206,7 @@ func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
 	if err != nil {
 		return err
 	}
-	return printLines(r.env, formatKey(r.env, &details, again))
+	return printLines(r.env, formatKeyDetails(r.env, &details, again))
 }
 
 // describeNextRun says when a parked key runs again. It returns "" for other keys.

@@ -39,7 +39,7 @@ func NewTopCommand(env *cmdutil.Env) *cobra.Command {
 		defer cancel()
 		out, isTerm := env.Out.(*os.File)
 		if !isTerm || !cmdutil.IsTerminal(out) {
-			return reader.inspect(ctx, "text")
+			return reader.printOverview(ctx, "text")
 		}
 		return cmdutil.IgnoreEnd(ctx, reader.runTop(ctx, &screen{out: out, in: env.In}))
 	}

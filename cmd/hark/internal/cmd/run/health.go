@@ -68,9 +68,9 @@ func (h *health) setEngine(e *engine.Engine) {
 	h.engine = e
 }
 
-// addReason keeps the last two lines about a connection, because a reason may have two
+// recordConnectionNotice keeps the last two lines about a connection, because a reason may have two
 // lines.
-func (h *health) addReason(line string) {
+func (h *health) recordConnectionNotice(line string) {
 	if h == nil {
 		return
 	}

@@ -29,10 +29,10 @@ func (c *clusterSource) defaultLease() (name, identity string) {
 	}
 	host, _ := os.Hostname() // the random part is enough
 	return fmt.Sprintf("hark-%s-%s-%s", Slug(scope.Types), cmp.Or(Slug(job), "run"), hashWords(words)),
-		cmp.Or(os.Getenv("POD_NAME"), host) + "_" + rand.String(10) + c.commandSuffix()
+		cmp.Or(os.Getenv("POD_NAME"), host) + "_" + rand.String(10) + c.commandHashSuffix()
 }
 
-func (c *clusterSource) commandSuffix() string {
+func (c *clusterSource) commandHashSuffix() string {
 	return "_" + hashWords(append([]string{c.runner.Command.Path}, c.runner.Command.Args...))
 }
 
@@ -49,7 +49,7 @@ func (c *clusterSource) warnOfOtherCommand(status replicas.Status) bool {
 		return false
 	}
 	for _, l := range status.Leases {
-		if l.Holder != "" && !strings.HasSuffix(l.Holder, c.commandSuffix()) {
+		if l.Holder != "" && !strings.HasSuffix(l.Holder, c.commandHashSuffix()) {
 			c.env.LogMessage(text.LeaseOfOtherCommand, "lease", l.Lease, "holder", text.Printable(l.Holder))
 			return true
 		}

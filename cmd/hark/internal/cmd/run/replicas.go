@@ -188,7 +188,7 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 			continue
 		}
 		status := c.elector.Status()
-		c.trackWorkers(status)
+		c.updateUnworkedLeases(status)
 		warned = warned || c.warnOfOtherCommand(status)
 		worked = slices.ContainsFunc(status.Leases, func(l replicas.LeaseStatus) bool { return l.Working })
 		if !late && (len(status.Leases) > 1 || status.Leases[0].Reason != "") {
@@ -197,14 +197,14 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 			}
 			continue
 		}
-		if line := c.replicasLine(status); line != "" && line != printed {
+		if line := c.describeOwnedWork(status); line != "" && line != printed {
 			printed = line
 			c.env.Log(text.Printable(cmdutil.OneLine(line)))
 		}
 	}
 }
 
-func (c *clusterSource) trackWorkers(status replicas.Status) {
+func (c *clusterSource) updateUnworkedLeases(status replicas.Status) {
 	for _, l := range status.Leases {
 		if l.Working || l.Reason == "" && l.Holder != "" {
 			delete(c.unworked, l.Lease)
@@ -214,9 +214,9 @@ func (c *clusterSource) trackWorkers(status replicas.Status) {
 	}
 }
 
-// requireWorker returns an error if no process was seen to work at all, or if the Lease of a shard
+// checkLeasesWereHeld returns an error if no process was seen to work at all, or if the Lease of a shard
 // was never usable. Other shards may only have waited for their turn.
-func (c *clusterSource) requireWorker(runs int) error {
+func (c *clusterSource) checkLeasesWereHeld(runs int) error {
 	leases := c.elector.Status().Leases
 	none := runs == 0 && len(c.unworked) == len(leases)
 	for _, l := range leases {
@@ -242,8 +242,8 @@ func (c *clusterSource) leaseNames() string {
 	return c.env.Say(text.SeveralLeases, "lease", all[0].Lease, "more", strconv.Itoa(len(all)-1))
 }
 
-// replicasLine describes what this process works on.
-func (c *clusterSource) replicasLine(status replicas.Status) string {
+// describeOwnedWork describes what this process works on.
+func (c *clusterSource) describeOwnedWork(status replicas.Status) string {
 	if len(status.Leases) == 1 {
 		return c.leaseLine(status.Identity, status.Leases[0])
 	}

@@ -61,7 +61,7 @@ func (c *clusterSource) run(ctx context.Context) error {
 	if err := c.createElector(); err != nil {
 		return err
 	}
-	c.health.addReason(c.env.Say(text.ListingObjects))
+	c.health.recordConnectionNotice(c.env.Say(text.ListingObjects))
 	return c.flags.recording.RecordDuring(ctx, c.env, c.cluster.Client, c.found, func(ctx context.Context, recorder *record.Recorder) error {
 		c.recorder = recorder
 		c.printBanner()
@@ -85,7 +85,7 @@ func (c *clusterSource) CheckSummary(s *controller.Summary) error {
 	case c.elector != nil && (c.runner.LeftChanges() || s.ParkedRemovals > 0):
 		return cmdutil.NewFailure(c.env.Say(text.HandOverFailed), c.env.Say(text.TryLongerGrace), nil)
 	case c.elector != nil:
-		return c.requireWorker(s.Runs)
+		return c.checkLeasesWereHeld(s.Runs)
 	case len(s.ParkedKeys) > 0 && c.flags.Program.State != "":
 		try = c.env.Say(text.TryRetryParked)
 	case len(s.ParkedKeys)+len(s.FailingKeys) > 0:
@@ -95,7 +95,7 @@ func (c *clusterSource) CheckSummary(s *controller.Summary) error {
 }
 
 func (c *clusterSource) reportMissing(ctx context.Context, resource, namespace string, reason error) {
-	c.health.addReason(c.env.Say(text.WaitingForKind, "kind", resource, "reason", reason.Error()))
+	c.health.recordConnectionNotice(c.env.Say(text.WaitingForKind, "kind", resource, "reason", reason.Error()))
 	c.board.ShowMissing(ctx, resource, namespace, reason)
 }
 
@@ -119,7 +119,7 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 	left.Store(int64(len(c.found)))
 	var kinds sync.Map // that have objects
 	options := c.cluster.FollowOptions(c.recorder)
-	options.Say = func(line string) { c.health.addReason(line); c.env.Log(line) }
+	options.Say = func(line string) { c.health.recordConnectionNotice(line); c.env.Log(line) }
 	if c.flags.Program.Once {
 		options.Tries = runner.FiniteTries
 	}
