@@ -127,7 +127,7 @@ func (c *discoveryCache) newDiscoveryClient(ctx context.Context) (*discovery.Dis
 		if c.http.CheckRedirect(next, via) == nil {
 			return nil
 		}
-		return errors.New("a redirect that is not followed, to " + withoutQuery(next.URL.String()))
+		return errors.New("a redirect that is not followed, to " + redactURL(next.URL.String()))
 	}
 	client, err := discovery.NewDiscoveryClientForConfigAndClient(c.config, limited)
 	if err != nil {

@@ -100,13 +100,13 @@ func readErrorResponse(response *http.Response) errorResponse {
 	}
 	a.status.Code = int32(response.StatusCode)
 	if location := response.Header.Get("Location"); location != "" && response.StatusCode/100 == 3 {
-		a.text = "a redirect that is not followed, to " + withoutQuery(location)
+		a.text = "a redirect that is not followed, to " + redactURL(location)
 	}
 	return a
 }
 
-// withoutQuery removes the parts of an address that may contain a token.
-func withoutQuery(location string) string {
+// redactURL removes the parts of an address that may contain a token.
+func redactURL(location string) string {
 	u, err := url.Parse(location)
 	if err != nil {
 		return "an unreadable address"

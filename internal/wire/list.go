@@ -67,7 +67,7 @@ func (p *protobufListReader) next(f *frame) error {
 		case !p.inside && num == unknownTypeMeta:
 			err = p.readTypeMeta(length)
 		case !p.inside && num == unknownRaw:
-			err = p.enterList(length)
+			err = p.enterBodyObject(length)
 		default:
 			err = p.unexpectedEOFError(p.discard(length), "a list")
 		}
@@ -167,8 +167,8 @@ func (p *protobufListReader) readListMeta(length int64) error {
 	return cmp.Or(err, m.err)
 }
 
-// enterList enters the list in the envelope.
-func (p *protobufListReader) enterList(length int64) error {
+// enterBodyObject enters the list in the envelope.
+func (p *protobufListReader) enterBodyObject(length int64) error {
 	switch {
 	case p.kind == statusKind:
 		began, text := p.offset, ""
@@ -204,7 +204,7 @@ func (j *jsonListReader) listMeta() ListMeta { return j.meta }
 func (j *jsonListReader) next(f *frame) error {
 	s := &j.scanner
 	if !j.begun {
-		if err := j.enterList(); err != nil {
+		if err := j.enterBodyObject(); err != nil {
 			return err
 		}
 	}
@@ -227,8 +227,8 @@ func (j *jsonListReader) next(f *frame) error {
 	return s.err
 }
 
-// enterList goes into the body's object.
-func (j *jsonListReader) enterList() error {
+// enterBodyObject goes into the body's object.
+func (j *jsonListReader) enterBodyObject() error {
 	s := &j.scanner
 	if err := s.nextDocument(); err != nil {
 		return s.src.unexpectedEOFError(err, "a list")

@@ -25,7 +25,7 @@ func runEtcd(ctx context.Context, f flags) error {
 		if err != nil {
 			return err
 		}
-		server := &http.Server{Handler: http.HandlerFunc(serveHealth), ReadTimeout: 10 * time.Second}
+		server := &http.Server{Handler: http.HandlerFunc(serveFakeEtcd), ReadTimeout: 10 * time.Second}
 		defer server.Close()
 		go func() {
 			if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
@@ -37,7 +37,7 @@ func runEtcd(ctx context.Context, f flags) error {
 	return nil
 }
 
-func serveHealth(w http.ResponseWriter, r *http.Request) {
+func serveFakeEtcd(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	switch r.URL.Path {
 	case "/health", "/readyz", "/livez":

@@ -98,7 +98,7 @@ type server struct {
 	watches  map[chan event]bool
 }
 
-// encodeWatchEvent returns a frame of a watch.
+// event is a frame of a watch.
 type event struct {
 	frame []byte
 	sent  *int64          // takes the time when it is written

@@ -104,7 +104,7 @@ func (c *Flags) Config() (*rest.Config, string, error) {
 			return nil, "", cmdutil.NewFailure(c.Env.Say(text.LargeCertificate, "file", path), c.Env.Say(text.TryFile, "file", console.Quote(path)), nil)
 		}
 	}
-	if c.isDefaultConfig(config) {
+	if c.isLocalhostFallback(config) {
 		_, _, err := kube.LoadConfig(kube.ConfigOptions{
 			Kubeconfig: c.Kubeconfig, Context: c.Overrides.CurrentContext,
 		})
@@ -131,9 +131,9 @@ func (c *Flags) Config() (*rest.Config, string, error) {
 	return config, namespace, nil
 }
 
-// isDefaultConfig reports whether the configuration is client-go's fallback, an
+// isLocalhostFallback reports whether the configuration is client-go's fallback, an
 // insecure server on this machine.
-func (c *Flags) isDefaultConfig(config *rest.Config) bool {
+func (c *Flags) isLocalhostFallback(config *rest.Config) bool {
 	raw, err := c.Loader().RawConfig()
 	return err == nil && len(raw.Clusters) == 0 && c.Overrides.ClusterInfo.Server == "" &&
 		config.Host == fallbackServer && c.Env.Getenv("KUBERNETES_MASTER") == ""
