@@ -13,7 +13,7 @@ linters:
     rules:
       - {path: examples/pods, linters: [errcheck]} # its unchecked calls fail only after Run
       - {path: _test\.go, linters: [errcheck]}
-      - {path: ^harktest/, text: "SA1019.*(Endpoints|OrphanDependents)"} # the real server still has them
+      - {path: harktest/, text: "SA1019.*(Endpoints|OrphanDependents)"} # the real server still has them
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0
