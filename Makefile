@@ -39,6 +39,8 @@ fmt: ## fail if a file is not formatted
 vet: ## the quick part of make lint
 	$(GO) vet -tags exercise work
 
+# golangci-lint caches findings with their paths, so checkouts cannot share a cache.
+lint: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
 lint: ## static checks of all modules, the workflows and the release, by the programs pinned in .ci/tool
 	"$$(.ci/tool golangci-lint)" run $$($(GO) list -m | sed 's|github.com/gocampus/hark|.|; s|$$|/...|')
 	"$$(.ci/tool actionlint)"
