@@ -119,7 +119,7 @@ func (o BuildOptions) goCommand(ctx context.Context, dir string, args ...string)
 	cmd := exec.CommandContext(ctx, cmp.Or(o.Go, "go"), args...)
 	cmd.Dir, cmd.Stderr, cmd.WaitDelay = dir, o.Progress, 5*time.Second
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it removes its temporary files
-	cmd.Env = append(cmd.Environ(), "GOFLAGS=-mod=readonly", "GOWORK=off", "GO111MODULE=on", "CGO_ENABLED=0",
+	cmd.Env = append(cmd.Environ(), "GOFLAGS=-mod=readonly", "GOWORK=off", "GO111MODULE=on",
 		"GOOS="+runtime.GOOS, "GOARCH="+runtime.GOARCH)
 	return cmd
 }

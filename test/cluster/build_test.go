@@ -282,7 +282,7 @@ func TestBuildEnvironment_excludesVariablesThatChangeBinaries(t *testing.T) {
 		last[name] = value
 	}
 	for name, want := range map[string]string{
-		"GOFLAGS": "-mod=readonly", "GOWORK": "off", "CGO_ENABLED": "0", "GOPROXY": "https://proxy.test",
+		"GOFLAGS": "-mod=readonly", "GOWORK": "off", "GOPROXY": "https://proxy.test",
 	} {
 		if last[name] != want {
 			t.Errorf("%s: got %q; want %q", name, last[name], want)

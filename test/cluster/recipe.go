@@ -89,10 +89,11 @@ func kubernetesBinary(name string) binary {
 	}
 }
 
-// buildArgs are the arguments of the go command that builds b into the file out.
+// buildArgs are the arguments of the go command that builds b into the file out. No flag changes
+// the compiled packages, so the build shares those of the workspace, if the recipe has its versions.
 func (b binary) buildArgs(out string) []string {
 	ldflags := strings.Join(append([]string{"-s", "-w"}, b.ldflags...), " ")
-	return []string{"build", "-v", "-trimpath", "-buildvcs=false", "-ldflags=" + ldflags, "-o", out, b.pkg}
+	return []string{"build", "-v", "-buildvcs=false", "-ldflags=" + ldflags, "-o", out, b.pkg}
 }
 
 // cacheKey names the directory of the binaries. It depends on everything that

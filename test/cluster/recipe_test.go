@@ -93,7 +93,7 @@ func TestBuiltVersions(t *testing.T) {
 
 func TestKubernetesIsBuiltWithItsVersion(t *testing.T) {
 	want := []string{
-		"build", "-v", "-trimpath", "-buildvcs=false",
+		"build", "-v", "-buildvcs=false",
 		"-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=v1.37.2" +
 			" -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=37" +
 			" -X k8s.io/component-base/version.gitTreeState=clean",
