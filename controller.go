@@ -103,8 +103,6 @@ type Options[T any] struct {
 	// DrainTimeout limits the work after the context of Run has ended. 0 means 30 s, and a negative
 	// value interrupts it at once.
 	DrainTimeout time.Duration
-	// Compact needs less memory and a little more CPU: see informer.Options.
-	Compact bool
 	// DropManagedFields removes metadata.managedFields from the objects of all watched kinds, which
 	// saves memory. client-go's Extract functions need them, and so does the dashboard to name writers.
 	DropManagedFields bool
@@ -140,7 +138,7 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	}
 	c := &Controller[T]{reconcile: o.Reconcile}
 	r := &c.runner
-	r.name, r.client, r.elector, r.compact = cmp.Or(o.Name, reflect.TypeFor[T]().Name()), client, o.Replicas, o.Compact
+	r.name, r.client, r.elector = cmp.Or(o.Name, reflect.TypeFor[T]().Name()), client, o.Replicas
 	r.factory, r.logger = o.Factory, cmp.Or(o.Logger, slog.Default())
 	r.log = r.logger.With("controller", r.name)
 	r.cache = newCache(r.name, &o)

@@ -98,19 +98,17 @@ func must(t *testing.T, err error) {
 // In the end each key must have run successfully with its last version. No two runs of a key may
 // overlap.
 func TestEveryKeyIsRunAfterItsLastChange(t *testing.T) {
-	for _, compact := range []bool{false, true} {
-		seed := rand.Uint64()
-		t.Run(fmt.Sprintf("compact %t seed %d", compact, seed), func(t *testing.T) { everyKeyIsRun(t, seed, compact) })
-	}
+	seed := rand.Uint64()
+	t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) { everyKeyIsRun(t, seed) })
 }
 
-func everyKeyIsRun(t *testing.T, seed uint64, compact bool) {
+func everyKeyIsRun(t *testing.T, seed uint64) {
 	synctest.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		w := newWorld(t)
 		r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[hark.Key]string{}, running: map[hark.Key]bool{}}
 		stop := start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Namespaces: []string{"default"}, Reconcile: r.reconcile, Workers: 4, Logger: quiet, Compact: compact,
+			Namespaces: []string{"default"}, Reconcile: r.reconcile, Workers: 4, Logger: quiet,
 		}))
 		want := map[hark.Key]string{}
 		for n := range 2000 {

@@ -46,7 +46,7 @@ func startReader[T any](t *testing.T, config *rest.Config, o informer.Options) r
 	client, err := kube.New(config, kube.Options{})
 	must(t, err)
 	t.Cleanup(client.CloseIdle)
-	c := hark.New(client, hark.Options[T]{GVK: configMapGVK, Compact: o.Compact, Logger: quiet,
+	c := hark.New(client, hark.Options[T]{GVK: configMapGVK, Logger: quiet,
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *T) (hark.Result, error) { return hark.Result{}, nil }})
 	start(t, c)
 	kind, err := client.KindFor(t.Context(), configMapGVK)
@@ -80,24 +80,22 @@ func wantEqual[T any](t *testing.T, got, want T) {
 }
 
 func TestGet_allowsExtractAndApply(t *testing.T) {
-	for _, compact := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			server := harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})
-			api, me := kubernetes.NewForConfigOrDie(server.Config()).CoreV1().ConfigMaps("default"), metav1.ApplyOptions{FieldManager: "me"}
-			want, err := api.Apply(t.Context(), applycorev1.ConfigMap("a", "default").WithData(map[string]string{"x": "1"}), me)
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})
+		api, me := kubernetes.NewForConfigOrDie(server.Config()).CoreV1().ConfigMaps("default"), metav1.ApplyOptions{FieldManager: "me"}
+		want, err := api.Apply(t.Context(), applycorev1.ConfigMap("a", "default").WithData(map[string]string{"x": "1"}), me)
+		must(t, err)
+		r := startReader[corev1.ConfigMap](t, server.Config(), informer.Options{})
+		for n := range 20 {
+			got, _ := r.read(t)
+			wantEqual(t, got.ObjectMeta, want.ObjectMeta)
+			own, err := applycorev1.ExtractConfigMap(got, "me")
 			must(t, err)
-			r := startReader[corev1.ConfigMap](t, server.Config(), informer.Options{Compact: compact})
-			for n := range 20 {
-				got, _ := r.read(t)
-				wantEqual(t, got.ObjectMeta, want.ObjectMeta)
-				own, err := applycorev1.ExtractConfigMap(got, "me")
-				must(t, err)
-				want, err = api.Apply(t.Context(), own.WithLabels(map[string]string{"n": fmt.Sprint(n)}), me)
-				must(t, err)
-				wantEqual(t, want.Data["x"], "1")
-			}
-		})
-	}
+			want, err = api.Apply(t.Context(), own.WithLabels(map[string]string{"n": fmt.Sprint(n)}), me)
+			must(t, err)
+			wantEqual(t, want.Data["x"], "1")
+		}
+	})
 }
 
 // newerBody renames data to soon, a field that client-go does not know.

@@ -34,10 +34,9 @@ type untypedController struct {
 	name    string
 	client  *kube.Client
 	elector *replicas.Elector // may be nil
-	compact bool
-	factory *factory.Factory // nil before Run, unless the user has given one
-	logger  *slog.Logger     // the user's
-	log     *slog.Logger     // with the name
+	factory *factory.Factory  // nil before Run, unless the user has given one
+	logger  *slog.Logger      // the user's
+	log     *slog.Logger      // with the name
 	cache   *Cache
 	core    *controller.Controller
 	started atomic.Bool
@@ -97,11 +96,10 @@ func Run(ctx context.Context, controllers ...Runnable) error {
 // assignFactories gives the controllers without a factory one for each client. It returns all factories.
 func assignFactories(ctx context.Context, controllers []Runnable) (all []*factory.Factory) {
 	byClient := map[*kube.Client]*factory.Factory{}
-	compact := slices.ContainsFunc(controllers, func(c Runnable) bool { return c.untyped().compact })
 	for _, c := range controllers {
 		r := c.untyped()
 		if r.factory == nil && byClient[r.client] == nil {
-			byClient[r.client] = factory.New(r.client, factory.Options{Compact: compact, Logger: slog.New(stoppableLogHandler{r.logger.Handler(), ctx.Done()})})
+			byClient[r.client] = factory.New(r.client, factory.Options{Logger: slog.New(stoppableLogHandler{r.logger.Handler(), ctx.Done()})})
 		}
 		if r.factory = cmp.Or(r.factory, byClient[r.client]); !slices.Contains(all, r.factory) {
 			all = append(all, r.factory)

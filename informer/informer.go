@@ -21,10 +21,6 @@ type Options struct {
 	Reflector watch.ReflectorOptions
 	// Indexes of the store, by name.
 	Indexes map[string]IndexFunc
-	// Compact stores the common parts of similar objects once, such as the pods of a
-	// ReplicaSet. The saving depends on how similar the objects are:
-	// docs/decisions/0009-compact-store.md has figures. Storing and reading take a little longer.
-	Compact bool
 	// OnPanic is called for each panic of a handler, in its goroutine. The handler gets the
 	// next event all the same. See also HandlerStatus.
 	OnPanic func(*PanicError)
@@ -169,7 +165,7 @@ type Status struct {
 
 	// Objects is the number of objects in the Store.
 	Objects int
-	// Bytes is the size of the objects. A compact store takes less memory.
+	// Bytes is the size of the objects as the server sent them. The Store usually takes less memory.
 	Bytes int
 	// Observed is the number of objects from Informer.Observe that the watch has not
 	// delivered yet.

@@ -96,7 +96,7 @@ func (s *storeSink) applyDelete(final *wire.Object) (follows bool) {
 	}
 	s.writer.AnnounceVersion(final.Version())
 	s.writer.Delete(current.Key())
-	i.notifyHandlers(delta.Change{Key: current.Key(), Old: current, Final: final.CloneWithKey(current.Key()), Cause: watch.CauseWatch})
+	i.notifyHandlers(delta.Change{Key: current.Key(), Old: current, Final: final.Clone(), Cause: watch.CauseWatch})
 	return current.UID() == final.UID()
 }
 

@@ -27,7 +27,7 @@ func storeOptions(o Options) store.Options {
 	for name, values := range o.Indexes {
 		indexes[name] = values.indexWireObject
 	}
-	return store.Options{Indexes: indexes, Compact: o.Compact}
+	return store.Options{Indexes: indexes}
 }
 
 // Get returns the newest version of an object, and whether it exists.

@@ -172,18 +172,4 @@ func (s *Source) lookupOnce(ctx context.Context, k watch.Key, whole bool) (uid s
 }
 
 // LabelsOf returns the labels of an object for a selector. It does not decode the object.
-func LabelsOf(object *watch.Object) labels.Labels { return objectLabels{object} }
-
-type objectLabels struct{ *watch.Object }
-
-func (o objectLabels) Lookup(name string) (string, bool) { return o.Label(name) }
-
-func (o objectLabels) Has(name string) bool {
-	_, ok := o.Label(name)
-	return ok
-}
-
-func (o objectLabels) Get(name string) string {
-	value, _ := o.Label(name)
-	return value
-}
+func LabelsOf(object *watch.Object) labels.Labels { return (*wire.Object)(object).Labels() }

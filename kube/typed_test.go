@@ -53,7 +53,7 @@ func keptPods(t testing.TB, pods ...*corev1.Pod) (whole, split, compact []*watch
 		compactor.Compact(o, nil) // the compactor needs some pods to find their common bytes
 	}
 	for _, o := range split {
-		smaller, _ := compactor.Compact((*wire.Object)(o), nil)
+		smaller := compactor.Compact((*wire.Object)(o), nil)
 		compact = append(compact, (*watch.Object)(smaller))
 	}
 	return whole, split, compact

@@ -37,8 +37,6 @@ type Options struct {
 	// Resync is the interval at which a Handler gets all objects again, as updates. It causes no
 	// requests. 0 means never.
 	Resync time.Duration
-	// Compact needs less memory and a little more CPU: see informer.Options.
-	Compact bool
 	// Logger for failures of watches and handlers; nil means slog.Default().
 	Logger *slog.Logger
 }
@@ -131,7 +129,6 @@ func (f *Factory) Untyped(kind kube.Kind, o kube.SourceOptions) (*Shared, error)
 		return f.shared[i], nil
 	}
 	s.Informer = informer.New(s.Source, informer.Options{
-		Compact: f.options.Compact,
 		Indexes: map[string]informer.IndexFunc{NamespaceIndex: func(dst []string, o *watch.Object) ([]string, error) {
 			return append(dst, o.Key().Namespace), nil
 		}},

@@ -103,8 +103,7 @@ type Informer struct {
 	LastEvent       time.Time `json:"lastEvent,omitzero"`
 	ResourceVersion string    `json:"resourceVersion,omitempty"`
 	Objects         int       `json:"objects"`
-	// Bytes is the size of the objects. With Compact they take
-	// less memory.
+	// Bytes is the size of the objects as the server sent them.
 	Bytes           int            `json:"bytes"`
 	EventsPerSecond float64        `json:"eventsPerSecond"`
 	Counts          InformerCounts `json:"counts"`

@@ -13,17 +13,15 @@ import (
 
 const benchPods = 2000
 
-// forms runs a benchmark for plain and compact stores, with many pods in a ReplicaSet and with one.
+// forms runs a benchmark with many pods in a ReplicaSet and with one.
 func forms(b *testing.B, bench func(b *testing.B, s *Store, w *Writer, pods podgen.Options, encoding wire.Encoding)) {
 	for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
 		for _, siblings := range []int{50, 1} {
-			for _, compact := range []bool{false, true} {
-				b.Run(fmt.Sprintf("%s/siblings=%d/compact=%t", encoding, siblings, compact), func(b *testing.B) {
-					s, w := New(Options{Indexes: map[string]IndexFunc{NamespaceIndex: Namespace()}, Compact: compact})
-					b.ReportAllocs()
-					bench(b, s, w, podgen.Options{Siblings: siblings}, encoding)
-				})
-			}
+			b.Run(fmt.Sprintf("%s/siblings=%d", encoding, siblings), func(b *testing.B) {
+				s, w := New(Options{Indexes: map[string]IndexFunc{NamespaceIndex: Namespace()}})
+				b.ReportAllocs()
+				bench(b, s, w, podgen.Options{Siblings: siblings}, encoding)
+			})
 		}
 	}
 }
@@ -56,7 +54,7 @@ func BenchmarkUpdate(b *testing.B) {
 		left, round := 0, 0
 		for b.Loop() {
 			if left == 0 {
-				r = wire.NewListReader(bytes.NewReader(bodies[round%2]), encoding, wire.Options{})
+				r = wire.NewListReader(bytes.NewReader(bodies[round%2]), encoding, wire.Options{KeepManagedFields: true})
 				left, round = benchPods, round+1
 				w.BeginList(true)
 			}

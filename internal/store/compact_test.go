@@ -16,21 +16,12 @@ func podObject(i, generation int) *wire.Object {
 	return readPod(i, podgen.Options{Siblings: 10, Generation: generation}, wire.Protobuf)
 }
 
-// TestCompactStoreKeepsPodsSmall checks the memory for a pod. client-go needs 19.9 KB.
-func TestCompactStoreKeepsPodsSmall(t *testing.T) {
+// client-go needs 19.9 KB for one of these pods.
+func TestStore_keepsPodsSmall(t *testing.T) {
 	const n = 2000
-	for _, tc := range []struct {
-		siblings int
-		compact  bool
-		most     int64
-	}{
-		{50, true, 19_900 / 10},
-		{1, true, 19_900 / 4},
-		{50, false, 19_900 / 3},
-		{1, false, 19_900 / 3},
-	} {
-		if got := heapOf(n, podgen.Options{Siblings: tc.siblings}, wire.Protobuf, tc.compact) / n; got > tc.most {
-			t.Errorf("a pod of %d takes %d bytes, compact %t; want at most %d", tc.siblings, got, tc.compact, tc.most)
+	for siblings, most := range map[int]int64{50: 19_900 / 20, 1: 19_900 / 12} {
+		if got := heapOf(n, podgen.Options{Siblings: siblings}, wire.Protobuf) / n; got > most {
+			t.Errorf("a pod of %d takes %d bytes; want at most %d", siblings, got, most)
 		}
 	}
 }
@@ -38,7 +29,7 @@ func TestCompactStoreKeepsPodsSmall(t *testing.T) {
 // TestVersionsOutliveACompactStore reads objects after their newer versions, similar objects and the store
 // were dropped.
 func TestVersionsOutliveACompactStore(t *testing.T) {
-	_, w := New(Options{Compact: true})
+	_, w := New(Options{})
 	var held, want []*wire.Object
 	for generation := range 6 {
 		for i := range 60 {
@@ -63,7 +54,7 @@ func TestVersionsOutliveACompactStore(t *testing.T) {
 
 // TestCompactStoreKeepsOneKeyForAllVersions checks that new versions share the key of the old one.
 func TestCompactStoreKeepsOneKeyForAllVersions(t *testing.T) {
-	_, w := New(Options{Compact: true})
+	_, w := New(Options{})
 	for i := range 10 {
 		w.Put(podObject(i, 0), false)
 	}
@@ -85,7 +76,7 @@ func TestCompactStoreIsReadWhileItIsWritten(t *testing.T) {
 			all = append(all, o)
 		}
 	}
-	s, w := New(Options{Compact: true, Indexes: map[string]IndexFunc{"owner": Owner(), "app": Label("app")}})
+	s, w := New(Options{Indexes: map[string]IndexFunc{"owner": Owner(), "app": Label("app")}})
 	done := make(chan struct{})
 	var readers sync.WaitGroup
 	for range 3 {
@@ -126,7 +117,7 @@ func TestCompactStoreIsReadWhileItIsWritten(t *testing.T) {
 
 // TestCompactStoreReturnsObservations calls Observe, whose objects are not compacted.
 func TestCompactStoreReturnsObservations(t *testing.T) {
-	s, w := New(Options{Compact: true})
+	s, w := New(Options{})
 	w.Put(podObject(1, 0), false)
 	w.Advance(podObject(1, 0).Version())
 	response := podObject(1, 1)

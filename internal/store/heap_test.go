@@ -15,22 +15,20 @@ func BenchmarkHeap(b *testing.B) {
 	const n = 20_000
 	for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
 		for _, siblings := range []int{50, 5, 1} {
-			for _, compact := range []bool{false, true} {
-				b.Run(fmt.Sprintf("%s/siblings=%d/compact=%t", encoding, siblings, compact), func(b *testing.B) {
-					for b.Loop() {
-						held := heapOf(n, podgen.Options{Siblings: siblings}, encoding, compact)
-						b.ReportMetric(float64(held)/n, "B/object")
-					}
-				})
-			}
+			b.Run(fmt.Sprintf("%s/siblings=%d", encoding, siblings), func(b *testing.B) {
+				for b.Loop() {
+					held := heapOf(n, podgen.Options{Siblings: siblings}, encoding)
+					b.ReportMetric(float64(held)/n, "B/object")
+				}
+			})
 		}
 	}
 }
 
 // heapOf returns the heap that a store of n pods uses.
-func heapOf(n int, o podgen.Options, encoding wire.Encoding, compact bool) int64 {
+func heapOf(n int, o podgen.Options, encoding wire.Encoding) int64 {
 	before := heap()
-	s, w := New(Options{Indexes: map[string]IndexFunc{NamespaceIndex: Namespace()}, Compact: compact})
+	s, w := New(Options{Indexes: map[string]IndexFunc{NamespaceIndex: Namespace()}})
 	for i := range n {
 		w.Put(readPod(i, o, encoding), false)
 	}
@@ -46,7 +44,7 @@ func readPod(i int, o podgen.Options, encoding wire.Encoding) *wire.Object {
 	if err != nil {
 		panic(err)
 	}
-	object, err := wire.NewListReader(bytes.NewReader(body), encoding, wire.Options{}).Next()
+	object, err := wire.NewListReader(bytes.NewReader(body), encoding, wire.Options{KeepManagedFields: true}).Next()
 	if err != nil {
 		panic(err)
 	}

@@ -13,7 +13,6 @@ import (
 // record is the entry of one key.
 type record struct {
 	object  *wire.Object
-	family  *wire.Family   // nil unless the store is compact
 	round   uint64         // the list in which the object was last seen
 	buckets []*indexBucket // its places in the indexes: by index, then by value
 }
@@ -22,8 +21,6 @@ type record struct {
 type Options struct {
 	// Indexes by name.
 	Indexes map[string]IndexFunc
-	// Compact keeps common parts of objects once: see wire.Compactor.
-	Compact bool
 }
 
 // Store has the reading methods. It is safe for concurrent use.
@@ -47,9 +44,6 @@ func New(o Options) (*Store, *Writer) {
 		s.indexes = append(s.indexes, &index{name: name, values: o.Indexes[name], sets: map[string]*indexBucket{}})
 	}
 	w := &Writer{store: s, scratch: make([][]string, len(s.indexes))}
-	if o.Compact {
-		w.compactor = new(wire.Compactor)
-	}
 	return s, w
 }
 
@@ -135,7 +129,7 @@ func (s *Store) indexPosition(name string) int {
 // Stats are the numbers of a store.
 type Stats struct {
 	Objects int
-	// Bytes is the size of the objects. A compact store takes less memory.
+	// Bytes is the size of the objects as the server sent them.
 	Bytes int
 	// Observed is the number of responses to writes that the watch has not delivered yet.
 	Observed int

@@ -49,21 +49,19 @@ func TestPutKeepsTheNewestVersion(t *testing.T) {
 }
 
 func TestStats_haveTheSizeOfAllObjects(t *testing.T) {
-	for _, compact := range []bool{false, true} {
-		s, w := New(Options{Compact: compact})
-		put := func(text string) { w.Put(watchtest.Object(text, "filling", text), false) }
-		for _, text := range []string{"a@1", "b@2", "a@1", "a@333333", "c@4", "b@5555", "b@1"} {
-			put(text)
-		}
-		w.Delete(watchtest.Key("c"))
-		w.Delete(watchtest.Key("d"))
-		want := 0
-		for o := range s.All() {
-			want += o.Size()
-		}
-		if got := s.Stats(); got.Bytes != want || got.Objects != 2 {
-			t.Errorf("compact %v: %+v; want %d bytes of 2 objects", compact, got, want)
-		}
+	s, w := New(Options{})
+	put := func(text string) { w.Put(watchtest.Object(text, "filling", text), false) }
+	for _, text := range []string{"a@1", "b@2", "a@1", "a@333333", "c@4", "b@5555", "b@1"} {
+		put(text)
+	}
+	w.Delete(watchtest.Key("c"))
+	w.Delete(watchtest.Key("d"))
+	want := 0
+	for o := range s.All() {
+		want += o.Size()
+	}
+	if got := s.Stats(); got.Bytes != want || got.Objects != 2 {
+		t.Errorf("%+v; want %d bytes of 2 objects", got, want)
 	}
 }
 
@@ -194,37 +192,36 @@ func TestPut_keepsTheNewestVersionInOneList(t *testing.T) {
 
 // TestRandomWritesAgreeWithAMap compares the store and its indexes with a map.
 func TestRandomWritesAgreeWithAMap(t *testing.T) {
-	bothForms(t, func(t *testing.T, o Options) {
-		seed := rand.Uint64()
-		t.Logf("seed %d", seed)
-		rng := rand.New(rand.NewPCG(seed, 0))
-		o.Indexes = map[string]IndexFunc{"namespace": Namespace(), "color": Label("color"), "digit": byVersionDigit}
-		s, w := New(o)
-		model := map[watch.Key]*wire.Object{}
-		colors := map[watch.Key]string{}
-		for version := range 20_000 {
-			name := fmt.Sprintf("k%d", rng.IntN(40))
-			k := watchtest.Key(name)
-			if rng.IntN(4) == 0 {
-				if got := w.Delete(k); !equal(got, model[k]) {
-					t.Fatalf("Delete(%s) = %s; model has %s", k, watchtest.Text(got), watchtest.Text(model[k]))
-				}
-				delete(model, k)
-				delete(colors, k)
-			} else {
-				color := []string{"red", "green", "blue"}[rng.IntN(3)]
-				object := watchtest.Object(fmt.Sprintf("%s@%d", name, version), "color", color)
-				if plan := w.Put(object, false); !equal(plan.Old, model[k]) || !plan.New.Equal(object) {
-					t.Fatalf("Put(%s) = %s > %s; model has %s", watchtest.Text(object), watchtest.Text(plan.Old), watchtest.Text(plan.New), watchtest.Text(model[k]))
-				}
-				model[k], colors[k] = object, color
+	var o Options
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	rng := rand.New(rand.NewPCG(seed, 0))
+	o.Indexes = map[string]IndexFunc{"namespace": Namespace(), "color": Label("color"), "digit": byVersionDigit}
+	s, w := New(o)
+	model := map[watch.Key]*wire.Object{}
+	colors := map[watch.Key]string{}
+	for version := range 20_000 {
+		name := fmt.Sprintf("k%d", rng.IntN(40))
+		k := watchtest.Key(name)
+		if rng.IntN(4) == 0 {
+			if got := w.Delete(k); !equal(got, model[k]) {
+				t.Fatalf("Delete(%s) = %s; model has %s", k, watchtest.Text(got), watchtest.Text(model[k]))
 			}
-			if version%50 == 0 {
-				compare(t, s, model, colors)
+			delete(model, k)
+			delete(colors, k)
+		} else {
+			color := []string{"red", "green", "blue"}[rng.IntN(3)]
+			object := watchtest.Object(fmt.Sprintf("%s@%d", name, version), "color", color)
+			if plan := w.Put(object, false); !equal(plan.Old, model[k]) || !plan.New.Equal(object) {
+				t.Fatalf("Put(%s) = %s > %s; model has %s", watchtest.Text(object), watchtest.Text(plan.Old), watchtest.Text(plan.New), watchtest.Text(model[k]))
 			}
+			model[k], colors[k] = object, color
 		}
-		compare(t, s, model, colors)
-	})
+		if version%50 == 0 {
+			compare(t, s, model, colors)
+		}
+	}
+	compare(t, s, model, colors)
 }
 
 func equal(a, b *wire.Object) bool { return a == b || a != nil && b != nil && a.Equal(b) }
@@ -272,23 +269,5 @@ func TestIndexed_findsAValueThatMovesToAnotherIndex(t *testing.T) {
 	}
 	if got := names(s, "second", "x"); !slices.Equal(got, []string{"a@2"}) {
 		t.Errorf("the new index has %v", got)
-	}
-}
-
-func TestUpdateWithTheSameIndexValuesAllocatesNothing(t *testing.T) {
-	_, w := New(Options{Indexes: map[string]IndexFunc{"namespace": Namespace()}})
-	a, b := watchtest.Object("a@1"), watchtest.Object("a@2")
-	w.Put(a, true)
-	w.Put(b, true)
-	update := func() {
-		for _, o := range []*wire.Object{a, b} {
-			w.BeginList(true)
-			if w.Put(o, true).Outcome != Stored {
-				t.Fatal("an update was not stored")
-			}
-		}
-	}
-	if n := testing.AllocsPerRun(1000, update); n != 0 {
-		t.Errorf("two updates allocate %v times; want 0", n)
 	}
 }

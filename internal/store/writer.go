@@ -14,7 +14,7 @@ const shrinkFrom = 1024
 // AllStored.
 type Writer struct {
 	store      *Store
-	compactor  *wire.Compactor // nil: objects are kept whole
+	compactor  wire.Compactor
 	round      uint64
 	consistent bool       // the argument of BeginList
 	scratch    [][]string // the index values of the current object
@@ -42,7 +42,6 @@ type Plan struct {
 	New *wire.Object
 
 	record *record
-	family *wire.Family
 }
 
 // Prepare compares an object with the store, and calls the index functions. These
@@ -70,14 +69,7 @@ func (w *Writer) Prepare(object *wire.Object, listed bool) Plan {
 			return p
 		}
 	}
-	switch {
-	case w.compactor != nil:
-		p.New, p.family = w.compactor.Compact(object, p.Old)
-	case p.Old != nil:
-		p.New = object.CloneWithKey(p.Old.Key())
-	default:
-		p.New = object.Clone()
-	}
+	p.New = w.compactor.Compact(object, p.Old)
 	w.computeIndexes(p.New)
 	return p
 }
@@ -104,9 +96,6 @@ func (w *Writer) Store(p Plan) {
 		r = new(record)
 	}
 	r.round = w.round
-	if r.family != p.family {
-		w.setFamily(r, p.family)
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p.Old != nil {
@@ -161,17 +150,6 @@ func sameContent(a, b *wire.Object) bool {
 	return ok && (bytes.HasPrefix(more, []byte(`{"kind":`)) || bytes.HasPrefix(more, []byte(`{"apiVersion":`)))
 }
 
-// setFamily moves a record to another family; nil means none.
-func (w *Writer) setFamily(r *record, family *wire.Family) {
-	if family != nil {
-		w.compactor.AddMember(family)
-	}
-	if r.family != nil {
-		w.compactor.RemoveMember(r.family)
-	}
-	r.family = family
-}
-
 // computeIndexes calls the index functions.
 func (w *Writer) computeIndexes(object *wire.Object) {
 	w.errs = w.errs[:0]
@@ -222,7 +200,6 @@ func (w *Writer) Delete(k watch.Key) *wire.Object {
 	if r == nil {
 		return nil
 	}
-	w.setFamily(r, nil)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.records, k)

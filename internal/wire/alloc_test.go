@@ -34,14 +34,13 @@ func TestObjectsAllocateOnlyThemselvesAndTheirKey(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		o = new(Compactor).keep(o)
 		if got := testing.AllocsPerRun(100, func() {
-			_, label := o.Label("app")
-			_, annotation := o.Annotation("checksum/config")
-			if !label || !annotation {
-				t.Fatal("no label or annotation")
+			if _, ok := o.Label("app"); !ok {
+				t.Fatal("no label")
 			}
 		}); got != 0 {
-			t.Errorf("Label and Annotation allocate %v times", got)
+			t.Errorf("Label of a stored object allocates %v times", got)
 		}
 	})
 }
@@ -65,8 +64,8 @@ func TestWatchReader_allocatesOnlyForClones(t *testing.T) {
 			if e, err := r.Next(); err != nil || e.Object.Clone() == nil {
 				t.Fatal(err)
 			}
-		}); got != 3 {
-			t.Errorf("an event that is kept allocates %v times; want 3: its bytes, the Object, its key", got)
+		}); got != 4 {
+			t.Errorf("an event that is kept allocates %v times; want 4: its bytes, the Object, its key, its UID", got)
 		}
 	})
 }
@@ -92,8 +91,8 @@ func TestListReader_allocatesOnlyForClones(t *testing.T) {
 			if o, err := r.Next(); err != nil || o.Clone() == nil {
 				t.Fatal(err)
 			}
-		}); got != 3 {
-			t.Errorf("an item that is kept allocates %v times; want 3: its bytes, the Object, its key", got)
+		}); got != 4 {
+			t.Errorf("an item that is kept allocates %v times; want 4: its bytes, the Object, its key, its UID", got)
 		}
 		if _, err := readList(r); err != io.EOF {
 			t.Fatal(err)

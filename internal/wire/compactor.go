@@ -1,200 +1,229 @@
 package wire
 
 import (
-	"hash/maphash"
-	"maps"
-
-	"github.com/gocampus/hark/internal/key"
+	"bytes"
+	"slices"
+	"strings"
+	"sync"
 )
 
-// Compactor stores objects as differences to others. The objects of one owner, such as the pods
-// of a ReplicaSet, are a family. A family has a base: the bytes of one or more of its objects.
-// Each object keeps only a patch that makes its bytes from the base. Objects without an owner,
-// and small families, share a general base.
+// Compactor stores each object as a patch of a similar one, its base. A base may be a patch itself:
+// a pod refers to a sibling, that one to the same template in another namespace, and that one to any
+// pod. See docs/decisions/0009-compact-store.md.
 //
-// A Compactor is for one goroutine. The zero value is ready to use. Its objects stay valid
-// without it.
+// A Compactor keeps no object in memory, and its objects stay valid without it. It is for one
+// goroutine at a time. The zero value is ready to use.
 type Compactor struct {
-	familyMatcher  deltaEncoder // for the bases of families, and for candidates
-	generalMatcher deltaEncoder // for the general base, whose table it keeps
-	candidate      []byte       // reused
-	seed           maphash.Seed
-	hash           func(owner string) uint64 // nil means maphash
-	families       map[uint64]*Family
-	peak           int    // largest len(families) since the map was made
-	members        int    // number of objects in all families
-	general        Family // of objects without an owner; families without a base use its base
+	byLabels labelIndex
+	// These have the objects that were unlike all others. A root has no base. A template is a patch of a root.
+	roots, templates sketchIndex
+	templateBytes    int // of the patches since the last root
 }
 
-// Family has the base of one owner's objects. See chooseBase for its choice.
-type Family struct {
-	hash     uint64
-	base     string // "" at first
-	members  int32
-	nextBase *Object // a member that may become the base
-	grown    int     // bytes added by members since the last comparison
-	saved    int     // bytes that nextBase would have saved
-}
+const (
+	// maxBases limits the bases of an object. A read expands them all.
+	maxBases = 3
+	// maxCompact is the size limit of compacted objects. It is more than etcd accepts.
+	maxCompact = 4 << 20
+	// blockSize divides long data. In one piece, the allocator would round it up by up to a quarter.
+	blockSize = 2 << 10
+)
 
-// maxCompact is the size limit of compacted objects. It is more than etcd accepts.
-const maxCompact = 2 << 20
+// Compact returns an object that is equal to o and is not borrowed. old is the previous version, or
+// nil. The result keeps at most 1.5 times its own bytes in memory, all its bases included.
+func (c *Compactor) Compact(o, old *Object) *Object {
+	if o.labels != nil || o.Size() > maxCompact {
+		return o.Clone()
+	}
+	b := scratchPool.Get().(*scratch)
+	defer scratchPool.Put(b)
+	result := &Object{version: o.version, size: o.size, encoding: o.encoding, head: o.head, deleting: o.deleting}
+	if old != nil && old.labels != nil && old.key == o.key && old.uid == o.uid {
+		result.key, result.uid = old.key, old.uid
+	} else {
+		joined := strings.Join([]string{o.key.Namespace, o.key.Name, o.uid}, "")
+		name, uid := len(o.key.Namespace), len(joined)-len(o.uid)
+		result.key.Namespace, result.key.Name, result.uid = joined[:name], joined[name:uid], joined[uid:]
+	}
 
-// Compact returns an object that is equal to o and takes less memory, or a Clone of o. old is the
-// previous version, or nil. The caller calls AddMember with the family if it keeps the object.
-func (c *Compactor) Compact(o, old *Object) (*Object, *Family) {
-	k := o.key
+	b.labels = o.appendEntries(b.labels[:0], metaLabels)
+	labels := stringEntries(unsafeString(b.labels))
+	sibling, newLabels := c.byLabels.get(labels), false
 	switch {
-	case old != nil:
-		k = old.key
-	case o.borrowed:
-		k = k.Clone()
+	case old != nil && old.labels != nil && old.labels.entries == labels:
+		result.labels = old.labels
+	case sibling != nil:
+		result.labels = sibling.labels
+	default:
+		result.labels, newLabels = &Labels{entries: stringEntries(b.labels)}, true
 	}
-	family := c.familyOf(o.Owner().UID)
-	size := o.Size()
-	if size > maxCompact {
-		return o.CloneWithKey(k), family
+
+	s := baseSearch{scratch: b, object: result, raw: unsafeBytes(o.data)}
+	found := s.try(old) || s.try(sibling)
+	if !found {
+		c.searchBySketch(&s)
 	}
-	raw := o.prefixBytes(size)
-	m, base := &c.familyMatcher, family.base
-	if base == "" {
-		m, base = &c.generalMatcher, c.general.base
-		if !m.looksSimilar(raw, base) {
-			base = ""
+	if !found || newLabels {
+		result.indexed = result.depth() < maxBases
+		c.byLabels.add(result)
+	}
+	if result.patched {
+		result.setData(b.best)
+	} else {
+		result.setData(s.raw)
+	}
+	return result
+}
+
+// searchBySketch continues a search with all similar objects, and offers the result as a base for others.
+func (c *Compactor) searchBySketch(s *baseSearch) {
+	sketch := newSketch(s.raw)
+	root, rootDistance := c.roots.nearest(&sketch)
+	template, distance := c.templates.nearest(&sketch)
+	found := distance < rootDistance-rootDistance/4 && s.try(template) || s.try(root)
+	o := s.object
+	switch depth := o.depth(); {
+	case found || depth > 1:
+	case depth == 1 && c.templateBytes < 2*len(c.roots)*o.size:
+		c.templates.add(sketch, o)
+		c.templateBytes += len(s.best)
+	default: // further roots fit better, and the first one may be unusual
+		c.roots.add(sketch, o)
+		c.templateBytes, o.base, o.patched = 0, nil, false
+		if s.encode(nil); depth == 0 && len(s.patch) <= o.size/3 { // it repeats itself
+			s.accept(nil)
 		}
 	}
-	var small *Object
-	if n := len(m.makePatch(raw, base)); n <= size-size/8 {
-		m.ensureContains(o.uid)
-		small = o.withPatch(string(m.out), base, k)
-	} else {
-		small = o.CloneWithKey(k)
-	}
-	grown := small.unsharedSize()
-	if old != nil {
-		grown = max(0, grown-old.unsharedSize())
-	}
-	c.chooseBase(family, small, raw, grown)
-	if family.base == "" && family != &c.general {
-		c.chooseBase(&c.general, small, raw, grown)
-	}
-	return small, family
 }
 
-// withPatch returns o with a patch that makes its bytes from base.
-func (o *Object) withPatch(patch, base string, k key.Key) *Object {
-	p := *o
-	p.key, p.data, p.base, p.patched, p.borrowed = k, patch, base, true, false
-	p.uid = substringOrClone(patch, o.uid)
-	return &p
+// baseSearch finds the base of one object.
+type baseSearch struct {
+	*scratch
+	object *Object // has the best base so far
+	raw    []byte
+	cost   int // of the best patch
+	tried  [4]*Object
 }
 
-// maxMixed is the size up to which a new base contains the start of the old one.
-const maxMixed = 32 << 10
+// try compares a base, which may be nil, with the best one. It reports whether the search can end.
+func (s *baseSearch) try(base *Object) (good bool) {
+	if base != nil && !base.indexed {
+		base = base.base
+	}
+	if base == nil || slices.Contains(s.tried[:], base) {
+		return false
+	}
+	s.tried[slices.Index(s.tried[:], nil)] = base
+	size, expanded, retained, ownVersions := len(s.raw), 0, 0, 0
+	for b := base; b != nil; b = b.base {
+		expanded += b.Size()
+		retained += b.storedSize() + len(b.labels.entries)
+		if b.key == s.object.key {
+			ownVersions += b.storedSize()
+		}
+	}
+	if expanded > 8*size || retained > size*3/2 { // reading or keeping the bases would cost too much
+		return false
+	}
+	s.encode(base)
+	cost := len(s.patch)
+	// The bases stay in memory after their deletion, so they must be worth it. An update must not keep
+	// much of the old data.
+	if retained > (size-cost)*3/2 || ownVersions+cost > size+size/50 {
+		return false
+	}
+	// A good patch has little more than the times and IDs of the object.
+	if good = cost <= 128+size/12; !good && base.base != nil {
+		cost = 2*cost + ownVersions // as a template, the object could save these bytes for others
+	}
+	if !s.object.patched || cost < s.cost {
+		s.cost = cost
+		s.accept(base)
+	}
+	return good
+}
 
-// chooseBase chooses the base of a family. It is called for each new object. Now and
-// then it compares the base with a candidate: the bytes of an earlier object (nextBase), followed
-// by a part of the old base. The candidate becomes the base when it would have saved more memory
-// than it costs (price).
-//
-// Only added bytes count, so frequent updates of one object do not affect the
-// choice. The price rises with the number of members, because the old base stays
-// in memory until its last patch is gone.
-func (c *Compactor) chooseBase(f *Family, o *Object, raw []byte, grown int) {
-	if f.nextBase == nil || f.nextBase.key == o.key { // a comparison with the old version says nothing
-		f.nextBase = o
-		return
-	}
-	members := int(f.members)
-	if f == &c.general {
-		members = c.members
-	}
-	size := f.nextBase.Size()
-	price := size * (1 + members/128)
-	if f.grown += grown; f.grown < price/2 {
-		return
-	}
-	c.candidate = append(f.nextBase.AppendBytes(resetBuffer(c.candidate)), f.base...)
-	c.candidate = c.candidate[:min(len(c.candidate), max(size, min(price, maxMixed)))]
-	patch := c.familyMatcher.makePatch(raw, unsafeString(c.candidate))
-	c.familyMatcher.indexed = nil // the next candidate may have the same address
-	gain := 1 - float64(len(patch))/float64(o.unsharedSize())
-	if gain < 0.125 {
-		gain = min(gain, -0.125)
-	}
-	f.saved += int(gain * float64(f.grown))
-	f.grown = 0
+// encode makes the patch for a base, which may be nil.
+func (s *baseSearch) encode(base *Object) {
+	s.window = s.window[:0]
+	begin := s.expand(base)
+	baseEnd := len(s.window) - begin
+	s.window = append(s.object.appendIdentity(s.window), s.raw...)
+	window := s.window[begin:]
+	s.patch = s.encoder.appendPatch(s.patch[:0], window, baseEnd, len(window)-len(s.raw))
+}
+
+func (s *baseSearch) accept(base *Object) {
+	s.object.base, s.object.patched = base, true
+	s.best, s.patch = s.patch, s.best
+}
+
+// scratch is the working memory for compacting or expanding one object.
+type scratch struct {
+	window, patch, best, labels []byte
+	encoder                     patchEncoder
+}
+
+var scratchPool = sync.Pool{New: func() any { return new(scratch) }}
+
+// expand appends the bases of an object to the window, and then its bytes. It returns their position.
+func (b *scratch) expand(o *Object) (begin int) {
 	switch {
-	case f.saved <= 0:
-		f.nextBase, f.saved = o, 0
-	case f.saved >= price:
-		f.base, f.nextBase, f.saved = string(c.candidate), nil, 0
+	case o == nil:
+		return len(b.window)
+	case o.patched:
+		base := b.expand(o.base)
+		b.patch = o.appendData(b.patch[:0])
+		b.window = appendPatched(o.appendIdentity(b.window), base, b.patch, o.size)
+	default:
+		b.window = o.appendData(b.window)
 	}
+	return len(b.window) - o.Size()
 }
 
-// resetBuffer returns b without its content, or nil if it is large.
-func resetBuffer(b []byte) []byte {
-	if cap(b) > keepBuffer {
-		return nil
+// appendIdentity appends the strings that the object keeps besides its patch, so the patch need not repeat them.
+func (o *Object) appendIdentity(window []byte) []byte {
+	for _, s := range [...]string{string(o.labels.entries), o.key.Namespace, o.uid, o.key.Name} {
+		window = append(window, s...)
 	}
-	return b[:0]
+	return window
 }
 
-// familyOf returns the family of an owner's objects. AddMember adds a new one to the map.
-func (c *Compactor) familyOf(owner string) *Family {
-	if owner == "" {
-		return &c.general
+// depth returns the number of the object's bases.
+func (o *Object) depth() (n int) {
+	for ; o.base != nil; o = o.base {
+		n++
 	}
-	hash := c.hashOf(owner)
-	if f := c.families[hash]; f != nil {
-		return f
-	}
-	return &Family{hash: hash}
+	return n
 }
 
-func (c *Compactor) hashOf(owner string) uint64 {
-	if c.hash != nil {
-		return c.hash(owner)
+// setData stores a copy of the object's bytes or patch.
+func (o *Object) setData(data []byte) {
+	if len(data) > blockSize {
+		blocks := make([]*[blockSize]byte, len(data)/blockSize)
+		for i := range blocks {
+			blocks[i], data = (*[blockSize]byte)(bytes.Clone(data[:blockSize])), data[blockSize:]
+		}
+		o.blocks = &blocks
 	}
-	if c.seed == (maphash.Seed{}) {
-		c.seed = maphash.MakeSeed()
-	}
-	return maphash.String(c.seed, owner)
+	o.data = string(data)
 }
 
-// AddMember adds an object to a family.
-func (c *Compactor) AddMember(f *Family) {
-	c.members++
-	f.members++
-	if f.members > 1 || f == &c.general {
-		return
+// appendData appends the object's bytes or patch.
+func (o *Object) appendData(dst []byte) []byte {
+	if o.blocks != nil {
+		dst = slices.Grow(dst, o.storedSize())
+		for _, block := range *o.blocks {
+			dst = append(dst, block[:]...)
+		}
 	}
-	if c.families == nil {
-		c.families = map[uint64]*Family{}
-	}
-	c.families[f.hash] = f
-	c.peak = max(c.peak, len(c.families))
+	return append(dst, o.data...)
 }
 
-// RemoveMember removes an object from a family. The Compactor drops empty families.
-func (c *Compactor) RemoveMember(f *Family) {
-	c.members--
-	f.members--
-	switch {
-	case c.members == 0:
-		*c = Compactor{seed: c.seed, hash: c.hash}
-	case f.members == 0 && f != &c.general:
-		delete(c.families, f.hash)
-		c.shrink()
+// storedSize returns the length of the object's bytes or patch.
+func (o *Object) storedSize() int {
+	if o.blocks == nil {
+		return len(o.data)
 	}
-}
-
-// shrink copies the map after most families were dropped, because a Go map never becomes
-// smaller.
-func (c *Compactor) shrink() {
-	if c.peak < 1024 || len(c.families) > c.peak/4 {
-		return
-	}
-	families := make(map[uint64]*Family, len(c.families))
-	maps.Copy(families, c.families)
-	c.families, c.peak = families, len(families)
+	return len(*o.blocks)*blockSize + len(o.data)
 }

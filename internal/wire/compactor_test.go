@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/internal/testing/podgen"
 )
@@ -32,12 +33,8 @@ func objectOf(tb testing.TB, encoding Encoding, raw []byte) *Object {
 	return o
 }
 
-// keep compacts an object and holds its family.
-func (c *Compactor) keep(o *Object) *Object {
-	small, family := c.Compact(o, nil)
-	c.AddMember(family)
-	return small
-}
+// keep compacts the first version of an object.
+func (c *Compactor) keep(o *Object) *Object { return c.Compact(o, nil) }
 
 // expectSame fails the test if the methods of got and want return different results.
 func expectSame(tb testing.TB, got, want *Object) {
@@ -93,12 +90,10 @@ func TestCompactObjectsReadAsTheyWereStored(t *testing.T) {
 // keptBytes returns the bytes that the objects and their bases take, and the bytes that the
 // objects would take uncompacted.
 func keptBytes(objects []*Object) (kept, whole int) {
-	bases := map[string]bool{}
+	counted := map[*Object]bool{}
 	for _, o := range objects {
-		kept, whole = kept+o.unsharedSize(), whole+o.Size()
-		if o.patched && !bases[o.base] {
-			bases[o.base] = true
-			kept += len(o.base)
+		for whole += o.Size(); o != nil && !counted[o]; o = o.base {
+			kept, counted[o] = kept+o.storedSize(), true
 		}
 	}
 	return kept, whole
@@ -119,27 +114,13 @@ func TestCompactor_savesMostBytesOfPods(t *testing.T) {
 	})
 }
 
-// Owners with the same hash share a family. Their objects take more memory, but stay correct.
-func TestCompactor_survivesHashCollisions(t *testing.T) {
-	bothEncodings(t, func(t *testing.T, encoding Encoding) {
-		c := &Compactor{hash: func(owner string) uint64 { return uint64(len(owner) % 2) }}
-		for i := range 300 {
-			o := podOf(t, encoding, i, podgen.Options{Siblings: 1 + i%3})
-			expectSame(t, c.keep(o), o)
-		}
-		if n := len(c.families); n > 2 {
-			t.Errorf("%d families with 2 hashes", n)
-		}
-	})
-}
-
 // The objects are random JSON, and protobuf with random fields.
 func TestCompactor_keepsRandomObjects(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	r := &random{Rand: rand.New(rand.NewPCG(seed, 0))}
 	c := new(Compactor)
-	var held []*Family
+	var held [100]*Object
 	stored := 0
 	for range 20_000 {
 		encoding, raw := JSON, []byte(r.object())
@@ -150,25 +131,17 @@ func TestCompactor_keepsRandomObjects(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		small, family := c.Compact(o, nil)
-		c.AddMember(family)
-		held = append(held, family)
+		at := r.IntN(len(held))
+		small := c.Compact(o, held[at])
+		held[at] = small
 		expectSame(t, small, o)
 		stored++
-		if r.IntN(3) == 0 {
-			at := r.IntN(len(held))
-			c.RemoveMember(held[at])
-			held = slices.Delete(held, at, at+1)
+		if kept, whole := keptBytes(held[at : at+1]); kept > whole*3/2 || small.depth() > maxBases {
+			t.Fatalf("%d bytes keep %d, in %d bases", whole, kept, small.depth())
 		}
 	}
 	if stored < 1000 {
 		t.Errorf("only %d were objects", stored)
-	}
-	for _, family := range held {
-		c.RemoveMember(family)
-	}
-	if c.members != 0 || c.families != nil || c.general.base != "" {
-		t.Errorf("%d members, %d families are left, and a base of %d bytes", c.members, len(c.families), len(c.general.base))
 	}
 }
 
@@ -218,15 +191,12 @@ func FuzzPatch(f *testing.F) {
 	f.Add([]byte(""), []byte("new"))
 	f.Add([]byte("abcdefgh"), []byte("abcdefghabcdefgh"))
 	f.Add(bytes.Repeat([]byte("abcd"), 50), bytes.Repeat([]byte("abcd"), 60))
-	var m deltaEncoder // used again for each input, to test that no state is left
+	var m patchEncoder // used again for each input, to test that no state is left
 	f.Fuzz(func(t *testing.T, base, raw []byte) {
-		m.makePatch(raw, string(base))
-		m.ensureContains("a text that follows the patch")
-		own := string(m.out)
-		for _, n := range []int{len(raw), len(raw) / 2, len(raw) / 3, 0} {
-			if got := appendPatched([]byte("x"), own, string(base), n); string(got) != "x"+string(raw[:n]) {
-				t.Fatalf("base %q, patch %q: %q; want %q", base, own, got[1:], raw[:n])
-			}
+		patch := m.appendPatch(nil, slices.Concat(base, raw), len(base)*3/4, len(base))
+		window := append([]byte("x"), base...)
+		if got := appendPatched(window, 1, patch, len(raw))[len(window):]; !bytes.Equal(got, raw) {
+			t.Fatalf("base %q, patch %q: %q; want %q", base, patch, got, raw)
 		}
 	})
 }
@@ -243,18 +213,17 @@ func FuzzCompactObject(f *testing.F) {
 		if err != nil {
 			return
 		}
-		small, family := c.Compact(o, nil)
-		c.AddMember(family)
+		small := c.Compact(o, nil)
 		expectSame(t, small, o)
-		again, _ := c.Compact(small, nil)
+		again := c.Compact(small, nil)
 		expectSame(t, again, o)
 	})
 }
 
 // All pods of a ReplicaSet get the same new annotation. The patches must not repeat it.
-func TestCompactor_replacesTheBaseWhenAFamilyChanges(t *testing.T) {
+func TestCompactor_replacesTheBaseWhenAllSiblingsChange(t *testing.T) {
 	c := new(Compactor)
-	note := "the new annotation: " + strings.Repeat("0123456789 abcdef ", 60)
+	note := "the new annotation: " + text(1, 2000)
 	held := map[int]*Object{}
 	last := 0
 	for round := range 2 {
@@ -264,10 +233,7 @@ func TestCompactor_replacesTheBaseWhenAFamilyChanges(t *testing.T) {
 				pod.Annotations["note"] = note
 			}
 			o := objectOf(t, JSON, encoded(t, JSON, pod))
-			small, family := c.Compact(o, held[i])
-			if held[i] == nil {
-				c.AddMember(family)
-			}
+			small := c.Compact(o, held[i])
 			held[i] = small
 			expectSame(t, small, o)
 			last = len(small.data)
@@ -275,20 +241,6 @@ func TestCompactor_replacesTheBaseWhenAFamilyChanges(t *testing.T) {
 	}
 	if last > len(note)/2 {
 		t.Errorf("the last patch has %d bytes: it repeats the annotation of %d bytes", last, len(note))
-	}
-}
-
-func TestCompactor_makesNoBaseForASingleObject(t *testing.T) {
-	c := new(Compactor)
-	var small *Object
-	for i := range 10 {
-		small = c.keep(podOf(t, Protobuf, i, podgen.Options{Siblings: 1}))
-	}
-	for generation := range 100 {
-		small, _ = c.Compact(podOf(t, Protobuf, 9, podgen.Options{Siblings: 1, Generation: generation}), small)
-		if small.patched && small.base != c.general.base {
-			t.Fatalf("generation %d has a base of its own", generation)
-		}
 	}
 }
 
@@ -327,71 +279,36 @@ func TestCompactor_leavesHugeObjectsUnchanged(t *testing.T) {
 	}
 }
 
-// A Go map never shrinks, so the Compactor must copy it.
-func TestCompactor_shrinksTheMapOfFamilies(t *testing.T) {
-	c := new(Compactor)
-	var families []*Family
-	for i := range 5000 {
-		f := &Family{hash: uint64(i)}
-		c.AddMember(f)
-		families = append(families, f)
-	}
-	for _, f := range families[1:] {
-		c.RemoveMember(f)
-	}
-	if len(c.families) != 1 || c.peak > 5000/4 {
-		t.Errorf("%d families, made for %d", len(c.families), c.peak)
-	}
-}
-
-func TestCompactor_allocatesTheObjectAndItsPatch(t *testing.T) {
+// The owners of one template have no label in common, and are far apart in the list.
+func TestCompactor_storesATemplateOnceAcrossOwners(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
-		c := new(Compactor)
-		for i := range 20 {
-			c.keep(podOf(t, encoding, i, podgen.Options{}))
+		const templates, owners, size = 60, 6, 2500
+		var c Compactor
+		var objects []*Object
+		for i := range templates * owners {
+			pod := podgen.Pod(i%templates, podgen.Options{Siblings: 1})
+			pod.Namespace, pod.Labels["app"], pod.OwnerReferences[0].UID = fmt.Sprint("n", i), fmt.Sprint(i), types.UID(text(-i, 36))
+			pod.Spec.Containers[0].Args = []string{text(i%templates, size)}
+			objects = append(objects, c.keep(objectOf(t, encoding, encoded(t, encoding, pod))))
 		}
-		o := podOf(t, encoding, 20, podgen.Options{})
-		if got := testing.AllocsPerRun(100, func() { c.Compact(o, nil) }); got != 2 {
-			t.Errorf("Compact allocates %v times; want 2", got)
+		first, _ := keptBytes(objects[:templates])
+		if all, _ := keptBytes(objects); all-first > templates*(owners-1)*size/10 {
+			t.Errorf("the first owners take %d bytes, and all %d", first, all)
 		}
 	})
 }
 
-// Owner must not restore the whole object: View calls it for each object.
-func TestOwner_ofACompactObjectAllocatesLittle(t *testing.T) {
-	bothEncodings(t, func(t *testing.T, encoding Encoding) {
-		c := new(Compactor)
-		for i := range 20 {
-			c.keep(podOf(t, encoding, i, podgen.Options{}))
+func TestCompactor_sharesLabelsAlsoAfterTheyChange(t *testing.T) {
+	var c Compactor
+	var objects [10]*Object
+	for round := range 8 {
+		for i := range objects {
+			pod := podgen.Pod(i, podgen.Options{})
+			pod.Labels["round"] = fmt.Sprint(round)
+			objects[i] = c.Compact(objectOf(t, Protobuf, encoded(t, Protobuf, pod)), objects[i])
+			if got := objects[i].Labels(); got != objects[0].Labels() || !maps.Equal(got.Map(), pod.Labels) {
+				t.Fatalf("round %d: pod %d has its own labels %q", round, i, got.Map())
+			}
 		}
-		small := c.keep(podOf(t, encoding, 20, podgen.Options{}))
-		if got := testing.AllocsPerRun(100, func() { small.Owner() }); got > 2 { // the owner and a scanner
-			t.Errorf("Owner allocates %v times; want 2 at the most", got)
-		}
-	})
-}
-
-// A full comparison is slowest for texts without common bytes. promises must reject them.
-func TestMatcher_promisesCommonBytes(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
-	text := func(n int) []byte {
-		b := make([]byte, n)
-		for i := range b {
-			b[i] = byte('a' + rng.IntN(26))
-		}
-		return b
-	}
-	base := string(text(5000))
-	var m deltaEncoder
-	if m.looksSimilar(text(2000), base) {
-		t.Error("promises = true for random text")
-	}
-	if raw := append(text(1000), base[1001:2500]...); !m.looksSimilar(raw, base) {
-		t.Error("promises = false for a text with half of the base")
-	}
-	if !m.looksSimilar(text(50), base) || !m.looksSimilar(text(50), "") {
-		t.Error("promises = false for a short text, which is always compared")
 	}
 }

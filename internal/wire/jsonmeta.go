@@ -62,9 +62,9 @@ func (s *scanner) scanMetadata(m *scannedMeta) {
 			s.readString(&time, "metadata.deletionTimestamp")
 			m.deleting = time != ""
 		case "labels":
-			s.findMapEntry(&m.lookup, metaLabels)
+			s.scanStringMap(&m.collected, metaLabels)
 		case "annotations":
-			s.findMapEntry(&m.lookup, metaAnnotations)
+			s.scanStringMap(&m.collected, metaAnnotations)
 		case "ownerReferences":
 			s.scanControllerRef(&m.owner)
 		default:
@@ -106,25 +106,26 @@ func (s *scanner) readString(dst *string, name string) {
 	}
 }
 
-// findMapEntry consumes a map of strings and looks an entry up.
-func (s *scanner) findMapEntry(l *labelOrAnnotationLookup, in protowire.Number) {
-	if l.in != in {
+// scanStringMap consumes a map of strings, and collects its entries if m asks for this field.
+func (s *scanner) scanStringMap(m *stringMap, field protowire.Number) {
+	if m.field != field {
 		s.skipValue()
 		return
 	}
 	if s.peek() == 'n' {
-		l.value, l.ok = "", false // null clears the map
+		m.entries = m.entries[:0] // null clears the map
 	}
 	if !s.enterObject("a map of the metadata") {
 		return
 	}
 	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
-		if s.unquotedText(key) == l.name {
-			l.value, l.ok = "", true
-			s.readString(&l.value, "a value of the metadata")
-		} else {
-			s.skipValue() // annotations can be long
+		if first := s.peek(); first != '"' && first != 'n' {
+			s.skipValue() // the other entries still count, so a selector finds the malformed object
+			continue
 		}
+		name, value := s.unquotedText(key), ""
+		s.readString(&value, "a value of the metadata")
+		m.entries = appendEntry(m.entries, name, value)
 	}
 }
 

@@ -2,15 +2,18 @@ package wire
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Label reads only a part of the metadata. It must agree with a scan of all metadata, for any
+// Label reads only a part of the metadata. It must agree with the API's decoder, for any
 // order and encoding of labels that protobuf allows.
-func TestLabel_agreesWithAScan(t *testing.T) {
+func TestLabel_agreesWithTheDecoder(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -23,13 +26,17 @@ func TestLabel_agreesWithAScan(t *testing.T) {
 		}
 		small := c.keep(whole)
 		for _, name := range names {
-			m := scannedMeta{lookup: labelOrAnnotationLookup{in: metaLabels, name: name}}
-			if err := scanMetadata(Protobuf, raw, &m); err != nil {
+			var decoded metav1.PartialObjectMetadata
+			if err := decoded.Unmarshal(raw); err != nil {
 				t.Fatal(err)
 			}
+			if got := small.Labels().Map(); !maps.Equal(got, decoded.Labels) {
+				t.Fatalf("the labels of %q are %q; want %q", raw, got, decoded.Labels)
+			}
+			want, exists := decoded.Labels[name]
 			for form, o := range map[string]*Object{"whole": whole, "read": cloned(t, whole), "compact": small} {
-				if value, ok := o.Label(name); value != m.lookup.value || ok != m.lookup.ok {
-					t.Fatalf("%s: label %q of %q = %q, %t; a scan finds %q, %t", form, name, raw, value, ok, m.lookup.value, m.lookup.ok)
+				if value, ok := o.Label(name); value != want || ok != exists {
+					t.Fatalf("%s: label %q of %q = %q, %t; want %q, %t", form, name, raw, value, ok, want, exists)
 				}
 			}
 		}

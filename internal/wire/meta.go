@@ -23,15 +23,17 @@ type scannedMeta struct {
 	cutting         bool       // input: find managedFields (protobuf only)
 	edits           []byteEdit // the edits that remove them
 	length          int        // the edit of the current part's length
-	lookup          labelOrAnnotationLookup
+	collected       stringMap
 }
 
-// labelOrAnnotationLookup finds one label or annotation. The zero lookup finds nothing.
-type labelOrAnnotationLookup struct {
-	in    protowire.Number // input: metaLabels or metaAnnotations
-	name  string           // input
-	value string
-	ok    bool
+// stringMap collects the labels or the annotations. The zero stringMap collects nothing.
+type stringMap struct {
+	field   protowire.Number // input: metaLabels or metaAnnotations
+	entries []byte           // see stringEntries
+}
+
+func (m *stringMap) lookup(name string) (string, bool) {
+	return stringEntries(unsafeString(m.entries)).lookup(name)
 }
 
 func scanMetadata(encoding Encoding, raw []byte, m *scannedMeta) error {

@@ -1,7 +1,7 @@
 package wire
 
 import (
-	"encoding/binary"
+	"bytes"
 	"math"
 	"strings"
 
@@ -17,11 +17,18 @@ type Object struct {
 	uid     string
 	version Version
 
-	// The object's bytes are data. If patched is set, data is a patch that makes them from base.
-	data, base string
-	patched    bool
-	encoding   Encoding
+	// blocks and then data have the object's bytes, or its patch.
+	blocks *[]*[blockSize]byte // nil for most objects
+	data   string
+	size   int
 
+	// A Compactor sets these.
+	labels  *Labels
+	base    *Object // of the patch; may be nil
+	patched bool
+	indexed bool // it was offered as a base
+
+	encoding Encoding
 	head     uint16 // the first bytes with all of the metadata; 0: unknown
 	deleting bool
 	borrowed bool // data and the strings are parts of a reader's buffer
@@ -49,7 +56,7 @@ func newObject(encoding Encoding, raw []byte, m *scannedMeta) (Object, error) {
 	}
 	o := Object{
 		key: m.key, uid: m.uid, version: ParseVersion(m.resourceVersion),
-		data: unsafeString(raw), encoding: encoding, deleting: m.deleting,
+		data: unsafeString(raw), size: len(raw), encoding: encoding, deleting: m.deleting,
 	}
 	if end := positionAfterEdits(m.edits, m.end); m.parts == 1 && end <= math.MaxUint16 {
 		o.head = uint16(end)
@@ -62,27 +69,9 @@ func (o *Object) Clone() *Object {
 	if !o.borrowed {
 		return o
 	}
-	return o.CloneWithKey(o.key.Clone())
-}
-
-// CloneWithKey is Clone with an equal key that the copy shares, such as that of the previous
-// version.
-func (o *Object) CloneWithKey(k key.Key) *Object {
-	if !o.borrowed {
-		return o
-	}
 	c := *o
-	c.key, c.data, c.borrowed = k, strings.Clone(o.data), false
-	c.uid = substringOrClone(c.data, o.uid)
+	c.key, c.uid, c.data, c.borrowed = o.key.Clone(), strings.Clone(o.uid), strings.Clone(o.data), false
 	return &c
-}
-
-// substringOrClone returns a copy of s. It is a part of data if data contains s.
-func substringOrClone(data, s string) string {
-	if at := strings.Index(data, s); at >= 0 {
-		return data[at : at+len(s)]
-	}
-	return strings.Clone(s)
 }
 
 // Key returns the object's namespace and name.
@@ -91,12 +80,14 @@ func (o *Object) Key() key.Key { return o.key }
 // UID returns metadata.uid.
 func (o *Object) UID() string { return o.uid }
 
-// Owner returns the controlling owner, or the zero Owner. Its strings may keep the object's bytes
-// in memory.
-func (o *Object) Owner() Owner {
-	var m scannedMeta
-	_ = o.scanMetadata(&m) // it succeeded when the object was read
-	return m.owner
+// Owner returns the controlling owner, or the zero Owner.
+func (o *Object) Owner() (owner Owner) {
+	o.withBytes(func(raw []byte) {
+		var m scannedMeta
+		_ = o.scanMetadata(raw, &m) // it succeeded when the object was read
+		owner = Owner{strings.Clone(m.owner.APIVersion), strings.Clone(m.owner.Kind), strings.Clone(m.owner.Name), strings.Clone(m.owner.UID)}
+	})
+	return owner
 }
 
 // ResourceVersion returns metadata.resourceVersion.
@@ -115,91 +106,72 @@ func (o *Object) Encoding() Encoding { return o.encoding }
 func (o *Object) String() string { return o.key.String() + "@" + o.version.String() }
 
 // Equal reports whether two objects have the same bytes.
-func (o *Object) Equal(other *Object) bool {
-	if o == other {
-		return true
+func (o *Object) Equal(other *Object) (equal bool) {
+	if o == other || o.encoding != other.encoding || o.size != other.size || o.version != other.version {
+		return o == other
 	}
-	if o.encoding != other.encoding || o.Size() != other.Size() {
-		return false
-	}
-	if o.patched == other.patched && o.data == other.data && o.base == other.base {
-		return true
-	}
-	if other.patched {
-		o, other = other, o // other should be in one piece
-	}
-	raw := unsafeString(other.prefixBytes(other.Size()))
-	for piece := range o.byteChunks {
-		if raw[:len(piece)] != piece {
-			return false
-		}
-		raw = raw[len(piece):]
-	}
-	return true
+	o.withBytes(func(a []byte) {
+		other.withBytes(func(b []byte) { equal = bytes.Equal(a, b) })
+	})
+	return equal
 }
 
 // Size returns the number of the object's bytes. A compacted object takes less memory.
-func (o *Object) Size() int {
-	if o.patched {
-		size, _ := binary.Uvarint(unsafeBytes(o.data))
-		return int(size)
-	}
-	return len(o.data)
-}
-
-// unsharedSize returns the number of bytes that the object does not share with others.
-func (o *Object) unsharedSize() int { return len(o.data) }
+func (o *Object) Size() int { return o.size }
 
 // AppendBytes appends a copy of the object's bytes to dst.
-func (o *Object) AppendBytes(dst []byte) []byte { return o.appendPrefix(dst, o.Size()) }
-
-// appendPrefix appends the first n bytes.
-func (o *Object) appendPrefix(dst []byte, n int) []byte {
-	if o.patched {
-		return appendPatched(dst, o.data, o.base, n)
+func (o *Object) AppendBytes(dst []byte) []byte {
+	if !o.patched {
+		return o.appendData(dst)
 	}
-	return append(dst, o.data[:n]...)
+	o.withBytes(func(raw []byte) { dst = append(dst, raw...) })
+	return dst
 }
 
-// byteChunks iterates over the bytes.
-func (o *Object) byteChunks(yield func(string) bool) {
-	if o.patched {
-		eachPatchedChunk(o.data, o.base, yield)
-	} else {
-		yield(o.data)
+// withBytes calls read with the object's bytes. read must neither change nor keep them.
+func (o *Object) withBytes(read func(raw []byte)) {
+	if !o.patched && o.blocks == nil {
+		read(unsafeBytes(o.data))
+		return
 	}
+	b := scratchPool.Get().(*scratch)
+	defer scratchPool.Put(b)
+	b.window = b.window[:0]
+	begin := b.expand(o)
+	read(b.window[begin:])
+}
+
+// Labels returns the object's labels. For a compacted object it reads no bytes.
+func (o *Object) Labels() *Labels {
+	if o.labels != nil {
+		return o.labels
+	}
+	return &Labels{entries: stringEntries(unsafeString(o.appendEntries(nil, metaLabels)))}
 }
 
 // Label returns the value of a label, and whether the object has it.
-func (o *Object) Label(name string) (string, bool) { return o.findLabelOrAnnotation(metaLabels, name) }
+func (o *Object) Label(name string) (string, bool) { return o.Labels().Lookup(name) }
 
 // Annotation returns the value of an annotation, and whether the object has it.
 func (o *Object) Annotation(name string) (string, bool) {
-	return o.findLabelOrAnnotation(metaAnnotations, name)
+	return stringEntries(unsafeString(o.appendEntries(nil, metaAnnotations))).lookup(name)
 }
 
-// findLabelOrAnnotation returns an entry of a map in the metadata. A malformed map has none.
-func (o *Object) findLabelOrAnnotation(in protowire.Number, name string) (string, bool) {
-	m := scannedMeta{lookup: labelOrAnnotationLookup{in: in, name: name}}
-	if o.scanMetadata(&m) != nil {
-		return "", false
-	}
-	return m.lookup.value, m.lookup.ok
+// appendEntries appends the labels or annotations to an empty buffer. A malformed map has no entries.
+func (o *Object) appendEntries(empty []byte, field protowire.Number) []byte {
+	m := scannedMeta{collected: stringMap{field: field, entries: empty}}
+	o.withBytes(func(raw []byte) {
+		if o.scanMetadata(raw, &m) != nil {
+			m.collected.entries = empty
+		}
+	})
+	return m.collected.entries
 }
 
-// scanMetadata reads the metadata into m. The strings in m are parts of the object, or of a copy.
-func (o *Object) scanMetadata(m *scannedMeta) error {
-	n := int(o.head)
-	if m.part = n > 0; !m.part {
-		n = o.Size()
+// scanMetadata reads the metadata from the object's bytes. The strings in m are parts of raw.
+func (o *Object) scanMetadata(raw []byte, m *scannedMeta) error {
+	if m.part = o.head > 0; m.part {
+		raw = raw[:o.head]
 	}
-	return scanMetadata(o.encoding, o.prefixBytes(n), m)
-}
-
-// prefixBytes returns the first n bytes in one piece. They may be a copy.
-func (o *Object) prefixBytes(n int) []byte {
-	if !o.patched {
-		return unsafeBytes(o.data[:n])
-	}
-	return o.appendPrefix(nil, n)
+	return scanMetadata(o.encoding, raw, m)
 }

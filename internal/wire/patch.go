@@ -2,129 +2,147 @@ package wire
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"slices"
-	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A patch makes an object's bytes from a base. It consists of
+// A patch appends an object's bytes to a window, which has the bytes of a similar object: its base.
+// It is a form of LZ77, with these steps until its end:
 //
-//	uvarint   the number of bytes that it makes
-//	then, until they are complete:
-//	uvarint   length of a literal
+//	uvarint   the length of a literal
 //	…         the literal
-//	uvarint   2 × length of a match, + 1 if it is not at the expected place
-//	varint    in that case: the distance from that place
+//	uvarint   4 × the length of a match, + its mode
+//	varint    the match's argument, unless the mode is inStep
 //
-// A match is copied from the base. The expected place is the end of the previous match plus the
-// length of the literal, as if the literal had replaced a text of the same length. No match
-// follows the last literal.
+// A match repeats bytes that the window has at some distance before its end. The step is the distance
+// to the corresponding place in the base.
+const (
+	inStep  = iota // the distance is the step
+	newStep        // the argument is added to the step first
+	nearby         // the argument is the distance: the match is not in the base
+)
 
-// eachPatchedChunk iterates over the pieces that patch makes from base.
-func eachPatchedChunk(patch, base string, yield func(string) bool) {
-	p := patchReader{rest: patch}
-	left := int(p.uvarint())
-	for at := 0; left > 0; {
-		literal := p.readBytes(int(p.uvarint()))
-		if left -= len(literal); !yield(literal) || left == 0 {
-			return
+// appendPatched appends the size bytes that a patch makes. The base begins at window[base].
+func appendPatched(window []byte, base int, patch []byte, size int) []byte {
+	end, step := len(window), len(window)-base
+	window = slices.Grow(window, size)[:end+size]
+	for at := 0; ; {
+		var literal, match, argument int
+		if literal, at = readUvarint(patch, at); literal > 0 {
+			end += copy(window[end:], patch[at:at+literal])
 		}
-		match := p.uvarint()
-		at += len(literal)
-		if match&1 != 0 {
-			at += p.varint()
+		if at += literal; at == len(patch) {
+			return window
 		}
-		length := int(match >> 1)
-		if left -= length; !yield(base[at : at+length]) {
-			return
+		match, at = readUvarint(patch, at)
+		distance := step
+		if mode := match & 3; mode != inStep {
+			argument, at = readUvarint(patch, at)
+			if distance = int(protowire.DecodeZigZag(uint64(argument))); mode == newStep {
+				step += distance
+				distance = step
+			}
+		}
+		for from, to := end-distance, end+match>>2; end < to; { // a match may overlap its result
+			end += copy(window[end:to], window[from:end])
+		}
+	}
+}
+
+// readUvarint returns the number at b[at:], and the position after it.
+func readUvarint(b []byte, at int) (n, next int) {
+	for shift := uint(0); ; shift += 7 {
+		c := b[at]
+		n |= int(c&0x7f) << (shift % 64)
+		if at++; c < 0x80 {
+			return n, at
+		}
+	}
+}
+
+const (
+	minInStep = 4 // the shortest match without an argument
+	minMatch  = 6 // the shortest other match
+	stride    = 4 // the distance between the indexed positions of a base
+)
+
+// patchEncoder makes patches. It is for one goroutine.
+type patchEncoder struct {
+	positions []uint32 // in the window, by the hash of minMatch bytes
+}
+
+// appendPatch appends a patch that makes window[start:] from window[:start]. The base is window[:baseEnd].
+func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []byte {
+	width := min(max(bits.Len(uint(len(window)))-1, 8), 18)
+	positions := slices.Grow(e.positions[:0], 1<<width)[:1<<width]
+	clear(positions)
+	e.positions = positions
+	slot := func(word uint64) *uint32 { return &positions[word<<(64-8*minMatch)*hashFactor>>(uint(64-width)%64)] }
+	last := len(window) - 8
+	for at := min(start-1, last); at >= 0; at -= stride {
+		*slot(loadWord(window, at)) = uint32(at)
+	}
+	step, written := start, start
+	for at := max(start, 1); at <= last; {
+		word := loadWord(window, at)
+		position := slot(word)
+		from, length := int(*position), 0
+		*position = uint32(at)
+		if from != at-step && (word^loadWord(window, from))<<(64-8*minMatch) == 0 {
+			length = commonPrefix(window[at:], window[from:])
+		}
+		if step > 0 && (word^loadWord(window, at-step))<<(64-8*minInStep) == 0 {
+			if n := commonPrefix(window[at:], window[at-step:]); n+minMatch-minInStep >= length {
+				from, length = at-step, n
+			}
+		}
+		if length == 0 {
+			at += 1 + (at-written)/128*2 // hurry through data that does not compress
+			continue
+		}
+		for at > written && from > 0 && window[at-1] == window[from-1] {
+			at, from, length = at-1, from-1, length+1
+		}
+		patch = appendSized(patch, window[written:at])
+		switch distance := at - from; {
+		case distance == step:
+			patch = binary.AppendUvarint(patch, uint64(4*length+inStep))
+		case from < baseEnd:
+			patch = binary.AppendVarint(binary.AppendUvarint(patch, uint64(4*length+newStep)), int64(distance-step))
+			step = distance
+		default:
+			patch = binary.AppendVarint(binary.AppendUvarint(patch, uint64(4*length+nearby)), int64(distance))
 		}
 		at += length
+		written = at
 	}
+	return appendSized(patch, window[written:])
 }
 
-// appendPatched appends the first n bytes that patch makes from base.
-func appendPatched(dst []byte, patch, base string, n int) []byte {
-	dst = slices.Grow(dst, n)
-	end := len(dst) + n
-	for piece := range func(yield func(string) bool) { eachPatchedChunk(patch, base, yield) } {
-		dst = append(dst, piece[:min(len(piece), end-len(dst))]...)
-		if len(dst) == end {
-			break
+// appendSized appends the length of b, and b.
+func appendSized(dst, b []byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+}
+
+// hashFactor is 2⁶⁴ divided by the golden ratio, for multiplicative hashing.
+const hashFactor = 0x9E3779B97F4A7C15
+
+func loadWord(b []byte, at int) uint64 { return binary.LittleEndian.Uint64(b[at : at+8]) }
+
+// commonPrefix returns the number of equal first bytes. b is at least as long as a.
+func commonPrefix(a, b []byte) (n int) {
+	for n+64 <= len(a) && string(a[n:n+64]) == string(b[n:n+64]) {
+		n += 64
+	}
+	for ; n+8 <= len(a); n += 8 {
+		if diff := loadWord(a, n) ^ loadWord(b, n); diff != 0 {
+			return n + bits.TrailingZeros64(diff)/8
 		}
 	}
-	return dst
-}
-
-// patchReader reads a patch.
-type patchReader struct{ rest string }
-
-func (p *patchReader) uvarint() uint64 {
-	if v := p.rest[0]; v < 0x80 {
-		p.rest = p.rest[1:]
-		return uint64(v)
+	for n < len(a) && a[n] == b[n] {
+		n++
 	}
-	v, n := binary.Uvarint(unsafeBytes(p.rest))
-	p.rest = p.rest[n:]
-	return v
-}
-
-func (p *patchReader) varint() int {
-	v, n := binary.Varint(unsafeBytes(p.rest))
-	p.rest = p.rest[n:]
-	return int(v)
-}
-
-func (p *patchReader) readBytes(n int) string {
-	taken := p.rest[:n]
-	p.rest = p.rest[n:]
-	return taken
-}
-
-// patchWriter writes a patch that makes raw.
-type patchWriter struct {
-	raw      []byte
-	out      []byte // reused
-	literal  int    // raw is written up to here
-	expected int    // the expected place of a match at literal
-}
-
-func (w *patchWriter) reset(raw []byte) {
-	if cap(w.out) > keepBuffer {
-		w.out = nil
-	}
-	w.raw, w.out = raw, binary.AppendUvarint(w.out[:0], uint64(len(raw)))
-	w.literal, w.expected = 0, 0
-}
-
-// writeMatch adds a match: n bytes of raw at start equal those of the base at at.
-func (w *patchWriter) writeMatch(start, n, at int) {
-	w.writeLiteral(start)
-	w.expected += start - w.literal
-	if moved := at - w.expected; moved == 0 {
-		w.out = binary.AppendUvarint(w.out, uint64(n)<<1)
-	} else {
-		w.out = binary.AppendUvarint(w.out, uint64(n)<<1|1)
-		w.out = binary.AppendVarint(w.out, int64(moved))
-	}
-	w.literal, w.expected = start+n, at+n
-}
-
-// writeLiteral writes the literal before end.
-func (w *patchWriter) writeLiteral(end int) {
-	w.out = binary.AppendUvarint(w.out, uint64(end-w.literal))
-	w.out = append(w.out, w.raw[w.literal:end]...)
-}
-
-// finish completes the patch.
-func (w *patchWriter) finish() {
-	if w.literal < len(w.raw) {
-		w.writeLiteral(len(w.raw))
-	}
-	w.raw = nil
-}
-
-// ensureContains appends s to a complete patch that does not contain it. Readers ignore it.
-func (w *patchWriter) ensureContains(s string) {
-	if !strings.Contains(unsafeString(w.out), s) {
-		w.out = append(w.out, s...)
-	}
+	return n
 }

@@ -159,8 +159,8 @@ func scanObjectMeta(f *messageReader, m *scannedMeta) error {
 		case metaDeletionTimestamp:
 			m.deleting = f.expectType(protowire.BytesType, "metadata.deletionTimestamp") && len(f.body) > 0
 		case metaLabels, metaAnnotations:
-			if f.num == m.lookup.in {
-				f.err = m.lookup.scanEntry(f.nestedMessage("a map of the metadata"))
+			if f.num == m.collected.field {
+				f.err = m.collected.scanEntry(f.nestedMessage("a map of the metadata"))
 			}
 		case metaOwnerReferences:
 			owner, controls, err := scanOwner(f.nestedMessage("metadata.ownerReferences"))
@@ -177,8 +177,8 @@ func scanObjectMeta(f *messageReader, m *scannedMeta) error {
 	return f.err
 }
 
-// scanEntry reads an entry of a map. The last one of a name counts.
-func (l *labelOrAnnotationLookup) scanEntry(f messageReader) error {
+// scanEntry reads an entry of a map.
+func (m *stringMap) scanEntry(f messageReader) error {
 	var name, value string
 	for f.next() {
 		switch f.num {
@@ -188,9 +188,7 @@ func (l *labelOrAnnotationLookup) scanEntry(f messageReader) error {
 			f.readString(&value, "a map entry's value")
 		}
 	}
-	if name == l.name {
-		l.value, l.ok = value, true
-	}
+	m.entries = appendEntry(m.entries, name, value)
 	return f.err
 }
 

@@ -253,12 +253,13 @@ const initialEventsEnd = "k8s.io/initial-events-end"
 
 // readBookmark reads a BOOKMARK event.
 func (r *WatchReader) readBookmark(e *WatchEvent) error {
-	m := scannedMeta{lookup: labelOrAnnotationLookup{in: metaAnnotations, name: initialEventsEnd}}
+	m := scannedMeta{collected: stringMap{field: metaAnnotations}}
 	if err := scanMetadata(r.encoding, r.frame.object, &m); err != nil {
 		return shiftErrorOffset(err, r.frame.offset)
 	}
 	e.ResourceVersion = strings.Clone(m.resourceVersion)
-	e.InitialEventsEnd = m.lookup.value == "true"
+	end, _ := m.collected.lookup(initialEventsEnd)
+	e.InitialEventsEnd = end == "true"
 	return nil
 }
 

@@ -37,7 +37,7 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 		Namespaces: r.Namespaces, MaxPending: r.MaxPending,
 		LabelSelector: selector(r, parents), Watches: watches(r), Resync: r.Resync,
 		Workers: r.Workers, DrainTimeout: r.DrainTimeout, Backoff: workqueue.Backoff{Base: maxBackoff / 8, Max: maxBackoff},
-		Compact: r.Compact, ReadOnly: r.ReadOnly, Logger: slog.New(logHandler{replica: r}),
+		ReadOnly: r.ReadOnly, Logger: slog.New(logHandler{replica: r}),
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
 			parent, presence := describe(c, k, object)
 			return hark.Result{}, r.reconcile(ctx, cache{c}, parent, presence)

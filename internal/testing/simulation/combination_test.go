@@ -36,9 +36,9 @@ type combination struct {
 	Indexes        bool
 	MaxPending     int
 
-	Compact, ReadOnly, NoStreaming bool
-	Dashboard, Metrics             bool
-	HookTime                       time.Duration // of each call of a further observer; 0 means none
+	ReadOnly, NoStreaming bool
+	Dashboard, Metrics    bool
+	HookTime              time.Duration // of each call of a further observer; 0 means none
 
 	Workers       int
 	Resync        time.Duration
@@ -77,7 +77,6 @@ func drawCombination(r random) combination {
 		MappingTime:   pick(r, 0, 10*time.Millisecond, 200*time.Millisecond),
 		Indexes:       r.oneIn(2),
 		MaxPending:    pick(r, 0, 0, 1, 3),
-		Compact:       r.oneIn(4),
 		ReadOnly:      r.oneIn(2),
 		NoStreaming:   r.oneIn(3),
 		Dashboard:     r.oneIn(4),

@@ -113,7 +113,7 @@ func startHarkPipeline(f *callRecorder) error {
 		startController(f, client)
 		return nil
 	}
-	o := informer.Options{Compact: strings.HasPrefix(f.job.Side, "hark-compact")}
+	o := informer.Options{}
 	o.Reflector.NoStreaming = strings.Contains(f.job.Side, "+list")
 	source := client.Source(f.job.Kind, kube.SourceOptions{})
 	objects := informer.New(source, o)
@@ -147,7 +147,7 @@ func startHarkPipeline(f *callRecorder) error {
 // startController starts a whole controller that decodes each pod.
 func startController(f *callRecorder, client *kube.Client) {
 	o := controller.Options[corev1.Pod]{
-		GVK: f.job.Kind.GVK, Workers: 1, Compact: strings.HasPrefix(f.job.Side, "hark-compact"), Logger: slog.New(slog.DiscardHandler),
+		GVK: f.job.Kind.GVK, Workers: 1, Logger: slog.New(slog.DiscardHandler),
 		Observers: []observe.Observer{f},
 		Reconcile: func(_ context.Context, _ *controller.Cache, k watch.Key, _ *corev1.Pod) (controller.Result, error) {
 			f.recordWorkerCall(k == f.job.Server.Last)

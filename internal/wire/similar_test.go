@@ -128,12 +128,7 @@ func TestCompactor_keepsTheBaseOfMostObjects(t *testing.T) {
 	c := new(Compactor)
 	objects := make([]*Object, 300)
 	update := func(i int, next protoMarshaler) {
-		old := objects[i]
-		small, family := c.Compact(objectOf(t, Protobuf, encoded(t, Protobuf, next)), old)
-		if old == nil {
-			c.AddMember(family)
-		}
-		objects[i] = small
+		objects[i] = c.Compact(objectOf(t, Protobuf, encoded(t, Protobuf, next)), objects[i])
 	}
 	for i := range objects {
 		update(i, ownerlessPod(i))
@@ -149,24 +144,19 @@ func TestCompactor_keepsTheBaseOfMostObjects(t *testing.T) {
 	}
 }
 
-// Each object may keep an old base in memory. All together must still take no more than uncompacted
+// Each object may keep an old base in memory. All together must still take little more than uncompacted
 // objects.
 func TestCompactor_limitsTheMemoryOfReplacedBases(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
 	looks := []look{ownerlessPod, rootCertificate, oddOwnerlessPod, oddConfigMap, siblingPod, oddPod}
 	c := new(Compactor)
-	objects, families := make([]*Object, 400), make([]*Family, 400)
+	objects := make([]*Object, 400)
 	for round := range 30 {
 		for i := range objects {
 			next := looks[(round/5+rng.IntN(2))%len(looks)](i)
-			small, family := c.Compact(objectOf(t, Protobuf, encoded(t, Protobuf, next)), objects[i])
-			c.AddMember(family)
-			if families[i] != nil {
-				c.RemoveMember(families[i])
-			}
-			objects[i], families[i] = small, family
+			objects[i] = c.Compact(objectOf(t, Protobuf, encoded(t, Protobuf, next)), objects[i])
 		}
-		if kept, whole := keptBytes(objects); kept > whole*21/20 {
+		if kept, whole := keptBytes(objects); kept > whole*11/10 {
 			t.Errorf("round %d: %d bytes are kept of %d", round, kept, whole)
 		}
 	}

@@ -1,0 +1,71 @@
+package wire
+
+import (
+	"sync/atomic"
+)
+
+// Labels is an immutable set of labels. It implements labels.Labels of apimachinery. Compacted objects
+// with equal labels usually share one.
+type Labels struct {
+	entries stringEntries
+	decoded atomic.Pointer[map[string]string]
+}
+
+// Lookup returns the value of a label, and whether it exists.
+func (l *Labels) Lookup(name string) (string, bool) { return l.entries.lookup(name) }
+
+// Has reports whether a label exists.
+func (l *Labels) Has(name string) bool {
+	_, ok := l.Lookup(name)
+	return ok
+}
+
+// Get returns the value of a label, or "".
+func (l *Labels) Get(name string) string {
+	value, _ := l.Lookup(name)
+	return value
+}
+
+// Map returns the labels as a shared map, or nil if there are none. Do not modify it.
+func (l *Labels) Map() map[string]string {
+	if l.entries == "" {
+		return nil
+	}
+	if l.decoded.Load() == nil {
+		decoded := map[string]string{}
+		for name, value := range l.entries.all {
+			decoded[name] = value
+		}
+		l.decoded.CompareAndSwap(nil, &decoded)
+	}
+	return *l.decoded.Load()
+}
+
+// stringEntries is an encoded map: names and values in turn, each after its length. The last entry
+// of a name counts.
+type stringEntries string
+
+func appendEntry(dst []byte, name, value string) []byte {
+	return appendSized(appendSized(dst, unsafeBytes(name)), unsafeBytes(value))
+}
+
+func (e stringEntries) all(yield func(name, value string) bool) {
+	for e != "" && yield(e.next(), e.next()) {
+	}
+}
+
+func (e *stringEntries) next() string {
+	length, n := readUvarint(unsafeBytes(string(*e)), 0)
+	text := (*e)[n:][:length]
+	*e = (*e)[n:][length:]
+	return string(text)
+}
+
+func (e stringEntries) lookup(name string) (value string, ok bool) {
+	for n, v := range e.all {
+		if n == name {
+			value, ok = v, true
+		}
+	}
+	return value, ok
+}
