@@ -36,7 +36,7 @@ func (w *Writer) AddIndex(name string, values IndexFunc) error {
 	}
 	for _, r := range s.records { // readers use neither x nor record.buckets
 		for _, value := range compute(r.object) {
-			r.buckets = append(r.buckets, x.add(r, value))
+			r.addTo(x, value)
 		}
 	}
 	observed := map[*observedWrite][]string{}
@@ -65,6 +65,19 @@ type indexBucket struct {
 	index   *index
 	value   string // a copy: a part of an object's bytes would keep these in memory
 	members map[*record]struct{}
+	alone   bucketList // shared by the records for which this is the first bucket
+}
+
+// bucketList is an immutable list of buckets, the last one first. nil is empty.
+type bucketList struct {
+	bucket   *indexBucket
+	previous *bucketList
+}
+
+func (l *bucketList) all(yield func(*indexBucket) bool) {
+	for l != nil && yield(l.bucket) {
+		l = l.previous
+	}
 }
 
 // computeValues calls the index function. It returns sorted values without repeats, and a panic as
@@ -83,16 +96,20 @@ func (x *index) computeValues(dst []string, object *wire.Object) (values []strin
 	return slices.Compact(values), nil
 }
 
-// add puts r under a value.
-func (x *index) add(r *record, value string) *indexBucket {
+// addTo puts r under a value of an index.
+func (r *record) addTo(x *index, value string) {
 	under, ok := x.sets[value]
 	if !ok {
 		value = strings.Clone(value)
 		under = &indexBucket{index: x, value: value, members: map[*record]struct{}{}}
-		x.sets[value] = under
+		x.sets[value], under.alone.bucket = under, under
 	}
 	under.members[r] = struct{}{}
-	return under
+	if r.buckets == nil {
+		r.buckets = &under.alone
+	} else {
+		r.buckets = &bucketList{under, r.buckets}
+	}
 }
 
 func (s *indexBucket) remove(r *record) {
@@ -117,33 +134,26 @@ func (x *index) shrink() {
 // each index.
 func (r *record) hasIndexValues(indexes []*index, values [][]string) bool {
 	rest := r.buckets
-	for i, x := range indexes {
-		for _, value := range values[i] {
-			if len(rest) == 0 || rest[0].index != x || rest[0].value != value {
+	for i, x := range slices.Backward(indexes) {
+		for _, value := range slices.Backward(values[i]) {
+			if rest == nil || rest.bucket.index != x || rest.bucket.value != value {
 				return false
 			}
-			rest = rest[1:]
+			rest = rest.previous
 		}
 	}
-	return len(rest) == 0
+	return rest == nil
 }
 
 // setIndexValues puts r under other values.
 func (r *record) setIndexValues(indexes []*index, values [][]string) {
-	for _, under := range r.buckets {
+	for under := range r.buckets.all {
 		under.remove(r)
 	}
-	n := 0
-	for _, ofIndex := range values {
-		n += len(ofIndex)
-	}
 	r.buckets = nil
-	if n > 0 {
-		r.buckets = make([]*indexBucket, 0, n)
-	}
 	for i, x := range indexes {
 		for _, value := range values[i] {
-			r.buckets = append(r.buckets, x.add(r, value))
+			r.addTo(x, value)
 		}
 	}
 }

@@ -13,8 +13,8 @@ import (
 // record is the entry of one key.
 type record struct {
 	object  *wire.Object
-	round   uint64         // the list in which the object was last seen
-	buckets []*indexBucket // its places in the indexes: by index, then by value
+	round   uint64      // the list in which the object was last seen
+	buckets *bucketList // its places in the indexes: by index, then by value
 }
 
 // Options of a Store. The zero value keeps no index.

@@ -204,7 +204,7 @@ func (w *Writer) Delete(k watch.Key) *wire.Object {
 	defer s.mu.Unlock()
 	delete(s.records, k)
 	s.bytes -= r.object.Size()
-	for _, under := range r.buckets {
+	for under := range r.buckets.all {
 		under.remove(r)
 	}
 	s.shrink()

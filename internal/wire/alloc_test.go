@@ -64,8 +64,8 @@ func TestWatchReader_allocatesOnlyForClones(t *testing.T) {
 			if e, err := r.Next(); err != nil || e.Object.Clone() == nil {
 				t.Fatal(err)
 			}
-		}); got != 4 {
-			t.Errorf("an event that is kept allocates %v times; want 4: its bytes, the Object, its key, its UID", got)
+		}); got != 3 {
+			t.Errorf("an event that is kept allocates %v times; want 3: its bytes, the Object, its key", got)
 		}
 	})
 }
@@ -91,8 +91,8 @@ func TestListReader_allocatesOnlyForClones(t *testing.T) {
 			if o, err := r.Next(); err != nil || o.Clone() == nil {
 				t.Fatal(err)
 			}
-		}); got != 4 {
-			t.Errorf("an item that is kept allocates %v times; want 4: its bytes, the Object, its key, its UID", got)
+		}); got != 3 {
+			t.Errorf("an item that is kept allocates %v times; want 3: its bytes, the Object, its key", got)
 		}
 		if _, err := readList(r); err != io.EOF {
 			t.Fatal(err)

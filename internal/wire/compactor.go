@@ -29,7 +29,7 @@ const (
 	blockSize = 2 << 10
 )
 
-// Compact returns an object that is equal to o and is not borrowed. old is the previous version, or
+// Compact returns an object that is equal to o and is not borrowed. old is the stored version, or
 // nil. The result keeps at most 1.5 times its own bytes in memory, all its bases included.
 func (c *Compactor) Compact(o, old *Object) *Object {
 	if o.labels != nil || o.Size() > maxCompact {
@@ -37,13 +37,11 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	}
 	b := scratchPool.Get().(*scratch)
 	defer scratchPool.Put(b)
-	result := &Object{version: o.version, size: o.size, encoding: o.encoding, head: o.head, deleting: o.deleting}
-	if old != nil && old.labels != nil && old.key == o.key && old.uid == o.uid {
-		result.key, result.uid = old.key, old.uid
+	result := new(*o)
+	if result.borrowed = false; old != nil && old.identity == o.identity {
+		result.identity = old.identity
 	} else {
-		joined := strings.Join([]string{o.key.Namespace, o.key.Name, o.uid}, "")
-		name, uid := len(o.key.Namespace), len(joined)-len(o.uid)
-		result.key.Namespace, result.key.Name, result.uid = joined[:name], joined[name:uid], joined[uid:]
+		result.identity = strings.Clone(o.identity)
 	}
 
 	b.labels = o.appendEntries(b.labels[:0], metaLabels)
@@ -84,13 +82,13 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 	o := s.object
 	switch depth := o.depth(); {
 	case found || depth > 1:
-	case depth == 1 && c.templateBytes < 2*len(c.roots)*o.size:
+	case depth == 1 && c.templateBytes < 2*len(c.roots)*o.Size():
 		c.templates.add(sketch, o)
 		c.templateBytes += len(s.best)
 	default: // further roots fit better, and the first one may be unusual
 		c.roots.add(sketch, o)
 		c.templateBytes, o.base, o.patched = 0, nil, false
-		if s.encode(nil); depth == 0 && len(s.patch) <= o.size/3 { // it repeats itself
+		if s.encode(nil); depth == 0 && len(s.patch) <= o.Size()/3 { // it repeats itself
 			s.accept(nil)
 		}
 	}
@@ -118,7 +116,7 @@ func (s *baseSearch) try(base *Object) (good bool) {
 	for b := base; b != nil; b = b.base {
 		expanded += b.Size()
 		retained += b.storedSize() + len(b.labels.entries)
-		if b.key == s.object.key {
+		if b.Key() == s.object.Key() {
 			ownVersions += b.storedSize()
 		}
 	}
@@ -174,7 +172,7 @@ func (b *scratch) expand(o *Object) (begin int) {
 	case o.patched:
 		base := b.expand(o.base)
 		b.patch = o.appendData(b.patch[:0])
-		b.window = appendPatched(o.appendIdentity(b.window), base, b.patch, o.size)
+		b.window = appendPatched(o.appendIdentity(b.window), base, b.patch, o.Size())
 	default:
 		b.window = o.appendData(b.window)
 	}
@@ -183,10 +181,7 @@ func (b *scratch) expand(o *Object) (begin int) {
 
 // appendIdentity appends the strings that the object keeps besides its patch, so the patch need not repeat them.
 func (o *Object) appendIdentity(window []byte) []byte {
-	for _, s := range [...]string{string(o.labels.entries), o.key.Namespace, o.uid, o.key.Name} {
-		window = append(window, s...)
-	}
-	return window
+	return append(append(window, o.labels.entries...), o.identity...)
 }
 
 // depth returns the number of the object's bases.

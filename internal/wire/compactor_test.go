@@ -189,6 +189,7 @@ func (r *random) protobuf() []byte {
 func FuzzPatch(f *testing.F) {
 	f.Add([]byte("the same text, and another one"), []byte("the same TEXT, and another one"))
 	f.Add([]byte(""), []byte("new"))
+	f.Add([]byte("sha256:"), []byte("sha256:0123456789abcdef0 0123456789ABCDEF fedcba98765432100f"))
 	f.Add([]byte("abcdefgh"), []byte("abcdefghabcdefgh"))
 	f.Add(bytes.Repeat([]byte("abcd"), 50), bytes.Repeat([]byte("abcd"), 60))
 	var m patchEncoder // used again for each input, to test that no state is left

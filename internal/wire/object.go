@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"math"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -13,14 +14,13 @@ import (
 // Object is one version of one object, as the server sent it. It is immutable. An Object that a
 // reader returns is borrowed: it, its key and its strings are valid until the reader's next call.
 type Object struct {
-	key     key.Key
-	uid     string
-	version Version
+	identity      string // namespace, name and UID
+	nameAt, uidAt int32
+	version       Version
 
 	// blocks and then data have the object's bytes, or its patch.
 	blocks *[]*[blockSize]byte // nil for most objects
 	data   string
-	size   int
 
 	// A Compactor sets these.
 	labels  *Labels
@@ -29,9 +29,10 @@ type Object struct {
 	indexed bool // it was offered as a base
 
 	encoding Encoding
-	head     uint16 // the first bytes with all of the metadata; 0: unknown
 	deleting bool
-	borrowed bool // data and the strings are parts of a reader's buffer
+	size     int32
+	head     uint16 // the first bytes with all of the metadata; 0: unknown
+	borrowed bool   // data and the strings are parts of a reader's buffer
 }
 
 // NewObject returns an Object with the bytes raw, which the caller must not change any more. The
@@ -41,22 +42,23 @@ func NewObject(encoding Encoding, raw []byte) (*Object, error) {
 	if err := scanMetadata(encoding, raw, &m); err != nil {
 		return nil, err
 	}
-	o, err := newObject(encoding, raw, &m)
+	o, err := newObject(encoding, raw, &m, new([]byte))
 	if err != nil {
 		return nil, err
 	}
-	o.key = o.key.Clone()
 	return &o, nil
 }
 
-// newObject returns an Object with the bytes raw and the metadata m.
-func newObject(encoding Encoding, raw []byte, m *scannedMeta) (Object, error) {
+// newObject returns an Object with the bytes raw and the metadata m. It overwrites and keeps identity.
+func newObject(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) (Object, error) {
 	if m.key.Name == "" {
 		return Object{}, &Error{What: "object has no metadata.name", Object: true}
 	}
+	nameAt, uidAt := len(m.key.Namespace), len(m.key.Namespace)+len(m.key.Name)
+	*identity = append(append(append(slices.Grow((*identity)[:0], uidAt+len(m.uid)), m.key.Namespace...), m.key.Name...), m.uid...)
 	o := Object{
-		key: m.key, uid: m.uid, version: ParseVersion(m.resourceVersion),
-		data: unsafeString(raw), size: len(raw), encoding: encoding, deleting: m.deleting,
+		identity: unsafeString(*identity), nameAt: int32(nameAt), uidAt: int32(uidAt), version: ParseVersion(m.resourceVersion),
+		data: unsafeString(raw), size: int32(len(raw)), encoding: encoding, deleting: m.deleting,
 	}
 	if end := positionAfterEdits(m.edits, m.end); m.parts == 1 && end <= math.MaxUint16 {
 		o.head = uint16(end)
@@ -70,15 +72,17 @@ func (o *Object) Clone() *Object {
 		return o
 	}
 	c := *o
-	c.key, c.uid, c.data, c.borrowed = o.key.Clone(), strings.Clone(o.uid), strings.Clone(o.data), false
+	c.identity, c.data, c.borrowed = strings.Clone(o.identity), strings.Clone(o.data), false
 	return &c
 }
 
 // Key returns the object's namespace and name.
-func (o *Object) Key() key.Key { return o.key }
+func (o *Object) Key() key.Key {
+	return key.Key{Namespace: o.identity[:o.nameAt], Name: o.identity[o.nameAt:o.uidAt]}
+}
 
 // UID returns metadata.uid.
-func (o *Object) UID() string { return o.uid }
+func (o *Object) UID() string { return o.identity[o.uidAt:] }
 
 // Owner returns the controlling owner, or the zero Owner.
 func (o *Object) Owner() (owner Owner) {
@@ -103,7 +107,7 @@ func (o *Object) Deleting() bool { return o.deleting }
 func (o *Object) Encoding() Encoding { return o.encoding }
 
 // String returns the key and the version, and no content, which may be secret.
-func (o *Object) String() string { return o.key.String() + "@" + o.version.String() }
+func (o *Object) String() string { return o.Key().String() + "@" + o.version.String() }
 
 // Equal reports whether two objects have the same bytes.
 func (o *Object) Equal(other *Object) (equal bool) {
@@ -117,7 +121,7 @@ func (o *Object) Equal(other *Object) (equal bool) {
 }
 
 // Size returns the number of the object's bytes. A compacted object takes less memory.
-func (o *Object) Size() int { return o.size }
+func (o *Object) Size() int { return int(o.size) }
 
 // AppendBytes appends a copy of the object's bytes to dst.
 func (o *Object) AppendBytes(dst []byte) []byte {

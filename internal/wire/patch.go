@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"encoding/hex"
 	"math/bits"
 	"slices"
 
@@ -14,14 +15,15 @@ import (
 //	uvarint   the length of a literal
 //	…         the literal
 //	uvarint   4 × the length of a match, + its mode
-//	varint    the match's argument, unless the mode is inStep
+//	varint    the match's argument, if the mode has one
 //
 // A match repeats bytes that the window has at some distance before its end. The step is the distance
 // to the corresponding place in the base.
 const (
-	inStep  = iota // the distance is the step
-	newStep        // the argument is added to the step first
-	nearby         // the argument is the distance: the match is not in the base
+	inStep      = iota // the distance is the step
+	newStep            // the argument is added to the step first
+	nearby             // the argument is the distance: the match is not in the base
+	hexadecimal        // no match and no argument: so many bytes follow, and each stands for two digits
 )
 
 // appendPatched appends the size bytes that a patch makes. The base begins at window[base].
@@ -37,6 +39,11 @@ func appendPatched(window []byte, base int, patch []byte, size int) []byte {
 			return window
 		}
 		match, at = readUvarint(patch, at)
+		if match&3 == hexadecimal {
+			end += hex.Encode(window[end:], patch[at:][:match>>2])
+			at += match >> 2
+			continue
+		}
 		distance := step
 		if mode := match & 3; mode != inStep {
 			argument, at = readUvarint(patch, at)
@@ -105,7 +112,7 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 		for at > written && from > 0 && window[at-1] == window[from-1] {
 			at, from, length = at-1, from-1, length+1
 		}
-		patch = appendSized(patch, window[written:at])
+		patch = appendLiteral(patch, window[written:at])
 		switch distance := at - from; {
 		case distance == step:
 			patch = binary.AppendUvarint(patch, uint64(4*length+inStep))
@@ -118,7 +125,28 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 		at += length
 		written = at
 	}
-	return appendSized(patch, window[written:])
+	return appendLiteral(patch, window[written:])
+}
+
+// appendLiteral appends a literal. Digests and container IDs are much of a patch, and take half their length.
+func appendLiteral(patch, literal []byte) []byte {
+	const minDigits = 16
+	isDigit := func(c byte) bool { return c-'0' < 10 || c-'a' < 6 }
+	for at := minDigits - 1; at < len(literal); at += minDigits {
+		begin, end := at, at
+		for end < len(literal) && isDigit(literal[end]) {
+			end++
+		}
+		for begin > 0 && isDigit(literal[begin-1]) {
+			begin--
+		}
+		if n := (end - begin) / 2; 2*n >= minDigits {
+			patch = binary.AppendUvarint(appendSized(patch, literal[:begin]), uint64(4*n+hexadecimal))
+			patch, _ = hex.AppendDecode(patch, literal[begin:][:2*n]) // they are digits
+			literal, at = literal[begin+2*n:], -1
+		}
+	}
+	return appendSized(patch, literal)
 }
 
 // appendSized appends the length of b, and b.

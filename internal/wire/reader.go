@@ -3,6 +3,7 @@ package wire
 import (
 	"errors"
 	"io"
+	"math"
 	"strings"
 )
 
@@ -24,7 +25,7 @@ func (o Options) maxObjectSize() int {
 	if o.MaxObject <= 0 {
 		return DefaultMaxObject
 	}
-	return o.MaxObject
+	return min(o.MaxObject, math.MaxInt32)
 }
 
 // WatchEvent is one frame of a watch stream.
@@ -57,10 +58,11 @@ type reader struct {
 	err               error // final
 
 	// The current frame or list item. All of them use the same, borrowed Object.
-	frame  frame
-	object Object
-	meta   scannedMeta
-	raw    []byte // reused: the object without managedFields
+	frame    frame
+	object   Object
+	meta     scannedMeta
+	identity []byte // reused: see Object
+	raw      []byte // reused: the object without managedFields
 }
 
 // frame is a frame of a watch or an item of a list. Its bytes are in the source's window.
@@ -106,8 +108,8 @@ func (r *reader) next(from frameSource) error {
 func (r *reader) clearFrame() {
 	r.frame = frame{edits: resetEdits(r.frame.edits)}
 	r.object, r.meta = Object{}, scannedMeta{edits: resetEdits(r.meta.edits)}
-	if cap(r.raw) > keepBuffer {
-		r.raw = nil
+	if cap(r.raw)+cap(r.identity) > keepBuffer {
+		r.raw, r.identity = nil, nil
 	}
 }
 
@@ -127,7 +129,7 @@ func (r *reader) readObject() (*Object, error) {
 		err = scanJSON(raw, &r.meta)
 	}
 	if err == nil {
-		r.object, err = newObject(r.encoding, raw, &r.meta)
+		r.object, err = newObject(r.encoding, raw, &r.meta, &r.identity)
 	}
 	if err != nil {
 		if _, uncut := NewObject(r.encoding, f.object); uncut != nil {

@@ -1,12 +1,15 @@
 package wire
 
-import "strconv"
+import (
+	"strconv"
+	"unique"
+)
 
 // Version is a parsed resourceVersion. The zero Version means none. Versions can be compared with
 // ==.
 type Version struct {
-	number uint64 // 0: see text
-	text   string // of a version that is not a positive decimal integer
+	number uint64                // 0: see text
+	text   unique.Handle[string] // of a version that is not a positive decimal integer
 }
 
 // ParseVersion parses a resourceVersion. Every text is valid.
@@ -19,13 +22,16 @@ func ParseVersion(text string) Version {
 			return Version{number: number}
 		}
 	}
-	return Version{text: string([]byte(text))}
+	return Version{text: unique.Make(text)}
 }
 
 // String returns the version as the server wrote it.
 func (v Version) String() string {
-	if v.number == 0 {
-		return v.text
+	switch {
+	case v == Version{}:
+		return ""
+	case v.number == 0:
+		return v.text.Value()
 	}
 	return strconv.FormatUint(v.number, 10)
 }
