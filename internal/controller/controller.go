@@ -55,6 +55,9 @@ type Options struct {
 	// FromEvents says that Reconcile reads no store. It gets the state of the last event, and
 	// causes that always have their versions. Work begins before all sources are synced.
 	FromEvents bool
+	// ReadsRelated is an exception to FromEvents: Reconcile reads the stores of sources with a mapping.
+	// Work waits for them. Their changes queue only objects that a start would reconcile.
+	ReadsRelated bool
 	// EdgeTriggered says that filters select changes which a list of the objects does not show.
 	// A hand-over then treats all changes like removals.
 	EdgeTriggered bool
@@ -154,7 +157,9 @@ func (c *Controller) Run(ctx context.Context, feed func(context.Context) error) 
 	c.launch(c.sweepEntries)
 	if c.member != nil {
 		c.launch(c.monitorReplica)
-		c.launch(c.enqueueFromRelatedObjects)
+		if !c.options.FromEvents { // it finds keys without an object
+			c.launch(c.enqueueFromRelatedObjects)
+		}
 	}
 	failed := make(chan error, 1)
 	c.launch(func(ctx context.Context) {
@@ -192,9 +197,11 @@ func (c *Controller) Run(ctx context.Context, feed func(context.Context) error) 
 	return err
 }
 
+func (c *Controller) waitsForSync() bool { return !c.options.FromEvents || c.options.ReadsRelated }
+
 // runWorkers runs the workers until ctx ends, which interrupts them.
 func (c *Controller) runWorkers(ctx context.Context) error {
-	if !c.options.FromEvents {
+	if c.waitsForSync() {
 		select {
 		case <-c.synced:
 		case <-ctx.Done():

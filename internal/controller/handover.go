@@ -252,7 +252,7 @@ func (c *Controller) endTerms() {
 		case s.term.lease != nil:
 			<-s.term.ended
 		default:
-			if len(c.allSources()) > 0 && (c.options.FromEvents || isClosed(c.synced)) { // not for a recording
+			if len(c.allSources()) > 0 && (!c.waitsForSync() || isClosed(c.synced)) { // not for a recording
 				c.handOver(context.Background(), s.term)
 			}
 			c.closeTerm(s.term)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,6 +113,8 @@ func (c *Controller) registerHandler(s *Source) error {
 	o := informer.HandlerOptions{Name: c.options.Name, MaxPending: c.options.MaxPending}
 	if !c.options.FromEvents {
 		o.OnOverflow = c.enqueueAll
+	} else if !s.Primary {
+		o.OnOverflow = func() { c.enqueueSelected(c.objectKeys(), causeWithoutObject(observe.ReasonOverflow)) }
 	}
 	handle := c.enqueueMappedKeys
 	if s.Primary {
@@ -220,11 +223,15 @@ func Protect(kind *kube.Kind, e informer.Event, f func(read *Secrets) error) (er
 
 // enqueueMappedKeys handles an event of a source with a mapping.
 func (c *Controller) enqueueMappedKeys(s *Source, kind *kube.Kind, e informer.Event) {
-	if !c.passesFilter(s, kind, e) {
+	if c.options.FromEvents && e.Cause == watch.CauseInitial || !c.passesFilter(s, kind, e) { // no work has begun
 		return
 	}
 	keys, err := s.mapEventToKeys(kind, e)
 	cause := causeOf(kind, &e)
+	if c.options.FromEvents && err == nil {
+		c.enqueueSelected(keys, cause)
+		return
+	}
 	c.mu.Lock()
 	for _, k := range keys {
 		if c.inPrimaryScope(k) {
@@ -238,6 +245,40 @@ func (c *Controller) enqueueMappedKeys(s *Source, kind *kube.Kind, e informer.Ev
 		}
 		c.options.OnProblem("mapping failed, reconciling all keys", err)
 	}
+}
+
+// enqueueSelected queues those keys whose objects exist, and would pass their filter at a start.
+func (c *Controller) enqueueSelected(keys []Key, cause observe.Cause) {
+	by := foreign
+	if len(keys) > 0 && cause.New != nil {
+		by = c.authorOf(&cause)
+	}
+	for _, k := range keys {
+		c.mu.Lock()
+		r := c.resources[k.Resource]
+		object, source, kind := c.objectOf(k), r.sourceOf(k.Key), r.kind
+		c.mu.Unlock()
+		if object == nil || !c.passesFilter(source, kind, initialEvent(object)) {
+			continue
+		}
+		c.mu.Lock()
+		if now := c.objectOf(k); now != nil && now.UID() == object.UID() && !(c.options.Once && c.inputEnded) {
+			c.enqueue(k, cause, by)
+		}
+		c.mu.Unlock()
+	}
+}
+
+// objectKeys returns the keys of all primary objects.
+func (c *Controller) objectKeys() (keys []Key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range c.resources {
+		for k := range r.objects {
+			keys = append(keys, Key{r.name, k})
+		}
+	}
+	return keys
 }
 
 // mapEventToKeys maps both states of an event. After an error the keys are incomplete.
@@ -255,7 +296,7 @@ func (s *Source) mapEventToKeys(kind *kube.Kind, e informer.Event) (keys []Key, 
 			err = failure
 		}
 	}
-	slices.SortFunc(keys, func(a, b Key) int { return a.Compare(b.Key) })
+	slices.SortFunc(keys, func(a, b Key) int { return cmp.Or(a.Compare(b.Key), cmp.Compare(a.Resource, b.Resource)) })
 	return slices.Compact(keys), err
 }
 

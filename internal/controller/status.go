@@ -109,7 +109,10 @@ func (v observerView) Status() observe.Status {
 		s.Running = append(s.Running, r.Started)
 	}
 	for _, from := range c.distinctInformerSources() {
-		if kind := from.Selection.Kind(); v.includesResource(kind.String()) {
+		if kind := from.Selection.Kind(); !from.Primary || v.includesResource(kind.String()) {
+			if from.Primary && s.Kind.GVK.Empty() {
+				s.Kind = kind
+			}
 			s.Informers = append(s.Informers, observe.Informer{
 				Name: from.Selection.Name(), Kind: kind, Options: from.Selection.Options(), Status: from.Informer.Status(),
 			})
@@ -122,7 +125,7 @@ func (v observerView) Status() observe.Status {
 			s.Informers = append(s.Informers, m)
 		}
 	}
-	if len(s.Informers) > 0 {
+	if len(s.Informers) > 0 && s.Kind.GVK.Empty() {
 		s.Kind = s.Informers[0].Kind
 	}
 	if v.resource != "" {
