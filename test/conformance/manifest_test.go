@@ -65,7 +65,7 @@ func TestManifest_hasTheLeastRights(t *testing.T) {
 	var manifest []byte
 	for _, kubeconfig := range []string{inMemory, c.KubeconfigPath()} {
 		manifest = call(kubeconfig, hark, nil, "manifest", "configmaps,nodes", "--image", "example.com/sync:1",
-			"--replicas", "3", "--shards", "2", "--workers", "3", "--on", "add,update", "--", "./sync.sh", "$(HOME)")
+			"--name", "sync", "--replicas", "3", "--shards", "2", "--workers", "3", "--on", "add,update", "--", "./sync.sh", "$(HOME)")
 		call(kubeconfig, kubectl, manifest, "apply", "--server-side", "--dry-run=server", "-f", "-")
 		call(kubeconfig, kubectl, manifest, "apply", "-f", "-")
 		call(kubeconfig, kubectl, manifest, "apply", "--server-side", "--force-conflicts", "-f", "-") // applies it a second time

@@ -24,7 +24,7 @@ func TestManifest_passesFlagsOn(t *testing.T) {
         - --on=add,delete
         - --shards=2
         - --leader-elect
-        - --leader-elect-resource-name=sync-all
+        - --leader-elect-resource-name=sync-all-configmaps
         - --health=:8080
         - --
         - ./Sync_All.sh
@@ -33,7 +33,7 @@ func TestManifest_passesFlagsOn(t *testing.T) {
 `,
 		"      terminationGracePeriodSeconds: 75\n",
 		`
-  name: hark:team:sync-all
+  name: hark:team:sync-all-configmaps
 rules:
 - apiGroups:
   - ""
@@ -91,18 +91,32 @@ func TestManifest_suggestsNoFlagOfOtherCommands(t *testing.T) {
 
 func TestManifest_rejectsFlagsThatCannotWorkInAPod(t *testing.T) {
 	for args, want := range map[string]string{
-		"configmaps -- ./x":                              "error: --image IMAGE is missing",
-		"configmaps --image i --replicas 0 -- ./x":       "error: --replicas must be at least 1, not 0",
-		"configmaps --image i":                           "error: a program to run is missing",
-		"configmaps --image i --state s -- ./x":          "error: unknown flag: --state",
-		"configmaps --image i --workers 0 -- ./x":        "error: --workers",
-		"configmaps --image i --name A_b -- ./x":         `error: --name "A_b"`,
-		"configmaps --image i --shards 200 -- ./x":       "200",
-		"configmaps --image i -- sh -c echo${IFS}{name}": "error: ",
+		"configmaps -- ./x":                                        "error: --image IMAGE is missing",
+		"configmaps --image i --replicas 0 -- ./x":                 "error: --replicas must be at least 1, not 0",
+		"cm --image i -- kubectl get cm":                           "--name NAME is missing",
+		"cm --image i --allow pach=cm -- ./x":                      "--allow must be",
+		"cm --image i --allow get=cm:l=a -- ./x":                   "--allow must be",
+		"cm --image i --script absent -- ./x":                      "--script: open absent",
+		"cm --image i --script doc.go --script hook/doc.go -- ./x": "names must differ",
+		"cm --image i --script hook/doc.go -- ./hook/doc.go":       "the script is ./doc.go",
+		"configmaps --image i":                                     "error: a program to run is missing",
+		"configmaps --image i --state s -- ./x":                    "error: unknown flag: --state",
+		"configmaps --image i --workers 0 -- ./x":                  "error: --workers",
+		"configmaps --image i --name A_b -- ./x":                   `error: --name "A_b"`,
+		"configmaps --image i --shards 200 -- ./x":                 "200",
+		"configmaps --image i -- sh -c echo${IFS}{name}":           "error: ",
 	} {
 		got := run(t.Context(), nil, append([]string{"hark", "manifest", "-s", "127.0.0.1:1"}, strings.Fields(args)...)...)
 		if got.code != cmdutil.ExitUsage || !strings.Contains(got.err, want) {
 			t.Errorf("%s: exit %d, want %d and %q\n%s", args, got.code, cmdutil.ExitUsage, want, got.err)
 		}
+	}
+}
+
+func TestManifest_grantsSubresources(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "cm", "--allow", "patch=deploy/web:sub=scale", "--image", "i", "--", "./x")
+	if want := "  - web\n  resources:\n  - deployments/scale\n  verbs:\n  - patch\n"; !strings.Contains(got.out, want) {
+		t.Errorf("no %s in\n%s%s", want, got.out, got.err)
 	}
 }

@@ -92,7 +92,7 @@ func TestSelection_isTheScopeOfAStateFile(t *testing.T) {
 
 func TestManifest_hasARoleInEachNamespace(t *testing.T) {
 	c := threeNamespaces(t)
-	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "cm", "secrets/tls:n=c", "-n", "b,a", "--image", "i:1", "--", "./x")
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "cm", "secrets/tls:n=c", "-n", "b,a", "--name", "x", "--image", "i:1", "--", "./x")
 	for _, want := range []string{"name: x\n  namespace: a\nrules:", "name: hark:a:x\n  namespace: b\nrules:", "name: hark:a:x\n  namespace: c\nrules:", "- secrets/tls:n=c\n", "- --namespace=a,b\n"} {
 		if !strings.Contains(got.out, want) || strings.Contains(got.out, "ClusterRole") {
 			t.Errorf("want %q and no ClusterRole in\n%s", want, got)

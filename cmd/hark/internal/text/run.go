@@ -147,3 +147,12 @@ stdout 的最后一行可以是 {"requeueAfter":"30s"} 或 {"park":"原因"}；�
 	NoAnswerYet    = message("the API server has not answered yet", "API server 尚未响应")
 	ListingObjects = message("not all objects are listed yet", "尚未列出全部对象")
 )
+
+// Messages of --related.
+var (
+	BadRelated      = message("--related must be owned=TYPE, namespace=TYPE or all=TYPE, not {value}", "--related 应写成 owned=TYPE、namespace=TYPE 或 all=TYPE，而不是 {value}")
+	RelatedNeedsAdd = message("--related needs add in --on: a related change runs the objects that a start would run",
+		"使用 --related 时 --on 必须包含 add：关联对象变化后，只处理启动时会处理的对象")
+	RelatedNotRecorded = message("--related and --record exclude each other: a replay has no related objects", "--related 不能与 --record 同时使用：重放时没有关联对象")
+	RelatedScope       = message("--related {relation} cannot join {kind} and {other}: a type is cluster-scoped", "--related {relation} 无法关联 {kind} 和 {other}：其中有不属于命名空间的类型")
+)

@@ -28,7 +28,7 @@ type Program interface {
 
 // Options of an Engine. Program and the functions whose names begin with On are required.
 type Options struct {
-	// Options of the controller. The engine sets Reconcile, FromEvents, Ignore and Restore.
+	// Options of the controller. The engine sets Reconcile, FromEvents, ReadsRelated, Ignore and Restore.
 	controller.Options
 	Program Program
 	// On has the types of changes that cause runs.
@@ -36,6 +36,8 @@ type Options struct {
 	// When selects the changes that cause runs, by the states after and before. A state is nil if
 	// the object does not exist. A nil When selects all.
 	When func(object, old map[string]any) (bool, error)
+	// Relations has the relations of all calls of AddRelated.
+	Relations []Relation
 	// Finite means that the engine ends by itself. RequeueAfter is then ignored and every try counts
 	// for MaxTries, so that no program can keep the engine running.
 	Finite bool
@@ -57,6 +59,10 @@ type Engine struct {
 	*controller.Controller
 	options Options
 	fail    context.CancelCauseFunc // set by Run
+
+	adding  sync.Mutex // guards the fields below until Sync; then they are only read
+	primary []*controller.Source
+	related map[Relation][]*controller.Source
 }
 
 // errPanicked is wrapped by the error of Run after a panic, which is a bug of the tool.
@@ -64,9 +70,10 @@ var errPanicked = errors.New("engine: a run panicked")
 
 // New returns an engine. It does nothing before Run.
 func New(o Options) *Engine {
-	e := &Engine{options: o}
+	e := &Engine{options: o, related: map[Relation][]*controller.Source{}}
 	core := o.Options
 	core.Reconcile, core.FromEvents, core.Restore, core.Loops.Throttle = e.reconcile, true, o.State.failures(), true
+	core.ReadsRelated = len(o.Relations) > 0
 	core.Ignore = map[observe.Absence]bool{observe.Deleted: !o.On[watch.EventDeleted], observe.Unselected: !o.On[hook.Unselected]}
 	core.OnEnd = func(r *controller.Reconcile) {
 		if p, ok := errors.AsType[*workqueue.PanicError](r.Err); ok {

@@ -5,8 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/internal/controller"
@@ -18,30 +16,27 @@ import (
 
 // buildRequest makes the program's input.
 func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile) (*hook.Request, error) {
-	object, err := follow.Decode(*r.Kind, r.Object)
+	object, err := e.decode(*r.Kind, r.Object)
 	if err != nil {
 		return nil, err
 	}
-	last, _ := follow.Decode(*r.Kind, r.Last) // a malformed last state is left out; the deletion still counts
-	if !e.options.ManagedFields {
-		unstructured.RemoveNestedField(object, "metadata", "managedFields")
-		unstructured.RemoveNestedField(last, "metadata", "managedFields")
+	last, _ := e.decode(*r.Kind, r.Last) // a malformed last state is left out; the deletion still counts
+	related, err := e.relatedObjects(cmp.Or(r.Object, r.Last))
+	if err != nil {
+		return nil, err
 	}
 	request := &hook.Request{
 		Schema: hook.Schema, Type: TypeOf(r), Object: object, Last: last, Attempt: r.Tries, Merged: -1,
-		Key: hook.Key{
-			APIVersion: r.Kind.GVK.GroupVersion().String(), Kind: r.Kind.GVK.Kind, Resource: r.Key.Resource,
-			Namespace: r.Key.Namespace, Name: r.Key.Name,
-		},
+		Key: requestKey(r.Kind, r.Item), Related: related,
 	}
 	for _, c := range r.Causes {
 		if c.Kind == nil { // nothing has changed
 			c.Old, c.New, c.Type = cmp.Or(r.Object, r.Last), r.Object, watch.EventModified
 		}
-		if c.New == nil {
+		if c.New == nil && !isRelated(&c, r) {
 			c.Type = request.Type
 		}
-		request.Causes = append(request.Causes, e.describeCause(&c, r.Kind))
+		request.Causes = append(request.Causes, e.describeCause(&c, r))
 		request.Merged += 1 + c.Merged
 	}
 	if deadline, ok := ctx.Deadline(); ok {
@@ -57,14 +52,14 @@ func TypeOf(r *controller.Reconcile) watch.EventType {
 		return hook.Unselected
 	case r.Object == nil:
 		return watch.EventDeleted
-	case slices.ContainsFunc(r.Causes, func(c observe.Cause) bool { return c.Type == watch.EventAdded }):
+	case slices.ContainsFunc(r.Causes, func(c observe.Cause) bool { return c.Type == watch.EventAdded && !isRelated(&c, r) }):
 		return watch.EventAdded
 	}
 	return watch.EventModified
 }
 
 // describeCause returns a cause as the program gets it.
-func (e *Engine) describeCause(c *observe.Cause, kind *kube.Kind) hook.Cause {
+func (e *Engine) describeCause(c *observe.Cause, r *controller.Reconcile) hook.Cause {
 	described := hook.Cause{Type: c.Type, Cause: string(c.Reason), Time: c.Received.UTC(), Own: e.IsOwn(c)}
 	if c.Reason == observe.ReasonProgram {
 		described.Cause = string(observe.ReasonRequeue)
@@ -72,13 +67,25 @@ func (e *Engine) describeCause(c *observe.Cause, kind *kube.Kind) hook.Cause {
 	if newest := cmp.Or(c.New, c.Old); newest != nil {
 		described.ResourceVersion = newest.ResourceVersion()
 	}
-	if c.Type != watch.EventModified {
+	if isRelated(c, r) {
+		described.Key = new(requestKey(c.Kind, c.Key))
+	}
+	if c.Type != watch.EventModified || described.Key != nil {
 		return described
 	}
-	old, _ := follow.Decode(*kind, c.Old) // a state that cannot be read has no diff
-	object, _ := follow.Decode(*kind, c.New)
+	old, _ := follow.Decode(*r.Kind, c.Old) // a state that cannot be read has no diff
+	object, _ := follow.Decode(*r.Kind, c.New)
 	if object != nil && old != nil {
 		described.Diff = new(append([]diff.Change{}, diff.Compare(old, object)...))
 	}
 	return described
+}
+
+// isRelated reports whether a cause is the change of another object.
+func isRelated(c *observe.Cause, r *controller.Reconcile) bool {
+	return c.Kind != nil && (c.Key != r.Item || c.Kind.String() != r.Key.Resource)
+}
+
+func requestKey(kind *kube.Kind, k watch.Key) hook.Key {
+	return hook.Key{APIVersion: kind.GVK.GroupVersion().String(), Kind: kind.GVK.Kind, Resource: kind.String(), Namespace: k.Namespace, Name: k.Name}
 }

@@ -61,6 +61,8 @@ type Options struct {
 	// or resource, or for new credentials. Lost connections are still
 	// re-established.
 	NoWait bool
+	// OptionalNames accepts silently that a named object does not exist, also with NoWait.
+	OptionalNames bool
 	// Tries is how often a target's first list may fail before Run returns a
 	// *RefusedError; 0 means no limit.
 	Tries int

@@ -130,7 +130,7 @@ func (s *stream) waitInitialPrinted(ctx context.Context, i *informer.Informer, h
 	if handler.WaitSync(ctx) != nil {
 		return // ctx has ended
 	}
-	if s.name != "" && i.Store().Len() == 0 {
+	if s.name != "" && i.Store().Len() == 0 && !s.follower.options.OptionalNames {
 		if s.follower.options.NoWait {
 			s.cancel(&RefusedError{Err: &watch.Error{
 				Type: watch.ErrorNotFound, Code: http.StatusNotFound, Message: fmt.Sprintf("%s %q not found", s.kind, s.name),

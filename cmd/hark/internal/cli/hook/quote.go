@@ -33,11 +33,30 @@ func truncate(text string) string {
 	return text
 }
 
-// redactSecret returns a text without the old and new values of the request's Secret. The text is
-// unchanged for other kinds, and if r is nil.
+// redactSecret returns a text without the old and new values of the request's Secret, and
+// without those of related Secrets. r may be nil.
 func (r *Request) redactSecret(text string) string {
-	if r == nil || r.Key.APIVersion != "v1" || r.Key.Kind != "Secret" || text == "" {
+	if r == nil || text == "" {
 		return text
+	}
+	versions := r.secretVersions()
+	for _, objects := range r.Related {
+		for _, o := range objects {
+			if o["apiVersion"] == "v1" && o["kind"] == "Secret" {
+				versions = append(versions, o)
+			}
+		}
+	}
+	if len(versions) == 0 {
+		return text
+	}
+	return redact.Text(text, versions...)
+}
+
+// secretVersions returns the known states of the request's object if it is a Secret.
+func (r *Request) secretVersions() []map[string]any {
+	if r.Key.APIVersion != "v1" || r.Key.Kind != "Secret" {
+		return nil
 	}
 	versions := []map[string]any{r.Object, r.Last}
 	for _, c := range r.Causes {
@@ -52,7 +71,7 @@ func (r *Request) redactSecret(text string) string {
 			}
 		}
 	}
-	return redact.Text(text, versions...)
+	return versions
 }
 
 // redactAnswer replaces the values of the request's Secret in the texts of an answer.

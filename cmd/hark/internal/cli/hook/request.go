@@ -44,6 +44,8 @@ type Cause struct {
 	Cause           string    `json:"cause"`
 	ResourceVersion string    `json:"resourceVersion"`
 	Time            time.Time `json:"time"` // when it arrived, in UTC
+	// Key is set for the change of a related object, which has no Diff.
+	Key *Key `json:"key,omitempty"`
 	// Own is true if the program made the change, according to its field manager.
 	Own bool `json:"own,omitempty"`
 	// Diff lists the changed fields of a modification, and is then never null. Other
@@ -62,6 +64,8 @@ type Request struct {
 	// Last is the last known state of a deleted object. It is null if no state is
 	// known, and for existing objects.
 	Last map[string]any `json:"last"`
+	// Related has the objects of each relation of --related. No list is null.
+	Related map[string][]map[string]any `json:"related,omitempty"`
 	// Causes are the changes since the last successful run, in order. If there are
 	// many, the last entry stands for all newer changes, and its diff covers them.
 	Causes []Cause `json:"causes"`

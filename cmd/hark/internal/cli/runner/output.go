@@ -285,7 +285,11 @@ func (d *dryRun) Run(_ context.Context, r *hook.Request) (hook.Result, error) {
 	}
 	var causes []string
 	for _, c := range r.Causes {
-		causes = append(causes, string(c.Type)+" ("+c.Cause+")")
+		cause := string(c.Type) + " (" + c.Cause + ")"
+		if c.Key != nil {
+			cause = c.Key.String() + " " + cause
+		}
+		causes = append(causes, cause)
 	}
 	env := d.output.env
 	line := env.Say(text.WouldRun, "key", r.Key.String(), "command", strings.Join(words, " "), "causes", env.Lang.List(causes))

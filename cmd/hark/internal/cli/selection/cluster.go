@@ -86,6 +86,28 @@ func (c *Cluster) AwaitTargets(ctx context.Context, forever bool) ([]ResolvedTar
 	return found, err
 }
 
+// AwaitKinds is AwaitTargets, but also waits until no kind is missing.
+func (c *Cluster) AwaitKinds(ctx context.Context, forever bool, onMissing MissingFunc) ([]ResolvedTarget, error) {
+	for {
+		found, err := c.AwaitTargets(ctx, forever)
+		i := slices.IndexFunc(found, func(f ResolvedTarget) bool { return f.Missing != nil })
+		if err != nil || i < 0 {
+			return found, err
+		}
+		if _, err := c.kindResolver(found[i], onMissing)(ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// WithTargets returns the same connection with other targets. The selectors of the flags do not apply to them.
+func (c *Cluster) WithTargets(targets []Target) *Cluster {
+	other, flags := *c, *c.flags
+	flags.Selector, flags.FieldSelector = "", ""
+	other.Targets, other.flags = targets, &flags
+	return &other
+}
+
 func (c *Cluster) resolveAndCheck(ctx context.Context) ([]ResolvedTarget, error) {
 	found, err := c.ResolveTargets(ctx)
 	if err != nil {

@@ -2,8 +2,11 @@
 package manifest
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"maps"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +19,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -34,9 +38,10 @@ import (
 // options are the flags of "hark manifest" in addition to those of "hark
 // run".
 type options struct {
-	run         *run.Options
-	name, image string
-	replicas    int32
+	run                *run.Options
+	name, image        string
+	replicas           int32
+	allow, scriptPaths []string
 }
 
 // notInPod are flags of "hark run" that make no sense in a Deployment, or that the
@@ -63,10 +68,15 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 			cmd.Flags().AddFlag(flag)
 		}
 	})
-	cmd.Flags().StringVar(&f.name, "name", "", env.Pick("`Name` of all objects; by default that of CMD",
-		"所有对象的`名字`；默认取自 CMD"))
+	cmd.Flags().StringVar(&f.name, "name", "", env.Pick("`Name` of all objects; by default that of CMD and the first type",
+		"所有对象的`名字`；默认由 CMD 和第一个资源类型组成"))
 	cmd.Flags().StringVar(&f.image, "image", "", env.Pick("`Image` that contains hark and CMD", "含有 hark 和 CMD 的`镜像`"))
 	cmd.Flags().Int32Var(&f.replicas, "replicas", 2, env.Pick("`Number` of pods", "Pod 的`数量`"))
+	cmd.Flags().StringArrayVar(&f.allow, "allow", nil, env.Pick("Give CMD a permission, `VERBS=TYPE`, such as get,patch=deploy; can be repeated",
+		"授予 CMD 权限：`VERBS=TYPE`，如 get,patch=deploy；可重复指定"))
+	cmd.Flags().StringArrayVar(&f.scriptPaths, "script", nil, env.Pick("Ship this `file` in a ConfigMap, into the working directory of CMD; can be repeated",
+		"通过 ConfigMap 把此`文件`放入 CMD 的工作目录；可重复指定"))
+	cmdutil.CompletePaths(cmd, "script")
 	cmd.Flags().Lookup("namespace").Usage = env.Pick("`Namespaces` to watch; the pods run in the alphabetically first. By default that of the context",
 		"要监听的`命名空间`，Pod 部署在按字母排序的第一个里；默认用 context 中的")
 	cmd.ValidArgsFunction = all.ValidArgsFunction
@@ -93,24 +103,41 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []stri
 	if f.replicas < 1 {
 		return cmdutil.UsageError(fmt.Sprintf("--replicas must be at least 1, not %d", f.replicas), env.TryHelp(cmd))
 	}
-	if f.name == "" {
-		base, _ := hook.Command{Path: program[0], Args: program[1:]}.ProgramName()
-		f.name = run.Slug(strings.TrimSuffix(base, filepath.Ext(base)))
+	base, named := hook.Command{Path: program[0], Args: program[1:]}.ProgramName()
+	job := run.Slug(strings.TrimSuffix(base, filepath.Ext(base)))
+	if f.name == "" && (!named || job == "") {
+		return cmdutil.UsageError(env.Say(text.NoName, "program", base), env.TryHelp(cmd))
 	}
-	if wrong := validation.IsDNS1123Label(f.name); len(wrong) > 0 {
+	if wrong := validation.IsDNS1123Label(f.name); f.name != "" && len(wrong) > 0 {
 		return cmdutil.UsageError(fmt.Sprintf("--name %q: %s", f.name, strings.Join(wrong, ", ")), env.TryHelp(cmd))
+	}
+	m := manifestBuilder{options: f, grants: make([]grant, len(f.allow))}
+	for i, value := range f.allow {
+		if m.grants[i], err = parseGrant(env, value); err != nil {
+			return cmdutil.AsUsageError(env, cmd, err)
+		}
+	}
+	if m.scripts, err = readScripts(env, f.scriptPaths, program); err != nil {
+		return cmdutil.AsUsageError(env, cmd, err)
 	}
 	cluster, err := selection.Connect(env, f.run.Selection, targets)
 	if err != nil {
 		return err
 	}
 	defer cluster.Client.CloseIdle()
-	found, err := cluster.ResolveTargets(cmd.Context())
+	primary, err := cluster.ResolveTargets(cmd.Context())
 	if err != nil {
 		return err
 	}
-	m := manifestBuilder{options: f, namespace: cluster.DefaultNamespace, labels: map[string]string{"app.kubernetes.io/name": f.name}}
-	documents, err := m.yamlDocuments(env, found, f.podArguments(cmd, args[:cmd.ArgsLenAtDash()], program))
+	if err := m.resolveGrants(cmd.Context(), env, cluster, primary); err != nil {
+		return err
+	}
+	if f.name == "" {
+		name := job + "-" + primary[0].Kind.GVR.Resource
+		f.name = strings.TrimRight(name[:min(len(name), validation.DNS1123LabelMaxLength)], "-")
+	}
+	m.namespace, m.labels = cluster.DefaultNamespace, map[string]string{"app.kubernetes.io/name": f.name}
+	documents, err := m.yamlDocuments(env, f.podArguments(cmd, args[:cmd.ArgsLenAtDash()], program))
 	if err != nil {
 		return err
 	}
@@ -132,17 +159,21 @@ func (f *options) podArguments(cmd *cobra.Command, types, program []string) []st
 	args := append([]string{"run"}, types...)
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		switch flag.Name {
-		case "namespace", "name", "image", "replicas":
+		case "namespace", "name", "image", "replicas", "allow", "script":
 			return
 		}
 		if flag.Annotations[connect.FlagAnnotation] != nil {
 			return
 		}
-		value := flag.Value.String()
+		values := []string{flag.Value.String()}
 		if list, ok := flag.Value.(pflag.SliceValue); ok {
-			value = strings.Join(list.GetSlice(), ",")
+			if values = list.GetSlice(); flag.Value.Type() != "stringArray" { // its values may have commas
+				values = []string{strings.Join(values, ",")}
+			}
 		}
-		args = append(args, "--"+flag.Name+"="+value)
+		for _, value := range values {
+			args = append(args, "--"+flag.Name+"="+value)
+		}
 	})
 	if namespaces := f.run.Selection.Connection.Namespaces; len(namespaces) > 1 { // one is the pod's own
 		args = append(args, "--namespace="+strings.Join(namespaces, ","))
@@ -162,6 +193,28 @@ type manifestBuilder struct {
 	*options
 	namespace string
 	labels    map[string]string
+	grants    []grant
+	scripts   map[string]string // contents by file name
+}
+
+// resolveGrants looks up the targets of --allow, and adds a grant for all that hark watches.
+func (d *manifestBuilder) resolveGrants(ctx context.Context, env *cmdutil.Env, cluster *selection.Cluster, primary []selection.ResolvedTarget) (err error) {
+	watched := slices.Clone(primary)
+	for _, r := range d.run.Relations() {
+		related, err := d.run.RelatedCluster(cluster, r, primary).ResolveTargets(ctx)
+		if err = cmp.Or(err, run.CheckScopes(env, r, primary, related)); err != nil {
+			return err
+		}
+		watched = append(watched, related...)
+	}
+	d.run.Selection.ListOnly = true // the program may use kinds that cannot be watched
+	for i, g := range d.grants {
+		if d.grants[i].found, err = cluster.WithTargets(g.targets).ResolveTargets(ctx); err != nil {
+			return err
+		}
+	}
+	d.grants = slices.Insert(d.grants, 0, grant{verbs: []string{"list", "watch"}, found: watched})
+	return nil
 }
 
 // objectMeta returns the metadata of an object with the deployment's name.
@@ -170,8 +223,8 @@ func (d *manifestBuilder) objectMeta() metav1.ObjectMeta {
 }
 
 // yamlDocuments returns the objects as YAML.
-func (d *manifestBuilder) yamlDocuments(env *cmdutil.Env, found []selection.ResolvedTarget, args []string) ([]byte, error) {
-	rights := d.rbacRules(found)
+func (d *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte, error) {
+	rights := d.rbacRules()
 	everywhere := rights[metav1.NamespaceAll]
 	delete(rights, metav1.NamespaceAll)
 	objects := []runtime.Object{&corev1.ServiceAccount{TypeMeta: typeMeta("v1", "ServiceAccount"), ObjectMeta: d.objectMeta()}}
@@ -204,7 +257,11 @@ func (d *manifestBuilder) yamlDocuments(env *cmdutil.Env, found []selection.Reso
 				RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: meta.Name},
 			})
 	}
-	objects = append(objects, d.disruptionBudget(), d.deploymentObject(args))
+	deployment := d.deploymentObject(args)
+	if len(d.scripts) > 0 {
+		objects = append(objects, d.mountScripts(&deployment.Spec.Template))
+	}
+	objects = append(objects, d.disruptionBudget(), deployment)
 
 	out := []byte("# " + env.Say(text.ManifestRights) + "\n")
 	for _, object := range objects {
@@ -256,21 +313,23 @@ func (d *manifestBuilder) leaseNames() []string {
 	return names
 }
 
-// rbacRules returns the smallest set of RBAC rules for hark by namespace; "" is the cluster.
-func (d *manifestBuilder) rbacRules(found []selection.ResolvedTarget) map[string][]rbacv1.PolicyRule {
+// rbacRules returns the smallest set of RBAC rules by namespace; "" is the cluster.
+func (d *manifestBuilder) rbacRules() map[string][]rbacv1.PolicyRule {
 	rules := map[string][]rbacv1.PolicyRule{}
 	rules[d.namespace] = []rbacv1.PolicyRule{{
 		APIGroups: []string{coordinationv1.GroupName}, Resources: []string{"leases"}, ResourceNames: d.leaseNames(),
 		Verbs: []string{"get", "list", "watch", "update"},
 	}}
-	for _, f := range found {
-		rule := rbacv1.PolicyRule{
-			APIGroups: []string{f.Kind.GVR.Group}, Resources: []string{f.Kind.GVR.Resource}, Verbs: []string{"list", "watch"},
+	for _, g := range d.grants {
+		for _, f := range g.found {
+			rule := rbacv1.PolicyRule{
+				APIGroups: []string{f.Kind.GVR.Group}, Resources: []string{path.Join(f.Kind.GVR.Resource, g.subresource)}, Verbs: g.verbs,
+			}
+			if f.Target.Name != "" {
+				rule.ResourceNames = []string{f.Target.Name}
+			}
+			rules[f.Namespace] = append(rules[f.Namespace], rule)
 		}
-		if f.Target.Name != "" {
-			rule.ResourceNames = []string{f.Target.Name}
-		}
-		rules[f.Namespace] = append(rules[f.Namespace], rule)
 	}
 	return rules
 }
@@ -299,7 +358,15 @@ func (d *manifestBuilder) deploymentObject(args []string) *appsv1.Deployment {
 		Name: "hark", Image: d.image, Command: []string{"hark"}, Args: args,
 		Env: []corev1.EnvVar{{Name: "POD_NAME", ValueFrom: &corev1.EnvVarSource{
 			FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.name"},
-		}}},
+		}}, {Name: "HOME", Value: "/tmp"}}, // for the cache of kubectl
+		Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{
+			corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi"),
+		}},
+		SecurityContext: &corev1.SecurityContext{ // the Pod Security Standard "restricted"
+			RunAsNonRoot: new(true), RunAsUser: new(int64(65532)), AllowPrivilegeEscalation: new(false),
+			Capabilities:   &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
+		},
 		Ports:         []corev1.ContainerPort{{Name: "health", ContainerPort: d.healthPort()}},
 		LivenessProbe: probe("/healthz"), ReadinessProbe: probe("/readyz"),
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/dashserver"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/recordfile"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/runner"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
@@ -24,6 +25,9 @@ type Options struct {
 	Dash      *dashserver.Flags
 	Replicas  ReplicaFlags
 	health    string
+
+	relatedArgs []string
+	related     map[engine.Relation][]selection.Target // set by ParseArgs
 }
 
 // NewCommand is "hark run".
@@ -45,6 +49,9 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Options {
 	f := &Options{Selection: selection.AddFlags(env, cmd), Program: &runner.Flags{}, recording: recordfile.AddRecordFlag(env, cmd), Dash: dashserver.AddFlags(env, cmd, "", false)}
 	cmd.Flags().StringVar(&f.health, "health", "", env.Pick("Serve /healthz, /readyz and /metrics at this `address`, such as :8080; hark is ready when all objects are known",
 		"在此`地址`（如 :8080）提供 /healthz、/readyz 和 /metrics；列出全部对象后即为就绪"))
+	cmd.Flags().StringArrayVar(&f.relatedArgs, "related", nil, env.Pick("Give CMD further objects, and run it when they change: `RELATION=TYPE`; RELATION is owned, namespace or all; can be repeated",
+		"把关联对象一并传给 CMD，它们变化时也会运行：`RELATION=TYPE`；RELATION 为 owned、namespace 或 all；可重复指定"))
+	cmdutil.CompleteFlag(cmd, "related", cobra.FixedCompletions([]string{"owned=", "namespace=", "all="}, cobra.ShellCompDirectiveNoSpace|cobra.ShellCompDirectiveNoFileComp))
 	f.Selection.ByKey = true
 	f.Program.AddTo(env, cmd)
 	f.Replicas.add(env, cmd)
@@ -69,7 +76,7 @@ func (f *Options) ParseArgs(env *cmdutil.Env, cmd *cobra.Command, args []string)
 	if targets, err = f.Selection.ParseArgs(args[:dash]); err != nil {
 		return nil, nil, cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	}
-	return targets, args[dash:], cmp.Or(f.recording.Check(env, cmd), f.Replicas.check(env, cmd))
+	return targets, args[dash:], cmp.Or(f.parseRelated(env, cmd), f.recording.Check(env, cmd), f.Replicas.check(env, cmd))
 }
 
 // run checks the flags and arguments, then runs the program until the command's context ends.
@@ -87,7 +94,7 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 		return err
 	}
 	defer c.runner.Unlock()
-	c.runner.Options.ManagedFields = f.Selection.ManagedFields
+	c.runner.Options.ManagedFields, c.runner.Options.Relations = f.Selection.ManagedFields, f.Relations()
 	c.runner.KillAfter = f.Replicas.killAfter(c.runner.KillAfter)
 	ctx, cancel, err := env.CommandContext(cmd, *f.Selection.Limit)
 	if err != nil {

@@ -33,6 +33,7 @@ type clusterSource struct {
 	runner   *runner.Runner
 	cluster  *selection.Cluster
 	found    []selection.ResolvedTarget
+	related  map[engine.Relation][]selection.ResolvedTarget
 	board    *dashserver.Server
 	health   *health           // nil without --health
 	recorder *record.Recorder  // nil without --record
@@ -52,7 +53,7 @@ func (c *clusterSource) run(ctx context.Context) error {
 	if err := c.runner.ClaimState(c.stateScope()); err != nil {
 		return err
 	}
-	if c.found, err = c.cluster.AwaitTargets(ctx, !c.flags.Program.Once); err != nil {
+	if err := c.resolveTargets(ctx); err != nil {
 		if c.flags.Program.Once && cmdutil.IgnoreEnd(ctx, err) == nil {
 			return c.runner.UndoneError(c.env.Say(text.RunIncomplete))
 		}
@@ -115,8 +116,13 @@ func (c *clusterSource) printBanner() {
 
 // Feed implements runner.Source.
 func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	var left atomic.Int64 // targets whose existing objects have not all arrived
 	left.Store(int64(len(c.found)))
+	for _, found := range c.related {
+		left.Add(int64(len(found)))
+	}
 	var kinds sync.Map // that have objects
 	options := c.cluster.FollowOptions(c.recorder)
 	options.Say = func(line string) { c.health.recordConnectionNotice(line); c.env.Log(line) }
@@ -142,9 +148,15 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 		if _, known := shown.LoadOrStore(resource, true); !known && c.board.Dashboard != nil {
 			runs.Attach(c.board.Dashboard, resource)
 		}
-		return runs.AddSource(runs.Source(source, i))
+		return runs.AddPrimary(source, i)
+	}
+	var following sync.WaitGroup
+	for r := range c.related {
+		following.Go(func() { cancel(c.followRelated(ctx, runs, r, options)) })
 	}
 	err := follow.New(options).Run(ctx, c.cluster.FollowTargets(c.found, c.reportMissing))
+	cancel(err)
+	following.Wait()
 	if refused, ok := errors.AsType[*follow.RefusedError](err); ok && refused.Err.Type == watch.ErrorUnavailable {
 		return &connect.ServerError{Host: c.cluster.Client.Config().Host, Err: refused.Err}
 	}

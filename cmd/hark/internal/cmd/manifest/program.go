@@ -1,0 +1,85 @@
+package manifest
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// grant allows verbs on targets.
+type grant struct {
+	verbs       []string
+	subresource string
+	targets     []selection.Target
+	found       []selection.ResolvedTarget
+}
+
+var knownVerbs = strings.Fields("get list watch create update patch delete deletecollection bind escalate impersonate use")
+
+// parseGrant reads VERB,…=TYPE[/NAME][:n=NS,…][:sub=SUBRESOURCE].
+func parseGrant(env *cmdutil.Env, value string) (g grant, err error) {
+	verbs, arg, _ := strings.Cut(value, "=")
+	arg, subresource, hasSubresource := strings.Cut(arg, ":sub=")
+	g.verbs, g.subresource = strings.Split(verbs, ","), subresource
+	if g.targets, err = selection.ParseTargets([]string{arg}); err != nil ||
+		strings.Contains(arg, ":l=") || strings.Contains(arg, ":f=") || // RBAC has no selectors
+		hasSubresource && len(validation.IsDNS1123Label(subresource)) > 0 ||
+		slices.ContainsFunc(g.verbs, func(verb string) bool { return !slices.Contains(knownVerbs, verb) }) {
+		return g, errors.New(env.Say(text.BadAllow, "value", value, "verbs", strings.Join(knownVerbs, ",")))
+	}
+	return g, nil
+}
+
+// maxScriptBytes leaves room for escapes: "kubectl apply" copies an object to an annotation of at most 256 KiB.
+const maxScriptBytes = 128 << 10
+
+// readScripts returns the contents of files by their base names.
+func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, error) {
+	scripts, size := map[string]string{}, 0
+	for _, path := range paths {
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return nil, fmt.Errorf("--script: %w", err)
+		}
+		name := filepath.Base(path)
+		_, taken := scripts[name]
+		switch size += len(content); {
+		case taken || len(validation.IsConfigMapKey(name)) > 0:
+			return nil, errors.New(env.Say(text.BadScriptName, "file", path))
+		case size > maxScriptBytes || !utf8.Valid(content):
+			return nil, errors.New(env.Say(text.BadScriptContent, "file", path))
+		case program[0] == name || slices.ContainsFunc(program, func(word string) bool {
+			return filepath.Clean(word) == filepath.Clean(path) && filepath.Clean(word) != name
+		}):
+			return nil, errors.New(env.Say(text.BadScriptPath, "file", name))
+		}
+		scripts[name] = string(content)
+	}
+	return scripts, nil
+}
+
+// mountScripts makes the scripts the working directory of the pods, and returns their ConfigMap.
+// A change of a script starts a rollout.
+func (d *manifestBuilder) mountScripts(pod *corev1.PodTemplateSpec) *corev1.ConfigMap {
+	scripts := &corev1.ConfigMap{TypeMeta: typeMeta("v1", "ConfigMap"), ObjectMeta: d.objectMeta(), Data: d.scripts}
+	scripts.Name += "-scripts"
+	pod.Annotations = map[string]string{"checksum/scripts": fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", d.scripts)))}
+	pod.Spec.Volumes = []corev1.Volume{{Name: "scripts", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
+		LocalObjectReference: corev1.LocalObjectReference{Name: scripts.Name}, DefaultMode: new(int32(0o555)),
+	}}}}
+	container := &pod.Spec.Containers[0]
+	container.WorkingDir, container.VolumeMounts = "/scripts", []corev1.VolumeMount{{Name: "scripts", MountPath: "/scripts"}}
+	return scripts
+}
