@@ -139,5 +139,5 @@ func TestRelated_namesTheCauseInADryRun(t *testing.T) {
 	hark := c.runRelated("pods --dry-run --related all=secrets")
 	hark.prints("ADDED (initial)")
 	c.createSecret("default", "source")
-	hark.prints("secrets/default/source ADDED (watch)")
+	hark.prints("    secrets/default/source ADDED\n")
 }

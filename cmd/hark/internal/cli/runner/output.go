@@ -153,9 +153,12 @@ func (o *reporter) printHotLoop(r *hook.Request, l *observe.Loop) {
 	o.env.Log(string(block) + "try: " + try)
 }
 
-// appendChanges appends a line for each changed field of a request.
+// appendChanges appends a line for each changed field and each changed related object of a request.
 func appendChanges(block []byte, r *hook.Request) []byte {
 	for _, c := range r.Causes {
+		if c.Key != nil {
+			block = fmt.Appendf(block, "    %s %s\n", text.Printable(c.Key.String()), c.Type)
+		}
 		if c.Diff != nil {
 			for _, change := range maskSecrets(r, *c.Diff) {
 				block = printer.AppendChange(block, change)
@@ -285,11 +288,7 @@ func (d *dryRun) Run(_ context.Context, r *hook.Request) (hook.Result, error) {
 	}
 	var causes []string
 	for _, c := range r.Causes {
-		cause := string(c.Type) + " (" + c.Cause + ")"
-		if c.Key != nil {
-			cause = c.Key.String() + " " + cause
-		}
-		causes = append(causes, cause)
+		causes = append(causes, string(c.Type)+" ("+c.Cause+")")
 	}
 	env := d.output.env
 	line := env.Say(text.WouldRun, "key", r.Key.String(), "command", strings.Join(words, " "), "causes", env.Lang.List(causes))
