@@ -21,13 +21,13 @@ var layers = [][]string{
 	{"internal/delta", "internal/store", "internal/reflector"},
 	{"informer"},
 	{"kube"},
-	{"informer/factory", "replicas"},
+	{"informer/factory", "informer/compact", "replicas"},
 	{"observe"},
 	{"internal/controller"},
 	{"."},
 	{"harktest/...", "observe/dash/...", "observe/metrics", "observe/tracing", "observe/record"},
 	{"observe/record/recordtest", "internal/testing/...", "internal/compat"},
-	{"cmd/...", "examples/...", "lessons/..."},
+	{"cmd/...", "controllerruntime/...", "examples/...", "lessons/..."},
 	{"test/..."},
 }
 

@@ -1,0 +1,230 @@
+// Package harkcache makes the cache of a controller-runtime manager smaller:
+//
+//	mgr, err := ctrl.NewManager(cfg, ctrl.Options{NewCache: harkcache.New})
+//
+// The cache is still controller-runtime's, with client-go's informers. They store compact bytes, and a
+// read decodes an object instead of copying it. docs/adopt.md has the gains and the differences.
+package harkcache
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"reflect"
+	goruntime "runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/rest"
+	toolscache "k8s.io/client-go/tools/cache"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/gocampus/hark/informer/compact"
+)
+
+// New is like cache.New, with the same options and errors. These kinds stay decoded, and the logger
+// "harkcache" says so once for each:
+//   - typed objects that are not from k8s.io/api, such as custom resources;
+//   - kinds with UnsafeDisableDeepCopy, in the options or in a read;
+//   - kinds for which Options.NewInformer does not return the result of NewInformer;
+//   - all kinds while client-go's mutation detector or inconsistency detector is on.
+func New(config *rest.Config, options cache.Options) (_ cache.Cache, err error) {
+	if options.HTTPClient == nil {
+		named := rest.CopyConfig(config)
+		named.UserAgent = cmp.Or(named.UserAgent, rest.DefaultKubernetesUserAgent())
+		if options.HTTPClient, err = rest.HTTPClientFor(named); err != nil {
+			return nil, fmt.Errorf("create the HTTP client: %w", err)
+		}
+	}
+	httpClient := *options.HTTPClient
+	if httpClient.Transport == nil {
+		httpClient.Transport = http.DefaultTransport
+	}
+	httpClient.Transport = compact.Transport(httpClient.Transport)
+	c := &compactCache{
+		scheme: cmp.Or(options.Scheme, scheme.Scheme), userInformer: options.NewInformer,
+		noCopy: map[schema.GroupVersionKind]bool{}, defaultNoCopy: disablesDeepCopy(options, cache.ByObject{}),
+	}
+	for obj, byObject := range options.ByObject {
+		gvk, _ := apiutil.GVKForObject(obj, c.scheme) // cache.New returns the error
+		c.noCopy[gvk] = c.noCopy[gvk] || disablesDeepCopy(options, byObject)
+	}
+	options.HTTPClient, options.NewInformer = &httpClient, c.newInformer
+	if c.Cache, err = cache.New(config, options); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// disablesDeepCopy reports whether a kind may be read without a copy in any namespace, or in the cluster scope.
+func disablesDeepCopy(o cache.Options, kind cache.ByObject) bool {
+	namespaces := kind.Namespaces
+	if len(namespaces) == 0 && ptr.Deref(cmp.Or(kind.UnsafeDisableDeepCopy, o.DefaultUnsafeDisableDeepCopy), false) {
+		return true
+	}
+	if namespaces == nil {
+		namespaces = o.DefaultNamespaces
+	}
+	for name, config := range namespaces {
+		if ptr.Deref(cmp.Or(config.UnsafeDisableDeepCopy, kind.UnsafeDisableDeepCopy,
+			o.DefaultNamespaces[name].UnsafeDisableDeepCopy, o.DefaultUnsafeDisableDeepCopy), false) {
+			return true
+		}
+	}
+	return false
+}
+
+// NewInformer is for programs that set cache.Options.NewInformer beside New. Their function calls it
+// instead of client-go's NewSharedIndexInformer, and returns the result. It may change lw, so each object is
+// encoded again. If it wraps the result, a List decodes all objects before it matches their labels.
+func NewInformer(lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
+	k := &kindState{name: fmt.Sprintf("%T", example)}
+	return k.newInformer(lw, example, compact.Options{ResyncPeriod: resync, Indexers: indexers})
+}
+
+// newInformer returns a compact informer where it can, and otherwise client-go's.
+func (k *kindState) newInformer(lw toolscache.ListerWatcher, example runtime.Object, o compact.Options) toolscache.SharedIndexInformer {
+	o.StripsManagedFields = stripsManagedFields
+	o.OnKeptDecoded = func() { k.logOnce("encoding would change some objects, such as results of a transform") }
+	informer, err := compact.New(lw, example, o)
+	if k.noCopy.Load() {
+		err = errors.New(reasonNoCopy)
+	}
+	if err != nil {
+		k.logOnce(err.Error())
+		return toolscache.NewSharedIndexInformer(lw, example, o.ResyncPeriod, o.Indexers)
+	}
+	return informer
+}
+
+// stripsManagedFields recognizes cache.TransformStripManagedFields by its place in the source.
+// Inlining gives each use of it another address and name.
+func stripsManagedFields(transform toolscache.TransformFunc) bool {
+	position := func(f toolscache.TransformFunc) string {
+		pc := reflect.ValueOf(f).Pointer()
+		return fmt.Sprintln(goruntime.FuncForPC(pc).FileLine(pc))
+	}
+	return position(transform) == position(cache.TransformStripManagedFields())
+}
+
+const reasonNoCopy = "UnsafeDisableDeepCopy is set"
+
+// kindState is shared by a kind's informers for several namespaces.
+type kindState struct {
+	name   string
+	noCopy atomic.Bool // the kind is read without a copy; it never becomes false again
+	logged sync.Once
+}
+
+func (k *kindState) logOnce(reason string) {
+	k.logged.Do(func() {
+		log.Log.WithName("harkcache").Info("Keeping decoded objects, as the stock cache does", "kind", k.name, "reason", reason)
+	})
+}
+
+type compactCache struct {
+	cache.Cache
+	scheme        *runtime.Scheme
+	userInformer  func(toolscache.ListerWatcher, runtime.Object, time.Duration, toolscache.Indexers) toolscache.SharedIndexInformer
+	noCopy        map[schema.GroupVersionKind]bool // for the kinds in Options.ByObject
+	defaultNoCopy bool
+	kinds         sync.Map // *kindState by name
+}
+
+// kindOf returns the state for an object or a list. Typed, unstructured and metadata-only objects have one each.
+func (c *compactCache) kindOf(obj runtime.Object, isList bool) *kindState {
+	gvk, _ := apiutil.GVKForObject(obj, c.scheme) // the wrapped cache returns the error
+	if isList {
+		gvk.Kind = strings.TrimSuffix(gvk.Kind, "List")
+	}
+	k := &kindState{name: gvk.GroupVersion().String() + " " + gvk.Kind}
+	switch obj.(type) {
+	case runtime.Unstructured:
+		k.name += " (unstructured)"
+	case *metav1.PartialObjectMetadata, *metav1.PartialObjectMetadataList:
+		k.name += " (metadata)"
+	}
+	// controller-runtime looks up ByObject without this suffix, even if the kind's own name has it.
+	noCopy, configured := c.noCopy[gvk.GroupVersion().WithKind(strings.TrimSuffix(gvk.Kind, "List"))]
+	k.noCopy.Store(noCopy || c.noCopy[gvk] || !configured && c.defaultNoCopy)
+	known, _ := c.kinds.LoadOrStore(k.name, k)
+	return known.(*kindState)
+}
+
+func (c *compactCache) newInformer(lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
+	k := c.kindOf(example, false)
+	var informer toolscache.SharedIndexInformer
+	if c.userInformer != nil {
+		informer = c.userInformer(lw, example, resync, indexers)
+	} else {
+		informer = k.newInformer(lw, example, compact.Options{ResyncPeriod: resync, Indexers: indexers, ReadResponses: true})
+	}
+	if i, ok := informer.(*compact.Informer); ok {
+		if k.noCopy.Load() {
+			k.logOnce(reasonNoCopy)
+		}
+		return readerInformer{i, k}
+	}
+	k.logOnce("Options.NewInformer returns its own informer; see harkcache.NewInformer")
+	return informer
+}
+
+// readerInformer gives handles to controller-runtime's reader. Users get the informer inside.
+type readerInformer struct {
+	*compact.Informer
+	kind *kindState
+}
+
+func (r readerInformer) GetIndexer() toolscache.Indexer { return r.LazyIndexer(r.kind.noCopy.Load) }
+
+func unwrapInformer(informer cache.Informer, err error) (cache.Informer, error) {
+	if r, ok := informer.(readerInformer); ok {
+		informer = r.Informer
+	}
+	return informer, err
+}
+
+func (c *compactCache) GetInformer(ctx context.Context, obj client.Object, opts ...cache.InformerGetOption) (cache.Informer, error) {
+	return unwrapInformer(c.Cache.GetInformer(ctx, obj, opts...))
+}
+
+func (c *compactCache) GetInformerForKind(ctx context.Context, gvk schema.GroupVersionKind, opts ...cache.InformerGetOption) (cache.Informer, error) {
+	return unwrapInformer(c.Cache.GetInformerForKind(ctx, gvk, opts...))
+}
+
+func (c *compactCache) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
+	c.prepareRead(obj, false, (&client.GetOptions{}).ApplyOptions(opts).UnsafeDisableDeepCopy)
+	return c.Cache.Get(ctx, key, obj, opts...)
+}
+
+func (c *compactCache) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	c.prepareRead(list, true, (&client.ListOptions{}).ApplyOptions(opts).UnsafeDisableDeepCopy)
+	return c.Cache.List(ctx, list, opts...)
+}
+
+// prepareRead switches a kind to decoded objects before a read without a copy, which would return handles.
+func (c *compactCache) prepareRead(obj runtime.Object, isList bool, noCopy *bool) {
+	if ptr.Deref(noCopy, false) {
+		k := c.kindOf(obj, isList)
+		k.noCopy.Store(true)
+		k.logOnce(reasonNoCopy + " in a read")
+	}
+}
+
+// NeedLeaderElection makes a manager treat this cache like the wrapped one.
+func (c *compactCache) NeedLeaderElection() bool {
+	runnable, ok := c.Cache.(interface{ NeedLeaderElection() bool })
+	return !ok || runnable.NeedLeaderElection()
+}

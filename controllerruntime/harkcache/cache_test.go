@@ -1,0 +1,338 @@
+package harkcache_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"os/exec"
+	"reflect"
+	goruntime "runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/watch"
+	toolscache "k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/gocampus/hark/controllerruntime/harkcache"
+)
+
+func compareWithStock(t *testing.T, m mode, o cache.Options, history func(*world)) {
+	t.Helper()
+	expectEqual(t, run(t, cache.New, m, o, history), run(t, harkcache.New, m, o, history))
+}
+
+func expectEqual(t *testing.T, stock, hark []any) {
+	t.Helper()
+	if !reflect.DeepEqual(stock, hark) {
+		t.Fatalf("-stock +harkcache:\n%.3000s", cmp.Diff(stock, hark))
+	}
+}
+
+func transforming(change func(client.Object)) cache.Options {
+	return cache.Options{DefaultTransform: func(obj any) (any, error) { change(obj.(client.Object)); return obj, nil }}
+}
+
+var (
+	stripping       = cache.Options{DefaultTransform: cache.TransformStripManagedFields()}
+	noAnnotations   = transforming(func(o client.Object) { o.SetAnnotations(map[string]string{}) })
+	emptyFinalizers = transforming(func(o client.Object) { o.SetFinalizers([]string{}) })
+)
+
+func makeUndecodable(p *corev1.Pod) { p.Spec.Overhead["memory"] = resource.MustParse(undecodable) }
+
+// steps are hard histories, and the parts of random ones. Each works in any state.
+var steps = []struct {
+	name string
+	play func(w *world, pod string)
+}{
+	{"add", func(w *world, pod string) { w.send("ADDED", w.put(pod)) }},
+	{"change", func(w *world, pod string) { w.send("MODIFIED", w.put(pod)) }},
+	{"change, delete", func(w *world, pod string) { w.send("MODIFIED", w.put(pod)); w.send("DELETED", w.remove(pod)) }},
+	{"no labels", func(w *world, pod string) { w.send("MODIFIED", w.put(pod, func(p *corev1.Pod) { p.Labels = nil })) }},
+	{"deletion of an unknown pod", func(w *world, _ string) { w.send("DELETED", w.remove("unknown")) }},
+	{"bookmark", func(w *world, _ string) { w.send("BOOKMARK", w.remove("")) }},
+	{"unknown event", func(w *world, pod string) { w.send("RENAMED", w.put(pod)) }},
+	{"429", func(w *world, _ string) { w.send("ERROR", &apierrors.NewTooManyRequests("busy", 1).ErrStatus) }},
+	{"403", func(w *world, _ string) {
+		w.locked(func() { w.forbidden = true })
+		w.expire()
+		w.locked(func() { w.forbidden = false })
+	}},
+	{"end of the watch", func(w *world, _ string) { w.currentWatch().CloseWithError(io.EOF) }},
+	{"broken connection", func(w *world, _ string) { w.currentWatch().CloseWithError(errors.New("broken")) }},
+	{"half a frame", func(w *world, pod string) {
+		_, _ = w.currentWatch().Write(w.frame("MODIFIED", w.put(pod))[:50])
+		w.currentWatch().CloseWithError(io.EOF)
+	}},
+	{"relist, unchanged", func(w *world, _ string) { w.expire() }},
+	{"relist, pod gone", func(w *world, pod string) { w.remove(pod); w.expire() }},
+	{"relist, other UID", func(w *world, pod string) { w.put(pod, func(p *corev1.Pod) { p.UID = "other" }); w.expire() }},
+	{"relist, order", func(w *world, pod string) { w.remove(pod); w.put("b"); w.put("c"); w.put("d"); w.expire() }},
+	{"relist, same version", func(w *world, pod string) { w.put(pod, func(p *corev1.Pod) { p.ResourceVersion = "1" }); w.expire() }},
+	{"relist, half done", func(w *world, pod string) {
+		w.put(pod)
+		w.locked(func() { w.truncated = true })
+		w.expire()
+		w.locked(func() { w.truncated = false })
+		w.expire()
+	}},
+	{"undecodable", func(w *world, pod string) { w.send("MODIFIED", w.put(pod, makeUndecodable)); w.settle(); w.put(pod) }},
+	{"late index", func(w *world, _ string) { w.index("size"); w.list(client.MatchingFields{"color": "1", "size": "1"}) }},
+	{"late handler", func(w *world, _ string) {
+		must(w.informer.AddEventHandlerWithResyncPeriod(w.handler(fmt.Sprint(len(w.seen))), 0))
+	}},
+	{"late transform", func(w *world, _ string) { w.see(w.informer.SetTransform(nil)) }},
+	{"change of a copy", func(w *world, pod string) { obj := w.get(pod); clear(obj.GetLabels()); obj.SetGeneration(7) }},
+	{"Get without a copy", func(w *world, pod string) { w.get(pod, client.UnsafeDisableDeepCopy) }},
+	{"List without a copy", func(w *world, _ string) { w.list(client.UnsafeDisableDeepCopy) }},
+	{"write to the store", func(w *world, pod string) { w.see(w.informer.GetStore().Update(w.get(pod))) }},
+	{"read of the store", func(w *world, pod string) {
+		store, obj := w.informer.GetIndexer(), w.get(pod)
+		w.see(store.Get(obj))
+		w.seeAll(store.List(), nil)
+		w.seeAll(store.Index("field:color", obj))
+		w.seeAll(store.ByIndex(toolscache.NamespaceIndex, "n"))
+	}},
+}
+
+// changeAndRelist frees the decoded objects between its steps.
+func changeAndRelist(w *world) {
+	goruntime.GC()
+	w.send("MODIFIED", w.put("a"))
+	w.settle()
+	w.put("b")
+	w.expire()
+	goruntime.GC()
+}
+
+func TestNew_equalsStockInHardHistories(t *testing.T) {
+	type history struct {
+		options cache.Options
+		play    func(*world)
+	}
+	histories := map[string]history{
+		"same pointer": {play: func(w *world) { a := w.stored("a"); goruntime.GC(); w.see(a == w.stored("a")) }},
+		"resync":       {cache.Options{SyncPeriod: new(time.Hour)}, func(*world) { time.Sleep(70 * time.Minute) }},
+		"timeout": {cache.Options{HTTPClient: &http.Client{Timeout: 10 * time.Minute}}, func(w *world) {
+			w.send("MODIFIED", w.put("a"))
+			time.Sleep(10 * time.Minute)
+		}},
+		"selection": {cache.Options{
+			DefaultNamespaces: map[string]cache.Config{"n": {}}, DefaultEnableWatchBookmarks: new(false), ReaderFailOnMissingInformer: true,
+			DefaultLabelSelector: must(labels.Parse("color")), DefaultFieldSelector: fields.OneTermEqualSelector("spec.nodeName", ""),
+		}, changeAndRelist},
+		"transform, managedFields": {stripping, changeAndRelist},
+		"transform, empty map":     {noAnnotations, changeAndRelist},
+		"transform, empty slice":   {emptyFinalizers, changeAndRelist},
+		"transform, labels":        {transforming(func(o client.Object) { o.SetLabels(map[string]string{}) }), changeAndRelist},
+		"transform, kind":          {transforming(func(o client.Object) { o.GetObjectKind().SetGroupVersionKind(podKind) }), changeAndRelist},
+		"transform, no version":    {transforming(func(o client.Object) { o.SetResourceVersion("") }), changeAndRelist},
+		"transform, nanoseconds":   {transforming(func(o client.Object) { o.SetCreationTimestamp(metav1.Unix(1, 1)) }), changeAndRelist},
+		"transform, other type": {cache.Options{DefaultTransform: func(obj any) (any, error) {
+			return &corev1.Secret{ObjectMeta: meta.AsPartialObjectMetadata(obj.(client.Object)).ObjectMeta}, nil
+		}}, changeAndRelist},
+		"transform, error": {cache.Options{DefaultTransform: func(obj any) (any, error) {
+			if obj.(client.Object).GetResourceVersion() == "2" {
+				return nil, errors.New("refused")
+			}
+			return obj, nil
+		}}, changeAndRelist},
+	}
+	for _, step := range steps {
+		histories[step.name] = history{play: func(w *world) { goruntime.GC(); step.play(w, "a"); w.settle(); goruntime.GC() }}
+	}
+	for name, h := range histories {
+		for _, m := range modes {
+			t.Run(fmt.Sprint(name, m), func(t *testing.T) { compareWithStock(t, m, h.options, h.play) })
+		}
+	}
+}
+
+func TestNew_equalsStockInRandomHistories(t *testing.T) {
+	options := []cache.Options{{}, {}, {}, stripping, noAnnotations, emptyFinalizers}
+	for seed := range 2000 {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			compareWithStock(t, modes[seed%len(modes)], options[seed/len(modes)%len(options)], func(w *world) {
+				random := rand.New(rand.NewPCG(uint64(seed), 0))
+				for range 8 {
+					steps[random.IntN(len(steps))].play(w, string(rune('a'+random.IntN(4))))
+					if w.settle(); random.IntN(16) == 0 {
+						goruntime.GC()
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestNew_equalsStockWithABlockedHandler(t *testing.T) {
+	compareWithStock(t, modes[0], cache.Options{}, func(w *world) {
+		release := make(chan struct{})
+		defer close(release)
+		must(w.informer.AddEventHandler(toolscache.FilteringResourceEventHandler{
+			FilterFunc: func(any) bool { <-release; return true }, Handler: w.handler("blocked"),
+		}))
+		for range 80 {
+			w.send("MODIFIED", w.put("a", func(p *corev1.Pod) { p.Status.Message = strings.Repeat("x", 1e6) }))
+		}
+		w.send("ADDED", w.put("b"))
+		w.send("DELETED", w.remove("b"))
+		w.settle()
+		goruntime.GC()
+	})
+}
+
+// keepsDecoded uses a documented difference: a write into a shared object is lost when that is freed.
+func keepsDecoded(w *world) bool {
+	w.stored("a").SetGeneration(7)
+	goruntime.GC()
+	return w.stored("a").GetGeneration() == 7
+}
+
+func TestNew_freesDecodedObjects(t *testing.T) {
+	for _, m := range modes {
+		for n, o := range []cache.Options{{}, stripping, noAnnotations, {NewInformer: harkcache.NewInformer}, filtering(harkcache.NewInformer)} {
+			run(t, harkcache.New, m, o, func(w *world) {
+				if keepsDecoded(w) {
+					t.Errorf("%v, options %d: the pod stays decoded", m, n)
+				}
+			})
+		}
+	}
+}
+
+// filtering returns options with a NewInformer that drops the events of the pod "b".
+func filtering(create func(toolscache.ListerWatcher, runtime.Object, time.Duration, toolscache.Indexers) toolscache.SharedIndexInformer) cache.Options {
+	return cache.Options{NewInformer: func(lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, x toolscache.Indexers) toolscache.SharedIndexInformer {
+		filtered := lw.(*toolscache.ListWatch)
+		open := filtered.WatchFuncWithContext
+		filtered.WatchFuncWithContext = func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+			events, err := open(ctx, o)
+			if err != nil {
+				return nil, err
+			}
+			return watch.Filter(events, func(e watch.Event) (watch.Event, bool) {
+				obj, ok := e.Object.(client.Object)
+				return e, ok && obj.GetName() != "b"
+			}), nil
+		}
+		return create(filtered, example, resync, x)
+	}}
+}
+
+func TestNewInformer_doesNotBypassTheUsersListerWatcher(t *testing.T) {
+	history := func(w *world) { w.send("ADDED", w.put("b")); w.send("ADDED", w.put("c")) }
+	for _, m := range modes {
+		expectEqual(t, run(t, cache.New, m, filtering(toolscache.NewSharedIndexInformer), history), run(t, harkcache.New, m, filtering(harkcache.NewInformer), history))
+	}
+}
+
+func TestNew_logsOnceWhyAKindStaysDecoded(t *testing.T) {
+	type byObject = map[client.Object]cache.ByObject
+	expect := func(name, reason string, o cache.Options, history func(*world)) {
+		logged.lines = nil
+		run(t, harkcache.New, modes[0], o, history)
+		if got := logged.lines; len(got) != min(1, len(reason)) || reason != "" && (!strings.Contains(got[0], reason) || !strings.Contains(got[0], "v1 Pod")) {
+			t.Errorf("%s: logged %q, want the reason %q", name, got, reason)
+		}
+	}
+	const noCopy = "UnsafeDisableDeepCopy"
+	expect("default", "", cache.Options{}, changeAndRelist)
+	expect("other kind", "", cache.Options{ByObject: byObject{&corev1.Secret{}: {UnsafeDisableDeepCopy: new(true)}}}, changeAndRelist)
+	expect("exception", "", cache.Options{DefaultUnsafeDisableDeepCopy: new(true), ByObject: byObject{&corev1.Pod{}: {UnsafeDisableDeepCopy: new(false)}}}, changeAndRelist)
+	expect("two namespaces", noCopy, cache.Options{DefaultNamespaces: map[string]cache.Config{"m": {}, "n": {UnsafeDisableDeepCopy: new(true)}}}, changeAndRelist)
+	expect("own informer", "NewInformer", cache.Options{NewInformer: toolscache.NewSharedIndexInformer}, changeAndRelist)
+	expect("transform", "transform", emptyFinalizers, changeAndRelist)
+	expect("read", noCopy, cache.Options{}, func(w *world) {
+		if w.list(client.UnsafeDisableDeepCopy); !keepsDecoded(w) {
+			t.Error("the pod is decoded again after a read without a copy")
+		}
+	})
+}
+
+func TestNewInformer_leavesCustomTypesToClientGo(t *testing.T) {
+	type custom struct{ corev1.Pod }
+	got, want := harkcache.NewInformer(nil, &custom{}, 0, nil), toolscache.NewSharedIndexInformer(nil, &custom{}, 0, nil)
+	if reflect.TypeOf(got) != reflect.TypeOf(want) {
+		t.Errorf("got a %T", got)
+	}
+}
+
+func TestNew_equalsStockForEachPlaceOfUnsafeDisableDeepCopy(t *testing.T) {
+	values := []*bool{nil, new(false), new(true)}
+	for n := range 3 * 3 * 4 * 5 {
+		namespaces := []map[string]cache.Config{nil}
+		for _, v := range values {
+			namespaces = append(namespaces, map[string]cache.Config{"n": {UnsafeDisableDeepCopy: v}})
+		}
+		o := cache.Options{DefaultUnsafeDisableDeepCopy: values[n%3], DefaultNamespaces: namespaces[n/9%4]}
+		if own := n / 36; own < len(namespaces) {
+			o.ByObject = map[client.Object]cache.ByObject{&corev1.Pod{}: {UnsafeDisableDeepCopy: values[n/3%3], Namespaces: namespaces[own]}}
+		}
+		compareWithStock(t, modes[0], o, func(*world) {})
+	}
+}
+
+func TestNew_letsTheMutationDetectorWork(t *testing.T) {
+	const variable = "KUBE_CACHE_MUTATION_DETECTOR" // client-go reads it when the process starts
+	if os.Getenv(variable) != "" {
+		run(t, harkcache.New, modes[0], cache.Options{}, func(w *world) { fmt.Println("mutating"); w.stored("a").SetGeneration(7) })
+		return
+	}
+	child := exec.Command(os.Args[0], "-test.run="+t.Name())
+	child.Env = append(os.Environ(), variable+"=true")
+	out, _ := child.CombinedOutput()
+	if _, after, _ := strings.Cut(string(out), "mutating"); !strings.Contains(after, "cache *v1.Pod modified") {
+		t.Errorf("the detector has not reported the write:\n%s", out)
+	}
+}
+
+// A new option or method may show a handle to the user. Check that, and then add its name here.
+func TestNew_knowsAllOptionsAndMethods(t *testing.T) {
+	const common = " Transform UnsafeDisableDeepCopy EnableWatchBookmarks SyncPeriod"
+	for typ, known := range map[reflect.Type]string{
+		reflect.TypeFor[cache.Options](): `HTTPClient Scheme Mapper SyncPeriod ReaderFailOnMissingInformer DefaultNamespaces DefaultLabelSelector
+			DefaultFieldSelector DefaultTransform DefaultWatchErrorHandler DefaultUnsafeDisableDeepCopy DefaultEnableWatchBookmarks ByObject NewInformer`,
+		reflect.TypeFor[cache.ByObject]():     "Namespaces Label Field" + common,
+		reflect.TypeFor[cache.Config]():       "LabelSelector FieldSelector" + common,
+		reflect.TypeFor[client.GetOptions]():  "Raw UnsafeDisableDeepCopy DisableReadYourWritesConsistency",
+		reflect.TypeFor[client.ListOptions](): "Raw UnsafeDisableDeepCopy DisableReadYourWritesConsistency LabelSelector FieldSelector Namespace Limit Continue",
+		reflect.TypeFor[cache.Cache]():        "Get List GetInformer GetInformerForKind RemoveInformer Start WaitForCacheSync IndexField",
+		reflect.TypeFor[toolscache.Indexer](): `Add Update Delete List ListKeys LastStoreSyncResourceVersion Bookmark Get GetByKey Replace Resync
+			Index IndexKeys ListIndexFuncValues ByIndex GetIndexers AddIndexers`,
+		reflect.TypeFor[toolscache.SharedIndexInformer](): `AddEventHandler AddEventHandlerWithResyncPeriod AddEventHandlerWithOptions RemoveEventHandler
+			GetStore GetController Run RunWithContext HasSynced HasSyncedChecker LastSyncResourceVersion SetWatchErrorHandler
+			SetWatchErrorHandlerWithContext SetTransform IsStopped AddIndexers GetIndexer`,
+	} {
+		check := func(name string) {
+			if !slices.Contains(strings.Fields(known), name) {
+				t.Errorf("%v.%s is new", typ, name)
+			}
+		}
+		if typ.Kind() == reflect.Struct {
+			for field := range typ.Fields() {
+				check(field.Name)
+			}
+		}
+		for method := range typ.Methods() {
+			check(method.Name)
+		}
+	}
+}

@@ -1,0 +1,372 @@
+package harkcache_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-logr/logr"
+	"github.com/go-logr/logr/funcr"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
+	"k8s.io/apimachinery/pkg/types"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/client-go/rest"
+	toolscache "k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+)
+
+// logged has the lines of the logger "harkcache".
+var logged struct {
+	sync.Mutex
+	lines []string
+}
+
+func TestMain(m *testing.M) {
+	utilruntime.ErrorHandlers = nil // one of them mixes real and virtual time
+	klog.SetLogger(logr.Discard())
+	log.SetLogger(funcr.New(func(name, line string) {
+		logged.Lock()
+		defer logged.Unlock()
+		if name == "harkcache" {
+			logged.lines = append(logged.lines, line)
+		}
+	}, funcr.Options{}))
+	m.Run()
+}
+
+func must[T any](v T, err error) T {
+	utilruntime.Must(err)
+	return v
+}
+
+// mode is how pods are sent and read.
+type mode struct {
+	form                string // typed, unstructured or metadata
+	protobuf, streaming bool
+}
+
+var modes = []mode{
+	{"typed", true, true}, {"typed", true, false}, {"typed", false, true}, {"typed", false, false},
+	{"metadata", true, true}, {"metadata", true, false}, {"metadata", false, true}, {"metadata", false, false},
+	{"unstructured", false, true}, {"unstructured", false, false},
+}
+
+var podKind = corev1.SchemeGroupVersion.WithKind("Pod")
+
+func (m mode) empty() (obj client.Object, list client.ObjectList) {
+	switch m.form {
+	case "typed":
+		return &corev1.Pod{}, &corev1.PodList{}
+	case "metadata":
+		obj, list = &metav1.PartialObjectMetadata{}, &metav1.PartialObjectMetadataList{}
+	default:
+		obj, list = &unstructured.Unstructured{}, &unstructured.UnstructuredList{}
+	}
+	obj.GetObjectKind().SetGroupVersionKind(podKind)
+	list.GetObjectKind().SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("PodList"))
+	return obj, list
+}
+
+// undecodable is a quantity that the server replaces by an invalid one.
+const undecodable = "7777Mi"
+
+func (m mode) encode(obj runtime.Object) []byte {
+	kind := func(name string) metav1.TypeMeta { return metav1.TypeMeta{APIVersion: "v1", Kind: name} }
+	partial := func(suffix string) metav1.TypeMeta {
+		return metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "PartialObjectMetadata" + suffix}
+	}
+	switch o := obj.DeepCopyObject().(type) {
+	case *metav1.Status:
+		o.TypeMeta, obj = kind("Status"), o
+	case *corev1.Pod:
+		if o.TypeMeta, obj = kind("Pod"), o; m.form == "metadata" {
+			obj = &metav1.PartialObjectMetadata{TypeMeta: partial(""), ObjectMeta: o.ObjectMeta}
+		}
+	case *corev1.PodList:
+		if o.TypeMeta, obj = kind("PodList"), o; m.form == "metadata" {
+			list := &metav1.PartialObjectMetadataList{TypeMeta: partial("List"), ListMeta: o.ListMeta}
+			for _, pod := range o.Items {
+				list.Items = append(list.Items, metav1.PartialObjectMetadata{ObjectMeta: pod.ObjectMeta})
+			}
+			obj = list
+		}
+	}
+	var raw []byte
+	if m.protobuf {
+		raw = must(runtime.Encode(protobuf.NewSerializer(nil, nil), obj))
+	} else {
+		raw = must(json.Marshal(obj))
+	}
+	return bytes.ReplaceAll(raw, []byte(undecodable), []byte("broken"))
+}
+
+func (m mode) frame(eventType string, obj runtime.Object) []byte {
+	event := metav1.WatchEvent{Type: eventType, Object: runtime.RawExtension{Raw: m.encode(obj)}}
+	if !m.protobuf {
+		return append(must(json.Marshal(event)), '\n')
+	}
+	raw := must(event.Marshal())
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(raw))), raw...)
+}
+
+// world is a cache and its scripted server, in virtual time. Unlike harktest, the server sends any bytes.
+type world struct {
+	mode
+	t        *testing.T
+	cache    cache.Cache
+	informer toolscache.SharedIndexInformer
+	seen     []any // all that the user of the cache has seen
+
+	mu        sync.Mutex
+	pods      map[string]*corev1.Pod
+	version   int
+	watch     *io.PipeWriter
+	forbidden bool
+	truncated bool            // lists break off
+	facts     map[string]bool // requests and errors; their number depends on jitter
+	calls     map[string][]any
+	deletions []bool // for each call; the order of keys in a relist is random
+}
+
+// run starts a cache with the pod "a", plays a history and returns what was seen.
+func run(t *testing.T, newCache cache.NewCacheFunc, m mode, o cache.Options, history func(*world)) []any {
+	w := &world{mode: m, pods: map[string]*corev1.Pod{}, facts: map[string]bool{}, calls: map[string][]any{}}
+	synctest.Test(t, func(t *testing.T) {
+		w.t = t
+		w.put("a")
+		mapper := meta.NewDefaultRESTMapper(nil)
+		mapper.Add(podKind, meta.RESTScopeNamespace)
+		mapper.Add(corev1.SchemeGroupVersion.WithKind("Secret"), meta.RESTScopeNamespace)
+		o.Mapper = mapper
+		o.DefaultWatchErrorHandler = func(_ context.Context, r *toolscache.Reflector, err error) {
+			w.locked(func() { w.facts[fmt.Sprint("error of ", r.TypeDescription(), apierrors.ReasonForError(err))] = true })
+		}
+		if o.HTTPClient != nil {
+			o.HTTPClient = &http.Client{Transport: w, Timeout: o.HTTPClient.Timeout}
+		}
+		w.cache = must(newCache(&rest.Config{Host: "http://server", Transport: w, QPS: -1}, o))
+		example, _ := m.empty()
+		informer := must(w.cache.GetInformer(t.Context(), example))
+		w.informer, _ = informer.(toolscache.SharedIndexInformer)
+		must(informer.AddEventHandler(w.handler("first")))
+		w.index("color")
+		go func() { utilruntime.Must(w.cache.Start(t.Context())) }()
+		w.settle()
+		history(w)
+		w.settle()
+	})
+	return w.seen
+}
+
+func (w *world) locked(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	query := r.URL.Query()
+	query.Del("timeoutSeconds") // both are random
+	query.Del("timeout")
+	w.facts[fmt.Sprint(r.URL.Path, query, r.Header)] = true
+	response := &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {runtime.ContentTypeJSON}}}
+	if w.protobuf {
+		response.Header.Set("Content-Type", runtime.ContentTypeProtobuf)
+	}
+	var body []byte
+	names, version := slices.Sorted(maps.Keys(w.pods)), strconv.Itoa(w.version)
+	switch initial := query.Has("sendInitialEvents"); {
+	case w.forbidden:
+		response.StatusCode = http.StatusForbidden
+	case initial && !w.streaming:
+		response.StatusCode = http.StatusUnprocessableEntity
+	case query.Has("watch"):
+		if initial {
+			for _, name := range names {
+				body = append(body, w.frame("ADDED", w.pods[name])...)
+			}
+		}
+		if initial && !w.truncated {
+			end := metav1.ObjectMeta{ResourceVersion: version, Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"}}
+			body = append(body, w.frame("BOOKMARK", &corev1.Pod{ObjectMeta: end})...)
+		}
+		reader, writer := io.Pipe()
+		context.AfterFunc(r.Context(), func() {
+			if _, timed := r.Context().Deadline(); timed && w.t.Context().Err() == nil {
+				time.Sleep(time.Millisecond)            // http.Client's own timer fires first
+				writer.CloseWithError(context.Canceled) // as HTTP/2 may report a client's timeout
+			}
+		})
+		w.watch, response.Body = writer, struct {
+			io.Reader
+			io.Closer
+		}{io.MultiReader(bytes.NewReader(body), reader), writer} // Close gives EOF: after an error watch.Filter would leak its goroutine
+		return response, nil
+	default:
+		list := &corev1.PodList{ListMeta: metav1.ListMeta{ResourceVersion: version}}
+		from, _ := strconv.Atoi(query.Get("continue"))
+		if names = names[from:]; len(names) > 2 {
+			names, list.Continue = names[:2], strconv.Itoa(from+2)
+		}
+		for _, name := range names {
+			list.Items = append(list.Items, *w.pods[name])
+		}
+		if body = w.encode(list); w.truncated {
+			body = body[:len(body)*3/4]
+		}
+	}
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	return response, nil
+}
+
+// put stores a new version of a pod on the server. It sends no event.
+func (w *world) put(name string, changes ...func(*corev1.Pod)) *corev1.Pod {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.version++
+	pod := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "n", Name: name, UID: types.UID(name), ResourceVersion: strconv.Itoa(w.version), CreationTimestamp: metav1.Unix(1e9, 0),
+			Labels:      map[string]string{"color": strconv.Itoa(w.version % 2), "size": strconv.Itoa(w.version % 3)},
+			Annotations: map[string]string{"note": "<é>"}, ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "test"}},
+		},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "app"}}, Overhead: corev1.ResourceList{"memory": resource.MustParse("1Gi")}},
+	}
+	for _, change := range changes {
+		change(pod)
+	}
+	w.pods[name] = pod
+	return pod
+}
+
+// remove deletes a pod on the server and returns its last state. It sends no event.
+func (w *world) remove(name string) *corev1.Pod {
+	defer w.locked(func() { delete(w.pods, name) })
+	return w.put(name)
+}
+
+func (w *world) currentWatch() *io.PipeWriter {
+	synctest.Wait()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.watch
+}
+
+// send loses the event if no watch is open.
+func (w *world) send(eventType string, obj runtime.Object) {
+	_, _ = w.currentWatch().Write(w.frame(eventType, obj))
+}
+
+func (w *world) expire() {
+	w.send("ERROR", &apierrors.NewResourceExpired("too old").ErrStatus)
+	w.settle()
+}
+
+func (w *world) handler(name string) toolscache.ResourceEventHandler {
+	record := func(obj any, deleted bool, more any) {
+		key := name + " " + must(toolscache.DeletionHandlingMetaNamespaceKeyFunc(obj))
+		w.locked(func() {
+			if w.calls[key] = append(w.calls[key], snapshot(obj), snapshot(more)); name == "first" {
+				w.deletions = append(w.deletions, deleted)
+			}
+		})
+	}
+	return toolscache.ResourceEventHandlerDetailedFuncs{
+		AddFunc:    func(obj any, initial bool) { record(obj, false, initial) },
+		UpdateFunc: func(old, obj any) { record(obj, false, old) },
+		DeleteFunc: func(obj any) { record(obj, true, nil) },
+	}
+}
+
+// snapshot copies an object, so that the test does not keep it decoded. It also returns the original's type.
+func snapshot(v any) any {
+	if obj, ok := v.(runtime.Object); ok {
+		return []any{fmt.Sprintf("%T", v), obj.DeepCopyObject()}
+	}
+	return v
+}
+
+func (w *world) see(values ...any) {
+	for _, v := range values {
+		if err, ok := v.(error); ok {
+			v = err.Error()
+		}
+		w.seen = append(w.seen, snapshot(v))
+	}
+}
+
+func (w *world) seeAll(items []any, err error) {
+	byKey := map[string]any{}
+	for _, item := range items {
+		byKey[must(toolscache.MetaNamespaceKeyFunc(item))] = snapshot(item)
+	}
+	w.see(len(items), byKey, err)
+}
+
+func (w *world) index(label string) {
+	example, _ := w.empty()
+	w.see(w.cache.IndexField(w.t.Context(), example, label, func(obj client.Object) []string {
+		return []string{obj.GetLabels()[label], fmt.Sprintf("%T", obj)}
+	}))
+}
+
+func (w *world) get(name string, opts ...client.GetOption) client.Object {
+	obj, _ := w.empty()
+	w.see(w.cache.Get(w.t.Context(), client.ObjectKey{Namespace: "n", Name: name}, obj, opts...), obj)
+	return obj
+}
+
+func (w *world) list(opts ...client.ListOption) {
+	_, list := w.empty()
+	err := w.cache.List(w.t.Context(), list, opts...)
+	var items []any
+	for _, item := range must(meta.ExtractList(list)) {
+		items = append(items, item)
+	}
+	w.seeAll(items, err)
+}
+
+func (w *world) stored(name string) client.Object {
+	obj, _, _ := w.informer.GetStore().GetByKey("n/" + name)
+	return obj.(client.Object)
+}
+
+// settle waits for several of client-go's longest backoffs. Then it records calls, requests and reads.
+func (w *world) settle() {
+	time.Sleep(3 * time.Minute)
+	synctest.Wait()
+	w.locked(func() {
+		w.see(w.calls, w.deletions, w.facts)
+		w.calls, w.deletions, w.facts = map[string][]any{}, nil, map[string]bool{}
+	})
+	w.get("a")
+	w.list()
+	w.list(client.InNamespace("n"), client.MatchingLabels{"color": "1"})
+	w.list(client.MatchingFields{"color": "0"})
+	if w.informer != nil {
+		w.see(w.informer.LastSyncResourceVersion(), slices.Sorted(slices.Values(w.informer.GetIndexer().ListIndexFuncValues("field:color"))))
+	}
+}

@@ -1,0 +1,184 @@
+package compact
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/internalversion"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/gocampus/hark/internal/wire"
+)
+
+// Transport returns a RoundTripper that sends all requests through next, unchanged. An Informer with
+// Options.ReadResponses takes the bodies of its own successful responses in JSON or protobuf.
+// URLs, credentials, retries and HTTP errors stay with client-go.
+func Transport(next http.RoundTripper) http.RoundTripper { return transport{next} }
+
+type transport struct{ next http.RoundTripper }
+
+// A takeBody is a value in a request's context. It returns the body that client-go gets instead.
+type (
+	takeBody    func(ctx context.Context, body io.ReadCloser, encoding wire.Encoding) io.ReadCloser
+	takeBodyKey struct{}
+)
+
+// WrappedRoundTripper implements apimachinery's net.RoundTripperWrapper.
+func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
+func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
+	ctx := request.Context()
+	take, ok := ctx.Value(takeBodyKey{}).(takeBody)
+	if !ok {
+		return t.next.RoundTrip(request)
+	}
+	// A second Transport further down must leave the body alone.
+	response, err := t.next.RoundTrip(request.WithContext(context.WithValue(ctx, takeBodyKey{}, nil)))
+	if err != nil || response.StatusCode != http.StatusOK {
+		return response, err
+	}
+	if encoding, err := wire.EncodingOf(response.Header.Get("Content-Type")); err == nil {
+		response.Body = take(ctx, response.Body, encoding)
+	}
+	return response, nil
+}
+
+// responseReader lets a ListerWatcher send its requests, and reads the responses.
+type responseReader struct {
+	informer *Informer
+	lw       cache.ListerWatcherWithContext
+}
+
+// wireOptions also reports whether the user's transform must run on the objects that are read.
+func (i *Informer) wireOptions() (o wire.Options, needsTransform bool) {
+	i.mu.Lock()
+	transform := i.transform
+	i.mu.Unlock()
+	strips := transform != nil && i.options.StripsManagedFields != nil && i.options.StripsManagedFields(transform)
+	if o.KeepManagedFields = !strips; i.codec.gvk.Empty() {
+		o.Kind = i.codec.pointer.Elem().Name()
+	}
+	return o, transform != nil && !strips
+}
+
+func (r responseReader) list(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+	var list runtime.Object
+	var readErr error
+	var take takeBody = func(_ context.Context, body io.ReadCloser, encoding wire.Encoding) io.ReadCloser {
+		list, readErr = r.informer.readList(body, encoding)
+		_ = body.Close()
+		return http.NoBody
+	}
+	decoded, err := r.lw.ListWithContext(context.WithValue(ctx, takeBodyKey{}, take), o)
+	if list == nil && readErr == nil {
+		return decoded, err
+	}
+	return list, readErr
+}
+
+// readList returns a list of handles. It holds one decoded object at a time.
+func (i *Informer) readList(body io.Reader, encoding wire.Encoding) (runtime.Object, error) {
+	options, needsTransform := i.wireOptions()
+	options.MaxObject = math.MaxInt32 // client-go limits only the frames of a watch
+	reader, list := wire.NewListReader(body, encoding, options), &internalversion.List{}
+	for {
+		item, err := reader.Next()
+		if errors.Is(err, io.EOF) && errors.Unwrap(err) == nil {
+			list.ResourceVersion, list.Continue = reader.Meta().ResourceVersion, reader.Meta().Continue
+			return list, nil
+		} else if err != nil {
+			return nil, err
+		}
+		h := &handle{bytes: item, codec: i.codec, untransformed: needsTransform}
+		decoded, err := h.decode()
+		if err != nil {
+			return nil, err
+		}
+		if needsTransform {
+			h.bytes = item.Clone() // as a base of patches it would keep what the transform removes
+		} else {
+			h = i.index(i.compact(h), decoded)
+		}
+		list.Items = append(list.Items, h)
+	}
+}
+
+func (r responseReader) watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+	options, needsTransform := r.informer.wireOptions()
+	if needsTransform {
+		return r.lw.WatchWithContext(ctx, o) // the server's bytes will not be stored
+	}
+	r.informer.arrived.Clear() // events of the last watch that the reflector has dropped
+	var d *watchDecoder
+	var take takeBody = func(ctx context.Context, body io.ReadCloser, encoding wire.Encoding) io.ReadCloser {
+		// client-go's body stays open, because an http.Client with a Timeout cancels the request at its end.
+		idle, end := io.Pipe()
+		d = &watchDecoder{informer: r.informer, reader: wire.NewWatchReader(body, encoding, options), body: body, idle: end}
+		d.deadline, _ = ctx.Deadline()
+		return idle
+	}
+	w, err := r.lw.WatchWithContext(context.WithValue(ctx, takeBodyKey{}, take), o)
+	if d == nil {
+		return w, err
+	}
+	if err != nil {
+		d.Close()
+		return nil, err
+	}
+	return watch.NewStreamWatcher(d, apierrors.NewClientErrorReporter(http.StatusInternalServerError, http.MethodGet, "ClientWatchDecoding")), nil
+}
+
+// watchDecoder implements watch.Decoder. It returns decoded objects, so the reflector checks them as usual.
+type watchDecoder struct {
+	informer *Informer
+	reader   *wire.WatchReader
+	body     io.Closer
+	idle     io.Closer // ends client-go's own watcher
+	deadline time.Time // of the request, or zero
+}
+
+func (d *watchDecoder) Close() { _, _ = d.body.Close(), d.idle.Close() }
+
+func (d *watchDecoder) Decode() (watch.EventType, runtime.Object, error) {
+	event, err := d.reader.Next()
+	if err != nil {
+		if !d.deadline.IsZero() && !time.Now().Before(d.deadline) {
+			err = context.DeadlineExceeded // as http.Client reports it: the reflector resumes without a list
+		} else if e, ok := errors.AsType[*wire.Error](err); ok && e.Err != nil {
+			err = e.Err // the StreamWatcher does not unwrap errors
+		}
+		return "", nil, err
+	}
+	c, eventType := d.informer.codec, watch.EventType(event.Type)
+	switch eventType {
+	case watch.Added, watch.Modified, watch.Deleted:
+		h := &handle{bytes: event.Object, codec: c}
+		decoded, err := h.decode()
+		if err == nil {
+			d.informer.arrived.Store(decoded, d.informer.compact(h))
+		}
+		return eventType, decoded, err
+	case watch.Bookmark:
+		bookmark := c.newObject()
+		bookmark.GetObjectKind().SetGroupVersionKind(c.gvk)
+		bookmark.SetResourceVersion(event.ResourceVersion)
+		if event.InitialEventsEnd {
+			bookmark.SetAnnotations(map[string]string{metav1.InitialEventsAnnotationKey: "true"})
+		}
+		return eventType, bookmark, nil
+	case watch.Error:
+		status, _, err := scheme.Codecs.UniversalDeserializer().Decode(event.Status, nil, &metav1.Status{})
+		return eventType, status, err
+	}
+	return "", nil, fmt.Errorf("invalid watch event type %q", eventType)
+}
