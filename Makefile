@@ -23,13 +23,14 @@ test: ## the tests of the library and the tool; make lint runs vet
 .PHONY: oldest
 oldest: ## the library's tests with the versions in go.mod, the oldest that it supports
 	GOWORK=off $(GO) test -vet=off ./...
+	cd controllerruntime && GOWORK=off $(GO) test -vet=off ./...
 
 test-rest: ## the tests of the other modules that need no real server or browser
-	$(GO) test ./harktest/apiserver/... ./cmd/hark-apiserver/... ./test/bench/... ./test/cast ./test/suites
+	$(GO) test ./controllerruntime/... ./harktest/apiserver/... ./cmd/hark-apiserver/... ./test/bench/... ./test/cast ./test/suites
 	$(GO) test -short ./test/cluster/...
 
-race: ## make test under the race detector
-	$(GO) test -vet=off -race -timeout 30m $(PACKAGES)
+race: ## make test and controllerruntime under the race detector
+	$(GO) test -vet=off -race -timeout 30m $(PACKAGES) ./controllerruntime/...
 
 check: fmt lint tidy cross race ## what CI runs besides make test
 
@@ -94,6 +95,10 @@ suites: ## controller-runtime's own tests, on harktest and on the real server if
 
 suites-quick: ## those of them that take seconds, on harktest
 	cd test && $(GO) build -o ../bin/suites ./suites && exec ../bin/suites -quick
+
+.PHONY: cache-suite
+cache-suite: ## controller-runtime's cache tests with harkcache.New, on a real control plane
+	GO="$(GO)" KUBEBUILDER_ASSETS="$$(cd test/cluster && $(GO) run ./cmd/hark-cluster build)" controllerruntime/upstream.sh
 
 bench: ## Hark and client-go side by side, in 10 minutes; writes docs/perf.md
 	cd test/bench && $(GO) run . -real -doc ../../docs/perf.md

@@ -10,12 +10,26 @@ import (
 	"testing"
 )
 
-// TestAddingHarkMovesNoOtherRequirement adds Hark to a program with client-go 0.36. The versions of
-// its other modules must not change.
+// TestAddingHarkMovesNoOtherRequirement adds Hark to a program with client-go 0.36, and to one with
+// controller-runtime 0.24. The versions of their other modules must not change.
 func TestAddingHarkMovesNoOtherRequirement(t *testing.T) {
 	if testing.Short() {
 		t.Skip("asks the module proxy")
 	}
+	t.Run("client-go", func(t *testing.T) {
+		checkRequirementsStay(t, "k8s.io/client-go v0.36.0", "k8s.io/client-go/kubernetes", module, module+"/harktest")
+	})
+	t.Run("controller-runtime", func(t *testing.T) {
+		if _, err := os.Stat("controllerruntime/go.mod"); err != nil {
+			t.Skip("needs a clone")
+		}
+		const base, added = "sigs.k8s.io/controller-runtime", module + "/controllerruntime"
+		checkRequirementsStay(t, base+" v0.24.0", base, added+"/harkcache", added+"/harkdash")
+	})
+}
+
+// checkRequirementsStay adds packages to a program with one requirement and one import.
+func checkRequirementsStay(t *testing.T, required, imported string, added ...string) {
 	root, err := os.Getwd()
 	if err != nil {
 		t.Fatal(err)
@@ -33,11 +47,14 @@ func TestAddingHarkMovesNoOtherRequirement(t *testing.T) {
 			t.Fatalf("go %v: %v\n%s", args, err, out)
 		}
 	}
-	write("go.mod", "module example.com/small\n\ngo 1.26.0\n\nrequire k8s.io/client-go v0.36.0\n")
-	write("main.go", "package main\n\nimport _ \"k8s.io/client-go/kubernetes\"\n\nfunc main() {}\n")
+	write("go.mod", "module example.com/small\n\ngo 1.26.0\n\nrequire "+required+"\n")
+	write("main.go", "package main\n\nimport _ \""+imported+"\"\n\nfunc main() {}\n")
 	run("mod", "tidy")
 	before := requirements(t, dir)
-	write("hark.go", "package main\n\nimport (\n\t_ \"github.com/gocampus/hark\"\n\t_ \"github.com/gocampus/hark/harktest\"\n)\n")
+	for _, pkg := range added {
+		write(filepath.Base(pkg)+".go", "package main\n\nimport _ \""+pkg+"\"\n")
+	}
+	run("mod", "edit", "-replace="+module+"/controllerruntime="+filepath.Join(root, "controllerruntime"))
 	run("mod", "edit", "-require=github.com/gocampus/hark@v0.0.0", "-replace=github.com/gocampus/hark="+root)
 	run("mod", "tidy")
 	after := requirements(t, dir)

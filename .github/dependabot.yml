@@ -1,6 +1,6 @@
 version: 2
 updates:
-  # The root module is left out: it requires the oldest versions that Hark supports.
+  # The root module and controllerruntime are left out: they require the oldest versions that Hark supports.
   - package-ecosystem: gomod
     directories: [/cmd/*, /harktest/apiserver, /test]
     schedule: {interval: weekly}

@@ -177,7 +177,7 @@ func (c *compactCache) newInformer(lw toolscache.ListerWatcher, example runtime.
 		}
 		return readerInformer{i, k}
 	}
-	k.logOnce("Options.NewInformer returns its own informer; see harkcache.NewInformer")
+	k.logOnce("Options.NewInformer has returned no compact informer; see harkcache.NewInformer")
 	return informer
 }
 
