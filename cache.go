@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 
@@ -37,9 +38,11 @@ type Cache struct {
 	connected chan struct{} // closed when the kinds have their informers
 	readOnly  bool
 	only      schema.GroupVersionKind // set by OfKind
+	log       *slog.Logger
 
 	// Of one reconcile, or of one call of a mapping.
 	secrets *controller.Secrets
+	key     *Key // nil in a mapping
 	absence observe.Absence
 	last    any // a *T, or nil
 }
@@ -104,6 +107,15 @@ func (c *Cache) OfKind(gvk schema.GroupVersionKind) *Cache {
 	part := *c
 	part.only = gvk
 	return &part
+}
+
+// Logger returns Options.Logger with the attribute "controller", and in Reconcile and Cleanup also
+// with "key". It does not hide the values of Secrets.
+func (c *Cache) Logger() *slog.Logger {
+	if c.key == nil {
+		return c.log
+	}
+	return c.log.With("key", *c.key)
 }
 
 // findKind returns the kind with a Go type.

@@ -55,7 +55,7 @@ const (
 // that reconcile has succeeded or is parked. When it has waited for a minute, the next failure is logged as
 // final. It does not wait for a RequeueAfter.
 //
-// After a crash, only a finalizer guarantees that a deletion is reconciled.
+// After a crash, only Options.Finalizer guarantees that a deletion is reconciled.
 func LastState[T any](c *Cache) (last *T, why observe.Absence) {
 	if c.last != nil {
 		last = c.last.(*T)
@@ -80,6 +80,14 @@ type Options[T any] struct {
 	GVK schema.GroupVersionKind
 	// Reconcile is called for each key that has changed. It is required.
 	Reconcile Reconcile[T]
+	// Finalizer is a name such as "example.com/dns" that no other controller uses; "" means none. The
+	// controller adds it to each object before the first reconcile, and needs the right to patch. Reconcile
+	// then gets only living objects, and never nil. See docs/finalizers.md.
+	Finalizer string
+	// Cleanup is required with Finalizer. It gets an object whose deletion has begun, or that has left the
+	// selectors: LastState says which. It is retried like Reconcile, and may be repeated after a success.
+	// The controller removes the finalizer when Cleanup returns no error and no RequeueAfter.
+	Cleanup Reconcile[T]
 	// Filter reports whether an update leads to a reconcile. Nil means that every update does. It
 	// must not modify the objects. Creation and deletion always lead to one, and so does the
 	// update that sets deletionTimestamp. See GenerationChanged.
@@ -127,21 +135,26 @@ type Options[T any] struct {
 type Controller[T any] struct {
 	runner    untypedController
 	reconcile Reconcile[T]
+	cleanup   Reconcile[T] // may be nil
 }
 
-// New returns a controller. It does nothing before Run. New panics if Reconcile is missing, if an
-// index is given twice or for a type that is not watched, or if one Go type is watched both with and
-// without a GVK.
+// New returns a controller. It does nothing before Run. New panics if Reconcile is missing, if only one of
+// Finalizer and Cleanup is set, if an index is given twice or for a type that is not watched, or if one Go
+// type is watched both with and without a GVK.
 func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	if o.Reconcile == nil {
 		panic("hark: Options.Reconcile is missing")
 	}
-	c := &Controller[T]{reconcile: o.Reconcile}
+	if (o.Finalizer == "") != (o.Cleanup == nil) {
+		panic("hark: Options.Finalizer and Options.Cleanup need each other")
+	}
+	c := &Controller[T]{reconcile: o.Reconcile, cleanup: o.Cleanup}
 	r := &c.runner
 	r.name, r.client, r.elector = cmp.Or(o.Name, reflect.TypeFor[T]().Name()), client, o.Replicas
 	r.factory, r.logger = o.Factory, cmp.Or(o.Logger, slog.Default())
 	r.log = r.logger.With("controller", r.name)
 	r.cache = newCache(r.name, &o)
+	r.cache.log, r.finalizer = r.log, o.Finalizer
 
 	loops := controller.LoopOptions{Named: true}
 	loops.FieldManager, _, _ = strings.Cut(client.Config().UserAgent, "/")
@@ -149,7 +162,7 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 		loops.Runs, loops.Window = 10, time.Minute
 	}
 	r.core = controller.New(controller.Options{
-		Name: r.name, Reconcile: c.decodeAndReconcile, OnEnd: r.logReconcile,
+		Name: r.name, Reconcile: c.decodeAndReconcile, OnEnd: r.logReconcile, Finalizer: o.Finalizer, Validate: checkDecodable[T],
 		OnProblem: func(what string, err error) { r.log.Warn(what, "error", err) },
 		Workers:   o.Workers, Timeout: o.Timeout, MaxTries: o.MaxTries, DrainTimeout: cmp.Or(o.DrainTimeout, 30*time.Second),
 		Backoff: o.Backoff, Resync: o.Resync, MaxPending: o.MaxPending, Replicas: o.Replicas, InPartition: client.InPartition, Loops: loops,
@@ -160,15 +173,23 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	return c
 }
 
+// checkDecodable keeps the finalizer from an object that could not be cleaned up.
+func checkDecodable[T any](r *controller.Reconcile) error {
+	if err := r.Kind.Decode(r.Object, new(T)); err != nil {
+		return Permanent(err)
+	}
+	return nil
+}
+
 func (c *Controller[T]) decodeAndReconcile(ctx context.Context, r *controller.Reconcile) (Result, error) {
 	cache := *c.runner.cache
-	cache.secrets, cache.absence = &r.Secrets, r.Absence
+	cache.secrets, cache.absence, cache.key = &r.Secrets, r.Absence, &r.Item
 	raw := cmp.Or(r.Object, r.Last)
 	if raw == nil {
 		return c.reconcile(ctx, &cache, r.Item, nil)
 	}
 	state, err := decode[T](&cache, cache.kinds[0], raw)
-	if r.Object == nil {
+	if r.Object == nil && c.cleanup == nil {
 		if err != nil { // the removal still counts
 			state = decodeMetadata[T](raw)
 		}
@@ -183,6 +204,10 @@ func (c *Controller[T]) decodeAndReconcile(ctx context.Context, r *controller.Re
 			modified, _ := kube.Encode(state) // nil after an error
 			r.Secrets.Add(r.Kind, modified)
 		}()
+	}
+	if r.Object == nil {
+		cache.last = state
+		return c.cleanup(ctx, &cache, r.Item, state)
 	}
 	return c.reconcile(ctx, &cache, r.Item, state)
 }
@@ -205,7 +230,8 @@ func (c *Controller[T]) Synced() <-chan struct{} { return c.runner.core.Synced()
 var ErrNotWorking = controller.ErrNotWorking
 
 // Enqueue reconciles a key, after a delay if that is positive. It does not pass the key to another
-// process, and skips a key whose object exists but does not match the selectors.
+// process, and skips a key whose object exists but does not match the selectors. With a Finalizer it
+// skips all keys without an object.
 // The error wraps ErrNotWorking, ErrOutsideSelection, or before Synced ErrNotSynced.
 func (c *Controller[T]) Enqueue(k Key, after time.Duration) error {
 	err := ErrNotSynced

@@ -31,15 +31,16 @@ type Runnable interface {
 
 // untypedController is the part of a Controller that does not depend on its type.
 type untypedController struct {
-	name    string
-	client  *kube.Client
-	elector *replicas.Elector // may be nil
-	factory *factory.Factory  // nil before Run, unless the user has given one
-	logger  *slog.Logger      // the user's
-	log     *slog.Logger      // with the name
-	cache   *Cache
-	core    *controller.Controller
-	started atomic.Bool
+	name      string
+	finalizer string
+	client    *kube.Client
+	elector   *replicas.Elector // may be nil
+	factory   *factory.Factory  // nil before Run, unless the user has given one
+	logger    *slog.Logger      // the user's
+	log       *slog.Logger      // with the name
+	cache     *Cache
+	core      *controller.Controller
+	started   atomic.Bool
 }
 
 // ErrUnfinished is wrapped by the error of Run if work was not done. The error names the keys.
@@ -54,8 +55,9 @@ var ErrUnfinished = controller.ErrUnfinished
 // Errors:
 //
 //   - A Go type is not in the client's scheme.
-//   - A selector or a namespace is invalid.
-//   - Two controllers have the same name, or a controller has run before.
+//   - A selector, a namespace or the name of a finalizer is invalid.
+//   - Two controllers have the same name, or the same client, kind and finalizer.
+//   - A controller has run before.
 //   - ctx ended before the caches were complete. The error has the reason.
 //   - Reconciles were interrupted, or deletions were not reconciled: ErrUnfinished.
 //   - A Lease of Options.Replicas could not be released.
@@ -66,6 +68,9 @@ func Run(ctx context.Context, controllers ...Runnable) error {
 		}
 		if err := c.untyped().checkOptions(); err != nil {
 			return prefixControllerName(c, err)
+		}
+		if slices.ContainsFunc(controllers[:i], c.untyped().sharesFinalizer) {
+			return fmt.Errorf("hark: two controllers use the finalizer %q: give each its own", c.untyped().finalizer)
 		}
 	}
 	// Informers run until the last reconcile has ended.
@@ -122,10 +127,19 @@ func prefixControllerName(c Runnable, err error) error {
 	return fmt.Errorf("hark: controller %s: %w", c.Name(), err)
 }
 
+func (r *untypedController) sharesFinalizer(with Runnable) bool {
+	other := with.untyped()
+	return r.finalizer != "" && r.finalizer == other.finalizer && r.client == other.client &&
+		r.cache.kinds[0].gvk.GroupKind() == other.cache.kinds[0].gvk.GroupKind()
+}
+
 // checkOptions makes the checks that need no server.
 func (r *untypedController) checkOptions() error {
 	if r.started.Swap(true) {
 		return errors.New("the controller has run already; create a new one")
+	}
+	if err := controller.ValidateFinalizer(r.finalizer); r.finalizer != "" && err != nil {
+		return err
 	}
 	for _, k := range r.cache.kinds {
 		for _, w := range k.watches {

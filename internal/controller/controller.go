@@ -51,6 +51,12 @@ type Options struct {
 	// InPartition limits the keys further: see kube.Client.InPartition. It is called under the lock, and may be nil.
 	InPartition func(watch.Key) bool
 	Loops       LoopOptions
+	// Finalizer is added to each primary object before its first reconcile; "" means none. A reconcile without
+	// an Object is then a clean-up, and its success without RequeueAfter removes the finalizer. Filters and
+	// Ignore limit neither. See ValidateFinalizer and docs/finalizers.md.
+	Finalizer string
+	// Validate fails a reconcile before its object gets the finalizer. It may be nil.
+	Validate func(*Reconcile) error
 
 	// FromEvents says that Reconcile reads no store. It gets the state of the last event, and
 	// causes that always have their versions. Work begins before all sources are synced.
@@ -72,22 +78,24 @@ type Options struct {
 
 // Some first arguments of Options.OnProblem.
 const (
-	LeftRemovals = "deletions were not reconciled" // with an *UnfinishedError
-	LookupFailed = "cannot tell whether an object exists, retrying"
+	LeftRemovals    = "deletions were not reconciled" // with an *UnfinishedError
+	LookupFailed    = "cannot tell whether an object exists, retrying"
+	FinalizerFailed = "a request for the finalizer failed, retrying"
 )
 
 // Controller reconciles the keys of its sources. It is safe for concurrent use.
 type Controller struct {
-	options Options
-	queue   *workqueue.Queue[Key]
-	pool    *workqueue.Pool[Key]
-	member  *replicas.Member // nil without Options.Replicas
-	synced  chan struct{}    // closed by Sync
-	idle    chan struct{}    // has a value when the input has ended and all work is done
-	stopped <-chan struct{}  // closed when Run begins to end; nil before Run
-	expired chan struct{}    // closed DrainTimeout later
-	sweeps  chan struct{}    // wakes sweepEntries
-	remaps  chan struct{}    // wakes enqueueFromRelatedObjects
+	options  Options
+	queue    *workqueue.Queue[Key]
+	pool     *workqueue.Pool[Key]
+	member   *replicas.Member // nil without Options.Replicas
+	synced   chan struct{}    // closed by Sync
+	idle     chan struct{}    // has a value when the input has ended and all work is done
+	stopped  <-chan struct{}  // closed when Run begins to end; nil before Run
+	expired  chan struct{}    // closed DrainTimeout later
+	sweeps   chan struct{}    // wakes sweepEntries
+	remaps   chan struct{}    // wakes enqueueFromRelatedObjects
+	searches chan struct{}    // wakes searchUnselected
 
 	mu               sync.Mutex                  // guards the fields below, and all entries and terms
 	launch           func(func(context.Context)) // starts a goroutine that ends with Run; nil before Run
@@ -96,11 +104,12 @@ type Controller struct {
 	missing          []observe.Informer          // kinds that the server has not confirmed
 	resources        map[string]*primaryResource
 	entries          map[Key]*keyEntry
-	peak             int   // largest len(entries) since the map was made
-	busy             int   // entries that are busy
-	idleKeys         []Key // entries without work: see sweepEntries
-	parkedRemovals   []Key // parked keys without an object, the oldest first
-	causeBytes       int   // of the old versions in all waiting causes
+	patched          map[Key]string // the versions that addFinalizer has patched, until the event arrives
+	peak             int            // largest len(entries) since the map was made
+	busy             int            // entries that are busy
+	idleKeys         []Key          // entries without work: see sweepEntries
+	parkedRemovals   []Key          // parked keys without an object, the oldest first
+	causeBytes       int            // of the old versions in all waiting causes
 	shards           []shard
 	leftUndone       []Key               // see UnfinishedError
 	catchUps         map[*time.Time]bool // the starts of the running calls of refreshStores
@@ -115,7 +124,7 @@ type Controller struct {
 func New(o Options) *Controller {
 	c := &Controller{
 		options: o, managerConfirmed: o.Loops.Named, resources: map[string]*primaryResource{}, entries: map[Key]*keyEntry{}, catchUps: map[*time.Time]bool{},
-		synced: make(chan struct{}), expired: make(chan struct{}),
+		synced: make(chan struct{}), expired: make(chan struct{}), searches: make(chan struct{}, 1), patched: map[Key]string{},
 		idle: make(chan struct{}, 1), sweeps: make(chan struct{}, 1), remaps: make(chan struct{}, 1),
 	}
 	queue := workqueue.Options[Key]{Backoff: o.Backoff, Times: true}
@@ -155,6 +164,9 @@ func (c *Controller) Run(ctx context.Context, feed func(context.Context) error) 
 	}
 	c.mu.Unlock()
 	c.launch(c.sweepEntries)
+	if c.options.Finalizer != "" {
+		c.launch(c.searchUnselected)
+	}
 	if c.member != nil {
 		c.launch(c.monitorReplica)
 		if !c.options.FromEvents { // it finds keys without an object
@@ -233,9 +245,16 @@ func (c *Controller) Sync(ctx context.Context) error {
 	clear(c.options.Restore) // of objects that exist no more
 	close(c.synced)
 	c.mu.Unlock()
-	if c.options.Once {
-		c.stopAfterDrain()
+	if !c.options.Once {
+		trySignal(c.searches)
+		return nil
 	}
+	if c.options.Finalizer != "" {
+		if _, err := c.enqueueUnselected(ctx); err != nil {
+			return err
+		}
+	}
+	c.stopAfterDrain()
 	return nil
 }
 

@@ -11,6 +11,7 @@
 //     last state until it has succeeded or is parked.
 //   - A reconcile needs a term. A term begins with a consistent list of every source, and ends
 //     with the work that a successor cannot see.
+//   - With a finalizer, the server's object decides whether a clean-up runs, and no cache does.
 //
 // One mutex guards the state. Under it the controller calls its queue, its pool, stores and
 // replicas.Elector, none of which calls back. It calls no code of the user and no observer.

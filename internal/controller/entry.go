@@ -33,6 +33,8 @@ type keyEntry struct {
 	idle     bool // the key is in Controller.idleKeys
 	// interrupted is set if the end of Run has interrupted the last reconcile.
 	interrupted bool
+	needsPatch  bool // the object lacks the finalizer, and the filter has dropped its event
+	terminating bool // the pool counts the tries of a clean-up
 	bytes       int  // its part of Controller.causeBytes
 	foreign     bool // a waiting change is known to be by another writer
 
@@ -55,7 +57,9 @@ type removal struct {
 	ours  bool // it has waited in a term of this process
 }
 
-func (n *keyEntry) hasWork() bool { return len(n.removals) > 0 || len(n.causes) > 0 || n.requeue }
+func (n *keyEntry) hasWork() bool {
+	return len(n.removals) > 0 || len(n.causes) > 0 || n.requeue || n.needsPatch
+}
 
 // ensureEntry returns the entry of a key, and makes it if necessary. The caller holds mu, as for all
 // functions of this file but sweepEntries.
@@ -148,6 +152,7 @@ func (c *Controller) handleObjectRemoval(r *primaryResource, k Key, cause observ
 	r.objects = shrinkMap(r.objects, &r.peak)
 	n := c.ensureEntry(k)
 	defer c.updateEntryState(k, n)
+	n.needsPatch = false
 	t := c.shardOf(k).term
 	if !leads || c.member == nil && t.phase == closed {
 		if known.reconciled && n.running == nil {

@@ -213,7 +213,7 @@ func (c *Controller) dropTermState(k Key, n *keyEntry) {
 		n.removals = nil
 	}
 	c.pool.Forget(k)
-	n.requeue, n.loop = false, loopDetector{}
+	n.requeue, n.needsPatch, n.loop = false, false, loopDetector{}
 	if c.objectOf(k) != nil {
 		n.causes = slices.DeleteFunc(n.causes, func(cause observe.Cause) bool { return !c.options.EdgeTriggered || !isUpdate(cause) })
 	}

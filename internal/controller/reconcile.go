@@ -23,18 +23,21 @@ type Reconcile struct {
 	// Loop is set if a hot loop begins with it, or gets a longer delay.
 	Loop *observe.Loop
 
-	entry     *keyEntry
-	source    *Source
-	term      *term
-	removal   *removal // nil unless a removal is reconciled
-	entered   bool     // the term has allowed it, and counts it
-	dropped   bool     // its work is not needed
-	obsolete  bool     // dropObsoleteRemovals will drop its removal
-	lastTry   bool     // a failure parks it
-	hasUpdate bool     // it has taken a cause of which isUpdate is true
-	lookupErr error
-	observers []observer      // whose Started was called
-	hookCtx   context.Context // their result, for Ended
+	entry        *keyEntry
+	source       *Source
+	term         *term
+	removal      *removal        // nil unless a removal is reconciled
+	entered      bool            // the term has allowed it, and counts it
+	dropped      bool            // its work is not needed
+	obsolete     bool            // dropObsoleteRemovals will drop its removal
+	lastTry      bool            // a failure parks it
+	hasUpdate    bool            // it has taken a cause of which isUpdate is true
+	patchOnly    bool            // it only adds the finalizer
+	cached       *watch.Object   // Object at the beginning; a clean-up has no Object
+	prepareErr   error           // it is retried without a try
+	finalizerErr error           // it fails without a call of Options.Reconcile
+	observers    []observer      // whose Started was called
+	hookCtx      context.Context // their result, for Ended
 }
 
 // reconcile is the function of the pool. endReconcile follows.
@@ -49,7 +52,11 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (result workqueue.Res
 		defer cancel(nil)
 		defer r.term.afterEnd(func() { cancel(replicas.ErrLeaseLost) })()
 	}
-	if r.lookupErr = c.resolveAbsenceReason(ctx, r); r.lookupErr != nil || r.dropped || r.obsolete {
+	prepare := c.resolveAbsenceReason
+	if c.options.Finalizer != "" {
+		prepare = c.prepareFinalizer
+	}
+	if r.prepareErr = prepare(ctx, r); r.prepareErr != nil || r.dropped || r.obsolete {
 		return result, workqueue.ErrSkipped
 	}
 	c.detectLoop(r)
@@ -79,7 +86,14 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (result workqueue.Res
 			err = workqueue.Permanent(fmt.Errorf("given up, because a new object of this name waits: %w", err))
 		}
 	}()
-	return c.options.Reconcile(ctx, r)
+	if r.finalizerErr != nil {
+		return result, r.finalizerErr
+	}
+	result, err = c.options.Reconcile(ctx, r)
+	if c.options.Finalizer != "" && r.Object == nil && err == nil && result.RequeueAfter <= 0 {
+		err = c.removeFinalizer(ctx, r)
+	}
+	return result, err
 }
 
 // beginReconcile takes the next work of a key from its entry. It returns nil if there is none now.
@@ -118,8 +132,14 @@ func (c *Controller) beginReconcile(k Key) (*Reconcile, []observer) {
 		}
 		r.Causes, n.causes = n.causes, nil
 		r.hasUpdate = slices.ContainsFunc(r.Causes, isUpdate)
+		r.cached, r.patchOnly, n.needsPatch = r.Object, len(r.Causes) == 0 && !n.requeue, false
+		terminating := c.options.Finalizer != "" && r.Object != nil && r.Object.Deleting()
+		if terminating && !n.terminating { // a clean-up has its own tries
+			c.pool.Forget(k)
+		}
+		n.terminating = terminating
 	}
-	if len(r.Causes) == 0 {
+	if len(r.Causes) == 0 && !r.patchOnly {
 		r.Causes = append(r.Causes, causeWithoutObject(observe.ReasonRequeue))
 	}
 	if failed, _ := c.pool.Failure(k); failed.Outcome != workqueue.Parked {
@@ -231,8 +251,12 @@ func (c *Controller) endReconcile(run workqueue.Attempt[Key]) {
 	if r == nil {
 		return
 	}
-	if r.lookupErr != nil && !isClosed(c.stopped) {
-		c.options.OnProblem(LookupFailed, r.lookupErr)
+	switch {
+	case r.prepareErr == nil, errors.Is(r.prepareErr, errStale), isClosed(c.stopped):
+	case r.patchOnly:
+		c.options.OnProblem(FinalizerFailed, r.prepareErr)
+	default:
+		c.options.OnProblem(LookupFailed, r.prepareErr)
 	}
 	for _, o := range r.observers {
 		if o.Ended != nil && o.includesResource(r.Key.Resource) {
@@ -269,8 +293,8 @@ func (c *Controller) recordOutcome(run workqueue.Attempt[Key]) *Reconcile {
 	default:
 		c.restoreCauses(r)
 	}
-	if r.lookupErr != nil {
-		c.queue.RecordError(k, r.lookupErr)
+	if r.prepareErr != nil {
+		c.queue.RecordError(k, r.prepareErr)
 		c.queue.AddRateLimited(k)
 	}
 	if c.shardOf(k).term == nil {
@@ -292,6 +316,7 @@ func (c *Controller) recordSuccess(r *Reconcile) {
 	k, n, again := r.Key, r.entry, r.Outcome == workqueue.Requeued
 	objects := c.resources[k.Resource].objects
 	switch o, exists := objects[k.Key]; {
+	case r.patchOnly:
 	case r.removal != nil:
 		if r.dropped && r.removal.failure != nil && r.Absence == observe.Unselected {
 			c.recordAbandoned(*r.removal.failure)
@@ -305,8 +330,9 @@ func (c *Controller) recordSuccess(r *Reconcile) {
 		n.removals[0].reconciled = true
 	case c.isRemoved(r):
 		c.finished++
-	case exists:
-		objects[k.Key] = primaryObject{o.Object, true, true}
+	case exists && !r.dropped:
+		o.selected, o.reconciled = true, true
+		objects[k.Key] = o
 		fallthrough
 	default:
 		n.requeue = again
@@ -314,7 +340,7 @@ func (c *Controller) recordSuccess(r *Reconcile) {
 	if r.dropped {
 		c.pool.Forget(k)
 	}
-	if (r.removal != nil || r.dropped || !n.woken) && (len(n.causes) > 0 || slices.ContainsFunc(n.removals, (*removal).isPending)) {
+	if (r.removal != nil || r.dropped || !n.woken) && (len(n.causes) > 0 || n.needsPatch || slices.ContainsFunc(n.removals, (*removal).isPending)) {
 		c.queue.AddAfter(k, max(n.loop.delay, c.options.Debounce))
 	}
 }
@@ -324,7 +350,7 @@ func (r *removal) isPending() bool { return !r.done }
 // isRemoved reports whether the object of a reconcile has left the cache meanwhile.
 func (c *Controller) isRemoved(r *Reconcile) bool {
 	now := c.objectOf(r.Key)
-	return r.Object != nil && (now == nil || now.UID() != r.Object.UID())
+	return r.cached != nil && (now == nil || now.UID() != r.cached.UID())
 }
 
 // parkWork handles a reconcile that has parked its key.
@@ -360,7 +386,7 @@ func (c *Controller) restoreCauses(r *Reconcile) {
 			c.queue.AddAfter(r.Key, time.Until(n.causes[0].Queued.Add(newObjectPatience)))
 		}
 	case !c.isRemoved(r):
-		n.causes = appendCauses(causes, n.causes...)
+		n.causes, n.needsPatch = appendCauses(causes, n.causes...), n.needsPatch || r.patchOnly
 	case len(n.removals) > 0:
 		n.removals[0].causes = appendCauses(causes, n.removals[0].causes...)
 	case len(n.causes) == 0: // a filter has dropped the removal

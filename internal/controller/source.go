@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"k8s.io/client-go/dynamic"
+
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/kube"
@@ -29,6 +31,7 @@ type Source struct {
 	Filter func(*kube.Kind, informer.Event) bool
 
 	handler atomic.Pointer[informer.Registration]
+	writer  dynamic.Interface // for Options.Finalizer
 }
 
 func (s *Source) selectsByContent() bool {
@@ -52,6 +55,8 @@ type primaryObject struct {
 	*watch.Object
 	selected   bool // the filter has passed one of its changes
 	reconciled bool // with success
+	// reselected: it has entered the selection with the finalizer. A clean-up may have removed that since.
+	reselected bool
 }
 
 // sourceOf returns the source that would have the object of a key, or nil.
@@ -68,7 +73,13 @@ func (r *primaryResource) sourceOf(k watch.Key) *Source {
 }
 
 // AddSource adds a source whose informer the caller runs. It fails if that has stopped.
-func (c *Controller) AddSource(s *Source) error {
+func (c *Controller) AddSource(s *Source) (err error) {
+	if s.Primary && c.options.Finalizer != "" {
+		client := s.Selection.Client()
+		if s.writer, err = dynamic.NewForConfigAndClient(client.Config(), client.HTTP()); err != nil {
+			return err
+		}
+	}
 	c.mu.Lock()
 	known := slices.ContainsFunc(c.sources, func(other *Source) bool { return other.Informer == s.Informer })
 	c.sources = append(c.sources, s)
@@ -148,16 +159,21 @@ func (c *Controller) Deliver(s *Source, kind *kube.Kind, e informer.Event) {
 	if !c.inPartition(e.Key) {
 		return
 	}
-	passes := c.passesFilter(s, kind, e)
+	passes, patchOnly := c.filterPrimary(s, kind, e)
 	cause := causeOf(kind, &e)
 	by := c.primaryChangeAuthor(&cause)
+	if c.options.Finalizer != "" && beginsDeletion(&e) {
+		by = foreign // it wakes a parked key
+	}
+	reselected := c.options.Finalizer != "" && e.Old == nil && e.Cause != watch.CauseInitial && s.selectsByContent() && c.hasFinalizer(e.New)
 
 	c.mu.Lock()
 	r := c.resourceOf(s, kind)
 	k := Key{r.name, e.Key}
+	passes = !c.isFinalizerPatch(k, &e) && passes
 	if e.New != nil {
 		known := r.objects[e.Key]
-		r.objects[e.Key] = primaryObject{e.New, known.selected || passes, known.reconciled}
+		r.objects[e.Key] = primaryObject{e.New, known.selected || passes, known.reconciled, known.reselected || reselected}
 		r.peak = max(r.peak, len(r.objects))
 	}
 	leads := passes && !(c.options.Once && c.inputEnded)
@@ -166,6 +182,8 @@ func (c *Controller) Deliver(s *Source, kind *kube.Kind, e informer.Event) {
 		err = c.handleObjectRemoval(r, k, cause, leads)
 	} else if c.restoreFailure(k, &e, leads) {
 		c.enqueue(k, cause, by)
+	} else if patchOnly {
+		c.enqueuePatch(k)
 	}
 	observers := c.observers
 	c.mu.Unlock()

@@ -183,11 +183,19 @@ func (c *Controller) takeOver(s *shard, t *term) bool {
 	t.phase, s.continuous, s.unmapped = working, true, true
 	c.mu.Unlock()
 	trySignal(c.remaps)
+	trySignal(c.searches)
 
 	for _, o := range objects {
-		e := initialEvent(o.object)
-		if o.source != nil && c.passesFilter(o.source, o.kind, e) {
-			c.enqueueTakeover(Key{o.kind.String(), e.Key}, causeOf(o.kind, &e), true)
+		if o.source == nil {
+			continue
+		}
+		k, e := Key{o.kind.String(), o.object.Key()}, initialEvent(o.object)
+		if passes, patchOnly := c.filterPrimary(o.source, o.kind, e); passes {
+			c.enqueueTakeover(k, causeOf(o.kind, &e), true)
+		} else if patchOnly {
+			c.mu.Lock()
+			c.enqueuePatch(k)
+			c.mu.Unlock()
 		}
 	}
 	return true

@@ -43,6 +43,12 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 			return hark.Result{}, r.reconcile(ctx, cache{c}, parent, presence)
 		},
 	}
+	if r.Finalizer {
+		o.Finalizer = finalizer
+		o.Cleanup = func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			return o.Reconcile(ctx, c, k, nil)
+		}
+	}
 	if f := filters[corev1.ConfigMap](r, parents); f != nil {
 		o.Filter = f[0]
 	}

@@ -19,6 +19,9 @@ func (v violations) add(kind, format string, args ...any) {
 // checkStart checks a reconcile that begins.
 func (h *history) checkStart(r *reconcile) {
 	p := r.parent
+	if h.Finalizer {
+		h.checkFinalizer(r)
+	}
 	for _, earlier := range h.reconciles[p.id] {
 		if earlier.outcome == running {
 			h.violations.add("two reconciles at once", "%v; and %v", earlier, r)
@@ -207,8 +210,8 @@ func (h *history) checkFigures(v violations, source, replica string, got figures
 	}
 	failures := count[failed] + count[panicked] + count[parked]
 	want := figures{
-		succeeded: count[succeeded],
-		failed:    min(max(got.failed, failures), failures+count[interrupted]),
+		succeeded: min(max(got.succeeded, count[succeeded]-h.failedPatches[replica]), count[succeeded]),
+		failed:    min(max(got.failed, failures), failures+count[interrupted]+h.failedPatches[replica]),
 		panicked:  count[panicked],
 		parked:    min(max(got.parked, stillParked), count[parked]), // removals may stay parked too
 		objects:   len(h.current(h.selects)),

@@ -28,6 +28,7 @@ type combination struct {
 	Selectors  []string // kinds with a label selector
 	Filters    []string // kinds with a filter
 
+	Finalizer      bool
 	Owns, Observe  bool
 	Mapping        string // "", byTarget or byLookup
 	SplitWatch     bool   // inputs have one Watch for each namespace
@@ -101,6 +102,7 @@ func drawCombination(r random) combination {
 		c.ByNamespace = c.Shards > 1 && r.oneIn(4)
 		c.RetryPeriod = pick(r, 2*time.Second, 3300*time.Millisecond, 3300*time.Millisecond) // renewals take much of the CPU
 	}
+	c.Finalizer = r.oneIn(3)
 	return c
 }
 

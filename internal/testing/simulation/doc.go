@@ -14,6 +14,8 @@
 //   - No reconcile reads an older state than an earlier one has handled, on any replica.
 //   - No object is given as deleted or unselected unless it was.
 //   - Each removal is reconciled. The function mayBeLost lists the exceptions.
+//   - With a finalizer, each reconciled object gets its clean-up, whatever happens. No living, selected
+//     object gets one, and none stays terminating (finalizer_test.go).
 //   - Work goes on while one replica is healthy.
 //   - Status, metrics and the result of Run agree with what happened.
 //   - No goroutine is left.

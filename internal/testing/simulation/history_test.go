@@ -137,17 +137,18 @@ type history struct {
 	server *harktest.Server
 	start  time.Time
 
-	mu         sync.Mutex
-	serial     int
-	ids        []id // in the order of their first writes
-	writes     map[id][]write
-	reconciles map[id][]*reconcile // in the order of their starts
-	floors     map[[2]id]int       // by parent and object: the newest serial that was handled
-	incidents  []*incident
-	lastCall   time.Duration // of any function of the user
-	calm       bool          // the user's functions do not fail any more
-	log        []func() string
-	violations violations
+	mu            sync.Mutex
+	serial        int
+	ids           []id // in the order of their first writes
+	writes        map[id][]write
+	reconciles    map[id][]*reconcile // in the order of their starts
+	floors        map[[2]id]int       // by parent and object: the newest serial that was handled
+	incidents     []*incident
+	lastCall      time.Duration  // of any function of the user
+	failedPatches map[string]int // by replica
+	calm          bool           // the user's functions do not fail any more
+	log           []func() string
+	violations    violations
 }
 
 func (h *history) locked(f func()) {
@@ -208,6 +209,8 @@ func (h *history) store(s state) harktest.Object {
 	var verb string
 	var err error
 	switch {
+	case h.Finalizer && s.kind == parents && !s.deleted && h.newest(s.id).exists():
+		verb, err = "update", h.server.Change(ctx, object, func() { object.SetLabels(s.object().GetLabels()) })
 	case s.deleted:
 		verb, err = "delete", h.server.Delete(ctx, object)
 	case h.newest(s.id).exists():

@@ -122,6 +122,9 @@ func (r *replica) begin(call *reconcile) (outcome string, before, after time.Dur
 	r.lastCall = r.now()
 	if r.Failures && !r.calm && r.random.oneIn(4) {
 		outcome = pick(r.random, failed, failed, failed, panicked, parked)
+		if r.Finalizer && call.presence != present && outcome == parked { // it would stay terminating
+			outcome = failed
+		}
 	}
 	before, after = pick(r.random, 0, r.ReconcileTime/4), pick(r.random, r.ReconcileTime/4, r.ReconcileTime*3/4)
 	if r.calls++; r.calls == 5 && r.name == "r1" && !r.calm {
@@ -220,6 +223,9 @@ func (l logHandler) Handle(_ context.Context, record slog.Record) error {
 		return nil
 	}
 	l.logf("%s logs: %s %v", l.name, record.Message, attrs)
+	if record.Message == "reconcile failed" && strings.Contains(fmt.Sprint(attrs), "finalizer "+finalizer) {
+		l.failedPatches[l.name]++
+	}
 	if record.Level >= slog.LevelWarn && strings.Contains(record.Message, "deletions were not reconciled") {
 		l.addIncident(warned, 0, l.name)
 		l.hasWarned = l.stopping != nil

@@ -43,7 +43,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	s := &scenario{random: r, history: &history{
 		combination: c, t: t, start: time.Now(),
 		server: harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: c.NoStreaming, RequestLimit: 1}),
-		writes: map[id][]write{}, reconciles: map[id][]*reconcile{}, floors: map[[2]id]int{}, violations: violations{},
+		writes: map[id][]write{}, reconciles: map[id][]*reconcile{}, floors: map[[2]id]int{}, violations: violations{}, failedPatches: map[string]int{},
 	}}
 	for range 4 * c.Names {
 		s.edit(s.drawID(), flip)
@@ -70,6 +70,10 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 		if s.rest(); s.hasFailed() {
 			break
 		}
+	}
+	if c.Finalizer && !s.hasFailed() { // also the parents that have left the selection unnoticed
+		s.editAll(func(o state) bool { return o.kind == parents && !s.selects(o) }, remove)
+		s.rest()
 	}
 	if c.Shards > 0 && !s.hasFailed() && r.oneIn(3) {
 		s.outage()
@@ -117,7 +121,7 @@ func (s *scenario) edit(i id, changes ...func(*state)) {
 			if i.kind == children {
 				next.owner = s.newest(id{parents, i.namespace, next.target}).uid
 			}
-			if existed || !next.deleted {
+			if existed || !next.deleted && !s.isTerminating(i) {
 				s.store(next)
 			}
 		})
@@ -392,7 +396,11 @@ func (s *scenario) rest() {
 		}
 		s.locked(func() {
 			s.checkFinalStates(v)
-			s.checkRemovals(v)
+			if s.Finalizer {
+				s.checkCleanups(v)
+			} else {
+				s.checkRemovals(v)
+			}
 		})
 		s.checkReplicas(v)
 	})

@@ -1,0 +1,265 @@
+package hark_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+)
+
+const ours, theirs = "example.com/ours", "example.com/theirs"
+
+// finalized has a selected ConfigMap, and the options of a controller that records its calls.
+type finalized struct {
+	world
+	t       *testing.T
+	object  *corev1.ConfigMap
+	options hark.Options[corev1.ConfigMap]
+	calls   lines
+	cleanup func() (hark.Result, error)
+}
+
+func testFinalizer(t *testing.T, test func(*testing.T, *finalized)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &finalized{world: newWorld(t), t: t, object: configMap("a"), cleanup: func() (hark.Result, error) { return hark.Result{}, nil }}
+		f.object.Labels = map[string]string{"on": "yes"}
+		must(t, f.Create(t.Context(), f.object))
+		f.options = hark.Options[corev1.ConfigMap]{
+			Finalizer: ours, LabelSelector: "on=yes", Logger: quiet,
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				f.calls.add(fmt.Sprint("reconcile ", m != nil && strings.Contains(fmt.Sprint(m.Finalizers), ours)))
+				return hark.Result{}, nil
+			},
+			Cleanup: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				f.calls.add(describe(c, k, m))
+				return f.cleanup()
+			},
+		}
+		test(t, f)
+	})
+}
+
+func (f *finalized) start() (stop func() error) { return start(f.t, hark.New(f.client, f.options)) }
+func (f *finalized) delete()                    { must(f.t, f.Delete(f.t.Context(), configMap("a"))) }
+
+func (f *finalized) label(value string) {
+	must(f.t, f.Change(f.t.Context(), f.object, func() { f.object.Labels["on"] = value }))
+}
+
+func (f *finalized) setFinalizers(names ...string) {
+	m := configMap("a")
+	must(f.t, f.Change(f.t.Context(), m, func() { m.Finalizers = names }))
+}
+
+// want checks the calls of the next two minutes, and then the finalizers, or "gone".
+func (f *finalized) want(calls, finalizers string) {
+	f.t.Helper()
+	settle(2 * time.Minute)
+	f.calls.want(f.t, calls)
+	got := "gone"
+	if m := configMap("a"); !apierrors.IsNotFound(f.Get(f.t.Context(), m)) {
+		got = strings.Join(m.Finalizers, " ")
+	}
+	if got != finalizers {
+		f.t.Errorf("finalizers = %q, want %q", got, finalizers)
+	}
+}
+
+func TestFinalizer_staysUntilTheCleanupHasSucceeded(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		var calls atomic.Int32
+		f.cleanup = func() (hark.Result, error) {
+			switch calls.Add(1) {
+			case 1, 2:
+				return hark.Result{}, errors.New("no")
+			case 3:
+				return hark.Result{RequeueAfter: 3 * time.Minute}, nil
+			}
+			return hark.Result{}, nil
+		}
+		stop := f.start()
+		f.want("reconcile true", ours)
+		must(t, stop())
+		f.delete()
+		f.options.MaxTries = 2
+		c := hark.New(f.client, f.options)
+		start(t, c)
+		f.want("a deleted, a deleted", ours)
+		c.Unpark(c.Parked()[0].Item)
+		f.want("a deleted", ours)
+		f.want("a deleted", "gone")
+	})
+}
+
+func TestFinalizer_keepsOtherFinalizers(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.options.Filter = func(_, _ *corev1.ConfigMap) bool { return false }
+		f.cleanup = func() (hark.Result, error) { f.setFinalizers(ours, theirs); return hark.Result{}, nil }
+		f.Inject(harktest.Fault{Verb: "patch", Times: 1, Delay: 2 * time.Second})
+		stop := f.start()
+		settle(time.Second)
+		f.setFinalizers(theirs) // while the patch is on its way
+		f.want("reconcile true", theirs+" "+ours)
+		f.setFinalizers(theirs, "example.com/third")
+		f.want("reconcile true", theirs+" example.com/third "+ours)
+		f.delete()
+		f.want("a deleted", theirs)
+		must(t, stop())
+		f.start()
+		f.want("", theirs)
+	})
+}
+
+func TestFinalizer_staysOnANewObjectOfTheName(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.cleanup = func() (hark.Result, error) {
+			f.setFinalizers()
+			next := configMap("a")
+			next.Finalizers = []string{ours}
+			return hark.Result{}, f.Create(t.Context(), next)
+		}
+		f.start()
+		f.want("reconcile true", ours)
+		f.delete()
+		f.want("a deleted", ours)
+	})
+}
+
+func TestFinalizer_removedByHandEndsAParkedCleanup(t *testing.T) {
+	for _, selector := range []string{"", "on"} {
+		testFinalizer(t, func(t *testing.T, f *finalized) {
+			f.cleanup = func() (hark.Result, error) { return hark.Result{}, hark.Permanent(errors.New("no")) }
+			f.options.LabelSelector = selector
+			c := hark.New(f.client, f.options)
+			start(t, c)
+			f.want("reconcile true", ours)
+			f.delete()
+			f.want("a deleted", ours)
+			f.setFinalizers()
+			if f.want("", "gone"); c.Status().Parked != 0 {
+				t.Errorf("parked: %v", c.Parked())
+			}
+		})
+	}
+}
+
+func TestFinalizer_releasesUnselectedObjects(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		stop := f.start()
+		f.want("reconcile true", ours)
+		f.label("no")
+		f.want("a unselected", "")
+		f.label("yes")
+		f.want("reconcile true", ours)
+		must(t, stop())
+		f.label("no")
+		f.start()
+		f.want("", ours)
+		f.delete()
+		f.want("a deleted", "gone")
+	})
+}
+
+// The watch shows a short return into the selection only after the clean-up.
+func TestFinalizer_skipsStatesFromBeforeTheCleanup(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.Inject(harktest.Fault{Verb: "watch", BytesPerSecond: 50})
+		f.start()
+		f.want("reconcile true", ours)
+		f.label("no")
+		f.label("yes")
+		f.want("reconcile true", ours)
+		f.label("no")
+		f.label("yes")
+		f.label("no")
+		f.want("a unselected", "")
+	})
+}
+
+func TestFinalizer_needsTheRightToPatch(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.Inject(harktest.Fault{Verb: "patch", Code: 403, Message: "cannot patch"})
+		f.options.MaxTries = 2
+		c := hark.New(f.client, f.options)
+		start(t, c)
+		f.want("", "")
+		if err := c.Parked()[0].Err; err.Error() != "add finalizer "+ours+": cannot patch" {
+			t.Error(err)
+		}
+	})
+}
+
+func TestFinalizer_needsAValidNameOfItsOwn(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		for name, want := range map[string]string{"orphan": "such as", "a b/c": "such as", ours: "give each its own"} {
+			other := f.options
+			other.Name, other.Finalizer = "other", name
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			if err := hark.Run(ctx, hark.New(f.client, f.options), hark.New(f.client, other)); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%s: %v", name, err)
+			}
+			cancel()
+		}
+		f.want("", "")
+	})
+}
+
+func TestFinalizer_needsDecodableObjects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { finalizeWidgets[widget](t, "broken, good, good", "broken") })
+	synctest.Test(t, func(t *testing.T) {
+		finalizeWidgets[metav1.PartialObjectMetadata](t, "bad, bad, broken, broken, good, good", "")
+	})
+}
+
+func finalizeWidgets[T any](t *testing.T, wantCalls, wantLeft string) {
+	w := newWorld(t)
+	must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+	must(t, w.Preload(newWidget("good", int64(1)), newWidget("bad", "x"), newWidget("broken", int64(1))))
+	var calls, left lines
+	record := func(_ context.Context, _ *hark.Cache, k hark.Key, _ *T) (hark.Result, error) {
+		calls.add(k.Name)
+		return hark.Result{}, nil
+	}
+	start(t, hark.New(w.client, hark.Options[T]{
+		GVK: widgetGVK, Finalizer: ours, Reconcile: record, Cleanup: record, Filter: func(_, _ *T) bool { return false }, Logger: quiet,
+	}))
+	settle(time.Minute)
+	broken := newWidget("broken", "x")
+	must(t, w.Change(t.Context(), broken, func() { broken.Object["spec"] = map[string]any{"size": "x"} }))
+	for _, name := range []string{"good", "bad", "broken"} {
+		must(t, w.Delete(t.Context(), newWidget(name, nil)))
+		if settle(time.Minute); w.Get(t.Context(), newWidget(name, nil)) == nil {
+			left.add(name)
+		}
+	}
+	calls.want(t, wantCalls)
+	left.want(t, wantLeft)
+}
+
+func TestLogger_namesControllerAndKey(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		var log strings.Builder
+		f.options.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		f.options.Reconcile = func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			c.Logger().Info("hello")
+			return hark.Result{}, nil
+		}
+		stop := f.start()
+		settle(time.Minute)
+		if must(t, stop()); !strings.Contains(log.String(), "msg=hello controller=ConfigMap key=default/a\n") {
+			t.Error(log.String())
+		}
+	})
+}
