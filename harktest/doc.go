@@ -11,6 +11,9 @@
 // [Server.Create], [Server.Get], [Server.Change], [List] and further methods read and write objects
 // without a client. [Options].Story simulates the controllers and nodes of a cluster.
 //
+// A controller needs the server to release its Lease. So wait for the end of its Run in t.Cleanup,
+// as the test in examples/operator does.
+//
 // # What it does
 //
 // Versions: each change increases the server's one resourceVersion. An update that changes
@@ -55,7 +58,8 @@
 // There is no authorization: every user may do everything. The only authentication
 // is [Options].Token. Requests that a browser sends for other web pages are
 // refused. There is no CBOR. Admission webhooks, and pruning and validation by a
-// definition's schema, need an [Extension]. Controllers run only with the story
+// definition's schema, need the [Extension] of the module harktest/apiserver. Without it
+// the server only sets the schema's defaults. Controllers run only with the story
 // ([Server.RunStory]). Without it nothing removes finalizers, owned objects or the
 // contents of a deleted namespace, as with a real API server that runs alone.
 //

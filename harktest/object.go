@@ -18,7 +18,9 @@ import (
 )
 
 // Object is any API object: a generated type such as *corev1.Pod, a registered
-// type, or *unstructured.Unstructured with apiVersion and kind.
+// type, or *unstructured.Unstructured with apiVersion and kind. The Go type of a
+// CustomResourceDefinition needs no registration. It needs apiVersion and kind
+// unless exactly one served kind and version has the type's name.
 type Object interface {
 	runtime.Object
 	metav1.Object
@@ -58,6 +60,10 @@ func copyInto(obj Object, k *kind.Kind, version *object.Version) error {
 		return copyIntoUnstructured(u, k, answer)
 	}
 	to, from := reflect.ValueOf(obj).Elem(), reflect.ValueOf(answer).Elem()
+	if u, ok := answer.(*unstructured.Unstructured); ok {
+		to.SetZero()
+		return runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, obj)
+	}
 	if to.Type() != from.Type() {
 		return fmt.Errorf("harktest: %T is not the type of %v, which is %T", obj, k.GVK, answer)
 	}
@@ -81,11 +87,16 @@ func copyIntoUnstructured(u *unstructured.Unstructured, k *kind.Kind, answer run
 
 // toTyped returns a copy of obj of the kind's own type.
 func toTyped(k *kind.Kind, obj Object) (runtime.Object, error) {
-	u, ok := obj.(*unstructured.Unstructured)
-	if !ok || k.IsUnstructured() {
+	out := k.New()
+	if reflect.TypeOf(obj) == reflect.TypeOf(out) {
 		return obj.DeepCopyObject(), nil
 	}
-	out := k.New()
+	u, ok := obj.(*unstructured.Unstructured)
+	if !ok && !k.IsUnstructured() {
+		return nil, fmt.Errorf("harktest: %T is not the type of %v, which is %T", obj, k.GVK, out)
+	} else if !ok {
+		return out, copyIntoUnstructured(out.(*unstructured.Unstructured), k, obj)
+	}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, out); err != nil {
 		return nil, apierrors.NewBadRequest(decodeErrorMessage(k, u, err))
 	}
@@ -241,7 +252,7 @@ func (s *Server) preload(obj Object) error {
 		return err
 	}
 	loaded := runtime.Object(obj)
-	if _, ok := obj.(*unstructured.Unstructured); ok {
+	if t.Kind.IsUnstructured() || reflect.TypeOf(obj) != reflect.TypeOf(t.Kind.New()) {
 		loaded, err = toTyped(t.Kind, obj)
 	}
 	if err == nil {
@@ -272,11 +283,11 @@ func List[T Object](s *Server, namespace string) ([]T, error) {
 	}
 	result := make([]T, 0, len(list.Records))
 	for _, record := range list.Records {
-		obj, err := record.Value.ObjectAs(k)
-		if err != nil {
+		obj := reflect.New(of.Elem()).Interface().(T)
+		if err := copyInto(obj, k, record.Value); err != nil {
 			return nil, err
 		}
-		result = append(result, obj.DeepCopyObject().(T))
+		result = append(result, obj)
 	}
 	return result, nil
 }

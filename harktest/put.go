@@ -2,9 +2,6 @@ package harktest
 
 import (
 	"fmt"
-
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 )
 
 // Put stores objects exactly as they are, including status and deletionTimestamp,
@@ -18,11 +15,9 @@ func (s *Server) Put(objects ...Object) error {
 		if err != nil {
 			return err
 		}
-		stored := runtime.Object(obj)
-		if _, ok := obj.(*unstructured.Unstructured); ok {
-			if stored, err = toTyped(t.Kind, obj); err != nil {
-				return err
-			}
+		stored, err := toTyped(t.Kind, obj)
+		if err != nil {
+			return err
 		}
 		if err := s.service.LoadOrReplace(t, stored); err != nil {
 			return fmt.Errorf("harktest: put of %s %s: %w", t.Kind.GVK.Kind, t.Key(), err)

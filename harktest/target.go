@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -44,6 +45,9 @@ func (s *Server) kindOf(obj Object) (*kind.Kind, error) {
 		return nil, errors.New("the object is nil")
 	}
 	k := s.kinds.ByObject(obj)
+	if k == nil && obj.GetObjectKind().GroupVersionKind().Empty() {
+		k = s.customKindNamed(reflect.Indirect(reflect.ValueOf(obj)).Type().Name())
+	}
 	if k == nil {
 		return nil, unknownKindError(obj)
 	}
@@ -51,6 +55,15 @@ func (s *Server) kindOf(obj Object) (*kind.Kind, error) {
 		return nil, fmt.Errorf("%s: the server does not store this kind: create it with a client", describeTarget(k.GVK.Kind, obj))
 	}
 	return k, nil
+}
+
+// customKindNamed returns the custom kind of a name, or nil unless exactly one group and version serves it.
+func (s *Server) customKindNamed(name string) *kind.Kind {
+	named := slices.DeleteFunc(s.kinds.All(), func(k *kind.Kind) bool { return !k.Custom || k.Unserved || k.GVK.Kind != name })
+	if len(named) != 1 {
+		return nil
+	}
+	return named[0]
 }
 
 // describeTarget formats an object's name for an error.
@@ -63,7 +76,7 @@ func describeTarget(kind string, obj Object) string {
 func unknownKindError(obj Object) error {
 	gvk := obj.GetObjectKind().GroupVersionKind()
 	if _, ok := obj.(*unstructured.Unstructured); !ok {
-		return fmt.Errorf("kind of %T %q is not registered", obj, gvk)
+		return fmt.Errorf("kind of %T %q is not registered or not unique: load its CustomResourceDefinition, and set apiVersion and kind", obj, gvk)
 	}
 	if gvk.Kind == "" || gvk.Version == "" {
 		return fmt.Errorf("%s: apiVersion and kind are required", describeTarget(gvk.Kind, obj))

@@ -83,11 +83,15 @@ func (k *Kind) CustomResources() CustomResources {
 }
 
 // PruneAndDefault prunes and defaults an object by its definition, and returns an error for
-// each field that it has removed.
+// each field that it has removed. Without a handler it only sets defaults.
 func (k *Kind) PruneAndDefault(obj runtime.Object) []error {
 	u, ok := obj.(*unstructured.Unstructured)
 	custom := k.CustomResources()
-	if !ok || custom == nil {
+	if !ok {
+		return nil
+	}
+	if custom == nil {
+		setSchemaDefaults(u.Object, k.Schema)
 		return nil
 	}
 	var unknown []error
@@ -95,6 +99,32 @@ func (k *Kind) PruneAndDefault(obj runtime.Object) []error {
 		unknown = append(unknown, fmt.Errorf("unknown field %q", path))
 	}
 	return unknown
+}
+
+// setSchemaDefaults sets the missing fields of a JSON value that have a default in an OpenAPI schema.
+func setSchemaDefaults(value, schema any) {
+	rules, _ := schema.(map[string]any)
+	if rules == nil {
+		return
+	}
+	switch value := value.(type) {
+	case []any:
+		for _, item := range value {
+			setSchemaDefaults(item, rules["items"])
+		}
+	case map[string]any:
+		properties, _ := rules["properties"].(map[string]any)
+		for name, property := range properties {
+			rule, _ := property.(map[string]any)
+			if given, set := value[name]; rule["default"] != nil && (!set || given == nil && rule["nullable"] != true) {
+				value[name] = runtime.DeepCopyJSONValue(rule["default"])
+			}
+			setSchemaDefaults(value[name], rule)
+		}
+		for _, item := range value {
+			setSchemaDefaults(item, rules["additionalProperties"])
+		}
+	}
 }
 
 // Scale says where the fields of the scale subresource are, as JSON paths
