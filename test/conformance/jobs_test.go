@@ -28,12 +28,18 @@ type jobs struct {
 	hark    string
 }
 
-func TestJobs_workUnderTheirManifests(t *testing.T) {
-	bin, hark, c := t.TempDir(), buildHark(t), cluster.Start(t, cluster.Options{})
+// startJobs starts a cluster, and makes it that of kubectl.
+func startJobs(t *testing.T) jobs {
+	bin, c := t.TempDir(), cluster.Start(t, cluster.Options{})
 	must(t, linkKubectl(bin))
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("KUBECONFIG", c.KubeconfigPath())
-	j := jobs{t, c, hark}
+	return jobs{T: t, cluster: c}
+}
+
+func TestJobs_workUnderTheirManifests(t *testing.T) {
+	hark, j := buildHark(t), startJobs(t)
+	c := j.cluster
 	j.kubectl("create namespace ops")
 	j.kubectl("label namespace ops pod-security.kubernetes.io/enforce=restricted pod-security.kubernetes.io/warn=restricted")
 	t.Run("copy", func(t *testing.T) { jobs{t, c, hark}.testCopy() })

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"bytes"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/harktest"
+)
+
+func TestRun_servesASiteUntilItIsDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // in virtual time
+		// The story simulates the cluster's own controllers: Deployments get their Pods.
+		server := harktest.StartWith(t, harktest.Options{InMemory: true, Story: &harktest.StoryOptions{}})
+		for _, file := range []string{"crd.yaml", "rbac.yaml"} {
+			manifest, err := os.ReadFile(file)
+			must(t, err)
+			_, err = server.Load(bytes.NewReader(manifest))
+			must(t, err)
+		}
+		ctx, zone, public, admin := t.Context(), t.TempDir(), http.NewServeMux(), http.NewServeMux()
+		done := make(chan error)
+		go func() { done <- run(ctx, server.Config(), []string{"shop", "blog"}, zone, public, admin) }()
+		t.Cleanup(func() { must(t, <-done) }) // run releases its Lease before the server closes
+
+		web := metav1.ObjectMeta{Namespace: "shop", Name: "web"}
+		site := &Site{ObjectMeta: web, Spec: SiteSpec{Image: "nginx", Secret: "web"}}
+		want := func(reason string, pods, records int) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			got := "gone"
+			if server.Get(ctx, site) == nil {
+				got = site.Status.Conditions[0].Reason
+			}
+			running, err := harktest.List[*corev1.Pod](server, "shop")
+			must(t, err)
+			files, err := os.ReadDir(zone)
+			must(t, err)
+			if got != reason || len(running) != pods || len(files) != records {
+				t.Fatalf("%s, %d pods, %d records; want %s, %d, %d", got, len(running), len(files), reason, pods, records)
+			}
+		}
+		must(t, server.Create(ctx, site))
+		want("SecretMissing", 0, 0)
+		must(t, server.Create(ctx, &corev1.Secret{ObjectMeta: web}))
+		want("Available", 2, 1)
+		must(t, os.Remove(filepath.Join(zone, "web.shop")))
+		request(t, admin, "POST", "/refresh/shop/web", "")
+		want("Available", 2, 1)
+		must(t, server.Delete(ctx, site))
+		want("gone", 0, 0)
+
+		request(t, public, "GET", "/readyz", "")
+		request(t, public, "GET", "/metrics", `controller_runtime_reconcile_errors_total{controller="Site"} 0`)
+		request(t, admin, "GET", "/api/keys/Site/shop/web", `"deleted"`)
+	})
+}
+
+func request(t *testing.T, handler http.Handler, method, path, want string) {
+	t.Helper()
+	response := httptest.NewRecorder()
+	handler.ServeHTTP(response, httptest.NewRequest(method, "http://localhost"+path, nil))
+	if response.Code != http.StatusOK || !strings.Contains(response.Body.String(), want) {
+		t.Errorf("%s: want %q, got %d %s", path, want, response.Code, response.Body)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

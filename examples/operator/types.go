@@ -1,0 +1,37 @@
+package main
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+)
+
+var groupVersion = schema.GroupVersion{Group: "example.com", Version: "v1"}
+
+// Site is a web server with a DNS record. crd.yaml defines it.
+type Site struct {
+	metav1.TypeMeta   `json:",inline"`
+	metav1.ObjectMeta `json:"metadata,omitzero"`
+	Spec              SiteSpec   `json:"spec"`
+	Status            SiteStatus `json:"status,omitzero"`
+}
+
+// SiteSpec is the wanted state.
+type SiteSpec struct {
+	Image    string `json:"image"`
+	Replicas int32  `json:"replicas,omitempty"`
+	// Secret names the environment of the pods. Its changes restart them.
+	Secret string `json:"secret"`
+}
+
+// SiteStatus has the condition Ready.
+type SiteStatus struct {
+	Conditions []metav1.Condition `json:"conditions,omitempty"`
+}
+
+// DeepCopyObject implements runtime.Object.
+func (s *Site) DeepCopyObject() runtime.Object {
+	return &Site{s.TypeMeta, *s.ObjectMeta.DeepCopy(), s.Spec, SiteStatus{slices.Clone(s.Status.Conditions)}}
+}
