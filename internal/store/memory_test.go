@@ -101,3 +101,33 @@ func TestStore_addsLittleToDataThatDoesNotCompress(t *testing.T) {
 		runtime.KeepAlive(w)
 	}
 }
+
+// A survivor that repeats itself has a small patch for any base. That is no reason to keep the base.
+func TestStore_keepsNoBaseThatIsNotUsed(t *testing.T) {
+	const rounds, size = 40, 100_000
+	before := heap()
+	_, w := New(Options{})
+	for round := range rounds {
+		w.Put(secret(t, "deleted", 1, randomBytes(round, size)), false)
+		w.Put(secret(t, fmt.Sprint(round), 1, bytes.Repeat(randomBytes(1000+round, 50), size/50)), false)
+		w.Delete(watch.Key{Name: "deleted"})
+	}
+	if held := heap() - before; held > rounds*size/20 {
+		t.Errorf("%d bytes are kept", held)
+	}
+	runtime.KeepAlive(w)
+}
+
+func TestStore_sharesOneVersionOfABusyBase(t *testing.T) {
+	const rounds, size = 200, 8000
+	before, common := heap(), randomBytes(0, size)
+	_, w := New(Options{})
+	for round := range rounds {
+		w.Put(secret(t, "busy", round+1, common, randomBytes(1000+round, size/20)), false)
+		w.Put(secret(t, fmt.Sprint(round), 1, common), false)
+	}
+	if held := heap() - before; held > rounds*size/5 {
+		t.Errorf("%d bytes are kept", held)
+	}
+	runtime.KeepAlive(w)
+}

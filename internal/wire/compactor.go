@@ -36,7 +36,7 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 		return o.Clone()
 	}
 	b := scratchPool.Get().(*scratch)
-	defer scratchPool.Put(b)
+	defer b.release()
 	result := new(*o)
 	if result.borrowed = false; old != nil && old.identity == o.identity {
 		result.identity = old.identity
@@ -65,6 +65,9 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 		result.indexed = result.depth() < maxBases
 		c.byLabels.add(result)
 	}
+	for base := result.base; base != nil; base = base.base {
+		base.shared = base.shared || base.Key() != result.Key()
+	}
 	if result.patched {
 		result.setData(b.best)
 	} else {
@@ -76,8 +79,8 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 // searchBySketch continues a search with all similar objects, and offers the result as a base for others.
 func (c *Compactor) searchBySketch(s *baseSearch) {
 	sketch := newSketch(s.raw)
-	root, rootDistance := c.roots.nearest(&sketch)
-	template, distance := c.templates.nearest(&sketch)
+	root, rootDistance := c.roots.nearest(&sketch, len(s.raw)*9/8)
+	template, distance := c.templates.nearest(&sketch, len(s.raw)*9/8)
 	found := distance < rootDistance-rootDistance/4 && s.try(template) || s.try(root)
 	o := s.object
 	switch depth := o.depth(); {
@@ -88,8 +91,10 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 	default: // further roots fit better, and the first one may be unusual
 		c.roots.add(sketch, o)
 		c.templateBytes, o.base, o.patched = 0, nil, false
-		if s.encode(nil); depth == 0 && len(s.patch) <= o.Size()/3 { // it repeats itself
-			s.accept(nil)
+		if depth == 0 {
+			if s.encode(nil); len(s.patch) <= o.Size()/3 { // it repeats itself
+				s.accept(nil)
+			}
 		}
 	}
 }
@@ -116,7 +121,7 @@ func (s *baseSearch) try(base *Object) (good bool) {
 	for b := base; b != nil; b = b.base {
 		expanded += b.Size()
 		retained += b.storedSize() + len(b.labels.entries)
-		if b.Key() == s.object.Key() {
+		if !b.shared && b.Key() == s.object.Key() {
 			ownVersions += b.storedSize()
 		}
 	}
@@ -127,7 +132,7 @@ func (s *baseSearch) try(base *Object) (good bool) {
 	cost := len(s.patch)
 	// The bases stay in memory after their deletion, so they must be worth it. An update must not keep
 	// much of the old data.
-	if retained > (size-cost)*3/2 || ownVersions+cost > size+size/50 {
+	if retained > min((size-cost)*3/2, 3*s.encoder.fromBase) || ownVersions+cost > size+size/50 {
 		return false
 	}
 	// A good patch has little more than the times and IDs of the object.
@@ -163,6 +168,13 @@ type scratch struct {
 }
 
 var scratchPool = sync.Pool{New: func() any { return new(scratch) }}
+
+// release returns b to the pool. Small objects must not keep the buffers of a large one in use.
+func (b *scratch) release() {
+	if cap(b.window) <= max(keepBuffer, 16*len(b.window)) {
+		scratchPool.Put(b)
+	}
+}
 
 // expand appends the bases of an object to the window, and then its bytes. It returns their position.
 func (b *scratch) expand(o *Object) (begin int) {

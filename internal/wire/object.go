@@ -27,12 +27,13 @@ type Object struct {
 	base    *Object // of the patch; may be nil
 	patched bool
 	indexed bool // it was offered as a base
+	shared  bool // another object has used it as a base; only the Compactor reads this, and sets it later
 
 	encoding Encoding
-	deleting bool
 	size     int32
 	head     uint16 // the first bytes with all of the metadata; 0: unknown
-	borrowed bool   // data and the strings are parts of a reader's buffer
+	deleting bool
+	borrowed bool // data and the strings are parts of a reader's buffer
 }
 
 // NewObject returns an Object with the bytes raw, which the caller must not change any more. The
@@ -86,7 +87,7 @@ func (o *Object) UID() string { return o.identity[o.uidAt:] }
 
 // Owner returns the controlling owner, or the zero Owner.
 func (o *Object) Owner() (owner Owner) {
-	o.withBytes(func(raw []byte) {
+	o.withMetadata(func(raw []byte) {
 		var m scannedMeta
 		_ = o.scanMetadata(raw, &m) // it succeeded when the object was read
 		owner = Owner{strings.Clone(m.owner.APIVersion), strings.Clone(m.owner.Kind), strings.Clone(m.owner.Name), strings.Clone(m.owner.UID)}
@@ -139,10 +140,19 @@ func (o *Object) withBytes(read func(raw []byte)) {
 		return
 	}
 	b := scratchPool.Get().(*scratch)
-	defer scratchPool.Put(b)
+	defer b.release()
 	b.window = b.window[:0]
 	begin := b.expand(o)
 	read(b.window[begin:])
+}
+
+// withMetadata is like withBytes, but may leave out the bytes after the metadata.
+func (o *Object) withMetadata(read func(raw []byte)) {
+	if !o.patched && o.blocks != nil && 0 < o.head && o.head <= blockSize {
+		read((*o.blocks)[0][:])
+	} else {
+		o.withBytes(read)
+	}
 }
 
 // Labels returns the object's labels. For a compacted object it reads no bytes.
@@ -158,13 +168,14 @@ func (o *Object) Label(name string) (string, bool) { return o.Labels().Lookup(na
 
 // Annotation returns the value of an annotation, and whether the object has it.
 func (o *Object) Annotation(name string) (string, bool) {
-	return stringEntries(unsafeString(o.appendEntries(nil, metaAnnotations))).lookup(name)
+	value, ok := stringEntries(unsafeString(o.appendEntries(nil, metaAnnotations))).lookup(name)
+	return strings.Clone(value), ok // it must not keep the others in memory
 }
 
 // appendEntries appends the labels or annotations to an empty buffer. A malformed map has no entries.
 func (o *Object) appendEntries(empty []byte, field protowire.Number) []byte {
 	m := scannedMeta{collected: stringMap{field: field, entries: empty}}
-	o.withBytes(func(raw []byte) {
+	o.withMetadata(func(raw []byte) {
 		if o.scanMetadata(raw, &m) != nil {
 			m.collected.entries = empty
 		}

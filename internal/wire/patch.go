@@ -78,6 +78,7 @@ const (
 // patchEncoder makes patches. It is for one goroutine.
 type patchEncoder struct {
 	positions []uint32 // in the window, by the hash of minMatch bytes
+	fromBase  int      // the bytes that the last patch takes from its base
 }
 
 // appendPatch appends a patch that makes window[start:] from window[:start]. The base is window[:baseEnd].
@@ -85,7 +86,7 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 	width := min(max(bits.Len(uint(len(window)))-1, 8), 18)
 	positions := slices.Grow(e.positions[:0], 1<<width)[:1<<width]
 	clear(positions)
-	e.positions = positions
+	e.positions, e.fromBase = positions, 0
 	slot := func(word uint64) *uint32 { return &positions[word<<(64-8*minMatch)*hashFactor>>(uint(64-width)%64)] }
 	last := len(window) - 8
 	for at := min(start-1, last); at >= 0; at -= stride {
@@ -122,6 +123,7 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 		default:
 			patch = binary.AppendVarint(binary.AppendUvarint(patch, uint64(4*length+nearby)), int64(distance))
 		}
+		e.fromBase += max(0, min(length, baseEnd-from))
 		at += length
 		written = at
 	}

@@ -51,13 +51,13 @@ func (x *sketchIndex) add(s sketch, o *Object) {
 	*x = append(*x, sketchedObject{s, weak.Make(o)})
 }
 
-// nearest returns the most similar object and its distance, or nil.
-func (x sketchIndex) nearest(s *sketch) (found *Object, distance int) {
+// nearest returns the most similar object that takes at most maxStored bytes, and its distance, or nil.
+func (x sketchIndex) nearest(s *sketch, maxStored int) (found *Object, distance int) {
 	distance = math.MaxInt
 	at := 0
 	for i := range x {
 		if d := s.distance(&x[i].sketch); d < distance {
-			if o := x[i].object.Value(); o != nil {
+			if o := x[i].object.Value(); o != nil && o.storedSize() <= maxStored {
 				found, distance, at = o, d, i
 			}
 		}
