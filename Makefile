@@ -100,7 +100,7 @@ suites-quick: ## those of them that take seconds, on harktest
 cache-suite: ## controller-runtime's cache tests with harkcache.New, on a real control plane
 	GO="$(GO)" KUBEBUILDER_ASSETS="$$(cd test/cluster && $(GO) run ./cmd/hark-cluster build)" controllerruntime/upstream.sh
 
-bench: ## Hark and client-go side by side, in 10 minutes; writes docs/perf.md
+bench: ## Hark and client-go side by side, in 20 minutes; writes docs/perf.md
 	cd test/bench && $(GO) run . -real -doc ../../docs/perf.md
 
 bench-quick: ## the same in a few minutes, printed alone

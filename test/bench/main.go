@@ -6,13 +6,16 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"os/signal"
 	"runtime"
-	"strconv"
 	"syscall"
+
+	"github.com/go-logr/logr"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/gocampus/hark/test/bench/internal/apiserver"
 	"github.com/gocampus/hark/test/bench/internal/client"
@@ -31,18 +34,15 @@ func main() {
 // run does the job named by the first argument: the API server, one side of a
 // comparison, or the whole benchmark.
 func run(args []string) error {
+	log.SetLogger(logr.Discard())
 	switch {
-	case len(args) == 3 && args[0] == "serve":
+	case len(args) == 2 && args[0] == "serve":
 		signal.Ignore(os.Interrupt) // the measuring process ends it
-		n, err := strconv.Atoi(args[2])
-		if err != nil {
+		var sets []input.Set
+		if err := json.Unmarshal([]byte(args[1]), &sets); err != nil {
 			return err
 		}
-		kind := input.Pods
-		if args[1] == input.Widgets.GVR.Resource {
-			kind = input.Widgets
-		}
-		return apiserver.Main(os.Stdin, os.Stdout, kind, n)
+		return apiserver.Main(os.Stdin, os.Stdout, sets)
 	case len(args) == 2 && args[0] == "side":
 		signal.Ignore(os.Interrupt)
 		return client.Main(args[1], os.Stdin, os.Stdout)
@@ -59,14 +59,14 @@ func run(args []string) error {
 		return err
 	}
 	r := &rows.Runner{Program: program, Profiles: o.profiles, Sides: o.sides, Log: os.Stderr}
-	lines, err := r.All(ctx, o.scale, o.rows, os.Stdout)
+	lines, err := r.All(ctx, o.groups, os.Stdout)
 	if ctx.Err() != nil {
 		return context.Cause(ctx) // err follows from it
 	}
 	if o.doc == "" || len(lines) == 0 {
 		return err
 	}
-	text := fmt.Sprintf("%s, %s/%s, %d CPUs, %d pods.\n\n%s", runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), o.scale.Objects, report.Table(lines))
+	text := fmt.Sprintf("%s, %s/%s, %d CPUs.\n\n%s", runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), report.Table(lines))
 	if failed := report.ReplaceFile(o.doc, text); failed != nil {
 		fmt.Fprintln(os.Stderr, text) // measuring again would take long
 		return errors.Join(err, failed)

@@ -2,14 +2,14 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/gocampus/hark/test/bench/internal/client"
+	"github.com/gocampus/hark/test/bench/internal/input"
 	"github.com/gocampus/hark/test/bench/internal/report"
 	"github.com/gocampus/hark/test/bench/internal/rows"
 )
@@ -26,28 +26,44 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestAll_measuresEveryRowAndEveryWayToRead(t *testing.T) {
-	program, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := rows.Runner{Program: program, Log: t.Output(), Sides: append(slices.Clone(rows.Sides), "hark+http1", "hark+list", "floor+http1+plain")}
-	scale := rows.Scale{Rounds: 1, Objects: 60, Runs: []client.Run{
-		{Name: "warm", Updates: 60}, {Name: "flood", Updates: 100},
-		{Name: "4000", Updates: 40, Rate: 4000}, {Name: "1000", Updates: 40, Rate: 1000}, {Name: "200", Updates: 10, Rate: 200},
-	}}
-	lines, err := r.All(t.Context(), scale, regexp.MustCompile("pods|json|queue"), t.Output())
-	if err != nil {
-		t.Fatal(err)
+func measure(t *testing.T, groups []rows.Group, want int, sides ...string) {
+	t.Helper()
+	r := rows.Runner{Program: input.Must(os.Executable()), Log: t.Output(), Sides: sides}
+	lines, err := r.All(t.Context(), groups, t.Output())
+	if err != nil || len(lines) != want {
+		t.Fatalf("%d rows, %v; want %d", len(lines), err, want)
 	}
 	for _, l := range lines {
-		if !(l.Ratio > 0) {
+		if math.IsNaN(l.Base) || math.IsNaN(l.Hark) {
 			t.Errorf("%s was not measured: %s", l.Name, l)
 		}
 	}
-	if len(lines) != 15 {
-		t.Errorf("%d rows; want 15", len(lines))
+}
+
+func TestAll_measuresEveryRow(t *testing.T) {
+	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Rounds: 1, Pods: 300}), func(g rows.Group) bool { return g.Name == "real" || g.Name == "idle" })
+	measure(t, groups, 32)
+	measure(t, groups[:1], 0, "hark+dash+http1+plain")
+}
+
+func writeFile(t *testing.T, content string) string {
+	name := filepath.Join(t.TempDir(), "objects.json")
+	if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
 	}
+	return name
+}
+
+const node = `{"apiVersion":"v1","kind":"Node","metadata":{"name":"a"}}`
+
+func TestAll_measuresEachKindOfAFile(t *testing.T) {
+	o, err := parse([]string{"-quick", "-objects", writeFile(t, `{"apiVersion":"v1","kind":"List","items":[`+node+`,
+		{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"a","namespace":"n"}},
+		{"apiVersion":"example.com/v1","kind":"Policy","metadata":{"name":"a","namespace":"n"},"spec":{"x":1.5}}]}`)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	measure(t, o.groups, 3*4)
 }
 
 func TestParse_takesEverySide(t *testing.T) {
@@ -67,8 +83,10 @@ func TestParse_rejectsInvalidArguments(t *testing.T) {
 	}
 	for want, args := range map[string][]string{
 		"-rows: error parsing":          {"-rows", "("},
-		"pods, json, idle, queue, real": {"-rows", "nosuch"},
-		"client-go, hark":               {"-sides", "hark,nosuch+http1"},
+		"none of pods, replicasets":     {"-rows", "nosuch"},
+		"kubectl get pods":              {"-objects", plain},
+		"is repeated":                   {"-objects", writeFile(t, `{"kind":"List","items":[`+node+","+node+"]}")},
+		`"nosuch+http1" does not match`: {"-sides", "hark,nosuch+http1"},
 		`unknown argument "quick"`:      {"quick"},
 		"no such file":                  {"-doc", filepath.Join(dir, "missing.md")},
 		report.Begin:                    {"-doc", named},
@@ -86,7 +104,7 @@ func TestParse_rejectsInvalidArguments(t *testing.T) {
 func TestParse_makesTheDirectoryForProfiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "b")
 	o, err := parse([]string{"-quick", "-rows", "^queue$", "-sides", "hark+http1", "-profiles", dir})
-	if err != nil || !o.rows.MatchString("queue") || len(o.sides) != 1 {
+	if err != nil || len(o.groups) != 1 || len(o.sides) != 1 {
 		t.Fatalf("parse = %+v, %v", o, err)
 	}
 	if _, err := os.Stat(dir); err != nil {

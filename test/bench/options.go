@@ -1,13 +1,16 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 
+	"github.com/gocampus/hark/test/bench/internal/client"
+	"github.com/gocampus/hark/test/bench/internal/input"
 	"github.com/gocampus/hark/test/bench/internal/report"
 	"github.com/gocampus/hark/test/bench/internal/rows"
 )
@@ -15,8 +18,7 @@ import (
 // options are the parsed arguments. All mistakes in them are reported before the
 // measurement starts.
 type options struct {
-	scale         rows.Scale
-	rows          *regexp.Regexp
+	groups        []rows.Group
 	sides         []string
 	profiles, doc string
 }
@@ -24,51 +26,56 @@ type options struct {
 // parse reads the arguments. It exits on an unknown flag, as flag does.
 func parse(args []string) (*options, error) {
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
-	quick := flags.Bool("quick", false, "fewer objects and one round: about 2 minutes")
+	quick := flags.Bool("quick", false, "fewer objects and one round: a few minutes")
 	real := flags.Bool("real", false, "also measure with a real API server, which is built the first time")
-	rounds := flags.Int("rounds", 0, "how many times each side is measured; 0 means 3, or 1 with -quick")
+	rounds := flags.Int("rounds", 0, "how many times each side is measured; 0 means 2, or 1 with -quick")
 	match := flags.String("rows", "", "measure only the groups of rows that match this regular expression")
-	sides := flags.String("sides", strings.Join(rows.Sides, ","), "the sides to measure; the side floor only reads the stream and drops it. Suffixes change how a side reads: +http1, +plain, +list. +controller runs a whole controller, and +dash one with a dashboard")
+	sides := flags.String("sides", "", "measure these sides instead of each group's own, such as hark+dash,client-go+http1+plain")
+	objects := flags.String("objects", "", "measure the objects in this `file`, from: kubectl get pods -A -o json --show-managed-fields")
 	profiles := flags.String("profiles", "", "write CPU profiles into this directory")
 	doc := flags.String("doc", "", "replace the table in this document by the measured rows")
 	_ = flags.Parse(args) // it exits on errors
 	if flags.NArg() > 0 {
 		return nil, fmt.Errorf("unknown argument %q; -help shows the flags", flags.Arg(0))
 	}
-	o := &options{scale: rows.Full, sides: strings.Split(*sides, ","), profiles: *profiles, doc: *doc}
+	scale := rows.Full
 	if *quick {
-		o.scale = rows.Quick
+		scale = rows.Quick
 	}
-	var err error
 	if *rounds > 0 {
-		o.scale.Rounds = *rounds
+		scale.Rounds = *rounds
 	}
-	if *match == "" && !*real {
-		*match = "pods|json|idle|queue"
-	}
-	if o.rows, err = compileFlagRegexp("rows", *match, rows.Groups()); err != nil {
-		return nil, err
-	}
-	known := append(slices.Clone(rows.Sides), "floor")
-	for _, side := range o.sides {
-		if name, _, _ := strings.Cut(side, "+"); !slices.Contains(known, name) {
-			return nil, fmt.Errorf("-sides: %q is none of %s", name, strings.Join(known, ", "))
+	groups := rows.Groups(scale)
+	if *objects != "" {
+		sets, managedFields, err := input.ReadSets(*objects)
+		if err != nil || *real {
+			return nil, fmt.Errorf("-objects: %w", cmp.Or(err, errors.New("it cannot be used with -real")))
+		}
+		if groups = rows.GroupsOf(sets, scale); !managedFields {
+			fmt.Fprintln(os.Stderr, "# no object has managedFields; kubectl prints them only with --show-managed-fields")
 		}
 	}
-	return o, o.checkOutputWritable()
-}
-
-// compileFlagRegexp compiles the regular expression of a flag, which must match one of the
-// names.
-func compileFlagRegexp(flag, value string, names []string) (*regexp.Regexp, error) {
-	p, err := regexp.Compile(value)
+	pattern, err := regexp.Compile(*match)
 	if err != nil {
-		return nil, fmt.Errorf("-%s: %w", flag, err)
+		return nil, fmt.Errorf("-rows: %w", err)
 	}
-	if !slices.ContainsFunc(names, p.MatchString) {
-		return nil, fmt.Errorf("-%s: %q matches none of %s", flag, value, strings.Join(names, ", "))
+	o := &options{profiles: *profiles, doc: *doc}
+	var names []string
+	for _, g := range groups {
+		if names = append(names, g.Name); pattern.MatchString(g.Name) && (g.Name != "real" || *real || *match != "") {
+			o.groups = append(o.groups, g)
+		}
 	}
-	return p, nil
+	if len(o.groups) == 0 {
+		return nil, fmt.Errorf("-rows: %q matches none of %s", *match, strings.Join(names, ", "))
+	}
+	for side := range strings.FieldsFuncSeq(*sides, func(r rune) bool { return r == ',' }) {
+		if err := client.CheckSide(side); err != nil {
+			return nil, fmt.Errorf("-sides: %w", err)
+		}
+		o.sides = append(o.sides, side)
+	}
+	return o, o.checkOutputWritable()
 }
 
 // checkOutputWritable checks that the results can be written.

@@ -1,5 +1,5 @@
-// Package apiserver serves the objects of one kind over TLS as kube-apiserver 1.37
-// does. It speaks HTTP/2 and HTTP/1.1, and sends pods in protobuf. It flushes as
+// Package apiserver serves objects over TLS as kube-apiserver 1.37
+// does. It speaks HTTP/2 and HTTP/1.1, and sends built-in kinds in protobuf. It flushes as
 // soon as no further event waits.
 //
 // Lists above 128 KiB and streaming lists are compressed for clients that accept
@@ -15,16 +15,23 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"iter"
 	"net/http"
 	"net/http/httptest"
+	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/test/bench/internal/input"
@@ -39,21 +46,24 @@ type Hello struct {
 	Kubeconfig []byte
 	// Control is the URL for requesting updates; see the function Control.
 	Control string
-	// Last is the key of the object that only the last update of a run changes.
-	Last watch.Key
+	// Last is the key of the object that only the last update of a run changes. Runs change the first set.
+	Last watch.Key `json:",omitzero"`
 }
 
 // Main serves objects until in ends.
-func Main(in io.Reader, out io.Writer, kind kube.Kind, objects int) error {
-	set, err := input.New(kind, objects)
-	if err != nil {
-		return err
+func Main(in io.Reader, out io.Writer, sets []input.Set) error {
+	var servers []*server
+	routes := http.NewServeMux()
+	routes.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { discover(w, r, sets) })
+	for _, set := range sets {
+		s, err := newServer(set)
+		if err != nil {
+			return err
+		}
+		servers = append(servers, s)
+		routes.HandleFunc(Path(set.Kind), s.serve)
 	}
-	s := &server{set: set, versions: make([]int, objects), version: input.FirstVersion + objects, watches: map[chan event]bool{}}
-	for n := range s.versions {
-		s.versions[n] = input.FirstVersion + n
-	}
-	h := httptest.NewUnstartedServer(http.HandlerFunc(s.serve))
+	s, h := servers[0], httptest.NewUnstartedServer(routes)
 	h.EnableHTTP2 = true
 	h.StartTLS()
 	defer h.Close()
@@ -61,22 +71,22 @@ func Main(in io.Reader, out io.Writer, kind kube.Kind, objects int) error {
 	control := Control(s.sendUpdates)
 	defer control.Close()
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: h.Certificate().Raw})
-	if err := json.NewEncoder(out).Encode(Hello{URL: h.URL, CA: ca, Control: control.URL, Last: set.Key(objects - 1)}); err != nil {
+	if err := json.NewEncoder(out).Encode(Hello{URL: h.URL, CA: ca, Control: control.URL, Last: s.last}); err != nil {
 		return err
 	}
-	_, err = io.Copy(io.Discard, in)
+	_, err := io.Copy(io.Discard, in)
 	return err
 }
 
 // Control returns a server on which clients request updates, with a rate per
 // second. Rate 0 means as fast as possible. The server answers after the last
 // update. run may return the time at which each update was written, in
-// nanoseconds.
+// nanoseconds. 0 updates ask for a relist.
 func Control(run func(ctx context.Context, updates, rate int) ([]int64, error)) *httptest.Server {
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		updates, err := strconv.Atoi(r.FormValue("updates"))
 		rate, err2 := strconv.Atoi(r.FormValue("rate"))
-		if err != nil || err2 != nil || updates < 1 {
+		if err != nil || err2 != nil || updates < 0 {
 			http.Error(w, "want updates and a rate", http.StatusBadRequest)
 			return
 		}
@@ -89,13 +99,79 @@ func Control(run func(ctx context.Context, updates, rate int) ([]int64, error)) 
 	}))
 }
 
+// server serves one set.
 type server struct {
-	set *input.Set
+	set    input.Set
+	source iter.Seq[client.Object]
+	last   watch.Key
 
-	mu       sync.Mutex // guards the fields below
-	versions []int      // of each object
-	version  int        // the newest one
-	watches  map[chan event]bool
+	mu      sync.Mutex // guards the fields below
+	objects [][]byte   // nil above maxKept
+	version int        // the newest one
+	watches map[chan event]bool
+}
+
+const (
+	firstVersion = 10_000_000
+	// maxKept is the size above which a set is made again for each list, and cannot be updated.
+	maxKept = 200_000
+)
+
+func newServer(set input.Set) (*server, error) {
+	source, err := set.Objects()
+	s := &server{set: set, source: source, version: firstVersion + set.Count, watches: map[chan event]bool{}}
+	if err == nil && set.Count <= maxKept {
+		for _, object := range s.encodeSource {
+			s.objects = append(s.objects, object)
+		}
+		last := s.decode(set.Count - 1)
+		s.last = watch.Key{Namespace: last.GetNamespace(), Name: last.GetName()}
+	}
+	return s, err
+}
+
+func (s *server) encodeSource(yield func(int, []byte) bool) {
+	n := 0
+	for o := range s.source {
+		if o.SetResourceVersion(strconv.Itoa(firstVersion + n)); !yield(n, input.Encode(o)) {
+			return
+		}
+		n++
+	}
+}
+
+// snapshot returns the current objects and their version. The caller holds mu.
+func (s *server) snapshot() (iter.Seq2[int, []byte], int) {
+	if s.objects == nil {
+		return s.encodeSource, s.version
+	}
+	return slices.All(slices.Clone(s.objects)), s.version
+}
+
+func (s *server) decode(n int) client.Object {
+	raw := s.objects[n]
+	if s.set.Kind.Protobuf {
+		raw = s.wrapInProtobufEnvelope("", raw)
+	}
+	o, _, err := scheme.Codecs.UniversalDeserializer().Decode(raw, nil, input.New(s.set.Kind))
+	return input.Must(o, err).(client.Object)
+}
+
+// change changes an object and returns its event.
+func (s *server) change(n int) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.version++
+	o := s.decode(n)
+	input.Change(o, s.version)
+	o.SetResourceVersion(strconv.Itoa(s.version))
+	s.objects[n] = input.Encode(o)
+	return s.encodeWatchEvent("MODIFIED", s.objects[n])
+}
+
+// Path returns the path of all objects of a kind.
+func Path(kind kube.Kind) string {
+	return path.Join(dynamic.LegacyAPIPathResolverFunc(kind.GVK), kind.GVR.Group, kind.GVR.Version, kind.GVR.Resource)
 }
 
 // event is a frame of a watch.
@@ -112,27 +188,28 @@ const waiting = 100
 // second.
 const Idle = "idle"
 
-// discover answers the requests with which a controller finds its kind.
-func (s *server) discover(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Content-Type", "application/json")
-	kind := s.set.Kind
-	switch version := kind.GVK.GroupVersion(); {
-	case r.URL.Path == "/api" && version.Group == "":
-		fmt.Fprint(w, `{"versions":["v1"]}`)
-	case r.URL.Path == "/apis" && version.Group != "":
-		fmt.Fprintf(w, `{"groups":[{"name":%q,"versions":[{"groupVersion":%q,"version":%q}]}]}`, version.Group, version, version.Version)
-	case strings.HasSuffix(r.URL.Path, version.String()):
-		fmt.Fprintf(w, `{"groupVersion":%q,"resources":[{"name":%q,"kind":%q,"namespaced":true,"verbs":["list","watch"]}]}`, version, kind.GVR.Resource, kind.GVK.Kind)
-	default:
-		fmt.Fprint(w, "{}")
+// discover answers the requests with which clients find their kinds. One document serves for all of them.
+func discover(w http.ResponseWriter, r *http.Request, sets []input.Set) {
+	var groups []metav1.APIGroup
+	var resources []metav1.APIResource
+	document := map[string]any{"versions": []string{"v1"}}
+	for _, set := range sets {
+		k := set.Kind
+		version := metav1.GroupVersionForDiscovery{GroupVersion: k.GVK.GroupVersion().String(), Version: k.GVK.Version}
+		if k.GVK.Group != "" {
+			groups = append(groups, metav1.APIGroup{Name: k.GVK.Group, Versions: []metav1.GroupVersionForDiscovery{version}})
+		}
+		if r.URL.Path == path.Dir(Path(k)) {
+			document["groupVersion"] = version.GroupVersion
+			resources = append(resources, metav1.APIResource{Name: k.GVR.Resource, Kind: k.GVK.Kind, Namespaced: true, Verbs: []string{"list", "watch"}})
+		}
 	}
+	document["groups"], document["resources"] = groups, resources
+	w.Header().Set("Content-Type", runtime.ContentTypeJSON)
+	_ = json.NewEncoder(w).Encode(document) // the client reports a missing answer
 }
 
 func (s *server) serve(w http.ResponseWriter, r *http.Request) {
-	if !strings.HasSuffix(r.URL.Path, "/"+s.set.Kind.GVR.Resource) {
-		s.discover(w, r)
-		return
-	}
 	query := r.URL.Query()
 	zipped := strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")
 	if watch := query.Get("watch"); watch != "1" && watch != "true" {
@@ -151,7 +228,7 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request) {
 
 	if query.Get("labelSelector") == Idle {
 		for r.Context().Err() == nil {
-			out.write(s.bookmark(input.FirstVersion))
+			out.write(s.bookmark(firstVersion))
 			out.flush()
 			time.Sleep(time.Second)
 		}
@@ -159,7 +236,7 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	events := make(chan event, waiting)
 	s.mu.Lock()
-	versions, version := append([]int(nil), s.versions...), s.version
+	objects, version := s.snapshot()
 	s.watches[events] = true
 	s.mu.Unlock()
 	defer func() {
@@ -168,8 +245,8 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request) {
 		s.mu.Unlock()
 	}()
 	if initial {
-		for n, v := range versions {
-			out.write(s.encodeObjectEvent("ADDED", n, v))
+		for n, object := range objects {
+			out.write(s.encodeWatchEvent("ADDED", object))
 			if n%waiting == waiting-1 {
 				out.flush()
 			}
@@ -182,6 +259,11 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request) {
 		case <-r.Context().Done():
 			return
 		case e := <-events:
+			if e.sent == nil { // an error
+				out.write(e.frame)
+				out.flush()
+				return
+			}
 			*e.sent = time.Now().UnixNano()
 			out.write(e.frame)
 			if len(events) == 0 {
@@ -225,11 +307,11 @@ func (s *stream) flush() {
 // list sends all objects.
 func (s *server) list(w http.ResponseWriter, zipped bool) {
 	s.mu.Lock()
-	versions, version := append([]int(nil), s.versions...), s.version
+	objects, version := s.snapshot()
 	s.mu.Unlock()
 	w.Header().Set("Content-Type", s.contentType(""))
 	to := io.Writer(w)
-	if zipped && len(versions) > 20 { // 128 KiB
+	if zipped && s.set.Count > 20 { // 128 KiB
 		w.Header().Set("Content-Encoding", "gzip")
 		zip, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level exists
 		defer zip.Close()
@@ -237,19 +319,19 @@ func (s *server) list(w http.ResponseWriter, zipped bool) {
 	}
 	if !s.set.Kind.Protobuf {
 		fmt.Fprintf(to, `{"apiVersion":%q,"kind":"%sList","metadata":{"resourceVersion":"%d"},"items":[`, s.set.Kind.GVK.GroupVersion(), s.set.Kind.GVK.Kind, version)
-		for n, v := range versions {
+		for n, object := range objects {
 			if n > 0 {
 				_, _ = to.Write([]byte{','})
 			}
-			_, _ = to.Write(s.set.Object(n, v))
+			_, _ = to.Write(object)
 		}
 		_, _ = to.Write([]byte("]}"))
 		return
 	}
 	meta := metav1.ListMeta{ResourceVersion: strconv.Itoa(version)}
-	list := appendBytesField(nil, 1, must(meta.Marshal()))
-	for n, v := range versions {
-		list = appendBytesField(list, 2, s.set.Object(n, v))
+	list := appendBytesField(nil, 1, input.Must(meta.Marshal()))
+	for _, object := range objects {
+		list = appendBytesField(list, 2, object)
 	}
 	_, _ = to.Write(s.wrapInProtobufEnvelope("List", list))
 }
@@ -266,31 +348,23 @@ func appendBytesField(dst []byte, number protowire.Number, value []byte) []byte 
 	return protowire.AppendBytes(protowire.AppendTag(dst, number, protowire.BytesType), value)
 }
 
-func must(raw []byte, err error) []byte {
-	if err != nil {
-		panic("apiserver: " + err.Error()) // these messages always encode
-	}
-	return raw
-}
-
 // wrapInProtobufEnvelope wraps an encoded object or list in the API's protobuf envelope.
 func (s *server) wrapInProtobufEnvelope(suffix string, raw []byte) []byte {
 	version, kind := s.set.Kind.GVK.ToAPIVersionAndKind()
 	u := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: version, Kind: kind + suffix}, Raw: raw}
-	return append([]byte("k8s\x00"), must(u.Marshal())...)
-}
-
-// encodeObjectEvent returns an encoded event of an object.
-func (s *server) encodeObjectEvent(event string, n, version int) []byte {
-	return s.encodeWatchEvent(event, s.set.Object(n, version))
+	return append([]byte("k8s\x00"), input.Must(u.Marshal())...)
 }
 
 func (s *server) encodeWatchEvent(event string, object []byte) []byte {
 	if !s.set.Kind.Protobuf {
 		return fmt.Appendf(nil, `{"type":%q,"object":%s}`+"\n", event, object)
 	}
-	e := metav1.WatchEvent{Type: event, Object: runtime.RawExtension{Raw: s.wrapInProtobufEnvelope("", object)}}
-	frame := must(e.Marshal())
+	return protobufFrame(event, s.wrapInProtobufEnvelope("", object))
+}
+
+func protobufFrame(event string, envelope []byte) []byte {
+	e := metav1.WatchEvent{Type: event, Object: runtime.RawExtension{Raw: envelope}}
+	frame := input.Must(e.Marshal())
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)
 }
 
@@ -300,10 +374,10 @@ func (s *server) bookmark(version int) []byte {
 		ResourceVersion: strconv.Itoa(version), Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"},
 	}}
 	if s.set.Kind.Protobuf {
-		return s.encodeWatchEvent("BOOKMARK", must(object.Marshal())) // all kinds have their metadata in one place
+		return s.encodeWatchEvent("BOOKMARK", input.Must(object.Marshal())) // all kinds have their metadata in one place
 	}
 	object.APIVersion, object.Kind = s.set.Kind.GVK.ToAPIVersionAndKind()
-	return s.encodeWatchEvent("BOOKMARK", must(json.Marshal(object)))
+	return s.encodeWatchEvent("BOOKMARK", input.Must(json.Marshal(object)))
 }
 
 // waitForSingleWatch waits until there is exactly one watch, and returns its channel. It
@@ -323,29 +397,30 @@ func (s *server) waitForSingleWatch(ctx context.Context) chan event {
 	return nil
 }
 
-// sendUpdates sends updates to the only watch.
+// sendUpdates sends updates to the only watch. For 0 updates it ends the watch with 410 Gone, and
+// changes the last object.
 func (s *server) sendUpdates(ctx context.Context, updates, rate int) ([]int64, error) {
-	events := s.waitForSingleWatch(ctx)
+	watcher, last := s.waitForSingleWatch(ctx), s.set.Count-1
 	sent, done := make([]int64, updates), make(chan struct{})
+	var events []event
+	for i := range updates - 1 {
+		events = append(events, event{frame: s.change(i * 7919 % last), sent: &sent[i]}) // a prime, so that each object gets its turn
+	}
+	if frame := s.change(last); updates > 0 {
+		events = append(events, event{frame, &sent[updates-1], done})
+	} else {
+		gone := &apierrors.NewResourceExpired("too old resource version").ErrStatus
+		status := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: "v1", Kind: "Status"}, Raw: input.Must(gone.Marshal())}
+		events = append(events, event{frame: protobufFrame("ERROR", append([]byte("k8s\x00"), input.Must(status.Marshal())...))})
+		close(done)
+	}
 	start := time.Now()
-	others := len(s.versions) - 1
-	for i := range sent {
+	for i, e := range events {
 		if rate > 0 {
 			time.Sleep(time.Until(start.Add(time.Duration(i) * time.Second / time.Duration(rate))))
 		}
-		n := i * 7919 % others // a prime, so that all objects are updated once before any is updated again
-		e := event{sent: &sent[i]}
-		if i == updates-1 {
-			n, e.done = others, done
-		}
-		s.mu.Lock()
-		s.version++
-		s.versions[n] = s.version
-		version := s.version
-		s.mu.Unlock()
-		e.frame = s.encodeObjectEvent("MODIFIED", n, version)
 		select {
-		case events <- e:
+		case watcher <- e:
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}

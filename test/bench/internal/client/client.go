@@ -1,14 +1,12 @@
 // Package client runs one side of the comparison in its own process: an informer
-// with a handler that enqueues keys, and a worker.
+// with a handler that enqueues keys, and a worker that reads each object.
 //
-//	client-go     its informer factory and work queue; the worker reads each object
-//	hark          informer and work queue of this project; the worker decodes each object
-//	hark-compact  the same as hark with the compact store
-//	floor         reads the same stream and drops it
+//	client-go  its informer factory and work queue; "+strip" drops managedFields
+//	hark       those of this project; "+controller" is a whole hark.Controller, "+dash" one with a dashboard
+//	floor      reads the same stream and drops it
+//	manager    a whole operator on controller-runtime; "+hark" has Hark's cache, "+strip" drops managedFields
 //
-// By default all sides use a streaming list, HTTP/2 and gzip. "+http1" and "+plain" (no
-// gzip) after a name change that. Hark also has the suffixes "+list" (LIST and WATCH instead
-// of a streaming list), "+controller" (a whole hark.Controller) and "+dash" (one with a dashboard).
+// All sides use a streaming list, HTTP/2 and gzip. "+http1" and "+plain" (no gzip) after a name change that.
 package client
 
 import (
@@ -16,10 +14,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
+	"regexp"
 	"runtime"
 	"runtime/pprof"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -30,19 +31,20 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
 
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/test/bench/internal/apiserver"
+	"github.com/gocampus/hark/test/bench/internal/input"
 	"github.com/gocampus/hark/test/bench/internal/report"
 )
 
 // Job describes the work of a side. It syncs with the objects of a server, and
 // then handles the updates of each run.
 type Job struct {
-	Side    string
-	Server  apiserver.Hello `json:",omitzero"`
-	Kind    kube.Kind
-	Objects int
-	Runs    []Run
+	Side   string
+	Server apiserver.Hello `json:",omitzero"`
+	Sets   []input.Set     // only a manager reads more than the first
+	Runs   []Run
+	// ReadFor is the time for measuring each kind of read; 0 measures none.
+	ReadFor time.Duration
 	// Idle, if set, is a number of informers that get only bookmarks. The job then
 	// does nothing else.
 	Idle int
@@ -54,7 +56,7 @@ type Job struct {
 }
 
 // Run is a number of updates at a rate per second. Rate 0 means as fast as
-// possible.
+// possible. A Run without updates is a relist.
 type Run struct {
 	Name          string
 	Updates, Rate int
@@ -67,22 +69,25 @@ type Result map[string]float64
 // update, and the latencies "NAME p50" and "NAME p99" from the server's write to
 // the handler.
 const (
-	SyncCPU    = "sync cpu"    // an object
-	SyncMemory = "sync memory" // of the process, at most, until synced
-	ProgramRSS = "program"     // memory pages of the program's file, which SyncMemory does not include
-	Heap       = "heap"        // live, an object
-	ListCPU    = "list cpu"    // of reading all objects from the cache
-	IdleCPU    = "idle cpu"    // a second
+	SyncCPU     = "sync cpu"     // an object of the first set
+	PeakRSS     = "peak rss"     // of the process, until the last run has ended
+	ProcessHeap = "process heap" // live, when synced
+	Heap        = "heap"         // an object: the same without that of the empty process
+	FinalHeap   = "final heap"   // the same after the last run
+	GetCPU      = "get cpu"      // of reading a random pod from the cache
+	LabelCPU    = "label cpu"    // of reading the pods of one application, in all namespaces
+	ListCPU     = "list cpu"     // of reading all pods
+	IdleCPU     = "idle cpu"     // a second
 )
 
 // callRecorder records the calls of the handler and the worker.
 type callRecorder struct {
 	job     *Job
-	list    func() // reads all objects; may be nil
+	reads   map[string]func() error // by the name of their result
 	synced  chan struct{}
 	last    chan struct{} // one for each update of the pod that ends a run
 	mu      sync.Mutex    // guards heard
-	heard   []int64       // when the handler was called
+	heard   []int64       // when the handler was called in a run
 	initial int           // initial objects that have not arrived; only the worker uses it
 }
 
@@ -90,7 +95,9 @@ type callRecorder struct {
 func (f *callRecorder) recordHandlerCall() {
 	now := time.Now().UnixNano()
 	f.mu.Lock()
-	f.heard = append(f.heard, now)
+	if len(f.heard) < cap(f.heard) {
+		f.heard = append(f.heard, now)
+	}
 	f.mu.Unlock()
 }
 
@@ -130,50 +137,84 @@ func (j *Job) do() (Result, error) {
 	if j.Queue > 0 {
 		return j.measureWorkQueue(), nil
 	}
+	config, err := j.config()
+	if err != nil {
+		return nil, err
+	}
 	if j.Idle > 0 {
-		return j.measureIdleCPU()
+		return j.measureIdleCPU(config)
 	}
-	f := &callRecorder{job: j, synced: make(chan struct{}), last: make(chan struct{}, 1), initial: j.Objects}
+	count := j.Sets[0].Count
+	f := &callRecorder{job: j, synced: make(chan struct{}), last: make(chan struct{}, 1), initial: count}
 	side, _, _ := strings.Cut(j.Side, "+")
-	start := map[string]func(*callRecorder) error{"client-go": startClientGoPipeline, "hark": startHarkPipeline, "hark-compact": startHarkPipeline, "floor": startRawWatch}[side]
-	if start == nil {
-		return nil, fmt.Errorf("client: no side %q", j.Side)
-	}
-	result := Result{}
-	err := j.profiled("sync", func() error {
+	result, empty := Result{}, liveHeap()
+	err = j.profiled("sync", func() error {
 		began := processCPUTime()
-		if err := start(f); err != nil {
+		if err := starts[side](f, config); err != nil {
 			return err
 		}
 		<-f.synced
-		result[SyncCPU] = (processCPUTime() - began).Seconds() / float64(j.Objects)
-		result[ProgramRSS] = procStatusBytes("RssFile")
-		result[SyncMemory] = procStatusBytes("VmHWM") - result[ProgramRSS]
+		result[SyncCPU] = (processCPUTime() - began).Seconds() / float64(count)
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	runtime.GC()
-	runtime.GC() // frees memory that finalizers and pools held during the first collection
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	result[Heap] = float64(stats.HeapAlloc) / float64(j.Objects)
+	result[ProcessHeap] = liveHeap()
+	result[Heap] = (result[ProcessHeap] - empty) / float64(count)
 	for _, run := range j.Runs {
 		if err := j.profiled(run.Name, func() error { return f.measureRun(run, result) }); err != nil {
 			return nil, fmt.Errorf("%s: %w", run.Name, err)
 		}
 	}
-	if f.list != nil {
-		const lists = 5
-		runtime.GC()
-		began := processCPUTime()
-		for range lists {
-			f.list()
+	f.mu.Lock()
+	f.heard = nil
+	f.mu.Unlock()
+	result[PeakRSS], result[FinalHeap] = procStatusBytes("VmHWM"), (liveHeap()-empty)/float64(count)
+	for _, name := range slices.Sorted(maps.Keys(f.reads)) {
+		if j.ReadFor > 0 {
+			err = errors.Join(err, j.profiled(name, func() (err error) {
+				result[name], err = measureRead(f.reads[name], j.ReadFor)
+				return err
+			}))
 		}
-		result[ListCPU] = (processCPUTime() - began).Seconds() / lists
 	}
-	return result, nil
+	return result, err
+}
+
+var starts = map[string]func(*callRecorder, *rest.Config) error{
+	"client-go": startClientGoPipeline, "hark": startHarkPipeline, "floor": startRawWatch, "manager": startManager,
+}
+
+// CheckSide returns an error for an unknown side or suffix.
+func CheckSide(side string) error {
+	const form = `(client-go(\+strip)?|hark(\+controller|\+dash)?|floor|manager(\+hark)?(\+strip)?)(\+http1)?(\+plain)?`
+	if !regexp.MustCompile("^" + form + "$").MatchString(side) {
+		return fmt.Errorf("%q does not match %s", side, form)
+	}
+	return nil
+}
+
+func (j *Job) has(suffix string) bool { return strings.Contains(j.Side, suffix) }
+
+// measureRead returns the mean CPU time of a read, in seconds.
+func measureRead(read func() error, duration time.Duration) (float64, error) {
+	runtime.GC()
+	began, reads := processCPUTime(), 0.0
+	for start := time.Now(); time.Since(start) < duration; reads++ {
+		if err := read(); err != nil {
+			return 0, err
+		}
+	}
+	return (processCPUTime() - began).Seconds() / reads, nil
+}
+
+func liveHeap() float64 {
+	runtime.GC()
+	runtime.GC() // frees memory that finalizers and pools held during the first collection
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return float64(stats.HeapAlloc)
 }
 
 // measureRun measures one run.
@@ -192,7 +233,10 @@ func (f *callRecorder) measureRun(run Run, result Result) error {
 		text, _ := io.ReadAll(response.Body)
 		return errors.New(response.Status + ": " + string(text))
 	}
-	<-f.last
+	if <-f.last; run.Updates == 0 {
+		time.Sleep(time.Second) // the other objects of the list may follow
+		return nil
+	}
 	result[run.Name+" cpu"] = (processCPUTime() - began).Seconds() / float64(run.Updates)
 
 	var sent []int64
@@ -224,22 +268,18 @@ func (j *Job) config() (*rest.Config, error) {
 		}
 	}
 	c.QPS = -1
-	if strings.Contains(j.Side, "+http1") {
+	if j.has("+http1") {
 		c.NextProtos = []string{"http/1.1"}
 	}
-	c.DisableCompression = strings.Contains(j.Side, "+plain")
+	c.DisableCompression = j.has("+plain")
 	return c, nil
 }
 
 // measureIdleCPU measures for ten seconds the CPU time of informers that get only bookmarks.
-func (j *Job) measureIdleCPU() (Result, error) {
+func (j *Job) measureIdleCPU(config *rest.Config) (Result, error) {
 	start := startIdleClientGoInformer
 	if j.Side != "client-go" {
 		start = startIdleHarkInformer
-	}
-	config, err := j.config()
-	if err != nil {
-		return nil, err
 	}
 	for range j.Idle {
 		if err := start(config); err != nil {

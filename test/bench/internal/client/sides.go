@@ -9,11 +9,9 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/dynamic/dynamicinformer"
@@ -22,9 +20,11 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	clientqueue "k8s.io/client-go/util/workqueue"
+	runtimecache "sigs.k8s.io/controller-runtime/pkg/cache"
 
 	controller "github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -35,12 +35,11 @@ import (
 )
 
 // startClientGoPipeline starts an informer, a queue and a worker as client-go's documentation shows.
-func startClientGoPipeline(f *callRecorder) error {
-	config, err := f.job.config()
-	if err != nil {
-		return err
+func startClientGoPipeline(f *callRecorder, config *rest.Config) error {
+	objects, err := clientGoInformer(config, f.job.Sets[0].Kind)
+	if err == nil && f.job.has("+strip") {
+		err = objects.SetTransform(runtimecache.TransformStripManagedFields())
 	}
-	objects, err := clientGoInformer(config, f.job.Kind)
 	if err != nil {
 		return err
 	}
@@ -56,9 +55,8 @@ func startClientGoPipeline(f *callRecorder) error {
 	}); err != nil {
 		return err
 	}
-	f.list = func() { objects.GetIndexer().List() }
-	last := f.job.Server.Last
-	go work(f, q, last.Namespace+"/"+last.Name, func(k string) error {
+	f.reads = map[string]func() error{ListCPU: func() error { return expectSome(objects.GetIndexer().List(), nil) }}
+	go work(f, q, f.job.Server.Last.String(), func(k string) error {
 		_, _, err := objects.GetIndexer().GetByKey(k)
 		return err
 	})
@@ -66,7 +64,7 @@ func startClientGoPipeline(f *callRecorder) error {
 	return nil
 }
 
-// clientGoInformer returns client-go's informer for pods or for custom resources.
+// clientGoInformer returns client-go's informer for a kind.
 func clientGoInformer(config *rest.Config, kind kube.Kind) (cache.SharedIndexInformer, error) {
 	if !kind.Protobuf {
 		client, err := dynamic.NewForConfig(config)
@@ -82,7 +80,11 @@ func clientGoInformer(config *rest.Config, kind kube.Kind) (cache.SharedIndexInf
 	if err != nil {
 		return nil, err
 	}
-	return informers.NewSharedInformerFactory(client, 0).Core().V1().Pods().Informer(), nil
+	generic, err := informers.NewSharedInformerFactory(client, 0).ForResource(kind.GVR)
+	if err != nil {
+		return nil, err
+	}
+	return generic.Informer(), nil
 }
 
 func startIdleClientGoInformer(config *rest.Config) error {
@@ -100,61 +102,55 @@ func startIdleClientGoInformer(config *rest.Config) error {
 }
 
 // startHarkPipeline starts the same pipeline with Hark.
-func startHarkPipeline(f *callRecorder) error {
-	config, err := f.job.config()
-	if err != nil {
-		return err
-	}
+func startHarkPipeline(f *callRecorder, config *rest.Config) error {
 	client, err := kube.New(config, kube.Options{})
 	if err != nil {
 		return err
 	}
-	if strings.Contains(f.job.Side, "+controller") || strings.Contains(f.job.Side, "+dash") {
+	if f.job.has("+controller") || f.job.has("+dash") {
 		startController(f, client)
 		return nil
 	}
-	o := informer.Options{}
-	o.Reflector.NoStreaming = strings.Contains(f.job.Side, "+list")
-	source := client.Source(f.job.Kind, kube.SourceOptions{})
-	objects := informer.New(source, o)
-	q := workqueue.New(workqueue.Options[watch.Key]{})
-	if _, err := objects.Handle(func(e informer.Event) {
+	ctx, shared := context.Background(), factory.New(client, factory.Options{Logger: slog.New(slog.DiscardHandler)})
+	kind := input.Must(client.KindFor(ctx, f.job.Sets[0].Kind.GVK))
+	objects, q := input.Must(shared.Untyped(kind, kube.SourceOptions{})), workqueue.New(workqueue.Options[watch.Key]{})
+	input.Must(objects.Handle(func(e informer.Event) {
 		f.recordHandlerCall()
 		q.Add(e.Key)
-	}, informer.HandlerOptions{}); err != nil {
-		return err
-	}
-	read := func(k watch.Key) error {
-		object, ok := objects.Store().Get(k)
-		switch {
-		case !ok:
-			return nil
-		case f.job.Kind.Protobuf:
-			return f.job.Kind.Decode(object, new(corev1.Pod))
-		}
-		return f.job.Kind.Decode(object, new(unstructured.Unstructured))
-	}
-	f.list = func() {
-		for object := range objects.Store().All() {
-			_ = read(object.Key()) // the worker has read it before
+	}, informer.HandlerOptions{}))
+	if f.job.ReadFor > 0 {
+		pods := input.Must(factory.For[corev1.Pod](ctx, shared))
+		f.reads = map[string]func() error{
+			ListCPU:  func() error { return expectSome(pods.List("", nil)) },
+			LabelCPU: func() error { return expectSome(pods.List("", input.FewPods.AsSelector())) },
 		}
 	}
-	go work(f, q, f.job.Server.Last, read)
-	go func() { _ = objects.Run(context.Background()) }() // it ends with the process
+	go work(f, q, f.job.Server.Last, func(k watch.Key) error {
+		object, _ := objects.Store().Get(k)
+		return kind.Decode(object, input.New(kind))
+	})
+	go func() { panic(shared.Run(ctx)) }() // it ends with the process
 	return nil
+}
+
+func expectSome[T any](found []T, err error) error {
+	if err == nil && len(found) == 0 {
+		return errors.New("client: a list found nothing")
+	}
+	return err
 }
 
 // startController starts a whole controller that decodes each pod.
 func startController(f *callRecorder, client *kube.Client) {
 	o := controller.Options[corev1.Pod]{
-		GVK: f.job.Kind.GVK, Workers: 1, Logger: slog.New(slog.DiscardHandler),
+		Workers: 1, Logger: slog.New(slog.DiscardHandler),
 		Observers: []observe.Observer{f},
 		Reconcile: func(_ context.Context, _ *controller.Cache, k watch.Key, _ *corev1.Pod) (controller.Result, error) {
 			f.recordWorkerCall(k == f.job.Server.Last)
 			return controller.Result{}, nil
 		},
 	}
-	if strings.Contains(f.job.Side, "+dash") {
+	if f.job.has("+dash") {
 		o.Observers = append(o.Observers, dash.New(dash.Options{}))
 	}
 	go func() { panic(controller.New(client, o).Run(context.Background())) }() // it returns only if it cannot start
@@ -200,16 +196,12 @@ func work[K comparable](f *callRecorder, q queue[K], last K, read func(K) error)
 }
 
 // startRawWatch reads the frames of a watch and drops them.
-func startRawWatch(f *callRecorder) error {
-	config, err := f.job.config()
-	if err != nil {
-		return err
-	}
+func startRawWatch(f *callRecorder, config *rest.Config) error {
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return err
 	}
-	url := config.Host + "/api/v1/pods?watch=1&allowWatchBookmarks=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan"
+	url := config.Host + apiserver.Path(f.job.Sets[0].Kind) + "?watch=1&allowWatchBookmarks=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan"
 	request, err := http.NewRequestWithContext(context.Background(), http.MethodGet, url, nil)
 	if err != nil {
 		return err
@@ -240,7 +232,7 @@ func (f *callRecorder) countAndDiscardFrames(body io.ReadCloser) {
 			panic("client: the watch ended: " + err.Error())
 		}
 	}
-	for range f.job.Objects {
+	for range f.job.Sets[0].Count {
 		next()
 		f.recordWorkerCall(false)
 	}

@@ -1,126 +1,147 @@
-// Package input makes the encoded objects of the benchmark. The same number always gives the same
-// bytes. The 50 objects of a group differ only where real ones do.
+// Package input has the objects of the benchmark: those of a generated cluster, or of a file.
 package input
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
+	"iter"
+	"os"
+	"slices"
 	"strconv"
-	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/gocampus/hark/internal/testing/podgen"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
-// Pods is a built-in kind, which clients read in protobuf.
-var Pods = kube.Kind{
-	GVK: corev1.SchemeGroupVersion.WithKind("Pod"), GVR: corev1.SchemeGroupVersion.WithResource("pods"),
-	Singular: "pod", Namespaced: true, Watchable: true, Protobuf: true,
+// The generated kinds. Widgets and Gadgets are custom resources.
+var (
+	Pods        = kindOf(corev1.SchemeGroupVersion.WithKind("Pod"))
+	Secrets     = kindOf(corev1.SchemeGroupVersion.WithKind("Secret"))
+	ReplicaSets = kindOf(appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
+	Deployments = kindOf(appsv1.SchemeGroupVersion.WithKind("Deployment"))
+	Widgets     = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "Widget"))
+	Gadgets     = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "Gadget"))
+)
+
+func kindOf(gvk schema.GroupVersionKind) kube.Kind {
+	plural, singular := meta.UnsafeGuessKindToResource(gvk)
+	return kube.Kind{GVK: gvk, GVR: plural, Singular: singular.Resource, Namespaced: true, Watchable: true, Protobuf: scheme.Scheme.Recognizes(gvk)}
 }
 
-var widgetGroup = schema.GroupVersion{Group: "bench.example.com", Version: "v1"}
-
-// Widgets is a custom resource, which the API serves only in JSON.
-var Widgets = kube.Kind{
-	GVK: widgetGroup.WithKind("Widget"), GVR: widgetGroup.WithResource("widgets"),
-	Singular: "widget", Namespaced: true, Watchable: true,
-}
-
-// FirstVersion is the first version of the first object. Each object has its own, and all have
-// eight digits.
-const FirstVersion = 10_000_000
-
-// change is an annotation with the object's version, so that each version changes something else,
-// too.
-const change = "example.com/change"
-
-// Set has objects of one kind, numbered from 0. It is safe for concurrent use.
+// Set names objects of one kind.
 type Set struct {
-	Kind kube.Kind
-	keys []watch.Key
-	raw  [][]byte // in their first version
+	Kind  kube.Kind
+	Count int
+	File  string // "" means generated objects
 }
 
-// New makes n pods or widgets.
-func New(kind kube.Kind, n int) (*Set, error) {
-	s := &Set{Kind: kind}
-	for i := range n {
-		encode := widget
-		if kind == Pods {
-			encode = pod
-		}
-		k, raw, err := encode(i, strconv.Itoa(FirstVersion+i))
-		if err != nil {
-			return nil, fmt.Errorf("input: %s %d: %w", kind.Singular, i, err)
-		}
-		s.keys, s.raw = append(s.keys, k), append(s.raw, raw)
+// Objects returns the objects. Each iteration gives the same ones.
+func (s Set) Objects() (iter.Seq[client.Object], error) {
+	if s.File == "" {
+		return s.generate, nil
 	}
-	return s, nil
+	objects, err := readFile(s.File)
+	return slices.Values(slices.DeleteFunc(objects, func(o client.Object) bool { return o.GetObjectKind().GroupVersionKind() != s.Kind.GVK })), err
 }
 
-// Key names the n-th object.
-func (s *Set) Key(n int) watch.Key { return s.keys[n] }
-
-// Object returns a version of the n-th object. The version must have eight digits.
-func (s *Set) Object(n, version int) []byte {
-	return bytes.ReplaceAll(s.raw[n], strconv.AppendInt(nil, int64(FirstVersion+n), 10), strconv.AppendInt(nil, int64(version), 10))
+// ReadSets returns a Set for each kind in the output of "kubectl get -o json", and whether any
+// object has managedFields.
+func ReadSets(file string) (sets []Set, managedFields bool, err error) {
+	objects, err := readFile(file)
+	for _, o := range objects {
+		kind := kindOf(o.GetObjectKind().GroupVersionKind())
+		at := slices.IndexFunc(sets, func(s Set) bool { return s.Kind == kind })
+		if at < 0 {
+			at, sets = len(sets), append(sets, Set{Kind: kind, File: file})
+		}
+		sets[at].Count++
+		managedFields = managedFields || len(o.GetManagedFields()) > 0
+	}
+	return sets, managedFields, err
 }
 
-func pod(n int, version string) (watch.Key, []byte, error) {
-	p := podgen.Pod(n, podgen.Options{})
-	p.ResourceVersion, p.Annotations[change] = version, version
-	raw, err := p.Marshal()
-	return watch.Key{Namespace: p.Namespace, Name: p.Name}, raw, err
+func readFile(file string) (objects []client.Object, err error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	var list unstructured.UnstructuredList
+	if list.UnmarshalJSON(text) != nil || len(list.Items) == 0 { // the error would repeat the whole file
+		return nil, fmt.Errorf("%s is no JSON list with objects; make one with: kubectl get pods -A -o json --show-managed-fields", file)
+	}
+	seen := map[string]bool{}
+	for i, item := range list.Items {
+		id := fmt.Sprint(item.GroupVersionKind(), " ", client.ObjectKeyFromObject(&item))
+		if item.GetName() == "" || item.GetKind() == "" || seen[id] {
+			return nil, fmt.Errorf("%s: item %d (%s) is repeated, or lacks a name or kind", file, i, id)
+		}
+		seen[id] = true
+		o := New(kindOf(item.GroupVersionKind()))
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(item.Object, o); err != nil {
+			return nil, fmt.Errorf("%s: %s: %w", file, id, err)
+		}
+		objects = append(objects, o)
+	}
+	return objects, nil
 }
 
-// object is a JSON object.
-type object = map[string]any
+// New returns an empty object: of client-go's type for a built-in kind, and otherwise unstructured.
+func New(kind kube.Kind) client.Object {
+	var o client.Object = &unstructured.Unstructured{}
+	if kind.Protobuf {
+		o = Must(scheme.Scheme.New(kind.GVK)).(client.Object)
+	}
+	o.GetObjectKind().SetGroupVersionKind(kind.GVK)
+	return o
+}
 
-// widget returns a custom resource of 8 KB. Groups of 50 have the same specification.
-func widget(n int, version string) (watch.Key, []byte, error) {
-	group := n / 50
-	own, shared := rand.New(rand.NewPCG(1, uint64(n))), rand.New(rand.NewPCG(2, uint64(group)))
-	hex := func(r *rand.Rand) string { return fmt.Sprintf("%016x%016x", r.Uint64(), r.Uint64()) }
-	created := time.Unix(1_780_000_000+int64(n), 0).UTC().Format(time.RFC3339)
-	k := watch.Key{Namespace: fmt.Sprintf("team-%d", group/20), Name: fmt.Sprintf("widget-%d-%d", group, 100+n%50)}
-	steps := make([]object, 19) // most of the 8 KB
-	for i := range steps {
-		steps[i] = object{
-			"name": fmt.Sprintf("step-%d", i), "enabled": i%3 != 0, "timeoutSeconds": 30 * (i + 1), "weight": 1.5 * float64(i),
-			"command":   []string{"/bin/run", "--input=" + hex(shared), fmt.Sprintf("--retries=%d", i)},
-			"env":       object{"TOKEN_REF": hex(shared), "REGION": "eu-central-1", "LEVEL": "info"},
-			"resources": object{"limits": object{"cpu": "500m", "memory": "256Mi"}, "requests": object{"cpu": "50m", "memory": "64Mi"}},
-			"after":     []string{fmt.Sprintf("step-%d", i+1), fmt.Sprintf("step-%d", i+2)},
+// Encode returns an object in protobuf, or in JSON if it is unstructured.
+func Encode(o client.Object) []byte {
+	if message, ok := o.(interface{ Marshal() ([]byte, error) }); ok {
+		return Must(message.Marshal())
+	}
+	return Must(json.Marshal(o))
+}
+
+// Change changes an object as a cluster would. A pod's first container fails or restarts. Other objects get an annotation.
+func Change(o client.Object, seed int) {
+	pod, ok := o.(*corev1.Pod)
+	if !ok || len(pod.Status.ContainerStatuses) == 0 {
+		o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{"example.com/change": strconv.Itoa(seed)}))
+		return
+	}
+	r := newRandom("change", seed)
+	now, c, status := r.time(), &pod.Status.ContainerStatuses[0], corev1.ConditionFalse
+	if c.Ready = !c.Ready; c.Ready {
+		c.RestartCount++
+		c.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", ContainerID: c.ContainerID, StartedAt: r.time(), FinishedAt: now}
+		c.ContainerID, status = "containerd://"+r.hex(64), corev1.ConditionTrue
+		c.State = corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}
+	}
+	for i := range pod.Status.Conditions {
+		if c := &pod.Status.Conditions[i]; c.Type == corev1.PodReady || c.Type == corev1.ContainersReady {
+			c.Status, c.LastTransitionTime = status, now
 		}
 	}
-	raw, err := json.Marshal(object{
-		"apiVersion": widgetGroup.String(), "kind": Widgets.GVK.Kind,
-		"metadata": object{
-			"name": k.Name, "namespace": k.Namespace, "uid": hex(own), "resourceVersion": version, "creationTimestamp": created, "generation": 1,
-			"labels":      object{"app": fmt.Sprintf("widget-%d", group), "team": k.Namespace, "track": "stable"},
-			"annotations": object{"example.com/checksum": hex(shared), change: version},
-			"ownerReferences": []object{{
-				"apiVersion": widgetGroup.String(), "kind": "WidgetSet", "name": fmt.Sprintf("widget-%d", group), "uid": hex(shared), "controller": true,
-			}},
-			"managedFields": []object{{
-				"manager": "widget-operator", "operation": "Update", "apiVersion": widgetGroup.String(), "time": created, "fieldsType": "FieldsV1",
-				"fieldsV1": object{"f:spec": object{".": object{}, "f:image": object{}, "f:replicas": object{}, "f:steps": object{}}},
-			}},
-		},
-		"spec": object{
-			"image": fmt.Sprintf("registry.example.com/widgets/w-%d:v1.%d", group, group%7), "replicas": group%9 + 1,
-			"paused": false, "budget": 0.25, "steps": steps,
-		},
-		"status": object{
-			"observedGeneration": 1, "digest": hex(own) + hex(own),
-			"conditions": []object{{"type": "Ready", "status": "True", "reason": "AllStepsDone", "lastTransitionTime": created}},
-		},
-	})
-	return k, raw, err
+	if at := slices.IndexFunc(pod.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return e.Subresource == "status" }); at >= 0 {
+		pod.ManagedFields[at].Time = &now
+	}
+}
+
+// Must returns value, or panics. In a process of the benchmark, every error ends the measurement.
+func Must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
 }

@@ -29,7 +29,7 @@ func (g Goal) String() string {
 	if g == 0 {
 		return "-"
 	}
-	return strconv.FormatFloat(float64(g), 'g', -1, 64)
+	return strconv.FormatFloat(float64(g), 'g', 3, 64)
 }
 
 // Verdict returns PASS or FAIL, or INFO without a goal. A missing measurement

@@ -2,31 +2,35 @@ package rows
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	extensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	runtimeclient "sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/test/bench/internal/apiserver"
 	"github.com/gocampus/hark/test/bench/internal/client"
 	"github.com/gocampus/hark/test/bench/internal/input"
 	"github.com/gocampus/hark/test/cluster"
+	"github.com/gocampus/hark/watch"
 )
 
 // writers is the number of concurrent requests to the real API server.
 const writers = 16
 
-// measureRealServer measures informers of pods against a real API server and its store.
-func (r *Runner) measureRealServer(ctx context.Context, s Scale) (samples, error) {
-	ctx, cancel := context.WithTimeout(ctx, 8*time.Minute) // after a timeout the other rows are still printed
+// measureRealServer runs a job against a real API server and its store.
+func (r *Runner) measureRealServer(ctx context.Context, sides []string, rounds int, job client.Job) (samples, error) {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Minute) // after a timeout the other rows are still printed
 	defer cancel()
 	fmt.Fprintln(r.Log, "# starting a control plane")
 	c, err := cluster.New(ctx, cluster.Options{
@@ -43,70 +47,65 @@ func (r *Runner) measureRealServer(ctx context.Context, s Scale) (samples, error
 	}
 	config := c.Config()
 	config.QPS = -1
-	api, err := kubernetes.NewForConfig(config)
+	config.WarningHandler = rest.NoWarnings{}
+	api, err := runtimeclient.New(config, runtimeclient.Options{})
 	if err != nil {
 		return nil, err
 	}
-	set, err := input.New(input.Pods, s.Objects)
-	if err != nil {
-		return nil, err
-	}
-	began := time.Now()
-	if err := forEachParallel(ctx, s.Objects, func(n int) error { return createRunningPod(ctx, api, set, n) }); err != nil {
-		return nil, err
-	}
-	fmt.Fprintf(r.Log, "# created %d pods: %.0fs\n", s.Objects, time.Since(began).Seconds())
-	changes := 0
-	update := func(ctx context.Context, n, change int) error {
-		k := set.Key(n)
-		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"example.com/change":"%d"}}}`, change)
-		_, err := api.CoreV1().Pods(k.Namespace).Patch(ctx, k.Name, types.MergePatchType, patch, metav1.PatchOptions{})
-		return err
-	}
-	control := apiserver.Control(func(ctx context.Context, updates, _ int) ([]int64, error) {
-		changes++
-		others := s.Objects - 1
-		err := forEachParallel(ctx, updates-1, func(i int) error { return update(ctx, i*7919%others, changes) })
-		if err != nil {
+	var pods []runtimeclient.Object // the first set, in the end
+	for _, set := range slices.Backward(job.Sets) {
+		pods = slices.Collect(input.Must(set.Objects()))
+		if !set.Kind.Protobuf {
+			if _, err := envtest.InstallCRDs(config, envtest.CRDInstallOptions{CRDs: []*extensionsv1.CustomResourceDefinition{definitionOf(set.Kind)}}); err != nil {
+				return nil, err
+			}
+		}
+		if err := forEachParallel(ctx, len(pods), func(n int) error { return create(ctx, api, pods[n]) }); err != nil {
 			return nil, err
 		}
-		return nil, update(ctx, others, changes)
+		fmt.Fprintf(r.Log, "# created %d %s\n", len(pods), set.Kind.GVR.Resource)
+	}
+	var changes atomic.Int64
+	update := func(ctx context.Context, n int) error {
+		input.Change(pods[n], int(changes.Add(1)))
+		return api.Status().Update(ctx, pods[n], kubelet)
+	}
+	last := len(pods) - 1
+	control := apiserver.Control(func(ctx context.Context, updates, _ int) ([]int64, error) {
+		return nil, errors.Join(forEachParallel(ctx, updates-1, func(i int) error { return update(ctx, i*7919%last) }), update(ctx, last))
 	})
 	defer control.Close()
-	job := client.Job{Kind: input.Pods, Objects: s.Objects, Server: apiserver.Hello{
-		Kubeconfig: kubeconfig, Control: control.URL, Last: set.Key(s.Objects - 1),
-	}}
-	sides := slices.DeleteFunc(slices.Clone(r.Sides), func(side string) bool {
-		return strings.HasPrefix(side, "floor")
-	})
-	return r.runAlternatingRounds(ctx, sides, s.Rounds, job, func(string) []client.Run {
-		return []client.Run{{Name: "real", Updates: s.RealUpdates}}
-	})
+	job.Server = apiserver.Hello{Kubeconfig: kubeconfig, Control: control.URL, Last: watch.Key(runtimeclient.ObjectKeyFromObject(pods[last]))}
+	return r.runAlternatingRounds(ctx, sides, rounds, job)
 }
 
-// createRunningPod creates a pod with the status of a running one.
-func createRunningPod(ctx context.Context, api kubernetes.Interface, set *input.Set, n int) error {
-	var pod corev1.Pod
-	if err := pod.Unmarshal(set.Object(n, input.FirstVersion+n)); err != nil {
-		return err
-	}
-	status := pod.Status
-	pod.UID, pod.ResourceVersion, pod.ManagedFields, pod.Status = "", "", nil, corev1.PodStatus{}
-	pods := api.CoreV1().Pods(pod.Namespace)
-	made, err := pods.Create(ctx, &pod, metav1.CreateOptions{})
+const kubelet = runtimeclient.FieldOwner("kubelet")
+
+// create creates an object and its namespace. The server writes the managedFields.
+func create(ctx context.Context, api runtimeclient.Client, o runtimeclient.Object) error {
+	generated := o.DeepCopyObject()
+	o.SetManagedFields(nil)
+	err := api.Create(ctx, o)
 	if apierrors.IsNotFound(err) {
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: pod.Namespace}}
-		if _, err := api.CoreV1().Namespaces().Create(ctx, namespace, metav1.CreateOptions{}); err != nil && !apierrors.IsAlreadyExists(err) {
-			return err
-		}
-		made, err = pods.Create(ctx, &pod, metav1.CreateOptions{})
+		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: o.GetNamespace()}}
+		err = errors.Join(runtimeclient.IgnoreAlreadyExists(api.Create(ctx, namespace)), api.Create(ctx, o))
 	}
-	if err != nil {
-		return fmt.Errorf("pod %s: %w", strconv.Itoa(n), err)
+	if pod, ok := o.(*corev1.Pod); ok && err == nil {
+		pod.Status = generated.(*corev1.Pod).Status
+		return api.Status().Update(ctx, pod, kubelet)
 	}
-	made.Status = status
-	_, err = pods.UpdateStatus(ctx, made, metav1.UpdateOptions{})
 	return err
+}
+
+func definitionOf(k kube.Kind) *extensionsv1.CustomResourceDefinition {
+	anything := &extensionsv1.CustomResourceValidation{OpenAPIV3Schema: &extensionsv1.JSONSchemaProps{Type: "object", XPreserveUnknownFields: new(true)}}
+	return &extensionsv1.CustomResourceDefinition{
+		ObjectMeta: metav1.ObjectMeta{Name: k.GVR.GroupResource().String()},
+		Spec: extensionsv1.CustomResourceDefinitionSpec{
+			Group: k.GVK.Group, Scope: extensionsv1.NamespaceScoped, Names: extensionsv1.CustomResourceDefinitionNames{Kind: k.GVK.Kind, Plural: k.GVR.Resource},
+			Versions: []extensionsv1.CustomResourceDefinitionVersion{{Name: k.GVK.Version, Served: true, Storage: true, Schema: anything}},
+		},
+	}
 }
 
 // forEachParallel calls do for the numbers below n, several at a time, until a call fails.

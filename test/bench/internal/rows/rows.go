@@ -3,187 +3,202 @@
 package rows
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/test/bench/internal/client"
+	"github.com/gocampus/hark/test/bench/internal/input"
 	"github.com/gocampus/hark/test/bench/internal/report"
 )
 
-// Scale is how much is done.
-type Scale struct {
-	Rounds, Objects int
-	Runs            []client.Run
-	RealUpdates     int
-}
+// Scale is how much is done. All other amounts follow from Pods.
+type Scale struct{ Rounds, Pods int }
 
-// Full is the scale for published results, Quick for daily use. During the warm-up the heap grows
-// to its full size.
+// Full is the scale for published results, Quick for daily use.
 var (
-	Full = Scale{Rounds: 3, Objects: 10_000, RealUpdates: 5000, Runs: []client.Run{
-		{Name: "warm", Updates: 40_000}, {Name: "flood", Updates: 40_000},
-		{Name: "4000", Updates: 12_000, Rate: 4000}, {Name: "1000", Updates: 4000, Rate: 1000}, {Name: "200", Updates: 1600, Rate: 200},
-	}}
-	Quick = Scale{Rounds: 1, Objects: 5000, RealUpdates: 1000, Runs: []client.Run{
-		{Name: "warm", Updates: 20_000}, {Name: "flood", Updates: 20_000},
-		{Name: "4000", Updates: 8000, Rate: 4000}, {Name: "1000", Updates: 2000, Rate: 1000}, {Name: "200", Updates: 600, Rate: 200},
-	}}
+	Full  = Scale{Rounds: 2, Pods: 20_000}
+	Quick = Scale{Rounds: 1, Pods: 4000}
 )
-
-// warmUpAndNamedRun returns the warm-up run and the run with this name.
-func (s Scale) warmUpAndNamedRun(name string) []client.Run {
-	at := slices.IndexFunc(s.Runs, func(r client.Run) bool { return r.Name == name })
-	return []client.Run{s.Runs[0], s.Runs[at]}
-}
 
 // row compares one measured value of two sides.
 type row struct {
-	name, work string
-	measure    string
-	hark       string // the side; "" means hark
-	unit       report.Unit
-	goal       report.Goal
+	name, work, measure string
+	goal                report.Goal
+	peer, ours          string  // "" means the first and the second side of the group
+	limit               float64 // stands in for the peer's value
 }
 
-// group is a set of rows that are measured together.
-type group struct {
-	name    string
+// Group is a set of rows that are measured together.
+type Group struct {
+	Name    string
+	sides   []string
+	rounds  int
+	job     client.Job
 	rows    []row
-	measure func(*Runner, context.Context, Scale) (samples, error)
+	measure func(*Runner, context.Context, []string, int, client.Job) (samples, error) // nil means runSidesAgainstServer
 }
 
-const compact = "hark-compact"
+const (
+	stock, stripped, hark    = "client-go", "client-go+strip", "hark"
+	manager, managerWithHark = "manager", "manager+hark"
+)
 
-var groups = []group{
-	{"pods", []row{
-		{name: "update-200", work: "CPU an update, 200 a second", measure: "200 cpu", unit: report.Seconds, goal: 1},
-		{name: "update-1000", work: "CPU an update, 1,000 a second", measure: "1000 cpu", unit: report.Seconds, goal: 1},
-		{name: "update-4000", work: "CPU an update, 4,000 a second", measure: "4000 cpu", unit: report.Seconds, goal: 1},
-		{name: "update-flood", work: "CPU an update, as many as the server sends", measure: "flood cpu", unit: report.Seconds, goal: 1},
-		{name: "latency-p50", work: "time from the server to the handler, 1,000 updates a second, median", measure: "1000 p50", unit: report.Seconds},
-		{name: "latency-p99", work: "the same, 99 of 100 take less", measure: "1000 p99", unit: report.Seconds, goal: 1},
-		{name: "sync-cpu", work: "CPU an object until synced", measure: client.SyncCPU, unit: report.Seconds, goal: 1},
-		{name: "sync-memory", work: "peak memory of the process until synced", measure: client.SyncMemory, unit: report.Bytes, goal: 1},
-		{name: "sync-memory-compact", work: "the same with the compact store", measure: client.SyncMemory, hark: compact, unit: report.Bytes, goal: 1},
-		{name: "heap", work: "live heap an object", measure: client.Heap, unit: report.Bytes, goal: 1},
-		{name: "heap-compact", work: "the same with the compact store", measure: client.Heap, hark: compact, unit: report.Bytes, goal: 1},
-		{name: "list", work: "CPU to read all pods from the cache; client-go returns shared pointers", measure: client.ListCPU, unit: report.Seconds, goal: 1},
-	}, (*Runner).measurePodInformers},
-	{"json", []row{
-		{name: "json-update", work: "CPU an update of a custom resource, 1,000 a second", measure: "1000 cpu", unit: report.Seconds, goal: 1},
-		{name: "json-sync-cpu", work: "CPU a custom resource until synced", measure: client.SyncCPU, unit: report.Seconds, goal: 1},
-	}, (*Runner).measureCustomResourceInformers},
-	{"idle", []row{
-		{name: "idle", work: "CPU a second of 30 informers that get nothing but a bookmark a second each", measure: client.IdleCPU, unit: report.Seconds},
-	}, (*Runner).measureIdleInformers},
-	{"queue", []row{
-		{name: "queue", work: "CPU of Add, Get and Done of a key, 2 producers and 4 workers", measure: client.QueueCPU, unit: report.Seconds, goal: 1},
-	}, (*Runner).measureWorkQueues},
-	{"real", []row{
-		{name: "real-update", work: "real API server: CPU an update, as many as it takes", measure: "real cpu", unit: report.Seconds, goal: 1},
-		{name: "real-sync-cpu", work: "real API server: CPU a pod until synced", measure: client.SyncCPU, unit: report.Seconds, goal: 1},
-		{name: "real-memory", work: "real API server: peak memory until synced", measure: client.SyncMemory, unit: report.Bytes, goal: 1},
-		{name: "real-memory-compact", work: "the same with the compact store", measure: client.SyncMemory, hark: compact, unit: report.Bytes, goal: 1},
-	}, (*Runner).measureRealServer},
-}
-
-// Groups returns the names of the groups of rows.
-func Groups() []string {
-	var names []string
-	for _, g := range groups {
-		names = append(names, g.name)
+// Groups returns the rows for generated objects.
+func Groups(s Scale) []Group {
+	n := s.Pods
+	set := func(kind kube.Kind, count int) []input.Set { return []input.Set{{Kind: kind, Count: count}} }
+	operator := func(n int) []input.Set {
+		return slices.Concat(set(input.Pods, n), set(input.Widgets, n/20), set(input.Deployments, n*7/40), set(input.Secrets, n/4), set(input.Gadgets, n/4))
 	}
-	return names
+	// A shorter run could fall between two garbage collections of client-go.
+	flood, paced, relist := client.Run{Name: "flood", Updates: n}, client.Run{Name: "1000", Updates: n, Rate: 1000}, client.Run{Name: "relist"}
+	runs, readFor := []client.Run{flood, paced, relist}, time.Duration(n)*100*time.Microsecond
+	return []Group{
+		{Name: "pods", sides: []string{stock, hark, stripped, "floor"}, rounds: s.Rounds, job: client.Job{Sets: set(input.Pods, n), Runs: runs, ReadFor: readFor / 4}, rows: []row{
+			{name: "heap", work: fmt.Sprintf("live heap for each of %d pods", n), measure: client.Heap, goal: 10},
+			{name: "heap-updated", work: "the same after all have changed", measure: client.FinalHeap, goal: 10},
+			{name: "heap-stripped", work: "the first row, if only client-go drops managedFields", measure: client.Heap, peer: stripped},
+			{name: "rss", work: "peak RSS through sync, updates and a relist", measure: client.PeakRSS, goal: 5},
+			{name: "rss-stripped", work: "the same, if only client-go drops managedFields", measure: client.PeakRSS, peer: stripped},
+			{name: "sync-cpu", work: "CPU a pod until the worker has read all", measure: client.SyncCPU, goal: 2},
+			{name: "sync-floor", work: "the same; the peer only reads the stream", measure: client.SyncCPU, peer: "floor"},
+			{name: "update-1000", work: "CPU an update, 1,000 a second", measure: "1000 cpu", goal: 1.5},
+			{name: "update-floor", work: "the same; the peer only reads the stream", measure: "1000 cpu", peer: "floor"},
+			{name: "update-flood", work: "CPU an update, as many as the server sends", measure: "flood cpu", goal: 1},
+			{name: "latency-p50", work: "time from the server to the handler, 1,000 updates a second, median", measure: "1000 p50"},
+			{name: "latency-p99", work: "the same, 99 of 100 take less", measure: "1000 p99"},
+			{name: "list", work: "CPU to list all pods; client-go returns shared pointers", measure: client.ListCPU, goal: 1},
+		}},
+		groupOfKind("replicasets", set(input.ReplicaSets, n/2)[0], s, 1),
+		groupOfKind("secrets", set(input.Secrets, n/2)[0], s, 1),
+		groupOfKind("unstructured", set(input.Gadgets, n/2)[0], s, 12),
+		{Name: "manager", sides: []string{manager, managerWithHark}, rounds: s.Rounds, job: client.Job{Sets: operator(n), Runs: runs, ReadFor: readFor}, rows: []row{
+			{name: "manager-heap", work: "controller-runtime, without and with the one line: live heap", measure: client.ProcessHeap, goal: 5},
+			{name: "manager-heap-updated", work: "the same for each pod, after updates and a relist", measure: client.FinalHeap},
+			{name: "manager-rss", work: "peak RSS through start, updates and a relist", measure: client.PeakRSS, goal: 1 / 0.4},
+			{name: "manager-start", work: "CPU to start, a pod", measure: client.SyncCPU, goal: 1},
+			{name: "manager-update", work: "CPU an update, 1,000 a second", measure: "1000 cpu", goal: 1 / 1.3},
+			{name: "manager-get", work: "CPU to get a random pod", measure: client.GetCPU, goal: 1 / 1.5},
+			{name: "manager-label", work: "CPU to list a few pods by label", measure: client.LabelCPU, goal: 1 / 1.3},
+			{name: "manager-list", work: "CPU to list all pods", measure: client.ListCPU},
+		}},
+		{Name: "label", sides: []string{manager, hark}, rounds: 1, job: client.Job{Sets: operator(n), ReadFor: readFor / 2}, rows: []row{
+			{name: "list-label", work: "CPU to list a few pods by label: controller-runtime, and Hark's own informer", measure: client.LabelCPU, goal: 1},
+		}},
+		{Name: "large", sides: []string{hark}, rounds: 1, job: client.Job{Sets: set(input.Pods, n*15/2), Runs: []client.Run{flood, relist}}, rows: []row{
+			{name: "large-rss", work: fmt.Sprintf("peak RSS with %d pods, updates and a relist; the peer is the limit", n*15/2), measure: client.PeakRSS, ours: hark, limit: 400 << 20, goal: 1},
+		}},
+		{Name: "growth", sides: []string{hark}, rounds: s.Rounds, job: client.Job{Sets: set(input.Pods, n/2)}, measure: (*Runner).measureGrowth, rows: []row{
+			{name: "growth-heap", work: fmt.Sprintf("Hark with %d and with %d pods: live heap a pod", n/2, 50*n), measure: client.Heap, ours: grown, goal: 1 / 1.5},
+			{name: "growth-cpu", work: "CPU a pod until synced", measure: client.SyncCPU, ours: grown, goal: 1 / 1.5},
+		}},
+		{Name: "idle", sides: []string{stock, hark}, rounds: 1, job: client.Job{Sets: set(input.Pods, 1), Idle: 30}, rows: []row{
+			{name: "idle", work: "CPU a second of 30 informers that get nothing but a bookmark a second each", measure: client.IdleCPU},
+		}},
+		{Name: "queue", sides: []string{stock, hark}, rounds: s.Rounds, job: client.Job{Sets: set(input.Pods, 1), Queue: 5 * n}, rows: []row{
+			{name: "queue", work: "CPU of Add, Get and Done of a key, 2 producers and 4 workers", measure: client.QueueCPU, goal: 1},
+		}},
+		{Name: "real", sides: []string{stock, hark, manager, managerWithHark}, rounds: min(s.Rounds, 2), measure: (*Runner).measureRealServer,
+			job: client.Job{Sets: operator(n), Runs: []client.Run{{Name: "real", Updates: n / 10}}}, rows: []row{
+				{name: "real-heap", work: "real API server: live heap a pod", measure: client.Heap, goal: 10},
+				{name: "real-rss", work: "peak RSS through sync and some updates, without a relist", measure: client.PeakRSS},
+				{name: "real-sync-cpu", work: "CPU a pod until synced", measure: client.SyncCPU, goal: 2},
+				{name: "real-update", work: "CPU an update, as many as the server takes", measure: "real cpu", goal: 1},
+				{name: "real-manager-heap", work: "the manager's live heap", measure: client.ProcessHeap, peer: manager, ours: managerWithHark, goal: 5},
+				{name: "real-manager-rss", work: "its peak RSS, without a relist", measure: client.PeakRSS, peer: manager, ours: managerWithHark, goal: 1 / 0.4},
+			}},
+	}
 }
 
-// Sides are the sides that are measured by default.
-var Sides = []string{"client-go", "hark", compact}
+// GroupsOf returns the rows for a user's objects.
+func GroupsOf(sets []input.Set, s Scale) (groups []Group) {
+	for _, set := range sets {
+		g := groupOfKind(set.Kind.GVR.Resource, set, s, 1)
+		g.sides = append(g.sides, stripped)
+		g.rows = append(g.rows, row{name: g.Name + "-heap-stripped", work: "live heap, if only client-go drops managedFields", measure: client.Heap, peer: stripped},
+			row{name: g.Name + "-rss", work: "peak RSS until synced", measure: client.PeakRSS})
+		groups = append(groups, g)
+	}
+	return groups
+}
 
-// All measures the groups whose names match, and prints each line to out at once.
-// If a group fails, All goes on with the others, and returns its error together
-// with their lines.
-func (r *Runner) All(ctx context.Context, s Scale, match *regexp.Regexp, out io.Writer) ([]report.Line, error) {
+func groupOfKind(name string, set input.Set, s Scale, goal report.Goal) Group {
+	return Group{Name: name, sides: []string{stock, hark}, rounds: s.Rounds, job: client.Job{Sets: []input.Set{set}}, rows: []row{
+		{name: name + "-heap", work: fmt.Sprintf("live heap for each of %d objects", set.Count), measure: client.Heap, goal: goal},
+		{name: name + "-sync-cpu", work: "CPU an object until synced", measure: client.SyncCPU},
+	}}
+}
+
+// grown names the results with a hundred times the objects.
+const grown = "grown"
+
+func (r *Runner) measureGrowth(ctx context.Context, sides []string, rounds int, job client.Job) (samples, error) {
+	measured, err := r.runSidesAgainstServer(ctx, sides, rounds, job)
+	if err != nil {
+		return nil, err
+	}
+	job.Sets = []input.Set{{Kind: input.Pods, Count: 100 * job.Sets[0].Count}}
+	large, err := r.runSidesAgainstServer(ctx, sides[:1], 1, job)
+	measured[grown] = large[sides[0]]
+	return measured, err
+}
+
+// All measures the groups, and prints each line to out at once. If a group fails, All goes on with
+// the others, and returns its error together with their lines.
+func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]report.Line, error) {
 	var all []report.Line
 	var errs []error
 	for _, g := range groups {
-		if !match.MatchString(g.name) || ctx.Err() != nil {
-			continue
+		if g.measure == nil {
+			g.measure = (*Runner).runSidesAgainstServer
 		}
-		measured, err := g.measure(r, ctx, s)
+		if r.Sides != nil {
+			g.sides, g.rows = r.Sides, nil
+		}
+		measured, err := g.measure(r, ctx, g.sides, g.rounds, g.job)
+		if ctx.Err() != nil {
+			return all, context.Cause(ctx)
+		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", g.name, err))
+			errs = append(errs, fmt.Errorf("%s: %w", g.Name, err))
 			fmt.Fprintln(r.Log, "#", errs[len(errs)-1])
-			continue
 		}
 		for _, w := range g.rows {
-			l := w.line(measured)
-			fmt.Fprintln(out, l)
-			all = append(all, l)
+			all = append(all, w.line(measured, g.sides))
+			fmt.Fprintln(out, all[len(all)-1])
 		}
-		for _, side := range r.Sides {
-			if _, synced := measured[side][client.SyncCPU]; synced {
-				fmt.Fprintln(out, summary(g.name, measured, side))
+		for _, side := range g.sides {
+			fmt.Fprint(out, "SIDE ", g.Name, " ", side)
+			for _, measure := range slices.Sorted(maps.Keys(measured[side])) {
+				fmt.Fprint(out, ", ", measure, " ", report.Format(measured.median(side, measure), unitOf(measure)))
 			}
-		}
-		if g.name == "real" {
-			fmt.Fprint(out, readmeTableLines(measured, s.Objects))
+			fmt.Fprintln(out)
 		}
 	}
 	return all, errors.Join(errs...)
 }
 
-// summary returns a line with the main results of one side.
-func summary(group string, s samples, side string) string {
-	text := "SIDE " + group + " " + side + " sync " + report.Format(s.median(side, client.SyncCPU), report.Seconds) +
-		" program " + report.Format(s.median(side, client.ProgramRSS), report.Bytes)
-	for _, run := range []string{"flood", "4000", "1000", "200", "real"} {
-		for _, measure := range []string{" cpu", " p50", " p99"} {
-			if _, measured := s[side][run+measure]; measured {
-				text += " " + run + measure + " " + report.Format(s.median(side, run+measure), report.Seconds)
-			}
-		}
+func unitOf(measure string) report.Unit {
+	if measure == client.PeakRSS || strings.HasSuffix(measure, client.Heap) {
+		return report.Bytes
 	}
-	return text
-}
-
-// readmeTableLines returns the lines for the tables in the READMEs.
-func readmeTableLines(s samples, pods int) string {
-	var b strings.Builder
-	for _, language := range []struct{ head, memory, sync, update, list string }{
-		{"%d pods of a real API server | client-go | Hark | with `Compact`", "peak memory of the process until synced", "CPU until synced, a pod", "CPU, an update", "CPU to list all pods from the cache"},
-		{"真实 API server 上的 %d 个 Pod | client-go | Hark | 使用 `Compact`", "同步完成前进程的内存峰值", "每个 Pod 同步所耗 CPU", "每次更新所耗 CPU", "从缓存列出全部 Pod 所耗 CPU"},
-	} {
-		fmt.Fprintf(&b, "README | "+language.head+" |\n", pods)
-		for _, line := range []struct {
-			work, measure string
-			unit          report.Unit
-		}{{language.memory, client.SyncMemory, report.Bytes}, {language.sync, client.SyncCPU, report.Seconds}, {language.update, "real cpu", report.Seconds},
-			{language.list, client.ListCPU, report.Seconds}} {
-			fmt.Fprintf(&b, "README | %s |", line.work)
-			for _, side := range []string{"client-go", "hark", compact} {
-				fmt.Fprintf(&b, " %s |", report.Format(s.median(side, line.measure), line.unit))
-			}
-			b.WriteByte('\n')
-		}
-	}
-	return b.String()
+	return report.Seconds
 }
 
 // line returns the row with the medians of the samples.
-func (w row) line(s samples) report.Line {
-	ours := w.hark
-	if ours == "" {
-		ours = "hark"
-	}
+func (w row) line(s samples, sides []string) report.Line {
+	peer, ours := s[cmp.Or(w.peer, sides[0])][w.measure], s[cmp.Or(w.ours, sides[min(1, len(sides)-1)])][w.measure]
 	l := report.Line{
-		Name: w.name, Work: w.work, Unit: w.unit, Goal: w.goal,
-		Base: s.median("client-go", w.measure), Hark: s.median(ours, w.measure),
-		BaseSpread: report.Spread(s["client-go"][w.measure]), Spread: report.Spread(s[ours][w.measure]),
+		Name: w.name, Work: w.work, Unit: unitOf(w.measure), Goal: w.goal,
+		Base: cmp.Or(w.limit, report.Median(peer)), Hark: report.Median(ours), BaseSpread: report.Spread(peer), Spread: report.Spread(ours),
 	}
 	l.Ratio = l.Base / l.Hark
 	return l

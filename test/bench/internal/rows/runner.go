@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -24,7 +23,7 @@ import (
 type Runner struct {
 	// Program is this program's file.
 	Program string
-	// Sides are measured in turn.
+	// Sides replace those of each group, unless they are nil.
 	Sides []string
 	// Profiles is the directory for CPU profiles of the first round; "" makes none.
 	Profiles string
@@ -46,51 +45,11 @@ func (s samples) add(side string, result client.Result) {
 	}
 }
 
-// sidesForAnyKind returns the sides that handle updates of any kind.
-func (r *Runner) sidesForAnyKind() []string {
-	return slices.DeleteFunc(slices.Clone(r.Sides), func(side string) bool {
-		return side == compact || strings.HasPrefix(side, "floor")
-	})
-}
-
-// both are the sides for groups that do not need the others.
-var both = []string{"client-go", "hark"}
-
-// measurePodInformers measures informers of pods.
-func (r *Runner) measurePodInformers(ctx context.Context, s Scale) (samples, error) {
-	return r.runSidesAgainstServer(ctx, r.Sides, s.Rounds, client.Job{Kind: input.Pods, Objects: s.Objects}, func(side string) []client.Run {
-		switch side {
-		case compact:
-			return nil
-		}
-		return s.Runs
-	})
-}
-
-// measureCustomResourceInformers measures informers of custom resources.
-func (r *Runner) measureCustomResourceInformers(ctx context.Context, s Scale) (samples, error) {
-	job := client.Job{Kind: input.Widgets, Objects: s.Objects / 2}
-	return r.runSidesAgainstServer(ctx, r.sidesForAnyKind(), s.Rounds, job, func(side string) []client.Run {
-		if strings.HasPrefix(side, "client-go") {
-			return s.warmUpAndNamedRun("1000") // the others would take minutes
-		}
-		return s.Runs
-	})
-}
-
-func (r *Runner) measureIdleInformers(ctx context.Context, s Scale) (samples, error) {
-	return r.runSidesAgainstServer(ctx, both, min(s.Rounds, 2), client.Job{Kind: input.Pods, Objects: 1, Idle: 30}, func(string) []client.Run { return nil })
-}
-
-func (r *Runner) measureWorkQueues(ctx context.Context, s Scale) (samples, error) {
-	return r.runAlternatingRounds(ctx, both, 2*s.Rounds, client.Job{Queue: 100_000}, nil)
-}
-
 // runSidesAgainstServer runs a job for each side against one server of objects.
-func (r *Runner) runSidesAgainstServer(ctx context.Context, sides []string, rounds int, job client.Job, runs func(side string) []client.Run) (samples, error) {
+func (r *Runner) runSidesAgainstServer(ctx context.Context, sides []string, rounds int, job client.Job) (samples, error) {
 	ctx, stop := context.WithCancel(ctx) // ends the server
 	defer stop()
-	command := exec.CommandContext(ctx, r.Program, "serve", job.Kind.GVR.Resource, strconv.Itoa(job.Objects))
+	command := exec.CommandContext(ctx, r.Program, "serve", string(input.Must(json.Marshal(job.Sets))))
 	command.Stderr = os.Stderr
 	if _, err := command.StdinPipe(); err != nil { // closed with this process
 		return nil, err
@@ -109,20 +68,20 @@ func (r *Runner) runSidesAgainstServer(ctx context.Context, sides []string, roun
 	if err := json.NewDecoder(out).Decode(&job.Server); err != nil {
 		return nil, fmt.Errorf("the server did not start: %w", err)
 	}
-	return r.runAlternatingRounds(ctx, sides, rounds, job, runs)
+	return r.runAlternatingRounds(ctx, sides, rounds, job)
 }
 
 // runAlternatingRounds runs a job for the sides in turn. Every other round has the reverse order.
-func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, rounds int, job client.Job, runs func(side string) []client.Run) (samples, error) {
+func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, rounds int, job client.Job) (samples, error) {
 	all, order := samples{}, slices.Clone(sides)
 	for round := range rounds {
 		for _, job.Side = range order {
-			if runs != nil {
-				job.Runs = runs(job.Side)
+			job := job
+			if strings.HasPrefix(job.Side, "floor") { // it cannot list again
+				job.Runs = slices.DeleteFunc(slices.Clone(job.Runs), func(r client.Run) bool { return r.Updates == 0 })
 			}
-			job.Profile = ""
 			if r.Profiles != "" && round == 0 {
-				job.Profile = filepath.Join(r.Profiles, job.Kind.Singular+"-"+job.Side)
+				job.Profile = filepath.Join(r.Profiles, job.Sets[0].Kind.Singular+"-"+job.Side)
 			}
 			began := time.Now()
 			result, err := r.runInSubprocess(ctx, job)
@@ -140,7 +99,7 @@ func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, round
 // runInSubprocess runs one job in a new process. The process ends with ctx, and with this
 // process.
 func (r *Runner) runInSubprocess(ctx context.Context, job client.Job) (client.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // a side that hangs ends the benchmark
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute) // a side that hangs ends the benchmark
 	defer cancel()
 	argument, err := json.Marshal(job)
 	if err != nil {
