@@ -69,6 +69,9 @@ func (c *Controller) restoreFailure(k Key, e *informer.Event, leads bool) bool {
 		if (leads || c.options.EdgeTriggered) && e.New.ResourceVersion() != f.ResourceVersion {
 			return true
 		}
+		if c.options.Finalizer != "" && (e.New.Deleting() || !c.hasFinalizer(e.New)) { // a parked key gets no patch and no clean-up
+			return leads || c.options.EdgeTriggered
+		}
 		run.Outcome, run.Started = workqueue.Parked, f.Parked
 	}
 	c.ensureEntry(k)

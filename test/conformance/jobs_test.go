@@ -4,6 +4,8 @@ package conformance
 
 import (
 	"bytes"
+	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,6 +46,7 @@ func TestJobs_workUnderTheirManifests(t *testing.T) {
 	j.kubectl("label namespace ops pod-security.kubernetes.io/enforce=restricted pod-security.kubernetes.io/warn=restricted")
 	t.Run("copy", func(t *testing.T) { jobs{t, c, hark}.testCopy() })
 	t.Run("restart", func(t *testing.T) { jobs{t, c, hark}.testRestart() })
+	t.Run("cleanup", func(t *testing.T) { jobs{t, c, hark}.testCleanup() })
 }
 
 func (j jobs) testCopy() {
@@ -73,6 +76,43 @@ func (j jobs) testRestart() {
 	j.await("the first checksum", func() bool { return generations() == "1 3" })
 	j.kubectl(`patch configmap settings -p {"data":{"V":"two"}}`)
 	j.await("one restart", func() bool { return generations() == "1 4" })
+}
+
+// testCleanup deletes 200 objects while it kills replicas. For the first ones both are down.
+func (j jobs) testCleanup() {
+	dir := j.TempDir()
+	j.Setenv("BUCKETS", dir)
+	buckets := func() int {
+		entries, err := os.ReadDir(dir)
+		must(j.T, err)
+		return len(entries)
+	}
+	var objects strings.Builder
+	for i := range 201 {
+		fmt.Fprintf(&objects, `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"b%d","labels":{"bucket":"%d"}}}`, i, i/40)
+	}
+	j.output(objects.String(), "kubectl", "create", "-f", "-")
+	start := j.install("buckets.sh", "--leader-elect-lease-duration=3s", "--leader-elect-renew-deadline=2s", "--leader-elect-retry-period=200ms")
+	kill := []func(){start(), start()}
+	j.await("all buckets", func() bool { return buckets() == 201 })
+	kill[0]()
+	kill[1]()
+	for batch := range 5 {
+		before := buckets()
+		j.kubectl(fmt.Sprint("delete --raw /api/v1/namespaces/default/configmaps?labelSelector=bucket%3D", batch))
+		if batch == 0 {
+			kill = []func(){start(), start()}
+		}
+		j.await("a clean-up", func() bool { return buckets() < before })
+		i := rand.IntN(2)
+		j.Logf("killing replica %d with %d buckets left", i, buckets())
+		kill[i]()
+		kill[i] = start()
+	}
+	j.await("the end of all deletions", func() bool { return j.kubectl("get configmaps -l bucket -o name") == "configmap/b200\n" })
+	if _, err := os.Stat(filepath.Join(dir, "default.b200")); err != nil || buckets() != 1 {
+		j.Errorf("%d buckets, %v; want only that of the living object", buckets(), err)
+	}
 }
 
 // install applies the manifest that the comment of a script describes. start starts a replica.

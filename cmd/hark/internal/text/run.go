@@ -156,3 +156,11 @@ var (
 	RelatedNotRecorded = message("--related and --record exclude each other: a replay has no related objects", "--related 不能与 --record 同时使用：重放时没有关联对象")
 	RelatedScope       = message("--related {relation} cannot join {kind} and {other}: a type is cluster-scoped", "--related {relation} 无法关联 {kind} 和 {other}：其中有不属于命名空间的类型")
 )
+
+// Messages of --finalizer.
+var (
+	BadFinalizer             = message(`--finalizer must be a name such as example.com/cleanup, not "{value}"`, `--finalizer 应是 example.com/cleanup 这样的名字，而不是 "{value}"`)
+	FinalizerNameAndSelector = message("with --finalizer a type takes a name or selectors, not both", "使用 --finalizer 时，同一类型不能同时指定名字和选择器")
+	FinalizerFailed          = message("a request for --finalizer failed, retrying: {reason}", "--finalizer 的请求失败，稍后重试：{reason}")
+	FinalizerForbidden       = message("--finalizer needs the permission to {right}; nothing was changed", "--finalizer 缺少权限：{right}；尚未修改任何对象")
+)

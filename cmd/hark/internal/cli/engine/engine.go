@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
@@ -38,8 +39,8 @@ type Options struct {
 	When func(object, old map[string]any) (bool, error)
 	// Relations has the relations of all calls of AddRelated.
 	Relations []Relation
-	// Finite means that the engine ends by itself. RequeueAfter is then ignored and every try counts
-	// for MaxTries, so that no program can keep the engine running.
+	// Finite means that the engine ends by itself. RequeueAfter is then ignored, or fails a clean-up. Every try
+	// counts for MaxTries, so that no program can keep the engine running.
 	Finite bool
 	// ManagedFields keeps metadata.managedFields in requests.
 	ManagedFields bool
@@ -68,6 +69,9 @@ type Engine struct {
 // errPanicked is wrapped by the error of Run after a panic, which is a bug of the tool.
 var errPanicked = errors.New("engine: a run panicked")
 
+// errGaveUp is wrapped by the error of Run after MaxTries failed requests for the finalizer, with Once.
+var errGaveUp = errors.New("engine: too many failed requests")
+
 // New returns an engine. It does nothing before Run.
 func New(o Options) *Engine {
 	e := &Engine{options: o, related: map[Relation][]*controller.Source{}}
@@ -80,6 +84,16 @@ func New(o Options) *Engine {
 			e.fail(fmt.Errorf("%w: %v\n%s", errPanicked, r.Err, p.Stack))
 		}
 		o.OnEnd(r)
+	}
+	if o.Once && o.Finalizer != "" {
+		var failures atomic.Int64 // of requests outside of runs, which the controller retries for ever
+		core.OnProblem = func(what string, err error) {
+			if (what == controller.FinalizerFailed || what == controller.LookupFailed) && failures.Add(1) == int64(o.MaxTries) {
+				e.fail(&markedError{err, errGaveUp})
+				return
+			}
+			o.OnProblem(what, err)
+		}
 	}
 	e.Controller = controller.New(core)
 	return e
@@ -109,7 +123,7 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (con
 		}
 		return result
 	})
-	if cause := context.Cause(ctx); errors.Is(cause, errPanicked) {
+	if cause := context.Cause(ctx); errors.Is(cause, errPanicked) || errors.Is(cause, errGaveUp) {
 		err = errors.Join(cause, err)
 	}
 	e.fail(nil)
@@ -154,6 +168,9 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 	}
 	result, err := e.options.Program.Run(ctx, request)
 	if e.options.Finite {
+		if err == nil && result.RequeueAfter > 0 && e.isCleanup(r) {
+			err = errors.New("the clean-up is unfinished: the program has answered with requeueAfter")
+		}
 		result.RequeueAfter = 0
 	}
 	switch _, parks := errors.AsType[*hook.ParkError](err); {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
@@ -623,5 +625,23 @@ func TestSummary_countsObjectsThatHaveLeftTheSelection(t *testing.T) {
 				t.Errorf("once %t: summary %+v; want 1 done and 1 parked", once, s)
 			}
 		})
+	}
+}
+
+func TestBuildRequest_failsOnlyACleanupForAMalformedLastState(t *testing.T) {
+	last, err := kube.Encode(&unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "v1", "kind": "Pod", "metadata": map[string]any{"name": "a"}, "spec": json.Number("1e999"),
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &controller.Reconcile{}
+	r.Kind, r.Last = &pods, last
+	for _, finalizer := range []string{"", "example.com/x"} {
+		o := settings{}.options()
+		o.Finalizer = finalizer
+		if _, err := (&Engine{options: o}).buildRequest(t.Context(), r); (err != nil) != (finalizer != "") {
+			t.Errorf("finalizer %q: error %v", finalizer, err)
+		}
 	}
 }

@@ -20,7 +20,10 @@ func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile) (*ho
 	if err != nil {
 		return nil, err
 	}
-	last, _ := e.decode(*r.Kind, r.Last) // a malformed last state is left out; the deletion still counts
+	last, err := e.decode(*r.Kind, r.Last)
+	if err != nil && e.isCleanup(r) { // without a finalizer nobody can repair it, and the deletion still counts
+		return nil, err
+	}
 	related, err := e.relatedObjects(cmp.Or(r.Object, r.Last))
 	if err != nil {
 		return nil, err
@@ -43,6 +46,11 @@ func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile) (*ho
 		request.Deadline = new(deadline.UTC())
 	}
 	return request, nil
+}
+
+// isCleanup reports whether a success removes the finalizer.
+func (e *Engine) isCleanup(r *controller.Reconcile) bool {
+	return e.options.Finalizer != "" && r.Object == nil
 }
 
 // TypeOf returns the type of all changes of a run together.

@@ -27,7 +27,7 @@ type Flags struct {
 	backoff, fairBy, when, State, hotLoop string
 	fieldManager                          string
 	on                                    []string
-	Once, dryRun, stream, retryParked     bool
+	Once, DryRun, stream, retryParked     bool
 }
 
 // FiniteTries is the default of --max-tries for a command that ends by itself.
@@ -65,7 +65,7 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 		"针对 object 和 old 的 CEL `表达式`：哪些变化会引起运行"))
 	flags.BoolVar(&f.Once, "once", false, env.Pick("Handle the existing objects, with retries, then end",
 		"处理现有对象（含重试）后结束"))
-	flags.BoolVar(&f.dryRun, "dry-run", false, env.Pick("Print what would run and why, but run nothing",
+	flags.BoolVar(&f.DryRun, "dry-run", false, env.Pick("Print what would run and why, but run nothing",
 		"只显示会运行什么、为什么，并不运行"))
 	flags.StringVar(&f.State, "state", "", env.Pick("Keep parked objects and failure counts in this `file`",
 		"把搁置的对象和失败次数保存在此`文件`中"))

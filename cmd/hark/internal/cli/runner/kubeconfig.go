@@ -21,7 +21,7 @@ import (
 // ShareConnection gives the program a kubeconfig that has hark's connection and nothing else.
 // The file gets renewed credentials until stop is called.
 func (r *Runner) ShareConnection(c *connect.Flags, namespace string) (stop func(), err error) {
-	if r.flags.dryRun {
+	if r.flags.DryRun {
 		return func() {}, nil
 	}
 	content, err := connect.KubeconfigFor(c.Resolved, c.Overrides.CurrentContext, namespace)

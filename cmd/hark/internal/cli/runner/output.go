@@ -220,6 +220,8 @@ func (o *reporter) printProblem(what string, err error) {
 		return
 	} else if what == controller.LookupFailed {
 		line = say(text.LookupFailed, "reason", err.Error())
+	} else if what == controller.FinalizerFailed {
+		line = say(text.FinalizerFailed, "reason", err.Error())
 	}
 	o.env.Log(text.Printable(cmdutil.OneLine(line)))
 }

@@ -83,7 +83,7 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	closeProgram()
 	awaitNotice() // the message must come before the summary
 	if err == nil || summary.Runs > 0 {
-		r.output.printSummary(&summary, r.flags.dryRun)
+		r.output.printSummary(&summary, r.flags.DryRun)
 	}
 	if failed := r.env.Stdout.Err(); err == nil && !console.ReaderGone(failed) {
 		err = failed
@@ -123,7 +123,7 @@ func (r *Runner) logShutdown(ctx context.Context) (stop func()) {
 // newProgram returns the program for each key, and a function that closes it.
 func (r *Runner) newProgram() (engine.Program, func()) {
 	switch {
-	case r.flags.dryRun:
+	case r.flags.DryRun:
 		return &dryRun{command: r.Command, output: r.output}, func() {}
 	case r.flags.stream:
 		stream := &hook.Stream{Command: r.Command, Output: r.output, KillAfter: r.KillAfter}

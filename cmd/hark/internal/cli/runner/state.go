@@ -17,7 +17,7 @@ func (r *Runner) lockAndReadState() error {
 	if path == "" {
 		return nil
 	}
-	if !r.flags.dryRun { // a dry run does not write the file
+	if !r.flags.DryRun { // a dry run does not write the file
 		unlock, err := engine.LockState(path)
 		if err != nil {
 			return r.stateError(err)
@@ -49,7 +49,7 @@ func (r *Runner) ClaimState(scope engine.Scope) error {
 			return cmdutil.NewFailure(message, r.env.Say(text.TryOtherState, "file", console.Quote(path)), nil)
 		}
 	}
-	if r.flags.dryRun {
+	if r.flags.DryRun {
 		return nil
 	}
 	r.Options.Save = func(s *engine.State) error {

@@ -214,6 +214,9 @@ func (d *manifestBuilder) resolveGrants(ctx context.Context, env *cmdutil.Env, c
 		}
 	}
 	d.grants = slices.Insert(d.grants, 0, grant{verbs: []string{"list", "watch"}, found: watched})
+	if d.run.Finalizer != "" {
+		d.grants = append(d.grants, grant{verbs: []string{"patch"}, found: primary})
+	}
 	return nil
 }
 

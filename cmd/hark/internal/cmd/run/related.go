@@ -73,11 +73,11 @@ func CheckScopes(env *cmdutil.Env, r engine.Relation, primary, related []selecti
 	return nil
 }
 
-// resolveTargets looks up the primary and the related targets. With --related it waits for all
-// kinds, because their scopes decide what is watched.
+// resolveTargets looks up the primary and the related targets. With --related or --finalizer it waits for all
+// kinds, because their scopes decide what is watched and checked.
 func (c *clusterSource) resolveTargets(ctx context.Context) (err error) {
 	forever := !c.flags.Program.Once
-	if len(c.flags.related) == 0 {
+	if len(c.flags.related) == 0 && c.flags.Finalizer == "" {
 		c.found, err = c.cluster.AwaitTargets(ctx, forever)
 		return err
 	}

@@ -24,6 +24,7 @@ type Options struct {
 	recording *recordfile.Flags
 	Dash      *dashserver.Flags
 	Replicas  ReplicaFlags
+	Finalizer string
 	health    string
 
 	relatedArgs []string
@@ -52,6 +53,8 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Options {
 	cmd.Flags().StringArrayVar(&f.relatedArgs, "related", nil, env.Pick("Give CMD further objects, and run it when they change: `RELATION=TYPE`; RELATION is owned, namespace or all; can be repeated",
 		"把关联对象一并传给 CMD，它们变化时也会运行：`RELATION=TYPE`；RELATION 为 owned、namespace 或 all；可重复指定"))
 	cmdutil.CompleteFlag(cmd, "related", cobra.FixedCompletions([]string{"owned=", "namespace=", "all="}, cobra.ShellCompDirectiveNoSpace|cobra.ShellCompDirectiveNoFileComp))
+	cmd.Flags().StringVar(&f.Finalizer, "finalizer", "", env.Pick("Keep each object until CMD has handled its deletion, with a finalizer of this `name`",
+		"给对象加上此`名字`的 finalizer，CMD 清理成功后对象才会被删除"))
 	f.Selection.ByKey = true
 	f.Program.AddTo(env, cmd)
 	f.Replicas.add(env, cmd)
@@ -76,7 +79,7 @@ func (f *Options) ParseArgs(env *cmdutil.Env, cmd *cobra.Command, args []string)
 	if targets, err = f.Selection.ParseArgs(args[:dash]); err != nil {
 		return nil, nil, cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	}
-	return targets, args[dash:], cmp.Or(f.parseRelated(env, cmd), f.recording.Check(env, cmd), f.Replicas.check(env, cmd))
+	return targets, args[dash:], cmp.Or(f.checkFinalizer(env, cmd, targets), f.parseRelated(env, cmd), f.recording.Check(env, cmd), f.Replicas.check(env, cmd))
 }
 
 // run checks the flags and arguments, then runs the program until the command's context ends.
@@ -95,6 +98,9 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	}
 	defer c.runner.Unlock()
 	c.runner.Options.ManagedFields, c.runner.Options.Relations = f.Selection.ManagedFields, f.Relations()
+	if !f.Program.DryRun {
+		c.runner.Options.Finalizer = f.Finalizer
+	}
 	c.runner.KillAfter = f.Replicas.killAfter(c.runner.KillAfter)
 	ctx, cancel, err := env.CommandContext(cmd, *f.Selection.Limit)
 	if err != nil {

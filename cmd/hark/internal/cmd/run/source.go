@@ -59,7 +59,7 @@ func (c *clusterSource) run(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := c.createElector(); err != nil {
+	if err := cmp.Or(c.checkFinalizerRights(ctx), c.createElector()); err != nil {
 		return err
 	}
 	c.health.recordConnectionNotice(c.env.Say(text.ListingObjects))
@@ -136,7 +136,9 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 	options.Ready = func() {
 		if left.Add(-1) == 0 {
 			c.warnOfEmptySelections(&kinds)
-			_ = runs.Sync(ctx) // it fails only at the end
+			if err := runs.Sync(ctx); err != nil {
+				cancel(err)
+			}
 		}
 		if c.env.Hooks.Ready != nil {
 			c.env.Hooks.Ready()

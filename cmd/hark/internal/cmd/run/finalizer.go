@@ -1,0 +1,64 @@
+package run
+
+import (
+	"context"
+	"path"
+
+	"github.com/spf13/cobra"
+	authorizationv1 "k8s.io/api/authorization/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/controller"
+)
+
+// checkFinalizer returns a usage error for a bad name, and for a target with a name and a selector:
+// the search for unselected objects would need rights beyond that name.
+func (f *Options) checkFinalizer(env *cmdutil.Env, cmd *cobra.Command, targets []selection.Target) error {
+	if cmd.Flags().Changed("finalizer") && controller.ValidateFinalizer(f.Finalizer) != nil {
+		return cmdutil.UsageError(env.Say(text.BadFinalizer, "value", f.Finalizer), env.TryHelp(cmd))
+	}
+	for _, t := range targets {
+		if f.Finalizer != "" && t.Name != "" && (t.HasSelector() || f.Selection.FieldSelector != "") {
+			return cmdutil.UsageError(env.Say(text.FinalizerNameAndSelector), env.TryHelp(cmd))
+		}
+	}
+	return nil
+}
+
+// checkFinalizerRights fails if the server denies a verb that the finalizer needs.
+func (c *clusterSource) checkFinalizerRights(ctx context.Context) error {
+	if c.runner.Options.Finalizer == "" {
+		return nil
+	}
+	client := c.cluster.Client
+	clients, err := kubernetes.NewForConfigAndClient(client.Config(), client.HTTP())
+	if err != nil {
+		return err
+	}
+	for _, f := range c.found {
+		for _, verb := range []string{"list", "watch", "patch"} {
+			question := &authorizationv1.SelfSubjectAccessReview{}
+			question.Spec.ResourceAttributes = &authorizationv1.ResourceAttributes{
+				Verb: verb, Group: f.Kind.GVR.Group, Resource: f.Kind.GVR.Resource, Namespace: f.Namespace, Name: f.Name,
+			}
+			answer, err := connect.WithTimeout(ctx, client, c.flags.Selection.Connection.Timeout(), func(ctx context.Context) (*authorizationv1.SelfSubjectAccessReview, error) {
+				return clients.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, question, metav1.CreateOptions{})
+			})
+			if err != nil || answer.Status.Allowed { // without an answer, the first request reports a denial
+				continue
+			}
+			scope := " -A"
+			if f.Namespace != "" {
+				scope = " -n " + f.Namespace
+			}
+			right := verb + " " + path.Join(f.Kind.String(), f.Name) + scope
+			return cmdutil.NewFailure(c.env.Say(text.FinalizerForbidden, "right", right), "kubectl auth can-i "+right, nil)
+		}
+	}
+	return nil
+}
