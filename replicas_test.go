@@ -304,3 +304,29 @@ func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
 		}
 	})
 }
+
+// Nobody waits for Run. If the server closed first, Run would try to release its Lease after the bubble's clock has stopped.
+func TestReplicas_endBeforeTheServerOfATest(t *testing.T) {
+	for range 20 {
+		synctest.Test(t, func(t *testing.T) {
+			client, err := kube.New(harktest.StartWith(t, harktest.Options{InMemory: true}).Config(), kube.Options{})
+			must(t, err)
+			for range 2 {
+				elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: quiet})
+				must(t, err)
+				c := hark.New(client, hark.Options[corev1.Namespace]{
+					Replicas: elector, Logger: quiet,
+					Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Namespace) (hark.Result, error) {
+						return hark.Result{}, nil
+					},
+				})
+				go func() {
+					if err := c.Run(t.Context()); err != nil {
+						t.Error(err)
+					}
+				}()
+			}
+			time.Sleep(time.Minute)
+		})
+	}
+}

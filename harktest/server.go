@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"k8s.io/apimachinery/pkg/version"
@@ -139,6 +140,9 @@ func Start(t testing.TB) *Server {
 }
 
 // StartWith starts a server and closes it when the test ends. If the server cannot start, the test fails.
+//
+// In a testing/synctest bubble, code that ends with t.Context can first send its last requests, such as
+// the release of a Lease. If it needs time to end, the test must wait for it.
 func StartWith(t testing.TB, o Options) *Server {
 	t.Helper()
 	s, err := New(o)
@@ -146,7 +150,16 @@ func StartWith(t testing.TB, o Options) *Server {
 		t.Fatalf("harktest: %v", err)
 	}
 	t.Cleanup(s.Close)
+	if o.InMemory {
+		t.Cleanup(waitInBubble)
+	}
 	return s
+}
+
+// waitInBubble is synctest.Wait, but does nothing outside of a bubble.
+func waitInBubble() {
+	defer func() { _ = recover() }() // only the panic tells that there is none
+	synctest.Wait()
 }
 
 func versionInfo(gitVersion string) version.Info {

@@ -28,9 +28,11 @@ func TestRun_servesASiteUntilItIsDeleted(t *testing.T) {
 			must(t, err)
 		}
 		ctx, zone, public, admin := t.Context(), t.TempDir(), http.NewServeMux(), http.NewServeMux()
-		done := make(chan error)
-		go func() { done <- run(ctx, server.Config(), []string{"shop", "blog"}, zone, public, admin) }()
-		t.Cleanup(func() { must(t, <-done) }) // run releases its Lease before the server closes
+		go func() {
+			if err := run(ctx, server.Config(), []string{"shop", "blog"}, zone, public, admin); err != nil {
+				t.Error(err)
+			}
+		}()
 
 		web := metav1.ObjectMeta{Namespace: "shop", Name: "web"}
 		site := &Site{ObjectMeta: web, Spec: SiteSpec{Image: "nginx", Secret: "web"}}
