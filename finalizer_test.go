@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,6 +19,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
 )
 
 const ours, theirs = "example.com/ours", "example.com/theirs"
@@ -260,6 +263,54 @@ func TestLogger_namesControllerAndKey(t *testing.T) {
 		settle(time.Minute)
 		if must(t, stop()); !strings.Contains(log.String(), "msg=hello controller=ConfigMap key=default/a\n") {
 			t.Error(log.String())
+		}
+	})
+}
+
+// denyingReviews answers access reviews while denies is set.
+type denyingReviews struct {
+	http.RoundTripper
+	denies *atomic.Bool
+}
+
+func (d denyingReviews) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !d.denies.Load() || !strings.HasSuffix(r.URL.Path, "/selfsubjectaccessreviews") {
+		return d.RoundTripper.RoundTrip(r)
+	}
+	const answer = `{"apiVersion":"authorization.k8s.io/v1","kind":"SelfSubjectAccessReview","status":{"allowed":false}}`
+	return &http.Response{StatusCode: http.StatusCreated, Body: io.NopCloser(strings.NewReader(answer))}, nil
+}
+
+func TestFinalizer_beginsNoCleanupWithoutTheRightToPatch(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		var denies atomic.Bool
+		denies.Store(true)
+		config := f.Config()
+		config.Wrap(func(next http.RoundTripper) http.RoundTripper { return denyingReviews{next, &denies} })
+		client, err := kube.New(config, kube.Options{})
+		must(t, err)
+		f.setFinalizers(ours)
+		f.delete()
+		start(t, hark.New(client, f.options))
+		f.want("", ours)
+		denies.Store(false)
+		f.want("a deleted", "gone")
+	})
+}
+
+// A Role with resourceNames allows only lists that select the name.
+func TestFinalizer_listsOnlyTheSelectedName(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.options.FieldSelector = "metadata.name=a"
+		f.setFinalizers(ours)
+		f.label("no")
+		f.delete()
+		f.start()
+		f.want("a deleted", "gone")
+		for _, r := range f.Requests() {
+			if r.Verb == "list" && r.Query.Get("fieldSelector") != "metadata.name=a" {
+				t.Errorf("listed %v", r.Query)
+			}
 		}
 	})
 }

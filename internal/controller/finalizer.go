@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/gocampus/hark/informer"
@@ -131,6 +132,9 @@ func (c *Controller) addFinalizer(ctx context.Context, r *Reconcile) error {
 // prepareCleanup asks the server whether an object needs its clean-up. A cache may be older than the
 // last clean-up, or than the object's return into the selection.
 func (c *Controller) prepareCleanup(ctx context.Context, r *Reconcile, known *watch.Object) error {
+	if r.source.deniesPatch(ctx, known.Key()) {
+		r.finalizerErr = fmt.Errorf("finalizer %s needs the right to patch %s", c.options.Finalizer, r.Key.Resource)
+	}
 	current, err := r.source.fetchAgain(ctx, known, false)
 	if err != nil {
 		return err
@@ -202,8 +206,13 @@ func (c *Controller) enqueueUnselected(ctx context.Context) (found bool, err err
 			continue
 		}
 		kind := s.Selection.Kind()
-		all := s.Selection.Client().Source(kind, kube.SourceOptions{Namespace: s.Selection.Options().Namespace, MetadataOnly: true, DropManagedFields: true})
-		err = errors.Join(err, listEach(ctx, all, func(o *watch.Object) {
+		all := kube.SourceOptions{Namespace: s.Selection.Options().Namespace, MetadataOnly: true, DropManagedFields: true}
+		if selector, err := fields.ParseSelector(s.Selection.Options().FieldSelector); err == nil {
+			if name, named := selector.RequiresExactMatch("metadata.name"); named { // a Role may allow only this name
+				all.FieldSelector = fields.OneTermEqualSelector("metadata.name", name).String()
+			}
+		}
+		err = errors.Join(err, listEach(ctx, s.Selection.Client().Source(kind, all), func(o *watch.Object) {
 			if c.hasFinalizer(o) && c.enqueueIfUnselected(&kind, o.Clone()) {
 				found = true
 			}

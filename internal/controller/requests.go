@@ -12,7 +12,9 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/kube"
@@ -63,6 +65,7 @@ func (s *Source) setFinalizer(ctx context.Context, o *watch.Object, name string,
 	if err != nil {
 		return nil, fmt.Errorf("%s finalizer %s: %w", verb, name, err)
 	}
+	s.mayPatch.Store(true)
 	if s.Selection.Options().DropManagedFields {
 		patched.SetManagedFields(nil)
 	}
@@ -70,6 +73,27 @@ func (s *Source) setFinalizer(ctx context.Context, o *watch.Object, name string,
 		patched.Object = map[string]any{"metadata": patched.Object["metadata"]}
 	}
 	return kube.Encode(patched)
+}
+
+// deniesPatch reports whether the server says that the client lacks the right to patch an object.
+func (s *Source) deniesPatch(ctx context.Context, k watch.Key) bool {
+	if s.mayPatch.Load() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	of, reviews := s.Selection.Kind().GVR, schema.GroupVersionResource{Group: "authorization.k8s.io", Version: "v1", Resource: "selfsubjectaccessreviews"}
+	review, err := s.writer.Resource(reviews).Create(ctx, &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": reviews.GroupVersion().String(), "kind": "SelfSubjectAccessReview",
+		"spec": map[string]any{"resourceAttributes": map[string]any{
+			"verb": "patch", "group": of.Group, "version": of.Version, "resource": of.Resource, "namespace": k.Namespace, "name": k.Name,
+		}},
+	}}, metav1.CreateOptions{})
+	if err != nil {
+		return false // the patch itself will tell
+	}
+	allowed, found, _ := unstructured.NestedBool(review.Object, "status", "allowed")
+	return found && !allowed
 }
 
 // fetchAgain returns the server's state of the object with this UID, or nil. It needs only the right to list.

@@ -30,8 +30,9 @@ type Source struct {
 	// Filter reports whether a change leads to reconciles; nil means that all do.
 	Filter func(*kube.Kind, informer.Event) bool
 
-	handler atomic.Pointer[informer.Registration]
-	writer  dynamic.Interface // for Options.Finalizer
+	handler  atomic.Pointer[informer.Registration]
+	writer   dynamic.Interface // for Options.Finalizer
+	mayPatch atomic.Bool       // a patch of writer has succeeded
 }
 
 func (s *Source) selectsByContent() bool {
