@@ -8,8 +8,11 @@ cd "$(dirname "$0")"
 source=$("$GO" list -m -f '{{.Dir}}' sigs.k8s.io/controller-runtime)/pkg
 work=$(mktemp -d ./_upstream.XXXXXX)
 trap 'rm -r "$work"' EXIT
+# Only the specs of a cancelled GetInformer get a second attempt. controller-runtime starts the informer,
+# and looks at the context only if it has not synced yet. So they can fail with any informer.
+retry='s/It\("should allow .*informer.* to be cancelled",/& FlakeAttempts(2),/'
 for file in $(grep -l '^package cache_test' "$source"/cache/*_test.go) "$source"/client/consistency_envtest_test.go; do
-	sed -E 's/cache\.New([(,])/newHarkCache\1/; s/^package .*/package cache_test/' "$file" >"$work/${file##*/}"
+	sed -E -e "$retry" -e 's/cache\.New([(,])/newHarkCache\1/; s/^package .*/package cache_test/' "$file" >"$work/${file##*/}"
 done
 cat >"$work/hark_test.go" <<'GO'
 package cache_test
@@ -41,5 +44,4 @@ var _ = ginkgo.ReportAfterSuite("fallbacks", func(report ginkgo.Report) {
 	}
 })
 GO
-# The specs of a cancelled GetInformer fail if the informer happens to sync first.
-"$GO" test -vet=off -count=1 -v -timeout 20m "$work" -ginkgo.no-color -ginkgo.flake-attempts=2
+"$GO" test -vet=off -count=1 -v -timeout 20m "$work" -ginkgo.no-color
