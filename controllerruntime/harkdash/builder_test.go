@@ -121,6 +121,8 @@ func testDashboard(t *testing.T, priority bool) {
 	expect(key+"terminal", `"state":"parked"`, "bad spec")
 	expect(key+"periodic", `"state":"scheduled"`, `"after":60`)
 	expect(key+"filtered", `"state":"skipped"`)
+	expect(key+"misspelled", `"code":"not-watched"`, "maps knows no key default/misspelled")
+	expect("keys/kindless/default/misspelled", `"code":"not-watched"`)
 	expect("keys/kindless/default/child", `"state":"done"`, `"type":"initial"`)
 	expect("state", `"informers":[]`, `"handlers":[]`, `"workers":1`, `"panics":2`)
 

@@ -108,6 +108,8 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 		}
 	}
 	switch {
+	case len(scopes) == 0 && r.controller.Status().Synced: // it does not show its informers
+		return &unknownKeyError{"not-watched", fmt.Sprintf("%s knows no key %s", r.name, k)}
 	case len(scopes) == 0 || !synced:
 		return &unknownKeyError{"not-synced", status.Kind + " has not been listed yet"}
 	case scopes[0] == "all namespaces" || scopes[0] == "cluster":

@@ -89,7 +89,7 @@ function flow(state) {
   const rest = (all, shown, to) => all.length > shown.length && html`<a class="soft" href="${link(to)}">${t('moreWell', { n: all.length - shown.length })}</a>`;
   return html`<div class="flow">
     <div class="column"><h3>${t('apiServer')}</h3>
-      <div class="api">${state.server && html`<b>${state.server}</b><br>`}${rate(events)} <span class="soft">${t('eventsPerSecond')}</span></div></div>
+      <div class="api">${state.server && html`<b>${state.server}</b><br>`}${state.informers.length ? rate(events) : '–'} <span class="soft">${t('eventsPerSecond')}</span></div></div>
     <div class="column"><h3>${t('informers')}</h3>
       <div class="stack">${informers.map(i => informer(i, state))}${rest(state.informers, informers, 'informers')}</div></div>
     ${controllers.length > 0 && html`<div class="column"><h3>${t('controllers')}</h3>
