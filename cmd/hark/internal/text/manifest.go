@@ -33,6 +33,8 @@ service account 和 hark 处理这些类型所需的权限、选主用的 Lease�
 	BadScriptName    = message("--script {file}: file names must differ, and have only ASCII letters, digits and -_.", "--script {file}：文件名不能重复，且只能包含英文字母、数字和 -_.")
 	BadScriptContent = message("--script {file}: scripts must be UTF-8 text, at most 128 KiB together; put other files into the image",
 		"--script {file}：脚本必须是 UTF-8 文本，总共不超过 128 KiB；其他文件请放进镜像")
-	BadScriptPath = message("in the pod the script is ./{file}: write that after --", "脚本在 Pod 中的路径是 ./{file}，请在 -- 之后使用这个路径")
-	NoImage       = message("--image IMAGE is missing", "缺少 --image IMAGE")
+	BadScriptPath     = message("in the pod the script is ./{file}: write that after --", "脚本在 Pod 中的路径是 ./{file}，请在 -- 之后使用这个路径")
+	ScriptNotShipped  = message("no --script ships {file}; for a program of the image write its absolute path", "--script 中没有 {file}；镜像里的程序请写绝对路径")
+	SubresourceAsName = message("--allow {value} names an object; for the subresource write :sub={name}", "--allow {value} 指的是对象的名字；子资源请写成 :sub={name}")
+	NoImage           = message("--image IMAGE is missing", "缺少 --image IMAGE")
 )

@@ -159,8 +159,7 @@ var (
 
 // Messages of --finalizer.
 var (
-	BadFinalizer             = message(`--finalizer must be a name such as example.com/cleanup, not "{value}"`, `--finalizer 应是 example.com/cleanup 这样的名字，而不是 "{value}"`)
-	FinalizerNameAndSelector = message("with --finalizer a type takes a name or selectors, not both", "使用 --finalizer 时，同一类型不能同时指定名字和选择器")
-	FinalizerFailed          = message("a request for --finalizer failed, retrying: {reason}", "--finalizer 的请求失败，稍后重试：{reason}")
-	FinalizerForbidden       = message("--finalizer needs the permission to {right}; nothing was changed", "--finalizer 缺少权限：{right}；尚未修改任何对象")
+	BadFinalizer       = message(`--finalizer must be a name such as example.com/cleanup, not "{value}"`, `--finalizer 应是 example.com/cleanup 这样的名字，而不是 "{value}"`)
+	FinalizerFailed    = message("a request for --finalizer failed, retrying: {reason}", "--finalizer 的请求失败，稍后重试：{reason}")
+	FinalizerForbidden = message("--finalizer needs the permission to {right}; nothing was changed", "--finalizer 缺少权限：{right}；尚未修改任何对象")
 )

@@ -122,9 +122,6 @@ func parseTypesAndNames(list string, names []string) ([]Target, error) {
 	return uniqueTargets(out), nil
 }
 
-// HasSelector reports whether the target has a selector of its own.
-func (t Target) HasSelector() bool { return t.selector != "" || t.fieldSelector != "" }
-
 // ParseTypeAndName reads TYPE/NAME.
 func ParseTypeAndName(arg string) (Target, error) {
 	kind, name, _ := strings.Cut(arg, "/")

@@ -28,6 +28,9 @@ type grant struct {
 
 var knownVerbs = strings.Fields("get list watch create update patch delete deletecollection bind escalate impersonate use")
 
+// commonSubresources are refused as names, because RBAC rules write them in the same way: pods/log.
+var commonSubresources = strings.Fields("status scale finalizers log exec eviction portforward")
+
 // parseGrant reads VERB,…=TYPE[/NAME][:n=NS,…][:sub=SUBRESOURCE].
 func parseGrant(env *cmdutil.Env, value string) (g grant, err error) {
 	verbs, arg, _ := strings.Cut(value, "=")
@@ -38,6 +41,11 @@ func parseGrant(env *cmdutil.Env, value string) (g grant, err error) {
 		hasSubresource && len(validation.IsDNS1123Label(subresource)) > 0 ||
 		slices.ContainsFunc(g.verbs, func(verb string) bool { return !slices.Contains(knownVerbs, verb) }) {
 		return g, errors.New(env.Say(text.BadAllow, "value", value, "verbs", strings.Join(knownVerbs, ",")))
+	}
+	for _, t := range g.targets {
+		if !hasSubresource && slices.Contains(commonSubresources, t.Name) {
+			return g, errors.New(env.Say(text.SubresourceAsName, "value", value, "name", t.Name))
+		}
 	}
 	return g, nil
 }
@@ -67,7 +75,25 @@ func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, 
 		}
 		scripts[name] = string(content)
 	}
-	return scripts, nil
+	return scripts, checkProgram(env, scripts, program[0])
+}
+
+// checkProgram rejects a program in the directory of the scripts that a pod could not start.
+func checkProgram(env *cmdutil.Env, scripts map[string]string, program string) error {
+	name, relative := strings.CutPrefix(program, "./")
+	content, shipped := scripts[name]
+	switch first, _, _ := strings.Cut(content, "\n"); {
+	case len(scripts) == 0 || !relative:
+	case !shipped:
+		return errors.New(env.Say(text.ScriptNotShipped, "file", program))
+	case strings.HasPrefix(first, "\ufeff"):
+		return errors.New(env.Say(text.ByteOrderMark, "file", program))
+	case !strings.HasPrefix(first, "#!"):
+		return errors.New(env.Say(text.NoInterpreter, "file", program))
+	case strings.HasSuffix(first, "\r"):
+		return errors.New(env.Say(text.WindowsLineEnds, "file", program))
+	}
+	return nil
 }
 
 // mountScripts makes the scripts the working directory of the pods, and returns their ConfigMap.

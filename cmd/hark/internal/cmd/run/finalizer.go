@@ -11,21 +11,14 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
-	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/controller"
 )
 
-// checkFinalizer returns a usage error for a bad name, and for a target with a name and a selector:
-// the search for unselected objects would need rights beyond that name.
-func (f *Options) checkFinalizer(env *cmdutil.Env, cmd *cobra.Command, targets []selection.Target) error {
+// checkFinalizer returns a usage error for a bad name.
+func (f *Options) checkFinalizer(env *cmdutil.Env, cmd *cobra.Command) error {
 	if cmd.Flags().Changed("finalizer") && controller.ValidateFinalizer(f.Finalizer) != nil {
 		return cmdutil.UsageError(env.Say(text.BadFinalizer, "value", f.Finalizer), env.TryHelp(cmd))
-	}
-	for _, t := range targets {
-		if f.Finalizer != "" && t.Name != "" && (t.HasSelector() || f.Selection.FieldSelector != "") {
-			return cmdutil.UsageError(env.Say(text.FinalizerNameAndSelector), env.TryHelp(cmd))
-		}
 	}
 	return nil
 }

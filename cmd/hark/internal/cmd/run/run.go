@@ -79,7 +79,7 @@ func (f *Options) ParseArgs(env *cmdutil.Env, cmd *cobra.Command, args []string)
 	if targets, err = f.Selection.ParseArgs(args[:dash]); err != nil {
 		return nil, nil, cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	}
-	return targets, args[dash:], cmp.Or(f.checkFinalizer(env, cmd, targets), f.parseRelated(env, cmd), f.recording.Check(env, cmd), f.Replicas.check(env, cmd))
+	return targets, args[dash:], cmp.Or(f.checkFinalizer(env, cmd), f.parseRelated(env, cmd), f.recording.Check(env, cmd), f.Replicas.check(env, cmd))
 }
 
 // run checks the flags and arguments, then runs the program until the command's context ends.
