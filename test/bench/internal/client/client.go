@@ -154,6 +154,7 @@ func (j *Job) do() (Result, error) {
 			return err
 		}
 		<-f.synced
+		waitUntilIdle()
 		result[SyncCPU] = (processCPUTime() - began).Seconds() / float64(count)
 		return nil
 	})
@@ -209,6 +210,14 @@ func measureRead(read func() error, duration time.Duration) (float64, error) {
 	return (processCPUTime() - began).Seconds() / reads, nil
 }
 
+// waitUntilIdle lets queued work end, so that it counts for the step that caused it.
+func waitUntilIdle() {
+	for before := -time.Second; processCPUTime()-before > 10*time.Millisecond; {
+		before = processCPUTime()
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
 func liveHeap() float64 {
 	runtime.GC()
 	runtime.GC() // frees memory that finalizers and pools held during the first collection
@@ -233,8 +242,8 @@ func (f *callRecorder) measureRun(run Run, result Result) error {
 		text, _ := io.ReadAll(response.Body)
 		return errors.New(response.Status + ": " + string(text))
 	}
-	if <-f.last; run.Updates == 0 {
-		time.Sleep(time.Second) // the other objects of the list may follow
+	<-f.last
+	if waitUntilIdle(); run.Updates == 0 {
 		return nil
 	}
 	result[run.Name+" cpu"] = (processCPUTime() - began).Seconds() / float64(run.Updates)

@@ -113,6 +113,7 @@ func Groups(s Scale) []Group {
 				{name: "real-sync-cpu", work: "CPU a pod until synced", measure: client.SyncCPU, goal: 2},
 				{name: "real-update", work: "CPU an update, as many as the server takes", measure: "real cpu", goal: 1},
 				{name: "real-manager-heap", work: "the manager's live heap", measure: client.ProcessHeap, peer: manager, ours: managerWithHark, goal: 5},
+				{name: "real-manager-update", work: "its CPU an update", measure: "real cpu", peer: manager, ours: managerWithHark},
 				{name: "real-manager-rss", work: "its peak RSS, without a relist", measure: client.PeakRSS, peer: manager, ours: managerWithHark, goal: 1 / 0.4},
 			}},
 	}
