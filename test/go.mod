@@ -11,7 +11,6 @@ require (
 	github.com/gocampus/hark v0.0.0
 	github.com/gofrs/flock v0.12.1
 	github.com/google/go-cmp v0.7.0
-	github.com/klauspost/compress v1.19.0
 	google.golang.org/protobuf v1.36.12
 	k8s.io/api v0.37.2
 	k8s.io/apimachinery v0.37.2
