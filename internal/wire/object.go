@@ -3,7 +3,6 @@ package wire
 import (
 	"bytes"
 	"math"
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -56,7 +55,10 @@ func newObject(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) 
 		return Object{}, &Error{What: "object has no metadata.name", Object: true}
 	}
 	nameAt, uidAt := len(m.key.Namespace), len(m.key.Namespace)+len(m.key.Name)
-	*identity = append(append(append(slices.Grow((*identity)[:0], uidAt+len(m.uid)), m.key.Namespace...), m.key.Name...), m.uid...)
+	if size := uidAt + len(m.uid); cap(*identity) < size {
+		*identity = make([]byte, size)
+	}
+	*identity = append(append(append((*identity)[:0], m.key.Namespace...), m.key.Name...), m.uid...)
 	o := Object{
 		identity: unsafeString(*identity), nameAt: int32(nameAt), uidAt: int32(uidAt), version: ParseVersion(m.resourceVersion),
 		data: unsafeString(raw), size: int32(len(raw)), encoding: encoding, deleting: m.deleting,
