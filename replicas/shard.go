@@ -94,7 +94,7 @@ func (s *shard) setBaseLease(object *coordinationv1.Lease) {
 // run sends the requests of the machine, until the process stops and the Lease is
 // released.
 func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)) error {
-	timer := time.NewTimer(0)
+	timer := time.NewTimer(s.times.Retry) // the loop resets it
 	defer timer.Stop()
 	var ended time.Time // since when only the release is left
 	for {

@@ -70,6 +70,9 @@ func (n *Network) waitUntilConnected(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	if delay == 0 {
+		return ctx.Err() // in a bubble, concurrent timers that are already due can crash Go 1.26's race detector
+	}
 	select {
 	case <-time.After(delay):
 		return nil
