@@ -14,8 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/harktest/internal/mvcc"
 	"github.com/gocampus/hark/harktest/internal/object"
+	"github.com/gocampus/hark/internal/mvcc"
 )
 
 // markedFor is the time between the marking of a pod and its removal, if one request
