@@ -16,7 +16,7 @@ const module = "github.com/gocampus/hark"
 var layers = [][]string{
 	{"workqueue", "internal/key", "internal/lease", "internal/atomicfile", "internal/bounded", "internal/diff",
 		"internal/podstatus", "internal/probes", "internal/redact", "internal/renew", "internal/sleep", "internal/dashapi", "internal/console"},
-	{"internal/wire", "internal/mvcc"},
+	{"internal/wire", "internal/mvcc", "internal/story"},
 	{"watch"},
 	{"internal/delta", "internal/store", "internal/reflector"},
 	{"informer"},

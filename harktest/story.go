@@ -9,7 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/harktest/internal/story"
+	"github.com/gocampus/hark/harktest/internal/service"
+	"github.com/gocampus/hark/internal/story"
 )
 
 // StoryOptions configures the simulated cluster. The zero value works. Numbers and
@@ -31,12 +32,6 @@ type StoryOptions struct {
 	BeforeReaction func(ctx context.Context, resource schema.GroupVersionResource, object metav1.Object)
 }
 
-const (
-	defaultScheduleDelay = 200 * time.Millisecond
-	defaultStartDelay    = 800 * time.Millisecond
-	defaultStopDelay     = 500 * time.Millisecond
-)
-
 func (o StoryOptions) validate() error {
 	err := cmp.Or(
 		validateNonNegative("Nodes", o.Nodes), validateNonNegative("ScheduleDelay", o.ScheduleDelay),
@@ -53,21 +48,13 @@ func (o StoryOptions) validate() error {
 // containers, and end within their grace period. Deployments get replica sets, and
 // these get pods. Disruption budgets count their pods. Ready nodes lose their
 // taint. Owned objects are deleted with their owners, and deleted namespaces are
-// emptied. Watches see a new pod as ADDED, MODIFIED (scheduled, Pending) and
+// emptied. StatefulSets, DaemonSets and Jobs get no pods. Watches see a new pod as ADDED, MODIFIED (scheduled, Pending) and
 // MODIFIED (Running), and a deleted one as MODIFIED (twice) and DELETED. RunStory fails at
 // once if an option is negative.
 func (s *Server) RunStory(ctx context.Context, o StoryOptions) error {
 	if err := o.validate(); err != nil {
 		return fmt.Errorf("harktest: %w", err)
 	}
-	played := story.Options{
-		Schedule: cmp.Or(o.ScheduleDelay, defaultScheduleDelay),
-		Start:    cmp.Or(o.StartDelay, defaultStartDelay),
-		Stop:     cmp.Or(o.StopDelay, defaultStopDelay),
-		Before:   o.BeforeReaction,
-	}
-	for i := range cmp.Or(o.Nodes, 1) {
-		played.Nodes = append(played.Nodes, fmt.Sprintf("node-%d", i+1))
-	}
-	return story.New(s.service, played).Run(ctx)
+	played := story.Options{Nodes: o.Nodes, Schedule: o.ScheduleDelay, Start: o.StartDelay, Stop: o.StopDelay, Before: o.BeforeReaction}
+	return story.New(service.NewStoryCluster(s.service), played).Run(ctx)
 }

@@ -160,8 +160,15 @@ func TestDeploymentScalesAndRollsOut(t *testing.T) {
 			t.Fatal(err)
 		}
 		check("a pod deleted", 1, "nginx:2")
-		if d.Annotations["deployment.kubernetes.io/revision"] != "2" {
-			t.Errorf("annotations = %v; want revision 2", d.Annotations)
+		// Going back to an earlier template, as kubectl rollout undo does, makes a new revision.
+		for i, image := range []string{"nginx:2", "nginx:1.27", "nginx:2"} {
+			if err := s.Change(ctx, d, func() { d.Spec.Template.Spec.Containers[0].Image = image }); err != nil {
+				t.Fatal(err)
+			}
+			check("rolled back", 1, image)
+			if d.Annotations["deployment.kubernetes.io/revision"] != fmt.Sprint(i+2) {
+				t.Errorf("annotations = %v; want revision %d", d.Annotations, i+2)
+			}
 		}
 	})
 }

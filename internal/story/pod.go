@@ -7,10 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-
-	"github.com/gocampus/hark/harktest/internal/service"
 )
 
 // podState is the stage of a pod and the time when the stage began.
@@ -38,7 +35,7 @@ func (s *Story) timeLeftInStage(uid types.UID, stage podStage, whole time.Durati
 }
 
 // reconcilePod does the work of a scheduler and a kubelet for a pod.
-func (s *Story) reconcilePod(it workItem) time.Duration {
+func (s *Story) reconcilePod(it Ref) time.Duration {
 	pod := getObject[corev1.Pod](s, it)
 	switch {
 	case pod == nil:
@@ -48,7 +45,7 @@ func (s *Story) reconcilePod(it workItem) time.Duration {
 			return 0
 		}
 		return s.schedulePod(it, pod)
-	case !slices.Contains(s.options.Nodes, pod.Spec.NodeName):
+	case !slices.Contains(s.nodes, pod.Spec.NodeName):
 		return 0
 	case pod.DeletionTimestamp != nil:
 		return s.stopPod(it, pod)
@@ -58,33 +55,26 @@ func (s *Story) reconcilePod(it workItem) time.Duration {
 	return 0
 }
 
-func (s *Story) schedulePod(it workItem, pod *corev1.Pod) time.Duration {
+func (s *Story) schedulePod(it Ref, pod *corev1.Pod) time.Duration {
 	if left := s.timeLeftInStage(pod.UID, stageNew, s.options.Schedule); left > 0 {
 		return left
 	}
-	node := s.options.Nodes[s.nextNode%len(s.options.Nodes)]
+	node := s.nodes[s.nextNode%len(s.nodes)]
 	s.nextNode++
 	binding := &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, UID: pod.UID}, Target: corev1.ObjectReference{Kind: "Node", Name: node}}
-	if _, err := s.service.Bind(it.target(), binding, s.writeOptions()); err != nil {
+	if err := s.cluster.Bind(it, binding); err != nil {
 		return 0 // the pod was deleted or bound meanwhile, and its event follows
 	}
-	s.recordPodEvent(pod, "Scheduled", "default-scheduler", fmt.Sprintf("Successfully assigned %s to %s", it.key, node))
+	s.recordPodEvent(pod, "Scheduled", "default-scheduler", fmt.Sprintf("Successfully assigned %s to %s", it.Key, node))
 	return 0
 }
 
-func (s *Story) startPod(it workItem, pod *corev1.Pod) time.Duration {
+func (s *Story) startPod(it Ref, pod *corev1.Pod) time.Duration {
 	if left := s.timeLeftInStage(pod.UID, stageScheduled, s.options.Start); left > 0 {
 		return left
 	}
-	t := it.target()
-	t.Subresource = "status"
-	ip := s.nextIP()
-	_, err := s.service.Update(t, func(current runtime.Object) (runtime.Object, error) {
-		started := current.(*corev1.Pod)
-		setRunningStatus(started, ip, hostIP(slices.Index(s.options.Nodes, started.Spec.NodeName)))
-		return started, nil
-	}, s.writeOptions())
-	if err != nil {
+	ip, host := s.nextIP(), hostIP(slices.Index(s.nodes, pod.Spec.NodeName))
+	if !update(s, it, "status", func(started *corev1.Pod) { setRunningStatus(started, ip, host) }) {
 		return 0 // it is gone
 	}
 	for _, c := range pod.Spec.Containers {
@@ -138,7 +128,7 @@ func containerStatuses(p *corev1.Pod, containers []corev1.Container, state corev
 }
 
 // stopPod ends a pod that is being deleted, within its grace period.
-func (s *Story) stopPod(it workItem, pod *corev1.Pod) time.Duration {
+func (s *Story) stopPod(it Ref, pod *corev1.Pod) time.Duration {
 	grace := s.options.Stop
 	if pod.DeletionGracePeriodSeconds != nil {
 		grace = min(grace, time.Duration(*pod.DeletionGracePeriodSeconds)*time.Second)
@@ -156,7 +146,7 @@ func (s *Story) stopPod(it workItem, pod *corev1.Pod) time.Duration {
 	delete(s.pods, pod.UID)
 	uid := pod.UID
 	// After an error the pod is already gone.
-	_, _, _ = s.service.Delete(it.target(), metav1.DeleteOptions{GracePeriodSeconds: new(int64), Preconditions: &metav1.Preconditions{UID: &uid}}, service.Caller{})
+	_ = s.cluster.Delete(it, metav1.DeleteOptions{GracePeriodSeconds: new(int64), Preconditions: &metav1.Preconditions{UID: &uid}})
 	return 0
 }
 

@@ -8,25 +8,23 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/gocampus/hark/harktest/internal/service"
 	"github.com/gocampus/hark/internal/key"
 )
 
 // enqueueBudgets schedules the disruption budgets of a namespace.
 func (s *Story) enqueueBudgets(namespace string) {
-	k := s.kindOf(policyv1.SchemeGroupVersion, "poddisruptionbudgets")
-	for record := range s.service.Store().LatestSnapshot(k.StorageName()).All(namespace, key.Key{}) {
-		s.queue.add(workItem{k, record.Key}, time.Now())
+	for _, budget := range s.cluster.List(budgetResource, namespace) {
+		s.queue.add(budget, time.Now())
 	}
 }
 
 // reconcileBudget updates the status of a disruption budget: how many pods may be
 // evicted.
-func (s *Story) reconcileBudget(it workItem) time.Duration {
+func (s *Story) reconcileBudget(it Ref) time.Duration {
 	budget := getObject[policyv1.PodDisruptionBudget](s, it)
 	if budget == nil {
 		return 0
@@ -35,14 +33,13 @@ func (s *Story) reconcileBudget(it workItem) time.Duration {
 	if err != nil {
 		return 0 // until somebody changes it
 	}
-	list, err := s.service.List(service.Target{Kind: s.podKind(), Namespace: budget.Namespace}, service.ListOptions{LabelSelector: selector})
-	if err != nil {
-		return retry
-	}
 	expected, healthy, leaving := int32(0), int32(0), map[string]metav1.Time{}
 	sets := map[types.UID]bool{}
-	for _, record := range list.Records {
-		pod := record.Value.Object().(*corev1.Pod)
+	for _, ref := range s.cluster.List(podResource, budget.Namespace) {
+		pod := getObject[corev1.Pod](s, ref)
+		if pod == nil || !selector.Matches(labels.Set(pod.Labels)) {
+			continue
+		}
 		expected += s.expectedPodsFor(pod, sets)
 		at, evicted := budget.Status.DisruptedPods[pod.Name]
 		switch {
@@ -57,11 +54,7 @@ func (s *Story) reconcileBudget(it workItem) time.Duration {
 	if err != nil {
 		return 0 // until somebody changes it
 	}
-	t := it.target()
-	t.Subresource = "status"
-	// Ignore the error: a deleted budget needs no status.
-	_, _ = s.service.Update(t, func(current runtime.Object) (runtime.Object, error) {
-		b := current.(*policyv1.PodDisruptionBudget)
+	update(s, it, "status", func(b *policyv1.PodDisruptionBudget) {
 		allowed := metav1.Condition{Type: policyv1.DisruptionAllowedCondition, Status: metav1.ConditionTrue, Reason: policyv1.SufficientPodsReason, ObservedGeneration: b.Generation}
 		if healthy <= desired {
 			allowed.Status, allowed.Reason = metav1.ConditionFalse, policyv1.InsufficientPodsReason
@@ -70,8 +63,7 @@ func (s *Story) reconcileBudget(it workItem) time.Duration {
 		b.Status.ObservedGeneration, b.Status.DisruptedPods = b.Generation, leaving
 		b.Status.ExpectedPods, b.Status.CurrentHealthy, b.Status.DesiredHealthy = expected, healthy, desired
 		b.Status.DisruptionsAllowed = max(0, healthy-desired)
-		return b, nil
-	}, s.writeOptions())
+	})
 	return 0
 }
 
@@ -83,7 +75,7 @@ func (s *Story) expectedPodsFor(pod *corev1.Pod, sets map[types.UID]bool) int32 
 	if owner == nil {
 		return 1
 	}
-	set := getObject[appsv1.ReplicaSet](s, workItem{s.kindOf(appsv1.SchemeGroupVersion, "replicasets"), key.Key{Namespace: pod.Namespace, Name: owner.Name}})
+	set := getObject[appsv1.ReplicaSet](s, Ref{replicaSetResource, key.Key{Namespace: pod.Namespace, Name: owner.Name}})
 	switch {
 	case set == nil || set.UID != owner.UID:
 		return 1

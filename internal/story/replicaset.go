@@ -8,14 +8,11 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-
-	"github.com/gocampus/hark/harktest/internal/service"
 )
 
 // reconcileReplicaSet creates or deletes pods until a replica set has the number in its
 // spec.
-func (s *Story) reconcileReplicaSet(it workItem) time.Duration {
+func (s *Story) reconcileReplicaSet(it Ref) time.Duration {
 	set := getObject[appsv1.ReplicaSet](s, it)
 	if set == nil {
 		return 0
@@ -39,7 +36,7 @@ func (s *Story) reconcileReplicaSet(it workItem) time.Duration {
 func (s *Story) podsInDeletionOrder(set *appsv1.ReplicaSet) []*corev1.Pod {
 	var pods []*corev1.Pod
 	for dependent := range s.owned[set.UID] {
-		if dependent.kind.StorageName() != "pods" {
+		if dependent.Resource != podResource {
 			continue
 		}
 		pod := getObject[corev1.Pod](s, dependent)
@@ -69,33 +66,24 @@ func isReady(p *corev1.Pod) bool {
 // created.
 func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) bool {
 	want := int(*set.Spec.Replicas)
-	t := workItem{kind: s.podKind()}.target()
-	t.Namespace = set.Namespace
 	for range want - len(pods) {
 		pod := &corev1.Pod{ObjectMeta: *set.Spec.Template.ObjectMeta.DeepCopy(), Spec: *set.Spec.Template.Spec.DeepCopy()}
 		pod.GenerateName, pod.Name, pod.Namespace = set.Name+"-", "", set.Namespace
 		pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))}
-		if _, err := s.service.Create(t, pod, s.writeOptions()); err != nil {
+		if err := s.cluster.Create(refTo(podResource, pod), pod); err != nil {
 			return false
 		}
 	}
 	for _, pod := range pods[:max(0, len(pods)-want)] {
-		t.Name = pod.Name
-		// Ignore the error: the pod may already be gone.
-		_, _, _ = s.service.Delete(t, metav1.DeleteOptions{}, service.Caller{})
+		_ = s.cluster.Delete(refTo(podResource, pod), metav1.DeleteOptions{}) // it may already be gone
 	}
 	return true
 }
 
-func (s *Story) updateReplicaSetStatus(it workItem, replicas, ready int32) {
-	t := it.target()
-	t.Subresource = "status"
-	// Ignore the error: a deleted replica set needs no status.
-	_, _ = s.service.Update(t, func(current runtime.Object) (runtime.Object, error) {
-		set := current.(*appsv1.ReplicaSet)
+func (s *Story) updateReplicaSetStatus(it Ref, replicas, ready int32) {
+	update(s, it, "status", func(set *appsv1.ReplicaSet) {
 		set.Status.Replicas, set.Status.FullyLabeledReplicas = replicas, replicas
 		set.Status.ReadyReplicas, set.Status.AvailableReplicas = ready, ready
 		set.Status.ObservedGeneration = set.Generation
-		return set, nil
-	}, s.writeOptions())
+	})
 }

@@ -20,20 +20,18 @@ type involvedObject struct {
 
 // recordEvent records an Event.
 func (s *Story) recordEvent(of involvedObject, severity, reason, source, message string) {
-	t := workItem{kind: s.kindOf(corev1.SchemeGroupVersion, "events")}.target()
-	t.Namespace = of.object.GetNamespace()
 	version, kind := of.kind.ToAPIVersionAndKind()
 	event := &corev1.Event{
-		ObjectMeta: metav1.ObjectMeta{Name: s.eventName(of.object.GetName()), Namespace: t.Namespace},
+		ObjectMeta: metav1.ObjectMeta{Name: s.eventName(of.object.GetName()), Namespace: of.object.GetNamespace()},
 		InvolvedObject: corev1.ObjectReference{
-			Kind: kind, APIVersion: version, Namespace: t.Namespace, Name: of.object.GetName(), UID: of.object.GetUID(), ResourceVersion: of.object.GetResourceVersion(),
+			Kind: kind, APIVersion: version, Namespace: of.object.GetNamespace(), Name: of.object.GetName(), UID: of.object.GetUID(), ResourceVersion: of.object.GetResourceVersion(),
 		},
 		Reason: reason, Message: message, Type: severity, Source: corev1.EventSource{Component: source, Host: of.host},
 		FirstTimestamp: now(), LastTimestamp: now(), Count: 1, ReportingController: source,
 	}
 	// Ignore the error: the namespace may be terminating, and a lost Event does no
 	// harm.
-	_, _ = s.service.Create(t, event, s.writeOptions())
+	_ = s.cluster.Create(refTo(eventResource, event), event)
 }
 
 // eventName returns a unique name for an Event about an object. It begins with the

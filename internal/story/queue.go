@@ -4,26 +4,12 @@ import (
 	"cmp"
 	"slices"
 	"time"
-
-	"github.com/gocampus/hark/harktest/internal/kind"
-	"github.com/gocampus/hark/harktest/internal/service"
-	"github.com/gocampus/hark/internal/key"
 )
-
-// workItem is an object to look at.
-type workItem struct {
-	kind *kind.Kind
-	key  key.Key
-}
-
-func (it workItem) target() service.Target {
-	return service.Target{Kind: it.kind, Namespace: it.key.Namespace, Name: it.key.Name}
-}
 
 // delayQueue holds the items to look at. An item is in it at most once, with its
 // earliest time.
 type delayQueue struct {
-	items map[workItem]dueTime
+	items map[Ref]dueTime
 	added int // items added so far
 }
 
@@ -33,7 +19,7 @@ type dueTime struct {
 	order int
 }
 
-func (q *delayQueue) add(it workItem, at time.Time) {
+func (q *delayQueue) add(it Ref, at time.Time) {
 	if old, found := q.items[it]; found && !at.Before(old.at) {
 		return
 	}
@@ -52,14 +38,14 @@ func (q *delayQueue) nextDue() (first time.Time) {
 }
 
 // popDue removes and returns the items that are due now, the earliest first.
-func (q *delayQueue) popDue(now time.Time) []workItem {
-	var due []workItem
+func (q *delayQueue) popDue(now time.Time) []Ref {
+	var due []Ref
 	for it, entry := range q.items {
 		if !entry.at.After(now) {
 			due = append(due, it)
 		}
 	}
-	slices.SortFunc(due, func(x, y workItem) int {
+	slices.SortFunc(due, func(x, y Ref) int {
 		return cmp.Or(q.items[x].at.Compare(q.items[y].at), cmp.Compare(q.items[x].order, q.items[y].order))
 	})
 	for _, it := range due {

@@ -4,28 +4,23 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/watch"
 
-	"github.com/gocampus/hark/harktest/internal/kind"
-	"github.com/gocampus/hark/harktest/internal/service"
 	"github.com/gocampus/hark/internal/key"
 )
 
 // indexOwnersAndEnqueue updates the index of owned objects, and schedules the objects that an
 // event affects: old and new owners, and after a deletion the owned objects.
-func (s *Story) indexOwnersAndEnqueue(it workItem, e service.Event) {
-	m := e.Version.Meta()
+func (s *Story) indexOwnersAndEnqueue(it Ref, e Event) {
+	m := e.Object
 	for _, ref := range s.refs[it] {
 		delete(s.owned[ref.UID], it)
 		s.enqueueOwner(it, ref)
 	}
 	delete(s.refs, it)
-	if e.Type == watch.Deleted {
+	if e.Deleted {
 		s.enqueueDependents(m.GetUID())
 		delete(s.pods, m.GetUID())
 		return
@@ -36,16 +31,16 @@ func (s *Story) indexOwnersAndEnqueue(it workItem, e service.Event) {
 	}
 	for _, ref := range refs {
 		if s.owned[ref.UID] == nil {
-			s.owned[ref.UID] = map[workItem]struct{}{}
+			s.owned[ref.UID] = map[Ref]struct{}{}
 		}
 		s.owned[ref.UID][it] = struct{}{}
 		s.enqueueOwner(it, ref)
 	}
 }
 
-func (s *Story) enqueueOwner(it workItem, ref metav1.OwnerReference) {
-	if owner := s.ownerKind(ref); owner != nil {
-		s.queue.add(workItem{owner, ownerKey(owner, it, ref)}, time.Now())
+func (s *Story) enqueueOwner(it Ref, ref metav1.OwnerReference) {
+	if owner, served := s.ownerOf(it, ref); served {
+		s.queue.add(owner, time.Now())
 	}
 }
 
@@ -55,35 +50,27 @@ func (s *Story) enqueueDependents(owner types.UID) {
 	}
 }
 
-func (s *Story) ownerKind(ref metav1.OwnerReference) *kind.Kind {
-	k := s.service.Kinds().ByKind(schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind))
-	if k == nil {
-		return nil
+// ownerOf returns the object that a reference of an item names. served is false for an unknown kind.
+func (s *Story) ownerOf(it Ref, ref metav1.OwnerReference) (owner Ref, served bool) {
+	resource, namespaced, served := s.cluster.ResourceOf(schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind))
+	owner = Ref{resource, key.Key{Name: ref.Name}}
+	if namespaced {
+		owner.Key.Namespace = it.Key.Namespace
 	}
-	return k.StorageKind()
-}
-
-func ownerKey(owner *kind.Kind, it workItem, ref metav1.OwnerReference) key.Key {
-	if owner.Namespaced {
-		return key.Key{Namespace: it.key.Namespace, Name: ref.Name}
-	}
-	return key.Key{Name: ref.Name}
+	return owner, served
 }
 
 // collectGarbage does the garbage collector's work for an object. It deletes the object
 // if its owners are gone or wait for its deletion. It also carries out foreground
 // and orphaning deletions. It returns true if the object does not exist.
-func (s *Story) collectGarbage(it workItem) bool {
-	version, err := s.service.Get(it.target())
-	if err != nil {
+func (s *Story) collectGarbage(it Ref) bool {
+	switch m := s.cluster.Get(it); {
+	case m == nil:
 		return true
-	}
-	m := version.Meta()
-	switch {
 	case m.GetDeletionTimestamp() == nil:
 		s.collectDependent(it, m)
 	case slices.ContainsFunc(m.GetFinalizers(), isStorageProtectionFinalizer):
-		s.editMetadata(it, func(object metav1.Object) {
+		update(s, it, "", func(object metav1.Object) {
 			object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), isStorageProtectionFinalizer))
 		})
 	case slices.Contains(m.GetFinalizers(), metav1.FinalizerOrphanDependents):
@@ -115,11 +102,8 @@ func isDeletingInForeground(m metav1.Object) bool {
 // ring of objects that are all being deleted in the foreground.
 func (s *Story) hasBlockingDependents(owner types.UID) bool {
 	for dependent := range s.owned[owner] {
-		version, err := s.service.Get(dependent.target())
-		if err != nil {
-			continue
-		}
-		if slices.ContainsFunc(version.Meta().GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return ref.UID == owner && blocksOwnerDeletion(ref) }) {
+		m := s.cluster.Get(dependent)
+		if m != nil && slices.ContainsFunc(m.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return ref.UID == owner && blocksOwnerDeletion(ref) }) {
 			return true
 		}
 	}
@@ -133,7 +117,7 @@ func blocksOwnerDeletion(ref metav1.OwnerReference) bool {
 // collectDependent handles an owned object. If one owner remains, the object stays
 // and loses the references to the others. Otherwise it is deleted: in the
 // foreground if an owner waits for it, else in the background.
-func (s *Story) collectDependent(it workItem, m metav1.Object) {
+func (s *Story) collectDependent(it Ref, m metav1.Object) {
 	refs := m.GetOwnerReferences()
 	if len(refs) == 0 {
 		return
@@ -145,7 +129,7 @@ func (s *Story) collectDependent(it workItem, m metav1.Object) {
 	case len(living) == len(refs):
 		return
 	case len(living) > 0:
-		s.editMetadata(it, func(object metav1.Object) { object.SetOwnerReferences(living) })
+		update(s, it, "", func(object metav1.Object) { object.SetOwnerReferences(living) })
 		return
 	case waiting && len(s.owned[uid]) > 0:
 		if s.mayFormOwnerCycle(uid) && slices.ContainsFunc(refs, blocksOwnerDeletion) {
@@ -155,22 +139,21 @@ func (s *Story) collectDependent(it workItem, m metav1.Object) {
 		options.PropagationPolicy = new(metav1.DeletePropagationForeground)
 	}
 	// After an error the object is gone or has been created again.
-	_, _, _ = s.service.Delete(it.target(), options, service.Caller{})
+	_ = s.cluster.Delete(it, options)
 }
 
 // existingOwners returns the references to existing owners, and whether another owner
 // waits for its owned objects. An owner of an unknown kind is assumed to exist.
-func (s *Story) existingOwners(it workItem, refs []metav1.OwnerReference) (living []metav1.OwnerReference, waiting bool) {
+func (s *Story) existingOwners(it Ref, refs []metav1.OwnerReference) (living []metav1.OwnerReference, waiting bool) {
 	for _, ref := range refs {
-		owner := s.ownerKind(ref)
-		if owner == nil {
+		owner, served := s.ownerOf(it, ref)
+		if !served {
 			living = append(living, ref)
 			continue
 		}
-		version, err := s.service.Get(workItem{owner, ownerKey(owner, it, ref)}.target())
-		switch {
-		case err != nil || version.Meta().GetUID() != ref.UID:
-		case isDeletingInForeground(version.Meta()):
+		switch m := s.cluster.Get(owner); {
+		case m == nil || m.GetUID() != ref.UID:
+		case isDeletingInForeground(m):
 			waiting = true
 		default:
 			living = append(living, ref)
@@ -183,7 +166,7 @@ func (s *Story) existingOwners(it workItem, refs []metav1.OwnerReference) (livin
 // owned objects, which may include the first.
 func (s *Story) mayFormOwnerCycle(uid types.UID) bool {
 	for dependent := range s.owned[uid] {
-		if version, err := s.service.Get(dependent.target()); err == nil && isDeletingInForeground(version.Meta()) {
+		if m := s.cluster.Get(dependent); m != nil && isDeletingInForeground(m) {
 			return true
 		}
 	}
@@ -191,8 +174,8 @@ func (s *Story) mayFormOwnerCycle(uid types.UID) bool {
 }
 
 // unblockOwners lets the owners be deleted before the object, which breaks a ring.
-func (s *Story) unblockOwners(it workItem) {
-	s.editMetadata(it, func(object metav1.Object) {
+func (s *Story) unblockOwners(it Ref) {
+	update(s, it, "", func(object metav1.Object) {
 		refs := object.GetOwnerReferences()
 		for i := range refs {
 			refs[i].BlockOwnerDeletion = new(false)
@@ -205,27 +188,15 @@ func (s *Story) unblockOwners(it workItem) {
 func (s *Story) orphanDependents(m metav1.Object) {
 	uid := m.GetUID()
 	for dependent := range s.owned[uid] {
-		s.editMetadata(dependent, func(object metav1.Object) {
+		update(s, dependent, "", func(object metav1.Object) {
 			object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return ref.UID == uid }))
 		})
 	}
 	delete(s.owned, uid)
 }
 
-func (s *Story) removeFinalizer(it workItem, finalizer string) {
-	s.editMetadata(it, func(object metav1.Object) {
+func (s *Story) removeFinalizer(it Ref, finalizer string) {
+	update(s, it, "", func(object metav1.Object) {
 		object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), func(f string) bool { return f == finalizer }))
 	})
-}
-
-// editMetadata changes the metadata of an object. It ignores an object that does not
-// exist.
-func (s *Story) editMetadata(it workItem, change func(metav1.Object)) {
-	_, _ = s.service.Update(it.target(), func(current runtime.Object) (runtime.Object, error) {
-		m, err := meta.Accessor(current)
-		if err == nil {
-			change(m)
-		}
-		return current, err
-	}, s.writeOptions())
 }

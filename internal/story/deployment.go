@@ -13,11 +13,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/apimachinery/pkg/util/validation"
-
-	"github.com/gocampus/hark/internal/key"
 )
 
 // revisionAnnotation numbers the templates of a deployment.
@@ -25,7 +22,7 @@ const revisionAnnotation = "deployment.kubernetes.io/revision"
 
 // reconcileDeployment keeps one replica set for the deployment's template. It scales
 // older replica sets down as the pods of this one become ready.
-func (s *Story) reconcileDeployment(it workItem) time.Duration {
+func (s *Story) reconcileDeployment(it Ref) time.Duration {
 	d := getObject[appsv1.Deployment](s, it)
 	if d == nil || d.DeletionTimestamp != nil || d.Spec.Selector == nil {
 		return 0
@@ -41,6 +38,12 @@ func (s *Story) reconcileDeployment(it workItem) time.Duration {
 	}
 	newest := sets[i]
 	old := slices.Delete(slices.Clone(sets), i, i+1)
+	if next := nextRevision(old); revision(newest) < next { // a rollback has reused it
+		update(s, refTo(replicaSetResource, newest), "", func(set *appsv1.ReplicaSet) {
+			metav1.SetMetaDataAnnotation(&set.ObjectMeta, revisionAnnotation, strconv.Itoa(next))
+		})
+		return 0 // the event of the set follows
+	}
 	want := *d.Spec.Replicas
 	s.scaleReplicaSet(newest, want)
 	spare := max(0, want-newest.Status.ReadyReplicas) // old pods that are still needed
@@ -56,7 +59,7 @@ func (s *Story) reconcileDeployment(it workItem) time.Duration {
 // createRolloutReplicaSet creates the replica set of a new template. The event of the new set
 // schedules the deployment again. If the creation fails, the deployment's status
 // has the reason.
-func (s *Story) createRolloutReplicaSet(it workItem, d *appsv1.Deployment, hash string, revision int) time.Duration {
+func (s *Story) createRolloutReplicaSet(it Ref, d *appsv1.Deployment, hash string, revision int) time.Duration {
 	name := replicaSetName(d.Name, hash)
 	err := s.createReplicaSet(d, name, hash, revision)
 	if err == nil {
@@ -78,7 +81,7 @@ func replicaSetName(deployment, hash string) string {
 func (s *Story) replicaSetsOf(d *appsv1.Deployment) []*appsv1.ReplicaSet {
 	var sets []*appsv1.ReplicaSet
 	for dependent := range s.owned[d.UID] {
-		if dependent.kind.StorageName() != "replicasets.apps" {
+		if dependent.Resource != replicaSetResource {
 			continue
 		}
 		if set := getObject[appsv1.ReplicaSet](s, dependent); set != nil && set.DeletionTimestamp == nil && metav1.IsControlledBy(set, d) {
@@ -137,34 +140,18 @@ func (s *Story) createReplicaSet(d *appsv1.Deployment, name, hash string, revisi
 	}
 	set.Spec.Selector.MatchLabels = label(set.Spec.Selector.MatchLabels)
 	set.Spec.Template.Labels = label(set.Spec.Template.Labels)
-	t := workItem{s.kindOf(appsv1.SchemeGroupVersion, "replicasets"), key.Key{Namespace: d.Namespace, Name: set.Name}}.target()
-	_, err := s.service.Create(t, set, s.writeOptions())
-	return err
+	return s.cluster.Create(refTo(replicaSetResource, set), set)
 }
 
 func (s *Story) scaleReplicaSet(set *appsv1.ReplicaSet, replicas int32) {
-	if *set.Spec.Replicas == replicas {
-		return
+	if *set.Spec.Replicas != replicas {
+		update(s, refTo(replicaSetResource, set), "", func(set *appsv1.ReplicaSet) { set.Spec.Replicas = &replicas })
 	}
-	t := workItem{s.kindOf(appsv1.SchemeGroupVersion, "replicasets"), key.Key{Namespace: set.Namespace, Name: set.Name}}.target()
-	// If the set is gone, the event of its deletion starts a new one.
-	_, _ = s.service.Update(t, func(current runtime.Object) (runtime.Object, error) {
-		changed := current.(*appsv1.ReplicaSet)
-		changed.Spec.Replicas = &replicas
-		return changed, nil
-	}, s.writeOptions())
 }
 
-func (s *Story) updateDeploymentStatus(it workItem, newest *appsv1.ReplicaSet, sets []*appsv1.ReplicaSet) {
-	t := it.target()
-	t.Subresource = "status"
-	// Ignore the error: a deleted deployment needs no status.
-	_, _ = s.service.Update(t, func(current runtime.Object) (runtime.Object, error) {
-		d := current.(*appsv1.Deployment)
-		if d.Annotations == nil {
-			d.Annotations = map[string]string{}
-		}
-		d.Annotations[revisionAnnotation] = strconv.Itoa(revision(newest))
+func (s *Story) updateDeploymentStatus(it Ref, newest *appsv1.ReplicaSet, sets []*appsv1.ReplicaSet) {
+	update(s, it, "status", func(d *appsv1.Deployment) {
+		metav1.SetMetaDataAnnotation(&d.ObjectMeta, revisionAnnotation, strconv.Itoa(revision(newest)))
 		status := &d.Status
 		status.Replicas, status.ReadyReplicas = 0, 0
 		for _, set := range sets {
@@ -179,8 +166,7 @@ func (s *Story) updateDeploymentStatus(it workItem, newest *appsv1.ReplicaSet, s
 		setDeploymentCondition(status, appsv1.DeploymentAvailable, available, map[bool]string{true: "MinimumReplicasAvailable", false: "MinimumReplicasUnavailable"}[available], "")
 		complete := available && newest.Status.ReadyReplicas == *d.Spec.Replicas
 		setDeploymentCondition(status, appsv1.DeploymentProgressing, true, map[bool]string{true: "NewReplicaSetAvailable", false: "ReplicaSetUpdated"}[complete], "")
-		return d, nil
-	}, s.writeOptions())
+	})
 }
 
 // setFailed is the reason in a condition and an Event when a replica set cannot be
@@ -189,20 +175,16 @@ const setFailed = "ReplicaSetCreateError"
 
 // reportDeploymentFailure writes the reason of a failure to the deployment's status, and to
 // one Event.
-func (s *Story) reportDeploymentFailure(it workItem, message string) {
+func (s *Story) reportDeploymentFailure(it Ref, message string) {
 	d := getObject[appsv1.Deployment](s, it)
 	if d == nil || slices.ContainsFunc(d.Status.Conditions, func(c appsv1.DeploymentCondition) bool { return c.Reason == setFailed && c.Message == message }) {
 		return
 	}
-	t := it.target()
-	t.Subresource = "status"
-	_, err := s.service.Update(t, func(current runtime.Object) (runtime.Object, error) {
-		failed := current.(*appsv1.Deployment)
+	exists := update(s, it, "status", func(failed *appsv1.Deployment) {
 		setDeploymentCondition(&failed.Status, appsv1.DeploymentProgressing, false, setFailed, message)
 		failed.Status.ObservedGeneration = failed.Generation
-		return failed, nil
-	}, s.writeOptions())
-	if err == nil { // otherwise it is gone
+	})
+	if exists {
 		s.recordEvent(involvedObject{kind: appsv1.SchemeGroupVersion.WithKind("Deployment"), object: d}, corev1.EventTypeWarning, setFailed, "deployment-controller", message)
 	}
 }

@@ -1,6 +1,7 @@
 package story
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -9,16 +10,14 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-
-	"github.com/gocampus/hark/harktest/internal/service"
 )
 
 // createNodes creates the nodes that do not exist yet.
 func (s *Story) createNodes() error {
-	k := s.kindOf(corev1.SchemeGroupVersion, "nodes")
-	for i, name := range s.options.Nodes {
-		err := s.service.Load(service.Target{Kind: k, Name: name}, newNode(name, i))
+	for i := range cmp.Or(s.options.Nodes, 1) {
+		node := newNode(fmt.Sprintf("node-%d", i+1), i)
+		s.nodes = append(s.nodes, node.Name)
+		err := s.cluster.Load(refTo(nodeResource, node), node)
 		if err != nil && !apierrors.IsAlreadyExists(err) {
 			return err
 		}
@@ -52,7 +51,7 @@ func newNode(name string, index int) *corev1.Node {
 }
 
 // reconcileNode removes the taint that a new node has, once it is ready.
-func (s *Story) reconcileNode(it workItem) time.Duration {
+func (s *Story) reconcileNode(it Ref) time.Duration {
 	node := getObject[corev1.Node](s, it)
 	taint := corev1.Taint{Key: corev1.TaintNodeNotReady, Effect: corev1.TaintEffectNoSchedule}
 	isTaint := func(t corev1.Taint) bool { return t.MatchTaint(&taint) }
@@ -62,12 +61,7 @@ func (s *Story) reconcileNode(it workItem) time.Duration {
 	if node == nil || !slices.ContainsFunc(node.Spec.Taints, isTaint) || !slices.ContainsFunc(node.Status.Conditions, ready) {
 		return 0
 	}
-	// Ignore the error: a deleted node needs no change.
-	_, _ = s.service.Update(it.target(), func(current runtime.Object) (runtime.Object, error) {
-		node := current.(*corev1.Node)
-		node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, isTaint)
-		return node, nil
-	}, s.writeOptions())
+	update(s, it, "", func(node *corev1.Node) { node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, isTaint) })
 	return 0
 }
 

@@ -1,0 +1,38 @@
+package story
+
+import (
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/key"
+)
+
+// enqueueNamespace schedules a namespace, because an object in it was deleted.
+func (s *Story) enqueueNamespace(name string) {
+	s.queue.add(Ref{namespaceResource, key.Key{Name: name}}, time.Now())
+}
+
+// reconcileNamespace deletes the contents of a namespace that is being deleted, and
+// then removes its finalizer.
+func (s *Story) reconcileNamespace(it Ref) time.Duration {
+	namespace := getObject[corev1.Namespace](s, it)
+	if namespace == nil || namespace.DeletionTimestamp == nil {
+		return 0
+	}
+	left := 0
+	for _, resource := range s.cluster.Resources() {
+		for _, ref := range s.cluster.List(resource, namespace.Name) {
+			_ = s.cluster.Delete(ref, metav1.DeleteOptions{}) // it may already be gone
+		}
+		left += len(s.cluster.List(resource, namespace.Name))
+	}
+	if left > 0 {
+		return 0 // the deletion of an object schedules the namespace again
+	}
+	if !update(s, it, "finalize", func(empty *corev1.Namespace) { empty.Spec.Finalizers = nil }) {
+		return retry
+	}
+	return 0
+}

@@ -1,0 +1,120 @@
+package story
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// Options of a Story. The zero value works; harktest.StoryOptions describes the fields.
+type Options struct {
+	Nodes                 int
+	Schedule, Start, Stop time.Duration
+	// Before is called with each change before the story reacts to it.
+	Before func(context.Context, schema.GroupVersionResource, metav1.Object)
+}
+
+// Story is the state of the simulated controllers. Only the goroutine of Run uses
+// it.
+type Story struct {
+	cluster  Cluster
+	nodes    []string // their names
+	options  Options
+	queue    delayQueue
+	pods     map[types.UID]*podState
+	owned    map[types.UID]map[Ref]struct{}  // objects by the UIDs of their owners
+	refs     map[Ref][]metav1.OwnerReference // the references that owned contains
+	nextNode int                             // of the nodes
+	events   int64                           // Events recorded
+	address  uint16                          // the last pod IP, as an offset
+}
+
+// New returns a story over a cluster.
+func New(c Cluster, o Options) *Story {
+	o.Schedule, o.Start, o.Stop = cmp.Or(o.Schedule, 200*time.Millisecond), cmp.Or(o.Start, 800*time.Millisecond), cmp.Or(o.Stop, 500*time.Millisecond)
+	return &Story{
+		cluster: c, options: o, queue: delayQueue{items: map[Ref]dueTime{}}, pods: map[types.UID]*podState{},
+		owned: map[types.UID]map[Ref]struct{}{}, refs: map[Ref][]metav1.OwnerReference{},
+	}
+}
+
+// Run simulates the cluster until ctx ends, and returns its cause.
+func (s *Story) Run(ctx context.Context) error {
+	if err := s.createNodes(); err != nil {
+		return err
+	}
+	for {
+		wake := s.cluster.Poll(func(e Event) { s.handleEvent(ctx, e) })
+		s.reconcileDue()
+		if !s.waitForWork(ctx, wake) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// waitForWork blocks until something changed or something is due.
+func (s *Story) waitForWork(ctx context.Context, wake <-chan struct{}) bool {
+	var due <-chan time.Time
+	if at := s.queue.nextDue(); !at.IsZero() {
+		timer := time.NewTimer(time.Until(at))
+		defer timer.Stop()
+		due = timer.C
+	}
+	select {
+	case <-ctx.Done():
+		return false
+	case <-wake:
+	case <-due:
+	}
+	return true
+}
+
+// handleEvent schedules the items that an event affects.
+func (s *Story) handleEvent(ctx context.Context, e Event) {
+	m := e.Object
+	if s.options.Before != nil {
+		s.options.Before(ctx, e.Resource, m)
+	}
+	it := refTo(e.Resource.GroupResource(), m)
+	s.indexOwnersAndEnqueue(it, e)
+	if reconcilers[it.Resource] != nil || m.GetDeletionTimestamp() != nil || len(m.GetOwnerReferences()) > 0 {
+		s.queue.add(it, time.Now())
+	}
+	if it.Resource == podResource {
+		s.enqueueBudgets(m.GetNamespace())
+	}
+	if m.GetNamespace() != "" && e.Deleted {
+		s.enqueueNamespace(m.GetNamespace())
+	}
+}
+
+// reconcilers are the simulated controllers. Each returns when it wants the object again, or 0.
+var reconcilers = map[schema.GroupResource]func(*Story, Ref) time.Duration{
+	podResource:        (*Story).reconcilePod,
+	replicaSetResource: (*Story).reconcileReplicaSet,
+	deploymentResource: (*Story).reconcileDeployment,
+	namespaceResource:  (*Story).reconcileNamespace,
+	nodeResource:       (*Story).reconcileNode,
+	budgetResource:     (*Story).reconcileBudget,
+}
+
+// reconcileDue does all that is due.
+func (s *Story) reconcileDue() {
+	for _, it := range s.queue.popDue(time.Now()) {
+		if s.collectGarbage(it) {
+			continue
+		}
+		if reconcile := reconcilers[it.Resource]; reconcile != nil {
+			if again := reconcile(s, it); again > 0 {
+				s.queue.add(it, time.Now().Add(again))
+			}
+		}
+	}
+}
+
+// retry is when something is looked at again after a write failed.
+const retry = 50 * time.Millisecond
