@@ -1,10 +1,10 @@
 package main
 
 import (
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -12,9 +12,11 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
@@ -42,6 +44,7 @@ func clientOf(t *testing.T, kubeconfig string) kubernetes.Interface {
 	if err != nil {
 		t.Fatal(err)
 	}
+	config.QPS = -1
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
 		t.Fatal(err)
@@ -52,6 +55,15 @@ func clientOf(t *testing.T, kubeconfig string) kubernetes.Interface {
 		t.Fatal(err)
 	}
 	return api
+}
+
+// eventually waits for a condition.
+func eventually(t *testing.T, what string, met func() bool) {
+	t.Helper()
+	err := wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, patience, true, func(context.Context) (bool, error) { return met(), nil })
+	if err != nil {
+		t.Fatalf("waiting until %s: %v", what, err)
+	}
 }
 
 // exists reports whether a file exists.
@@ -92,8 +104,8 @@ func TestAPIServer_printsItsAddressAndExamples(t *testing.T) {
 			if code := get(t, found[1]+"/readyz"); code != http.StatusOK {
 				t.Errorf("/readyz without the token: %d", code)
 			}
-			if code := get(t, found[1]+"/api/v1/secrets"); code != http.StatusUnauthorized {
-				t.Errorf("/api/v1/secrets without the token: %d; want %d", code, http.StatusUnauthorized)
+			if code := get(t, found[1]+"/api/v1/secrets"); code != http.StatusForbidden {
+				t.Errorf("/api/v1/secrets without the token: %d; want %d", code, http.StatusForbidden)
 			}
 			if code := hark.interrupt(); code != exitDone || hark.err.String() != "" {
 				t.Errorf("exit %d; stderr:\n%s", code, hark.err)
@@ -175,10 +187,10 @@ func TestAPIServer_enforcesLoadedSchemasAndPolicies(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "should be less than or equal to 5") {
 		t.Errorf("a custom resource that its schema forbids: %v", err)
 	}
-	err = create("/api/v1/namespaces/default/configmaps", `{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "bad"}}`)
-	if err == nil || !strings.Contains(err.Error(), "the name is bad") {
-		t.Errorf("an object that a policy forbids: %v", err)
-	}
+	eventually(t, "the policy rejects an object", func() bool { // the server reads policies once a second
+		_, err := api.CoreV1().ConfigMaps("default").Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "bad"}}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		return err != nil && strings.Contains(err.Error(), "the name is bad")
+	})
 	if err := create("/api/v1/namespaces/default/configmaps", `{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "good"}}`); err != nil {
 		t.Error(err)
 	}
@@ -242,21 +254,32 @@ func TestAPIServer_endsAfterTheTimeOfFor(t *testing.T) {
 	}
 }
 
+func pipe(t *testing.T) (reader, writer *os.File) {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = reader.Close(), writer.Close() })
+	return reader, writer
+}
+
 func TestAPIServer_endsIfItCannotPrintItsAddress(t *testing.T) {
 	var said strings.Builder
-	reader, out := io.Pipe()
+	reader, out := pipe(t)
 	_ = reader.Close()
-	code := (&session{out: out, err: &said, getenv: noEnvironment}).run(t.Context(), nil)
+	cmd := command(t.Context())
+	cmd.Stdout, cmd.Stderr = out, &said
+	_ = cmd.Run()
+	code := cmd.ProcessState.ExitCode()
 	if code != exitDone || said.String() != "" {
 		t.Errorf("exit %d: %s", code, said.String())
 	}
 }
 
 func TestAPIServer_canBeInterruptedWhileItReadsItsInput(t *testing.T) {
-	in, typing := io.Pipe() // an input that stays open
-	defer func() { _ = typing.Close() }()
+	in, typing := pipe(t) // an input that stays open
 	hark := startWithInput(t, in, "--load", "-")
-	if _, err := typing.Write([]byte("kind")); err != nil { // returns when the server reads
+	if _, err := typing.Write([]byte(strings.Repeat("# more than a pipe holds\n", 50_000))); err != nil { // returns when the server reads
 		t.Fatal(err)
 	}
 	if code := hark.interrupt(); code != exitDone || hark.out.String() != "" || hark.err.String() != "" {

@@ -1,13 +1,26 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 
 	"github.com/gocampus/hark/cmd/hark-apiserver/internal/binaries"
+	"github.com/gocampus/hark/cmd/hark-apiserver/internal/server"
 )
+
+// runKubeAPIServer is the program under the name kube-apiserver.
+func runKubeAPIServer(ctx context.Context, args []string) error {
+	running, err := server.Start(ctx, server.Options{Flags: args, Log: true})
+	if ctx.Err() != nil {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return running.Wait(ctx)
+}
 
 // runEnvtest is "hark-apiserver envtest path".
 func (s *session) runEnvtest(args []string) error {
@@ -16,21 +29,23 @@ func (s *session) runEnvtest(args []string) error {
 	help := s.localize(`Run the tests of an operator without etcd and kube-apiserver. Tests that use
 controller-runtime's envtest start these two programs from the directory in
 KUBEBUILDER_ASSETS. "hark-apiserver envtest path" prints a directory with two programs of the same
-names, which are an API server in memory. Nothing is downloaded, and the server is ready
-in a fraction of a second.
+names. They are the code of kube-apiserver 1.37 over a store in memory: validation,
+permissions, admission and webhooks are Kubernetes' own. Nothing is downloaded.
 
-Custom resources are validated by their schemas, and webhooks are called. These parts
-are missing: permissions (RBAC), validation of all fields of built-in kinds, aggregated
-API servers. Before a release, run the tests with the real programs, too.
+A suite that sets DownloadBinaryAssets ignores KUBEBUILDER_ASSETS. To see which server
+ran, set HARK_ENVTEST_LOG to the absolute path of a file: each server adds a line.
+HARK_ENVTEST=real runs the real programs from the directory in HARK_ENVTEST_ASSETS.
 
 Examples:
   KUBEBUILDER_ASSETS=$(hark-apiserver envtest path) go test ./...`,
 		`测试 operator，无需 etcd 和 kube-apiserver。使用 controller-runtime envtest 的测试会从
 KUBEBUILDER_ASSETS 指定的目录启动这两个程序。"hark-apiserver envtest path" 输出一个目录，其中的同名程序
-是内存中的 API server：无需下载，不到一秒就绪。
+运行 kube-apiserver 1.37 的代码，数据存放在内存中：校验、权限、准入和 webhook 都是 Kubernetes
+自己的实现。无需下载。
 
-自定义资源按 schema 校验，webhook 会被调用。不包含：权限（RBAC）、内置类型全部字段的校验、
-聚合 API server。发布之前，请再用真实的程序运行一遍测试。
+设置了 DownloadBinaryAssets 的测试会忽略 KUBEBUILDER_ASSETS。想确认运行的是哪个服务器，
+可把 HARK_ENVTEST_LOG 设为一个文件的绝对路径：每启动一个服务器就追加一行。
+HARK_ENVTEST=real 改为运行 HARK_ENVTEST_ASSETS 目录中的真实程序。
 
 示例：
   KUBEBUILDER_ASSETS=$(hark-apiserver envtest path) go test ./...`)

@@ -64,11 +64,11 @@ func (s *session) runServer(ctx context.Context, args []string) error {
 	flags.BoolVar(&f.anyAddress, "unsafe-any-address", false, s.localize("Allow an --addr that other machines can reach", "允许其他机器可达的 --addr"))
 	flags.StringVar(&f.kubeconfig, "kubeconfig-out", "", s.localize("Write the kubeconfig to this file, and remove it at the end; by default a temporary file", "把 kubeconfig 写入此文件，结束时删除；默认写入临时文件"))
 	flags.StringArrayVar(&f.load, "load", nil, s.localize("File of initial objects, YAML or JSON; - for standard input; may be repeated", "预先载入的对象：YAML 或 JSON 文件，- 表示标准输入；可重复"))
-	flags.BoolVar(&f.story, "story", false, s.localize("Simulate scheduler, kubelets and controllers: pods run, Deployments have pods", "模拟调度器、kubelet 和控制器：Pod 会运行，Deployment 会有 Pod"))
+	flags.BoolVar(&f.story, "story", false, s.localize("Simulate scheduler, kubelets and some controllers: pods run, Deployments have pods", "模拟调度器、kubelet 和部分控制器：Pod 会运行，Deployment 会有 Pod"))
 	flags.BoolVar(&f.replay, "replay", false, s.localize("Replay the recordings among the --load files", "对 --load 文件中的录制：先载入初始状态，再按录制时的节奏重现变化"))
 	flags.StringVar(&f.speed, "speed", "1", s.localize("With --replay: 1 is the recorded speed, 10 is ten times as fast, max has no pauses", "与 --replay 合用：以录制时的多少倍速重现；max 表示不停顿"))
 	flags.StringVarP(&f.format, "output", "o", "text", s.localize("Output format: text or json", "输出格式：text 或 json"))
-	flags.DurationVar(&f.limit, "for", 0, s.localize("End after this time, such as 25s or 10m; 0 means never", "运行多久后结束，如 25s、10m；0 表示直到 Ctrl+C"))
+	flags.DurationVar(&f.limit, "for", 0, s.localize("End this long after the start, such as 25s or 10m; 0 means never", "运行多久后结束，如 25s、10m；0 表示直到 Ctrl+C"))
 	if err := s.parseFlags(flags, args, "", s.serverHelp()); err != nil {
 		return err
 	}
@@ -77,9 +77,6 @@ func (s *session) runServer(ctx context.Context, args []string) error {
 	}
 	ctx, stop := console.WhileRead(ctx, s.out)
 	defer stop()
-	if f.limit > 0 {
-		defer time.AfterFunc(f.limit, stop).Stop()
-	}
 	if err := s.serve(ctx, f); !errors.Is(err, context.Canceled) {
 		return err
 	}
@@ -116,11 +113,11 @@ func (s *session) checkFlags(f *serverFlags) (err error) {
 
 func (s *session) serverHelp() string {
 	return s.localize(`Run a Kubernetes API server in memory, for tests and experiments with kubectl or any
-other client. It starts at once and needs no other programs. Its objects are lost when
-it ends.
+other client. It starts within a second and needs no other programs. Its objects are
+lost when it ends.
 
-Schemas of custom resources, webhooks and admission policies apply as in a cluster.
-Objects of --load are stored unchecked.
+Defaults, validation, permissions, admission and webhooks are Kubernetes' own code.
+Objects of --load are stored unchecked, except CustomResourceDefinitions.
 
 The server listens only on this machine, over HTTPS. Requests need the token from the
 kubeconfig, which only you can read. When the server is ready it prints a line, or with
@@ -129,7 +126,10 @@ server ends with the reader of the pipe. --kubeconfig-out replaces an existing f
 if it is empty or was written by hark.
 
 Without --story, pods stay Pending and Deployments have no pods, as with a real API
-server that runs alone.
+server that runs alone. --story schedules and starts pods, and simulates the controllers
+of Deployments, ReplicaSets, disruption budgets and namespaces, and the garbage collector.
+It does not simulate StatefulSets, DaemonSets, Jobs, CronJobs, endpoints, volumes, quotas
+or autoscalers. No container runs, so there are no logs.
 
 Examples:
   # Until Ctrl+C, with a simulated scheduler and kubelets
@@ -141,9 +141,10 @@ Examples:
   # Test an operator; see hark-apiserver envtest --help
   KUBEBUILDER_ASSETS=$(hark-apiserver envtest path) go test ./...`,
 		`在内存中运行一个 Kubernetes API server，可用 kubectl 和任何语言的客户端做测试和实验。
-立即就绪，无需其他程序。对象只在内存中，进程结束后丢失。
+一秒内就绪，无需其他程序。对象只在内存中，进程结束后丢失。
 
-自定义资源的 schema、webhook 和准入策略与集群中一样生效；--load 载入的对象不做检查。
+默认值、校验、权限、准入和 webhook 都使用 Kubernetes 自己的代码。
+--load 载入的对象不做检查，CustomResourceDefinition 除外。
 
 它只监听本机，使用 HTTPS。访问需要 kubeconfig 里的令牌，该文件只有你能读取。
 就绪后在 stdout 输出一行；用 -o json 时是一个 JSON 文档，含 URL 和 kubeconfig 路径。
@@ -152,6 +153,9 @@ stdout 是管道时，读取方结束，API server 随之结束。
 
 不加 --story 时不会自动发生任何事，与单独运行的真实 API server 相同：
 Pod 一直是 Pending，Deployment 没有 Pod。
+--story 会调度并启动 Pod，模拟 Deployment、ReplicaSet、PodDisruptionBudget、Namespace 的控制器
+和垃圾回收。它不模拟 StatefulSet、DaemonSet、Job、CronJob、Endpoints、存储卷、配额和自动扩缩容。
+容器不会真正运行，所以没有日志。
 
 示例：
   # 直到 Ctrl+C，并模拟调度器和 kubelet

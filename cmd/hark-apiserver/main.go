@@ -27,14 +27,14 @@ const (
 )
 
 func main() {
+	if binaries.ProgramName(os.Args) != "" {
+		binaries.Exit(runKubeAPIServer(binaries.Context(), os.Args[1:]))
+	}
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
 		signals = append(signals, syscall.SIGHUP)
 	}
 	ctx, _ := signal.NotifyContext(context.Background(), signals...)
-	if binaries.ProgramName(os.Args) != "" {
-		os.Exit(binaries.Run(ctx, os.Args, os.Stdout, os.Stderr))
-	}
 	context.AfterFunc(ctx, func() { signal.Reset(os.Interrupt) }) // a second Ctrl+C ends it at once
 	signal.Ignore(syscall.SIGPIPE)                                // the write fails, and the kubeconfig is removed
 	klog.SetSlogLogger(slog.New(slog.DiscardHandler))

@@ -6,25 +6,26 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
+	"github.com/gocampus/hark/cmd/hark-apiserver/internal/binaries"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write what happens now to testdata instead of comparing")
 
-// childVariable makes the test binary run as the program.
+// childVariable makes the test binary run as the program. A process can run only one server.
 const childVariable = "HARK_TEST_CHILD"
 
 func TestMain(m *testing.M) {
-	if os.Getenv(childVariable) != "" {
+	if os.Getenv(childVariable) != "" || binaries.ProgramName(os.Args) != "" {
 		main()
 	}
-	goleak.VerifyTestMain(m)
+	m.Run()
 }
 
 func TestRun_explainsItsUsageInBothLanguages(t *testing.T) {
@@ -75,8 +76,6 @@ func tempDir(t *testing.T) string {
 	return dir
 }
 
-func noEnvironment(string) string { return "" }
-
 func write(t *testing.T, path, content string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
@@ -92,14 +91,25 @@ type invocation struct {
 
 func (i invocation) String() string { return fmt.Sprintf("%s%sexit %d", i.out, i.err, i.code) }
 
+// command returns the program, in English.
+func command(ctx context.Context, args ...string) *exec.Cmd {
+	self, _ := os.Executable() // Run fails without it
+	cmd := exec.CommandContext(ctx, self, args...)
+	cmd.Env = append(os.Environ(), childVariable+"=1", "LC_ALL=C")
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, patience
+	return cmd
+}
+
 func run(ctx context.Context, args ...string) invocation {
 	var out, err strings.Builder
-	code := (&session{in: strings.NewReader(""), out: &out, err: &err, getenv: noEnvironment}).run(ctx, args)
-	return invocation{out.String(), err.String(), code}
+	cmd := command(ctx, args...)
+	cmd.Stdout, cmd.Stderr = &out, &err
+	_ = cmd.Run()
+	return invocation{out.String(), err.String(), cmd.ProcessState.ExitCode()}
 }
 
 // patience is the timeout of waits in tests.
-const patience = 30 * time.Second
+const patience = time.Minute
 
 // transcript is an output that a test can wait for.
 type transcript struct {
@@ -195,7 +205,10 @@ func startWithInput(t *testing.T, in io.Reader, args ...string) *live {
 	l := &live{t: t, out: newTranscript(), err: newTranscript(), cancel: cancel, ended: make(chan struct{})}
 	go func() {
 		defer close(l.ended)
-		l.code = (&session{in: in, out: l.out, err: l.err, getenv: noEnvironment}).run(ctx, args)
+		cmd := command(ctx, args...)
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = in, l.out, l.err
+		_ = cmd.Run()
+		l.code = cmd.ProcessState.ExitCode()
 	}()
 	t.Cleanup(func() { l.interrupt() })
 	return l

@@ -9,8 +9,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 	"sync"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/gocampus/hark/cmd/hark-apiserver/internal/server"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/console"
 	"github.com/gocampus/hark/observe/record"
@@ -28,13 +32,14 @@ type recordings struct {
 
 // playback is one recording with its stage.
 type playback struct {
-	stage  *recordtest.Stage
-	player *record.Player
-	cancel context.CancelCauseFunc // set while it plays
+	recording *record.Recording
+	stage     *recordtest.Stage // set when the server runs
+	player    *record.Player
+	cancel    context.CancelCauseFunc // set while it plays
 }
 
 // open finds the recordings among the files and reads them.
-func (r *recordings) open(server *harktest.Server) error {
+func (r *recordings) open() error {
 	s := r.session
 	for _, path := range r.flags.load {
 		is, err := isRecording(path)
@@ -47,7 +52,7 @@ func (r *recordings) open(server *harktest.Server) error {
 			try := "hark-apiserver --load " + console.Quote(path) + " --replay"
 			return usageError(s.localize("%v is a recording", "%v 是录制文件", path), try)
 		default:
-			if err := r.add(server, path); err != nil {
+			if err := r.add(path); err != nil {
 				return err
 			}
 		}
@@ -59,7 +64,7 @@ func (r *recordings) open(server *harktest.Server) error {
 }
 
 // add reads a recording. It reports damage and uses the events before it.
-func (r *recordings) add(server *harktest.Server, path string) error {
+func (r *recordings) add(path string) error {
 	s := r.session
 	recording, err := record.Load(path, record.LoadOptions{})
 	if err != nil {
@@ -71,7 +76,7 @@ func (r *recordings) add(server *harktest.Server, path string) error {
 		}
 		fmt.Fprintln(s.err, s.localize("the recording ends here, the file is incomplete (byte %v): %v", "录制到此为止，文件不完整（第 %v 字节处）：%v", damage.Offset, path))
 	}
-	on := &playback{stage: recordtest.NewStage(server, recording)}
+	on := &playback{recording: recording}
 	on.player = record.NewPlayer(recording, record.PlayerOptions{Speed: r.flags.pace, OnEvents: func(events []record.Event) {
 		if err := on.stage.Apply(events); err != nil {
 			on.cancel(fmt.Errorf("replay: %w", err))
@@ -82,8 +87,9 @@ func (r *recordings) add(server *harktest.Server, path string) error {
 }
 
 // loadInitialStates stores the initial states.
-func (r *recordings) loadInitialStates() (objects int, err error) {
+func (r *recordings) loadInitialStates(running *server.Server) (objects int, err error) {
 	for _, on := range r.playbacks {
+		on.stage = recordtest.NewStage(stageServer{running}, on.recording)
 		n, err := on.stage.Load()
 		if objects += n; err != nil {
 			return objects, fmt.Errorf("replay: %w", err)
@@ -109,6 +115,31 @@ func (r *recordings) play(ctx context.Context) error {
 	}
 	playing.Wait()
 	return errors.Join(errs...)
+}
+
+// stageServer implements recordtest.Server. A stage passes one unstructured object at a time.
+type stageServer struct{ server *server.Server }
+
+func (s stageServer) Put(objects ...harktest.Object) error {
+	return s.server.Put(objects[0].(*unstructured.Unstructured))
+}
+
+func (s stageServer) Drop(objects ...harktest.Object) error {
+	return s.server.Drop(objects[0].(*unstructured.Unstructured))
+}
+
+// Register defines a kind that allows all fields, unless the server has the kind.
+func (s stageServer) Register(k harktest.Kind) error {
+	if s.server.Serves(k.GroupVersionKind) {
+		return nil
+	}
+	const definition = `{"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+		"metadata": {"name": "%[1]s.%[2]s", "annotations": {"api-approved.kubernetes.io": "unapproved"}},
+		"spec": {"group": %[2]q, "scope": %[3]q, "names": {"plural": %[1]q, "kind": %[4]q}, "versions": [{"name": %[5]q, "served": true, "storage": true,
+			"subresources": {"status": {}}, "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}}`
+	scope := map[bool]string{false: "Namespaced", true: "Cluster"}[k.ClusterScoped]
+	_, err := loadObjects(context.Background(), s.server, strings.NewReader(fmt.Sprintf(definition, k.Plural, k.Group, scope, k.Kind, k.Version)))
+	return err
 }
 
 // isRecording checks the beginning of a file. Standard input is never a recording.

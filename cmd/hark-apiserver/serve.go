@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"sync"
+	"os"
+	"path/filepath"
+	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/harktest/apiserver"
+	"github.com/gocampus/hark/cmd/hark-apiserver/internal/server"
 	"github.com/gocampus/hark/internal/console"
 )
 
@@ -35,12 +37,23 @@ func (s *session) serve(ctx context.Context, f *serverFlags) (err error) {
 		return err
 	}
 	show := &recordings{session: s, flags: f}
-	server, loaded, err := s.newServer(ctx, f, show)
+	if err := show.open(); err != nil {
+		return err
+	}
+	listener, err := net.Listen("tcp", f.addr)
+	if err != nil {
+		return newFailure(err.Error(), s.localize("hark-apiserver without --addr, for a free port of this machine", "不加 --addr 运行 hark-apiserver，使用本机的空闲端口"))
+	}
+	address := localURL(listener)
+	running, kubeconfig, err := s.startServer(ctx, listener, address)
 	if err != nil {
 		return err
 	}
-	defer server.Close()
-	kubeconfig, address, err := localEndpoint(server)
+	loaded, err := s.loadFiles(ctx, running, show.others)
+	if err != nil {
+		return err
+	}
+	initial, err := show.loadInitialStates(running)
 	if err != nil {
 		return err
 	}
@@ -49,53 +62,62 @@ func (s *session) serve(ctx context.Context, f *serverFlags) (err error) {
 		return s.writeError(f.kubeconfig, err)
 	}
 	defer func() { err = errors.Join(err, file.remove()) }()
-	ready := serverReadyJSON{Schema: apiServerSchema, URL: address, Kubeconfig: file.path, Loaded: loaded}
-	return s.announceAndWait(ctx, server, f, show, ready)
+	return s.announceAndWait(ctx, running, f, show, serverReadyJSON{Schema: apiServerSchema, URL: address, Kubeconfig: file.path, Loaded: loaded + initial})
 }
 
-// newServer starts a server with the objects of files, loaded before the first
-// client.
-func (s *session) newServer(ctx context.Context, f *serverFlags, show *recordings) (server *harktest.Server, loaded int, err error) {
-	var loading error
-	server, err = harktest.New(harktest.Options{Addr: f.addr, Token: rand.Text(), TrackManagedFields: true, Extend: apiserver.Extend, Setup: func(server *harktest.Server) error {
-		if loading = show.open(server); loading != nil {
-			return loading
-		}
-		if loaded, loading = s.loadFiles(ctx, server, show.others); loading != nil {
-			return loading
-		}
-		var played int
-		played, loading = show.loadInitialStates()
-		loaded += played
-		return loading
-	}})
-	if err != nil && loading == nil {
-		try := s.localize("hark-apiserver without --addr, for a free port of this machine", "不加 --addr 运行 hark-apiserver，使用本机的空闲端口")
-		err = newFailure(listenErrorText(err), try)
+// startServer starts a server with envtest's flags, and returns a kubeconfig for its administrator.
+func (s *session) startServer(ctx context.Context, listener net.Listener, address string) (running *server.Server, kubeconfig []byte, err error) {
+	const host = "localhost"
+	cert, key, err := server.NewCertificate(host)
+	if err != nil {
+		return nil, nil, err
 	}
-	return server, loaded, err
+	dir, err := os.MkdirTemp("", "hark-apiserver-")
+	if err != nil {
+		return nil, nil, s.writeError("", err)
+	}
+	defer os.RemoveAll(dir) // the server has read the files
+	token, keyFile, tokenFile := rand.Text(), filepath.Join(dir, "key"), filepath.Join(dir, "tokens")
+	if err := errors.Join(os.WriteFile(keyFile, append(key, cert...), 0o600), os.WriteFile(tokenFile, []byte(token+",admin,,system:masters\n"), 0o600)); err != nil {
+		return nil, nil, s.writeError("", err)
+	}
+	running, err = server.Start(ctx, server.Options{Listener: listener, NoKubelets: true, Flags: []string{
+		"--tls-cert-file", keyFile, "--tls-private-key-file", keyFile, "--token-auth-file", tokenFile, "--authorization-mode=RBAC",
+		"--service-account-key-file", keyFile, "--service-account-signing-key-file", keyFile, "--service-account-issuer=https://kubernetes.default.svc",
+		"--service-cluster-ip-range=10.0.0.0/16", "--allow-privileged", "--disable-admission-plugins=ServiceAccount",
+	}})
+	if err != nil {
+		return nil, nil, err
+	}
+	kubeconfig, err = clientcmd.Write(clientcmdapi.Config{
+		Clusters:       map[string]*clientcmdapi.Cluster{ownContext: {Server: address, CertificateAuthorityData: cert, TLSServerName: host}},
+		AuthInfos:      map[string]*clientcmdapi.AuthInfo{ownContext: {Token: token}},
+		Contexts:       map[string]*clientcmdapi.Context{ownContext: {Cluster: ownContext, AuthInfo: ownContext, Namespace: "default"}},
+		CurrentContext: ownContext,
+	})
+	return running, kubeconfig, err
 }
 
 // announceAndWait announces the server, runs the story and waits for the end.
-func (s *session) announceAndWait(ctx context.Context, server *harktest.Server, f *serverFlags, show *recordings, ready serverReadyJSON) error {
+func (s *session) announceAndWait(ctx context.Context, running *server.Server, f *serverFlags, show *recordings, ready serverReadyJSON) error {
 	playing, cancel := context.WithCancelCause(ctx)
-	var story sync.WaitGroup
-	defer story.Wait()
 	defer cancel(nil)
 	if f.story {
-		story.Go(func() { cancel(server.RunStory(playing, harktest.StoryOptions{})) })
+		go func() { cancel(running.RunStory(playing)) }()
 	}
 	if err := s.printReady(f.format, ready); err != nil {
 		return err
 	}
-	story.Go(func() { // start after the announcement, so that clients can see all changes
+	if f.limit > 0 {
+		defer time.AfterFunc(f.limit, func() { cancel(nil) }).Stop()
+	}
+	go func() { // start after the announcement, so that clients can see all changes
 		if err := show.play(playing); err != nil {
 			cancel(err)
 		}
-	})
-	<-playing.Done()
-	if ctx.Err() != nil {
-		return nil
+	}()
+	if err := running.Wait(playing); err != nil || ctx.Err() != nil {
+		return err
 	}
 	return context.Cause(playing)
 }
@@ -111,36 +133,11 @@ func (s *session) printReady(format string, ready serverReadyJSON) error {
 	return err
 }
 
-// localEndpoint returns a kubeconfig and an address for clients on this machine. For a
-// server on all addresses they use a loopback address, because the certificate is
-// valid only for this machine's names.
-func localEndpoint(server *harktest.Server) (kubeconfig []byte, address string, err error) {
-	config, err := clientcmd.Load(server.Kubeconfig())
-	if err != nil {
-		return nil, "", err
+// localURL returns the address of a listener for clients on this machine.
+func localURL(listener net.Listener) string {
+	at := *listener.Addr().(*net.TCPAddr)
+	if at.IP.IsUnspecified() {
+		at.IP = net.IPv4(127, 0, 0, 1)
 	}
-	at, err := url.Parse(server.URL())
-	if err != nil {
-		return nil, "", err
-	}
-	ip := net.ParseIP(at.Hostname()) // nil for one with a zone
-	if ip != nil && ip.IsUnspecified() {
-		at.Host = net.JoinHostPort("127.0.0.1", at.Port())
-	}
-	for _, c := range config.Clusters {
-		c.Server = at.String()
-		if ip == nil || !ip.IsLoopback() {
-			c.TLSServerName = "localhost"
-		}
-	}
-	kubeconfig, err = clientcmd.Write(*config)
-	return kubeconfig, at.String(), err
-}
-
-// listenErrorText returns the system's error without harktest's prefix.
-func listenErrorText(err error) string {
-	if inner, ok := errors.AsType[*net.OpError](err); ok {
-		return inner.Error()
-	}
-	return err.Error()
+	return (&url.URL{Scheme: "https", Host: at.String()}).String()
 }

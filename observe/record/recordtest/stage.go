@@ -14,17 +14,24 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// Server is the part of a [harktest.Server] that a Stage uses.
+type Server interface {
+	Register(harktest.Kind) error
+	Put(...harktest.Object) error
+	Drop(...harktest.Object) error
+}
+
 // Stage replays a recording on a server, for any client. Objects are created,
 // changed and deleted there as recorded, with the server's own resourceVersions.
 // It is not safe for concurrent use.
 type Stage struct {
-	server    *harktest.Server
+	server    Server
 	recording *record.Recording
 	state     *record.State
 }
 
 // NewStage returns a Stage. It does nothing before Load.
-func NewStage(server *harktest.Server, r *record.Recording) *Stage {
+func NewStage(server Server, r *record.Recording) *Stage {
 	return &Stage{server: server, recording: r, state: record.NewState()}
 }
 

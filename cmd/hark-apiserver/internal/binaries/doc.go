@@ -1,5 +1,4 @@
-// Package binaries replaces the programs kube-apiserver and etcd in tests. Its
-// kube-apiserver is a harktest server, and its etcd only answers health checks.
-// Both accept the flags that controller-runtime's envtest, jenvtest and others
-// use.
+// Package binaries lets the program stand in for kube-apiserver and etcd, which controller-runtime's
+// envtest, jenvtest and others start. Its etcd only answers health checks. Importing the package
+// runs the programs that need no API server; package main runs the other.
 package binaries

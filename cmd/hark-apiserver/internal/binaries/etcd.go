@@ -7,13 +7,21 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strings"
+	"runtime/debug"
 	"time"
+
+	"github.com/spf13/pflag"
 )
 
 // runEtcd answers questions about its health. The API server keeps its objects itself.
-func runEtcd(ctx context.Context, f flags) error {
-	for _, address := range strings.Split(f.lastValue("listen-client-urls", "http://localhost:2379"), ",") {
+func runEtcd(ctx context.Context, args []string) error {
+	flags := pflag.NewFlagSet("etcd", pflag.ContinueOnError)
+	flags.ParseErrorsAllowlist.UnknownFlags = true
+	addresses := flags.StringSlice("listen-client-urls", []string{"http://localhost:2379"}, "")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	for _, address := range *addresses {
 		u, err := url.Parse(address)
 		if err != nil || u.Host == "" {
 			return fmt.Errorf("--listen-client-urls: no URL: %q", address)
@@ -33,6 +41,7 @@ func runEtcd(ctx context.Context, f flags) error {
 			}
 		}()
 	}
+	debug.FreeOSMemory()
 	<-ctx.Done()
 	return nil
 }
@@ -45,6 +54,6 @@ func serveFakeEtcd(w http.ResponseWriter, r *http.Request) {
 	case "/version":
 		fmt.Fprint(w, `{"etcdserver":"3.7.3","etcdcluster":"3.7.0"}`)
 	default:
-		http.Error(w, "harktest keeps its objects itself: there is nothing in this etcd", http.StatusNotImplemented)
+		http.Error(w, "the kube-apiserver of hark keeps its objects itself: there is nothing in this etcd", http.StatusNotImplemented)
 	}
 }

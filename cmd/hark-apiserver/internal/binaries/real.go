@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,28 +34,20 @@ func CheckReal() error {
 // not needed any more.
 const stopTimeout = 5 * time.Second
 
-// runRealProgram runs the real program of a name until it or the context ends, and returns its
-// exit status.
-func runRealProgram(ctx context.Context, args []string, stdout, stderr io.Writer) (int, error) {
+// runRealProgram runs the real program of a name until it or the context ends.
+func runRealProgram(ctx context.Context, args []string) error {
 	path, err := realProgramPath(args[0])
 	if err != nil {
-		return 1, err
+		return err
 	}
 	cmd := exec.CommandContext(ctx, path, args[1:]...)
-	cmd.Stdout, cmd.Stderr = stdout, stderr
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = stopTimeout
-	err = cmd.Run()
-	if ctx.Err() != nil {
-		return 0, nil // it was asked to end
+	if err := cmd.Run(); ctx.Err() == nil {
+		return err
 	}
-	if exit := new(exec.ExitError); errors.As(err, &exit) {
-		return max(exit.ExitCode(), 1), nil
-	}
-	if err != nil {
-		return 1, err
-	}
-	return 0, nil
+	return nil // it was asked to end
 }
 
 // realProgramPath returns the path of the real program with this name. It searches the folder

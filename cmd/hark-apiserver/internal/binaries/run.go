@@ -2,14 +2,19 @@ package binaries
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
+	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 )
 
-// Names has the names of the programs that Run implements.
+// Names has the names of the programs.
 var Names = []string{"kube-apiserver", "etcd"}
 
 // ProgramName returns the program that args[0] names, or "".
@@ -17,96 +22,79 @@ func ProgramName(args []string) string {
 	if len(args) == 0 {
 		return ""
 	}
-	called := strings.TrimSuffix(filepath.Base(args[0]), ".exe")
-	for _, name := range Names {
-		if called == name {
-			return name
-		}
+	if called := strings.TrimSuffix(filepath.Base(args[0]), ".exe"); slices.Contains(Names, called) {
+		return called
 	}
 	return ""
 }
 
-// Run runs the program that args[0] names, and returns its exit status. It ends
-// with the context, or with the test that started it. With HARK_ENVTEST=real in
-// the environment it runs the real program.
-func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	ctx = cancelOnParentExit(ctx)
-	name := ProgramName(args)
-	if os.Getenv("HARK_ENVTEST") == "real" {
-		code, err := runRealProgram(ctx, args, stdout, stderr)
-		if err != nil {
-			fmt.Fprintf(stderr, "%s: %v\n", name, err)
-		}
-		return code
+// init runs the programs that need no API server. Go initializes this package before Kubernetes,
+// whose initialization would cost each of them 60 ms and 6 MB.
+func init() {
+	name := ProgramName(os.Args)
+	if name == "" {
+		return
 	}
-	flags, err := parseFlags(args[1:])
-	if err != nil {
-		fmt.Fprintf(stderr, "%s: %v\n", name, err)
-		return 1
+	real, args := os.Getenv("HARK_ENVTEST") == "real", os.Args[1:]
+	informational := slices.ContainsFunc(args, func(arg string) bool { return arg == "--help" || arg == "-h" || arg == "--version" })
+	if name == "kube-apiserver" && !informational {
+		if err := logStart(real); err != nil {
+			Exit(err)
+		}
 	}
 	switch {
-	case flags.has("help"), flags.has("h"):
-		fmt.Fprintf(stdout, helpText, name)
-		return 0
-	case flags.has("version"):
-		fmt.Fprintln(stdout, "Kubernetes "+version+" (harktest)")
-		return 0
+	case real:
+		Exit(runRealProgram(Context(), os.Args))
+	case informational:
+		fmt.Printf(helpText, name, KubernetesVersion)
+		Exit(nil)
 	case name == "etcd":
-		err = runEtcd(ctx, flags)
-	default:
-		err = runAPIServer(ctx, flags, stderr)
+		Exit(runEtcd(Context(), args))
+	}
+}
+
+// Context returns a context that ends with a signal, or with the test that started the program.
+func Context() context.Context {
+	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	return cancelOnParentExit(ctx)
+}
+
+// Exit ends the program. It prints an error, and passes on the status of a real program.
+func Exit(err error) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		os.Exit(max(exit.ExitCode(), 1))
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "%s: %v\n", name, err)
-		return 1
+		fmt.Fprintf(os.Stderr, "%s of hark: %v\n", ProgramName(os.Args), err)
+		os.Exit(1)
 	}
-	return 0
+	os.Exit(0)
 }
 
-// version is the Kubernetes version that harktest follows.
-const version = "v1.37.2"
+// logStart appends the server's name and directory to the file HARK_ENVTEST_LOG, if that is set.
+func logStart(real bool) error {
+	path := os.Getenv("HARK_ENVTEST_LOG")
+	if path == "" {
+		return nil
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return fmt.Errorf("HARK_ENVTEST_LOG: %w", err)
+	}
+	dir, _ := os.Getwd() // that of the test's package
+	_, err = fmt.Fprintln(file, map[bool]string{false: "hark", true: "real"}[real], dir)
+	return errors.Join(err, file.Close())
+}
 
-// Programs that start kube-apiserver search its help text for flags of old
-// versions.
-const helpText = `%s of hark: an API server in memory, for tests.
+// KubernetesVersion is the release of k8s.io/kubernetes that go.mod requires.
+const KubernetesVersion = "v1.37.2"
 
-It takes the flags of the real one. Those that would change what a test sees, and do
-nothing here, are named on stderr. To test with the real one, set KUBEBUILDER_ASSETS to
-a directory that has it.
+// helpText names no flag, because envtest passes those of old versions if it finds them here.
+const helpText = `%s of hark: Kubernetes %s in memory, for tests.
+
+It takes the flags of the real one. Those of etcd and of the watch cache have no effect.
+To test with the real one, set HARK_ENVTEST=real.
 `
-
-// flags has the values of each flag, in the order of the command line.
-type flags map[string][]string
-
-func (f flags) has(name string) bool { return len(f[name]) > 0 }
-
-// lastValue returns the last value of a flag, or the default.
-func (f flags) lastValue(name, otherwise string) string {
-	if values := f[name]; len(values) > 0 {
-		return values[len(values)-1]
-	}
-	return otherwise
-}
-
-// parseFlags takes --name=value, --name value and --name.
-func parseFlags(args []string) (flags, error) {
-	f := flags{}
-	for i := 0; i < len(args); i++ {
-		name, value, assigned := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
-		if !strings.HasPrefix(args[i], "-") || name == "" {
-			return nil, fmt.Errorf("unexpected argument %q", args[i])
-		}
-		if !assigned {
-			value = "true"
-			if i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") {
-				i++
-				value = args[i]
-			}
-		}
-		f[name] = append(f[name], value)
-	}
-	return f, nil
-}
 
 // CreateLinks creates the programs in a folder, as links to the running program. It
 // replaces existing files and does not disturb servers that already run.

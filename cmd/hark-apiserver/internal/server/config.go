@@ -1,0 +1,159 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"time"
+
+	"k8s.io/apiextensions-apiserver/pkg/apis/apiextensions"
+	extensionsserver "k8s.io/apiextensions-apiserver/pkg/apiserver"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/version"
+	"k8s.io/apiserver/pkg/admission"
+	"k8s.io/apiserver/pkg/endpoints/discovery/aggregated"
+	openapinamer "k8s.io/apiserver/pkg/endpoints/openapi"
+	genericapiserver "k8s.io/apiserver/pkg/server"
+	"k8s.io/apiserver/pkg/server/dynamiccertificates"
+	"k8s.io/apiserver/pkg/server/filters"
+	serverstorage "k8s.io/apiserver/pkg/server/storage"
+	openapiutil "k8s.io/apiserver/pkg/util/openapi"
+	"k8s.io/apiserver/pkg/util/webhook"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/component-base/compatibility"
+	aggregatorscheme "k8s.io/kube-aggregator/pkg/apiserver/scheme"
+	"k8s.io/kubernetes/cmd/kube-apiserver/app"
+	"k8s.io/kubernetes/cmd/kube-apiserver/app/options"
+	"k8s.io/kubernetes/pkg/api/legacyscheme"
+	"k8s.io/kubernetes/pkg/controlplane"
+	controlplaneserver "k8s.io/kubernetes/pkg/controlplane/apiserver"
+	generatedopenapi "k8s.io/kubernetes/pkg/generated/openapi"
+	"k8s.io/kubernetes/pkg/kubeapiserver"
+	rbacrest "k8s.io/kubernetes/pkg/registry/rbac/rest"
+	schedulingrest "k8s.io/kubernetes/pkg/registry/scheduling/rest"
+
+	"github.com/gocampus/hark/cmd/hark-apiserver/internal/binaries"
+)
+
+// newConfig returns the configuration of the three servers of the chain. It replaces app.NewConfig,
+// which spends up to half a second on RSA keys for the server's own client.
+func newConfig(ctx context.Context, o options.CompletedOptions, memory *storage) (*app.Config, error) {
+	generic, shared, factory, err := newGenericConfig(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	c := &app.Config{Options: o}
+	kube, resolver, initializers, err := app.CreateKubeAPIServerConfig(o, generic, shared, factory)
+	if err != nil {
+		return nil, err
+	}
+	c.KubeAPIs = kube
+	proxy := kube.ControlPlane.ProxyTransport
+	credentials := webhook.NewDefaultAuthenticationInfoResolverWrapper(proxy, nil, generic.LoopbackClientConfig, generic.TracerProvider)
+	if c.ApiExtensions, err = controlplaneserver.CreateAPIExtensionsConfig(*generic, shared, initializers, o.CompletedOptions, 1, resolver, credentials); err != nil {
+		return nil, err
+	}
+	if c.Aggregator, err = controlplaneserver.CreateAggregatorConfig(*generic, o.CompletedOptions, shared, resolver, proxy, nil, initializers); err != nil {
+		return nil, err
+	}
+	extensions := c.ApiExtensions.GenericConfig
+	extensions.AdmissionControl = admission.NewChainHandler(extensions.AdmissionControl, establishEarlier{admission.NewHandler(admission.Update)})
+	memory.redirect(&generic.RESTOptionsGetter, &extensions.RESTOptionsGetter, &c.ApiExtensions.ExtraConfig.CRDRESTOptionsGetter, &c.Aggregator.GenericConfig.RESTOptionsGetter)
+	return c, nil
+}
+
+// newGenericConfig returns what the three servers share.
+func newGenericConfig(ctx context.Context, o options.CompletedOptions) (*genericapiserver.Config, informers.SharedInformerFactory, *serverstorage.DefaultStorageFactory, error) {
+	c := genericapiserver.NewConfig(legacyscheme.Codecs)
+	c.LongRunningFunc = filters.BasicLongRunningRequestCheck(sets.NewString("watch", "proxy"), sets.NewString("attach", "exec", "log", "portforward", "proxy"))
+	c.AggregatedDiscoveryGroupManager = aggregated.NewResourceManager("apis")
+	c.DisabledPostStartHooks.Insert(rbacrest.PostStartHookName, schedulingrest.PostStartHookName) // see putSystemObjects
+	c.SkipOpenAPIInstallation = true                                                              // see installOpenAPI
+	definitions := openapiutil.GetOpenAPIDefinitionsWithoutDisabledFeatures(generatedopenapi.GetOpenAPIDefinitions)
+	namer := openapinamer.NewDefinitionNamer(legacyscheme.Scheme, extensionsserver.Scheme, aggregatorscheme.Scheme)
+	c.OpenAPIConfig, c.OpenAPIV3Config = genericapiserver.DefaultOpenAPIConfig(definitions, namer), genericapiserver.DefaultOpenAPIV3Config(definitions, namer)
+	c.OpenAPIConfig.Info.Title, c.OpenAPIV3Config.Info.Title = "Kubernetes", "Kubernetes"
+
+	var client kubernetes.Interface
+	var shared informers.SharedInformerFactory
+	var factory *serverstorage.DefaultStorageFactory
+	for _, step := range []func() error{
+		func() error { return o.GenericServerRunOptions.ApplyTo(c) },
+		func() error { return o.SecureServing.SecureServingOptions.ApplyTo(&c.SecureServing) },
+		func() error { return configureLoopback(c) },
+		func() (err error) {
+			client, err = kubernetes.NewForConfig(c.LoopbackClientConfig)
+			shared = informers.NewSharedInformerFactory(client, 0)
+			return err
+		},
+		func() error { return o.Features.ApplyTo(c, client, shared) },
+		func() error {
+			return o.APIEnablement.ApplyTo(c, controlplane.DefaultAPIResourceConfigSource(), legacyscheme.Scheme)
+		},
+		func() (err error) {
+			config := kubeapiserver.NewStorageFactoryConfigEffectiveVersion(c.EffectiveVersion)
+			config.APIResourceConfig = c.MergedResourceConfig
+			factory, err = config.Complete(o.Etcd).New()
+			return err
+		},
+		func() error { return o.Etcd.ApplyWithStorageFactoryTo(factory, c) },
+		func() error {
+			return o.Authentication.ApplyTo(ctx, &c.Authentication, c.SecureServing, nil, c.OpenAPIConfig, c.OpenAPIV3Config, client, shared, c.APIServerID)
+		},
+		func() (err error) {
+			c.Authorization.Authorizer, c.RuleResolver, _, err = controlplaneserver.BuildAuthorizer(ctx, o.CompletedOptions, nil, c.APIServerID, shared)
+			return err
+		},
+		func() error { return o.Audit.ApplyTo(c) },
+	} {
+		if err := step(); err != nil {
+			return nil, nil, nil, err
+		}
+	}
+	c.EffectiveVersion = releasedVersion{c.EffectiveVersion}
+	return c, shared, factory, nil
+}
+
+// configureLoopback gives the server a client for itself.
+func configureLoopback(c *genericapiserver.Config) error {
+	cert, key, err := NewCertificate(genericapiserver.LoopbackClientServerNameOverride)
+	if err != nil {
+		return err
+	}
+	provider, err := dynamiccertificates.NewStaticSNICertKeyContent("loopback", cert, key, genericapiserver.LoopbackClientServerNameOverride)
+	if err != nil {
+		return err
+	}
+	c.SecureServing.SNICerts = append(c.SecureServing.SNICerts, provider)
+	if c.LoopbackClientConfig, err = c.SecureServing.NewLoopbackClientConfig(rand.Text(), cert); err != nil {
+		return err
+	}
+	c.LoopbackClientConfig.ContentType, c.LoopbackClientConfig.DisableCompression = "application/vnd.kubernetes.protobuf", true
+	return nil
+}
+
+// releasedVersion reports the release. Kubernetes sets it by a flag of the linker, which go install lacks.
+type releasedVersion struct{ compatibility.EffectiveVersion }
+
+// Info implements compatibility.EffectiveVersion.
+func (v releasedVersion) Info() *version.Info {
+	info := v.EffectiveVersion.Info()
+	info.GitVersion, info.GitCommit, info.GitTreeState = binaries.KubernetesVersion+"+hark", "", "clean"
+	return info
+}
+
+// establishEarlier dates the condition Established of a definition two seconds back. The server
+// delays the creation of objects until the condition has that age, so that other servers see it.
+type establishEarlier struct{ *admission.Handler }
+
+// Admit implements admission.MutationInterface.
+func (establishEarlier) Admit(_ context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {
+	crd, ok := a.GetObject().(*apiextensions.CustomResourceDefinition)
+	if ok && apiextensions.IsCRDConditionTrue(crd, apiextensions.Established) {
+		at := &apiextensions.FindCRDCondition(crd, apiextensions.Established).LastTransitionTime
+		if time.Since(at.Time) < 2*time.Second {
+			at.Time = at.Add(-2 * time.Second)
+		}
+	}
+	return nil
+}

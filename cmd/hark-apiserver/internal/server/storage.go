@@ -1,0 +1,134 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"strings"
+	"sync"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	etcdclient "go.etcd.io/etcd/client/v3/kubernetes"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/apiserver/pkg/registry/generic"
+	"k8s.io/apiserver/pkg/server/egressselector"
+	genericoptions "k8s.io/apiserver/pkg/server/options"
+	apistorage "k8s.io/apiserver/pkg/storage"
+	"k8s.io/apiserver/pkg/storage/etcd3"
+	"k8s.io/apiserver/pkg/storage/storagebackend"
+	"k8s.io/apiserver/pkg/storage/storagebackend/factory"
+	"k8s.io/apiserver/pkg/storage/value/encrypt/identity"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/gocampus/hark/cmd/hark-apiserver/internal/etcd"
+)
+
+// registry is the prefix of all keys.
+const registry = "/registry"
+
+// storage connects all resources to the etcd in memory. They share one connection and have no watch
+// cache, because both would cost memory and save no time here.
+type storage struct {
+	etcd   *etcd.Server
+	client *etcdclient.Client
+
+	mu        sync.Mutex // guards the maps, which have the built-in resources
+	resources map[schema.GroupResource]storedResource
+	prefixes  map[string]schema.GroupResource
+}
+
+// storedResource says how the objects of a resource are stored.
+type storedResource struct {
+	prefix string // of their keys, with a final slash
+	codec  runtime.Codec
+}
+
+// endpoint is never resolved.
+const endpoint = "http://127.0.0.1:2379"
+
+func newStorage(memory *etcd.Server) (*storage, error) {
+	dial := grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return memory.Dial(ctx, "", "") })
+	client, err := etcdclient.New(clientv3.Config{Endpoints: []string{endpoint}, DialOptions: []grpc.DialOption{dial}, Logger: zap.NewNop()})
+	return &storage{etcd: memory, client: client, resources: map[schema.GroupResource]storedResource{}, prefixes: map[string]schema.GroupResource{}}, err
+}
+
+// configure overrides the flags of etcd. The allocator of node ports dials by these options.
+func (s *storage) configure(o *genericoptions.EtcdOptions) {
+	o.EnableWatchCache, o.SkipHealthEndpoints, o.EtcdServersOverrides, o.EncryptionProviderConfigFilepath = false, true, nil, ""
+	c := &o.StorageConfig
+	c.Prefix, c.CompactionInterval, c.CountMetricPollPeriod = registry, 0, 0
+	c.Transport.ServerList, c.Transport.CertFile, c.Transport.KeyFile, c.Transport.TrustedCAFile = []string{endpoint}, "", "", ""
+	c.Transport.EgressLookup = func(egressselector.NetworkContext) (utilnet.DialFunc, error) { return s.etcd.Dial, nil }
+}
+
+// redirect makes the resources of each getter use s.
+func (s *storage) redirect(getters ...*generic.RESTOptionsGetter) {
+	for _, getter := range getters {
+		*getter = redirectedOptions{*getter, s}
+	}
+}
+
+type redirectedOptions struct {
+	generic.RESTOptionsGetter
+	storage *storage
+}
+
+// GetRESTOptions implements generic.RESTOptionsGetter.
+func (r redirectedOptions) GetRESTOptions(resource schema.GroupResource, example runtime.Object) (generic.RESTOptions, error) {
+	o, err := r.RESTOptionsGetter.GetRESTOptions(resource, example)
+	o.Decorator = r.storage.open
+	return o, err
+}
+
+// open is a generic.StorageDecorator. Destroying a resource's store ends its watches.
+func (s *storage) open(c *storagebackend.ConfigForResource, prefix string, _ func(runtime.Object) (string, error), newObject, newList func() runtime.Object,
+	_ apistorage.AttrFunc, _ apistorage.IndexerFuncs, _ *cache.Indexers,
+) (apistorage.Interface, factory.DestroyFunc, error) {
+	if _, custom := newObject().(runtime.Unstructured); !custom {
+		s.mu.Lock()
+		s.resources[c.GroupResource] = storedResource{registry + prefix + "/", c.Codec}
+		s.prefixes[prefix] = cmp.Or(s.prefixes[prefix], c.GroupResource) // two groups share the Events
+		s.mu.Unlock()
+	}
+	own := clientv3.NewCtxClient(context.Background())
+	own.KV, own.Lease, own.Watcher = s.client.KV, s.client.Lease, clientv3.NewWatcher(s.client.Client)
+	versioner := apistorage.APIObjectVersioner{}
+	store, err := etcd3.New(&etcdclient.Client{Client: own, Kubernetes: s.client}, nil, c.Codec, newObject, newList, registry, prefix, c.GroupResource,
+		identity.NewEncryptCheckTransformer(), c.LeaseManagerConfig, etcd3.NewDefaultDecoder(c.Codec, versioner), versioner)
+	return withBookmarks{store}, func() { _ = own.Watcher.Close() }, err
+}
+
+// resource returns how a resource is stored. The codec of a custom resource is nil.
+func (s *storage) resource(r schema.GroupResource) storedResource {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stored := s.resources[r]
+	stored.prefix = cmp.Or(stored.prefix, registry+"/"+r.Group+"/"+r.Resource+"/")
+	return stored
+}
+
+// resourceOf returns the resource of a key. known is false if the key is no object's.
+func (s *storage) resourceOf(k string) (r schema.GroupResource, known bool) {
+	first, rest, _ := strings.Cut(strings.TrimPrefix(k, registry+"/"), "/")
+	second, _, _ := strings.Cut(rest, "/")
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r = cmp.Or(s.prefixes["/"+first], s.prefixes["/"+first+"/"+second]); !r.Empty() {
+		return r, true
+	}
+	return schema.GroupResource{Group: first, Resource: second}, strings.Contains(first, ".")
+}
+
+// withBookmarks sends the bookmarks that otherwise come from the watch cache.
+type withBookmarks struct{ apistorage.Interface }
+
+// Watch implements storage.Interface.
+func (s withBookmarks) Watch(ctx context.Context, key string, o apistorage.ListOptions) (watch.Interface, error) {
+	o.ProgressNotify = o.Predicate.AllowWatchBookmarks
+	return s.Interface.Watch(ctx, key, o)
+}
