@@ -12,10 +12,10 @@ MODULES   = $(shell $(GO) list -m -f '"{{.Dir}}"')
 BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
-.PHONY: help test test-rest simulate race check fmt vet lint tidy vuln cross fuzz soak bench bench-quick bench-go bench-replicas images build snapshot release install demo cluster compat compat-quick conformance browser suites suites-quick
+.PHONY: help test test-rest simulate race check fmt vet lint tidy vuln cross fuzz soak bench bench-quick bench-go bench-replicas images build snapshot release install demo cluster compat compat-quick conformance browser compare
 
 help: ## what each target does
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 16
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 26
 
 test: ## the tests of the library and the tool; make lint runs vet
 	$(GO) test -vet=off $(PACKAGES)
@@ -26,7 +26,7 @@ oldest: ## the library's tests with the versions in go.mod, the oldest that it s
 	cd controllerruntime && GOWORK=off $(GO) test -vet=off ./...
 
 test-rest: ## the tests of the other modules that need no real server or browser
-	$(GO) test ./controllerruntime/... ./harktest/apiserver/... ./cmd/hark-apiserver/... ./test/bench/... ./test/cast ./test/suites
+	$(GO) test ./controllerruntime/... ./harktest/apiserver/... ./cmd/hark-apiserver/... ./test/bench/... ./test/cast ./test/compare
 	$(GO) test -short ./test/cluster/...
 
 race: ## make test and controllerruntime under the race detector
@@ -89,12 +89,13 @@ compat-quick: ## the same with one old server and no proxy
 browser: ## tests of the dashboard's page; they need Chromium, and npm for axe-core
 	cd test/browser && $(GO) test -count=1 -timeout 20m ./...
 
-suites: ## controller-runtime's own tests, on harktest and on the real server if it is built; RUN=cache runs one
-	cd test && $(GO) build -o ../bin/suites ./suites && exec ../bin/suites -run "$(RUN)" -folder "$(FOLDER)" \
-		-real "$$(cd cluster && $(GO) run ./cmd/hark-cluster path)"
+compare: ## the Go tests of the checkout DIR on hark-apiserver and on a real server; prints those that differ. Optional: PKG, ASSETS
+	@$(GO) build -o bin/compare ./test/compare
+	@exec bin/compare -dir "$(DIR)" -assets "$(ASSETS)" $(or $(PKG),./...)
 
-suites-quick: ## those of them that take seconds, on harktest
-	cd test && $(GO) build -o ../bin/suites ./suites && exec ../bin/suites -quick
+.PHONY: controller-runtime-tests
+controller-runtime-tests: ## controller-runtime's own quick tests on hark-apiserver; PKG=./pkg/cache runs others
+	GO="$(GO)" controllerruntime/envtest.sh $(or $(PKG),$(addprefix ./pkg/,client handler builder controller/controllerutil metrics/filters))
 
 .PHONY: cache-suite
 cache-suite: ## controller-runtime's cache tests with harkcache.New, on a real control plane

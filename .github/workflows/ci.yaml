@@ -23,7 +23,7 @@ jobs:
           - vuln VULN=required
           - browser
           - compat-quick
-          - conformance cache-suite suites-quick
+          - conformance cache-suite controller-runtime-tests
         include:
           - {os: macos-latest, make: test}
     runs-on: ${{ matrix.os }}

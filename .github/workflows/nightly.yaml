@@ -14,7 +14,8 @@ jobs:
           - fuzz FUZZTIME=2m
           - simulate
           - soak
-          - cluster suites
+          - cluster
+          - controller-runtime-tests PKG="./pkg/cache ./pkg/cluster ./pkg/controller ./pkg/internal/controller ./pkg/internal/recorder ./pkg/manager/... ./pkg/reconcile ./pkg/source ./pkg/webhook"
           - vuln VULN=required
           - snapshot
     runs-on: ubuntu-latest
