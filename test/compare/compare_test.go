@@ -16,11 +16,13 @@ import (
 // newComparison returns a comparison of testdata/operator, which lies below Hark's go.work,
 // and the directory for its temporary files. The variable SCENARIO tells the tests there what to do.
 func newComparison(t *testing.T, scenario string, out io.Writer) (*comparison, string) {
-	temporary := t.TempDir()
+	temporary, real := t.TempDir(), t.TempDir()
+	os.WriteFile(real+"/kube-apiserver", nil, 0o600)
+	os.WriteFile(real+"/etcd", nil, 0o600)
 	t.Setenv("TMPDIR", temporary)
 	t.Setenv("SCENARIO", scenario)
 	t.Setenv("TEST_ASSET_KUBE_APISERVER", "/of/the/user")
-	return &comparison{dir: absolutePath("testdata/operator"), hark: "/hark", real: "/real", out: out}, temporary
+	return &comparison{dir: absolutePath("testdata/operator"), hark: "/hark", real: real, out: out}, temporary
 }
 
 func TestComparison_succeedsOnlyIfAllTestsRanAndAgree(t *testing.T) {
@@ -67,8 +69,8 @@ func TestComparison_succeedsOnlyIfAllTestsRanAndAgree(t *testing.T) {
 }
 
 func TestComparison_rejectsWrongArgumentsBeforeItBuildsServers(t *testing.T) {
-	for dir, want := range map[string]string{"": "DIR=", "absent": "DIR=", "testdata/operator/stubs/ginkgo": "found no tests"} {
-		c := comparison{dir: absolutePath(dir)}
+	for dir, want := range map[string]string{"": "DIR=", "absent": "DIR=", "testdata/operator/stubs/ginkgo": "found no tests", "testdata/operator": "ASSETS"} {
+		c := comparison{dir: absolutePath(dir), real: "/absent"}
 		if err := c.run(t.Context(), []string{"./..."}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("DIR=%s: got %v; want %q", dir, err, want)
 		}
@@ -96,7 +98,8 @@ func TestComparison_leavesNothingWhenInterrupted(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("OBSERVER", observer.Addr().String())
-	c, temporary := newComparison(t, "hang", t.Output())
+	var out strings.Builder
+	c, temporary := newComparison(t, "real:hang", &out)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	done := make(chan error)
@@ -112,8 +115,8 @@ func TestComparison_leavesNothingWhenInterrupted(t *testing.T) {
 	defer conn.Close()
 	interrupt()
 	io.Copy(io.Discard, conn) // until the test program has ended
-	if err := <-done; err == nil || err.Error() != "interrupted" {
-		t.Errorf("got %v; want interrupted", err)
+	if err := <-done; err == nil || err.Error() != "interrupted" || strings.Contains(out.String(), "DIFFERS") {
+		t.Errorf("got %v after\n%swant an interruption, and no differences", err, &out)
 	}
 	if left, _ := filepath.Glob(temporary + "/*"); len(left) > 0 {
 		t.Errorf("%q is left", left)

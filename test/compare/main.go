@@ -1,3 +1,5 @@
+//go:build unix
+
 // Compare runs the Go tests of a checkout on hark-apiserver and on a real API server,
 // and prints the tests that differ. Run it in a clone of Hark:
 //
@@ -58,8 +60,8 @@ type comparison struct {
 }
 
 func (c *comparison) run(ctx context.Context, patterns []string) (err error) {
-	if _, err := os.Stat(c.dir); err != nil {
-		return fmt.Errorf("name a checkout, as in make compare DIR=../my-operator: %q is no directory", c.dir)
+	if info, err := os.Stat(c.dir); err != nil || !info.IsDir() {
+		return fmt.Errorf("DIR=%q is not a directory; usage: make compare DIR=../my-operator [PKG=./...] [ASSETS=directory]", c.dir)
 	}
 	// The checkout may have a workspace, but must not use Hark's.
 	ours, _ := output(ctx, ".", nil, "env", "GOWORK")
@@ -109,10 +111,14 @@ func (c *comparison) buildServers(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	for _, name := range []string{"kube-apiserver", "etcd"} {
+		if _, err := os.Stat(filepath.Join(c.real, name)); err != nil {
+			return fmt.Errorf("ASSETS must have a real kube-apiserver and etcd: %w", err)
+		}
+	}
 	if c.hark == "" {
 		fmt.Fprintln(c.out, "building hark-apiserver")
-		c.hark, err = output(ctx, ".", []string{"HARK_ENVTEST=real", "HARK_ENVTEST_ASSETS=" + c.real}, // checks the real programs
-			"run", "github.com/gocampus/hark/cmd/hark-apiserver", "envtest", "path", "--dir", filepath.Join(c.work, "assets"))
+		c.hark, err = output(ctx, ".", nil, "run", "github.com/gocampus/hark/cmd/hark-apiserver", "envtest", "path", "--dir", filepath.Join(c.work, "assets"))
 	}
 	return err
 }
@@ -146,7 +152,7 @@ func (c *comparison) comparePackage(ctx context.Context, path, dir string) error
 			cmd.Args = append(cmd.Args, "-ginkgo.seed=1", "-ginkgo.no-color", "-ginkgo.json-report="+report)
 		}
 		r, err := runTests(cmd, log, report)
-		if err != nil {
+		if err != nil || ctx.Err() != nil {
 			return err
 		}
 		switch started, _ := os.ReadFile(starts); {
@@ -169,7 +175,9 @@ func command(ctx context.Context, dir string, env []string, name string, args ..
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Environ(), env...)
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	// In its own process group, the command gets only one interrupt. After a second one, Ginkgo skips its cleanup.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
 	cmd.WaitDelay = 10 * time.Second
 	return cmd
 }
