@@ -110,6 +110,16 @@ func TestTheToolAndMakeTestCompileNothingOfKubeAPIServer(t *testing.T) {
 	}
 }
 
+func TestOnlyTheTestServerRequiresKubernetes(t *testing.T) {
+	goList(t, "-m", "all") // fails if a module of k8s.io/kubernetes is not excluded at v0.0.0
+	for _, line := range goList(t, "-m", "-f={{.Path}} {{.Dir}}") {
+		path, dir, _ := strings.Cut(line, " ")
+		if version := requirements(t, dir)["k8s.io/kubernetes"]; (version != "") != (path == module+"/cmd/hark-apiserver") {
+			t.Errorf("%s requires k8s.io/kubernetes at %q", path, version)
+		}
+	}
+}
+
 // Users can upgrade one module alone. That breaks a module that imports its internal packages.
 func TestImportableModulesUseOnlyTheirOwnInternalPackages(t *testing.T) {
 	for _, line := range goList(t, "-m", "-f={{.Path}} {{.Dir}}") {
