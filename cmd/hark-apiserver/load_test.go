@@ -23,7 +23,8 @@ data: {a: Yg==}
 `
 	twoInJSON = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"three"},"spec":{"containers":[{"name":"c","image":"i"}]},
 "status":{"phase":"Running"}} {"apiVersion":"v1","kind":"List","items":[
-{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"four"}}]}`
+{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"four"}},
+{"apiVersion":"v1","kind":"Service","metadata":{"name":"kubernetes","resourceVersion":"7"},"spec":{"clusterIP":"10.96.0.1"}}]}`
 	definition = `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: widgets.example.com}
@@ -48,8 +49,8 @@ func TestFilesOfAllFormatsAreLoaded(t *testing.T) {
 		args = append(args, "--load", path)
 	}
 	hark, ready := serves(t, args...)
-	if ready.Loaded != 6 {
-		t.Errorf("%d objects were loaded; want 6", ready.Loaded)
+	if ready.Loaded != 7 {
+		t.Errorf("%d objects were loaded; want 7", ready.Loaded)
 	}
 	api := clientOf(t, ready.Kubeconfig)
 	if pod, err := api.CoreV1().Pods("default").Get(t.Context(), "three", metav1.GetOptions{}); err != nil || pod.Status.Phase != "Running" {
@@ -82,7 +83,7 @@ func TestAnInvalidObjectIsNamedByFileAndNumber(t *testing.T) {
 		good + "kind: ConfigMap\napiVersion: v1\nmetadata: {name: a}\n":                  "already exists",
 		good + "kind: Pod\napiVersion: v1\nmetadata: {name: b}\nspec: {containers: 7}\n": "Pod b: json: cannot unmarshal number into Go struct field PodSpec.spec.containers",
 		good + "[1, 2]\n": "cannot unmarshal array",
-		good + "kind: ConfigMap\napiVersion: v1\nmetadata: {name: a/b}\n": "may not contain '/'",
+		good + "kind: ConfigMap\napiVersion: v1\nmetadata: {name: a/b}\n":   "may not contain '/'",
 		good + strings.Replace(definition, "type: object", "type: nope", 1): "Invalid value",
 		good + "a: b: c\n":    "mapping values are not allowed",
 		good + "\x00\x01\n":   "control characters are not allowed",

@@ -83,7 +83,7 @@ func newGenericConfig(ctx context.Context, o options.CompletedOptions) (*generic
 		func() error { return configureLoopback(c) },
 		func() (err error) {
 			client, err = kubernetes.NewForConfig(c.LoopbackClientConfig)
-			shared = informers.NewSharedInformerFactory(client, 0)
+			shared = informers.NewSharedInformerFactory(client, 10*time.Minute)
 			return err
 		},
 		func() error { return o.Features.ApplyTo(c, client, shared) },

@@ -27,9 +27,10 @@ import (
 	"github.com/gocampus/hark/internal/mvcc"
 )
 
-// Load stores a new object as it is, with defaults but without validation and admission. A missing
-// namespace is created, and a namespace may exist already. A CustomResourceDefinition is validated,
-// and Load waits until it is served. Load fails if the kind is unknown or the object cannot be decoded.
+// Load stores a new object as it is, with defaults but without validation and admission. It creates
+// a missing namespace, and replaces namespaces and the server's own objects. A
+// CustomResourceDefinition is validated, and Load waits until it is served. Load fails if the kind
+// is unknown, or the object exists or cannot be decoded.
 func (s *Server) Load(ctx context.Context, u *unstructured.Unstructured) error {
 	if u.GroupVersionKind() == apiextensionsv1.SchemeGroupVersion.WithKind("CustomResourceDefinition") {
 		return s.define(ctx, u)
@@ -129,7 +130,11 @@ func (s *Server) store(u *unstructured.Unstructured, replace bool) error {
 	if _, found := u.Object["spec"]; !found && resource == corev1.Resource("namespaces") {
 		u.Object["spec"] = map[string]any{"finalizers": []any{string(corev1.FinalizerKubernetes)}}
 	}
-	return s.storage.put(resource, u, replace)
+	if _, found := u.Object["spec"]; found && u.GetGeneration() == 0 && (resource.Group != "" || resource.Resource == "pods") {
+		u.SetGeneration(1)
+	}
+	existing := s.storage.etcd.Get(s.storage.keyOf(resource, keyOf(u)))
+	return s.storage.put(resource, u, replace || existing != nil && uint64(existing.CreateRevision) <= s.startVersion)
 }
 
 func newNamespace(name string) *corev1.Namespace {

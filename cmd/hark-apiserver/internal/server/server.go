@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	corev1 "k8s.io/api/core/v1"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/apimachinery/pkg/util/wait"
 	genericapiserver "k8s.io/apiserver/pkg/server"
@@ -30,6 +31,7 @@ import (
 	"k8s.io/kubernetes/cmd/kube-apiserver/app/options"
 
 	"github.com/gocampus/hark/cmd/hark-apiserver/internal/etcd"
+	"github.com/gocampus/hark/internal/key"
 )
 
 // Options configures a Server.
@@ -63,9 +65,11 @@ type Server struct {
 	mapper  *restmapper.DeferredDiscoveryRESTMapper
 	generic *genericapiserver.GenericAPIServer
 	ended   chan error
+	// startVersion is the newest resourceVersion after the start.
+	startVersion uint64
 }
 
-// Start starts a server, and returns when it is healthy. The server runs until the process ends,
+// Start starts a server, and returns when it is ready. The server runs until the process ends,
 // because it has nothing to save. Start fails if a flag is invalid, the port is taken or ctx ends.
 func Start(ctx context.Context, o Options) (*Server, error) {
 	rest.SetDefaultWarningHandler(rest.NoWarnings{})
@@ -85,7 +89,9 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 		return nil, err
 	}
 	go func() { s.ended <- s.generic.PrepareRun().RunWithContext(life) }()
-	return s, s.waitHealthy(ctx)
+	err = s.waitReady(ctx)
+	s.startVersion = memoryEtcd.Store.Version()
+	return s, err
 }
 
 // limitMemory collects garbage more often than Go does, unless GOGC is set. Garbage of the start
@@ -161,13 +167,15 @@ func (s *Server) parseFlags(ctx context.Context, o Options) (none options.Comple
 	return completed, errors.Join(completed.Validate()...)
 }
 
-func (s *Server) waitHealthy(ctx context.Context) error {
-	return wait.PollUntilContextCancel(ctx, 10*time.Millisecond, false, func(ctx context.Context) (bool, error) {
+// waitReady waits for the service "kubernetes", which the server creates when it is ready.
+func (s *Server) waitReady(ctx context.Context) error {
+	service := s.storage.keyOf(corev1.Resource("services"), key.Key{Namespace: "default", Name: "kubernetes"})
+	return wait.PollUntilContextCancel(ctx, 10*time.Millisecond, false, func(context.Context) (bool, error) {
 		select {
 		case err := <-s.ended:
 			return false, err
 		default:
-			return s.client.Discovery().RESTClient().Get().AbsPath("/healthz").Do(ctx).Error() == nil, nil
+			return s.storage.etcd.Get(service) != nil, nil
 		}
 	})
 }

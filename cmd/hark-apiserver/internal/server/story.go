@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	corev1 "k8s.io/api/core/v1"
@@ -26,14 +27,16 @@ import (
 
 // RunStory simulates the controllers and nodes of a cluster until ctx ends, and returns its cause.
 func (s *Server) RunStory(ctx context.Context) error {
-	return story.New(&storyCluster{server: s, cursors: map[string]*mvcc.Cursor[etcd.Entry]{}}, story.Options{}).Run(ctx)
+	cluster := &storyCluster{server: s, cursors: map[string]*mvcc.Cursor[etcd.Entry]{}, missed: map[schema.GroupVersionKind]time.Time{}}
+	return story.New(cluster, story.Options{}).Run(ctx)
 }
 
 // storyCluster implements story.Cluster. It reads from etcd, so that it sees its own writes at once.
 // It writes through the API, so that validation and webhooks apply.
 type storyCluster struct {
 	server  *Server
-	cursors map[string]*mvcc.Cursor[etcd.Entry] // by table
+	cursors map[string]*mvcc.Cursor[etcd.Entry]   // by table
+	missed  map[schema.GroupVersionKind]time.Time // when discovery last lacked a kind
 }
 
 func (c *storyCluster) Poll(handle func(story.Event)) <-chan struct{} {
@@ -97,8 +100,12 @@ func (c *storyCluster) Resources() []schema.GroupResource {
 }
 
 func (c *storyCluster) ResourceOf(kind schema.GroupVersionKind) (resource schema.GroupResource, namespaced, ok bool) {
+	if time.Since(c.missed[kind]) < time.Second { // each miss reads discovery
+		return resource, false, false
+	}
 	mapping, err := c.server.mapping(kind)
 	if err != nil {
+		c.missed[kind] = time.Now()
 		return resource, false, false
 	}
 	return mapping.Resource.GroupResource(), mapping.Scope.Name() == meta.RESTScopeNameNamespace, true
