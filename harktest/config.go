@@ -30,14 +30,6 @@ func (s *Server) Config() *rest.Config {
 	return c
 }
 
-// Loopback returns a client configuration for the server's [Extension]. Its
-// requests are not recorded, and faults do not apply to them.
-func (s *Server) Loopback() *rest.Config {
-	c := s.Config()
-	c.BearerToken = s.loopback
-	return c
-}
-
 // Kubeconfig returns a kubeconfig file for kubectl and other tools. Its context is
 // "harktest", with the namespace default. An in-memory server can be reached only
 // with Config.

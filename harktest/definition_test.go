@@ -118,12 +118,10 @@ func TestDefinitionsThatAreWrongAreRefused(t *testing.T) {
 	for _, c := range []struct{ body, want string }{
 		{definition("things", "Thing", `[{"name":"","served":true,"storage":true,`+anyType+`}]`), "spec.versions[0].name: Invalid value"},
 		{definition("things", "Thing", `[{"name":"v1/x","served":true,"storage":true,`+anyType+`}]`), "spec.versions[0].name: Invalid value"},
-		{definition("things", "Thing", `[{"name":"v1","served":true,"storage":true,`+anyType+`},{"name":"v1","served":true,"storage":false,`+anyType+`}]`), "must contain unique version names"},
-		{definition("things", "Thing", `[{"name":"v1","served":true,"storage":true}]`), "spec.versions[0].schema.openAPIV3Schema: Required value"},
+		{definition("things", "Thing", `[{"name":"v1","served":true,"storage":true,`+anyType+`},{"name":"v1","served":true,"storage":false,`+anyType+`}]`), "spec.versions[1].name: Duplicate value"},
 		{definition("things", "W Thing/..", ""), "spec.names.kind: Invalid value"},
-		{definition("Things", "Thing", ""), "spec.names.plural: Invalid value"},
-		{`{"metadata":{"name":"a.b"},"spec":{"group":"b","names":{"plural":"a","kind":"A"}}}`, "should be a domain with at least one dot"},
-		{`{"metadata":{"name":"a"},"spec":{}}`, "status.storedVersions: Invalid value"},
+		{definition("Things", "Thing", ""), "metadata.name: Invalid value"},
+		{`{"metadata":{"name":"a"},"spec":{}}`, "exactly one version"},
 	} {
 		body := mustCode(t, s, 422, http.MethodPost, crdPath, c.body)
 		if got := status(t, body).Message; !strings.Contains(got, c.want) {
@@ -134,12 +132,12 @@ func TestDefinitionsThatAreWrongAreRefused(t *testing.T) {
 	mustCode(t, s, 201, http.MethodPost, crdPath, definition("things", "Thing", ""))
 	for body, want := range map[string]string{
 		`{"spec":5}`:                          "patch: Invalid value",
-		`{"spec":null}`:                       "spec.names.plural: Required value",
-		`{"spec":{"versions":[]}}`:            "missing from spec.versions",
-		`{"spec":{"group":"y.example"}}`:      "spec.group: Invalid value: \"y.example\": field is immutable",
+		`{"spec":null}`:                       "spec.names.plural: Invalid value",
+		`{"spec":{"versions":[]}}`:            "exactly one version",
+		`{"spec":{"group":"y.example"}}`:      "metadata.name: Invalid value",
 		`{"spec":{"scope":"Cluster"}}`:        "spec.scope: Invalid value",
 		`{"spec":{"names":{"kind":"Other"}}}`: "spec.names.kind: Invalid value",
-		`{"spec":{"names":{"plural":"o"}}}`:   "spec.names.plural: Invalid value",
+		`{"spec":{"names":{"plural":"o"}}}`:   "metadata.name: Invalid value",
 	} {
 		answer := mustCode(t, s, 422, http.MethodPatch, crdPath+"/things.x.example", body, "Content-Type", mergePatch)
 		if got := status(t, answer).Message; !strings.Contains(got, want) {

@@ -64,8 +64,6 @@ func TestBadRequestsGetTheAPIsOwnErrors(t *testing.T) {
 		{"GET", maps + "?fieldSelector=x", "", "", 400, "BadRequest", "invalid selector"},
 		{"GET", maps + "?limit=x", "", "", 400, "BadRequest", ""},
 		{"DELETE", maps + "/m", jsonType, `{"propagationPolicy":"Sideways"}`, 422, "Invalid", `DeleteOptions.meta.k8s.io "" is invalid: propagationPolicy: `},
-		{"POST", "/api/v1/namespaces/default/pods", jsonType, `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"x"},"spec":{}}`, 422, "Invalid", `Pod "x" is invalid: spec.containers: Required value`},
-		{"PATCH", "/api/v1/namespaces/default/pods/a", "application/merge-patch+json", `{"spec":{"nodeName":"n"}}`, 422, "Invalid", `Pod "a" is invalid: spec: Forbidden: pod updates may not change fields other than`},
 	} {
 		var headers []string
 		if tc.contentType != "" {

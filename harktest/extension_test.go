@@ -2,19 +2,14 @@ package harktest_test
 
 import (
 	"errors"
-	"fmt"
+	"maps"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 
-	admissionv1 "k8s.io/api/admission/v1"
-	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/managedfields"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -22,178 +17,17 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-// admissions is an extension. Each function may be nil.
-type admissions struct {
-	mutate, validate func(*admissionv1.AdmissionRequest) ([]string, error)
-	define           func(*unstructured.Unstructured) harktest.CustomResources
+// painter is an extension that accepts all definitions. It handles their objects with paint.
+type painter struct{ converts map[string]int }
+
+func (painter) ValidateDefinition(_, _ *unstructured.Unstructured, _ string) field.ErrorList {
+	return nil
 }
 
-func (a admissions) Mutate(r *admissionv1.AdmissionRequest) ([]string, error) {
-	if a.mutate == nil {
-		return nil, nil
-	}
-	return a.mutate(r)
-}
+func (painter) DefinitionJSON([]byte) ([]byte, error) { return nil, errors.ErrUnsupported }
 
-func (a admissions) Validate(r *admissionv1.AdmissionRequest) ([]string, error) {
-	if a.validate == nil {
-		return nil, nil
-	}
-	return a.validate(r)
-}
-
-func (a admissions) Define(definition *unstructured.Unstructured) harktest.CustomResources {
-	if a.define == nil {
-		return nil
-	}
-	return a.define(definition)
-}
-
-func startExtended(t *testing.T, e harktest.Extension) *harktest.Server {
-	t.Helper()
-	return harktest.StartWith(t, harktest.Options{Extend: func(*harktest.Server) harktest.Extension { return e }})
-}
-
-// kindAndLabel returns the kind of a request's object and its label x.
-func kindAndLabel(raw runtime.RawExtension) string {
-	if raw.Object == nil {
-		return "-"
-	}
-	m, ok := raw.Object.(metav1.Object)
-	if !ok {
-		return fmt.Sprintf("%T", raw.Object)
-	}
-	return raw.Object.GetObjectKind().GroupVersionKind().Kind + m.GetLabels()["x"]
-}
-
-func TestExtension_seesEveryWrite(t *testing.T) {
-	var seen []string
-	note := func(r *admissionv1.AdmissionRequest) ([]string, error) {
-		options := r.Options.Object.GetObjectKind().GroupVersionKind().Kind
-		seen = append(seen, fmt.Sprintf("%s %s/%s %s/%s %s>%s %s %v", r.Operation, r.Resource.Resource, r.SubResource, r.Namespace, r.Name,
-			kindAndLabel(r.OldObject), kindAndLabel(r.Object), options, *r.DryRun))
-		return nil, nil
-	}
-	s := startExtended(t, admissions{validate: note})
-	const core, apps = "/api/v1/namespaces/default", "/apis/apps/v1/namespaces/default/deployments"
-	const web = `{"metadata":{"name":"web"},"spec":{"selector":{"matchLabels":{"a":"b"}},"template":{"metadata":{"labels":{"a":"b"}},"spec":{"containers":[{"name":"c","image":"i"}]}}}}`
-	for _, step := range []struct{ method, path, body, want string }{
-		{"POST", core + "/configmaps", `{"metadata":{"name":"a"}}`, "CREATE configmaps/ default/a ->ConfigMap CreateOptions false"},
-		{"POST", core + "/configmaps?dryRun=All", `{"metadata":{"name":"b"}}`, "CREATE configmaps/ default/b ->ConfigMap CreateOptions true"},
-		{"PUT", core + "/configmaps/a", `{"metadata":{"name":"a","labels":{"x":"1"}}}`, "UPDATE configmaps/ default/a ConfigMap>ConfigMap1 UpdateOptions false"},
-		{"PATCH", core + "/configmaps/a", `{"metadata":{"labels":{"x":"2"}}}`, "UPDATE configmaps/ default/a ConfigMap1>ConfigMap2 UpdateOptions false"},
-		{"DELETE", core + "/configmaps/a", "", "DELETE configmaps/ default/a ConfigMap2>- DeleteOptions false"},
-		{"PATCH", "/api/v1/namespaces/default", `{"metadata":{"labels":{"x":"1"}}}`, "UPDATE namespaces/ default/default Namespace>Namespace1 UpdateOptions false"},
-		{"POST", apps, web, "CREATE deployments/ default/web ->Deployment CreateOptions false"},
-		{"PATCH", apps + "/web/status", `{"status":{"replicas":1}}`, "UPDATE deployments/status default/web Deployment>Deployment UpdateOptions false"},
-		{"PATCH", apps + "/web/scale", `{"spec":{"replicas":3}}`, "UPDATE deployments/scale default/web Scale>Scale UpdateOptions false"},
-		{"POST", core + "/pods", `{"metadata":{"name":"p"},"spec":{"containers":[{"name":"c","image":"i"}]}}`, "CREATE pods/ default/p ->Pod CreateOptions false"},
-		{"POST", core + "/pods/p/binding", `{"metadata":{"name":"p"},"target":{"name":"n"}}`, "CREATE pods/binding default/p ->Binding CreateOptions false"},
-		{"POST", core + "/pods/p/eviction", `{"metadata":{"name":"p"}}`, "CREATE pods/eviction default/p ->Eviction CreateOptions false"},
-		{"POST", "/apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers", `{"metadata":{"name":"h"},"spec":{"maxReplicas":1,"scaleTargetRef":{"apiVersion":"apps/v1","kind":"Deployment","name":"n"}}}`,
-			"CREATE horizontalpodautoscalers/ default/h ->HorizontalPodAutoscaler CreateOptions false"},
-	} {
-		seen = nil
-		contentType := map[string]string{"PATCH": mergePatch}[step.method]
-		code, body := request(t, s, step.method, step.path, step.body, "Content-Type", contentType)
-		if code >= 300 || !slices.Equal(seen, []string{step.want}) {
-			t.Errorf("%s %s = %d %s\nseen %q\nwant %q", step.method, step.path, code, body, seen, step.want)
-		}
-	}
-}
-
-func TestExtension_changesObjectsBeforeTheyAreStored(t *testing.T) {
-	s := startExtended(t, admissions{mutate: func(r *admissionv1.AdmissionRequest) ([]string, error) {
-		switch o := r.Object.Object.(type) {
-		case *corev1.ConfigMap:
-			if o.UID != "" && r.Operation == admissionv1.Create {
-				return nil, errors.New("a new object has a UID before it is stored")
-			}
-			o.Data = map[string]string{"by": "change"}
-		case *corev1.Secret:
-			r.Object.Raw = []byte(`{"apiVersion":"v1","kind":"Secret","metadata":{"namespace":"default","name":"s"},"data":{"by":"anNvbg=="}}`)
-		}
-		return []string{"mutated"}, nil
-	}})
-	client := clientset(t, s, runtime.ContentTypeProtobuf)
-	m, err := client.CoreV1().ConfigMaps("default").Create(ctx, configMap("", "m", nil), metav1.CreateOptions{})
-	if err != nil || m.Data["by"] != "change" {
-		t.Errorf("Create = %v, %v; want the data of the extension", m.Data, err)
-	}
-	m.Data = nil
-	if m, err = client.CoreV1().ConfigMaps("default").Update(ctx, m, metav1.UpdateOptions{}); err != nil || m.Data["by"] != "change" {
-		t.Errorf("Update = %v, %v; want the data of the extension", m.Data, err)
-	}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}}
-	create(t, s, secret)
-	if string(secret.Data["by"]) != "json" || secret.Type != corev1.SecretTypeOpaque || secret.UID == "" {
-		t.Errorf("secret = %+v; want the JSON of the extension, defaulted", secret)
-	}
-}
-
-func TestExtension_refusesAndWarns(t *testing.T) {
-	s := startExtended(t, admissions{
-		mutate: func(*admissionv1.AdmissionRequest) ([]string, error) { return []string{"first", "twice"}, nil },
-		validate: func(r *admissionv1.AdmissionRequest) ([]string, error) {
-			if r.Operation == admissionv1.Delete || r.Name == "bad" {
-				return []string{"twice"}, apierrors.NewForbidden(corev1.Resource("configmaps"), "bad", errors.New("not today"))
-			}
-			return []string{"twice"}, nil
-		},
-	})
-	const maps = "/api/v1/namespaces/default/configmaps"
-	for _, step := range []struct {
-		method, path, body string
-		code               int
-	}{
-		{"POST", maps, `{"metadata":{"name":"good"}}`, 201},
-		{"POST", maps, `{"metadata":{"name":"bad"}}`, 403},
-		{"GET", maps + "/bad", "", 404},
-		{"DELETE", maps + "/good", "", 403},
-		{"DELETE", maps, "", 403},
-		{"GET", maps + "/good", "", 200},
-	} {
-		r, err := http.NewRequestWithContext(ctx, step.method, s.URL()+step.path, strings.NewReader(step.body))
-		if err != nil {
-			t.Fatal(err)
-		}
-		response, err := httpClient(t, s).Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		response.Body.Close()
-		var want []string
-		if step.method != "GET" {
-			want = []string{`299 - "first"`, `299 - "twice"`}
-		}
-		if got := response.Header.Values("Warning"); response.StatusCode != step.code || !slices.Equal(got, want) {
-			t.Errorf("%s %s %s = %d, warnings %q; want %d, %q", step.method, step.path, step.body, response.StatusCode, got, step.code, want)
-		}
-	}
-}
-
-func TestExtension_mayWriteWhileItIsAsked(t *testing.T) {
-	service := func(name, address string) *corev1.Service {
-		return &corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
-			Spec:       corev1.ServiceSpec{ClusterIP: address, Ports: []corev1.ServicePort{{Port: 1}}},
-		}
-	}
-	s := harktest.StartWith(t, harktest.Options{Extend: func(s *harktest.Server) harktest.Extension {
-		return admissions{validate: func(r *admissionv1.AdmissionRequest) ([]string, error) {
-			if r.Name != "first" {
-				return nil, nil
-			}
-			if err := s.Create(ctx, service("rival", "10.0.0.9")); !apierrors.IsInvalid(err) {
-				t.Errorf("Create with the address of a pending service = %v; want Invalid", err)
-			}
-			return nil, s.Create(ctx, service("second", "10.0.0.10"))
-		}}
-	}})
-	create(t, s, service("first", "10.0.0.9"))
-	if err := s.Get(ctx, service("second", "")); err != nil {
-		t.Error(err)
-	}
+func (p painter) Define(d *unstructured.Unstructured) harktest.CustomResources {
+	return &paint{defaults: d.GetLabels(), converts: p.converts}
 }
 
 // paint handles custom resources with a field spec.colour. Version v2 calls it spec.color. The
@@ -216,32 +50,36 @@ func colourOf(u *unstructured.Unstructured) string {
 	return colour
 }
 
-func (p *paint) Complete(u *unstructured.Unstructured) (unknown []string) {
-	sent, _, _ := unstructured.NestedMap(u.Object, "spec")
+func (p *paint) Prune(u *unstructured.Unstructured) (unknown []string) {
+	spec, _ := u.Object["spec"].(map[string]any)
+	for name := range spec {
+		if name != colourField(u) && p.defaults[name] == "" {
+			unknown = append(unknown, "spec."+name)
+			delete(spec, name)
+		}
+	}
+	return unknown
+}
+
+func (p *paint) Default(u *unstructured.Unstructured) {
 	spec := map[string]any{colourField(u): "red"}
 	for name, value := range p.defaults {
 		spec[name] = value
 	}
-	for name, value := range sent {
-		if spec[name] == nil {
-			unknown = append(unknown, "spec."+name)
-			continue
-		}
-		spec[name] = value
-	}
+	sent, _ := u.Object["spec"].(map[string]any)
+	maps.Copy(spec, sent)
 	u.Object["spec"] = spec
-	return unknown
 }
 
-func (p *paint) Validate(u, old *unstructured.Unstructured) field.ErrorList {
+func (p *paint) Validate(u, old *unstructured.Unstructured, _ string) ([]string, field.ErrorList) {
 	path, colour := field.NewPath("spec", colourField(u)), colourOf(u)
 	switch {
 	case old != nil && colourOf(old) != colour:
-		return field.ErrorList{field.Forbidden(path, "is immutable")}
+		return nil, field.ErrorList{field.Forbidden(path, "is immutable")}
 	case colour == "infrared":
-		return field.ErrorList{field.Invalid(path, colour, "cannot be seen")}
+		return nil, field.ErrorList{field.Invalid(path, colour, "cannot be seen")}
 	}
-	return nil
+	return nil, nil
 }
 
 func (p *paint) Convert(u *unstructured.Unstructured, version string) (*unstructured.Unstructured, error) {
@@ -266,9 +104,7 @@ const twoVersions = `[{"name":"v1","served":true,"storage":true,` + anyType + `}
 func startPainted(t *testing.T) (s *harktest.Server, converts map[string]int) {
 	t.Helper()
 	converts = map[string]int{}
-	s = startExtended(t, admissions{define: func(d *unstructured.Unstructured) harktest.CustomResources {
-		return &paint{defaults: d.GetLabels(), converts: converts}
-	}})
+	s = harktest.StartWith(t, harktest.Options{Extend: func() harktest.Extension { return painter{converts} }})
 	mustCode(t, s, 201, http.MethodPost, crdPath, definition("things", "Thing", twoVersions))
 	return s, converts
 }
@@ -311,9 +147,11 @@ func TestCustomResources_completeAndValidateObjects(t *testing.T) {
 	mustCode(t, s, 200, http.MethodPatch, crdPath+"/things.x.example", `{"metadata":{"labels":{"shade":"dark"}},"spec":{"names":{"shortNames":["t"]}}}`, "Content-Type", mergePatch)
 	mustContain(t, "after a change of the definition", mustCode(t, s, 200, http.MethodGet, things+"/plain", ""), `"spec":{"colour":"red","shade":"dark"}`)
 	before := s.Version()
-	mustCode(t, s, 200, http.MethodPatch, things+"/plain", `{}`, "Content-Type", mergePatch)
-	if s.Version() != before {
-		t.Error("an empty patch made a new version")
+	for range 2 { // the first patch stores the default
+		mustCode(t, s, 200, http.MethodPatch, things+"/plain", `{}`, "Content-Type", mergePatch)
+	}
+	if got := s.Version() - before; got != 1 {
+		t.Errorf("two empty patches made %d versions; want 1", got)
 	}
 }
 

@@ -165,7 +165,7 @@ func TestDeploymentWithALongNameHasPodsAndEvents(t *testing.T) {
 func TestDeployment_showsWhyItHasNoReplicaSet(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		d := deployment("web", 1)
-		d.Spec.Template.Spec.Containers = nil
+		d.Spec.Template.Labels = map[string]string{"not a label": ""}
 		if err := s.Preload(d); err != nil { // Preload does not validate
 			t.Fatal(err)
 		}

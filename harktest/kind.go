@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
@@ -51,24 +50,4 @@ func (s *Server) Register(k Kind) error {
 		return fmt.Errorf("harktest: %w", err)
 	}
 	return nil
-}
-
-// Convert returns obj as another kind that shares its stored objects, such as version 1 of
-// a HorizontalPodAutoscaler as version 2. The result may share memory with obj. Convert fails if a
-// kind is unknown, if the kinds share no objects, or if obj cannot be converted.
-func (s *Server) Convert(obj runtime.Object, to schema.GroupVersionKind) (runtime.Object, error) {
-	from, target := s.kinds.ByObject(obj), s.kinds.ByKind(to)
-	if from == nil || target == nil || from.StorageKind() != target.StorageKind() {
-		return nil, fmt.Errorf("harktest: Convert: a %T cannot be a %v", obj, to)
-	}
-	for _, convert := range []func(runtime.Object) (runtime.Object, error){from.ToHub, target.FromHub} {
-		if convert == nil {
-			continue
-		}
-		var err error
-		if obj, err = convert(obj); err != nil {
-			return nil, err
-		}
-	}
-	return obj, nil
 }

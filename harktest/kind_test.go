@@ -180,7 +180,7 @@ func TestBadDefinitionsAreRefused(t *testing.T) {
 		{"name: colours.example.com", "name: colors.example.com", `metadata.name: Invalid value`},
 		{"scope: Namespaced", "scope: World", "spec.scope: Unsupported value"},
 		{"storage: true", "storage: false", "exactly one version"},
-		{"kind: Colour,", "", "spec.names.kind: Required value"},
+		{"kind: Colour,", "", "spec.names.kind: Invalid value"},
 	} {
 		err := s.Create(ctx, fromYAML(t, strings.Replace(colours, change.old, change.new, 1)))
 		if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), change.want) {
@@ -304,7 +304,7 @@ func TestDiscovery_isNotAggregatedOnRequest(t *testing.T) {
 func TestEveryBuiltInKindIsWrittenAndRead(t *testing.T) {
 	for name, contentType := range encodings {
 		t.Run(name, func(t *testing.T) {
-			s := harktest.StartWith(t, harktest.Options{RuntimeConfig: "api/all=true"})
+			s := harktest.Start(t)
 			client, err := discovery.NewDiscoveryClientForConfigAndClient(s.Config(), httpClient(t, s))
 			if err != nil {
 				t.Fatal(err)
@@ -327,45 +327,10 @@ func TestEveryBuiltInKindIsWrittenAndRead(t *testing.T) {
 					count++
 				}
 			}
-			if count < 60 {
-				t.Errorf("%d kinds were tried; want all of the more than 60", count)
+			if count < 50 {
+				t.Errorf("%d kinds were tried; want all of the more than 50", count)
 			}
 		})
-	}
-}
-
-func TestRuntimeConfig_choosesVersions(t *testing.T) {
-	if !scheme.Scheme.IsVersionRegistered(schema.GroupVersion{Group: "scheduling.k8s.io", Version: "v1alpha3"}) {
-		t.Skip("k8s.io/api has that version since 0.37")
-	}
-	const groups = "/apis/scheduling.k8s.io/v1alpha3/namespaces/default/podgroups"
-	beta := strings.Replace(groups, "v1alpha3", "v1beta1", 1)
-	const group = `{"apiVersion":"scheduling.k8s.io/v1alpha3","kind":"PodGroup","metadata":{"name":"a"},"spec":{"schedulingPolicy":{"gang":{"minCount":3}}}}`
-	for _, c := range []struct {
-		config          string
-		alpha, beta, v1 int // status codes
-	}{
-		{"", 404, 404, 200},
-		{"scheduling.k8s.io/v1alpha3=true", 201, 404, 200},
-		{"api/beta, scheduling.k8s.io/v1alpha3/podgroups=true", 201, 200, 200},
-		{"api/all=true,api/alpha=false,batch/v1=false", 404, 404, 404},
-	} {
-		s := harktest.StartWith(t, harktest.Options{RuntimeConfig: c.config})
-		if code, body := request(t, s, "POST", groups, group); code != c.alpha {
-			t.Errorf("%q: POST of v1alpha3 = %d %s; want %d", c.config, code, body, c.alpha)
-		}
-		code, body := request(t, s, "GET", beta+"/a", "")
-		if code != c.beta || code == 200 && !strings.Contains(body, `"minCount":3`) {
-			t.Errorf("%q: GET of v1beta1 = %d %s; want %d and the group that was created", c.config, code, body, c.beta)
-		}
-		if code, _ := request(t, s, "GET", "/apis/batch/v1/jobs", ""); code != c.v1 {
-			t.Errorf("%q: GET of jobs = %d; want %d", c.config, code, c.v1)
-		}
-	}
-	for _, wrong := range []string{"x/v1", "batch/v1=maybe", "nothing"} {
-		if _, err := harktest.New(harktest.Options{RuntimeConfig: wrong}); err == nil || !strings.Contains(err.Error(), "RuntimeConfig") || !strings.Contains(err.Error(), wrong) {
-			t.Errorf("New with %q = %v; want an error that names it", wrong, err)
-		}
 	}
 }
 

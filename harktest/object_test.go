@@ -388,16 +388,3 @@ func TestChangeStatus_leavesTheOldVersion(t *testing.T) {
 		<-events.ResultChan()
 	}
 }
-
-func TestUpdate_rejectsALoadedClaimWithoutRequests(t *testing.T) {
-	s := harktest.Start(t)
-	if _, err := s.Load(strings.NewReader(
-		`{"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"namespace":"default","name":"a"},"status":{"phase":"Bound"}}`)); err != nil {
-		t.Fatal(err)
-	}
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}
-	err := s.Change(ctx, claim, func() { claim.Labels = map[string]string{"a": "b"} })
-	if !apierrors.IsInvalid(err) {
-		t.Errorf("%v; want an error for the missing requests", err)
-	}
-}

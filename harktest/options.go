@@ -2,7 +2,6 @@ package harktest
 
 import (
 	"cmp"
-	"crypto/tls"
 	"fmt"
 	"time"
 )
@@ -19,9 +18,6 @@ type Options struct {
 	// contain it. It implies TLS, because kubectl sends no credentials over plain
 	// HTTP. Default "": no authentication.
 	Token string
-	// Certificate replaces the self-signed certificate. It implies TLS, and Config
-	// trusts it.
-	Certificate *tls.Certificate
 	// InMemory replaces the port with pipes within the process, so that the server
 	// can run inside a testing/synctest bubble. Only clients with Config reach it.
 	// Addr is ignored.
@@ -30,12 +26,9 @@ type Options struct {
 	// register kinds. New returns its error unchanged. URL and Config have no
 	// address yet.
 	Setup func(*Server) error
-	// SystemObjects creates the objects that a real server creates: the service
-	// "kubernetes" in the namespace default, and the priority classes
-	// system-node-critical and system-cluster-critical. By default only the system's namespaces exist.
-	SystemObjects bool
-	// Extend returns the server's extension. New calls it before Setup.
-	Extend func(*Server) Extension
+	// Extend returns the extension that applies the schemas of custom resources: use
+	// Extend of the module harktest/apiserver. Default none.
+	Extend func() Extension
 	// StartVersion is the resourceVersion before the first change, at most 1<<62.
 	// Default 0.
 	StartVersion uint64
@@ -50,10 +43,6 @@ type Options struct {
 	BookmarkInterval time.Duration
 	// WatchTimeout ends a watch that has no timeoutSeconds. Default 30 minutes.
 	WatchTimeout time.Duration
-	// RuntimeConfig enables versions of the API that are not stable, like
-	// kube-apiserver's flag --runtime-config:
-	// "api/beta=true,scheduling.k8s.io/v1alpha3=true".
-	RuntimeConfig string
 	// NoStreamingLists rejects sendInitialEvents, as servers before 1.32 do.
 	NoStreamingLists bool
 	// ShardSelectors selects the objects of lists and watches by shardSelector, as servers

@@ -2,7 +2,6 @@ package harktest_test
 
 import (
 	"net/http"
-	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,18 +16,6 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 )
-
-func TestSystemObjects_areThoseOfARealServer(t *testing.T) {
-	s := harktest.StartWith(t, harktest.Options{SystemObjects: true})
-	kubernetes := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "kubernetes"}}
-	if err := s.Get(ctx, kubernetes); err != nil || kubernetes.Spec.ClusterIP != "10.0.0.1" || kubernetes.Spec.Ports[0].Port != 443 {
-		t.Errorf("the service kubernetes = %+v, %v; want 10.0.0.1:443", kubernetes.Spec, err)
-	}
-	classes, err := harktest.List[*schedulingv1.PriorityClass](s, "")
-	if err != nil || len(classes) != 2 || classes[0].Name != "system-cluster-critical" || classes[1].Value != 2_000_001_000 {
-		t.Errorf("priority classes = %+v, %v; want the two of the system", classes, err)
-	}
-}
 
 func TestNode_isTaintedUntilItIsReady(t *testing.T) {
 	s := harktest.Start(t)
@@ -53,34 +40,12 @@ func TestPod_hasThePriorityOfItsClass(t *testing.T) {
 	}
 	check(prioritized("plain", ""), "", 0)
 	check(prioritized("system", "system-node-critical"), "system-node-critical", 2_000_001_000)
-	if err := s.Create(ctx, prioritized("x", "high")); !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "no PriorityClass with name high was found") {
-		t.Errorf("Create with an unknown class = %v; want it forbidden", err)
-	}
+	check(prioritized("unknown", "high"), "high", 0)
 	create(t, s,
 		&schedulingv1.PriorityClass{ObjectMeta: metav1.ObjectMeta{Name: "high"}, Value: 100},
 		&schedulingv1.PriorityClass{ObjectMeta: metav1.ObjectMeta{Name: "low"}, Value: 5, GlobalDefault: true})
 	check(prioritized("high", "high"), "high", 100)
 	check(prioritized("default", ""), "low", 5)
-	wrong := prioritized("wrong", "high")
-	wrong.Spec.Priority = new(int32(7))
-	if err := s.Create(ctx, wrong); !apierrors.IsForbidden(err) {
-		t.Errorf("Create with another priority than that of its class = %v; want it forbidden", err)
-	}
-}
-
-func TestPod_hasTheFieldsOfItsRuntimeClass(t *testing.T) {
-	s := harktest.Start(t)
-	const pods, classes = "/api/v1/namespaces/default/pods", "/apis/node.k8s.io/v1/runtimeclasses"
-	body := func(name, more string) string {
-		return `{"metadata":{"name":"` + name + `"},"spec":{"containers":[{"name":"c","image":"i"}]` + more + `}}`
-	}
-	mustContain(t, "an unknown class", mustCode(t, s, 403, http.MethodPost, pods, body("x", `,"runtimeClassName":"vm"`)), `pod rejected: RuntimeClass \"vm\" not found`)
-	mustCode(t, s, 201, http.MethodPost, classes, `{"metadata":{"name":"vm"},"handler":"vm","overhead":{"podFixed":{"cpu":"250m"}},"scheduling":{"nodeSelector":{"vm":"yes"},"tolerations":[{"key":"vm","operator":"Exists"}]}}`)
-	mustContain(t, "a pod of the class", mustCode(t, s, 201, http.MethodPost, pods, body("a", `,"runtimeClassName":"vm"`)),
-		`"overhead":{"cpu":"250m"}`, `"nodeSelector":{"vm":"yes"}`, `{"key":"vm","operator":"Exists"}`)
-	mustCode(t, s, 403, http.MethodPost, pods, body("x", `,"runtimeClassName":"vm","nodeSelector":{"vm":"no"}`))
-	mustCode(t, s, 403, http.MethodPost, pods, body("x", `,"runtimeClassName":"vm","overhead":{"cpu":"1"}`))
-	mustCode(t, s, 403, http.MethodPost, pods, body("x", `,"overhead":{"cpu":"1"}`))
 }
 
 func claim(namespace, name string, class *string) *corev1.PersistentVolumeClaim {
@@ -110,25 +75,6 @@ func TestClaim_hasTheDefaultStorageClass(t *testing.T) {
 	}
 	if got := claim("none", new("")).Spec.StorageClassName; got == nil || *got != "" {
 		t.Errorf("storage class of a claim that wants none = %v; want none", got)
-	}
-}
-
-func TestUpdate_rejectsChangesOfImmutableFields(t *testing.T) {
-	s := harktest.Start(t)
-	const rbac, classes = "/apis/rbac.authorization.k8s.io/v1", "/apis/storage.k8s.io/v1/storageclasses"
-	mustCode(t, s, 201, http.MethodPost, rbac+"/namespaces/default/rolebindings", `{"metadata":{"name":"a"},"roleRef":{"apiGroup":"rbac.authorization.k8s.io","kind":"Role","name":"r"}}`)
-	mustCode(t, s, 201, http.MethodPost, rbac+"/clusterrolebindings", `{"metadata":{"name":"a"},"roleRef":{"apiGroup":"rbac.authorization.k8s.io","kind":"ClusterRole","name":"r"}}`)
-	mustCode(t, s, 201, http.MethodPost, classes, `{"metadata":{"name":"a"},"provisioner":"p","parameters":{"a":"b"}}`)
-	for _, c := range []struct{ path, patch, want string }{
-		{rbac + "/namespaces/default/rolebindings/a", `{"roleRef":{"name":"other"}}`, "roleRef: Invalid value"},
-		{rbac + "/clusterrolebindings/a", `{"roleRef":{"name":"other"}}`, "roleRef: Invalid value"},
-		{classes + "/a", `{"provisioner":"other"}`, "provisioner: Forbidden: updates to provisioner are forbidden."},
-		{classes + "/a", `{"parameters":{"a":"c"}}`, "parameters: Forbidden: updates to parameters are forbidden."},
-		{classes + "/a", `{"reclaimPolicy":"Retain"}`, "reclaimPolicy: Forbidden: updates to reclaimPolicy are forbidden."},
-		{classes + "/a", `{"volumeBindingMode":"WaitForFirstConsumer"}`, "volumeBindingMode: Invalid value"},
-	} {
-		mustContain(t, c.patch, mustCode(t, s, 422, http.MethodPatch, c.path, c.patch, "Content-Type", mergePatch), c.want)
-		mustCode(t, s, 200, http.MethodPatch, c.path, `{"metadata":{"labels":{"a":"b"}}}`, "Content-Type", mergePatch)
 	}
 }
 

@@ -3,7 +3,6 @@ package harktest
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"log"
 	"net"
@@ -40,9 +39,6 @@ type Server struct {
 
 	endStory context.CancelFunc
 
-	extension Extension // nil for none
-	loopback  string    // the token of its requests
-
 	requests requestLog
 	conns    connections
 
@@ -60,46 +56,32 @@ func New(o Options) (*Server, error) {
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}
-	config, err := kind.ParseRuntimeConfig(o.RuntimeConfig)
-	if err != nil {
-		return nil, fmt.Errorf("harktest: Options: RuntimeConfig: %w", err)
-	}
 	o = o.withDefaults()
 	s := &Server{
 		options: o,
-		kinds:   kind.NewRegistry(config),
+		kinds:   kind.NewRegistry(),
 		store:   mvcc.New[*object.Version](mvcc.Options{Start: o.StartVersion, History: o.History}),
 		faults:  &fault.Set{},
 	}
 	s.requests.limit = o.RequestLimit
-	if o.Extend != nil {
-		s.loopback = rand.Text()
-	}
-	s.service = service.New(s.kinds, s.store, service.Options{TrackFields: o.TrackManagedFields, ShardSelectors: o.ShardSelectors})
-	if err := s.createSystemObjects(); err != nil {
+	s.service = newService(s.kinds, s.store, o)
+	if err := s.service.CreateNamespaces("default", "kube-node-lease", "kube-public", "kube-system"); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}
 	s.handler = httpapi.New(s.service, httpapi.Options{
 		BookmarkInterval: o.BookmarkInterval, WatchTimeout: o.WatchTimeout, WatchLag: o.WatchBuffer,
 		NoCompression: o.NoCompression, NoStreamingLists: o.NoStreamingLists, NoAggregatedDiscovery: o.NoAggregatedDiscovery,
-		Token: o.Token, Loopback: s.loopback, Version: versionInfo(o.Version), Faults: s.faults, Record: s.requests.recordRequest,
+		Token: o.Token, Version: versionInfo(o.Version), Faults: s.faults, Record: s.requests.recordRequest,
 	})
-	if o.TLS || o.Certificate != nil {
+	if o.TLS {
 		var err error
-		if s.tls, err = newCertificate(o.Certificate); err != nil {
+		if s.tls, err = newCertificate(); err != nil {
 			return nil, fmt.Errorf("harktest: certificate: %w", err)
 		}
 	}
 	s.http = s.newHTTP()
 	story, endStory := context.WithCancel(context.Background())
 	s.endStory = endStory
-	if o.Extend != nil {
-		s.extension = o.Extend(s)
-		s.service.SetExtension(extensionAdapter{s.extension})
-		if reader, ok := s.extension.(definitionReader); ok {
-			s.service.Decoder().SetDefinitionDecoder(reader.DefinitionJSON)
-		}
-	}
 	if o.Setup != nil {
 		if err := o.Setup(s); err != nil {
 			return nil, err
@@ -112,13 +94,16 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// createSystemObjects creates the objects that exist on every server.
-func (s *Server) createSystemObjects() error {
-	err := s.service.CreateNamespaces("default", "kube-node-lease", "kube-public", "kube-system")
-	if err != nil || !s.options.SystemObjects {
-		return err
+func newService(kinds *kind.Registry, store *mvcc.Store[*object.Version], o Options) *service.Service {
+	options := service.Options{TrackFields: o.TrackManagedFields, ShardSelectors: o.ShardSelectors}
+	if o.Extend == nil {
+		return service.New(kinds, store, options)
 	}
-	return s.service.CreateSystemObjects()
+	extension := o.Extend()
+	options.Extension = extensionAdapter{extension}
+	s := service.New(kinds, store, options)
+	s.Decoder().SetDefinitionDecoder(extension.DefinitionJSON)
+	return s
 }
 
 // startStory runs Options.Story until the server is closed.
@@ -260,9 +245,6 @@ func (s *Server) Close() {
 	accepted := s.accepted
 	s.mu.Unlock()
 	s.endStory()
-	if closer, ok := s.extension.(interface{ Close() }); ok {
-		closer.Close()
-	}
 	_ = s.http.Close() // it may fail because the listener is already closed
 	if accepted != nil {
 		<-accepted

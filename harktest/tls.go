@@ -22,11 +22,8 @@ type certificate struct {
 // validity allows for clock differences and long tests.
 const validity = 24 * time.Hour
 
-// newCertificate returns the given certificate, or a new self-signed one.
-func newCertificate(given *tls.Certificate) (*certificate, error) {
-	if given != nil {
-		return &certificate{authority: encodeCertificate(given.Certificate[0]), pair: *given}, nil
-	}
+// newCertificate returns a new self-signed certificate.
+func newCertificate() (*certificate, error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -50,10 +47,7 @@ func newCertificate(given *tls.Certificate) (*certificate, error) {
 }
 
 func (c *certificate) serverConfig() *tls.Config {
-	return &tls.Config{
-		Certificates: []tls.Certificate{c.pair}, MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
-		ClientAuth: tls.RequestClientCert, // names the user; everybody may do everything
-	}
+	return &tls.Config{Certificates: []tls.Certificate{c.pair}, MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}}
 }
 
 func encodeCertificate(der []byte) []byte {

@@ -1,29 +1,27 @@
 package apiserver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
 
-	"k8s.io/apiextensions-apiserver/pkg/apihelpers"
 	"k8s.io/apiextensions-apiserver/pkg/apis/apiextensions"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/apiextensions-apiserver/pkg/apiserver/conversion"
 	structural "k8s.io/apiextensions-apiserver/pkg/apiserver/schema"
-	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/cel"
-	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/cel/model"
 	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/defaulting"
-	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/listtype"
 	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/objectmeta"
 	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/pruning"
 	"k8s.io/apiextensions-apiserver/pkg/apiserver/validation"
+	"k8s.io/apiextensions-apiserver/pkg/crdserverscheme"
+	"k8s.io/apiextensions-apiserver/pkg/registry/customresource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/managedfields"
 	"k8s.io/apimachinery/pkg/util/validation/field"
-	celconfig "k8s.io/apiserver/pkg/apis/cel"
-	"k8s.io/apiserver/pkg/cel/common"
+	"k8s.io/apiserver/pkg/registry/rest"
 	"k8s.io/apiserver/pkg/util/webhook"
 )
 
@@ -31,7 +29,6 @@ import (
 // implements harktest.CustomResources.
 type crdHandler struct {
 	kind      schema.GroupKind
-	served    []schema.GroupVersionResource
 	versions  map[string]*crdVersion
 	converter runtime.ObjectConvertor
 	types     func() managedfields.TypeConverter
@@ -40,10 +37,15 @@ type crdHandler struct {
 
 // crdVersion is one version of a definition.
 type crdVersion struct {
-	schema          *structural.Structural // nil for none
+	schema          *structural.Structural
 	preserveUnknown bool
-	validator       validation.SchemaValidator
-	rules           func() *cel.Validator // compiled when they are first needed
+	strategies      func() strategies // compiles the CEL rules when they are first needed
+}
+
+// strategies are kube-apiserver's rules for writes to the objects of one version.
+type strategies struct {
+	create         rest.RESTCreateStrategy
+	update, status rest.RESTUpdateStrategy
 }
 
 // newCRDHandler compiles the schemas of a definition.
@@ -61,10 +63,7 @@ func newCRDHandler(u *unstructured.Unstructured) *crdHandler {
 		return d
 	}
 	for _, v := range crd.Spec.Versions {
-		if v.Served {
-			d.served = append(d.served, schema.GroupVersionResource{Group: crd.Spec.Group, Version: v.Name, Resource: crd.Spec.Names.Plural})
-		}
-		if d.versions[v.Name], d.err = newCRDVersion(crd, v.Name); d.err != nil {
+		if d.versions[v.Name], d.err = newCRDVersion(crd, v); d.err != nil {
 			return d
 		}
 	}
@@ -87,96 +86,87 @@ func newConverter(crd *apiextensionsv1.CustomResourceDefinition) (runtime.Object
 	return safe, err
 }
 
-func newCRDVersion(crd *apiextensionsv1.CustomResourceDefinition, name string) (*crdVersion, error) {
-	v := &crdVersion{
-		preserveUnknown: crd.Spec.PreserveUnknownFields,
-		rules:           func() *cel.Validator { return nil },
+func newCRDVersion(crd *apiextensionsv1.CustomResourceDefinition, version apiextensionsv1.CustomResourceDefinitionVersion) (*crdVersion, error) {
+	internal := &apiextensions.CustomResourceDefinitionVersion{}
+	err := apiextensionsv1.Convert_v1_CustomResourceDefinitionVersion_To_apiextensions_CustomResourceDefinitionVersion(&version, internal, nil)
+	if err != nil || internal.Schema == nil || internal.Schema.OpenAPIV3Schema == nil {
+		return nil, err // only a loaded definition can lack the schema
 	}
-	external, err := apihelpers.GetSchemaForVersion(crd, name)
-	if err != nil || external == nil || external.OpenAPIV3Schema == nil {
-		return v, err
-	}
-	props := &apiextensions.JSONSchemaProps{}
-	if err := apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(external.OpenAPIV3Schema, props, nil); err != nil {
-		return nil, err
-	}
+	props := internal.Schema.OpenAPIV3Schema
+	v := &crdVersion{preserveUnknown: crd.Spec.PreserveUnknownFields}
 	if v.schema, err = structural.NewStructural(props); err != nil {
 		return nil, err
 	}
-	if v.validator, _, err = validation.NewSchemaValidator(props); err != nil {
+	var whole, status validation.SchemaValidator
+	if whole, _, err = validation.NewSchemaValidator(props); err != nil {
 		return nil, err
 	}
-	v.rules = sync.OnceValue(func() *cel.Validator { return cel.NewValidator(v.schema, true, celconfig.PerCallLimit) })
+	if statusProps, found := props.Properties["status"]; found {
+		if status, _, err = validation.NewSchemaValidator(&statusProps); err != nil {
+			return nil, err
+		}
+	}
+	v.strategies = sync.OnceValue(func() strategies {
+		kind := schema.GroupVersionKind{Group: crd.Spec.Group, Version: version.Name, Kind: crd.Spec.Names.Kind}
+		subresources := cmp.Or(internal.Subresources, &apiextensions.CustomResourceSubresources{})
+		s := customresource.NewStrategy(crdserverscheme.NewUnstructuredObjectTyper(), crd.Spec.Scope == apiextensionsv1.NamespaceScoped,
+			kind, whole, status, v.schema, subresources.Status, subresources.Scale, nil)
+		return strategies{create: s, update: s, status: customresource.NewStatusStrategy(s)}
+	})
 	return v, nil
 }
 
-// versionOf returns the version of an object, or nil.
+// versionOf returns the version of an object, or nil if it has no schema.
 func (d *crdHandler) versionOf(obj *unstructured.Unstructured) *crdVersion {
 	return d.versions[obj.GroupVersionKind().Version]
 }
 
-// Complete implements harktest.CustomResources.
-func (d *crdHandler) Complete(obj *unstructured.Unstructured) []string {
+// Prune implements harktest.CustomResources.
+func (d *crdHandler) Prune(obj *unstructured.Unstructured) []string {
 	v := d.versionOf(obj)
-	if v == nil || v.schema == nil {
+	if v == nil {
 		return nil
 	}
-	var unknown []string
+	// The server has checked the object's own metadata. Validate reports errors in that of embedded objects.
+	_, unknown := objectmeta.CoerceWithOptions(nil, obj.Object, v.schema, true, objectmeta.CoerceOptions{ReturnUnknownFieldPaths: true})
 	if !v.preserveUnknown {
-		unknown = pruning.PruneWithOptions(obj.Object, v.schema, true, structural.UnknownFieldPathOptions{TrackUnknownFieldPaths: true})
+		unknown = append(unknown, pruning.PruneWithOptions(obj.Object, v.schema, true, structural.UnknownFieldPathOptions{TrackUnknownFieldPaths: true})...)
 		defaulting.PruneNonNullableNullsWithoutDefaults(obj.Object, v.schema)
 	}
-	// Validate reports the errors in the metadata of embedded objects.
-	_, paths := objectmeta.CoerceWithOptions(nil, obj.Object, v.schema, false, objectmeta.CoerceOptions{ReturnUnknownFieldPaths: true})
-	defaulting.Default(obj.Object, v.schema)
-	return append(unknown, paths...)
+	return unknown
+}
+
+// Default implements harktest.CustomResources.
+func (d *crdHandler) Default(obj *unstructured.Unstructured) {
+	if v := d.versionOf(obj); v != nil {
+		defaulting.Default(obj.Object, v.schema)
+	}
 }
 
 // Validate implements harktest.CustomResources.
-func (d *crdHandler) Validate(obj, old *unstructured.Unstructured) field.ErrorList {
+func (d *crdHandler) Validate(obj, old *unstructured.Unstructured, subresource string) ([]string, field.ErrorList) {
 	if d.err != nil {
-		return field.ErrorList{field.InternalError(nil, d.err)}
+		return nil, field.ErrorList{field.InternalError(nil, d.err)}
 	}
 	v := d.versionOf(obj)
-	if v == nil || v.schema == nil {
-		return nil
+	if v == nil {
+		return nil, nil
 	}
-	ctx := context.Background()
-	var errs field.ErrorList
-	var before any // nil for a new object
-	var ratcheting []cel.Option
+	ctx, s := context.Background(), v.strategies()
 	if old == nil {
-		errs = validation.ValidateCustomResource(nil, obj.Object, v.validator)
-	} else {
-		before = old.Object
-		correlated := common.NewCorrelatedObject(obj.Object, old.Object, &model.Structural{Structural: v.schema})
-		errs = validation.ValidateCustomResourceUpdate(nil, obj.Object, old.Object, v.validator, validation.WithRatcheting(correlated))
-		ratcheting = append(ratcheting, cel.WithRatcheting(correlated))
-	}
-	errs = append(errs, objectmeta.Validate(ctx, nil, obj.Object, v.schema, false)...)
-	if old == nil || len(listtype.ValidateListSetsAndMaps(nil, v.schema, old.Object)) == 0 {
-		errs = append(errs, listtype.ValidateListSetsAndMaps(nil, v.schema, obj.Object)...)
-	}
-	rules := v.rules()
-	switch {
-	case rules == nil:
-		return errs
-	case blocksCELValidation(errs):
-		return append(errs, field.Invalid(nil, nil, "some validation rules were not checked because the object was invalid; correct the existing errors to complete validation"))
-	}
-	broken, _ := rules.Validate(ctx, nil, v.schema, obj.Object, before, celconfig.RuntimeCELCostBudget, ratcheting...)
-	return append(errs, broken...)
-}
-
-// blocksCELValidation reports whether earlier errors could keep the rules from running.
-func blocksCELValidation(errs field.ErrorList) bool {
-	for _, err := range errs {
-		switch err.Type {
-		case field.ErrorTypeNotSupported, field.ErrorTypeRequired, field.ErrorTypeTooLong, field.ErrorTypeTooMany, field.ErrorTypeTypeInvalid:
-			return true
+		if errs := s.create.Validate(ctx, obj); len(errs) > 0 {
+			return nil, errs
 		}
+		return s.create.WarningsOnCreate(ctx, obj), nil
 	}
-	return false
+	update := s.update
+	if subresource == "status" {
+		update = s.status
+	}
+	if errs := update.ValidateUpdate(ctx, obj, old); len(errs) > 0 {
+		return nil, errs
+	}
+	return update.WarningsOnUpdate(ctx, obj, old), nil
 }
 
 // Convert implements harktest.CustomResources.

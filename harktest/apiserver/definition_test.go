@@ -342,3 +342,15 @@ func TestDefinition_validatesInTheVersionOfTheRequest(t *testing.T) {
 		t.Errorf("update without a field that only v1 requires: %v", err)
 	}
 }
+
+func TestCustomResources_haveTheirStatusValidatedByItsOwnSchema(t *testing.T) {
+	_, client := start(t)
+	api := define(t, client, shirts)
+	if _, err := api.Create(ctx, shirt(t, "a", "{color: blue}"), metav1.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	_, err := api.Patch(ctx, "a", types.MergePatchType, []byte(`{"status":{"ready":"x"}}`), metav1.PatchOptions{}, "status")
+	if want := `status.ready: Invalid value: "string": ready in body must be`; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("Patch = %v; want %q", err, want)
+	}
+}

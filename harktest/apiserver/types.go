@@ -47,7 +47,7 @@ var metadata = sync.OnceValue(func() spec.Schema {
 func typeConverter(d *crdHandler, preserveUnknown bool) managedfields.TypeConverter {
 	models := map[string]*spec.Schema{}
 	for name, v := range d.versions {
-		if v.schema == nil {
+		if v == nil {
 			return nil
 		}
 		models[d.kind.Group+"."+name+"."+d.kind.Kind] = openAPISchemaWithMeta(d.kind.WithVersion(name), v.schema)

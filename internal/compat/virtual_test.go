@@ -28,7 +28,7 @@ func TestVirtual(t *testing.T) {
 					s.server.InMemory = true
 					w.virtual = harktest.StartWith(t, s.server)
 					w.config, w.patience = w.virtual.Config(), 3*time.Minute
-					w.compare(w.virtual.Loopback())
+					w.compare(w.virtual.Config())
 					time.Sleep(time.Second) // client-go's goroutines end
 				})
 			})

@@ -97,7 +97,7 @@ func newWarningFunc(w http.ResponseWriter) func(string) {
 // parseWriteOptions reads the parameters that all writes share.
 func parseWriteOptions(w http.ResponseWriter, r *http.Request) (service.WriteOptions, error) {
 	query := r.URL.Query()
-	o := service.WriteOptions{Manager: query.Get("fieldManager"), Force: isTrue(query, "force"), Caller: callerOf(w, r)}
+	o := service.WriteOptions{Manager: query.Get("fieldManager"), Force: isTrue(query, "force"), Warn: newWarningFunc(w)}
 	if o.Manager == "" {
 		o.Manager, _, _ = strings.Cut(r.UserAgent(), "/")
 	}

@@ -49,7 +49,6 @@ func (h *Handler) serveWithFaults(w http.ResponseWriter, r *http.Request, info R
 type appliedFault struct {
 	fault.Effect
 	info RequestInfo
-	user string // the name of the client's user
 }
 
 func (h *Handler) matchFaults(r *http.Request, info RequestInfo) []appliedFault {
@@ -61,7 +60,7 @@ func (h *Handler) matchFaults(r *http.Request, info RequestInfo) []appliedFault 
 	})
 	effects := make([]appliedFault, len(matched))
 	for i, m := range matched {
-		effects[i] = appliedFault{m, info, userOf(r).Username}
+		effects[i] = appliedFault{m, info}
 	}
 	return effects
 }
@@ -109,7 +108,7 @@ func (e *appliedFault) statusFor(code, seconds int) *metav1.Status {
 	case code == http.StatusUnauthorized:
 		err = apierrors.NewUnauthorized("Unauthorized")
 	case code == http.StatusForbidden:
-		err = apierrors.NewForbidden(resource, i.Name, i.forbiddenMessage(e.user))
+		err = apierrors.NewForbidden(resource, i.Name, i.forbiddenMessage())
 	case code == http.StatusNotFound && i.Name != "":
 		err = apierrors.NewNotFound(resource, i.Name)
 	case code == http.StatusConflict && i.Verb == "create":
@@ -135,7 +134,7 @@ func (e *appliedFault) statusFor(code, seconds int) *metav1.Status {
 var errInjected = errors.New("injected fault")
 
 // forbiddenMessage returns the message of the API's authorizer for a forbidden request.
-func (i RequestInfo) forbiddenMessage(user string) error {
+func (i RequestInfo) forbiddenMessage() error {
 	resource := i.Resource
 	if i.Subresource != "" {
 		resource += "/" + i.Subresource
@@ -144,7 +143,7 @@ func (i RequestInfo) forbiddenMessage(user string) error {
 	if i.Namespace != "" {
 		where = fmt.Sprintf("in the namespace %q", i.Namespace)
 	}
-	return fmt.Errorf("User %q cannot %s resource %q in API group %q %s", user, i.Verb, resource, i.Group, where) // the API's words
+	return fmt.Errorf("User %q cannot %s resource %q in API group %q %s", userName, i.Verb, resource, i.Group, where) // the API's words
 }
 
 // abortConnection closes the connection without a response.

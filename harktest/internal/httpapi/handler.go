@@ -30,9 +30,6 @@ type Options struct {
 	Token string
 	// NoAggregatedDiscovery answers discovery by group and version only.
 	NoAggregatedDiscovery bool
-	// Loopback is the token of the server's own requests; "" for none. These
-	// requests are not recorded, and faults do not apply to them.
-	Loopback string
 	// Version is the response to /version.
 	Version version.Info
 	// Faults to carry out.
@@ -77,10 +74,6 @@ func (h *Handler) watchesClosed() <-chan struct{} {
 // ServeHTTP implements http.Handler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	info := parseRequestInfo(r, r.URL.Query())
-	if h.options.Loopback != "" && r.Header.Get("Authorization") == "Bearer "+h.options.Loopback {
-		h.serve(w, r, info, nil)
-		return
-	}
 	recorder := &statusRecorder{ResponseWriter: w, onStatus: func(int, bool) {}}
 	if h.options.Record != nil {
 		recorder.onStatus = h.options.Record(r, info)

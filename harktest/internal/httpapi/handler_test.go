@@ -16,7 +16,7 @@ import (
 
 func newHandler(t testing.TB) *Handler {
 	t.Helper()
-	s := service.New(kind.NewRegistry(nil), mvcc.New[*object.Version](mvcc.Options{}), service.Options{})
+	s := service.New(kind.NewRegistry(), mvcc.New[*object.Version](mvcc.Options{}), service.Options{})
 	if err := s.CreateNamespaces("default"); err != nil {
 		t.Fatal(err)
 	}

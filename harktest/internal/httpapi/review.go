@@ -11,18 +11,17 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
+// userName is the user of all requests.
+const userName = "harktest-admin"
+
 // serveReview answers the kinds that can only be created, such as
 // SelfSubjectAccessReview. Everything is allowed. Use a Fault to test a denial.
 func (h *Handler) serveReview(w http.ResponseWriter, r *http.Request, t service.Target, obj runtime.Object) error {
 	switch o := obj.(type) {
 	case *authenticationv1.SelfSubjectReview:
-		o.Status.UserInfo = userOf(r)
+		o.Status.UserInfo = authenticationv1.UserInfo{Username: userName, Groups: []string{"system:masters", "system:authenticated"}}
 	case *authenticationv1.TokenReview:
-		if account := serviceAccountUser(o.Spec.Token); account != nil {
-			o.Status = authenticationv1.TokenReviewStatus{Authenticated: true, User: *account, Audiences: o.Spec.Audiences}
-		} else {
-			o.Status.Error = "invalid bearer token"
-		}
+		o.Status.Error = "invalid bearer token" // the server issues no tokens
 	case *authorizationv1.SelfSubjectAccessReview:
 		o.Status = authorizationv1.SubjectAccessReviewStatus{Allowed: true}
 	case *authorizationv1.LocalSubjectAccessReview:

@@ -3,18 +3,14 @@ package httpapi
 import (
 	"net/http"
 	"slices"
-	"time"
 
-	authenticationv1 "k8s.io/api/authentication/v1"
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/gocampus/hark/harktest/internal/service"
 )
@@ -34,8 +30,6 @@ func (h *Handler) serveSubresource(w http.ResponseWriter, r *http.Request, info 
 		return h.serveEviction(w, r, t)
 	case sub.Name == "log":
 		return h.serveLog(w, r, t)
-	case sub.Name == "token":
-		return h.serveToken(w, r, t)
 	case sub.Name == "finalize":
 		return h.serveFinalize(w, r, t)
 	case info.Verb == "get":
@@ -159,31 +153,6 @@ func (h *Handler) serveLog(w http.ResponseWriter, r *http.Request, t service.Tar
 	w.Header().Set("Content-Type", "text/plain")
 	w.WriteHeader(http.StatusOK)
 	return nil
-}
-
-func (h *Handler) serveToken(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	gvk := authenticationv1.SchemeGroupVersion.WithKind("TokenRequest")
-	request, err := readAs[*authenticationv1.TokenRequest](h, w, r, gvk)
-	if err == nil {
-		_, err = h.service.Get(t)
-	}
-	if err != nil {
-		return err
-	}
-	if request.Spec.ExpirationSeconds == nil {
-		request.Spec.ExpirationSeconds = new(int64(time.Hour / time.Second))
-	}
-	lifetime := time.Duration(*request.Spec.ExpirationSeconds) * time.Second
-	if lifetime < 10*time.Minute {
-		errs := field.ErrorList{field.Invalid(field.NewPath("spec", "expirationSeconds"), *request.Spec.ExpirationSeconds, "may not specify a duration less than 10 minutes")}
-		return apierrors.NewInvalid(gvk.GroupKind(), "", errs)
-	}
-	if len(request.Spec.Audiences) == 0 {
-		request.Spec.Audiences = []string{defaultAudience}
-	}
-	request.Name, request.Namespace, request.CreationTimestamp = t.Name, t.Namespace, metav1.Now()
-	request.Status = authenticationv1.TokenRequestStatus{Token: accountPrefix + t.Namespace + ":" + t.Name, ExpirationTimestamp: metav1.NewTime(time.Now().Add(lifetime))}
-	return h.writeObject(w, r, http.StatusCreated, gvk, request)
 }
 
 func (h *Handler) serveFinalize(w http.ResponseWriter, r *http.Request, t service.Target) error {

@@ -149,7 +149,7 @@ func (h *Handler) serveDelete(w http.ResponseWriter, r *http.Request, t service.
 	if err != nil {
 		return err
 	}
-	version, gone, err := h.service.Delete(t, o, callerOf(w, r))
+	version, gone, err := h.service.Delete(t, o)
 	if err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func (h *Handler) serveDeleteCollection(w http.ResponseWriter, r *http.Request, 
 	if err != nil {
 		return err
 	}
-	list, err := h.service.DeleteCollection(t, listed, o, callerOf(w, r))
+	list, err := h.service.DeleteCollection(t, listed, o)
 	if err != nil {
 		return err
 	}

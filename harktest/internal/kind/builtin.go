@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
-	internalv1alpha1 "k8s.io/api/apiserverinternal/v1alpha1"
 	appsv1 "k8s.io/api/apps/v1"
 	authenticationv1 "k8s.io/api/authentication/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
@@ -14,7 +13,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	certificatesv1 "k8s.io/api/certificates/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
-	coordinationv1beta1 "k8s.io/api/coordination/v1beta1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	eventsv1 "k8s.io/api/events/v1"
@@ -24,7 +22,6 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	resourcev1 "k8s.io/api/resource/v1"
-	resourcev1alpha3 "k8s.io/api/resource/v1alpha3"
 	schedulingv1 "k8s.io/api/scheduling/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -49,8 +46,7 @@ type groupEntries struct {
 	entries        []builtinEntry
 }
 
-// builtinTable holds the stable version of each kind, or the newest one where
-// there is no stable version, in the order of a server's discovery document.
+// builtinTable holds the stable kinds, in the order of a server's discovery document.
 var builtinTable = []groupEntries{
 	{"", "v1", []builtinEntry{
 		{&corev1.Binding{}, "bindings", "create"},
@@ -146,18 +142,8 @@ var builtinTable = []groupEntries{
 	{"scheduling.k8s.io", "v1", []builtinEntry{
 		{&schedulingv1.PriorityClass{}, "priorityclasses pc", "cluster gen"},
 	}},
-	{"scheduling.k8s.io", "v1beta1", []builtinEntry{
-		{nil, "podgroups/PodGroup", "status"},
-		{nil, "workloads/Workload", ""},
-	}},
-	{"scheduling.k8s.io", "v1alpha3", []builtinEntry{
-		{nil, "compositepodgroups/CompositePodGroup", "status"},
-	}},
 	{"coordination.k8s.io", "v1", []builtinEntry{
 		{&coordinationv1.Lease{}, "leases", ""},
-	}},
-	{"coordination.k8s.io", "v1beta1", []builtinEntry{
-		{&coordinationv1beta1.LeaseCandidate{}, "leasecandidates", ""},
 	}},
 	{"node.k8s.io", "v1", []builtinEntry{
 		{&nodev1.RuntimeClass{}, "runtimeclasses", "cluster"},
@@ -172,30 +158,19 @@ var builtinTable = []groupEntries{
 		{&resourcev1.ResourceClaimTemplate{}, "resourceclaimtemplates", ""},
 		{&resourcev1.ResourceSlice{}, "resourceslices", "cluster gen"},
 	}},
-	{"resource.k8s.io", "v1alpha3", []builtinEntry{
-		{&resourcev1alpha3.ResourcePoolStatusRequest{}, "resourcepoolstatusrequests", "cluster status"},
-	}},
 	{"flowcontrol.apiserver.k8s.io", "v1", []builtinEntry{
 		{&flowcontrolv1.FlowSchema{}, "flowschemas", "cluster status gen"},
 		{&flowcontrolv1.PriorityLevelConfiguration{}, "prioritylevelconfigurations", "cluster status gen"},
 	}},
-	{"internal.apiserver.k8s.io", "v1alpha1", []builtinEntry{
-		{&internalv1alpha1.StorageVersion{}, "storageversions", "cluster status"},
-	}},
 	{"storagemigration.k8s.io", "v1", []builtinEntry{
 		{nil, "storageversionmigrations/StorageVersionMigration", "cluster status"},
-	}},
-	{"lifecycle.k8s.io", "v1alpha1", []builtinEntry{
-		{nil, "evictionrequests/EvictionRequest", "status gen"},
-		{nil, "evictions/Eviction", "status gen"},
 	}},
 }
 
 // reviewTypes are the bodies of subresources that are no kinds of their own.
 var reviewTypes = map[schema.GroupVersionKind]reflect.Type{
-	{Group: "autoscaling", Version: "v1", Kind: "Scale"}:                  reflect.TypeFor[autoscalingv1.Scale](),
-	{Group: "policy", Version: "v1", Kind: "Eviction"}:                    reflect.TypeFor[policyv1.Eviction](),
-	{Group: "authentication.k8s.io", Version: "v1", Kind: "TokenRequest"}: reflect.TypeFor[authenticationv1.TokenRequest](),
+	{Group: "autoscaling", Version: "v1", Kind: "Scale"}: reflect.TypeFor[autoscalingv1.Scale](),
+	{Group: "policy", Version: "v1", Kind: "Eviction"}:   reflect.TypeFor[policyv1.Eviction](),
 }
 
 // builtinKinds returns new values of the built-in kinds.
@@ -282,8 +257,6 @@ func addSubresourcesAndWarnings(kinds []*Kind) {
 			k.Extra = []Subresource{{"finalize", k.GVK, []string{"update"}}}
 		case "certificatesigningrequests.certificates.k8s.io":
 			k.Extra = []Subresource{{"approval", k.GVK, verbs}}
-		case "serviceaccounts":
-			k.Extra = []Subresource{{"token", schema.GroupVersionKind{Group: "authentication.k8s.io", Version: "v1", Kind: "TokenRequest"}, create}}
 		}
 	}
 }

@@ -68,8 +68,9 @@ type Kind struct {
 
 // CustomResources handles the objects of one definition; see harktest.CustomResources.
 type CustomResources interface {
-	Complete(obj *unstructured.Unstructured) (unknown []string)
-	Validate(obj, old *unstructured.Unstructured) field.ErrorList
+	Prune(obj *unstructured.Unstructured) (unknown []string)
+	Default(obj *unstructured.Unstructured)
+	Validate(obj, old *unstructured.Unstructured, subresource string) (warnings []string, errs field.ErrorList)
 	Convert(obj *unstructured.Unstructured, version string) (*unstructured.Unstructured, error)
 	TypeConverter() managedfields.TypeConverter
 }
@@ -95,9 +96,10 @@ func (k *Kind) PruneAndDefault(obj runtime.Object) []error {
 		return nil
 	}
 	var unknown []error
-	for _, path := range custom.Complete(u) {
+	for _, path := range custom.Prune(u) {
 		unknown = append(unknown, fmt.Errorf("unknown field %q", path))
 	}
+	custom.Default(u)
 	return unknown
 }
 

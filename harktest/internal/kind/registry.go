@@ -24,14 +24,14 @@ type Registry struct {
 	changes   uint64
 }
 
-// NewRegistry returns a registry of the built-in kinds that a configuration chooses.
-func NewRegistry(c RuntimeConfig) *Registry {
+// NewRegistry returns a registry of the built-in kinds.
+func NewRegistry() *Registry {
 	r := &Registry{
 		resources: map[schema.GroupVersionResource]*Kind{},
 		kinds:     map[schema.GroupVersionKind]*Kind{},
 		types:     map[reflect.Type]*Kind{},
 	}
-	for _, k := range c.selectKinds(builtinKinds()) {
+	for _, k := range builtinKinds() {
 		if err := r.Add(k); err != nil {
 			panic("kind: the table of built-in kinds: " + err.Error())
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
-var kinds = kind.NewRegistry(nil)
+var kinds = kind.NewRegistry()
 
 func podKind() *kind.Kind { return kinds.ByResource(corev1.SchemeGroupVersion.WithResource("pods")) }
 

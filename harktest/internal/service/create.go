@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	admissionv1 "k8s.io/api/admission/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -27,9 +26,18 @@ type WriteOptions struct {
 	DryRun bool
 	// Force takes over fields of an apply that other managers own.
 	Force bool
-	Caller
+	// Warn sends a warning to the client. It may be nil.
+	Warn func(warning string)
 
 	applied bool // a field manager has seen the object already
+}
+
+func (o WriteOptions) warn(warnings ...string) {
+	for _, warning := range warnings {
+		if o.Warn != nil {
+			o.Warn(warning)
+		}
+	}
 }
 
 // generateAttempts is the number of generated names that the API tries for an
@@ -61,6 +69,18 @@ func (s *Service) Create(t Target, obj runtime.Object, o WriteOptions) (*object.
 	}
 }
 
+// CreateNamespaces creates namespaces with these names. They have no managedFields: creating the
+// first field manager of a process would take longer than the rest of the start.
+func (s *Service) CreateNamespaces(names ...string) error {
+	for _, name := range names {
+		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		if _, err := s.Create(Target{Kind: s.kinds.ByObject(namespace)}, namespace, WriteOptions{applied: true}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // conflictingName returns the name that an AlreadyExists error is about.
 func conflictingName(err error) string {
 	status, _ := errors.AsType[*apierrors.StatusError](err)
@@ -69,12 +89,10 @@ func conflictingName(err error) string {
 
 // tryCreate is Create with one attempt at a name.
 func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
-	sentTo := t
-	obj, err := toStorageKind(t.Kind, obj)
+	t, obj, err := toPreparedKind(t, obj)
 	if err != nil {
 		return nil, err
 	}
-	t.Kind = t.Kind.StorageKind()
 	accessor, err := meta.Accessor(obj)
 	if err != nil {
 		return nil, BadRequest("%v", err)
@@ -93,12 +111,7 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if obj, err = s.trackCreatedFields(t, obj, o); err != nil {
 		return nil, err
 	}
-	if err := s.applyBuiltinAdmission(obj); err != nil {
-		return nil, err
-	}
-	if obj, err = s.runMutatingAdmissionStored(sentTo, admissionv1.Create, obj, nil, o); err != nil {
-		return nil, err
-	}
+	s.applyAdmissionDefaults(obj)
 	if accessor, err = meta.Accessor(obj); err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
@@ -115,11 +128,7 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if err := s.prepareForCreate(t, obj); err != nil {
 		return nil, err
 	}
-	errs := append(validateCreate(t.Kind, obj, accessor), validateCustomResource(sentTo.Kind, obj, nil)...)
-	if err := invalidError(t, accessor.GetName(), errs); err != nil {
-		return nil, err
-	}
-	if err := s.runValidatingAdmissionStored(sentTo, admissionv1.Create, obj, nil, o); err != nil {
+	if err := s.validateCreate(t, obj, accessor, o); err != nil {
 		return nil, err
 	}
 	return s.commitNew(t, obj, o)
@@ -127,7 +136,10 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 
 // commitNew stores a prepared object. Its key must be free.
 func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
-	version := object.New(t.Kind, obj)
+	version, err := toStoredVersion(t.Kind, obj)
+	if err != nil {
+		return nil, err
+	}
 	t.Name = version.Meta().GetName()
 	if err := checkEncodable(version); err != nil {
 		return nil, err
@@ -141,7 +153,7 @@ func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if v := version.Meta().GetResourceVersion(); v != "" && v != "0" {
 		return nil, errors.New("resourceVersion should not be set on objects to be created")
 	}
-	err := s.commit(t, storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version})
+	err = s.commit(t, storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version})
 	if errors.Is(err, mvcc.ErrConflict) {
 		return nil, s.alreadyExistsError(t)
 	}

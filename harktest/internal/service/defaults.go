@@ -139,8 +139,6 @@ func defaultWorkload(obj runtime.Object) {
 		setDefaultPointer(&o.Spec.SuccessfulJobsHistoryLimit, 3)
 		setDefaultPointer(&o.Spec.FailedJobsHistoryLimit, 1)
 		defaultPodSpec(&o.Spec.JobTemplate.Spec.Template.Spec)
-	default:
-		setAdmissionDefaults(obj)
 	}
 }
 

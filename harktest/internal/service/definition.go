@@ -259,13 +259,15 @@ func versionConverter(k *kind.Kind) func(runtime.Object) (runtime.Object, error)
 		}
 		out := u.DeepCopy()
 		if custom := k.CustomResources(); custom != nil {
-			custom.Complete(out)
+			custom.Prune(out)
+			custom.Default(out)
 			if out.GroupVersionKind() != k.GVK {
 				converted, err := custom.Convert(out, k.GVK.Version)
 				if err != nil {
 					return nil, err
 				}
-				custom.Complete(converted)
+				custom.Prune(converted)
+				custom.Default(converted)
 				return converted, nil
 			}
 		}

@@ -122,11 +122,11 @@ func (s *Service) setAcceptedNames(v *object.Version) (*definition, error) {
 // lazyCRDHandler returns a function that gets the handler of a definition's objects from
 // the extension, once.
 func (s *Service) lazyCRDHandler(definition *object.Version) func() kind.CustomResources {
-	if s.extension == nil {
+	if s.options.Extension == nil {
 		return nil
 	}
 	return sync.OnceValue(func() kind.CustomResources {
-		return s.extension.Define(definition.Copy().(*unstructured.Unstructured))
+		return s.options.Extension.Define(definition.Copy().(*unstructured.Unstructured))
 	})
 }
 
@@ -303,6 +303,6 @@ func (s *Service) deleteAllOfKind(k *kind.Kind) {
 	for record := range s.store.LatestSnapshot(k.StorageName()).All("", key.Key{}) {
 		t.Namespace, t.Name = record.Key.Namespace, record.Key.Name
 		// The object may be gone already.
-		_, _, _ = s.deleteTarget(t, deleteRequest{skipAdmission: true})
+		_, _, _ = s.deleteTarget(t, deleteRequest{})
 	}
 }

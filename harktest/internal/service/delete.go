@@ -30,8 +30,8 @@ var schemaNamespaces = schema.GroupResource{Resource: "namespaces"}
 // Delete removes an object, or only marks it as being deleted while it has
 // finalizers or a grace period. gone reports which. The returned version is the
 // object's last one.
-func (s *Service) Delete(t Target, o metav1.DeleteOptions, c Caller) (version *object.Version, gone bool, err error) {
-	return s.deleteTarget(t, deleteRequest{options: o, caller: c})
+func (s *Service) Delete(t Target, o metav1.DeleteOptions) (version *object.Version, gone bool, err error) {
+	return s.deleteTarget(t, deleteRequest{options: o})
 }
 
 // DeleteInOneStep is like Delete, but an object that can be removed at once is not marked
@@ -43,10 +43,8 @@ func (s *Service) DeleteInOneStep(t Target, o metav1.DeleteOptions) error {
 
 // deleteRequest describes how an object is deleted.
 type deleteRequest struct {
-	options       metav1.DeleteOptions
-	caller        Caller
-	oneStep       bool // do not mark an object that is removed immediately
-	skipAdmission bool // do not show it to the extension
+	options metav1.DeleteOptions
+	oneStep bool // do not mark an object that is removed immediately
 }
 
 func (d deleteRequest) dryRun() bool { return len(d.options.DryRun) > 0 }
@@ -74,9 +72,6 @@ func (s *Service) deleteTarget(t Target, d deleteRequest) (version *object.Versi
 func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.Version, bool, error) {
 	old, o := record.Value, d.options
 	if err := checkDeletePreconditions(t, old.Meta(), o.Preconditions); err != nil {
-		return nil, false, err
-	}
-	if err := s.admitDeletion(t, old, d); err != nil {
 		return nil, false, err
 	}
 	t.Kind = t.Kind.StorageKind()
@@ -307,14 +302,14 @@ func (s *Service) finalizeNamespace(t Target, record *Record, wanted *corev1.Nam
 }
 
 // DeleteCollection deletes all objects that a list returns, and returns them.
-func (s *Service) DeleteCollection(t Target, l ListOptions, o metav1.DeleteOptions, c Caller) (*List, error) {
+func (s *Service) DeleteCollection(t Target, l ListOptions, o metav1.DeleteOptions) (*List, error) {
 	list, err := s.List(t, l)
 	if err != nil {
 		return nil, err
 	}
 	for _, record := range list.Records {
 		t.Namespace, t.Name = record.Key.Namespace, record.Key.Name
-		if _, _, err := s.Delete(t, o, c); err != nil && !apierrors.IsNotFound(err) {
+		if _, _, err := s.Delete(t, o); err != nil && !apierrors.IsNotFound(err) {
 			return nil, err
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 
-	admissionv1 "k8s.io/api/admission/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -29,14 +28,9 @@ func (s *Service) Evict(t Target, e *policyv1.Eviction, o WriteOptions) error {
 	if err != nil {
 		return err
 	}
-	t.Subresource = "eviction"
-	admitted, err := s.runAdmission(t, admissionv1.Create, e, nil, o)
-	if err != nil {
-		return err
-	}
-	d := deleteRequest{skipAdmission: true}
-	if options := admitted.(*policyv1.Eviction).DeleteOptions; options != nil {
-		d.options = *options
+	var d deleteRequest
+	if e.DeleteOptions != nil {
+		d.options = *e.DeleteOptions
 	}
 	if o.DryRun {
 		d.options.DryRun = []string{metav1.DryRunAll}

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"time"
 
-	admissionv1 "k8s.io/api/admission/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -27,11 +26,6 @@ func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Ver
 		return nil, BadRequest("the target of a binding needs a name")
 	}
 	t.Subresource = "binding"
-	admitted, err := s.runAdmission(t, admissionv1.Create, b, nil, o)
-	if err != nil {
-		return nil, err
-	}
-	b = admitted.(*corev1.Binding)
 	return s.Update(t, func(current runtime.Object) (runtime.Object, error) {
 		pod := current.(*corev1.Pod)
 		switch {

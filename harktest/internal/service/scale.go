@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	admissionv1 "k8s.io/api/admission/v1"
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -13,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -95,13 +93,10 @@ func (s *Service) UpdateScale(t Target, change func(*autoscalingv1.Scale) (*auto
 		if err != nil {
 			return nil, err
 		}
-		admitted, err := s.runAdmission(whole, admissionv1.Update, wanted, scale, o)
-		if err != nil {
-			return nil, err
-		}
-		wanted = admitted.(*autoscalingv1.Scale)
-		if wanted.Spec.Replicas < 0 {
-			return nil, invalidError(Target{Kind: &scaleKind}, t.Name, field.ErrorList{field.Invalid(field.NewPath("spec", "replicas"), wanted.Spec.Replicas, "must be greater than or equal to 0")})
+		if t.Kind.CustomResources() == nil { // otherwise the extension checks the whole object
+			if err := invalidError(Target{Kind: &scaleKind}, t.Name, validateReplicas(wanted.Spec.Replicas)); err != nil {
+				return nil, err
+			}
 		}
 		return withReplicas(current, t.Kind.Scale.Spec, wanted)
 	}, o)

@@ -10,8 +10,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -30,6 +32,14 @@ type Options struct {
 	// ShardSelectors selects the objects of lists and watches by shardSelector, which is
 	// ignored by default.
 	ShardSelectors bool
+	// Extension applies the schemas of definitions. It may be nil.
+	Extension Extension
+}
+
+// Extension applies the schemas of definitions; see harktest.Extension.
+type Extension interface {
+	ValidateDefinition(definition, old *unstructured.Unstructured, subresource string) field.ErrorList
+	Define(definition *unstructured.Unstructured) kind.CustomResources
 }
 
 // Service holds the objects of all kinds. It is safe for concurrent use.
@@ -38,8 +48,6 @@ type Service struct {
 	store   *mvcc.Store[*object.Version]
 	options Options
 	decoder *object.Decoder
-	// extension is nil for none.
-	extension Extension
 
 	mu       sync.Mutex // guards the fields below, up to publishing
 	managers map[managerKey]func() (*fieldManager, error)
@@ -185,16 +193,28 @@ func toStorageKind(k *kind.Kind, obj runtime.Object) (runtime.Object, error) {
 	return nil, BadRequest("%v", err)
 }
 
-// fromStorageKind converts a stored object to the kind of a request.
-func fromStorageKind(k *kind.Kind, obj runtime.Object) (runtime.Object, error) {
-	if k.Hub == nil {
-		return obj, nil
-	}
-	seen, err := k.FromHub(obj)
+// toStoredVersion converts an object of kind k to a version that can be stored.
+func toStoredVersion(k *kind.Kind, obj runtime.Object) (*object.Version, error) {
+	stored, err := toStorageKind(k, obj)
 	if err != nil {
-		return nil, apierrors.NewInternalError(err)
+		return nil, err
 	}
-	return seen, nil
+	return object.New(k.StorageKind(), stored), nil
+}
+
+// toPreparedKind converts a request to the kind in which its object is prepared and validated.
+// Custom resources keep the version of the request. Built-in kinds get the stored version.
+func toPreparedKind(t Target, obj runtime.Object) (Target, runtime.Object, error) {
+	if t.Kind.Custom || t.Kind.Hub == nil {
+		return t, obj, nil
+	}
+	obj, err := toStorageKind(t.Kind, obj)
+	if err != nil {
+		return t, nil, err
+	}
+	t.Kind = t.Kind.Hub
+	applyDefaults(t.Kind, obj)
+	return t, obj, nil
 }
 
 // CheckName rejects an object whose name or namespace differs from the target's.

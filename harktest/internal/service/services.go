@@ -214,7 +214,7 @@ func (s *Service) assignClusterIP(svc *corev1.Service) error {
 	switch wanted, err := netip.ParseAddr(svc.Spec.ClusterIP); {
 	case svc.Spec.ClusterIP == "":
 		svc.Spec.ClusterIP = s.nextClusterIP()
-	case err != nil || !wanted.Is4(): // "None", IPv6 or invalid: validation checks it
+	case err != nil || !wanted.Is4(): // "None", IPv6 or invalid: it is stored as it is
 	case !addresses.Contains(wanted):
 		return clusterIPError(svc, fmt.Sprintf("the provided IP (%s) is not in the valid range. The range of valid IPs is %s", wanted, addresses))
 	case s.clusterIPInUse(svc.Spec.ClusterIP):

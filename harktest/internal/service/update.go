@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	admissionv1 "k8s.io/api/admission/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -14,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/internal/mvcc"
 )
@@ -56,34 +54,20 @@ func (s *Service) Put(t Target, obj runtime.Object, o WriteOptions) (version *ob
 
 // tryUpdate makes one attempt. mvcc.ErrConflict asks for a retry.
 func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteOptions) (*object.Version, error) {
-	hub := t
-	hub.Kind = t.Kind.StorageKind()
-	old, err := record.Value.ConvertTo(hub.Kind)
+	old, err := record.Value.ConvertTo(t.Kind)
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
-	current, err := old.ConvertTo(t.Kind)
-	if err != nil {
-		return nil, apierrors.NewInternalError(err)
-	}
-	changed, err := change(current.Copy())
+	next, err := change(old.Copy())
 	if err != nil {
 		return nil, err
 	}
-	// For subresources with their own kind the extension has already seen the
-	// request's object.
-	shown := s.extension != nil && t.requestKind() == t.Kind.GVK
-	var before runtime.Object
-	if shown {
-		before = current.Copy()
-		applyDefaults(t.Kind, changed)
-		if changed, err = s.runMutatingAdmission(t, admissionv1.Update, changed, before, o); err != nil {
-			return nil, err
-		}
-	}
-	next, err := toStorageKind(t.Kind, changed)
+	hub, next, err := toPreparedKind(t, next)
 	if err != nil {
 		return nil, err
+	}
+	if hub.Kind != t.Kind {
+		old = record.Value
 	}
 	tracked := next
 	if t.Subresource == ephemeralPart || t.Subresource == resizePart {
@@ -91,13 +75,8 @@ func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteO
 		tracked = next.DeepCopyObject()
 		applyDefaults(hub.Kind, tracked)
 	}
-	if err := s.prepareUpdate(hub, t.Kind, next, old); err != nil {
+	if err := s.prepareUpdate(hub, next, old, o); err != nil {
 		return nil, err
-	}
-	if shown {
-		if err := s.runValidatingAdmissionStored(t, admissionv1.Update, next, before, o); err != nil {
-			return nil, err
-		}
 	}
 	if t.Subresource != "binding" { // a binding has no field manager
 		if tracked, err = s.trackUpdatedFields(hub, old, tracked, o); err != nil {
@@ -108,12 +87,16 @@ func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteO
 		}
 	}
 	restoreManagedFieldTimes(old.Meta(), next)
-	version := object.New(hub.Kind, next)
+	version, err := toStoredVersion(hub.Kind, next)
+	if err != nil {
+		return nil, err
+	}
+	hub.Kind = hub.Kind.StorageKind()
 	if isReadyForRemoval(version.Meta()) {
 		return s.removeRecord(hub, record, version, o.DryRun)
 	}
-	if isNoOpUpdate(old, version) {
-		return old, nil
+	if isNoOpUpdate(record.Value, version) {
+		return record.Value, nil
 	}
 	return s.commitUpdate(hub, record, version, o.DryRun)
 }
@@ -195,8 +178,8 @@ func restoreManagedFieldTimes(old metav1.Object, next runtime.Object) {
 	m.SetManagedFields(before)
 }
 
-// prepareUpdate completes and checks a new version; sent is the kind of the request.
-func (s *Service) prepareUpdate(t Target, sent *kind.Kind, next runtime.Object, old *object.Version) error {
+// prepareUpdate completes and checks a new version.
+func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Version, o WriteOptions) error {
 	m, err := meta.Accessor(next)
 	if err != nil {
 		return BadRequest("%v", err)
@@ -219,10 +202,7 @@ func (s *Service) prepareUpdate(t Target, sent *kind.Kind, next runtime.Object, 
 	if t.affectsGeneration() && specChanged(t.Kind, next, old.Object()) {
 		m.SetGeneration(old.Meta().GetGeneration() + 1)
 	}
-	if err := invalidError(t, m.GetName(), append(validateUpdate(t, next, m, old), validateCustomResource(sent, next, old)...)); err != nil {
-		return err
-	}
-	return s.admitClaimResize(next, old.Object())
+	return s.validateUpdate(t, next, m, old, o)
 }
 
 // affectsGeneration reports whether an update of the target can increase the

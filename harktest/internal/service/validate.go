@@ -1,39 +1,46 @@
 package service
 
 import (
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
-	autoscalingv2 "k8s.io/api/autoscaling/v2"
-	batchv1 "k8s.io/api/batch/v1"
-	corev1 "k8s.io/api/core/v1"
-	networkingv1 "k8s.io/api/networking/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
-	schedulingv1 "k8s.io/api/scheduling/v1"
-	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/api/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
+	utilvalidation "k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
+var metadataPath = field.NewPath("metadata")
+
+// validateCreate checks a new object.
+func (s *Service) validateCreate(t Target, obj runtime.Object, m metav1.Object, o WriteOptions) error {
+	errs := s.validateContent(t, obj, nil, o)
+	if len(errs) == 0 { // otherwise an extension has reported the errors of the metadata
+		errs = validation.ValidateObjectMetaAccessor(m, t.Kind.Namespaced, nameValidator(t.Kind), metadataPath)
+	}
+	return invalidError(t, m.GetName(), errs)
+}
+
+// validateUpdate checks an object that replaces old.
+func (s *Service) validateUpdate(t Target, next runtime.Object, m metav1.Object, old *object.Version, o WriteOptions) error {
+	return invalidError(t, m.GetName(), slices.Concat(
+		validation.ValidateObjectMetaAccessor(m, t.Kind.Namespaced, validatePathSegment, metadataPath),
+		validation.ValidateObjectMetaAccessorUpdate(m, old.Meta(), metadataPath),
+		s.validateContent(t, next, old.Object(), o),
+	))
+}
+
 // nameValidator returns the validation function for a kind's names.
 func nameValidator(k *kind.Kind) validation.ValidateNameFunc {
 	switch {
-	case k.StorageName() == "namespaces":
-		return validation.NameIsDNSLabel
-	case k.StorageName() == "services":
+	case k.StorageName() == "namespaces", k.StorageName() == "services":
 		return validation.NameIsDNSLabel
 	case k.GVK.Group == "rbac.authorization.k8s.io", k.GVK.Group == "policy":
 		return validatePathSegment
@@ -48,239 +55,86 @@ func validatePathSegment(name string, prefix bool) []string {
 	return content.IsPathSegmentName(name)
 }
 
-func validateCreate(k *kind.Kind, obj runtime.Object, m metav1.Object) field.ErrorList {
-	errs := validateMeta(k, m)
-	if definition, ok := obj.(*unstructured.Unstructured); ok && k.StorageName() == crdStorage {
-		errs = append(errs, validateDefinitionName(definition)...)
-		errs = append(errs, validateSpec(obj)...)
-		return append(errs, validateDefinitionStoredVersions(definition)...)
-	}
-	errs = append(errs, validateSpec(obj)...)
-	switch o := obj.(type) {
-	case *corev1.Pod:
-		errs = append(errs, validateNewPod(&o.Spec, field.NewPath("spec"))...)
-	case *batchv1.CronJob:
-		if len(o.Name) > maxCronJobName {
-			errs = append(errs, field.Invalid(field.NewPath("metadata", "name"), o.Name, fmt.Sprintf("must be no more than %d characters", maxCronJobName)))
+// validateContent asks the extension about definitions and custom resources. Of other
+// objects it rejects only those that the server cannot work with. old may be nil.
+func (s *Service) validateContent(t Target, obj, old runtime.Object, o WriteOptions) field.ErrorList {
+	switch obj := obj.(type) {
+	case *appsv1.Deployment:
+		return validateReplicas(*obj.Spec.Replicas)
+	case *appsv1.ReplicaSet:
+		return validateReplicas(*obj.Spec.Replicas)
+	case *unstructured.Unstructured:
+		before, _ := old.(*unstructured.Unstructured)
+		if t.Kind.StorageName() == crdStorage {
+			return s.validateDefinition(obj, before, t.Subresource)
 		}
-	case *batchv1.Job:
-		errs = append(errs, validateGeneratedJobSelector(o)...)
+		if custom := t.Kind.CustomResources(); custom != nil {
+			warnings, errs := custom.Validate(obj, before, t.Subresource)
+			o.warn(warnings...)
+			return errs
+		}
+	}
+	return nil
+}
+
+// validateReplicas rejects a number of pods that no controller can reach.
+func validateReplicas(replicas int32) field.ErrorList {
+	return validation.ValidateNonnegativeField(int64(replicas), field.NewPath("spec", "replicas"))
+}
+
+// validateDefinition checks a definition by the extension. Without one, it checks only that the
+// definition can be served. old may be nil.
+func (s *Service) validateDefinition(next, old *unstructured.Unstructured, subresource string) field.ErrorList {
+	d, err := readDefinition(next)
+	if err != nil {
+		return field.ErrorList{field.Invalid(nil, field.OmitValueType{}, err.Error())}
+	}
+	if s.options.Extension != nil {
+		return s.options.Extension.ValidateDefinition(next, old, subresource)
+	}
+	errs := d.validateServable()
+	if old == nil {
+		return errs
+	}
+	// Stored objects have the scope in their key, and contain the kind.
+	if before, err := readDefinition(old); err == nil && before.Status.isConditionTrue(conditionEstablished) {
+		errs = append(errs, validation.ValidateImmutableField(d.Spec.Scope, before.Spec.Scope, field.NewPath("spec", "scope"))...)
+		errs = append(errs, validation.ValidateImmutableField(d.Spec.Names.Kind, before.Spec.Names.Kind, field.NewPath("spec", "names", "kind"))...)
 	}
 	return errs
 }
 
-// maxCronJobName leaves space for the names of the jobs.
-const maxCronJobName = 52
-
-func validateMeta(k *kind.Kind, m metav1.Object) field.ErrorList {
-	path := field.NewPath("metadata")
-	errs := validation.ValidateObjectMetaAccessor(m, k.Namespaced, nameValidator(k), path)
-	if k.IsUnstructured() {
-		return errs
-	}
-	standard := []string{string(corev1.FinalizerKubernetes), metav1.FinalizerOrphanDependents, metav1.FinalizerDeleteDependents}
-	for i, name := range m.GetFinalizers() {
-		if !strings.Contains(name, "/") && !slices.Contains(standard, name) {
-			errs = append(errs, field.Invalid(path.Child("finalizers").Index(i), name, "name is neither a standard finalizer name nor is it fully qualified"))
-		}
-	}
-	return errs
-}
-
-func validateUpdate(t Target, next runtime.Object, m metav1.Object, old *object.Version) field.ErrorList {
-	path := field.NewPath("metadata")
-	errs := validateMeta(t.Kind, m)
-	errs = append(errs, validation.ValidateObjectMetaAccessorUpdate(m, old.Meta(), path)...)
-	switch t.Subresource {
-	case "":
-	case ephemeralPart, resizePart:
-		return append(errs, validatePodSubresourceUpdate(t.Subresource, next.(*corev1.Pod), old.Object().(*corev1.Pod))...)
-	case "status":
-		return append(errs, validateStatus(next, old.Object())...)
-	default:
-		return errs
-	}
-	errs = append(errs, validateSpec(next)...)
-	return append(errs, validateImmutableByKind(next, old.Object())...)
-}
-
-// validateSpec finds the most common mistakes, which would leave an object without
-// effect.
-func validateSpec(obj runtime.Object) field.ErrorList {
+// validateServable checks the fields from which the paths and the storage of a kind follow.
+func (d *definition) validateServable() field.ErrorList {
+	var errs field.ErrorList
 	spec := field.NewPath("spec")
-	switch o := obj.(type) {
-	case *corev1.Pod:
-		return validatePodSpec(&o.Spec, spec)
-	case *appsv1.Deployment:
-		return validateDeployment(&o.Spec, spec)
-	case *appsv1.ReplicaSet:
-		return validateWorkload(o.Spec.Replicas, o.Spec.Selector, &o.Spec.Template, spec)
-	case *appsv1.StatefulSet:
-		return validateWorkload(o.Spec.Replicas, o.Spec.Selector, withClaimVolumes(&o.Spec), spec)
-	case *appsv1.DaemonSet:
-		return validateWorkload(nil, o.Spec.Selector, &o.Spec.Template, spec)
-	case *batchv1.Job:
-		return validateJob(&o.Spec, spec)
-	case *batchv1.CronJob:
-		return validateCronJob(&o.Spec, spec)
-	case *autoscalingv2.HorizontalPodAutoscaler:
-		return validateAutoscaler(&o.Spec, spec)
-	case *corev1.Event:
-		return validateEvent(o)
-	case *corev1.Secret:
-		return validateSecret(o)
-	case *corev1.Service:
-		return validateService(o, spec)
-	case *corev1.ConfigMap:
-		return validateConfigMap(o)
-	case *unstructured.Unstructured:
-		if o.GroupVersionKind().GroupKind() == definitionKind {
-			return validateDefinition(o)
+	checkLabel := func(path *field.Path, name string) {
+		for _, problem := range utilvalidation.IsDNS1035Label(strings.ToLower(name)) {
+			errs = append(errs, field.Invalid(path, name, problem))
 		}
 	}
-	return validateOtherKinds(obj)
-}
-
-func validateWorkload(replicas *int32, selector *metav1.LabelSelector, template *corev1.PodTemplateSpec, spec *field.Path) field.ErrorList {
-	var errs field.ErrorList
-	if replicas != nil {
-		errs = append(errs, validation.ValidateNonnegativeField(int64(*replicas), spec.Child("replicas"))...)
+	if d.Metadata.Name != d.Spec.Names.Plural+"."+d.Spec.Group {
+		errs = append(errs, field.Invalid(metadataPath.Child("name"), d.Metadata.Name, `must be spec.names.plural+"."+spec.group`))
 	}
-	if selector == nil { // which selects nothing
-		errs = append(errs, field.Required(spec.Child("selector"), ""),
-			field.Invalid(spec.Child("template", "metadata", "labels"), template.Labels, "`selector` does not match template `labels`"))
-	} else {
-		errs = append(errs, metavalidation.ValidateLabelSelector(selector, metavalidation.LabelSelectorValidationOptions{}, spec.Child("selector"))...)
-		errs = append(errs, validateSelectorAndTemplate(selector, template, spec)...)
+	checkLabel(spec.Child("names", "plural"), d.Spec.Names.Plural)
+	checkLabel(spec.Child("names", "kind"), d.Spec.Names.Kind)
+	if scopes := []string{"Cluster", "Namespaced"}; !slices.Contains(scopes, d.Spec.Scope) {
+		errs = append(errs, field.NotSupported(spec.Child("scope"), d.Spec.Scope, scopes))
 	}
-	errs = append(errs, metavalidation.ValidateLabels(template.Labels, spec.Child("template", "labels"))...)
-	pods := spec.Child("template", "spec")
-	errs = append(errs, validatePodSpec(&template.Spec, pods)...)
-	if policy := template.Spec.RestartPolicy; policy == corev1.RestartPolicyOnFailure || policy == corev1.RestartPolicyNever {
-		errs = append(errs, field.NotSupported(pods.Child("restartPolicy"), policy, []corev1.RestartPolicy{corev1.RestartPolicyAlways}))
+	var names, stored []string
+	for i, v := range d.Spec.Versions {
+		path := spec.Child("versions").Index(i).Child("name")
+		checkLabel(path, v.Name)
+		if slices.Contains(names, v.Name) {
+			errs = append(errs, field.Duplicate(path, v.Name))
+		}
+		names = append(names, v.Name)
+		if v.Storage {
+			stored = append(stored, v.Name)
+		}
+	}
+	if len(stored) != 1 {
+		errs = append(errs, field.Invalid(spec.Child("versions"), stored, "must have exactly one version marked as storage version"))
 	}
 	return errs
 }
-
-func validateSelectorAndTemplate(selector *metav1.LabelSelector, template *corev1.PodTemplateSpec, spec *field.Path) field.ErrorList {
-	parsed, err := metav1.LabelSelectorAsSelector(selector)
-	switch {
-	case err != nil:
-		return field.ErrorList{field.Invalid(spec.Child("selector"), selector, "invalid label selector")}
-	case parsed.Empty():
-		return field.ErrorList{field.Invalid(spec.Child("selector"), selector, "empty selector is invalid for deployment")}
-	case !parsed.Matches(labels.Set(template.Labels)):
-		return field.ErrorList{field.Invalid(spec.Child("template", "metadata", "labels"), template.Labels, "`selector` does not match template `labels`")}
-	}
-	return nil
-}
-
-// validateImmutableByKind checks what may not change.
-func validateImmutableByKind(next, old runtime.Object) field.ErrorList {
-	switch o := next.(type) {
-	case *unstructured.Unstructured:
-		if o.GroupVersionKind().GroupKind() == definitionKind {
-			return validateDefinitionChange(o, old.(*unstructured.Unstructured))
-		}
-	case *corev1.Pod:
-		return validatePodChange(o, old.(*corev1.Pod))
-	case *appsv1.Deployment:
-		return validation.ValidateImmutableField(o.Spec.Selector, old.(*appsv1.Deployment).Spec.Selector, field.NewPath("spec", "selector"))
-	case *appsv1.ReplicaSet:
-		return validation.ValidateImmutableField(o.Spec.Selector, old.(*appsv1.ReplicaSet).Spec.Selector, field.NewPath("spec", "selector"))
-	case *appsv1.DaemonSet:
-		return validation.ValidateImmutableField(o.Spec.Selector, old.(*appsv1.DaemonSet).Spec.Selector, field.NewPath("spec", "selector"))
-	case *appsv1.StatefulSet:
-		return validateStatefulSetChange(&o.Spec, &old.(*appsv1.StatefulSet).Spec)
-	case *corev1.Node:
-		if id := old.(*corev1.Node).Spec.ProviderID; id != "" && o.Spec.ProviderID != id {
-			return field.ErrorList{field.Invalid(field.NewPath("spec", "providerID"), nil, "field cannot be modified once set")}
-		}
-	case *appsv1.ControllerRevision:
-		return validation.ValidateImmutableField(o.Data, old.(*appsv1.ControllerRevision).Data, field.NewPath("data"))
-	case *batchv1.Job:
-		return validateJobChange(o, old.(*batchv1.Job))
-	case *corev1.Service:
-		return validateServiceChange(&o.Spec, &old.(*corev1.Service).Spec)
-	case *corev1.PersistentVolume:
-		return validateVolumeChange(&o.Spec, &old.(*corev1.PersistentVolume).Spec)
-	case *corev1.PersistentVolumeClaim:
-		return validateClaimChange(o, old.(*corev1.PersistentVolumeClaim))
-	case *networkingv1.IngressClass:
-		return validation.ValidateImmutableField(o.Spec.Controller, old.(*networkingv1.IngressClass).Spec.Controller, field.NewPath("spec", "controller"))
-	case *schedulingv1.PriorityClass:
-		if o.Value != old.(*schedulingv1.PriorityClass).Value {
-			return field.ErrorList{field.Forbidden(field.NewPath("value"), "may not be changed in an update.")}
-		}
-	case *rbacv1.RoleBinding:
-		return validateRoleRef(o.RoleRef, old.(*rbacv1.RoleBinding).RoleRef)
-	case *rbacv1.ClusterRoleBinding:
-		return validateRoleRef(o.RoleRef, old.(*rbacv1.ClusterRoleBinding).RoleRef)
-	case *storagev1.StorageClass:
-		return validateStorageClassChange(o, old.(*storagev1.StorageClass))
-	case *corev1.ConfigMap:
-		before := old.(*corev1.ConfigMap)
-		errs := validateImmutable(before.Immutable, "immutable", o.Immutable, before.Immutable)
-		errs = append(errs, validateImmutable(before.Immutable, "data", o.Data, before.Data)...)
-		return append(errs, validateImmutable(before.Immutable, "binaryData", o.BinaryData, before.BinaryData)...)
-	case *corev1.Secret:
-		before := old.(*corev1.Secret)
-		errs := validation.ValidateImmutableField(o.Type, before.Type, field.NewPath("type"))
-		errs = append(errs, validateImmutable(before.Immutable, "immutable", o.Immutable, before.Immutable)...)
-		return append(errs, validateImmutable(before.Immutable, "data", o.Data, before.Data)...)
-	}
-	return nil
-}
-
-func validateRoleRef(next, old rbacv1.RoleRef) field.ErrorList {
-	return validation.ValidateImmutableField(next, old, field.NewPath("roleRef"))
-}
-
-func validateStorageClassChange(next, old *storagev1.StorageClass) field.ErrorList {
-	var errs field.ErrorList
-	fixed := func(name string, next, old any) {
-		if !equality.Semantic.DeepEqual(next, old) {
-			errs = append(errs, field.Forbidden(field.NewPath(name), "updates to "+name+" are forbidden."))
-		}
-	}
-	fixed("parameters", next.Parameters, old.Parameters)
-	fixed("provisioner", next.Provisioner, old.Provisioner)
-	fixed("reclaimPolicy", next.ReclaimPolicy, old.ReclaimPolicy)
-	return append(errs, validation.ValidateImmutableField(next.VolumeBindingMode, old.VolumeBindingMode, field.NewPath("volumeBindingMode"))...)
-}
-
-func validateImmutable(immutable *bool, name string, next, old any) field.ErrorList {
-	if immutable == nil || !*immutable || equality.Semantic.DeepEqual(next, old) {
-		return nil
-	}
-	return field.ErrorList{field.Forbidden(field.NewPath(name), "field is immutable when `immutable` is set")}
-}
-
-// validatePodChange rejects changes of a pod's immutable fields.
-func validatePodChange(next, old *corev1.Pod) field.ErrorList {
-	path := field.NewPath("spec")
-	if len(next.Spec.Containers) != len(old.Spec.Containers) {
-		return field.ErrorList{field.Forbidden(path.Child("containers"), "pod updates may not add or remove containers")}
-	}
-	allowed := next.Spec.DeepCopy()
-	for i := range allowed.Containers {
-		allowed.Containers[i].Image = old.Spec.Containers[i].Image
-	}
-	for i := range min(len(allowed.InitContainers), len(old.Spec.InitContainers)) {
-		allowed.InitContainers[i].Image = old.Spec.InitContainers[i].Image
-	}
-	allowed.ActiveDeadlineSeconds = old.Spec.ActiveDeadlineSeconds
-	allowed.Tolerations = old.Spec.Tolerations
-	allowed.SchedulingGates = old.Spec.SchedulingGates
-	allowed.EphemeralContainers = old.Spec.EphemeralContainers
-	allowed.TerminationGracePeriodSeconds = old.Spec.TerminationGracePeriodSeconds
-	if equality.Semantic.DeepEqual(*allowed, old.Spec) {
-		return nil
-	}
-	return field.ErrorList{field.Forbidden(path, fmt.Sprintf("pod updates may not change fields other than %s",
-		"`spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,"+
-			"`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)"))}
-}
-
-// sortedKeys gives errors a stable order.
-func sortedKeys[K ~string, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
