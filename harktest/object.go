@@ -154,9 +154,7 @@ func (s *Server) update(ctx context.Context, obj Object, subresource string) err
 		if err != nil {
 			return nil, err
 		}
-		return s.service.Update(t, func(runtime.Object) (runtime.Object, error) {
-			return wanted.DeepCopyObject(), nil
-		}, service.WriteOptions{Manager: directManager})
+		return s.service.Replace(t, wanted, service.WriteOptions{Manager: directManager})
 	})
 }
 

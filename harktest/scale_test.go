@@ -17,7 +17,7 @@ func TestScaleIsAppliedAsOtherObjectsAre(t *testing.T) {
 		code        int
 		want        string // part of the response
 	}{
-		{"?fieldManager=f", "apiVersion: autoscaling/v1\nkind: Scale\nspec:\n  replicas: 2\n", 200, `"replicas":2`},
+		{"?fieldManager=f&force=true", "apiVersion: autoscaling/v1\nkind: Scale\nspec:\n  replicas: 2\n", 200, `"replicas":2`},
 		{"?fieldManager=f", "apiVersion: autoscaling/v1\nkind: Scale\nmetadata: {name: web, namespace: default}\nspec: {replicas: 3}\n", 200, `"replicas":3`},
 		{"?fieldManager=f", `{"apiVersion":"autoscaling/v1","kind":"Scale","spec":{"replicas":4}}`, 200, `"replicas":4`},
 		{"?fieldManager=f", "a: [", 400, "error encoding patch: yaml: line 1: did not find expected node content"},

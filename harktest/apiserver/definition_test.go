@@ -288,6 +288,10 @@ schema: {openAPIV3Schema: {type: object, properties: {spec: {type: object, prope
 	if _, err := client.Resource(crds).Update(ctx, crd, metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
 	}
+	// The stored object gets the default of version 2 only when it is written in that version.
+	if err := apply("v2", "two"); err != nil {
+		t.Fatal(err)
+	}
 	// The first manager has applied the object in version 1, which does not have the field sleeves.
 	if err := apply("v2", "two"); err == nil || !strings.Contains(err.Error(), ".spec.sleeves: field not declared in schema") {
 		t.Errorf("Apply = %v; want an error for the field sleeves", err)

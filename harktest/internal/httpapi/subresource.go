@@ -10,7 +10,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest/internal/service"
 )
@@ -30,8 +29,6 @@ func (h *Handler) serveSubresource(w http.ResponseWriter, r *http.Request, info 
 		return h.serveEviction(w, r, t)
 	case sub.Name == "log":
 		return h.serveLog(w, r, t)
-	case sub.Name == "finalize":
-		return h.serveFinalize(w, r, t)
 	case info.Verb == "get":
 		return h.serveGet(w, r, t)
 	case info.Verb == "update":
@@ -51,32 +48,19 @@ func (h *Handler) serveScale(w http.ResponseWriter, r *http.Request, info Reques
 var scaleGVK = autoscalingv1.SchemeGroupVersion.WithKind("Scale")
 
 func (h *Handler) getOrUpdateScale(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target) (*autoscalingv1.Scale, error) {
-	if info.Verb == "get" {
-		version, err := h.service.Get(t)
-		if err != nil {
-			return nil, err
-		}
-		return service.ScaleOf(t.Kind, version)
-	}
-	o, err := parseWriteOptions(w, r)
-	if err != nil {
-		return nil, err
-	}
-	if info.Verb == "patch" {
+	switch info.Verb {
+	case "get":
+		return h.service.GetScale(t)
+	case "patch":
 		p, o, err := readPatch(w, r, t.Kind)
 		if err != nil {
 			return nil, err
 		}
-		if p.Type == types.ApplyYAMLPatchType {
-			return h.service.ApplyScale(t, p.Data, o)
-		}
-		return h.service.UpdateScale(t, func(current *autoscalingv1.Scale) (*autoscalingv1.Scale, error) {
-			patched, err := h.service.PatchObject(scaleGVK, current, p)
-			if err != nil {
-				return nil, err
-			}
-			return castObject[*autoscalingv1.Scale](patched, "Scale")
-		}, o)
+		return h.service.PatchScale(t, p, o)
+	}
+	o, err := parseWriteOptions(w, r)
+	if err != nil {
+		return nil, err
 	}
 	wanted, err := readAs[*autoscalingv1.Scale](h, w, r, scaleGVK)
 	if err == nil {
@@ -85,7 +69,7 @@ func (h *Handler) getOrUpdateScale(w http.ResponseWriter, r *http.Request, info 
 	if err != nil {
 		return nil, err
 	}
-	return h.service.UpdateScale(t, func(*autoscalingv1.Scale) (*autoscalingv1.Scale, error) { return wanted, nil }, o)
+	return h.service.ReplaceScale(t, wanted, o)
 }
 
 // readAs reads the body as an object of a built-in kind, whose Go type is T.
@@ -153,16 +137,4 @@ func (h *Handler) serveLog(w http.ResponseWriter, r *http.Request, t service.Tar
 	w.Header().Set("Content-Type", "text/plain")
 	w.WriteHeader(http.StatusOK)
 	return nil
-}
-
-func (h *Handler) serveFinalize(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	obj, o, err := h.readUpdate(w, r, t)
-	if err != nil {
-		return err
-	}
-	version, err := h.service.FinalizeNamespace(t, obj, o)
-	if err != nil {
-		return err
-	}
-	return h.writeStoredObject(w, r, http.StatusOK, t.Kind, version)
 }

@@ -83,24 +83,29 @@ func (k *Kind) CustomResources() CustomResources {
 	return k.Handler()
 }
 
-// PruneAndDefault prunes and defaults an object by its definition, and returns an error for
-// each field that it has removed. Without a handler it only sets defaults.
-func (k *Kind) PruneAndDefault(obj runtime.Object) []error {
+// Prune removes the fields of a custom resource that its schema lacks, and returns an error for
+// each. Without a handler it does nothing.
+func (k *Kind) Prune(obj runtime.Object) (unknown []error) {
 	u, ok := obj.(*unstructured.Unstructured)
-	custom := k.CustomResources()
-	if !ok {
-		return nil
+	if custom := k.CustomResources(); ok && custom != nil {
+		for _, path := range custom.Prune(u) {
+			unknown = append(unknown, fmt.Errorf("unknown field %q", path))
+		}
 	}
-	if custom == nil {
-		setSchemaDefaults(u.Object, k.Schema)
-		return nil
-	}
-	var unknown []error
-	for _, path := range custom.Prune(u) {
-		unknown = append(unknown, fmt.Errorf("unknown field %q", path))
-	}
-	custom.Default(u)
 	return unknown
+}
+
+// SetSchemaDefaults sets the defaults of a custom resource.
+func (k *Kind) SetSchemaDefaults(obj runtime.Object) {
+	u, ok := obj.(*unstructured.Unstructured)
+	if !ok {
+		return
+	}
+	if custom := k.CustomResources(); custom != nil {
+		custom.Default(u)
+	} else {
+		setSchemaDefaults(u.Object, k.Schema)
+	}
 }
 
 // setSchemaDefaults sets the missing fields of a JSON value that have a default in an OpenAPI schema.

@@ -128,6 +128,12 @@ func (r *Registry) All() []*Kind {
 	return slices.Clone(r.order)
 }
 
+// VersionsOf returns the kinds that share their stored objects with k.
+func (r *Registry) VersionsOf(k *Kind) []*Kind {
+	name := k.StorageName()
+	return slices.DeleteFunc(r.All(), func(other *Kind) bool { return other.StorageName() != name })
+}
+
 // ChangeCount counts the calls that changed the registry.
 func (r *Registry) ChangeCount() uint64 {
 	r.mu.RLock()

@@ -130,21 +130,21 @@ func (d *Decoder) Decode(body []byte, mediaType string, gvk schema.GroupVersionK
 	if wrong := CheckMeta(obj); wrong != nil {
 		return nil, decodeError(wrong, actual, gvk, body)
 	}
-	if err = d.pruneAndDefault(obj, gvk, err); err != nil && v.Strict {
+	if err = d.prune(obj, gvk, err); err != nil && v.Strict {
 		return nil, decodeError(err, actual, gvk, body)
 	}
 	v.WarnAbout(err)
 	return checkUnstructured(obj)
 }
 
-// pruneAndDefault prunes and defaults a custom resource. strict is an error about unknown
-// or duplicate fields, or nil. complete returns it with the pruned fields added.
-func (d *Decoder) pruneAndDefault(obj runtime.Object, gvk schema.GroupVersionKind, strict error) error {
+// prune prunes a custom resource. strict is an error about unknown
+// or duplicate fields, or nil. prune returns it with the pruned fields added.
+func (d *Decoder) prune(obj runtime.Object, gvk schema.GroupVersionKind, strict error) error {
 	k := d.kinds.ByKind(gvk)
 	if k == nil {
 		return strict
 	}
-	unknown := k.PruneAndDefault(obj)
+	unknown := k.Prune(obj)
 	if len(unknown) == 0 {
 		return strict
 	}
@@ -180,7 +180,7 @@ func (d *Decoder) DecodePatched(body []byte, gvk schema.GroupVersionKind) (obj r
 	if wrong := CheckMeta(obj); wrong != nil {
 		return nil, nil, wrong
 	}
-	return obj, d.pruneAndDefault(obj, gvk, err), nil
+	return obj, d.prune(obj, gvk, err), nil
 }
 
 // DecodeDeleteOptions reads the body of a delete. Its errors have the decoder's text.

@@ -141,10 +141,10 @@ func (v *Version) Labels() labels.Set { return v.meta.GetLabels() }
 // Fields returns the fields that a field selector can name.
 func (v *Version) Fields() fields.Set { return v.fields() }
 
-// isStoredAs reports whether kind k is the kind of the stored object. A newer
-// definition may have replaced that kind under the same name, with another schema.
+// isStoredAs reports whether readers of kind k get the stored object as it is. The handler of a
+// custom resource prunes and defaults it for each version of the definition.
 func (v *Version) isStoredAs(k *kind.Kind) bool {
-	return k == v.kind || k.FromHub == nil || k.GVK == v.kind.GVK && k.CustomResources() == nil
+	return k.FromHub == nil || k.GVK == v.kind.GVK && k.CustomResources() == nil
 }
 
 // ConvertTo returns the version converted to another kind of the same storage. Each

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/managedfields"
 	"k8s.io/client-go/applyconfigurations"
 	"k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 	"sigs.k8s.io/yaml"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
@@ -45,51 +46,69 @@ func (s *Service) fieldManager(t Target) (*fieldManager, error) {
 }
 
 func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
-	c := fieldManagerScheme{kinds: kinds, custom: t.Kind.CustomResources()}
-	gv := t.Kind.GVK.GroupVersion()
-	if scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() {
-		types := applyconfigurations.NewTypeConverter(scheme.Scheme)
-		return managedfields.NewDefaultFieldManager(types, c, c, c, t.Kind.GVK, gv, t.Subresource, nil)
-	}
-	types := managedfields.NewDeducedTypeConverter()
-	if c.custom != nil {
-		if known := c.custom.TypeConverter(); known != nil {
-			types = known
+	c := fieldManagerScheme{kinds: kinds, kind: t.Kind}
+	ignored := map[fieldpath.APIVersion]*fieldpath.Set{}
+	for _, k := range kinds.VersionsOf(t.Kind) {
+		// The main endpoint of a custom resource knows only its own version, as in the API.
+		if k.GVK == t.Kind.GVK || !k.Custom || t.Subresource != "" {
+			ignored[fieldpath.APIVersion(k.GVK.GroupVersion().String())] = ignoredFields(k, t.Subresource)
 		}
 	}
-	return managedfields.NewDefaultCRDFieldManager(types, c, c, c, t.Kind.GVK, gv, t.Subresource, nil)
+	create, types := managedfields.NewDefaultCRDFieldManager, managedfields.NewDeducedTypeConverter()
+	switch custom := t.Kind.CustomResources(); {
+	case custom != nil:
+		types = cmp.Or(custom.TypeConverter(), types)
+	case scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() && t.Kind != scaleKind: // client-go has no schema of Scale
+		create, types = managedfields.NewDefaultFieldManager, applyconfigurations.NewTypeConverter(scheme.Scheme)
+	}
+	return create(types, c, c, c, t.Kind.GVK, t.Kind.GVK.GroupVersion(), t.Subresource, fieldpath.NewExcludeFilterSetMap(ignored))
 }
 
-// fieldManagerScheme is the part of a scheme that a field manager needs. A stored built-in
-// kind has one version, so only custom resources are converted to other versions: to those
-// that managers have used.
+// fieldManagerScheme is the part of a scheme that the field manager of a kind needs.
 type fieldManagerScheme struct {
-	kinds  *kind.Registry
-	custom kind.CustomResources // nil for none
+	kinds *kind.Registry
+	kind  *kind.Kind
 }
 
-// ConvertToVersion implements runtime.ObjectConvertor.
-func (c fieldManagerScheme) ConvertToVersion(in runtime.Object, gv runtime.GroupVersioner) (runtime.Object, error) {
-	u, ok := in.(*unstructured.Unstructured)
-	if !ok {
-		return in, nil
+// ConvertToVersion implements runtime.ObjectConvertor. The field manager converts objects
+// to the versions that their managers have used.
+func (c fieldManagerScheme) ConvertToVersion(in runtime.Object, target runtime.GroupVersioner) (runtime.Object, error) {
+	from := in.GetObjectKind().GroupVersionKind()
+	to := target.(schema.GroupVersion).WithKind(from.Kind)
+	u, isUnstructured := in.(*unstructured.Unstructured)
+	if isUnstructured && c.kind.IsUnstructured() {
+		if from == to {
+			return in, nil
+		}
+		return convertCustomResource(c.kind, u.DeepCopy(), to.Version)
 	}
-	if version, ok := gv.(schema.GroupVersion); ok && c.custom != nil && version != u.GroupVersionKind().GroupVersion() {
-		return c.custom.Convert(u.DeepCopy(), version.Version)
+	source, destination := c.kindOf(from), c.kindOf(to)
+	if source == nil || destination == nil {
+		return nil, runtime.NewNotRegisteredErrForKind(kind.SchemeName, to)
 	}
-	k := c.kinds.ByKind(u.GroupVersionKind())
-	if k == nil {
-		return nil, runtime.NewNotRegisteredErrForKind(kind.SchemeName, u.GroupVersionKind())
+	var err error
+	if isUnstructured {
+		in = source.New()
+		err = runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, in)
 	}
-	if k.IsUnstructured() {
-		return in, nil
+	if err == nil && source != destination {
+		if in, err = toStorageKind(source, in); err == nil && destination.Hub != nil {
+			in, err = destination.FromHub(in)
+		}
 	}
-	out := k.New()
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, out); err != nil {
+	if err != nil {
 		return nil, err
 	}
-	out.GetObjectKind().SetGroupVersionKind(k.GVK)
-	return out, nil
+	in.GetObjectKind().SetGroupVersionKind(to)
+	return in, nil
+}
+
+// kindOf returns a version of the manager's kind, or nil.
+func (c fieldManagerScheme) kindOf(gvk schema.GroupVersionKind) *kind.Kind {
+	if gvk == c.kind.GVK {
+		return c.kind
+	}
+	return c.kinds.ByKind(gvk)
 }
 
 // Convert implements runtime.ObjectConvertor.
@@ -103,87 +122,43 @@ func (c fieldManagerScheme) ConvertFieldLabel(gvk schema.GroupVersionKind, label
 }
 
 // Default implements runtime.ObjectDefaulter.
-func (c fieldManagerScheme) Default(in runtime.Object) {
-	if k := c.kinds.ByObject(in); k != nil { // otherwise it is no longer served
-		applyDefaults(k, in)
-	}
-}
+func (c fieldManagerScheme) Default(in runtime.Object) { applyDefaults(c.kind, in) }
 
 // New implements runtime.ObjectCreater.
-func (c fieldManagerScheme) New(gvk schema.GroupVersionKind) (runtime.Object, error) {
-	obj, err := c.kinds.New(gvk)
-	if err == nil {
-		obj.GetObjectKind().SetGroupVersionKind(gvk)
-	}
-	return obj, err
+func (c fieldManagerScheme) New(schema.GroupVersionKind) (runtime.Object, error) {
+	return emptyObject(c.kind), nil
 }
 
-// trackCreatedFields records who owns the fields of a new object.
-func (s *Service) trackCreatedFields(t Target, obj runtime.Object, o WriteOptions) (runtime.Object, error) {
-	if o.applied {
-		return obj, nil
-	}
-	if !s.options.TrackFields {
-		return clearManagedFields(obj), nil
-	}
-	m, err := s.fieldManager(t)
-	if err != nil {
-		return nil, apierrors.NewInternalError(err)
-	}
-	empty, err := fieldManagerScheme{kinds: s.kinds}.New(t.Kind.GVK)
-	if err != nil {
-		return nil, apierrors.NewInternalError(err)
-	}
-	obj.GetObjectKind().SetGroupVersionKind(t.Kind.GVK)
-	return m.UpdateNoErrors(empty, clearManagedFields(obj), o.Manager), nil
+// emptyObject returns an object that has only apiVersion and kind.
+func emptyObject(k *kind.Kind) runtime.Object {
+	obj := k.New()
+	obj.GetObjectKind().SetGroupVersionKind(k.GVK)
+	return obj
 }
 
-// trackUpdatedFields records the owners of changed fields, for an object that has
-// managedFields.
-func (s *Service) trackUpdatedFields(t Target, old *object.Version, next runtime.Object, o WriteOptions) (runtime.Object, error) {
-	if o.applied {
+// defaultAndTrack prunes and defaults the object of a request. Then it makes the request's manager
+// the owner of the fields that differ from old, which is nil for a new object.
+func (s *Service) defaultAndTrack(t Target, old *object.Version, next runtime.Object, o WriteOptions) (runtime.Object, error) {
+	if o.tracked {
 		return next, nil
 	}
-	if !s.options.TrackFields && len(old.Meta().GetManagedFields()) == 0 {
-		return clearManagedFields(next), nil
+	t.Kind.Prune(next)
+	applyDefaults(t.Kind, next)
+	if !s.options.TrackFields && (old == nil || len(old.Meta().GetManagedFields()) == 0) {
+		metadataOf(next).SetManagedFields(nil)
+		return next, nil
 	}
 	m, err := s.fieldManager(t)
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
-	live := old.Copy()
-	if t.Subresource == "" && t.Kind.Status {
-		restoreField(live, next, "status") // its changes come from the server, not from the manager
+	live := t.Kind.New()
+	if old != nil {
+		live = old.Copy()
 	}
 	live.GetObjectKind().SetGroupVersionKind(t.Kind.GVK)
 	next.GetObjectKind().SetGroupVersionKind(t.Kind.GVK)
-	tracked := m.UpdateNoErrors(live, next, o.Manager)
-	if t.Subresource == "scale" {
-		clearScaleManagerTimestamps(tracked)
-	}
-	return tracked, nil
-}
-
-// clearScaleManagerTimestamps removes the times of fields set by scaling, as the API does.
-func clearScaleManagerTimestamps(obj runtime.Object) {
-	m, err := meta.Accessor(obj)
-	if err != nil {
-		return
-	}
-	fields := m.GetManagedFields()
-	for i := range fields {
-		if fields[i].Subresource == "scale" {
-			fields[i].Time = nil
-		}
-	}
-	m.SetManagedFields(fields)
-}
-
-func clearManagedFields(obj runtime.Object) runtime.Object {
-	if m, err := meta.Accessor(obj); err == nil && len(m.GetManagedFields()) > 0 {
-		m.SetManagedFields(nil)
-	}
-	return obj
+	return m.UpdateNoErrors(live, next, o.Manager), nil
 }
 
 // Apply is a server-side apply. It creates the object, or merges the manager's
@@ -193,10 +168,7 @@ func (s *Service) Apply(t Target, body []byte, o WriteOptions) (version *object.
 	if err != nil {
 		return nil, false, err
 	}
-	if t.Kind.ToHub != nil {
-		return nil, false, BadRequest("apply of %s is served in version %s only", t.Kind.Plural, t.Kind.StorageKind().GVK.GroupVersion())
-	}
-	o.applied = true
+	o.tracked = true
 	for {
 		version, created, err = s.apply(t, wanted, o)
 		if !errors.Is(err, mvcc.ErrConflict) && !(created && apierrors.IsAlreadyExists(err)) {
@@ -218,7 +190,7 @@ func parseApplyBody(t Target, body []byte, o WriteOptions) (*unstructured.Unstru
 	switch {
 	case o.Manager == "":
 		return nil, BadRequest("PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is required for apply patch")
-	case wanted.GroupVersionKind() != t.Kind.GVK && t.Subresource != "scale":
+	case wanted.GroupVersionKind() != t.Kind.GVK:
 		return nil, BadRequest("invalid object type: %v", wanted.GroupVersionKind())
 	case wanted.GetName() != "" && wanted.GetName() != t.Name:
 		return nil, BadRequest("the name of the object (%s) does not match the name on the URL (%s)", wanted.GetName(), t.Name)
@@ -255,18 +227,11 @@ func (s *Service) apply(t Target, wanted *unstructured.Unstructured, o WriteOpti
 }
 
 func (s *Service) createByApply(t Target, m *fieldManager, wanted *unstructured.Unstructured, o WriteOptions) (*object.Version, error) {
-	empty, err := fieldManagerScheme{kinds: s.kinds}.New(t.Kind.GVK)
-	if err != nil {
-		return nil, apierrors.NewInternalError(err)
-	}
-	obj, err := m.Apply(empty, wanted.DeepCopy(), o.Manager, o.Force)
+	obj, err := m.Apply(emptyObject(t.Kind), wanted.DeepCopy(), o.Manager, o.Force)
 	if err != nil {
 		return nil, err
 	}
-	accessor, err := meta.Accessor(obj)
-	if err != nil {
-		return nil, fmt.Errorf("service: apply made no object: %w", err)
-	}
+	accessor := metadataOf(obj)
 	if accessor.GetName() == "" {
 		return nil, CheckName(obj, t)
 	}

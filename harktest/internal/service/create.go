@@ -2,9 +2,12 @@ package service
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -29,7 +32,7 @@ type WriteOptions struct {
 	// Warn sends a warning to the client. It may be nil.
 	Warn func(warning string)
 
-	applied bool // a field manager has seen the object already
+	tracked bool // the object has its defaults and managedFields already
 }
 
 func (o WriteOptions) warn(warnings ...string) {
@@ -54,6 +57,7 @@ func (s *Service) Create(t Target, obj runtime.Object, o WriteOptions) (*object.
 	if err != nil {
 		return nil, BadRequest("%v", err)
 	}
+	deduplicateOwners(m, o)
 	if m.GetGenerateName() == "" {
 		return s.tryCreate(t, obj, o)
 	}
@@ -74,7 +78,7 @@ func (s *Service) Create(t Target, obj runtime.Object, o WriteOptions) (*object.
 func (s *Service) CreateNamespaces(names ...string) error {
 	for _, name := range names {
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
-		if _, err := s.Create(Target{Kind: s.kinds.ByObject(namespace)}, namespace, WriteOptions{applied: true}); err != nil {
+		if _, err := s.Create(Target{Kind: s.kinds.ByObject(namespace)}, namespace, WriteOptions{tracked: true}); err != nil {
 			return err
 		}
 	}
@@ -89,35 +93,23 @@ func conflictingName(err error) string {
 
 // tryCreate is Create with one attempt at a name.
 func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
-	t, obj, err := toPreparedKind(t, obj)
-	if err != nil {
+	if err := s.checkNamespaceForCreate(t, metadataOf(obj)); err != nil {
 		return nil, err
 	}
-	accessor, err := meta.Accessor(obj)
-	if err != nil {
-		return nil, BadRequest("%v", err)
-	}
-	if err := s.checkNamespaceForCreate(t, accessor); err != nil {
-		return nil, err
-	}
-	var sent runtime.Object
-	if t.Kind.StorageName() == "nodes" { // a kubelet sends the status with the new node
-		sent = obj.DeepCopyObject()
-		applyDefaults(t.Kind, sent)
-	}
-	sanitizeAndDefault(t.Kind, obj, accessor)
+	clearSystemMetadata(metadataOf(obj))
 	// The client owns the fields that it sends and their defaults, not the fields
 	// that the server adds later.
-	if obj, err = s.trackCreatedFields(t, obj, o); err != nil {
+	obj, err := s.defaultAndTrack(t, nil, obj, o)
+	if err != nil {
+		return nil, err
+	}
+	if t, obj, err = toPreparedKind(t, obj); err != nil {
 		return nil, err
 	}
 	s.applyAdmissionDefaults(obj)
-	if accessor, err = meta.Accessor(obj); err != nil {
-		return nil, apierrors.NewInternalError(err)
-	}
-	setSystemMetadata(t.Kind, accessor)
-	if sent != nil {
-		restoreField(obj, sent, "status")
+	setSystemMetadata(t.Kind, metadataOf(obj))
+	if t.Kind.Status && t.Kind.StorageName() != "nodes" { // a kubelet sends the status with the new node
+		clearStatus(obj)
 	}
 	if svc, ok := obj.(*corev1.Service); ok && svc.Spec.ClusterIP != "" && svc.Spec.ClusterIP != corev1.ClusterIPNone {
 		if !s.reserveClusterIP(svc.Spec.ClusterIP) {
@@ -128,7 +120,7 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if err := s.prepareForCreate(t, obj); err != nil {
 		return nil, err
 	}
-	if err := s.validateCreate(t, obj, accessor, o); err != nil {
+	if err := s.validateCreate(t, obj, o); err != nil {
 		return nil, err
 	}
 	return s.commitNew(t, obj, o)
@@ -215,17 +207,36 @@ func setOrCheckNamespace(t Target, m metav1.Object) error {
 // with its suffix of five characters is a valid label.
 const generatedLength = 58
 
-// sanitizeAndDefault removes the fields that clients cannot set, and applies defaults.
-func sanitizeAndDefault(k *kind.Kind, obj runtime.Object, m metav1.Object) {
+// clearSystemMetadata removes the metadata that clients cannot set.
+func clearSystemMetadata(m metav1.Object) {
 	m.SetUID("")
 	m.SetCreationTimestamp(metav1.Time{})
 	m.SetDeletionTimestamp(nil)
 	m.SetDeletionGracePeriodSeconds(nil)
 	m.SetSelfLink("")
-	if k.Status {
-		clearStatus(obj)
+}
+
+// deduplicateOwners removes repeated owner references, and warns the client.
+func deduplicateOwners(m metav1.Object, o WriteOptions) {
+	var unique []metav1.OwnerReference
+	var repeated []string
+	for _, ref := range m.GetOwnerReferences() {
+		if slices.ContainsFunc(unique, func(other metav1.OwnerReference) bool { return equality.Semantic.DeepEqual(ref, other) }) {
+			repeated = append(repeated, string(ref.UID))
+		} else {
+			unique = append(unique, ref)
+		}
 	}
-	applyDefaults(k, obj)
+	if len(repeated) == 0 {
+		return
+	}
+	m.SetOwnerReferences(unique)
+	when := ""
+	if o.tracked { // the API looks at the result of a patch only after its webhooks
+		when = " after mutating admission happens"
+	}
+	o.warn(".metadata.ownerReferences contains duplicate entries" + when + "; API server dedups owner references in 1.20+, and may reject such " +
+		"requests as early as 1.24; please fix your requests; duplicate UID(s) observed: " + strings.Join(repeated, ", ")) // the API's words
 }
 
 // setSystemMetadata sets the UID, creation time, generated name and generation of a new

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	appsv1 "k8s.io/api/apps/v1"
+	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -45,7 +46,7 @@ func applyDefaults(k *kind.Kind, obj runtime.Object) {
 	if k.IsUnstructured() {
 		obj.GetObjectKind().SetGroupVersionKind(k.GVK)
 	}
-	k.PruneAndDefault(obj)
+	k.SetSchemaDefaults(obj)
 	switch o := obj.(type) {
 	case *corev1.Pod:
 		defaultPod(o)
@@ -111,6 +112,8 @@ func defaultWorkload(obj runtime.Object) {
 		defaultJob(o)
 	case *autoscalingv2.HorizontalPodAutoscaler:
 		defaultAutoscaler(o)
+	case *autoscalingv1.HorizontalPodAutoscaler:
+		setDefaultPointer(&o.Spec.MinReplicas, 1)
 	case *discoveryv1.EndpointSlice:
 		for i := range o.Ports {
 			setDefaultPointer(&o.Ports[i].Name, "")

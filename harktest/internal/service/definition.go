@@ -187,9 +187,9 @@ func (d *definition) servedKinds(handler func() kind.CustomResources) []*kind.Ki
 	for i, v := range versions {
 		k := d.kindForVersion(v)
 		k.Handler = handler
-		k.FromHub = versionConverter(k) // also of the first: objects may be stored as another version
+		k.FromHub = storageReader(k) // also of the first: objects may be stored as another version
 		if i > 0 {
-			k.Hub, k.ToHub = kinds[0], versionConverter(kinds[0])
+			k.Hub, k.ToHub = kinds[0], storageWriter(kinds[0])
 		}
 		if v.Served || v.Storage {
 			kinds = append(kinds, k)
@@ -249,29 +249,47 @@ func (d *definition) deprecationWarning(v definitionVersion) string {
 	return warning
 }
 
-// versionConverter converts custom resources to another version: with the definition's
-// handler or, for the strategy None, by changing apiVersion.
-func versionConverter(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
+// storageReader returns a function that converts stored custom resources to kind k. As in the
+// API, they get the defaults of the version in which they are stored, not those of k.
+func storageReader(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
 	return func(obj runtime.Object) (runtime.Object, error) {
-		u, ok := obj.(*unstructured.Unstructured)
-		if !ok {
-			return nil, fmt.Errorf("service: a custom resource of type %T", obj)
-		}
-		out := u.DeepCopy()
+		u := obj.DeepCopyObject().(*unstructured.Unstructured)
 		if custom := k.CustomResources(); custom != nil {
-			custom.Prune(out)
-			custom.Default(out)
-			if out.GroupVersionKind() != k.GVK {
-				converted, err := custom.Convert(out, k.GVK.Version)
-				if err != nil {
-					return nil, err
-				}
-				custom.Prune(converted)
-				custom.Default(converted)
-				return converted, nil
-			}
+			custom.Prune(u)
+			custom.Default(u)
 		}
-		out.SetGroupVersionKind(k.GVK)
-		return out, nil
+		return convertAndPrune(k, u)
 	}
+}
+
+// storageWriter returns a function that converts custom resources to the storage kind k.
+func storageWriter(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
+	return func(obj runtime.Object) (runtime.Object, error) {
+		stored, err := convertAndPrune(k, obj.DeepCopyObject().(*unstructured.Unstructured))
+		if err == nil && k.CustomResources() == nil { // only a handler sets defaults for readers
+			k.SetSchemaDefaults(stored)
+		}
+		return stored, err
+	}
+}
+
+func convertAndPrune(k *kind.Kind, u *unstructured.Unstructured) (runtime.Object, error) {
+	if u.GroupVersionKind() == k.GVK {
+		return u, nil
+	}
+	converted, err := convertCustomResource(k, u, k.GVK.Version)
+	if err == nil {
+		k.Prune(converted)
+	}
+	return converted, err
+}
+
+// convertCustomResource converts u to a version of kind k: with the definition's handler, or else
+// by changing apiVersion. It may change u.
+func convertCustomResource(k *kind.Kind, u *unstructured.Unstructured, version string) (runtime.Object, error) {
+	if custom := k.CustomResources(); custom != nil {
+		return custom.Convert(u, version)
+	}
+	u.SetGroupVersionKind(k.GVK.GroupKind().WithVersion(version))
+	return u, nil
 }

@@ -13,6 +13,7 @@ import (
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/internal/mvcc"
@@ -70,11 +71,17 @@ func (s *Service) deleteTarget(t Target, d deleteRequest) (version *object.Versi
 }
 
 func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.Version, bool, error) {
-	old, o := record.Value, d.options
+	if !t.Kind.Custom {
+		t.Kind = t.Kind.StorageKind()
+	}
+	old, err := record.Value.ConvertTo(t.Kind)
+	if err != nil {
+		return nil, false, apierrors.NewInternalError(err)
+	}
+	o := d.options
 	if err := checkDeletePreconditions(t, old.Meta(), o.Preconditions); err != nil {
 		return nil, false, err
 	}
-	t.Kind = t.Kind.StorageKind()
 	next := object.New(t.Kind, old.Copy())
 	m := next.Meta()
 	if definition, ok := next.Object().(*unstructured.Unstructured); ok && t.Kind.StorageName() == crdStorage && m.GetDeletionTimestamp() == nil {
@@ -98,10 +105,7 @@ func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.
 		version, err := s.removeRecord(t, record, next, d.dryRun())
 		return version, true, err
 	}
-	if !gone && isNoOpUpdate(old, next) {
-		return old, false, nil
-	}
-	version, err := s.commitUpdate(t, record, next, d.dryRun())
+	version, err := s.storeIfChanged(t, record, next.Object(), d.dryRun())
 	if err != nil || !gone || d.dryRun() {
 		return version, gone, err
 	}
@@ -136,7 +140,7 @@ func (s *Service) removeRecord(t Target, record *Record, answer *object.Version,
 // commitRemoval deletes a record and returns its last version, which has the deletion's
 // resourceVersion.
 func (s *Service) commitRemoval(t Target, record *Record) (*object.Version, error) {
-	last := object.New(t.Kind, record.Value.Copy())
+	last := object.New(record.Value.Kind(), record.Value.Copy())
 	err := s.commit(t, storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Expect: record.Version, Value: last, Delete: true})
 	if err != nil {
 		return nil, err
@@ -256,49 +260,17 @@ func propagationFinalizers(m metav1.Object, o metav1.DeleteOptions) []string {
 	if want != "" {
 		finalizers = append(finalizers, want)
 	}
+	if sets.New(finalizers...).Equal(sets.New(m.GetFinalizers()...)) {
+		return m.GetFinalizers() // in their order
+	}
 	return finalizers
 }
 
 // FinalizeNamespace replaces a namespace's spec.finalizers. A namespace that is
 // being deleted is removed with its last finalizer.
 func (s *Service) FinalizeNamespace(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
-	wanted, ok := obj.(*corev1.Namespace)
-	if !ok {
-		return nil, BadRequest("a Namespace is needed")
-	}
 	t.Subresource = "finalize"
-	for {
-		record := s.store.Get("namespaces", t.Key())
-		if record == nil {
-			return nil, t.notFoundError()
-		}
-		version, err := s.finalizeNamespace(t, record, wanted, o)
-		if !errors.Is(err, mvcc.ErrConflict) {
-			return version, err
-		}
-	}
-}
-
-func (s *Service) finalizeNamespace(t Target, record *Record, wanted *corev1.Namespace, o WriteOptions) (*object.Version, error) {
-	if err := checkUpdatePreconditions(t, wanted, record.Value.Meta()); err != nil {
-		return nil, err
-	}
-	old := record.Value
-	namespace := wanted.DeepCopy()
-	namespace.Status = old.Copy().(*corev1.Namespace).Status
-	applyDefaults(t.Kind, namespace)
-	namespace.ResourceVersion = old.Meta().GetResourceVersion()
-	restoreSystemMetadata(namespace, old.Meta())
-	tracked, err := s.trackUpdatedFields(t, old, namespace, o)
-	if err != nil {
-		return nil, err
-	}
-	next := object.New(t.Kind, tracked)
-	namespace = tracked.(*corev1.Namespace)
-	if namespace.DeletionTimestamp != nil && len(namespace.Spec.Finalizers)+len(namespace.Finalizers) == 0 {
-		return s.removeRecord(t, record, next, o.DryRun)
-	}
-	return s.commitUpdate(t, record, next, o.DryRun)
+	return s.Replace(t, obj, o)
 }
 
 // DeleteCollection deletes all objects that a list returns, and returns them.

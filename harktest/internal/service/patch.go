@@ -45,7 +45,7 @@ type Patch struct {
 // Patch changes an object by a JSON, merge or strategic merge patch.
 func (s *Service) Patch(t Target, p Patch, o WriteOptions) (*object.Version, error) {
 	return s.Update(t, func(current runtime.Object) (runtime.Object, error) {
-		next, err := s.PatchObject(t.Kind.GVK, current, p)
+		next, err := s.patchObject(t.Kind.GVK, current, p)
 		if err != nil {
 			return nil, err
 		}
@@ -53,8 +53,8 @@ func (s *Service) Patch(t Target, p Patch, o WriteOptions) (*object.Version, err
 	}, o)
 }
 
-// PatchObject returns a patched object of a kind.
-func (s *Service) PatchObject(gvk schema.GroupVersionKind, current runtime.Object, p Patch) (runtime.Object, error) {
+// patchObject returns a patched object of a kind.
+func (s *Service) patchObject(gvk schema.GroupVersionKind, current runtime.Object, p Patch) (runtime.Object, error) {
 	current.GetObjectKind().SetGroupVersionKind(gvk)
 	before, err := json.Marshal(current)
 	if err != nil {

@@ -25,7 +25,7 @@ func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Ver
 	if b.Target.Name == "" {
 		return nil, BadRequest("the target of a binding needs a name")
 	}
-	t.Subresource = "binding"
+	t.Subresource, o.tracked = "binding", true // a binding has no field manager
 	return s.Update(t, func(current runtime.Object) (runtime.Object, error) {
 		pod := current.(*corev1.Pod)
 		switch {

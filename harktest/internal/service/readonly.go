@@ -8,9 +8,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
@@ -39,7 +40,7 @@ func restoreReadOnlyFields(t Target, next, old runtime.Object) {
 		restoreOutsideSubresource(t.Subresource, next.(*corev1.Pod), old.(*corev1.Pod))
 	case t.Subresource == "approval":
 		restoreAllFieldsExcept(next, old, "status")
-	case t.Subresource == "" && t.Kind.Status:
+	case t.Subresource == "" && t.Kind.Status, t.Subresource == "finalize":
 		restoreField(next, old, "status")
 	}
 	if namespace, ok := next.(*corev1.Namespace); ok && t.Subresource == "" {
@@ -61,28 +62,54 @@ func defaultStatus(next, old runtime.Object) {
 	}
 }
 
-// restoreStatusMetadata restores the metadata that an update of the status cannot
-// change: all of it for custom resources, part of it for other kinds.
+// statusKeepsMetadata reports whether an update of the status ignores all metadata. Most
+// older kinds accept metadata together with a status.
+func statusKeepsMetadata(k *kind.Kind) bool {
+	switch k.GVK.Group {
+	case "", "apps", "autoscaling", "batch", "policy":
+		return k.Custom
+	}
+	return k.Custom || k.Plural != "ingresses" && k.Plural != "certificatesigningrequests"
+}
+
+// restoreStatusMetadata restores the metadata that an update of the status cannot change.
 func restoreStatusMetadata(k *kind.Kind, next, old runtime.Object) {
-	m, err := meta.Accessor(next)
-	if err != nil {
-		return
-	}
-	from, err := meta.Accessor(old)
-	if err != nil {
-		return
-	}
-	if k.GVK.Group == "apps" || k.Custom {
+	m, from := metadataOf(next), metadataOf(old)
+	switch {
+	case k.Custom:
+		m.SetUID(from.GetUID())
+		m.SetGenerateName(from.GetGenerateName())
+		m.SetDeletionGracePeriodSeconds(from.GetDeletionGracePeriodSeconds())
+		metav1.ResetObjectMetaForStatus(m, from)
+	case statusKeepsMetadata(k):
+		metav1.ResetObjectMetaForStatus(m, from)
+	case k.StorageName() == "deployments.apps":
 		m.SetLabels(from.GetLabels())
-	}
-	if k.Custom || k.StorageName() == "pods" {
+	case k.StorageName() == "pods":
 		m.SetDeletionTimestamp(from.GetDeletionTimestamp())
+		m.SetOwnerReferences(from.GetOwnerReferences())
 	}
-	if k.Custom {
-		m.SetAnnotations(from.GetAnnotations())
-		m.SetFinalizers(from.GetFinalizers())
+}
+
+// ignoredFields returns the fields that restoreReadOnlyFields restores. A manager does not become
+// their owner by sending them.
+func ignoredFields(k *kind.Kind, subresource string) *fieldpath.Set {
+	path := fieldpath.MakePathOrDie
+	switch {
+	case !k.Status:
+		return fieldpath.NewSet()
+	case subresource == "approval":
+		return fieldpath.NewSet(path("spec"))
+	case subresource != "status":
+		return fieldpath.NewSet(path("status"))
+	case statusKeepsMetadata(k):
+		return fieldpath.NewSet(path("spec"), path("metadata"))
+	case k.StorageName() == "deployments.apps":
+		return fieldpath.NewSet(path("spec"), path("metadata", "labels"))
+	case k.StorageName() == "pods":
+		return fieldpath.NewSet(path("spec"), path("metadata", "deletionTimestamp"), path("metadata", "ownerReferences"))
 	}
-	m.SetOwnerReferences(from.GetOwnerReferences())
+	return fieldpath.NewSet(path("spec"))
 }
 
 func restoreField(next, old runtime.Object, part string) {

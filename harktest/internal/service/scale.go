@@ -1,29 +1,56 @@
 package service
 
 import (
-	"encoding/json"
+	"cmp"
 	"fmt"
+	"math"
 	"strings"
 
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/managedfields"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// ScaleOf returns the scale subresource of a version of an object.
-func ScaleOf(k *kind.Kind, v *object.Version) (*autoscalingv1.Scale, error) {
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(v.Object())
+// GetScale returns the scale subresource of an object.
+func (s *Service) GetScale(t Target) (*autoscalingv1.Scale, error) {
+	version, err := s.Get(t)
 	if err != nil {
 		return nil, err
 	}
-	m := v.Meta()
+	scale, err := scaleOfVersion(t.Kind, version)
+	if err == nil && scale.Spec.Replicas == noReplicas {
+		return nil, apierrors.NewInternalError(fmt.Errorf("the spec replicas field %q does not exist", "."+t.Kind.Scale.Spec))
+	}
+	return scale, err
+}
+
+// noReplicas is the number of replicas of a custom resource that lacks the field, as in the API.
+const noReplicas = math.MinInt32
+
+func scaleOfVersion(k *kind.Kind, v *object.Version) (*autoscalingv1.Scale, error) {
+	obj, err := v.ObjectAs(k)
+	if err != nil {
+		return nil, apierrors.NewInternalError(err)
+	}
+	return scaleOf(k, obj)
+}
+
+// scaleOf returns the scale subresource of an object of kind k.
+func scaleOf(k *kind.Kind, obj runtime.Object) (*autoscalingv1.Scale, error) {
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(obj)
+	if err != nil {
+		return nil, err
+	}
+	m := metadataOf(obj)
 	scale := &autoscalingv1.Scale{
 		TypeMeta: metav1.TypeMeta{APIVersion: "autoscaling/v1", Kind: "Scale"},
 		ObjectMeta: metav1.ObjectMeta{
@@ -32,6 +59,9 @@ func ScaleOf(k *kind.Kind, v *object.Version) (*autoscalingv1.Scale, error) {
 		},
 	}
 	scale.Spec.Replicas = int32At(fields, k.Scale.Spec)
+	if _, found := kind.Lookup(fields, k.Scale.Spec); !found && k.IsUnstructured() {
+		scale.Spec.Replicas = noReplicas
+	}
 	scale.Status.Replicas = int32At(fields, k.Scale.Status)
 	scale.Status.Selector, err = selectorText(fields, k.Scale.Selector)
 	return scale, err
@@ -79,80 +109,124 @@ func selectorText(fields map[string]any, path string) (string, error) {
 	return "", nil
 }
 
-// UpdateScale changes the number of replicas through the scale subresource. change
-// gets the current scale and returns the new one.
-func (s *Service) UpdateScale(t Target, change func(*autoscalingv1.Scale) (*autoscalingv1.Scale, error), o WriteOptions) (*autoscalingv1.Scale, error) {
-	whole := t
-	whole.Subresource = "scale"
-	version, err := s.Update(whole, func(current runtime.Object) (runtime.Object, error) {
-		scale, err := ScaleOf(t.Kind, object.New(t.Kind.StorageKind(), current.DeepCopyObject()))
-		if err != nil {
-			return nil, err
-		}
-		wanted, err := change(scale.DeepCopy())
-		if err != nil {
-			return nil, err
-		}
-		if t.Kind.CustomResources() == nil { // otherwise the extension checks the whole object
-			if err := invalidError(Target{Kind: &scaleKind}, t.Name, validateReplicas(wanted.Spec.Replicas)); err != nil {
-				return nil, err
-			}
-		}
-		return withReplicas(current, t.Kind.Scale.Spec, wanted)
-	}, o)
-	if err != nil {
-		return nil, err
-	}
-	return ScaleOf(t.Kind, version)
+// scaleKind is the kind of the scale subresource's objects.
+var scaleKind = func() *kind.Kind {
+	k := &kind.Kind{GVK: autoscalingv1.SchemeGroupVersion.WithKind("Scale"), Namespaced: true}
+	k.SetType(&autoscalingv1.Scale{})
+	return k
+}()
+
+// scaleTarget returns the target for the Scale object of t.
+func (t Target) scaleTarget() Target {
+	return Target{Kind: scaleKind, Namespace: t.Namespace, Name: t.Name, Subresource: "scale"}
 }
 
-// ApplyScale is a server-side apply to the scale subresource. The owner of
-// spec.replicas is recorded as for an update, without a check for conflicts.
-func (s *Service) ApplyScale(t Target, body []byte, o WriteOptions) (*autoscalingv1.Scale, error) {
-	of := Target{Kind: &scaleKind, Namespace: t.Namespace, Name: t.Name}
-	wanted, err := parseApplyBody(of, body, o)
+// ReplaceScale sets the number of replicas to that of the client's Scale.
+func (s *Service) ReplaceScale(t Target, wanted runtime.Object, o WriteOptions) (*autoscalingv1.Scale, error) {
+	return s.updateScale(t, func(current runtime.Object) (runtime.Object, error) {
+		return wanted.DeepCopyObject(), t.checkUID(metadataOf(wanted).GetUID(), metadataOf(current).GetUID())
+	}, o)
+}
+
+// PatchScale changes the number of replicas by a patch of any type.
+func (s *Service) PatchScale(t Target, p Patch, o WriteOptions) (*autoscalingv1.Scale, error) {
+	if p.Type != types.ApplyYAMLPatchType {
+		return s.updateScale(t, func(current runtime.Object) (runtime.Object, error) { return s.patchObject(scaleKind.GVK, current, p) }, o)
+	}
+	wanted, err := parseApplyBody(t.scaleTarget(), p.Data, o)
 	if err != nil {
 		return nil, err
 	}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(wanted.Object, &autoscalingv1.Scale{}, true); err != nil {
 		return nil, fmt.Errorf("failed to create typed patch object (/; %v): %w", scaleKind.GVK, err) // 500, as the API answers it
 	}
-	data, err := wanted.MarshalJSON()
+	m, err := s.fieldManager(t.scaleTarget())
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
-	return s.UpdateScale(t, func(current *autoscalingv1.Scale) (*autoscalingv1.Scale, error) {
-		return current, json.Unmarshal(data, current) // fields that are not applied stay
+	o.tracked = true
+	return s.updateScale(t, func(current runtime.Object) (runtime.Object, error) {
+		return m.Apply(current, wanted.DeepCopy(), o.Manager, o.Force)
 	}, o)
 }
 
-var scaleKind = kind.Kind{GVK: autoscalingv1.SchemeGroupVersion.WithKind("Scale"), Namespaced: true}
+// updateScale updates an object by a change of its Scale.
+func (s *Service) updateScale(t Target, change Transform, o WriteOptions) (*autoscalingv1.Scale, error) {
+	whole := o
+	whole.tracked = true
+	version, err := s.Update(t, func(current runtime.Object) (runtime.Object, error) {
+		return s.changeReplicas(t, current, change, o)
+	}, whole)
+	if err != nil {
+		return nil, err
+	}
+	return scaleOfVersion(t.Kind, version)
+}
 
-// withReplicas returns the object with the scale's number of replicas and
-// preconditions.
-func withReplicas(current runtime.Object, path string, wanted *autoscalingv1.Scale) (runtime.Object, error) {
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(current)
+// changeReplicas applies a change of its Scale to an object. The Scale has the owners of the
+// object's replicas meanwhile, so that an apply finds conflicts.
+func (s *Service) changeReplicas(t Target, obj runtime.Object, change Transform, o WriteOptions) (runtime.Object, error) {
+	owners := managedfields.NewScaleHandler(metadataOf(obj).GetManagedFields(), t.Kind.GVK.GroupVersion(), s.replicasPaths(t.Kind))
+	old, err := scaleOf(t.Kind, obj)
+	if err == nil {
+		old.ManagedFields, err = owners.ToSubresource()
+	}
 	if err != nil {
 		return nil, err
 	}
-	if err := unstructured.SetNestedField(fields, int64(wanted.Spec.Replicas), strings.Split(path, ".")...); err != nil {
-		return nil, BadRequest("%v", err)
+	changed, err := change(old.DeepCopy())
+	if err == nil {
+		changed, err = s.defaultAndTrack(t.scaleTarget(), object.New(scaleKind, old), changed, o)
 	}
-	next := current
-	if u, ok := current.(*unstructured.Unstructured); ok {
+	if err != nil {
+		return nil, err
+	}
+	scale := changed.(*autoscalingv1.Scale)
+	if scale.Spec.Replicas == noReplicas {
+		return nil, BadRequest("the spec replicas field %q cannot be empty", "."+t.Kind.Scale.Spec)
+	}
+	if t.Kind.CustomResources() == nil { // otherwise the extension checks the whole object
+		if err := invalidError(t.scaleTarget(), t.Name, validateReplicas(scale.Spec.Replicas)); err != nil {
+			return nil, err
+		}
+	}
+	if err := setReplicas(obj, t.Kind.Scale.Spec, scale.Spec.Replicas); err != nil {
+		return nil, err
+	}
+	m := metadataOf(obj)
+	m.SetResourceVersion(cmp.Or(scale.ResourceVersion, m.GetResourceVersion()))
+	entries, err := owners.ToParent(scale.ManagedFields)
+	m.SetManagedFields(entries)
+	return obj, err
+}
+
+// replicasPaths returns the path of the replicas in each version of a kind.
+func (s *Service) replicasPaths(k *kind.Kind) managedfields.ResourcePathMappings {
+	paths := managedfields.ResourcePathMappings{}
+	for _, version := range append(s.kinds.VersionsOf(k), k) { // k may have been replaced meanwhile
+		var path fieldpath.Path
+		if version.Scale != nil {
+			for name := range strings.SplitSeq(version.Scale.Spec, ".") {
+				path = append(path, fieldpath.PathElement{FieldName: &name})
+			}
+		}
+		paths[version.GVK.GroupVersion().String()] = path
+	}
+	return paths
+}
+
+// setReplicas sets the field of an object at a path such as "spec.replicas".
+func setReplicas(obj runtime.Object, path string, replicas int32) error {
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(obj)
+	if err != nil {
+		return err
+	}
+	if err := unstructured.SetNestedField(fields, int64(replicas), strings.Split(path, ".")...); err != nil {
+		return err
+	}
+	if u, ok := obj.(*unstructured.Unstructured); ok {
 		u.Object = fields
-	} else if err := runtime.DefaultUnstructuredConverter.FromUnstructured(fields, next); err != nil {
-		return nil, err
+		return nil
 	}
-	m, err := meta.Accessor(next)
-	if err != nil {
-		return nil, err
-	}
-	if wanted.ResourceVersion != "" {
-		m.SetResourceVersion(wanted.ResourceVersion)
-	}
-	if wanted.UID != "" {
-		m.SetUID(wanted.UID)
-	}
-	return next, nil
+	return runtime.DefaultUnstructuredConverter.FromUnstructured(fields, obj)
 }

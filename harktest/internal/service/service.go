@@ -99,15 +99,6 @@ func (t Target) kindConflictError(err error) error {
 	return apierrors.NewConflict(kind, t.Name, err)
 }
 
-// requestKind returns the kind of the objects that clients send. Some subresources have a
-// kind of their own.
-func (t Target) requestKind() schema.GroupVersionKind {
-	if sub := t.Kind.Subresource(t.Subresource); sub != nil {
-		return sub.GVK
-	}
-	return t.Kind.GVK
-}
-
 // ErrModified is the API's error for an update of an old version.
 var ErrModified = errors.New("the object has been modified; please apply your changes to the latest version and try again")
 
@@ -177,6 +168,9 @@ func GenericStatusError(code int, message string) error {
 func unprocessableError(message string) error {
 	return GenericStatusError(http.StatusUnprocessableEntity, message)
 }
+
+// metadataOf returns the metadata of an object of a served kind.
+func metadataOf(obj runtime.Object) metav1.Object { return obj.(metav1.Object) }
 
 // toStorageKind converts obj from the kind of a request to the stored kind.
 func toStorageKind(k *kind.Kind, obj runtime.Object) (runtime.Object, error) {

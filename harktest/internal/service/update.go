@@ -2,15 +2,17 @@ package service
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -37,14 +39,27 @@ func (s *Service) Update(t Target, change Transform, o WriteOptions) (*object.Ve
 	}
 }
 
-// Put replaces an object with the client's version. For some kinds it creates a
+// Replace replaces an object with the client's version. If that has a UID, it must be the
+// current one.
+func (s *Service) Replace(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
+	deduplicateOwners(metadataOf(obj), o)
+	return s.Update(t, func(current runtime.Object) (runtime.Object, error) {
+		return obj.DeepCopyObject(), t.checkUID(metadataOf(obj).GetUID(), metadataOf(current).GetUID())
+	}, o)
+}
+
+// Put is like Replace, but for some kinds it creates a
 // missing object; created reports that.
 func (s *Service) Put(t Target, obj runtime.Object, o WriteOptions) (version *object.Version, created bool, err error) {
 	for {
-		version, err = s.Update(t, func(runtime.Object) (runtime.Object, error) { return obj.DeepCopyObject(), nil }, o)
+		version, err = s.Replace(t, obj, o)
 		if t.Subresource != "" || !t.Kind.CreatedByUpdate() || !apierrors.IsNotFound(err) {
 			return version, false, err
 		}
+		if err := t.checkUID(metadataOf(obj).GetUID(), ""); err != nil {
+			return nil, false, err
+		}
+		metadataOf(obj).SetResourceVersion("") // the API ignores it if there is no object
 		version, err = s.Create(t, obj.DeepCopyObject(), o)
 		if !apierrors.IsAlreadyExists(err) {
 			return version, true, err
@@ -53,6 +68,9 @@ func (s *Service) Put(t Target, obj runtime.Object, o WriteOptions) (version *ob
 }
 
 // tryUpdate makes one attempt. mvcc.ErrConflict asks for a retry.
+//
+// The steps have the order of k8s.io/apiserver. Defaults and managedFields come first, in the
+// version of the request. Then the server restores and sets its own fields, and validates.
 func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteOptions) (*object.Version, error) {
 	old, err := record.Value.ConvertTo(t.Kind)
 	if err != nil {
@@ -62,57 +80,45 @@ func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteO
 	if err != nil {
 		return nil, err
 	}
-	hub, next, err := toPreparedKind(t, next)
+	if err := setOrCheckNamespace(t, metadataOf(next)); err != nil {
+		return nil, err
+	}
+	if next, err = s.defaultAndTrack(t, old, next, o); err != nil {
+		return nil, err
+	}
+	o.tracked = true
+	deduplicateOwners(metadataOf(next), o)
+	prepared, next, err := toPreparedKind(t, next)
 	if err != nil {
 		return nil, err
 	}
-	if hub.Kind != t.Kind {
-		old = record.Value
+	if prepared.Kind != t.Kind {
+		t, old = prepared, record.Value
 	}
-	tracked := next
-	if t.Subresource == ephemeralPart || t.Subresource == resizePart {
-		// A manager owns every field that it sends, even if the field is ignored.
-		tracked = next.DeepCopyObject()
-		applyDefaults(hub.Kind, tracked)
-	}
-	if err := s.prepareUpdate(hub, next, old, o); err != nil {
+	if err := s.prepareUpdate(t, next, old); err != nil {
 		return nil, err
 	}
-	if t.Subresource != "binding" { // a binding has no field manager
-		if tracked, err = s.trackUpdatedFields(hub, old, tracked, o); err != nil {
-			return nil, err
-		}
-		if next, err = withManagedFieldsOf(next, tracked); err != nil {
-			return nil, err
-		}
+	if err := s.validateUpdate(t, next, old, o); err != nil {
+		return nil, err
 	}
-	restoreManagedFieldTimes(old.Meta(), next)
-	version, err := toStoredVersion(hub.Kind, next)
+	restoreManagedFieldTimes(old, next)
+	if isReadyForRemoval(metadataOf(next)) && !waitsForContentDeletion(next) {
+		return s.removeRecord(t, record, object.New(t.Kind, next), o.DryRun)
+	}
+	return s.storeIfChanged(t, record, next, o.DryRun)
+}
+
+// storeIfChanged replaces a record with an object of the target's kind, unless the stored
+// form stays the same. That form includes the version in which a custom resource is stored.
+func (s *Service) storeIfChanged(t Target, record *Record, next runtime.Object, dryRun bool) (*object.Version, error) {
+	version, err := toStoredVersion(t.Kind, next)
 	if err != nil {
 		return nil, err
-	}
-	hub.Kind = hub.Kind.StorageKind()
-	if isReadyForRemoval(version.Meta()) {
-		return s.removeRecord(hub, record, version, o.DryRun)
 	}
 	if isNoOpUpdate(record.Value, version) {
 		return record.Value, nil
 	}
-	return s.commitUpdate(hub, record, version, o.DryRun)
-}
-
-// withManagedFieldsOf returns next with the managedFields of tracked.
-func withManagedFieldsOf(next, tracked runtime.Object) (runtime.Object, error) {
-	m, err := meta.Accessor(next)
-	if err != nil {
-		return nil, apierrors.NewInternalError(err)
-	}
-	from, err := meta.Accessor(tracked)
-	if err != nil {
-		return nil, apierrors.NewInternalError(err)
-	}
-	m.SetManagedFields(from.GetManagedFields())
-	return next, nil
+	return s.commitUpdate(t, record, version, dryRun)
 }
 
 // checkEncodable rejects objects that cannot be encoded. A stored one would break every
@@ -157,43 +163,37 @@ func isNoOpUpdate(old, next *object.Version) bool {
 	return equality.Semantic.DeepEqual(old.Object(), next.Object())
 }
 
-// restoreManagedFieldTimes restores the times of managedFields if nothing else in them has
-// changed, so that an apply without changes makes no new version.
-func restoreManagedFieldTimes(old metav1.Object, next runtime.Object) {
-	m, err := meta.Accessor(next)
-	if err != nil || len(m.GetManagedFields()) == 0 {
-		return
-	}
-	before, after := old.GetManagedFields(), m.GetManagedFields()
-	if len(before) != len(after) {
-		return
-	}
-	for i := range before {
-		a, b := before[i], after[i]
+// restoreManagedFieldTimes restores the times of managedFields if nothing else in the object has
+// changed, so that the write makes no new version.
+func restoreManagedFieldTimes(old *object.Version, next runtime.Object) {
+	m := metadataOf(next)
+	before, after := old.Meta().GetManagedFields(), m.GetManagedFields()
+	sameButForTime := func(a, b metav1.ManagedFieldsEntry) bool {
 		a.Time, b.Time = nil, nil
-		if !equality.Semantic.DeepEqual(a, b) {
-			return
-		}
+		return equality.Semantic.DeepEqual(a, b)
 	}
-	m.SetManagedFields(before)
+	if len(after) == 0 || !slices.EqualFunc(before, after, sameButForTime) {
+		return
+	}
+	restored := next.DeepCopyObject()
+	metadataOf(restored).SetManagedFields(before)
+	if isNoOpUpdate(old, object.New(old.Kind(), restored)) {
+		m.SetManagedFields(before)
+	}
 }
 
-// prepareUpdate completes and checks a new version.
-func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Version, o WriteOptions) error {
-	m, err := meta.Accessor(next)
-	if err != nil {
-		return BadRequest("%v", err)
-	}
-	if err := checkUpdatePreconditions(t, m, old.Meta()); err != nil {
+// prepareUpdate restores the fields that the request cannot change, and sets those of the server.
+func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Version) error {
+	m := metadataOf(next)
+	if err := t.checkResourceVersion(m.GetResourceVersion(), old.Meta().GetResourceVersion()); err != nil {
 		return err
 	}
 	m.SetResourceVersion(old.Meta().GetResourceVersion())
-	if err := setOrCheckNamespace(t, m); err != nil {
-		return err
-	}
 	restoreReadOnlyFields(t, next, old.Copy())
 	restoreSystemMetadata(m, old.Meta())
-	applyDefaults(t.Kind, next)
+	if !t.Kind.Custom {
+		applyDefaults(t.Kind, next) // some depend on restored fields
+	}
 	if t.Subresource == "" {
 		if err := s.prepareKindForUpdate(t, next, old.Object()); err != nil {
 			return err
@@ -202,7 +202,7 @@ func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Versi
 	if t.affectsGeneration() && specChanged(t.Kind, next, old.Object()) {
 		m.SetGeneration(old.Meta().GetGeneration() + 1)
 	}
-	return s.validateUpdate(t, next, m, old, o)
+	return nil
 }
 
 // affectsGeneration reports whether an update of the target can increase the
@@ -215,18 +215,28 @@ func (t Target) affectsGeneration() bool {
 	return false
 }
 
-// checkUpdatePreconditions checks the UID and resourceVersion of an update.
-func checkUpdatePreconditions(t Target, m, old metav1.Object) error {
-	if uid := m.GetUID(); uid != "" && uid != old.GetUID() {
-		return t.conflictError(fmt.Errorf("StorageError: invalid object, Code: 4, Key: /registry/%s/%s, ResourceVersion: 0, AdditionalErrorMsg: "+
-			"Precondition failed: UID in precondition: %v, UID in object meta: %v", t.Kind.Plural, t.Key(), uid, old.GetUID())) // the API's words
+// checkUID checks the UID of a replacement, if it has one.
+func (t Target) checkUID(sent, current types.UID) error {
+	if sent == "" || sent == current {
+		return nil
 	}
-	version := m.GetResourceVersion()
-	if (version == "" || version == "0") && t.Kind.UpdateNeedsVersion() {
-		errs := field.ErrorList{field.Invalid(field.NewPath("metadata", "resourceVersion"), 0, "must be specified for an update")}
-		return apierrors.NewInvalid(schema.GroupKind{Group: t.Kind.GVK.Group, Kind: t.Kind.Plural}, m.GetName(), errs) // the API names the resource
+	prefix := t.Kind.Plural
+	if t.Kind.Custom {
+		prefix = t.Kind.GVK.Group + "/" + prefix
+	} else if prefix == "services" {
+		prefix += "/specs"
 	}
-	if version != "" && version != "0" && version != old.GetResourceVersion() {
+	return t.conflictError(fmt.Errorf("StorageError: invalid object, Code: 4, Key: /registry/%s/%s, ResourceVersion: 0, AdditionalErrorMsg: "+
+		"Precondition failed: UID in precondition: %v, UID in object meta: %v", prefix, t.Key(), sent, current)) // the API's words
+}
+
+// checkResourceVersion checks the resourceVersion of an update.
+func (t Target) checkResourceVersion(sent, current string) error {
+	switch unconditional := sent == "" || sent == "0"; {
+	case unconditional && t.Kind.UpdateNeedsVersion():
+		errs := field.ErrorList{field.Invalid(metadataPath.Child("resourceVersion"), 0, "must be specified for an update")}
+		return apierrors.NewInvalid(schema.GroupKind{Group: t.Kind.GVK.Group, Kind: t.Kind.Plural}, t.Name, errs) // the API names the resource
+	case !unconditional && sent != current:
 		return t.conflictError(ErrModified)
 	}
 	return nil
@@ -235,7 +245,7 @@ func checkUpdatePreconditions(t Target, m, old metav1.Object) error {
 // restoreSystemMetadata restores the metadata that clients cannot change.
 func restoreSystemMetadata(m, old metav1.Object) {
 	m.SetGeneration(old.GetGeneration())
-	m.SetUID(old.GetUID())
+	m.SetUID(cmp.Or(m.GetUID(), old.GetUID())) // validation rejects another one
 	m.SetCreationTimestamp(old.GetCreationTimestamp())
 	if at := old.GetDeletionTimestamp(); at != nil { // clients cannot set a new one
 		m.SetDeletionTimestamp(at)

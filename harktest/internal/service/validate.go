@@ -7,7 +7,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/api/validation"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	utilvalidation "k8s.io/apimachinery/pkg/util/validation"
@@ -20,7 +19,8 @@ import (
 var metadataPath = field.NewPath("metadata")
 
 // validateCreate checks a new object.
-func (s *Service) validateCreate(t Target, obj runtime.Object, m metav1.Object, o WriteOptions) error {
+func (s *Service) validateCreate(t Target, obj runtime.Object, o WriteOptions) error {
+	m := metadataOf(obj)
 	errs := s.validateContent(t, obj, nil, o)
 	if len(errs) == 0 { // otherwise an extension has reported the errors of the metadata
 		errs = validation.ValidateObjectMetaAccessor(m, t.Kind.Namespaced, nameValidator(t.Kind), metadataPath)
@@ -29,7 +29,8 @@ func (s *Service) validateCreate(t Target, obj runtime.Object, m metav1.Object, 
 }
 
 // validateUpdate checks an object that replaces old.
-func (s *Service) validateUpdate(t Target, next runtime.Object, m metav1.Object, old *object.Version, o WriteOptions) error {
+func (s *Service) validateUpdate(t Target, next runtime.Object, old *object.Version, o WriteOptions) error {
+	m := metadataOf(next)
 	return invalidError(t, m.GetName(), slices.Concat(
 		validation.ValidateObjectMetaAccessor(m, t.Kind.Namespaced, validatePathSegment, metadataPath),
 		validation.ValidateObjectMetaAccessorUpdate(m, old.Meta(), metadataPath),
