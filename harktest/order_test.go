@@ -153,3 +153,13 @@ func TestApply_toScaleConflictsWithTheOwnerOfReplicas(t *testing.T) {
 	mustPatch(t, s, 200, applyPatch, path+"/scale?fieldManager=autoscaler&force=true", scale)
 	mustPatch(t, s, 409, applyPatch, path+"?fieldManager=user", whole)
 }
+
+func TestDelete_leavesAPodInItsGracePeriodUnchanged(t *testing.T) {
+	s := harktest.Start(t)
+	p := pod("default", "a")
+	p.Spec.NodeName = "n"
+	create(t, s, p)
+	const path = "/api/v1/namespaces/default/pods/a"
+	first := mustCode(t, s, 200, http.MethodDelete, path, "")
+	diff(t, "the pod", mustCode(t, s, 200, http.MethodDelete, path+"?propagationPolicy=Foreground", ""), first)
+}

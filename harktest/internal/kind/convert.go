@@ -61,6 +61,14 @@ func eventFromCore(obj runtime.Object) (runtime.Object, error) {
 // annotations, as the API does.
 const hiddenMetrics = "autoscaling.alpha.kubernetes.io/metrics"
 
+// DefaultCPUTarget sets a CPU target of 80 % for an autoscaler without metrics. The API also does
+// so when it converts one, and that shows in an apply.
+func DefaultCPUTarget(h *autoscalingv1.HorizontalPodAutoscaler) {
+	if h.Spec.TargetCPUUtilizationPercentage == nil && h.Annotations[hiddenMetrics] == "" {
+		h.Spec.TargetCPUUtilizationPercentage = new(int32(80))
+	}
+}
+
 func autoscalerToV2(obj runtime.Object) (runtime.Object, error) {
 	in, ok := obj.(*autoscalingv1.HorizontalPodAutoscaler)
 	if !ok {
@@ -70,6 +78,7 @@ func autoscalerToV2(obj runtime.Object) (runtime.Object, error) {
 	out := &autoscalingv2.HorizontalPodAutoscaler{ObjectMeta: in.ObjectMeta}
 	out.Spec.ScaleTargetRef = autoscalingv2.CrossVersionObjectReference(in.Spec.ScaleTargetRef)
 	out.Spec.MinReplicas, out.Spec.MaxReplicas = in.Spec.MinReplicas, in.Spec.MaxReplicas
+	DefaultCPUTarget(in)
 	if cpu := in.Spec.TargetCPUUtilizationPercentage; cpu != nil {
 		out.Spec.Metrics = append(out.Spec.Metrics, autoscalingv2.MetricSpec{
 			Type: autoscalingv2.ResourceMetricSourceType,

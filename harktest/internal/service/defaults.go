@@ -114,6 +114,7 @@ func defaultWorkload(obj runtime.Object) {
 		defaultAutoscaler(o)
 	case *autoscalingv1.HorizontalPodAutoscaler:
 		setDefaultPointer(&o.Spec.MinReplicas, 1)
+		kind.DefaultCPUTarget(o)
 	case *discoveryv1.EndpointSlice:
 		for i := range o.Ports {
 			setDefaultPointer(&o.Ports[i].Name, "")

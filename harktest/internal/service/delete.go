@@ -91,9 +91,12 @@ func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.
 		version, err := s.commitUpdate(t, record, next, d.dryRun())
 		return version, false, err
 	}
+	graceful, grace := gracePeriod(next.Object(), m, o)
+	if current := m.GetDeletionGracePeriodSeconds(); graceful && current != nil && *current == grace && m.GetDeletionTimestamp() != nil {
+		return old, false, nil // only a shorter grace period changes a running deletion
+	}
 	m.SetFinalizers(propagationFinalizers(m, o))
 	held := len(m.GetFinalizers()) > 0 || waitsForContentDeletion(next.Object())
-	graceful, grace := gracePeriod(next.Object(), m, o)
 	gone := grace == 0 && !held
 	graceful = graceful && !(gone && d.oneStep)
 	switch {
@@ -102,7 +105,7 @@ func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.
 	case held:
 		markDeleting(next.Object(), m)
 	default:
-		version, err := s.removeRecord(t, record, next, d.dryRun())
+		version, err := s.removeRecord(t, record, old, d.dryRun())
 		return version, true, err
 	}
 	version, err := s.storeIfChanged(t, record, next.Object(), d.dryRun())

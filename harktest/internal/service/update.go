@@ -220,14 +220,8 @@ func (t Target) checkUID(sent, current types.UID) error {
 	if sent == "" || sent == current {
 		return nil
 	}
-	prefix := t.Kind.Plural
-	if t.Kind.Custom {
-		prefix = t.Kind.GVK.Group + "/" + prefix
-	} else if prefix == "services" {
-		prefix += "/specs"
-	}
 	return t.conflictError(fmt.Errorf("StorageError: invalid object, Code: 4, Key: /registry/%s/%s, ResourceVersion: 0, AdditionalErrorMsg: "+
-		"Precondition failed: UID in precondition: %v, UID in object meta: %v", prefix, t.Key(), sent, current)) // the API's words
+		"Precondition failed: UID in precondition: %v, UID in object meta: %v", t.Kind.Plural, t.Key(), sent, current)) // the API's words
 }
 
 // checkResourceVersion checks the resourceVersion of an update.
