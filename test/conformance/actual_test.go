@@ -26,8 +26,7 @@ func realServer(t *testing.T) *server {
 	t.Helper()
 	path := os.Getenv(kubeconfigVariable)
 	if path == "" {
-		c := cluster.Start(t, cluster.Options{})
-		return serverOf(t, c.Config(), c.KubeconfigPath())
+		return startCluster(t)
 	}
 	config, err := clientcmd.BuildConfigFromFlags("", path)
 	if err != nil {

@@ -6,11 +6,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/gocampus/hark/harktest"
 )
 
 func TestMain(m *testing.M) {
@@ -20,72 +19,86 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestHarktestRespondsLikeTheRealServer(t *testing.T) {
+func TestScenarios_getTheResponsesOfTheRealServer(t *testing.T) {
 	t.Parallel()
-	comparison := newComparison(t, realServer(t))
 	files, err := filepath.Glob("testdata/*.scenario")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scenarios: %v", err)
 	}
-	for _, file := range files {
-		subject := strings.TrimSuffix(filepath.Base(file), ".scenario")
-		for _, s := range readScenarios(t, file) {
-			t.Run(subject+"/"+s.name, func(t *testing.T) {
-				t.Parallel()
-				comparison.run(t, subject, s)
-			})
+	forEachSubject(t, func(t *testing.T, subject subject) {
+		comparison := newComparison(t, subject, realServer(t), subject.start(t))
+		for _, file := range files {
+			topic := strings.TrimSuffix(filepath.Base(file), ".scenario")
+			for _, s := range readScenarios(t, file) {
+				t.Run(topic+"/"+s.name, func(t *testing.T) {
+					t.Parallel()
+					comparison.run(t, topic, s)
+				})
+			}
 		}
-	}
+	})
 }
 
 // These scenarios restart the real server, so they run one after another.
-func TestHarktestExpiresVersionsLikeTheRealServer(t *testing.T) {
+func TestCompaction_expiresVersionsLikeTheRealServer(t *testing.T) {
 	t.Parallel()
-	comparison := newComparison(t, compactingServer(t))
-	for _, s := range readScenarios(t, "testdata/forgotten/compaction.scenario") {
-		t.Run("compaction/"+s.name, func(t *testing.T) { comparison.run(t, "compaction", s) })
-	}
+	forEachSubject(t, func(t *testing.T, subject subject) {
+		comparison := newComparison(t, subject, compactingServer(t), subject.startCompacting(t))
+		for _, s := range readScenarios(t, "testdata/forgotten/compaction.scenario") {
+			t.Run(s.name, func(t *testing.T) { comparison.run(t, "compaction", s) })
+		}
+	})
 }
 
-// comparison runs scenarios with harktest and with a real server.
+// comparison runs scenarios with a server under test and with a real server.
 type comparison struct {
-	actual *server
-	bin    string // a directory with kubectl
-	known  []*difference
+	subject        subject
+	actual, tested *server
+	bin            string // a directory with kubectl
+	known          []*difference
 }
 
-func newComparison(t *testing.T, actual *server) *comparison {
-	c := &comparison{actual: actual, bin: t.TempDir(), known: readDifferences(t)}
+func newComparison(t *testing.T, subject subject, actual, tested *server) *comparison {
+	c := &comparison{subject: subject, actual: actual, tested: tested, bin: t.TempDir()}
+	if subject.differences != "" {
+		c.known = readDifferences(t, subject.differences)
+	}
 	if err := linkKubectl(c.bin); err != nil {
 		t.Fatal(err)
 	}
 	return c
 }
 
-// run runs a scenario with a new harktest and with the real server, at the same time.
-func (c *comparison) run(t *testing.T, subject string, s scenario) {
+// run runs a scenario with both servers at the same time.
+func (c *comparison) run(t *testing.T, topic string, s scenario) {
+	if !c.subject.complete {
+		s.steps = slices.DeleteFunc(slices.Clone(s.steps), func(s step) bool { return s.needsRules })
+	}
+	if len(s.steps) == 0 {
+		t.Skip("all steps need the rules of Kubernetes")
+	}
 	var want *transcript
 	var wantErr error
 	var other sync.WaitGroup
 	id := fmt.Sprintf("c%08x", rand.Uint32())
 	other.Go(func() { want, wantErr = play(t, s, c.bin, c.actual, id) })
-	got, err := play(t, s, c.bin, inProcess(t), id)
+	got, err := play(t, s, c.bin, c.tested, id)
 	other.Wait()
 	if wantErr != nil {
 		t.Fatalf("the real server: %v", wantErr)
 	}
 	if err != nil {
-		t.Fatalf("harktest: %v\nthe real server:\n%s", err, strings.Join(want.lines(), "\n"))
+		t.Fatalf("%s: %v\nthe real server:\n%s", c.subject.name, err, strings.Join(want.lines(), "\n"))
 	}
 	wantLines, gotLines := want.lines(), got.lines()
 	if os.Getenv("HARK_CONFORMANCE_PRINT") != "" {
 		t.Log("the real server:\n" + strings.Join(wantLines, "\n"))
 	}
-	for _, d := range differencesOf(c.known, subject+"/"+s.name) {
+	for _, d := range differencesOf(c.known, topic+"/"+s.name) {
 		wantLines, gotLines = d.removeIgnoredLines(wantLines), d.removeIgnoredLines(gotLines)
 	}
 	if diff := diffLines(wantLines, gotLines); diff != "" {
-		t.Errorf("the responses differ (- real server, + harktest; the number is the step's line in the scenario file):\n%s", diff)
+		t.Errorf("the responses differ (- real server, + server under test; the number is the step's line in the scenario file):\n%s", diff)
 	}
 }
 
@@ -114,21 +127,6 @@ func play(t *testing.T, s scenario, bin string, to *server, id string) (*transcr
 	return answers, nil
 }
 
-// inProcess starts harktest. Like the real server, it tracks managed fields.
-func inProcess(t *testing.T) *server {
-	s := harktest.StartWith(t, harktest.Options{TLS: true, TrackManagedFields: true})
-	config := filepath.Join(t.TempDir(), "kubeconfig")
-	if err := s.WriteKubeconfig(config); err != nil {
-		t.Fatal(err)
-	}
-	harktest := serverOf(t, s.Config(), config)
-	harktest.compact = func(context.Context) error {
-		s.Compact()
-		return nil
-	}
-	return harktest
-}
-
 func readScenarios(t *testing.T, file string) []scenario {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -142,15 +140,15 @@ func readScenarios(t *testing.T, file string) []scenario {
 	return all
 }
 
-func readDifferences(t *testing.T) []*difference {
+func readDifferences(t *testing.T, file string) []*difference {
 	t.Helper()
-	text, err := os.ReadFile("testdata/differences.txt")
+	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	all, err := parseDifferences(string(text))
 	if err != nil {
-		t.Fatalf("testdata/differences.txt: %v", err)
+		t.Fatalf("%s: %v", file, err)
 	}
 	return all
 }

@@ -31,6 +31,7 @@ var (
 	versionKey = regexp.MustCompile(`(resourceVersion: ")\d+`)
 	goType     = regexp.MustCompile(`(into Go value of type )(?:struct \{.*\}|[\w.\[\]*]+(?: \{\})?)`)
 	dumped     = regexp.MustCompile(`(\\?"resourceVersion\\?":\\?")\d+`)
+	storageKey = regexp.MustCompile(`Key: /\S+,`)
 	retryTime  = regexp.MustCompile(`retry after [0-9.]+s`)
 )
 
@@ -153,7 +154,7 @@ func (n *normalizer) normalizeMetadata(value any, mark bool) any {
 
 func (n *normalizer) normalizeField(text, key string) string {
 	switch {
-	case strings.HasPrefix(key, "clusterIP") && text != "None":
+	case strings.HasPrefix(key, "clusterIP") && text != "None", key == "serverAddress":
 		return "ADDRESS"
 	case key == "continue" && text != "":
 		return "TOKEN"
@@ -168,6 +169,7 @@ func (n *normalizer) normalizeText(s string) string {
 	s = n.names.Replace(s)
 	s = timeText.ReplaceAllString(s, "TIME")
 	s = versionIn.ReplaceAllStringFunc(s, func(said string) string { return digits.ReplaceAllString(said, "VERSION") })
+	s = storageKey.ReplaceAllString(s, "Key: KEY,")
 	s = goType.ReplaceAllString(s, "${1}TYPE")
 	s = dumped.ReplaceAllString(s, "${1}VERSION")
 	s = versionOf.ReplaceAllString(s, "${1}(VERSION)")

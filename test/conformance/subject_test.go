@@ -1,0 +1,62 @@
+package conformance
+
+import (
+	"context"
+	"flag"
+	"path/filepath"
+	"testing"
+
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/harktest/apiserver"
+	"github.com/gocampus/hark/test/cluster"
+)
+
+// subject is a server under test.
+type subject struct {
+	name string
+	// start starts a server. startCompacting starts one that supports the step COMPACT.
+	start, startCompacting func(*testing.T) *server
+	// complete is true if the server validates built-in kinds and calls admission webhooks.
+	complete bool
+	// differences is the file with the accepted differences, or "" for none.
+	differences string
+}
+
+// subjects are the servers that the tests compare with a real one.
+var subjects = []subject{
+	{name: "harktest", start: startHarktest, startCompacting: startHarktest, differences: "testdata/differences.txt"},
+}
+
+var selfCheck = flag.Bool("self", false, "compare the real server with a second one, to show that the tests are deterministic")
+
+// forEachSubject runs a subtest for each server under test.
+func forEachSubject(t *testing.T, test func(*testing.T, subject)) {
+	all := subjects
+	if *selfCheck {
+		all = []subject{{name: "real", start: startCluster, startCompacting: compactingServer, complete: true}}
+	}
+	for _, s := range all {
+		t.Run(s.name, func(t *testing.T) { test(t, s) })
+	}
+}
+
+// startCluster starts a real server.
+func startCluster(t *testing.T) *server {
+	c := cluster.Start(t, cluster.Options{})
+	return serverOf(t, c.Config(), c.KubeconfigPath())
+}
+
+// startHarktest starts harktest. Like the real server, it applies schemas and tracks managed fields.
+func startHarktest(t *testing.T) *server {
+	s := harktest.StartWith(t, harktest.Options{TLS: true, TrackManagedFields: true, Extend: apiserver.Extend})
+	config := filepath.Join(t.TempDir(), "kubeconfig")
+	if err := s.WriteKubeconfig(config); err != nil {
+		t.Fatal(err)
+	}
+	started := serverOf(t, s.Config(), config)
+	started.compact = func(context.Context) error {
+		s.Compact()
+		return nil
+	}
+	return started
+}
