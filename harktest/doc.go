@@ -22,15 +22,15 @@
 // timeoutSeconds. A watch delivers every change once and in order. The server closes a watch
 // that falls too far behind.
 //
-// Kinds: the stable ones of k8s.io/api, others on request ([Options].RuntimeConfig), kinds
-// added with [Server.Register], and CustomResourceDefinitions. Requests and answers may be in
-// JSON, YAML or protobuf, watches in JSON or protobuf. kubectl gets its tables.
+// Kinds: the stable ones of k8s.io/api, kinds added with [Server.Register], and
+// CustomResourceDefinitions. Requests and answers may be in JSON, YAML or protobuf, watches
+// in JSON or protobuf. kubectl gets its tables.
 //
 // Semantics: generated names, conflicts, preconditions, finalizers, grace periods,
 // generations, the status and scale subresources, label and field selectors, the API's own
 // Status errors, and all types of patches, also server-side apply. Common kinds get their
 // defaults, and the fields that the API's admission plugins set: priorities, tolerations,
-// runtime and storage classes, the taint of a new node. An eviction respects disruption budgets.
+// storage classes, the taint of a new node. An eviction respects disruption budgets.
 //
 // Faults: [Server.Inject] makes requests and watches fail as in a real cluster.
 // [Server.Compact], [Server.Restart] and [Server.GoDown] do the same for the whole server.
@@ -38,28 +38,24 @@
 //
 // # What it validates
 //
-//   - All kinds: the metadata.
-//   - Pods and pod templates: names, images, ports, environment, mounts, resources and probes
-//     of containers, names of volumes, policies and tolerations. It does not check the contents
-//     of volumes, security contexts and affinities.
-//   - Workloads: selectors, replicas and strategies. Jobs, and the schedules of cron jobs.
-//     Autoscalers: target and bounds, but not metrics.
-//   - Services: ports, types and cluster IPs.
-//   - Config maps and secrets: the keys. Events: the namespace.
-//   - CustomResourceDefinitions: names, versions and changes, but not schemas.
-//   - Common mistakes in volumes and claims, storage and priority classes, ingresses, network
-//     policies, endpoint slices, disruption budgets, leases, roles and role bindings.
-//   - Updates: the immutable fields of common kinds.
+// The server validates the metadata of all objects. It does not validate the rest of a
+// built-in kind: it accepts a pod without containers, and a change of an immutable field.
+// It rejects only what it cannot work with: negative replicas, cluster IPs and node ports
+// that it cannot assign, and definitions that it cannot serve.
 //
-// So a real server may reject an object that this one accepts.
+// Custom resources get the defaults of their schema. With the module harktest/apiserver they
+// are also pruned, validated and converted, as on a real server:
+//
+//	harktest.Options{Extend: apiserver.Extend}
 //
 // # What it does not do
 //
-// There is no authorization: every user may do everything. The only authentication
-// is [Options].Token. Requests that a browser sends for other web pages are
-// refused. There is no CBOR. Admission webhooks, and pruning and validation by a
-// definition's schema, need the [Extension] of the module harktest/apiserver. Without it
-// the server only sets the schema's defaults. Controllers run only with the story
+// The server stores admission webhooks and policies, but never calls them. It has no users and
+// no authorization: every request may do everything. To test these, or whether a real server
+// accepts your objects, use the program hark-apiserver. It runs Kubernetes' own code.
+//
+// The only authentication is [Options].Token. Requests that a browser sends for other web
+// pages are refused. There is no CBOR. Controllers run only with the story
 // ([Server.RunStory]). Without it nothing removes finalizers, owned objects or the
 // contents of a deleted namespace, as with a real API server that runs alone.
 //
