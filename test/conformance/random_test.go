@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -118,7 +117,7 @@ func (s *sequence) define(storage string, versions ...string) {
 func (s *sequence) migrate(storage string) {
 	things := s.things.resource()
 	for _, name := range objectNames {
-		target := things.path(storage, s.id) + "/" + name
+		target := things.path("v2", s.id) + "/" + name
 		s.compare(things, write{name: name, step: patchStep(target, mergePatch, object{})})
 	}
 	s.setUp(patchStep(s.things.path()+"/status", mergePatch, object{"status": object{"storedVersions": []string{storage}}}))
@@ -213,15 +212,11 @@ func revisionOf(a *answer) revision {
 	return revision{version, fields}
 }
 
-// failedVersion matches the version at which an apply has failed. It tries the versions in a random order.
-var failedVersion = regexp.MustCompile(`at version .*`)
-
 // normalized returns the lines of an answer. Several errors come in a random order, so it sorts them.
 func (s *sequence) normalized(a *answer) []string {
 	for _, doc := range a.docs {
 		status, _ := doc.(object)
 		if message, ok := status["message"].(string); ok {
-			message = failedVersion.ReplaceAllString(message, "at version VERSION")
 			status["message"] = strings.Join(slices.Sorted(strings.SplitSeq(message, "\n")), "\n")
 		}
 		details, _ := status["details"].(object)

@@ -29,6 +29,7 @@ type resource struct {
 	subresources        []string
 	fields              []randomField
 	noScaleApply        bool
+	unusedVersion       map[string]string // by the name of an object: the version in which it is never written
 }
 
 // randomField is a field with its possible values.
@@ -119,6 +120,10 @@ func (r resource) path(version, namespace string) string {
 	return root + r.apiVersion(version) + "/namespaces/" + namespace + "/" + r.plural
 }
 
+func (r resource) versionsToWrite(name string) []string {
+	return slices.DeleteFunc(slices.Clone(r.versions), func(version string) bool { return version == r.unusedVersion[name] })
+}
+
 // write is a request that writes one object.
 type write struct {
 	step
@@ -129,7 +134,8 @@ type write struct {
 
 // randomWrite returns a write of any verb.
 func (r resource) randomWrite(random *rand.Rand, namespace string) write {
-	version, w := pick(random, r.versions...), write{name: pick(random, objectNames...)}
+	w := write{name: pick(random, objectNames...)}
+	version := pick(random, r.versionsToWrite(w.name)...)
 	verb := pick(random, "create", "update", "update", "replace", "delete", mergePatch, mergePatch, jsonPatch, strategicPatch, applyPatch, applyPatch, applyPatch)
 	body := object{"apiVersion": r.apiVersion(version), "kind": r.kind, "metadata": object{"name": w.name}}
 	fields := slices.DeleteFunc(slices.Concat(metadataFields, r.fields), func(f randomField) bool {
@@ -187,7 +193,7 @@ func randomQuery(random *rand.Rand, verb, version string) url.Values {
 		query.Set("fieldManager", pick(random, "v1-client", "first", "second"))
 		query.Set("force", pick(random, "true", "false"))
 	default:
-		// An object has at most nine such managers: three versions with two subresources. A server
+		// An object has at most six such managers: two versions of three endpoints. A server
 		// merges the oldest ones if there are more than ten, and that depends on the clock.
 		query.Set("fieldManager", version+"-client")
 	}

@@ -37,6 +37,8 @@ func (d thingDefinition) resource() resource {
 		field("status/phase", 0.2, `"Up"`, `"Up"`, `"Down"`, `"Down"`, `"Unknown"`),
 		conditionsField,
 	}}
+	// If managers have used three versions, an apply visits them in a random order, and its result varies.
+	r.unusedVersion = map[string]string{"a": "v3", "b": "v1"}
 	r.noScaleApply = true // the real server often fails with 500, because it converts the Scale like a thing
 	if d.converted {
 		r.fields = append(r.fields, field("spec/extra", 0.2, `1`, `2`).in("v3"))
