@@ -238,6 +238,5 @@ func (s *Service) createByApply(t Target, m *fieldManager, wanted *unstructured.
 	if accessor.GetUID() != "" {
 		return nil, t.conflictError(errors.New("uid mismatch: the provided object specified uid " + string(accessor.GetUID()) + ", and no existing object was found"))
 	}
-	accessor.SetResourceVersion("") // the API ignores it if there is no object
-	return s.Create(t, obj, o)
+	return s.createMissing(t, obj, o)
 }

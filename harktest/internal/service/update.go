@@ -48,8 +48,7 @@ func (s *Service) Replace(t Target, obj runtime.Object, o WriteOptions) (*object
 	}, o)
 }
 
-// Put is like Replace, but for some kinds it creates a
-// missing object; created reports that.
+// Put is like Replace, but for some kinds it creates a missing object; created reports that.
 func (s *Service) Put(t Target, obj runtime.Object, o WriteOptions) (version *object.Version, created bool, err error) {
 	for {
 		version, err = s.Replace(t, obj, o)
@@ -59,12 +58,20 @@ func (s *Service) Put(t Target, obj runtime.Object, o WriteOptions) (version *ob
 		if err := t.checkUID(metadataOf(obj).GetUID(), ""); err != nil {
 			return nil, false, err
 		}
-		metadataOf(obj).SetResourceVersion("") // the API ignores it if there is no object
-		version, err = s.Create(t, obj.DeepCopyObject(), o)
+		version, err = s.createMissing(t, obj.DeepCopyObject(), o)
 		if !apierrors.IsAlreadyExists(err) {
 			return version, true, err
 		}
 	}
+}
+
+// createMissing creates the object of an update or apply. Unlike Create, it accepts any
+// resourceVersion. A dry run returns that version.
+func (s *Service) createMissing(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
+	if !o.DryRun {
+		metadataOf(obj).SetResourceVersion("")
+	}
+	return s.Create(t, obj, o)
 }
 
 // tryUpdate makes one attempt. mvcc.ErrConflict asks for a retry.
