@@ -77,7 +77,7 @@ soak: ## informers under random faults of the protocol, for SOAK (default 10m); 
 cluster: ## tests of test/cluster: a real control plane, built when it is first needed
 	cd test/cluster && $(GO) test -count=1 -timeout 60m ./...
 
-conformance: ## harktest against a real control plane, which is built when it is first needed
+conformance: ## harktest and hark-apiserver against a real control plane, which is built when it is first needed
 	cd test/conformance && $(GO) test -count=1 -timeout 60m ./...
 
 compat: ## Hark beside client-go, with old servers and proxies, which it installs; RUN=Real/steady/nginx runs some
@@ -109,6 +109,10 @@ bench-quick: ## the same in a few minutes, printed alone
 
 bench-replicas: ## several processes for one controller; writes docs/scale.md
 	cd test/bench && $(GO) run ./replicas -doc ../../docs/scale.md
+
+.PHONY: bench-apiserver
+bench-apiserver: ## the start of hark-apiserver beside the real programs: time and memory; needs Linux
+	cd test/conformance && $(GO) test -run '^$$' -bench Start -benchtime 10x -timeout 60m .
 
 bench-go: ## benchmarks of speed and memory, package by package
 	$(GO) test -run '^$$' -bench . -benchmem $(PACKAGES)

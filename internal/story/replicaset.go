@@ -65,7 +65,7 @@ func isReady(p *corev1.Pod) bool {
 // scalePods creates or deletes pods. It returns false if a pod could not be
 // created.
 func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) bool {
-	want := int(*set.Spec.Replicas)
+	want := max(0, int(*set.Spec.Replicas)) // a loaded set may be invalid
 	for range want - len(pods) {
 		pod := &corev1.Pod{ObjectMeta: *set.Spec.Template.ObjectMeta.DeepCopy(), Spec: *set.Spec.Template.Spec.DeepCopy()}
 		pod.GenerateName, pod.Name, pod.Namespace = set.Name+"-", "", set.Namespace

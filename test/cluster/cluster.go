@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,8 @@ const timeout = 2 * time.Minute
 type Options struct {
 	// Build configures the build of missing binaries.
 	Build BuildOptions
+	// Servers is a directory with another kube-apiserver and etcd. Nothing is built for them.
+	Servers string
 	// Nodes is the number of kwok nodes. With nodes, the scheduler and the controllers run too.
 	Nodes int
 	// APIServerArgs override the flags of kube-apiserver. Each has the form --name=value.
@@ -62,6 +65,8 @@ func New(ctx context.Context, o Options) (*Cluster, error) {
 	wanted := serverBinaries
 	if o.Nodes > 0 {
 		wanted = allBinaries
+	} else if o.Servers != "" {
+		wanted = nil
 	}
 	bin, err := build(ctx, o.Build, wanted)
 	if err != nil {
@@ -74,7 +79,7 @@ func New(ctx context.Context, o Options) (*Cluster, error) {
 	if c.log, err = os.Create(c.LogPath()); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(c.dir))
 	}
-	if err = c.startServers(ctx, bin, o.APIServerArgs); err == nil && o.Nodes > 0 {
+	if err = c.startServers(ctx, cmp.Or(o.Servers, bin), o.APIServerArgs); err == nil && o.Nodes > 0 {
 		err = c.startControllersAndNodes(ctx, bin, o.Nodes)
 	}
 	if err != nil {

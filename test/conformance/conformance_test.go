@@ -43,6 +43,9 @@ func TestScenarios_getTheResponsesOfTheRealServer(t *testing.T) {
 func TestCompaction_expiresVersionsLikeTheRealServer(t *testing.T) {
 	t.Parallel()
 	forEachSubject(t, func(t *testing.T, subject subject) {
+		if subject.startCompacting == nil {
+			return
+		}
 		comparison := newComparison(t, subject, compactingServer(t), subject.startCompacting(t))
 		for _, s := range readScenarios(t, "testdata/forgotten/compaction.scenario") {
 			t.Run(s.name, func(t *testing.T) { comparison.run(t, "compaction", s) })

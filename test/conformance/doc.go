@@ -2,8 +2,8 @@
 // subjects lists the servers under test.
 //
 // The scenarios in testdata are requests that are sent to both servers. The test
-// fails if the transcripts of the responses differ. The accepted differences of harktest
-// are in testdata/differences.txt, with their reasons.
+// fails if the transcripts of the responses differ. The accepted differences are in
+// testdata/differences*.txt, with their reasons.
 //
 // Another test sends random sequences of writes, with several managers, versions and
 // webhooks. The flags -seed and -sequences choose them. With -self, both tests compare

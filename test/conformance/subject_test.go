@@ -3,6 +3,7 @@ package conformance
 import (
 	"context"
 	"flag"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -14,7 +15,7 @@ import (
 // subject is a server under test.
 type subject struct {
 	name string
-	// start starts a server. startCompacting starts one that supports the step COMPACT.
+	// start starts a server. startCompacting starts one that supports the step COMPACT, and may be nil.
 	start, startCompacting func(*testing.T) *server
 	// complete is true if the server validates built-in kinds and calls admission webhooks.
 	complete bool
@@ -25,6 +26,7 @@ type subject struct {
 // subjects are the servers that the tests compare with a real one.
 var subjects = []subject{
 	{name: "harktest", start: startHarktest, startCompacting: startHarktest, differences: "testdata/differences.txt"},
+	{name: "program", start: startProgram, complete: true, differences: "testdata/differences-program.txt"},
 }
 
 var selfCheck = flag.Bool("self", false, "compare the real server with a second one, to show that the tests are deterministic")
@@ -44,6 +46,21 @@ func forEachSubject(t *testing.T, test func(*testing.T, subject)) {
 func startCluster(t *testing.T) *server {
 	c := cluster.Start(t, cluster.Options{})
 	return serverOf(t, c.Config(), c.KubeconfigPath())
+}
+
+// startProgram starts hark-apiserver as envtest does.
+func startProgram(t *testing.T) *server {
+	c := cluster.Start(t, cluster.Options{Servers: buildProgram(t)})
+	return serverOf(t, c.Config(), c.KubeconfigPath())
+}
+
+// buildProgram returns a directory with the kube-apiserver and etcd of hark-apiserver.
+func buildProgram(t testing.TB) string {
+	dir := t.TempDir()
+	if out, err := exec.Command("go", "run", "../../cmd/hark-apiserver", "envtest", "path", "--dir", dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return dir
 }
 
 // startHarktest starts harktest. Like the real server, it applies schemas and tracks managed fields.

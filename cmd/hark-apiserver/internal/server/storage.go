@@ -100,7 +100,7 @@ func (s *storage) open(c *storagebackend.ConfigForResource, prefix string, _ fun
 	versioner := apistorage.APIObjectVersioner{}
 	store, err := etcd3.New(&etcdclient.Client{Client: own, Kubernetes: s.client}, nil, c.Codec, newObject, newList, registry, prefix, c.GroupResource,
 		identity.NewEncryptCheckTransformer(), c.LeaseManagerConfig, etcd3.NewDefaultDecoder(c.Codec, versioner), versioner)
-	return withBookmarks{store}, func() { _ = own.Watcher.Close() }, err
+	return likeWatchCache{store}, func() { _ = own.Watcher.Close() }, err
 }
 
 // resource returns how a resource is stored. The codec of a custom resource is nil.
@@ -124,11 +124,19 @@ func (s *storage) resourceOf(k string) (r schema.GroupResource, known bool) {
 	return schema.GroupResource{Group: first, Resource: second}, strings.Contains(first, ".")
 }
 
-// withBookmarks sends the bookmarks that otherwise come from the watch cache.
-type withBookmarks struct{ apistorage.Interface }
+// likeWatchCache adds the effects of the watch cache that clients notice.
+type likeWatchCache struct{ apistorage.Interface }
 
-// Watch implements storage.Interface.
-func (s withBookmarks) Watch(ctx context.Context, key string, o apistorage.ListOptions) (watch.Interface, error) {
+// GetList answers a list of any version in one page.
+func (s likeWatchCache) GetList(ctx context.Context, key string, o apistorage.ListOptions, list runtime.Object) error {
+	if o.ResourceVersion == "0" && o.Predicate.Continue == "" {
+		o.Predicate.Limit = 0
+	}
+	return s.Interface.GetList(ctx, key, o, list)
+}
+
+// Watch sends bookmarks.
+func (s likeWatchCache) Watch(ctx context.Context, key string, o apistorage.ListOptions) (watch.Interface, error) {
 	o.ProgressNotify = o.Predicate.AllowWatchBookmarks
 	return s.Interface.Watch(ctx, key, o)
 }
