@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-logr/logr"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/gocampus/hark/test/cluster"
 )
@@ -17,6 +19,7 @@ import (
 // BenchmarkStart starts the real programs and hark-apiserver in turn, with envtest's defaults. It
 // reports medians: the time of Environment.Start, and the private memory a second later.
 func BenchmarkStart(b *testing.B) {
+	log.SetLogger(logr.Discard())
 	real, err := cluster.Build(b.Context(), cluster.BuildOptions{})
 	if err != nil {
 		b.Fatal(err)

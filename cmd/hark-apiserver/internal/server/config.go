@@ -29,6 +29,7 @@ import (
 	controlplaneserver "k8s.io/kubernetes/pkg/controlplane/apiserver"
 	generatedopenapi "k8s.io/kubernetes/pkg/generated/openapi"
 	"k8s.io/kubernetes/pkg/kubeapiserver"
+	flowcontrolrest "k8s.io/kubernetes/pkg/registry/flowcontrol/rest"
 	rbacrest "k8s.io/kubernetes/pkg/registry/rbac/rest"
 	schedulingrest "k8s.io/kubernetes/pkg/registry/scheduling/rest"
 
@@ -109,6 +110,9 @@ func newGenericConfig(ctx context.Context, o options.CompletedOptions) (*generic
 		if err := step(); err != nil {
 			return nil, nil, nil, err
 		}
+	}
+	if c.FlowControl == nil {
+		c.DisabledPostStartHooks.Insert(flowcontrolrest.PostStartHookName)
 	}
 	c.EffectiveVersion = releasedVersion{c.EffectiveVersion}
 	return c, shared, factory, nil

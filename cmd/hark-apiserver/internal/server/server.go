@@ -85,9 +85,6 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	if err := s.assemble(life, o); err != nil {
 		return nil, err
 	}
-	if err := s.storage.putSystemObjects(); err != nil {
-		return nil, err
-	}
 	go func() { s.ended <- s.generic.PrepareRun().RunWithContext(life) }()
 	err = s.waitReady(ctx)
 	s.startVersion = memoryEtcd.Store.Version()
@@ -130,7 +127,7 @@ func (s *Server) assemble(ctx context.Context, o Options) error {
 	s.client, s.dynamic = kubernetes.NewForConfigOrDie(loopback), dynamic.NewForConfigOrDie(loopback)
 	s.mapper = restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(s.client.Discovery()))
 	installOpenAPI(s, config.KubeAPIs.ControlPlane.Generic)
-	return nil
+	return s.storage.putSystemObjects(completed)
 }
 
 // parseFlags returns the options that the flags describe.

@@ -1,19 +1,30 @@
 package server
 
 import (
+	"net"
+
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/kubernetes/cmd/kube-apiserver/app/options"
 	"k8s.io/kubernetes/pkg/api/legacyscheme"
 	schedulingv1 "k8s.io/kubernetes/pkg/apis/scheduling/v1"
 	"k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac/bootstrappolicy"
 )
 
-// putSystemObjects stores the default roles, their bindings, the priority classes and the
-// namespaces. kube-apiserver's own hooks would sleep for a second, and then send 300 requests.
-func (s *storage) putSystemObjects() error {
-	objects := appendPointers(nil, bootstrappolicy.ClusterRoles(), bootstrappolicy.ControllerRoles())
+// putSystemObjects stores the default roles, their bindings, the priority classes, the namespaces
+// and the range of cluster IPs. kube-apiserver's own hooks would sleep for a second, and then send
+// 300 requests.
+func (s *storage) putSystemObjects(o options.CompletedOptions) error {
+	addresses := &networkingv1.ServiceCIDR{ObjectMeta: metav1.ObjectMeta{Name: "kubernetes"}}
+	for _, cidr := range []net.IPNet{o.PrimaryServiceClusterIPRange, o.SecondaryServiceClusterIPRange} {
+		if cidr.IP != nil {
+			addresses.Spec.CIDRs = append(addresses.Spec.CIDRs, cidr.String())
+		}
+	}
+	objects := appendPointers([]runtime.Object{addresses}, bootstrappolicy.ClusterRoles(), bootstrappolicy.ControllerRoles())
 	objects = appendPointers(objects, bootstrappolicy.ClusterRoleBindings(), bootstrappolicy.ControllerRoleBindings())
 	for _, roles := range bootstrappolicy.NamespaceRoles() {
 		objects = appendPointers(objects, roles)
