@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"time"
 
-	"k8s.io/apiextensions-apiserver/pkg/apis/apiextensions"
 	extensionsserver "k8s.io/apiextensions-apiserver/pkg/apiserver"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/version"
@@ -59,6 +58,7 @@ func newConfig(ctx context.Context, o options.CompletedOptions, memory *storage)
 	}
 	extensions := c.ApiExtensions.GenericConfig
 	extensions.AdmissionControl = admission.NewChainHandler(extensions.AdmissionControl, establishEarlier{admission.NewHandler(admission.Update)})
+	c.Aggregator.GenericConfig.AdmissionControl = skipOwnWrites{generic.AdmissionControl}
 	memory.redirect(&generic.RESTOptionsGetter, &extensions.RESTOptionsGetter, &c.ApiExtensions.ExtraConfig.CRDRESTOptionsGetter, &c.Aggregator.GenericConfig.RESTOptionsGetter)
 	return c, nil
 }
@@ -144,20 +144,4 @@ func (v releasedVersion) Info() *version.Info {
 	info := v.EffectiveVersion.Info()
 	info.GitVersion, info.GitCommit, info.GitTreeState = binaries.KubernetesVersion+"+hark", "", "clean"
 	return info
-}
-
-// establishEarlier dates the condition Established of a definition two seconds back. The server
-// delays the creation of objects until the condition has that age, so that other servers see it.
-type establishEarlier struct{ *admission.Handler }
-
-// Admit implements admission.MutationInterface.
-func (establishEarlier) Admit(_ context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {
-	crd, ok := a.GetObject().(*apiextensions.CustomResourceDefinition)
-	if ok && apiextensions.IsCRDConditionTrue(crd, apiextensions.Established) {
-		at := &apiextensions.FindCRDCondition(crd, apiextensions.Established).LastTransitionTime
-		if time.Since(at.Time) < 2*time.Second {
-			at.Time = at.Add(-2 * time.Second)
-		}
-	}
-	return nil
 }

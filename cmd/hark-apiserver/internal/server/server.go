@@ -73,7 +73,7 @@ type Server struct {
 // because it has nothing to save. Start fails if a flag is invalid, the port is taken or ctx ends.
 func Start(ctx context.Context, o Options) (*Server, error) {
 	rest.SetDefaultWarningHandler(rest.NoWarnings{})
-	defer limitMemory()()
+	defer releaseMemory()
 	life := context.WithoutCancel(ctx)
 	s := &Server{ended: make(chan error, 2)}
 	memoryEtcd := etcd.New()
@@ -91,17 +91,13 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	return s, err
 }
 
-// limitMemory collects garbage more often than Go does, unless GOGC is set. Garbage of the start
-// lies between objects that stay, so its pages are never returned. Call started after the start.
-func limitMemory() (started func()) {
-	if os.Getenv("GOGC") != "" {
-		return func() {}
-	}
-	debug.SetGCPercent(25)
-	return func() {
+// releaseMemory returns the garbage of the start. From then on the heap grows by half between two
+// collections, unless GOGC is set.
+func releaseMemory() {
+	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(50)
-		go debug.FreeOSMemory()
 	}
+	go debug.FreeOSMemory()
 }
 
 // assemble builds the chain of kube-apiserver: aggregator, built-in kinds, custom resources.

@@ -19,6 +19,9 @@ import (
 // 300 requests.
 func (s *storage) putSystemObjects(o options.CompletedOptions) error {
 	addresses := &networkingv1.ServiceCIDR{ObjectMeta: metav1.ObjectMeta{Name: "kubernetes"}}
+	meta.SetStatusCondition(&addresses.Status.Conditions, metav1.Condition{
+		Type: networkingv1.ServiceCIDRConditionReady, Status: metav1.ConditionTrue, Message: "Kubernetes default Service CIDR is ready",
+	})
 	for _, cidr := range []net.IPNet{o.PrimaryServiceClusterIPRange, o.SecondaryServiceClusterIPRange} {
 		if cidr.IP != nil {
 			addresses.Spec.CIDRs = append(addresses.Spec.CIDRs, cidr.String())
