@@ -92,8 +92,8 @@ const KubernetesVersion = "v1.37.2"
 // helpText names no flag, because envtest passes those of old versions if it finds them here.
 const helpText = `%s of hark: Kubernetes %s in memory, for tests.
 
-It takes the flags of the real one. Those of etcd and of the watch cache have no effect.
-To test with the real one, set HARK_ENVTEST=real.
+It takes the flags of the real one. Those of etcd, the watch cache, encryption, egress and
+tracing have no effect. To test with the real one, set HARK_ENVTEST=real.
 `
 
 // CreateLinks creates the programs in a folder, as links to the running program. It

@@ -1,6 +1,6 @@
 // Package server runs kube-apiserver as a library, over an etcd in memory. Handlers, defaults,
 // validation, admission and authorization are Kubernetes' own code. The package only leaves out
-// what makes the real program slow to start; docs/decisions/0018 lists that.
+// what makes the real program slow to start; docs/decisions/0021 lists that.
 //
 // Kubernetes keeps feature gates and metrics in global variables, so a process runs one server.
 package server
@@ -36,7 +36,7 @@ import (
 
 // Options configures a Server.
 type Options struct {
-	// Flags are those of kube-apiserver. The flags of etcd and of the watch cache have no effect.
+	// Flags are those of kube-apiserver. docs/envtest.md names those without effect.
 	Flags []string
 	// Listener replaces --bind-address and --secure-port. It may be nil.
 	Listener net.Listener
