@@ -117,15 +117,17 @@ func (r *recordings) play(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// stageServer implements recordtest.Server. A stage passes one unstructured object at a time.
+// stageServer implements recordtest.Server, for the unstructured objects of a stage.
 type stageServer struct{ server *server.Server }
 
-func (s stageServer) Put(objects ...harktest.Object) error {
-	return s.server.Put(objects[0].(*unstructured.Unstructured))
-}
+func (s stageServer) Put(objects ...harktest.Object) error  { return forEach(objects, s.server.Put) }
+func (s stageServer) Drop(objects ...harktest.Object) error { return forEach(objects, s.server.Drop) }
 
-func (s stageServer) Drop(objects ...harktest.Object) error {
-	return s.server.Drop(objects[0].(*unstructured.Unstructured))
+func forEach(objects []harktest.Object, write func(*unstructured.Unstructured) error) (err error) {
+	for _, obj := range objects {
+		err = errors.Join(err, write(obj.(*unstructured.Unstructured)))
+	}
+	return err
 }
 
 // Register defines a kind that allows all fields, unless the server has the kind.

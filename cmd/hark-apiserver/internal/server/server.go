@@ -52,7 +52,6 @@ var errNoKubelet = errors.New("hark-apiserver runs no containers")
 // and the largest histograms.
 var defaultFlags = []string{
 	"--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--enable-priority-and-fairness=false",
-	"--feature-gates=UnknownVersionInteroperabilityProxy=false,APIServerIdentity=false,ConcurrentWatchObjectDecode=false",
 	"--disabled-metrics=etcd_request_duration_seconds,apiserver_request_body_size_bytes,apiserver_request_duration_seconds," +
 		"apiserver_request_sli_duration_seconds,apiserver_watch_list_duration_seconds,apiserver_watch_events_sizes",
 }
