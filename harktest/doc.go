@@ -9,7 +9,7 @@
 //	}
 //
 // [Server.Create], [Server.Get], [Server.Change], [List] and further methods read and write objects
-// without a client. [Options].Story simulates the controllers and nodes of a cluster.
+// without a client. [Options].Story simulates nodes and some controllers.
 //
 // A controller needs the server to release its Lease. So wait for the end of its Run in t.Cleanup,
 // as the test in examples/operator does.

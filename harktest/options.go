@@ -64,7 +64,7 @@ type Options struct {
 	// RequestLimit is the number of requests that are kept for Requests. Default
 	// 10,000.
 	RequestLimit int
-	// Story simulates the controllers and nodes of a cluster until the server is
+	// Story simulates nodes and some controllers until the server is
 	// closed; see RunStory. Default none.
 	Story *StoryOptions
 }

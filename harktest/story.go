@@ -43,7 +43,7 @@ func (o StoryOptions) validate() error {
 	return nil
 }
 
-// RunStory simulates the controllers and nodes of a cluster until ctx ends, and
+// RunStory simulates nodes and some controllers of a cluster until ctx ends, and
 // returns its cause. Pods are scheduled, become Running with an address and ready
 // containers, and end within their grace period. Deployments get replica sets, and
 // these get pods. Disruption budgets count their pods. Ready nodes lose their

@@ -74,8 +74,7 @@ func getObject[T any](s *Story, ref Ref) *T {
 	return obj
 }
 
-// update is Cluster.Update for an object of a Go type, and reports whether it has succeeded.
-// Most callers ignore that: the event of a deletion follows.
+// update is Cluster.Update for an object of a Go type, with the result of checkWrite.
 func update[T metav1.Object](s *Story, ref Ref, subresource string, change func(T)) bool {
-	return s.cluster.Update(ref, subresource, func(obj metav1.Object) { change(obj.(T)) }) == nil
+	return s.checkWrite(s.cluster.Update(ref, subresource, func(obj metav1.Object) { change(obj.(T)) }))
 }

@@ -11,7 +11,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -34,7 +33,8 @@ func (s *Story) reconcileDeployment(it Ref) time.Duration {
 		if d.Spec.Paused {
 			return 0
 		}
-		return s.createRolloutReplicaSet(it, d, hash, nextRevision(sets))
+		s.createRolloutReplicaSet(it, d, hash, nextRevision(sets))
+		return 0
 	}
 	newest := sets[i]
 	old := slices.Delete(slices.Clone(sets), i, i+1)
@@ -59,17 +59,11 @@ func (s *Story) reconcileDeployment(it Ref) time.Duration {
 // createRolloutReplicaSet creates the replica set of a new template. The event of the new set
 // schedules the deployment again. If the creation fails, the deployment's status
 // has the reason.
-func (s *Story) createRolloutReplicaSet(it Ref, d *appsv1.Deployment, hash string, revision int) time.Duration {
+func (s *Story) createRolloutReplicaSet(it Ref, d *appsv1.Deployment, hash string, revision int) {
 	name := replicaSetName(d.Name, hash)
-	err := s.createReplicaSet(d, name, hash, revision)
-	if err == nil {
-		return 0
+	if err := s.createReplicaSet(d, name, hash, revision); !s.checkWrite(err) {
+		s.reportDeploymentFailure(it, fmt.Sprintf("Failed to create new replica set %q: %v", name, err))
 	}
-	s.reportDeploymentFailure(it, fmt.Sprintf("Failed to create new replica set %q: %v", name, err))
-	if apierrors.IsInvalid(err) {
-		return 0 // until the deployment changes
-	}
-	return retry
 }
 
 // replicaSetName returns the name of a replica set. It cuts the deployment's name if

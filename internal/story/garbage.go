@@ -74,8 +74,10 @@ func (s *Story) collectGarbage(it Ref) bool {
 			object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), isStorageProtectionFinalizer))
 		})
 	case slices.Contains(m.GetFinalizers(), metav1.FinalizerOrphanDependents):
-		s.orphanDependents(m)
-		s.removeFinalizer(it, metav1.FinalizerOrphanDependents)
+		if s.orphanDependents(m); !s.failed {
+			delete(s.owned, m.GetUID())
+			s.removeFinalizer(it, metav1.FinalizerOrphanDependents)
+		}
 	case isDeletingInForeground(m):
 		s.enqueueDependents(m.GetUID())
 		if !s.hasBlockingDependents(m.GetUID()) {
@@ -138,8 +140,7 @@ func (s *Story) collectDependent(it Ref, m metav1.Object) {
 		}
 		options.PropagationPolicy = new(metav1.DeletePropagationForeground)
 	}
-	// After an error the object is gone or has been created again.
-	_ = s.cluster.Delete(it, options)
+	s.checkWrite(s.cluster.Delete(it, options))
 }
 
 // existingOwners returns the references to existing owners, and whether another owner
@@ -192,7 +193,6 @@ func (s *Story) orphanDependents(m metav1.Object) {
 			object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return ref.UID == uid }))
 		})
 	}
-	delete(s.owned, uid)
 }
 
 func (s *Story) removeFinalizer(it Ref, finalizer string) {

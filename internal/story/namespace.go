@@ -24,15 +24,13 @@ func (s *Story) reconcileNamespace(it Ref) time.Duration {
 	left := 0
 	for _, resource := range s.cluster.Resources() {
 		for _, ref := range s.cluster.List(resource, namespace.Name) {
-			_ = s.cluster.Delete(ref, metav1.DeleteOptions{}) // it may already be gone
+			s.checkWrite(s.cluster.Delete(ref, metav1.DeleteOptions{}))
 		}
 		left += len(s.cluster.List(resource, namespace.Name))
 	}
 	if left > 0 {
 		return 0 // the deletion of an object schedules the namespace again
 	}
-	if !update(s, it, "finalize", func(empty *corev1.Namespace) { empty.Spec.Finalizers = nil }) {
-		return retry
-	}
+	update(s, it, "finalize", func(empty *corev1.Namespace) { empty.Spec.Finalizers = nil })
 	return 0
 }

@@ -62,8 +62,8 @@ func (s *Story) schedulePod(it Ref, pod *corev1.Pod) time.Duration {
 	node := s.nodes[s.nextNode%len(s.nodes)]
 	s.nextNode++
 	binding := &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, UID: pod.UID}, Target: corev1.ObjectReference{Kind: "Node", Name: node}}
-	if err := s.cluster.Bind(it, binding); err != nil {
-		return 0 // the pod was deleted or bound meanwhile, and its event follows
+	if !s.checkWrite(s.cluster.Bind(it, binding)) {
+		return 0
 	}
 	s.recordPodEvent(pod, "Scheduled", "default-scheduler", fmt.Sprintf("Successfully assigned %s to %s", it.Key, node))
 	return 0
@@ -75,7 +75,7 @@ func (s *Story) startPod(it Ref, pod *corev1.Pod) time.Duration {
 	}
 	ip, host := s.nextIP(), hostIP(slices.Index(s.nodes, pod.Spec.NodeName))
 	if !update(s, it, "status", func(started *corev1.Pod) { setRunningStatus(started, ip, host) }) {
-		return 0 // it is gone
+		return 0
 	}
 	for _, c := range pod.Spec.Containers {
 		s.recordPodEvent(pod, "Pulled", "kubelet", fmt.Sprintf("Container image %q already present on machine", c.Image))
@@ -143,10 +143,7 @@ func (s *Story) stopPod(it Ref, pod *corev1.Pod) time.Duration {
 	if left > 0 {
 		return left
 	}
-	delete(s.pods, pod.UID)
-	uid := pod.UID
-	// After an error the pod is already gone.
-	_ = s.cluster.Delete(it, metav1.DeleteOptions{GracePeriodSeconds: new(int64), Preconditions: &metav1.Preconditions{UID: &uid}})
+	s.checkWrite(s.cluster.Delete(it, metav1.DeleteOptions{GracePeriodSeconds: new(int64), Preconditions: metav1.NewUIDPreconditions(string(pod.UID))}))
 	return 0
 }
 

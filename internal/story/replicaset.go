@@ -18,8 +18,8 @@ func (s *Story) reconcileReplicaSet(it Ref) time.Duration {
 		return 0
 	}
 	pods := s.podsInDeletionOrder(set)
-	if set.DeletionTimestamp == nil && !s.scalePods(set, pods) {
-		return retry
+	if set.DeletionTimestamp == nil {
+		s.scalePods(set, pods)
 	}
 	ready := 0
 	for _, p := range pods {
@@ -62,22 +62,20 @@ func isReady(p *corev1.Pod) bool {
 	})
 }
 
-// scalePods creates or deletes pods. It returns false if a pod could not be
-// created.
-func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) bool {
+// scalePods creates or deletes pods. It stops at the first pod that is rejected.
+func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) {
 	want := max(0, int(*set.Spec.Replicas)) // a loaded set may be invalid
 	for range want - len(pods) {
 		pod := &corev1.Pod{ObjectMeta: *set.Spec.Template.ObjectMeta.DeepCopy(), Spec: *set.Spec.Template.Spec.DeepCopy()}
 		pod.GenerateName, pod.Name, pod.Namespace = set.Name+"-", "", set.Namespace
 		pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))}
-		if err := s.cluster.Create(refTo(podResource, pod), pod); err != nil {
-			return false
+		if !s.checkWrite(s.cluster.Create(refTo(podResource, pod), pod)) {
+			return
 		}
 	}
 	for _, pod := range pods[:max(0, len(pods)-want)] {
-		_ = s.cluster.Delete(refTo(podResource, pod), metav1.DeleteOptions{}) // it may already be gone
+		s.checkWrite(s.cluster.Delete(refTo(podResource, pod), metav1.DeleteOptions{}))
 	}
-	return true
 }
 
 func (s *Story) updateReplicaSetStatus(it Ref, replicas, ready int32) {

@@ -28,6 +28,8 @@ type Story struct {
 	pods     map[types.UID]*podState
 	owned    map[types.UID]map[Ref]struct{}  // objects by the UIDs of their owners
 	refs     map[Ref][]metav1.OwnerReference // the references that owned contains
+	backoff  map[Ref]time.Duration           // the last wait of the items whose writes fail
+	failed   bool                            // a write of the current item has failed
 	nextNode int                             // of the nodes
 	events   int64                           // Events recorded
 	address  uint16                          // the last pod IP, as an offset
@@ -38,7 +40,7 @@ func New(c Cluster, o Options) *Story {
 	o.Schedule, o.Start, o.Stop = cmp.Or(o.Schedule, 200*time.Millisecond), cmp.Or(o.Start, 800*time.Millisecond), cmp.Or(o.Stop, 500*time.Millisecond)
 	return &Story{
 		cluster: c, options: o, queue: delayQueue{items: map[Ref]dueTime{}}, pods: map[types.UID]*podState{},
-		owned: map[types.UID]map[Ref]struct{}{}, refs: map[Ref][]metav1.OwnerReference{},
+		owned: map[types.UID]map[Ref]struct{}{}, refs: map[Ref][]metav1.OwnerReference{}, backoff: map[Ref]time.Duration{},
 	}
 }
 
@@ -102,19 +104,29 @@ var reconcilers = map[schema.GroupResource]func(*Story, Ref) time.Duration{
 	budgetResource:     (*Story).reconcileBudget,
 }
 
-// reconcileDue does all that is due.
+// The first and the longest wait after a failed write.
+const minBackoff, maxBackoff = 50 * time.Millisecond, 2 * time.Second
+
+// reconcileDue does all that is due. It retries an item if one of its writes has failed.
 func (s *Story) reconcileDue() {
 	for _, it := range s.queue.popDue(time.Now()) {
-		if s.collectGarbage(it) {
-			continue
-		}
-		if reconcile := reconcilers[it.Resource]; reconcile != nil {
+		s.failed = false
+		if gone, reconcile := s.collectGarbage(it), reconcilers[it.Resource]; !gone && reconcile != nil {
 			if again := reconcile(s, it); again > 0 {
 				s.queue.add(it, time.Now().Add(again))
 			}
 		}
+		if !s.failed {
+			delete(s.backoff, it)
+			continue
+		}
+		s.backoff[it] = min(max(2*s.backoff[it], minBackoff), maxBackoff)
+		s.queue.add(it, time.Now().Add(s.backoff[it]))
 	}
 }
 
-// retry is when something is looked at again after a write failed.
-const retry = 50 * time.Millisecond
+// checkWrite reports whether a write has succeeded. Otherwise the current item is retried.
+func (s *Story) checkWrite(err error) bool {
+	s.failed = s.failed || err != nil
+	return err == nil
+}
