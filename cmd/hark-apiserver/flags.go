@@ -117,7 +117,8 @@ other client. It starts within a second and needs no other programs. Its objects
 lost when it ends.
 
 Defaults, validation, permissions, admission and webhooks are Kubernetes' own code.
-Objects of --load are stored unchecked, except CustomResourceDefinitions.
+--load is for dumps: it checks only CustomResourceDefinitions, and assigns no cluster IPs,
+node ports or selectors of Jobs. Use kubectl apply for manifests that need these.
 
 The server listens only on this machine, over HTTPS. Requests need the token from the
 kubeconfig, which only you can read. When the server is ready it prints a line, or with
@@ -144,7 +145,8 @@ Examples:
 一秒内就绪，无需其他程序。对象只在内存中，进程结束后丢失。
 
 默认值、校验、权限、准入和 webhook 都使用 Kubernetes 自己的代码。
---load 载入的对象不做检查，CustomResourceDefinition 除外。
+--load 适合载入导出的对象：它只检查 CustomResourceDefinition，不分配 ClusterIP 和节点端口，
+也不生成 Job 的 selector。需要这些的清单请用 kubectl apply。
 
 它只监听本机，使用 HTTPS。访问需要 kubeconfig 里的令牌，该文件只有你能读取。
 就绪后在 stdout 输出一行；用 -o json 时是一个 JSON 文档，含 URL 和 kubeconfig 路径。

@@ -103,3 +103,15 @@ func TestAnInvalidObjectIsNamedByFileAndNumber(t *testing.T) {
 		}
 	}
 }
+
+func TestADumpKeepsItsUIDsAndReplacesWhatTheServerCreates(t *testing.T) {
+	path := filepath.Join(tempDir(t), "dump.yaml")
+	write(t, path, strings.Replace(definition, "{name: widgets.example.com}", "{name: widgets.example.com, uid: kept}", 1)+`---
+{apiVersion: apiregistration.k8s.io/v1, kind: APIService, metadata: {name: v1.example.com}, spec: {group: example.com, version: v1, groupPriorityMinimum: 1000, versionPriority: 100}}
+`)
+	_, ready := serves(t, "--load", path)
+	crd, err := clientOf(t, ready.Kubeconfig).CoreV1().RESTClient().Get().AbsPath("/apis/apiextensions.k8s.io/v1/customresourcedefinitions").DoRaw(t.Context())
+	if err != nil || !strings.Contains(string(crd), `"uid":"kept"`) {
+		t.Errorf("%s, %v", crd, err)
+	}
+}

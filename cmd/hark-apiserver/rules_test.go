@@ -1,12 +1,17 @@
 package main
 
 import (
+	"encoding/base64"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -67,10 +72,11 @@ func TestAPIServer_hasTheRulesAndObjectsOfKubernetes(t *testing.T) {
 
 func TestAPIServer_expiresOldVersionsOfOneResource(t *testing.T) {
 	var objects strings.Builder
+	objects.WriteString(rules + "---\n" + strings.NewReplacer("widget", "gadget", "Widget", "Gadget").Replace(definition))
 	for i := range etcd.History + 1 {
-		fmt.Fprintf(&objects, `{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s%d"}}`, i)
+		fmt.Fprintf(&objects, "---\n{apiVersion: v1, kind: Secret, metadata: {name: s%d}}\n---\n{apiVersion: example.com/v1, kind: Widget, metadata: {name: w%[1]d}}\n", i)
 	}
-	path := filepath.Join(t.TempDir(), "secrets.json")
+	path := filepath.Join(t.TempDir(), "objects.yaml")
 	write(t, path, objects.String())
 	_, ready := serves(t, "--load", path)
 	api := clientOf(t, ready.Kubeconfig).CoreV1()
@@ -78,8 +84,10 @@ func TestAPIServer_expiresOldVersionsOfOneResource(t *testing.T) {
 	if _, err := api.Secrets("").List(t.Context(), old); !apierrors.IsResourceExpired(err) {
 		t.Errorf("an old list of the busy resource: %v", err)
 	}
-	if _, err := api.Pods("").List(t.Context(), old); err != nil {
-		t.Errorf("an old list of another resource: %v", err)
+	for path, expired := range map[string]bool{"/api/v1/pods": false, "/apis/example.com/v1/gadgets": false, "/apis/example.com/v1/widgets": true} {
+		if err := api.RESTClient().Get().AbsPath(path).VersionedParams(&old, metav1.ParameterCodec).Do(t.Context()).Error(); (err != nil) != expired {
+			t.Errorf("an old list of %s: %v; want it expired: %t", path, err, expired)
+		}
 	}
 	watching, err := api.Secrets("").Watch(t.Context(), metav1.ListOptions{ResourceVersion: "2"})
 	if err != nil {
@@ -158,6 +166,63 @@ func TestStory_collectsGarbageAndEmptiesNamespaces(t *testing.T) {
 		}
 		for _, path := range []string{deleted, follows} {
 			eventually(t, path+" is gone", func() bool { return apierrors.IsNotFound(client.Get().AbsPath(path).Do(t.Context()).Error()) })
+		}
+	}
+}
+
+func TestStory_retriesWritesThatAdmissionHasRejected(t *testing.T) {
+	_, ready := serves(t, "--story")
+	api := clientOf(t, ready.Kubeconfig)
+	client := api.CoreV1().RESTClient()
+	var calls atomic.Int32
+	broken := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { calls.Add(1) }))
+	defer broken.Close()
+	ca := base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: broken.Certificate().Raw}))
+	const webhooks = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
+	mustPost(t, api, "/api/v1/namespaces", `{metadata: {name: shop}}`)
+	mustPost(t, api, "/api/v1/namespaces/shop/configmaps", `{metadata: {name: a}}`)
+	mustPost(t, api, webhooks, `{metadata: {name: a}, webhooks: [{name: a.b.test, sideEffects: None, admissionReviewVersions: [v1],
+  clientConfig: {url: "`+broken.URL+`", caBundle: `+ca+`}, rules: [{apiGroups: [""], apiVersions: [v1], operations: [DELETE, UPDATE], resources: [configmaps, pods/status]}]}]}`)
+	eventually(t, "the webhook is called", func() bool {
+		return client.Delete().AbsPath("/api/v1/namespaces/shop/configmaps/a").Param("dryRun", "All").Do(t.Context()).Error() != nil
+	})
+	for _, start := range []func() error{
+		func() error {
+			return post(t, api, "", inDefault+"pods", `{metadata: {name: a}, spec: {containers: [{name: c, image: i}]}}`)
+		},
+		func() error { return api.CoreV1().Namespaces().Delete(t.Context(), "shop", metav1.DeleteOptions{}) },
+	} {
+		before := calls.Load()
+		if err := start(); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the story has tried", func() bool { return calls.Load() > before })
+	}
+	if err := client.Delete().AbsPath(webhooks + "/a").Do(t.Context()).Error(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the pod runs and the namespace is gone", func() bool {
+		pod, _ := api.CoreV1().Pods("default").Get(t.Context(), "a", metav1.GetOptions{})
+		_, err := api.CoreV1().Namespaces().Get(t.Context(), "shop", metav1.GetOptions{})
+		return pod.Status.Phase == corev1.PodRunning && apierrors.IsNotFound(err)
+	})
+}
+
+func TestStory_followsADefinitionWithOtherVersions(t *testing.T) {
+	_, ready := serves(t, "--story")
+	api := clientOf(t, ready.Kubeconfig)
+	const definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+	crd, _, _ := strings.Cut(definition, "---")
+	for _, version := range []string{"v1alpha1", "v2"} {
+		mustPost(t, api, definitions, strings.Replace(crd, "name: v1", "name: "+version, 1))
+		mustPost(t, api, "/api/v1/namespaces", `{metadata: {name: shop}}`)
+		eventually(t, "an object is created", func() bool {
+			return post(t, api, "", "/apis/example.com/"+version+"/namespaces/shop/widgets", `{apiVersion: example.com/`+version+`, kind: Widget, metadata: {name: a}}`) == nil
+		})
+		for _, path := range []string{"/api/v1/namespaces/shop", definitions + "/widgets.example.com"} {
+			eventually(t, path+" is gone", func() bool {
+				return apierrors.IsNotFound(api.CoreV1().RESTClient().Delete().AbsPath(path).Do(t.Context()).Error())
+			})
 		}
 	}
 }

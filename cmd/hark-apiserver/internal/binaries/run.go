@@ -45,6 +45,9 @@ func init() {
 	switch {
 	case real:
 		Exit(runRealProgram(Context(), os.Args))
+	case slices.Contains(args, "--version"):
+		fmt.Printf("Kubernetes %s+hark\n", KubernetesVersion)
+		Exit(nil)
 	case informational:
 		fmt.Printf(helpText, name, KubernetesVersion)
 		Exit(nil)

@@ -92,10 +92,14 @@ func (s *Server) Tables() []string {
 	return slices.Sorted(maps.Keys(s.tables))
 }
 
-// TableOf returns the table of a key.
+// TableOf returns the table of a key: its resource, which may follow a group or "services".
 func TableOf(k string) string {
 	_, rest, _ := strings.Cut(strings.TrimPrefix(k, "/"), "/")
-	table, _, _ := strings.Cut(rest, "/")
+	table, rest, _ := strings.Cut(rest, "/")
+	if strings.Contains(table, ".") || table == "services" {
+		resource, _, _ := strings.Cut(rest, "/")
+		return table + "/" + resource
+	}
 	return table
 }
 

@@ -27,19 +27,23 @@ import (
 	"github.com/gocampus/hark/internal/mvcc"
 )
 
-// Load stores a new object as it is, with defaults but without validation and admission. It creates
-// a missing namespace, and replaces namespaces and the server's own objects. A
-// CustomResourceDefinition is validated, and Load waits until it is served. Load fails if the kind
-// is unknown, or the object exists or cannot be decoded.
+// Load stores an object as it is, with defaults but without validation and admission. It creates a
+// missing namespace, and replaces an object that the server has created. A CustomResourceDefinition
+// is validated, and Load waits until it is served. Load fails if the kind is unknown, or the
+// object cannot be decoded or was loaded before. Namespaces may repeat.
 func (s *Server) Load(ctx context.Context, u *unstructured.Unstructured) error {
-	if u.GroupVersionKind() == apiextensionsv1.SchemeGroupVersion.WithKind("CustomResourceDefinition") {
+	resource, err := s.resolve(u)
+	if err != nil {
+		return err
+	}
+	if _, twice := s.loaded.LoadOrStore(s.storage.keyOf(resource, keyOf(u)), true); twice && resource != corev1.Resource("namespaces") {
+		return apierrors.NewAlreadyExists(resource, u.GetName())
+	}
+	if resource == apiextensionsv1.Resource("customresourcedefinitions") {
 		return s.define(ctx, u)
 	}
-	return s.store(u, u.GetKind() == "Namespace")
+	return s.Put(u)
 }
-
-// Put is like Load, but replaces an existing object and treats all kinds alike.
-func (s *Server) Put(u *unstructured.Unstructured) error { return s.store(u, true) }
 
 // Drop removes an object at once, despite finalizers. An object that does not exist is ignored.
 func (s *Server) Drop(u *unstructured.Unstructured) error {
@@ -59,15 +63,16 @@ func (s *Server) Serves(kind schema.GroupVersionKind) bool {
 // establishTimeout is how long a new definition may take to be served.
 const establishTimeout = 10 * time.Second
 
-// define creates a CustomResourceDefinition, and waits until its versions are served.
+// define validates and stores a CustomResourceDefinition, and waits until its versions are served.
 func (s *Server) define(ctx context.Context, u *unstructured.Unstructured) error {
 	u.SetResourceVersion("")
-	created, err := s.dynamic.Resource(apiextensionsv1.SchemeGroupVersion.WithResource("customresourcedefinitions")).Create(ctx, u, metav1.CreateOptions{})
+	checked, err := s.dynamic.Resource(apiextensionsv1.SchemeGroupVersion.WithResource("customresourcedefinitions")).Create(ctx, u, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 	if err != nil {
 		return err
 	}
+	checked.SetUID(u.GetUID())
 	var crd apiextensionsv1.CustomResourceDefinition
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(created.Object, &crd); err != nil {
+	if err := errors.Join(runtime.DefaultUnstructuredConverter.FromUnstructured(checked.Object, &crd), s.Put(checked)); err != nil {
 		return err
 	}
 	for _, v := range crd.Spec.Versions {
@@ -114,7 +119,8 @@ func (s *Server) resolve(u *unstructured.Unstructured) (none schema.GroupResourc
 	return mapping.Resource.GroupResource(), nil
 }
 
-func (s *Server) store(u *unstructured.Unstructured, replace bool) error {
+// Put is like Load, but replaces any existing object and treats all kinds alike.
+func (s *Server) Put(u *unstructured.Unstructured) error {
 	resource, err := s.resolve(u)
 	if err != nil {
 		return err
@@ -133,8 +139,7 @@ func (s *Server) store(u *unstructured.Unstructured, replace bool) error {
 	if _, found := u.Object["spec"]; found && u.GetGeneration() == 0 && (resource.Group != "" || resource.Resource == "pods") {
 		u.SetGeneration(1)
 	}
-	existing := s.storage.etcd.Get(s.storage.keyOf(resource, keyOf(u)))
-	return s.storage.put(resource, u, replace || existing != nil && uint64(existing.CreateRevision) <= s.startVersion)
+	return s.storage.put(resource, u, true)
 }
 
 func newNamespace(name string) *corev1.Namespace {

@@ -76,7 +76,7 @@ func (o *openAPI) document(ctx context.Context, path string) (http.Handler, erro
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	var count, newest uint64
-	for record := range o.etcd.Store.LatestSnapshot(apiextensionsv1.GroupName).All("", key.Key{}) {
+	for record := range o.etcd.Store.LatestSnapshot(apiextensionsv1.GroupName+"/customresourcedefinitions").All("", key.Key{}) {
 		count, newest = count+1, max(newest, record.Version)
 	}
 	if version := fmt.Sprint(newest, "-", count); version != o.version {

@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -51,7 +52,7 @@ var errNoKubelet = errors.New("hark-apiserver runs no containers")
 // defaultFlags come before those of the user. They turn off what only a group of servers needs,
 // and the largest histograms.
 var defaultFlags = []string{
-	"--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--enable-priority-and-fairness=false",
+	"--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
 	"--disabled-metrics=etcd_request_duration_seconds,apiserver_request_body_size_bytes,apiserver_request_duration_seconds," +
 		"apiserver_request_sli_duration_seconds,apiserver_watch_list_duration_seconds,apiserver_watch_events_sizes",
 }
@@ -64,8 +65,7 @@ type Server struct {
 	mapper  *restmapper.DeferredDiscoveryRESTMapper
 	generic *genericapiserver.GenericAPIServer
 	ended   chan error
-	// startVersion is the newest resourceVersion after the start.
-	startVersion uint64
+	loaded  sync.Map // the keys in etcd that Load has written
 }
 
 // Start starts a server, and returns when it is ready. The server runs until the process ends,
@@ -85,9 +85,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 		return nil, err
 	}
 	go func() { s.ended <- s.generic.PrepareRun().RunWithContext(life) }()
-	err = s.waitReady(ctx)
-	s.startVersion = memoryEtcd.Store.Version()
-	return s, err
+	return s, s.waitReady(ctx)
 }
 
 // releaseMemory returns the garbage of the start. From then on the heap grows by half between two
@@ -133,6 +131,10 @@ func (s *Server) parseFlags(ctx context.Context, o Options) (none options.Comple
 	}
 	if err := flags.Parse(append(defaultFlags, o.Flags...)); err != nil {
 		return none, err
+	}
+	if !flags.Changed("enable-priority-and-fairness") { // without it, the limits would reject requests instead of queueing them
+		parsed.Features.EnablePriorityAndFairness = false
+		parsed.GenericServerRunOptions.MaxRequestsInFlight, parsed.GenericServerRunOptions.MaxMutatingRequestsInFlight = 0, 0
 	}
 	if flags.NArg() > 0 {
 		return none, fmt.Errorf("unexpected argument %q", flags.Arg(0))

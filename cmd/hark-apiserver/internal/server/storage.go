@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	etcdclient "go.etcd.io/etcd/client/v3/kubernetes"
@@ -39,7 +40,7 @@ type storage struct {
 
 	mu        sync.Mutex // guards the maps, which have the built-in resources
 	resources map[schema.GroupResource]storedResource
-	prefixes  map[string]schema.GroupResource
+	tables    map[string]schema.GroupResource
 }
 
 // storedResource says how the objects of a resource are stored.
@@ -54,7 +55,7 @@ const endpoint = "http://127.0.0.1:2379"
 func newStorage(memory *etcd.Server) (*storage, error) {
 	dial := grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return memory.Dial(ctx, "", "") })
 	client, err := etcdclient.New(clientv3.Config{Endpoints: []string{endpoint}, DialOptions: []grpc.DialOption{dial}, Logger: zap.NewNop()})
-	return &storage{etcd: memory, client: client, resources: map[schema.GroupResource]storedResource{}, prefixes: map[string]schema.GroupResource{}}, err
+	return &storage{etcd: memory, client: client, resources: map[schema.GroupResource]storedResource{}, tables: map[string]schema.GroupResource{}}, err
 }
 
 // configure overrides the flags of etcd. The allocator of node ports dials by these options.
@@ -92,7 +93,8 @@ func (s *storage) open(c *storagebackend.ConfigForResource, prefix string, _ fun
 	if _, custom := newObject().(runtime.Unstructured); !custom {
 		s.mu.Lock()
 		s.resources[c.GroupResource] = storedResource{registry + prefix + "/", c.Codec}
-		s.prefixes[prefix] = cmp.Or(s.prefixes[prefix], c.GroupResource) // two groups share the Events
+		table := etcd.TableOf(registry + prefix)
+		s.tables[table] = cmp.Or(s.tables[table], c.GroupResource) // two groups share the Events
 		s.mu.Unlock()
 	}
 	own := clientv3.NewCtxClient(context.Background())
@@ -112,16 +114,15 @@ func (s *storage) resource(r schema.GroupResource) storedResource {
 	return stored
 }
 
-// resourceOf returns the resource of a key. known is false if the key is no object's.
-func (s *storage) resourceOf(k string) (r schema.GroupResource, known bool) {
-	first, rest, _ := strings.Cut(strings.TrimPrefix(k, registry+"/"), "/")
-	second, _, _ := strings.Cut(rest, "/")
+// resourceOf returns the resource of a table. known is false if the table has no objects of the API.
+func (s *storage) resourceOf(table string) (r schema.GroupResource, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r = cmp.Or(s.prefixes["/"+first], s.prefixes["/"+first+"/"+second]); !r.Empty() {
+	if r, known = s.tables[table]; known {
 		return r, true
 	}
-	return schema.GroupResource{Group: first, Resource: second}, strings.Contains(first, ".")
+	r.Group, r.Resource, known = strings.Cut(table, "/")
+	return r, known
 }
 
 // likeWatchCache adds the effects of the watch cache that clients notice.
@@ -135,8 +136,35 @@ func (s likeWatchCache) GetList(ctx context.Context, key string, o apistorage.Li
 	return s.Interface.GetList(ctx, key, o, list)
 }
 
-// Watch sends bookmarks.
+// stallTimeout is how long a watch waits for its client. The client of etcd buffers without a limit meanwhile.
+const stallTimeout = 5 * time.Second
+
+// Watch sends bookmarks, and ends if its client does not read.
 func (s likeWatchCache) Watch(ctx context.Context, key string, o apistorage.ListOptions) (watch.Interface, error) {
 	o.ProgressNotify = o.Predicate.AllowWatchBookmarks
-	return s.Interface.Watch(ctx, key, o)
+	source, err := s.Interface.Watch(ctx, key, o)
+	if err != nil {
+		return nil, err
+	}
+	events := make(chan watch.Event, 100)
+	go func() {
+		defer close(events)
+		defer source.Stop()
+		for event := range source.ResultChan() {
+			select {
+			case events <- event:
+			case <-time.After(stallTimeout):
+				return
+			}
+		}
+	}()
+	return forwardedWatch{source, events}, nil
 }
+
+type forwardedWatch struct {
+	watch.Interface
+	events chan watch.Event
+}
+
+// ResultChan implements watch.Interface.
+func (w forwardedWatch) ResultChan() <-chan watch.Event { return w.events }

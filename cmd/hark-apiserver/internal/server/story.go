@@ -3,8 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -43,7 +41,7 @@ func (c *storyCluster) Poll(handle func(story.Event)) <-chan struct{} {
 	memory := c.server.storage.etcd
 	_, wake := memory.Store.Changed()
 	deliver := func(entry *mvccpb.KeyValue, deleted bool) {
-		resource, known := c.server.storage.resourceOf(string(entry.Key))
+		resource, known := c.server.storage.resourceOf(etcd.TableOf(string(entry.Key)))
 		if obj := decode(entry); known && obj != nil {
 			handle(story.Event{Resource: resource.WithVersion(""), Object: obj, Deleted: deleted})
 		}
@@ -87,16 +85,13 @@ func decode(entry *mvccpb.KeyValue) metav1.Object {
 	return m
 }
 
-func (c *storyCluster) Resources() []schema.GroupResource {
-	memory, resources := c.server.storage.etcd, map[schema.GroupResource]bool{}
-	for _, table := range memory.Tables() {
-		for record := range memory.Store.LatestSnapshot(table).All("", key.Key{}) {
-			if resource, known := c.server.storage.resourceOf(record.Key.Name); known {
-				resources[resource] = true
-			}
+func (c *storyCluster) Resources() (resources []schema.GroupResource) {
+	for _, table := range c.server.storage.etcd.Tables() {
+		if resource, known := c.server.storage.resourceOf(table); known {
+			resources = append(resources, resource)
 		}
 	}
-	return slices.Collect(maps.Keys(resources))
+	return resources
 }
 
 func (c *storyCluster) ResourceOf(kind schema.GroupVersionKind) (resource schema.GroupResource, namespaced, ok bool) {
@@ -151,7 +146,7 @@ func (c *storyCluster) Update(ref story.Ref, subresource string, change func(met
 	for {
 		u, err := c.client(ref).Get(context.Background(), ref.Key.Name, metav1.GetOptions{})
 		if err != nil {
-			return err
+			return c.checkVersion(ref, err)
 		}
 		var obj metav1.Object = u
 		if typed, err := scheme.Scheme.ConvertToVersion(u, u.GroupVersionKind().GroupVersion()); err == nil {
@@ -171,7 +166,16 @@ func (c *storyCluster) Delete(ref story.Ref, o metav1.DeleteOptions) error {
 	if o.PropagationPolicy == nil && !c.hasFinalizers(ref) { // a Job would orphan its pods
 		o.PropagationPolicy = new(metav1.DeletePropagationBackground)
 	}
-	return c.client(ref).Delete(context.Background(), ref.Key.Name, o)
+	return c.checkVersion(ref, c.client(ref).Delete(context.Background(), ref.Key.Name, o))
+}
+
+// checkVersion returns err. If a stored object was not found, its version is no longer served, and
+// the next request reads discovery again.
+func (c *storyCluster) checkVersion(ref story.Ref, err error) error {
+	if apierrors.IsNotFound(err) && c.Get(ref) != nil {
+		c.server.mapper.Reset()
+	}
+	return err
 }
 
 func (c *storyCluster) hasFinalizers(ref story.Ref) bool {
