@@ -276,7 +276,8 @@ addEventListener('hashchange', () => {
   if (moved) {
     picked.clear();
     scrollTo(0, 0);
-    focusNext ||= 'h1';
+    // This event can come after the shortcut for the search has set the focus.
+    if (at.view !== 'keys' || at.id || document.activeElement?.type !== 'search') focusNext ||= 'h1';
   }
   load();
   draw();
