@@ -51,7 +51,7 @@ func absolutePath(path string) string {
 
 type comparison struct {
 	dir        string // the checkout
-	hark, real string // the directories of the servers; run builds those that are empty
+	hark, real string // the directories of the servers; run builds a server if its field is ""
 	out        io.Writer
 
 	env                    []string // added to the environment of commands in the checkout
