@@ -4,9 +4,11 @@
     hark run deployments -A --stream -- python3 image_tags.py
 
 The program keeps running and reads one request per line. It parks a Deployment
-with a wrong image until that changes. hark passes on its output to stderr.
+with a wrong image until that changes. Answers go to the pipe in HARK_RESULT, and
+repeat the id of their request. hark passes on all other output.
 """
 import json
+import os
 import sys
 
 
@@ -29,5 +31,7 @@ def answer(request):
     return {}
 
 
-for line in sys.stdin:
-    print(json.dumps(answer(json.loads(line))), flush=True)
+with open(os.environ["HARK_RESULT"], "w") as results:
+    for line in sys.stdin:
+        request = json.loads(line)
+        print(json.dumps({"id": request["id"], **answer(request)}), file=results, flush=True)

@@ -3,7 +3,7 @@
 //
 //	hark run configmaps -A --on add,update -- expire
 //
-// Its last line of output asks for another run at that time.
+// Its answer in the file HARK_RESULT asks for another run at that time.
 package main
 
 import (
@@ -26,7 +26,7 @@ import (
 const permanent = 100
 
 func main() {
-	if err := run(context.Background(), os.Stdin, os.Stdout); err != nil {
+	if err := run(context.Background(), os.Stdin, os.Getenv("HARK_RESULT")); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		if _, wrong := errors.AsType[*time.ParseError](err); wrong {
 			os.Exit(permanent) // a retry cannot succeed
@@ -36,7 +36,7 @@ func main() {
 }
 
 // run handles one request.
-func run(ctx context.Context, in io.Reader, out io.Writer) error {
+func run(ctx context.Context, in io.Reader, resultFile string) error {
 	var request struct{ Object *corev1.ConfigMap }
 	if err := json.NewDecoder(in).Decode(&request); err != nil {
 		return err
@@ -49,8 +49,8 @@ func run(ctx context.Context, in io.Reader, out io.Writer) error {
 		return err
 	}
 	if left := time.Until(expires); left > 0 {
-		_, err := fmt.Fprintf(out, "{\"requeueAfter\":%q}\n", left.Round(time.Millisecond)+time.Millisecond)
-		return err
+		answer := fmt.Appendf(nil, `{"requeueAfter":%q}`, left.Round(time.Millisecond)+time.Millisecond)
+		return os.WriteFile(resultFile, answer, 0o600)
 	}
 	return remove(ctx, request.Object)
 }

@@ -15,7 +15,14 @@ import (
 )
 
 func init() {
-	roles["last-argument"] = func() { fmt.Println(os.Args[len(os.Args)-1]) }
+	roles["last-argument"] = func() { // answers with JSON, and prints other text
+		last := os.Args[len(os.Args)-1]
+		if strings.HasPrefix(last, "{") {
+			writeResult(last)
+		} else {
+			fmt.Println(last)
+		}
+	}
 }
 
 const finalizerFlag = " --finalizer=example.com/x "

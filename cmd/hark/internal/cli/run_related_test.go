@@ -36,9 +36,8 @@ func printRelated() {
 			}
 		}
 		cause := r.Causes[len(r.Causes)-1]
-		if fmt.Println(names, cause.Type, cause.Key); os.Getenv("HARK_STREAM") != "" {
-			fmt.Println("{}")
-		}
+		fmt.Println(names, cause.Type, cause.Key)
+		writeResult(fmt.Sprintf(`{"id":%q}`, r.ID))
 	}
 }
 

@@ -20,7 +20,13 @@ func init() {
 				os.Exit(9)
 			}
 			fmt.Fprintln(os.Stderr, "saw", r.Key.Name)
+			answerDone(in.Bytes())
+		}
+	}
+	roles["misdirected"] = func() { // answers on stdout, and without an id
+		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 			fmt.Println("{}")
+			writeResult("{}")
 		}
 	}
 	roles["unflushed"] = func() { // writes answers to a buffer without flushing it
@@ -54,7 +60,16 @@ func TestRun_streamAsksWhetherTheProgramFlushes(t *testing.T) {
 	c.createConfigMap("a", "1")
 	hark := c.run("configmaps", "--once", "--stream", "--timeout", "100ms", "--max-tries", "1", "--", program(t, "unflushed"))
 	hark.exit()
-	if want := "timed out after 100ms: no answer came on stdout; does the program flush it?"; !strings.Contains(hark.err.String(), want) {
+	if want := "timed out after 100ms: no answer with the request's id came in $HARK_RESULT; does the program flush it?"; !strings.Contains(hark.err.String(), want) {
 		t.Errorf("stderr lacks %q:\n%s", want, hark.err)
 	}
+}
+
+func TestRun_streamExplainsAnswersThatDoNotCount(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	c.createConfigMap("a", "1")
+	hark := c.run("configmaps", "--stream", "--grace", "1ms", "--", program(t, "misdirected"))
+	hark.says("hark reads answers only from $HARK_RESULT\ntry: write the answer to the path in $HARK_RESULT")
+	hark.says(`ignored an answer in $HARK_RESULT: it lacks the "id"`)
+	hark.interrupt()
 }

@@ -44,7 +44,7 @@ func byName() {
 		fmt.Fprintln(os.Stderr, "no such team")
 		os.Exit(100)
 	case "parks":
-		fmt.Println(`{"park":"the quota is used up"}`)
+		writeResult(`{"park":"the quota is used up"}`)
 		return
 	case "fails":
 		os.Exit(3)
@@ -61,7 +61,6 @@ func byName() {
 // streaming is a program for --stream. It crashes for some objects and prints the others.
 func streaming() {
 	in := bufio.NewReader(os.Stdin)
-	out := bufio.NewWriter(os.Stdout)
 	for {
 		line, err := in.ReadBytes('\n')
 		if err != nil {
@@ -79,9 +78,25 @@ func streaming() {
 			fmt.Fprintln(os.Stderr, "out of cheese")
 			os.Exit(4)
 		}
-		fmt.Fprintf(out, "saw %s %s\n{}\n", r.Key.Name, r.Object.Data["n"])
-		_ = out.Flush()
+		fmt.Printf("saw %s %s\n", r.Key.Name, r.Object.Data["n"])
+		answerDone(line)
 	}
+}
+
+// writeResult writes the answer of a program.
+func writeResult(answer string) {
+	if err := os.WriteFile(os.Getenv("HARK_RESULT"), []byte(answer), 0o600); err != nil {
+		panic(err)
+	}
+}
+
+// answerDone answers a request with success, with or without --stream.
+func answerDone(request []byte) {
+	var r struct{ ID string }
+	if err := json.Unmarshal(request, &r); err != nil {
+		panic(err)
+	}
+	writeResult(fmt.Sprintf(`{"id":%q}`, r.ID))
 }
 
 // program returns the test binary, which runs with a role.

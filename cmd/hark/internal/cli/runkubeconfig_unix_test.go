@@ -25,7 +25,8 @@ import (
 func init() {
 	roles["kubeconfig-path"] = func() { // works with and without --stream
 		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
-			fmt.Printf("<%s>\n{}\n", os.Getenv("KUBECONFIG"))
+			fmt.Printf("<%s>\n", os.Getenv("KUBECONFIG"))
+			answerDone(in.Bytes())
 		}
 	}
 	roles["server"] = func() {

@@ -20,3 +20,13 @@ var (
 	WindowsLineEnds     = message("{file} has Windows line ends", "{file} 使用的是 Windows 换行符")
 	TryUnixLineEnds     = message(`sed -i 's/\r$//' {file}`, `sed -i 's/\r$//' {file}`)
 )
+
+// Warnings of hark run about the answers of a program.
+var (
+	AnswerOnStdout = message("warning: a line on the program's stdout looks like an answer, but hark reads answers only from $HARK_RESULT",
+		"警告：程序的 stdout 中有一行像是应答，但 hark 只从 $HARK_RESULT 读取应答")
+	TryResultPath = message(`write the answer to the path in $HARK_RESULT; with --stream it must repeat the "id" of the request`,
+		`把应答写入 $HARK_RESULT 所指的路径；使用 --stream 时，应答须带上请求的 "id"`)
+	StrayAnswer = message(`warning: ignored an answer in $HARK_RESULT: it lacks the "id" of the current request, or that request has its answer already`,
+		`警告：已忽略 $HARK_RESULT 中的一条应答：它没有带上当前请求的 "id"，或者该请求已经应答过`)
+)

@@ -14,12 +14,13 @@ HARK_KIND, HARK_NAMESPACE, HARK_NAME, HARK_CAUSE, HARK_ATTEMPT and so on. {names
 {name} and {kind} in ARGS are replaced. No shell is involved.
 
 Exit codes of the program: 0 done; 75 try again later; 100 park the object; any other
-failed, try again. The last line of its stdout can be {"requeueAfter":"30s"} or
-{"park":"reason"}. All other output is passed on.
+failed, try again. For more, it writes an answer to the path in HARK_RESULT:
+{"requeueAfter":"30s"}, {"park":"reason"}, {"retry":true} or {"error":"reason"}.
+Its stdout and stderr are passed on, and are never taken for an answer.
 
-With --stream, one program per worker is kept running. It reads one request per line and
-answers each with a line: {}, {"requeueAfter":"30s"}, {"park":"reason"}, {"retry":true}
-or {"error":"reason"}.
+With --stream, one program per worker is kept running. It reads one request per line, and
+writes an answer for each to HARK_RESULT. The answer repeats the id of the request:
+{"id":"…"} means done, and {"id":"…","error":"reason"} failed.
 
 When a run ends, hark also ends the processes that the run has started. After the first
 Ctrl+C, and at the end of --once, it prints a summary. The exit code is 0 if all objects
@@ -34,10 +35,12 @@ HARK_NAMESPACE、HARK_NAME、HARK_CAUSE、HARK_ATTEMPT 等中。ARGS 里的 {nam
 {name}、{kind} 会被替换。全程不经过 shell。
 
 程序的退出码：0 完成；75 稍后再试；100 搁置；其他表示失败，会重试。
-stdout 的最后一行可以是 {"requeueAfter":"30s"} 或 {"park":"原因"}；其余输出原样转出。
+程序还可以把应答写入 HARK_RESULT 所指的路径：{"requeueAfter":"30s"}、{"park":"原因"}、
+{"retry":true} 或 {"error":"出错原因"}。stdout 和 stderr 原样转出，不会被当作应答。
 
-加 --stream 时，每个 worker 保持一个常驻程序：它每行读入一个请求，并用一行作答：
-{}、{"requeueAfter":"30s"}、{"park":"原因"}、{"retry":true} 或 {"error":"出错原因"}。
+加 --stream 时，每个 worker 保持一个常驻程序：它每行读入一个请求，再把应答写入
+HARK_RESULT。应答须带上请求的 id：{"id":"…"} 表示完成，{"id":"…","error":"出错原因"}
+表示失败。
 
 运行结束时，它启动的进程也会一并结束。第一次按 Ctrl+C 后，或 --once 完成时，输出汇总；
 全部对象都已完成则退出码为 0，否则为 1。`)

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	strictjson "sigs.k8s.io/json"
 )
 
 // Result is the result of a successful run.
@@ -31,8 +33,12 @@ func (e *ParkError) Error() string { return e.Reason }
 // Unwrap returns Err.
 func (e *ParkError) Unwrap() error { return e.Err }
 
-// answer is the JSON line with which a program answers.
+// resultVariable names the path to which a program writes its answers.
+const resultVariable = "HARK_RESULT"
+
+// answer is the JSON object with which a program answers.
 type answer struct {
+	ID           string  `json:"id"`
 	RequeueAfter *string `json:"requeueAfter"`
 	Park         *string `json:"park"`
 	Retry        *bool   `json:"retry"`
@@ -40,28 +46,53 @@ type answer struct {
 }
 
 // maxAnswer is the maximum length of an answer in bytes.
-const maxAnswer = 4 << 10
+const maxAnswer = 64 << 10
 
-// parseAnswer parses a line. ok is false unless the line is a single JSON object
-// with only the fields of answer, each of the right type.
-func parseAnswer(line []byte) (a answer, ok bool) {
-	line = bytes.TrimSpace(line)
-	if len(line) > maxAnswer || len(line) < 2 || line[0] != '{' {
-		return a, false
+// errBadAnswer does not quote the answer, which may contain a part of a Secret.
+var errBadAnswer = errors.New(`the answer in $HARK_RESULT is not valid: want one JSON object of at most 64 KiB, such as {"error":"reason"}`)
+
+// parseAnswer returns errBadAnswer unless text is a single JSON object with only the fields of
+// answer. Each must have the right type, and may occur once.
+func parseAnswer(text []byte) (answer, error) {
+	text = bytes.TrimSpace(text)
+	if len(text) > maxAnswer || !bytes.HasPrefix(text, []byte("{")) {
+		return answer{}, errBadAnswer
 	}
-	decoder := json.NewDecoder(bytes.NewReader(line))
-	decoder.DisallowUnknownFields()
-	if decoder.Decode(&a) != nil {
-		return a, false
+	var a answer
+	violations, err := strictjson.UnmarshalStrict(text, &a)
+	if err != nil || len(violations) > 0 {
+		return answer{}, errBadAnswer
 	}
-	_, err := decoder.Token()
-	return a, err == io.EOF
+	return a, nil
 }
 
-// isResult reports whether an answer is allowed as the last line of a program that
-// is started for each request. Exit codes say the rest.
-func (a answer) isResult() bool {
-	return a.Retry == nil && a.Error == nil && (a.RequeueAfter == nil) != (a.Park == nil)
+// looksLikeAnswer reports whether a line of output would be valid as an answer.
+func looksLikeAnswer(line []byte) bool {
+	_, err := parseAnswer(line)
+	return err == nil
+}
+
+// splitAnswers is a bufio.SplitFunc. A token is a JSON object, which may have several lines and
+// needs no line feed. Of other text, a token is the rest of the line.
+func splitAnswers(data []byte, atEOF bool) (advance int, token []byte, err error) {
+	text := bytes.TrimLeft(data, " \t\r\n")
+	spaces := len(data) - len(text)
+	if len(text) == 0 {
+		return spaces, nil, nil
+	}
+	if text[0] == '{' {
+		var object json.RawMessage
+		err := json.NewDecoder(bytes.NewReader(text)).Decode(&object)
+		if err == nil {
+			return spaces + len(object), object, nil
+		}
+		mayContinue := !atEOF && len(text) <= maxAnswer
+		if mayContinue && errors.Is(err, io.ErrUnexpectedEOF) {
+			return spaces, nil, nil
+		}
+	}
+	line, _, _ := bytes.Cut(text, []byte("\n"))
+	return spaces + len(line), line, nil
 }
 
 // toResult converts an answer to the result of a run.
@@ -78,7 +109,7 @@ func (a answer) toResult() (Result, error) {
 	case a.RequeueAfter != nil:
 		return parseRequeueAfter(*a.RequeueAfter)
 	case a.Park != nil:
-		return Result{}, &ParkError{Reason: *a.Park}
+		return Result{}, &ParkError{Reason: truncate(*a.Park)}
 	case a.Error != nil:
 		return Result{}, errors.New(truncate(*a.Error))
 	case a.Retry != nil && *a.Retry:

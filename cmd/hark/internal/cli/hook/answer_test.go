@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"bufio"
 	"bytes"
 	"math/rand/v2"
 	"strings"
@@ -12,9 +13,10 @@ func TestOnlyAnExactAnswerIsParsed(t *testing.T) {
 	for line, want := range map[string]bool{
 		`{}`: true, ` { } `: true, `{"park":"x"}`: true, `{"requeueAfter":"1s"}`: true, `{"retry":true}`: true, `{"error":""}`: true,
 		``: false, `{`: false, `{} {}`: false, `[]`: false, `null`: false, `{"park":1}`: false, `{"other":1}`: false, `{"park":"x","a":1}`: false,
+		`{"error":"x","error":null}`: false, `{"error":"x","Error":null}`: false,
 		`done`: false, `{}}`: false, `{"error":"` + strings.Repeat("x", maxAnswer) + `"}`: false,
 	} {
-		if _, ok := parseAnswer([]byte(line)); ok != want {
+		if ok := looksLikeAnswer([]byte(line)); ok != want {
 			t.Errorf("%.40s is an answer: %t; want %t", line, ok, want)
 		}
 	}
@@ -25,12 +27,30 @@ func FuzzAnswersNeverPanic(f *testing.F) {
 		f.Add([]byte(line))
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {
-		a, ok := parseAnswer(line)
-		if !ok {
+		a, err := parseAnswer(line)
+		if err != nil {
 			return
 		}
 		if result, err := a.toResult(); result.RequeueAfter < 0 || err != nil && result != (Result{}) {
 			t.Errorf("%q: %+v, %v", line, result, err)
+		}
+	})
+}
+
+func FuzzSplitAnswers_losesOnlySpace(f *testing.F) {
+	f.Add("{}{\n}\nx y\n{\"a\":\n")
+	f.Add(`{"a":"` + strings.Repeat("x", 3*maxAnswer))
+	f.Fuzz(func(t *testing.T, text string) {
+		scanner := bufio.NewScanner(strings.NewReader(text))
+		scanner.Buffer(nil, 2*maxAnswer)
+		scanner.Split(splitAnswers)
+		var tokens strings.Builder
+		for scanner.Scan() {
+			tokens.Write(scanner.Bytes())
+		}
+		withoutSpace := strings.NewReplacer(" ", "", "\t", "", "\r", "", "\n", "").Replace
+		if withoutSpace(tokens.String()) != withoutSpace(text) {
+			t.Errorf("%.200q became %.200q: %v", text, tokens.String(), scanner.Err())
 		}
 	})
 }
@@ -43,22 +63,22 @@ func FuzzLines_passEverythingOn(f *testing.F) {
 	f.Fuzz(func(t *testing.T, output []byte, seed uint64) {
 		passed := func(cut func(rest int) int) (string, string) {
 			var out bytes.Buffer
-			l := &lineWriter{pass: func(block []byte) { out.Write(block) }, holds: isResult}
+			l := &lineWriter{pass: func(block []byte) { out.Write(block) }}
 			for rest := output; len(rest) > 0; {
 				n := cut(len(rest))
 				_, _ = l.Write(rest[:n])
 				rest = rest[n:]
 			}
-			held := l.close()
-			return out.String() + "|" + string(held), strings.Join(l.last, "\n")
+			l.close()
+			return out.String(), strings.Join(l.last, "\n")
 		}
 		random := rand.New(rand.NewPCG(seed, 0))
 		whole, last := passed(func(rest int) int { return rest })
 		pieces, lastOfPieces := passed(func(rest int) int { return 1 + random.IntN(rest) })
-		if whole[:strings.LastIndexByte(whole, '|')] != pieces[:strings.LastIndexByte(pieces, '|')] || last != lastOfPieces {
+		if whole != pieces || last != lastOfPieces {
 			t.Errorf("in one write %.200q, %q\nin pieces %.200q, %q", whole, last, pieces, lastOfPieces)
 		}
-		same := func(s string) string { return strings.NewReplacer("\n", "", "\r", "", "|", "").Replace(s) }
+		same := func(s string) string { return strings.NewReplacer("\n", "", "\r", "").Replace(s) }
 		if got, want := same(whole), same(string(output)); got != want {
 			t.Errorf("%.200q became %.200q", want, got)
 		}

@@ -10,17 +10,12 @@ const maxLine = 64 << 10
 // complete lines of one Write together. It is not safe for concurrent use.
 type lineWriter struct {
 	pass func(block []byte)
-	// holds reports whether to hold a line back until another one comes. Nil holds
-	// none.
-	holds func(line []byte) bool
-	// takes is called with each line that may be JSON, after all earlier lines have
-	// been passed on. If it returns true, the line is not passed on. Nil takes none.
-	takes func(line []byte) bool
+	// inspect is called with each line, if it is not nil.
+	inspect func(line []byte)
 
 	begun []byte   // the beginning of an incomplete line
 	block []byte   // complete lines that are not passed on yet
-	held  []byte   // the last line, without its line feed; nil for none
-	last  []string // the last lines that are not empty, since one was taken
+	last  []string // the last lines that are not empty
 }
 
 // Write implements io.Writer. It never fails.
@@ -41,26 +36,12 @@ func (l *lineWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// add passes a line on with the next flush, or holds it back.
+// add adds a line to the next block.
 func (l *lineWriter) add(line []byte) {
-	l.releaseHeld()
 	line = bytes.TrimSuffix(line, []byte("\r"))
-	if l.takes != nil && bytes.HasPrefix(bytes.TrimLeft(line, " \t"), []byte("{")) {
-		l.flush()
-		if l.takes(line) {
-			l.last = nil
-			return
-		}
+	if l.inspect != nil {
+		l.inspect(line)
 	}
-	if l.holds != nil && l.holds(line) {
-		l.held = bytes.Clone(line)
-		return
-	}
-	l.appendToBlock(line)
-}
-
-// appendToBlock adds a line to the next block.
-func (l *lineWriter) appendToBlock(line []byte) {
 	l.block = append(append(l.block, line...), '\n')
 	if line = bytes.TrimSpace(line); len(line) == 0 {
 		return
@@ -71,14 +52,6 @@ func (l *lineWriter) appendToBlock(line []byte) {
 	l.last = append(l.last, string(line))
 }
 
-// releaseHeld passes on the line that was held back, because it was not the last one.
-func (l *lineWriter) releaseHeld() {
-	if l.held != nil {
-		l.appendToBlock(l.held)
-		l.held = nil
-	}
-}
-
 func (l *lineWriter) flush() {
 	if len(l.block) > 0 {
 		l.pass(l.block)
@@ -86,14 +59,11 @@ func (l *lineWriter) flush() {
 	}
 }
 
-// close passes on an incomplete last line. It returns the line that is held back,
-// or nil.
-func (l *lineWriter) close() (held []byte) {
+// close passes on an incomplete last line.
+func (l *lineWriter) close() {
 	if len(l.begun) > 0 {
 		l.add(l.begun)
 		l.begun = nil
 		l.flush()
 	}
-	held, l.held = l.held, nil
-	return held
 }

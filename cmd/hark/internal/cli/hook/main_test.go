@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -42,6 +43,7 @@ type collected struct {
 	bytes       int
 	forget      bool // drops the lines and only counts them
 	withoutKeys int  // number of lines without a request
+	warnings    []Warning
 }
 
 func (c *collected) Pass(r *Request, stderr bool, lines []byte) {
@@ -58,6 +60,18 @@ func (c *collected) Pass(r *Request, stderr bool, lines []byte) {
 	default:
 		c.out.Write(lines)
 	}
+}
+
+func (c *collected) Warn(w Warning) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.warnings = append(c.warnings, w)
+}
+
+func (c *collected) warned() []Warning {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.warnings)
 }
 
 func (c *collected) stdout() string {
@@ -98,6 +112,19 @@ func each(f func(name string) string) {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(9)
 		}
-		fmt.Println(f(r.Key.Name))
+		writeResult(withID(f(r.Key.Name), r.ID))
+	}
+}
+
+// withID adds an id to each JSON object.
+func withID(answers, id string) string {
+	field := fmt.Sprintf(`{"id":%q`, id)
+	return strings.NewReplacer("{}", field+"}", `{"`, field+`,"`).Replace(answers)
+}
+
+// writeResult does what a shell does for > "$HARK_RESULT".
+func writeResult(text string) {
+	if err := os.WriteFile(os.Getenv(resultVariable), []byte(text), 0o600); err != nil {
+		panic(err)
 	}
 }

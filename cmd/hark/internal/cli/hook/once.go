@@ -5,7 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -23,8 +27,8 @@ type ExitError struct {
 	// Code is the exit code, or -1 if a signal ended the program. Err then names the
 	// signal.
 	Code int
-	// LastOutput has the program's last lines on stderr, or else on stdout, without the values of
-	// the run's Secret.
+	// LastOutput has the error of the program's answer, or else its last lines on stderr, or else on
+	// stdout. It lacks the values of the run's Secret.
 	LastOutput string
 	Err        error
 }
@@ -43,14 +47,6 @@ func (e *ExitError) Error() string {
 
 // Unwrap returns the system's error.
 func (e *ExitError) Unwrap() error { return e.Err }
-
-// Output receives the output of programs in whole lines. Its methods must be safe
-// for concurrent use. A slow one slows the program down.
-type Output interface {
-	// Pass receives complete lines that the program wrote to stdout or stderr while
-	// it handled r.
-	Pass(r *Request, stderr bool, lines []byte)
-}
 
 // Once starts a program for each request. It is safe for concurrent use.
 type Once struct {
@@ -73,20 +69,65 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	stdout := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, false, block) }, holds: isResult}
+	dir, err := process.TempDir()
+	if err != nil {
+		return Result{}, err
+	}
+	defer func() { _ = process.RemoveTempDir(dir) }() // the guard tries again
+	resultFile := filepath.Join(dir, "result")
+
+	stdout := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, false, block) }}
 	stderr := &lineWriter{pass: func(block []byte) { forwardRedactedStderr(o.Output, r, block) }}
+	env := slices.Concat(o.Command.Env, r.environment(), []string{resultVariable + "=" + resultFile})
 	p, err := process.Start(process.Spec{
-		Path: o.Command.Path, Args: args, Env: slices.Concat(o.Command.Env, r.environment()),
-		Stdin: bytes.NewReader(request), Stdout: stdout, Stderr: stderr,
+		Path: o.Command.Path, Args: args, Env: env, Stdin: bytes.NewReader(request), Stdout: stdout, Stderr: stderr,
 	})
 	if err != nil {
 		return Result{}, err
 	}
-	err = p.Wait(ctx, killAfterOrDefault(o.KillAfter))
+	exitErr := p.Wait(ctx, killAfterOrDefault(o.KillAfter))
 	stderr.close()
-	a, _ := parseAnswer(stdout.close())
+	stdout.close()
+
+	a, err := readAnswer(resultFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		o.warnOfAnswerOnStdout(stdout.last)
+	} else if err != nil && exitErr == nil {
+		return Result{}, err
+	}
 	r.redactAnswer(&a)
-	return resultOfExit(err, a, r.lastOutput(stderr.last, stdout.last))
+	if exitErr == nil {
+		return a.toResult()
+	}
+	return resultOfFailure(exitErr, a, r.lastOutput(stderr.last, stdout.last))
+}
+
+// readAnswer reads the answer of a program that has ended. An empty file means done.
+func readAnswer(path string) (answer, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return answer{}, err
+	}
+	defer func() { _ = file.Close() }()
+	text, err := io.ReadAll(io.LimitReader(file, 2*maxAnswer))
+	if err != nil || len(bytes.TrimSpace(text)) == 0 {
+		return answer{}, err
+	}
+	return parseAnswer(text)
+}
+
+// warnOfAnswerOnStdout warns if the last line of stdout asks for more than success.
+func (o *Once) warnOfAnswerOnStdout(last []string) {
+	if len(last) == 0 {
+		return
+	}
+	a, err := parseAnswer([]byte(last[len(last)-1]))
+	if err != nil {
+		return
+	}
+	if a.RequeueAfter != nil || a.Park != nil {
+		o.Output.Warn(AnswerOnStdout)
+	}
 }
 
 func killAfterOrDefault(d time.Duration) time.Duration {
@@ -96,29 +137,26 @@ func killAfterOrDefault(d time.Duration) time.Duration {
 	return d
 }
 
-// isResult reports whether a line may be the program's result. Such a line is held
-// back until it is known whether it is the last one.
-func isResult(line []byte) bool {
-	a, ok := parseAnswer(line)
-	return ok && a.isResult()
-}
-
-// resultOfExit converts the end of a program to the result of a run. a is the result
-// that the program wrote, if any.
-func resultOfExit(err error, a answer, lastOutput string) (Result, error) {
+// resultOfFailure returns the result of a program that did not end with exit code 0. a is
+// its answer, if any.
+func resultOfFailure(err error, a answer, lastOutput string) (Result, error) {
 	exit, exited := errors.AsType[*exec.ExitError](err)
-	switch {
-	case err == nil:
-		return a.toResult()
-	case !exited:
+	if !exited {
 		return Result{}, err
 	}
 	failed := &ExitError{Code: exit.ExitCode(), LastOutput: lastOutput, Err: err}
+	if a.Error != nil {
+		failed.LastOutput = truncate(*a.Error)
+	}
+	reason := ""
+	if a.Park != nil {
+		reason = truncate(*a.Park)
+	}
 	switch {
 	case failed.Code == exitAgain:
 		return Result{}, ErrAgain
-	case failed.Code == exitPark && a.Park != nil && *a.Park != "":
-		return a.toResult()
+	case failed.Code == exitPark && reason != "":
+		return Result{}, &ParkError{Reason: reason}
 	case failed.Code == exitPark:
 		return Result{}, &ParkError{Reason: failed.Error(), Err: failed}
 	}

@@ -16,10 +16,11 @@ import (
 )
 
 func init() {
-	roles["exit"] = func() { // exit CODE [LINE…]
-		for _, line := range os.Args[2:] {
-			fmt.Print(line)
+	roles["exit"] = func() { // exit CODE RESULT STDOUT
+		if os.Args[2] != "" {
+			writeResult(os.Args[2])
 		}
+		fmt.Print(os.Args[3])
 		fmt.Fprintln(os.Stderr, "said\n ")
 		code, _ := strconv.Atoi(os.Args[1])
 		os.Exit(code)
@@ -27,7 +28,9 @@ func init() {
 	roles["show"] = func() {
 		_, _ = io.Copy(os.Stdout, os.Stdin)
 		for _, variable := range os.Environ() {
-			if strings.HasPrefix(variable, "HARK_") && !strings.HasPrefix(variable, roleVariable) {
+			name, _, _ := strings.Cut(variable, "=")
+			varies := name == roleVariable || name == resultVariable
+			if strings.HasPrefix(name, "HARK_") && !varies {
 				fmt.Println(variable)
 			}
 		}
@@ -39,7 +42,7 @@ func init() {
 		for range 1000 {
 			_, _ = os.Stdout.Write(block)
 		}
-		fmt.Println(`{"requeueAfter":"1m"}`)
+		writeResult(`{"requeueAfter":"1m"}`)
 	}
 	roles["binary"] = func() { _, _ = os.Stdout.Write(everyByte()) }
 	roles["endless"] = func() { time.Sleep(time.Hour) }
@@ -58,46 +61,51 @@ func everyByte() []byte {
 	return out
 }
 
-func TestExitCodesAndLastLinesBecomeOutcomes(t *testing.T) {
+func TestOnce_combinesExitCodeAndAnswer(t *testing.T) {
 	for _, tc := range []struct {
 		code   int
-		lines  []string
+		answer string
 		result Result
 		err    string
-		passed string
 	}{
 		{code: 0},
-		{code: 0, lines: []string{"hello\n"}, passed: "hello\n"},
+		{code: 0, answer: "\n"},
+		{code: 0, answer: `{}`},
 		{code: 75, err: ErrAgain.Error()},
 		{code: 100, err: "exit code 100: said"},
 		{code: 1, err: "exit code 1: said"},
 		{code: 42, err: "exit code 42: said"},
-		{code: 0, lines: []string{"a\n", `{"requeueAfter":"30s"}`, "\n"}, result: Result{RequeueAfter: 30 * time.Second}, passed: "a\n"},
-		{code: 0, lines: []string{`{"requeueAfter":"30s"}`}, result: Result{RequeueAfter: 30 * time.Second}},
-		{code: 0, lines: []string{`{"park":"no such team"}`, "\r\n"}, err: "no such team"},
-		{code: 100, lines: []string{`{"park":"no such team"}`, "\n"}, err: "no such team"},
-		{code: 1, lines: []string{`{"park":"no such team"}`, "\n"}, err: "exit code 1: said"},
-		{code: 100, lines: []string{`{"park":""}`, "\n"}, err: "exit code 100: said"},
-		{code: 75, lines: []string{`{"requeueAfter":"30s"}`, "\n"}, err: ErrAgain.Error()},
-		{code: 0, lines: []string{`{"requeueAfter":"soon"}`, "\n"}, err: `requeueAfter is "soon"; want a time such as 30s`},
-		{code: 0, lines: []string{`{"requeueAfter":"30s"}`, "\n", "after\n"}, passed: "{\"requeueAfter\":\"30s\"}\nafter\n"},
-		{code: 0, lines: []string{`{"level":"info"}`, "\n"}, passed: "{\"level\":\"info\"}\n"},
-		{code: 0, lines: []string{`{}`, "\n"}, passed: "{}\n"},
+		{code: 0, answer: "{\n  \"requeueAfter\": \"30s\"\n}\n", result: Result{RequeueAfter: 30 * time.Second}},
+		{code: 0, answer: `{"park":"no such team"}` + "\r\n", err: "no such team"},
+		{code: 0, answer: `{"retry":true}`, err: ErrAgain.Error()},
+		{code: 0, answer: `{"error":"went wrong"}`, err: "went wrong"},
+		{code: 1, answer: `{"error":"went wrong"}`, err: "exit code 1: went wrong"},
+		{code: 100, answer: `{"park":"no such team"}`, err: "no such team"},
+		{code: 1, answer: `{"park":"no such team"}`, err: "exit code 1: said"},
+		{code: 1, answer: `{}`, err: "exit code 1: said"},
+		{code: 1, answer: `nonsense`, err: "exit code 1: said"},
+		{code: 100, answer: `{"park":""}`, err: "exit code 100: said"},
+		{code: 75, answer: `{"requeueAfter":"30s"}`, err: ErrAgain.Error()},
+		{code: 0, answer: `{"requeueAfter":"soon"}`, err: `requeueAfter is "soon"; want a time such as 30s`},
+		{code: 0, answer: `{"level":"info"}`, err: errBadAnswer.Error()},
+		{code: 0, answer: `{"error":"x"}` + "\n{}", err: errBadAnswer.Error()},
 	} {
 		var out collected
-		once := &Once{Command: command("exit", append([]string{strconv.Itoa(tc.code)}, tc.lines...)...), Output: &out}
+		once := &Once{Command: command("exit", strconv.Itoa(tc.code), tc.answer, "hello"), Output: &out}
 		result, err := once.Run(t.Context(), question("web"))
-		lastOutput := ""
+		message := ""
 		if err != nil {
-			lastOutput = err.Error()
+			message = err.Error()
 		}
-		if result != tc.result || lastOutput != tc.err || out.stdout() != tc.passed {
-			t.Errorf("exit %d %q: %+v, error %q, passed on %q\nwant %+v, %q, %q", tc.code, tc.lines,
-				result, lastOutput, out.stdout(), tc.result, tc.err, tc.passed)
+		if result != tc.result || message != tc.err {
+			t.Errorf("exit %d %q: %+v, error %q\nwant %+v, %q", tc.code, tc.answer, result, message, tc.result, tc.err)
+		}
+		if out.stdout() != "hello\n" {
+			t.Errorf("stdout passed on as %q", out.stdout())
 		}
 		_, parks := errors.AsType[*ParkError](err)
 		if wantPark := tc.code == 100 || strings.HasPrefix(tc.err, "no such"); parks != wantPark {
-			t.Errorf("exit %d %q parks: %t; want %t", tc.code, tc.lines, parks, wantPark)
+			t.Errorf("exit %d %q parks: %t; want %t", tc.code, tc.answer, parks, wantPark)
 		}
 		if out.stderr() != "said\n \n" {
 			t.Errorf("stderr passed on as %q", out.stderr())

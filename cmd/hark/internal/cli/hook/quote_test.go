@@ -13,9 +13,12 @@ import (
 )
 
 func init() {
-	roles["prints"] = func() { // the arguments are stdout, stderr and the exit code
+	roles["prints"] = func() { // the arguments are stdout or the answer, stderr and the exit code
 		each(func(string) string {
 			fmt.Fprintln(os.Stderr, os.Args[2])
+			if os.Args[3] == "0" {
+				return os.Args[1]
+			}
 			fmt.Println(os.Args[1])
 			code, _ := strconv.Atoi(os.Args[3])
 			os.Exit(code)

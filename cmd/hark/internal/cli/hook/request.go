@@ -55,9 +55,11 @@ type Cause struct {
 
 // Request is the input of a program. The fields are written in this order.
 type Request struct {
-	Schema string          `json:"schema"`
-	Key    Key             `json:"key"`
-	Type   watch.EventType `json:"type"` // of all causes in one
+	Schema string `json:"schema"`
+	// ID is random. Only Stream sends it, and the answer must repeat it.
+	ID   string          `json:"id,omitempty"`
+	Key  Key             `json:"key"`
+	Type watch.EventType `json:"type"` // of all causes in one
 	// Object is the newest state, by default without managedFields. It is null for a deleted
 	// object.
 	Object map[string]any `json:"object"`

@@ -1,9 +1,15 @@
 package hook
 
 import (
+	"bufio"
+	"bytes"
 	"context"
+	"crypto/rand"
+	"io"
 	"os"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/process"
@@ -11,46 +17,88 @@ import (
 
 // residentProgram is a running program that answers requests, one at a time.
 type residentProgram struct {
-	process    *process.Process
-	stdin      *os.File
-	stderr     *stderrReader
-	answers    chan answer   // room for one
-	ended      chan struct{} // closed when the program has ended and all its output was passed on
-	lastOutput string        // the last lines for the last request; set before ended is closed
+	output         Output
+	process        *process.Process
+	stdin          *os.File
+	stdout, stderr *outputReader
+	results        *resultPipe
+	answers        chan []byte   // the text of the open request's answer; room for one
+	ended          chan struct{} // closed when the program has ended and all that it wrote was read
+	lastOutput     string        // the last lines for the last request; set before ended is closed
+	// skipHint is set by the first answer or the first AnswerOnStdout. Stdout is then not inspected.
+	skipHint atomic.Bool
 
-	mu      sync.Mutex // guards the fields below
-	request *Request   // the request without an answer yet; nil for none
-	latest  *Request   // the last request that was sent
+	mu sync.Mutex // guards the fields below
+	// openID is the id of the request that waits for its answer; "" for none. send sets it, and
+	// the first answer with that id clears it.
+	openID string
+	latest *Request // the last request that was sent
 }
 
 func startResident(command Command, env []string, output Output) (*residentProgram, error) {
-	read, write, err := os.Pipe()
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = read.Close() }() // the program has its own
-	r := &residentProgram{stdin: write, answers: make(chan answer, 1), ended: make(chan struct{})}
-	stdout := &lineWriter{pass: func(block []byte) { output.Pass(r.currentRequest(), false, block) }, takes: r.handleAnswerLine}
-	r.stderr, err = newStderrReader(func(block []byte) { forwardRedactedStderr(output, r.currentRequest(), block) })
-	if err != nil {
-		_ = write.Close()
-		return nil, err
-	}
-	r.process, err = process.Start(process.Spec{
-		Path: command.Path, Args: command.Args, Env: env, Stdin: read, Stdout: stdout, Stderr: r.stderr.write,
-	})
-	if err != nil {
-		_ = write.Close()
-		r.stderr.close()
+	r := &residentProgram{output: output, answers: make(chan []byte, 1), ended: make(chan struct{})}
+	if err := r.start(command, env); err != nil {
+		r.closePipes()
 		return nil, err
 	}
 	go func() {
 		defer close(r.ended)
 		<-r.process.Ended()
-		last := r.stderr.close()
-		r.lastOutput = r.currentRequest().lastOutput(last, stdout.last)
+		r.closePipes()
+		r.lastOutput = r.currentRequest().lastOutput(r.stderr.lines.last, r.stdout.lines.last)
 	}()
 	return r, nil
+}
+
+// start opens the pipes and starts the process. After an error some pipes may be open.
+func (r *residentProgram) start(command Command, env []string) (err error) {
+	r.stdout, err = newOutputReader(lineWriter{
+		pass:    func(block []byte) { r.output.Pass(r.currentRequest(), false, block) },
+		inspect: r.warnOfAnswerOnStdout,
+	})
+	if err != nil {
+		return err
+	}
+	r.stderr, err = newOutputReader(lineWriter{
+		pass: func(block []byte) { forwardRedactedStderr(r.output, r.currentRequest(), block) },
+	})
+	if err != nil {
+		return err
+	}
+	r.results, err = openResultPipe(r.readAnswers)
+	if err != nil {
+		return err
+	}
+	requests, stdin, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = requests.Close() }() // the program has its own
+	r.process, err = process.Start(process.Spec{
+		Path: command.Path, Args: command.Args, Env: slices.Concat(env, []string{resultVariable + "=" + r.results.path}),
+		Stdin: requests, Stdout: r.stdout.write, Stderr: r.stderr.write,
+	})
+	if err != nil {
+		_ = stdin.Close()
+		return err
+	}
+	r.stdin = stdin
+	return nil
+}
+
+// closePipes reads the rest of the program's answers and output, and closes these pipes.
+func (r *residentProgram) closePipes() {
+	var closing sync.WaitGroup // each may take the time of linger
+	if r.results != nil {
+		closing.Go(r.results.close)
+	}
+	if r.stdout != nil {
+		closing.Go(r.stdout.close)
+	}
+	if r.stderr != nil {
+		closing.Go(r.stderr.close)
+	}
+	closing.Wait()
 }
 
 // currentRequest returns the request to which the program's current output belongs: the
@@ -61,52 +109,82 @@ func (r *residentProgram) currentRequest() *Request {
 	return r.latest
 }
 
-// handleAnswerLine handles a line of stdout. It returns true if the line answers the
-// current request. Without a request a line is never an answer.
-func (r *residentProgram) handleAnswerLine(line []byte) bool {
-	a, ok := parseAnswer(line)
-	if !ok {
-		return false
+// warnOfAnswerOnStdout warns once if a program that has never answered prints an answer.
+func (r *residentProgram) warnOfAnswerOnStdout(line []byte) {
+	if r.skipHint.Load() || !looksLikeAnswer(line) {
+		return
 	}
+	r.skipHint.Store(true)
+	r.output.Warn(AnswerOnStdout)
+}
+
+// readAnswers reads the result pipe to its end.
+func (r *residentProgram) readAnswers(pipe io.Reader) {
+	scanner := bufio.NewScanner(pipe)
+	scanner.Buffer(nil, 2*maxAnswer)
+	scanner.Split(splitAnswers)
+	for scanner.Scan() {
+		if !r.closeRequest(scanner.Bytes()) {
+			r.output.Warn(StrayAnswer)
+			continue
+		}
+		r.skipHint.Store(true)
+		r.answers <- bytes.Clone(scanner.Bytes())
+	}
+}
+
+// closeRequest reports whether text is the first answer to the open request. It searches the text
+// for the id, so that a malformed answer fails its request at once.
+func (r *residentProgram) closeRequest(text []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.request == nil {
+	if r.openID == "" || !bytes.Contains(text, []byte(r.openID)) {
 		return false
 	}
-	r.request = nil
-	r.answers <- a
+	r.openID = ""
 	return true
 }
 
-// roundTrip sends a request and waits for the answer. After an error the program cannot
+// roundTrip sends a request and returns the text of the answer. After an error the program cannot
 // be used any more.
-func (r *residentProgram) roundTrip(ctx context.Context, request *Request, killAfter time.Duration) (answer, error) {
-	if err := r.stderr.flush(ctx); err != nil {
-		return answer{}, err
+func (r *residentProgram) roundTrip(ctx context.Context, request *Request, killAfter time.Duration) ([]byte, error) {
+	if err := r.flushOutput(ctx); err != nil {
+		return nil, err
 	}
 	if err := r.send(ctx, request, killAfter); err != nil {
 		r.terminate(killAfter) // it has ended, or does not read its stdin
 		return r.lastAnswer()
 	}
 	select {
-	case a := <-r.answers:
-		return a, nil
+	case text := <-r.answers:
+		return text, r.flushOutput(ctx)
 	case <-r.ended:
 		return r.lastAnswer()
 	case <-ctx.Done():
-		return answer{}, context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
 }
 
-// send writes a request. It returns soon after ctx ends, even if the program does
+// flushOutput returns when all that the program has printed so far has been passed on.
+func (r *residentProgram) flushOutput(ctx context.Context) error {
+	if err := r.stdout.flush(ctx); err != nil {
+		return err
+	}
+	return r.stderr.flush(ctx)
+}
+
+// send writes a request with a new id. It returns soon after ctx ends, even if the program does
 // not read.
 func (r *residentProgram) send(ctx context.Context, request *Request, killAfter time.Duration) error {
-	line, err := request.jsonLine()
+	identified := *request
+	identified.ID = rand.Text()
+	line, err := identified.jsonLine()
 	if err != nil {
 		return err
 	}
 	r.mu.Lock()
-	r.request, r.latest = request, request
+	r.openID = identified.ID
+	r.latest = request
 	r.mu.Unlock()
 	woken := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
@@ -124,13 +202,13 @@ func (r *residentProgram) send(ctx context.Context, request *Request, killAfter 
 
 // lastAnswer returns the answer of a program that has ended, or the error with
 // which it ended.
-func (r *residentProgram) lastAnswer() (answer, error) {
+func (r *residentProgram) lastAnswer() ([]byte, error) {
 	select {
-	case a := <-r.answers:
-		return a, nil
+	case text := <-r.answers:
+		return text, nil
 	default:
 	}
-	return answer{}, endedError(r.process.Err(), r.lastOutput)
+	return nil, endedError(r.process.Err(), r.lastOutput)
 }
 
 // terminate ends the program.

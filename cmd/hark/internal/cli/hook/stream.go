@@ -52,12 +52,11 @@ func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
 	if err := s.ensureRunning(ctx, streamSlot); err != nil {
 		return Result{}, err
 	}
-	a, err := streamSlot.program.roundTrip(ctx, r, killAfterOrDefault(s.KillAfter))
+	text, err := streamSlot.program.roundTrip(ctx, r, killAfterOrDefault(s.KillAfter))
 	switch {
 	case err == nil:
 		streamSlot.crashes = 0
-		r.redactAnswer(&a)
-		return a.toResult()
+		return r.resultOfAnswer(text)
 	case ctx.Err() != nil:
 		streamSlot.program.terminate(killAfterOrDefault(s.KillAfter))
 		streamSlot.program = nil
@@ -65,6 +64,16 @@ func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
 	}
 	streamSlot.recordCrash(killAfterOrDefault(s.KillAfter))
 	return Result{}, err
+}
+
+// resultOfAnswer converts the text of an answer to the result of a run.
+func (r *Request) resultOfAnswer(text []byte) (Result, error) {
+	a, err := parseAnswer(text)
+	if err != nil {
+		return Result{}, err
+	}
+	r.redactAnswer(&a)
+	return a.toResult()
 }
 
 // acquireSlot returns a free slot, preferably one with a running program.
@@ -168,6 +177,6 @@ func endedError(err error, lastOutput string) error {
 
 // ErrSilent is wrapped by the error of Stream.Run if the program did not answer in
 // time. Many languages buffer what they write to a pipe.
-var ErrSilent = errors.New("no answer came on stdout; does the program flush it?")
+var ErrSilent = errors.New("no answer with the request's id came in $HARK_RESULT; does the program flush it?")
 
 var errNoAnswer = errors.New("the program ended without an answer")

@@ -1,7 +1,7 @@
 package hook
 
 import (
-	"bufio"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -30,7 +30,7 @@ func init() {
 			case "both":
 				return `{"park":"a","error":"b"}`
 			case "log":
-				return "a line\n{\"level\":\"info\"}\n{\n{}"
+				fmt.Println("a line\n{\"level\":\"info\"}\n{")
 			case "crash":
 				fmt.Fprintln(os.Stderr, "out of cheese")
 				os.Exit(7)
@@ -41,17 +41,22 @@ func init() {
 			case "worker":
 				return fmt.Sprintf(`{"error":"worker %s of %s, stream %s"}`,
 					os.Getenv("HARK_WORKER"), os.Getenv("HARK_SCHEMA"), os.Getenv("HARK_STREAM"))
-			case "twice":
-				return "{}\n{\"error\":\"nobody asked\"}"
+			case "indented":
+				return "{\"park\":\n  \"no such team\"\n}\n"
+			case "malformed":
+				return `{"error":"a"b"}` + "\n"
+			case "long":
+				return `{"error":"` + strings.Repeat("x", 3*maxAnswer) + `"}` + "\n"
 			}
 			return `{}`
 		})
 		fmt.Fprintln(os.Stderr, "the end of", asked)
 	}
 	roles["closer"] = func() { // reads one request, and then closes its input
-		_, _ = bufio.NewReader(os.Stdin).ReadString('\n')
+		var r Request
+		_ = json.NewDecoder(os.Stdin).Decode(&r)
 		_ = os.Stdin.Close()
-		fmt.Println("{}")
+		writeResult(withID("{}", r.ID))
 		time.Sleep(time.Hour)
 	}
 	roles["crasher"] = func() { os.Exit(4) }
@@ -88,14 +93,15 @@ func TestAnswersBecomeOutcomes(t *testing.T) {
 	for _, tc := range [][2]string{
 		{"a", "done"}, {"requeue", "requeue 30s"}, {"park", "park: no such team"}, {"retry", "again"},
 		{"error", "went wrong"}, {"both", "the answer says several things at once"}, {"log", "done"}, {"a", "done"},
-		{"worker", "worker 1 of hark.run/v1, stream 1"},
+		{"worker", "worker 1 of hark.run/v1, stream 1"}, {"indented", "park: no such team"},
+		{"malformed", errBadAnswer.Error()}, {"long", errBadAnswer.Error()}, {"a", "done"},
 	} {
 		if got := ask(t, s, tc[0]); got != tc[1] {
 			t.Errorf("%s: %s; want %s", tc[0], got, tc[1])
 		}
 	}
 	s.Close()
-	if want := "a line\n{\"level\":\"info\"}\n{\n"; out.stdout() != want || out.stderr() != "the end of 9\n" {
+	if want := "a line\n{\"level\":\"info\"}\n{\n"; out.stdout() != want || out.stderr() != "the end of 13\n" {
 		t.Errorf("passed on %q and %q; want %q, and that one program answered all", out.stdout(), out.stderr(), want)
 	}
 }
@@ -173,12 +179,13 @@ func TestConcurrentRunsHaveTheirOwnPrograms(t *testing.T) {
 			if err := s.ensureRunning(t.Context(), streamSlot); err != nil {
 				t.Error(err)
 			}
-			a, err := streamSlot.program.roundTrip(t.Context(), question("pid"), time.Second)
+			text, err := streamSlot.program.roundTrip(t.Context(), question("pid"), time.Second)
 			if err != nil {
 				t.Error(err)
 				return
 			}
-			pids <- *a.Error
+			_, err = question("pid").resultOfAnswer(text)
+			pids <- err.Error()
 		})
 		t.Cleanup(func() { s.releaseSlot(streamSlot); s.Close() })
 	}
@@ -190,16 +197,5 @@ func TestConcurrentRunsHaveTheirOwnPrograms(t *testing.T) {
 	}
 	if len(different) != workers {
 		t.Errorf("%d programs; want %d", len(different), workers)
-	}
-}
-
-func TestAnUnexpectedLineIsOutput(t *testing.T) {
-	s, out := newStream(t, "answer")
-	if got := ask(t, s, "twice"); got != "done" {
-		t.Errorf("%s; want done", got)
-	}
-	s.Close() // after Close all output was written
-	if want := "{\"error\":\"nobody asked\"}\n"; out.stdout() != want {
-		t.Errorf("passed on %q; want %q", out.stdout(), want)
 	}
 }

@@ -70,6 +70,18 @@ func (o *reporter) Pass(r *hook.Request, stderr bool, lines []byte) {
 	o.env.WriteStderr(WithPrefix(prefix, lines, cmdutil.IsTerminal(o.env.Err)))
 }
 
+// Warn implements hook.Output. It prints the hint about stdout only once.
+func (o *reporter) Warn(warning hook.Warning) {
+	switch warning {
+	case hook.StrayAnswer:
+		o.env.LogMessage(text.StrayAnswer)
+	case hook.AnswerOnStdout:
+		if o.isNewProblem("answer on stdout") {
+			o.env.Log(o.env.Say(text.AnswerOnStdout) + "\ntry: " + o.env.Say(text.TryResultPath))
+		}
+	}
+}
+
 // markPrinted notes that the run of a key prints something.
 func (o *reporter) markPrinted(key string) {
 	o.mu.Lock()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/process"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/console"
 )
@@ -65,7 +66,19 @@ func checkProgram(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []stri
 		return command, cmdutil.NewFailure(err.Error(), programAdvice(env, command), err)
 	}
 	command.Path = path
-	return command, checkScript(env, path)
+	if err := checkScript(env, path); err != nil || f.DryRun {
+		return command, err
+	}
+	return command, checkTempDir(env)
+}
+
+// checkTempDir fails if the path of HARK_RESULT cannot be created.
+func checkTempDir(env *cmdutil.Env) error {
+	dir, err := process.TempDir()
+	if err != nil {
+		return cmdutil.NewFailure(err.Error(), env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath), err)
+	}
+	return process.RemoveTempDir(dir)
 }
 
 // CheckPlaceholders rejects placeholders where they cannot be filled, or are dangerous.

@@ -17,6 +17,7 @@ func init() {
 				os.Exit(3)
 			}
 			fmt.Fprintln(os.Stderr, "saw", name)
+			fmt.Println("saw", name)
 			return "{}"
 		})
 	}
@@ -36,7 +37,9 @@ func (l *labelled) Pass(r *Request, _ bool, block []byte) {
 	}
 }
 
-func TestStream_labelsStderrWithItsOwnObject(t *testing.T) {
+func (*labelled) Warn(Warning) {}
+
+func TestStream_labelsOutputWithItsOwnObject(t *testing.T) {
 	var out labelled
 	s := &Stream{Command: command("reporting"), Output: &out}
 	defer s.Close()
@@ -49,23 +52,23 @@ func TestStream_labelsStderrWithItsOwnObject(t *testing.T) {
 		t.Errorf("%q; want only the exit code", got)
 	}
 	for i, line := range out.lines {
-		if want := fmt.Sprintf("c%d: saw c%d", i, i); line != want {
+		if want := fmt.Sprintf("c%d: saw c%d", i/2, i/2); line != want {
 			t.Errorf("%q; want %q", line, want)
 		}
 	}
-	if len(out.lines) != 200 {
-		t.Errorf("%d lines; want 200", len(out.lines))
+	if len(out.lines) != 400 {
+		t.Errorf("%d lines; want 400", len(out.lines))
 	}
 }
 
 // Marks separate the output, however the pipe splits it. All other bytes are passed on.
-func FuzzStderrPartsAtMarks(f *testing.F) {
+func FuzzOutputReader_splitsAtMarks(f *testing.F) {
 	f.Add([]byte("a\n|b|\n|"), uint64(1))
 	f.Add([]byte("\x00\x00|\x00"), uint64(2))
 	f.Add([]byte(strings.Repeat("x", 70_000)+"|y"), uint64(3))
 	f.Fuzz(func(t *testing.T, output []byte, seed uint64) { // "|" represents a mark
 		var passed bytes.Buffer
-		e, err := newStderrReader(func(block []byte) { passed.Write(block) })
+		e, err := newOutputReader(lineWriter{pass: func(block []byte) { passed.Write(block) }})
 		if err != nil {
 			t.Fatal(err)
 		}

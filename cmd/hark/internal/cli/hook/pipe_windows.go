@@ -1,0 +1,59 @@
+package hook
+
+import (
+	"context"
+	"crypto/rand"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/Microsoft/go-winio"
+)
+
+// resultPipe is a named pipe that only this user and administrators can write. A program may
+// keep it open, or open it for each answer.
+type resultPipe struct {
+	path       string
+	listener   net.Listener
+	disconnect context.CancelFunc // closes all connections
+	reading    sync.WaitGroup
+}
+
+// openResultPipe creates the pipe. It calls read in a goroutine each time a program opens it.
+func openResultPipe(read func(io.Reader)) (*resultPipe, error) {
+	path := `\\.\pipe\hark-` + rand.Text()
+	listener, err := winio.ListenPipe(path, &winio.PipeConfig{InputBufferSize: maxAnswer})
+	if err != nil {
+		return nil, err
+	}
+	ctx, disconnect := context.WithCancel(context.Background())
+	p := &resultPipe{path: path, listener: listener, disconnect: disconnect}
+	p.reading.Go(func() { p.accept(ctx, read) })
+	return p, nil
+}
+
+// accept reads all connections until the listener is closed.
+func (p *resultPipe) accept(ctx context.Context, read func(io.Reader)) {
+	for {
+		connection, err := p.listener.Accept()
+		if err != nil {
+			return
+		}
+		p.reading.Go(func() {
+			stop := context.AfterFunc(ctx, func() { _ = connection.Close() })
+			defer stop()
+			read(connection)
+			_ = connection.Close()
+		})
+	}
+}
+
+// close waits until the answers of an ended program are read, and removes the pipe.
+func (p *resultPipe) close() {
+	_ = p.listener.Close()
+	timer := time.AfterFunc(linger, p.disconnect)
+	p.reading.Wait()
+	timer.Stop()
+	p.disconnect()
+}
