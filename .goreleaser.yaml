@@ -52,11 +52,10 @@ krews:
     skip_upload: true # krew's index takes dist/krew/hark.yaml by a pull request
     repository: {owner: kubernetes-sigs, name: krew-index}
     homepage: https://github.com/gocampus/hark
-    short_description: Watch, record and react to changes of objects
+    short_description: Watch and react to changes of objects
     description: |
       kubectl hark watch shows what happens to objects, and why. kubectl hark run
-      runs a program for each object that changes, with retries. kubectl hark record
-      and replay keep what happened, and play it again.
+      runs a program for each object that changes, with retries.
 
 changelog:
   disable: true # CHANGELOG.md is written by hand

@@ -124,7 +124,7 @@ type Options[T any] struct {
 	// Factory shares the controller's informers with its other users. It must have the same client. Run
 	// also runs it. Nil means one factory for the controllers of a Run, with the Logger of the first.
 	Factory *factory.Factory
-	// Observers, such as a dashboard, metrics, traces or a recording. Controllers may share them.
+	// Observers, such as a dashboard, metrics or traces. Controllers may share them.
 	Observers []observe.Observer
 	// Logger for changes of state and failures; nil means slog.Default().
 	Logger *slog.Logger

@@ -25,8 +25,8 @@ var layers = [][]string{
 	{"observe"},
 	{"internal/controller"},
 	{"."},
-	{"harktest/...", "observe/dash/...", "observe/metrics", "observe/tracing", "observe/record"},
-	{"observe/record/recordtest", "internal/testing/...", "internal/compat"},
+	{"harktest/...", "observe/dash/...", "observe/metrics", "observe/tracing"},
+	{"internal/testing/...", "internal/compat"},
 	{"cmd/...", "controllerruntime/...", "examples/...", "lessons/..."},
 	{"test/..."},
 }

@@ -25,7 +25,7 @@
 //	watch             keys, objects, events, errors, and the Source of a list and watch
 //	kube              connects to a server, lists, watches and decodes
 //	replicas          leader election and shards
-//	observe           the interface of observers; dash, metrics, tracing and record are below it
+//	observe           the interface of observers; dash, metrics and tracing are below it
 //	harktest          an in-process API server for tests
 //
 // ARCHITECTURE.md describes the internal ones.

@@ -5,7 +5,7 @@ import (
 )
 
 // Put stores objects exactly as they are, including status and deletionTimestamp,
-// and replaces existing ones. It is meant to replay what another server did.
+// and replaces existing ones. It is meant to set up a state that requests cannot create.
 // Nothing is validated, and finalizers are ignored. Missing namespaces are
 // created. The stored objects get new resourceVersions; the arguments are not
 // changed. Put stops with an error at the first object that has an unknown kind or cannot be stored.

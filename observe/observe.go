@@ -1,5 +1,5 @@
-// Package observe is the interface between a controller and its observers: dashboard, metrics,
-// traces and recordings. Observers import this package. The controller imports none of them.
+// Package observe is the interface between a controller and its observers: dashboard, metrics
+// and traces. Observers import this package. The controller imports none of them.
 //
 //	hark.Options[appsv1.Deployment]{Observers: []observe.Observer{board, collector}, …}
 package observe

@@ -5,10 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -50,11 +48,10 @@ func (s *session) parseFlags(flags *pflag.FlagSet, args []string, command, help 
 
 // serverFlags are the flags of the server.
 type serverFlags struct {
-	addr, kubeconfig, format, speed string
-	anyAddress, story, replay       bool
-	load                            []string
-	pace                            float64 // from speed
-	limit                           time.Duration
+	addr, kubeconfig, format string
+	anyAddress, story        bool
+	load                     []string
+	limit                    time.Duration
 }
 
 // runServer serves until ctx ends, the time of --for is up, or the output loses its reader.
@@ -65,8 +62,6 @@ func (s *session) runServer(ctx context.Context, args []string) error {
 	flags.StringVar(&f.kubeconfig, "kubeconfig-out", "", s.localize("Write the kubeconfig to this file, and remove it at the end; by default a temporary file", "把 kubeconfig 写入此文件，结束时删除；默认写入临时文件"))
 	flags.StringArrayVar(&f.load, "load", nil, s.localize("File of initial objects, YAML or JSON; - for standard input; may be repeated", "预先载入的对象：YAML 或 JSON 文件，- 表示标准输入；可重复"))
 	flags.BoolVar(&f.story, "story", false, s.localize("Simulate scheduler, kubelets and some controllers: pods run, Deployments have pods", "模拟调度器、kubelet 和部分控制器：Pod 会运行，Deployment 会有 Pod"))
-	flags.BoolVar(&f.replay, "replay", false, s.localize("Replay the recordings among the --load files", "对 --load 文件中的录制：先载入初始状态，再按录制时的节奏重现变化"))
-	flags.StringVar(&f.speed, "speed", "1", s.localize("With --replay: 1 is the recorded speed, 10 is ten times as fast, max has no pauses", "与 --replay 合用：以录制时的多少倍速重现；max 表示不停顿"))
 	flags.StringVarP(&f.format, "output", "o", "text", s.localize("Output format: text or json", "输出格式：text 或 json"))
 	flags.DurationVar(&f.limit, "for", 0, s.localize("End this long after the start, such as 25s or 10m; 0 means never", "运行多久后结束，如 25s、10m；0 表示直到 Ctrl+C"))
 	if err := s.parseFlags(flags, args, "", s.serverHelp()); err != nil {
@@ -83,15 +78,9 @@ func (s *session) runServer(ctx context.Context, args []string) error {
 	return nil
 }
 
-// checkFlags checks the flags, parses the speed, and resolves the host name of the address.
-func (s *session) checkFlags(f *serverFlags) (err error) {
-	f.pace = math.Inf(1)
-	if f.speed != "max" {
-		f.pace, err = strconv.ParseFloat(f.speed, 64)
-	}
+// checkFlags checks the flags, and resolves the host name of the address.
+func (s *session) checkFlags(f *serverFlags) error {
 	switch stdin := slices.Index(f.load, standardInput); {
-	case err != nil || f.pace <= 0 || math.IsNaN(f.pace):
-		return usageError(s.localize("--speed must be a number above 0, or max, not %v", "--speed 必须是大于 0 的数，或 max，不能是 %v", f.speed), tryHelp)
 	case f.format != "text" && f.format != "json":
 		return usageError(s.localize("--output must be text or json, not %v", "--output 只能是 text 或 json，不能是 %v", f.format), tryHelp)
 	case f.limit < 0:

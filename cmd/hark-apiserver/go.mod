@@ -7,7 +7,6 @@ replace github.com/gocampus/hark => ../..
 require (
 	github.com/emicklei/go-restful/v3 v3.13.0
 	github.com/gocampus/hark v0.0.0
-	github.com/google/go-cmp v0.7.0
 	github.com/rogpeppe/go-internal v1.14.1
 	github.com/spf13/pflag v1.0.10
 	go.etcd.io/etcd/api/v3 v3.7.0

@@ -31,7 +31,6 @@ func TestMain(m *testing.M) {
 func TestRun_explainsItsUsageInBothLanguages(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write(t, "empty", "")
-	write(t, "damaged", `{"schema":"hark.record/v1","record":"header"}`+"\n{]\n{}\n")
 	for _, tc := range []struct {
 		args   string
 		code   int
@@ -45,15 +44,12 @@ func TestRun_explainsItsUsageInBothLanguages(t *testing.T) {
 		{"--nope", exitUsage, "unknown flag", "unknown flag"},
 		{"-o yaml", exitUsage, "text or json, not yaml", "不能是 yaml"},
 		{"--for -1s", exitUsage, "negative: -1s", "负数：-1s"},
-		{"--speed -1", exitUsage, "not -1", "不能是 -1"},
 		{"--addr 8001", exitUsage, "missing port", "必须是 HOST:PORT"},
 		{"--addr :8001", exitUsage, "--addr 127.0.0.1:8001, or", "可从其他机器访问"},
 		{"--addr [::]:0", exitUsage, "other machines", "--addr 127.0.0.1:0；"},
 		{"--load - --load -", exitUsage, "given once", "只能用一次"},
 		{"--load none", exitError, "try: ls -l none", "try: ls -l none"},
 		{"--load .", exitError, "is a directory", "try: ls -l ."},
-		{"--replay --load empty", exitUsage, "needs a recording", "需要录制文件"},
-		{"--replay --load damaged", exitError, "damaged", "damaged"},
 		{"--kubeconfig-out .", exitError, "does not exist yet", "尚不存在"},
 		{"--kubeconfig-out none/config", exitError, "another directory", "换一个目录"},
 	} {

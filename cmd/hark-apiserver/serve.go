@@ -36,10 +36,6 @@ func (s *session) serve(ctx context.Context, f *serverFlags) (err error) {
 	if err := s.checkOverwrite(f.kubeconfig); err != nil {
 		return err
 	}
-	show := &recordings{session: s, flags: f}
-	if err := show.open(); err != nil {
-		return err
-	}
 	listener, err := net.Listen("tcp", f.addr)
 	if err != nil {
 		return newFailure(err.Error(), s.localize("hark-apiserver without --addr, for a free port of this machine", "不加 --addr 运行 hark-apiserver，使用本机的空闲端口"))
@@ -49,11 +45,7 @@ func (s *session) serve(ctx context.Context, f *serverFlags) (err error) {
 	if err != nil {
 		return err
 	}
-	loaded, err := s.loadFiles(ctx, running, show.others)
-	if err != nil {
-		return err
-	}
-	initial, err := show.loadInitialStates(running)
+	loaded, err := s.loadFiles(ctx, running, f.load)
 	if err != nil {
 		return err
 	}
@@ -62,7 +54,7 @@ func (s *session) serve(ctx context.Context, f *serverFlags) (err error) {
 		return s.writeError(f.kubeconfig, err)
 	}
 	defer func() { err = errors.Join(err, file.remove()) }()
-	return s.announceAndWait(ctx, running, f, show, serverReadyJSON{Schema: apiServerSchema, URL: address, Kubeconfig: file.path, Loaded: loaded + initial})
+	return s.announceAndWait(ctx, running, f, serverReadyJSON{Schema: apiServerSchema, URL: address, Kubeconfig: file.path, Loaded: loaded})
 }
 
 // startServer starts a server with envtest's flags, and returns a kubeconfig for its administrator.
@@ -99,7 +91,7 @@ func (s *session) startServer(ctx context.Context, listener net.Listener, addres
 }
 
 // announceAndWait announces the server, runs the story and waits for the end.
-func (s *session) announceAndWait(ctx context.Context, running *server.Server, f *serverFlags, show *recordings, ready serverReadyJSON) error {
+func (s *session) announceAndWait(ctx context.Context, running *server.Server, f *serverFlags, ready serverReadyJSON) error {
 	playing, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if f.story {
@@ -111,11 +103,6 @@ func (s *session) announceAndWait(ctx context.Context, running *server.Server, f
 	if f.limit > 0 {
 		defer time.AfterFunc(f.limit, func() { cancel(nil) }).Stop()
 	}
-	go func() { // start after the announcement, so that clients can see all changes
-		if err := show.play(playing); err != nil {
-			cancel(err)
-		}
-	}()
 	if err := running.Wait(playing); err != nil || ctx.Err() != nil {
 		return err
 	}

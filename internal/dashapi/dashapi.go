@@ -1,5 +1,5 @@
 // Package dashapi has the JSON documents of a dashboard. Package dash serves them. Its page,
-// "hark top" and "hark inspect" read them:
+// "hark inspect" reads them:
 //
 //	GET  api/state       Status, a few KiB whatever the number of keys
 //	GET  api/events      the same once a second, as server-sent events named "state"

@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"time"
 )
 
 // Marker replaces values by marks: REDACTED/ and seven characters, which is valid base64. A mark
@@ -47,70 +46,4 @@ func (m *Marker) markFor(uid, place string, value any) string {
 	_, _ = hash.Write(content)                           // never fails
 	mark := base64.StdEncoding.EncodeToString(hash.Sum(nil))
 	return Mask + "/" + mark[:len(MaskChanged)-len(Mask)-1]
-}
-
-// Paths replaces the values at the paths, and annotations that may contain a copy of them. It
-// reports whether it found any.
-func (m *Marker) Paths(object map[string]any, paths []Path) bool {
-	h := pathRedactor{mark: m.replacerFor(object)}
-	for _, path := range paths {
-		h.walk(object, path.steps, "")
-	}
-	if h.found {
-		maskAnnotations(object, lazyPatterns(h.leaks), h.mark)
-	}
-	return h.found
-}
-
-// pathRedactor is one walk through an object.
-type pathRedactor struct {
-	mark  replacer
-	found bool
-	leaks []string // values that annotations must not contain
-}
-
-// walk follows the steps from value on, and returns the replacement of value.
-func (h *pathRedactor) walk(value any, steps []string, place string) any {
-	switch value := value.(type) {
-	case map[string]any:
-		for name, below := range value {
-			switch {
-			case len(steps) == 0:
-				value[name] = h.walk(below, nil, place+"/"+name)
-			case steps[0] == name || steps[0] == anyStep:
-				value[name] = h.walk(below, steps[1:], place+"/"+name)
-			}
-		}
-		return value
-	case []any: // each element; the step [*] is optional
-		rest := steps
-		if len(steps) > 0 && steps[0] == anyStep {
-			rest = steps[1:]
-		}
-		for i, below := range value {
-			value[i] = h.walk(below, rest, fmt.Sprint(place, "/", i))
-		}
-		return value
-	}
-	if len(steps) > 0 || value == nil {
-		return value
-	}
-	return h.redactLeaf(value, place)
-}
-
-// redactLeaf returns the replacement of one value. It is null for times and for values that are not
-// strings, so that the object can still be decoded.
-func (h *pathRedactor) redactLeaf(value any, place string) any {
-	h.found = true
-	text, ok := value.(string)
-	if !ok {
-		return nil
-	}
-	if len(text) >= shortestLeak {
-		h.leaks = append(h.leaks, text)
-	}
-	if _, err := time.Parse(time.RFC3339, text); err == nil {
-		return nil
-	}
-	return h.mark("path", place, value)
 }

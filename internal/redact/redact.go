@@ -1,4 +1,4 @@
-// Package redact replaces secret values in objects before they are printed or recorded.
+// Package redact replaces secret values in objects before they are printed.
 package redact
 
 import (

@@ -18,7 +18,7 @@ import (
 	"github.com/gocampus/hark/internal/dashapi"
 )
 
-//go:embed all:page
+//go:embed page
 var files embed.FS
 
 // policy lets the page load nothing but its own files and documents.

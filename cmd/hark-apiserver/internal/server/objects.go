@@ -45,17 +45,8 @@ func (s *Server) Load(ctx context.Context, u *unstructured.Unstructured) error {
 	return s.Put(u)
 }
 
-// Drop removes an object at once, despite finalizers. An object that does not exist is ignored.
-func (s *Server) Drop(u *unstructured.Unstructured) error {
-	resource, err := s.resolve(u)
-	if err != nil {
-		return err
-	}
-	return s.storage.overwrite(s.storage.keyOf(resource, keyOf(u)), nil)
-}
-
-// Serves reports whether the server has a kind.
-func (s *Server) Serves(kind schema.GroupVersionKind) bool {
+// serves reports whether the server has a kind.
+func (s *Server) serves(kind schema.GroupVersionKind) bool {
 	_, err := s.mapping(kind)
 	return err == nil
 }
@@ -77,7 +68,7 @@ func (s *Server) define(ctx context.Context, u *unstructured.Unstructured) error
 	}
 	for _, v := range crd.Spec.Versions {
 		served := func(context.Context) (bool, error) {
-			return !v.Served || s.Serves(schema.GroupVersionKind{Group: crd.Spec.Group, Version: v.Name, Kind: crd.Spec.Names.Kind}), nil
+			return !v.Served || s.serves(schema.GroupVersionKind{Group: crd.Spec.Group, Version: v.Name, Kind: crd.Spec.Names.Kind}), nil
 		}
 		if err := wait.PollUntilContextTimeout(ctx, 5*time.Millisecond, establishTimeout, false, served); err != nil {
 			return fmt.Errorf("version %s is not served; another definition may have its names: %w", v.Name, err)
@@ -176,13 +167,10 @@ func (s *storage) put(resource schema.GroupResource, m metav1.Object, replace bo
 	return nil
 }
 
-// overwrite stores a value whatever the key has, or deletes the key if the value is nil.
+// overwrite stores a value whatever the key has.
 func (s *storage) overwrite(k string, value []byte) error {
 	for {
 		current := s.etcd.Get(k)
-		if current == nil && value == nil {
-			return nil
-		}
 		if _, err := s.etcd.Write(k, value, current.GetModRevision()); !errors.Is(err, mvcc.ErrConflict) {
 			return err
 		}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -37,11 +36,9 @@ func TestOutput_hasNoEscapeSequencesOfATenant(t *testing.T) {
 	board.Attach(shownKeys{name: name, keys: []observe.KeyStatus{{Key: watch.Key{Namespace: "a", Name: name}, State: observe.Parked, Error: name}}})
 	server := httptest.NewServer(board)
 	defer server.Close()
-	recording := filepath.Join(t.TempDir(), "roles")
 	for _, args := range [][]string{
-		{"top", server.URL}, {"inspect", server.URL, "-ojson"}, {"inspect", server.URL, name + "/a/" + name},
-		{"run", "roles", "--once", "--max-tries=1", "--record", recording, "--", program(t, "refusing")},
-		{"record", "show", recording}, {"record", "show", recording, "roles/" + name}, {"replay", recording, "--speed=max"},
+		{"inspect", server.URL}, {"inspect", server.URL, "-ojson"}, {"inspect", server.URL, name + "/a/" + name},
+		{"run", "roles", "--once", "--max-tries=1", "--", program(t, "refusing")},
 		{"__complete", "watch", "roles", ""},
 	} {
 		got := run(t.Context(), nil, append([]string{"hark"}, args...)...)

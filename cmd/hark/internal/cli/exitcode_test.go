@@ -29,14 +29,11 @@ func TestRun_failsIfNoProcessWasKnownToWork(t *testing.T) {
 
 func TestRun_failsIfWhenFailedAndTheCommandEndsByItself(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	path := c.record()
 	c.createConfigMap("a", "1")
-	for _, args := range [][]string{{"hark", "run", "configmaps", "--once"}, {"hark", "replay", path, "--speed=max"}} {
-		for when, want := range map[string]int{"object.missing == 1": cmdutil.ExitError, "false": cmdutil.ExitDone} {
-			got := run(t.Context(), nil, append(args, "--kubeconfig", c.kubeconfig, "--when", when, "--", program(t, "quiet"))...)
-			if got.code != want {
-				t.Errorf("%s --when %q: want exit %d: %s", args, when, want, got)
-			}
+	for when, want := range map[string]int{"object.missing == 1": cmdutil.ExitError, "false": cmdutil.ExitDone} {
+		got := run(t.Context(), nil, "hark", "run", "configmaps", "--once", "--kubeconfig", c.kubeconfig, "--when", when, "--", program(t, "quiet"))
+		if got.code != want {
+			t.Errorf("--when %q: want exit %d: %s", when, want, got)
 		}
 	}
 }

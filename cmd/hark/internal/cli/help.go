@@ -65,11 +65,8 @@ func printHelp(env *cmdutil.Env, cmd *cobra.Command) {
 }
 
 func useLine(cmd *cobra.Command) string {
-	switch {
-	case !cmd.HasAvailableSubCommands():
+	if !cmd.HasAvailableSubCommands() {
 		return cmd.UseLine()
-	case cmd.HasParent() && cmd.Runnable(): // hark record TYPE, hark record show
-		return cmd.UseLine() + "\n  " + cmd.CommandPath() + " COMMAND"
 	}
 	return cmd.CommandPath() + " COMMAND"
 }

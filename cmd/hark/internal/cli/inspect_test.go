@@ -68,7 +68,6 @@ func TestInspect_showsFailingKeysAndTheirErrors(t *testing.T) {
 		{"inspect " + addr, []string{`^web-operator  up \d+ms  \d\d:`, `! rollout/shop/checkout is parked, not retried any more +60m +spec.image: Required value`,
 			`rollout +falling behind|rollout +keeping up`, `rollout/shop/checkout +parked +60m +3`}},
 		{"inspect --lang zh http://" + addr + "/#token=x", []string{`rollout/shop/checkout 已搁置，不再重试`}},
-		{"top " + addr, []string{`rollout/shop/checkout`}}, // standard output is not a terminal
 		{"inspect " + addr + " checkout", []string{`^rollout/shop/checkout  ConfigMap  parked`, `ERROR +spec.image: Required value`, `kind: ConfigMap`}},
 		{"inspect " + addr + " data/cart", []string{`^rollout/data/cart  ConfigMap  queued`, `AHEAD +1`}},
 	} {
@@ -100,12 +99,10 @@ func TestInspect_explainsAWrongAddressOrKey(t *testing.T) {
 		text string
 	}{
 		"inspect":                            {cmdutil.ExitUsage, "the address of a dashboard is missing"},
-		"top":                                {cmdutil.ExitUsage, "the address of a dashboard is missing"},
 		"inspect ftp://a":                    {cmdutil.ExitUsage, "ftp://a is not an address"},
 		"inspect " + addr + " a b":           {cmdutil.ExitUsage, "b"},
 		"inspect " + addr + " -o xml":        {cmdutil.ExitUsage, "xml"},
 		"inspect 127.0.0.1:" + closedPort(t): {cmdutil.ExitError, "no dashboard answers at"},
-		"top 127.0.0.1:" + closedPort(t):     {cmdutil.ExitError, "no dashboard answers at"},
 		"inspect " + other.URL:               {cmdutil.ExitError, "is not a dashboard of Hark"},
 		"inspect " + addr + " cart":          {cmdutil.ExitError, "several keys are named cart\ntry: rollout/data/cart, rollout/shop/cart"},
 		"inspect " + addr + " nothing":       {cmdutil.ExitError, "there is no key nothing"},

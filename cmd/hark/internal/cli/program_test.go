@@ -2,7 +2,6 @@ package cli
 
 import (
 	"os"
-	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -68,8 +67,6 @@ func TestProgram_withoutDashesIsAnErrorWithTheRightCommand(t *testing.T) {
 		"run pods -l app=web --":                  "hark run pods -l 'app=web' -- ./script.sh",
 		"run pod/web":                             "hark run pod/web -- ./script.sh",
 		"run":                                     "hark run pods -- ./script.sh",
-		"replay shop.hark sh":                     "hark replay shop.hark -- sh",
-		"replay shop.hark --":                     "hark replay shop.hark -- ./script.sh",
 		"manifest pods --image i:1 ./bad.sh --ab": "hark manifest pods --image i:1 -- ./bad.sh --ab",
 	} {
 		got := run(t.Context(), nil, append([]string{"hark"}, strings.Fields(typed)...)...)
@@ -104,17 +101,5 @@ func TestRun_keepsValuesOfSecretsOutOfErrorsOfWhen(t *testing.T) {
 	hark.exit()
 	if said := hark.err.String(); !strings.Contains(said, "--when failed") || strings.Contains(said, "aHVudGVyMg") {
 		t.Errorf("said\n%s", said)
-	}
-}
-
-// Printed commands must be safe to copy, whatever the name of the object.
-func TestReplay_quotesNamesInItsAdvice(t *testing.T) {
-	c := newCluster(t, harktest.Options{})
-	c.do(c.Create(t.Context(), &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "$(touch pwned)\x1b[2J"}}))
-	path := filepath.Join(t.TempDir(), "r.hark")
-	c.run("roles", "--once", "--max-tries", "1", "--record", path, "--", program(t, "refusing")).exit()
-	got := run(t.Context(), nil, "hark", "replay", "--speed", "max", "--max-tries", "1", path, "--", program(t, "refusing"))
-	if want := "\ntry: hark record show " + path + " 'roles.rbac.authorization.k8s.io/$(touch pwned)\ufffd[2J'\n"; !strings.Contains(got.err, want) {
-		t.Errorf("stderr lacks %q:\n%q", want, got.err)
 	}
 }

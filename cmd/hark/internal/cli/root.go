@@ -15,8 +15,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmd/demo"
 	"github.com/gocampus/hark/cmd/hark/internal/cmd/inspect"
 	"github.com/gocampus/hark/cmd/hark/internal/cmd/manifest"
-	"github.com/gocampus/hark/cmd/hark/internal/cmd/record"
-	"github.com/gocampus/hark/cmd/hark/internal/cmd/replay"
 	runcmd "github.com/gocampus/hark/cmd/hark/internal/cmd/run"
 	"github.com/gocampus/hark/cmd/hark/internal/cmd/watch"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -70,7 +68,7 @@ func newRoot(env *cmdutil.Env) *cobra.Command {
 		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	})
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { printHelp(env, cmd) })
-	root.AddCommand(watch.NewCommand(env), runcmd.NewCommand(env), manifest.NewCommand(env), record.NewCommand(env), replay.NewCommand(env), demo.NewCommand(env), inspect.NewTopCommand(env), inspect.NewCommand(env), newMovedCommand(env, "apiserver", "hark-apiserver"), newMovedCommand(env, "envtest", "hark-apiserver envtest"), newVersionCommand(env), newCompletionCommand(env))
+	root.AddCommand(watch.NewCommand(env), runcmd.NewCommand(env), manifest.NewCommand(env), demo.NewCommand(env), inspect.NewCommand(env), newMovedCommand(env, "apiserver", "hark-apiserver"), newMovedCommand(env, "envtest", "hark-apiserver envtest"), newVersionCommand(env), newCompletionCommand(env))
 	root.SetHelpCommand(newHelpCommand(env))
 	return root
 }

@@ -81,23 +81,6 @@ func TestRunOnce_triesFiveTimes(t *testing.T) {
 	}
 }
 
-func TestReplay_triesFiveTimes(t *testing.T) {
-	path := newCluster(t, harktest.Options{}).record()
-	t.Setenv(childVariable, "refusing")
-	got := run(t.Context(), nil, "hark", "replay", path, "--speed", "max", "--backoff", "1ms..10ms", "--", program(t, "refusing"))
-	if got.code != cmdutil.ExitError || !strings.Contains(got.err, ", after 5 tries: exit code 1\n") {
-		t.Errorf("exit %d; want 1 and five tries\n%s", got.code, got.err)
-	}
-}
-
-func TestReplay_endsWith1BeforeTheEndOfTheRecording(t *testing.T) {
-	path := newCluster(t, harktest.Options{}).record()
-	got := run(t.Context(), nil, "hark", "replay", path, "--speed", "0.000001", "--for", "300ms", "--", program(t, "env"))
-	if got.code != cmdutil.ExitError || !strings.HasSuffix(got.err, "error: hark ended before the end of the recording: some changes were not run\n") {
-		t.Errorf("exit %d; want 1\n%s", got.code, got.err)
-	}
-}
-
 func TestRun_endsAfterTheTimeOfFor(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.run("configmaps", "--for", "1s", "--", program(t, "env"))

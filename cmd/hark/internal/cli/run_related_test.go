@@ -120,7 +120,6 @@ func TestRelated_rejectsWhatCannotWork(t *testing.T) {
 		"pods --related secrets":                   "must be owned=TYPE",
 		"pods --related all=cm:x=1":                "unknown option",
 		"pods --related all=cm --on delete":        "needs add",
-		"pods --related all=cm --record r":         "exclude each other",
 		"pods --related all=cm --related all=cm/a": "can select the same",
 		"pods --related owned=nodes":               "cluster-scoped",
 		"nodes --related namespace=pods":           "cluster-scoped",

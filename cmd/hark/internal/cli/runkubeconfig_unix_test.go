@@ -18,7 +18,6 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -148,17 +147,5 @@ func TestRun_leavesNoCredentialsWhenKilled(t *testing.T) {
 			left, err := os.ReadDir(temporary)
 			return err == nil && len(left) == 0
 		})
-	}
-}
-
-func TestReplay_givesTheProgramOnlyANamedCluster(t *testing.T) {
-	c := newCluster(t, harktest.Options{})
-	path := c.record()
-	t.Setenv("KUBECONFIG", c.kubeconfig)
-	for flag, want := range map[string]string{"--workers=1": ".invalid", "--context=harktest": c.Config().Host, "--kubeconfig=" + c.kubeconfig: c.Config().Host} {
-		got := run(t.Context(), nil, "hark", "replay", path, "--speed", "max", flag, "--", program(t, "server"))
-		if got.code != cmdutil.ExitDone || !strings.Contains(got.out, want+"\n") {
-			t.Errorf("%s: %s; want %s", flag, got, want)
-		}
 	}
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -27,7 +26,7 @@ func threeNamespaces(t *testing.T) *cluster {
 	return c
 }
 
-func TestSelection_printsRecordsAndRunsEachObjectOnce(t *testing.T) {
+func TestSelection_printsAndRunsEachObjectOnce(t *testing.T) {
 	c := threeNamespaces(t)
 	for _, input := range []struct {
 		args         string
@@ -40,14 +39,13 @@ func TestSelection_printsRecordsAndRunsEachObjectOnce(t *testing.T) {
 		{"cm:l=e.io/is=x:n=b,a cm:n=c:f=metadata.name=y", 3, "a/x b/x c/y", "ConfigMap:n=a,b:l=e.io/is=x"},
 		{"cm/x:n=ALL cm/y secrets -n c", 3, "a/x b/x c/x c/y", "ConfigMap/x:n=ALL"},
 	} {
-		file := filepath.Join(t.TempDir(), "recording")
-		watched := c.watch(append(strings.Fields(input.args), "--record", file)...).listens(input.informers)
+		watched := c.watch(strings.Fields(input.args)...).listens(input.informers)
 		ran := c.run(append(strings.Fields(input.args), "--once", "--", program(t, "echo"))...)
 		if watched.interrupt() != cmdutil.ExitDone || ran.exit() != cmdutil.ExitDone || !strings.Contains(watched.err.String(), input.banner) {
 			t.Errorf("%s:\n%s%s", input.args, watched.err, ran.err)
 		}
 		runs := strings.Join(regexp.MustCompile(".*hark.run/v1").FindAllString(ran.out.String(), -1), "\n")
-		for _, out := range []string{watched.out.String(), replayed(t, file), runs} {
+		for _, out := range []string{watched.out.String(), runs} {
 			got := regexp.MustCompile("[abc]/[xy]").FindAllString(out, -1)
 			if slices.Sort(got); strings.Join(got, " ") != input.want {
 				t.Errorf("%s: want %s in\n%s", input.args, input.want, out)
@@ -133,21 +131,5 @@ func TestRun_showsManagedFieldsIfAsked(t *testing.T) {
 	ran := threeNamespaces(t).run("cm", "-n", "a", "--once", "--show-managed-fields", "--", program(t, "echo"))
 	if ran.exit() != cmdutil.ExitDone || !strings.Contains(ran.out.String(), "managedFields") {
 		t.Error(ran.out, ran.err)
-	}
-}
-
-func TestReplay_runsNoDeletionForAnObjectThatAnotherStreamHas(t *testing.T) {
-	const stream = `{"version":"v1","kind":"Node","resource":"nodes"}`
-	lines := `{"schema":"hark.record/v1","record":"header","streams":[` + stream + "," + stream + "]}\n"
-	for _, event := range []string{`0,"type":"ADDED"`, `1,"type":"ADDED"`, `0,"type":"DELETED"`} {
-		lines += `{"schema":"hark.record/v1","record":"event","stream":` + event + `,"cause":"watch","name":"a","object":{"metadata":{"name":"a","resourceVersion":"1"}}}` + "\n"
-	}
-	file := filepath.Join(t.TempDir(), "recording")
-	if err := os.WriteFile(file, []byte(lines), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	got := run(t.Context(), nil, "hark", "replay", file, "--dry-run", "--", program(t, "echo"))
-	if got.code != cmdutil.ExitDone || !strings.Contains(got.out, "ADDED") || strings.Contains(got.out, "DELETED") {
-		t.Error(got)
 	}
 }

@@ -111,12 +111,6 @@ func New(options Options) *Printer {
 	return &Printer{options: options, kinds: newKindColumn(options)}
 }
 
-// ShowKinds changes the kinds for which the column is aligned; see Options.Kinds.
-func (p *Printer) ShowKinds(show bool, kinds []Kind) {
-	p.options.ShowKind, p.options.Kinds = show, kinds
-	p.kinds = newKindColumn(p.options)
-}
-
 // NeededStates reports which decoded states Append needs for an event. It looks at the
 // event's type, cause and kind.
 func (p *Printer) NeededStates(event Event) (object, old bool) {

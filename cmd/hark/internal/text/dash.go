@@ -25,19 +25,6 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 {command} inspect 127.0.0.1:8088 -o json`, `{command} inspect 127.0.0.1:8088
 {command} inspect 127.0.0.1:8088 shop/checkout
 {command} inspect 127.0.0.1:8088 -o json`)
-	TopShort = message("Show what controllers do, refreshed every second", "显示控制器的状态，每秒刷新")
-	TopLong  = message(`Show the dashboard of a program, refreshed every second, until you press q. If standard
-output is not a terminal, print it once.
-
-ADDR is the address of the dashboard: HOST:PORT or a URL.`,
-		`显示程序仪表盘上的内容，每秒刷新，按 q 退出。
-标准输出不是终端时，只打印一次。
-
-ADDR 是仪表盘的地址：HOST:PORT 或 URL。`)
-	TopExamples = message("{command} top 127.0.0.1:8088", "{command} top 127.0.0.1:8088")
-	TopKeys     = message("q: quit", "按 q 退出")
-	TopLost     = message("connection to {addr} lost, retrying; this data is old: {reason}", "与 {addr} 的连接已断开，正在重试；以下是旧数据：{reason}")
-
 	NoDashGiven  = message("the address of a dashboard is missing", "缺少仪表盘的地址")
 	TryDashGiven = message("{command} 127.0.0.1:8088, with the address of the dashboard", "{command} 127.0.0.1:8088，换成仪表盘的地址")
 	BadDashURL   = message("{addr} is not an address: want HOST:PORT or a URL", "{addr} 不是地址，应为 HOST:PORT 或 URL")

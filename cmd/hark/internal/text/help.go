@@ -10,13 +10,11 @@ var (
 	HelpMore     = message(`Use "{command} COMMAND --help" for more about a command.`, `用 "{command} COMMAND --help" 查看某个命令的详细说明。`)
 	HelpDefault  = message(" (default {value})", "（默认 {value}）")
 
-	RootShort = message("Show, record and replay changes of Kubernetes objects", "显示、录制和重放 Kubernetes 对象的变化")
-	RootLong  = message(`hark shows, records and replays changes of Kubernetes objects, and runs programs for
-them. It also has an API server for tests.
+	RootShort = message("Show changes of Kubernetes objects, and run programs for them", "显示 Kubernetes 对象的变化，并为它们运行程序")
+	RootLong  = message(`hark shows changes of Kubernetes objects, and runs programs for them.
 
 Exit codes: 0 success, also after Ctrl+C; 1 error; 2 wrong usage; 130 second Ctrl+C.`,
-		`hark 显示、录制和重放 Kubernetes 对象的变化，并为变化的对象运行程序；
-还自带一个测试用的 API server。
+		`hark 显示 Kubernetes 对象的变化，并为变化的对象运行程序。
 
 退出码：0 成功，包括按 Ctrl+C 结束；1 出错；2 用法错误；130 第二次按 Ctrl+C。`)
 

@@ -101,17 +101,16 @@ HARK_RESULT。应答须带上请求的 id：{"id":"…"} 表示完成，{"id":"�
 	SummaryFailing = message("failing: {key}, after {tries} {tries:try|tries}: {reason}", "未成功：{key}，尝试 {tries} 次：{reason}")
 	SummaryMore    = message("  and {number} more", "  还有 {number} 个")
 
-	NotAllDone       = message("{left} of {objects} {objects:object|objects} {left:is|are} not done", "{objects} 个对象中有 {left} 个没有完成")
-	ChangesLeft      = message("Not run, and the next process may not see the change: {keys} ({number} in all)", "以下对象的变化没有处理，下一个进程可能看不到：{keys}（共 {number} 个）")
-	NoWorker         = message("no process was known to work under Lease {lease}", "没有发现任何进程持有 Lease {lease} 并工作")
-	TryLease         = message("see the lines about the Lease above; hark needs get, list, watch, create and update on leases", "查看上面关于 Lease 的输出；hark 需要 leases 的 get、list、watch、create 和 update 权限")
-	HandOverFailed   = message("some changes were not run before the hand-over", "交接之前有些变化没有处理")
-	TryLongerGrace   = message("fix failing runs, or give a longer --grace; only a finalizer guarantees a clean-up", "修好失败的运行，或加大 --grace；只有 finalizer 能保证完成清理")
-	LookupFailed     = message("Cannot tell whether an object was deleted, retrying: {reason}", "无法确认对象是否已删除，稍后重试：{reason}")
-	RunIncomplete    = message("hark ended before it had listed all objects: some were not run", "hark 还没有列出全部对象就结束了：有些对象没有运行")
-	ReplayIncomplete = message("hark ended before the end of the recording: some changes were not run", "hark 在录制播放完毕之前就结束了：有些变化没有处理")
-	TryMend          = message("fix the program, then run it again", "修好程序，再重新运行")
-	TryRetryParked   = message("fix the program, then run it again with --retry-parked", "修好程序，再加上 --retry-parked 重新运行")
+	NotAllDone     = message("{left} of {objects} {objects:object|objects} {left:is|are} not done", "{objects} 个对象中有 {left} 个没有完成")
+	ChangesLeft    = message("Not run, and the next process may not see the change: {keys} ({number} in all)", "以下对象的变化没有处理，下一个进程可能看不到：{keys}（共 {number} 个）")
+	NoWorker       = message("no process was known to work under Lease {lease}", "没有发现任何进程持有 Lease {lease} 并工作")
+	TryLease       = message("see the lines about the Lease above; hark needs get, list, watch, create and update on leases", "查看上面关于 Lease 的输出；hark 需要 leases 的 get、list、watch、create 和 update 权限")
+	HandOverFailed = message("some changes were not run before the hand-over", "交接之前有些变化没有处理")
+	TryLongerGrace = message("fix failing runs, or give a longer --grace; only a finalizer guarantees a clean-up", "修好失败的运行，或加大 --grace；只有 finalizer 能保证完成清理")
+	LookupFailed   = message("Cannot tell whether an object was deleted, retrying: {reason}", "无法确认对象是否已删除，稍后重试：{reason}")
+	RunIncomplete  = message("hark ended before it had listed all objects: some were not run", "hark 还没有列出全部对象就结束了：有些对象没有运行")
+	TryMend        = message("fix the program, then run it again", "修好程序，再重新运行")
+	TryRetryParked = message("fix the program, then run it again with --retry-parked", "修好程序，再加上 --retry-parked 重新运行")
 
 	NoneSelected = message("no {kind} matches {selector}: the selector is for all types", "没有符合 {selector} 的 {kind}：选择器对所有类型都有效")
 	TryOneType   = message("give each type its own selector: TYPE:l=SELECTOR", "给每种类型单独指定选择器：TYPE:l=SELECTOR")
@@ -156,8 +155,7 @@ var (
 	BadRelated      = message("--related must be owned=TYPE, namespace=TYPE or all=TYPE, not {value}", "--related 应写成 owned=TYPE、namespace=TYPE 或 all=TYPE，而不是 {value}")
 	RelatedNeedsAdd = message("--related needs add in --on: a related change runs the objects that a start would run",
 		"使用 --related 时 --on 必须包含 add：关联对象变化后，只处理启动时会处理的对象")
-	RelatedNotRecorded = message("--related and --record exclude each other: a replay has no related objects", "--related 不能与 --record 同时使用：重放时没有关联对象")
-	RelatedScope       = message("--related {relation} cannot join {kind} and {other}: a type is cluster-scoped", "--related {relation} 无法关联 {kind} 和 {other}：其中有不属于命名空间的类型")
+	RelatedScope = message("--related {relation} cannot join {kind} and {other}: a type is cluster-scoped", "--related {relation} 无法关联 {kind} 和 {other}：其中有不属于命名空间的类型")
 )
 
 // Messages of --finalizer.

@@ -16,7 +16,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/process"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/console"
-	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -45,8 +44,6 @@ type Hooks struct {
 	Poll time.Duration
 	// DemoPause is the pause between parts of the demo; 0 means its default.
 	DemoPause time.Duration
-	// OpenRecording opens the file of a recording; nil opens files of the system.
-	OpenRecording func(path string) (record.Output, error)
 	// KillAfter is the time between asking a program of "hark run" to end and
 	// killing it; 0 means process.DefaultKillAfter.
 	KillAfter time.Duration

@@ -29,14 +29,6 @@ func CompletePaths(cmd *cobra.Command, flags ...string) {
 	}
 }
 
-// CompleteOneFile completes the single file argument of a command.
-func CompleteOneFile(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	return nil, cobra.ShellCompDirectiveDefault
-}
-
 // NoArguments rejects all arguments.
 func (env *Env) NoArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {

@@ -9,9 +9,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// PrintNotice writes a line to standard error and ignores errors.
-func (env *Env) PrintNotice(line string) { env.WriteStderr([]byte(text.Printable(line) + "\n")) }
-
 // Output is standard output. It remembers the first error, so that a closed pipe
 // can be distinguished from other errors.
 type Output struct {

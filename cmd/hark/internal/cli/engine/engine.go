@@ -99,7 +99,7 @@ func New(o Options) *Engine {
 	return e
 }
 
-// Source returns a source with the engine's filter. For a recording both arguments are nil.
+// Source returns a source with the engine's filter.
 func (e *Engine) Source(selection *kube.Source, i *informer.Informer) *controller.Source {
 	return &controller.Source{Informer: i, Selection: selection, Primary: true, Filter: e.causesRun}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
-	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -47,9 +46,6 @@ type Options struct {
 	Handle func(kube.Kind, informer.Event)
 	// JSON asks for JSON; see kube.SourceOptions.
 	JSON bool
-	// Record is also called with each event, for a recording. It may be nil. JSON
-	// is recorded without conversion.
-	Record *record.Recorder
 	// Printed is called after each written event. It may be nil.
 	Printed func(informer.Event)
 	// Ready is called for each target after its existing objects have been printed.
@@ -87,7 +83,7 @@ type Follower struct {
 	synced      atomic.Int32
 	mergeNotice sync.Once
 
-	mu    sync.Mutex // one event at a time: it is held while Out and Record write
+	mu    sync.Mutex // one event at a time: it is held while Out writes
 	taken Selections
 }
 
@@ -167,9 +163,6 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 		Reflector: tuning,
 		OnPanic:   func(p *informer.PanicError) { cancel(fmt.Errorf("%w\n%s", p, p.Stack)) },
 	})
-	if f.options.Record != nil {
-		stream.tap = f.options.Record.Tap(kind, choice)
-	}
 	registration, err := i.Handle(stream.handleEvent, informer.HandlerOptions{
 		Name: kind.String(), MaxPending: f.options.Waiting,
 	})
@@ -178,9 +171,6 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 	}
 	if err != nil {
 		return err
-	}
-	if stream.tap != nil {
-		stream.tap.Await(registration.Synced())
 	}
 	var waiting sync.WaitGroup
 	waiting.Go(func() { stream.waitInitialPrinted(ctx, i, registration) })

@@ -11,9 +11,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// ToPrinterEvent converts an informer's event for a printer. Only the states that the
+// toPrinterEvent converts an informer's event for a printer. Only the states that the
 // printer needs are decoded.
-func ToPrinterEvent(p *printer.Printer, kind kube.Kind, e informer.Event, at time.Time) printer.Event {
+func toPrinterEvent(p *printer.Printer, kind kube.Kind, e informer.Event, at time.Time) printer.Event {
 	object := e.Object()
 	event := printer.Event{
 		Time: at, Type: e.Type, Cause: e.Cause, Kind: kind.GVK, Key: e.Key, Merged: e.Merged,

@@ -12,7 +12,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -24,26 +23,23 @@ type stream struct {
 	name     string
 	cancel   context.CancelCauseFunc // ends the whole Follower
 	link     connectionReporter
-	tap      *record.Tap // nil when nothing is recorded
 }
 
-// handleEvent records and handles one event. Calls do not overlap.
+// handleEvent handles one event. Calls do not overlap.
 func (s *stream) handleEvent(e informer.Event) {
 	f := s.follower
-	now := time.Now()
 	if f.options.Handle != nil {
-		s.record(now, e)
 		f.options.Handle(s.source.Kind(), e)
 		return
 	}
-	event := ToPrinterEvent(f.options.Printer, s.kind, e, now)
+	event := toPrinterEvent(f.options.Printer, s.kind, e, time.Now())
 	if f.options.HideManagedFields {
 		unstructured.RemoveNestedField(event.Object, "metadata", "managedFields")
 	}
 	if event.Err != nil {
 		f.printNotice(text.Undecodable, "kind", s.kind.GVK.Kind, "key", e.Key.String(), "reason", event.Err.Error())
 	}
-	if err := f.print(event, func() { s.record(now, e) }); err != nil {
+	if err := f.print(event); err != nil {
 		s.cancel(err)
 		return
 	}
@@ -52,22 +48,13 @@ func (s *stream) handleEvent(e informer.Event) {
 	}
 }
 
-// record passes an event to Options.Record.
-func (s *stream) record(at time.Time, e informer.Event) {
-	if s.tap != nil {
-		s.tap.Record(at, e)
-	}
-}
-
-// print writes one event. Events are recorded in the order in which they are
-// printed.
-func (f *Follower) print(event printer.Event, record func()) error {
+// print writes one event.
+func (f *Follower) print(event printer.Event) error {
 	if event.Merged > 0 {
 		f.mergeNotice.Do(func() { f.printNotice(text.Merged) })
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	record()
 	out, err := f.options.Printer.Append(nil, event)
 	if err != nil {
 		return err

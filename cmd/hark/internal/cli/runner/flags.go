@@ -48,8 +48,8 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 	flags.IntVar(&f.workers, "workers", 2, env.Pick("`Number` of parallel runs", "同时运行的`个数`"))
 	flags.DurationVar(&f.timeout, "timeout", time.Minute, env.Pick("Maximum time of a run; its processes then get TERM, and later KILL; 0 means none",
 		"单次运行的时限；到时向其全部进程发 TERM，随后 KILL；0 表示不限"))
-	flags.IntVar(&f.maxTries, "max-tries", 0, env.Pick("Park an object after this many failures in a row; 0 means never; by default 5 with --once and in a replay, otherwise 0",
-		"连续失败多少次后搁置；0 表示不限；默认为 0，使用 --once 或重放时为 5"))
+	flags.IntVar(&f.maxTries, "max-tries", 0, env.Pick("Park an object after this many failures in a row; 0 means never; by default 5 with --once, otherwise 0",
+		"连续失败多少次后搁置；0 表示不限；默认为 0，使用 --once 时为 5"))
 	flags.StringVar(&f.backoff, "backoff", "1s..1000s", env.Pick("Pauses between tries, `MIN..MAX`; each failure doubles the pause",
 		"重试的间隔，`MIN..MAX`；每次失败后加倍"))
 	flags.DurationVar(&f.resync, "resync", 0, env.Pick("Run again for every object at this interval, such as 10m; 0 means never",

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/client-go/rest"
-
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -39,27 +37,6 @@ func (r *Runner) ShareConnection(c *connect.Flags, namespace string) (stop func(
 	var renewing sync.WaitGroup
 	renewing.Go(func() { r.syncKubeconfigCredentials(ctx, c, namespace, path) })
 	return func() { cancel(); renewing.Wait() }, nil
-}
-
-// noCluster is the server of a replay's program. The name never resolves (RFC 6761), and
-// appears in the program's errors.
-const noCluster = "http://hark-replay-needs--context-or--kubeconfig.invalid"
-
-// ShareReplayConnection is ShareConnection for a replay. Old events must not change a cluster
-// by accident, so the program gets a cluster only if a flag names it.
-func (r *Runner) ShareReplayConnection(c *connect.Flags) (stop func(), err error) {
-	if c.Kubeconfig != "" || c.Overrides.CurrentContext != "" {
-		_, namespace, err := c.Config()
-		if err != nil {
-			return nil, err
-		}
-		return r.ShareConnection(c, namespace)
-	}
-	content, err := connect.KubeconfigFor(&rest.Config{Host: noCluster}, "", "default")
-	if err == nil {
-		_, err = r.writeProgramKubeconfig(content)
-	}
-	return func() {}, err
 }
 
 // writeProgramKubeconfig writes a temporary file, and names it in the program's KUBECONFIG.

@@ -1,4 +1,4 @@
-// Package runner runs a program for the changes of a cluster or a recording, and reports the results.
+// Package runner runs a program for the changes of a cluster, and reports the results.
 package runner
 
 import (
@@ -33,7 +33,7 @@ type Runner struct {
 	output *reporter
 }
 
-// Source is a cluster or a recording.
+// Source delivers the changes of a cluster.
 type Source interface {
 	// Start is called before the engine runs, and stop after its last run.
 	Start(context.Context, *engine.Engine) (stop func() error)

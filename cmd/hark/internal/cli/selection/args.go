@@ -55,7 +55,7 @@ func ParseTargets(args []string) ([]Target, error) {
 		some, err := parseTypesAndNames(head, nil)
 		if strings.Contains(head, "/") {
 			some = make([]Target, 1)
-			some[0], err = ParseTypeAndName(head)
+			some[0], err = parseTypeAndName(head)
 		}
 		if err != nil {
 			return nil, err
@@ -122,8 +122,8 @@ func parseTypesAndNames(list string, names []string) ([]Target, error) {
 	return uniqueTargets(out), nil
 }
 
-// ParseTypeAndName reads TYPE/NAME.
-func ParseTypeAndName(arg string) (Target, error) {
+// parseTypeAndName reads TYPE/NAME.
+func parseTypeAndName(arg string) (Target, error) {
 	kind, name, _ := strings.Cut(arg, "/")
 	switch {
 	case kind == "" || name == "" || strings.ContainsAny(name, "/,"):

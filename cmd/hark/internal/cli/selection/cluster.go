@@ -19,7 +19,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe/record"
 )
 
 // Cluster is a connection to a cluster, and the targets of a command in it.
@@ -239,10 +238,10 @@ func (c *Cluster) poll(ctx context.Context, done func() bool) error {
 }
 
 // FollowOptions returns the options that all commands share.
-func (c *Cluster) FollowOptions(recorder *record.Recorder) follow.Options {
+func (c *Cluster) FollowOptions() follow.Options {
 	return follow.Options{
 		Client: c.Client, NoWait: c.flags.NoWait, Lang: c.env.Lang, Say: c.env.Log,
-		Reflector: c.env.Hooks.Reflector, Ready: c.env.Hooks.Ready, Record: recorder, ByKey: c.flags.ByKey,
+		Reflector: c.env.Hooks.Reflector, Ready: c.env.Hooks.Ready, ByKey: c.flags.ByKey,
 	}
 }
 

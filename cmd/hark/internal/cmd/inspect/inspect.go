@@ -1,4 +1,4 @@
-// Package inspect implements "hark inspect" and "hark top", which print a dashboard.
+// Package inspect implements "hark inspect", which prints a dashboard.
 package inspect
 
 import (

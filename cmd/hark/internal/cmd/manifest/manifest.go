@@ -47,7 +47,7 @@ type options struct {
 // notInPod are flags of "hark run" that make no sense in a Deployment, or that the
 // manifest sets.
 var notInPod = []string{
-	"once", "for", "dry-run", "state", "retry-parked", "record", "redact", "wait", "no-wait",
+	"once", "for", "dry-run", "state", "retry-parked", "wait", "no-wait",
 	"health", "leader-elect", "leader-elect-resource-name", "leader-elect-resource-namespace",
 }
 

@@ -32,8 +32,6 @@ func (f *Options) parseRelated(env *cmdutil.Env, cmd *cobra.Command) error {
 			return cmdutil.UsageError("--related: "+err.Error(), env.TryHelp(cmd))
 		case !slices.Contains(on, "add"):
 			return cmdutil.UsageError(env.Say(text.RelatedNeedsAdd), env.TryHelp(cmd))
-		case cmd.Flags().Changed("record"):
-			return cmdutil.UsageError(env.Say(text.RelatedNotRecorded), env.TryHelp(cmd))
 		}
 		f.related[relation] = append(f.related[relation], targets...)
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/dashserver"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
-	"github.com/gocampus/hark/cmd/hark/internal/cli/recordfile"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/runner"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -21,7 +20,6 @@ import (
 type Options struct {
 	Selection *selection.Flags
 	Program   *runner.Flags
-	recording *recordfile.Flags
 	Dash      *dashserver.Flags
 	Replicas  ReplicaFlags
 	Finalizer string
@@ -47,7 +45,7 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 
 // AddFlags adds all flags of "hark run" to a command.
 func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Options {
-	f := &Options{Selection: selection.AddFlags(env, cmd), Program: &runner.Flags{}, recording: recordfile.AddRecordFlag(env, cmd), Dash: dashserver.AddFlags(env, cmd, "", false)}
+	f := &Options{Selection: selection.AddFlags(env, cmd), Program: &runner.Flags{}, Dash: dashserver.AddFlags(env, cmd, "", false)}
 	cmd.Flags().StringVar(&f.health, "health", "", env.Pick("Serve /healthz, /readyz and /metrics at this `address`, such as :8080; hark is ready when all objects are known",
 		"在此`地址`（如 :8080）提供 /healthz、/readyz 和 /metrics；列出全部对象后即为就绪"))
 	cmd.Flags().StringArrayVar(&f.relatedArgs, "related", nil, env.Pick("Give CMD further objects, and run it when they change: `RELATION=TYPE`; RELATION is owned, namespace or all; can be repeated",
@@ -79,7 +77,7 @@ func (f *Options) ParseArgs(env *cmdutil.Env, cmd *cobra.Command, args []string)
 	if targets, err = f.Selection.ParseArgs(args[:dash]); err != nil {
 		return nil, nil, cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	}
-	return targets, args[dash:], cmp.Or(f.checkFinalizer(env, cmd), f.parseRelated(env, cmd), f.recording.Check(env, cmd), f.Replicas.check(env, cmd))
+	return targets, args[dash:], cmp.Or(f.checkFinalizer(env, cmd), f.parseRelated(env, cmd), f.Replicas.check(env, cmd))
 }
 
 // run checks the flags and arguments, then runs the program until the command's context ends.

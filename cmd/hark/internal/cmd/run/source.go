@@ -21,23 +21,21 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe/record"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
 
 // clusterSource is the runner.Source of a cluster.
 type clusterSource struct {
-	env      *cmdutil.Env
-	flags    *Options
-	runner   *runner.Runner
-	cluster  *selection.Cluster
-	found    []selection.ResolvedTarget
-	related  map[engine.Relation][]selection.ResolvedTarget
-	board    *dashserver.Server
-	health   *health           // nil without --health
-	recorder *record.Recorder  // nil without --record
-	elector  *replicas.Elector // nil without --leader-elect
+	env     *cmdutil.Env
+	flags   *Options
+	runner  *runner.Runner
+	cluster *selection.Cluster
+	found   []selection.ResolvedTarget
+	related map[engine.Relation][]selection.ResolvedTarget
+	board   *dashserver.Server
+	health  *health           // nil without --health
+	elector *replicas.Elector // nil without --leader-elect
 	// unworked has the Leases under which no process was seen to work, each with its last reason.
 	// logLeases owns it until the election ends.
 	unworked map[string]string
@@ -63,12 +61,9 @@ func (c *clusterSource) run(ctx context.Context) error {
 		return err
 	}
 	c.health.recordConnectionNotice(c.env.Say(text.ListingObjects))
-	return c.flags.recording.RecordDuring(ctx, c.env, c.cluster.Client, c.found, func(ctx context.Context, recorder *record.Recorder) error {
-		c.recorder = recorder
-		c.printBanner()
-		c.board.Announce(ctx, c.env, c.cluster.Client)
-		return c.runner.Run(ctx, c)
-	})
+	c.printBanner()
+	c.board.Announce(ctx, c.env, c.cluster.Client)
+	return c.runner.Run(ctx, c)
 }
 
 // Start implements runner.Source.
@@ -124,7 +119,7 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 		left.Add(int64(len(found)))
 	}
 	var kinds sync.Map // that have objects
-	options := c.cluster.FollowOptions(c.recorder)
+	options := c.cluster.FollowOptions()
 	options.Say = func(line string) { c.health.recordConnectionNotice(line); c.env.Log(line) }
 	if c.flags.Program.Once {
 		options.Tries = runner.FiniteTries

@@ -2,23 +2,18 @@
 package watch
 
 import (
-	"context"
-
 	"github.com/spf13/cobra"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/dashserver"
-	"github.com/gocampus/hark/cmd/hark/internal/cli/recordfile"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/observe/record"
 )
 
 type options struct {
 	selection *selection.Flags
 	printing  *cmdutil.PrintFlags
-	recording *recordfile.Flags
 	dash      *dashserver.Flags
 }
 
@@ -32,7 +27,7 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 
 		SuggestFor: []string{"get", "events"}, // of kubectl
 	}
-	o := &options{selection: selection.AddFlags(env, cmd), printing: cmdutil.AddPrintFlags(env, cmd), recording: recordfile.AddRecordFlag(env, cmd), dash: dashserver.AddFlags(env, cmd, "", false)}
+	o := &options{selection: selection.AddFlags(env, cmd), printing: cmdutil.AddPrintFlags(env, cmd), dash: dashserver.AddFlags(env, cmd, "", false)}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return o.run(env, cmd, args) }
 	return cmd
 }
@@ -45,9 +40,6 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	}
 	printing, err := o.printing.Options(env, cmd)
 	if err != nil {
-		return err
-	}
-	if err := o.recording.Check(env, cmd); err != nil {
 		return err
 	}
 	ctx, cancel, err := env.CommandContext(cmd, *o.selection.Limit)
@@ -69,16 +61,14 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	if err != nil {
 		return cmdutil.IgnoreEnd(ctx, cluster.FailIfTimeUp(err))
 	}
-	return cmdutil.IgnoreEnd(ctx, o.recording.RecordDuring(ctx, env, cluster.Client, found, func(ctx context.Context, recorder *record.Recorder) error {
-		printBanner(env, cluster, found)
-		board.Announce(ctx, env, cluster.Client)
-		following := cluster.FollowOptions(recorder)
-		following.Printer, following.Out, following.HideManagedFields = newPrinter(printing, found), env.Stdout, !o.selection.ManagedFields
-		following.Dash = board.Dashboard
-		// Protobuf would lose the fields that this program's client-go does not know.
-		following.JSON = recorder != nil || printing.Diff || printing.Format == printer.JSON || printing.Format == printer.YAML
-		return cluster.Follow(ctx, following, cluster.FollowTargets(found, board.ShowMissing))
-	}))
+	printBanner(env, cluster, found)
+	board.Announce(ctx, env, cluster.Client)
+	following := cluster.FollowOptions()
+	following.Printer, following.Out, following.HideManagedFields = newPrinter(printing, found), env.Stdout, !o.selection.ManagedFields
+	following.Dash = board.Dashboard
+	// Protobuf would lose the fields that this program's client-go does not know.
+	following.JSON = printing.Diff || printing.Format == printer.JSON || printing.Format == printer.YAML
+	return cmdutil.IgnoreEnd(ctx, cluster.Follow(ctx, following, cluster.FollowTargets(found, board.ShowMissing)))
 }
 
 func newPrinter(o printer.Options, found []selection.ResolvedTarget) *printer.Printer {
