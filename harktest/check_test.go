@@ -64,6 +64,7 @@ func TestInject_panicsOnAnInvalidFault(t *testing.T) {
 		"Delay":          {Delay: -1},
 		"BytesPerSecond": {BytesPerSecond: -1},
 		"CutAfterBytes":  {CutAfterBytes: -1},
+		"RemovalDelay":   {RemovalDelay: -1},
 		"AfterEvents":    {AfterEvents: -1},
 		"DropEvents":     {DropEvents: -1},
 		"DoubleEvents":   {DoubleEvents: -1},

@@ -55,6 +55,14 @@ type Fault struct {
 	// CutAfterBytes breaks the connection after this many bytes of the body.
 	CutAfterBytes int
 
+	// RemovalDelay pauses a delete or deletecollection that has read an object and found no
+	// finalizer. After this time, or when the fault is lifted, the request removes the object's
+	// newest version. It checks the preconditions again, but not the finalizers. So an object
+	// that got a finalizer meanwhile disappears: its DELETED event has the finalizer and no
+	// deletionTimestamp. A real server has this race (kubernetes/kubernetes#77988). Pods are
+	// not affected, because the server marks them first.
+	RemovalDelay time.Duration
+
 	// AfterEvents is the number of events that a watch delivers before the fault
 	// begins. Bookmarks do not count. The following fields are faults of watches.
 	AfterEvents int
@@ -104,6 +112,7 @@ func (f Fault) validate() error {
 		validateNonNegative("Skip", f.Skip), validateNonNegative("Times", f.Times),
 		validateNonNegative("RetryAfter", f.RetryAfter), validateNonNegative("Delay", f.Delay),
 		validateNonNegative("BytesPerSecond", f.BytesPerSecond), validateNonNegative("CutAfterBytes", f.CutAfterBytes),
+		validateNonNegative("RemovalDelay", f.RemovalDelay),
 		validateNonNegative("AfterEvents", f.AfterEvents), validateNonNegative("DropEvents", f.DropEvents),
 		validateNonNegative("DoubleEvents", f.DoubleEvents), validateNonNegative("ReplayEvents", f.ReplayEvents),
 	)

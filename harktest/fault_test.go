@@ -186,6 +186,71 @@ func TestSilentFaultHoldsRequestsUntilItIsLifted(t *testing.T) {
 	})
 }
 
+func TestRemovalDelay_removesAnObjectThatGotAFinalizerMeanwhile(t *testing.T) {
+	for _, name := range []string{"delete", "deletecollection", "lifted", "precondition"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := harktest.StartWith(t, harktest.Options{InMemory: true})
+				maps := clientset(t, s, jsonType).CoreV1().ConfigMaps("default")
+				a := configMap("default", "a", nil)
+				create(t, s, a)
+				version := a.ResourceVersion
+				w := startWatch(t, s, jsonType, metav1.ListOptions{ResourceVersion: version})
+				lift := s.Inject(harktest.Fault{RemovalDelay: 2 * time.Second})
+				start := time.Now()
+				deleted := make(chan error, 1)
+				go func() {
+					switch name {
+					case "deletecollection":
+						deleted <- maps.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{})
+					case "precondition":
+						deleted <- maps.Delete(ctx, "a", *metav1.NewRVDeletionPrecondition(version))
+					default:
+						deleted <- maps.Delete(ctx, "a", metav1.DeleteOptions{})
+					}
+				}()
+				time.Sleep(time.Second)
+				a.Finalizers = []string{"example.com/x"}
+				if _, err := maps.Update(ctx, a, metav1.UpdateOptions{}); err != nil {
+					t.Fatal(err)
+				}
+				want := 2 * time.Second
+				if name == "lifted" {
+					lift()
+					want = time.Second
+				}
+				err := <-deleted
+				diff(t, "time of the deletion", time.Since(start), want)
+				if name == "precondition" {
+					diff(t, "reason", apierrors.ReasonForError(err), metav1.StatusReasonConflict)
+					return
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+				<-w.ResultChan() // the update
+				event := <-w.ResultChan()
+				last := event.Object.(metav1.Object)
+				if event.Type != "DELETED" || len(last.GetFinalizers()) != 1 || last.GetDeletionTimestamp() != nil {
+					t.Errorf("%s %v; want DELETED with the finalizer and without a deletionTimestamp", event.Type, last)
+				}
+			})
+		})
+	}
+}
+
+func TestRemovalDelay_respectsAFinalizerThatTheDeletionHasRead(t *testing.T) {
+	s := harktest.Start(t)
+	a := configMap("default", "a", nil)
+	a.Finalizers = []string{"example.com/x"}
+	create(t, s, a)
+	s.Inject(harktest.Fault{RemovalDelay: time.Hour})
+	request(t, s, http.MethodDelete, "/api/v1/namespaces/default/configmaps/a", "")
+	if err := s.Get(ctx, a); err != nil || a.DeletionTimestamp == nil {
+		t.Errorf("%v, %v; want an object that is being deleted", a, err)
+	}
+}
+
 func TestHalfOpenWatchOutlivesItsTimeout(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, contentType string) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true})

@@ -29,6 +29,8 @@ type Rule struct {
 	BytesPerSecond int
 	CutAfterBytes  int
 
+	RemovalDelay time.Duration
+
 	AfterEvents     int
 	CutEvent        bool
 	EventError      bool

@@ -159,6 +159,27 @@ func hangUntilLifted(r *http.Request, e *appliedFault) {
 	panic(http.ErrAbortHandler)
 }
 
+// removalDelay returns a function that waits for the RemovalDelay of the faults, or nil if they
+// have none. If the client gives up, the function closes the connection, and the object stays.
+func removalDelay(r *http.Request, effects []appliedFault) func() {
+	if !slices.ContainsFunc(effects, func(e appliedFault) bool { return e.RemovalDelay > 0 }) {
+		return nil
+	}
+	return func() {
+		for _, e := range effects {
+			if e.RemovalDelay == 0 {
+				continue
+			}
+			select {
+			case <-time.After(e.RemovalDelay):
+			case <-e.Lifted():
+			case <-r.Context().Done():
+				panic(http.ErrAbortHandler)
+			}
+		}
+	}
+}
+
 // throttledWriter is a slow connection, or one that breaks.
 type throttledWriter struct {
 	http.ResponseWriter

@@ -209,7 +209,7 @@ func (h *Handler) serveMainResource(w http.ResponseWriter, r *http.Request, info
 	case "patch":
 		return h.servePatch(w, r, t)
 	case "delete":
-		return h.serveDelete(w, r, t)
+		return h.serveDelete(w, r, t, effects)
 	}
-	return h.serveDeleteCollection(w, r, t)
+	return h.serveDeleteCollection(w, r, t, effects)
 }

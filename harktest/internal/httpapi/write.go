@@ -144,12 +144,12 @@ func (h *Handler) readDeleteOptions(r *http.Request) (metav1.DeleteOptions, erro
 	return o, nil
 }
 
-func (h *Handler) serveDelete(w http.ResponseWriter, r *http.Request, t service.Target) error {
+func (h *Handler) serveDelete(w http.ResponseWriter, r *http.Request, t service.Target, effects []appliedFault) error {
 	o, err := h.readDeleteOptions(r)
 	if err != nil {
 		return err
 	}
-	version, gone, err := h.service.Delete(t, o)
+	version, gone, err := h.service.Delete(t, o, removalDelay(r, effects))
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func deleteReturnsObject(k *kind.Kind) bool {
 	return k.GVK.Group == "resource.k8s.io"
 }
 
-func (h *Handler) serveDeleteCollection(w http.ResponseWriter, r *http.Request, t service.Target) error {
+func (h *Handler) serveDeleteCollection(w http.ResponseWriter, r *http.Request, t service.Target, effects []appliedFault) error {
 	o, err := h.readDeleteOptions(r)
 	if err != nil {
 		return err
@@ -185,7 +185,7 @@ func (h *Handler) serveDeleteCollection(w http.ResponseWriter, r *http.Request, 
 	if err != nil {
 		return err
 	}
-	list, err := h.service.DeleteCollection(t, listed, o)
+	list, err := h.service.DeleteCollection(t, listed, o, removalDelay(r, effects))
 	if err != nil {
 		return err
 	}

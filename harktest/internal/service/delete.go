@@ -31,8 +31,11 @@ var schemaNamespaces = schema.GroupResource{Resource: "namespaces"}
 // Delete removes an object, or only marks it as being deleted while it has
 // finalizers or a grace period. gone reports which. The returned version is the
 // object's last one.
-func (s *Service) Delete(t Target, o metav1.DeleteOptions) (version *object.Version, gone bool, err error) {
-	return s.deleteTarget(t, deleteRequest{options: o})
+//
+// If beforeRemoval is not nil, Delete calls it when it has decided to remove an object without
+// marking it. It then removes the newest version, also if that has finalizers.
+func (s *Service) Delete(t Target, o metav1.DeleteOptions, beforeRemoval func()) (version *object.Version, gone bool, err error) {
+	return s.deleteTarget(t, deleteRequest{options: o, beforeRemoval: beforeRemoval})
 }
 
 // DeleteInOneStep is like Delete, but an object that can be removed at once is not marked
@@ -44,8 +47,9 @@ func (s *Service) DeleteInOneStep(t Target, o metav1.DeleteOptions) error {
 
 // deleteRequest describes how an object is deleted.
 type deleteRequest struct {
-	options metav1.DeleteOptions
-	oneStep bool // do not mark an object that is removed immediately
+	options       metav1.DeleteOptions
+	oneStep       bool   // do not mark an object that is removed immediately
+	beforeRemoval func() // see Delete
 }
 
 func (d deleteRequest) dryRun() bool { return len(d.options.DryRun) > 0 }
@@ -104,6 +108,10 @@ func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.
 		markGracefulDeletion(m, grace)
 	case held:
 		markDeleting(next.Object(), m)
+	case d.beforeRemoval != nil && !d.dryRun():
+		d.beforeRemoval()
+		version, err := s.removeNewest(t, o.Preconditions)
+		return version, true, err
 	default:
 		version, err := s.removeRecord(t, record, old, d.dryRun())
 		return version, true, err
@@ -128,6 +136,24 @@ func (s *Service) removeMarked(t Target, marked *object.Version) (*object.Versio
 	}
 	version, err := s.commitRemoval(t, record)
 	return version, true, err
+}
+
+// removeNewest removes the object that has the name now. Like a real server it checks only the
+// preconditions.
+func (s *Service) removeNewest(t Target, p *metav1.Preconditions) (*object.Version, error) {
+	for {
+		record := s.store.Get(t.Kind.StorageName(), t.Key())
+		if record == nil {
+			return nil, t.notFoundError()
+		}
+		if err := checkDeletePreconditions(t, record.Value.Meta(), p); err != nil {
+			return nil, err
+		}
+		version, err := s.commitRemoval(t, record)
+		if !errors.Is(err, mvcc.ErrConflict) {
+			return version, err
+		}
+	}
 }
 
 // removeRecord deletes a record and returns answer. As on a real server the event has
@@ -276,15 +302,16 @@ func (s *Service) FinalizeNamespace(t Target, obj runtime.Object, o WriteOptions
 	return s.Replace(t, obj, o)
 }
 
-// DeleteCollection deletes all objects that a list returns, and returns them.
-func (s *Service) DeleteCollection(t Target, l ListOptions, o metav1.DeleteOptions) (*List, error) {
+// DeleteCollection deletes all objects that a list returns, and returns them. It passes
+// beforeRemoval to each Delete.
+func (s *Service) DeleteCollection(t Target, l ListOptions, o metav1.DeleteOptions, beforeRemoval func()) (*List, error) {
 	list, err := s.List(t, l)
 	if err != nil {
 		return nil, err
 	}
 	for _, record := range list.Records {
 		t.Namespace, t.Name = record.Key.Namespace, record.Key.Name
-		if _, _, err := s.Delete(t, o); err != nil && !apierrors.IsNotFound(err) {
+		if _, _, err := s.Delete(t, o, beforeRemoval); err != nil && !apierrors.IsNotFound(err) {
 			return nil, err
 		}
 	}

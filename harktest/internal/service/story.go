@@ -135,6 +135,6 @@ func (c *storyCluster) Update(ref story.Ref, subresource string, change func(met
 }
 
 func (c *storyCluster) Delete(ref story.Ref, o metav1.DeleteOptions) error {
-	_, _, err := c.service.Delete(c.target(ref), o)
+	_, _, err := c.service.Delete(c.target(ref), o, nil)
 	return err
 }
