@@ -83,7 +83,7 @@ func TestRun_parksAnObjectWhoseNameIsAnOption(t *testing.T) {
 		c.do(c.Create(t.Context(), &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}))
 	}
 	for args, want := range map[string]string{
-		"{name}":    ` would take "--all" for an option: write -- before {name}`,
+		"{name}":    `"--all" is not safe for {name}: `,
 		"-- {name}": "done with [-- --all]",
 	} {
 		hark := c.run(append([]string{"roles", "--once", "--", program(t, "by-name")}, strings.Fields(args)...)...)

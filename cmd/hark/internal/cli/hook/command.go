@@ -2,6 +2,7 @@ package hook
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -42,7 +43,8 @@ var longCode = []string{"--eval", "--print", "--command"}
 // CodeWithName returns an argument that an interpreter runs as code and that
 // contains {name} or {namespace}, as in sh -c 'echo {name}'. Otherwise it returns
 // "". Such an argument is dangerous, because the interpreter would run the
-// object's name as code.
+// object's name as code. The search is a best effort that reports a common mistake early.
+// ArgsFor does not rely on it.
 func (c Command) CodeWithName() string {
 	words := append([]string{c.Path}, c.Args...)
 	for i, word := range words { // the first one may be env, sudo or timeout
@@ -124,18 +126,39 @@ func unversionedProgramName(path string) string {
 	return strings.TrimRight(strings.TrimSuffix(filepath.Base(path), ".exe"), "0123456789.")
 }
 
+// safeValue matches the values that may be inserted anywhere. They cannot end a word or a quoted
+// string, begin a substitution, or be an option.
+var safeValue = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9._:@-]*)?$`)
+
 // ArgsFor returns the arguments for one object. Placeholders within an inserted value
-// are not replaced. For returns a *ParkError if a value would turn an argument
-// into an option.
+// are not replaced.
+//
+// Nobody knows what a program does with an argument: ssh and su give it to a shell. So ArgsFor
+// returns a *ParkError for a value that is not safe. The exception are placeholders that stand
+// alone directly after "--". With that the user declares them to be data.
 func (c Command) ArgsFor(k Key) ([]string, error) {
+	values := map[string]string{"{namespace}": k.Namespace, "{name}": k.Name, "{kind}": k.Kind}
 	replacer := strings.NewReplacer("{namespace}", k.Namespace, "{name}", k.Name, "{kind}", k.Kind)
 	args := make([]string, len(c.Args))
+	afterDashes := false // only lone placeholders have followed the last "--"
 	for i, arg := range c.Args {
 		args[i] = replacer.Replace(arg)
-		if strings.HasPrefix(args[i], "-") && !strings.HasPrefix(arg, "-") && !slices.Contains(c.Args[:i], "--") {
-			return nil, &ParkError{Reason: fmt.Sprintf("%s would take %q for an option: write -- before %s",
-				filepath.Base(c.Path), args[i], arg)}
+		if _, alone := values[arg]; alone && afterDashes {
+			continue
+		}
+		afterDashes = arg == "--"
+		for _, placeholder := range slices.Sorted(maps.Keys(values)) {
+			if strings.Contains(arg, placeholder) && !safeValue.MatchString(values[placeholder]) {
+				return nil, unsafeValueError(placeholder, values[placeholder])
+			}
 		}
 	}
 	return args, nil
+}
+
+func unsafeValueError(placeholder, value string) error {
+	variable := "HARK_" + strings.ToUpper(strings.Trim(placeholder, "{}"))
+	return &ParkError{Reason: fmt.Sprintf(
+		`%.100q is not safe for %s: want letters, digits and ._:@-, and a letter or digit first; read "$%s" in the program, or write -- directly before a lone %[2]s`,
+		value, placeholder, variable)}
 }

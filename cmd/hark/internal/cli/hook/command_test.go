@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -40,14 +41,26 @@ func TestCommand_findsNamesInCode(t *testing.T) {
 	}
 }
 
-func TestCommand_parksNamesThatAreOptions(t *testing.T) {
+func TestCommand_parksUnsafeNames(t *testing.T) {
 	for _, tc := range []struct{ args, name, want string }{
 		{"delete|{name}", "--all", ""},
 		{"delete|{name}.yaml", "-rf", ""},
 		{"delete|{name}", "all", "delete|all"},
+		{"delete|role/{name}", "system:A_b.c@d-1", "delete|role/system:A_b.c@d-1"},
+		{"delete|{namespace}|{name}", "a", "delete||a"},
 		{"delete|--|{name}", "--all", "delete|--|--all"},
-		{"delete|--name={name}", "--all", "delete|--name=--all"},
-		{"delete|Role/{name}", "--all", "delete|Role/--all"},
+		{"--|{kind}|{namespace}|{name}", "$(a b)", "--|||$(a b)"},
+		{"get|{namespace}", "$(not used)", "get|"},
+		{"lock|-c|echo {name}", "$(touch owned)", ""},
+		{"lock|-c|{name}", "touch owned", ""},
+		{"lock|-c|kubectl delete role {name}", "--all", ""},
+		{`BEGIN { print "{name}" }`, `" system("touch owned") "`, ""},
+		{"host|--|echo|{name}", ";reboot", ""},
+		{"--|echo {name}", "`reboot`", ""},
+		{"-d|{name}", "@token", ""},
+		{"{name}", "a\n", ""},
+		{"{name}", "a=b", ""},
+		{"{name}", "a＂b", ""}, // Windows may convert it to a quote
 	} {
 		args, err := Command{Path: "/bin/kubectl", Args: strings.Split(tc.args, "|")}.ArgsFor(Key{Name: tc.name})
 		if (err != nil) != (tc.want == "") || err == nil && !slices.Equal(args, strings.Split(tc.want, "|")) {
@@ -69,5 +82,12 @@ func TestCommand_jobIsTheProgramOrItsScript(t *testing.T) {
 				t.Errorf("%q: %s, %t; want %q", words, got, named, want)
 			}
 		}
+	}
+}
+
+func TestCommand_parksUnsafeNamespaces(t *testing.T) {
+	_, err := Command{Args: []string{"-c", "echo {namespace}"}}.ArgsFor(Key{Namespace: "$(reboot)", Name: "a"})
+	if _, parks := errors.AsType[*ParkError](err); !parks || !strings.Contains(err.Error(), "$HARK_NAMESPACE") {
+		t.Errorf("error %v; want to park, with the name of the variable", err)
 	}
 }

@@ -116,7 +116,7 @@ func TestOnce_combinesExitCodeAndAnswer(t *testing.T) {
 func TestAProgramGetsTheWholeRequest(t *testing.T) {
 	var out collected
 	r := question("we$b {name}")
-	once := &Once{Command: command("show", "{namespace}/{name}", "{kind} {}", "$HOME;*", "{other}"), Output: &out}
+	once := &Once{Command: command("show", "{namespace}/{kind} {}", "$HOME;*", "{other}", "--", "{name}"), Output: &out}
 	if _, err := once.Run(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +131,7 @@ func TestAProgramGetsTheWholeRequest(t *testing.T) {
 		"HARK_SCHEMA=hark.run/v1", "HARK_KEY=pods/default/we$b {name}", "HARK_TYPE=MODIFIED", "HARK_API_VERSION=v1",
 		"HARK_KIND=Pod", "HARK_RESOURCE=pods", "HARK_NAMESPACE=default", "HARK_NAME=we$b {name}", "HARK_RESOURCE_VERSION=7",
 		"HARK_CAUSE=watch,resync", "HARK_MERGED=1", "HARK_ATTEMPT=2", "HARK_DEADLINE=2026-01-02T03:04:05.000000006Z",
-		"[default/we$b {name} Pod {} $HOME;* {other}]",
+		"[default/Pod {} $HOME;* {other} -- we$b {name}]",
 	}
 	if d := cmp.Diff(want, lines); d != "" {
 		t.Errorf("-want +got:\n%s", d)
