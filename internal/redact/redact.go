@@ -93,12 +93,12 @@ func maskSecret(secret map[string]any, leaks []string, replace replacer) {
 }
 
 // lazyPatterns delays patternsOf, because many objects have no text to search.
-func lazyPatterns(values []string) func() patterns {
-	return sync.OnceValue(func() patterns { return patternsOf(values) })
+func lazyPatterns(values []string) func() *patterns {
+	return sync.OnceValue(func() *patterns { return patternsOf(values) })
 }
 
 // maskAnnotations replaces the annotations that may contain one of leaks.
-func maskAnnotations(object map[string]any, leaks func() patterns, replace replacer) {
+func maskAnnotations(object map[string]any, leaks func() *patterns, replace replacer) {
 	metadata, _ := object["metadata"].(map[string]any)
 	annotations, _ := metadata["annotations"].(map[string]any)
 	for name, value := range annotations {
@@ -138,7 +138,7 @@ func encodedAndDecodedValues(secret map[string]any) []string {
 
 // mayContainSecret reports whether an annotation may contain a copy of the Secret: by its name, because
 // it contains JSON or gzip in base64, or because it contains one of the values.
-func mayContainSecret(name string, value any, leaks func() patterns) bool {
+func mayContainSecret(name string, value any, leaks func() *patterns) bool {
 	written, ok := value.(string)
 	if !ok {
 		return true // not a string

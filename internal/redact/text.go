@@ -4,62 +4,98 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
-	"fmt"
 	"html"
+	"math/bits"
 	"net/url"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode/utf8"
 )
 
 // Text replaces the values of Secrets in a text. The search is a best effort. It finds values of
 // at least six bytes and their parts: lines, strings in JSON, values of settings, and passwords
 // in URLs. They may be escaped for Go, JSON, URLs, HTML or a shell. Call Text before a text is cut.
-func Text(text string, secrets ...map[string]any) string {
-	var values []string
-	for _, secret := range secrets {
-		values = append(values, encodedAndDecodedValues(secret)...)
-	}
-	return patternsOf(values).maskMatches(text)
+// A text that is too expensive to search is masked as a whole.
+func Text(text string, secrets ...map[string]any) string { return TextFunc(secrets...)(text) }
+
+// TextFunc returns a function like Text for several texts. It prepares the search once, at its first
+// call. The function is safe for concurrent use.
+func TextFunc(secrets ...map[string]any) func(text string) string {
+	search := sync.OnceValue(func() *patterns {
+		var values []string
+		for _, secret := range secrets {
+			values = append(values, encodedAndDecodedValues(secret)...)
+		}
+		return patternsOf(values)
+	})
+	return func(text string) string { return search().maskMatches(text) }
 }
 
-// patterns is the set of texts to search for.
-type patterns map[string]bool
+// patterns is the set of texts to search for. The time of a search does not depend on their number.
+type patterns struct {
+	// pieces have shortestLeak to pieceSize bytes.
+	pieces map[string]bool
+	// lengths has an entry for the first shortestLeak bytes of each piece. Bit n is set if such a
+	// piece has n bytes.
+	lengths map[string]uint64
+	// split has the texts whose parts were added.
+	split map[string]bool
+	// splitBudget is the number of bytes that may still be split for the current value.
+	splitBudget int
+}
 
 const (
-	// pieceSize is the length in bytes of the pieces of a long line. They find a value that
+	// pieceSize is the length in bytes of the pieces of a long text. They also find a value that
 	// a program has cut or folded.
 	pieceSize = 32
-	// maxPatterns bounds the time of a search. Beyond it, only whole values are added.
-	maxPatterns = 4096
+	// splitsPerByte limits how often the bytes of a value are split. Parts have parts, as in a=b=c=d.
+	splitsPerByte = 16
+	// lookupsPerByte limits the search of a text. A text with all kinds of escapes needs 31.
+	lookupsPerByte = 40
 )
 
-func patternsOf(values []string) patterns {
-	p := patterns{}
-	// Short values come first, so that a large file does not use up the bound.
-	for _, value := range slices.SortedFunc(slices.Values(values), func(a, b string) int { return len(a) - len(b) }) {
+func patternsOf(values []string) *patterns {
+	p := &patterns{pieces: map[string]bool{}, lengths: map[string]uint64{}, split: map[string]bool{}}
+	for _, value := range values {
+		p.splitBudget = splitsPerByte * len(value)
 		p.addWithParts(value)
-		p.add(value)
 		if raw := []byte(value); len(raw) <= 4<<10 {
 			p.add(base64.RawStdEncoding.EncodeToString(raw))
 			p.add(base64.RawURLEncoding.EncodeToString(raw))
 			p.add(hex.EncodeToString(raw))
-			p.add(strings.Trim(fmt.Sprint(raw), "[]"))
+			p.add(decimalBytes(raw))
 		}
 	}
 	return p
 }
 
-// add reports whether a text is new and long enough. Line ends around it are left out, so that a
-// replacement keeps the end of a line.
-func (p patterns) add(text string) bool {
-	if text = strings.Trim(text, "\r\n"); len(text) < shortestLeak || p[text] {
-		return false
+// decimalBytes returns bytes as fmt prints them, without the brackets.
+func decimalBytes(raw []byte) string {
+	var text []byte
+	for _, b := range raw {
+		text = append(strconv.AppendInt(text, int64(b), 10), ' ')
 	}
-	p[text] = true
-	return true
+	return strings.TrimSpace(string(text))
+}
+
+// add adds pieces that cover a text. The last two may overlap.
+func (p *patterns) add(text string) {
+	text = strings.Trim(text, "\r\n")
+	for end := pieceSize; end < len(text); end += pieceSize {
+		p.addPiece(text[end-pieceSize : end])
+	}
+	p.addPiece(text[max(0, len(text)-pieceSize):])
+}
+
+// addPiece leaves out the line ends around a piece, so that a replacement keeps the end of a line.
+func (p *patterns) addPiece(piece string) {
+	piece = strings.Trim(piece, "\r\n")
+	if len(piece) >= shortestLeak {
+		p.pieces[piece] = true
+		p.lengths[piece[:shortestLeak]] |= 1 << len(piece)
+	}
 }
 
 var (
@@ -67,10 +103,16 @@ var (
 	urlPassword = regexp.MustCompile(`:([^:/@\s]+)@`)
 )
 
-func (p patterns) addWithParts(value string) {
-	if len(p) >= maxPatterns || !p.add(value) {
+func (p *patterns) addWithParts(value string) {
+	if len(value) < shortestLeak || p.split[value] {
 		return
 	}
+	p.add(value)
+	if len(value) > p.splitBudget {
+		return
+	}
+	p.splitBudget -= len(value)
+	p.split[value] = true
 	var document any
 	if json.Unmarshal([]byte(value), &document) == nil {
 		p.addStrings(document)
@@ -93,12 +135,9 @@ func (p patterns) addWithParts(value string) {
 			p.addWithParts(match[1])
 		}
 	}
-	for ; len(value) >= pieceSize && len(p) < maxPatterns; value = value[pieceSize:] {
-		p.add(value[:pieceSize])
-	}
 }
 
-func (p patterns) addStrings(document any) {
+func (p *patterns) addStrings(document any) {
 	switch document := document.(type) {
 	case string:
 		p.addWithParts(document)
@@ -113,9 +152,10 @@ func (p patterns) addStrings(document any) {
 	}
 }
 
-// maskMatches puts one Mask in the place of matches that overlap or touch.
-func (p patterns) maskMatches(text string) string {
-	if len(p) == 0 {
+// maskMatches puts one Mask in the place of matches that overlap or touch. If the search is too
+// expensive, it masks the whole text, except for a line feed at its end.
+func (p *patterns) maskMatches(text string) string {
+	if len(p.pieces) == 0 {
 		return text
 	}
 	plain := unescapedText{text, make([]int, len(text)+1)}
@@ -123,7 +163,11 @@ func (p patterns) maskMatches(text string) string {
 		plain.origin[i] = i
 	}
 	hidden := make([]bool, len(text))
-	p.markMatches(plain, hidden, 2) // as for a URL in JSON
+	s := textSearch{patterns: p, hidden: hidden, budget: lookupsPerByte * len(text)}
+	s.markMatches(plain, 2) // as for a URL in JSON
+	if s.budget < 0 {
+		return Mask + text[len(strings.TrimSuffix(text, "\n")):]
+	}
 	var out strings.Builder
 	for i := range len(text) {
 		if !hidden[i] {
@@ -135,29 +179,52 @@ func (p patterns) maskMatches(text string) string {
 	return out.String()
 }
 
+// textSearch is the search of one text.
+type textSearch struct {
+	*patterns
+	hidden []bool // for each byte of the text
+	budget int    // the look-ups that are left; below 0 the search is given up
+}
+
 // markMatches marks the original bytes of each match in d, below up to depth levels of escapes.
-func (p patterns) markMatches(d unescapedText, hidden []bool, depth int) {
-	for pattern := range p {
-		step := max(1, len(pattern)-pieceSize) // matches may overlap
-		for start := 0; ; start += step {
-			at := strings.Index(d.text[start:], pattern)
-			if at < 0 {
-				break
-			}
-			start += at
-			for i := d.origin[start]; i < d.origin[start+len(pattern)]; i++ {
-				hidden[i] = true
-			}
+func (s *textSearch) markMatches(d unescapedText, depth int) {
+	marked := 0 // the end of the marked original bytes
+	for start := 0; start+shortestLeak <= len(d.text); start++ {
+		if s.budget < 0 {
+			return
 		}
+		end := d.origin[start+s.longestPiece(d.text[start:])]
+		for i := max(marked, d.origin[start]); i < end; i++ {
+			s.hidden[i] = true
+		}
+		marked = max(marked, end)
 	}
 	if depth == 0 {
 		return
 	}
 	for _, e := range escapings {
 		if next := e.decode(d); next.text != d.text {
-			p.markMatches(next, hidden, depth-1)
+			s.markMatches(next, depth-1)
 		}
 	}
+}
+
+// longestPiece returns the length of the longest piece with which text begins, or 0.
+func (s *textSearch) longestPiece(text string) int {
+	s.budget--
+	lengths := s.lengths[text[:shortestLeak]]
+	for lengths != 0 {
+		length := bits.Len64(lengths) - 1
+		lengths &^= 1 << length
+		if length > len(text) {
+			continue
+		}
+		s.budget--
+		if s.pieces[text[:length]] {
+			return length
+		}
+	}
+	return 0
 }
 
 // unescapedText is a text after some of its escapes were decoded.

@@ -67,3 +67,35 @@ func FuzzText_hidesAQuotedValue(f *testing.F) {
 		}
 	})
 }
+
+// manyValues returns a Secret with values that differ only at their ends, and have all lengths.
+func manyValues(n int) map[string]any {
+	values := map[string]any{}
+	for i := range n {
+		values[fmt.Sprint(i)] = fmt.Sprint(strings.Repeat("a", 6+i%22), "-", i)
+	}
+	return map[string]any{"stringData": values}
+}
+
+func TestText_masksAllOfATextThatIsTooExpensiveToSearch(t *testing.T) {
+	text := strings.Repeat(strings.Repeat("a", 50)+`\n%41+&amp;''`, 100)
+	if got := redact.Text(text+"\n", manyValues(100)); got != "REDACTED\n" {
+		t.Errorf("%.100s; want one mask and the line's end", got)
+	}
+}
+
+func TestText_findsOneOfManyValuesInALongText(t *testing.T) {
+	long := strings.Repeat("some words ", 20_000) + `\\n %2541 + &amp;amp; '''' `
+	if got := redact.Text(long+"aaaaaa%2D0", manyValues(3000)); got != long+"REDACTED" {
+		t.Errorf("the text ends with %q", got[max(0, len(got)-50):])
+	}
+}
+
+func BenchmarkSecret_manyValuesAndALongAnnotation(b *testing.B) {
+	for b.Loop() {
+		secret := manyValues(3000)
+		note := strings.Repeat("a", 250_000) + `\\n %2541 + &amp;amp; '''' `
+		secret["metadata"] = map[string]any{"annotations": map[string]any{"note": note}}
+		redact.Secret(secret)
+	}
+}

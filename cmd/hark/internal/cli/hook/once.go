@@ -76,8 +76,9 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	defer func() { _ = process.RemoveTempDir(dir) }() // the guard tries again
 	resultFile := filepath.Join(dir, "result")
 
+	hide := r.newRedactor()
 	stdout := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, false, block) }}
-	stderr := &lineWriter{pass: func(block []byte) { forwardRedactedStderr(o.Output, r, block) }}
+	stderr := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, true, []byte(hide(string(block)))) }}
 	env := slices.Concat(o.Command.Env, r.environment(), []string{resultVariable + "=" + resultFile})
 	p, err := process.Start(process.Spec{
 		Path: o.Command.Path, Args: args, Env: env, Stdin: bytes.NewReader(request), Stdout: stdout, Stderr: stderr,
@@ -95,11 +96,11 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	} else if err != nil && exitErr == nil {
 		return Result{}, err
 	}
-	r.redactAnswer(&a)
+	hide.redactAnswer(&a)
 	if exitErr == nil {
 		return a.toResult()
 	}
-	return resultOfFailure(exitErr, a, r.lastOutput(stderr.last, stdout.last))
+	return resultOfFailure(exitErr, a, hide.lastOutput(stderr.last, stdout.last))
 }
 
 // readAnswer reads the answer of a program that has ended. An empty file means done.

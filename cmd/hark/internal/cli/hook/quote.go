@@ -14,12 +14,12 @@ const (
 
 // lastOutput returns the last lines of stderr, or of stdout if there are none, as one line for an error.
 // It redacts before it cuts, because a value that was cut may not be found.
-func (r *Request) lastOutput(stderr, stdout []string) string {
+func (hide redactor) lastOutput(stderr, stdout []string) string {
 	last := stderr
 	if len(last) == 0 {
 		last = stdout
 	}
-	last = strings.Split(r.redactSecret(strings.Join(last, "\n")), "\n")
+	last = strings.Split(hide(strings.Join(last, "\n")), "\n")
 	for len(last) > 1 && len(strings.Join(last, "; ")) > maxQuoted {
 		last = last[1:]
 	}
@@ -33,12 +33,12 @@ func truncate(text string) string {
 	return text
 }
 
-// redactSecret returns a text without the old and new values of the request's Secret, and
-// without those of related Secrets. r may be nil.
-func (r *Request) redactSecret(text string) string {
-	if r == nil || text == "" {
-		return text
-	}
+// redactor returns a text without the values of Secrets.
+type redactor func(text string) string
+
+// newRedactor returns a redactor for the old and new values of the request's Secret, and
+// for those of related Secrets. All texts of a run share it, because it prepares the search once.
+func (r *Request) newRedactor() redactor {
 	versions := r.secretVersions()
 	for _, objects := range r.Related {
 		for _, o := range objects {
@@ -47,10 +47,7 @@ func (r *Request) redactSecret(text string) string {
 			}
 		}
 	}
-	if len(versions) == 0 {
-		return text
-	}
-	return redact.Text(text, versions...)
+	return redact.TextFunc(versions...)
 }
 
 // secretVersions returns the known states of the request's object if it is a Secret.
@@ -75,20 +72,15 @@ func (r *Request) secretVersions() []map[string]any {
 }
 
 // redactAnswer replaces the values of the request's Secret in the texts of an answer.
-func (r *Request) redactAnswer(a *answer) {
+func (hide redactor) redactAnswer(a *answer) {
 	for _, text := range [...]*string{a.Park, a.Error} {
 		if text != nil {
-			*text = r.redactSecret(*text)
+			*text = hide(*text)
 		}
 	}
 	if a.RequeueAfter != nil {
 		if _, err := parseRequeueAfter(*a.RequeueAfter); err != nil {
-			*a.RequeueAfter = r.redactSecret(*a.RequeueAfter)
+			*a.RequeueAfter = hide(*a.RequeueAfter)
 		}
 	}
-}
-
-// forwardRedactedStderr passes lines on without the values of the request's Secret.
-func forwardRedactedStderr(output Output, r *Request, block []byte) {
-	output.Pass(r, true, []byte(r.redactSecret(string(block))))
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/process"
+	"github.com/gocampus/hark/internal/redact"
 )
 
 // residentProgram is a running program that answers requests, one at a time.
@@ -33,10 +34,11 @@ type residentProgram struct {
 	// the first answer with that id clears it.
 	openID string
 	latest *Request // the last request that was sent
+	hide   redactor // for latest
 }
 
 func startResident(command Command, env []string, output Output) (*residentProgram, error) {
-	r := &residentProgram{output: output, answers: make(chan []byte, 1), ended: make(chan struct{})}
+	r := &residentProgram{output: output, hide: redact.TextFunc(), answers: make(chan []byte, 1), ended: make(chan struct{})}
 	if err := r.start(command, env); err != nil {
 		r.closePipes()
 		return nil, err
@@ -45,7 +47,8 @@ func startResident(command Command, env []string, output Output) (*residentProgr
 		defer close(r.ended)
 		<-r.process.Ended()
 		r.closePipes()
-		r.lastOutput = r.currentRequest().lastOutput(r.stderr.lines.last, r.stdout.lines.last)
+		_, hide := r.currentRequest()
+		r.lastOutput = hide.lastOutput(r.stderr.lines.last, r.stdout.lines.last)
 	}()
 	return r, nil
 }
@@ -53,15 +56,13 @@ func startResident(command Command, env []string, output Output) (*residentProgr
 // start opens the pipes and starts the process. After an error some pipes may be open.
 func (r *residentProgram) start(command Command, env []string) (err error) {
 	r.stdout, err = newOutputReader(lineWriter{
-		pass:    func(block []byte) { r.output.Pass(r.currentRequest(), false, block) },
+		pass:    r.passStdout,
 		inspect: r.warnOfAnswerOnStdout,
 	})
 	if err != nil {
 		return err
 	}
-	r.stderr, err = newOutputReader(lineWriter{
-		pass: func(block []byte) { forwardRedactedStderr(r.output, r.currentRequest(), block) },
-	})
+	r.stderr, err = newOutputReader(lineWriter{pass: r.passStderr})
 	if err != nil {
 		return err
 	}
@@ -102,11 +103,21 @@ func (r *residentProgram) closePipes() {
 }
 
 // currentRequest returns the request to which the program's current output belongs: the
-// last one that was sent.
-func (r *residentProgram) currentRequest() *Request {
+// last one that was sent. It also returns its redactor.
+func (r *residentProgram) currentRequest() (*Request, redactor) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.latest
+	return r.latest, r.hide
+}
+
+func (r *residentProgram) passStdout(block []byte) {
+	request, _ := r.currentRequest()
+	r.output.Pass(request, false, block)
+}
+
+func (r *residentProgram) passStderr(block []byte) {
+	request, hide := r.currentRequest()
+	r.output.Pass(request, true, []byte(hide(string(block))))
 }
 
 // warnOfAnswerOnStdout warns once if a program that has never answered prints an answer.
@@ -182,7 +193,9 @@ func (r *residentProgram) send(ctx context.Context, request *Request, killAfter 
 	if err != nil {
 		return err
 	}
+	hide := request.newRedactor()
 	r.mu.Lock()
+	r.hide = hide
 	r.openID = identified.ID
 	r.latest = request
 	r.mu.Unlock()

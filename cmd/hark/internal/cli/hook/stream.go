@@ -72,7 +72,7 @@ func (r *Request) resultOfAnswer(text []byte) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	r.redactAnswer(&a)
+	r.newRedactor().redactAnswer(&a)
 	return a.toResult()
 }
 
