@@ -41,9 +41,13 @@ var ignoredPaths = map[string]bool{
 	"metadata.resourceVersion": true,
 }
 
+// maxPath is the length in bytes beyond which a path is not continued. Otherwise each of many
+// fields would copy a long name above it.
+const maxPath = 512
+
 // Compare returns the changes from old to new, ordered by path segments. It
 // ignores metadata.managedFields and metadata.resourceVersion. An added or removed
-// field is one change, together with everything in it.
+// field is one change, together with everything in it. So is a field with a very long path.
 func Compare(old, new map[string]any) []Change {
 	var c comparison
 	c.compareObjects("", old, new)
@@ -54,6 +58,10 @@ func Compare(old, new map[string]any) []Change {
 type comparison struct{ changes []Change }
 
 func (c *comparison) compareValues(path string, old, new any) {
+	if len(path) > maxPath {
+		c.compareWhole(path, old, new)
+		return
+	}
 	switch old := old.(type) {
 	case map[string]any:
 		if new, ok := new.(map[string]any); ok {
@@ -66,6 +74,11 @@ func (c *comparison) compareValues(path string, old, new any) {
 			return
 		}
 	}
+	c.compareWhole(path, old, new)
+}
+
+// compareWhole adds one change if the values differ.
+func (c *comparison) compareWhole(path string, old, new any) {
 	if !reflect.DeepEqual(old, new) {
 		c.addChange(path, old, new)
 	}

@@ -1,7 +1,6 @@
 package diff
 
 import (
-	"reflect"
 	"slices"
 	"strconv"
 )
@@ -18,9 +17,7 @@ var mergeKeys = [...]string{
 func (c *comparison) compareLists(path string, old, new []any) {
 	if !allAreObjects(old) || !allAreObjects(new) {
 		// A list of plain values (arguments, finalizers) is compared as a whole.
-		if !reflect.DeepEqual(old, new) {
-			c.addChange(path, old, new)
-		}
+		c.compareWhole(path, old, new)
 		return
 	}
 	if name, ok := mergeKey(old, new); ok {

@@ -17,7 +17,7 @@ func Managed(fieldsV1 []byte) []string {
 }
 
 func appendManagedPaths(paths []string, path string, fields map[string]any) []string {
-	if len(fields) == 0 {
+	if len(fields) == 0 || len(path) > maxPath {
 		return append(paths, path)
 	}
 	for name, value := range fields {
