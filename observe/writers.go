@@ -23,14 +23,17 @@ func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
 	before, after := managedFields(c.Old), managedFields(c.New)
 	var changed, newest []metav1.ManagedFieldsEntry
 	removed := len(after) < len(before)
+	byWriter := make(map[writer]metav1.ManagedFieldsEntry, len(before))
+	for _, e := range before {
+		byWriter[writerOf(e)] = e
+	}
 	for _, e := range after {
-		i := slices.IndexFunc(before, func(b metav1.ManagedFieldsEntry) bool {
-			return b.Manager == e.Manager && b.Operation == e.Operation && b.Subresource == e.Subresource && b.APIVersion == e.APIVersion
-		})
+		old, known := byWriter[writerOf(e)]
+		rewritten := !known || !e.Time.Equal(old.Time)
 		switch {
-		case i < 0 || !e.Time.Equal(before[i].Time) || hasExtraField(e.FieldsV1, before[i].FieldsV1):
+		case rewritten || hasExtraField(e.FieldsV1, old.FieldsV1):
 			changed = append(changed, e)
-		case hasExtraField(before[i].FieldsV1, e.FieldsV1):
+		case hasExtraField(old.FieldsV1, e.FieldsV1):
 			removed = true
 		case len(newest) == 0 || newest[0].Time.Before(e.Time):
 			newest = append(newest[:0], e)
@@ -42,6 +45,13 @@ func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
 		return changed, len(changed) > 0
 	}
 	return newest, false
+}
+
+// writer identifies an entry of managedFields.
+type writer struct{ manager, operation, subresource, apiVersion string }
+
+func writerOf(e metav1.ManagedFieldsEntry) writer {
+	return writer{e.Manager, string(e.Operation), e.Subresource, e.APIVersion}
 }
 
 // managedFields returns none for nil, and for an object that cannot be decoded.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/diff"
@@ -129,13 +130,14 @@ func (s *explanation) describeMetadata() {
 		s.addSentence(text.GraceOver)
 	}
 	if len(s.consumeChanges("metadata.finalizers")) > 0 {
+		before, after := sets.New(had...), sets.New(has...)
 		for _, name := range had {
-			if !slices.Contains(has, name) {
+			if !after.Has(name) {
 				s.addSentence(text.FinalizerRemoved, "name", name)
 			}
 		}
 		for _, name := range has {
-			if !slices.Contains(had, name) {
+			if !before.Has(name) {
 				s.addSentence(text.FinalizerAdded, "name", name)
 			}
 		}

@@ -2,9 +2,9 @@ package explain
 
 import (
 	"cmp"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/diff"
@@ -32,13 +32,18 @@ func (s *explanation) describeNode() {
 		s.addSentence(text.Uncordoned)
 	}
 	s.consumeChanges("spec.taints")
+	before, kept := sets.New[string](), sets.New[corev1.Taint]()
+	for _, t := range old.Spec.Taints {
+		before.Insert(t.ToString())
+	}
 	for _, t := range now.Spec.Taints {
-		if !slices.ContainsFunc(old.Spec.Taints, func(o corev1.Taint) bool { return o.MatchTaint(&t) && o.Value == t.Value }) {
+		kept.Insert(corev1.Taint{Key: t.Key, Effect: t.Effect})
+		if !before.Has(t.ToString()) {
 			s.addSentence(text.TaintAdded, "taint", t.ToString())
 		}
 	}
 	for _, t := range old.Spec.Taints {
-		if !slices.ContainsFunc(now.Spec.Taints, func(n corev1.Taint) bool { return n.MatchTaint(&t) }) {
+		if !kept.Has(corev1.Taint{Key: t.Key, Effect: t.Effect}) {
 			s.addSentence(text.TaintRemoved, "taint", t.ToString())
 		}
 	}
