@@ -121,6 +121,28 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 // maxYAML limits the bytes of an object on its page.
 const maxYAML = 64 << 10
 
+// maxYAMLDepth limits the levels of an object on its page. The indentation of a deep object takes
+// its depth times its lines.
+const maxYAMLDepth = 64
+
+// cutBelow replaces all that is deeper than depth in a value by an ellipsis, and returns the value.
+func cutBelow(value any, depth int) any {
+	if depth == 0 {
+		return "…"
+	}
+	switch value := value.(type) {
+	case map[string]any:
+		for name, field := range value {
+			value[name] = cutBelow(field, depth-1)
+		}
+	case []any:
+		for i, element := range value {
+			value[i] = cutBelow(element, depth-1)
+		}
+	}
+	return value
+}
+
 // redactedObject writes an object without the values of Secrets.
 func (d *Dashboard) redactedObject(kind kube.Kind, object *watch.Object) *dashapi.Object {
 	var decoded unstructured.Unstructured
@@ -132,7 +154,7 @@ func (d *Dashboard) redactedObject(kind kube.Kind, object *watch.Object) *dashap
 	if redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
 		d.marker.Secret(decoded.Object)
 	}
-	text, err := yaml.Marshal(decoded.Object)
+	text, err := yaml.Marshal(cutBelow(decoded.Object, maxYAMLDepth))
 	if err != nil {
 		text = []byte("# " + err.Error() + "\n")
 	}

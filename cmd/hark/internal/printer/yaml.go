@@ -2,12 +2,16 @@ package printer
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v2"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
+	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/diff"
 )
 
@@ -22,8 +26,71 @@ func (p *Printer) appendYAML(dst []byte, event Event, changes []diff.Change) ([]
 	if err != nil {
 		return dst, fmt.Errorf("printer: %s: %w", event.Key, err)
 	}
-	out, err := yaml.Marshal(fields)
-	return append(dst, out...), err
+	q := quoter{mark: rand.Text()}
+	marked := q.markStrings(fields, 0)
+	if q.tooDeep {
+		return append(dst, line...), nil // JSON is YAML too
+	}
+	out, err := yaml.Marshal(marked)
+	return q.appendEscaped(dst, string(out)), err
+}
+
+// maxDepth limits the levels of a document in block style. Its indentation takes the depth times
+// the lines.
+const maxDepth = 64
+
+// quoter escapes the characters that are not printable, and that the YAML encoder leaves as they
+// are. Escapes need double quotes. The encoder has no option for them, but uses them for a string
+// with a zero byte. So such strings get a zero byte and a mark, which are removed from the output.
+type quoter struct {
+	mark    string // random, so that no object contains it
+	tooDeep bool   // markStrings has met a value below maxDepth
+}
+
+func needsEscape(r rune) bool { return r > '~' && !text.IsPrintable(r) }
+
+// markStrings returns a value with marks at the strings that need escapes. It may change value.
+func (q *quoter) markStrings(value any, depth int) any {
+	if depth > maxDepth {
+		q.tooDeep = true
+		return nil
+	}
+	switch value := value.(type) {
+	case string:
+		if strings.ContainsFunc(value, needsEscape) {
+			return value + "\x00" + q.mark
+		}
+	case []any:
+		for i, element := range value {
+			value[i] = q.markStrings(element, depth+1)
+		}
+	case yaml.MapSlice:
+		for i, field := range value {
+			value[i].Value = q.markStrings(field.Value, depth+1)
+		}
+	case map[string]any:
+		marked := make(map[any]any, len(value))
+		for name, field := range value {
+			marked[q.markStrings(name, depth)] = q.markStrings(field, depth+1)
+		}
+		return marked
+	}
+	return value
+}
+
+// appendEscaped appends a document without its marks, and with escapes.
+func (q *quoter) appendEscaped(dst []byte, document string) []byte {
+	for _, r := range strings.ReplaceAll(document, `\0`+q.mark, "") {
+		switch {
+		case !needsEscape(r):
+			dst = utf8.AppendRune(dst, r)
+		case r <= 0xFFFF:
+			dst = fmt.Appendf(dst, `\u%04X`, r)
+		default:
+			dst = fmt.Appendf(dst, `\U%08X`, r)
+		}
+	}
+	return dst
 }
 
 // orderedFields decodes a valid JSON object, and keeps the order of its fields and of those of each change.

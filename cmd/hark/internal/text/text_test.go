@@ -173,13 +173,14 @@ func TestPadAndTruncateKeepColumns(t *testing.T) {
 
 func TestPrintableDisarmsTerminalSequences(t *testing.T) {
 	for s, want := range map[string]string{
-		"plain 中文 →":       "plain 中文 →",
-		"\x1b[2J":          "\ufffd[2J",
-		"a\nb\tc":          "a\ufffdb\ufffdc",
-		"\u009b31m":        "\ufffd31m",
-		"\u202egnp.sh":     "\ufffdgnp.sh",
-		"\xff":             "\ufffd",
-		"\u200d\U0001f600": "\u200d\U0001f600",
+		"plain 中文 →":             "plain 中文 →",
+		"\x1b[2J":                "\ufffd[2J",
+		"a\nb\tc":                "a\ufffdb\ufffdc",
+		"\u009b31m":              "\ufffd31m",
+		"\u202egnp.sh":           "\ufffdgnp.sh",
+		"\u2028\u200b\U000e0041": "\ufffd\ufffd\ufffd",
+		"\xff":                   "\ufffd",
+		"\u200d\U0001f600":       "\u200d\U0001f600",
 	} {
 		if got := Printable(s); got != want {
 			t.Errorf("Printable(%q) = %q; want %q", s, got, want)

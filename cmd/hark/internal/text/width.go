@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"unicode"
+	"unicode/utf16"
 
 	"golang.org/x/text/width"
 )
@@ -53,12 +54,12 @@ func Truncate(s string, cells int) string {
 	return s
 }
 
-// Printable replaces characters that control a terminal: control characters,
-// bidirectional overrides, and bytes that are not UTF-8. Values in a cluster come
+// Printable replaces all characters that IsPrintable rejects, and
+// bytes that are not UTF-8. Values in a cluster come
 // from other users and must not move the cursor.
 func Printable(s string) string {
 	return strings.Map(func(r rune) rune {
-		if isTerminalControl(r) {
+		if !IsPrintable(r) {
 			return unicode.ReplacementChar
 		}
 		return r
@@ -74,17 +75,19 @@ func PrintableLines(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-// PrintableJSON escapes the characters that control a terminal and that JSON allows in strings.
+// PrintableJSON escapes the characters that are not printable and that JSON allows in strings.
 // The document keeps its meaning.
 func PrintableJSON(document []byte) []byte {
-	needsEscape := func(r rune) bool { return r > '~' && isTerminalControl(r) }
+	needsEscape := func(r rune) bool { return r > '~' && !IsPrintable(r) }
 	if !bytes.ContainsFunc(document, needsEscape) {
 		return document
 	}
 	var out bytes.Buffer
 	for _, r := range string(document) {
 		if needsEscape(r) {
-			fmt.Fprintf(&out, `\u%04x`, r)
+			for _, unit := range utf16.AppendRune(nil, r) {
+				fmt.Fprintf(&out, `\u%04x`, unit)
+			}
 		} else {
 			out.WriteRune(r)
 		}
@@ -92,8 +95,10 @@ func PrintableJSON(document []byte) []byte {
 	return out.Bytes()
 }
 
-func isTerminalControl(r rune) bool {
-	return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)
+// IsPrintable reports whether a character may reach a terminal: a letter, mark, number, punctuation,
+// symbol or space, or one of the two joiners that Persian and emoji need.
+func IsPrintable(r rune) bool {
+	return unicode.IsGraphic(r) || unicode.Is(unicode.Join_Control, r)
 }
 
 // Columns aligns the cells of rows, with gap between them. It makes the cells Printable.
