@@ -58,6 +58,7 @@ type Source struct {
 	namespace      string
 	options        SourceOptions
 	reading        wire.Options
+	secrets        bool // the objects are Secrets
 	selection      parsedSelectors
 	jsonOnly       atomic.Bool              // the server refused protobuf or metadata only
 	readable       atomic.Bool              // an object was read, so the encoding works
@@ -73,6 +74,7 @@ func (c *Client) Source(kind Kind, o SourceOptions) *Source {
 		client:    c,
 		options:   o,
 		selection: parseSelection(o),
+		secrets:   kind.GVK.Group == "" && kind.GVK.Kind == "Secret",
 		reading:   wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},
 	}
 	if kind.Protobuf && !o.MetadataOnly {

@@ -33,7 +33,7 @@ func (s *watchStream) Next() (watch.Event, error) {
 	}
 	s.endRead()
 	if frame.Object != nil {
-		s.source.readable.Store(true)
+		s.source.acceptObject(frame.Object)
 	}
 	event := watch.Event{
 		Type:             watch.EventType(frame.Type),
@@ -70,7 +70,7 @@ func (l *listStream) Next() (*watch.Object, error) {
 		return nil, l.failRead(err)
 	}
 	l.endRead()
-	l.source.readable.Store(true)
+	l.source.acceptObject(object)
 	return (*watch.Object)(object), nil
 }
 
@@ -78,6 +78,14 @@ func (l *listStream) Next() (*watch.Object, error) {
 func (l *listStream) Meta() (resourceVersion, continueToken string) {
 	meta := l.reader.Meta()
 	return meta.ResourceVersion, meta.Continue
+}
+
+// acceptObject notes that an object was read, and marks a Secret.
+func (s *Source) acceptObject(object *wire.Object) {
+	s.readable.Store(true)
+	if s.secrets {
+		object.MarkSecret()
+	}
 }
 
 // responseBody is the body of a successful response. One goroutine reads it. Close may be called from

@@ -10,6 +10,7 @@ import (
 	"unsafe"
 	"weak"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -47,6 +48,11 @@ func newCodec(example runtime.Object) (*codec, error) {
 		}
 	}
 	return nil, errors.New("the type is not built in, and decoding its JSON would make reads slow")
+}
+
+// isSecret reports whether the objects are Secrets: typed, unstructured or only their metadata.
+func (c *codec) isSecret() bool {
+	return c.pointer == reflect.TypeFor[*corev1.Secret]() || c.gvk.GroupKind() == schema.GroupKind{Kind: "Secret"}
 }
 
 func (c *codec) newObject() object { return reflect.New(c.pointer.Elem()).Interface().(object) }

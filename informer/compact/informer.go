@@ -124,6 +124,9 @@ func (i *Informer) compact(h *handle) *handle {
 			return old
 		}
 	}
+	if i.codec.isSecret() {
+		h.bytes.MarkSecret()
+	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	h.bytes = i.compactor.Compact(h.bytes, previous)

@@ -79,8 +79,8 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 // searchBySketch continues a search with all similar objects, and offers the result as a base for others.
 func (c *Compactor) searchBySketch(s *baseSearch) {
 	sketch := newSketch(s.raw)
-	root, rootDistance := c.roots.nearest(&sketch, len(s.raw)*9/8)
-	template, distance := c.templates.nearest(&sketch, len(s.raw)*9/8)
+	root, rootDistance := c.roots.nearest(&sketch, s.object)
+	template, distance := c.templates.nearest(&sketch, s.object)
 	found := distance < rootDistance-rootDistance/4 && s.try(template) || s.try(root)
 	o := s.object
 	switch depth := o.depth(); {
@@ -113,7 +113,10 @@ func (s *baseSearch) try(base *Object) (good bool) {
 	if base != nil && !base.indexed {
 		base = base.base
 	}
-	if base == nil || slices.Contains(s.tried[:], base) {
+	if base == nil || !s.object.mayReferTo(base) {
+		return false
+	}
+	if slices.Contains(s.tried[:], base) {
 		return false
 	}
 	s.tried[slices.Index(s.tried[:], nil)] = base
@@ -194,6 +197,15 @@ func (b *scratch) expand(o *Object) (begin int) {
 // appendIdentity appends the strings that the object keeps besides its patch, so the patch need not repeat them.
 func (o *Object) appendIdentity(window []byte) []byte {
 	return append(append(window, o.labels.entries...), o.identity...)
+}
+
+// mayReferTo reports whether base may be the object's base. A base outlives its deletion, so the
+// objects of another namespace must not refer to a Secret.
+func (o *Object) mayReferTo(base *Object) bool {
+	if o.secret || base.secret {
+		return o.Key().Namespace == base.Key().Namespace
+	}
+	return true
 }
 
 // depth returns the number of the object's bases.

@@ -32,6 +32,7 @@ type Object struct {
 	size     int32
 	head     uint16 // the first bytes with all of the metadata; 0: unknown
 	deleting bool
+	secret   bool // see MarkSecret
 	borrowed bool // data and the strings are parts of a reader's buffer
 }
 
@@ -78,6 +79,10 @@ func (o *Object) Clone() *Object {
 	c.identity, c.data, c.borrowed = strings.Clone(o.identity), strings.Clone(o.data), false
 	return &c
 }
+
+// MarkSecret marks the object as a Secret. A Compactor then takes its bases only from its own
+// namespace. Call MarkSecret before the object is shared.
+func (o *Object) MarkSecret() { o.secret = true }
 
 // Key returns the object's namespace and name.
 func (o *Object) Key() key.Key {

@@ -73,6 +73,8 @@ const (
 	minInStep = 4 // the shortest match without an argument
 	minMatch  = 6 // the shortest other match
 	stride    = 4 // the distance between the indexed positions of a base
+	// maxProbes limits the search for one patch. The rest of the object then becomes a literal.
+	maxProbes = 1 << 17
 )
 
 // patchEncoder makes patches. It is for one goroutine.
@@ -93,7 +95,7 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 		*slot(loadWord(window, at)) = uint32(at)
 	}
 	step, written := start, start
-	for at := max(start, 1); at <= last; {
+	for at, probes := max(start, 1), 0; at <= last && probes < maxProbes; probes++ {
 		word := loadWord(window, at)
 		position := slot(word)
 		from, length := int(*position), 0

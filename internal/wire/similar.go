@@ -51,13 +51,14 @@ func (x *sketchIndex) add(s sketch, o *Object) {
 	*x = append(*x, sketchedObject{s, weak.Make(o)})
 }
 
-// nearest returns the most similar object that takes at most maxStored bytes, and its distance, or nil.
-func (x sketchIndex) nearest(s *sketch, maxStored int) (found *Object, distance int) {
+// nearest returns the most similar object that may be the base of target and is not much larger, and its distance, or nil.
+func (x sketchIndex) nearest(s *sketch, target *Object) (found *Object, distance int) {
+	fits := func(o *Object) bool { return o.storedSize() <= target.Size()*9/8 && target.mayReferTo(o) }
 	distance = math.MaxInt
 	at := 0
 	for i := range x {
 		if d := s.distance(&x[i].sketch); d < distance {
-			if o := x[i].object.Value(); o != nil && o.storedSize() <= maxStored {
+			if o := x[i].object.Value(); o != nil && fits(o) {
 				found, distance, at = o, d, i
 			}
 		}
