@@ -8,19 +8,22 @@
 package when
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/google/cel-go/cel"
 	"github.com/google/cel-go/common"
 	"github.com/google/cel-go/common/types"
+	"github.com/google/cel-go/common/types/ref"
 	"github.com/google/cel-go/ext"
 )
 
-// maxCost limits the work of one evaluation, in CEL's units. The API server has
-// the same limit for one expression of a policy.
-const maxCost = 10_000_000
+// maxTime limits the loops of one evaluation. CEL's cost limit is not used: its tracker takes the
+// square of a list's length for one loop, and charges nearly nothing for comparing large values.
+const maxTime = 500 * time.Millisecond
 
 // Expr is a compiled expression. It is safe for concurrent use.
 type Expr struct {
@@ -87,7 +90,7 @@ func Compile(text string) (*Expr, error) {
 	if t := ast.OutputType(); !t.IsExactType(cel.BoolType) && !t.IsExactType(cel.DynType) {
 		return nil, fmt.Errorf("the expression is of type %s; want bool", t)
 	}
-	program, err := env.Program(ast, cel.CostLimit(maxCost), cel.EvalOptions(cel.OptOptimize))
+	program, err := env.Program(ast, cel.InterruptCheckFrequency(1), cel.CustomDecoratorV2(limitProducts(env)), cel.EvalOptions(cel.OptOptimize))
 	if err != nil {
 		return nil, err
 	}
@@ -96,9 +99,13 @@ func Compile(text string) (*Expr, error) {
 
 // Match evaluates the expression; nil stands for null. It returns an error if a
 // field is missing (test it with has()), if types do not match, or if the
-// evaluation exceeds its cost limit.
+// evaluation is too expensive.
 func (e *Expr) Match(object, old map[string]any) (bool, error) {
-	value, _, err := e.program.Eval(map[string]any{"object": orNull(object), "old": orNull(old)})
+	variables := map[string]any{"object": orNull(object), "old": orNull(old)}
+	value, err := e.evaluate(variables)
+	if errors.Is(err, errTooSlow) { // the process may have been paused
+		value, err = e.evaluate(variables)
+	}
 	if err != nil {
 		if isSecret(object) || isSecret(old) {
 			err = withoutValues(err)
@@ -110,6 +117,18 @@ func (e *Expr) Match(object, old map[string]any) (bool, error) {
 		return false, errors.New("the expression gives a " + value.Type().TypeName() + "; want bool")
 	}
 	return bool(matched), nil
+}
+
+var errTooSlow = errors.New("operation cancelled: the time limit is exceeded")
+
+func (e *Expr) evaluate(variables map[string]any) (ref.Val, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), maxTime)
+	defer cancel()
+	value, _, err := e.program.ContextEval(ctx, variables)
+	if err != nil && ctx.Err() != nil {
+		return nil, errTooSlow
+	}
+	return value, err
 }
 
 func isSecret(object map[string]any) bool {

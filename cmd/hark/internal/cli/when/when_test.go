@@ -1,6 +1,7 @@
 package when
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -82,15 +83,36 @@ func TestCompile_showsThePositionOfAnError(t *testing.T) {
 func TestExpensiveExpressionsAreStopped(t *testing.T) {
 	long := "[0,1,2,3,4,5,6,7,8,9]"
 	text := "true"
-	for _, name := range []string{"a", "b", "c", "d", "e", "f", "g"} {
+	for _, name := range []string{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"} {
 		text = long + ".all(" + name + ", " + text + ")"
 	}
 	e, err := Compile(text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := e.Match(pod("x", 1), nil); err == nil || !strings.Contains(err.Error(), "cost limit") {
-		t.Errorf("ten million steps: %v; want the cost limit", err)
+	if _, err := e.Match(pod("x", 1), nil); err == nil || !strings.Contains(err.Error(), "time limit") {
+		t.Errorf("ten billion steps: %v; want the time limit", err)
+	}
+}
+
+func TestMatch_refusesTheProductOfTwoLargeSizes(t *testing.T) {
+	sized := func(n int) map[string]any {
+		return map[string]any{"list": slices.Repeat([]any{"a"}, n), "text": strings.Repeat("a", n)}
+	}
+	for _, text := range []string{
+		"sets.equivalent(object.list, old.list)", "object.list.distinct().size() == 1", "object.text.matches(old.text)",
+		"object.text.indexOf(old.text) == 0", "object.text.replace('a', old.text) != ''", "object.list.join(old.text) != ''",
+	} {
+		e, err := Compile(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if matched, err := e.Match(sized(3), sized(3)); !matched {
+			t.Errorf("%s for small values: false, %v", text, err)
+		}
+		if _, err := e.Match(sized(10_001), sized(10_001)); err == nil || !strings.Contains(err.Error(), "too large") {
+			t.Errorf("%s for large values: %v", text, err)
+		}
 	}
 }
 

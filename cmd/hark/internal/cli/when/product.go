@@ -1,0 +1,83 @@
+package when
+
+import (
+	"slices"
+
+	"github.com/google/cel-go/cel"
+	"github.com/google/cel-go/common/functions"
+	"github.com/google/cel-go/common/types"
+	"github.com/google/cel-go/common/types/ref"
+	"github.com/google/cel-go/common/types/traits"
+	"github.com/google/cel-go/interpreter"
+)
+
+// maxProducts has the functions that take the product of two sizes, and its limit. A time limit
+// cannot interrupt them.
+var maxProducts = map[string]float64{
+	"sets.contains": 1e7, "sets.equivalent": 1e7, "sets.intersects": 1e7, "distinct": 1e7,
+	"matches": 1e8, "indexOf": 1e8, "lastIndexOf": 1e8, "replace": 1e8, "join": 1e8,
+}
+
+// limitProducts makes the functions of maxProducts fail before they begin too much work. Only sizes
+// that come from an object count.
+func limitProducts(env *cel.Env) interpreter.InterpretableDecoratorV2 {
+	return func(step interpreter.InterpretableV2) (interpreter.InterpretableV2, error) {
+		call, ok := step.(interpreter.InterpretableCall)
+		if !ok || maxProducts[call.Function()] == 0 {
+			return step, nil
+		}
+		name := call.Function()
+		factors := variableArguments(call)
+		if name == "distinct" {
+			factors = slices.Repeat(factors, 2)
+		}
+		if len(factors) < 2 {
+			return step, nil
+		}
+		overloads, err := env.Functions()[name].Bindings()
+		at := slices.IndexFunc(overloads, func(o *functions.Overload) bool { return o.Operator == name })
+		if at < 0 {
+			return step, err
+		}
+		return interpreter.NewCall(call.ID(), name, call.OverloadID(), call.Args(), func(args ...ref.Val) ref.Val {
+			if productOfSizes(args, factors) > maxProducts[name] {
+				return types.NewErr("operation cancelled: the arguments of %s are too large", name)
+			}
+			return callOverload(overloads[at], args)
+		}), nil
+	}
+}
+
+// variableArguments returns the positions of the arguments that are not constants.
+func variableArguments(call interpreter.InterpretableCall) (positions []int) {
+	for i, arg := range call.Args() {
+		if _, constant := arg.(interpreter.InterpretableConst); !constant {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
+func productOfSizes(args []ref.Val, positions []int) float64 {
+	product := 1.0
+	for _, i := range positions {
+		if sized, ok := args[i].(traits.Sizer); ok {
+			size, _ := sized.Size().(types.Int)
+			product *= float64(max(size, 1))
+		}
+	}
+	return product
+}
+
+func callOverload(o *functions.Overload, args []ref.Val) ref.Val {
+	switch {
+	case o.OperandTrait != 0 && !args[0].Type().HasTrait(o.OperandTrait):
+	case len(args) == 1 && o.Unary != nil:
+		return o.Unary(args[0])
+	case len(args) == 2 && o.Binary != nil:
+		return o.Binary(args[0], args[1])
+	case o.Function != nil:
+		return o.Function(args...)
+	}
+	return types.NewErr("no such overload: %s", o.Operator)
+}
