@@ -26,7 +26,7 @@ oldest: ## the library's tests with the versions in go.mod, the oldest that it s
 	cd controllerruntime && GOWORK=off $(GO) test -vet=off ./...
 
 test-rest: ## the tests of the other modules that need no real server or browser
-	$(GO) test ./controllerruntime/... ./harktest/apiserver/... ./cmd/hark-apiserver/... ./test/bench/... ./test/cast ./test/compare
+	$(GO) test ./controllerruntime/... ./cmd/hark-apiserver/... ./test/bench/... ./test/cast ./test/compare
 	$(GO) test -short ./test/cluster/...
 
 race: ## make test and controllerruntime under the race detector

@@ -2,7 +2,7 @@ version: 2
 updates:
   # The root module and controllerruntime are left out: they require the oldest versions that Hark supports.
   - package-ecosystem: gomod
-    directories: [/cmd/*, /harktest/apiserver, /test]
+    directories: [/cmd/*, /test]
     schedule: {interval: weekly}
     ignore: [{dependency-name: github.com/gocampus/hark*}]
     groups:

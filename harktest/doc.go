@@ -43,10 +43,9 @@
 // It rejects only what it cannot work with: negative replicas, cluster IPs and node ports
 // that it cannot assign, and definitions that it cannot serve.
 //
-// Custom resources get the defaults of their schema. With the module harktest/apiserver they
-// are also pruned, validated and converted, as on a real server:
-//
-//	harktest.Options{Extend: apiserver.Extend}
+// Custom resources get the defaults of their schema. They are not validated or pruned. A
+// conversion between their versions changes only apiVersion. A CustomResourceDefinition must
+// be sent as JSON or YAML.
 //
 // # What it does not do
 //

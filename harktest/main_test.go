@@ -114,3 +114,12 @@ func diff(t *testing.T, what string, got, want any) {
 		t.Errorf("%s differs (-want +got):\n%s", what, d)
 	}
 }
+
+func mustContain(t *testing.T, what, body string, wants ...string) {
+	t.Helper()
+	for _, want := range wants {
+		if !strings.Contains(body, want) {
+			t.Errorf("%s: %s; want %s", what, body, want)
+		}
+	}
+}

@@ -26,9 +26,6 @@ type Options struct {
 	// register kinds. New returns its error unchanged. URL and Config have no
 	// address yet.
 	Setup func(*Server) error
-	// Extend returns the extension that applies the schemas of custom resources: use
-	// Extend of the module harktest/apiserver. Default none.
-	Extend func() Extension
 	// StartVersion is the resourceVersion before the first change, at most 1<<62.
 	// Default 0.
 	StartVersion uint64

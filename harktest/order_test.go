@@ -51,27 +51,6 @@ func TestApply_doesNotOwnFieldsThatTheEndpointIgnores(t *testing.T) {
 	}
 }
 
-func TestApply_worksInEachVersion(t *testing.T) {
-	s, _ := startPainted(t)
-	mustPatch(t, s, 201, applyPatch, thingsV2+"/a?fieldManager=new", painted("v2", "a", `{"color":"blue"}`))
-	mustContain(t, "a conflict", mustPatch(t, s, 409, applyPatch, things+"/a?fieldManager=old", painted("v1", "a", `{"colour":"pink"}`)), ".spec.color")
-
-	autoscaler := func(code int, version, replicas string) {
-		t.Helper()
-		mustPatch(t, s, code, applyPatch, "/apis/autoscaling/"+version+"/namespaces/default/horizontalpodautoscalers/a?fieldManager="+version,
-			`{"apiVersion":"autoscaling/`+version+`","kind":"HorizontalPodAutoscaler","metadata":{"name":"a"},"spec":{"maxReplicas":`+replicas+`}}`)
-	}
-	autoscaler(201, "v1", "1")
-	autoscaler(409, "v2", "2")
-}
-
-func TestManagedFields_haveTheVersionOfTheRequest(t *testing.T) {
-	s, _ := startPainted(t)
-	mustPatch(t, s, 201, applyPatch, things+"/a?fieldManager=old", thing("v1", "a", `,"labels":{"a":"1"}`))
-	mustContain(t, "a patch in v2", mustPatch(t, s, 200, mergePatch, thingsV2+"/a?fieldManager=new", `{"metadata":{"labels":{"b":"1"}}}`),
-		`{"apiVersion":"x.example/v2","fieldsType"`)
-}
-
 func TestManagedFields_lackWhatTheServerAssigns(t *testing.T) {
 	s := harktest.StartWith(t, harktest.Options{TrackManagedFields: true})
 	const services = "/api/v1/namespaces/default/services"
@@ -91,32 +70,6 @@ func TestManagedFields_haveTheTimeOfTheLastChange(t *testing.T) {
 			t.Errorf("Change = %v, %v; want the time %v", m.ManagedFields, err, time.Now())
 		}
 	})
-}
-
-func TestPatch_storesAnUnchangedObjectInTheNewStorageVersion(t *testing.T) {
-	s, converts := startPainted(t)
-	mustCode(t, s, 201, http.MethodPost, things, painted("v1", "a", `{"colour":"blue"}`))
-	setVersions(t, s, "v2", "v1")
-	mustPatch(t, s, 200, mergePatch, thingsV2+"/a", `{}`)
-	setVersions(t, s, "v2")
-	clear(converts)
-	mustContain(t, "a get", mustCode(t, s, 200, http.MethodGet, thingsV2+"/a", ""), `"color":"blue"`)
-	if converts["a"] != 0 {
-		t.Error("the object is still stored in v1")
-	}
-}
-
-func TestDelete_storesTheMarkedObjectInTheStorageVersion(t *testing.T) {
-	s, converts := startPainted(t)
-	mustCode(t, s, 201, http.MethodPost, things, painted("v1", "a", `{"colour":"blue"}`))
-	setVersions(t, s, "v2", "v1")
-	mustContain(t, "the marked object", mustCode(t, s, 200, http.MethodDelete, thingsV2+"/a?propagationPolicy=Orphan", ""), `"color":"blue"`, "x.example/v2")
-	setVersions(t, s, "v2")
-	clear(converts)
-	mustCode(t, s, 200, http.MethodGet, thingsV2+"/a", "")
-	if converts["a"] != 0 {
-		t.Error("the object is still stored in v1")
-	}
 }
 
 func TestUpdate_keepsATerminatingNamespace(t *testing.T) {

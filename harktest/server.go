@@ -64,7 +64,7 @@ func New(o Options) (*Server, error) {
 		faults:  &fault.Set{},
 	}
 	s.requests.limit = o.RequestLimit
-	s.service = newService(s.kinds, s.store, o)
+	s.service = service.New(s.kinds, s.store, service.Options{TrackFields: o.TrackManagedFields, ShardSelectors: o.ShardSelectors})
 	if err := s.service.CreateNamespaces("default", "kube-node-lease", "kube-public", "kube-system"); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}
@@ -92,18 +92,6 @@ func New(o Options) (*Server, error) {
 	}
 	s.startStory(story)
 	return s, nil
-}
-
-func newService(kinds *kind.Registry, store *mvcc.Store[*object.Version], o Options) *service.Service {
-	options := service.Options{TrackFields: o.TrackManagedFields, ShardSelectors: o.ShardSelectors}
-	if o.Extend == nil {
-		return service.New(kinds, store, options)
-	}
-	extension := o.Extend()
-	options.Extension = extensionAdapter{extension}
-	s := service.New(kinds, store, options)
-	s.Decoder().SetDefinitionDecoder(extension.DefinitionJSON)
-	return s
 }
 
 // startStory runs Options.Story until the server is closed.

@@ -31,7 +31,7 @@
 //	$ command                                     a shell command, such as kubectl
 //
 // A first line that begins with "! " marks a step that needs Kubernetes' own rules for
-// built-in kinds. The comparison with harktest leaves it out.
+// built-in kinds or schemas. The comparison with harktest leaves it out.
 //
 // The next lines are "+ Header: value", then the body or standard input. A line "let
 // name = path" stores a field of the response as {name} for later steps. These

@@ -76,24 +76,31 @@ func newSequence(t *testing.T, servers [2]*server, hooks *webhooks, seed uint64)
 }
 
 // run plays the life of a definition: it gets new storage versions, and loses its first version.
-func (s *sequence) run(withAdmission bool) {
+// A server that is not complete applies no schemas, so it gets only writes of built-in kinds.
+func (s *sequence) run(complete bool) {
 	s.setUp(step{verb: "POST", target: "/api/v1/namespaces", body: encode(object{"metadata": object{"name": s.id}})})
-	if withAdmission {
-		s.registerWebhooks()
+	if !complete {
+		s.writeRandomly(builtinResources...)
+		return
 	}
+	s.registerWebhooks()
 	s.define("v1", "v1", "v2", "v3")
-	s.writeRandomly()
+	s.writeRandomly(s.allResources()...)
 	s.define("v2", "v1", "v2", "v3")
-	s.writeRandomly()
+	s.writeRandomly(s.allResources()...)
 	s.define("v3", "v1", "v2", "v3")
 	s.migrate("v3")
 	s.define("v3", "v2", "v3")
-	s.writeRandomly()
+	s.writeRandomly(s.allResources()...)
 }
 
-func (s *sequence) writeRandomly() {
+// allResources repeats things, so that they get more writes.
+func (s *sequence) allResources() []resource {
 	things := s.things.resource()
-	resources := append([]resource{things, things, things, things}, builtinResources...)
+	return append([]resource{things, things, things, things}, builtinResources...)
+}
+
+func (s *sequence) writeRandomly(resources ...resource) {
 	for range writesPerPhase {
 		r := pick(s.random, resources...)
 		s.compare(r, r.randomWrite(s.random, s.id))

@@ -21,7 +21,7 @@ type step struct {
 	body    string
 	lets    []variableBinding
 	line    int // in its file, 1 the first
-	// needsRules is true if only a server with Kubernetes' own rules for built-in kinds answers correctly.
+	// needsRules is true if only a server with Kubernetes' own rules answers correctly.
 	needsRules bool
 }
 

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/harktest/apiserver"
 	"github.com/gocampus/hark/test/cluster"
 )
 
@@ -17,7 +16,7 @@ type subject struct {
 	name string
 	// start starts a server. startCompacting starts one that supports the step COMPACT, and may be nil.
 	start, startCompacting func(*testing.T) *server
-	// complete is true if the server validates built-in kinds and calls admission webhooks.
+	// complete is true if the server validates all kinds and calls webhooks.
 	complete bool
 	// differences is the file with the accepted differences, or "" for none.
 	differences string
@@ -63,9 +62,9 @@ func buildProgram(t testing.TB) string {
 	return dir
 }
 
-// startHarktest starts harktest. Like the real server, it applies schemas and tracks managed fields.
+// startHarktest starts harktest. Like the real server, it tracks managed fields.
 func startHarktest(t *testing.T) *server {
-	s := harktest.StartWith(t, harktest.Options{TLS: true, TrackManagedFields: true, Extend: apiserver.Extend})
+	s := harktest.StartWith(t, harktest.Options{TLS: true, TrackManagedFields: true})
 	config := filepath.Join(t.TempDir(), "kubeconfig")
 	if err := s.WriteKubeconfig(config); err != nil {
 		t.Fatal(err)

@@ -53,7 +53,7 @@ func bufferBody(r *http.Request) error {
 
 // readObject reads the body as an object of a kind.
 func (h *Handler) readObject(w http.ResponseWriter, r *http.Request, k *kind.Kind) (runtime.Object, error) {
-	return h.readObjectOfKind(w, r, k.GVK, h.service.Decoder().AcceptedMediaTypes(k))
+	return h.readObjectOfKind(w, r, k.GVK, object.AcceptedMediaTypes(k))
 }
 
 func (h *Handler) readObjectOfKind(w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind, types []string) (runtime.Object, error) {

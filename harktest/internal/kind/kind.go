@@ -1,7 +1,6 @@
 package kind
 
 import (
-	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -10,8 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/managedfields"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
 // Kind is one served version of one kind. It does not change after it was added
@@ -54,9 +51,6 @@ type Kind struct {
 	// Definition is the UID of that CustomResourceDefinition; "" for a kind that was
 	// registered otherwise.
 	Definition types.UID
-	// Handler returns the handler of the custom resources. It may return nil and be
-	// nil.
-	Handler func() CustomResources
 	// Unserved kinds exist for storage only.
 	Unserved bool
 	// Warning is sent with all responses; "" for none.
@@ -66,44 +60,9 @@ type Kind struct {
 	gone chan struct{} // closed when the kind is removed
 }
 
-// CustomResources handles the objects of one definition; see harktest.CustomResources.
-type CustomResources interface {
-	Prune(obj *unstructured.Unstructured) (unknown []string)
-	Default(obj *unstructured.Unstructured)
-	Validate(obj, old *unstructured.Unstructured, subresource string) (warnings []string, errs field.ErrorList)
-	Convert(obj *unstructured.Unstructured, version string) (*unstructured.Unstructured, error)
-	TypeConverter() managedfields.TypeConverter
-}
-
-// CustomResources returns the handler of the objects, or nil.
-func (k *Kind) CustomResources() CustomResources {
-	if k.Handler == nil {
-		return nil
-	}
-	return k.Handler()
-}
-
-// Prune removes the fields of a custom resource that its schema lacks, and returns an error for
-// each. Without a handler it does nothing.
-func (k *Kind) Prune(obj runtime.Object) (unknown []error) {
-	u, ok := obj.(*unstructured.Unstructured)
-	if custom := k.CustomResources(); ok && custom != nil {
-		for _, path := range custom.Prune(u) {
-			unknown = append(unknown, fmt.Errorf("unknown field %q", path))
-		}
-	}
-	return unknown
-}
-
 // SetSchemaDefaults sets the defaults of a custom resource.
 func (k *Kind) SetSchemaDefaults(obj runtime.Object) {
-	u, ok := obj.(*unstructured.Unstructured)
-	if !ok {
-		return
-	}
-	if custom := k.CustomResources(); custom != nil {
-		custom.Default(u)
-	} else {
+	if u, ok := obj.(*unstructured.Unstructured); ok {
 		setSchemaDefaults(u.Object, k.Schema)
 	}
 }

@@ -38,22 +38,12 @@ var errGone = apierrors.NewGenericServerResponse(http.StatusNotFound, "", schema
 type Decoder struct {
 	kinds               *kind.Registry
 	serializers, strict map[string]runtime.Serializer
-	definition          func(protobuf []byte) ([]byte, error)
-}
-
-// SetDefinitionDecoder sets the function that turns a CustomResourceDefinition in protobuf into
-// JSON. It must be called before the decoder is used concurrently.
-func (d *Decoder) SetDefinitionDecoder(f func(protobuf []byte) ([]byte, error)) { d.definition = f }
-
-// needsDefinitionDecoder reports whether that function must read a body of this kind.
-func (d *Decoder) needsDefinitionDecoder(gvk schema.GroupVersionKind) bool {
-	return d.definition != nil && gvk.Kind == "CustomResourceDefinition" && gvk.Group == "apiextensions.k8s.io"
 }
 
 // AcceptedMediaTypes lists the media types that an object of a kind can be sent in.
-func (d *Decoder) AcceptedMediaTypes(k *kind.Kind) []string {
+func AcceptedMediaTypes(k *kind.Kind) []string {
 	types := []string{MediaJSON, MediaYAML}
-	if k.HasProtobuf() || d.needsDefinitionDecoder(k.GVK) {
+	if k.HasProtobuf() {
 		types = append(types, MediaProtobuf)
 	}
 	return types
@@ -95,13 +85,6 @@ func (v FieldValidation) WarnAbout(strict error) {
 // Decode reads a body as an object of kind gvk. A body without a kind is also read
 // as gvk.
 func (d *Decoder) Decode(body []byte, mediaType string, gvk schema.GroupVersionKind, v FieldValidation) (runtime.Object, error) {
-	if mediaType == MediaProtobuf && d.needsDefinitionDecoder(gvk) {
-		converted, err := d.definition(body)
-		if err != nil {
-			return nil, decodeError(err, nil, gvk, body)
-		}
-		body, mediaType = converted, MediaJSON
-	}
 	set := d.serializers
 	if v.Strict || v.Warn != nil {
 		set = d.strict
@@ -130,28 +113,11 @@ func (d *Decoder) Decode(body []byte, mediaType string, gvk schema.GroupVersionK
 	if wrong := CheckMeta(obj); wrong != nil {
 		return nil, decodeError(wrong, actual, gvk, body)
 	}
-	if err = d.prune(obj, gvk, err); err != nil && v.Strict {
+	if err != nil && v.Strict {
 		return nil, decodeError(err, actual, gvk, body)
 	}
 	v.WarnAbout(err)
 	return checkUnstructured(obj)
-}
-
-// prune prunes a custom resource. strict is an error about unknown
-// or duplicate fields, or nil. prune returns it with the pruned fields added.
-func (d *Decoder) prune(obj runtime.Object, gvk schema.GroupVersionKind, strict error) error {
-	k := d.kinds.ByKind(gvk)
-	if k == nil {
-		return strict
-	}
-	unknown := k.Prune(obj)
-	if len(unknown) == 0 {
-		return strict
-	}
-	if known, ok := runtime.AsStrictDecodingError(strict); ok {
-		unknown = append(known.Errors(), unknown...)
-	}
-	return runtime.NewStrictDecodingError(unknown)
 }
 
 // CheckMeta returns the error of invalid metadata in an object without a Go type.
@@ -180,7 +146,7 @@ func (d *Decoder) DecodePatched(body []byte, gvk schema.GroupVersionKind) (obj r
 	if wrong := CheckMeta(obj); wrong != nil {
 		return nil, nil, wrong
 	}
-	return obj, d.prune(obj, gvk, err), nil
+	return obj, err, nil
 }
 
 // DecodeDeleteOptions reads the body of a delete. Its errors have the decoder's text.

@@ -141,10 +141,9 @@ func (v *Version) Labels() labels.Set { return v.meta.GetLabels() }
 // Fields returns the fields that a field selector can name.
 func (v *Version) Fields() fields.Set { return v.fields() }
 
-// isStoredAs reports whether readers of kind k get the stored object as it is. The handler of a
-// custom resource prunes and defaults it for each version of the definition.
+// isStoredAs reports whether readers of kind k get the stored object as it is.
 func (v *Version) isStoredAs(k *kind.Kind) bool {
-	return k.FromHub == nil || k.GVK == v.kind.GVK && k.CustomResources() == nil
+	return k.FromHub == nil || k.GVK == v.kind.GVK
 }
 
 // ConvertTo returns the version converted to another kind of the same storage. Each

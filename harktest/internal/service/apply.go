@@ -1,7 +1,6 @@
 package service
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -55,10 +54,7 @@ func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
 		}
 	}
 	create, types := managedfields.NewDefaultCRDFieldManager, managedfields.NewDeducedTypeConverter()
-	switch custom := t.Kind.CustomResources(); {
-	case custom != nil:
-		types = cmp.Or(custom.TypeConverter(), types)
-	case scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() && t.Kind != scaleKind: // client-go has no schema of Scale
+	if scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() && t.Kind != scaleKind { // client-go has no schema of Scale
 		create, types = managedfields.NewDefaultFieldManager, applyconfigurations.NewTypeConverter(scheme.Scheme)
 	}
 	return create(types, c, c, c, t.Kind.GVK, t.Kind.GVK.GroupVersion(), t.Subresource, fieldpath.NewExcludeFilterSetMap(ignored))
@@ -80,7 +76,9 @@ func (c fieldManagerScheme) ConvertToVersion(in runtime.Object, target runtime.G
 		if from == to {
 			return in, nil
 		}
-		return convertCustomResource(c.kind, u.DeepCopy(), to.Version)
+		converted := u.DeepCopy()
+		converted.SetGroupVersionKind(c.kind.GVK.GroupKind().WithVersion(to.Version))
+		return converted, nil
 	}
 	source, destination := c.kindOf(from), c.kindOf(to)
 	if source == nil || destination == nil {
@@ -142,7 +140,6 @@ func (s *Service) defaultAndTrack(t Target, old *object.Version, next runtime.Ob
 	if o.tracked {
 		return next, nil
 	}
-	t.Kind.Prune(next)
 	applyDefaults(t.Kind, next)
 	if !s.options.TrackFields && (old == nil || len(old.Meta().GetManagedFields()) == 0) {
 		metadataOf(next).SetManagedFields(nil)

@@ -120,7 +120,7 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if err := s.prepareForCreate(t, obj); err != nil {
 		return nil, err
 	}
-	if err := s.validateCreate(t, obj, o); err != nil {
+	if err := validateCreate(t, obj); err != nil {
 		return nil, err
 	}
 	return s.commitNew(t, obj, o)

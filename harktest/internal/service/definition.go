@@ -168,9 +168,8 @@ func (n definitionNames) toUnstructured() map[string]any {
 }
 
 // servedKinds returns the kinds that a definition serves, storage version first. It
-// returns none until the names are accepted. handler handles their objects and may
-// be nil.
-func (d *definition) servedKinds(handler func() kind.CustomResources) []*kind.Kind {
+// returns none until the names are accepted.
+func (d *definition) servedKinds() []*kind.Kind {
 	if !d.Status.isConditionTrue(conditionEstablished) {
 		return nil
 	}
@@ -186,7 +185,6 @@ func (d *definition) servedKinds(handler func() kind.CustomResources) []*kind.Ki
 	var kinds []*kind.Kind
 	for i, v := range versions {
 		k := d.kindForVersion(v)
-		k.Handler = handler
 		k.FromHub = storageReader(k) // also of the first: objects may be stored as another version
 		if i > 0 {
 			k.Hub, k.ToHub = kinds[0], storageWriter(kinds[0])
@@ -250,46 +248,25 @@ func (d *definition) deprecationWarning(v definitionVersion) string {
 }
 
 // storageReader returns a function that converts stored custom resources to kind k. As in the
-// API, they get the defaults of the version in which they are stored, not those of k.
+// API, they do not get the defaults of k.
 func storageReader(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
 	return func(obj runtime.Object) (runtime.Object, error) {
-		u := obj.DeepCopyObject().(*unstructured.Unstructured)
-		if custom := k.CustomResources(); custom != nil {
-			custom.Prune(u)
-			custom.Default(u)
-		}
-		return convertAndPrune(k, u)
+		return copyAsKind(k, obj), nil
 	}
 }
 
 // storageWriter returns a function that converts custom resources to the storage kind k.
 func storageWriter(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
 	return func(obj runtime.Object) (runtime.Object, error) {
-		stored, err := convertAndPrune(k, obj.DeepCopyObject().(*unstructured.Unstructured))
-		if err == nil && k.CustomResources() == nil { // only a handler sets defaults for readers
-			k.SetSchemaDefaults(stored)
-		}
-		return stored, err
+		stored := copyAsKind(k, obj)
+		k.SetSchemaDefaults(stored)
+		return stored, nil
 	}
 }
 
-func convertAndPrune(k *kind.Kind, u *unstructured.Unstructured) (runtime.Object, error) {
-	if u.GroupVersionKind() == k.GVK {
-		return u, nil
-	}
-	converted, err := convertCustomResource(k, u, k.GVK.Version)
-	if err == nil {
-		k.Prune(converted)
-	}
-	return converted, err
-}
-
-// convertCustomResource converts u to a version of kind k: with the definition's handler, or else
-// by changing apiVersion. It may change u.
-func convertCustomResource(k *kind.Kind, u *unstructured.Unstructured, version string) (runtime.Object, error) {
-	if custom := k.CustomResources(); custom != nil {
-		return custom.Convert(u, version)
-	}
-	u.SetGroupVersionKind(k.GVK.GroupKind().WithVersion(version))
-	return u, nil
+// copyAsKind returns a copy of a custom resource with the apiVersion of k.
+func copyAsKind(k *kind.Kind, obj runtime.Object) runtime.Object {
+	obj = obj.DeepCopyObject()
+	obj.GetObjectKind().SetGroupVersionKind(k.GVK)
+	return obj
 }

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -111,23 +110,12 @@ func (s *Service) setAcceptedNames(v *object.Version) (*definition, error) {
 		return d, nil
 	}
 	d.acceptNames(s.takenNames(d.Spec.Group, d.Metadata.Name))
-	for _, k := range d.servedKinds(nil) {
+	for _, k := range d.servedKinds() {
 		if other := s.kinds.ByResource(k.GVR()); other != nil && other.Definition == "" {
 			return nil, apierrors.NewForbidden(v.Kind().Resource(), d.Metadata.Name, errors.New(k.GVR().String()+" is served already"))
 		}
 	}
 	return d, setDefinitionStatus(v.Object().(*unstructured.Unstructured), d.Status)
-}
-
-// lazyCRDHandler returns a function that gets the handler of a definition's objects from
-// the extension, once.
-func (s *Service) lazyCRDHandler(definition *object.Version) func() kind.CustomResources {
-	if s.options.Extension == nil {
-		return nil
-	}
-	return sync.OnceValue(func() kind.CustomResources {
-		return s.options.Extension.Define(definition.Copy().(*unstructured.Unstructured))
-	})
 }
 
 // updateServedKinds updates the registry for a new version of a definition, or removes its
@@ -151,7 +139,7 @@ func (s *Service) updateServedKinds(name string, d *definition, v *object.Versio
 		return nil // the served kinds have not changed
 	}
 	s.dropFieldManagers(old.kinds)
-	next.kinds = d.servedKinds(s.lazyCRDHandler(v))
+	next.kinds = d.servedKinds()
 	return s.kinds.Replace(old.kinds, next.kinds)
 }
 

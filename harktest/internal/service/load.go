@@ -113,6 +113,5 @@ func fillRequiredMetadata(k *kind.Kind, m metav1.Object, obj runtime.Object) {
 	if pod, ok := obj.(*corev1.Pod); ok {
 		pod.Status.Phase = cmp.Or(pod.Status.Phase, corev1.PodPending)
 	}
-	k.Prune(obj)
 	applyDefaults(k, obj)
 }

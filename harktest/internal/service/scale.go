@@ -185,10 +185,8 @@ func (s *Service) changeReplicas(t Target, obj runtime.Object, change Transform,
 	if scale.Spec.Replicas == noReplicas {
 		return nil, BadRequest("the spec replicas field %q cannot be empty", "."+t.Kind.Scale.Spec)
 	}
-	if t.Kind.CustomResources() == nil { // otherwise the extension checks the whole object
-		if err := invalidError(t.scaleTarget(), t.Name, validateReplicas(scale.Spec.Replicas)); err != nil {
-			return nil, err
-		}
+	if err := invalidError(t.scaleTarget(), t.Name, validateReplicas(scale.Spec.Replicas)); err != nil {
+		return nil, err
 	}
 	if err := setReplicas(obj, t.Kind.Scale.Spec, scale.Spec.Replicas); err != nil {
 		return nil, err

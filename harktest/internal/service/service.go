@@ -10,10 +10,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -32,14 +30,6 @@ type Options struct {
 	// ShardSelectors selects the objects of lists and watches by shardSelector, which is
 	// ignored by default.
 	ShardSelectors bool
-	// Extension applies the schemas of definitions. It may be nil.
-	Extension Extension
-}
-
-// Extension applies the schemas of definitions; see harktest.Extension.
-type Extension interface {
-	ValidateDefinition(definition, old *unstructured.Unstructured, subresource string) field.ErrorList
-	Define(definition *unstructured.Unstructured) kind.CustomResources
 }
 
 // Service holds the objects of all kinds. It is safe for concurrent use.
@@ -178,13 +168,10 @@ func toStorageKind(k *kind.Kind, obj runtime.Object) (runtime.Object, error) {
 		return obj, nil
 	}
 	stored, err := k.ToHub(obj)
-	switch {
-	case err == nil:
-		return stored, nil
-	case k.Custom: // the definition's converter has failed, not the client
-		return nil, apierrors.NewInternalError(err)
+	if err != nil {
+		return nil, BadRequest("%v", err)
 	}
-	return nil, BadRequest("%v", err)
+	return stored, nil
 }
 
 // toStoredVersion converts an object of kind k to a version that can be stored.

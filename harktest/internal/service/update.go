@@ -105,7 +105,7 @@ func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteO
 	if err := s.prepareUpdate(t, next, old); err != nil {
 		return nil, err
 	}
-	if err := s.validateUpdate(t, next, old, o); err != nil {
+	if err := validateUpdate(t, next, old); err != nil {
 		return nil, err
 	}
 	restoreManagedFieldTimes(old, next)

@@ -19,22 +19,22 @@ import (
 var metadataPath = field.NewPath("metadata")
 
 // validateCreate checks a new object.
-func (s *Service) validateCreate(t Target, obj runtime.Object, o WriteOptions) error {
+func validateCreate(t Target, obj runtime.Object) error {
 	m := metadataOf(obj)
-	errs := s.validateContent(t, obj, nil, o)
-	if len(errs) == 0 { // otherwise an extension has reported the errors of the metadata
+	errs := validateContent(t, obj, nil)
+	if len(errs) == 0 {
 		errs = validation.ValidateObjectMetaAccessor(m, t.Kind.Namespaced, nameValidator(t.Kind), metadataPath)
 	}
 	return invalidError(t, m.GetName(), errs)
 }
 
 // validateUpdate checks an object that replaces old.
-func (s *Service) validateUpdate(t Target, next runtime.Object, old *object.Version, o WriteOptions) error {
+func validateUpdate(t Target, next runtime.Object, old *object.Version) error {
 	m := metadataOf(next)
 	return invalidError(t, m.GetName(), slices.Concat(
 		validation.ValidateObjectMetaAccessor(m, t.Kind.Namespaced, validatePathSegment, metadataPath),
 		validation.ValidateObjectMetaAccessorUpdate(m, old.Meta(), metadataPath),
-		s.validateContent(t, next, old.Object(), o),
+		validateContent(t, next, old.Object()),
 	))
 }
 
@@ -56,9 +56,8 @@ func validatePathSegment(name string, prefix bool) []string {
 	return content.IsPathSegmentName(name)
 }
 
-// validateContent asks the extension about definitions and custom resources. Of other
-// objects it rejects only those that the server cannot work with. old may be nil.
-func (s *Service) validateContent(t Target, obj, old runtime.Object, o WriteOptions) field.ErrorList {
+// validateContent rejects only objects that the server cannot work with. old may be nil.
+func validateContent(t Target, obj, old runtime.Object) field.ErrorList {
 	switch obj := obj.(type) {
 	case *appsv1.Deployment:
 		return validateReplicas(*obj.Spec.Replicas)
@@ -67,12 +66,7 @@ func (s *Service) validateContent(t Target, obj, old runtime.Object, o WriteOpti
 	case *unstructured.Unstructured:
 		before, _ := old.(*unstructured.Unstructured)
 		if t.Kind.StorageName() == crdStorage {
-			return s.validateDefinition(obj, before, t.Subresource)
-		}
-		if custom := t.Kind.CustomResources(); custom != nil {
-			warnings, errs := custom.Validate(obj, before, t.Subresource)
-			o.warn(warnings...)
-			return errs
+			return validateDefinition(obj, before)
 		}
 	}
 	return nil
@@ -83,15 +77,11 @@ func validateReplicas(replicas int32) field.ErrorList {
 	return validation.ValidateNonnegativeField(int64(replicas), field.NewPath("spec", "replicas"))
 }
 
-// validateDefinition checks a definition by the extension. Without one, it checks only that the
-// definition can be served. old may be nil.
-func (s *Service) validateDefinition(next, old *unstructured.Unstructured, subresource string) field.ErrorList {
+// validateDefinition checks only that a definition can be served. old may be nil.
+func validateDefinition(next, old *unstructured.Unstructured) field.ErrorList {
 	d, err := readDefinition(next)
 	if err != nil {
 		return field.ErrorList{field.Invalid(nil, field.OmitValueType{}, err.Error())}
-	}
-	if s.options.Extension != nil {
-		return s.options.Extension.ValidateDefinition(next, old, subresource)
 	}
 	errs := d.validateServable()
 	if old == nil {
