@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
@@ -175,14 +174,12 @@ func TestNamespaceStaysTerminatingUntilItIsFinalized(t *testing.T) {
 	}
 }
 
-func TestEvictionDeletesThePod(t *testing.T) {
-	eachEncoding(t, func(t *testing.T, s *harktest.Server, c *kubernetes.Clientset) {
-		create(t, s, pod("default", "a"))
-		if err := c.CoreV1().Pods("default").EvictV1(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Name: "a"}}); err != nil {
-			t.Fatal(err)
-		}
-		if err := s.Get(ctx, pod("default", "a")); !apierrors.IsNotFound(err) {
-			t.Errorf("Get after the eviction = %v; want NotFound", err)
-		}
-	})
+func TestUpdateStatus_ignoresADeletionOfThePod(t *testing.T) {
+	s := harktest.Start(t)
+	p := pod("default", "a")
+	create(t, s, p)
+	p.DeletionTimestamp, p.Status.Phase = new(metav1.Now()), corev1.PodRunning
+	if err := s.UpdateStatus(ctx, p); err != nil || p.DeletionTimestamp != nil || p.Status.Phase != corev1.PodRunning {
+		t.Errorf("UpdateStatus = %v, deleted at %v, %s; want a running pod that is not being deleted", err, p.DeletionTimestamp, p.Status.Phase)
+	}
 }

@@ -28,9 +28,9 @@
 //
 // Semantics: generated names, conflicts, preconditions, finalizers, grace periods,
 // generations, the status and scale subresources, label and field selectors, the API's own
-// Status errors, and all types of patches, also server-side apply. Common kinds get their
-// defaults, and the fields that the API's admission plugins set: priorities, tolerations,
-// storage classes, the taint of a new node. An eviction respects disruption budgets.
+// Status errors, and all types of patches, also server-side apply. Pods, Deployments,
+// ReplicaSets, Secrets, namespaces, nodes and autoscalers get their defaults. Services get only
+// the common ones, and most other kinds none.
 //
 // Faults: [Server.Inject] makes requests and watches fail as in a real cluster.
 // [Server.Compact], [Server.Restart] and [Server.GoDown] do the same for the whole server.
@@ -40,8 +40,7 @@
 //
 // The server validates the metadata of all objects. It does not validate the rest of a
 // built-in kind: it accepts a pod without containers, and a change of an immutable field.
-// It rejects only what it cannot work with: negative replicas, cluster IPs and node ports
-// that it cannot assign, and definitions that it cannot serve.
+// It rejects only what it cannot work with: negative replicas, and definitions that it cannot serve.
 //
 // Custom resources get the defaults of their schema. They are not validated or pruned. A
 // conversion between their versions changes only apiVersion. A CustomResourceDefinition must
@@ -52,6 +51,9 @@
 // The server stores admission webhooks and policies, but never calls them. It has no users and
 // no authorization: every request may do everything. To test these, or whether a real server
 // accepts your objects, use the program hark-apiserver. It runs Kubernetes' own code.
+//
+// It assigns no cluster IPs or node ports, and knows no priority or storage classes. Pods lack
+// the subresources eviction, resize and ephemeralcontainers.
 //
 // The only authentication is [Options].Token. Requests that a browser sends for other web
 // pages are refused. There is no CBOR. Controllers run only with the story

@@ -23,17 +23,6 @@ func mustPatch(t *testing.T, s *harktest.Server, code int, mediaType, path, body
 	return mustCode(t, s, code, http.MethodPatch, path, body, "Content-Type", mediaType)
 }
 
-// setVersions replaces the versions of things. The first one is stored.
-func setVersions(t *testing.T, s *harktest.Server, names ...string) {
-	t.Helper()
-	var versions []string
-	for _, name := range names {
-		versions = append(versions, `{"name":"`+name+`","served":true,"storage":false,"subresources":{"status":{}},`+anyType+`}`)
-	}
-	list := strings.Replace(strings.Join(versions, ","), "false", "true", 1)
-	mustPatch(t, s, 200, mergePatch, crdPath+"/things.x.example", `{"spec":{"versions":[`+list+`]}}`)
-}
-
 func TestApply_doesNotOwnFieldsThatTheEndpointIgnores(t *testing.T) {
 	s := harktest.Start(t)
 	mustCode(t, s, 201, http.MethodPost, crdPath, definition("things", "Thing", ""))
@@ -51,13 +40,45 @@ func TestApply_doesNotOwnFieldsThatTheEndpointIgnores(t *testing.T) {
 	}
 }
 
-func TestManagedFields_lackWhatTheServerAssigns(t *testing.T) {
-	s := harktest.StartWith(t, harktest.Options{TrackManagedFields: true})
-	const services = "/api/v1/namespaces/default/services"
-	mustCode(t, s, 201, http.MethodPost, services, `{"metadata":{"name":"a"},"spec":{"ports":[{"port":80}]}}`)
-	if body := mustPatch(t, s, 200, mergePatch, services+"/a", `{"spec":{"type":"NodePort"}}`); strings.Contains(body, "f:nodePort") {
-		t.Errorf("the client owns the node port: %s", body)
+// setVersions replaces the versions of things. The first one is stored.
+func setVersions(t *testing.T, s *harktest.Server, names ...string) {
+	t.Helper()
+	var versions []string
+	for _, name := range names {
+		versions = append(versions, `{"name":"`+name+`","served":true,"storage":false,"subresources":{"status":{}},`+anyType+`}`)
 	}
+	list := strings.Replace(strings.Join(versions, ","), "false", "true", 1)
+	mustPatch(t, s, 200, mergePatch, crdPath+"/things.x.example", `{"spec":{"versions":[`+list+`]}}`)
+}
+
+// startWithTwoVersions returns a server that has Things in v1 and v2.
+func startWithTwoVersions(t *testing.T) *harktest.Server {
+	t.Helper()
+	const versions = `[{"name":"v1","served":true,"storage":true,` + anyType + `},{"name":"v2","served":true,"storage":false,` + anyType + `}]`
+	s := harktest.Start(t)
+	mustCode(t, s, 201, http.MethodPost, crdPath, definition("things", "Thing", versions))
+	return s
+}
+
+func TestApply_worksInEachVersion(t *testing.T) {
+	s := startWithTwoVersions(t)
+	mustPatch(t, s, 201, applyPatch, thingsV2+"/a?fieldManager=new", thing("v2", "a", `,"labels":{"colour":"blue"}`))
+	mustContain(t, "a conflict", mustPatch(t, s, 409, applyPatch, things+"/a?fieldManager=old", thing("v1", "a", `,"labels":{"colour":"pink"}`)), ".metadata.labels.colour")
+
+	autoscaler := func(code int, version, replicas string) {
+		t.Helper()
+		mustPatch(t, s, code, applyPatch, "/apis/autoscaling/"+version+"/namespaces/default/horizontalpodautoscalers/a?fieldManager="+version,
+			`{"apiVersion":"autoscaling/`+version+`","kind":"HorizontalPodAutoscaler","metadata":{"name":"a"},"spec":{"maxReplicas":`+replicas+`}}`)
+	}
+	autoscaler(201, "v1", "1")
+	autoscaler(409, "v2", "2")
+}
+
+func TestManagedFields_haveTheVersionOfTheRequest(t *testing.T) {
+	s := startWithTwoVersions(t)
+	mustPatch(t, s, 201, applyPatch, things+"/a?fieldManager=old", thing("v1", "a", `,"labels":{"a":"1"}`))
+	mustContain(t, "a patch in v2", mustPatch(t, s, 200, mergePatch, thingsV2+"/a?fieldManager=new", `{"metadata":{"labels":{"b":"1"}}}`),
+		`{"apiVersion":"x.example/v2","fieldsType"`)
 }
 
 func TestManagedFields_haveTheTimeOfTheLastChange(t *testing.T) {

@@ -219,7 +219,8 @@ func TestObjectOfAMissingOwnerIsCollected(t *testing.T) {
 func TestDeletedNamespaceIsEmptied(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		n := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "x"}}
-		create(t, s, n, configMap("x", "a", nil), pod("x", "p"), claim("x", "c", nil)) // a claim has a finalizer
+		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "x", Name: "c", Finalizers: []string{"kubernetes.io/pvc-protection"}}}
+		create(t, s, n, configMap("x", "a", nil), pod("x", "p"), claim)
 		d := deployment("web", 2)
 		d.Namespace = "x"
 		create(t, s, d)

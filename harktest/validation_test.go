@@ -11,32 +11,17 @@ import (
 func TestCreate_rejectsInvalidMetadataAndWhatCannotBeServed(t *testing.T) {
 	s := harktest.Start(t)
 	const core, apps = "/api/v1/namespaces/default", "/apis/apps/v1/namespaces/default"
-	mustCode(t, s, 201, http.MethodPost, core+"/services", `{"metadata":{"name":"s"},"spec":{"clusterIP":"10.0.0.9"}}`)
 	for _, c := range []struct{ path, body, want string }{
 		{core + "/pods", `{"metadata":{"name":"X"}}`, `metadata.name: Invalid value: "X"`},
 		{core + "/pods", `{"metadata":{"name":"x","labels":{"a b":""}}}`, `metadata.labels: Invalid value: "a b"`},
 		{core + "/pods", `{"metadata":{"name":"x","ownerReferences":[{}]}}`, "metadata.ownerReferences"},
 		{apps + "/deployments", `{"metadata":{"name":"x"},"spec":{"replicas":-1}}`, "spec.replicas: Invalid value: -1"},
 		{apps + "/replicasets", `{"metadata":{"name":"x"},"spec":{"replicas":-1}}`, "spec.replicas: Invalid value: -1"},
-		{core + "/services", `{"metadata":{"name":"x"},"spec":{"clusterIP":"10.0.0.9"}}`, "provided IP is already allocated"},
-		{core + "/services", `{"metadata":{"name":"x"},"spec":{"clusterIP":"1.2.3.4"}}`, "is not in the valid range"},
 	} {
 		if got := status(t, mustCode(t, s, 422, http.MethodPost, c.path, c.body)).Message; !strings.Contains(got, c.want) {
 			t.Errorf("POST %s %s: %s; want %q", c.path, c.body, got, c.want)
 		}
 	}
-}
-
-func TestService_hasNodePorts(t *testing.T) {
-	s := harktest.Start(t)
-	const services = "/api/v1/namespaces/default/services"
-	mustContain(t, "a new service", mustCode(t, s, 201, http.MethodPost, services, `{"metadata":{"name":"a"},"spec":{"type":"NodePort","ports":[{"port":80}]}}`), `"nodePort":30086`)
-	mustContain(t, "an update without the port", mustCode(t, s, 200, http.MethodPut, services+"/a", `{"metadata":{"name":"a"},"spec":{"type":"NodePort","ports":[{"port":81}]}}`), `"nodePort":30086`)
-	mustCode(t, s, 422, http.MethodPost, services, `{"metadata":{"name":"b"},"spec":{"type":"NodePort","ports":[{"port":80,"nodePort":30086}]}}`)
-	if body := mustCode(t, s, 200, http.MethodPatch, services+"/a", `{"spec":{"type":"ClusterIP"}}`, "Content-Type", mergePatch); strings.Contains(body, `"nodePort"`) {
-		t.Errorf("a service with another type = %s; want no node port", body)
-	}
-	mustCode(t, s, 201, http.MethodPost, services, `{"metadata":{"name":"b"},"spec":{"type":"LoadBalancer","ports":[{"port":80,"nodePort":30086}]}}`)
 }
 
 func TestBinding_mustNameThePodInItsPath(t *testing.T) {
@@ -61,16 +46,5 @@ func TestBinding_isAcceptedWithoutPodInItsPath(t *testing.T) {
 	p := pod("default", "a")
 	if err := s.Get(ctx, p); err != nil || p.Spec.NodeName != "n" {
 		t.Errorf("the pod is on node %q, %v; want n", p.Spec.NodeName, err)
-	}
-}
-
-func TestService_getsNoAddressThatAnotherOneHas(t *testing.T) {
-	s := harktest.Start(t)
-	const services = "/api/v1/namespaces/default/services"
-	mustCode(t, s, 201, http.MethodPost, services, `{"metadata":{"name":"chosen"},"spec":{"clusterIP":"10.0.0.2","ports":[{"port":1}]}}`)
-	for _, name := range []string{"a", "b"} {
-		if body := mustCode(t, s, 201, http.MethodPost, services, `{"metadata":{"name":"`+name+`"},"spec":{"ports":[{"port":1}]}}`); strings.Contains(body, `"10.0.0.2"`) {
-			t.Errorf("service %s = %s; want another address than the one that was chosen", name, body)
-		}
 	}
 }

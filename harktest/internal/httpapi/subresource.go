@@ -6,7 +6,6 @@ import (
 
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -25,8 +24,6 @@ func (h *Handler) serveSubresource(w http.ResponseWriter, r *http.Request, info 
 		return h.serveScale(w, r, info, t)
 	case sub.Name == "binding":
 		return h.createBinding(w, r, t)
-	case sub.Name == "eviction":
-		return h.serveEviction(w, r, t)
 	case sub.Name == "log":
 		return h.serveLog(w, r, t)
 	case info.Verb == "get":
@@ -107,21 +104,6 @@ func (h *Handler) bindPod(w http.ResponseWriter, r *http.Request, t service.Targ
 	o, err := parseWriteOptions(w, r)
 	if err == nil {
 		_, err = h.service.Bind(t, b, o)
-	}
-	if err != nil {
-		return err
-	}
-	return h.writeSuccess(w, r)
-}
-
-func (h *Handler) serveEviction(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	eviction, err := readAs[*policyv1.Eviction](h, w, r, policyv1.SchemeGroupVersion.WithKind("Eviction"))
-	if err != nil {
-		return err
-	}
-	o, err := parseWriteOptions(w, r)
-	if err == nil {
-		err = h.service.Evict(t, eviction, o)
 	}
 	if err != nil {
 		return err

@@ -106,18 +106,11 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if t, obj, err = toPreparedKind(t, obj); err != nil {
 		return nil, err
 	}
-	s.applyAdmissionDefaults(obj)
 	setSystemMetadata(t.Kind, metadataOf(obj))
 	if t.Kind.Status && t.Kind.StorageName() != "nodes" { // a kubelet sends the status with the new node
 		clearStatus(obj)
 	}
-	if svc, ok := obj.(*corev1.Service); ok && svc.Spec.ClusterIP != "" && svc.Spec.ClusterIP != corev1.ClusterIPNone {
-		if !s.reserveClusterIP(svc.Spec.ClusterIP) {
-			return nil, clusterIPError(svc, "provided IP is already allocated")
-		}
-		defer s.releaseClusterIP(svc.Spec.ClusterIP)
-	}
-	if err := s.prepareForCreate(t, obj); err != nil {
+	if err := prepareForCreate(t, obj); err != nil {
 		return nil, err
 	}
 	if err := validateCreate(t, obj); err != nil {

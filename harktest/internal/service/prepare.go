@@ -1,39 +1,27 @@
 package service
 
 import (
-	"maps"
 	"slices"
 
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
 // prepareForCreate sets the fields that the API sets in new objects of some kinds: the
-// first status, addresses, and labels with the object's own name.
-func (s *Service) prepareForCreate(t Target, obj runtime.Object) error {
+// first status, and labels with the object's own name.
+func prepareForCreate(t Target, obj runtime.Object) error {
 	switch o := obj.(type) {
 	case *corev1.Pod:
 		o.Status = corev1.PodStatus{Phase: corev1.PodPending, QOSClass: qosClass(&o.Spec)}
+		setDefaultPointer(&o.Spec.Priority, 0)
+		setDefaultPointer(&o.Spec.PreemptionPolicy, corev1.PreemptLowerPriority)
+		addDefaultTolerations(o)
 	case *corev1.Namespace:
 		setNamespaceNameLabel(o) // its name may have been generated
 		o.Status.Phase = corev1.NamespaceActive
 		if !slices.Contains(o.Spec.Finalizers, corev1.FinalizerKubernetes) {
 			o.Spec.Finalizers = append(o.Spec.Finalizers, corev1.FinalizerKubernetes)
 		}
-	case *corev1.PersistentVolume:
-		o.Status = corev1.PersistentVolumeStatus{Phase: corev1.VolumePending, LastPhaseTransitionTime: new(metav1.Now())}
-	case *corev1.PersistentVolumeClaim:
-		o.Status.Phase = corev1.ClaimPending
-		syncClaimDataSource(&o.Spec)
-	case *corev1.Service:
-		if err := s.assignClusterIP(o); err != nil {
-			return err
-		}
-		return s.assignNodePorts(o, nil)
-	case *batchv1.Job:
-		generateJobSelector(o)
 	}
 	if t.Kind.StorageName() == crdStorage {
 		return initDefinitionStatus(obj)
@@ -41,16 +29,11 @@ func (s *Service) prepareForCreate(t Target, obj runtime.Object) error {
 	return nil
 }
 
-func (s *Service) prepareKindForUpdate(t Target, next, old runtime.Object) error {
+func prepareKindForUpdate(t Target, next, old runtime.Object) error {
 	if t.Kind.StorageName() == crdStorage {
 		return prepareDefinitionUpdate(next)
 	}
-	switch o := next.(type) {
-	case *corev1.Service:
-		return s.updateServiceAllocations(o, old.(*corev1.Service))
-	case *corev1.PersistentVolumeClaim:
-		syncClaimDataSource(&o.Spec)
-	case *corev1.Pod:
+	if o, ok := next.(*corev1.Pod); ok {
 		// Admission sets the priority only once, so a pod keeps it.
 		before := old.(*corev1.Pod)
 		if o.Spec.Priority == nil {
@@ -62,17 +45,6 @@ func (s *Service) prepareKindForUpdate(t Target, next, old runtime.Object) error
 		addDefaultTolerations(o)
 	}
 	return nil
-}
-
-// syncClaimDataSource sets the field of a claim's source that the client has left out, of the old
-// one and the new one.
-func syncClaimDataSource(c *corev1.PersistentVolumeClaimSpec) {
-	switch source, ref := c.DataSource, c.DataSourceRef; {
-	case source != nil && ref == nil:
-		c.DataSourceRef = &corev1.TypedObjectReference{APIGroup: source.APIGroup, Kind: source.Kind, Name: source.Name}
-	case source == nil && ref != nil && (ref.Namespace == nil || *ref.Namespace == ""):
-		c.DataSource = &corev1.TypedLocalObjectReference{APIGroup: ref.APIGroup, Kind: ref.Kind, Name: ref.Name}
-	}
 }
 
 // qosClass is the pod's quality of service, computed from cpu and memory.
@@ -94,24 +66,21 @@ func qosClass(p *corev1.PodSpec) corev1.PodQOSClass {
 	return corev1.PodQOSBurstable
 }
 
-// generateJobSelector sets the generated selector of a job and the matching labels.
-func generateJobSelector(j *batchv1.Job) {
-	if j.Spec.ManualSelector != nil && *j.Spec.ManualSelector {
-		return
-	}
-	if j.Spec.Template.Labels == nil {
-		j.Spec.Template.Labels = map[string]string{}
-	}
-	for name, value := range map[string]string{
-		"job-name": j.Name, "controller-uid": string(j.UID),
-		batchv1.JobNameLabel: j.Name, batchv1.ControllerUidLabel: string(j.UID),
-	} {
-		j.Spec.Template.Labels[name] = value
-	}
-	if len(j.Labels) == 0 { // by default those of its pods
-		j.Labels = maps.Clone(j.Spec.Template.Labels)
-	}
-	if j.Spec.Selector == nil {
-		j.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{batchv1.ControllerUidLabel: string(j.UID)}}
+// notReadySeconds is how long pods stay on a node that is not ready.
+const notReadySeconds = 300
+
+// addDefaultTolerations lets a pod stay for notReadySeconds on a node that is not ready
+// or unreachable, unless the pod has its own toleration.
+func addDefaultTolerations(p *corev1.Pod) {
+	for _, taint := range []string{corev1.TaintNodeNotReady, corev1.TaintNodeUnreachable} {
+		tolerated := slices.ContainsFunc(p.Spec.Tolerations, func(t corev1.Toleration) bool {
+			return (t.Key == taint || t.Key == "") && (t.Effect == corev1.TaintEffectNoExecute || t.Effect == "")
+		})
+		if !tolerated {
+			seconds := int64(notReadySeconds)
+			p.Spec.Tolerations = append(p.Spec.Tolerations, corev1.Toleration{
+				Key: taint, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: &seconds,
+			})
+		}
 	}
 }

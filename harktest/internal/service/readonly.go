@@ -36,8 +36,6 @@ func restoreReadOnlyFields(t Target, next, old runtime.Object) {
 		restoreAllFieldsExcept(next, old, "status")
 		restoreStatusMetadata(t.Kind, next, old)
 		defaultStatus(next, old)
-	case t.Subresource == ephemeralPart, t.Subresource == resizePart:
-		restoreOutsideSubresource(t.Subresource, next.(*corev1.Pod), old.(*corev1.Pod))
 	case t.Subresource == "approval":
 		restoreAllFieldsExcept(next, old, "status")
 	case t.Subresource == "" && t.Kind.Status, t.Subresource == "finalize":
@@ -55,10 +53,6 @@ func defaultStatus(next, old runtime.Object) {
 		setDefault(&o.Status.QOSClass, old.(*corev1.Pod).Status.QOSClass)
 	case *corev1.Namespace:
 		setDefault(&o.Status.Phase, corev1.NamespaceActive)
-	case *corev1.PersistentVolume:
-		setDefault(&o.Status.Phase, corev1.VolumePending)
-	case *corev1.PersistentVolumeClaim:
-		setDefault(&o.Status.Phase, corev1.ClaimPending)
 	}
 }
 

@@ -39,11 +39,8 @@ type Service struct {
 	options Options
 	decoder *object.Decoder
 
-	mu       sync.Mutex // guards the fields below, up to publishing
+	mu       sync.Mutex // guards managers
 	managers map[managerKey]func() (*fieldManager, error)
-	address  uint16          // offset of the last assigned cluster IP
-	nodePort int32           // last assigned node port
-	reserved map[string]bool // cluster IPs of services that are being created
 
 	// publishing guards defined. Changes of definitions hold it for writing, and
 	// creations of custom resources for reading.
@@ -53,7 +50,7 @@ type Service struct {
 
 // New returns a service over a store.
 func New(kinds *kind.Registry, store *mvcc.Store[*object.Version], o Options) *Service {
-	return &Service{kinds: kinds, store: store, options: o, decoder: object.NewDecoder(kinds), managers: map[managerKey]func() (*fieldManager, error){}, defined: map[string]*servedDefinition{}, reserved: map[string]bool{}}
+	return &Service{kinds: kinds, store: store, options: o, decoder: object.NewDecoder(kinds), managers: map[managerKey]func() (*fieldManager, error){}, defined: map[string]*servedDefinition{}}
 }
 
 // Kinds returns the kinds that the service serves.

@@ -202,7 +202,7 @@ func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Versi
 		applyDefaults(t.Kind, next) // some depend on restored fields
 	}
 	if t.Subresource == "" {
-		if err := s.prepareKindForUpdate(t, next, old.Object()); err != nil {
+		if err := prepareKindForUpdate(t, next, old.Object()); err != nil {
 			return err
 		}
 	}
@@ -216,7 +216,7 @@ func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Versi
 // generation.
 func (t Target) affectsGeneration() bool {
 	switch t.Subresource {
-	case "", "scale", ephemeralPart, resizePart:
+	case "", "scale":
 		return t.Kind.Generation
 	}
 	return false
