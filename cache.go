@@ -13,8 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -27,6 +28,8 @@ var (
 	ErrNotWatched = errors.New("the controller does not watch this type")
 	// ErrNotSynced: the first list of the type is not complete. It does not occur in Reconcile.
 	ErrNotSynced = factory.ErrNotSynced
+	// ErrStopped: Run has returned, so the cache would be out of date.
+	ErrStopped = informer.ErrStopped
 	// ErrOutsideSelection: the namespaces or selectors leave the object out, if it exists.
 	ErrOutsideSelection = factory.ErrOutsideSelection
 )
@@ -36,6 +39,8 @@ var (
 type Cache struct {
 	kinds     []*cachedKind // the controller's own kind is the first
 	connected chan struct{} // closed when the kinds have their informers
+	stopped   chan struct{} // closed when the controller has stopped to use them
+	undo      []func()
 	readOnly  bool
 	only      schema.GroupVersionKind // set by OfKind
 	log       *slog.Logger
@@ -57,7 +62,7 @@ type cachedKind struct {
 
 	// Set before Cache.connected is closed.
 	kind      kube.Kind
-	informers []*factory.Shared // their selections may overlap
+	informers []*factory.Informer // their selections may overlap
 }
 
 func newCache[T any](controller string, o *Options[T]) *Cache {
@@ -66,7 +71,7 @@ func newCache[T any](controller string, o *Options[T]) *Cache {
 	if o.Filter != nil {
 		own.filter = combineFilters(o.Filter)
 	}
-	c := &Cache{connected: make(chan struct{}), readOnly: o.ReadOnly}
+	c := &Cache{connected: make(chan struct{}), stopped: make(chan struct{}), readOnly: o.ReadOnly}
 	for _, w := range append([]Watch{own}, o.Watches...) {
 		if w.goType == nil {
 			panic("hark: make a Watch with Owns or Watches")
@@ -91,7 +96,7 @@ func newCache[T any](controller string, o *Options[T]) *Cache {
 		if slices.ContainsFunc(o.Indexes[:n], func(other Index) bool { return other.name == i.name && other.goType == i.goType }) {
 			panic(fmt.Sprintf("hark: %s has two indexes named %q", i.goType, i.name))
 		}
-		i.id = fmt.Sprintf("%q %s %q", controller, i.goType, i.name)
+		i.id = fmt.Sprintf("%s of %s (%p)", i.name, i.goType, c)
 		for _, k := range c.kinds {
 			if k.goType == i.goType {
 				k.indexes = append(k.indexes, i)
@@ -143,8 +148,11 @@ func (c *Cache) findKind(t reflect.Type) (found *cachedKind, err error) {
 
 // findSyncedKind is like findKind, for a kind that can be read.
 func (c *Cache) findSyncedKind(t reflect.Type) (*cachedKind, error) {
+	if isClosed(c.stopped) {
+		return nil, fmt.Errorf("hark: %s: %w", t, ErrStopped)
+	}
 	k, err := c.findKind(t)
-	if err == nil && (!isClosed(c.connected) || slices.ContainsFunc(k.informers, func(i *factory.Shared) bool { return !isClosed(i.Synced()) })) {
+	if err == nil && (!isClosed(c.connected) || slices.ContainsFunc(k.informers, func(i *factory.Informer) bool { return !isClosed(i.Synced()) })) {
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
 	}
 	return k, err

@@ -11,8 +11,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/redact"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -122,8 +123,9 @@ type Options[T any] struct {
 	// Controllers that share one must be passed to the same Run.
 	Replicas *replicas.Elector
 	// Factory shares the controller's informers with its other users. It must have the same client. Run
-	// also runs it. Nil means one factory for the controllers of a Run, with the Logger of the first.
-	Factory *factory.Factory
+	// starts only the informers that the controller needs, and they run while they have a user. Nil means
+	// one factory for the controllers of a Run, with the Logger of the first.
+	Factory *informer.Factory
 	// Observers, such as a dashboard, metrics or traces. Controllers may share them.
 	Observers []observe.Observer
 	// Logger for changes of state and failures; nil means slog.Default().
@@ -151,7 +153,10 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	c := &Controller[T]{reconcile: o.Reconcile, cleanup: o.Cleanup}
 	r := &c.runner
 	r.name, r.client, r.elector = cmp.Or(o.Name, reflect.TypeFor[T]().Name()), client, o.Replicas
-	r.factory, r.logger = o.Factory, cmp.Or(o.Logger, slog.Default())
+	r.logger = cmp.Or(o.Logger, slog.Default())
+	if o.Factory != nil {
+		r.factory = factory.Of(o.Factory)
+	}
 	r.log = r.logger.With("controller", r.name)
 	r.cache = newCache(r.name, &o)
 	r.cache.log, r.finalizer = r.log, o.Finalizer

@@ -51,10 +51,14 @@ func configMap(name string, data ...string) *corev1.ConfigMap {
 
 // start runs a controller in the background. stop ends it and returns the result of Run.
 func start[T any](t *testing.T, c *hark.Controller[T]) (stop func() error) {
-	t.Helper()
+	return startFunc(t, c.Run)
+}
+
+// startFunc is like start for any Run method.
+func startFunc(t *testing.T, run func(context.Context) error) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- c.Run(ctx) }()
+	go func() { done <- run(ctx) }()
 	stop = sync.OnceValue(func() error {
 		cancel()
 		return <-done

@@ -19,9 +19,10 @@ var layers = [][]string{
 	{"internal/wire", "internal/mvcc", "internal/story"},
 	{"watch"},
 	{"internal/delta", "internal/store", "internal/reflector"},
-	{"informer"},
+	{"internal/untyped"},
 	{"kube"},
-	{"informer/factory", "informer/compact", "replicas"},
+	{"internal/factory", "informer/compact", "replicas"},
+	{"informer"},
 	{"observe"},
 	{"internal/controller"},
 	{"."},
@@ -33,7 +34,7 @@ var layers = [][]string{
 
 // plain are the packages that know neither Kubernetes' libraries, nor the network, files or logs.
 var plain = []string{
-	"internal/key", "internal/wire", "watch", "internal/delta", "internal/store", "internal/reflector", "informer", "workqueue", "internal/lease",
+	"internal/key", "internal/wire", "watch", "internal/delta", "internal/store", "internal/reflector", "internal/untyped", "workqueue", "internal/lease",
 }
 
 // layerOf returns the line and the entry of a package in layers, or -1.

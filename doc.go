@@ -18,9 +18,8 @@
 //
 // These packages can be used without a Controller:
 //
-//	informer/factory  shared informers of Go types, with handlers, reads and indexes
+//	informer          shared informers of Go types, with handlers, reads and indexes
 //	informer/compact  client-go's informer with compact objects, for the module controllerruntime
-//	informer          one untyped informer: a local copy of objects, and handlers
 //	workqueue         the keys that need work, with delays, backoff and workers
 //	watch             keys, objects, events, errors, and the Source of a list and watch
 //	kube              connects to a server, lists, watches and decodes

@@ -18,7 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	k8sruntime "k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -108,9 +108,9 @@ func TestEventNeedsNoDecodeAndFewAllocations(t *testing.T) {
 	}
 	const events = 5000
 	gate, body := updates(t, events)
-	i := informer.New(bytesSource{io.MultiReader(body...)}, informer.Options{})
+	i := untyped.New(bytesSource{io.MultiReader(body...)}, untyped.Options{})
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
-	if _, err := i.Handle(func(e informer.Event) { queue.Add(e.Key) }, informer.HandlerOptions{}); err != nil {
+	if _, err := i.Handle(func(e untyped.Event) { queue.Add(e.Key) }, untyped.HandlerOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	runs := make(chan watch.Key, 1024)
@@ -224,9 +224,9 @@ func mallocs() uint64 {
 // without HTTP.
 func BenchmarkEvent(b *testing.B) {
 	g, body := updates(b, b.N)
-	i := informer.New(bytesSource{io.MultiReader(body...)}, informer.Options{})
+	i := untyped.New(bytesSource{io.MultiReader(body...)}, untyped.Options{})
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
-	if _, err := i.Handle(func(e informer.Event) { queue.Add(e.Key) }, informer.HandlerOptions{}); err != nil {
+	if _, err := i.Handle(func(e untyped.Event) { queue.Add(e.Key) }, untyped.HandlerOptions{}); err != nil {
 		b.Fatal(err)
 	}
 	go work(queue, make(chan watch.Key))

@@ -10,9 +10,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -20,7 +20,7 @@ import (
 // List returns the watched objects that match all options, in no particular order. The caller may
 // modify them unless Options.ReadOnly is set.
 //
-// The error wraps ErrNotWatched, ErrNotSynced, or ErrOutsideSelection for a namespace that is not
+// The error wraps ErrNotWatched, ErrNotSynced, ErrStopped, or ErrOutsideSelection for a namespace that is not
 // watched. It may name an unknown index. If an object that may match cannot be decoded or indexed,
 // List returns the others and an error.
 func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
@@ -35,8 +35,12 @@ func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
 	if q.err != nil {
 		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, q.err)
 	}
+	found := q.run()
+	if isClosed(c.stopped) { // the end of Run may have removed an index meanwhile
+		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, ErrStopped)
+	}
 	var objects []*T
-	for _, raw := range q.run() {
+	for _, raw := range found {
 		object, err := decode[T](c, kind, raw)
 		if q.err = cmp.Or(q.err, err); err == nil {
 			objects = append(objects, object)
@@ -69,7 +73,7 @@ func InNamespace(namespace string) ListOption {
 		if namespace == "" || !q.kind.kind.Namespaced {
 			return
 		}
-		if !slices.ContainsFunc(q.kind.informers, func(i *factory.Shared) bool { return i.Source.CoversNamespace(namespace) }) {
+		if !slices.ContainsFunc(q.kind.informers, func(i *factory.Informer) bool { return i.Source.CoversNamespace(namespace) }) {
 			q.err = fmt.Errorf("namespace %q: %w", namespace, ErrOutsideSelection)
 		}
 		q.namespace = namespace
@@ -141,7 +145,7 @@ func (q *listQuery) run() (found []*watch.Object) {
 }
 
 // candidates returns the objects that the best index finds. They have the value of the first field.
-func (q *listQuery) candidates(store *informer.Store) iter.Seq[*watch.Object] {
+func (q *listQuery) candidates(store *untyped.Store) iter.Seq[*watch.Object] {
 	switch {
 	case len(q.fields) > 0:
 		return store.Indexed(q.fields[0].index.id, q.fields[0].value)
@@ -182,7 +186,7 @@ type Index struct {
 // modify the object. If it panics, a List that uses the index returns an error.
 func IndexField[T any](name string, values func(object *T) []string) Index {
 	return Index{name: name, goType: reflect.TypeFor[T](), values: func(kind *kube.Kind, raw *watch.Object) (result []string, err error) {
-		err = controller.Protect(kind, informer.Event{Key: raw.Key(), New: raw}, func(*controller.Secrets) error {
+		err = controller.Protect(kind, untyped.Event{Key: raw.Key(), New: raw}, func(*controller.Secrets) error {
 			object, err := kube.View[T](*kind, raw)
 			if err == nil {
 				result = values(object)
@@ -196,19 +200,24 @@ func IndexField[T any](name string, values func(object *T) []string) Index {
 	}}
 }
 
-// addIndexes adds the indexes of a kind to one of its informers.
-func (k *cachedKind) addIndexes(to *factory.Shared) error {
+// addIndexes adds the indexes of a kind to one of its informers, until disconnect.
+func (c *Cache) addIndexes(k *cachedKind, to *factory.Informer) error {
+	indexes := map[string]untyped.IndexFunc{}
 	if k.owned {
-		_ = to.AddIndex(ownerIndex, indexByOwner) // another controller may have added it
+		indexes[ownerIndex] = indexByOwner
 	}
 	for _, i := range k.indexes {
-		err := to.AddIndex(i.id, func(dst []string, raw *watch.Object) ([]string, error) {
+		indexes[i.id] = func(dst []string, raw *watch.Object) ([]string, error) {
 			values, err := i.values(&k.kind, raw)
 			return append(dst, values...), err
-		})
+		}
+	}
+	for name, values := range indexes {
+		remove, err := to.UseIndex(name, values)
 		if err != nil {
 			return err
 		}
+		c.undo = append(c.undo, remove)
 	}
 	return nil
 }

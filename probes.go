@@ -8,10 +8,13 @@ import (
 
 // Probes returns a handler for the probes of a Pod. /healthz always answers 200. /readyz
 // answers 503 until the controllers have the first list of each kind, and says what is
-// missing and why.
+// missing and why. It also answers 503 after a controller has stopped.
 func Probes(controllers ...Runnable) http.Handler {
 	return probes.Handler(func() string {
 		for _, c := range controllers {
+			if isClosed(c.untyped().cache.stopped) {
+				return c.Name() + ": the controller has stopped"
+			}
 			if status := c.Status(); !status.Synced {
 				return c.Name() + ": " + status.Waiting
 			}

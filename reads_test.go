@@ -25,7 +25,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -39,10 +39,10 @@ var (
 type reader[T any] struct {
 	cache  *hark.Cache
 	source *kube.Source
-	plain  *informer.Informer
+	plain  *untyped.Informer
 }
 
-func startReader[T any](t *testing.T, config *rest.Config, o informer.Options) reader[T] {
+func startReader[T any](t *testing.T, config *rest.Config, o untyped.Options) reader[T] {
 	client, err := kube.New(config, kube.Options{})
 	must(t, err)
 	t.Cleanup(client.CloseIdle)
@@ -52,7 +52,7 @@ func startReader[T any](t *testing.T, config *rest.Config, o informer.Options) r
 	kind, err := client.KindFor(t.Context(), configMapGVK)
 	must(t, err)
 	source := client.Source(kind, kube.SourceOptions{}.For(reflect.TypeFor[T]()))
-	plain := informer.New(source, o)
+	plain := untyped.New(source, o)
 	go func() { _ = plain.Run(t.Context()) }()
 	return reader[T]{c.Cache(), source, plain}
 }
@@ -85,7 +85,7 @@ func TestGet_allowsExtractAndApply(t *testing.T) {
 		api, me := kubernetes.NewForConfigOrDie(server.Config()).CoreV1().ConfigMaps("default"), metav1.ApplyOptions{FieldManager: "me"}
 		want, err := api.Apply(t.Context(), applycorev1.ConfigMap("a", "default").WithData(map[string]string{"x": "1"}), me)
 		must(t, err)
-		r := startReader[corev1.ConfigMap](t, server.Config(), informer.Options{})
+		r := startReader[corev1.ConfigMap](t, server.Config(), untyped.Options{})
 		for n := range 20 {
 			got, _ := r.read(t)
 			wantEqual(t, got.ObjectMeta, want.ObjectMeta)
@@ -130,7 +130,7 @@ func TestGet_hasFieldsThatClientGoDoesNotKnow(t *testing.T) {
 		})
 		want, err := dynamic.NewForConfigOrDie(config).Resource(configMapGVR).Namespace("default").Get(t.Context(), "a", metav1.GetOptions{})
 		must(t, err)
-		r, typed := startReader[unstructured.Unstructured](t, config, informer.Options{}), configMap("a")
+		r, typed := startReader[unstructured.Unstructured](t, config, untyped.Options{}), configMap("a")
 		tree, _ := r.read(t)
 		typed.SetGroupVersionKind(configMapGVK)
 		typed.ResourceVersion = "1000000"
@@ -138,8 +138,8 @@ func TestGet_hasFieldsThatClientGoDoesNotKnow(t *testing.T) {
 			t.Errorf("Observe of a type with fewer fields: %v", err)
 		}
 		wantEqual(t, tree, want)
-		small, _ := startReader[withMetadata](t, config, informer.Options{}).read(t)
-		large, _ := startReader[withAPIType](t, config, informer.Options{}).read(t)
+		small, _ := startReader[withMetadata](t, config, untyped.Options{}).read(t)
+		large, _ := startReader[withAPIType](t, config, untyped.Options{}).read(t)
 		wantEqual(t, small.Name+small.Soon["x"]+large.Name+large.Soon["x"], "a1a1")
 	})
 }
@@ -167,7 +167,7 @@ func TestGet_asksForMetadataOnlyIfTheServerCan(t *testing.T) {
 						return next.RoundTrip(r)
 					})
 				})
-				var o informer.Options
+				var o untyped.Options
 				o.Reflector.NoStreaming = noStreaming
 				r := startReader[metav1.PartialObjectMetadata](t, config, o)
 				for range 2 {

@@ -1,7 +1,6 @@
 package hark
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,8 +11,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
-	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -52,7 +51,7 @@ var ErrUnfinished = controller.ErrUnfinished
 //
 // When ctx ends, current reconciles may finish, and the deletions that wait are reconciled: the next
 // process would not see them. Options.DrainTimeout limits both. Run returns nil after a clean end.
-// Errors:
+// If one controller cannot start or go on, Run stops the others too. Errors:
 //
 //   - A Go type is not in the client's scheme.
 //   - A selector, a namespace or the name of a finalizer is invalid.
@@ -73,44 +72,56 @@ func Run(ctx context.Context, controllers ...Runnable) error {
 			return fmt.Errorf("hark: two controllers use the finalizer %q: give each its own", c.untyped().finalizer)
 		}
 	}
-	// Informers run until the last reconcile has ended.
-	watching, stop := context.WithCancel(context.WithoutCancel(ctx))
-	var informing, working sync.WaitGroup
-	defer informing.Wait()
-	defer stop()
-	for _, f := range assignFactories(ctx, controllers) {
-		informing.Go(func() { _ = f.Run(watching) }) // the user may run it already
-	}
-	electors := map[*replicas.Elector]bool{nil: true}
-	errs := make([]error, 2*len(controllers))
+	assignFactories(ctx, controllers)
+
+	ctx, stopAll := context.WithCancel(ctx)
+	defer stopAll()
+	electors := electorsOf(controllers)
+	errs := make([]error, len(controllers)+len(electors))
+	var running sync.WaitGroup
 	for i, c := range controllers {
-		if r := c.untyped().elector; !electors[r] {
-			electors[r] = true
-			working.Go(func() { errs[len(controllers)+i] = r.Run(ctx) })
-		}
-		working.Go(func() {
+		running.Go(func() {
+			defer stopAll()
 			if err := c.untyped().run(ctx); err != nil {
 				errs[i] = prefixControllerName(c, err)
 			}
 		})
 	}
-	working.Wait()
+	for i, elector := range electors {
+		running.Go(func() {
+			defer stopAll()
+			errs[len(controllers)+i] = elector.Run(ctx)
+		})
+	}
+	running.Wait()
 	return errors.Join(errs...)
 }
 
-// assignFactories gives the controllers without a factory one for each client. It returns all factories.
-func assignFactories(ctx context.Context, controllers []Runnable) (all []*factory.Factory) {
+// electorsOf returns each Elector of the controllers once.
+func electorsOf(controllers []Runnable) []*replicas.Elector {
+	var electors []*replicas.Elector
+	for _, c := range controllers {
+		if elector := c.untyped().elector; elector != nil && !slices.Contains(electors, elector) {
+			electors = append(electors, elector)
+		}
+	}
+	return electors
+}
+
+// assignFactories gives the controllers without a factory one for each client.
+func assignFactories(ctx context.Context, controllers []Runnable) {
 	byClient := map[*kube.Client]*factory.Factory{}
 	for _, c := range controllers {
 		r := c.untyped()
-		if r.factory == nil && byClient[r.client] == nil {
-			byClient[r.client] = factory.New(r.client, factory.Options{Logger: slog.New(stoppableLogHandler{r.logger.Handler(), ctx.Done()})})
+		if r.factory != nil {
+			continue
 		}
-		if r.factory = cmp.Or(r.factory, byClient[r.client]); !slices.Contains(all, r.factory) {
-			all = append(all, r.factory)
+		if byClient[r.client] == nil {
+			log := slog.New(stoppableLogHandler{r.logger.Handler(), ctx.Done()})
+			byClient[r.client] = factory.New(r.client, log)
 		}
+		r.factory = byClient[r.client]
 	}
-	return all
 }
 
 // stoppableLogHandler logs until a channel is closed. Watches often fail while a program ends with its server.
@@ -137,6 +148,9 @@ func (r *untypedController) sharesFinalizer(with Runnable) bool {
 func (r *untypedController) checkOptions() error {
 	if r.started.Swap(true) {
 		return errors.New("the controller has run already; create a new one")
+	}
+	if r.factory != nil && r.factory.Client() != r.client {
+		return errors.New("Options.Factory has another client than the controller")
 	}
 	if err := controller.ValidateFinalizer(r.finalizer); r.finalizer != "" && err != nil {
 		return err
@@ -167,6 +181,7 @@ func (r *untypedController) reportMissingKind(k *cachedKind, reason error) {
 }
 
 func (r *untypedController) run(ctx context.Context) error {
+	defer r.cache.disconnect()
 	err := r.core.Run(ctx, func(running context.Context) error {
 		var finding sync.WaitGroup
 		for _, k := range r.cache.kinds {

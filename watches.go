@@ -10,9 +10,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -45,7 +45,7 @@ type Watch struct {
 type mapFunc func(*Cache, kube.Kind, *watch.Object) ([]Key, error)
 
 // filterFunc reports whether an event leads to reconciles.
-type filterFunc func(*kube.Kind, informer.Event) bool
+type filterFunc func(*kube.Kind, untyped.Event) bool
 
 // combineFilters returns a filter that passes an update if all functions do, or nil if there are
 // none. Objects that cannot be decoded pass.
@@ -53,7 +53,7 @@ func combineFilters[T any](filters ...func(old, new *T) bool) filterFunc {
 	if len(filters) == 0 {
 		return nil
 	}
-	return func(kind *kube.Kind, e informer.Event) bool {
+	return func(kind *kube.Kind, e untyped.Event) bool {
 		if e.Type != watch.EventModified || e.Cause == watch.CauseResync || e.New.Deleting() && !e.Old.Deleting() {
 			return true
 		}
@@ -81,16 +81,13 @@ func (w *Watch) sourceOptions() (all []kube.SourceOptions) {
 // connectInformers gives the kinds their informers, and returns the sources of the controller.
 func (c *Cache) connectInformers(f *factory.Factory) (sources []*controller.Source, err error) {
 	for _, k := range c.kinds {
-		own := make([][]*factory.Shared, len(k.watches))
+		own := make([][]*factory.Informer, len(k.watches))
 		for i, w := range k.watches {
 			for _, o := range w.sourceOptions() {
-				shared, err := f.Untyped(k.kind, o)
-				if err != nil {
-					return nil, err
-				}
+				shared := c.acquire(f, k.kind, o)
 				if own[i] = append(own[i], shared); !slices.Contains(k.informers, shared) {
 					k.informers = append(k.informers, shared)
-					if err := k.addIndexes(shared); err != nil {
+					if err := c.addIndexes(k, shared); err != nil {
 						return nil, err
 					}
 				}
@@ -111,13 +108,29 @@ func (c *Cache) connectInformers(f *factory.Factory) (sources []*controller.Sour
 	return sources, nil
 }
 
+// acquire returns a running informer, which the controller uses until disconnect.
+func (c *Cache) acquire(f *factory.Factory, kind kube.Kind, o kube.SourceOptions) *factory.Informer {
+	i := f.Acquire(kind, o)
+	c.undo = append(c.undo, i.Release)
+	i.Start()
+	return i
+}
+
+// disconnect makes reads fail, and undoes all that connectInformers has done to the factory.
+func (c *Cache) disconnect() {
+	close(c.stopped)
+	for _, undo := range slices.Backward(c.undo) {
+		undo()
+	}
+}
+
 // toControllerMapFunc returns a mapping for the controller, or nil. It ignores objects outside of only, unless that is nil.
-func (c *Cache) toControllerMapFunc(k *cachedKind, keys mapFunc, only []*factory.Shared) controller.MapFunc {
+func (c *Cache) toControllerMapFunc(k *cachedKind, keys mapFunc, only []*factory.Informer) controller.MapFunc {
 	if keys == nil {
 		return nil
 	}
 	return func(raw *watch.Object, read *controller.Secrets) (mapped []controller.Key, err error) {
-		selects := func(i *factory.Shared) bool { selected, _ := i.Source.Selects(raw); return selected }
+		selects := func(i *factory.Informer) bool { selected, _ := i.Source.Selects(raw); return selected }
 		if only != nil && !slices.ContainsFunc(only, selects) {
 			return nil, nil
 		}

@@ -1,29 +1,25 @@
-// Package informer keeps a local copy of the objects of one kind, and calls handlers when they
-// change. It works on any watch.Source and decodes nothing. For shared informers of Go types, begin with
-// package [github.com/gocampus/hark/informer/factory].
+// Package informer keeps local copies of Kubernetes objects, and calls handlers when they change. It
+// works for any Go type:
 //
-// All handlers of an Informer share one list and one watch. Each has its own queue and
-// goroutine, so a slow handler delays no other. The queue has a bound: see
-// HandlerOptions.MaxPending. A panic of a handler does not affect others.
+//	f := informer.NewFactory(client, informer.Options{Namespace: "default", Resync: 30 * time.Second})
+//	pods, err := informer.For[corev1.Pod](ctx, f)
+//	pods.AddHandler(informer.Handler[corev1.Pod]{OnAdd: func(pod *corev1.Pod) { … }})
+//	err = f.Run(ctx)
+//
+// All users of one kind and selection share one list, one watch and one store. A hark.Controller is such
+// a user too: see hark.Options.Factory.
 //
 // # Events
 //
-// A handler gets every change of the Store, in order. Only at the bound of its queue are several
-// changes merged into one event. The handler always gets the newest state. Added, Modified and
-// Deleted events, applied to an empty map, give the content of the Store.
+// Each handler has its own queue and goroutine, so a slow handler delays no other. A handler gets every
+// change of the store, in order. Only at the bound of its queue are several changes merged into one
+// event: see Handler.MaxPending. The handler always gets the newest state.
 //
-// An object that was deleted and created again, with another UID, gives Deleted and Added
-// events, never Modified.
+// An object that was deleted and created again, with another UID, gives a deletion and an addition,
+// never an update.
 //
 // A handler gets an older state only after a complete list: when the server was restored from a
 // backup, or when the watch missed a change.
 //
-// # Objects
-//
-// Handlers and the Store return a watch.Object, which is not decoded. Use kube.As to decode it.
-//
-// After a write, pass the server's response to Informer.Observe. Reads of the Store then see the
-// write before the watch delivers it.
-//
-// The counterpart in client-go is https://pkg.go.dev/k8s.io/client-go/tools/cache#SharedInformer.
+// The counterpart in client-go is https://pkg.go.dev/k8s.io/client-go/informers.
 package informer

@@ -3,16 +3,20 @@ package informer_test
 import (
 	"context"
 	"fmt"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
-// A handler gets the existing objects, and then each change. Package factory has typed informers.
+// An informer adds keys to a work queue. Workers read the newest object of each key from the store.
 func Example() {
 	server, err := harktest.New(harktest.Options{}) // for a real cluster, see kube.LoadConfig
 	if err != nil {
@@ -30,25 +34,35 @@ func Example() {
 		panic(err)
 	}
 
-	kind, err := kube.KindOf[corev1.ConfigMap](ctx, client)
+	f := informer.NewFactory(client, informer.Options{Namespace: "default", Resync: 30 * time.Second})
+	configMaps, err := informer.For[corev1.ConfigMap](ctx, f)
 	if err != nil {
 		panic(err)
 	}
-	configMaps := informer.New(client.Source(kind, kube.SourceOptions{}), informer.Options{})
-	events := make(chan string)
-	_, err = configMaps.Handle(func(e informer.Event) { events <- fmt.Sprint(e.Type, " ", e.Key) }, informer.HandlerOptions{})
-	if err != nil {
+	queue := workqueue.New(workqueue.Options[watch.Key]{})
+	if _, err := configMaps.AddHandler(informer.Handler[corev1.ConfigMap]{OnKey: queue.Add}); err != nil {
 		panic(err)
 	}
-	go configMaps.Run(ctx)
-	fmt.Println(<-events)
-	fmt.Println("in the store:", configMaps.Store().Len())
-	if err := server.Delete(ctx, settings); err != nil {
+	go f.Run(ctx)
+	if err := f.WaitSync(ctx); err != nil {
 		panic(err)
 	}
-	fmt.Println(<-events)
+	workers := workqueue.NewPool(queue, func(_ context.Context, key watch.Key) (workqueue.Result, error) {
+		configMap, err := configMaps.Get(key)
+		switch {
+		case apierrors.IsNotFound(err):
+			fmt.Println("deleted", key.Name)
+		case err != nil:
+			return workqueue.Result{}, err // the key is retried with backoff
+		default:
+			fmt.Println("processing", configMap.Name)
+		}
+		stop() // one key is enough for the example
+		return workqueue.Result{}, nil
+	}, workqueue.PoolOptions[watch.Key]{Workers: 2})
+	if err := workers.Run(ctx); err != nil {
+		panic(err)
+	}
 	// Output:
-	// ADDED default/settings
-	// in the store: 1
-	// DELETED default/settings
+	// processing settings
 }

@@ -3,212 +3,125 @@ package informer
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/gocampus/hark/internal/delta"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/watch"
 )
 
-// HandlerOptions of one handler. The zero value is ready to use.
-type HandlerOptions struct {
-	// Name for Status.
+// Handler has the functions that an informer calls, one call at a time. Each may be nil.
+type Handler[T any] struct {
+	OnAdd func(object *T)
+	// OnUpdate is also called for a resync. Both objects then have the same resourceVersion.
+	OnUpdate func(old, new *T)
+	// OnDelete gets the last known state, also of an object that has left the selectors. That state may be
+	// out of date: see Event.FinalStateUnknown.
+	OnDelete func(last *T)
+	// OnKey is called for each of these events, and decodes nothing. Set it to the Add of a work queue.
+	OnKey func(watch.Key)
+	// OnEvent is like OnKey, and also says what has happened.
+	OnEvent func(Event)
+
+	// Name of the handler in Informer.Status.
 	Name string
-	// MaxPending bounds the events that wait behind an earlier one of the same key. 0 means
-	// 65,536, and a negative value none. Their old versions may take 64 MiB. Below these bounds
-	// the handler gets every event. At a bound, a change is merged into the last waiting event
-	// of its key: the handler misses the state between them. It misses an object completely if
-	// its creation and its deletion are merged.
-	MaxPending int
-	// OnOverflow is called in the handler's goroutine when readers of the Store may have seen
-	// states that the handler has missed: after a merge, and when a list has replaced an object from
-	// Informer.Observe. It may be nil, and must not panic.
-	OnOverflow func()
-	// Resync is the interval at which the handler gets all objects again, as Modified events
-	// with CauseResync. It causes no requests. 0 means never.
+	// Resync replaces Options.Resync for this handler unless it is 0. A negative value means never.
 	Resync time.Duration
+	// MaxPending bounds the events that wait behind an earlier one of the same key. 0 means 65,536, and a
+	// negative value none. Their old versions may take 64 MiB. Below these bounds the handler gets every
+	// event. At a bound, a change is merged into the last waiting event of its key. The handler misses an
+	// object completely if its creation and its deletion are merged.
+	MaxPending int
+	// OnOverflow is called when readers of the store may have seen states that the handler has missed: after
+	// a merge, and when a list has replaced an object of Informer.Observe. It must not panic.
+	OnOverflow func()
 }
 
-// Registration is a registered handler. Its methods are safe for concurrent use, also from within
-// the handler.
-type Registration struct {
-	informer *Informer
-	handle   func(Event)
-	options  HandlerOptions
-	queue    *delta.Queue
-	closing  chan struct{} // closed by Close
-	done     chan struct{} // closed after Close and the last call
-	synced   chan struct{}
-
-	delivered atomic.Uint64
-	closed    atomic.Bool // set under mu
-
-	mu        sync.Mutex
-	calling   bool // a call runs
-	panics    uint64
-	lastPanic *PanicError
+// Event describes a change of one object.
+type Event struct {
+	// Type is watch.EventAdded, EventModified or EventDeleted.
+	Type watch.EventType
+	Key  watch.Key
+	// Cause says why the handler gets the event.
+	Cause watch.Cause
+	// FinalStateUnknown is set on a deletion that only a list has shown. client-go passes a tombstone then.
+	FinalStateUnknown bool
 }
 
-// PanicError is a panic of a handler.
-type PanicError struct {
-	Handler string
-	Event   Event
-	Value   any
-	Stack   []byte
-}
-
-// Error implements error.
-func (e *PanicError) Error() string {
-	return fmt.Sprintf("informer: handler %q panicked at %s %s: %v", e.Handler, e.Event.Type, e.Event.Key, e.Value)
-}
-
-const defaultMaxPending = 1 << 16
-
-var errClosed = errors.New("informer: the handler is closed")
-
-// Handle registers a handler, before or during Run. The handler gets an Added event for each
-// existing object, then every change, one at a time. Handle returns ErrStopped after Run has
-// returned. It panics if handle is nil.
-func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Registration, error) {
-	if handle == nil {
-		panic("informer: a handler is missing")
+// AddHandler adds a handler, before or during Factory.Run. It gets each existing object as added, then
+// every change. A slow handler delays no other. A panic is logged. An object that cannot be decoded is
+// logged too, and reaches only OnKey and OnEvent. AddHandler returns ErrStopped after Run.
+func (i *Informer[T]) AddHandler(h Handler[T]) (*Registration, error) {
+	f := i.factory
+	options := untyped.HandlerOptions{
+		Name:       h.Name,
+		MaxPending: h.MaxPending,
+		OnOverflow: h.OnOverflow,
+		Resync:     max(0, cmp.Or(h.Resync, f.options.Resync)),
 	}
-	r := &Registration{
-		informer: i, handle: handle, options: o,
-		closing: make(chan struct{}), done: make(chan struct{}), synced: make(chan struct{}),
-	}
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if i.state == stopped {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.isStopped() {
 		return nil, ErrStopped
 	}
-	i.handlers = append(i.handlers, r)
-	objects, synced := i.sink.writer.AllStored(), i.sink.synced
-	r.queue = delta.New(cmp.Or(o.MaxPending, defaultMaxPending))
-	now := time.Now()
-	for _, object := range objects {
-		r.queue.Push(delta.Change{Key: object.Key(), New: object, Cause: watch.CauseInitial, Received: now})
+	registration, err := i.shared.Handle(func(e untyped.Event) { i.dispatch(&h, e) }, options)
+	if err != nil {
+		return nil, err
 	}
-	if synced {
-		r.queue.Mark(r.synced)
-	}
-	if i.state == started {
-		i.startHandler(r)
-	}
-	return r, nil
+	f.handlers[registration] = true
+	return &Registration{factory: f, untyped: registration}, nil
 }
 
-// Close removes the handler and drops its waiting events. It does not wait for a running call: see
-// Done. It may be called more than once.
-func (r *Registration) Close() {
-	r.informer.removeHandler(r)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.closed.Swap(true) {
+// dispatch calls the functions of a handler for an event.
+func (i *Informer[T]) dispatch(h *Handler[T], e untyped.Event) {
+	if h.OnKey != nil {
+		h.OnKey(e.Key)
+	}
+	if h.OnEvent != nil {
+		h.OnEvent(Event{Type: e.Type, Key: e.Key, Cause: e.Cause, FinalStateUnknown: e.FinalStateUnknown})
+	}
+	var call func(*T)
+	switch {
+	case e.Type == watch.EventAdded:
+		call = h.OnAdd
+	case e.Type == watch.EventDeleted:
+		call = h.OnDelete
+	case h.OnUpdate != nil:
+		old, _ := i.decode(e.Old) // the new state replaces an old one that cannot be decoded
+		call = func(new *T) { h.OnUpdate(cmp.Or(old, new), new) }
+	}
+	if call == nil {
 		return
 	}
-	close(r.closing)
-	if !r.calling {
-		close(r.done)
+	object, err := i.decode(e.Object())
+	if err != nil {
+		i.factory.options.Logger.Error("object cannot be decoded", "watch", i.shared.Source.Name(), "error", err)
+		return
+	}
+	call(object)
+}
+
+// Registration is a handler that was added. Its methods are safe for concurrent use.
+type Registration struct {
+	factory *Factory
+	untyped *untyped.Registration
+}
+
+// Close removes the handler and drops its waiting events. It does not wait for a running call: see Done.
+// It may be called more than once, also by the handler.
+func (r *Registration) Close() {
+	r.untyped.Close()
+	f := r.factory
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.isStopped() {
+		delete(f.handlers, r.untyped)
 	}
 }
 
-// Done is closed after Close, when the last call of the handler has returned. Do not wait for it in
-// the handler.
-func (r *Registration) Done() <-chan struct{} { return r.done }
+// Done is closed after Close or the end of Factory.Run, when the last call of the handler has returned.
+// Do not wait for it in the handler.
+func (r *Registration) Done() <-chan struct{} { return r.untyped.Done() }
 
-// removeHandler removes a handler.
-func (i *Informer) removeHandler(r *Registration) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	i.handlers = slices.DeleteFunc(slices.Clone(i.handlers), func(other *Registration) bool { return other == r })
-	r.queue.Close()
-}
-
-// Synced is closed when the handler has handled all objects that existed when it was registered, or
-// when the Store was synced if that was later.
-func (r *Registration) Synced() <-chan struct{} { return r.synced }
-
-// WaitSync waits until Synced. If ctx ends first, the error says what is missing. It returns
-// ErrStopped if the informer stopped, and another error if the handler was closed.
-func (r *Registration) WaitSync(ctx context.Context) error {
-	var err error
-	select {
-	case <-r.synced:
-		return nil
-	case <-r.closing:
-		err = errClosed
-	case <-r.informer.ended:
-		err = ErrStopped
-	case <-ctx.Done():
-		err = r.notSyncedError(ctx)
-	}
-	if r.Status().Synced { // at the same time
-		return nil
-	}
-	return err
-}
-
-// Flush waits until the handler has handled all changes that are in the Store. It returns the cause
-// of ctx, ErrStopped, or another error if the handler is closed. Do not call it in the handler.
-func (r *Registration) Flush(ctx context.Context) error {
-	reached := make(chan struct{})
-	r.informer.mu.Lock() // a change is stored and queued in one step
-	r.queue.Mark(reached)
-	r.informer.mu.Unlock()
-	r.queue.Wake()
-	select {
-	case <-reached:
-		return nil
-	case <-r.closing:
-		return errClosed
-	case <-r.informer.ended:
-		return ErrStopped
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// notSyncedError returns the reason why a handler is not synced when ctx ends.
-func (r *Registration) notSyncedError(ctx context.Context) error {
-	if err := r.informer.WaitSync(ctx); err != nil {
-		return err
-	}
-	return fmt.Errorf("informer: handler %q is still handling initial events, %d wait: %w", r.options.Name, r.pendingEvents(), context.Cause(ctx))
-}
-
-// pendingEvents returns the number of waiting events.
-func (r *Registration) pendingEvents() int {
-	return r.queue.Len()
-}
-
-// HandlerStatus is the state of a handler.
-type HandlerStatus struct {
-	Name      string
-	Synced    bool
-	Pending   int    // waiting events
-	Delivered uint64 // calls of the handler
-	Panics    uint64
-	LastPanic *PanicError // or nil
-}
-
-// Status returns the current state.
-func (r *Registration) Status() HandlerStatus {
-	synced := false
-	select {
-	case <-r.synced:
-		synced = true
-	default:
-	}
-	pending := r.pendingEvents()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return HandlerStatus{
-		Name: r.options.Name, Synced: synced, Pending: pending,
-		Delivered: r.delivered.Load(), Panics: r.panics, LastPanic: r.lastPanic,
-	}
-}
+// WaitSync waits until the handler has handled all objects that existed when it was added. If ctx ends
+// first, the error says what is missing. WaitSync also fails when the handler is closed.
+func (r *Registration) WaitSync(ctx context.Context) error { return r.untyped.WaitSync(ctx) }

@@ -1,193 +1,206 @@
 package informer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"iter"
+	"reflect"
 
-	"github.com/gocampus/hark/internal/reflector"
-	"github.com/gocampus/hark/internal/store"
-	"github.com/gocampus/hark/internal/wire"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
-// ErrStopped is returned by an informer after Run has returned.
-var ErrStopped = errors.New("informer: the informer is stopped")
-
-// Options of an Informer. The zero value is ready to use.
-type Options struct {
-	// Reflector says how to list and watch.
-	Reflector watch.ReflectorOptions
-	// Indexes of the store, by name.
-	Indexes map[string]IndexFunc
-	// OnPanic is called for each panic of a handler, in its goroutine. The handler gets the
-	// next event all the same. See also HandlerStatus.
-	OnPanic func(*PanicError)
-}
-
-// Informer keeps a Store up to date and calls handlers. It is safe for concurrent use.
-type Informer struct {
-	options   Options
-	store     Store
-	reflector *reflector.Reflector
-	sink      *storeSink
-
-	// writing is shared by all that change the store. AddIndex holds it alone. It is taken before mu.
-	writing sync.RWMutex
-
-	// mu is held while a change is stored and passed to the handlers. So a new handler gets
-	// each change exactly once: with the store's objects, or as an event.
-	mu       sync.Mutex
-	handlers []*Registration // copied before a removal, so that it can be read without mu
-	state    lifeCycle
-	ended    chan struct{}   // closed when state becomes stopped
-	run      context.Context // of Run, while it runs
-	running  sync.WaitGroup  // handler goroutines
-}
-
-type lifeCycle uint8
-
-const (
-	notStarted lifeCycle = iota
-	started
-	stopped
+// These errors say that a store does not know an answer.
+var (
+	// ErrNotSynced: the first list is not complete, or Factory.Run was not called.
+	ErrNotSynced = factory.ErrNotSynced
+	// ErrStopped: the context of Factory.Run has ended, so the store would be out of date.
+	ErrStopped = untyped.ErrStopped
+	// ErrOutsideSelection: the namespace or the selectors leave the object out, if it exists.
+	ErrOutsideSelection = factory.ErrOutsideSelection
 )
 
-// New returns an informer for the objects of a source. kube.Client.Source returns one. The informer
-// does nothing before Run.
-func New(source watch.Source, o Options) *Informer {
-	i := &Informer{options: o, ended: make(chan struct{})}
-	s, writer := store.New(storeOptions(o))
-	i.store.store = s
-	i.sink = &storeSink{informer: i, writer: writer}
-	i.reflector = reflector.New(source, i.sink, o.Reflector)
-	return i
+// Informer is a shared informer for objects of the Go type T. Each read and each call of a handler gets
+// its own copy of an object, and may modify it. An Informer is safe for concurrent use.
+type Informer[T any] struct {
+	shared  *factory.Informer
+	factory *Factory
 }
 
-// Store returns the local copy of the objects.
-func (i *Informer) Store() *Store { return &i.store }
-
-// Observe adds the server's response to a create, update or patch to the Store, so
-// that reads see the write before the watch delivers it. It ignores a response that
-// is older than the last event, and returns false. Handlers get the write from the
-// watch. kube.Encode makes object from the response of a typed client.
-func (i *Informer) Observe(object *watch.Object) bool {
-	i.writing.RLock()
-	defer i.writing.RUnlock()
-	return i.sink.writer.Observe((*wire.Object)(object))
+// For returns the informer of all objects of a type, such as corev1.Pod, in Options.Namespace. It
+// waits and fails as Select does.
+func For[T any](ctx context.Context, f *Factory) (*Informer[T], error) {
+	return Select[T](ctx, f, schema.GroupVersionKind{}, kube.SourceOptions{})
 }
 
-// AddIndex adds an index to the Store, before or during Run. Changes wait until the existing objects are
-// indexed. It returns an error if the name is taken.
-func (i *Informer) AddIndex(name string, values IndexFunc) error {
-	i.writing.Lock()
-	defer i.writing.Unlock()
-	return i.sink.writer.AddIndex(name, values.indexWireObject)
-}
-
-// Run lists and watches until ctx ends, and returns its cause after the last call of a handler has
-// returned. A second Run returns ErrStopped, or panics while the first one runs.
-func (i *Informer) Run(ctx context.Context) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(ErrStopped)
-	if err := i.start(ctx); err != nil {
-		return err
+// Select returns the informer of the objects that o selects. An empty o.Namespace means
+// Options.Namespace. gvk may be empty for a type of the client's scheme.
+//
+// Select waits until the server has the kind, and logs why it waits. It fails if ctx ends first, if the
+// kind of T is unknown, or if the selection is invalid. After Factory.Run it returns ErrStopped.
+func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o kube.SourceOptions) (*Informer[T], error) {
+	o.Namespace = cmp.Or(o.Namespace, f.options.Namespace)
+	if err := o.Validate(); err != nil {
+		return nil, err
 	}
-	defer func() {
-		i.stop()
-		cancel(ErrStopped)
-		i.running.Wait()
-	}()
-	return i.reflector.Run(ctx)
+	if gvk.Empty() {
+		var err error
+		gvk, err = factory.Of(f).Client().GVKFor(new(T))
+		if err != nil {
+			return nil, err
+		}
+	}
+	kind, err := factory.Of(f).WaitKind(ctx, gvk, nil)
+	if err != nil {
+		return nil, err
+	}
+	shared, err := f.acquire(kind, o.For(reflect.TypeFor[T]()))
+	if err != nil {
+		return nil, err
+	}
+	return &Informer[T]{shared: shared, factory: f}, nil
 }
 
-func (i *Informer) start(ctx context.Context) error {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	switch i.state {
-	case started:
-		panic("informer: Run called twice")
-	case stopped:
-		return ErrStopped
+// Status returns the state of the watch, the store and the handlers of all users.
+func (i *Informer[T]) Status() watch.InformerStatus { return i.shared.Status() }
+
+func (i *Informer[T]) decode(raw *watch.Object) (*T, error) {
+	object := new(T)
+	if err := i.shared.Source.Kind().Decode(raw, object); err != nil {
+		return nil, err
 	}
-	i.state, i.run = started, ctx
-	for _, r := range i.handlers {
-		i.startHandler(r)
+	return object, nil
+}
+
+// checkReadable returns an error unless the store follows the server for this factory.
+func (i *Informer[T]) checkReadable() error {
+	if i.factory.isStopped() {
+		return fmt.Errorf("%s: %w", i.shared.Source.Name(), ErrStopped)
+	}
+	return i.shared.CheckReadable()
+}
+
+// Get returns one object from the store.
+//
+// If the store has no such object, apierrors.IsNotFound reports true for the error, as for client-go's
+// listers. Under a selector the object may exist all the same, so that error also wraps
+// ErrOutsideSelection. For a namespace or name that is not watched, the error wraps only
+// ErrOutsideSelection. Other errors wrap ErrNotSynced or ErrStopped, or say that the object cannot be decoded.
+func (i *Informer[T]) Get(k watch.Key) (*T, error) {
+	if err := i.checkReadable(); err != nil {
+		return nil, err
+	}
+	source := i.shared.Source
+	if !source.Kind().Namespaced {
+		k.Namespace = ""
+	}
+	raw, err := i.shared.Get(k)
+	if errors.Is(err, ErrOutsideSelection) && source.Covers(k) {
+		return nil, fmt.Errorf("%w, or %w", apierrors.NewNotFound(source.Kind().GVR.GroupResource(), k.Name), ErrOutsideSelection)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return i.decode(raw)
+}
+
+// List returns the objects of a namespace that match a selector, in no particular order. "" and nil
+// select all. The error wraps ErrNotSynced, ErrStopped, or ErrOutsideSelection for a namespace that is not
+// watched. If an object cannot be decoded, List returns the others and an error.
+func (i *Informer[T]) List(namespace string, selector labels.Selector) ([]*T, error) {
+	source, store := i.shared.Source, i.shared.Store()
+	switch {
+	case namespace == "" || !source.Kind().Namespaced:
+		return i.decodeMatching(store.All(), selector)
+	case !source.CoversNamespace(namespace):
+		return nil, fmt.Errorf("list %s in namespace %q: %w", source.Kind(), namespace, ErrOutsideSelection)
+	}
+	return i.decodeMatching(store.Indexed(factory.NamespaceIndex, namespace), selector)
+}
+
+func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selector labels.Selector) ([]*T, error) {
+	if err := i.checkReadable(); err != nil {
+		return nil, err
+	}
+	var objects []*T
+	var failure error
+	for raw := range candidates {
+		if selector != nil && !selector.Matches(kube.LabelsOf(raw)) {
+			continue
+		}
+		object, err := i.decode(raw)
+		if err != nil {
+			failure = cmp.Or(failure, err)
+			continue
+		}
+		objects = append(objects, object)
+	}
+	if err := i.checkReadable(); err != nil { // the end of Run may have removed the index meanwhile
+		return nil, err
+	}
+	return objects, failure
+}
+
+// Observe adds the server's response to a create, update or patch to the store. Reads then see the write
+// before the watch delivers it. Observe ignores a response that is older than the last event, or outside
+// of the selection. It fails for an object without a name or a resourceVersion.
+func (i *Informer[T]) Observe(response *T) error {
+	encoded, err := kube.Encode(response)
+	if err != nil {
+		return fmt.Errorf("informer: observe: %w", err)
+	}
+	if encoded.ResourceVersion() == "" {
+		return fmt.Errorf("informer: observe %s: it has no resourceVersion; pass the server's response", encoded.Key())
+	}
+	if selected, certain := i.shared.Source.Selects(encoded); selected && certain {
+		i.shared.Observe(encoded)
 	}
 	return nil
 }
 
-func (i *Informer) stop() {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	i.state, i.run = stopped, nil
-	close(i.ended)
+// Index finds objects by a value.
+type Index[T any] struct {
+	informer *Informer[T]
+	name     string
 }
 
-// startHandler starts the goroutines of a handler. The caller holds mu.
-func (i *Informer) startHandler(r *Registration) {
-	ctx := i.run
-	i.running.Go(func() { r.run(ctx) })
-	if r.options.Resync > 0 {
-		i.running.Go(func() { r.resyncLoop(ctx) })
+// AddIndex adds an index, before or during Factory.Run. values returns the values under which an object is
+// found. They must depend on the object alone. AddIndex fails if the shared informer has an index of
+// that name. After Run it returns ErrStopped.
+func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T], error) {
+	err := i.shared.AddIndex(name, func(dst []string, raw *watch.Object) ([]string, error) {
+		object, err := i.decode(raw)
+		if err != nil {
+			return nil, err
+		}
+		return append(dst, values(object)...), nil
+	})
+	if err != nil {
+		return nil, err
 	}
-}
-
-// Synced is closed when the Store has all objects. For handlers see Registration.Synced.
-func (i *Informer) Synced() <-chan struct{} { return i.reflector.Synced() }
-
-// WaitSync waits until Synced. If ctx ends first, the error has the reason, such as a missing
-// permission. It returns ErrStopped if the informer stops first.
-func (i *Informer) WaitSync(ctx context.Context) error {
-	return waitError(i.reflector.WaitSync(ctx))
-}
-
-// Refresh waits until the Store is at least as new as the server was at the call. It takes a
-// consistent list, which it retries. Concurrent calls share lists. The error wraps the cause of
-// ctx, or is ErrStopped.
-func (i *Informer) Refresh(ctx context.Context) error { return waitError(i.reflector.Refresh(ctx)) }
-
-func waitError(err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, reflector.ErrStopped):
-		return ErrStopped
+	if !i.factory.rememberIndex(addedIndex{i.shared, name}) {
+		i.shared.RemoveIndex(name)
+		return nil, ErrStopped
 	}
-	return fmt.Errorf("informer: %w", err)
+	return &Index[T]{informer: i, name: name}, nil
 }
 
-// Status is the state of an informer.
-type Status struct {
-	Reflector watch.Status
-	Handlers  []HandlerStatus
-
-	// Objects is the number of objects in the Store.
-	Objects int
-	// Bytes is the size of the objects as the server sent them. The Store usually takes less memory.
-	Bytes int
-	// Observed is the number of objects from Informer.Observe that the watch has not
-	// delivered yet.
-	Observed int
-	// IndexFailures counts the calls of index functions that failed or panicked.
-	IndexFailures uint64
-	// LastIndexError is the newest failure, or nil.
-	LastIndexError error
-}
-
-// Status returns the current state.
-func (i *Informer) Status() Status {
-	i.mu.Lock()
-	handlers := append([]*Registration(nil), i.handlers...)
-	i.mu.Unlock()
-	stored := i.store.store.Stats()
-	s := Status{
-		Reflector: i.reflector.Status(), Objects: stored.Objects, Bytes: stored.Bytes, Observed: stored.Observed,
-		IndexFailures: stored.IndexFailures, LastIndexError: stored.LastIndexError,
+// List returns the objects that have a value. The errors are those of Informer.List. List also
+// fails while an object is missing from the index: it cannot be decoded, or the index function has
+// panicked.
+func (x *Index[T]) List(value string) ([]*T, error) {
+	shared := x.informer.shared
+	objects, err := x.informer.decodeMatching(shared.Store().Indexed(x.name, value), nil)
+	for raw := range shared.Store().Unindexed(x.name) {
+		return objects, fmt.Errorf("index %q lacks %s; the last failure was: %w", x.name, raw.Key(), shared.Status().LastIndexError)
 	}
-	for _, r := range handlers {
-		s.Handlers = append(s.Handlers, r.Status())
-	}
-	return s
+	return objects, err
 }

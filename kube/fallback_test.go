@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -38,7 +38,7 @@ func TestClient_worksWithoutEachOptionalPart(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					pods := informer.New(client.Source(kind, SourceOptions{}), informer.Options{})
+					pods := untyped.New(client.Source(kind, SourceOptions{}), untyped.Options{})
 					ctx, cancel := context.WithCancel(t.Context())
 					go pods.Run(ctx)
 					time.Sleep(10 * time.Second)
@@ -164,7 +164,7 @@ func TestStatus_hasAReasonUntilAnUnreadableObjectIsRead(t *testing.T) {
 				return next.RoundTrip(r)
 			})
 		})
-		pods := informer.New(connect(t, config, Options{}).Source(podKind, SourceOptions{}), informer.Options{})
+		pods := untyped.New(connect(t, config, Options{}).Source(podKind, SourceOptions{}), untyped.Options{})
 		go pods.Run(t.Context())
 		for time.Sleep(time.Second); time.Now().Before(repair); time.Sleep(time.Second) {
 			if pods.Status().Reflector.Reason == nil {

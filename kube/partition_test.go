@@ -18,7 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -63,7 +63,7 @@ func partitions(t *testing.T, server *harktest.Server) int {
 	var received atomic.Int64
 	config := server.Config()
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return configMapCounter{next, &received} })
-	var stores []*informer.Store
+	var stores []*untyped.Store
 	for number := range n {
 		client, err := kube.New(config, kube.Options{Partition: number, Partitions: n})
 		if err != nil {
@@ -74,13 +74,13 @@ func partitions(t *testing.T, server *harktest.Server) int {
 			t.Fatal(err)
 		}
 		source := client.Source(kind, kube.SourceOptions{})
-		i := informer.New(source, informer.Options{})
+		i := untyped.New(source, untyped.Options{})
 		stores = append(stores, i.Store())
-		if _, err := i.Handle(func(e informer.Event) {
+		if _, err := i.Handle(func(e untyped.Event) {
 			mu.Lock()
 			defer mu.Unlock()
 			events[e.Key] = append(events[e.Key], e.Type)
-		}, informer.HandlerOptions{}); err != nil {
+		}, untyped.HandlerOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		running.Go(func() { _ = i.Run(ctx) })

@@ -8,7 +8,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -29,9 +28,8 @@ type Observer interface {
 type Hooks struct {
 	// Run runs beside the controller. It must return when ctx ends, after the last reconcile.
 	Run func(ctx context.Context)
-	// Informer is called once for each informer of the controller. It may add handlers.
-	// Controllers may share an informer.
-	Informer func(*kube.Source, *informer.Informer)
+	// Connected is called with the client of each informer that the controller gets.
+	Connected func(*kube.Client)
 	// Filtered is called when a filter has dropped a change of the object with this key.
 	Filtered func(watch.Key)
 	// Started is called before a reconcile. It returns ctx, or a context derived from it.
@@ -120,7 +118,7 @@ type Cause struct {
 	Kind *kube.Kind
 	Key  watch.Key
 	Type watch.EventType
-	// Old and New are those of informer.Event. Both are nil while too many changes wait.
+	// Old and New are those of untyped.Event. Both are nil while too many changes wait.
 	Old, New *watch.Object
 }
 

@@ -3,7 +3,6 @@ package observe
 import (
 	"time"
 
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -43,7 +42,7 @@ type Informer struct {
 	Name    string
 	Kind    kube.Kind
 	Options kube.SourceOptions
-	informer.Status
+	watch.InformerStatus
 }
 
 // State is the state of a key.

@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/lease"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -60,11 +60,11 @@ func newLeaseClient(client *kube.Client, namespace string) (*leaseClient, error)
 }
 
 // newInformer returns an informer for one Lease.
-func (c *leaseClient) newInformer(name string) *informer.Informer {
-	return informer.New(c.client.Source(leaseKind, kube.SourceOptions{
+func (c *leaseClient) newInformer(name string) *untyped.Informer {
+	return untyped.New(c.client.Source(leaseKind, kube.SourceOptions{
 		Namespace:     c.namespace,
 		FieldSelector: "metadata.name=" + name,
-	}), informer.Options{Reflector: watch.ReflectorOptions{NoStreaming: true}}) // without permission each try is one request
+	}), untyped.Options{Reflector: watch.ReflectorOptions{NoStreaming: true}}) // without permission each try is one request
 }
 
 // do sends a request for a Lease. It returns the resulting Lease, or nil if the

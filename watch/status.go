@@ -5,6 +5,32 @@ import (
 	"time"
 )
 
+// InformerStatus is the state of an informer.
+type InformerStatus struct {
+	Reflector Status
+	Handlers  []HandlerStatus
+
+	// Objects is the number of objects in the store.
+	Objects int
+	// Bytes is the size of the objects as the server sent them. The store usually takes less memory.
+	Bytes int
+	// Observed is the number of responses to writes that the watch has not delivered yet.
+	Observed int
+	// IndexFailures counts the calls of index functions that failed or panicked.
+	IndexFailures uint64
+	// LastIndexError is the newest failure, or nil.
+	LastIndexError error
+}
+
+// HandlerStatus is the state of an event handler.
+type HandlerStatus struct {
+	Name      string
+	Synced    bool   // it has handled the objects that existed when it was added
+	Pending   int    // waiting events
+	Delivered uint64 // calls of the handler
+	Panics    uint64
+}
+
 // Status is the state of an informer's list and watch.
 type Status struct {
 	Phase Phase

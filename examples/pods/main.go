@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -35,13 +35,13 @@ func main() {
 }
 
 func run(ctx context.Context, client *kube.Client) error {
-	f := factory.New(client, factory.Options{Namespace: "default", Resync: 30 * time.Second})
-	pods, err := factory.For[corev1.Pod](ctx, f)
+	f := informer.NewFactory(client, informer.Options{Namespace: "default", Resync: 30 * time.Second})
+	pods, err := informer.For[corev1.Pod](ctx, f)
 	if err != nil {
 		return err
 	}
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
-	pods.AddHandler(factory.Handler[corev1.Pod]{OnKey: queue.Add}) // or OnAdd, OnUpdate, OnDelete
+	pods.AddHandler(informer.Handler[corev1.Pod]{OnKey: queue.Add}) // or OnAdd, OnUpdate, OnDelete
 	go f.Run(ctx)
 	if err := f.WaitSync(ctx); err != nil {
 		return err
@@ -49,7 +49,7 @@ func run(ctx context.Context, client *kube.Client) error {
 	work := func(_ context.Context, key watch.Key) (workqueue.Result, error) {
 		switch pod, err := pods.Get(key); {
 		case apierrors.IsNotFound(err):
-			fmt.Println(key, "is deleted")
+			fmt.Println(key, "is gone")
 		case err != nil:
 			return workqueue.Result{}, err // retried after 10 ms, 20 ms, 40 ms …
 		default:

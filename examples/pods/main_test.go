@@ -36,7 +36,7 @@ func TestRun_printsPhasesAndDeletions(t *testing.T) {
 		}
 		synctest.Wait()
 	})
-	if got, _ := os.ReadFile(out.Name()); string(got) != "default/web is Pending\ndefault/web is deleted\n" {
+	if got, _ := os.ReadFile(out.Name()); string(got) != "default/web is Pending\ndefault/web is gone\n" {
 		t.Errorf("printed %q", got)
 	}
 }

@@ -203,6 +203,7 @@ func (c *Controller) Run(ctx context.Context, feed func(context.Context) error) 
 	c.queue.ShutDown()
 	stop()
 	goroutines.Wait()
+	c.closeHandlers()
 	if unfinished := c.unfinishedError(interrupted); unfinished != nil {
 		return errors.Join(err, unfinished)
 	}

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -32,7 +32,7 @@ func (c *Controller) hasFinalizer(o *watch.Object) bool {
 
 // filterPrimary reports whether an event of a primary source leads to a reconcile, or else only to
 // adding the finalizer. No filter can drop an event that the finalizer needs.
-func (c *Controller) filterPrimary(s *Source, kind *kube.Kind, e informer.Event) (passes, patchOnly bool) {
+func (c *Controller) filterPrimary(s *Source, kind *kube.Kind, e untyped.Event) (passes, patchOnly bool) {
 	switch {
 	case c.options.Finalizer == "":
 	case e.New == nil: // a deleted object has no finalizer any more
@@ -49,13 +49,13 @@ func (c *Controller) filterPrimary(s *Source, kind *kube.Kind, e informer.Event)
 	return passes, patchOnly && !passes
 }
 
-func beginsDeletion(e *informer.Event) bool {
+func beginsDeletion(e *untyped.Event) bool {
 	return e.New != nil && e.New.Deleting() && (e.Old == nil || !e.Old.Deleting())
 }
 
 // isFinalizerPatch reports whether an event is the write of addFinalizer, whose reconcile has this state
 // already. The caller holds mu.
-func (c *Controller) isFinalizerPatch(k Key, e *informer.Event) bool {
+func (c *Controller) isFinalizerPatch(k Key, e *untyped.Event) bool {
 	version, patched := c.patched[k]
 	if !patched || e.New != nil && !c.hasFinalizer(e.New) {
 		return false
@@ -232,7 +232,7 @@ func (c *Controller) enqueueIfUnselected(kind *kube.Kind, o *watch.Object) bool 
 	n := c.entries[k]
 	queued := n != nil && slices.ContainsFunc(n.removals, func(gone *removal) bool { return gone.last.UID() == o.UID() && gone.last.Deleting() })
 	if o.Deleting() && !queued {
-		e := informer.Event{Type: watch.EventDeleted, Key: k.Key, Old: o, Cause: watch.CauseRelist, Received: time.Now()}
+		e := untyped.Event{Type: watch.EventDeleted, Key: k.Key, Old: o, Cause: watch.CauseRelist, Received: time.Now()}
 		_ = c.handleObjectRemoval(c.resources[k.Resource], k, causeOf(kind, &e), true) // the next search finds it again
 	}
 	return true

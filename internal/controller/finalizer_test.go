@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/workqueue"
@@ -50,8 +50,8 @@ func TestFinalizer_worksIfTheFilterDropsAllEvents(t *testing.T) {
 				must(err)
 			}
 			c, selection := New(o), client.Source(kind, kube.SourceOptions{})
-			i := informer.New(selection, informer.Options{})
-			must(c.AddSource(&Source{Informer: i, Selection: selection, Primary: true, Filter: func(*kube.Kind, informer.Event) bool { return false }}))
+			i := untyped.New(selection, untyped.Options{})
+			must(c.AddSource(&Source{Informer: i, Selection: selection, Primary: true, Filter: func(*kube.Kind, untyped.Event) bool { return false }}))
 			if elects {
 				go o.Replicas.Run(ctx)
 			}

@@ -12,8 +12,8 @@ import (
 
 	"k8s.io/client-go/dynamic"
 
-	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -22,15 +22,15 @@ import (
 // Source is an informer and what its changes mean for the controller. Without Primary and Map the
 // informer is only read. A Source for Deliver alone has neither Informer nor Selection.
 type Source struct {
-	Informer  *informer.Informer
+	Informer  *untyped.Informer
 	Selection *kube.Source
 	// Primary: the objects are reconciled. Primary sources of one kind must not overlap.
 	Primary bool
 	Map     MapFunc
 	// Filter reports whether a change leads to reconciles; nil means that all do.
-	Filter func(*kube.Kind, informer.Event) bool
+	Filter func(*kube.Kind, untyped.Event) bool
 
-	handler  atomic.Pointer[informer.Registration]
+	handler  atomic.Pointer[untyped.Registration]
 	writer   dynamic.Interface // for Options.Finalizer
 	mayPatch atomic.Bool       // a patch of writer has succeeded
 }
@@ -90,8 +90,8 @@ func (c *Controller) AddSource(s *Source) (err error) {
 	observers := c.observers
 	c.mu.Unlock()
 	for _, o := range observers {
-		if o.Informer != nil && !known && o.includesResource(s.Selection.Kind().String()) {
-			o.Informer(s.Selection, s.Informer)
+		if o.Connected != nil && !known && o.includesResource(s.Selection.Kind().String()) {
+			o.Connected(s.Selection.Client())
 		}
 	}
 	if s.Primary {
@@ -122,7 +122,7 @@ func (c *Controller) allSources() []*Source {
 
 // registerHandler adds the event handler of a source.
 func (c *Controller) registerHandler(s *Source) error {
-	o := informer.HandlerOptions{Name: c.options.Name, MaxPending: c.options.MaxPending}
+	o := untyped.HandlerOptions{Name: c.options.Name, MaxPending: c.options.MaxPending}
 	if !c.options.FromEvents {
 		o.OnOverflow = c.enqueueAll
 	} else if !s.Primary {
@@ -133,7 +133,7 @@ func (c *Controller) registerHandler(s *Source) error {
 		handle, o.Resync = c.Deliver, c.options.Resync
 	}
 	kind := new(s.Selection.Kind())
-	handler, err := s.Informer.Handle(func(e informer.Event) {
+	handler, err := s.Informer.Handle(func(e untyped.Event) {
 		if now := s.Selection.Kind(); now != *kind { // the server has removed the version
 			kind = new(now)
 		}
@@ -141,6 +141,16 @@ func (c *Controller) registerHandler(s *Source) error {
 	}, o)
 	s.handler.Store(handler)
 	return err
+}
+
+// closeHandlers removes the event handlers, and waits for their last calls.
+func (c *Controller) closeHandlers() {
+	for _, s := range c.allSources() {
+		if h := s.handler.Load(); h != nil {
+			h.Close()
+			<-h.Done()
+		}
+	}
 }
 
 // flushHandlers waits until the primary handlers, or all, have handled the changes that are in the stores.
@@ -156,7 +166,7 @@ func (c *Controller) flushHandlers(ctx context.Context, all bool) error {
 }
 
 // Deliver handles an event of a primary source. The events of one key must come in order.
-func (c *Controller) Deliver(s *Source, kind *kube.Kind, e informer.Event) {
+func (c *Controller) Deliver(s *Source, kind *kube.Kind, e untyped.Event) {
 	if !c.inPartition(e.Key) {
 		return
 	}
@@ -199,7 +209,7 @@ func (c *Controller) Deliver(s *Source, kind *kube.Kind, e informer.Event) {
 	}
 }
 
-func causeOf(kind *kube.Kind, e *informer.Event) observe.Cause {
+func causeOf(kind *kube.Kind, e *untyped.Event) observe.Cause {
 	return observe.Cause{
 		Reason: observe.Reason(e.Cause.String()), Received: e.Received, Queued: time.Now(), Merged: e.Merged,
 		Kind: kind, Key: e.Key, Type: e.Type, Old: e.Old, New: e.New,
@@ -213,7 +223,7 @@ func causeWithoutObject(reason observe.Reason) observe.Cause {
 }
 
 // passesFilter asks the filter of a source. An event passes a filter that panics.
-func (c *Controller) passesFilter(s *Source, kind *kube.Kind, e informer.Event) bool {
+func (c *Controller) passesFilter(s *Source, kind *kube.Kind, e untyped.Event) bool {
 	passes := true
 	if s.Filter != nil {
 		err := Protect(kind, e, func(*Secrets) error { passes = s.Filter(kind, e); return nil })
@@ -226,7 +236,7 @@ func (c *Controller) passesFilter(s *Source, kind *kube.Kind, e informer.Event) 
 
 // Protect calls a function of the user for an event. It returns a panic as an error. The error names
 // the object, and hides its values if it is a Secret.
-func Protect(kind *kube.Kind, e informer.Event, f func(read *Secrets) error) (err error) {
+func Protect(kind *kube.Kind, e untyped.Event, f func(read *Secrets) error) (err error) {
 	var read Secrets
 	defer func() {
 		if value := recover(); value != nil {
@@ -241,7 +251,7 @@ func Protect(kind *kube.Kind, e informer.Event, f func(read *Secrets) error) (er
 }
 
 // enqueueMappedKeys handles an event of a source with a mapping.
-func (c *Controller) enqueueMappedKeys(s *Source, kind *kube.Kind, e informer.Event) {
+func (c *Controller) enqueueMappedKeys(s *Source, kind *kube.Kind, e untyped.Event) {
 	if c.options.FromEvents && e.Cause == watch.CauseInitial || !c.passesFilter(s, kind, e) { // no work has begun
 		return
 	}
@@ -301,7 +311,7 @@ func (c *Controller) objectKeys() (keys []Key) {
 }
 
 // mapEventToKeys maps both states of an event. After an error the keys are incomplete.
-func (s *Source) mapEventToKeys(kind *kube.Kind, e informer.Event) (keys []Key, err error) {
+func (s *Source) mapEventToKeys(kind *kube.Kind, e untyped.Event) (keys []Key, err error) {
 	for _, state := range [...]*watch.Object{e.Old, e.New} {
 		if state == nil {
 			continue

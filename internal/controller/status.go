@@ -114,7 +114,7 @@ func (v observerView) Status() observe.Status {
 				s.Kind = kind
 			}
 			s.Informers = append(s.Informers, observe.Informer{
-				Name: from.Selection.Name(), Kind: kind, Options: from.Selection.Options(), Status: from.Informer.Status(),
+				Name: from.Selection.Name(), Kind: kind, Options: from.Selection.Options(), InformerStatus: from.Informer.Status(),
 			})
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -58,7 +58,7 @@ func (c *Controller) Failures() []Failure {
 
 // restoreFailure applies Options.Restore to an initial event, and reports whether the event leads to a reconcile.
 // leads is the answer for a key without a failure. The caller holds mu.
-func (c *Controller) restoreFailure(k Key, e *informer.Event, leads bool) bool {
+func (c *Controller) restoreFailure(k Key, e *untyped.Event, leads bool) bool {
 	f, ok := c.options.Restore[k]
 	if !ok || e.Cause != watch.CauseInitial {
 		return leads

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -134,7 +134,7 @@ func (c *Controller) refreshStores(ctx context.Context) error {
 		delete(c.catchUps, &began)
 		c.catchUpTime = time.Since(began)
 	}()
-	var informers []*informer.Informer
+	var informers []*untyped.Informer
 	for _, s := range c.distinctInformerSources() {
 		informers = append(informers, s.Informer)
 	}
@@ -201,8 +201,8 @@ func (c *Controller) takeOver(s *shard, t *term) bool {
 	return true
 }
 
-func initialEvent(o *watch.Object) informer.Event {
-	return informer.Event{Type: watch.EventAdded, Key: o.Key(), New: o, Cause: watch.CauseInitial, Received: time.Now()}
+func initialEvent(o *watch.Object) untyped.Event {
+	return untyped.Event{Type: watch.EventAdded, Key: o.Key(), New: o, Cause: watch.CauseInitial, Received: time.Now()}
 }
 
 // enqueueTakeover queues a key after a takeover. hasObject selects the keys with an object, or
@@ -320,7 +320,7 @@ func (c *Controller) monitorReplica(ctx context.Context) {
 }
 
 // startRefresh makes the informers list. The channel is closed when all have succeeded.
-func (c *Controller) startRefresh(informers []*informer.Informer) <-chan struct{} {
+func (c *Controller) startRefresh(informers []*untyped.Informer) <-chan struct{} {
 	listed := make(chan struct{})
 	c.launch(func(ctx context.Context) {
 		if refreshAll(ctx, informers) == nil {
@@ -330,7 +330,7 @@ func (c *Controller) startRefresh(informers []*informer.Informer) <-chan struct{
 	return listed
 }
 
-func refreshAll(ctx context.Context, informers []*informer.Informer) error {
+func refreshAll(ctx context.Context, informers []*untyped.Informer) error {
 	errs := make([]error, len(informers))
 	var listing sync.WaitGroup
 	for n, i := range informers {
@@ -343,7 +343,7 @@ func refreshAll(ctx context.Context, informers []*informer.Informer) error {
 // failingInformers returns the informers that keep this process from working, and a reason. A
 // stalled refreshStores is a reason too. Its limit is twice the duration of the last call, so that
 // a slow list can still complete.
-func (c *Controller) failingInformers() (failing []*informer.Informer, problem error) {
+func (c *Controller) failingInformers() (failing []*untyped.Informer, problem error) {
 	c.mu.Lock()
 	holds, stalls := slices.ContainsFunc(c.shards, func(s shard) bool { return s.term != nil }), false
 	for began := range c.catchUps {

@@ -22,7 +22,7 @@ const Unindexed = "\x00unindexed"
 // method of the Writer may run meanwhile, and no Plan may wait.
 func (w *Writer) AddIndex(name string, values IndexFunc) error {
 	s := w.store
-	if slices.ContainsFunc(s.indexes, func(x *index) bool { return x.name == name }) {
+	if s.indexPosition(name) >= 0 {
 		return fmt.Errorf("there is an index %q already", name)
 	}
 	x := &index{name: name, values: values, sets: map[string]*indexBucket{}}
@@ -53,6 +53,25 @@ func (w *Writer) AddIndex(name string, values IndexFunc) error {
 	return nil
 }
 
+// RemoveIndex removes an index, under the conditions of AddIndex. It ignores an unknown name.
+func (w *Writer) RemoveIndex(name string) {
+	s := w.store
+	position := s.indexPosition(name)
+	if position < 0 {
+		return
+	}
+	for _, r := range s.records { // readers do not use record.buckets
+		r.buckets = r.buckets.without(s.indexes[position])
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.overlay.entries {
+		e.indexed = slices.Delete(e.indexed, position, position+1)
+	}
+	s.indexes = slices.Delete(s.indexes, position, position+1)
+	w.scratch = slices.Delete(w.scratch, position, position+1)
+}
+
 // index is one index: value → records.
 type index struct {
 	name   string
@@ -78,6 +97,21 @@ func (l *bucketList) all(yield func(*indexBucket) bool) {
 	for l != nil && yield(l.bucket) {
 		l = l.previous
 	}
+}
+
+// without returns the list without the buckets of an index. It shares the parts that stay the same.
+func (l *bucketList) without(x *index) *bucketList {
+	if l == nil {
+		return nil
+	}
+	previous := l.previous.without(x)
+	switch {
+	case l.bucket.index == x:
+		return previous
+	case previous == l.previous:
+		return l
+	}
+	return &bucketList{l.bucket, previous}
 }
 
 // computeValues calls the index function. It returns sorted values without repeats, and a panic as

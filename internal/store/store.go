@@ -85,17 +85,20 @@ func (s *Store) snapshot() []*wire.Object {
 }
 
 // Indexed iterates over a snapshot of the objects that an index has under a value, in no
-// particular order. It panics if there is no such index.
+// particular order. It yields nothing if there is no such index.
 func (s *Store) Indexed(name, value string) iter.Seq[*wire.Object] {
-	i := s.indexPosition(name)
 	return func(yield func(*wire.Object) bool) {
-		slices.Values(s.indexedObjects(i, value))(yield)
+		slices.Values(s.indexedObjects(name, value))(yield)
 	}
 }
 
-func (s *Store) indexedObjects(i int, value string) []*wire.Object {
+func (s *Store) indexedObjects(name, value string) []*wire.Object {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+	i := s.indexPosition(name)
+	if i < 0 {
+		return nil
+	}
 	var members map[*record]struct{}
 	if set := s.indexes[i].sets[value]; set != nil {
 		members = set.members
@@ -114,16 +117,9 @@ func (s *Store) indexedObjects(i int, value string) []*wire.Object {
 	return objects
 }
 
-// indexPosition returns the number of an index.
+// indexPosition returns the number of an index, or -1.
 func (s *Store) indexPosition(name string) int {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for i, x := range s.indexes {
-		if x.name == name {
-			return i
-		}
-	}
-	panic("store: there is no index " + name)
+	return slices.IndexFunc(s.indexes, func(x *index) bool { return x.name == name })
 }
 
 // Stats are the numbers of a store.

@@ -126,16 +126,6 @@ func TestFailingIndexFunctionLeavesTheObjectReadable(t *testing.T) {
 	}
 }
 
-func TestIndexed_panicsOnAnUnknownIndex(t *testing.T) {
-	s, _ := New(Options{})
-	defer func() {
-		if recover() == nil {
-			t.Error("Indexed of an unknown index did not panic")
-		}
-	}()
-	s.Indexed("nope", "")
-}
-
 func names(s *Store, index, value string) []string {
 	var got []string
 	for o := range s.Indexed(index, value) {

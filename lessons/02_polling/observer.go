@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -105,13 +105,13 @@ func (o *observer) list(ctx context.Context) (map[watch.Key]string, error) {
 
 // watchPods gets changes from an informer.
 func (o *observer) watchPods(ctx context.Context) error {
-	f := factory.New(o.client, factory.Options{Namespace: namespace})
-	pods, err := factory.For[corev1.Pod](ctx, f)
+	f := informer.NewFactory(o.client, informer.Options{Namespace: namespace})
+	pods, err := informer.For[corev1.Pod](ctx, f)
 	if err != nil {
 		return err
 	}
 	key := func(pod *corev1.Pod) watch.Key { return watch.Key{Namespace: pod.Namespace, Name: pod.Name} }
-	if _, err := pods.AddHandler(factory.Handler[corev1.Pod]{
+	if _, err := pods.AddHandler(informer.Handler[corev1.Pod]{
 		OnAdd:    func(pod *corev1.Pod) { o.record(versionID(key(pod), pod.ResourceVersion)) },
 		OnUpdate: func(_, pod *corev1.Pod) { o.record(versionID(key(pod), pod.ResourceVersion)) },
 		OnDelete: func(pod *corev1.Pod) { o.record(deletionID(key(pod))) },

@@ -18,7 +18,6 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -87,13 +86,13 @@ func TestClaim_tombstone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, f := startFactory(t)
 		var withHark, withClientGo output
-		pods, err := factory.For[corev1.Pod](t.Context(), f)
+		pods, err := informer.For[corev1.Pod](t.Context(), f)
 		must(t, err)
-		_, err = pods.Untyped().Handle(func(e informer.Event) {
+		_, err = pods.AddHandler(informer.Handler[corev1.Pod]{OnEvent: func(e informer.Event) {
 			if e.Type == EventDeleted {
 				withHark.print(fmt.Sprintf("Hark 收到 %s FinalStateUnknown=%t", e.Key.Name, e.FinalStateUnknown))
 			}
-		}, informer.HandlerOptions{})
+		}})
 		must(t, err)
 		clientGo, err := BuildInformer(kubernetes.NewForConfigOrDie(server.Config()), "default")
 		must(t, err)
@@ -143,21 +142,21 @@ func TestClaim_deltaFIFO(t *testing.T) {
 }
 
 // startFactory runs a server and a factory until the test ends.
-func startFactory(t *testing.T) (*harktest.Server, *factory.Factory) {
+func startFactory(t *testing.T) (*harktest.Server, *informer.Factory) {
 	server := harktest.StartWith(t, harktest.Options{InMemory: true})
 	client, err := kube.New(server.Config(), kube.Options{})
 	must(t, err)
 	t.Cleanup(client.CloseIdle)
-	f := factory.New(client, factory.Options{Logger: slog.New(slog.DiscardHandler)})
+	f := informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
 	start(t, func(ctx context.Context) { _ = f.Run(ctx) })
 	return server, f
 }
 
 // addHandler adds a handler for new pods, and waits for the first list.
-func addHandler(t *testing.T, f *factory.Factory, onAdd func(*corev1.Pod)) {
-	pods, err := factory.For[corev1.Pod](t.Context(), f)
+func addHandler(t *testing.T, f *informer.Factory, onAdd func(*corev1.Pod)) {
+	pods, err := informer.For[corev1.Pod](t.Context(), f)
 	must(t, err)
-	registration, err := pods.AddHandler(factory.Handler[corev1.Pod]{OnAdd: onAdd})
+	registration, err := pods.AddHandler(informer.Handler[corev1.Pod]{OnAdd: onAdd})
 	must(t, err)
 	must(t, registration.WaitSync(t.Context()))
 }

@@ -6,7 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -18,12 +18,12 @@ func watchWithHark(ctx context.Context, cfg *rest.Config, namespace string, prin
 		return err
 	}
 	defer client.CloseIdle()
-	f := factory.New(client, factory.Options{Namespace: namespace, Resync: resyncPeriod})
-	pods, err := factory.For[corev1.Pod](ctx, f)
+	f := informer.NewFactory(client, informer.Options{Namespace: namespace, Resync: resyncPeriod})
+	pods, err := informer.For[corev1.Pod](ctx, f)
 	if err != nil {
 		return err
 	}
-	if _, err := pods.AddHandler(factory.Handler[corev1.Pod]{
+	if _, err := pods.AddHandler(informer.Handler[corev1.Pod]{
 		OnAdd:    func(pod *corev1.Pod) { print(formatEvent("Added", pod)) },
 		OnUpdate: func(old, pod *corev1.Pod) { print(formatUpdate(old, pod)) },
 		OnDelete: func(pod *corev1.Pod) { print(formatEvent("Deleted", pod)) },

@@ -11,7 +11,7 @@ import (
 	appsclient "k8s.io/client-go/kubernetes/typed/apps/v1"
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -41,14 +41,14 @@ func controlWithHark(ctx context.Context, cfg *rest.Config, namespace string, pr
 	if err != nil {
 		return err
 	}
-	f := factory.New(client, factory.Options{Resync: resyncPeriod})
+	f := informer.NewFactory(client, informer.Options{Resync: resyncPeriod})
 	selection := kube.SourceOptions{Namespace: namespace, LabelSelector: minReplicas}
-	deployments, err := factory.Select[appsv1.Deployment](ctx, f, schema.GroupVersionKind{}, selection)
+	deployments, err := informer.Select[appsv1.Deployment](ctx, f, schema.GroupVersionKind{}, selection)
 	if err != nil {
 		return err
 	}
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
-	if _, err := deployments.AddHandler(factory.Handler[appsv1.Deployment]{OnKey: queue.Add}); err != nil {
+	if _, err := deployments.AddHandler(informer.Handler[appsv1.Deployment]{OnKey: queue.Add}); err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancel(ctx)
@@ -67,7 +67,7 @@ func controlWithHark(ctx context.Context, cfg *rest.Config, namespace string, pr
 
 type controller struct {
 	api         appsclient.DeploymentsGetter
-	deployments *factory.Informer[appsv1.Deployment]
+	deployments *informer.Informer[appsv1.Deployment]
 	print       func(line string)
 }
 
@@ -75,7 +75,7 @@ type controller struct {
 // event that queued the key.
 func (c *controller) reconcile(ctx context.Context, k watch.Key) (workqueue.Result, error) {
 	d, err := c.deployments.Get(k)
-	if errors.Is(err, factory.ErrOutsideSelection) {
+	if errors.Is(err, informer.ErrOutsideSelection) {
 		return workqueue.Result{}, nil // deleted, or without the label now
 	} else if err != nil {
 		return workqueue.Result{}, err

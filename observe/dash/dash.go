@@ -17,7 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/version"
 	"k8s.io/client-go/discovery"
 
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/redact"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -90,9 +89,9 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 	r, clients := d.addController(c.Status().Name, c), make(chan *kube.Client, 1)
 	return observe.Hooks{
 		Started: r.runStarted, Ended: r.runEnded, Filtered: r.recordFiltered,
-		Informer: func(s *kube.Source, _ *informer.Informer) {
+		Connected: func(client *kube.Client) {
 			select {
-			case clients <- s.Client():
+			case clients <- client:
 			default:
 			}
 		},

@@ -45,7 +45,7 @@ func (d *Dashboard) ShowInformer(ctx context.Context, status func() observe.Info
 
 // informerDocument converts the state of an informer for the documents.
 func informerDocument(status observe.Informer) dashapi.Informer {
-	kind, s := status.Kind, status.Status
+	kind, s := status.Kind, status.InformerStatus
 	r := s.Reflector
 	i := dashapi.Informer{
 		ID: kind.String(), Resource: kind.String(), Scope: describeSelection(kind, status.Options), Version: kind.GVR.GroupVersion().String(),

@@ -11,9 +11,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -126,7 +126,7 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	c.mu.Lock()
 	controllers := slices.Clone(c.controllers)
 	c.mu.Unlock()
-	informers := map[string]informer.Status{} // controllers share them, and Leases too
+	informers := map[string]watch.InformerStatus{} // controllers share them, and Leases too
 	leases := map[string]replicas.LeaseStatus{}
 	for _, controller := range controllers {
 		status := controller.Status()
@@ -134,7 +134,7 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 		for _, i := range status.Informers {
 			name := sanitizeLabel(i.Name) // informers may share a name: report the last one, but hide no failures
 			i.Reflector.Failures = max(i.Reflector.Failures, informers[name].Reflector.Failures)
-			informers[name] = i.Status
+			informers[name] = i.InformerStatus
 		}
 		for _, l := range status.Replicas.Leases {
 			if name := sanitizeLabel(l.Lease); !leases[name].Working {
@@ -185,7 +185,7 @@ func collectController(out chan<- prometheus.Metric, name string, status *observ
 	send(parked, float64(status.Parked), name)
 }
 
-func collectInformer(out chan<- prometheus.Metric, name string, status informer.Status) {
+func collectInformer(out chan<- prometheus.Metric, name string, status watch.InformerStatus) {
 	send := func(m metric, value float64, labels ...string) { sendMetric(out, m, value, labels...) }
 	send(objects, float64(status.Objects), name)
 	send(events, float64(status.Reflector.Counts.Events), name)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 )
 
 // hook is a reconciler that always fails for object a. For others it records the state and the
@@ -143,12 +143,12 @@ func TestCase45_SnapshotsStayWholeDuringARelist(t *testing.T) {
 func TestCase45_MonitorIsLostAndMadeAgain(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		w.create("b=1", "c=1")
+		set := w.shared()
 		for n := range 3 {
-			set, stop := w.shared()
 			w.Inject(harktest.Fault{Resource: "configmaps", Times: 1, Delay: 10 * time.Second})
-			shared := w.acquire(set, w.resolve("configmaps"))
+			shared, stop := w.acquire(set, w.resolve("configmaps"))
 			var events recorder
-			_, err := shared.Handle(func(e informer.Event) { events.add(e.Key.Name + "=" + number(e.New)) }, informer.HandlerOptions{})
+			_, err := shared.Handle(func(e untyped.Event) { events.add(e.Key.Name + "=" + number(e.New)) }, untyped.HandlerOptions{})
 			must(t, err)
 			settle(5 * time.Second)
 			if shared.Store().Len() != 0 {

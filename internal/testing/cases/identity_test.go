@@ -14,41 +14,43 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/untyped"
 )
 
-// The informer of a factory outlives its handlers. A factory that has stopped hands out none.
+// An informer runs while it has a user. After the last one, the factory makes a new informer.
 func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		w.create("a=1")
-		set, stop := w.shared()
-		first := w.acquire(set, w.kind)
+		set := w.shared()
+		first, releaseFirst := w.acquire(set, w.kind)
 		must(t, first.WaitSync(within(t, time.Second)))
-		w.handle(first.Informer, func(informer.Event) {}, informer.HandlerOptions{}).Close()
+		second, releaseSecond := w.acquire(set, w.kind)
+		releaseFirst()
 		w.set("a=2")
 		synctest.Wait()
-		if second := w.acquire(set, w.kind); second != first || second.Store().Version() != w.rv() {
+		if second != first || second.Store().Version() != w.rv() {
 			t.Errorf("the second user's store is at %s; want %s", second.Store().Version(), w.rv())
 		}
-		stop()
-		if _, err := set.Untyped(w.kind, kube.SourceOptions{}); !errors.Is(err, informer.ErrStopped) {
-			t.Errorf("Untyped of a factory that has stopped = %v", err)
+		releaseSecond()
+		if err := first.CheckReadable(); !errors.Is(err, untyped.ErrStopped) {
+			t.Errorf("CheckReadable = %v; want ErrStopped", err)
 		}
-		if _, err := first.Handle(func(informer.Event) {}, informer.HandlerOptions{}); !errors.Is(err, informer.ErrStopped) {
-			t.Errorf("Handle = %v; want ErrStopped", err)
+		w.set("a=3")
+		third, _ := w.acquire(set, w.kind)
+		if must(t, third.WaitSync(within(t, time.Second))); third.Store().Version() != w.rv() {
+			t.Errorf("the third user's store is at %s; want %s", third.Store().Version(), w.rv())
 		}
 	})
 }
 
 func TestCase14_StoppedInformerReturnsErrStopped(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
-		i := w.newInformer(informer.Options{})
+		i := w.newInformer(untyped.Options{})
 		w.runWithStop(i)()
-		if err := i.Run(t.Context()); !errors.Is(err, informer.ErrStopped) {
+		if err := i.Run(t.Context()); !errors.Is(err, untyped.ErrStopped) {
 			t.Errorf("Run = %v; want ErrStopped", err)
 		}
-		if _, err := i.Handle(func(informer.Event) {}, informer.HandlerOptions{}); !errors.Is(err, informer.ErrStopped) {
+		if _, err := i.Handle(func(untyped.Event) {}, untyped.HandlerOptions{}); !errors.Is(err, untyped.ErrStopped) {
 			t.Errorf("Handle = %v; want ErrStopped", err)
 		}
 	})
@@ -59,10 +61,10 @@ func TestCase15_AnotherUIDIsDeleteAndAdd(t *testing.T) {
 	forget := map[string]bool{"relisted": true, "resumed": false}
 	playAll(t, everyWay, forget, func(t *testing.T, w *world, forget bool) {
 		w.create("o=1", "other=1")
-		i := w.newInformer(informer.Options{})
+		i := w.newInformer(untyped.Options{})
 		quick, slow := &uids{}, &uids{pause: time.Second}
-		w.handle(i, quick.note, informer.HandlerOptions{MaxPending: 100})
-		w.handle(i, slow.note, informer.HandlerOptions{Resync: 10 * time.Second})
+		w.handle(i, quick.note, untyped.HandlerOptions{MaxPending: 100})
+		w.handle(i, slow.note, untyped.HandlerOptions{Resync: 10 * time.Second})
 		w.run(i)
 		settle(5 * time.Second)
 		w.gap(forget, func() { w.delete("o"); w.create("o=2"); w.delete("o"); w.create("o=3") })
@@ -89,7 +91,7 @@ type uids struct {
 	wrong          string
 }
 
-func (l *uids) note(e informer.Event) {
+func (l *uids) note(e untyped.Event) {
 	time.Sleep(l.pause)
 	if e.Key.Name != "o" {
 		return
@@ -121,7 +123,7 @@ func TestCase24_DeletionOfAnUnknownObject(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			play(t, everyWay, func(t *testing.T, w *world) {
 				w.create("a=1")
-				i, l := w.startRecorded(informer.Options{})
+				i, l := w.startRecorded(untyped.Options{})
 				settle(time.Second)
 				l.take()
 				input.fault.Verb, input.fault.Times = "watch", 1

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -61,7 +61,7 @@ func bigMap(n int) harktest.Object {
 
 // listAndRemove lists n objects, deletes all but one, and stops the server and the client. It
 // returns the informer and the size of all n objects in bytes.
-func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server, remove func())) (*informer.Informer, int) {
+func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server, remove func())) (*untyped.Informer, int) {
 	server, err := harktest.New(harktest.Options{NoStreamingLists: !way.streaming})
 	must(t, err)
 	defer server.Close()
@@ -73,8 +73,8 @@ func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server
 	defer client.CloseIdle()
 	kind, err := client.Resolve(t.Context(), "configmaps")
 	must(t, err)
-	i := informer.New(client.Source(kind, kube.SourceOptions{Namespace: "default", JSON: way.encoding == wire.JSON}), informer.Options{
-		Indexes: map[string]informer.IndexFunc{"number": byNumber}, Reflector: watch.ReflectorOptions{MinBackoff: 10 * time.Millisecond}})
+	i := untyped.New(client.Source(kind, kube.SourceOptions{Namespace: "default", JSON: way.encoding == wire.JSON}), untyped.Options{
+		Indexes: map[string]untyped.IndexFunc{"number": byNumber}, Reflector: watch.ReflectorOptions{MinBackoff: 10 * time.Millisecond}})
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {

@@ -16,33 +16,29 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
-func (w *world) shared() (set *factory.Factory, stop func()) {
-	set = factory.New(w.client, factory.Options{Logger: slog.New(slog.DiscardHandler)})
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = set.Run(ctx)
-	}()
-	stop = sync.OnceFunc(func() {
-		cancel()
-		<-done
-	})
-	w.t.Cleanup(stop)
-	return set, stop
+func (w *world) shared() *factory.Factory {
+	return factory.New(w.client, slog.New(slog.DiscardHandler))
 }
 
-func (w *world) acquire(set *factory.Factory, kind kube.Kind) *factory.Shared {
-	w.t.Helper()
-	s, err := set.Untyped(kind, kube.SourceOptions{})
-	must(w.t, err)
-	return s
+// acquire uses an informer of a factory until release is called, or the test ends.
+func (w *world) acquire(set *factory.Factory, kind kube.Kind) (i *factory.Informer, release func()) {
+	i = set.Acquire(kind, kube.SourceOptions{})
+	i.Start()
+	release = sync.OnceFunc(i.Release)
+	w.t.Cleanup(release)
+	return i, release
+}
+
+// use is acquire until the test ends.
+func (w *world) use(set *factory.Factory, kind kube.Kind) *factory.Informer {
+	i, _ := w.acquire(set, kind)
+	return i
 }
 
 // within returns a context with a timeout.
@@ -63,17 +59,14 @@ func TestCase12_ForbiddenIsAStateWithAReason(t *testing.T) {
 		w.create("a=1")
 		fault.Resource, fault.Times = "configmaps", 20
 		w.Inject(fault)
-		set, _ := w.shared()
-		refused, fine := w.acquire(set, w.kind), w.acquire(set, w.resolve("secrets"))
+		set := w.shared()
+		refused, fine := w.use(set, w.kind), w.use(set, w.resolve("secrets"))
 		must(t, fine.WaitSync(within(t, time.Second)))
-		err := set.WaitSync(within(t, 30*time.Second))
+		err := refused.WaitSync(within(t, 30*time.Second))
 		known, ok := errors.AsType[*watch.Error](err)
 		if !ok || known.Code != fault.Code || !errors.Is(err, context.DeadlineExceeded) ||
-			!strings.Contains(err.Error(), "configmaps in all namespaces (v1)") || !strings.Contains(err.Error(), fault.Message) {
-			t.Errorf("WaitSync = %v; want the deadline, the kind and its version, and the reason", err)
-		}
-		if err := set.WaitSync(within(t, time.Second)); err == nil || strings.Contains(err.Error(), "secrets") {
-			t.Errorf("WaitSync of the set = %v; want only the rejected informer", err)
+			!strings.Contains(err.Error(), fault.Message) {
+			t.Errorf("WaitSync = %v; want the deadline and the reason", err)
 		}
 		must(t, refused.WaitSync(within(t, 20*36*time.Second)))
 		settle(time.Second)
@@ -110,7 +103,7 @@ func checkPauses(t *testing.T, w *world, bound time.Duration) {
 func TestCase12_PermissionIsLostAndGivenAgain(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		w.create("a=1")
-		i := w.start(informer.Options{})
+		i := w.start(untyped.Options{})
 		settle(time.Second)
 		lift := w.Inject(harktest.Fault{Resource: "configmaps", Code: 403})
 		w.CloseWatches()
@@ -146,7 +139,7 @@ func TestCase23_StopInterruptsEverythingAtOnce(t *testing.T) {
 		}
 		fault.Resource = "configmaps"
 		w.Inject(fault)
-		i := w.newInformer(informer.Options{})
+		i := w.newInformer(untyped.Options{})
 		stop := w.runWithStop(i)
 		settle(5*time.Minute + 7*time.Second)
 		before := time.Now()
@@ -176,8 +169,8 @@ func TestCase29_OneBadKindDoesNotBlockItsSiblings(t *testing.T) {
 		must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}, Data: map[string][]byte{"s": make([]byte, 1000)}}))
 		fault.Resource = "secrets"
 		w.Inject(fault)
-		set, _ := w.shared()
-		maps, bad, pods := w.acquire(set, w.kind), w.acquire(set, w.resolve("secrets")), w.acquire(set, w.resolve("pods"))
+		set := w.shared()
+		maps, bad, pods := w.use(set, w.kind), w.use(set, w.resolve("secrets")), w.use(set, w.resolve("pods"))
 		must(t, maps.WaitSync(within(t, time.Second)))
 		must(t, pods.WaitSync(within(t, time.Second)))
 		w.set("a=2")
@@ -185,9 +178,9 @@ func TestCase29_OneBadKindDoesNotBlockItsSiblings(t *testing.T) {
 		if maps.Store().Version() != w.rv() {
 			t.Errorf("the good informer is at %s; want %s", maps.Store().Version(), w.rv())
 		}
-		err := set.WaitSync(within(t, time.Minute))
-		if err == nil || !strings.Contains(err.Error(), "secrets") || strings.Contains(err.Error(), "pods") || strings.Contains(err.Error(), "configmaps") {
-			t.Errorf("WaitSync of the set = %v; want only the bad kind", err)
+		must(t, pods.WaitSync(within(t, time.Minute)))
+		if bad.WaitSync(within(t, time.Minute)) == nil {
+			t.Error("WaitSync of the bad kind = nil")
 		}
 		if bad.Status().Reflector.Synced {
 			t.Error("the bad informer is synced")
@@ -197,8 +190,8 @@ func TestCase29_OneBadKindDoesNotBlockItsSiblings(t *testing.T) {
 
 func TestCase29_UnknownKindDoesNotBlockItsSiblings(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
-		set, _ := w.shared()
-		bad, good := w.acquire(set, widgetKind), w.acquire(set, w.kind)
+		set := w.shared()
+		bad, good := w.use(set, widgetKind), w.use(set, w.kind)
 		must(t, good.WaitSync(within(t, time.Second)))
 		known, ok := errors.AsType[*watch.Error](bad.WaitSync(within(t, time.Minute)))
 		if !ok || known.Type != watch.ErrorNotFound {

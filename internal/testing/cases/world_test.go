@@ -18,7 +18,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -212,13 +212,13 @@ func (w *world) source(o kube.SourceOptions) *kube.Source {
 }
 
 // start runs an informer of the world's ConfigMaps until the test ends.
-func (w *world) start(o informer.Options) *informer.Informer {
+func (w *world) start(o untyped.Options) *untyped.Informer {
 	w.t.Helper()
 	return w.run(w.newInformer(o))
 }
 
 // startRecorded is like start, and also returns the events of a handler.
-func (w *world) startRecorded(o informer.Options) (*informer.Informer, *recorder) {
+func (w *world) startRecorded(o untyped.Options) (*untyped.Informer, *recorder) {
 	w.t.Helper()
 	i := w.newInformer(o)
 	l := w.record(i)
@@ -226,17 +226,17 @@ func (w *world) startRecorded(o informer.Options) (*informer.Informer, *recorder
 }
 
 // newInformer returns an informer that does not run yet.
-func (w *world) newInformer(o informer.Options) *informer.Informer {
-	return informer.New(w.source(kube.SourceOptions{Namespace: "default"}), o)
+func (w *world) newInformer(o untyped.Options) *untyped.Informer {
+	return untyped.New(w.source(kube.SourceOptions{Namespace: "default"}), o)
 }
 
-func (w *world) run(i *informer.Informer) *informer.Informer {
+func (w *world) run(i *untyped.Informer) *untyped.Informer {
 	w.runWithStop(i)
 	return i
 }
 
 // runWithStop runs an informer until stop is called or the test ends.
-func (w *world) runWithStop(i *informer.Informer) (stop func()) {
+func (w *world) runWithStop(i *untyped.Informer) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
@@ -251,7 +251,7 @@ func (w *world) runWithStop(i *informer.Informer) (stop func()) {
 	return stop
 }
 
-func (w *world) handle(i *informer.Informer, f func(informer.Event), o informer.HandlerOptions) *informer.Registration {
+func (w *world) handle(i *untyped.Informer, f func(untyped.Event), o untyped.HandlerOptions) *untyped.Registration {
 	w.t.Helper()
 	r, err := i.Handle(f, o)
 	must(w.t, err)
@@ -259,15 +259,15 @@ func (w *world) handle(i *informer.Informer, f func(informer.Event), o informer.
 }
 
 // record registers a handler that records every event.
-func (w *world) record(i *informer.Informer) *recorder {
+func (w *world) record(i *untyped.Informer) *recorder {
 	w.t.Helper()
 	l := &recorder{}
-	w.handle(i, l.note, informer.HandlerOptions{Name: "recorder", MaxPending: 1 << 16})
+	w.handle(i, l.note, untyped.HandlerOptions{Name: "recorder", MaxPending: 1 << 16})
 	return l
 }
 
 // content returns the objects in the store, such as "a=1", sorted.
-func content(i *informer.Informer) []string {
+func content(i *untyped.Informer) []string {
 	synctest.Wait()
 	var lines []string
 	for o := range i.Store().All() {
@@ -286,7 +286,7 @@ func expect(t *testing.T, what string, got []string, want string) {
 }
 
 // status returns the reflector's status when all goroutines are blocked.
-func status(i *informer.Informer) watch.Status {
+func status(i *untyped.Informer) watch.Status {
 	synctest.Wait()
 	return i.Status().Reflector
 }

@@ -9,7 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -61,18 +61,18 @@ func newFollowers(t *testing.T, w *world, seed uint64) []*follower {
 	}
 	strict := seed%4 != 0
 	all := &follower{name: "all", selects: func(watch.Key, truth) bool { return true }}
-	all.informer = informer.New(client.Source(kind, kube.SourceOptions{}), informer.Options{Reflector: shortTimes(false)})
-	all.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
-	all.handle(t, "slow", 3*time.Second, strict, informer.HandlerOptions{MaxPending: -1, Resync: 10 * time.Minute})
+	all.informer = untyped.New(client.Source(kind, kube.SourceOptions{}), untyped.Options{Reflector: shortTimes(false)})
+	all.handle(t, "quick", 0, strict, untyped.HandlerOptions{MaxPending: 1 << 16})
+	all.handle(t, "slow", 3*time.Second, strict, untyped.HandlerOptions{MaxPending: -1, Resync: 10 * time.Minute})
 
 	one := &follower{name: "one namespace, listed as JSON", selects: func(k watch.Key, _ truth) bool { return k.Namespace == "default" }}
-	one.informer = informer.New(client.Source(kind, kube.SourceOptions{Namespace: "default", JSON: true}),
-		informer.Options{Reflector: shortTimes(true)})
-	one.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
+	one.informer = untyped.New(client.Source(kind, kube.SourceOptions{Namespace: "default", JSON: true}),
+		untyped.Options{Reflector: shortTimes(true)})
+	one.handle(t, "quick", 0, strict, untyped.HandlerOptions{MaxPending: 1 << 16})
 
 	red := &follower{name: "red", selects: func(_ watch.Key, o truth) bool { return o.team == "red" }}
-	red.informer = informer.New(client.Source(kind, kube.SourceOptions{LabelSelector: "team=red"}), informer.Options{Reflector: shortTimes(false)})
-	red.handle(t, "busy", 50*time.Millisecond, strict, informer.HandlerOptions{MaxPending: 3, Resync: time.Minute})
+	red.informer = untyped.New(client.Source(kind, kube.SourceOptions{LabelSelector: "team=red"}), untyped.Options{Reflector: shortTimes(false)})
+	red.handle(t, "busy", 50*time.Millisecond, strict, untyped.HandlerOptions{MaxPending: 3, Resync: time.Minute})
 	return []*follower{all, one, red}
 }
 

@@ -24,7 +24,8 @@ import (
 
 	controller "github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -111,15 +112,15 @@ func startHarkPipeline(f *callRecorder, config *rest.Config) error {
 		startController(f, client)
 		return nil
 	}
-	ctx, shared := context.Background(), factory.New(client, factory.Options{Logger: slog.New(slog.DiscardHandler)})
+	ctx, shared := context.Background(), informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
 	kind := input.Must(client.KindFor(ctx, f.job.Sets[0].Kind.GVK))
-	objects, q := input.Must(shared.Untyped(kind, kube.SourceOptions{})), workqueue.New(workqueue.Options[watch.Key]{})
-	input.Must(objects.Handle(func(e informer.Event) {
+	objects, q := factory.Of(shared).Acquire(kind, kube.SourceOptions{}), workqueue.New(workqueue.Options[watch.Key]{})
+	input.Must(objects.Handle(func(e untyped.Event) {
 		f.recordHandlerCall()
 		q.Add(e.Key)
-	}, informer.HandlerOptions{}))
+	}, untyped.HandlerOptions{}))
 	if f.job.ReadFor > 0 {
-		pods := input.Must(factory.For[corev1.Pod](ctx, shared))
+		pods := input.Must(informer.For[corev1.Pod](ctx, shared))
 		f.reads = map[string]func() error{
 			ListCPU:  func() error { return expectSome(pods.List("", nil)) },
 			LabelCPU: func() error { return expectSome(pods.List("", input.FewPods.AsSelector())) },
@@ -129,6 +130,7 @@ func startHarkPipeline(f *callRecorder, config *rest.Config) error {
 		object, _ := objects.Store().Get(k)
 		return kind.Decode(object, input.New(kind))
 	})
+	objects.Start()
 	go func() { panic(shared.Run(ctx)) }() // it ends with the process
 	return nil
 }
@@ -158,8 +160,8 @@ func startController(f *callRecorder, client *kube.Client) {
 
 // Attach implements observe.Observer. It counts the events.
 func (f *callRecorder) Attach(observe.Controller) observe.Hooks {
-	return observe.Hooks{Informer: func(_ *kube.Source, i *informer.Informer) {
-		if _, err := i.Handle(func(informer.Event) { f.recordHandlerCall() }, informer.HandlerOptions{}); err != nil {
+	return observe.Hooks{Informer: func(_ *kube.Source, i *untyped.Informer) {
+		if _, err := i.Handle(func(untyped.Event) { f.recordHandlerCall() }, untyped.HandlerOptions{}); err != nil {
 			panic(err)
 		}
 	}}
@@ -170,7 +172,7 @@ func startIdleHarkInformer(config *rest.Config) error {
 	if err != nil {
 		return err
 	}
-	pods := informer.New(client.Source(input.Pods, kube.SourceOptions{LabelSelector: apiserver.Idle}), informer.Options{})
+	pods := untyped.New(client.Source(input.Pods, kube.SourceOptions{LabelSelector: apiserver.Idle}), untyped.Options{})
 	go func() { _ = pods.Run(context.Background()) }() // it ends with the process
 	return pods.WaitSync(context.Background())
 }

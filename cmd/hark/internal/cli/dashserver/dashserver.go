@@ -14,7 +14,6 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -97,7 +96,7 @@ func (b *Server) ShowMissing(ctx context.Context, resource, namespace string, re
 	missing := observe.Informer{
 		Kind:    kube.Kind{GVR: schema.ParseGroupResource(resource).WithVersion(""), Namespaced: true},
 		Options: kube.SourceOptions{Namespace: namespace},
-		Status: informer.Status{Reflector: watch.Status{
+		InformerStatus: watch.InformerStatus{Reflector: watch.Status{
 			Phase: watch.PhaseWaiting, Failing: time.Now(), Reason: &watch.Error{Type: watch.ErrorNotFound, Message: reason.Error()},
 		}},
 	}

@@ -113,5 +113,5 @@ func (b *burstWorker) work(ctx context.Context, k watch.Key) error {
 // counts returns the number of watch events, of keys that the handler added, and
 // of runs of the worker.
 func (b *burstWorker) counts() (events, adds, runs uint64) {
-	return b.pipeline.informer.Untyped().Status().Reflector.Counts.Events, b.pipeline.adds.Load(), b.runs.Load()
+	return b.pipeline.informer.Status().Reflector.Counts.Events, b.pipeline.adds.Load(), b.runs.Load()
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 )
@@ -40,7 +40,7 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 		return err
 	}
 	haveReady := func(replicas int32) <-chan struct{} {
-		return p.events.expect(func(e informer.Event) bool { return e.Key == web && readyReplicas(e) == replicas })
+		return p.events.expect(func(e untyped.Event) bool { return e.Key == web && readyReplicas(e) == replicas })
 	}
 	ready := haveReady(firstReplicas)
 	p.screen.printCommand("kubectl create deployment web --image=nginx:1.27")
@@ -81,7 +81,7 @@ func newDeployment(name string) *appsv1.Deployment {
 
 // readyReplicas decodes the newest state of a Deployment's event. It returns -1 if
 // there is none.
-func readyReplicas(e informer.Event) int32 {
+func readyReplicas(e untyped.Event) int32 {
 	d, err := kube.As[appsv1.Deployment](e.New)
 	if err != nil {
 		return -1

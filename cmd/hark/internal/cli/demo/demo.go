@@ -16,8 +16,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe/dash"
@@ -225,7 +225,7 @@ func (p *player) printChanges(ctx context.Context, tasks *taskGroup, kind kube.K
 		Client: p.client, Printer: printer.New(printing),
 		Out: p.screen, Say: p.screen.printLine, Lang: p.options.Lang, Ready: func() { close(ready) },
 		Dash: p.options.Dash,
-		Printed: func(e informer.Event) {
+		Printed: func(e untyped.Event) {
 			if object := e.Object(); object != nil {
 				p.printed.advance(kind.GVR, (*wire.Object)(object).Version().Number())
 			}

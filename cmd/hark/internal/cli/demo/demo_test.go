@@ -12,19 +12,19 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/watch"
 )
 
 func TestEventWaiter_meetsAnExpectationOnce(t *testing.T) {
 	var a eventWaiter
-	added := a.expect(func(e informer.Event) bool { return e.Type == watch.EventAdded })
-	a.markPrinted(informer.Event{Type: watch.EventModified})
+	added := a.expect(func(e untyped.Event) bool { return e.Type == watch.EventAdded })
+	a.markPrinted(untyped.Event{Type: watch.EventModified})
 	if closed(added) {
 		t.Fatal("met by something else")
 	}
-	a.markPrinted(informer.Event{Type: watch.EventAdded})
-	a.markPrinted(informer.Event{Type: watch.EventAdded})
+	a.markPrinted(untyped.Event{Type: watch.EventAdded})
+	a.markPrinted(untyped.Event{Type: watch.EventAdded})
 	if !closed(added) {
 		t.Error("not met by what matches")
 	}

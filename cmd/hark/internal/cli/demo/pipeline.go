@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/informer/factory"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -16,7 +16,7 @@ import (
 // pipeline is the chapter's pattern. An informer's handler only adds the key to a
 // queue. Workers then read the newest object of the key.
 type pipeline struct {
-	informer *factory.Informer[corev1.ConfigMap]
+	informer *informer.Informer[corev1.ConfigMap]
 	adds     atomic.Uint64 // by the handler
 }
 
@@ -24,9 +24,9 @@ type pipeline struct {
 func (p *player) startPipeline(ctx context.Context, tasks *taskGroup, line *pipeline, name string,
 	work func(context.Context, watch.Key) error, o workqueue.PoolOptions[watch.Key],
 ) (err error) {
-	f := factory.New(p.client, factory.Options{})
+	f := informer.NewFactory(p.client, informer.Options{})
 	selection := kube.SourceOptions{Namespace: namespace, FieldSelector: "metadata.name=" + name}
-	if line.informer, err = factory.Select[corev1.ConfigMap](ctx, f, schema.GroupVersionKind{}, selection); err != nil {
+	if line.informer, err = informer.Select[corev1.ConfigMap](ctx, f, schema.GroupVersionKind{}, selection); err != nil {
 		return err
 	}
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
@@ -34,7 +34,7 @@ func (p *player) startPipeline(ctx context.Context, tasks *taskGroup, line *pipe
 	tasks.start(ctx, workqueue.NewPool(queue, func(ctx context.Context, k watch.Key) (workqueue.Result, error) {
 		return workqueue.Result{}, work(ctx, k)
 	}, o).Run)
-	_, err = line.informer.AddHandler(factory.Handler[corev1.ConfigMap]{OnKey: func(k watch.Key) {
+	_, err = line.informer.AddHandler(informer.Handler[corev1.ConfigMap]{OnKey: func(k watch.Key) {
 		line.adds.Add(1)
 		queue.Add(k)
 	}})

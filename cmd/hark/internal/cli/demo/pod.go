@@ -9,7 +9,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -42,7 +42,7 @@ func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 	p.screen.printExplanation(text.WatchingNamespace, "kinds", "Pod", "namespace", namespace)
 	p.pause(ctx)
 
-	running := p.events.expect(func(e informer.Event) bool {
+	running := p.events.expect(func(e untyped.Event) bool {
 		return e.Key == tmp && e.Type == watch.EventModified && phaseOf(e) == corev1.PodRunning
 	})
 	p.screen.printCommand("kubectl run tmp --image=" + image)
@@ -58,7 +58,7 @@ func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 	}
 	p.pause(ctx)
 
-	gone := p.events.expect(func(e informer.Event) bool { return e.Key == tmp && e.Type == watch.EventDeleted })
+	gone := p.events.expect(func(e untyped.Event) bool { return e.Key == tmp && e.Type == watch.EventDeleted })
 	p.screen.printCommand("kubectl delete pod tmp")
 	if err := p.api.CoreV1().Pods(namespace).Delete(ctx, tmp.Name, metav1.DeleteOptions{}); err != nil {
 		return err
@@ -72,7 +72,7 @@ func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 
 // phaseOf decodes the newest state of a pod's event. It returns "" if there is
 // none.
-func phaseOf(e informer.Event) corev1.PodPhase {
+func phaseOf(e untyped.Event) corev1.PodPhase {
 	pod, err := kube.As[corev1.Pod](e.New)
 	if err != nil {
 		return ""

@@ -12,8 +12,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/tracing"
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -100,7 +100,7 @@ func New(o Options) *Engine {
 }
 
 // Source returns a source with the engine's filter.
-func (e *Engine) Source(selection *kube.Source, i *informer.Informer) *controller.Source {
+func (e *Engine) Source(selection *kube.Source, i *untyped.Informer) *controller.Source {
 	return &controller.Source{Informer: i, Selection: selection, Primary: true, Filter: e.causesRun}
 }
 
@@ -138,7 +138,7 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (con
 }
 
 // causesRun reports whether a change causes a run.
-func (e *Engine) causesRun(kind *kube.Kind, event informer.Event) bool {
+func (e *Engine) causesRun(kind *kube.Kind, event untyped.Event) bool {
 	if on := e.options.On; !on[event.Type] && !(event.Type == watch.EventDeleted && on[hook.Unselected]) {
 		return false
 	}

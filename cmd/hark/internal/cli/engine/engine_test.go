@@ -19,8 +19,8 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -575,7 +575,7 @@ func TestEngine_keepsAnUpdateOfAnObjectThatLeavesAndReturns(t *testing.T) {
 		w.set(pods, "a")
 		state := w.states[controller.Key{Resource: "pods", Key: keyOf("a")}]
 		w.remove(pods, "a")
-		w.tell(pods, informer.Event{Type: watch.EventAdded, Key: keyOf("a"), New: state, Cause: watch.CauseWatch})
+		w.tell(pods, untyped.Event{Type: watch.EventAdded, Key: keyOf("a"), New: state, Cause: watch.CauseWatch})
 		time.Sleep(time.Minute)
 		expectRequests(t, w.expectRuns(1), "MODIFIED pods/default/a #1 [MODIFIED watch 2 spec 1→2]")
 	})
@@ -614,7 +614,7 @@ func TestSummary_countsObjectsThatHaveLeftTheSelection(t *testing.T) {
 				return hook.Result{}, err
 			})
 			source := client.Source(kind("", "ConfigMap", "configmaps"), kube.SourceOptions{LabelSelector: "new"})
-			i, labels := informer.New(source, informer.Options{}), map[string]string{"new": ""}
+			i, labels := untyped.New(source, untyped.Options{}), map[string]string{"new": ""}
 			if err := errors.Join(err, server.Put(object("good", labels), object("bad", labels)), w.engine.AddSource(w.engine.Source(source, i))); err != nil {
 				t.Fatal(err)
 			}

@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -47,12 +47,12 @@ func (r Relation) allows(primary, related *watch.Object) bool {
 	return r != Owned || primary.Key().Namespace == "" || primary.Key().Namespace == related.Key().Namespace
 }
 
-func (r Relation) addIndex(i *informer.Informer, value func(*watch.Object) string) error {
+func (r Relation) addIndex(i *untyped.Informer, value func(*watch.Object) string) error {
 	return i.AddIndex(string(r), func(dst []string, o *watch.Object) ([]string, error) { return append(dst, value(o)), nil })
 }
 
 // AddPrimary adds an informer for whose objects the program runs. Call it before Sync.
-func (e *Engine) AddPrimary(selection *kube.Source, i *informer.Informer) error {
+func (e *Engine) AddPrimary(selection *kube.Source, i *untyped.Informer) error {
 	for _, r := range e.options.Relations {
 		if err := r.addIndex(i, r.primaryValue); err != nil {
 			return err
@@ -66,7 +66,7 @@ func (e *Engine) AddPrimary(selection *kube.Source, i *informer.Informer) error 
 }
 
 // AddRelated adds an informer for one of Options.Relations. Call it before Sync.
-func (e *Engine) AddRelated(r Relation, selection *kube.Source, i *informer.Informer) error {
+func (e *Engine) AddRelated(r Relation, selection *kube.Source, i *untyped.Informer) error {
 	if err := r.addIndex(i, r.relatedValue); err != nil {
 		return err
 	}

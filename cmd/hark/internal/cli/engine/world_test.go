@@ -15,9 +15,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/diff"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -109,7 +109,7 @@ type hotLoop struct {
 
 func (w *world) synced() { _ = w.engine.Sync(w.t.Context()) }
 
-func (w *world) tell(k kube.Kind, event informer.Event) {
+func (w *world) tell(k kube.Kind, event untyped.Event) {
 	event.Received = time.Now()
 	w.engine.Deliver(w.source, &k, event)
 }
@@ -217,7 +217,7 @@ func (w *world) deliver(k kube.Kind, name string, cause watch.Cause, fields ...m
 	}
 	state := (*watch.Object)(scanned)
 	id := controller.Key{Resource: k.String(), Key: keyOf(name)}
-	event := informer.Event{Type: watch.EventModified, Key: id.Key, Old: w.states[id], New: state, Cause: cause}
+	event := untyped.Event{Type: watch.EventModified, Key: id.Key, Old: w.states[id], New: state, Cause: cause}
 	if event.Old == nil {
 		event.Type = watch.EventAdded
 	}
@@ -229,7 +229,7 @@ func (w *world) remove(k kube.Kind, name string) {
 	w.delivering.Lock()
 	defer w.delivering.Unlock()
 	id := controller.Key{Resource: k.String(), Key: keyOf(name)}
-	event := informer.Event{Type: watch.EventDeleted, Key: id.Key, Old: w.states[id], Cause: watch.CauseWatch}
+	event := untyped.Event{Type: watch.EventDeleted, Key: id.Key, Old: w.states[id], Cause: watch.CauseWatch}
 	delete(w.states, id)
 	w.tell(k, event)
 }
@@ -240,7 +240,7 @@ func (w *world) resync(k kube.Kind, name string) {
 	defer w.delivering.Unlock()
 	id := controller.Key{Resource: k.String(), Key: keyOf(name)}
 	state := w.states[id]
-	w.tell(k, informer.Event{Type: watch.EventModified, Key: id.Key, Old: state, New: state, Cause: watch.CauseResync})
+	w.tell(k, untyped.Event{Type: watch.EventModified, Key: id.Key, Old: state, New: state, Cause: watch.CauseResync})
 }
 
 // does replaces the program's function.

@@ -3,7 +3,6 @@ package follow
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -11,7 +10,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -43,11 +42,11 @@ type Options struct {
 	Say func(string)
 	// Handle receives the events instead of Printer and Out, one at a time for each
 	// target.
-	Handle func(kube.Kind, informer.Event)
+	Handle func(kube.Kind, untyped.Event)
 	// JSON asks for JSON; see kube.SourceOptions.
 	JSON bool
 	// Printed is called after each written event. It may be nil.
-	Printed func(informer.Event)
+	Printed func(untyped.Event)
 	// Ready is called for each target after its existing objects have been printed.
 	// It may be nil.
 	Ready func()
@@ -68,7 +67,7 @@ type Options struct {
 	// changes of one object are merged; 0 means DefaultWaiting.
 	Waiting int
 	// Attach is called for each informer before that runs. It may be nil.
-	Attach func(*kube.Source, *informer.Informer) error
+	Attach func(*kube.Source, *untyped.Informer) error
 	// Dash shows the informers. It may be nil.
 	Dash *dash.Dashboard
 	// ByKey is passed to Selections.Add.
@@ -159,11 +158,11 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 	tuning := f.options.Reflector
 	tuning.OnStatus = stream.handleStatus
 	tuning.OnBadObject = stream.reportBadObject
-	i := informer.New(source, informer.Options{
+	i := untyped.New(source, untyped.Options{
 		Reflector: tuning,
-		OnPanic:   func(p *informer.PanicError) { cancel(fmt.Errorf("%w\n%s", p, p.Stack)) },
+		OnPanic:   func(p *untyped.PanicError) { cancel(fmt.Errorf("%w\n%s", p, p.Stack)) },
 	})
-	registration, err := i.Handle(stream.handleEvent, informer.HandlerOptions{
+	registration, err := i.Handle(stream.handleEvent, untyped.HandlerOptions{
 		Name: kind.String(), MaxPending: f.options.Waiting,
 	})
 	if err == nil && f.options.Attach != nil {
@@ -175,15 +174,14 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 	var waiting sync.WaitGroup
 	waiting.Go(func() { stream.waitInitialPrinted(ctx, i, registration) })
 	waiting.Go(func() {
-		f.options.Dash.ShowInformer(ctx, func() observe.Informer { return observe.Informer{Kind: kind, Options: choice, Status: i.Status()} })
+		f.options.Dash.ShowInformer(ctx, func() observe.Informer {
+			return observe.Informer{Kind: kind, Options: choice, InformerStatus: i.Status()}
+		})
 	})
 	err = i.Run(ctx)
 	waiting.Wait()
 	if i.Status().Reflector.Synced {
 		f.synced.Add(1)
-	}
-	if errors.Is(err, context.Cause(ctx)) {
-		return nil // Follower.Run returns the cause
 	}
 	return err
 }

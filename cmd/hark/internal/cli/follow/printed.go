@@ -6,14 +6,14 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
 // toPrinterEvent converts an informer's event for a printer. Only the states that the
 // printer needs are decoded.
-func toPrinterEvent(p *printer.Printer, kind kube.Kind, e informer.Event, at time.Time) printer.Event {
+func toPrinterEvent(p *printer.Printer, kind kube.Kind, e untyped.Event, at time.Time) printer.Event {
 	object := e.Object()
 	event := printer.Event{
 		Time: at, Type: e.Type, Cause: e.Cause, Kind: kind.GVK, Key: e.Key, Merged: e.Merged,

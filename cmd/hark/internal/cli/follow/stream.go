@@ -10,7 +10,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -26,7 +26,7 @@ type stream struct {
 }
 
 // handleEvent handles one event. Calls do not overlap.
-func (s *stream) handleEvent(e informer.Event) {
+func (s *stream) handleEvent(e untyped.Event) {
 	f := s.follower
 	if f.options.Handle != nil {
 		f.options.Handle(s.source.Kind(), e)
@@ -113,7 +113,7 @@ func (s *stream) reportBadObject(bad *watch.Error) {
 
 // waitInitialPrinted waits until the existing objects have been printed. If a single named object does not
 // exist, it prints a message, or ends the Follower with NoWait.
-func (s *stream) waitInitialPrinted(ctx context.Context, i *informer.Informer, handler *informer.Registration) {
+func (s *stream) waitInitialPrinted(ctx context.Context, i *untyped.Informer, handler *untyped.Registration) {
 	if handler.WaitSync(ctx) != nil {
 		return // ctx has ended
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/runner"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -127,7 +127,7 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 	// JSON, as the server writes it. Protobuf would lose fields that this program's
 	// client-go does not know, and a program may write back its input.
 	options.JSON = true
-	options.Handle = func(kind kube.Kind, _ informer.Event) { kinds.Store(kind, true) }
+	options.Handle = func(kind kube.Kind, _ untyped.Event) { kinds.Store(kind, true) }
 	options.Ready = func() {
 		if left.Add(-1) == 0 {
 			c.warnOfEmptySelections(&kinds)
@@ -140,7 +140,7 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 		}
 	}
 	var shown sync.Map // resources on the dashboard
-	options.Attach = func(source *kube.Source, i *informer.Informer) error {
+	options.Attach = func(source *kube.Source, i *untyped.Informer) error {
 		resource := source.Kind().String()
 		if _, known := shown.LoadOrStore(resource, true); !known && c.board.Dashboard != nil {
 			runs.Attach(c.board.Dashboard, resource)

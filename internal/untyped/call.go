@@ -1,4 +1,4 @@
-package informer
+package untyped
 
 import (
 	"context"
@@ -88,7 +88,6 @@ func (r *Registration) reportPanic(event Event, value any) {
 	p := &PanicError{Handler: r.options.Name, Event: event, Value: value, Stack: debug.Stack()}
 	r.mu.Lock()
 	r.panics++
-	r.lastPanic = p
 	r.mu.Unlock()
 	if r.informer.options.OnPanic != nil {
 		r.informer.options.OnPanic(p)

@@ -1,4 +1,4 @@
-package factory_test
+package informer_test
 
 import (
 	"context"
@@ -22,7 +22,6 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/informer/factory"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -38,12 +37,12 @@ func configMap(namespace, name, color string) *corev1.ConfigMap {
 }
 
 // withFactory runs a test in virtual time, with a factory for the namespace default.
-func withFactory(t *testing.T, test func(*testing.T, *harktest.Server, *kube.Client, *factory.Factory)) {
+func withFactory(t *testing.T, test func(*testing.T, *harktest.Server, *kube.Client, *informer.Factory)) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		must(0, server.Put(configMap("default", "a", "red"), configMap("kube-system", "a", "red")))
 		client := must(kube.New(server.Config(), kube.Options{}))
-		test(t, server, client, factory.New(client, factory.Options{Namespace: "default", Resync: time.Hour, Logger: slog.New(slog.DiscardHandler)}))
+		test(t, server, client, informer.NewFactory(client, informer.Options{Namespace: "default", Resync: time.Hour, Logger: slog.New(slog.DiscardHandler)}))
 	})
 }
 
@@ -56,10 +55,10 @@ func start(t *testing.T, run func(context.Context) error) {
 }
 
 func TestHandler_getsTypedEvents(t *testing.T) {
-	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *factory.Factory) {
+	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
 		var got []string
 		keys := 0
-		must(must(factory.For[corev1.ConfigMap](t.Context(), f)).AddHandler(factory.Handler[corev1.ConfigMap]{
+		must(must(informer.For[corev1.ConfigMap](t.Context(), f)).AddHandler(informer.Handler[corev1.ConfigMap]{
 			OnAdd: func(m *corev1.ConfigMap) {
 				got = append(got, "add "+m.Labels["color"])
 				m.Labels["color"] = "changed by a handler"
@@ -85,16 +84,17 @@ func TestHandler_getsTypedEvents(t *testing.T) {
 }
 
 func TestFactory_sharesOneWatchWithAController(t *testing.T) {
-	withFactory(t, func(t *testing.T, server *harktest.Server, client *kube.Client, f *factory.Factory) {
+	withFactory(t, func(t *testing.T, server *harktest.Server, client *kube.Client, f *informer.Factory) {
 		var calls atomic.Int32
-		count := factory.Handler[corev1.ConfigMap]{OnKey: func(hark.Key) { calls.Add(1) }}
-		must(must(factory.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
+		count := informer.Handler[corev1.ConfigMap]{OnKey: func(hark.Key) { calls.Add(1) }}
+		must(must(informer.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
+		start(t, f.Run)
 		start(t, hark.New(client, hark.Options[corev1.ConfigMap]{Factory: f, Namespaces: []string{"default"},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				calls.Add(1)
 				return hark.Result{}, nil
 			}}).Run)
-		must(must(factory.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
+		must(must(informer.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
 		synctest.Wait()
 		requests := slices.DeleteFunc(server.Requests(), func(r harktest.Request) bool { return r.Resource != "configmaps" })
 		if calls.Load() != 3 || len(requests) != 1 {
@@ -104,15 +104,15 @@ func TestFactory_sharesOneWatchWithAController(t *testing.T) {
 }
 
 func TestInformer_reads(t *testing.T) {
-	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *factory.Factory) {
-		maps := must(factory.For[corev1.ConfigMap](t.Context(), f))
+	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
+		maps := must(informer.For[corev1.ConfigMap](t.Context(), f))
 		_, early := maps.Get(hark.Key{Namespace: "default", Name: "a"})
 		start(t, f.Run)
 		_, missing := maps.Get(hark.Key{Namespace: "default", Name: "b"})
 		_, outside := maps.Get(hark.Key{Namespace: "kube-system", Name: "a"})
 		_, outsideList := maps.List("kube-system", nil)
-		if !errors.Is(early, factory.ErrNotSynced) || !apierrors.IsNotFound(missing) ||
-			!errors.Is(outside, factory.ErrOutsideSelection) || !errors.Is(outsideList, factory.ErrOutsideSelection) {
+		if !errors.Is(early, informer.ErrNotSynced) || !apierrors.IsNotFound(missing) ||
+			!errors.Is(outside, informer.ErrOutsideSelection) || !errors.Is(outsideList, informer.ErrOutsideSelection) {
 			t.Errorf("errors: %v; %v; %v; %v", early, missing, outside, outsideList)
 		}
 		initial := func(m *corev1.ConfigMap) []string { return []string{m.Labels["color"][:1]} }
@@ -135,17 +135,17 @@ func TestInformer_reads(t *testing.T) {
 }
 
 func TestFactory_saysWhatIsMissing(t *testing.T) {
-	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *factory.Factory) {
+	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
 		server.Inject(harktest.Fault{Resource: "pods", Code: 403, Message: "no pods for you"})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		go func() { _ = f.Run(ctx) }()
-		must(factory.For[corev1.Pod](ctx, f))
-		_, unknownType := factory.For[struct{}](ctx, f)
-		_, selector := factory.Select[corev1.Pod](ctx, f, schema.GroupVersionKind{}, kube.SourceOptions{LabelSelector: "a in ("})
-		_, unknownKind := factory.Select[struct{}](ctx, f, schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}, kube.SourceOptions{})
+		must(informer.For[corev1.Pod](ctx, f))
+		_, unknownType := informer.For[struct{}](ctx, f)
+		_, selector := informer.Select[corev1.Pod](ctx, f, schema.GroupVersionKind{}, kube.SourceOptions{LabelSelector: "a in ("})
+		_, unknownKind := informer.Select[struct{}](ctx, f, schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}, kube.SourceOptions{})
 		synctest.Wait()
-		_, late := factory.For[corev1.Secret](t.Context(), f)
+		_, late := informer.For[corev1.Secret](t.Context(), f)
 		for want, err := range map[string]error{
 			"not an API type": unknownType, "label selector": selector, "Widget": unknownKind, "no pods for you": f.WaitSync(ctx),
 			informer.ErrStopped.Error(): late, "twice": f.Run(ctx),
@@ -153,6 +153,64 @@ func TestFactory_saysWhatIsMissing(t *testing.T) {
 			if !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%v; want %s", err, want)
 			}
+		}
+	})
+}
+
+func TestGet_isNotFoundForADeletionUnderASelector(t *testing.T) {
+	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
+		red := must(informer.Select[corev1.ConfigMap](t.Context(), f, schema.GroupVersionKind{}, kube.SourceOptions{LabelSelector: "color=red"}))
+		start(t, f.Run)
+		must(0, server.Drop(configMap("default", "a", "")))
+		synctest.Wait()
+		if _, err := red.Get(hark.Key{Namespace: "default", Name: "a"}); !apierrors.IsNotFound(err) || !errors.Is(err, informer.ErrOutsideSelection) {
+			t.Errorf("Get of a deleted object = %v; want NotFound, and ErrOutsideSelection", err)
+		}
+		if _, err := red.Get(hark.Key{Namespace: "kube-system", Name: "a"}); apierrors.IsNotFound(err) || !errors.Is(err, informer.ErrOutsideSelection) {
+			t.Errorf("Get outside of the factory's namespace = %v; want only ErrOutsideSelection", err)
+		}
+	})
+}
+
+func TestObserve_showsAWriteBeforeTheWatchDoes(t *testing.T) {
+	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
+		server.Inject(harktest.Fault{Verb: "watch", AfterEvents: 1, DropEvents: 100})
+		maps := must(informer.For[corev1.ConfigMap](t.Context(), f))
+		start(t, f.Run)
+		created := configMap("default", "b", "blue")
+		if maps.Observe(created) == nil {
+			t.Error("Observe accepts an object that is no response")
+		}
+		must(0, server.Create(t.Context(), created))
+		synctest.Wait()
+		before := len(must(maps.List("", nil)))
+		must(0, maps.Observe(created))
+		if after := len(must(maps.List("", nil))); before != 1 || after != 2 {
+			t.Errorf("%d objects, and %d after Observe; want 1 and 2", before, after)
+		}
+	})
+}
+
+func TestIndex_outlivesTheIndexesOfAController(t *testing.T) {
+	withFactory(t, func(t *testing.T, server *harktest.Server, client *kube.Client, f *informer.Factory) {
+		color := func(m *corev1.ConfigMap) []string { return []string{m.Labels["color"]} }
+		ctx, stop := context.WithCancel(t.Context())
+		go hark.New(client, hark.Options[corev1.ConfigMap]{
+			Factory: f, Namespaces: []string{"default"}, Indexes: []hark.Index{hark.IndexField("color", color)},
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+				return hark.Result{}, nil
+			},
+		}).Run(ctx)
+		synctest.Wait()
+		byColor := must(must(informer.For[corev1.ConfigMap](t.Context(), f)).AddIndex("color", color))
+		start(t, f.Run)
+		stop()
+		synctest.Wait()
+		before := len(must(byColor.List("red")))
+		must(0, server.Update(t.Context(), configMap("default", "a", "blue")))
+		synctest.Wait()
+		if red, blue := len(must(byColor.List("red"))), len(must(byColor.List("blue"))); before != 1 || red != 0 || blue != 1 {
+			t.Errorf("%d red, then %d red and %d blue; want 1, 0 and 1", before, red, blue)
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package informer
+package untyped
 
 import (
 	"context"
@@ -43,13 +43,12 @@ func (s *Store) Len() int { return s.store.Len() }
 func (s *Store) All() iter.Seq[*watch.Object] { return toWatchObjects(s.store.All()) }
 
 // Indexed iterates over a snapshot of the objects that an index keeps
-// under value, in no particular order. It panics if there is no such index.
+// under value, in no particular order. It yields nothing if there is no such index.
 func (s *Store) Indexed(index, value string) iter.Seq[*watch.Object] {
 	return toWatchObjects(s.store.Indexed(index, value))
 }
 
-// Unindexed is like Indexed, for the objects for which the function of the index has failed. It
-// panics if there is no such index.
+// Unindexed is like Indexed, for the objects for which the function of the index has failed.
 func (s *Store) Unindexed(index string) iter.Seq[*watch.Object] {
 	return s.Indexed(index, store.Unindexed)
 }

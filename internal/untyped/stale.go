@@ -1,4 +1,4 @@
-package informer
+package untyped
 
 import (
 	"github.com/gocampus/hark/internal/wire"

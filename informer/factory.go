@@ -1,0 +1,165 @@
+package informer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/kube"
+)
+
+// Options of a Factory. The zero value is ready to use.
+type Options struct {
+	// Namespace of the informers that For and Select return; "" means all.
+	Namespace string
+	// Resync is the interval at which a Handler gets all objects again, as updates. It causes no
+	// requests. 0 means never.
+	Resync time.Duration
+	// Logger for failures of watches and handlers; nil means slog.Default().
+	Logger *slog.Logger
+}
+
+// Factory has one informer for each kind and selection. It is safe for concurrent use.
+//
+// An informer counts its users, and runs until the last one has stopped. Factory.Run is the user of the
+// informers that For and Select return. A hark.Controller is the user of its own informers.
+type Factory struct {
+	owner
+	options Options
+
+	// stopped is closed when the context of Run has ended. The fields below do not change after that.
+	stopped chan struct{}
+
+	mu        sync.Mutex
+	started   bool                           // Run was called
+	informers []*factory.Informer            // the factory is one user of each
+	handlers  map[*untyped.Registration]bool // of AddHandler, until Close
+	indexes   []addedIndex
+}
+
+// addedIndex is an index of Informer.AddIndex.
+type addedIndex struct {
+	informer *factory.Informer
+	name     string
+}
+
+// NewFactory returns a factory. Its informers do nothing before Run.
+func NewFactory(client *kube.Client, o Options) *Factory {
+	o.Logger = cmp.Or(o.Logger, slog.Default())
+	return &Factory{
+		owner:    factory.Own(factory.New(client, o.Logger)),
+		options:  o,
+		stopped:  make(chan struct{}),
+		handlers: map[*untyped.Registration]bool{},
+	}
+}
+
+// Run runs the informers of For and Select until ctx ends, also those that are added later. It logs
+// failed requests and retries them.
+//
+// When ctx ends, Run removes their handlers and indexes, and their reads fail with ErrStopped. Controllers
+// that share the factory go on. Run returns nil after the last call of a handler. A second call
+// returns an error.
+func (f *Factory) Run(ctx context.Context) error {
+	if err := f.start(); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	f.stop()
+	return nil
+}
+
+func (f *Factory) start() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.started {
+		return errors.New("informer: Factory.Run was called twice")
+	}
+	f.started = true
+	for _, i := range f.informers {
+		i.Start()
+	}
+	return nil
+}
+
+func (f *Factory) stop() {
+	f.mu.Lock()
+	close(f.stopped)
+	f.mu.Unlock()
+	for h := range f.handlers {
+		h.Close()
+	}
+	for h := range f.handlers {
+		<-h.Done()
+	}
+	for _, x := range f.indexes {
+		x.informer.RemoveIndex(x.name)
+	}
+	for _, i := range f.informers {
+		i.Release()
+	}
+}
+
+func (f *Factory) isStopped() bool {
+	select {
+	case <-f.stopped:
+		return true
+	default:
+		return false
+	}
+}
+
+// acquire returns a shared informer, which the factory uses until the end of Run.
+func (f *Factory) acquire(kind kube.Kind, o kube.SourceOptions) (*factory.Informer, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.isStopped() {
+		return nil, ErrStopped
+	}
+	i := factory.Of(f).Acquire(kind, o)
+	if slices.Contains(f.informers, i) {
+		i.Release() // the factory counts once
+		return i, nil
+	}
+	f.informers = append(f.informers, i)
+	if f.started {
+		i.Start()
+	}
+	return i, nil
+}
+
+// rememberIndex makes Run remove an index. It returns false if that is too late.
+func (f *Factory) rememberIndex(x addedIndex) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.isStopped() {
+		return false
+	}
+	f.indexes = append(f.indexes, x)
+	return true
+}
+
+// WaitSync waits until the stores of all informers of For and Select have all objects. If ctx or Run ends
+// first, the error names each informer that is not synced and its reason, such as a missing permission.
+func (f *Factory) WaitSync(ctx context.Context) error {
+	f.mu.Lock()
+	informers := f.informers
+	f.mu.Unlock()
+	var errs []error
+	for _, i := range informers {
+		if err := i.WaitSync(ctx); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", i.Source.Name(), err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// owner makes the embedded field of Factory private.
+type owner = factory.Owner

@@ -1,0 +1,131 @@
+// Package factory shares untyped informers among their users. Package informer gives them Go types, and
+// a hark.Controller is a user too.
+//
+// An informer counts its users. It runs from the first Start until the last Release. So no user can stop
+// the informer of another one.
+package factory
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// Factory has one informer for each kind and selection that has users. It is safe for concurrent use.
+type Factory struct {
+	client *kube.Client
+	log    *slog.Logger
+
+	mu        sync.Mutex
+	informers map[identity]*Informer // each has at least one user
+}
+
+// identity is equal for users that can share an informer.
+type identity struct {
+	kind    kube.Kind
+	options kube.SourceOptions
+}
+
+// New returns a factory. It logs the failures of watches and handlers.
+func New(client *kube.Client, log *slog.Logger) *Factory {
+	return &Factory{client: client, log: log, informers: map[identity]*Informer{}}
+}
+
+// Client returns the client of all informers.
+func (f *Factory) Client() *kube.Client { return f.client }
+
+// Acquire returns the informer of a kind and selection, and counts one more user. The user must call
+// Release once.
+func (f *Factory) Acquire(kind kube.Kind, o kube.SourceOptions) *Informer {
+	id := identityOf(kind, o)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	i := f.informers[id]
+	if i == nil {
+		i = newInformer(f, id)
+		f.informers[id] = i
+	}
+	i.users++
+	return i
+}
+
+// identityOf writes equal selections in one way.
+func identityOf(kind kube.Kind, o kube.SourceOptions) identity {
+	if !kind.Namespaced {
+		o.Namespace = ""
+	}
+	if !kind.Protobuf {
+		o.JSON = false // the kind has only JSON
+	}
+	if selector, err := labels.Parse(o.LabelSelector); err == nil {
+		o.LabelSelector = selector.String()
+	}
+	return identity{kind, o}
+}
+
+// WaitKind asks the server for a kind until it has it. It logs each new reason, and passes it to failed
+// unless that is nil. If ctx ends first, the error wraps its cause and the last reason.
+func (f *Factory) WaitKind(ctx context.Context, gvk schema.GroupVersionKind, failed func(error)) (kube.Kind, error) {
+	pauses := workqueue.Backoff{Base: 800 * time.Millisecond, Max: 30 * time.Second}
+	log := failureLog{log: f.log, watch: gvk.GroupKind().String()}
+	var reason error
+	for failures := 1; ; failures++ {
+		kind, err := f.client.KindFor(ctx, gvk)
+		if err == nil {
+			log.recovered()
+			return kind, nil
+		}
+		if ctx.Err() == nil {
+			reason = err
+			if failed != nil {
+				failed(err)
+			}
+			log.failed(err)
+		}
+		if ended := sleep.For(ctx, pauses.Delay(failures)); ended != nil {
+			return kind, errors.Join(ended, reason)
+		}
+	}
+}
+
+// failureLog logs each new reason why a watch fails, and its recovery.
+type failureLog struct {
+	log    *slog.Logger
+	watch  string
+	reason string // the last one in the log; "" while the watch works
+}
+
+func (l *failureLog) failed(err error) {
+	if err.Error() != l.reason {
+		l.reason = err.Error()
+		l.log.Warn("watch failed, retrying", "watch", l.watch, "reason", l.reason)
+	}
+}
+
+func (l *failureLog) recovered() {
+	if l.reason != "" {
+		l.reason = ""
+		l.log.Info("watch recovered", "watch", l.watch)
+	}
+}
+
+// Owner is embedded by the public factory. It lets other packages of this module reach the Factory,
+// and adds no method that users can call.
+type Owner struct{ factory *Factory }
+
+// Own returns the Owner of a factory.
+func Own(f *Factory) Owner { return Owner{f} }
+
+func (o Owner) owned() *Factory { return o.factory }
+
+// Of returns the Factory of a type that embeds Owner.
+func Of(owner interface{ owned() *Factory }) *Factory { return owner.owned() }

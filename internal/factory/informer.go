@@ -1,0 +1,198 @@
+package factory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// These errors say that a store does not know an answer. Package informer documents them.
+var (
+	ErrNotSynced        = errors.New("the cache is not synced yet")
+	ErrOutsideSelection = errors.New("outside of the watched selection")
+)
+
+// NamespaceIndex is the name of an index that every Informer has.
+const NamespaceIndex = "namespace"
+
+// Informer is an informer that several users share. They do not call its Run.
+type Informer struct {
+	*untyped.Informer
+	Source *kube.Source
+
+	factory       *Factory
+	id            identity
+	statusChanged chan struct{} // has a value after a change of the status
+	goroutines    sync.WaitGroup
+
+	// Factory.mu guards these fields.
+	users int                // calls of Acquire without a Release
+	stop  context.CancelFunc // nil before Start
+
+	indexing   sync.Mutex
+	indexUsers map[string]int // by the name of the index; see UseIndex
+}
+
+func newInformer(f *Factory, id identity) *Informer {
+	i := &Informer{
+		Source:        f.client.Source(id.kind, id.options),
+		factory:       f,
+		id:            id,
+		statusChanged: make(chan struct{}, 1),
+		indexUsers:    map[string]int{},
+	}
+	i.Informer = untyped.New(i.Source, untyped.Options{
+		Indexes: map[string]untyped.IndexFunc{NamespaceIndex: indexByNamespace},
+		OnPanic: func(p *untyped.PanicError) {
+			f.log.Error("handler panicked", "error", p, "stack", string(p.Stack))
+		},
+		Reflector: watch.ReflectorOptions{OnStatus: func(watch.Status) {
+			select {
+			case i.statusChanged <- struct{}{}:
+			default:
+			}
+		}},
+	})
+	return i
+}
+
+func indexByNamespace(dst []string, o *watch.Object) ([]string, error) {
+	return append(dst, o.Key().Namespace), nil
+}
+
+// Start runs the informer, unless another user has started it. Only a user may call it.
+func (i *Informer) Start() {
+	i.factory.mu.Lock()
+	defer i.factory.mu.Unlock()
+	if i.stop != nil {
+		return
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	i.stop = stop
+	i.goroutines.Go(func() { _ = i.Run(ctx) }) // it ends only with ctx
+	i.goroutines.Go(func() { i.logProblems(ctx) })
+}
+
+// Release counts one user less. For the last user it stops the informer, and waits for its goroutines.
+// A user closes its handlers and removes its indexes first.
+func (i *Informer) Release() {
+	if stop := i.removeUser(); stop != nil {
+		stop()
+		i.goroutines.Wait()
+	}
+}
+
+// removeUser returns the function that stops the informer if that runs without a user now.
+func (i *Informer) removeUser() context.CancelFunc {
+	f := i.factory
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	i.users--
+	if i.users > 0 {
+		return nil
+	}
+	delete(f.informers, i.id)
+	return i.stop
+}
+
+// UseIndex adds an index until remove is called. Users of one name share the index, so they must pass
+// equal functions.
+func (i *Informer) UseIndex(name string, values untyped.IndexFunc) (remove func(), err error) {
+	i.indexing.Lock()
+	defer i.indexing.Unlock()
+	if i.indexUsers[name] == 0 {
+		if err := i.AddIndex(name, values); err != nil {
+			return nil, err
+		}
+	}
+	i.indexUsers[name]++
+	return func() { i.releaseIndex(name) }, nil
+}
+
+func (i *Informer) releaseIndex(name string) {
+	i.indexing.Lock()
+	defer i.indexing.Unlock()
+	i.indexUsers[name]--
+	if i.indexUsers[name] == 0 {
+		delete(i.indexUsers, name)
+		i.RemoveIndex(name)
+	}
+}
+
+// CheckReadable returns an error that wraps ErrNotSynced or untyped.ErrStopped, unless the store
+// follows the server.
+func (i *Informer) CheckReadable() error {
+	select {
+	case <-i.Stopped():
+		return fmt.Errorf("%s: %w", i.Source.Name(), untyped.ErrStopped)
+	default:
+	}
+	select {
+	case <-i.Synced():
+		return nil
+	default:
+		return fmt.Errorf("%s: %w", i.Source.Name(), ErrNotSynced)
+	}
+}
+
+// Get returns an object. If the object does not exist, apierrors.IsNotFound reports true for the error.
+// If the selection may leave it out, the error wraps ErrOutsideSelection. See also CheckReadable.
+func (i *Informer) Get(k watch.Key) (*watch.Object, error) {
+	kind := i.id.kind
+	if !kind.Namespaced {
+		k.Namespace = ""
+	}
+	if err := i.CheckReadable(); err != nil {
+		return nil, err
+	}
+	if object, exists := i.Store().Get(k); exists {
+		return object, nil
+	}
+	switch {
+	case kind.Namespaced && k.Namespace == "":
+		return nil, fmt.Errorf("get %s %s: the key has no namespace", kind, k)
+	case !i.Source.Covers(k) || i.Source.SelectsByContent():
+		return nil, fmt.Errorf("get %s %s: %w", kind, k, ErrOutsideSelection)
+	}
+	return nil, apierrors.NewNotFound(kind.GVR.GroupResource(), k.Name)
+}
+
+// slowFirstList is the time after which the log mentions a first list that has not ended.
+const slowFirstList = 10 * time.Second
+
+// logProblems logs the failures of the informer until ctx ends.
+func (i *Informer) logProblems(ctx context.Context) {
+	log := failureLog{log: i.factory.log, watch: i.Source.Name()}
+	slow := time.After(slowFirstList)
+	for ctx.Err() == nil {
+		status := i.Status().Reflector
+		if status.Reason == nil {
+			log.recovered()
+		} else if !isExpectedFailure(status) {
+			log.failed(status.Reason)
+		}
+		select {
+		case <-i.statusChanged:
+		case <-ctx.Done():
+		case <-slow:
+			if !status.Synced && status.Reason == nil {
+				i.factory.log.Info("still waiting for the first list", "watch", i.Source.Name(), "phase", status.Phase)
+			}
+		}
+	}
+}
+
+// isExpectedFailure reports whether healthy servers fail in this way too: versions expire, and a watch
+// cache that starts asks for a pause. The status must have a Reason.
+func isExpectedFailure(s watch.Status) bool {
+	transient := s.Reason.Type == watch.ErrorExpired || s.Reason.Type == watch.ErrorTooManyRequests
+	return transient && s.Failures < 3
+}
