@@ -34,7 +34,7 @@ var layers = [][]string{
 
 // plain are the packages that know neither Kubernetes' libraries, nor the network, files or logs.
 var plain = []string{
-	"internal/key", "internal/wire", "watch", "internal/delta", "internal/store", "internal/reflector", "internal/untyped", "workqueue", "internal/lease",
+	"internal/key", "internal/wire", "watch", "internal/delta", "internal/store", "internal/reflector", "internal/untyped", "internal/lease",
 }
 
 // layerOf returns the line and the entry of a package in layers, or -1.

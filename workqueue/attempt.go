@@ -129,10 +129,25 @@ func (p *Pool[T]) finishAttempt(r *Attempt[T], drained bool) {
 	if again := p.recordAttempt(r, drained); again || r.Outcome == Interrupted {
 		p.queue.Add(r.Item)
 	}
+	p.logFailure(r)
 	if p.options.OnEnd != nil {
 		p.options.OnEnd(*r)
 	}
 	p.queue.Done(r.Item)
+}
+
+// logFailure logs a run that has ended with an error.
+func (p *Pool[T]) logFailure(r *Attempt[T]) {
+	if r.Err == nil || r.Outcome == Skipped {
+		return
+	}
+	log := p.options.Logger
+	attributes := []any{"item", r.Item, "tries", r.Tries, "outcome", r.Outcome, "error", r.Err}
+	if panicked, ok := errors.AsType[*PanicError](r.Err); ok {
+		log.Error("work panicked", append(attributes, "stack", string(panicked.Stack))...)
+		return
+	}
+	log.Error("work failed", attributes...)
 }
 
 // decideOutcome sets Tries, Failures and Outcome.

@@ -39,7 +39,7 @@
 //	Permanent(err)              it is parked
 //	an error, MaxTries reached  it is parked
 //
-// The pool calls Done after each run, also after a panic or runtime.Goexit. An item
+// The pool logs each failure. It calls Done after each run, also after a panic or runtime.Goexit. An item
 // never runs twice at the same time. A failing item waits in the queue, and delays no
 // other item.
 //

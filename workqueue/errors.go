@@ -9,20 +9,19 @@ import (
 var (
 	// ErrTimeout says that PoolOptions.Timeout ended a run's context. The cause of that
 	// context wraps it, and the error of the run does too.
-	ErrTimeout = errors.New("worker: the run exceeded its timeout")
+	ErrTimeout = errors.New("workqueue: the run exceeded its timeout")
 	// ErrDrainTimeout is the cause of a run's context that PoolOptions.DrainTimeout
 	// ended.
-	ErrDrainTimeout = errors.New("worker: the pool stopped and the drain timed out")
+	ErrDrainTimeout = errors.New("workqueue: the pool stopped and the drain timed out")
 	// ErrAgain, returned by a run, retries the item after the backoff. It is no failure.
-	ErrAgain = errors.New("worker: the run asked for a retry")
+	ErrAgain = errors.New("workqueue: the run asked for a retry")
 	// ErrSkipped, returned by a run, says that it did not take place. It is not counted, and the
 	// item keeps its tries.
-	ErrSkipped = errors.New("worker: the item was skipped")
+	ErrSkipped = errors.New("workqueue: the item was skipped")
 	// ErrInterrupted, wrapped by the error of a run, queues the item again. It keeps its tries.
-	ErrInterrupted = errors.New("worker: the run was interrupted")
+	ErrInterrupted = errors.New("workqueue: the run was interrupted")
 
-	errRunning = errors.New("worker: the pool is running already")
-	errGoexit  = errors.New("worker: the run called runtime.Goexit")
+	errGoexit = errors.New("workqueue: the run called runtime.Goexit")
 )
 
 // permanentError marks an error that a retry cannot fix.
@@ -52,7 +51,7 @@ type PanicError struct {
 }
 
 // Error implements error. It does not contain the stack.
-func (e *PanicError) Error() string { return fmt.Sprintf("worker: the run panicked: %v", e.Value) }
+func (e *PanicError) Error() string { return fmt.Sprintf("workqueue: the run panicked: %v", e.Value) }
 
 // Unwrap returns the value given to panic if it was an error.
 func (e *PanicError) Unwrap() error {
@@ -73,7 +72,7 @@ const maxNamed = 10
 // Error implements error.
 func (e *DrainError[T]) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "worker: stopped with %d undone:", len(e.Left))
+	fmt.Fprintf(&b, "workqueue: stopped with %d undone:", len(e.Left))
 	for i, item := range e.Left {
 		if i == maxNamed {
 			fmt.Fprintf(&b, " and %d more", len(e.Left)-maxNamed)

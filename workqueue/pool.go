@@ -2,7 +2,9 @@ package workqueue
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -23,6 +25,8 @@ type PoolOptions[T comparable] struct {
 	// DrainTimeout is how long runs may continue after the context of Pool.Run has
 	// ended. 0 means 30 s; a negative value interrupts them at once.
 	DrainTimeout time.Duration
+	// Logger gets a line for each failure, with the stack of a panic; nil means slog.Default().
+	Logger *slog.Logger
 	// OnEnd is called by the worker after each run, before the item can run again.
 	// It must be safe for concurrent use and not panic. It may be nil.
 	OnEnd func(Attempt[T])
@@ -37,7 +41,7 @@ type Pool[T comparable] struct {
 	timeout error // the cause when PoolOptions.Timeout ends a context
 
 	mu          sync.Mutex // guards the fields below
-	active      bool
+	started     bool       // Run was called
 	running     map[T]*activeAttempt
 	parked      map[T]Attempt[T]
 	retried     map[T]Attempt[T] // the last runs, as in parked
@@ -60,6 +64,9 @@ func NewPool[T comparable](queue *Queue[T], fn func(context.Context, T) (Result,
 	if o.DrainTimeout == 0 {
 		o.DrainTimeout = 30 * time.Second
 	}
+	if o.Logger == nil {
+		o.Logger = slog.Default()
+	}
 	return &Pool[T]{
 		queue: queue, fn: fn, options: o, timeout: fmt.Errorf("%w of %v", ErrTimeout, o.Timeout),
 		running: map[T]*activeAttempt{}, parked: map[T]Attempt[T]{}, retried: map[T]Attempt[T]{},
@@ -67,12 +74,11 @@ func NewPool[T comparable](queue *Queue[T], fn func(context.Context, T) (Result,
 }
 
 // Run starts the workers. It returns when ctx has ended or the queue is shut down, and
-// all runs have returned. The error is nil, a *DrainError[T] with the items whose runs
-// were interrupted, or says that the pool is running already. Run may be called again when
-// it has returned.
+// all runs have returned. The error is nil, or a *DrainError[T] with the items whose runs
+// were interrupted. A second call returns an error.
 func (p *Pool[T]) Run(ctx context.Context) error {
 	if !p.beginRun() {
-		return errRunning
+		return errors.New("workqueue: Pool.Run was called twice")
 	}
 	runs, interrupt := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer interrupt(nil)
@@ -103,17 +109,16 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 func (p *Pool[T]) beginRun() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.active {
+	if p.started {
 		return false
 	}
-	p.active, p.interrupted = true, nil
+	p.started = true
 	return true
 }
 
 func (p *Pool[T]) endRun() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.active = false
 	if len(p.interrupted) > 0 {
 		return &DrainError[T]{Left: p.interrupted}
 	}

@@ -58,7 +58,7 @@ func TestADrainThatTakesTooLongInterruptsTheRunsAndNamesThem(t *testing.T) {
 		if !ok || !slices.Equal(e.Left, []string{"10h"}) || !errors.Is(err, workqueue.ErrDrainTimeout) {
 			t.Fatalf("Run = %v; want a DrainError that names 10h", err)
 		}
-		if want := "worker: stopped with 1 undone: 10h"; err.Error() != want {
+		if want := "workqueue: stopped with 1 undone: 10h"; err.Error() != want {
 			t.Errorf("%q; want %q", err, want)
 		}
 		if got := time.Since(b.start); got != 6*time.Second {
@@ -69,15 +69,14 @@ func TestADrainThatTakesTooLongInterruptsTheRunsAndNamesThem(t *testing.T) {
 			t.Errorf("the cause was %v; want ErrDrainTimeout", b.all()[1].Err)
 		}
 
-		// An interruption does not count as a failure. The next Run handles the item.
+		// An interruption does not count as a failure. The item stays in the queue.
 		if got := b.queue.NumRequeues("10h"); got != 0 || b.queue.Len() != 1 {
 			t.Errorf("NumRequeues = %d, Len = %d; want 0, 1", got, b.queue.Len())
 		}
 		b.queue.ShutDown()
-		if err := b.pool.Run(t.Context()); err != nil {
-			t.Errorf("the second Run: %v", err)
+		if b.pool.Run(t.Context()) == nil {
+			t.Error("a second Run = nil; want an error")
 		}
-		b.expect(t, "0s 3s try 1 succeeded", "0s 10h try 1 interrupted", "6s 10h try 1 succeeded")
 	})
 }
 
@@ -139,7 +138,7 @@ func TestADrainErrorNamesTenItemsAtMost(t *testing.T) {
 	for i := range 12 {
 		e.Left = append(e.Left, fmt.Sprint(i))
 	}
-	if want := "worker: stopped with 12 undone: 0, 1, 2, 3, 4, 5, 6, 7, 8, 9 and 2 more"; e.Error() != want {
+	if want := "workqueue: stopped with 12 undone: 0, 1, 2, 3, 4, 5, 6, 7, 8, 9 and 2 more"; e.Error() != want {
 		t.Errorf("%q; want %q", e, want)
 	}
 }

@@ -1,9 +1,11 @@
 package workqueue_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"slices"
 	"strings"
@@ -42,6 +44,7 @@ func newBenchOf(t *testing.T, queue workqueue.Options[string], fn function, opti
 		defer b.mu.Unlock()
 		b.runs = append(b.runs, r)
 	}
+	options.Logger = cmp.Or(options.Logger, slog.New(slog.DiscardHandler))
 	b.pool = workqueue.NewPool(b.queue, fn, options)
 	ctx, stop := context.WithCancel(t.Context())
 	b.stop = stop

@@ -3,6 +3,7 @@ package workqueue_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"math/rand/v2"
 	"runtime"
 	"sync"
@@ -43,7 +44,7 @@ func TestEveryChangeIsRunDespiteFailures(t *testing.T) {
 		done[item].Store(seen)
 		return workqueue.Result{}, nil
 	}
-	pool := workqueue.NewPool(q, fn, workqueue.PoolOptions[int]{Workers: 6, Timeout: time.Hour})
+	pool := workqueue.NewPool(q, fn, workqueue.PoolOptions[int]{Logger: slog.New(slog.DiscardHandler), Workers: 6, Timeout: time.Hour})
 	ctx, stop := context.WithCancel(t.Context())
 	var producers, pools sync.WaitGroup
 	pools.Go(func() {

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
+	"os"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -60,4 +63,28 @@ func TestWorkersRetryOnError(t *testing.T) {
 			t.Fatalf("NumRequeues after success = %d; want 0", got)
 		}
 	})
+}
+
+func TestPool_logsFailuresByDefault(t *testing.T) {
+	var output strings.Builder
+	log.SetOutput(&output) // slog.Default writes there
+	defer log.SetOutput(os.Stderr)
+	q := workqueue.New(workqueue.Options[string]{})
+	q.Add("fails")
+	q.Add("panics")
+	q.ShutDown()
+	pool := workqueue.NewPool(q, func(_ context.Context, item string) (workqueue.Result, error) {
+		if item == "panics" {
+			panic("no map")
+		}
+		return workqueue.Result{}, errors.New("forbidden")
+	}, workqueue.PoolOptions[string]{Workers: 1})
+	if err := pool.Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"work failed item=fails", "forbidden", "work panicked item=panics", "no map", "pool_test.go"} {
+		if !strings.Contains(output.String(), want) {
+			t.Errorf("the log lacks %q:\n%s", want, &output)
+		}
+	}
 }

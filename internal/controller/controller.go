@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -133,7 +134,7 @@ func New(o Options) *Controller {
 	}
 	c.queue = workqueue.New(queue)
 	c.pool = workqueue.NewPool(c.queue, c.reconcile, workqueue.PoolOptions[Key]{
-		Workers: o.Workers, Timeout: o.Timeout, MaxTries: o.MaxTries, DrainTimeout: -1, OnEnd: c.endReconcile,
+		Workers: o.Workers, Timeout: o.Timeout, MaxTries: o.MaxTries, DrainTimeout: -1, Logger: slog.New(slog.DiscardHandler), OnEnd: c.endReconcile,
 	})
 	if o.Replicas == nil {
 		c.shards = []shard{{term: &term{phase: working, progress: make(chan struct{}, 1)}}}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -62,7 +63,9 @@ func controlWithHark(ctx context.Context, cfg *rest.Config, namespace string, pr
 		return err // it has the reason, such as a missing permission
 	}
 	c := &controller{api: api, deployments: deployments, print: print}
-	return workqueue.NewPool(queue, c.reconcile, workqueue.PoolOptions[watch.Key]{Workers: workers, OnEnd: c.printFailure}).Run(ctx)
+	// printFailure takes the place of the pool's own log.
+	options := workqueue.PoolOptions[watch.Key]{Workers: workers, OnEnd: c.printFailure, Logger: slog.New(slog.DiscardHandler)}
+	return workqueue.NewPool(queue, c.reconcile, options).Run(ctx)
 }
 
 type controller struct {

@@ -379,7 +379,7 @@ func crowd() scene {
 	s.state["attention"] = append(s.state["attention"].([]object),
 		object{"code": "behind", "controllers": []string{"more-1"}, "keys": 310, "since": at(95)},
 		object{"code": "overrun", "informer": "pods", "controllers": []string{"rollout"}, "keys": 1200},
-		object{"code": "panic", "keys": 1, "key": s.keys[0]["id"], "error": "worker: the run panicked: index out of range", "same": 1, "since": at(9)},
+		object{"code": "panic", "keys": 1, "key": s.keys[0]["id"], "error": "workqueue: the run panicked: index out of range", "same": 1, "since": at(9)},
 		object{"code": "unreachable", "informer": "secrets", "controllers": []string{"pull-secrets", "more-1"}, "since": at(9)},
 		object{"code": "from-the-future", "error": plain, "since": at(9)})
 	return s

@@ -2,6 +2,7 @@ package demo
 
 import (
 	"context"
+	"log/slog"
 	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
@@ -29,6 +30,7 @@ func (p *player) startPipeline(ctx context.Context, tasks *taskGroup, line *pipe
 	if line.informer, err = informer.Select[corev1.ConfigMap](ctx, f, schema.GroupVersionKind{}, selection); err != nil {
 		return err
 	}
+	o.Logger = slog.New(slog.DiscardHandler) // the scenes print the failures
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
 	tasks.start(ctx, f.Run)
 	tasks.start(ctx, workqueue.NewPool(queue, func(ctx context.Context, k watch.Key) (workqueue.Result, error) {
