@@ -233,9 +233,7 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 			l.counts.Relists++
 		}
 		l.r.sink.Commit(e.version, e.keep)
-		if !e.keep {
-			l.r.releaseRefreshWaiters()
-		}
+		l.r.releaseRefreshWaiters()
 	case pause:
 		l.flushAndCloseRequest()
 		l.pausing, l.parking, l.waiting = e.delay, e.parked, true

@@ -5,7 +5,7 @@ import "context"
 // refreshWaiters has the calls of Refresh that wait. Guarded by Reflector.mu.
 type refreshWaiters struct {
 	next      chan struct{}      // of calls whose list has not begun, or nil
-	served    []chan struct{}    // of calls that the next complete list ends
+	served    []chan struct{}    // of calls that the end of the next list releases
 	interrupt context.CancelFunc // ends the request or pause of Run; nil before Run
 }
 
@@ -47,7 +47,8 @@ func (r *Reflector) cancelOnRefresh(ctx context.Context) context.Context {
 	return ctx
 }
 
-// releaseRefreshWaiters is called after a complete list.
+// releaseRefreshWaiters is called at the end of a list. A list with an unreadable object counts,
+// as it does for WaitSync: that object may stay unreadable for ever.
 func (r *Reflector) releaseRefreshWaiters() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,7 +56,8 @@ func (r *Reflector) releaseRefreshWaiters() {
 	for _, listed := range f.served {
 		close(listed)
 	}
-	if f.served = nil; f.next != nil {
+	f.served = nil
+	if f.next != nil {
 		f.interrupt()
 	}
 }
