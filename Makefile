@@ -72,7 +72,7 @@ simulate: ## whole controllers with random features, histories and faults: SEEDS
 	@bin/simulation.test -seeds $(SEEDS) -seed $(SEED)
 
 soak: ## informers under random faults of the protocol, for SOAK (default 10m); prints seeds and figures
-	$(GO) test ./internal/testing/soak -count=1 -v -timeout 0 -args -last $(SOAK)
+	$(GO) test ./suites/soak -count=1 -v -timeout 0 -args -last $(SOAK)
 
 cluster: ## tests of test/cluster: a real control plane, built when it is first needed
 	cd test/cluster && $(GO) test -count=1 -timeout 60m ./...
@@ -81,10 +81,10 @@ conformance: ## harktest and hark-apiserver against a real control plane, which 
 	cd test/conformance && $(GO) test -count=1 -timeout 60m ./...
 
 compat: ## Hark beside client-go, with old servers and proxies, which it installs; RUN=Real/steady/nginx runs some
-	GO="$(GO)" RUN="$(RUN)" internal/compat/run.sh
+	GO="$(GO)" RUN="$(RUN)" suites/compat/run.sh
 
 compat-quick: ## the same with one old server and no proxy
-	GO="$(GO)" RUN="$(RUN)" internal/compat/run.sh quick
+	GO="$(GO)" RUN="$(RUN)" suites/compat/run.sh quick
 
 browser: ## tests of the dashboard's page; they need Chromium, and npm for axe-core
 	cd test/browser && $(GO) test -count=1 -timeout 20m ./...

@@ -21,7 +21,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/restmapper"
 
-	"github.com/gocampus/hark/internal/bounded"
+	"github.com/gocampus/hark/kube/internal/bounded"
 )
 
 // discoveryCache has the kinds that the server serves.

@@ -18,8 +18,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"github.com/gocampus/hark/internal/bounded"
 	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/kube/internal/bounded"
 	"github.com/gocampus/hark/watch"
 )
 

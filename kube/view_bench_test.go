@@ -10,7 +10,6 @@ import (
 	v1 "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/gocampus/hark/internal/store"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -18,7 +17,7 @@ import (
 // decoded makes the compiler allocate the pods on the heap.
 var decoded *corev1.Pod
 
-// BenchmarkGet reads an object from a store, for the first time and again. It compares this with
+// BenchmarkGet reads an object for the first time and again. It compares this with
 // client-go's lister and the generated decoder.
 func BenchmarkGet(b *testing.B) {
 	raw, err := richPod().Marshal()
@@ -29,14 +28,11 @@ func BenchmarkGet(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	s, w := store.New(store.Options{})
-	w.Put(object, false)
 	key := object.Key()
 	b.Run("hot/hark", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			kept, _ := s.Get(key)
-			if _, err := View[corev1.Pod](podKind, (*watch.Object)(kept)); err != nil {
+			if _, err := View[corev1.Pod](podKind, (*watch.Object)(object)); err != nil {
 				b.Fatal(err)
 			}
 		}

@@ -19,7 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/rand"
 
-	"github.com/gocampus/hark/internal/lease"
+	"github.com/gocampus/hark/replicas/internal/lease"
 )
 
 // Options of Elector. Only Name is required. All replicas of a program
@@ -82,39 +82,64 @@ type Elector struct {
 	changed  chan struct{} // closed and replaced when the status changes
 }
 
+// withDefaults returns o with the default of each option that is not set, except for Identity.
+func (o Options) withDefaults() Options {
+	o.Namespace = cmp.Or(o.Namespace, podNamespace())
+	o.Shards = cmp.Or(o.Shards, 1)
+	o.LeaseDuration = cmp.Or(o.LeaseDuration, 15*time.Second)
+	o.RenewDeadline = cmp.Or(o.RenewDeadline, 10*time.Second)
+	o.RetryPeriod = cmp.Or(o.RetryPeriod, 2*time.Second)
+	o.Logger = cmp.Or(o.Logger, slog.Default())
+	return o
+}
+
+func (o Options) times() lease.Times {
+	return lease.Times{Duration: o.LeaseDuration, Deadline: o.RenewDeadline, Retry: o.RetryPeriod}
+}
+
+// Validate returns an error if Name is missing, an option is invalid, or the times do not fit
+// together. It needs no client, so a program can check its flags before it connects. New calls it.
+func (o Options) Validate() error {
+	o = o.withDefaults()
+	if o.Name == "" {
+		return errors.New("replicas: Options.Name is missing: name the Lease that all replicas share")
+	}
+	for _, name := range []string{o.Name, o.Name + "-99"} { // the last shard has the longest name
+		if wrong := content.IsDNS1123Subdomain(name); len(wrong) > 0 {
+			return fmt.Errorf("replicas: Options.Name: %q cannot be the name of a Lease: %s", name, strings.Join(wrong, ", "))
+		}
+	}
+	if wrong := content.IsDNS1123Label(o.Namespace); len(wrong) > 0 {
+		return fmt.Errorf("replicas: Options.Namespace: %q cannot be a namespace: %s", o.Namespace, strings.Join(wrong, ", "))
+	}
+	if o.Shards < 1 || o.Shards > maxShards {
+		return fmt.Errorf("replicas: Options.Shards is %d, it must be from 1 to %d", o.Shards, maxShards)
+	}
+	if err := o.times().Check(); err != nil {
+		return fmt.Errorf("replicas: Options: %w", err)
+	}
+	return nil
+}
+
+// newIdentity returns the name of the pod or host, with random characters that make it unique.
+func newIdentity() string {
+	host, _ := os.Hostname()
+	name := cmp.Or(os.Getenv("POD_NAME"), host)
+	return strings.TrimPrefix(name+"_"+rand.String(10), "_")
+}
+
 // New returns the Elector of one program. It sends nothing before Run. It
 // returns an error if an option is invalid, or if the client's configuration gives
 // no connection.
 func New(client *kube.Client, o Options) (*Elector, error) {
-	o.Namespace = cmp.Or(o.Namespace, podNamespace())
-	o.Shards = cmp.Or(o.Shards, 1)
-	times := lease.Times{
-		Duration: cmp.Or(o.LeaseDuration, 15*time.Second),
-		Deadline: cmp.Or(o.RenewDeadline, 10*time.Second),
-		Retry:    cmp.Or(o.RetryPeriod, 2*time.Second),
+	if err := o.Validate(); err != nil {
+		return nil, err
 	}
+	o = o.withDefaults()
 	if o.Identity == "" {
-		host, _ := os.Hostname() // the random characters make it unique
-		o.Identity = strings.TrimPrefix(cmp.Or(os.Getenv("POD_NAME"), host)+"_"+rand.String(10), "_")
+		o.Identity = newIdentity()
 	}
-	o.Logger = cmp.Or(o.Logger, slog.Default())
-	if o.Name == "" {
-		return nil, errors.New("replicas: Options.Name is missing: name the Lease that all replicas share")
-	}
-	for _, name := range []string{o.Name, o.Name + "-99"} { // the last shard has the longest name
-		if wrong := content.IsDNS1123Subdomain(name); len(wrong) > 0 {
-			return nil, fmt.Errorf("replicas: Options.Name: %q cannot be the name of a Lease: %s", name, strings.Join(wrong, ", "))
-		}
-	}
-	if wrong := content.IsDNS1123Label(o.Namespace); len(wrong) > 0 {
-		return nil, fmt.Errorf("replicas: Options.Namespace: %q cannot be a namespace: %s", o.Namespace, strings.Join(wrong, ", "))
-	}
-	if o.Shards < 1 || o.Shards > maxShards {
-		return nil, fmt.Errorf("replicas: Options.Shards is %d, it must be from 1 to %d", o.Shards, maxShards)
-	}
-	if err := times.Check("LeaseDuration", "RenewDeadline", "RetryPeriod"); err != nil {
-		return nil, fmt.Errorf("replicas: Options: %w", err)
-	}
+	times := o.times()
 	c, err := newLeaseClient(client, o.Namespace)
 	if err != nil {
 		return nil, err

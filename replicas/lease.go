@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/internal/lease"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/replicas/internal/lease"
 	"github.com/gocampus/hark/watch"
 )
 

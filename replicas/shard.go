@@ -13,8 +13,8 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/gocampus/hark/internal/lease"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/replicas/internal/lease"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/gocampus/hark/internal/lease"
+	"github.com/gocampus/hark/replicas/internal/lease"
 )
 
 // Status is the state of Elector.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/lease"
+	"github.com/gocampus/hark/replicas/internal/lease"
 )
 
 // Member is a part of a process that works under its Leases, such as a controller.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"runtime/debug"
 
-	"github.com/gocampus/hark/internal/delta"
+	"github.com/gocampus/hark/internal/untyped/internal/delta"
 	"github.com/gocampus/hark/watch"
 )
 

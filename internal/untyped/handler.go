@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gocampus/hark/internal/delta"
+	"github.com/gocampus/hark/internal/untyped/internal/delta"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/gocampus/hark/internal/reflector"
-	"github.com/gocampus/hark/internal/store"
+	"github.com/gocampus/hark/internal/untyped/internal/store"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/gocampus/hark/internal/delta"
+	"github.com/gocampus/hark/internal/untyped/internal/delta"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -3,8 +3,8 @@ package untyped
 import (
 	"time"
 
-	"github.com/gocampus/hark/internal/delta"
-	"github.com/gocampus/hark/internal/store"
+	"github.com/gocampus/hark/internal/untyped/internal/delta"
+	"github.com/gocampus/hark/internal/untyped/internal/store"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"iter"
 
-	"github.com/gocampus/hark/internal/store"
+	"github.com/gocampus/hark/internal/untyped/internal/store"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )

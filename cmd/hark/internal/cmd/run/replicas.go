@@ -3,6 +3,7 @@ package run
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"regexp"
@@ -19,7 +20,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/process"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/lease"
 	"github.com/gocampus/hark/replicas"
 )
 
@@ -76,8 +76,7 @@ func (f *ReplicaFlags) check(env *cmdutil.Env, cmd *cobra.Command) error {
 	if f.Options.Shards < 0 || f.Options.Shards > maxShards {
 		return cmdutil.UsageError(fmt.Sprintf("--shards must be from 1 to %d, not %d", maxShards, f.Options.Shards), env.TryHelp(cmd))
 	}
-	times := lease.Times{Duration: f.Options.LeaseDuration, Deadline: f.Options.RenewDeadline, Retry: f.Options.RetryPeriod}
-	if err := times.Check("--leader-elect-lease-duration", "--leader-elect-renew-deadline", "--leader-elect-retry-period"); err != nil {
+	if err := checkLeaseTimes(f.Options); err != nil {
 		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	}
 	if wrong := validation.IsDNS1123Subdomain(f.Options.Name); f.Options.Name != "" && len(wrong) > 0 {
@@ -278,4 +277,31 @@ func (c *clusterSource) leaseLine(identity string, l replicas.LeaseStatus) strin
 		return say(text.LeaseStandby, "lease", l.Lease, "holder", l.Holder, "since", since)
 	}
 	return ""
+}
+
+// leaseTimeFlags replaces the names of the times in replicas.Options with the names of their flags.
+var leaseTimeFlags = strings.NewReplacer(
+	"replicas: Options: ", "",
+	"LeaseDuration", "--leader-elect-lease-duration",
+	"RenewDeadline", "--leader-elect-renew-deadline",
+	"RetryPeriod", "--leader-elect-retry-period",
+)
+
+// checkLeaseTimes returns an error unless the three times fit together. The error names the flags.
+func checkLeaseTimes(o replicas.Options) error {
+	var problem string
+	times := replicas.Options{Name: "any", LeaseDuration: o.LeaseDuration, RenewDeadline: o.RenewDeadline, RetryPeriod: o.RetryPeriod}
+	switch err := times.Validate(); {
+	case o.RetryPeriod == 0: // the library would take its default
+		problem = "RetryPeriod must be positive, not 0s"
+	case o.RenewDeadline == 0:
+		problem = "RenewDeadline must be positive, not 0s"
+	case o.LeaseDuration == 0:
+		problem = "LeaseDuration must be positive, not 0s"
+	case err != nil:
+		problem = err.Error()
+	default:
+		return nil
+	}
+	return errors.New(leaseTimeFlags.Replace(problem))
 }

@@ -37,7 +37,7 @@ const (
 // states limits the states to visit, in breadth-first order. A million takes a minute and
 // 2 GB:
 //
-//	go test ./internal/lease -run neverLetsTwoWork -states 1000000
+//	go test ./replicas/internal/lease -run neverLetsTwoWork -states 1000000
 var states = flag.Int("states", 20_000, "states of the protocol to visit")
 
 const processes = 2 // world.key depends on this number

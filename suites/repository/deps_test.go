@@ -1,4 +1,4 @@
-package hark_test
+package repository
 
 import (
 	"go/build"
@@ -14,11 +14,11 @@ const module = "github.com/gocampus/hark"
 // layers is the order of all packages. Each may import packages of earlier lines only. A name with
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
-	{"workqueue", "internal/key", "internal/lease", "internal/atomicfile", "internal/bounded", "internal/diff",
+	{"workqueue", "internal/key", "replicas/internal/lease", "internal/atomicfile", "kube/internal/bounded", "internal/diff",
 		"internal/podstatus", "internal/probes", "internal/redact", "internal/renew", "internal/sleep", "internal/dashapi", "internal/console"},
 	{"internal/wire", "internal/mvcc", "internal/story"},
 	{"watch"},
-	{"internal/delta", "internal/store", "internal/reflector"},
+	{"internal/untyped/internal/delta", "internal/untyped/internal/store", "internal/reflector"},
 	{"internal/untyped"},
 	{"kube"},
 	{"internal/factory", "informer/compact", "replicas"},
@@ -27,14 +27,15 @@ var layers = [][]string{
 	{"internal/controller"},
 	{"."},
 	{"harktest/...", "observe/dash/...", "observe/metrics", "observe/tracing"},
-	{"internal/testing/...", "internal/compat"},
+	{"internal/testing/..."},
+	{"suites/..."},
 	{"cmd/...", "controllerruntime/...", "examples/...", "lessons/..."},
 	{"test/..."},
 }
 
 // plain are the packages that know neither Kubernetes' libraries, nor the network, files or logs.
 var plain = []string{
-	"internal/key", "internal/wire", "watch", "internal/delta", "internal/store", "internal/reflector", "internal/untyped", "internal/lease",
+	"internal/key", "internal/wire", "watch", "internal/untyped/internal/delta", "internal/untyped/internal/store", "internal/reflector", "internal/untyped", "replicas/internal/lease",
 }
 
 // layerOf returns the line and the entry of a package in layers, or -1.

@@ -262,8 +262,7 @@ func TestMachine_releasesAfterTheLastRun(t *testing.T) {
 }
 
 func TestTimes_checkRejectsInvalidTimes(t *testing.T) {
-	check := func(t Times) error { return t.Check("duration", "deadline", "retry") }
-	if err := check(times); err != nil {
+	if err := times.Check(); err != nil {
 		t.Error(err)
 	}
 	for _, bad := range []Times{
@@ -271,7 +270,7 @@ func TestTimes_checkRejectsInvalidTimes(t *testing.T) {
 		{Duration: 15 * time.Second, Deadline: 5 * time.Second, Retry: 2 * time.Second},
 		{Duration: 11 * time.Second, Deadline: 10 * time.Second, Retry: 2 * time.Second},
 	} {
-		if check(bad) == nil {
+		if bad.Check() == nil {
 			t.Errorf("Check accepts %+v", bad)
 		}
 	}

@@ -1,4 +1,4 @@
-package hark_test
+package repository
 
 import (
 	"flag"
@@ -17,7 +17,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// publicPackages returns the directories of this module's public packages.
+// withoutAPI are the folders that have only programs and tests.
+var withoutAPI = []string{"cmd", "examples", "lessons", "suites", "test"}
+
+// publicPackages returns the directories of the packages that users can import, in all modules.
 func publicPackages(t *testing.T) []string {
 	t.Helper()
 	var dirs []string
@@ -26,10 +29,10 @@ func publicPackages(t *testing.T) []string {
 			return err
 		}
 		switch d.Name() {
-		case "internal", "testdata", "examples", "lessons", ".git":
+		case "internal", "testdata", "node_modules", ".git":
 			return fs.SkipDir
 		}
-		if _, err := os.Stat(filepath.Join(path, "go.mod")); err == nil && path != "." {
+		if slices.Contains(withoutAPI, path) {
 			return fs.SkipDir
 		}
 		if sources, _ := filepath.Glob(filepath.Join(path, "*.go")); len(sources) > 0 {
@@ -72,9 +75,15 @@ var update = flag.Bool("update", false, "write docs/api.txt")
 
 // TestAPI_isListed makes each change of the API a change of docs/api.txt, which reviewers see.
 func TestAPI_isListed(t *testing.T) {
+	if _, err := os.Stat("controllerruntime/go.mod"); err != nil {
+		t.Skip("needs a clone")
+	}
 	var lines []string
 	for _, dir := range publicPackages(t) {
 		p := parsePackage(t, dir)
+		if p.Name == "main" {
+			continue
+		}
 		for _, line := range declarations(p) {
 			lines = append(lines, p.Name+": "+line+"\n")
 		}
@@ -86,7 +95,7 @@ func TestAPI_isListed(t *testing.T) {
 	}
 	want, err := os.ReadFile("docs/api.txt")
 	if diff := cmp.Diff(string(want), got); err != nil || diff != "" {
-		t.Errorf("the API has changed. If that is intended: go test . -run TestAPI -update\n%s", diff)
+		t.Errorf("the API has changed. If that is intended: go test ./suites/repository -run TestAPI -update\n%s", diff)
 	}
 }
 

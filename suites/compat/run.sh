@@ -15,7 +15,7 @@ fail() { echo "compat: $*" >&2; exit 1; }
 install() {
 	if [ ! -x "$cache/$1-$2/bin/$3" ]; then
 		command -v micromamba >/dev/null ||
-			fail "$3 is missing: install micromamba, or set HARK_COMPAT_SERVERS as internal/compat/run.sh describes"
+			fail "$3 is missing: install micromamba, or set HARK_COMPAT_SERVERS as suites/compat/run.sh describes"
 		micromamba create -q -y -p "$cache/$1-$2" -c conda-forge "$1=$2" >&2 || fail "micromamba cannot install $1 $2"
 	fi
 	echo "$cache/$1-$2/bin"

@@ -20,16 +20,15 @@ type Times struct {
 	Retry time.Duration
 }
 
-// Check returns an error unless the times fit together. The other arguments are the
-// names of the user's settings.
-func (t Times) Check(duration, deadline, retry string) error {
+// Check returns an error unless the times fit together. It uses the names of replicas.Options.
+func (t Times) Check() error {
 	switch {
 	case t.Retry <= 0:
-		return fmt.Errorf("%s must be positive, not %v", retry, t.Retry)
+		return fmt.Errorf("RetryPeriod must be positive, not %v", t.Retry)
 	case t.Deadline < 3*t.Retry:
-		return fmt.Errorf("%s must be at least three times %s, which is %v: it is %v", deadline, retry, t.Retry, t.Deadline)
+		return fmt.Errorf("RenewDeadline must be at least three times RetryPeriod, which is %v: it is %v", t.Retry, t.Deadline)
 	case t.Duration < t.Deadline+t.Retry:
-		return fmt.Errorf("%s must be at least %s and %s together, which are %v: it is %v", duration, deadline, retry, t.Deadline+t.Retry, t.Duration)
+		return fmt.Errorf("LeaseDuration must be at least RenewDeadline and RetryPeriod together, which are %v: it is %v", t.Deadline+t.Retry, t.Duration)
 	}
 	return nil
 }

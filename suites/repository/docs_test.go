@@ -1,4 +1,4 @@
-package hark_test
+package repository
 
 import (
 	"io/fs"
