@@ -1,7 +1,6 @@
 package hark
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,7 +17,6 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -37,19 +35,22 @@ var (
 // Cache has the objects of all kinds that a controller watches. Get and List read it
 // without a request. It is safe for concurrent use.
 type Cache struct {
+	*stores
+	only schema.GroupVersionKind // set by OfKind
+
+	// Set only in a reconcile.
+	secrets *controller.Secrets
+	key     *Key
+}
+
+// stores is the part that all Caches of a controller share.
+type stores struct {
 	kinds     []*cachedKind // the controller's own kind is the first
 	connected chan struct{} // closed when the kinds have their informers
-	stopped   chan struct{} // closed when the controller has stopped to use them
-	undo      []func()
+	stopped   chan struct{} // closed when the controller has stopped using them
+	undo      []func()      // releases the informers and indexes; only Run uses it
 	readOnly  bool
-	only      schema.GroupVersionKind // set by OfKind
 	log       *slog.Logger
-
-	// Of one reconcile, or of one call of a mapping.
-	secrets *controller.Secrets
-	key     *Key // nil in a mapping
-	absence observe.Absence
-	last    any // a *T, or nil
 }
 
 // cachedKind is one kind that a controller watches with one Go type.
@@ -65,45 +66,69 @@ type cachedKind struct {
 	informers []*factory.Informer // their selections may overlap
 }
 
-func newCache[T any](controller string, o *Options[T]) *Cache {
+func newCache[T any](o *Options[T], log *slog.Logger) *Cache {
 	own := newWatch[T]()
-	own.primary, own.LabelSelector, own.FieldSelector, own.GVK = true, o.LabelSelector, o.FieldSelector, o.GVK
+	own.primary = true
+	own.LabelSelector = o.LabelSelector
+	own.FieldSelector = o.FieldSelector
+	own.GVK = o.GVK
 	if o.Filter != nil {
 		own.filter = combineFilters(o.Filter)
 	}
-	c := &Cache{connected: make(chan struct{}), stopped: make(chan struct{}), readOnly: o.ReadOnly}
+	c := &Cache{stores: &stores{connected: make(chan struct{}), stopped: make(chan struct{}), readOnly: o.ReadOnly, log: log}}
 	for _, w := range append([]Watch{own}, o.Watches...) {
-		if w.goType == nil {
-			panic("hark: make a Watch with Owns or Watches")
-		}
-		if w.dropManagedFields = o.DropManagedFields; len(w.Namespaces) == 0 {
+		if len(w.Namespaces) == 0 {
 			w.Namespaces = o.Namespaces
 		}
-		if slices.ContainsFunc(c.kinds, func(k *cachedKind) bool { return k.goType == w.goType && k.gvk.Empty() != w.GVK.Empty() }) {
-			panic(fmt.Sprintf("hark: %s is watched with and without a GVK: set it everywhere or nowhere", w.goType))
-		}
-		at := slices.IndexFunc(c.kinds, func(k *cachedKind) bool { return k.goType == w.goType && k.gvk == w.GVK })
-		if at < 0 {
-			at, c.kinds = len(c.kinds), append(c.kinds, &cachedKind{goType: w.goType, gvk: w.GVK})
-		}
-		k := c.kinds[at]
-		k.watches, k.owned = append(k.watches, w), k.owned || w.owns
+		w.dropManagedFields = o.DropManagedFields
+		c.addWatch(w)
 	}
-	for n, i := range o.Indexes {
-		if _, err := c.findKind(i.goType); errors.Is(err, ErrNotWatched) {
-			panic(err)
-		}
-		if slices.ContainsFunc(o.Indexes[:n], func(other Index) bool { return other.name == i.name && other.goType == i.goType }) {
-			panic(fmt.Sprintf("hark: %s has two indexes named %q", i.goType, i.name))
-		}
-		i.id = fmt.Sprintf("%s of %s (%p)", i.name, i.goType, c)
-		for _, k := range c.kinds {
-			if k.goType == i.goType {
-				k.indexes = append(k.indexes, i)
-			}
-		}
+	for _, index := range o.Indexes {
+		c.addIndex(index)
 	}
 	return c
+}
+
+// addWatch adds a watch to its kind. It panics for an invalid one.
+func (c *Cache) addWatch(w Watch) {
+	if w.goType == nil {
+		panic("hark: make a Watch with Owns or Watches")
+	}
+	var kind *cachedKind
+	for _, k := range c.kinds {
+		switch {
+		case k.goType != w.goType:
+		case k.gvk.Empty() != w.GVK.Empty():
+			panic(fmt.Sprintf("hark: %s is watched with and without a GVK: set it everywhere or nowhere", w.goType))
+		case k.gvk == w.GVK:
+			kind = k
+		}
+	}
+	if kind == nil {
+		kind = &cachedKind{goType: w.goType, gvk: w.GVK}
+		c.kinds = append(c.kinds, kind)
+	}
+	kind.watches = append(kind.watches, w)
+	if w.owns {
+		kind.owned = true
+	}
+}
+
+// addIndex adds an index to the kinds of its Go type. It panics for an invalid one.
+func (c *Cache) addIndex(index Index) {
+	if _, err := c.findKind(index.goType); errors.Is(err, ErrNotWatched) {
+		panic(err)
+	}
+	index.id = fmt.Sprintf("%s of %s (%p)", index.name, index.goType, c.stores)
+	for _, k := range c.kinds {
+		if k.goType != index.goType {
+			continue
+		}
+		if slices.ContainsFunc(k.indexes, func(other Index) bool { return other.name == index.name }) {
+			panic(fmt.Sprintf("hark: %s has two indexes named %q", index.goType, index.name))
+		}
+		k.indexes = append(k.indexes, index)
+	}
 }
 
 // OfKind returns the part of the cache with one kind. Get and List need it for a Go type that is
@@ -115,7 +140,7 @@ func (c *Cache) OfKind(gvk schema.GroupVersionKind) *Cache {
 }
 
 // Logger returns Options.Logger with the attribute "controller", and in Reconcile and Cleanup also
-// with "key". It does not hide the values of Secrets.
+// with "key".
 func (c *Cache) Logger() *slog.Logger {
 	if c.key == nil {
 		return c.log
@@ -130,7 +155,8 @@ func (c *Cache) findKind(t reflect.Type) (found *cachedKind, err error) {
 	}
 	for _, k := range c.kinds {
 		switch {
-		case k.goType != t || !c.only.Empty() && k.gvk != c.only:
+		case k.goType != t:
+		case !c.only.Empty() && k.gvk != c.only:
 		case found != nil:
 			return nil, fmt.Errorf("hark: %s is watched as %q and as %q: choose one with Cache.OfKind", t, found.gvk, k.gvk)
 		default:
@@ -152,10 +178,14 @@ func (c *Cache) findSyncedKind(t reflect.Type) (*cachedKind, error) {
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrStopped)
 	}
 	k, err := c.findKind(t)
-	if err == nil && (!isClosed(c.connected) || slices.ContainsFunc(k.informers, func(i *factory.Informer) bool { return !isClosed(i.Synced()) })) {
+	if err != nil {
+		return nil, err
+	}
+	isListing := func(i *factory.Informer) bool { return !isClosed(i.Synced()) }
+	if !isClosed(c.connected) || slices.ContainsFunc(k.informers, isListing) {
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
 	}
-	return k, err
+	return k, nil
 }
 
 func isClosed(c <-chan struct{}) bool {
@@ -203,8 +233,8 @@ func isNewer(o, than *watch.Object) bool {
 // Get returns one object. The caller may modify it unless Options.ReadOnly is set.
 //
 // If the object does not exist, apierrors.IsNotFound reports true for the error. Under a selector the
-// cache cannot know that, and the error wraps ErrOutsideSelection. Other errors wrap ErrNotWatched or
-// ErrNotSynced, or say that the object cannot be decoded.
+// cache cannot know that, and the error wraps ErrOutsideSelection. Other errors wrap ErrNotWatched,
+// ErrNotSynced or ErrStopped, or say that the object cannot be decoded.
 func Get[T any](c *Cache, k Key) (*T, error) {
 	kind, err := c.findSyncedKind(reflect.TypeFor[T]())
 	if err != nil {
@@ -227,15 +257,6 @@ func decode[T any](c *Cache, k *cachedKind, raw *watch.Object) (*T, error) {
 		return nil, err
 	}
 	return object, nil
-}
-
-// decodeMetadata returns an object that has only its metadata, as far as that can be read.
-func decodeMetadata[T any](raw *watch.Object) *T {
-	metadata, _ := kube.As[metav1.PartialObjectMetadata](raw)
-	encoded, _ := json.Marshal(metadata)
-	object := new(T)
-	_ = json.Unmarshal(encoded, object)
-	return object
 }
 
 // Observe adds the server's response to a create, update, patch or apply to the cache, so that reads see
@@ -264,30 +285,54 @@ func (c *Cache) Observe(object any) error {
 	}
 	goType, gvk := reflect.Indirect(reflect.ValueOf(object)).Type(), metadata.GroupVersionKind()
 	if gvk.Empty() || gvk.Group == metav1.GroupName { // typed and metadata clients do not name the kind
-		if gvk, err = c.gvkOf(goType); err != nil {
+		gvk, err = c.gvkOf(goType)
+		if err != nil {
 			return err
 		}
 	}
-	whole := gvk == metadata.GroupVersionKind() && !kube.SourceOptions{}.For(goType).MetadataOnly
-	err = fmt.Errorf("hark: observe %T: %w", object, ErrNotWatched)
+	isWhole := gvk == metadata.GroupVersionKind() && !kube.SourceOptions{}.For(goType).MetadataOnly
+	watched := false
 	for _, k := range c.kinds {
-		kept, metadataOnly := encoded, k.informers[0].Source.Options().MetadataOnly
-		fits := k.goType == goType || metadataOnly || whole && k.goType != reflect.TypeFor[unstructured.Unstructured]()
-		if k.gvk != gvk || !fits {
+		if k.gvk != gvk || !k.accepts(goType, isWhole) {
 			continue
 		}
-		if err = nil; metadataOnly {
-			if kept, err = kube.Encode(metadata); err != nil {
-				return fmt.Errorf("hark: observe: %w", err)
-			}
-		}
-		for _, i := range k.informers {
-			if selected, certain := i.Source.Selects(encoded); selected && certain {
-				i.Observe(kept)
-			}
+		watched = true
+		if err := k.observe(encoded, metadata); err != nil {
+			return fmt.Errorf("hark: observe: %w", err)
 		}
 	}
-	return err
+	if !watched {
+		return fmt.Errorf("hark: observe %T: %w", object, ErrNotWatched)
+	}
+	return nil
+}
+
+func (k *cachedKind) isMetadataOnly() bool { return k.informers[0].Source.Options().MetadataOnly }
+
+// accepts reports whether a response of a Go type has all that the kind's own type reads.
+func (k *cachedKind) accepts(t reflect.Type, isWhole bool) bool {
+	if k.goType == t || k.isMetadataOnly() {
+		return true
+	}
+	return isWhole && k.goType != reflect.TypeFor[unstructured.Unstructured]()
+}
+
+// observe passes a response to the informers that select it.
+func (k *cachedKind) observe(response *watch.Object, metadata *metav1.PartialObjectMetadata) error {
+	kept := response
+	if k.isMetadataOnly() {
+		var err error
+		kept, err = kube.Encode(metadata)
+		if err != nil {
+			return err
+		}
+	}
+	for _, i := range k.informers {
+		if selected, certain := i.Source.Selects(response); selected && certain {
+			i.Observe(kept)
+		}
+	}
+	return nil
 }
 
 // gvkOf returns the kind of a Go type that is watched, or in the client's scheme.

@@ -1,7 +1,6 @@
 package hark_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -146,72 +146,94 @@ func TestObserve_isUndoneByAReconcileAfterARelist(t *testing.T) {
 	})
 }
 
-// describe says what a reconcile has got: "a deleted old". The last word is the object's value "v".
-func describe(c *hark.Cache, k hark.Key, m *corev1.ConfigMap) string {
-	last, why := hark.LastState[corev1.ConfigMap](c)
-	return strings.TrimSpace(fmt.Sprint(k.Name, " ", why, " ", cmp.Or(m, last, configMap("")).Data["v"]))
-}
-
-func TestLastState_staysThroughRetriesAndRecreation(t *testing.T) {
-	no := errors.New("no")
-	for want, failures := range map[string][]error{
-		"2 a deleted old, 3 a deleted old, 4 a present new":                  {no},
-		"2 a deleted old, 3 a present new":                                   {hark.Permanent(no)},
-		"2 a deleted old, 3 a deleted old, 4 a deleted old, 5 a present new": {no, no, no, no, no}, // for a minute
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			must(t, w.Create(t.Context(), configMap("a", "v", "old")))
-			var seen lines
-			n := 0
-			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Backoff: workqueue.Backoff{Base: 10 * time.Minute},
-				Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-					n++
-					if seen.add(fmt.Sprint(n, " ", describe(c, k, m))); m == nil && n-2 < len(failures) {
-						return hark.Result{}, failures[n-2]
-					}
-					return hark.Result{}, nil
-				}}))
-			settle(time.Second)
-			must(t, w.Delete(t.Context(), configMap("a")))
-			settle(time.Second)
-			must(t, w.Create(t.Context(), configMap("a", "v", "new")))
-			settle(time.Minute)
-			seen.want(t, "1 a present old, "+want)
-		})
+// describe says what a reconcile has got: "a present old", or "a absent". The last word is the object's value "v".
+func describe(k hark.Key, m *corev1.ConfigMap) string {
+	if m == nil {
+		return k.Name + " absent"
 	}
+	return strings.TrimSpace(k.Name + " present " + m.Data["v"])
 }
 
-func TestLastState_tellsDeletedFromUnselected(t *testing.T) {
+func TestReconcile_getsANewObjectDespiteAFailingDeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a", "v", "old")))
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Backoff: workqueue.Backoff{Base: 10 * time.Minute},
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				if seen.add(describe(k, m)); m == nil {
+					return hark.Result{}, errors.New("no")
+				}
+				return hark.Result{}, nil
+			}}))
+		settle(time.Second)
+		must(t, w.Delete(t.Context(), configMap("a")))
+		settle(time.Second)
+		seen.want(t, "a absent, a present old")
+		must(t, w.Create(t.Context(), configMap("a", "v", "new")))
+		settle(time.Hour)
+		seen.want(t, "a present new")
+	})
+}
+
+func TestReconcile_getsNilUnderASelectorWithoutARequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		for _, name := range []string{"a", "b"} {
-			m := configMap(name, "v", "1")
+			m := configMap(name)
 			m.Labels = map[string]string{"team": "red"}
 			must(t, w.Create(t.Context(), m))
 		}
 		var seen lines
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, LabelSelector: "team=red",
-			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				seen.add(describe(c, k, m))
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, LabelSelector: "team=red",
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(describe(k, m))
 				return hark.Result{}, nil
-			}})
-		start(t, c)
+			}}))
 		settle(time.Second)
-		seen.want(t, "a present 1, b present 1")
-		lift := w.Inject(harktest.Fault{Verb: "list", Code: 503})
+		seen.want(t, "a present, b present")
+		w.ForgetRequests()
 		must(t, w.Update(t.Context(), configMap("a")))
 		must(t, w.Delete(t.Context(), configMap("b")))
 		settle(time.Second)
-		seen.want(t, "") // it is not known yet
-		lift()
+		seen.want(t, "a absent, b absent")
+		if requests := w.Requests(); len(requests) > 0 {
+			t.Errorf("requests: %v", requests)
+		}
+	})
+}
+
+func TestWatches_pausesBetweenRoundsForAFailingMapping(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var calls atomic.Int32
+		failing := hark.Watches(func(*hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errors.New("no") })
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: counting(&calls), Watches: []hark.Watch{failing}}))
 		settle(time.Minute)
-		seen.want(t, "a unselected 1, b deleted 1")
-		must(t, c.Enqueue(keyA, 0))
-		must(t, c.Enqueue(hark.Key{Namespace: "default", Name: "c"}, 0))
+		calls.Store(0)
+		for i := range 20 {
+			must(t, w.Create(t.Context(), secret("default", fmt.Sprint("s", i), "a")))
+			settle(time.Second)
+		}
+		during := calls.Load()
+		if settle(time.Hour); during != 3 || calls.Load() != 4 {
+			t.Errorf("%d reconciles during 20 failures, and %d in all; want 3, and one after the last failure", during, calls.Load())
+		}
+	})
+}
+
+func TestEnqueue_withADelayLeavesResyncOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var calls atomic.Int32
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: counting(&calls), Resync: time.Minute})
+		start(t, c)
 		settle(time.Second)
-		if seen.want(t, "c not found"); c.Status().Counts.Runs != 5 {
-			t.Errorf("%d reconciles are counted; want 5", c.Status().Counts.Runs)
+		must(t, c.Enqueue(keyA, 24*time.Hour))
+		if settle(time.Hour); calls.Load() != 61 {
+			t.Errorf("%d reconciles; want 61", calls.Load())
 		}
 	})
 }
@@ -254,7 +276,7 @@ func TestParked_keepsALimitedNumberOfDeletedObjects(t *testing.T) {
 	})
 }
 
-func TestController_hidesSecretsInPanics(t *testing.T) {
+func TestController_hidesSecretsOnlyFromObservers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
@@ -264,16 +286,18 @@ func TestController_hidesSecretsInPanics(t *testing.T) {
 			panic(fmt.Errorf("cannot log in with %s", s.Data["for"]))
 		}
 		var log strings.Builder
+		var observed lines
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)), MaxTries: 1,
-			Watches: []hark.Watch{hark.Watches[corev1.Secret](nil),
-				hark.Watches(func(c *hark.Cache, _ *corev1.ConfigMap) ([]hark.Key, error) { return nil, leak(c) })},
+			Watches:   []hark.Watch{hark.Watches[corev1.Secret](nil)},
+			Observers: []observe.Observer{hooks{Ended: func(_ context.Context, r *observe.Reconcile) { observed.add(r.Err.Error()) }}},
 			Reconcile: func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, leak(c)
 			}})
 		start(t, c)
 		settle(time.Second)
-		if text := log.String() + c.Parked()[0].Err.Error(); strings.Contains(text, "swordfish") || strings.Count(text, "cannot log in") != 3 {
-			t.Errorf("want both panics without the value in:\n%s", text)
+		if text := log.String() + c.Parked()[0].Err.Error(); strings.Count(text, "cannot log in with swordfish-1234") != 2 {
+			t.Errorf("want the error unchanged, twice, in:\n%s", text)
 		}
+		observed.want(t, "workqueue: the run panicked: cannot log in with REDACTED")
 	})
 }

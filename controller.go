@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/finalizer"
 	"github.com/gocampus/hark/internal/redact"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -34,35 +35,13 @@ func Permanent(err error) error { return workqueue.Permanent(err) }
 
 // Reconcile brings the cluster to the state that an object describes.
 //
-// object is the newest version. Reconcile may modify it unless Options.ReadOnly is set. If it is nil,
-// LastState says why: nil alone does not mean deleted. c has the objects of all kinds that the
-// controller watches. Reconciles of one key never overlap. After an error or a panic the key is
-// retried with a growing pause.
+// object is the newest version. Reconcile may modify it unless Options.ReadOnly is set. It is nil if the
+// cache has no such object: the object is deleted, does not match the selectors, or never existed. Work that
+// must follow a deletion needs Options.Finalizer.
+//
+// c has the objects of all kinds that the controller watches. Reconciles of one key never overlap. After an
+// error or a panic the key is retried with a growing pause.
 type Reconcile[T any] func(ctx context.Context, c *Cache, k Key, object *T) (Result, error)
-
-// The results of LastState: see observe.Absence.
-const (
-	Present    = observe.Present
-	NotFound   = observe.NotFound
-	Deleted    = observe.Deleted
-	Unselected = observe.Unselected
-)
-
-// LastState says why Reconcile has got no object. For Deleted and Unselected, last is the last known
-// state, with its UID. If that state cannot be decoded, last has only the metadata. c is the
-// argument of Reconcile. LastState panics if T is not the controller's type.
-//
-// A retry gets the same last state, also if a new object has the name by then. The new object waits until
-// that reconcile has succeeded or is parked. When it has waited for a minute, the next failure is logged as
-// final. It does not wait for a RequeueAfter.
-//
-// After a crash, only Options.Finalizer guarantees that a deletion is reconciled.
-func LastState[T any](c *Cache) (last *T, why observe.Absence) {
-	if c.last != nil {
-		last = c.last.(*T)
-	}
-	return last, c.absence
-}
 
 // Options of a Controller for objects of the Go type T, such as appsv1.Deployment.
 // Reconcile is required.
@@ -72,8 +51,7 @@ type Options[T any] struct {
 	// Namespaces to watch; none means all. Each has its own watch, so Roles in them are enough.
 	Namespaces []string
 	// LabelSelector and FieldSelector in the API's text form; "" selects all. An object that leaves
-	// the selection is reconciled once more, as Unselected. To tell that from a deletion, the
-	// controller sends one request before each reconcile without an object.
+	// the selection is reconciled once more, as nil.
 	LabelSelector string
 	FieldSelector string
 	// GVK is needed for types that the client's scheme does not have, such as
@@ -85,9 +63,12 @@ type Options[T any] struct {
 	// controller adds it to each object before the first reconcile, and needs the right to patch. Reconcile
 	// then gets only living objects, and never nil. See docs/finalizers.md.
 	Finalizer string
-	// Cleanup is required with Finalizer. It gets an object whose deletion has begun, or that has left the
-	// selectors: LastState says which. It is retried like Reconcile, and may be repeated after a success.
-	// The controller removes the finalizer when Cleanup returns no error and no RequeueAfter.
+	// FormerFinalizers are names that earlier versions of the program have used. Objects with such a name get
+	// their Cleanup too. On living objects the controller replaces the name by Finalizer.
+	FormerFinalizers []string
+	// Cleanup is required with Finalizer. It gets an object whose deletion has begun, also if that has left
+	// the selectors. It is retried like Reconcile, and may be repeated after a success. The controller
+	// removes the finalizer when Cleanup returns no error and no RequeueAfter.
 	Cleanup Reconcile[T]
 	// Filter reports whether an update leads to a reconcile. Nil means that every update does. It
 	// must not modify the objects. Creation and deletion always lead to one, and so does the
@@ -101,7 +82,7 @@ type Options[T any] struct {
 	// no requests. 0 means never.
 	Resync time.Duration
 	// MaxPending bounds the events that wait for a slow filter or mapping: see
-	// informer.HandlerOptions. At the bound all keys are reconciled, so no change is lost.
+	// informer.Handler. At the bound all keys are reconciled, so no change is lost.
 	MaxPending int
 	// Backoff after failures; the zero value is 10 ms, doubled up to 1000 s.
 	Backoff workqueue.Backoff
@@ -150,30 +131,56 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	if (o.Finalizer == "") != (o.Cleanup == nil) {
 		panic("hark: Options.Finalizer and Options.Cleanup need each other")
 	}
+	if o.Finalizer == "" && len(o.FormerFinalizers) > 0 {
+		panic("hark: Options.FormerFinalizers needs Options.Finalizer")
+	}
 	c := &Controller[T]{reconcile: o.Reconcile, cleanup: o.Cleanup}
 	r := &c.runner
-	r.name, r.client, r.elector = cmp.Or(o.Name, reflect.TypeFor[T]().Name()), client, o.Replicas
+	r.name = cmp.Or(o.Name, reflect.TypeFor[T]().Name())
+	r.client = client
+	r.elector = o.Replicas
+	r.resync = o.Resync
 	r.logger = cmp.Or(o.Logger, slog.Default())
+	r.log = r.logger.With("controller", r.name)
+	r.cache = newCache(&o, r.log)
 	if o.Factory != nil {
 		r.factory = factory.Of(o.Factory)
 	}
-	r.log = r.logger.With("controller", r.name)
-	r.cache = newCache(r.name, &o)
-	r.cache.log, r.finalizer = r.log, o.Finalizer
 
-	loops := controller.LoopOptions{Named: true}
-	loops.FieldManager, _, _ = strings.Cut(client.Config().UserAgent, "/")
-	if len(o.Observers) > 0 {
-		loops.Runs, loops.Window = 10, time.Minute
+	reconcile := controller.Func(c.callReconcile)
+	if o.Finalizer != "" {
+		reconcile = func(ctx context.Context, call *controller.Reconcile) (Result, error) {
+			return r.finalizer.Reconcile(ctx, call)
+		}
 	}
+	fieldManager, _, _ := strings.Cut(client.Config().UserAgent, "/")
 	r.core = controller.New(controller.Options{
-		Name: r.name, Reconcile: c.decodeAndReconcile, OnEnd: r.logReconcile, Finalizer: o.Finalizer, Validate: checkDecodable[T],
-		OnProblem: func(what string, err error) { r.log.Warn(what, "error", err) },
-		Workers:   o.Workers, Timeout: o.Timeout, MaxTries: o.MaxTries, DrainTimeout: cmp.Or(o.DrainTimeout, 30*time.Second),
-		Backoff: o.Backoff, Resync: o.Resync, MaxPending: o.MaxPending, Replicas: o.Replicas, InPartition: client.InPartition, Loops: loops,
+		Name:         r.name,
+		FieldManager: fieldManager,
+		Reconcile:    reconcile,
+		AfterEnd:     r.logReconcile,
+		OnProblem:    func(what string, err error) { r.log.Warn(what, "error", err) },
+		Queue:        workqueue.Options[controller.Key]{Backoff: o.Backoff},
+		Workers:      o.Workers,
+		Timeout:      o.Timeout,
+		MaxTries:     o.MaxTries,
+		DrainTimeout: cmp.Or(o.DrainTimeout, 30*time.Second),
+		MaxPending:   o.MaxPending,
+		Replicas:     o.Replicas,
 	})
+	if o.Finalizer != "" {
+		r.finalizerNames = append([]string{o.Finalizer}, o.FormerFinalizers...)
+		r.finalizer = finalizer.New(r.core, finalizer.Options{
+			Name:      o.Finalizer,
+			Former:    o.FormerFinalizers,
+			Reconcile: c.callReconcile,
+			Cleanup:   c.callCleanup,
+			Validate:  checkDecodable[T],
+			OnLost:    r.reportLostCleanups,
+		})
+	}
 	for _, observer := range o.Observers {
-		r.core.Attach(observer, "")
+		r.core.Observe(observer.Attach(observedController{r}))
 	}
 	return c
 }
@@ -186,35 +193,31 @@ func checkDecodable[T any](r *controller.Reconcile) error {
 	return nil
 }
 
-func (c *Controller[T]) decodeAndReconcile(ctx context.Context, r *controller.Reconcile) (Result, error) {
-	cache := *c.runner.cache
-	cache.secrets, cache.absence, cache.key = &r.Secrets, r.Absence, &r.Item
-	raw := cmp.Or(r.Object, r.Last)
+func (c *Controller[T]) callReconcile(ctx context.Context, r *controller.Reconcile) (Result, error) {
+	return c.call(ctx, c.reconcile, r, r.Object)
+}
+
+func (c *Controller[T]) callCleanup(ctx context.Context, r *controller.Reconcile) (Result, error) {
+	return c.call(ctx, c.cleanup, r, r.Last)
+}
+
+// call decodes an object, which may be nil, and passes it to a function of the user.
+func (c *Controller[T]) call(ctx context.Context, f Reconcile[T], r *controller.Reconcile, raw *watch.Object) (Result, error) {
+	cache := &Cache{stores: c.runner.cache.stores, secrets: &r.Secrets, key: &r.Item}
 	if raw == nil {
-		return c.reconcile(ctx, &cache, r.Item, nil)
+		return f(ctx, cache, r.Item, nil)
 	}
-	state, err := decode[T](&cache, cache.kinds[0], raw)
-	if r.Object == nil && c.cleanup == nil {
-		if err != nil { // the removal still counts
-			state = decodeMetadata[T](raw)
-		}
-		cache.last = state
-		return c.reconcile(ctx, &cache, r.Item, nil)
-	}
+	object, err := decode[T](cache, cache.kinds[0], raw)
 	if err != nil {
 		return Result{}, Permanent(err) // a change of the object wakes the key
 	}
 	if redact.Applies(r.Kind.GVK.Group, r.Kind.GVK.Kind) {
 		defer func() {
-			modified, _ := kube.Encode(state) // nil after an error
+			modified, _ := kube.Encode(object) // nil after an error
 			r.Secrets.Add(r.Kind, modified)
 		}()
 	}
-	if r.Object == nil {
-		cache.last = state
-		return c.cleanup(ctx, &cache, r.Item, state)
-	}
-	return c.reconcile(ctx, &cache, r.Item, state)
+	return f(ctx, cache, r.Item, object)
 }
 
 // Run runs this controller alone: see the function Run, also for the errors.
@@ -234,17 +237,14 @@ func (c *Controller[T]) Synced() <-chan struct{} { return c.runner.core.Synced()
 // ErrNotWorking is wrapped by the error of Enqueue if this process stands by for the key, or stops.
 var ErrNotWorking = controller.ErrNotWorking
 
-// Enqueue reconciles a key, after a delay if that is positive. It does not pass the key to another
-// process, and skips a key whose object exists but does not match the selectors. With a Finalizer it
-// skips all keys without an object.
+// Enqueue reconciles a key, after a delay if that is positive. An earlier reconcile of the key takes the
+// place of a delayed one. Enqueue does not pass the key to another process. Reconcile gets nil for an object
+// that does not match the selectors. With a Finalizer it is not called then.
+//
 // The error wraps ErrNotWorking, ErrOutsideSelection, or before Synced ErrNotSynced.
 func (c *Controller[T]) Enqueue(k Key, after time.Duration) error {
-	err := ErrNotSynced
-	if r := &c.runner; isClosed(r.cache.connected) {
-		err = r.core.Enqueue(r.cache.queueKey(k), after)
-	}
-	if err != nil {
-		return fmt.Errorf("hark: enqueue: %w", err)
+	if err := c.runner.enqueue(k, after); err != nil {
+		return fmt.Errorf("hark: enqueue %s: %w", k, err)
 	}
 	return nil
 }
@@ -256,8 +256,11 @@ func (c *Controller[T]) Parked() []workqueue.Attempt[Key] { return c.runner.core
 // Unpark reconciles a parked key again, and reports whether it was parked.
 func (c *Controller[T]) Unpark(k Key) bool {
 	r := &c.runner
-	return isClosed(r.cache.connected) && r.core.Unpark(r.cache.queueKey(k))
+	if !isClosed(r.core.Synced()) {
+		return false
+	}
+	return r.core.IsParked(r.cache.queueKey(k)) && r.enqueue(k, 0) == nil
 }
 
 // Status returns the current state.
-func (c *Controller[T]) Status() observe.Status { return c.runner.core.Status() }
+func (c *Controller[T]) Status() observe.Status { return c.runner.status() }

@@ -262,7 +262,7 @@ func TestRun_namesTheControllerThatFailed(t *testing.T) {
 		if !errors.Is(err, hark.ErrUnfinished) || !strings.Contains(err.Error(), "controller stuck") || strings.Contains(err.Error(), "other") {
 			t.Errorf("Run = %v; want the run that did not end, and nothing of the other controller", err)
 		}
-		if err := hark.Run(t.Context(), other); err == nil || !strings.Contains(err.Error(), "has run already") {
+		if err := hark.Run(t.Context(), other); err == nil || !strings.Contains(err.Error(), "twice") {
 			t.Errorf("second Run = %v; want an error", err)
 		}
 	})
@@ -483,7 +483,7 @@ func TestRun_returnsTheReasonIfCachesAreNotSynced(t *testing.T) {
 		if n := strings.Count(log.String(), "cannot list resource"); n != 1 {
 			t.Errorf("the reason was logged %d times; want once:\n%s", n, log.String())
 		}
-		if err := c.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "has run already") {
+		if err := c.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "twice") {
 			t.Errorf("second Run = %v; want an error", err)
 		}
 	})

@@ -27,7 +27,7 @@ func atLeastThree(ctx context.Context, cfg *rest.Config, namespace string) error
 	controller := hark.New(client, hark.Options[appsv1.Deployment]{
 		Namespaces: []string{namespace},
 		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
-			if d == nil || *d.Spec.Replicas >= 3 { // hark.LastState says why d is nil
+			if d == nil || *d.Spec.Replicas >= 3 { // d is nil after a deletion
 				return hark.Result{}, nil
 			}
 			d.Spec.Replicas = ptr.To[int32](3)

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,10 +14,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/kube"
 )
 
 const ours, theirs = "example.com/ours", "example.com/theirs"
@@ -45,8 +43,8 @@ func testFinalizer(t *testing.T, test func(*testing.T, *finalized)) {
 				f.calls.add(fmt.Sprint("reconcile ", m != nil && strings.Contains(fmt.Sprint(m.Finalizers), ours)))
 				return hark.Result{}, nil
 			},
-			Cleanup: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				f.calls.add(describe(c, k, m))
+			Cleanup: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				f.calls.add(m.Name + " deleted")
 				return f.cleanup()
 			},
 		}
@@ -140,57 +138,6 @@ func TestFinalizer_staysOnANewObjectOfTheName(t *testing.T) {
 	})
 }
 
-func TestFinalizer_removedByHandEndsAParkedCleanup(t *testing.T) {
-	for _, selector := range []string{"", "on"} {
-		testFinalizer(t, func(t *testing.T, f *finalized) {
-			f.cleanup = func() (hark.Result, error) { return hark.Result{}, hark.Permanent(errors.New("no")) }
-			f.options.LabelSelector = selector
-			c := hark.New(f.client, f.options)
-			start(t, c)
-			f.want("reconcile true", ours)
-			f.delete()
-			f.want("a deleted", ours)
-			f.setFinalizers()
-			if f.want("", "gone"); c.Status().Parked != 0 {
-				t.Errorf("parked: %v", c.Parked())
-			}
-		})
-	}
-}
-
-func TestFinalizer_releasesUnselectedObjects(t *testing.T) {
-	testFinalizer(t, func(t *testing.T, f *finalized) {
-		stop := f.start()
-		f.want("reconcile true", ours)
-		f.label("no")
-		f.want("a unselected", "")
-		f.label("yes")
-		f.want("reconcile true", ours)
-		must(t, stop())
-		f.label("no")
-		f.start()
-		f.want("", ours)
-		f.delete()
-		f.want("a deleted", "gone")
-	})
-}
-
-// The watch shows a short return into the selection only after the clean-up.
-func TestFinalizer_skipsStatesFromBeforeTheCleanup(t *testing.T) {
-	testFinalizer(t, func(t *testing.T, f *finalized) {
-		f.Inject(harktest.Fault{Verb: "watch", BytesPerSecond: 50})
-		f.start()
-		f.want("reconcile true", ours)
-		f.label("no")
-		f.label("yes")
-		f.want("reconcile true", ours)
-		f.label("no")
-		f.label("yes")
-		f.label("no")
-		f.want("a unselected", "")
-	})
-}
-
 func TestFinalizer_needsTheRightToPatch(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.Inject(harktest.Fault{Verb: "patch", Code: 403, Message: "cannot patch"})
@@ -206,7 +153,7 @@ func TestFinalizer_needsTheRightToPatch(t *testing.T) {
 
 func TestFinalizer_needsAValidNameOfItsOwn(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
-		for name, want := range map[string]string{"orphan": "such as", "a b/c": "such as", ours: "give each its own"} {
+		for name, want := range map[string]string{"orphan": "garbage collector", "a b/c": "such as", ours: "give each its own"} {
 			other := f.options
 			other.Name, other.Finalizer = "other", name
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -267,37 +214,6 @@ func TestLogger_namesControllerAndKey(t *testing.T) {
 	})
 }
 
-// denyingReviews answers access reviews while denies is set.
-type denyingReviews struct {
-	http.RoundTripper
-	denies *atomic.Bool
-}
-
-func (d denyingReviews) RoundTrip(r *http.Request) (*http.Response, error) {
-	if !d.denies.Load() || !strings.HasSuffix(r.URL.Path, "/selfsubjectaccessreviews") {
-		return d.RoundTripper.RoundTrip(r)
-	}
-	const answer = `{"apiVersion":"authorization.k8s.io/v1","kind":"SelfSubjectAccessReview","status":{"allowed":false}}`
-	return &http.Response{StatusCode: http.StatusCreated, Body: io.NopCloser(strings.NewReader(answer))}, nil
-}
-
-func TestFinalizer_beginsNoCleanupWithoutTheRightToPatch(t *testing.T) {
-	testFinalizer(t, func(t *testing.T, f *finalized) {
-		var denies atomic.Bool
-		denies.Store(true)
-		config := f.Config()
-		config.Wrap(func(next http.RoundTripper) http.RoundTripper { return denyingReviews{next, &denies} })
-		client, err := kube.New(config, kube.Options{})
-		must(t, err)
-		f.setFinalizers(ours)
-		f.delete()
-		start(t, hark.New(client, f.options))
-		f.want("", ours)
-		denies.Store(false)
-		f.want("a deleted", "gone")
-	})
-}
-
 // A Role with resourceNames allows only lists that select the name.
 func TestFinalizer_listsOnlyTheSelectedName(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
@@ -310,6 +226,118 @@ func TestFinalizer_listsOnlyTheSelectedName(t *testing.T) {
 		for _, r := range f.Requests() {
 			if r.Verb == "list" && r.Query.Get("fieldSelector") != "metadata.name=a" {
 				t.Errorf("listed %v", r.Query)
+			}
+		}
+	})
+}
+
+func TestFinalizer_harmsNoUnselectedObjectBeforeItsDeletion(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		stop := f.start()
+		f.want("reconcile true", ours)
+		f.label("no")
+		f.want("", ours)
+		must(t, stop())
+		stop = f.start()
+		f.want("", ours)
+
+		f.cleanup = func() (hark.Result, error) { return hark.Result{RequeueAfter: time.Hour}, nil }
+		f.delete()
+		f.want("a deleted", ours)
+		must(t, stop())
+		f.cleanup = func() (hark.Result, error) { return hark.Result{}, nil }
+		f.start()
+		f.want("a deleted", "gone")
+	})
+}
+
+// The deletion has read the object before the controller adds its finalizer.
+func TestFinalizer_cleansUpAnObjectThatADeletionHasOverlooked(t *testing.T) {
+	for _, selector := range []string{"", "on"} {
+		testFinalizer(t, func(t *testing.T, f *finalized) {
+			var calls atomic.Int32
+			f.cleanup = func() (hark.Result, error) {
+				if calls.Add(1) < 3 {
+					return hark.Result{}, errors.New("no")
+				}
+				return hark.Result{}, nil
+			}
+			f.options.LabelSelector = selector
+			f.Inject(harktest.Fault{Verb: "delete", RemovalDelay: time.Minute})
+			api := kubernetes.NewForConfigOrDie(f.Config())
+			go func() { _ = api.CoreV1().ConfigMaps("default").Delete(t.Context(), "a", metav1.DeleteOptions{}) }()
+			settle(time.Second)
+			stop := f.start()
+			f.want("a deleted, a deleted, a deleted, reconcile true", "gone")
+			must(t, stop())
+		})
+	}
+}
+
+func TestFinalizer_cleansUpAtAStopAfterItWasRemovedByHand(t *testing.T) {
+	for _, second := range []error{nil, hark.Permanent(errors.New("no"))} {
+		testFinalizer(t, func(t *testing.T, f *finalized) {
+			f.cleanup = func() (hark.Result, error) { return hark.Result{}, errors.New("no") }
+			f.options.Backoff.Base = time.Hour
+			f.options.LabelSelector = ""
+			stop := f.start()
+			f.want("reconcile true", ours)
+			f.delete()
+			f.want("a deleted", ours)
+			f.setFinalizers()
+			f.want("a deleted", "gone")
+			f.cleanup = func() (hark.Result, error) { return hark.Result{}, second }
+			if err := stop(); errors.Is(err, hark.ErrUnfinished) != (second != nil) {
+				t.Errorf("Run = %v after a clean-up with %v", err, second)
+			}
+		})
+	}
+}
+
+func TestFinalizer_letsANewObjectWaitForAMinuteAtMost(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.cleanup = func() (hark.Result, error) { return hark.Result{}, hark.Permanent(errors.New("no")) }
+		f.options.LabelSelector = ""
+		stop := f.start()
+		f.want("reconcile true", ours)
+		must(t, f.Drop(configMap("a")))
+		settle(time.Second)
+		must(t, f.Create(t.Context(), configMap("a")))
+		settle(time.Second)
+		f.calls.want(t, "a deleted, a deleted")
+		f.want("a deleted, reconcile true", ours)
+		if err := stop(); !errors.Is(err, hark.ErrUnfinished) {
+			t.Errorf("Run = %v; want ErrUnfinished", err)
+		}
+	})
+}
+
+func TestFinalizer_takesOverFormerNames(t *testing.T) {
+	const former, current = "widget.example.com", "widgets"
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+		for _, name := range []string{"living", "terminating"} {
+			object := newWidget(name, int64(1))
+			object.SetFinalizers([]string{former, theirs})
+			must(t, w.Create(t.Context(), object))
+		}
+		must(t, w.Delete(t.Context(), newWidget("terminating", nil)))
+		var calls lines
+		record := func(_ context.Context, _ *hark.Cache, k hark.Key, _ *widget) (hark.Result, error) {
+			calls.add(k.Name)
+			return hark.Result{}, nil
+		}
+		start(t, hark.New(w.client, hark.Options[widget]{
+			GVK: widgetGVK, Finalizer: current, FormerFinalizers: []string{former}, Reconcile: record, Cleanup: record, Logger: quiet,
+		}))
+		settle(time.Minute)
+		calls.want(t, "living, terminating")
+		for name, want := range map[string]string{"living": theirs + " " + current, "terminating": theirs} {
+			object := newWidget(name, nil)
+			must(t, w.Get(t.Context(), object))
+			if got := strings.Join(object.GetFinalizers(), " "); got != want {
+				t.Errorf("%s has %q; want %q", name, got, want)
 			}
 		}
 	})

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"path"
 	"slices"
@@ -60,7 +59,7 @@ func startReplica(t *testing.T, w world, shards int, cut string, o hark.Options[
 	must(t, err)
 	work := o.Reconcile
 	o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-		r.seen.add(describe(c, k, m))
+		r.seen.add(describe(k, m))
 		return work(ctx, c, k, m)
 	}
 	r.Controller = hark.New(client, o)
@@ -95,7 +94,7 @@ func TestTerm_beginsWithCurrentCaches(t *testing.T) {
 		}
 		must(t, leader.stop())
 		settle(time.Second)
-		standby.seen.want(t, "again present new, changed present new, gone deleted old")
+		standby.seen.want(t, "again present new, changed present new, gone absent")
 		wantCount(t, &counts, "changed", 2)
 	})
 }
@@ -148,68 +147,29 @@ func TestTerm_beginsIfNoReplicaMayWatch(t *testing.T) {
 	}
 }
 
-// The next process starts after the deletions, so only the first one knows them.
-func TestHandOver_reconcilesDeletionsOrSaysSo(t *testing.T) {
-	for name, tc := range map[string]struct {
-		shards int
-		drain  time.Duration
-		want   error
-	}{"rollout": {1, 0, nil}, "scale-up": {4, time.Second, nil}, "too slow": {1, time.Second, hark.ErrUnfinished}} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				var deleted atomic.Int32
-				o := hark.Options[corev1.ConfigMap]{DrainTimeout: tc.drain,
-					Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-						if m == nil {
-							time.Sleep(time.Second)
-							deleted.Add(1)
-						}
-						return hark.Result{}, nil
-					}}
-				first := startReplica(t, w, tc.shards, "", o)
-				for i := range 40 {
-					must(t, w.Create(t.Context(), configMap(fmt.Sprint("m", i))))
-				}
-				settle(time.Second)
-				for i := range 40 {
-					must(t, w.Delete(t.Context(), configMap(fmt.Sprint("m", i))))
-				}
-				startReplica(t, w, tc.shards, "", o)
-				if tc.shards > 1 {
-					settle(time.Minute)
-				}
-				if err := first.stop(); !errors.Is(err, tc.want) || (deleted.Load() == 40) != (err == nil) {
-					t.Errorf("Run = %v after %d of 40 deletions; want %v", err, deleted.Load(), tc.want)
-				}
-			})
+func TestHandOver_waitsOnlyForRunningReconciles(t *testing.T) {
+	for drain, want := range map[time.Duration]error{time.Minute: nil, time.Second: hark.ErrUnfinished} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			first := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{DrainTimeout: drain, Workers: 1,
+				Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+					select {
+					case <-time.After(10 * time.Second):
+					case <-ctx.Done():
+					}
+					return hark.Result{}, ctx.Err()
+				}})
+			must(t, w.Create(t.Context(), configMap("a")))
+			must(t, w.Create(t.Context(), configMap("b")))
+			second := startReplica(t, w, 1, "", idle)
+			if err := first.stop(); !errors.Is(err, want) {
+				t.Errorf("Run = %v; want %v", err, want)
+			}
+			settle(time.Second)
+			first.seen.want(t, "a present")
+			second.seen.want(t, "a present, b present")
 		})
 	}
-}
-
-// The holder's watch has not delivered the deletions, and the new process has never seen the objects.
-func TestHandOver_ofAShardFindsDeletionsThatAreLate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		names := strings.Fields("a b c d e f")
-		for _, name := range names {
-			must(t, w.Create(t.Context(), configMap(name)))
-		}
-		first := startReplica(t, w, 4, "", idle)
-		first.seen.want(t, strings.Join(names, " present, ")+" present")
-		settle(time.Minute)
-		w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 1, DropEvents: 100})
-		w.CloseWatches()
-		settle(time.Second)
-		for _, name := range names {
-			must(t, w.Delete(t.Context(), configMap(name)))
-		}
-		settle(time.Second)
-		first.seen.want(t, "")
-		startReplica(t, w, 4, "", idle)
-		settle(10 * time.Second)
-		first.seen.want(t, strings.Join(names, " deleted, ")+" deleted")
-	})
 }
 
 // Nobody works for ten minutes. The key "s" has no object: only a mapping names it.
@@ -229,7 +189,7 @@ func TestTerm_reconcilesKeysWithoutObjects(t *testing.T) {
 		}
 		lift()
 		settle(time.Minute)
-		r.seen.want(t, "a deleted, s not found")
+		r.seen.want(t, "s absent")
 	})
 }
 
@@ -273,46 +233,22 @@ func TestTerm_goesToAnotherReplicaIfItsListsHang(t *testing.T) {
 	})
 }
 
-func TestHandOver_waitsOnlyBrieflyForAFailingDeletion(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
-		leader := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: writesToANilMap})
-		must(t, w.Delete(t.Context(), configMap("a")))
-		settle(time.Minute)
-		began := time.Now()
-		if err := leader.stop(); !errors.Is(err, hark.ErrUnfinished) || time.Since(began) > 2*time.Second {
-			t.Errorf("Run = %v after %v", err, time.Since(began))
-		}
-	})
-}
-
-func TestTerm_repeatsOnlyTheDeletionsOfTheLastMinute(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		leader, standby := startReplica(t, w, 1, "", idle), startReplica(t, w, 1, "", idle)
-		for i := range 5 {
-			must(t, w.Create(t.Context(), configMap("a", "v", fmt.Sprint(i))))
-			must(t, w.Delete(t.Context(), configMap("a")))
-			settle(45 * time.Second)
-		}
-		must(t, leader.stop())
-		settle(time.Second)
-		standby.seen.want(t, "a deleted 4")
-	})
-}
-
 // No other process has worked, so the caches need no list, which one kind would not get.
 func TestTerm_resumesAfterALateRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("gone")))
 		r := startReplica(t, w, 1, "", idle)
+		r.seen.want(t, "gone present")
 		r.cut.Store("secrets")
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
 		settle(time.Minute)
 		must(t, w.Create(t.Context(), configMap("a")))
+		must(t, w.Delete(t.Context(), configMap("gone")))
+		settle(time.Second)
+		r.seen.want(t, "")
 		lift()
 		settle(10 * time.Second)
-		r.seen.want(t, "a present")
+		r.seen.want(t, "a present, gone absent")
 	})
 }

@@ -42,9 +42,11 @@ func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
 	var objects []*T
 	for _, raw := range found {
 		object, err := decode[T](c, kind, raw)
-		if q.err = cmp.Or(q.err, err); err == nil {
-			objects = append(objects, object)
+		if err != nil {
+			q.err = cmp.Or(q.err, err)
+			continue
 		}
+		objects = append(objects, object)
 	}
 	return objects, q.err
 }
@@ -166,7 +168,8 @@ func (q *listQuery) matches(raw *watch.Object, fields []fieldValue) bool {
 	}
 	for _, f := range fields {
 		values, err := f.index.values(&q.kind.kind, raw)
-		if q.err = cmp.Or(q.err, err); !slices.Contains(values, f.value) {
+		q.err = cmp.Or(q.err, err)
+		if !slices.Contains(values, f.value) {
 			return false
 		}
 	}
@@ -186,7 +189,7 @@ type Index struct {
 // modify the object. If it panics, a List that uses the index returns an error.
 func IndexField[T any](name string, values func(object *T) []string) Index {
 	return Index{name: name, goType: reflect.TypeFor[T](), values: func(kind *kube.Kind, raw *watch.Object) (result []string, err error) {
-		err = controller.Protect(kind, untyped.Event{Key: raw.Key(), New: raw}, func(*controller.Secrets) error {
+		err = controller.Protect(kind, raw.Key(), func() error {
 			object, err := kube.View[T](*kind, raw)
 			if err == nil {
 				result = values(object)

@@ -139,8 +139,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 	}
 }
 
-// TestReplicas_workOnlyWhereTheLeaseIs checks that a process without the Lease runs nothing, and that
-// it later runs objects that were deleted meanwhile.
+// A process without the Lease runs nothing. Its successor runs the objects that exist.
 func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -172,7 +171,7 @@ func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 		}
 		lift()
 		settle(20 * time.Second)
-		seen.want(t, "two a true, two b false")
+		seen.want(t, "two a true")
 	})
 }
 

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"k8s.io/apimachinery/pkg/api/meta"
+	"time"
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/finalizer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -30,16 +30,23 @@ type Runnable interface {
 
 // untypedController is the part of a Controller that does not depend on its type.
 type untypedController struct {
-	name      string
-	finalizer string
-	client    *kube.Client
-	elector   *replicas.Elector // may be nil
-	factory   *factory.Factory  // nil before Run, unless the user has given one
-	logger    *slog.Logger      // the user's
-	log       *slog.Logger      // with the name
-	cache     *Cache
-	core      *controller.Controller
-	started   atomic.Bool
+	name    string
+	client  *kube.Client
+	elector *replicas.Elector // may be nil
+	factory *factory.Factory  // nil before Run, unless the user has given one
+	logger  *slog.Logger      // the user's
+	log     *slog.Logger      // with the name
+	cache   *Cache
+	core    *controller.Controller
+	resync  time.Duration
+	started atomic.Bool
+
+	finalizer      *finalizer.Finalizer // nil without Options.Finalizer
+	finalizerNames []string             // with the former ones
+
+	mu      sync.Mutex
+	missing []observe.Informer // by the index in Cache.kinds; shown until the kinds have their informers
+	lost    []controller.Key   // the first keys whose clean-ups were given up
 }
 
 // ErrUnfinished is wrapped by the error of Run if work was not done. The error names the keys.
@@ -49,8 +56,8 @@ var ErrUnfinished = controller.ErrUnfinished
 // The workers of a controller start when all of its kinds are listed. If the server does not
 // answer, or a kind or a permission is missing, Run logs the reason and waits.
 //
-// When ctx ends, current reconciles may finish, and the deletions that wait are reconciled: the next
-// process would not see them. Options.DrainTimeout limits both. Run returns nil after a clean end.
+// When ctx ends, no further reconcile starts. The running ones may finish within
+// Options.DrainTimeout. Run returns nil after a clean end.
 // If one controller cannot start or go on, Run stops the others too. Errors:
 //
 //   - A Go type is not in the client's scheme.
@@ -58,7 +65,7 @@ var ErrUnfinished = controller.ErrUnfinished
 //   - Two controllers have the same name, or the same client, kind and finalizer.
 //   - A controller has run before.
 //   - ctx ended before the caches were complete. The error has the reason.
-//   - Reconciles were interrupted, or deletions were not reconciled: ErrUnfinished.
+//   - Reconciles were interrupted, or the clean-up of an object that is gone was given up: ErrUnfinished.
 //   - A Lease of Options.Replicas could not be released.
 func Run(ctx context.Context, controllers ...Runnable) error {
 	for i, c := range controllers {
@@ -69,7 +76,7 @@ func Run(ctx context.Context, controllers ...Runnable) error {
 			return prefixControllerName(c, err)
 		}
 		if slices.ContainsFunc(controllers[:i], c.untyped().sharesFinalizer) {
-			return fmt.Errorf("hark: two controllers use the finalizer %q: give each its own", c.untyped().finalizer)
+			return fmt.Errorf("hark: two controllers use one of the finalizers %q: give each its own", c.untyped().finalizerNames)
 		}
 	}
 	assignFactories(ctx, controllers)
@@ -140,20 +147,25 @@ func prefixControllerName(c Runnable, err error) error {
 
 func (r *untypedController) sharesFinalizer(with Runnable) bool {
 	other := with.untyped()
-	return r.finalizer != "" && r.finalizer == other.finalizer && r.client == other.client &&
-		r.cache.kinds[0].gvk.GroupKind() == other.cache.kinds[0].gvk.GroupKind()
+	sameKind := r.cache.kinds[0].gvk.GroupKind() == other.cache.kinds[0].gvk.GroupKind()
+	if !sameKind || r.client != other.client {
+		return false
+	}
+	return slices.ContainsFunc(r.finalizerNames, func(name string) bool { return slices.Contains(other.finalizerNames, name) })
 }
 
 // checkOptions makes the checks that need no server.
 func (r *untypedController) checkOptions() error {
 	if r.started.Swap(true) {
-		return errors.New("the controller has run already; create a new one")
+		return errors.New("Run was called twice; create a new controller")
 	}
 	if r.factory != nil && r.factory.Client() != r.client {
 		return errors.New("Options.Factory has another client than the controller")
 	}
-	if err := controller.ValidateFinalizer(r.finalizer); r.finalizer != "" && err != nil {
-		return err
+	for _, name := range r.finalizerNames {
+		if err := finalizer.ValidateName(name); err != nil {
+			return err
+		}
 	}
 	for _, k := range r.cache.kinds {
 		for _, w := range k.watches {
@@ -164,62 +176,96 @@ func (r *untypedController) checkOptions() error {
 			}
 		}
 		if k.gvk.Empty() {
-			var err error
-			if k.gvk, err = k.watches[0].typeGVK(r.client); err != nil {
+			gvk, err := k.watches[0].typeGVK(r.client)
+			if err != nil {
 				return err
 			}
+			k.gvk = gvk
 		}
 		r.reportMissingKind(k, nil)
 	}
 	return nil
 }
 
-// reportMissingKind shows a kind that the server has not confirmed in the status.
-func (r *untypedController) reportMissingKind(k *cachedKind, reason error) {
-	resource, _ := meta.UnsafeGuessKindToResource(k.gvk)
-	r.core.SetMissing(kube.Kind{GVK: k.gvk, GVR: resource, Namespaced: true}, k.watches[0].sourceOptions()[0], reason)
-}
-
 func (r *untypedController) run(ctx context.Context) error {
 	defer r.cache.disconnect()
-	err := r.core.Run(ctx, func(running context.Context) error {
-		var finding sync.WaitGroup
-		for _, k := range r.cache.kinds {
-			finding.Go(func() {
-				var err error
-				if k.kind, err = r.factory.WaitKind(ctx, k.gvk, func(reason error) { r.reportMissingKind(k, reason) }); err == nil {
-					r.reportMissingKind(k, nil)
-				}
-			})
+	var logging sync.WaitGroup
+	defer logging.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	logging.Go(func() {
+		select {
+		case <-r.core.Synced():
+			r.log.Info("controller started")
+		case <-ctx.Done():
 		}
-		if finding.Wait(); ctx.Err() != nil {
-			return nil
-		}
-		sources, err := r.cache.connectInformers(r.factory)
-		if err != nil {
+	})
+
+	err := r.core.Run(ctx, r.connect)
+	if ctx.Err() != nil && !isClosed(r.cache.connected) {
+		return fmt.Errorf("%w while %s", context.Cause(ctx), r.status().Waiting)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return errors.Join(err, controller.Unfinished("without a clean-up", r.lost))
+}
+
+// connect waits until the server has all kinds, and gives the core its sources.
+func (r *untypedController) connect(ctx context.Context) error {
+	errs := make([]error, len(r.cache.kinds))
+	var finding sync.WaitGroup
+	for i, k := range r.cache.kinds {
+		finding.Go(func() {
+			k.kind, errs[i] = r.factory.WaitKind(ctx, k.gvk, func(reason error) { r.reportMissingKind(k, reason) })
+			if errs[i] == nil {
+				r.reportMissingKind(k, nil)
+			}
+		})
+	}
+	finding.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	for _, k := range r.cache.kinds {
+		if err := r.connectKind(k); err != nil {
 			return err
 		}
-		for _, source := range sources {
-			if err := r.core.AddSource(source); err != nil {
-				return err
-			}
-		}
-		close(r.cache.connected)
-		if r.core.Sync(running) == nil {
-			r.log.Info("controller started")
-		}
-		<-running.Done()
-		return nil
-	})
-	if status := r.core.Status(); err == nil && !status.Synced {
-		return fmt.Errorf("%w while %s", context.Cause(ctx), status.Waiting)
 	}
-	return err
+	close(r.cache.connected)
+	return nil
+}
+
+func (r *untypedController) enqueue(k Key, after time.Duration) error {
+	if !isClosed(r.core.Synced()) {
+		return ErrNotSynced
+	}
+	key := r.cache.queueKey(k)
+	if !r.core.Covers(key) {
+		return ErrOutsideSelection
+	}
+	return r.core.Enqueue(key, controller.CauseWithoutObject(observe.ReasonProgram), workqueue.AddOptions{After: after})
+}
+
+// maxLost bounds the keys that the error of Run counts.
+const maxLost = 1000
+
+// reportLostCleanups logs objects that are gone without their clean-up, and keeps them for the error of Run.
+func (r *untypedController) reportLostCleanups(keys []controller.Key, reason error) {
+	if reason == nil {
+		reason = errors.New("this process has stopped working on the key")
+	}
+	for _, k := range keys {
+		r.log.Error("object is gone, and its clean-up is given up", "key", k.Key, "reason", reason)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lost = append(r.lost, keys...)
+	r.lost = r.lost[:min(len(r.lost), maxLost)]
 }
 
 // logReconcile logs a failed reconcile, with the stack of a panic.
 func (r *untypedController) logReconcile(ended *controller.Reconcile) {
-	if ended.Err == nil {
+	if ended.Err == nil || ended.Outcome == workqueue.Skipped {
 		return
 	}
 	log := r.log.With("key", ended.Item, "tries", ended.Tries, "outcome", ended.Outcome, "error", ended.Err)

@@ -1,6 +1,7 @@
 package hark
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -54,13 +55,16 @@ func combineFilters[T any](filters ...func(old, new *T) bool) filterFunc {
 		return nil
 	}
 	return func(kind *kube.Kind, e untyped.Event) bool {
-		if e.Type != watch.EventModified || e.Cause == watch.CauseResync || e.New.Deleting() && !e.Old.Deleting() {
+		isUpdate := e.Type == watch.EventModified && e.Cause != watch.CauseResync
+		if !isUpdate || e.New.Deleting() != e.Old.Deleting() {
 			return true
 		}
 		before, oldErr := kube.View[T](*kind, e.Old)
 		after, newErr := kube.View[T](*kind, e.New)
-		return oldErr != nil || newErr != nil ||
-			!slices.ContainsFunc(filters, func(f func(old, new *T) bool) bool { return !f(before, after) })
+		if oldErr != nil || newErr != nil {
+			return true
+		}
+		return !slices.ContainsFunc(filters, func(f func(old, new *T) bool) bool { return !f(before, after) })
 	}
 }
 
@@ -78,34 +82,51 @@ func (w *Watch) sourceOptions() (all []kube.SourceOptions) {
 	return all
 }
 
-// connectInformers gives the kinds their informers, and returns the sources of the controller.
-func (c *Cache) connectInformers(f *factory.Factory) (sources []*controller.Source, err error) {
-	for _, k := range c.kinds {
-		own := make([][]*factory.Informer, len(k.watches))
-		for i, w := range k.watches {
-			for _, o := range w.sourceOptions() {
-				shared := c.acquire(f, k.kind, o)
-				if own[i] = append(own[i], shared); !slices.Contains(k.informers, shared) {
-					k.informers = append(k.informers, shared)
-					if err := c.addIndexes(k, shared); err != nil {
-						return nil, err
-					}
-				}
+// connectKind gives a kind its informers, and adds their sources to the core.
+func (r *untypedController) connectKind(k *cachedKind) error {
+	own := make([][]*factory.Informer, len(k.watches)) // the informers of each Watch
+	for i, w := range k.watches {
+		for _, o := range w.sourceOptions() {
+			shared := r.cache.acquire(r.factory, k.kind, o)
+			own[i] = append(own[i], shared)
+			if slices.Contains(k.informers, shared) {
+				continue
 			}
-		}
-		for i, w := range k.watches {
-			for _, shared := range k.informers {
-				s := &controller.Source{Informer: shared.Informer, Selection: shared.Source, Filter: w.filter}
-				if slices.Contains(own[i], shared) {
-					s.Primary, s.Map = w.primary, c.toControllerMapFunc(k, w.keys, nil)
-				} else { // Reconcile may read the objects of the Watch from this informer too
-					s.Map = c.toControllerMapFunc(k, w.keys, own[i])
-				}
-				sources = append(sources, s)
+			k.informers = append(k.informers, shared)
+			if err := r.cache.addIndexes(k, shared); err != nil {
+				return err
 			}
 		}
 	}
-	return sources, nil
+	for i, w := range k.watches {
+		for _, shared := range k.informers {
+			source := &controller.Source{Informer: shared.Informer, Selection: shared.Source}
+			switch isOwn := slices.Contains(own[i], shared); {
+			case isOwn && w.primary:
+				source.Primary = true
+				source.Map = r.mapPrimary(w)
+				source.Resync = r.resync
+			case isOwn:
+				source.Map = r.mapRelated(k, w, nil)
+			default: // Reconcile may read the objects of the Watch from this informer too
+				source.Map = r.mapRelated(k, w, own[i])
+			}
+			r.core.AddSource(source)
+			if source.Primary && r.finalizer != nil {
+				if err := r.connectFinalizer(k.kind, shared.Source); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (r *untypedController) connectFinalizer(kind kube.Kind, primary *kube.Source) error {
+	return r.finalizer.AddSource(primary, func(o kube.SourceOptions) (*kube.Source, *untyped.Informer) {
+		shared := r.cache.acquire(r.factory, kind, o)
+		return shared.Source, shared.Informer
+	})
 }
 
 // acquire returns a running informer, which the controller uses until disconnect.
@@ -116,7 +137,7 @@ func (c *Cache) acquire(f *factory.Factory, kind kube.Kind, o kube.SourceOptions
 	return i
 }
 
-// disconnect makes reads fail, and undoes all that connectInformers has done to the factory.
+// disconnect makes reads fail, and undoes all that connectKind has done to the factory.
 func (c *Cache) disconnect() {
 	close(c.stopped)
 	for _, undo := range slices.Backward(c.undo) {
@@ -124,24 +145,69 @@ func (c *Cache) disconnect() {
 	}
 }
 
-// toControllerMapFunc returns a mapping for the controller, or nil. It ignores objects outside of only, unless that is nil.
-func (c *Cache) toControllerMapFunc(k *cachedKind, keys mapFunc, only []*factory.Informer) controller.MapFunc {
-	if keys == nil {
-		return nil
+// passesFilter asks the filter of a Watch. An event passes a filter that panics.
+func (r *untypedController) passesFilter(w Watch, kind *kube.Kind, e untyped.Event) bool {
+	if w.filter == nil {
+		return true
 	}
-	return func(raw *watch.Object, read *controller.Secrets) (mapped []controller.Key, err error) {
-		selects := func(i *factory.Informer) bool { selected, _ := i.Source.Selects(raw); return selected }
-		if only != nil && !slices.ContainsFunc(only, selects) {
+	passes := true
+	err := controller.Protect(kind, e.Key, func() error {
+		passes = w.filter(kind, e)
+		return nil
+	})
+	if err != nil {
+		r.log.Warn("filter failed", "error", err)
+	}
+	return passes
+}
+
+// mapPrimary returns the mapping of the controller's own objects to their keys.
+func (r *untypedController) mapPrimary(w Watch) controller.MapFunc {
+	resource := r.cache.kinds[0].kind.String()
+	return func(kind *kube.Kind, e untyped.Event) ([]controller.Key, error) {
+		passes := r.passesFilter(w, kind, e)
+		if !passes && r.finalizer != nil {
+			passes = r.finalizer.Needs(e)
+		}
+		if !passes {
 			return nil, nil
 		}
-		cache := *c
-		cache.secrets = read
-		names, err := keys(&cache, k.kind, raw)
-		for _, name := range names {
-			mapped = append(mapped, c.queueKey(name))
-		}
-		return mapped, err
+		return []controller.Key{{Resource: resource, Key: e.Key}}, nil
 	}
+}
+
+// mapRelated returns the mapping of a Watch, or nil. It ignores objects outside of only, unless that is nil.
+func (r *untypedController) mapRelated(k *cachedKind, w Watch, only []*factory.Informer) controller.MapFunc {
+	if w.keys == nil {
+		return nil
+	}
+	return func(kind *kube.Kind, e untyped.Event) ([]controller.Key, error) {
+		if !r.passesFilter(w, kind, e) {
+			return nil, nil
+		}
+		var keys []controller.Key
+		var failure error
+		for _, state := range []*watch.Object{e.Old, e.New} {
+			if state == nil || !isSelected(state, only) {
+				continue
+			}
+			names, err := w.keys(r.cache, k.kind, state)
+			failure = cmp.Or(failure, err)
+			for _, name := range names {
+				keys = append(keys, r.cache.queueKey(name))
+			}
+		}
+		slices.SortFunc(keys, controller.CompareKeys)
+		return slices.Compact(keys), failure
+	}
+}
+
+// isSelected reports whether one of the informers may select an object. Nil selects all.
+func isSelected(object *watch.Object, informers []*factory.Informer) bool {
+	return informers == nil || slices.ContainsFunc(informers, func(i *factory.Informer) bool {
+		selected, _ := i.Source.Selects(object)
+		return selected
+	})
 }
 
 func newWatch[T any]() Watch {
@@ -155,7 +221,9 @@ func newWatch[T any]() Watch {
 // reconcile only if all filters return true: see Options.Filter.
 func Owns[T any](filters ...func(old, new *T) bool) Watch {
 	w := newWatch[T]()
-	w.owns, w.keys, w.filter = true, ownerKey, combineFilters(filters...)
+	w.owns = true
+	w.keys = ownerKey
+	w.filter = combineFilters(filters...)
 	return w
 }
 
@@ -165,7 +233,8 @@ func Owns[T any](filters ...func(old, new *T) bool) Watch {
 // reconciles. An update leads to reconciles only if all filters return true: see Options.Filter.
 //
 // keys must be safe for concurrent use. If it fails or panics, or the object cannot be decoded, the
-// controller logs that and reconciles all keys.
+// controller logs that and reconciles all keys. If that happens again, it pauses between these rounds: for 5 s
+// at first, and for 2 minutes at most.
 func Watches[T any](keys func(c *Cache, object *T) ([]Key, error), filters ...func(old, new *T) bool) Watch {
 	w := newWatch[T]()
 	w.filter = combineFilters(filters...)

@@ -23,8 +23,7 @@ type Observer interface {
 // be nil. They must be safe for concurrent use and must not panic.
 //
 // The controller holds no lock during a call. A hook that blocks stops the worker or handler that
-// called it. It does not delay the loss of a Lease. It delays a release only while deletions may wait
-// behind it, and at a stop for at most the DrainTimeout.
+// called it. It delays neither the loss nor the release of a Lease.
 type Hooks struct {
 	// Run runs beside the controller. It must return when ctx ends, after the last reconcile.
 	Run func(ctx context.Context)
@@ -62,7 +61,7 @@ type Reconcile struct {
 	// Object is nil if Absence is set.
 	Object  *watch.Object
 	Absence Absence
-	// Last is the last known state of a Deleted or Unselected object.
+	// Last is the object of a clean-up, or for "hark run" the last known state of a removed object.
 	Last *watch.Object
 	// Causes since the last success, the oldest first: eight at most. Further ones are merged
 	// into the last.
@@ -75,12 +74,13 @@ type Absence uint8
 const (
 	// Present: the key has an object.
 	Present Absence = iota
-	// NotFound: a mapping or the program has named the key, and the cache has no such object.
-	// The object may be so new that the cache does not have it yet.
+	// NotFound: the cache has no such object. It may be deleted, outside of the selectors, or so new that
+	// the cache does not have it yet.
 	NotFound
 	// Deleted: the object was deleted. A new object may have its name.
 	Deleted
-	// Unselected: the object exists, but the controller's selectors no longer match it.
+	// Unselected: the object exists, but the controller's selectors no longer match it. Only "hark run"
+	// asks the server about that.
 	Unselected
 )
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"runtime/debug"
 	"time"
+
+	"github.com/gocampus/hark/internal/outcome"
 )
 
 // Result is the result of a successful run. With the zero Result the item runs again only when
@@ -47,10 +49,10 @@ const (
 	Retried
 	// Parked: failed, and is not retried.
 	Parked
-	// Interrupted: failed after ErrDrainTimeout, or with ErrInterrupted. The item is queued
+	// Interrupted: failed after ErrDrainTimeout, or after a controller lost its Lease. The item is queued
 	// again, and the try does not count.
 	Interrupted
-	// Skipped: returned ErrSkipped.
+	// Skipped: a controller had nothing to do for the item. The run is not counted.
 	Skipped
 )
 
@@ -115,7 +117,7 @@ func (p *Pool[T]) finishAttempt(r *Attempt[T], drained bool) {
 	r.Duration = time.Since(r.Started)
 	p.decideOutcome(r, drained)
 	switch r.Outcome {
-	case Succeeded, Parked:
+	case Succeeded, Parked, Skipped:
 		p.queue.Forget(r.Item)
 	case Requeued:
 		r.Next = r.Result.RequeueAfter
@@ -126,8 +128,12 @@ func (p *Pool[T]) finishAttempt(r *Attempt[T], drained bool) {
 		p.queue.RecordError(r.Item, r.Err)
 		p.queue.AddRateLimited(r.Item)
 	}
-	if again := p.recordAttempt(r, drained); again || r.Outcome == Interrupted {
+	again := p.recordAttempt(r, drained)
+	if again || r.Outcome == Interrupted {
 		p.queue.Add(r.Item)
+	}
+	if restored, ok := errors.AsType[*outcome.Restored](r.Err); ok {
+		p.restore(r.Item, restored)
 	}
 	p.logFailure(r)
 	if p.options.OnEnd != nil {
@@ -156,24 +162,27 @@ func (p *Pool[T]) decideOutcome(r *Attempt[T], drained bool) {
 	if last.Outcome == Parked {
 		last = Attempt[T]{}
 	}
-	r.Tries, r.Failures = last.Tries+1, last.Failures
+	r.Tries = last.Tries + 1
+	r.Failures = last.Failures
 	_, permanent := errors.AsType[*permanentError](r.Err)
 	switch {
 	case r.Err == nil && r.Result.RequeueAfter > 0:
 		r.Outcome = Requeued
 	case r.Err == nil:
 		r.Outcome = Succeeded
-	case errors.Is(r.Err, ErrSkipped):
+	case errors.Is(r.Err, outcome.ErrSkipped):
 		r.Outcome = Skipped
-	case drained && !permanent, errors.Is(r.Err, ErrInterrupted):
+	case drained && !permanent, errors.Is(r.Err, outcome.ErrInterrupted):
 		r.Outcome = Interrupted
-	case errors.Is(r.Err, ErrAgain) && !permanent:
+	case errors.Is(r.Err, outcome.ErrAgain) && !permanent:
 		r.Outcome = Retried
 	default:
 		if last.Failures == 0 || !r.endTime().Before(last.endTime().Add(last.Next)) {
 			r.Failures++
 		}
-		if r.Outcome = Retried; permanent || p.options.MaxTries > 0 && r.Failures >= p.options.MaxTries {
+		exhausted := p.options.MaxTries > 0 && r.Failures >= p.options.MaxTries
+		r.Outcome = Retried
+		if permanent || exhausted {
 			r.Outcome = Parked
 		}
 	}
@@ -191,6 +200,7 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 	s := &p.counts
 	switch r.Outcome {
 	case Skipped:
+		p.setLastAttempt(*r)
 		return again
 	case Succeeded:
 		s.Succeeded++
@@ -201,7 +211,8 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 	case Parked:
 		s.Parked++
 	case Interrupted:
-		if s.Interrupted++; drained {
+		s.Interrupted++
+		if drained {
 			p.interrupted = append(p.interrupted, r.Item)
 		}
 	}
@@ -209,10 +220,10 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 	s.Runs++
 	s.Durations.add(r.Duration)
 	s.Waits.add(r.Waited)
-	if errors.Is(r.Err, ErrTimeout) {
+	if p.options.Timeout > 0 && r.Duration >= p.options.Timeout {
 		s.Timeouts++
 	}
-	if r.Err != nil && !errors.Is(r.Err, ErrAgain) {
+	if r.Err != nil && !errors.Is(r.Err, outcome.ErrAgain) {
 		s.Failures++
 	}
 	if _, panicked := errors.AsType[*PanicError](r.Err); panicked {

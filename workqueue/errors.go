@@ -13,13 +13,6 @@ var (
 	// ErrDrainTimeout is the cause of a run's context that PoolOptions.DrainTimeout
 	// ended.
 	ErrDrainTimeout = errors.New("workqueue: the pool stopped and the drain timed out")
-	// ErrAgain, returned by a run, retries the item after the backoff. It is no failure.
-	ErrAgain = errors.New("workqueue: the run asked for a retry")
-	// ErrSkipped, returned by a run, says that it did not take place. It is not counted, and the
-	// item keeps its tries.
-	ErrSkipped = errors.New("workqueue: the item was skipped")
-	// ErrInterrupted, wrapped by the error of a run, queues the item again. It keeps its tries.
-	ErrInterrupted = errors.New("workqueue: the run was interrupted")
 
 	errGoexit = errors.New("workqueue: the run called runtime.Goexit")
 )

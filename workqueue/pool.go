@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/gocampus/hark/internal/outcome"
 )
 
 // PoolOptions of a pool. The zero value is ready to use.
@@ -180,28 +182,32 @@ func (p *Pool[T]) Failure(item T) (Attempt[T], bool) {
 	return r, ok
 }
 
-// Restore sets the failure state of an item from a result of Failure, such as one that an earlier
-// process has saved. It queues an item that is retried.
-func (p *Pool[T]) Restore(r Attempt[T]) {
-	p.mu.Lock()
-	p.setLastAttempt(r)
-	p.mu.Unlock()
-	if r.Outcome == Retried {
-		p.queue.AddWith(r.Item, AddOptions{Failures: r.Tries})
+// restore gives an item the failures of an earlier process, and queues it unless it is parked.
+func (p *Pool[T]) restore(item T, saved *outcome.Restored) {
+	last := Attempt[T]{Item: item, Started: saved.Parked, Tries: saved.Tries, Failures: saved.Failures, Err: saved.Err, Outcome: Parked}
+	if saved.Parked.IsZero() {
+		last.Outcome = Retried
+		p.queue.AddWith(item, AddOptions{Failures: saved.Tries})
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.setLastAttempt(last)
 }
 
-// Forget drops the tries and the parking of an item, and removes it from the queue.
+// Forget drops the tries and the parking of an item, as Queue.Forget drops its backoff. A pending
+// delivery stays.
 func (p *Pool[T]) Forget(item T) {
-	p.Restore(Attempt[T]{Item: item})
-	p.queue.Remove(item)
+	p.queue.Forget(item)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.setLastAttempt(Attempt[T]{Item: item})
 }
 
 // Counts are totals since NewPool.
 type Counts struct {
 	// Runs that have ended, by outcome.
 	Runs, Succeeded, Requeued, Retried, Parked, Interrupted uint64
-	// Failures are the runs that ended with an error other than ErrAgain. Panics are those that panicked.
+	// Failures are the runs that ended with an error. Panics are those that panicked.
 	Failures, Panics uint64
 	// Timeouts are the runs that were still running after PoolOptions.Timeout.
 	Timeouts uint64

@@ -8,6 +8,7 @@ import (
 	"github.com/gocampus/hark/internal/redact"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Secrets remembers the Secrets that a function of the user has read. A nil *Secrets remembers none.
@@ -35,8 +36,7 @@ func (s *Secrets) Add(kind *kube.Kind, objects ...*watch.Object) {
 	}
 }
 
-// Hide returns err with a text that has no values of the Secrets. So logs, the dashboard and traces
-// do not show them.
+// Hide returns err with a text that has no values of the Secrets.
 func (s *Secrets) Hide(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,6 +54,18 @@ func (s *Secrets) Hide(err error) error {
 		return &redactedError{err, text}
 	}
 	return err
+}
+
+// hiddenError returns the error of a reconcile without the values of the Secrets that it has got or read.
+func (r *Reconcile) hiddenError() error {
+	if r.Err == nil || r.Outcome == workqueue.Skipped {
+		return r.Err
+	}
+	r.Secrets.Add(r.Kind, r.Object, r.Last)
+	for _, cause := range r.Causes {
+		r.Secrets.Add(cause.Kind, cause.Old, cause.New)
+	}
+	return r.Secrets.Hide(r.Err)
 }
 
 // redactedError is an error with another text.

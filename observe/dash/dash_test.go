@@ -796,7 +796,7 @@ func TestDashboard_namesEachNamespace(t *testing.T) {
 	})
 }
 
-func TestDashboard_tellsLeavingTheSelectionFromDeletion(t *testing.T) {
+func TestDashboard_callsNoUnselectedObjectDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := configMap("a", "")
 		w := newWorld(t, dash.Options{}, m)
@@ -806,8 +806,8 @@ func TestDashboard_tellsLeavingTheSelectionFromDeletion(t *testing.T) {
 		settle(time.Second)
 		w.patch(m, "alice", `{"metadata":{"labels":{"ignored":"yes"}}}`)
 		settle(time.Second)
-		if r := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Runs[0]; r.Absence != "unselected" || r.Causes[0].Event != "unselected" {
-			t.Errorf("%+v; want unselected", r)
+		if r := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Runs[0]; r.Absence != "not found" {
+			t.Errorf("%+v; want not found", r)
 		}
 	})
 }

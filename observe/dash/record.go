@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/dashapi"
+	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -92,7 +93,7 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 		this.Absence = ended.Absence.String()
 	}
 	_, panicked := errors.AsType[*workqueue.PanicError](ended.Err)
-	failure := this.failed && !errors.Is(ended.Err, workqueue.ErrAgain)
+	failure := this.failed && !errors.Is(ended.Err, outcome.ErrAgain)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()

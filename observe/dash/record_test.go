@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -66,7 +67,7 @@ func TestDashboard_keepsLittleOfErrors(t *testing.T) {
 
 func TestDashboard_ignoresSkippedRuns(t *testing.T) {
 	d := New(Options{})
-	hooks, r := d.Attach(&many{}), reconcileOf("a", workqueue.Skipped, workqueue.ErrSkipped)
+	hooks, r := d.Attach(&many{}), reconcileOf("a", workqueue.Skipped, outcome.ErrSkipped)
 	hooks.Ended(hooks.Started(t.Context(), r), r)
 	s := d.stateDocument()
 	if c := s.Controllers[0].Counts; len(s.Runs) > 0 || c.Queued+c.Runs+c.Failures > 0 {

@@ -152,7 +152,7 @@ func collectController(out chan<- prometheus.Metric, name string, status *observ
 	w, q := &status.Counts, &status.Queue
 	send := func(m metric, value float64, labels ...string) { sendMetric(out, m, value, labels...) }
 	send(reconciles, float64(w.Succeeded), name, "success")
-	send(reconciles, float64(w.Runs-w.Succeeded-w.Failures), name, "requeue_after") // also workqueue.ErrAgain
+	send(reconciles, float64(w.Runs-w.Succeeded-w.Failures), name, "requeue_after") // also outcome.ErrAgain
 	send(reconciles, float64(w.Failures), name, "error")
 	send(failures, float64(w.Failures), name)
 	send(terminal, float64(w.Parked), name)

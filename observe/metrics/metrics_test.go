@@ -17,11 +17,11 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
 	"github.com/gocampus/hark/replicas"
-	"github.com/gocampus/hark/workqueue"
 )
 
 func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
@@ -163,7 +163,7 @@ func TestCollector_exportsTheHolderOfEachLease(t *testing.T) {
 
 // newController returns a controller whose first reconcile asks for a retry.
 func newController(client *kube.Client, name string, elector *replicas.Elector, o observe.Observer) *hark.Controller[corev1.ConfigMap] {
-	next := workqueue.ErrAgain
+	next := outcome.ErrAgain
 	return hark.New(client, hark.Options[corev1.ConfigMap]{
 		Name: name, Workers: 1, Replicas: elector, Observers: []observe.Observer{o},
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (_ hark.Result, err error) {

@@ -20,6 +20,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
@@ -64,9 +65,7 @@ func (o *Observer) startSpan(ctx context.Context, name string, r *observe.Reconc
 		attribute.String("k8s.object.name", k.Name),
 		attribute.Int("hark.attempt", r.Tries),
 	)}
-	if r.Object == nil {
-		options = append(options, trace.WithAttributes(attribute.Stringer("hark.absence", r.Absence)))
-	} else if m, err := kube.As[metav1.PartialObjectMetadata](r.Object); err == nil {
+	if m, err := kube.As[metav1.PartialObjectMetadata](r.Object); err == nil {
 		options = append(options, trace.WithLinks(Links(m.Annotations)...),
 			trace.WithAttributes(attribute.String("k8s.object.resource_version", m.ResourceVersion)))
 	}
@@ -86,11 +85,16 @@ func (o *Observer) startSpan(ctx context.Context, name string, r *observe.Reconc
 
 func (o *Observer) endSpan(ctx context.Context, r *observe.Reconcile) {
 	span := ctx.Value(spanKey{o}).(trace.Span)
+	if r.Outcome == workqueue.Skipped {
+		return // a span that does not end is not exported
+	}
 	defer span.End()
+	if r.Object == nil {
+		span.SetAttributes(attribute.Stringer("hark.absence", r.Absence))
+	}
 	span.SetAttributes(attribute.Stringer("hark.outcome", r.Outcome))
 	switch {
-	case r.Outcome == workqueue.Skipped:
-	case r.Err != nil && !errors.Is(r.Err, workqueue.ErrAgain):
+	case r.Err != nil && !errors.Is(r.Err, outcome.ErrAgain):
 		text := strings.ToValidUTF8(r.Err.Error(), "\uFFFD") // OTLP would refuse the whole batch
 		span.RecordError(errors.New(text))
 		span.SetStatus(codes.Error, text)

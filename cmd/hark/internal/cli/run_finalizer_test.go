@@ -79,7 +79,7 @@ func TestFinalizer_wakesObjectsOfTheState(t *testing.T) {
 }
 
 func TestFinalizer_ignoresFilters(t *testing.T) {
-	for _, flags := range []string{"--on=add", "--on=delete", "--when=false", "--when=false --leader-elect"} {
+	for _, flags := range []string{"--on=add", "--on=delete,unselect", "--when=false", "--when=false --leader-elect"} {
 		t.Run(flags, func(t *testing.T) {
 			c := newFinalizerCluster(t)
 			hark := c.start("-l x=y"+finalizerFlag+flags, "ok")
@@ -87,15 +87,15 @@ func TestFinalizer_ignoresFilters(t *testing.T) {
 				waitUntil(t, fmt.Sprint(finalizers, " finalizers"), func() bool { return len(c.node().Finalizers) == finalizers })
 			}
 			await(1)
-			for finalizers, label := range []string{"other", "y"} {
-				n := c.node()
-				n.Labels["x"] = label
-				c.do(c.Update(t.Context(), n))
-				await(finalizers)
+			n := c.node()
+			n.Labels["x"] = "other"
+			c.do(c.Update(t.Context(), n))
+			if strings.Contains(flags, "unselect") {
+				hark.prints("a UNSELECTED | ok")
 			}
+			await(1)
 			c.do(c.Delete(t.Context(), c.node()))
 			await(0)
-			hark.prints("a UNSELECTED | ok")
 			hark.prints("a DELETED | ok")
 			hark.interrupt()
 		})
@@ -114,8 +114,8 @@ func TestFinalizer_reportsRefusedRequests(t *testing.T) {
 		{"", "can-i watch nodes -A", deny(1)},
 		{"", "can-i patch nodes -A", deny(2)},
 		{"", "add finalizer", harktest.Fault{Verb: "patch", Code: 403}},
-		{"--when=false", "a request for --finalizer failed", harktest.Fault{Verb: "patch", Code: 403}},
-		{"-l other", "no search", harktest.Fault{Verb: "list", Resource: "nodes", Code: 400, Message: "no search"}},
+		{"--when=false", "add finalizer example.com/x", harktest.Fault{Verb: "patch", Code: 403}},
+		{"-l other", "no search", harktest.Fault{Resource: "nodes", Code: 400, Message: "no search"}},
 	} {
 		t.Run(test.want, func(t *testing.T) {
 			c := newFinalizerCluster(t)

@@ -107,7 +107,6 @@ HARK_RESULT。应答须带上请求的 id：{"id":"…"} 表示完成，{"id":"�
 	TryLease       = message("see the lines about the Lease above; hark needs get, list, watch, create and update on leases", "查看上面关于 Lease 的输出；hark 需要 leases 的 get、list、watch、create 和 update 权限")
 	HandOverFailed = message("some changes were not run before the hand-over", "交接之前有些变化没有处理")
 	TryLongerGrace = message("fix failing runs, or give a longer --grace; only a finalizer guarantees a clean-up", "修好失败的运行，或加大 --grace；只有 finalizer 能保证完成清理")
-	LookupFailed   = message("Cannot tell whether an object was deleted, retrying: {reason}", "无法确认对象是否已删除，稍后重试：{reason}")
 	RunIncomplete  = message("hark ended before it had listed all objects: some were not run", "hark 还没有列出全部对象就结束了：有些对象没有运行")
 	TryMend        = message("fix the program, then run it again", "修好程序，再重新运行")
 	TryRetryParked = message("fix the program, then run it again with --retry-parked", "修好程序，再加上 --retry-parked 重新运行")

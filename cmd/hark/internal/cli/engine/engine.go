@@ -1,5 +1,8 @@
-// Package engine runs a program as a controller. It is the tool's face of package controller: it turns
-// reconciles into requests, applies --on and --when, and saves the state file.
+// Package engine runs a program as a controller. It is a client of package controller.
+//
+// The controller knows only that a key is dirty, but a program wants to know what has happened. So each key
+// has a mailbox. Events pass --on and --when into the mailbox, and make the key dirty: see post.go. A
+// reconcile takes the next work from the mailbox, and runs the program: see run.go.
 package engine
 
 import (
@@ -7,12 +10,13 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
+	"time"
 
-	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
-	"github.com/gocampus/hark/cmd/hark/internal/cli/tracing"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/finalizer"
+	"github.com/gocampus/hark/internal/hotloop"
+	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -29,7 +33,7 @@ type Program interface {
 
 // Options of an Engine. Program and the functions whose names begin with On are required.
 type Options struct {
-	// Options of the controller. The engine sets Reconcile, FromEvents, ReadsRelated, Ignore and Restore.
+	// Options of the controller. The engine sets Reconcile and OnEnd, and calls AfterEnd only for runs.
 	controller.Options
 	Program Program
 	// On has the types of changes that cause runs.
@@ -37,11 +41,24 @@ type Options struct {
 	// When selects the changes that cause runs, by the states after and before. A state is nil if
 	// the object does not exist. A nil When selects all.
 	When func(object, old map[string]any) (bool, error)
+	// EdgeTriggered says that On and When select changes which a list of the objects does not show.
+	EdgeTriggered bool
 	// Relations has the relations of all calls of AddRelated.
 	Relations []Relation
-	// Finite means that the engine ends by itself. RequeueAfter is then ignored, or fails a clean-up. Every try
-	// counts for MaxTries, so that no program can keep the engine running.
-	Finite bool
+	// Finalizer and FormerFinalizers are the names of finalizer.Options; "" means none.
+	Finalizer        string
+	FormerFinalizers []string
+	// Debounce delays a run until its key has had no change for this time, but at most ten times as long.
+	Debounce time.Duration
+	// Resync is that of untyped.HandlerOptions.
+	Resync time.Duration
+	// Loops is the limit from which the program's own changes are delayed.
+	Loops hotloop.Limit
+	// ManagerNamed says that the program certainly writes under FieldManager.
+	ManagerNamed bool
+	// Once ends Run when the objects of the first lists are done or parked. RequeueAfter is then ignored, or
+	// fails a clean-up. Every try counts for MaxTries, so that no program can keep the engine running.
+	Once bool
 	// ManagedFields keeps metadata.managedFields in requests.
 	ManagedFields bool
 	// State is the state that an earlier engine saved, or nil.
@@ -50,149 +67,257 @@ type Options struct {
 	Save func(*State) error
 
 	// OnLoop is called when a hot loop begins or gets a longer delay.
-	OnLoop      func(*hook.Request, *observe.Loop)
+	OnLoop func(*hook.Request, *observe.Loop)
+	// OnLeft is called with keys whose changes were not run, and which no other process may see.
+	OnLeft      func([]controller.Key)
 	OnWhenError func(controller.Key, error)
 	OnSaveError func(error)
 }
 
 // Engine runs a program for the changes of its sources.
 type Engine struct {
-	*controller.Controller
-	options Options
-	fail    context.CancelCauseFunc // set by Run
+	options   Options
+	core      *controller.Controller
+	finalizer *finalizer.Finalizer // nil without Options.Finalizer
+	manager   *hotloop.Manager
+	synced    chan struct{} // closed by Sync
 
-	adding  sync.Mutex // guards the fields below until Sync; then they are only read
-	primary []*controller.Source
-	related map[Relation][]*controller.Source
+	// Set by Run.
+	fail      context.CancelCauseFunc
+	stopping  <-chan struct{}
+	following context.Context // ends after the last run
+	watches   sync.WaitGroup  // of the informers that the engine runs itself
+
+	adding   sync.Mutex // guards the fields below
+	primary  []*source
+	related  map[Relation][]*source
+	filtered []func(controller.Key) // hooks of observers
+
+	// mu guards the fields below, and all mailboxes. Under it the engine calls the controller, but
+	// neither the program nor Options.When.
+	mu        sync.Mutex
+	mailboxes map[controller.Key]*mailbox
+	terms     []*controller.Term         // that have begun and not ended
+	restored  map[controller.Key]Failure // of Options.State, until their objects arrive
+	finished  int                        // objects that are gone, and whose last run has succeeded
+	abandoned []Failure                  // work that was given up: the newest maxAbandoned
+}
+
+// source is an informer with the engine's handler.
+type source struct {
+	selection *kube.Source
+	informer  *untyped.Informer
+	handler   *untyped.Registration // nil for a related source
 }
 
 // errPanicked is wrapped by the error of Run after a panic, which is a bug of the tool.
 var errPanicked = errors.New("engine: a run panicked")
 
-// errGaveUp is wrapped by the error of Run after MaxTries failed requests for the finalizer, with Once.
-var errGaveUp = errors.New("engine: too many failed requests")
-
 // New returns an engine. It does nothing before Run.
 func New(o Options) *Engine {
-	e := &Engine{options: o, related: map[Relation][]*controller.Source{}}
+	e := &Engine{
+		options:   o,
+		manager:   hotloop.NewManager(o.FieldManager, o.ManagerNamed),
+		synced:    make(chan struct{}),
+		related:   map[Relation][]*source{},
+		mailboxes: map[controller.Key]*mailbox{},
+		restored:  o.State.failures(),
+	}
 	core := o.Options
-	core.Reconcile, core.FromEvents, core.Restore, core.Loops.Throttle = e.reconcile, true, o.State.failures(), true
-	core.ReadsRelated = len(o.Relations) > 0
-	core.Ignore = map[observe.Absence]bool{observe.Deleted: !o.On[watch.EventDeleted], observe.Unselected: !o.On[hook.Unselected]}
-	core.OnEnd = func(r *controller.Reconcile) {
-		if p, ok := errors.AsType[*workqueue.PanicError](r.Err); ok {
-			e.fail(fmt.Errorf("%w: %v\n%s", errPanicked, r.Err, p.Stack))
-		}
-		o.OnEnd(r)
+	core.Reconcile = e.reconcile
+	core.OnEnd = e.endReconcile
+	core.AfterEnd = e.report
+	e.core = controller.New(core)
+	if o.Finalizer != "" { // it listens first: the mailboxes must not be older than its records
+		e.finalizer = finalizer.New(e.core, finalizer.Options{
+			Name:      o.Finalizer,
+			Former:    o.FormerFinalizers,
+			Reconcile: e.runChanges,
+			Cleanup:   e.runCleanup,
+			OnLost:    func(keys []controller.Key, _ error) { e.reportLostCleanups(keys) },
+		})
 	}
-	if o.Once && o.Finalizer != "" {
-		var failures atomic.Int64 // of requests outside of runs, which the controller retries for ever
-		core.OnProblem = func(what string, err error) {
-			if (what == controller.FinalizerFailed || what == controller.LookupFailed) && failures.Add(1) == int64(o.MaxTries) {
-				e.fail(&markedError{err, errGaveUp})
-				return
-			}
-			o.OnProblem(what, err)
-		}
-	}
-	e.Controller = controller.New(core)
+	e.core.Listen(e)
 	return e
 }
 
-// Source returns a source with the engine's filter.
-func (e *Engine) Source(selection *kube.Source, i *untyped.Informer) *controller.Source {
-	return &controller.Source{Informer: i, Selection: selection, Primary: true, Filter: e.causesRun}
-}
-
-// Run is controller.Controller.Run. It returns the errors of the feed and of the last Save. The
+// Run works until ctx ends, or with Options.Once until all is done. feed adds the sources, calls Sync, and
+// runs the informers until its context ends. Run returns the errors of feed and of the last Save. The
 // summary has the unfinished work.
-func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (controller.Summary, error) {
+func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Summary, error) {
+	following, stopFollowing := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopFollowing()
 	ctx, e.fail = context.WithCancelCause(ctx)
 	defer e.fail(nil)
-	var saving sync.WaitGroup
+	e.stopping = ctx.Done()
+	e.following = following
+
+	var goroutines sync.WaitGroup
+	var feedErr error
+	goroutines.Go(func() {
+		err := feed(following)
+		if ctx.Err() == nil {
+			feedErr = err
+			e.fail(nil)
+		}
+	})
 	if e.options.Save != nil {
 		restored := e.Failures()
-		saving.Go(func() { e.saveStatePeriodically(ctx, restored) })
+		goroutines.Go(func() { e.saveStatePeriodically(ctx, restored) })
 	}
-	var err error
-	ended := false
-	_ = e.Controller.Run(ctx, func(running context.Context) error {
-		result := feed(running)
-		if ctx.Err() == nil && running.Err() == nil {
-			err, ended = result, result == nil
-		}
-		return result
-	})
-	if cause := context.Cause(ctx); errors.Is(cause, errPanicked) || errors.Is(cause, errGaveUp) {
+	if e.options.Once {
+		goroutines.Go(func() { e.stopWhenDone(ctx) })
+	}
+	_ = e.core.Run(ctx, e.awaitSources) // the summary says what is incomplete or interrupted
+	e.fail(nil)
+	stopFollowing()
+	goroutines.Wait()
+	e.watches.Wait()
+
+	err := feedErr
+	if cause := context.Cause(ctx); errors.Is(cause, errPanicked) {
 		err = errors.Join(cause, err)
 	}
-	e.fail(nil)
-	if saving.Wait(); e.options.Save != nil {
+	if e.options.Save != nil {
 		err = errors.Join(err, e.options.Save(stateOf(e.Failures())))
 	}
-	summary := e.Summary()
-	if e.options.Finite && !e.options.Once {
-		summary.Complete = ended
-	}
-	return summary, err
+	return e.Summary(), err
 }
 
-// causesRun reports whether a change causes a run.
-func (e *Engine) causesRun(kind *kube.Kind, event untyped.Event) bool {
-	if on := e.options.On; !on[event.Type] && !(event.Type == watch.EventDeleted && on[hook.Unselected]) {
+// awaitSources lets the controller start. Where it can, one type that is missing does not delay the others.
+func (e *Engine) awaitSources(ctx context.Context) error {
+	independent := e.options.Replicas == nil && e.finalizer == nil && len(e.options.Relations) == 0
+	if independent {
+		return nil
+	}
+	select {
+	case <-e.synced:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// AddPrimary adds an informer for whose objects the program runs. Call it before Sync.
+func (e *Engine) AddPrimary(selection *kube.Source, i *untyped.Informer) error {
+	for _, r := range e.options.Relations {
+		if err := r.addIndex(i, r.primaryValue); err != nil {
+			return err
+		}
+	}
+	e.core.AddSource(&controller.Source{Informer: i, Selection: selection, Primary: true})
+	options := untyped.HandlerOptions{Name: e.options.Name, Resync: e.options.Resync}
+	if e.finalizer != nil {
+		options.OnOverflow = e.core.EnqueueAll
+		err := e.finalizer.AddSource(selection, func(o kube.SourceOptions) (*kube.Source, *untyped.Informer) {
+			return e.watch(selection.Client().Source(selection.Kind(), o))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	handler, err := i.Handle(func(event untyped.Event) { e.deliver(new(selection.Kind()), selection, event) }, options)
+	if err != nil {
+		return err
+	}
+	e.adding.Lock()
+	defer e.adding.Unlock()
+	e.primary = append(e.primary, &source{selection: selection, informer: i, handler: handler})
+	return nil
+}
+
+// FinalizerFailed is the first argument of Options.OnProblem if the finalizer's own watch fails.
+const FinalizerFailed = "a request for the finalizer failed, retrying"
+
+// watch runs an informer for the finalizer until the last run has ended.
+func (e *Engine) watch(selection *kube.Source) (*kube.Source, *untyped.Informer) {
+	onStatus := func(status watch.Status) {
+		if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {
+			return
+		}
+		e.options.OnProblem(FinalizerFailed, status.Reason)
+		if e.options.Once && e.options.MaxTries > 0 && status.Failures >= e.options.MaxTries {
+			e.fail(nil) // the summary is incomplete
+		}
+	}
+	i := untyped.New(selection, untyped.Options{Reflector: watch.ReflectorOptions{OnStatus: onStatus}})
+	e.watches.Go(func() { _ = i.Run(e.following) }) // it ends only with its context
+	return selection, i
+}
+
+func (e *Engine) primarySources() []*source {
+	e.adding.Lock()
+	defer e.adding.Unlock()
+	return e.primary
+}
+
+// Sync waits until the mailboxes have all objects. Call it once, after the last source was added. If ctx ends
+// first, the error says what is missing.
+func (e *Engine) Sync(ctx context.Context) error {
+	for _, s := range e.primarySources() {
+		if err := s.handler.WaitSync(ctx); err != nil {
+			return err
+		}
+	}
+	if err := e.followRelated(ctx); err != nil {
+		return err
+	}
+	close(e.synced)
+	return nil
+}
+
+// Synced reports whether the engine has seen all objects.
+func (e *Engine) Synced() bool { return isClosed(e.synced) && isClosed(e.core.Synced()) }
+
+// flush waits until the mailboxes have the changes that are in the stores.
+func (e *Engine) flush(ctx context.Context) error {
+	for _, s := range e.primarySources() {
+		if err := s.handler.Flush(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// doneInterval is the time between two checks of stopWhenDone.
+const doneInterval = 10 * time.Millisecond
+
+// stopWhenDone ends Run when all objects are known, and each is done or parked.
+func (e *Engine) stopWhenDone(ctx context.Context) {
+	for sleep.For(ctx, doneInterval) == nil {
+		if e.Synced() && e.isIdle() {
+			e.fail(nil)
+		}
+	}
+}
+
+func (e *Engine) isIdle() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	queue := e.core.Status().Queue
+	if queue.Queued+queue.Delayed+queue.Processing > 0 {
 		return false
 	}
-	if e.options.When == nil {
+	for _, box := range e.mailboxes {
+		if box.hasWork() { // it waits for the event of the finalizer's patch
+			return false
+		}
+	}
+	return true
+}
+
+// failAfterPanic ends Run if a run has panicked.
+func (e *Engine) failAfterPanic(err error) {
+	if p, ok := errors.AsType[*workqueue.PanicError](err); ok {
+		e.fail(fmt.Errorf("%w: %v\n%s", errPanicked, err, p.Stack))
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
 		return true
+	default:
+		return false
 	}
-	object, err := follow.Decode(*kind, event.New)
-	old, oldErr := follow.Decode(*kind, event.Old)
-	if err != nil || oldErr != nil {
-		return true // the run reports the error
-	}
-	selected, err := e.options.When(object, old)
-	if err != nil {
-		e.options.OnWhenError(controller.Key{Resource: kind.String(), Key: event.Key}, err)
-	}
-	return selected
 }
-
-// reconcile runs the program, and gives its errors the meanings of package workqueue.
-func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
-	request, err := e.buildRequest(ctx, r)
-	if err != nil {
-		return workqueue.Result{}, workqueue.Permanent(err)
-	}
-	if request.TraceParent = tracing.Parent(ctx); r.Loop != nil {
-		e.options.OnLoop(request, r.Loop)
-	}
-	result, err := e.options.Program.Run(ctx, request)
-	if e.options.Finite {
-		if err == nil && result.RequeueAfter > 0 && e.isCleanup(r) {
-			err = errors.New("the clean-up is unfinished: the program has answered with requeueAfter")
-		}
-		result.RequeueAfter = 0
-	}
-	switch _, parks := errors.AsType[*hook.ParkError](err); {
-	case err == nil:
-	case errors.Is(context.Cause(ctx), workqueue.ErrTimeout):
-		text := "timed out after " + e.options.Timeout.String()
-		if errors.Is(err, hook.ErrSilent) {
-			text += ": " + hook.ErrSilent.Error()
-		}
-		err = &markedError{errors.New(text), workqueue.ErrTimeout}
-	case parks && ctx.Err() == nil:
-		err = workqueue.Permanent(err)
-	case errors.Is(err, hook.ErrAgain) && !e.options.Finite:
-		err = &markedError{err, workqueue.ErrAgain}
-	}
-	return workqueue.Result{RequeueAfter: result.RequeueAfter}, err
-}
-
-// markedError wraps a second error, which its text does not name.
-type markedError struct {
-	error
-	mark error
-}
-
-func (e *markedError) Unwrap() []error { return []error{e.error, e.mark} }

@@ -22,6 +22,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -305,23 +306,6 @@ func TestOnceEndsAtOnceWithoutObjects(t *testing.T) {
 	})
 }
 
-func TestKeysAreRunAfterTheEndOfAFeed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		tries := 0
-		w := begin(t, settings{Workers: 1}, func(context.Context, *hook.Request) (hook.Result, error) {
-			if tries++; tries < 4 {
-				return hook.Result{}, errWrong
-			}
-			return hook.Result{}, nil
-		})
-		w.set(pods, "a")
-		w.feed <- nil
-		if s := w.finished(); s.Runs != 4 || !s.Clean() || w.err != nil {
-			t.Errorf("summary %+v, error %v", s, w.err)
-		}
-	})
-}
-
 func TestAFeedThatFailsEndsTheEngine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{}, nil)
@@ -485,7 +469,7 @@ func TestSummary_countsObjectsThatOnceDidNotRun(t *testing.T) {
 }
 
 func TestSummary_isIncompleteBeforeTheEndOfTheList(t *testing.T) {
-	for _, o := range []settings{{}, {Once: true}, {Finite: true}} {
+	for _, o := range []settings{{}, {Once: true}} {
 		synctest.Test(t, func(t *testing.T) {
 			w := begin(t, o, nil)
 			w.deliver(pods, "a", watch.CauseInitial)
@@ -513,9 +497,9 @@ func TestSummary_countsADeletedObjectOnce(t *testing.T) {
 	})
 }
 
-func TestFinite_endsDespiteConstantRequeues(t *testing.T) {
+func TestOnce_endsDespiteConstantRequeues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, settings{Finite: true, MaxTries: 4}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
+		w := begin(t, settings{Once: true, MaxTries: 4}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
 			if r.Key.Name == "again" {
 				return hook.Result{}, hook.ErrAgain
 			}
@@ -524,7 +508,7 @@ func TestFinite_endsDespiteConstantRequeues(t *testing.T) {
 		w.set(pods, "again")
 		w.set(pods, "later")
 		synctest.Wait()
-		w.feed <- nil
+		w.synced()
 		s := w.finished()
 		if s.Runs != 5 || s.Done != 1 || len(s.ParkedKeys) != 1 || s.ParkedKeys[0].Tries != 4 {
 			t.Errorf("summary %+v; want one parked after 4 tries, one done", s)
@@ -615,7 +599,7 @@ func TestSummary_countsObjectsThatHaveLeftTheSelection(t *testing.T) {
 			})
 			source := client.Source(kind("", "ConfigMap", "configmaps"), kube.SourceOptions{LabelSelector: "new"})
 			i, labels := untyped.New(source, untyped.Options{}), map[string]string{"new": ""}
-			if err := errors.Join(err, server.Put(object("good", labels), object("bad", labels)), w.engine.AddSource(w.engine.Source(source, i))); err != nil {
+			if err := errors.Join(err, server.Put(object("good", labels), object("bad", labels)), w.engine.AddPrimary(source, i)); err != nil {
 				t.Fatal(err)
 			}
 			go func() { _ = i.Run(t.Context()) }()
@@ -636,12 +620,37 @@ func TestBuildRequest_failsOnlyACleanupForAMalformedLastState(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := &controller.Reconcile{}
-	r.Kind, r.Last = &pods, last
+	r.Kind, r.Last, r.Absence = &pods, last, observe.Deleted
 	for _, finalizer := range []string{"", "example.com/x"} {
 		o := settings{}.options()
 		o.Finalizer = finalizer
-		if _, err := (&Engine{options: o}).buildRequest(t.Context(), r); (err != nil) != (finalizer != "") {
+		if _, err := New(o).buildRequest(t.Context(), r); (err != nil) != (finalizer != "") {
 			t.Errorf("finalizer %q: error %v", finalizer, err)
 		}
+	}
+}
+
+func TestStop_runsWaitingDeletionsOrNamesThem(t *testing.T) {
+	for grace, wantLeft := range map[time.Duration]int{time.Minute: 0, 2500 * time.Millisecond: 7} {
+		synctest.Test(t, func(t *testing.T) {
+			w := begin(t, settings{Workers: 1, Grace: grace}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
+				if r.Type == watch.EventDeleted {
+					time.Sleep(time.Second)
+				}
+				return hook.Result{}, nil
+			})
+			w.synced()
+			for i := range 10 {
+				w.set(pods, fmt.Sprint("p", i))
+			}
+			w.expectRuns(10)
+			for i := range 10 {
+				w.remove(pods, fmt.Sprint("p", i))
+			}
+			w.set(pods, "never")
+			if s := w.end(); len(w.left) != wantLeft || s.NotRun != wantLeft+1 {
+				t.Errorf("--grace %v: left %v, summary %+v; want %d left", grace, w.left, s, wantLeft)
+			}
+		})
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
-	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -34,7 +34,7 @@ func writing(w **world, fields func() map[string]any) func(context.Context, *hoo
 func TestAHotLoopIsReportedAndSlowedDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w *world
-		w = begin(t, settings{Loop: controller.LoopOptions{Runs: 10, Window: 10 * time.Second}, Workers: 1}, writing(&w, func() map[string]any {
+		w = begin(t, settings{Loop: hotloop.Limit{Runs: 10, Window: 10 * time.Second}, Workers: 1}, writing(&w, func() map[string]any {
 			return by("hark-run", time.Now().UTC().Format(time.RFC3339))
 		}))
 		w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))
@@ -60,7 +60,7 @@ func TestAHotLoopIsReportedAndSlowedDown(t *testing.T) {
 func TestAHotLoopWithoutManagersIsFoundByTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w *world
-		w = begin(t, settings{Loop: controller.LoopOptions{Runs: 10, Window: 10 * time.Second}}, writing(&w, func() map[string]any { return map[string]any{} }))
+		w = begin(t, settings{Loop: hotloop.Limit{Runs: 10, Window: 10 * time.Second}}, writing(&w, func() map[string]any { return map[string]any{} }))
 		w.set(pods, "a")
 		time.Sleep(time.Minute)
 		w.mu.Lock()
@@ -75,7 +75,7 @@ func TestAChangeByOthersDoesNotWaitAndEndsTheLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w *world
 		var stop atomic.Bool
-		w = begin(t, settings{Loop: controller.LoopOptions{Runs: 3, Window: time.Second}, Workers: 1, Named: true}, writing(&w, func() map[string]any {
+		w = begin(t, settings{Loop: hotloop.Limit{Runs: 3, Window: time.Second}, Workers: 1, Named: true}, writing(&w, func() map[string]any {
 			if stop.Load() {
 				return nil
 			}
@@ -96,7 +96,7 @@ func TestAChangeByOthersDoesNotWaitAndEndsTheLoop(t *testing.T) {
 
 func TestManyChangesByOthersAreNoLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, settings{Loop: controller.LoopOptions{Runs: 3, Window: time.Minute}, Named: true}, nil)
+		w := begin(t, settings{Loop: hotloop.Limit{Runs: 3, Window: time.Minute}, Named: true}, nil)
 		for range 100 {
 			w.set(pods, "a", by("other", time.Now().UTC().Format(time.RFC3339)))
 			time.Sleep(100 * time.Millisecond)
@@ -146,7 +146,7 @@ func TestWritesOfARunDoNotShortenItsBackoff(t *testing.T) {
 			}
 		}
 		w = begin(t, settings{
-			Backoff: workqueue.Backoff{Base: time.Minute, Max: time.Minute}, Loop: controller.LoopOptions{Runs: 1, Window: time.Hour},
+			Backoff: workqueue.Backoff{Base: time.Minute, Max: time.Minute}, Loop: hotloop.Limit{Runs: 1, Window: time.Hour},
 		}, writes(errWrong))
 		w.synced()
 		w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))

@@ -19,7 +19,7 @@ import (
 // of a key must not overlap. A run must get all changes since the last successful one. In the end
 // each key is parked, or its last state was run with success.
 func TestEngine_agreesWithAModel(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range uint64(100) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { model(t, rand.New(rand.NewPCG(seed, 1))) })
 		})
@@ -33,6 +33,7 @@ type seen struct {
 	running map[hook.Key]bool
 	good    map[hook.Key]any // the spec in the last successful run; nil for deleted
 	wrong   []string
+	calm    bool // all runs succeed
 }
 
 func (s *seen) chance(n int) bool { return s.random.IntN(n) == 0 }
@@ -51,6 +52,7 @@ func (s *seen) begin(r *hook.Request) (pause time.Duration, result hook.Result, 
 		}
 	}
 	switch {
+	case s.calm:
 	case s.chance(4):
 		err = errWrong
 	case s.chance(12):
@@ -97,8 +99,17 @@ func model(t *testing.T, random *rand.Rand) {
 		}
 		time.Sleep(time.Duration(random.IntN(100)) * time.Millisecond)
 	}
-	w.feed <- nil
-	summary := w.finished()
+	w.synced()
+	s.mu.Lock()
+	s.calm = true
+	s.mu.Unlock()
+	time.Sleep(time.Hour)
+	summary := w.end()
+	for k := range s.good {
+		if w.states[controller.Key{Resource: k.Resource, Key: keyOf(k.Name)}] == nil && s.good[k] != nil {
+			t.Errorf("%s: the deletion was not run", k)
+		}
+	}
 	parked := map[string]bool{}
 	for _, p := range summary.ParkedKeys {
 		parked[p.Key.String()] = true

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -9,8 +10,10 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -51,46 +54,97 @@ func (r Relation) addIndex(i *untyped.Informer, value func(*watch.Object) string
 	return i.AddIndex(string(r), func(dst []string, o *watch.Object) ([]string, error) { return append(dst, value(o)), nil })
 }
 
-// AddPrimary adds an informer for whose objects the program runs. Call it before Sync.
-func (e *Engine) AddPrimary(selection *kube.Source, i *untyped.Informer) error {
-	for _, r := range e.options.Relations {
-		if err := r.addIndex(i, r.primaryValue); err != nil {
-			return err
-		}
-	}
-	s := e.Source(selection, i)
-	e.adding.Lock()
-	e.primary = append(e.primary, s)
-	e.adding.Unlock()
-	return e.AddSource(s)
-}
-
 // AddRelated adds an informer for one of Options.Relations. Call it before Sync.
 func (e *Engine) AddRelated(r Relation, selection *kube.Source, i *untyped.Informer) error {
 	if err := r.addIndex(i, r.relatedValue); err != nil {
 		return err
 	}
-	s := &controller.Source{Informer: i, Selection: selection}
-	s.Map = func(related *watch.Object, _ *controller.Secrets) (keys []controller.Key, _ error) {
-		for _, p := range e.primary {
-			resource := p.Selection.Kind().String()
-			for o := range p.Informer.Store().Indexed(string(r), r.relatedValue(related)) {
+	e.core.AddSource(&controller.Source{Informer: i, Selection: selection})
+	e.adding.Lock()
+	defer e.adding.Unlock()
+	e.related[r] = append(e.related[r], &source{selection: selection, informer: i})
+	slices.SortFunc(e.related[r], func(a, b *source) int {
+		x, y := a.selection.Options(), b.selection.Options()
+		return cmp.Or(cmp.Compare(a.selection.Kind().String(), b.selection.Kind().String()),
+			cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.FieldSelector, y.FieldSelector))
+	})
+	return nil
+}
+
+// followRelated waits for the related sources, and passes their changes to the mailboxes from then on.
+func (e *Engine) followRelated(ctx context.Context) error {
+	for r, sources := range e.related {
+		for _, s := range sources {
+			if err := s.informer.WaitSync(ctx); err != nil {
+				return err
+			}
+			onOverflow := func() { e.postRelated(e.core.ObjectKeys(), controller.CauseWithoutObject(observe.ReasonOverflow)) }
+			handle := func(event untyped.Event) {
+				if event.Cause != watch.CauseInitial { // no work has begun
+					e.postRelated(e.keysRelatedTo(r, event), controller.CauseOf(new(s.selection.Kind()), event))
+				}
+			}
+			if _, err := s.informer.Handle(handle, untyped.HandlerOptions{Name: e.options.Name, OnOverflow: onOverflow}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// keysRelatedTo returns the keys of the primary objects that either state of an event belongs to.
+func (e *Engine) keysRelatedTo(r Relation, event untyped.Event) []controller.Key {
+	var keys []controller.Key
+	for _, related := range []*watch.Object{event.Old, event.New} {
+		if related == nil {
+			continue
+		}
+		for _, p := range e.primarySources() {
+			resource := p.selection.Kind().String()
+			for o := range p.informer.Store().Indexed(string(r), r.relatedValue(related)) {
 				if r.allows(o, related) && o.UID() != related.UID() { // its own change has its own event
 					keys = append(keys, controller.Key{Resource: resource, Key: o.Key()})
 				}
 			}
 		}
-		return keys, nil
 	}
-	e.adding.Lock()
-	e.related[r] = append(e.related[r], s)
-	slices.SortFunc(e.related[r], func(a, b *controller.Source) int {
-		x, y := a.Selection.Options(), b.Selection.Options()
-		return cmp.Or(cmp.Compare(a.Selection.Kind().String(), b.Selection.Kind().String()),
-			cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.FieldSelector, y.FieldSelector))
-	})
-	e.adding.Unlock()
-	return e.AddSource(s)
+	slices.SortFunc(keys, controller.CompareKeys)
+	return slices.Compact(keys)
+}
+
+// postRelated adds a cause for those keys whose objects exist, and would pass the filters at a start.
+func (e *Engine) postRelated(keys []controller.Key, cause observe.Cause) {
+	if len(keys) == 0 || e.options.Once {
+		return
+	}
+	author := hotloop.Foreign
+	if cause.New != nil {
+		author = e.manager.AuthorOf(&cause)
+	}
+	for _, k := range keys {
+		kind, object := e.presentObject(k)
+		if object == nil || !e.causesRun(kind, controller.InitialEvent(object)) {
+			continue
+		}
+		e.mu.Lock()
+		box := e.mailboxes[k]
+		exists := box != nil && box.present != nil && box.object().UID() == object.UID()
+		if exists && e.worksOn(k) {
+			e.post(k, box, cause, author)
+		}
+		e.mu.Unlock()
+	}
+}
+
+// presentObject returns the object of a key as of its last event, or nil.
+func (e *Engine) presentObject(k controller.Key) (*kube.Kind, *watch.Object) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	box := e.mailboxes[k]
+	if box == nil {
+		return nil, nil
+	}
+	return box.kind, box.object()
 }
 
 // relatedObjects returns the objects of each relation in a fixed order. It fails if one cannot be
@@ -100,14 +154,14 @@ func (e *Engine) relatedObjects(primary *watch.Object) (map[string][]map[string]
 	for _, r := range e.options.Relations {
 		objects := []map[string]any{}
 		for _, s := range e.related[r] {
-			found := s.Informer.Store().Indexed(string(r), r.primaryValue(primary))
+			found := s.informer.Store().Indexed(string(r), r.primaryValue(primary))
 			for _, o := range slices.SortedFunc(found, func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) }) {
 				if !r.allows(primary, o) {
 					continue
 				}
-				object, err := e.decode(s.Selection.Kind(), o)
+				object, err := e.decode(s.selection.Kind(), o)
 				if err != nil {
-					return nil, fmt.Errorf("related %s %s: %w", s.Selection.Kind(), o.Key(), err)
+					return nil, fmt.Errorf("related %s %s: %w", s.selection.Kind(), o.Key(), err)
 				}
 				objects = append(objects, object)
 			}

@@ -71,13 +71,12 @@ func TestEngine_runsKeysOfAStoppedProcess(t *testing.T) {
 		w.expectRuns(0)
 		other.end()
 		time.Sleep(time.Second)
-		runs := w.expectRuns(3)
+		runs := w.expectRuns(2)
 		slices.SortFunc(runs, func(a, b *hook.Request) int { return len(a.Key.Name) - len(b.Key.Name) })
 		expectRequests(t, runs,
 			"ADDED pods/default/quiet #1 [ADDED takeover 2]",
-			"ADDED pods/default/changed #1 [ADDED takeover 5]",
-			"DELETED pods/default/just gone #1 last [DELETED takeover 6]")
-		if s := w.end(); s.Done != 3 || s.Undone() != 0 {
+			"ADDED pods/default/changed #1 [ADDED takeover 5]")
+		if s := w.end(); s.Done != 2 || s.Undone() != 0 {
 			t.Errorf("the summary is %+v", s)
 		}
 	})
@@ -107,25 +106,22 @@ func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
 		w.does(nil)
 		lift()
 		time.Sleep(time.Minute)
-		w.expectRuns(5) // suspended, new and parked keys
-		if s := w.end(); s.Done != 3 || s.Undone() != 0 {
+		w.expectRuns(4) // the suspended key and the new one; the term goes on, so the parked key stays parked
+		if s := w.end(); s.Done != 2 || len(s.ParkedKeys) != 1 {
 			t.Errorf("the summary is %+v", s)
 		}
 	})
 }
 
-func TestEngine_takesOverUpdatesThatTheLeaderHasLeft(t *testing.T) {
+func TestEngine_namesUpdatesThatItLeavesInAHandOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		s := settings{On: map[watch.EventType]bool{watch.EventModified: true}, Grace: time.Minute}
-		first, second := replica(t, server, s, failing), replica(t, server, s, nil)
-		for range 2 {
-			first.set(pods, "a")
-			second.set(pods, "a")
-		}
+		w := replica(t, server, settings{On: map[watch.EventType]bool{watch.EventModified: true}, Grace: time.Minute}, alwaysFails)
+		w.set(pods, "a")
+		w.set(pods, "a")
 		time.Sleep(10 * time.Second)
-		first.end()
-		time.Sleep(time.Minute)
-		expectRequests(t, second.expectRuns(1), "MODIFIED pods/default/a #1 [MODIFIED takeover 2 spec 1→2]")
+		if w.end(); len(w.left) != 1 {
+			t.Errorf("left: %v; want the key", w.left)
+		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/diff"
+	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -50,7 +51,7 @@ func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile) (*ho
 
 // isCleanup reports whether a success removes the finalizer.
 func (e *Engine) isCleanup(r *controller.Reconcile) bool {
-	return e.options.Finalizer != "" && r.Object == nil
+	return e.options.Finalizer != "" && r.Absence == observe.Deleted
 }
 
 // TypeOf returns the type of all changes of a run together.
@@ -68,7 +69,7 @@ func TypeOf(r *controller.Reconcile) watch.EventType {
 
 // describeCause returns a cause as the program gets it.
 func (e *Engine) describeCause(c *observe.Cause, r *controller.Reconcile) hook.Cause {
-	described := hook.Cause{Type: c.Type, Cause: string(c.Reason), Time: c.Received.UTC(), Own: e.IsOwn(c)}
+	described := hook.Cause{Type: c.Type, Cause: string(c.Reason), Time: c.Received.UTC(), Own: e.manager.AuthorOf(c) == hotloop.Own}
 	if c.Reason == observe.ReasonProgram {
 		described.Cause = string(observe.ReasonRequeue)
 	}

@@ -65,22 +65,22 @@ type SavedKey struct {
 	Parked time.Time `json:"parked,omitzero"`
 }
 
-// failures returns the state as the controller takes it. The state may be nil.
-func (s *State) failures() map[controller.Key]controller.Failure {
+// failures returns the state by key. The state may be nil.
+func (s *State) failures() map[controller.Key]Failure {
 	if s == nil {
 		return nil
 	}
-	all := map[controller.Key]controller.Failure{}
+	all := map[controller.Key]Failure{}
 	for _, kept := range s.Keys {
 		k := controller.Key{Resource: kept.Resource, Key: watch.Key{Namespace: kept.Namespace, Name: kept.Name}}
-		all[k] = controller.Failure{
+		all[k] = Failure{
 			Key: k, ResourceVersion: kept.ResourceVersion, Tries: kept.Tries, Failures: kept.Failures, Error: kept.Error, Parked: kept.Parked,
 		}
 	}
 	return all
 }
 
-func stateOf(failures []controller.Failure) *State {
+func stateOf(failures []Failure) *State {
 	s := &State{Keys: []SavedKey{}}
 	for _, f := range failures {
 		s.Keys = append(s.Keys, SavedKey{
@@ -92,7 +92,7 @@ func stateOf(failures []controller.Failure) *State {
 }
 
 // saveStatePeriodically saves the state each second if it differs from saved, until ctx ends.
-func (e *Engine) saveStatePeriodically(ctx context.Context, saved []controller.Failure) {
+func (e *Engine) saveStatePeriodically(ctx context.Context, saved []Failure) {
 	for sleep.For(ctx, time.Second) == nil {
 		now := e.Failures()
 		if slices.Equal(now, saved) {

@@ -20,7 +20,7 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-func failing(context.Context, *hook.Request) (hook.Result, error) { return hook.Result{}, errWrong }
+func alwaysFails(context.Context, *hook.Request) (hook.Result, error) { return hook.Result{}, errWrong }
 
 func TestParkedKeysAndFailuresSurviveARestart(t *testing.T) {
 	var kept *State
@@ -47,7 +47,7 @@ func TestParkedKeysAndFailuresSurviveARestart(t *testing.T) {
 	})
 	options.State = kept
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, options, failing)
+		w := begin(t, options, alwaysFails)
 		w.version = 1
 		w.deliver(pods, "parked", watch.CauseInitial) // version 2, as before the restart
 		w.deliver(pods, "changes", watch.CauseInitial)
@@ -150,7 +150,7 @@ func TestAFailedSaveIsReportedAndRetried(t *testing.T) {
 		full := errors.New("no space left")
 		w := begin(t, settings{
 			Save: func(*State) error { saves++; return full }, OnSaveError: func(error) { complaints++ },
-		}, failing)
+		}, alwaysFails)
 		w.set(pods, "a")
 		time.Sleep(10 * time.Second)
 		if w.end(); w.err == nil || complaints < 5 || saves != complaints+1 {
@@ -243,7 +243,7 @@ func TestClip_keepsWholeCharacters(t *testing.T) {
 
 func TestState_doesNotPassAFailedDeletionToANewObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventDeleted: true}}, failing)
+		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventDeleted: true}}, alwaysFails)
 		w.set(pods, "a")
 		w.remove(pods, "a")
 		w.set(pods, "a")
@@ -252,7 +252,7 @@ func TestState_doesNotPassAFailedDeletionToANewObject(t *testing.T) {
 		if kept := w.engine.Failures(); len(kept) != 0 {
 			t.Errorf("kept %+v", kept)
 		}
-		if w.engine.Enqueue(controller.Key{Resource: "pods", Key: keyOf("b")}, 0) == nil {
+		if w.engine.Requeue(controller.Key{Resource: "pods", Key: keyOf("b")}) == nil {
 			t.Error("a program for deletions can be run for a living object")
 		}
 	})

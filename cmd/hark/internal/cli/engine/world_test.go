@@ -17,6 +17,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/diff"
+	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
@@ -51,12 +52,11 @@ func kind(group, name, resource string) kube.Kind {
 // world is the feed and the program of an engine, for a test.
 type world struct {
 	t      *testing.T
-	source *controller.Source
 	engine *Engine
 	cancel context.CancelCauseFunc
 	ended  chan struct{}
 	feed   chan error // ends the feed
-	result controller.Summary
+	result Summary
 	err    error
 
 	delivering sync.Mutex // guards the fields below; held while an event is delivered
@@ -68,37 +68,42 @@ type world struct {
 	ends  []*controller.Reconcile
 	loops []hotLoop
 	when  []error
+	left  []controller.Key
 	work  func(ctx context.Context, r *hook.Request) (hook.Result, error)
 }
 
 // settings are the options that tests vary.
 type settings struct {
-	Workers, MaxTries                    int
-	Timeout, Grace, Debounce             time.Duration
-	Backoff                              workqueue.Backoff
-	FairByNamespace, Finite, Once, Named bool
-	On                                   map[watch.EventType]bool
-	When                                 func(object, old map[string]any) (bool, error)
-	State                                *State
-	Save                                 func(*State) error
-	OnSaveError                          func(error)
-	Loop                                 controller.LoopOptions
-	Replicas                             *replicas.Elector
+	Workers, MaxTries            int
+	Timeout, Grace, Debounce     time.Duration
+	Backoff                      workqueue.Backoff
+	FairByNamespace, Once, Named bool
+	On                           map[watch.EventType]bool
+	When                         func(object, old map[string]any) (bool, error)
+	State                        *State
+	Save                         func(*State) error
+	OnSaveError                  func(error)
+	Loop                         hotloop.Limit
+	Replicas                     *replicas.Elector
 }
 
 func (s settings) options() Options {
-	s.Loop.FieldManager, s.Loop.Named = "hark-run", s.Named
 	if s.On == nil {
 		s.On = map[watch.EventType]bool{watch.EventAdded: true, watch.EventModified: true, watch.EventDeleted: true}
 	}
-	return Options{
+	o := Options{
 		Options: controller.Options{
-			Workers: s.Workers, MaxTries: s.MaxTries, Timeout: s.Timeout, DrainTimeout: s.Grace, Debounce: s.Debounce, Backoff: s.Backoff,
-			FairByNamespace: s.FairByNamespace, Once: s.Once, Loops: s.Loop, Replicas: s.Replicas, EdgeTriggered: !s.On[watch.EventAdded],
-			OnProblem: func(string, error) {},
+			Workers: s.Workers, MaxTries: s.MaxTries, Timeout: s.Timeout, DrainTimeout: s.Grace, Replicas: s.Replicas,
+			FieldManager: "hark-run", OnProblem: func(string, error) {},
 		},
-		On: s.On, When: s.When, Finite: s.Finite || s.Once, State: s.State, Save: s.Save, OnSaveError: s.OnSaveError,
+		Debounce: s.Debounce, Once: s.Once, Loops: s.Loop, ManagerNamed: s.Named, EdgeTriggered: !s.On[watch.EventAdded],
+		On: s.On, When: s.When, State: s.State, Save: s.Save, OnSaveError: s.OnSaveError,
 	}
+	o.Queue.Backoff = s.Backoff
+	if s.FairByNamespace {
+		o.Queue.Lane = func(k controller.Key) string { return k.Namespace }
+	}
+	return o
 }
 
 // hotLoop is a call of OnLoop.
@@ -111,7 +116,7 @@ func (w *world) synced() { _ = w.engine.Sync(w.t.Context()) }
 
 func (w *world) tell(k kube.Kind, event untyped.Event) {
 	event.Received = time.Now()
-	w.engine.Deliver(w.source, &k, event)
+	w.engine.deliver(&k, nil, event)
 }
 
 // waitForEnd is the feed.
@@ -144,15 +149,15 @@ func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (
 	w := &world{t: t, work: work, states: map[controller.Key]*watch.Object{}, ended: make(chan struct{}), feed: make(chan error, 1)}
 	o := s.options()
 	o.Program = program{w}
-	o.OnEnd = func(r *controller.Reconcile) { w.mu.Lock(); defer w.mu.Unlock(); w.ends = append(w.ends, r) }
+	o.AfterEnd = func(r *controller.Reconcile) { w.mu.Lock(); defer w.mu.Unlock(); w.ends = append(w.ends, r) }
 	o.OnLoop = func(r *hook.Request, l *observe.Loop) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.loops = append(w.loops, hotLoop{l, *r.Causes[0].Diff})
 	}
 	o.OnWhenError = func(_ controller.Key, err error) { w.mu.Lock(); defer w.mu.Unlock(); w.when = append(w.when, err) }
+	o.OnLeft = func(keys []controller.Key) { w.mu.Lock(); defer w.mu.Unlock(); w.left = append(w.left, keys...) }
 	w.engine = New(o)
-	w.source = w.engine.Source(nil, nil)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	w.cancel = cancel
 	go func() {
@@ -170,14 +175,14 @@ func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (
 }
 
 // end stops the engine as Ctrl+C does, and returns its summary.
-func (w *world) end() controller.Summary {
+func (w *world) end() Summary {
 	w.cancel(nil)
 	<-w.ended
 	return w.result
 }
 
 // finished waits until the engine ends by itself.
-func (w *world) finished() controller.Summary {
+func (w *world) finished() Summary {
 	<-w.ended
 	return w.result
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/when"
 	"github.com/gocampus/hark/internal/console"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -82,20 +83,19 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 	cmdutil.CompletePaths(cmd, "state")
 }
 
-// EngineOptions returns the engine's options that depend only on the flags. finite means
-// that the command ends by itself.
-func (f *Flags) EngineOptions(cmd *cobra.Command, finite bool) (engine.Options, error) {
-	o := engine.Options{Finite: finite, Options: controller.Options{
-		Workers: f.workers, Timeout: f.timeout, DrainTimeout: f.Grace, MaxTries: f.maxTries, Debounce: f.debounce, Resync: f.resync, Once: f.Once,
+// EngineOptions returns the engine's options that depend only on the flags.
+func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
+	o := engine.Options{Debounce: f.debounce, Resync: f.resync, Once: f.Once, Options: controller.Options{
+		Workers: f.workers, Timeout: f.timeout, DrainTimeout: f.Grace, MaxTries: f.maxTries, FieldManager: f.fieldManager,
 	}}
-	if finite && !cmd.Flags().Changed("max-tries") {
+	if f.Once && !cmd.Flags().Changed("max-tries") {
 		o.MaxTries = FiniteTries
 	}
 	if err := f.checkRanges(); err != nil {
 		return o, err
 	}
 	var err error
-	if o.Backoff, err = parseBackoff(f.backoff); err != nil {
+	if o.Queue.Backoff, err = parseBackoff(f.backoff); err != nil {
 		return o, err
 	}
 	if o.Loops, err = parseHotLoopLimit(f.hotLoop); err != nil {
@@ -104,7 +104,7 @@ func (f *Flags) EngineOptions(cmd *cobra.Command, finite bool) (engine.Options, 
 	if o.On, err = parseEventTypes(f.on); err != nil {
 		return o, err
 	}
-	o.Loops.FieldManager, o.Loops.Named = f.fieldManager, cmd.Flags().Changed("field-manager")
+	o.ManagerNamed = cmd.Flags().Changed("field-manager")
 	o.EdgeTriggered = !o.On[watch.EventAdded]
 	if f.Once && !o.On[watch.EventAdded] && f.State == "" {
 		return o, errors.New("--once sees existing objects as added, so nothing would run: put add into --on, or leave out --once")
@@ -112,7 +112,7 @@ func (f *Flags) EngineOptions(cmd *cobra.Command, finite bool) (engine.Options, 
 	switch f.fairBy {
 	case "":
 	case "namespace":
-		o.FairByNamespace = true
+		o.Queue.Lane = func(k controller.Key) string { return k.Namespace }
 	default:
 		return o, fmt.Errorf("--fair-by must be namespace, not %q", f.fairBy)
 	}
@@ -167,17 +167,17 @@ func parseBackoff(value string) (workqueue.Backoff, error) {
 }
 
 // parseHotLoopLimit reads RUNS/TIME, or 0.
-func parseHotLoopLimit(value string) (controller.LoopOptions, error) {
+func parseHotLoopLimit(value string) (hotloop.Limit, error) {
 	if value == "0" {
-		return controller.LoopOptions{}, nil
+		return hotloop.Limit{}, nil
 	}
 	runs, window, both := strings.Cut(value, "/")
 	n, err := strconv.Atoi(runs)
 	d, windowErr := time.ParseDuration(window)
 	if !both || err != nil || windowErr != nil || n < 1 || n > 1000 || d <= 0 {
-		return controller.LoopOptions{}, fmt.Errorf("--hot-loop must be runs and a time such as 10/10s, or 0, not %q", value)
+		return hotloop.Limit{}, fmt.Errorf("--hot-loop must be runs and a time such as 10/10s, or 0, not %q", value)
 	}
-	return controller.LoopOptions{Runs: n, Window: d}, nil
+	return hotloop.Limit{Runs: n, Window: d}, nil
 }
 
 // parseEventTypes reads the types of changes.

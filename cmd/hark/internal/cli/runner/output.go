@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/internal/console"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/diff"
+	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/internal/redact"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -33,7 +34,7 @@ type reporter struct {
 	env *cmdutil.Env
 	// abort ends the command when standard output cannot be written.
 	abort       context.CancelCauseFunc
-	loops       controller.LoopOptions
+	loops       hotloop.Limit
 	leftChanges atomic.Bool // a hand-over has left changes
 	whenErrors  atomic.Int64
 
@@ -221,20 +222,23 @@ func (o *reporter) printWhenError(k controller.Key, err error) {
 	}
 }
 
-// printProblem prints a failure of the controller outside of a run.
+// printProblem prints a failure of the controller outside of a run, once.
 func (o *reporter) printProblem(what string, err error) {
-	say, line := o.env.Say, what+": "+err.Error()
-	if unfinished, ok := errors.AsType[*controller.UnfinishedError](err); ok {
-		o.leftChanges.Store(true)
-		keys := fmt.Sprint(unfinished.Left[:min(len(unfinished.Left), maxListed)])
-		line = say(text.ChangesLeft, "keys", keys[1:len(keys)-1], "number", strconv.Itoa(len(unfinished.Left)))
-	} else if !o.isNewProblem(line) {
+	line := what + ": " + err.Error()
+	if !o.isNewProblem(line) {
 		return
-	} else if what == controller.LookupFailed {
-		line = say(text.LookupFailed, "reason", err.Error())
-	} else if what == controller.FinalizerFailed {
-		line = say(text.FinalizerFailed, "reason", err.Error())
 	}
+	if what == engine.FinalizerFailed {
+		line = o.env.Say(text.FinalizerFailed, "reason", err.Error())
+	}
+	o.env.Log(text.Printable(cmdutil.OneLine(line)))
+}
+
+// printLeft names keys whose changes were not run, and which the next process may not see.
+func (o *reporter) printLeft(left []controller.Key) {
+	o.leftChanges.Store(true)
+	keys := fmt.Sprint(left[:min(len(left), maxListed)])
+	line := o.env.Say(text.ChangesLeft, "keys", keys[1:len(keys)-1], "number", strconv.Itoa(len(left)))
 	o.env.Log(text.Printable(cmdutil.OneLine(line)))
 }
 
@@ -249,7 +253,7 @@ func (o *reporter) printSaveError(err error) {
 const maxListed = 20
 
 // printSummary prints how many objects had which result.
-func (o *reporter) printSummary(s *controller.Summary, dry bool) {
+func (o *reporter) printSummary(s *engine.Summary, dry bool) {
 	say := o.env.Say
 	counts := []string{say(text.CountDone, "number", strconv.Itoa(s.Done))}
 	for _, c := range [...]struct {
@@ -271,7 +275,7 @@ func (o *reporter) printSummary(s *controller.Summary, dry bool) {
 }
 
 // listFailures returns a line for each object, each after a line end.
-func (o *reporter) listFailures(m text.Message, troubles []controller.Failure) string {
+func (o *reporter) listFailures(m text.Message, troubles []engine.Failure) string {
 	var lines strings.Builder
 	for i, t := range troubles {
 		if i == maxListed {

@@ -18,7 +18,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/tracing"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/console"
-	"github.com/gocampus/hark/internal/controller"
 )
 
 // Runner runs a program for the changes of a Source.
@@ -40,13 +39,12 @@ type Source interface {
 	// Feed delivers the changes until they or ctx end.
 	Feed(context.Context, *engine.Engine) error
 	// CheckSummary returns an error if work is left.
-	CheckSummary(*controller.Summary) error
+	CheckSummary(*engine.Summary) error
 }
 
-// New checks the program and its flags, and locks the state file until Unlock. finite
-// means that the command ends by itself.
-func New(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []string, finite bool) (*Runner, error) {
-	options, err := f.EngineOptions(cmd, finite)
+// New checks the program and its flags, and locks the state file until Unlock.
+func New(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []string) (*Runner, error) {
+	options, err := f.EngineOptions(cmd)
 	if err != nil {
 		return nil, cmdutil.AsUsageError(env, cmd, err)
 	}
@@ -70,7 +68,10 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	})
 	defer endTraces()
 	r.Options.Program, r.Options.Name = program, strings.ToValidUTF8(filepath.Base(r.Command.Path), "\uFFFD")
-	r.Options.OnEnd, r.Options.OnLoop, r.Options.OnProblem = r.output.printResult, r.output.printHotLoop, r.output.printProblem
+	r.Options.AfterEnd = r.output.printResult
+	r.Options.OnLoop = r.output.printHotLoop
+	r.Options.OnProblem = r.output.printProblem
+	r.Options.OnLeft = r.output.printLeft
 	r.Options.OnWhenError, r.Options.OnSaveError = r.output.printWhenError, r.output.printSaveError
 	awaitNotice := r.logShutdown(ctx)
 	runs := engine.New(r.Options)
@@ -94,7 +95,7 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 // checkWhenErrors fails a command that ends by itself if an error of --when has skipped a change.
 func (r *Runner) checkWhenErrors() error {
 	skipped := r.output.whenErrors.Load()
-	if skipped == 0 || !r.Options.Finite {
+	if skipped == 0 || !r.Options.Once {
 		return nil
 	}
 	return r.UndoneError(r.env.Say(text.WhenSkipped, "number", strconv.FormatInt(skipped, 10)))
@@ -133,7 +134,7 @@ func (r *Runner) newProgram() (engine.Program, func()) {
 }
 
 // RequireAllDone returns a failure with this advice if objects are not done.
-func (r *Runner) RequireAllDone(s *controller.Summary, try string) error {
+func (r *Runner) RequireAllDone(s *engine.Summary, try string) error {
 	if s.Clean() {
 		return nil
 	}
@@ -147,5 +148,5 @@ func (r *Runner) LeftChanges() bool { return r.output.leftChanges.Load() }
 
 // UndoneError returns a failure about work that was not done.
 func (r *Runner) UndoneError(message string) *cmdutil.Failure {
-	return &cmdutil.Failure{Code: cmdutil.ExitError, Message: "error: " + message, Undone: r.Options.Finite}
+	return &cmdutil.Failure{Code: cmdutil.ExitError, Message: "error: " + message, Undone: r.Options.Once}
 }

@@ -91,7 +91,7 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []stri
 	if err != nil {
 		return err
 	}
-	if _, err := f.run.Program.EngineOptions(cmd, false); err != nil {
+	if _, err := f.run.Program.EngineOptions(cmd); err != nil {
 		return cmdutil.AsUsageError(env, cmd, err)
 	}
 	if err := runner.CheckPlaceholders(env, cmd, f.run.Program, hook.Command{Path: program[0], Args: program[1:]}); err != nil {

@@ -12,13 +12,18 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/finalizer"
 )
 
 // checkFinalizer returns a usage error for a bad name.
 func (f *Options) checkFinalizer(env *cmdutil.Env, cmd *cobra.Command) error {
-	if cmd.Flags().Changed("finalizer") && controller.ValidateFinalizer(f.Finalizer) != nil {
-		return cmdutil.UsageError(env.Say(text.BadFinalizer, "value", f.Finalizer), env.TryHelp(cmd))
+	if !cmd.Flags().Changed("finalizer") && len(f.formerFinalizers) == 0 {
+		return nil
+	}
+	for _, name := range append([]string{f.Finalizer}, f.formerFinalizers...) {
+		if finalizer.ValidateName(name) != nil {
+			return cmdutil.UsageError(env.Say(text.BadFinalizer, "value", name), env.TryHelp(cmd))
+		}
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (c *clusterSource) serveHealth() (stop func(), err error) {
 func (h *health) unreadyReason() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.engine != nil && h.engine.Status().Synced {
+	if h.engine != nil && h.engine.Synced() {
 		return ""
 	}
 	return cmp.Or(strings.Join(h.recentLines, "\n"), h.initialReason)

@@ -25,6 +25,8 @@ type Options struct {
 	Finalizer string
 	health    string
 
+	formerFinalizers []string
+
 	relatedArgs []string
 	related     map[engine.Relation][]selection.Target // set by ParseArgs
 }
@@ -53,6 +55,8 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Options {
 	cmdutil.CompleteFlag(cmd, "related", cobra.FixedCompletions([]string{"owned=", "namespace=", "all="}, cobra.ShellCompDirectiveNoSpace|cobra.ShellCompDirectiveNoFileComp))
 	cmd.Flags().StringVar(&f.Finalizer, "finalizer", "", env.Pick("Keep each object until CMD has handled its deletion, with a finalizer of this `name`",
 		"给对象加上此`名字`的 finalizer，CMD 清理成功后对象才会被删除"))
+	cmd.Flags().StringArrayVar(&f.formerFinalizers, "former-finalizer", nil, env.Pick("Earlier `name` of --finalizer: hark replaces it, and cleans up its objects too; can be repeated",
+		"--finalizer 以前用过的`名字`；hark 会替换它，并照常清理带有它的对象；可重复指定"))
 	f.Selection.ByKey = true
 	f.Program.AddTo(env, cmd)
 	f.Replicas.add(env, cmd)
@@ -91,13 +95,14 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	}
 	f.Selection.ListOnly = f.Program.Once
 	c := &clusterSource{env: env, flags: f}
-	if c.runner, err = runner.New(env, cmd, f.Program, program, f.Program.Once); err != nil {
+	if c.runner, err = runner.New(env, cmd, f.Program, program); err != nil {
 		return err
 	}
 	defer c.runner.Unlock()
 	c.runner.Options.ManagedFields, c.runner.Options.Relations = f.Selection.ManagedFields, f.Relations()
 	if !f.Program.DryRun {
 		c.runner.Options.Finalizer = f.Finalizer
+		c.runner.Options.FormerFinalizers = f.formerFinalizers
 	}
 	c.runner.KillAfter = f.Replicas.killAfter(c.runner.KillAfter)
 	ctx, cancel, err := env.CommandContext(cmd, *f.Selection.Limit)

@@ -18,7 +18,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/runner"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
@@ -73,7 +72,7 @@ func (c *clusterSource) Start(ctx context.Context, runs *engine.Engine) (stop fu
 }
 
 // CheckSummary implements runner.Source. With replicas only changes count that the next process may not see.
-func (c *clusterSource) CheckSummary(s *controller.Summary) error {
+func (c *clusterSource) CheckSummary(s *engine.Summary) error {
 	try := ""
 	switch {
 	case !s.Complete:

@@ -1,0 +1,174 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/hotloop"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+)
+
+// mailbox has what has happened to one key. Engine.mu guards it. It exists while its key has an object or work.
+type mailbox struct {
+	kind      *kube.Kind
+	selection *kube.Source // nil if only the finalizer knows the key
+
+	// removed has the objects of this name that have left the cache and still matter, the oldest first.
+	// Their runs come before those of present.
+	removed []*life
+	// present is the object as of the last event, or nil.
+	present *life
+	// running is the run that has taken causes from this mailbox, or nil.
+	running *run
+
+	previous hotloop.Span // of the last run
+	loop     hotloop.Detector
+}
+
+// life is one object, from its first event until its last run.
+type life struct {
+	object *watch.Object   // the newest or the last state; nil if only the finalizer knows the object
+	causes []observe.Cause // since the last success or parking
+	// selected is set once a change has passed --on and --when.
+	selected bool
+	// requeue is set while a success with RequeueAfter waits for its next run.
+	requeue bool
+	// news says who has added causes since the last run began.
+	news news
+	// removal says whether the program runs for the removal. It is set when the life enters mailbox.removed.
+	removal removalState
+	absence observe.Absence // Deleted or Unselected, once that is known
+
+	result  result
+	failure Failure // if result is failing or parked
+	// restoring is set until the controller has got a failure of Options.State.
+	restoring bool
+}
+
+type news uint8
+
+const (
+	noNews      news = iota // nobody, or only the program itself while it ran or failed
+	unknownNews             // somebody who may be the program
+	foreignNews
+)
+
+type removalState uint8
+
+const (
+	ignored  removalState = iota
+	awaited               // no run has begun for it
+	tried                 // a run has begun, and none has succeeded
+	repeated              // a run has succeeded with RequeueAfter
+)
+
+// result is the result of the last run of a life.
+type result uint8
+
+const (
+	notRun result = iota
+	done
+	failing
+	parked
+	interrupted
+)
+
+// run is a run of the program that has not ended.
+type run struct {
+	life    *life
+	causes  []observe.Cause
+	removal bool // the run is for the removal of the object
+}
+
+func (l *life) hasFailed() bool { return l.result == failing || l.result == parked }
+
+// awaitsRemovalRun reports whether the program has not yet handled the removal.
+func (l *life) awaitsRemovalRun() bool { return l.removal == awaited || l.removal == tried }
+
+// hasChanges reports whether a run for a present object is due.
+func (l *life) hasChanges() bool {
+	if l.result == parked && l.news == noNews {
+		return false
+	}
+	return len(l.causes) > 0
+}
+
+func (b *mailbox) object() *watch.Object {
+	if b.present == nil {
+		return nil
+	}
+	return b.present.object
+}
+
+func (b *mailbox) hasWork() bool {
+	return b.hasRemovals() || b.present != nil && b.present.hasChanges()
+}
+
+func (b *mailbox) hasRemovals() bool { return slices.ContainsFunc(b.removed, (*life).awaitsRemovalRun) }
+
+func (b *mailbox) isRunning(l *life) bool { return b.running != nil && b.running.life == l }
+
+func (b *mailbox) selectsByContent() bool {
+	return b.selection != nil && b.selection.SelectsByContent()
+}
+
+// mailboxOf returns the mailbox of a key, and makes it if necessary. The caller holds mu, as for all
+// functions below.
+func (e *Engine) mailboxOf(k controller.Key) *mailbox {
+	box := e.mailboxes[k]
+	if box == nil {
+		box = &mailbox{}
+		e.mailboxes[k] = box
+	}
+	return box
+}
+
+// tidy counts and drops the removed objects that need no further run, and then an empty mailbox.
+func (e *Engine) tidy(k controller.Key, box *mailbox) {
+	for i, l := range slices.Backward(box.removed) {
+		isLast := i == len(box.removed)-1 && box.present == nil
+		if box.isRunning(l) || e.needsRun(l, isLast) {
+			continue
+		}
+		e.count(box, l)
+		box.removed = slices.Delete(box.removed, i, i+1)
+	}
+	isEmpty := box.present == nil && len(box.removed) == 0
+	if isEmpty && box.running == nil {
+		delete(e.mailboxes, k)
+	}
+}
+
+// needsRun reports whether a removed object stays in its mailbox. isLast says that no object has followed it.
+func (e *Engine) needsRun(l *life, isLast bool) bool {
+	switch {
+	case l.removal == repeated:
+		return isLast // a new object does not wait for RequeueAfter
+	case l.object == nil:
+		return isLast && l.result != done && l.result != notRun // the finalizer has work for it
+	}
+	return l.awaitsRemovalRun()
+}
+
+// count adds the result of a removed object to the summary.
+func (e *Engine) count(box *mailbox, l *life) {
+	mayExist := box.selectsByContent() && l.absence != observe.Deleted
+	switch {
+	case l.result == done:
+		e.finished++
+	case l.hasFailed() && mayExist && e.finalizer == nil:
+		e.abandon(l.failure)
+	}
+}
+
+// maxAbandoned bounds the given-up work that the summary names.
+const maxAbandoned = 1000
+
+// abandon remembers work that is given up, for the summary and the dashboard.
+func (e *Engine) abandon(f Failure) {
+	f.Parked = time.Now()
+	e.abandoned = append(e.abandoned[max(0, len(e.abandoned)-maxAbandoned+1):], f)
+}

@@ -1,0 +1,170 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/hotloop"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// view implements observe.Controller.
+type view struct {
+	engine   *Engine
+	resource string // "" means all
+}
+
+func (v view) includes(resource string) bool { return v.resource == "" || v.resource == resource }
+
+// Attach adds an observer, before or during Run. With a resource it sees only that kind, as a controller
+// of that name. Without one it gets no keys. The counts in its status are always those of all kinds.
+func (e *Engine) Attach(observer observe.Observer, resource string) {
+	v := view{e, resource}
+	own := observer.Attach(v)
+	hooks := own
+	if own.Started != nil {
+		hooks.Started = func(ctx context.Context, r *observe.Reconcile) context.Context {
+			if v.includes(r.Kind.String()) {
+				return own.Started(ctx, r)
+			}
+			return ctx
+		}
+	}
+	if own.Ended != nil {
+		hooks.Ended = func(ctx context.Context, r *observe.Reconcile) {
+			if v.includes(r.Kind.String()) {
+				own.Ended(ctx, r)
+			}
+		}
+	}
+	e.core.Observe(hooks)
+	if own.Filtered == nil {
+		return
+	}
+	e.adding.Lock()
+	defer e.adding.Unlock()
+	e.filtered = append(e.filtered, func(k controller.Key) {
+		if v.includes(k.Resource) {
+			own.Filtered(k.Key)
+		}
+	})
+}
+
+func (e *Engine) reportFiltered(k controller.Key) {
+	e.adding.Lock()
+	hooks := e.filtered
+	e.adding.Unlock()
+	for _, hook := range hooks {
+		hook(k)
+	}
+}
+
+// Status returns the state of all kinds together.
+func (e *Engine) Status() observe.Status { return view{engine: e}.Status() }
+
+// Status implements observe.Controller.
+func (v view) Status() observe.Status {
+	s := v.engine.core.Status()
+	s.Synced = v.engine.Synced()
+	if v.resource != "" {
+		s.Name = v.resource
+		for _, p := range v.engine.primarySources() {
+			kind := p.selection.Kind()
+			if v.includes(kind.String()) {
+				s.Kind = kind
+				continue
+			}
+			s.Informers = slices.DeleteFunc(s.Informers, func(i observe.Informer) bool { return i.Name == p.selection.Name() })
+		}
+		isListing := slices.ContainsFunc(s.Informers, func(i observe.Informer) bool { return !i.Reflector.Synced })
+		if len(s.Informers) > 0 && !isListing && isClosed(v.engine.core.Synced()) {
+			s.Synced = true // it does not wait for the other kinds
+		}
+	}
+	s.Waiting = ""
+	if !s.Synced {
+		s.Waiting = controller.WaitingFor(s.Informers)
+	}
+	return s
+}
+
+// showAbandoned is how long the dashboard shows work that was given up.
+const showAbandoned = time.Hour
+
+// Keys implements observe.Controller.
+func (v view) Keys() []observe.KeyStatus {
+	e := v.engine
+	keys := e.core.Keys(v.resource)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	listed := map[watch.Key]bool{}
+	for i := range keys {
+		s := &keys[i]
+		listed[s.Key] = true
+		box := e.mailboxes[controller.Key{Resource: v.resource, Key: s.Key}]
+		if box == nil {
+			continue
+		}
+		s.Loop = box.loop.Loop
+		if l := box.present; l != nil && l.hasFailed() && s.Error == "" { // it comes from Options.State
+			s.Error = l.failure.Error
+		}
+	}
+	for _, f := range slices.Backward(e.abandoned) {
+		if f.Key.Resource == v.resource && !listed[f.Key.Key] && time.Since(f.Parked) < showAbandoned {
+			listed[f.Key.Key] = true
+			keys = append(keys, observe.KeyStatus{Key: f.Key.Key, State: observe.Parked, Since: f.Parked, Tries: f.Tries, Error: f.Error})
+		}
+	}
+	for k, box := range e.mailboxes {
+		if k.Resource == v.resource && !listed[k.Key] && box.present != nil && !box.present.selected {
+			keys = append(keys, observe.KeyStatus{Key: k.Key, State: observe.Skipped})
+		}
+	}
+	return keys
+}
+
+// Objects implements observe.Controller.
+func (v view) Objects(yield func(watch.Key) bool) {
+	for _, k := range v.engine.core.ObjectKeys() {
+		if k.Resource == v.resource && !yield(k.Key) {
+			return
+		}
+	}
+}
+
+// Object implements observe.Controller.
+func (v view) Object(k watch.Key) (*watch.Object, bool) {
+	object := v.engine.core.Object(controller.Key{Resource: v.resource, Key: k})
+	return object, object != nil
+}
+
+// Requeue implements observe.Controller.
+func (v view) Requeue(k watch.Key) error {
+	return v.engine.Requeue(controller.Key{Resource: v.resource, Key: k})
+}
+
+// Requeue runs the program for a key now. A program that no change of the object has reached does not run.
+func (e *Engine) Requeue(k controller.Key) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	box := e.mailboxes[k]
+	cause := controller.CauseWithoutObject(observe.ReasonProgram)
+	switch {
+	case !e.worksOn(k):
+		return fmt.Errorf("%s: %w", k, controller.ErrNotWorking)
+	case box == nil:
+		return fmt.Errorf("%s: there is no such object", k)
+	case len(box.removed) > 0:
+		return e.core.Enqueue(k, cause, workqueue.AddOptions{})
+	case box.present == nil, !box.present.selected && !box.present.hasFailed():
+		return fmt.Errorf("%s: the filter has selected none of its changes", k)
+	}
+	e.post(k, box, cause, hotloop.Foreign)
+	return nil
+}

@@ -1,0 +1,236 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/diff"
+	"github.com/gocampus/hark/internal/hotloop"
+	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// deliver handles an event of a primary source. The events of one key come in order.
+func (e *Engine) deliver(kind *kube.Kind, selection *kube.Source, event untyped.Event) {
+	k := controller.Key{Resource: kind.String(), Key: event.Key}
+	cause := controller.CauseOf(kind, event)
+	forFinalizer := e.finalizer != nil && e.finalizer.Needs(event)
+	isPatch := forFinalizer && changesOnlyFinalizers(kind, event)
+	passes := !isPatch && e.causesRun(kind, event)
+	author := e.authorOf(k, &cause)
+
+	e.mu.Lock()
+	box := e.mailboxOf(k)
+	box.kind = kind
+	box.selection = selection
+	works := e.worksOn(k)
+	isLate := e.options.Once && isClosed(e.synced)
+	wanted := passes && works && !isLate
+	overflows := false
+	if event.New == nil {
+		overflows = e.postRemoval(k, box, cause, wanted)
+	} else {
+		box.setObject(event.New)
+		if works && event.Cause == watch.CauseInitial {
+			wanted = e.restore(k, box, wanted)
+		}
+		if wanted {
+			e.post(k, box, cause, author)
+		}
+	}
+	if forFinalizer && works && !(isLate && event.Old == nil) {
+		e.wakeFinalizer(k, box)
+	}
+	e.tidy(k, box)
+	e.mu.Unlock()
+
+	if overflows {
+		e.options.OnLeft([]controller.Key{k})
+	}
+	if !passes && !isPatch {
+		e.reportFiltered(k)
+	}
+}
+
+// causesRun reports whether a change passes --on and --when.
+func (e *Engine) causesRun(kind *kube.Kind, event untyped.Event) bool {
+	on := e.options.On
+	mayBeUnselected := event.Type == watch.EventDeleted && on[hook.Unselected]
+	if !on[event.Type] && !mayBeUnselected {
+		return false
+	}
+	if e.options.When == nil {
+		return true
+	}
+	object, err := follow.Decode(*kind, event.New)
+	old, oldErr := follow.Decode(*kind, event.Old)
+	if err != nil || oldErr != nil {
+		return true // the run reports the error
+	}
+	selected, err := e.options.When(object, old)
+	if err != nil {
+		e.options.OnWhenError(controller.Key{Resource: kind.String(), Key: event.Key}, err)
+	}
+	return selected
+}
+
+// changesOnlyFinalizers reports whether an update looks like the finalizer's patch, which is no news for the program.
+func changesOnlyFinalizers(kind *kube.Kind, event untyped.Event) bool {
+	if event.Type != watch.EventModified || event.Cause == watch.CauseResync {
+		return false
+	}
+	old, oldErr := follow.Decode(*kind, event.Old)
+	object, err := follow.Decode(*kind, event.New)
+	if err != nil || oldErr != nil {
+		return false
+	}
+	return !slices.ContainsFunc(diff.Compare(old, object), func(c diff.Change) bool {
+		return !strings.HasPrefix(c.Path, "metadata.finalizers")
+	})
+}
+
+// authorOf returns the author of a change. It decodes nothing for a key that has never run.
+func (e *Engine) authorOf(k controller.Key, cause *observe.Cause) hotloop.Author {
+	e.mu.Lock()
+	box := e.mailboxes[k]
+	hasRun := box != nil && (!box.previous.Started.IsZero() || box.present != nil && box.present.hasFailed())
+	e.mu.Unlock()
+	if !hasRun || cause.Old == nil {
+		return hotloop.Foreign
+	}
+	return e.manager.AuthorOf(cause)
+}
+
+// setObject stores the newest state. An object that returns into the selection continues its life.
+func (b *mailbox) setObject(object *watch.Object) {
+	if last := len(b.removed) - 1; b.present == nil && last >= 0 && b.canReturn(b.removed[last], object) {
+		b.present = b.removed[last]
+		b.removed = b.removed[:last]
+		b.present.removal = ignored
+		b.present.absence = observe.Present
+		b.present.causes = slices.DeleteFunc(b.present.causes, func(c observe.Cause) bool { return c.Type == watch.EventDeleted })
+	}
+	if b.present == nil {
+		b.present = &life{}
+	}
+	b.present.object = object
+}
+
+func (b *mailbox) canReturn(l *life, object *watch.Object) bool {
+	if b.isRunning(l) && b.running.removal {
+		return false
+	}
+	return l.object != nil && l.object.UID() == object.UID()
+}
+
+// post adds a cause for the present object, and makes the key dirty. The caller holds mu, as for all
+// functions below.
+func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, author hotloop.Author) {
+	l := box.present
+	l.selected = true
+	busy := l.hasFailed() || box.isRunning(l)
+	switch {
+	case cause.Reason == observe.ReasonResync && (busy || len(l.causes) > 0):
+		return
+	case author == hotloop.Own && l.result == parked && !box.isRunning(l):
+		return
+	}
+	l.causes = controller.AppendCauses(l.causes, cause)
+	if author == hotloop.Own && busy {
+		return // it shortens no pause; a success makes the key dirty
+	}
+	if author == hotloop.Foreign && cause.IsChange() {
+		l.news = foreignNews
+	}
+	l.news = max(l.news, unknownNews)
+	if l.result == parked {
+		l.restoring = false
+	}
+	if box.hasRemovals() && box.removed[0].removal == tried {
+		e.enqueue(k, cause, workqueue.AddOptions{After: time.Until(l.causes[0].Queued.Add(newObjectPatience))})
+		return // the failing removal comes first
+	}
+	e.enqueue(k, cause, e.delayOf(box, &cause, author))
+}
+
+// delayOf returns when the run for a new cause is due.
+func (e *Engine) delayOf(box *mailbox, cause *observe.Cause, author hotloop.Author) workqueue.AddOptions {
+	mayBeOwn := author == hotloop.Own || author == hotloop.Unknown && box.previous.MayHaveCaused(cause)
+	debounce := e.options.Debounce
+	switch {
+	case box.loop.Loop != nil && mayBeOwn:
+		return workqueue.AddOptions{After: box.loop.Loop.Delay}
+	case debounce <= 0 || !cause.IsChange():
+		return workqueue.AddOptions{}
+	case box.present.hasFailed():
+		return workqueue.AddOptions{After: debounce}
+	}
+	latest := box.present.causes[0].Queued.Add(10 * debounce)
+	return workqueue.AddOptions{After: min(debounce, time.Until(latest)), Replace: true}
+}
+
+// maxRemovals bounds the removed objects of one name that wait for their runs.
+const maxRemovals = 1024
+
+var errTooManyRemovals = errors.New("too many earlier objects of this name wait for their run")
+
+// postRemoval handles an object that has left the cache. If the program does not run for that, the object's
+// other work is dropped too. postRemoval reports whether the mailbox was too full.
+func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause, wanted bool) (overflows bool) {
+	l := box.present
+	if l == nil {
+		return false
+	}
+	box.present = nil
+	box.removed = append(box.removed, l)
+	if cause.Old != nil {
+		l.object = cause.Old
+	}
+	l.requeue = false
+	l.restoring = false
+	if e.finalizer != nil && !(e.options.On[hook.Unselected] && box.selectsByContent()) {
+		wanted = false // the clean-up is the run for a deletion
+	}
+	if wanted && len(box.removed) > maxRemovals {
+		e.abandon(Failure{Key: k, Error: errTooManyRemovals.Error()})
+		wanted = false
+		overflows = true
+	}
+	if !wanted {
+		l.causes = nil
+		if !box.hasRemovals() && e.finalizer == nil {
+			e.core.Forget(k)
+		}
+		return overflows
+	}
+	l.removal = awaited
+	l.causes = controller.AppendCauses(l.causes, cause)
+	e.enqueue(k, cause, workqueue.AddOptions{After: e.options.Debounce})
+	return false
+}
+
+// wakeFinalizer makes a key dirty for the finalizer's sake. A run that is due keeps its time.
+func (e *Engine) wakeFinalizer(k controller.Key, box *mailbox) {
+	var o workqueue.AddOptions
+	if l := box.present; l != nil && !l.object.Deleting() {
+		if l.result == parked && l.news == noNews && e.finalizer.Holds(l.object) {
+			return
+		}
+		if len(l.causes) > 0 && l.causes[0].IsChange() {
+			o.After = time.Until(l.causes[0].Queued.Add(e.options.Debounce))
+		}
+	}
+	e.enqueue(k, observe.Cause{}, o)
+}
+
+func (e *Engine) enqueue(k controller.Key, cause observe.Cause, o workqueue.AddOptions) {
+	_ = e.core.Enqueue(k, cause, o) // TermCloses and TermEnded see to the work of a term that ends
+}

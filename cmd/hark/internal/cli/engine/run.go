@@ -1,0 +1,389 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/tracing"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/hotloop"
+	"github.com/gocampus/hark/internal/outcome"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+func skip() (workqueue.Result, error) { return workqueue.Result{}, outcome.ErrSkipped }
+
+// reconcile is the function of the controller. It does the oldest work in the mailbox of a key.
+func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
+	e.mu.Lock()
+	box := e.mailboxOf(r.Key)
+	if box.kind != nil {
+		r.Kind = box.kind
+	}
+	r.Object = box.object() // the store may be ahead of the causes
+	r.Absence = observe.Present
+	removed := slices.IndexFunc(box.removed, func(l *life) bool { return l.removal != ignored })
+	if removed >= 0 {
+		l := box.removed[removed]
+		e.take(box, l, r)
+		box.running.removal = true
+		e.mu.Unlock()
+		return e.runRemoval(ctx, r, box, l)
+	}
+	if l := box.present; l != nil && l.restoring {
+		l.restoring = false
+		saved := l.failure
+		e.mu.Unlock()
+		return workqueue.Result{}, &outcome.Restored{Tries: saved.Tries, Failures: saved.Failures, Err: errors.New(saved.Error), Parked: saved.Parked}
+	}
+	e.mu.Unlock()
+	if e.finalizer != nil {
+		return e.finalizer.Reconcile(ctx, r)
+	}
+	return e.runChanges(ctx, r)
+}
+
+// take moves the causes of a life into a run. The caller holds mu.
+func (e *Engine) take(box *mailbox, l *life, r *controller.Reconcile) {
+	box.running = &run{life: l, causes: l.causes}
+	r.Causes = l.causes
+	if len(r.Causes) == 0 {
+		r.Causes = []observe.Cause{controller.CauseWithoutObject(observe.ReasonRequeue)}
+	}
+	l.causes = nil
+	l.requeue = false
+	l.news = noNews
+}
+
+// runChanges runs the program for the present object, if that has work.
+func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
+	e.mu.Lock()
+	box := e.mailboxOf(r.Key)
+	l := box.present
+	if l == nil || r.Object == nil || l.object.UID() != r.Object.UID() {
+		e.mu.Unlock()
+		return skip()
+	}
+	if !l.hasChanges() && !l.requeue {
+		defer e.mu.Unlock()
+		if l.result == parked { // the key was dirty for another reason, and stays parked
+			return workqueue.Result{}, &outcome.Restored{Tries: l.failure.Tries, Failures: l.failure.Failures, Err: errors.New(l.failure.Error), Parked: l.failure.Parked}
+		}
+		return skip()
+	}
+	if l.result == notRun { // the failures of an earlier object do not count
+		e.core.ResetTries(r)
+	}
+	e.take(box, l, r)
+	r.Object = l.object
+	e.mu.Unlock()
+	return e.runProgram(ctx, r, box)
+}
+
+// runCleanup runs the program for the finalizer.
+func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
+	e.mu.Lock()
+	box := e.mailboxOf(r.Key)
+	l := box.present
+	if l == nil || l.object.UID() != r.Last.UID() {
+		l = box.lifeWithoutObject()
+	}
+	e.take(box, l, r)
+	now := time.Now()
+	r.Causes = []observe.Cause{{Reason: observe.ReasonWatch, Received: now, Queued: now, Kind: r.Kind, Key: r.Item, Type: watch.EventDeleted, Old: r.Last}}
+	box.running.causes = nil // the finalizer knows that the clean-up is due
+	e.mu.Unlock()
+
+	result, err := e.runProgram(ctx, r, box)
+	if e.options.Once && result.RequeueAfter > 0 {
+		return workqueue.Result{}, errors.New("the clean-up is unfinished: the program has answered with requeueAfter")
+	}
+	return result, err
+}
+
+// lifeWithoutObject returns the life that has the results for an object which only the finalizer knows.
+func (b *mailbox) lifeWithoutObject() *life {
+	if at := slices.IndexFunc(b.removed, func(l *life) bool { return l.object == nil }); at >= 0 {
+		return b.removed[at]
+	}
+	l := &life{absence: observe.Deleted}
+	b.removed = append(b.removed, l)
+	return l
+}
+
+// newObjectPatience is how long a failing removal may keep a new object of its name waiting.
+const newObjectPatience = time.Minute
+
+// runRemoval runs the program for an object that has left the cache.
+func (e *Engine) runRemoval(ctx context.Context, r *controller.Reconcile, box *mailbox, l *life) (workqueue.Result, error) {
+	e.mu.Lock()
+	isFirstTry := l.removal == awaited
+	r.Object = nil
+	r.Last = l.object
+	r.Absence = l.absence
+	lastTry := !isFirstTry && box.newObjectWaited() >= newObjectPatience
+	selection := box.selection
+	byContent := box.selectsByContent()
+	if isFirstTry {
+		l.removal = tried
+	}
+	e.mu.Unlock()
+	if isFirstTry {
+		e.core.ResetTries(r)
+	}
+
+	if r.Absence != observe.Deleted {
+		r.Absence = observe.Deleted
+		if byContent { // a watch reports an object that leaves its selectors as deleted
+			uid, exists, err := selection.Lookup(ctx, r.Item)
+			if err != nil {
+				return workqueue.Result{}, fmt.Errorf("cannot tell whether the object was deleted: %w", err)
+			}
+			if exists && uid == r.Last.UID() {
+				r.Absence = observe.Unselected
+			}
+		}
+	}
+	e.mu.Lock()
+	l.absence = r.Absence
+	hasReturned := box.present != nil && box.present.object.UID() == r.Last.UID()
+	e.mu.Unlock()
+	if hasReturned || !e.runsFor(r.Absence) {
+		return skip()
+	}
+
+	result, err := e.runProgram(ctx, r, box)
+	if err != nil && lastTry {
+		err = workqueue.Permanent(fmt.Errorf("given up, because a new object of this name waits: %w", err))
+	}
+	return result, err
+}
+
+// runsFor reports whether the program runs for a removal. With a finalizer, the clean-up is the run for a deletion.
+func (e *Engine) runsFor(absence observe.Absence) bool {
+	if absence == observe.Unselected {
+		return e.options.On[hook.Unselected]
+	}
+	return e.options.On[watch.EventDeleted] && e.finalizer == nil
+}
+
+// newObjectWaited returns how long the present object has waited for its run.
+func (b *mailbox) newObjectWaited() time.Duration {
+	if b.present == nil || len(b.present.causes) == 0 {
+		return 0
+	}
+	return time.Since(b.present.causes[0].Queued)
+}
+
+// runProgram runs the program, and gives its errors the meanings of package workqueue.
+func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile, box *mailbox) (workqueue.Result, error) {
+	request, err := e.buildRequest(ctx, r)
+	if err != nil {
+		return workqueue.Result{}, workqueue.Permanent(err)
+	}
+	request.TraceParent = tracing.Parent(ctx)
+	if loop := e.detectLoop(r, box); loop != nil {
+		e.options.OnLoop(request, loop)
+	}
+	answer, err := e.options.Program.Run(ctx, request)
+	switch _, parks := errors.AsType[*hook.ParkError](err); {
+	case err == nil:
+		if e.options.Once && !e.isCleanup(r) {
+			return workqueue.Result{}, nil
+		}
+		return workqueue.Result{RequeueAfter: answer.RequeueAfter}, nil
+	case errors.Is(context.Cause(ctx), workqueue.ErrTimeout):
+		text := "timed out after " + e.options.Timeout.String()
+		if errors.Is(err, hook.ErrSilent) {
+			text += ": " + hook.ErrSilent.Error()
+		}
+		err = &markedError{errors.New(text), workqueue.ErrTimeout}
+	case parks && ctx.Err() == nil:
+		err = workqueue.Permanent(err)
+	case errors.Is(err, hook.ErrAgain) && !e.options.Once:
+		err = &markedError{err, outcome.ErrAgain}
+	}
+	r.Secrets.Add(r.Kind, r.Object, r.Last)
+	return workqueue.Result{}, r.Secrets.Hide(err) // the text goes into the summary and the state file
+}
+
+// markedError wraps a second error, which its text does not name.
+type markedError struct {
+	error
+	mark error
+}
+
+func (e *markedError) Unwrap() []error { return []error{e.error, e.mark} }
+
+// The delay in a hot loop doubles up to a limit, which is lower if the author is not certain.
+const (
+	firstLoopDelay     = time.Second
+	certainLoopDelay   = time.Minute
+	uncertainLoopDelay = 8 * time.Second
+)
+
+// detectLoop notes that a run begins. It returns the key's hot loop if that is new, or gets a longer delay.
+func (e *Engine) detectLoop(r *controller.Reconcile, box *mailbox) *observe.Loop {
+	e.mu.Lock()
+	previous := box.previous
+	box.previous = hotloop.Span{Started: r.Started}
+	e.mu.Unlock()
+	if e.options.Loops.Runs == 0 || previous.Started.IsZero() {
+		return nil
+	}
+	trigger := e.manager.TriggerOf(r.Causes, previous)
+	if trigger == hotloop.Retry || trigger == hotloop.Self && r.Tries > 1 {
+		return nil
+	}
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	box.loop.Record(e.options.Loops, trigger, r.Started)
+	if box.loop.Loop == nil {
+		return nil
+	}
+	loop := *box.loop.Loop
+	limit := uncertainLoopDelay
+	if loop.Certain {
+		limit = certainLoopDelay
+	}
+	delay := max(firstLoopDelay, min(2*loop.Delay, limit))
+	if delay <= loop.Delay {
+		return nil
+	}
+	loop.Delay = delay
+	box.loop.Loop = &loop
+	return &loop
+}
+
+// endReconcile records the result of a reconcile.
+func (e *Engine) endReconcile(r *controller.Reconcile) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	box := e.mailboxOf(r.Key)
+	ended := box.running
+	box.running = nil
+	if ended != nil {
+		box.previous.Ended = time.Now()
+		e.recordRun(r, box, ended)
+	} else if e.finalizer != nil {
+		recordFinalizerStep(r, box)
+	}
+	e.tidy(r.Key, box)
+	if ended != nil {
+		e.enqueueNextWork(r, box, ended)
+	}
+}
+
+// report passes a reconcile on, unless the mailbox had no work.
+func (e *Engine) report(r *controller.Reconcile) {
+	if r.Outcome != workqueue.Skipped {
+		e.failAfterPanic(r.Err)
+		e.options.AfterEnd(r)
+	}
+}
+
+// setResult stores how a reconcile has ended.
+func (l *life) setResult(r *controller.Reconcile) {
+	switch r.Outcome {
+	case workqueue.Succeeded, workqueue.Requeued:
+		l.result = done
+	case workqueue.Retried:
+		l.result = failing
+		l.failure = failureOf(r)
+	case workqueue.Parked:
+		l.result = parked
+		l.failure = failureOf(r)
+	case workqueue.Interrupted:
+		if !errors.Is(r.Err, replicas.ErrLeaseLost) {
+			l.result = interrupted
+		}
+	}
+}
+
+// recordRun updates the life of a run that has ended. The caller holds mu, as for the functions below.
+func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
+	l := ended.life
+	l.setResult(r)
+	isDropped := l != box.present && l.removal == ignored
+	switch r.Outcome {
+	case workqueue.Retried, workqueue.Interrupted:
+		if !isDropped {
+			l.causes = controller.AppendCauses(controller.MarkTried(ended.causes), l.causes...)
+			l.requeue = len(l.causes) == 0
+		}
+	case workqueue.Requeued:
+		l.requeue = !isDropped
+		if ended.removal {
+			l.removal = repeated
+		}
+	case workqueue.Parked:
+		if ended.removal {
+			e.abandon(l.failure)
+			l.removal = ignored
+			l.result = notRun // it is counted
+		} else if l == box.present && l.news == noNews {
+			l.causes = nil // its own changes
+		}
+	default:
+		if ended.removal {
+			l.removal = ignored
+		}
+	}
+}
+
+// recordFinalizerStep records a reconcile in which the finalizer has not run the program.
+func recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
+	l := box.present
+	if _, restored := errors.AsType[*outcome.Restored](r.Err); restored {
+		return
+	}
+	if r.Outcome != workqueue.Skipped { // a request has failed
+		if l == nil {
+			l = box.lifeWithoutObject()
+		}
+		l.setResult(r)
+		l.news = noNews
+		return
+	}
+	box.removed = slices.DeleteFunc(box.removed, func(l *life) bool { return l.object == nil })
+	if l == nil {
+		return
+	}
+	if l.object.Deleting() { // the program gets no changes of a terminating object
+		l.causes = nil
+	}
+	if l.hasFailed() { // the failure was the finalizer's, and has ended
+		l.result = notRun
+	}
+}
+
+// enqueueNextWork makes a key dirty for the work that has waited behind a run.
+func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *run) {
+	isRetried := r.Outcome == workqueue.Retried || r.Outcome == workqueue.Interrupted
+	switch {
+	case isRetried && ended.removal:
+		if waited := box.newObjectWaited(); waited > 0 || box.present != nil && box.present.hasChanges() {
+			e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: newObjectPatience - waited})
+		}
+	case isRetried:
+		if len(box.removed) == 0 && box.present == nil && e.finalizer == nil {
+			e.core.Forget(r.Key) // a filter has dropped the removal
+		}
+	case ended.removal && (box.hasWork() || e.finalizer != nil):
+		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{})
+	case box.present != nil && box.present.hasChanges() && box.present.news == noNews: // its own changes
+		delay := e.options.Debounce
+		if loop := box.loop.Loop; loop != nil {
+			delay = max(delay, loop.Delay)
+		}
+		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: delay})
+	}
+}

@@ -1,0 +1,155 @@
+package engine
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// Failure is a key whose last run has failed.
+type Failure struct {
+	Key controller.Key
+	// ResourceVersion of its object.
+	ResourceVersion string
+	// Tries and Failures are those of workqueue.Attempt.
+	Tries, Failures int
+	Error           string
+	// Parked is when the key was parked, or zero if it is retried.
+	Parked time.Time
+}
+
+func failureOf(r *controller.Reconcile) Failure {
+	f := Failure{Key: r.Key, Tries: r.Tries, Failures: r.Failures, Error: r.Err.Error()}
+	if r.Outcome == workqueue.Parked {
+		f.Parked = r.Started.Add(r.Duration)
+	}
+	return f
+}
+
+func compareFailures(a, b Failure) int { return controller.CompareKeys(a.Key, b.Key) }
+
+// Failures returns the failures of existing objects, sorted by key, for Options.State of a later process.
+func (e *Engine) Failures() []Failure {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	var all []Failure
+	if !e.Synced() { // their objects may still arrive
+		all = slices.Collect(maps.Values(e.restored))
+	}
+	for k, box := range e.mailboxes {
+		l := box.present
+		if l == nil || !l.hasFailed() {
+			continue
+		}
+		f := l.failure
+		if l.result == parked && (l.hasChanges() || box.isRunning(l)) { // it has changed since
+			f = Failure{Key: k}
+		}
+		f.ResourceVersion = l.object.ResourceVersion()
+		all = append(all, f)
+	}
+	slices.SortFunc(all, compareFailures)
+	return all
+}
+
+// restore applies Options.State to an object that is new to this process, and reports whether the program
+// runs for it. wanted is the answer for an object without a saved failure. The caller holds mu.
+func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
+	saved, exists := e.restored[k]
+	if !exists {
+		return wanted
+	}
+	delete(e.restored, k)
+	l := box.present
+	if saved.Parked.IsZero() {
+		l.result = failing
+		l.failure = saved
+		l.restoring = true
+		return true
+	}
+	mayRun := wanted || e.options.EdgeTriggered
+	if mayRun && l.object.ResourceVersion() != saved.ResourceVersion {
+		return true
+	}
+	if e.finalizer != nil && (l.object.Deleting() || !e.finalizer.Holds(l.object)) { // a parked key gets no patch and no clean-up
+		return mayRun
+	}
+	l.result = parked
+	l.failure = saved
+	l.restoring = true
+	e.enqueue(k, observe.Cause{}, workqueue.AddOptions{})
+	return false
+}
+
+// Summary counts the objects by their result. Each object counts once.
+type Summary struct {
+	// Runs is the number of runs.
+	Runs int
+	// Done counts objects whose last run succeeded, Interrupted those whose last one was
+	// interrupted, and NotRun those with a change that none has handled. Objects that other processes
+	// work on do not count.
+	Done, Interrupted, NotRun int
+	// ParkedKeys are not retried, and FailingKeys wait for a retry. Both are sorted.
+	ParkedKeys, FailingKeys []Failure
+	// ParkedRemovals is the number of ParkedKeys that have no object.
+	ParkedRemovals int
+	// Complete is set if the engine has seen all objects.
+	Complete bool
+}
+
+// Undone returns the number of objects that are not done.
+func (s *Summary) Undone() int {
+	return len(s.ParkedKeys) + len(s.FailingKeys) + s.Interrupted + s.NotRun
+}
+
+// Clean reports whether everything is done.
+func (s *Summary) Clean() bool { return s.Complete && s.Undone() == 0 }
+
+// Summary returns the results so far.
+func (e *Engine) Summary() Summary {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s := Summary{
+		Runs:           int(e.core.Status().Counts.Runs),
+		Done:           e.finished,
+		ParkedKeys:     slices.Clone(e.abandoned),
+		ParkedRemovals: len(e.abandoned),
+		Complete:       e.Synced(),
+	}
+	for _, box := range e.mailboxes {
+		for _, l := range box.removed {
+			s.add(box, l)
+		}
+		if box.present != nil {
+			s.add(box, box.present)
+		}
+	}
+	slices.SortFunc(s.ParkedKeys, compareFailures)
+	slices.SortFunc(s.FailingKeys, compareFailures)
+	return s
+}
+
+func (s *Summary) add(box *mailbox, l *life) {
+	isNews := func(cause observe.Cause) bool {
+		if cause.Kind == nil || cause.Reason == observe.ReasonResync {
+			return false
+		}
+		return l.news == foreignNews || !box.previous.MayHaveCaused(&cause)
+	}
+	switch {
+	case l.result == parked:
+		s.ParkedKeys = append(s.ParkedKeys, l.failure)
+	case l.result == interrupted:
+		s.Interrupted++
+	case l.result == failing && l.failure.Tries > 0:
+		s.FailingKeys = append(s.FailingKeys, l.failure)
+	case l.awaitsRemovalRun(), l.news != noNews && slices.ContainsFunc(l.causes, isNews):
+		s.NotRun++
+	case l.result == done:
+		s.Done++
+	}
+}

@@ -1,0 +1,143 @@
+package engine
+
+import (
+	"context"
+	"slices"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/hotloop"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+)
+
+// worksOn reports whether the mailbox of a key takes changes. Otherwise it only follows the object. The caller
+// holds mu.
+func (e *Engine) worksOn(k controller.Key) bool {
+	return slices.ContainsFunc(e.terms, func(t *controller.Term) bool { return t.Has(k) })
+}
+
+// TermBegins implements controller.TermListener. Each object is new to a term.
+func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
+	if e.flush(ctx) != nil { // the changes from before the term were another process's work
+		return
+	}
+	type existing struct {
+		key    controller.Key
+		kind   *kube.Kind
+		object *watch.Object
+	}
+	var objects []existing
+	e.mu.Lock()
+	e.terms = append(e.terms, t)
+	for k, box := range e.mailboxes {
+		if t.Has(k) && box.present != nil {
+			objects = append(objects, existing{k, box.kind, box.object()})
+		}
+	}
+	e.mu.Unlock()
+
+	slices.SortFunc(objects, func(a, b existing) int { return controller.CompareKeys(a.key, b.key) })
+	for _, o := range objects {
+		event := controller.InitialEvent(o.object)
+		cause := controller.CauseOf(o.kind, event)
+		cause.Reason = t.Reason()
+		e.postExisting(o.key, cause, e.causesRun(o.kind, event))
+	}
+}
+
+// postExisting posts an object that has existed at the beginning of a term, unless it has gone since.
+func (e *Engine) postExisting(k controller.Key, cause observe.Cause, passes bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	box := e.mailboxes[k]
+	if box == nil || box.present == nil || box.object().UID() != cause.New.UID() {
+		return
+	}
+	if e.restore(k, box, passes) {
+		later := box.present.causes
+		box.present.causes = nil
+		e.post(k, box, cause, hotloop.Foreign)
+		box.present.causes = controller.AppendCauses(box.present.causes, later...)
+	}
+}
+
+// TermCloses implements controller.TermListener. It runs the changes that the next process cannot see.
+func (e *Engine) TermCloses(ctx context.Context, t *controller.Term) {
+	_ = e.flush(ctx) // if the time is up, TermEnded names what the mailboxes have
+	t.Finish(ctx, e.unfinishedKeys(t), func(k controller.Key) bool {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		box := e.mailboxes[k]
+		return box != nil && e.isUnfinished(box)
+	})
+}
+
+// isUnfinished reports whether a mailbox has work that a list of the objects does not show. The caller holds mu.
+func (e *Engine) isUnfinished(box *mailbox) bool {
+	if box.hasRemovals() {
+		return true
+	}
+	if !e.options.EdgeTriggered || e.options.Replicas == nil || box.present == nil {
+		return false
+	}
+	return box.present.hasChanges() || box.isRunning(box.present)
+}
+
+func (e *Engine) unfinishedKeys(t *controller.Term) []controller.Key {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	var keys []controller.Key
+	for k, box := range e.mailboxes {
+		if t.Has(k) && e.isUnfinished(box) {
+			keys = append(keys, k)
+		}
+	}
+	slices.SortFunc(keys, controller.CompareKeys)
+	return keys
+}
+
+// TermEnded implements controller.TermListener. It names the unfinished keys, and empties the mailboxes. At a
+// stop they stay, for the summary.
+func (e *Engine) TermEnded(t *controller.Term) {
+	left := e.unfinishedKeys(t)
+	e.mu.Lock()
+	e.terms = slices.DeleteFunc(e.terms, func(other *controller.Term) bool { return other == t })
+	if !isClosed(e.stopping) {
+		for _, k := range left {
+			e.abandon(Failure{Key: k, Error: "not run before the hand-over"})
+		}
+		for k, box := range e.mailboxes {
+			if t.Has(k) {
+				e.empty(k, box)
+			}
+		}
+	}
+	e.mu.Unlock()
+	if len(left) > 0 {
+		e.options.OnLeft(left)
+	}
+}
+
+// empty drops all work of a mailbox. The caller holds mu.
+func (e *Engine) empty(k controller.Key, box *mailbox) {
+	box.removed = nil
+	box.loop = hotloop.Detector{}
+	if l := box.present; l != nil {
+		box.present = &life{object: l.object}
+		if l.result == done {
+			box.present.result = done
+		}
+	}
+	e.tidy(k, box)
+}
+
+// reportLostCleanups names objects that are gone without their clean-ups.
+func (e *Engine) reportLostCleanups(keys []controller.Key) {
+	e.mu.Lock()
+	for _, k := range keys {
+		e.abandon(Failure{Key: k, Error: "the object is gone, and its clean-up is given up"})
+	}
+	e.mu.Unlock()
+	e.options.OnLeft(keys)
+}

@@ -1,0 +1,335 @@
+package controller
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/internal/hotloop"
+	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+const (
+	maxCauses     = 8        // of a key; further ones are merged into the last
+	maxCauseBytes = 16 << 20 // of old versions in all notes; further causes have no versions
+)
+
+// shownLoops is the hot loop that observers are told of.
+var shownLoops = hotloop.Limit{Runs: 10, Window: time.Minute}
+
+// observers calls the hooks of the observers, and keeps notes for them. Without an observer it keeps nothing.
+// It takes no other lock under mu, and calls no hook under it.
+type observers struct {
+	manager    *hotloop.Manager
+	goroutines sync.WaitGroup
+
+	mu         sync.Mutex
+	hooks      []observe.Hooks             // only appended to
+	launch     func(func(context.Context)) // nil before Run
+	notes      map[Key]*note
+	causeBytes int // the sum of causeBytes(note.causes)
+}
+
+// note is what observers are told about a key besides its state.
+type note struct {
+	causes   []observe.Cause // of the next reconcile
+	current  *observe.Cause  // the newest cause of the running reconcile, or nil
+	error    string          // of the last reconcile, without the values of Secrets
+	previous hotloop.Span    // of the last reconcile
+	loop     hotloop.Detector
+}
+
+// observation is the part of a Reconcile that started leaves for ended.
+type observation struct {
+	hooks []observe.Hooks
+	ctx   context.Context // the result of their Started
+}
+
+func (o *observers) init(fieldManager string) {
+	o.manager = hotloop.NewManager(fieldManager, true)
+	o.notes = map[Key]*note{}
+}
+
+// Observe adds the hooks of an observer, before or during Run.
+func (c *Controller) Observe(hooks observe.Hooks) {
+	o := &c.observers
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.hooks = append(o.hooks, hooks)
+	if hooks.Run != nil && o.launch != nil {
+		o.launch(hooks.Run)
+	}
+}
+
+// start runs the goroutines of present and later observers until ctx ends.
+func (o *observers) start(ctx context.Context) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.launch = func(run func(context.Context)) { o.goroutines.Go(func() { run(ctx) }) }
+	for _, hooks := range o.hooks {
+		if hooks.Run != nil {
+			o.launch(hooks.Run)
+		}
+	}
+}
+
+func (o *observers) wait() {
+	o.mu.Lock()
+	o.launch = nil
+	o.mu.Unlock()
+	o.goroutines.Wait()
+}
+
+func (o *observers) all() []observe.Hooks {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.hooks
+}
+
+func (o *observers) connected(client *kube.Client) {
+	for _, hooks := range o.all() {
+		if hooks.Connected != nil {
+			hooks.Connected(client)
+		}
+	}
+}
+
+func (o *observers) filtered(k watch.Key) {
+	for _, hooks := range o.all() {
+		if hooks.Filtered != nil {
+			hooks.Filtered(k)
+		}
+	}
+}
+
+// CauseOf returns the cause for an event.
+func CauseOf(kind *kube.Kind, e untyped.Event) observe.Cause {
+	return observe.Cause{
+		Reason: observe.Reason(e.Cause.String()), Received: e.Received, Queued: time.Now(), Merged: e.Merged,
+		Kind: kind, Key: e.Key, Type: e.Type, Old: e.Old, New: e.New,
+	}
+}
+
+// CauseWithoutObject returns a cause that is no change of an object.
+func CauseWithoutObject(reason observe.Reason) observe.Cause {
+	now := time.Now()
+	return observe.Cause{Reason: reason, Received: now, Queued: now}
+}
+
+// AppendCauses appends causes. From maxCauses on it merges them into the last one.
+func AppendCauses(causes []observe.Cause, more ...observe.Cause) []observe.Cause {
+	for _, next := range more {
+		if len(causes) < maxCauses {
+			causes = append(causes, next)
+			continue
+		}
+		last := &causes[maxCauses-1]
+		next.Merged += 1 + last.Merged
+		if continues(&next, last) {
+			next.Type = last.Type
+			next.Old = last.Old
+		}
+		*last = next
+	}
+	return causes
+}
+
+// continues reports whether a cause modifies the object of an earlier one.
+func continues(next, earlier *observe.Cause) bool {
+	if next.New == nil || earlier.New == nil {
+		return false
+	}
+	sameObject := next.Key == earlier.Key && *next.Kind == *earlier.Kind
+	return sameObject && next.Type == watch.EventModified
+}
+
+// MarkTried returns a copy of causes that says that a reconcile has failed for them.
+func MarkTried(causes []observe.Cause) []observe.Cause {
+	tried := slices.Clone(causes) // observers may keep the original
+	for i := range tried {
+		tried[i].Tried = true
+	}
+	return tried
+}
+
+func causeBytes(causes []observe.Cause) int {
+	bytes := 0
+	for i := range causes {
+		if old := causes[i].Old; old != nil {
+			bytes += (*wire.Object)(old).Size()
+		}
+	}
+	return bytes
+}
+
+// noteOf returns the note of a key, and makes it if necessary. The caller holds mu.
+func (o *observers) noteOf(k Key) *note {
+	n := o.notes[k]
+	if n == nil {
+		n = &note{}
+		o.notes[k] = n
+	}
+	return n
+}
+
+// takeCauses removes the causes from a note. The caller holds mu, as for addCauses.
+func (o *observers) takeCauses(n *note) []observe.Cause {
+	causes := n.causes
+	n.causes = nil
+	o.causeBytes -= causeBytes(causes)
+	return causes
+}
+
+func (o *observers) addCauses(n *note, causes ...observe.Cause) {
+	n.causes = AppendCauses(o.takeCauses(n), causes...)
+	o.causeBytes += causeBytes(n.causes)
+}
+
+// noteCause adds a cause to the next reconcile of a key. It ignores the zero cause.
+func (o *observers) noteCause(k Key, cause observe.Cause) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.hooks) == 0 || cause.Reason == "" {
+		return
+	}
+	if o.causeBytes > maxCauseBytes {
+		cause.Old = nil
+		cause.New = nil
+	}
+	o.addCauses(o.noteOf(k), cause)
+}
+
+func (o *observers) forget(k Key) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if n := o.notes[k]; n != nil {
+		o.takeCauses(n)
+		delete(o.notes, k)
+	}
+}
+
+func (o *observers) forgetAll(matches func(Key) bool) {
+	o.mu.Lock()
+	keys := slices.Collect(maps.Keys(o.notes))
+	o.mu.Unlock()
+	for _, k := range keys {
+		if matches(k) {
+			o.forget(k)
+		}
+	}
+}
+
+// started gives a reconcile its causes, and calls the hooks Started.
+func (o *observers) started(ctx context.Context, r *Reconcile) context.Context {
+	hooks := o.all()
+	if len(hooks) == 0 {
+		return ctx
+	}
+	o.mu.Lock()
+	n := o.noteOf(r.Key)
+	r.Causes = o.takeCauses(n)
+	if len(r.Causes) == 0 {
+		r.Causes = append(r.Causes, CauseWithoutObject(observe.ReasonRequeue))
+	}
+	newest := r.Causes[len(r.Causes)-1]
+	n.current = &newest
+	previous := n.previous
+	o.mu.Unlock()
+
+	trigger := hotloop.Others
+	if previous.MayHaveCaused(&newest) || !newest.IsChange() { // most changes need no decoding
+		trigger = o.manager.TriggerOf(r.Causes, previous)
+	}
+	if trigger == hotloop.ProbablySelf {
+		trigger = hotloop.Retry // only managedFields prove a loop
+	}
+	o.mu.Lock()
+	n.loop.Record(shownLoops, trigger, r.Started)
+	o.mu.Unlock()
+
+	for _, h := range hooks {
+		if h.Started != nil {
+			ctx = h.Started(ctx, &r.Reconcile)
+		}
+	}
+	r.observation = observation{hooks: hooks, ctx: ctx}
+	return ctx
+}
+
+// ended updates the note of a key after a reconcile, and calls the hooks Ended.
+func (o *observers) ended(r *Reconcile) {
+	if len(r.observation.hooks) == 0 {
+		return
+	}
+	shown := r.Reconcile
+	shown.Err = r.hiddenError()
+	if r.Absence == observe.NotFound && r.followsDeletion() {
+		shown.Absence = observe.Deleted
+	}
+
+	o.mu.Lock()
+	n := o.noteOf(r.Key)
+	n.current = nil
+	n.error = ""
+	var again []observe.Cause // the causes that the next reconcile has too
+	switch r.Outcome {
+	case workqueue.Retried, workqueue.Interrupted:
+		again = MarkTried(r.Causes)
+	case workqueue.Skipped:
+		if r.Object != nil || r.term == nil {
+			again = r.Causes
+		}
+	}
+	o.addCauses(n, slices.Concat(again, o.takeCauses(n))...)
+	if r.Outcome != workqueue.Skipped {
+		n.previous = hotloop.Span{Started: r.Started, Ended: r.Started.Add(r.Duration)}
+		if shown.Err != nil {
+			n.error = shown.Err.Error()
+		}
+	}
+	hasNews := len(n.causes) > 0 || n.error != ""
+	if r.Object == nil && !hasNews {
+		delete(o.notes, r.Key)
+	}
+	o.mu.Unlock()
+
+	for _, h := range r.observation.hooks {
+		if h.Ended != nil {
+			h.Ended(r.observation.ctx, &shown)
+		}
+	}
+}
+
+// followsDeletion reports whether the causes prove that the object was deleted. Under a selector it may only
+// have left the selection.
+func (r *Reconcile) followsDeletion() bool {
+	if r.source == nil || r.source.Selection.SelectsByContent() {
+		return false
+	}
+	return slices.ContainsFunc(r.Causes, func(c observe.Cause) bool {
+		return c.Type == watch.EventDeleted && r.Key == Key{c.Kind.String(), c.Key}
+	})
+}
+
+// describe adds the note of a key to its status.
+func (o *observers) describe(k Key, s *observe.KeyStatus) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	n := o.notes[k]
+	if n == nil {
+		return
+	}
+	s.Error = n.error
+	s.Loop = n.loop.Loop
+	s.Cause = n.current
+	if s.Cause == nil && len(n.causes) > 0 {
+		s.Cause = new(n.causes[len(n.causes)-1])
+	}
+}

@@ -1,0 +1,177 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/watch"
+)
+
+const (
+	// failingLimit is how long a holder's watch may fail, or its lists may stall, before it offers its
+	// Leases to others.
+	failingLimit = 15 * time.Second
+	// vacancyLimit is how long a process that can list but not watch leaves a free Lease to others.
+	vacancyLimit = 5 * time.Second
+)
+
+// listTimes has the times of the calls of listAll. Controller.mu guards it.
+type listTimes struct {
+	starts []time.Time   // of the running calls, the oldest first
+	last   time.Duration // of the last one that has ended
+}
+
+// listAll makes all stores at least as new as this call, and then closes the channel. The version of a quiet
+// kind does not advance, so only a consistent list can show that. The lists go on if their term ends, so that
+// a process whose lists hang stays unready.
+func (c *Controller) listAll(ctx context.Context) <-chan struct{} {
+	start := time.Now()
+	c.mu.Lock()
+	c.lists.starts = append(c.lists.starts, start)
+	c.mu.Unlock()
+	listed := make(chan struct{})
+	c.background.Go(func() {
+		err := refresh(ctx, c.distinctSources())
+		if err == nil { // so that the changes in these lists cause no second reconcile
+			err = flushHandlers(ctx, c.primarySources())
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		at := slices.Index(c.lists.starts, start)
+		c.lists.starts = slices.Delete(c.lists.starts, at, at+1)
+		c.lists.last = time.Since(start)
+		if err == nil {
+			close(listed)
+		}
+	})
+	return listed
+}
+
+// refresh makes the informers of some sources list, and waits for all.
+func refresh(ctx context.Context, sources []*Source) error {
+	errs := make([]error, len(sources))
+	var lists sync.WaitGroup
+	for i, s := range sources {
+		lists.Go(func() { errs[i] = s.Informer.Refresh(ctx) })
+	}
+	lists.Wait()
+	return errors.Join(errs...)
+}
+
+// startRefresh calls refresh in the background. The channel is closed after its success.
+func (c *Controller) startRefresh(ctx context.Context, sources []*Source) <-chan struct{} {
+	listed := make(chan struct{})
+	c.background.Go(func() {
+		if refresh(ctx, sources) == nil {
+			close(listed)
+		}
+	})
+	return listed
+}
+
+// distinctSources returns one source for each informer.
+func (c *Controller) distinctSources() []*Source {
+	var distinct []*Source
+	for _, s := range c.allSources() {
+		if !slices.ContainsFunc(distinct, func(other *Source) bool { return other.Informer == s.Informer }) {
+			distinct = append(distinct, s)
+		}
+	}
+	return distinct
+}
+
+// reportReadiness tells the Elector each second whether the caches follow the server, until ctx ends.
+func (c *Controller) reportReadiness(ctx context.Context) {
+	var (
+		wasBlocked bool
+		vacantFor  time.Duration
+		listed     <-chan struct{} // closed if lists have succeeded since vacantFor reached vacancyLimit
+	)
+	for {
+		failing, problem := c.failingSources()
+		if len(failing) > 0 && isClosed(listed) {
+			problem = nil // a cache that follows by lists alone is better than no work
+		}
+		c.member.SetReady(problem)
+
+		var blocked, vacant bool
+		if len(failing) > 0 {
+			blocked, vacant = c.leasesNeedingReadiness()
+		}
+		if blocked && !wasBlocked { // the server answers for the Lease, so the pause of a watch may be too long
+			c.startRefresh(ctx, failing)
+		}
+		wasBlocked = blocked
+
+		vacantFor += time.Second
+		if !vacant {
+			vacantFor = 0
+			listed = nil
+		}
+		if vacantFor == vacancyLimit {
+			listed = c.startRefresh(ctx, failing)
+		}
+		if sleep.For(ctx, time.Second) != nil {
+			return
+		}
+	}
+}
+
+// leasesNeedingReadiness reports whether only its caches keep this process from a Lease, and whether a Lease
+// has no working holder.
+func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
+	for _, l := range c.options.Replicas.Status().Leases {
+		if l.Reason == "NotSynced" && !l.Working {
+			blocked = true
+		}
+		if l.Vacant {
+			vacant = true
+		}
+	}
+	return blocked, vacant
+}
+
+// failingSources returns the sources that keep this process from working, and a reason. Lists that stall
+// are a reason too.
+func (c *Controller) failingSources() (failing []*Source, problem error) {
+	tolerance := time.Duration(0)
+	if c.holdsLease() {
+		tolerance = failingLimit
+	}
+	stalled := c.listsAreOverdue()
+	for _, s := range c.distinctSources() {
+		status := s.Informer.Status().Reflector
+		if status.Reason != nil && time.Since(status.Failing) >= tolerance {
+			failing = append(failing, s)
+			problem = fmt.Errorf("%s: %w", s.Selection, status.Reason)
+		}
+		lists := status.Phase == watch.PhaseStreaming || status.Phase == watch.PhaseListing
+		if lists && time.Since(status.LastEvent) < failingLimit {
+			stalled = false
+		}
+	}
+	if problem == nil && stalled {
+		problem = errors.New("the lists for a new term make no progress")
+	}
+	return failing, problem
+}
+
+func (c *Controller) holdsLease() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(c.terms, func(t *Term) bool { return t != nil && t.state != suspended })
+}
+
+// listsAreOverdue reports whether a call of listAll takes too long. The limit is at least twice the duration
+// of the last call, so that a slow list can still complete.
+func (c *Controller) listsAreOverdue() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	limit := max(failingLimit, 2*c.lists.last)
+	return len(c.lists.starts) > 0 && time.Since(c.lists.starts[0]) >= limit
+}

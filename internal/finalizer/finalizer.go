@@ -1,0 +1,275 @@
+// Package finalizer wraps the Reconcile of a controller, so that each reconciled object gets a clean-up.
+//
+// What the wrapper does follows from the state of the object:
+//
+//	living, selected, without the finalizer   add it; the event of that patch brings the key back
+//	living, selected, with it                 Reconcile
+//	living, not selected                      nothing: a mistyped selector must harm no object
+//	terminating, with it                      Cleanup, then remove it; also if it is not selected
+//
+// An object can also go despite its finalizer: a deletion may overlook a finalizer that has just been added
+// (https://github.com/kubernetes/kubernetes/issues/77988), and anybody may remove one. So the wrapper
+// remembers the object of each key. If that is gone without a clean-up, it gets one.
+package finalizer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/outcome"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// Options of a Finalizer. Only Former and Validate may be nil.
+type Options struct {
+	// Name is added to objects. Former names are replaced by it, and count like it until then.
+	Name   string
+	Former []string
+	// Reconcile gets living objects with the finalizer.
+	Reconcile controller.Func
+	// Cleanup gets the object in Last. A success without RequeueAfter completes the clean-up.
+	Cleanup controller.Func
+	// Validate keeps the finalizer from an object that Cleanup could not handle.
+	Validate func(*controller.Reconcile) error
+	// OnLost is called with the keys of objects that are gone, and whose clean-ups are given up. The reason
+	// may be nil.
+	OnLost func(keys []controller.Key, reason error)
+}
+
+// Finalizer is the wrapper. It is safe for concurrent use.
+type Finalizer struct {
+	options Options
+	core    *controller.Controller
+
+	mu      sync.Mutex
+	sources []*source // only appended to
+	// records has the newest object with the finalizer for each key of the current terms. A record stays
+	// until its object is gone and has had its clean-up.
+	records map[controller.Key]record
+}
+
+// record is an object that needs a clean-up, or has had it.
+type record struct {
+	object  *watch.Object
+	cleanup progress
+	// unprotected is when the object was found to be gone, or to terminate without the finalizer. From then on
+	// only this record knows of its clean-up. It is zero before.
+	unprotected time.Time
+}
+
+type progress uint8
+
+const (
+	notBegun progress = iota
+	begun
+	done
+)
+
+// New returns the wrapper for a controller that has not run yet. The controller's function must call Reconcile.
+func New(core *controller.Controller, o Options) *Finalizer {
+	f := &Finalizer{options: o, core: core, records: map[controller.Key]record{}}
+	core.Listen(f)
+	return f
+}
+
+func (f *Finalizer) recordOf(k controller.Key) (record, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	rec, exists := f.records[k]
+	return rec, exists
+}
+
+func (f *Finalizer) setRecord(k controller.Key, rec record) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.records[k] = rec
+}
+
+func (f *Finalizer) dropRecord(k controller.Key) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.records, k)
+}
+
+func skip() (workqueue.Result, error) { return workqueue.Result{}, outcome.ErrSkipped }
+
+// Reconcile is the function of the controller.
+func (f *Finalizer) Reconcile(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
+	s := f.sourceOf(r.Key)
+	current := r.Object
+	if current == nil {
+		current = s.unselectedObject(r.Item)
+	}
+	if rec, exists := f.recordOf(r.Key); exists && !isSameObject(rec.object, current) {
+		if rec.cleanup != done {
+			return f.cleanUpVanished(ctx, r, rec, current)
+		}
+		f.dropRecord(r.Key)
+	}
+	switch {
+	case current == nil:
+		return skip()
+	case current.Deleting():
+		return f.finalize(ctx, r, current)
+	case r.Object == nil:
+		return skip()
+	case !f.isCurrent(current):
+		return f.add(ctx, r)
+	}
+	f.setRecord(r.Key, record{object: current})
+	return f.options.Reconcile(ctx, r)
+}
+
+func isSameObject(a, b *watch.Object) bool { return b != nil && a.UID() == b.UID() }
+
+// add adds the finalizer. Reconcile follows when the cache has the result, or the change that came first.
+func (f *Finalizer) add(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
+	if f.options.Validate != nil {
+		if err := f.options.Validate(r); err != nil {
+			return workqueue.Result{}, err
+		}
+	}
+	err := f.sourceOf(r.Key).patch(ctx, r.Object, f.withName)
+	if err != nil && !errors.Is(err, errChanged) {
+		return workqueue.Result{}, fmt.Errorf("add finalizer %s: %w", f.options.Name, err)
+	}
+	return skip()
+}
+
+// finalize handles a terminating object. A deletion cannot be undone, so a cache that shows it is right.
+func (f *Finalizer) finalize(ctx context.Context, r *controller.Reconcile, object *watch.Object) (workqueue.Result, error) {
+	s := f.sourceOf(r.Key)
+	rec, known := f.recordOf(r.Key)
+	held := f.Holds(object)
+	needsCleanup := rec.cleanup != done && (known || held)
+	if !needsCleanup && !held {
+		return skip()
+	}
+	if needsCleanup {
+		if r.Object == nil { // the cache has only the metadata
+			whole, err := s.fetch(ctx, object)
+			if err != nil {
+				return workqueue.Result{}, fmt.Errorf("read the object for its clean-up: %w", err)
+			}
+			if whole == nil {
+				return skip() // its event follows
+			}
+			object = whole
+			held = f.Holds(whole)
+			if !known && !held {
+				return skip()
+			}
+		}
+		rec.object = object
+		if !held && rec.unprotected.IsZero() {
+			rec.unprotected = time.Now()
+		}
+		if result, err := f.cleanUp(ctx, r, rec); !isComplete(result, err) {
+			return result, err
+		}
+	}
+	if held {
+		if err := f.remove(ctx, s, object); err != nil {
+			return workqueue.Result{}, fmt.Errorf("remove finalizer %s: %w", f.options.Name, err)
+		}
+	}
+	if !needsCleanup {
+		return skip()
+	}
+	return workqueue.Result{}, nil
+}
+
+func isComplete(result workqueue.Result, err error) bool {
+	return err == nil && result.RequeueAfter <= 0
+}
+
+// cleanUp calls Cleanup for the object of a record, and stores the record.
+func (f *Finalizer) cleanUp(ctx context.Context, r *controller.Reconcile, rec record) (workqueue.Result, error) {
+	if rec.cleanup == notBegun {
+		rec.cleanup = begun
+		f.core.ResetTries(r) // the failures of Reconcile do not count for it
+	}
+	f.setRecord(r.Key, rec)
+	r.Object = nil
+	r.Absence = observe.Deleted
+	r.Last = rec.object
+	result, err := f.options.Cleanup(ctx, r)
+	if isComplete(result, err) {
+		rec.cleanup = done
+		f.setRecord(r.Key, rec)
+	}
+	return result, err
+}
+
+// maxConflicts limits the patches of one call of remove.
+const maxConflicts = 10
+
+// remove removes the finalizer. The clean-up or other writers may have changed the object.
+func (f *Finalizer) remove(ctx context.Context, s *source, object *watch.Object) error {
+	for tries := 1; ; tries++ {
+		err := s.patch(ctx, object, f.withoutNames)
+		if !errors.Is(err, errChanged) || tries == maxConflicts {
+			return err
+		}
+		object, err = s.fetch(ctx, object)
+		if err != nil {
+			return err
+		}
+		if object == nil || !f.Holds(object) {
+			return nil
+		}
+	}
+}
+
+const (
+	// patience is how long the clean-up of a vanished object may keep a new object of its name waiting.
+	patience = time.Minute
+	// recheckPause is the time until the next look at an object that the caches lack, and the server has.
+	recheckPause = 10 * time.Second
+)
+
+// cleanUpVanished handles an object that has gone despite its finalizer. successor is a new object of its
+// name, or nil. The successor waits, because a later clean-up might remove what belongs to it.
+func (f *Finalizer) cleanUpVanished(ctx context.Context, r *controller.Reconcile, rec record, successor *watch.Object) (workqueue.Result, error) {
+	s := f.sourceOf(r.Key)
+	mayExist := s.whole != nil && r.Object == nil // two watches cannot prove a deletion: either may be late
+	if mayExist && rec.unprotected.IsZero() {
+		existing, err := s.fetch(ctx, rec.object)
+		if err != nil {
+			return workqueue.Result{}, fmt.Errorf("check whether the object exists: %w", err)
+		}
+		if existing != nil {
+			f.enqueue(r.Key, recheckPause)
+			return skip()
+		}
+	}
+	if rec.unprotected.IsZero() {
+		rec.unprotected = time.Now()
+	}
+	result, err := f.cleanUp(ctx, r, rec)
+	switch {
+	case isComplete(result, err):
+		f.dropRecord(r.Key)
+		if successor != nil {
+			f.enqueue(r.Key, 0)
+		}
+	case successor == nil:
+	case time.Since(rec.unprotected) >= patience:
+		f.dropRecord(r.Key)
+		f.options.OnLost([]controller.Key{r.Key}, errors.New("a new object of the name has waited for a minute"))
+		f.enqueue(r.Key, 0)
+	default:
+		f.enqueue(r.Key, time.Until(rec.unprotected.Add(patience)))
+	}
+	return result, err
+}
+
+func (f *Finalizer) enqueue(k controller.Key, after time.Duration) {
+	_ = f.core.Enqueue(k, observe.Cause{}, workqueue.AddOptions{After: after}) // the next term queues every key
+}

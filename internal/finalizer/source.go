@@ -1,0 +1,174 @@
+package finalizer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// source is a primary source of the controller.
+type source struct {
+	selection *kube.Source
+	writer    dynamic.Interface
+	// whole has the metadata of all objects, selected or not. It is nil if the selection has them all.
+	whole *untyped.Informer
+}
+
+// Watch returns a running informer with other options for the kind of a primary source.
+type Watch func(kube.SourceOptions) (*kube.Source, *untyped.Informer)
+
+// AddSource must be called for each primary source of the controller. An object keeps its finalizer when it
+// leaves the selectors. So under selectors AddSource also watches the metadata of the whole kind.
+func (f *Finalizer) AddSource(selection *kube.Source, watchKind Watch) error {
+	client := selection.Client()
+	config := client.Config()
+	config.QPS = -1 // the workers limit the requests
+	config.RateLimiter = nil
+	writer, err := dynamic.NewForConfigAndClient(config, client.HTTP())
+	if err != nil {
+		return err
+	}
+	s := &source{selection: selection, writer: writer}
+	if selection.SelectsByContent() {
+		whole, informer := watchKind(wholeKind(selection.Options()))
+		s.whole = informer
+		f.core.AddSource(&controller.Source{Informer: informer, Selection: whole, Map: f.mapUnselected})
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.sources = append(f.sources, s)
+	return nil
+}
+
+// wholeKind returns options for the metadata of all objects that may ever have been selected.
+func wholeKind(selected kube.SourceOptions) kube.SourceOptions {
+	whole := kube.SourceOptions{Namespace: selected.Namespace, MetadataOnly: true, DropManagedFields: true, AnyVersion: selected.AnyVersion}
+	if selector, err := fields.ParseSelector(selected.FieldSelector); err == nil {
+		if name, named := selector.RequiresExactMatch("metadata.name"); named { // a Role may allow only this name
+			whole.FieldSelector = selectName(name)
+		}
+	}
+	return whole
+}
+
+func selectName(name string) string {
+	return fields.OneTermEqualSelector("metadata.name", name).String()
+}
+
+// sourceOf returns the source of a key that the controller covers.
+func (f *Finalizer) sourceOf(k controller.Key) *source {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	at := slices.IndexFunc(f.sources, func(s *source) bool {
+		return s.selection.Kind().String() == k.Resource && s.selection.Covers(k.Key)
+	})
+	return f.sources[at]
+}
+
+// mapUnselected returns the key of an unselected object that is being deleted, or is gone.
+func (f *Finalizer) mapUnselected(kind *kube.Kind, e untyped.Event) ([]controller.Key, error) {
+	if e.New != nil && !e.New.Deleting() {
+		return nil, nil
+	}
+	k := controller.Key{Resource: kind.String(), Key: e.Key}
+	if object := e.Object(); object != nil && isSameObject(object, f.core.Object(k)) {
+		return nil, nil // the primary source gets an event too
+	}
+	_, known := f.recordOf(k)
+	concerned := known || e.Object() != nil && f.Holds(e.Object())
+	if !concerned || !f.Needs(e) {
+		return nil, nil
+	}
+	return []controller.Key{k}, nil
+}
+
+// unselectedObject returns the metadata of an object that the selection lacks, or nil.
+func (s *source) unselectedObject(k watch.Key) *watch.Object {
+	if s.whole == nil {
+		return nil
+	}
+	object, _ := s.whole.Store().Get(k)
+	return object
+}
+
+// requestTimeout limits each request. It is longer than the API server's own limit.
+const requestTimeout = 2 * time.Minute
+
+// errChanged says that the server has a newer state of an object, or none.
+var errChanged = errors.New("the object has changed")
+
+// patch changes the finalizers of exactly this version of an object. If the server has another version, the
+// error wraps errChanged.
+func (s *source) patch(ctx context.Context, o *watch.Object, change func([]string) []string) error {
+	names, err := finalizersOf(o)
+	if err != nil {
+		return err
+	}
+	names = change(names)
+	metadata := map[string]any{"uid": o.UID(), "resourceVersion": o.ResourceVersion(), "finalizers": names}
+	body, err := json.Marshal(map[string]any{"metadata": metadata})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	objects := s.writer.Resource(s.selection.Kind().GVR).Namespace(o.Key().Namespace)
+	patched, err := objects.Patch(ctx, o.Key().Name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: "hark-finalizer"})
+	switch {
+	case apierrors.IsConflict(err), apierrors.IsNotFound(err):
+		return fmt.Errorf("%w: %w", errChanged, err)
+	case err != nil:
+		return err
+	case len(names) == 0:
+		return nil // the removal of the last finalizer may return the old state
+	case patched.GetResourceVersion() == o.ResourceVersion():
+		return errors.New("the server has ignored the patch")
+	}
+	return nil
+}
+
+// fetch returns the server's state of the object with this UID, or nil. It needs only the right to list.
+func (s *source) fetch(ctx context.Context, known *watch.Object) (*watch.Object, error) {
+	o := s.selection.Options()
+	o.Namespace = known.Key().Namespace
+	o.LabelSelector = ""
+	o.FieldSelector = selectName(known.Key().Name)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	list, err := s.selection.Client().Unrestricted().Source(s.selection.Kind(), o).List(ctx, watch.ListOptions{})
+	if failure, ok := errors.AsType[*watch.Error](err); ok && failure.Type == watch.ErrorNotFound {
+		if _, exists, unknown := s.selection.Lookup(ctx, known.Key()); !exists { // its definition may be deleted
+			return nil, unknown
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer list.Close()
+	for {
+		object, err := list.Next()
+		switch {
+		case err == io.EOF:
+			return nil, nil
+		case err != nil:
+			return nil, err
+		case object.UID() == known.UID():
+			return object.Clone(), nil
+		}
+	}
+}

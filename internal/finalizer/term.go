@@ -1,0 +1,73 @@
+package finalizer
+
+import (
+	"context"
+	"slices"
+
+	"github.com/gocampus/hark/internal/controller"
+)
+
+// TermBegins implements controller.TermListener. It records the objects that earlier terms may have reconciled.
+func (f *Finalizer) TermBegins(_ context.Context, t *controller.Term) {
+	for _, k := range f.core.ObjectKeys() {
+		if !t.Has(k) {
+			continue
+		}
+		if object := f.core.Object(k); object != nil && f.Holds(object) {
+			f.setRecord(k, record{object: object})
+		}
+	}
+}
+
+// TermCloses implements controller.TermListener. It runs the clean-ups that no other process could find.
+func (f *Finalizer) TermCloses(ctx context.Context, t *controller.Term) {
+	keys := slices.DeleteFunc(f.keysOf(t), func(k controller.Key) bool { return !f.isUnprotected(k) })
+	t.Finish(ctx, keys, f.isUnprotected)
+}
+
+// TermEnded implements controller.TermListener. It drops the records, and reports the lost clean-ups.
+func (f *Finalizer) TermEnded(t *controller.Term) {
+	var lost []controller.Key
+	for _, k := range f.keysOf(t) {
+		rec, _ := f.recordOf(k)
+		// After the loss of a Lease, the caches also show the clean-ups of the next holder.
+		certain := t.Closed() || !rec.unprotected.IsZero()
+		if certain && f.isUnprotected(k) {
+			lost = append(lost, k)
+		}
+		f.dropRecord(k)
+	}
+	if len(lost) > 0 {
+		f.options.OnLost(lost, nil)
+	}
+}
+
+// keysOf returns the keys of a term that have records, sorted.
+func (f *Finalizer) keysOf(t *controller.Term) []controller.Key {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var keys []controller.Key
+	for k := range f.records {
+		if t.Has(k) {
+			keys = append(keys, k)
+		}
+	}
+	slices.SortFunc(keys, controller.CompareKeys)
+	return keys
+}
+
+// isUnprotected reports whether the object of a record needs a clean-up that no finalizer guarantees.
+func (f *Finalizer) isUnprotected(k controller.Key) bool {
+	rec, exists := f.recordOf(k)
+	if !exists || rec.cleanup == done {
+		return false
+	}
+	current := f.core.Object(k)
+	if current == nil {
+		current = f.sourceOf(k).unselectedObject(k.Key)
+	}
+	if !isSameObject(rec.object, current) {
+		return true
+	}
+	return current.Deleting() && !f.Holds(current)
+}

@@ -1,0 +1,31 @@
+// Package outcome has the errors by which the controller and its layers tell a workqueue.Pool how a run
+// has ended. They are internal, so a function of the user cannot return them by accident.
+package outcome
+
+import (
+	"errors"
+	"time"
+)
+
+var (
+	// ErrSkipped says that the item had no work. The run is not counted, and the item's failures are forgotten.
+	ErrSkipped = errors.New("the item was skipped")
+	// ErrInterrupted queues the item again. It keeps its tries.
+	ErrInterrupted = errors.New("the run was interrupted")
+	// ErrAgain retries the item after the backoff. It is no failure.
+	ErrAgain = errors.New("the run asked for a retry")
+)
+
+// Restored is like ErrSkipped, but gives the item the failures that an earlier process has saved. An item
+// that is not parked runs again at once.
+type Restored struct {
+	Tries, Failures int
+	Err             error
+	Parked          time.Time // zero unless the item is parked
+}
+
+// Error implements error.
+func (r *Restored) Error() string { return r.Err.Error() }
+
+// Unwrap returns ErrSkipped.
+func (r *Restored) Unwrap() error { return ErrSkipped }

@@ -1,0 +1,98 @@
+package hark
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+)
+
+// status returns the status of the core, with the kinds that have no informer yet.
+func (r *untypedController) status() observe.Status {
+	connected := isClosed(r.cache.connected)
+	s := r.core.Status()
+	if connected {
+		return s
+	}
+	r.mu.Lock()
+	s.Informers = slices.Clone(r.missing)
+	r.mu.Unlock()
+	if len(s.Informers) > 0 {
+		s.Kind = s.Informers[0].Kind
+	}
+	s.Waiting = controller.WaitingFor(s.Informers)
+	return s
+}
+
+// reportMissingKind shows a kind that has no informer yet in the status. reason says why the server has not
+// confirmed the kind, and may be nil. The first calls must follow the order of Cache.kinds.
+func (r *untypedController) reportMissingKind(k *cachedKind, reason error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	at := slices.Index(r.cache.kinds, k)
+	if at == len(r.missing) {
+		resource, _ := meta.UnsafeGuessKindToResource(k.gvk)
+		r.missing = append(r.missing, observe.Informer{
+			Name:    k.gvk.GroupKind().String(),
+			Kind:    kube.Kind{GVK: k.gvk, GVR: resource, Namespaced: true},
+			Options: k.watches[0].sourceOptions()[0],
+		})
+	}
+	status := &r.missing[at].Reflector
+	if reason == nil {
+		*status = watch.Status{}
+		return
+	}
+	if status.Reason == nil {
+		status.Phase = watch.PhaseWaiting
+		status.Failing = time.Now()
+	}
+	status.Reason = asWatchError(reason)
+}
+
+func asWatchError(err error) *watch.Error {
+	if known, ok := errors.AsType[*watch.Error](err); ok {
+		return known
+	}
+	converted := &watch.Error{Message: err.Error(), Err: err}
+	if _, missing := errors.AsType[*kube.NoKindError](err); missing {
+		converted.Type = watch.ErrorNotFound
+	}
+	return converted
+}
+
+// observedController implements observe.Controller.
+type observedController struct{ *untypedController }
+
+func (c observedController) Status() observe.Status { return c.status() }
+
+func (c observedController) Keys() []observe.KeyStatus {
+	if !isClosed(c.cache.connected) {
+		return nil
+	}
+	return c.core.Keys(c.cache.kinds[0].kind.String())
+}
+
+func (c observedController) Objects(yield func(watch.Key) bool) {
+	for _, k := range c.core.ObjectKeys() {
+		if !yield(k.Key) {
+			return
+		}
+	}
+}
+
+func (c observedController) Object(k watch.Key) (*watch.Object, bool) {
+	if !isClosed(c.cache.connected) {
+		return nil, false
+	}
+	object := c.core.Object(c.cache.queueKey(k))
+	return object, object != nil
+}
+
+func (c observedController) Requeue(k watch.Key) error { return c.enqueue(k, 0) }
