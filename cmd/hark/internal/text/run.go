@@ -22,6 +22,9 @@ With --stream, one program per worker is kept running. It reads one request per 
 writes an answer for each to HARK_RESULT. The answer repeats the id of the request:
 {"id":"…"} means done, and {"id":"…","error":"reason"} failed.
 
+hark misses a deletion that happens while no process works. With --finalizer, the object
+stays until the program has handled its DELETED. Leaving the selectors is no deletion.
+
 When a run ends, hark also ends the processes that the run has started. After the first
 Ctrl+C, and at the end of --once, it prints a summary. The exit code is 0 if all objects
 are done, otherwise 1.`,
@@ -41,6 +44,9 @@ HARK_NAMESPACE、HARK_NAME、HARK_CAUSE、HARK_ATTEMPT 等中。ARGS 里的 {nam
 加 --stream 时，每个 worker 保持一个常驻程序：它每行读入一个请求，再把应答写入
 HARK_RESULT。应答须带上请求的 id：{"id":"…"} 表示完成，{"id":"…","error":"出错原因"}
 表示失败。
+
+没有进程在工作时发生的删除会被漏掉。加 --finalizer 后，对象会保留到程序处理完它的
+DELETED 为止。对象不再匹配选择器不算删除。
 
 运行结束时，它启动的进程也会一并结束。第一次按 Ctrl+C 后，或 --once 完成时，输出汇总；
 全部对象都已完成则退出码为 0，否则为 1。`)
