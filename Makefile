@@ -68,7 +68,7 @@ fuzz: ## each fuzz target for FUZZTIME (default 20s)
 	done
 
 simulate: ## whole controllers with random features, histories and faults: SEEDS=10000, or SEED=42 for one
-	$(GO) test -c -o bin/simulation.test ./internal/testing/simulation
+	$(GO) test -c -o bin/simulation.test ./suites/simulation
 	@bin/simulation.test -seeds $(SEEDS) -seed $(SEED)
 
 soak: ## informers under random faults of the protocol, for SOAK (default 10m); prints seeds and figures

@@ -1,5 +1,5 @@
 // Package soak is a test. It changes objects on an API server at random, with random faults, and
-// compares informers and their handlers with a model. internal/testing/simulation tests controllers.
+// compares informers and their handlers with a model. suites/simulation tests controllers.
 //
 //	make soak SOAK=10m
 //	go test ./suites/soak -v -args -seed 42 -episodes 1

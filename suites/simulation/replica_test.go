@@ -19,12 +19,16 @@ type replica struct {
 	cancel     func()
 	done       chan struct{} // closed when Run has returned
 
+	started time.Duration
+
 	// history.mu guards these fields.
-	random    random
-	calls     int
-	stopping  *incident
-	hasWarned bool // of unfinished deletions, while it was stopping
-	dead      bool // nothing that it does counts any more
+	random      random
+	calls       int
+	delay       time.Duration // is added to the next reconcile
+	pausedUntil time.Duration
+	stopping    *incident
+	givenUp     []time.Duration // when it has logged that a clean-up is lost
+	dead        bool            // nothing that it does counts any more
 }
 
 var errDrawn = errors.New("a drawn failure")
@@ -42,7 +46,7 @@ func (r *replica) run(ctx context.Context) {
 		r.logf("%s: Run returned %v", r.name, err)
 		r.stopping.to = r.now()
 		if r.calls > 0 { // a stop before the sync is an error
-			r.checkStop(r.name, r.stopping, err, r.hasWarned, isUnfinished(err))
+			r.checkStop(err)
 		}
 	}
 }
@@ -68,9 +72,21 @@ func (r *replica) kill() {
 	r.cancel()
 }
 
+// spend takes some time, and then waits while the process is paused.
+func (r *replica) spend(d time.Duration) {
+	for {
+		time.Sleep(d)
+		r.locked(func() { d = r.pausedUntil - r.now() })
+		if d <= 0 {
+			return
+		}
+	}
+}
+
 // reconcile reads all that is mapped to a parent, takes some time, and ends as drawn.
-func (r *replica) reconcile(ctx context.Context, c cache, parent state, presence string) error {
-	call := &reconcile{replica: r.name, at: r.now(), parent: parent, presence: presence, outcome: running}
+func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (result, error) {
+	defer r.spend(0)
+	parent, presence := call.parent, call.presence
 	outcome, before, after := r.begin(call)
 	_ = sleep(ctx, before) // the second sleep returns the error
 	var related []state
@@ -95,17 +111,24 @@ func (r *replica) reconcile(ctx context.Context, c cache, parent state, presence
 		if readErr != nil {
 			r.violations.add("read failed", "%v: %v", call, readErr)
 		}
+		if outcome != interrupted {
+			r.checkLease(call)
+		}
 		r.checkEnd(call)
 	})
 	switch outcome {
+	case requeued:
+		return result{RequeueAfter: maxBackoff}, nil
+	case postponed:
+		return result{RequeueAfter: forever}, nil
 	case failed:
-		return errDrawn
+		return result{}, errDrawn
 	case parked:
-		return permanent(errDrawn)
+		return result{}, permanent(errDrawn)
 	case panicked:
 		panic(errDrawn)
 	}
-	return err
+	return result{}, err
 }
 
 // begin records a reconcile. It draws the outcome, and the pauses before and after the reads.
@@ -116,20 +139,28 @@ func (r *replica) begin(call *reconcile) (outcome string, before, after time.Dur
 	if r.dead {
 		return outcome, 0, 0
 	}
+	call.replica = r.name
+	call.term = r.termOf(call.parent.id)
+	call.at = r.now()
+	call.outcome = running
 	r.logf("    %v", call)
-	r.checkStart(call)
+	r.checkStart(call, r.started)
 	r.reconciles[call.parent.id] = append(r.reconciles[call.parent.id], call)
 	r.lastCall = r.now()
 	if r.Failures && !r.calm && r.random.oneIn(4) {
-		outcome = pick(r.random, failed, failed, failed, panicked, parked)
-		if r.Finalizer && call.presence != present && outcome == parked { // it would stay terminating
-			outcome = failed
+		outcome = pick(r.random, failed, failed, failed, panicked, requeued, requeued, parked, postponed)
+		if call.presence == cleanup && (outcome == parked || outcome == postponed) { // it would stay terminating
+			outcome = requeued
 		}
 	}
 	before, after = pick(r.random, 0, r.ReconcileTime/4), pick(r.random, r.ReconcileTime/4, r.ReconcileTime*3/4)
 	if r.calls++; r.calls == 5 && r.name == "r1" && !r.calm {
 		after += r.LongReconcile
 	}
+	if !r.calm {
+		after += r.delay
+	}
+	r.delay = 0
 	return outcome, before, after
 }
 
@@ -173,14 +204,14 @@ func (r *replica) createChild(ctx context.Context, c cache, parent state, relate
 }
 
 func (r *replica) passesFilter(old, new state) bool {
-	time.Sleep(r.MappingTime)
+	r.spend(r.MappingTime)
 	r.locked(func() { r.lastCall = r.now() })
 	return old.content != new.content
 }
 
 // mapInput returns the parents of an input.
 func (r *replica) mapInput(c cache, input state) ([]state, error) {
-	time.Sleep(r.MappingTime)
+	r.spend(r.MappingTime)
 	outcome := succeeded
 	r.locked(func() {
 		r.lastCall = r.now()
@@ -223,12 +254,14 @@ func (l logHandler) Handle(_ context.Context, record slog.Record) error {
 		return nil
 	}
 	l.logf("%s logs: %s %v", l.name, record.Message, attrs)
-	if record.Message == "reconcile failed" && strings.Contains(fmt.Sprint(attrs), "finalizer "+finalizer) {
-		l.failedPatches[l.name]++
-	}
-	if record.Level >= slog.LevelWarn && strings.Contains(record.Message, "deletions were not reconciled") {
-		l.addIncident(warned, 0, l.name)
-		l.hasWarned = l.stopping != nil
+	switch record.Message {
+	case "reconcile failed":
+		if l.Finalizer && !strings.Contains(fmt.Sprint(attrs), errDrawn.Error()) {
+			l.failedRequests[l.name]++
+		}
+	case "object is gone, and its clean-up is given up":
+		l.givenUp = append(l.givenUp, l.now())
+		l.noteGivenUp(attrs[slices.IndexFunc(attrs, func(a slog.Attr) bool { return a.Key == "key" })].Value.String())
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -25,6 +26,9 @@ import (
 // controller is the subject of the test.
 type controller struct {
 	*hark.Controller[corev1.ConfigMap]
+	client   *kube.Client
+	factory  *informer.Factory // nil without combination.Shared
+	elector  *replicas.Elector // nil without shards
 	registry *prometheus.Registry
 }
 
@@ -39,15 +43,23 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 		Workers: r.Workers, DrainTimeout: r.DrainTimeout, Backoff: workqueue.Backoff{Base: maxBackoff / 8, Max: maxBackoff},
 		ReadOnly: r.ReadOnly, Logger: slog.New(logHandler{replica: r}),
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
-			parent, presence := describe(c, k, object)
-			return hark.Result{}, r.reconcile(ctx, cache{c}, parent, presence)
+			if object == nil {
+				return r.reconcile(ctx, cache{c}, &reconcile{presence: absent, parent: state{id: id{parents, k.Namespace, k.Name}}})
+			}
+			return r.reconcile(ctx, cache{c}, callFor(object, present))
 		},
 	}
 	if r.Finalizer {
 		o.Finalizer = finalizer
-		o.Cleanup = func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			return o.Reconcile(ctx, c, k, nil)
+		o.Cleanup = func(ctx context.Context, c *hark.Cache, _ hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
+			return r.reconcile(ctx, cache{c}, callFor(object, cleanup))
 		}
+	}
+	if r.FormerName {
+		o.FormerFinalizers = []string{formerFinalizer}
+	}
+	if r.Shared {
+		o.Factory = informer.NewFactory(client, informer.Options{Logger: o.Logger})
 	}
 	if f := filters[corev1.ConfigMap](r, parents); f != nil {
 		o.Filter = f[0]
@@ -57,7 +69,7 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 	}
 	registry := prometheus.NewRegistry()
 	if r.Shards > 0 {
-		o.Replicas, err = replicas.New(client, replicas.Options{Namespace: "default", Name: "simulation",
+		o.Replicas, err = replicas.New(client, replicas.Options{Namespace: "default", Name: leaseName, RenewDeadline: renewDeadline,
 			Identity: r.name, Shards: r.Shards, ByNamespace: r.ByNamespace, RetryPeriod: r.RetryPeriod, Logger: o.Logger})
 		if err != nil {
 			return nil, err
@@ -67,21 +79,43 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 		o.Observers = append(o.Observers, dash.New(dash.Options{}))
 	}
 	if r.HookTime > 0 {
-		o.Observers = append(o.Observers, slowObserver(r.HookTime))
+		o.Observers = append(o.Observers, slowObserver{r})
 	}
 	if r.Metrics {
 		m := metrics.New()
 		registry.MustRegister(m)
 		o.Observers = append(o.Observers, m)
 	}
-	return &controller{hark.New(client, o), registry}, nil
+	return &controller{hark.New(client, o), client, o.Factory, o.Replicas, registry}, nil
 }
 
-// slowObserver takes this time in each hook.
-type slowObserver time.Duration
+// newGuestController returns a controller that shares the informers of its host. Only guests watch Pods.
+func newGuestController(g *guest) *hark.Controller[corev1.ConfigMap] {
+	host := g.host
+	return hark.New(host.controller.client, hark.Options[corev1.ConfigMap]{
+		Name: g.name, Factory: host.controller.factory, Logger: slog.New(slog.DiscardHandler),
+		Namespaces: host.Namespaces, LabelSelector: selector(host, parents),
+		Watches: []hark.Watch{hark.Watches[corev1.Pod](nil)},
+		Indexes: []hark.Index{hark.IndexField("target", func(object *corev1.ConfigMap) []string {
+			g.noteIndexCall()
+			return []string{stateOf(parents, object).target}
+		})},
+		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
+			parent := state{id: id{parents, k.Namespace, k.Name}}
+			if object != nil && object.DeletionTimestamp == nil {
+				parent = stateOf(parents, object)
+			}
+			g.reconcile(parent)
+			return hark.Result{}, nil
+		},
+	})
+}
+
+// slowObserver takes HookTime in each hook, and stands still while its process is paused.
+type slowObserver struct{ *replica }
 
 func (o slowObserver) Attach(observe.Controller) observe.Hooks {
-	pause := func() { time.Sleep(time.Duration(o)) }
+	pause := func() { o.spend(o.HookTime) }
 	return observe.Hooks{
 		Filtered: func(hark.Key) { pause() },
 		Started:  func(ctx context.Context, _ *observe.Reconcile) context.Context { pause(); return ctx },
@@ -89,22 +123,8 @@ func (o slowObserver) Attach(observe.Controller) observe.Hooks {
 	}
 }
 
-func describe(c *hark.Cache, k hark.Key, object *corev1.ConfigMap) (parent state, presence string) {
-	if object != nil {
-		return stateOf(parents, object), present
-	}
-	last, why := hark.LastState[corev1.ConfigMap](c)
-	parent.id = id{parents, k.Namespace, k.Name}
-	if last != nil {
-		parent = stateOf(parents, last)
-	}
-	switch why {
-	case hark.Deleted:
-		return parent, deleted
-	case hark.Unselected:
-		return parent, unselected
-	}
-	return parent, notFound
+func callFor(object *corev1.ConfigMap, presence string) *reconcile {
+	return &reconcile{presence: presence, parent: stateOf(parents, object), finalizers: object.Finalizers}
 }
 
 func watches(r *replica) (all []hark.Watch) {
@@ -152,11 +172,33 @@ func targetIndex[T any](kind string) hark.Index {
 
 func keyOf(i id) hark.Key { return hark.Key{Namespace: i.namespace, Name: i.name} }
 
+// result is the result of a reconcile.
+type result = hark.Result
+
 func permanent(err error) error { return hark.Permanent(err) }
 
 func isUnfinished(err error) bool { return errors.Is(err, hark.ErrUnfinished) }
 
-func (c *controller) enqueue(i id) bool { return c.Enqueue(keyOf(i), 0) == nil }
+func (c *controller) enqueue(i id, after time.Duration) bool {
+	return c.Enqueue(keyOf(i), after) == nil
+}
+
+func (c *controller) shardOf(i id) int {
+	if c.elector == nil {
+		return 0
+	}
+	return c.elector.ShardOf(keyOf(i))
+}
+
+// handlerNames returns the names of all handlers of the controller's informers.
+func (c *controller) handlerNames() (names []string) {
+	for _, informer := range c.Status().Informers {
+		for _, handler := range informer.Handlers {
+			names = append(names, handler.Name)
+		}
+	}
+	return names
+}
 
 func (c *controller) cache() cache { return cache{c.Cache()} }
 

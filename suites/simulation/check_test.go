@@ -16,31 +16,31 @@ func (v violations) add(kind, format string, args ...any) {
 	}
 }
 
-// checkStart checks a reconcile that begins.
-func (h *history) checkStart(r *reconcile) {
-	p := r.parent
+// checkStart checks a reconcile that begins. since is the start of its replica.
+func (h *history) checkStart(r *reconcile, since time.Duration) {
+	h.checkLease(r)
 	if h.Finalizer {
 		h.checkFinalizer(r)
 	}
-	for _, earlier := range h.reconciles[p.id] {
+	for _, earlier := range h.reconciles[r.parent.id] {
 		if earlier.outcome == running {
 			h.violations.add("two reconciles at once", "%v; and %v", earlier, r)
 		}
-		if r.presence != present && earlier.presence == present && earlier.replica == r.replica &&
-			earlier.parent.uid == p.uid && earlier.parent.serial > p.serial {
-			h.violations.add("old last state", "%v; after %v", r, earlier)
-		}
 	}
-	if r.presence != notFound {
-		h.checkStored(r, p)
+	if r.presence != absent {
+		h.checkStored(r, r.parent)
+	} else if h.isSelectedSince(r.parent.id, since) {
+		h.violations.add("live object given as removed", "%v", r)
 	}
-	if r.presence == deleted || r.presence == unselected {
-		if !slices.ContainsFunc(h.writes[p.id], func(w write) bool {
-			return w.uid == p.uid && w.serial >= p.serial && !h.selects(w.state) && w.deleted == (r.presence == deleted)
-		}) {
-			h.violations.add("falsely "+r.presence, "%v", r)
-		}
+}
+
+// isSelectedSince reports whether an object has been in the selection without a gap, from before a time on.
+func (h *history) isSelectedSince(i id, since time.Duration) bool {
+	selected := false
+	for _, w := range h.writes[i] {
+		selected = h.selects(w.state) && (selected || w.at < since)
 	}
+	return selected
 }
 
 func (h *history) checkStored(r *reconcile, s state) {
@@ -51,6 +51,9 @@ func (h *history) checkStored(r *reconcile, s state) {
 
 // checkEnd checks that a reconcile has read nothing older than the earlier ones of its key handled.
 func (h *history) checkEnd(r *reconcile) {
+	if r.presence == cleanup { // checkFinalizer has checked its order
+		return
+	}
 	read := map[id]int{}
 	if r.presence == present {
 		for _, s := range append([]state{r.parent}, r.related...) {
@@ -75,7 +78,7 @@ func (h *history) checkEnd(r *reconcile) {
 			h.violations.add("live object given as removed", "%v; #%d was handled before", r, floor)
 		case serial < floor:
 			h.violations.add("older state read", "%v; %v#%d was handled before", r, i, floor)
-		case serial > floor && r.handled():
+		case serial > floor && (r.handled() || r.outcome == requeued):
 			h.floors[pair] = serial
 		}
 	}
@@ -100,6 +103,8 @@ func (h *history) checkFinalStates(v violations) {
 			v.add("change lost", "%v was never reconciled", p)
 		case r.presence != present || !maps.Equal(h.afterFilters(want), h.afterFilters(append([]state{r.parent}, r.related...))):
 			v.add("change lost", "the server has %v; the last reconcile is %v", want, r)
+		case r.outcome == requeued:
+			v.add("RequeueAfter lost", "%v", r)
 		case !r.handled():
 			v.add("retry lost", "%v", r)
 		case h.Resync > 0 && r.outcome != parked && h.now()-r.at > 2*h.Resync:
@@ -127,30 +132,31 @@ func (h *history) afterFilters(states []state) map[state]bool {
 	return set
 }
 
-// checkRemovals checks that the removal of each reconciled parent was handled.
+// checkRemovals checks the last reconcile of each key without an object. A term that has reconciled the key
+// must also handle its removal. The next term does not know the key.
 func (h *history) checkRemovals(v violations) {
-	for i, all := range h.reconciles {
-		for n, r := range all {
-			if r.presence != present || slices.ContainsFunc(all[n+1:], func(later *reconcile) bool {
-				return later.parent.uid == r.parent.uid && (later.presence == present || later.handled())
-			}) {
-				continue
-			}
-			var last write
-			excused := false
-			for _, w := range h.writes[i] {
-				if w.uid == r.parent.uid && w.serial >= r.parent.serial {
-					excused = excused || h.selects(last.state) && !h.selects(w.state) && h.mayBeLost(w)
-					last = w
-				}
-			}
-			switch {
-			case excused || h.selects(last.state):
-			case h.newest(i).uid != last.uid:
-				v.add("removal lost in a re-creation", "%v at %v, after %v", last, last.at, r)
-			default:
-				v.add("removal lost", "%v at %v, after %v", last, last.at, r)
-			}
+	for i := range h.reconciles {
+		r := h.lastReconcile(i)
+		switch {
+		case h.selects(h.newest(i)), !h.lasts(r.term):
+		case r.presence == present:
+			v.add("removal lost", "%v, after %v", h.newest(i), r)
+		case !r.handled():
+			v.add("retry of a removal lost", "%v", r)
+		}
+	}
+}
+
+// checkRequests checks that a reconcile has followed each Enqueue.
+func (h *history) checkRequests(v violations) {
+	for _, request := range h.requests {
+		if h.Finalizer && !h.selects(h.newest(request.id)) {
+			continue // Reconcile gets only living objects
+		}
+		r := h.lastReconcile(request.id)
+		followed := r != nil && r.at >= request.at
+		if !followed && h.lasts(request.term) {
+			v.add("Enqueue lost", "%v at %v", request.id, request.at)
 		}
 	}
 }
@@ -161,28 +167,6 @@ const (
 	// startTime is how long a healthy replica may need to sync, or to begin a term.
 	startTime = 10 * time.Second
 )
-
-// mayBeLost reports whether the guarantees allow that a removal is never reconciled.
-func (h *history) mayBeLost(w write) bool {
-	near := func(kinds ...string) bool { return h.happened(w.at-recoveryTime, forever, kinds...) }
-	several := h.Shards > 0 && (h.Replicas > 1 || h.happened(0, forever, joined))
-	switch {
-	case h.happened(w.at, forever, warned), near(killed):
-		return true
-	case h.Shards > 0 && near(linkFault): // a Lease may be lost
-		return true
-	case near(watchFault, linkFault) && (several || near(stopped)): // a holder may leave before it receives the removal
-		return true
-	}
-	handOver := h.happened(w.at-startTime, w.at, stopped)
-	if moveTime := time.Minute + h.LongReconcile; h.Shards > 1 {
-		handOver = h.happened(w.at-moveTime, w.at, joined, stopped, killed, watchFault, linkFault) || h.Replicas > 1 && w.at < moveTime
-	}
-	// In a hand-over the next holder must have seen the removal and must stay. It skips a name
-	// that exists again.
-	return handOver && (h.happened(w.at-startTime, forever, joined) || h.newest(w.id).uid != w.uid ||
-		slices.ContainsFunc(h.incidents, func(i *incident) bool { return i.kind == stopped && i.from >= w.at }))
-}
 
 // checkCache checks the cache of a replica at rest.
 func (h *history) checkCache(v violations, replica string, got []state) {
@@ -210,11 +194,11 @@ func (h *history) checkFigures(v violations, source, replica string, got figures
 	}
 	failures := count[failed] + count[panicked] + count[parked]
 	want := figures{
-		succeeded: min(max(got.succeeded, count[succeeded]-h.failedPatches[replica]), count[succeeded]),
-		failed:    min(max(got.failed, failures), failures+count[interrupted]+h.failedPatches[replica]),
+		succeeded: min(max(got.succeeded, count[succeeded]-h.failedRequests[replica]), count[succeeded]),
+		failed:    min(max(got.failed, failures), failures+count[interrupted]+h.failedRequests[replica]),
 		panicked:  count[panicked],
 		parked:    min(max(got.parked, stillParked), count[parked]), // removals may stay parked too
-		objects:   len(h.current(h.selects)),
+		objects:   len(h.current(h.selects)) + len(h.current(h.isWatchedForFinalizer)),
 		leases:    leases,
 	}
 	if got != want {
@@ -222,24 +206,29 @@ func (h *history) checkFigures(v violations, source, replica string, got figures
 	}
 }
 
-// checkStop checks the result of Run after a clean stop. hasWarned says that the replica logged
-// unfinished deletions during the stop, and unfinished that err reports them.
-func (h *history) checkStop(replica string, stop *incident, err error, hasWarned, unfinished bool) {
-	switch took := stop.to - stop.from; {
-	case h.happened(stop.from-recoveryTime, stop.to, watchFault, linkFault):
-	case hasWarned != unfinished && (hasWarned || took < h.DrainTimeout): // else reconciles were interrupted
-		h.violations.add("wrong result of Run", "%s returned %v; it warned of deletions: %t", replica, err, hasWarned)
-	case took > h.DrainTimeout+startTime:
-		h.violations.add("slow stop", "%s took %v", replica, took)
-	case err != nil && took < h.DrainTimeout && !h.failedSince(replica, stop.from): // it waits only for a few retries
-		h.violations.add("stop gave up early", "%s returned %v after %v", replica, err, took)
+// checkStop checks the result of Run after a clean stop.
+func (r *replica) checkStop(err error) {
+	stop := r.stopping
+	took := stop.to - stop.from
+	switch {
+	case len(r.givenUp) > 0 && !isUnfinished(err):
+		r.violations.add("wrong result of Run", "%s returned %v; it gave up clean-ups at %v", r.name, err, r.givenUp)
+	case r.happened(stop.from-recoveryTime, stop.to, watchFault, linkFault):
+	case took > r.DrainTimeout+startTime:
+		r.violations.add("slow stop", "%s took %v", r.name, took)
+	case took >= r.DrainTimeout, err == nil:
+	case len(r.givenUp) == 0:
+		r.violations.add("wrong result of Run", "%s returned %v after %v", r.name, err, took)
+	case slices.Max(r.givenUp) >= stop.from && !r.cleanupFailedSince(stop.from): // it waits only for a few retries
+		r.violations.add("stop gave up early", "%s returned %v after %v", r.name, err, took)
 	}
 }
 
-// failedSince reports whether a replica's reconcile of a removal has failed, about the time from or later.
-func (h *history) failedSince(replica string, from time.Duration) bool {
-	for _, r := range slices.Concat(slices.Collect(maps.Values(h.reconciles))...) {
-		if r.replica == replica && r.presence != present && !r.handled() && r.at >= from-startTime-h.LongReconcile {
+// cleanupFailedSince reports whether a clean-up of the replica has failed, at a time or later.
+func (r *replica) cleanupFailedSince(from time.Duration) bool {
+	for _, call := range slices.Concat(slices.Collect(maps.Values(r.reconciles))...) {
+		own := call.replica == r.name && call.presence == cleanup
+		if own && !call.handled() && call.at >= from {
 			return true
 		}
 	}

@@ -3,6 +3,7 @@ package simulation
 import (
 	"flag"
 	"fmt"
+	"log/slog"
 	"maps"
 	"os"
 	"runtime"
@@ -13,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+
+	"k8s.io/klog/v2"
 )
 
 var (
@@ -30,7 +33,8 @@ var results = struct {
 }{seeds: map[string][]uint64{}}
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(800) // the live heap is small
+	debug.SetGCPercent(800)                           // the live heap is small
+	klog.SetSlogLogger(slog.New(slog.DiscardHandler)) // client-go logs each response that is cut
 	code := m.Run()
 	for _, kind := range slices.Sorted(maps.Keys(results.seeds)) {
 		failed := slices.Sorted(slices.Values(results.seeds[kind]))

@@ -29,6 +29,8 @@ type combination struct {
 	Filters    []string // kinds with a filter
 
 	Finalizer      bool
+	FormerName     bool // some parents are created with a former name of the finalizer
+	Shared         bool // further controllers use the informers of a replica
 	Owns, Observe  bool
 	Mapping        string // "", byTarget or byLookup
 	SplitWatch     bool   // inputs have one Watch for each namespace
@@ -45,7 +47,7 @@ type combination struct {
 	Resync        time.Duration
 	ReconcileTime time.Duration // at most
 	LongReconcile time.Duration // of a single reconcile
-	Failures      bool          // reconciles fail, panic and park their keys
+	Failures      bool          // reconciles fail, panic, park their keys and return RequeueAfter
 	DrainTimeout  time.Duration
 
 	Replicas    int // at the start
@@ -102,7 +104,9 @@ func drawCombination(r random) combination {
 		c.ByNamespace = c.Shards > 1 && r.oneIn(4)
 		c.RetryPeriod = pick(r, 2*time.Second, 3300*time.Millisecond, 3300*time.Millisecond) // renewals take much of the CPU
 	}
-	c.Finalizer = r.oneIn(3)
+	c.Finalizer = r.IntN(5) < 2
+	c.FormerName = c.Finalizer && r.oneIn(3)
+	c.Shared = r.oneIn(4)
 	return c
 }
 
@@ -118,10 +122,15 @@ func (c *combination) kinds() []string {
 	return kinds
 }
 
+// watchesNamespace reports whether the controller has informers for a namespace.
+func (c *combination) watchesNamespace(namespace string) bool {
+	return c.Namespaces == nil || slices.Contains(c.Namespaces, namespace)
+}
+
 // selects reports whether a state belongs into the controller's cache.
 func (c *combination) selects(s state) bool {
-	return s.exists() && (c.Namespaces == nil || slices.Contains(c.Namespaces, s.namespace)) &&
-		(!s.excluded || !slices.Contains(c.Selectors, s.kind))
+	excluded := s.excluded && slices.Contains(c.Selectors, s.kind)
+	return s.exists() && c.watchesNamespace(s.namespace) && !excluded
 }
 
 // reads reports whether a reconcile of parent reads a state.

@@ -63,6 +63,12 @@ func (l *link) freeze(kind string, length time.Duration) {
 	l.eachOpen(kind, func(b *body) { l.open[b] = time.Now().Add(length) })
 }
 
+// countOpen returns the number of open responses.
+func (l *link) countOpen(kind string) (n int) {
+	l.eachOpen(kind, func(*body) { n++ })
+	return n
+}
+
 func (l *link) eachOpen(kind string, f func(*body)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -78,16 +78,17 @@ type write struct {
 
 // How the controller presents a parent to a reconcile.
 const (
-	present    = "present"
-	deleted    = "deleted"
-	unselected = "unselected"
-	notFound   = "not found"
+	present = "present"
+	absent  = "absent"   // Reconcile gets nil
+	cleanup = "clean-up" // Cleanup gets the object
 )
 
 // The outcomes of a reconcile.
 const (
 	running     = "running"
 	succeeded   = "succeeded"
+	requeued    = "requeued"  // with a short RequeueAfter
+	postponed   = "postponed" // with a RequeueAfter that no seed waits for
 	parked      = "parked"
 	failed      = "failed"
 	panicked    = "panicked"
@@ -96,16 +97,27 @@ const (
 
 // reconcile is one call of the user's function.
 type reconcile struct {
-	replica  string
-	at       time.Duration
-	presence string
-	parent   state   // the last state after a removal; only the id for notFound
-	related  []state // children and inputs
-	outcome  string
+	replica    string
+	term       term
+	at         time.Duration
+	presence   string
+	parent     state    // only the id if it is absent
+	finalizers []string // of the parent
+	related    []state  // children and inputs
+	outcome    string
 }
 
-// handled reports whether the reconcile needs no retry.
-func (r *reconcile) handled() bool { return r.outcome == succeeded || r.outcome == parked }
+// handled reports whether the key needs no further reconcile.
+func (r *reconcile) handled() bool {
+	return slices.Contains([]string{succeeded, postponed, parked}, r.outcome)
+}
+
+// request is a call of Enqueue that has returned no error.
+type request struct {
+	id
+	term term
+	at   time.Duration
+}
 
 func (r *reconcile) String() string {
 	return fmt.Sprintf("%s at %v: %v %s, with %v, %s", r.replica, r.at, r.parent, r.presence, r.related, r.outcome)
@@ -116,7 +128,6 @@ const (
 	joined     = "joined"
 	stopped    = "stopped"
 	killed     = "killed"
-	warned     = "warned of unfinished deletions"
 	watchFault = "watch fault"
 	linkFault  = "link fault" // requests for Leases suffer too
 )
@@ -133,22 +144,26 @@ const forever = 24 * time.Hour
 // history has the server, and records all that happens. Its methods need mu.
 type history struct {
 	combination
-	t      *testing.T
-	server *harktest.Server
-	start  time.Time
+	t       *testing.T
+	server  *harktest.Server
+	start   time.Time
+	shardOf func(id) int // set before the first replica runs
 
-	mu            sync.Mutex
-	serial        int
-	ids           []id // in the order of their first writes
-	writes        map[id][]write
-	reconciles    map[id][]*reconcile // in the order of their starts
-	floors        map[[2]id]int       // by parent and object: the newest serial that was handled
-	incidents     []*incident
-	lastCall      time.Duration  // of any function of the user
-	failedPatches map[string]int // by replica
-	calm          bool           // the user's functions do not fail any more
-	log           []func() string
-	violations    violations
+	mu             sync.Mutex
+	serial         int
+	newestReplica  *replica
+	ids            []id // in the order of their first writes
+	writes         map[id][]write
+	reconciles     map[id][]*reconcile // in the order of their starts
+	floors         map[[2]id]int       // by parent and object: the newest serial that was handled
+	requests       []request
+	lives          map[types.UID]*life
+	incidents      []*incident
+	lastCall       time.Duration  // of any function of the user
+	failedRequests map[string]int // of the finalizer, by replica
+	calm           bool           // the user's functions do not fail any more
+	log            []func() string
+	violations     violations
 }
 
 func (h *history) locked(f func()) {
@@ -200,32 +215,45 @@ func (h *history) selectedParents() []state {
 	return h.current(func(s state) bool { return s.kind == parents && h.selects(s) })
 }
 
-// store creates, updates or deletes an object, and returns the server's response. All writes go
-// through it, so h.writes is the server's history.
-func (h *history) store(s state) harktest.Object {
-	h.serial++
-	s.serial = h.serial
+// store creates, updates or deletes an object, and returns the server's response.
+func (h *history) store(s state, finalizers ...string) harktest.Object {
+	s.serial = h.serial + 1
 	object, ctx := s.object(), context.Background()
 	var verb string
 	var err error
 	switch {
-	case h.Finalizer && s.kind == parents && !s.deleted && h.newest(s.id).exists():
-		verb, err = "update", h.server.Change(ctx, object, func() { object.SetLabels(s.object().GetLabels()) })
 	case s.deleted:
-		verb, err = "delete", h.server.Delete(ctx, object)
-	case h.newest(s.id).exists():
-		verb, err = "update", h.server.Update(ctx, object)
-	default:
-		verb, err = "create", h.server.Create(ctx, object)
+		verb = "delete"
+		h.noteExposure(s)
+		err = h.server.Delete(ctx, object)
+	case !h.newest(s.id).exists():
+		verb = "create"
+		object.SetFinalizers(finalizers)
+		err = h.server.Create(ctx, object)
 		s.uid = object.GetUID()
+		h.lives[s.uid] = &life{inherited: slices.Contains(finalizers, formerFinalizer)}
+	case h.Finalizer && s.kind == parents:
+		verb = "update"
+		err = h.server.Change(ctx, object, func() { object.SetLabels(s.object().GetLabels()) })
+	default:
+		verb = "update"
+		err = h.server.Update(ctx, object)
 	}
 	if err != nil {
 		h.t.Errorf("%s %v: %v", verb, s, err)
 	}
+	h.recordWrite(verb, s)
+	return object
+}
+
+// recordWrite gives a state the next serial. All writes but those of finalizers go through it, so h.writes
+// is the server's history.
+func (h *history) recordWrite(verb string, s state) {
+	h.serial++
+	s.serial = h.serial
 	if h.writes[s.id] == nil {
 		h.ids = append(h.ids, s.id)
 	}
 	h.writes[s.id] = append(h.writes[s.id], write{s, h.now()})
 	h.logf("%s %v uid=%.8s value=%t target=%s owner=%.8s excluded=%t", verb, s, s.uid, s.value, s.target, s.owner, s.excluded)
-	return object
 }

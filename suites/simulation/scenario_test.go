@@ -10,6 +10,7 @@ import (
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest"
 )
@@ -19,6 +20,7 @@ type scenario struct {
 	*history
 	random    random
 	all, live []*replica
+	guests    []*guest // also those that have left
 }
 
 type action func(*scenario)
@@ -27,12 +29,18 @@ var (
 	changes = []action{
 		(*scenario).change, (*scenario).burst, (*scenario).changeAndRevert, (*scenario).createAndDelete,
 		(*scenario).recreate, (*scenario).leaveSelection, (*scenario).deleteParents, (*scenario).enqueue,
-		(*scenario).flicker,
+		(*scenario).flicker, (*scenario).enqueueLater,
 	}
-	rollouts = []action{(*scenario).scaleUp, (*scenario).stopOne, (*scenario).replaceOne}
-	faults   = []action{
+	finalizerChanges = []action{
+		(*scenario).addOtherFinalizer, (*scenario).createWithOtherFinalizer, (*scenario).raceDeletion,
+		(*scenario).removeFinalizerByHand, (*scenario).deleteUnselected,
+	}
+	guestChanges = []action{(*scenario).addGuest, (*scenario).addGuest, (*scenario).removeGuest, (*scenario).removeGuest}
+	rollouts     = []action{(*scenario).scaleUp, (*scenario).stopOne, (*scenario).replaceOne}
+	faults       = []action{
 		(*scenario).cutWatches, (*scenario).expireWatches, (*scenario).skipObservedWrite, (*scenario).disturbKind,
 		(*scenario).slowServer, (*scenario).cutOffOne, (*scenario).handOverToStale, (*scenario).killOne,
+		(*scenario).cutOffBusy, (*scenario).pauseOne,
 	}
 )
 
@@ -43,7 +51,8 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	s := &scenario{random: r, history: &history{
 		combination: c, t: t, start: time.Now(),
 		server: harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: c.NoStreaming, RequestLimit: 1}),
-		writes: map[id][]write{}, reconciles: map[id][]*reconcile{}, floors: map[[2]id]int{}, violations: violations{}, failedPatches: map[string]int{},
+		writes: map[id][]write{}, reconciles: map[id][]*reconcile{}, floors: map[[2]id]int{}, violations: violations{},
+		failedRequests: map[string]int{}, lives: map[types.UID]*life{},
 	}}
 	for range 4 * c.Names {
 		s.edit(s.drawID(), flip)
@@ -53,6 +62,13 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	}
 	time.Sleep(pick(r, 0, time.Second, 5*time.Second))
 
+	changes := changes
+	if c.Finalizer {
+		changes = slices.Concat(changes, finalizerChanges)
+	}
+	if c.Shared {
+		changes = slices.Concat(changes, guestChanges)
+	}
 	// A seed has only some kinds of incidents, because one can repair or excuse the damage of another.
 	incidents := subset(r, 3, rollouts...)
 	if !r.oneIn(3) {
@@ -71,7 +87,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 			break
 		}
 	}
-	if c.Finalizer && !s.hasFailed() { // also the parents that have left the selection unnoticed
+	if c.Finalizer && !s.hasFailed() { // the parents that have left the selection still have the finalizer
 		s.editAll(func(o state) bool { return o.kind == parents && !s.selects(o) }, remove)
 		s.rest()
 	}
@@ -79,6 +95,9 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 		s.outage()
 	}
 	s.stopAll()
+	for _, g := range s.guests {
+		g.leave()
+	}
 	s.locked(func() { report(s.history) })
 	for _, r := range s.all {
 		r.cancel()
@@ -121,8 +140,11 @@ func (s *scenario) edit(i id, changes ...func(*state)) {
 			if i.kind == children {
 				next.owner = s.newest(id{parents, i.namespace, next.target}).uid
 			}
-			if existed || !next.deleted && !s.isTerminating(i) {
+			switch {
+			case existed:
 				s.store(next)
+			case !next.deleted && !s.isTerminating(i):
+				s.store(next, s.drawFinalizers(i)...)
 			}
 		})
 	}
@@ -164,7 +186,7 @@ func (s *scenario) flicker() {
 	})
 	time.Sleep(time.Millisecond)
 	for _, r := range s.live {
-		s.enqueueAt(r, parent)
+		s.enqueueAt(r, parent, 0)
 	}
 	time.Sleep(6 * time.Millisecond)
 	s.edit(i, undo)
@@ -182,13 +204,29 @@ func (s *scenario) deleteParents() {
 	s.editAll(func(o state) bool { return o.kind == parents && !s.random.oneIn(3) }, remove)
 }
 
-func (s *scenario) enqueue() {
-	s.enqueueAt(pick(s.random, s.live...), id{parents, namespaces[0], s.drawName()})
+func (s *scenario) drawParent() id { return id{parents, namespaces[0], s.drawName()} }
+
+func (s *scenario) enqueue() { s.enqueueAt(pick(s.random, s.live...), s.drawParent(), 0) }
+
+// enqueueLater enqueues a key with a delay, which may be longer than Resync. An earlier delay of another
+// key must not hide it.
+func (s *scenario) enqueueLater() {
+	for _, r := range s.live {
+		s.enqueueAt(r, id{parents, namespaces[0], pick(s.random, "never", s.drawName())}, forever)
+		s.enqueueAt(r, s.drawParent(), pick(s.random, 50*time.Millisecond, 3*time.Second, 40*time.Second))
+	}
 }
 
-func (s *scenario) enqueueAt(r *replica, i id) {
-	accepted := r.controller.enqueue(i)
-	s.locked(func() { s.logf("%s: Enqueue of %v, accepted: %t", r.name, i, accepted) })
+func (s *scenario) enqueueAt(r *replica, i id, after time.Duration) {
+	var call request
+	s.locked(func() { call = request{i, s.termOf(i), s.now()} })
+	accepted := r.controller.enqueue(i, after)
+	s.locked(func() {
+		s.logf("%s: Enqueue of %v after %v, accepted: %t", r.name, i, after, accepted)
+		if accepted && after < forever && call.term.holder == r.name {
+			s.requests = append(s.requests, call)
+		}
+	})
 }
 
 // Replicas.
@@ -196,14 +234,19 @@ func (s *scenario) enqueueAt(r *replica, i id) {
 func (s *scenario) startReplica(l *link) *replica {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &replica{history: s.history, name: fmt.Sprint("r", len(s.all)+1), link: l,
-		cancel: cancel, done: make(chan struct{}), random: newRandom(s.random.Uint64(), 1)}
+		started: s.now(), cancel: cancel, done: make(chan struct{}), random: newRandom(s.random.Uint64(), 1)}
 	config := s.server.Config()
 	config.Wrap(l.wrap)
 	var err error
 	if r.controller, err = newController(r, config); err != nil {
 		s.t.Fatal(err)
 	}
-	s.all, s.live = append(s.all, r), append(s.live, r)
+	if s.shardOf == nil {
+		s.shardOf = r.controller.shardOf
+	}
+	s.locked(func() { s.newestReplica = r })
+	s.all = append(s.all, r)
+	s.live = append(s.live, r)
 	go r.run(ctx)
 	return r
 }
@@ -254,7 +297,7 @@ func (s *scenario) killOne() { s.end(pick(s.random, s.live...), (*replica).kill)
 
 // replaceOne replaces the oldest replica while it has work.
 func (s *scenario) replaceOne() {
-	pick(s.random, s.deleteParents, s.burst)()
+	pick(s.random, s.deleteParents, s.burst, s.dropParents)()
 	time.Sleep(time.Millisecond)
 	s.scaleUp()
 	time.Sleep(pick(s.random, 0, 500*time.Millisecond))
@@ -335,6 +378,30 @@ func (s *scenario) cutOffOne() {
 	s.inject(pick(s.random, s.live...), pick(s.random, refused, silent), "", s.drawLength())
 }
 
+// cutOffBusy cuts a replica off during a reconcile that is longer than a Lease.
+func (s *scenario) cutOffBusy() {
+	r := pick(s.random, s.live...)
+	s.locked(func() { r.delay = 20 * time.Second })
+	s.editAll(func(o state) bool { return o.kind == parents }, flip)
+	time.Sleep(500 * time.Millisecond)
+	s.inject(r, pick(s.random, refused, silent), "", pick[time.Duration](s.random, 12, 25)*time.Second)
+	s.burst()
+}
+
+// pauseOne pauses a replica that has work. Its connection and the user's functions stand still. Its timers
+// do not, because a bubble has one clock for all goroutines.
+func (s *scenario) pauseOne() {
+	r, length := pick(s.random, s.live...), pick[time.Duration](s.random, 6, 12, 25)*time.Second
+	s.editAll(func(o state) bool { return o.kind == parents }, flip)
+	time.Sleep(pick(s.random, 500*time.Microsecond, 100*time.Millisecond))
+	s.locked(func() {
+		s.logf("%s is paused", r.name)
+		r.pausedUntil = s.now() + length
+	})
+	s.inject(r, silent, "", length)
+	s.burst()
+}
+
 // handOverToStale stops a replica when another one has just missed changes.
 func (s *scenario) handOverToStale() {
 	r, length := pick(s.random, s.live...), s.drawLength()
@@ -396,6 +463,7 @@ func (s *scenario) rest() {
 		}
 		s.locked(func() {
 			s.checkFinalStates(v)
+			s.checkRequests(v)
 			if s.Finalizer {
 				s.checkCleanups(v)
 			} else {
@@ -403,6 +471,7 @@ func (s *scenario) rest() {
 			}
 		})
 		s.checkReplicas(v)
+		s.checkGuests(v)
 	})
 	s.locked(func() { s.logf("checked at rest") })
 }

@@ -1,0 +1,35 @@
+// Package simulation is a test. It runs whole controllers on harktest, in virtual time and through
+// the public API. It is in this module because it checks the Prometheus metrics too.
+//
+//	make simulate SEEDS=10000
+//	make simulate SEED=42
+//
+// A seed draws a combination of features (combination_test.go), and a history of changes and faults
+// (scenario_test.go). Each replica (replica_test.go) has its own connection (network_test.go). Further
+// controllers come and go on its informers (guest_test.go). Only adapter_test.go uses the controller's
+// API. The checker (check_test.go) compares what the reconciles have read with what the server has
+// stored (history_test.go). It demands:
+//
+//   - At rest, the last reconcile of each key has seen the final state of all that is mapped to it.
+//   - A reconcile follows each failure, RequeueAfter and Enqueue, while the term lasts.
+//   - No key is reconciled twice at once.
+//   - A reconcile begins only under a Lease that was renewed in time. Its context ends with that right
+//     (term_test.go).
+//   - No reconcile reads an older state than an earlier one has handled, on any replica.
+//   - Reconcile gets nil only if the object was deleted, unselected or not created yet.
+//   - A term that has reconciled an object also reconciles its removal, unless it ends first.
+//   - With a finalizer, each reconciled object gets its clean-up, whatever happens. No living object gets
+//     one, none stays terminating, and the finalizers of others stay (finalizer_test.go).
+//   - An object that vanishes despite its finalizer gets its clean-up from the term that has reconciled it.
+//     A clean stop runs it too, or reports it in the log and with ErrUnfinished.
+//   - A controller that stops blinds no other one. It leaves no handler, index or watch behind.
+//   - Work goes on while one replica is healthy.
+//   - Status, metrics and the result of Run agree with what happened.
+//   - No goroutine is left.
+//
+// A seed does not fix the order of goroutines, or the jitter of backoffs. So SEED runs its seed up
+// to 20 times, until it fails.
+//
+// The timers of a paused process go on, because a bubble has one clock. So the simulation cannot show that
+// the clock is read after a pause. Package replicas tests that.
+package simulation

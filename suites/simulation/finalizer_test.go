@@ -1,0 +1,352 @@
+package simulation
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/harktest"
+)
+
+const (
+	finalizer       = "example.com/simulation"
+	formerFinalizer = "example.com/former"
+	otherFinalizer  = "example.com/other" // of another controller
+)
+
+func isOwnFinalizer(name string) bool { return name == finalizer || name == formerFinalizer }
+
+func ownFinalizers(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isOwnFinalizer(name) })
+}
+
+// life is what the checker knows about the finalizers of one UID.
+type life struct {
+	inherited bool // it was created with the former name
+	tampered  bool // the finalizer was removed by hand, or a deletion may have overlooked it
+	// exposed is set when the object was deleted, and no finalizer guaranteed its clean-up any more.
+	exposed *exposure
+}
+
+// exposure is the time from which only the memory of a process knows of a clean-up.
+type exposure struct {
+	at time.Duration
+	// witness is the term that had the key then, if it had the time to see that. Otherwise it is zero.
+	witness term
+	givenUp bool // a process has logged that the clean-up is lost
+}
+
+// Changes.
+
+// drawFinalizers returns the finalizers of a new object.
+func (s *scenario) drawFinalizers(i id) []string {
+	if !s.FormerName || i.kind != parents {
+		return nil
+	}
+	if s.watchesNamespace(i.namespace) && s.random.oneIn(2) {
+		return []string{formerFinalizer}
+	}
+	return nil
+}
+
+func (s *scenario) addOtherFinalizer() {
+	i := s.drawParent()
+	s.holdForAWhile(i)
+	s.edit(i, pick(s.random, flip, remove))
+}
+
+// createWithOtherFinalizer adds another finalizer at about the same time as the controller.
+func (s *scenario) createWithOtherFinalizer() {
+	i := s.drawParent()
+	s.edit(i, remove)
+	time.Sleep(2 * time.Second)
+	s.edit(i, touch)
+	time.Sleep(pick(s.random, 0, 500*time.Microsecond))
+	s.holdForAWhile(i)
+}
+
+// holdForAWhile adds the other finalizer to a living object. Some seconds later it must still be there.
+func (s *scenario) holdForAWhile(i id) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	parent := s.newest(i)
+	if !parent.exists() || slices.Contains(s.finalizersOf(parent), otherFinalizer) {
+		return
+	}
+	s.changeFinalizers(parent, func(names []string) []string { return append(names, otherFinalizer) })
+	time.AfterFunc(pick[time.Duration](s.random, 300, 2000, 7000)*time.Millisecond, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if !slices.Contains(s.finalizersOf(parent), otherFinalizer) {
+			s.violations.add("other finalizer lost", "%v", parent)
+			return
+		}
+		s.changeFinalizers(parent, func(names []string) []string {
+			return slices.DeleteFunc(names, func(name string) bool { return name == otherFinalizer })
+		})
+	})
+}
+
+// raceDeletion deletes a new object with a request that overlooks the finalizers that are added meanwhile.
+func (s *scenario) raceDeletion() {
+	i := s.drawParent()
+	s.edit(i, remove)
+	time.Sleep(2 * time.Second)
+	lift := s.server.Inject(harktest.Fault{Verb: "delete", RemovalDelay: pick[time.Duration](s.random, 1, 300, 2000) * time.Millisecond})
+	defer lift()
+	s.edit(i, touch)
+	var parent state
+	s.locked(func() { parent = s.newest(i) })
+	if !parent.exists() {
+		return
+	}
+	parent.deleted = true
+	s.locked(func() {
+		s.lives[parent.uid].tampered = true
+		s.recordWrite("begin to delete", parent)
+	})
+	if err := s.deleteByRequest(i); err != nil {
+		s.t.Errorf("delete %v: %v", i, err)
+	}
+	s.locked(func() { s.noteExposure(parent) })
+	if s.random.oneIn(2) {
+		s.edit(i, touch)
+	}
+}
+
+// deleteByRequest deletes a parent through the API, where faults apply.
+func (s *scenario) deleteByRequest(i id) error {
+	config := s.server.Config()
+	client, err := rest.HTTPClientFor(config)
+	if err != nil {
+		return err
+	}
+	url := config.Host + "/api/v1/namespaces/" + i.namespace + "/" + parents + "/" + i.name
+	request, err := http.NewRequestWithContext(context.Background(), http.MethodDelete, url, nil)
+	if err != nil {
+		return err
+	}
+	request.Close = true
+	response, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
+}
+
+// removeFinalizerByHand removes the finalizer from an object that lives on, or is deleted before or after.
+func (s *scenario) removeFinalizerByHand() {
+	i := s.drawParent()
+	if s.random.oneIn(3) {
+		s.edit(i, remove)
+		time.Sleep(pick(s.random, 0, 10*time.Millisecond))
+	}
+	s.locked(func() { s.strip(s.newest(i)) })
+	s.edit(i, pick(s.random, touch, remove, remove))
+	if s.random.oneIn(2) {
+		s.edit(i, touch)
+	}
+}
+
+// dropParents deletes all parents despite their finalizers.
+func (s *scenario) dropParents() {
+	s.locked(func() {
+		for _, parent := range s.selectedParents() {
+			s.strip(parent)
+			parent.deleted = true
+			s.store(parent)
+		}
+	})
+}
+
+func (s *scenario) deleteUnselected() {
+	i := s.drawParent()
+	s.edit(i, func(o *state) { o.excluded = true })
+	time.Sleep(pick(s.random, 0, 2*time.Second))
+	s.edit(i, remove)
+}
+
+// The server's finalizers.
+
+// finalizersOf asks the server about the object with the UID of a state.
+func (h *history) finalizersOf(s state) []string {
+	object := s.object()
+	if h.server.Get(context.Background(), object) != nil || object.GetUID() != s.uid {
+		return nil
+	}
+	return object.GetFinalizers()
+}
+
+func (h *history) hasFinalizer(s state) bool {
+	return slices.ContainsFunc(h.finalizersOf(s), isOwnFinalizer)
+}
+
+func (h *history) changeFinalizers(s state, change func([]string) []string) {
+	object := s.object()
+	err := h.server.Change(context.Background(), object, func() { object.SetFinalizers(change(object.GetFinalizers())) })
+	h.logf("set the finalizers of %v to %v: %v", s, object.GetFinalizers(), err) // a terminating object may be gone
+}
+
+// strip removes the controller's finalizer, as an impatient administrator does.
+func (h *history) strip(s state) {
+	if !h.hasFinalizer(s) {
+		return
+	}
+	h.lives[s.uid].tampered = true
+	h.changeFinalizers(s, func(names []string) []string { return slices.DeleteFunc(names, isOwnFinalizer) })
+	if s.deleted {
+		h.noteExposure(s)
+	}
+}
+
+// isTerminating reports whether the server still has a deleted object.
+func (h *history) isTerminating(i id) bool {
+	s := h.newest(i)
+	return s.deleted && h.server.Get(context.Background(), s.object()) == nil
+}
+
+// isWatchedForFinalizer reports whether the additional informer of a finalizer under a selector has a state.
+func (c *combination) isWatchedForFinalizer(s state) bool {
+	exists := c.Finalizer && slices.Contains(c.Selectors, parents)
+	return exists && s.kind == parents && c.watchesNamespace(s.namespace)
+}
+
+// noteExposure is called at a deletion. It notes that no finalizer protects the object, if that is so.
+func (h *history) noteExposure(s state) {
+	l := h.lives[s.uid]
+	if !l.tampered || h.hasFinalizer(s) {
+		return
+	}
+	e := &exposure{at: h.now()}
+	l.exposed = e
+	t := h.termOf(s.id)
+	if h.Shards <= 1 && !h.happened(e.at, e.at, stopped) { // only a stop hands this term over
+		e.witness = t
+		return
+	}
+	time.AfterFunc(time.Second, func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if h.Shards > 0 && h.lasts(t) {
+			e.witness = t
+		}
+	})
+}
+
+// noteGivenUp notes the log line about a lost clean-up. key is namespace/name.
+func (h *history) noteGivenUp(key string) {
+	for _, i := range h.ids {
+		if i.String() != parents+"/"+key {
+			continue
+		}
+		for _, w := range h.writes[i] {
+			if e := h.lives[w.uid].exposed; e != nil {
+				e.givenUp = true
+			}
+		}
+	}
+}
+
+// Checks.
+
+// checkFinalizer checks a reconcile or a clean-up that begins.
+func (h *history) checkFinalizer(r *reconcile) {
+	if r.presence == absent {
+		h.violations.add("nil despite a finalizer", "%v", r)
+		return
+	}
+	p := r.parent
+	cleanedUp := false
+	for _, earlier := range h.reconciles[p.id] {
+		same := earlier.parent.uid == p.uid
+		switch {
+		case same && earlier.presence == cleanup:
+			cleanedUp = cleanedUp || earlier.outcome == succeeded
+			if r.presence == present {
+				h.violations.add("reconcile after a clean-up", "%v; after %v", r, earlier)
+			}
+		case !same && earlier.parent.serial > p.serial:
+			h.violations.add("call for a replaced object", "%v; after %v", r, earlier)
+		}
+	}
+	mayLack := cleanedUp || h.lives[p.uid].tampered
+	if !mayLack && !h.hasFinalizer(p) {
+		h.violations.add("call without the finalizer", "%v", r)
+	}
+	if r.presence == present && !slices.Equal(ownFinalizers(r.finalizers), []string{finalizer}) {
+		h.violations.add("call without the finalizer", "%v has %v", r, r.finalizers)
+	}
+	if now := h.newest(p.id); r.presence == cleanup && now.exists() && now.uid == p.uid {
+		h.violations.add("clean-up of a living object", "%v", r)
+	}
+}
+
+// checkCleanups checks the finalizers of the living parents at rest, and the clean-ups of the deleted ones.
+func (h *history) checkCleanups(v violations) {
+	for _, i := range h.ids {
+		if i.kind != parents {
+			continue
+		}
+		if h.isTerminating(i) {
+			v.add("object stays terminating", "%v", i)
+		}
+		for _, w := range h.writes[i] {
+			if w.deleted {
+				h.checkCleanup(v, w.state)
+			}
+		}
+		if now := h.newest(i); now.exists() {
+			h.checkLivingFinalizers(v, now)
+		}
+	}
+}
+
+func (h *history) checkLivingFinalizers(v violations, s state) {
+	own, l := ownFinalizers(h.finalizersOf(s)), h.lives[s.uid]
+	switch {
+	case h.selects(s):
+		if !slices.Equal(own, []string{finalizer}) {
+			v.add("wrong finalizers", "%v has %v", s, own)
+		}
+	case l.tampered, len(own) > 0:
+	case l.inherited, h.lastCallFor(s, present) != nil:
+		v.add("unselected object loses the finalizer", "%v", s)
+	}
+}
+
+// lastCallFor returns the last reconcile or clean-up of the object with the UID of a state, or nil.
+func (h *history) lastCallFor(s state, presence string) *reconcile {
+	for _, r := range slices.Backward(h.reconciles[s.id]) {
+		if r.parent.uid == s.uid && r.presence == presence {
+			return r
+		}
+	}
+	return nil
+}
+
+// checkCleanup checks that a deleted object has had a successful clean-up, if it needs one.
+func (h *history) checkCleanup(v violations, s state) {
+	if slices.ContainsFunc(h.reconciles[s.id], func(r *reconcile) bool {
+		return r.parent.uid == s.uid && r.presence == cleanup && r.outcome == succeeded
+	}) {
+		return
+	}
+	l, last := h.lives[s.uid], h.lastCallFor(s, present)
+	switch e := l.exposed; {
+	case e == nil:
+		if last != nil || l.inherited {
+			v.add("clean-up lost", "%v, after %v", s, last)
+		}
+	case last == nil, e.givenUp:
+	case h.lasts(last.term), h.endedCleanly(last.term, e):
+		v.add("clean-up of a vanished object lost", "%v at %v, after %v", s, e.at, last)
+	}
+}
+
+// endedCleanly reports whether a term that has ended had the chance to run a clean-up, or to report it.
+func (h *history) endedCleanly(t term, e *exposure) bool {
+	return e.witness == t && !h.happened(e.at-recoveryTime, forever, watchFault, linkFault, killed)
+}
