@@ -342,3 +342,40 @@ func TestFinalizer_takesOverFormerNames(t *testing.T) {
 		}
 	})
 }
+
+func TestFinalizer_forgetsAnUnselectedObjectThatWasReleased(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.start()
+		f.want("reconcile true", ours)
+		f.label("no")
+		f.want("", ours)
+		f.setFinalizers()
+		f.want("", "")
+		f.delete()
+		f.want("", "gone")
+	})
+}
+
+func TestFinalizer_retriesAConflictThatNoChangeExplains(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.Inject(harktest.Fault{Verb: "patch", Code: 409, Times: 2})
+		f.start()
+		f.want("reconcile true", ours)
+	})
+}
+
+func TestFinalizer_doesNotDelayAStopForALongRequeueAfter(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.cleanup = func() (hark.Result, error) { return hark.Result{RequeueAfter: time.Hour}, nil }
+		f.options.LabelSelector = ""
+		stop := f.start()
+		f.want("reconcile true", ours)
+		must(t, f.Drop(configMap("a")))
+		f.want("a deleted", "gone")
+		began := time.Now()
+		if err := stop(); !errors.Is(err, hark.ErrUnfinished) || time.Since(began) > time.Second {
+			t.Errorf("Run = %v after %v; want ErrUnfinished at once", err, time.Since(began))
+		}
+		f.calls.want(t, "a deleted")
+	})
+}

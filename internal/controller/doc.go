@@ -9,26 +9,33 @@
 //
 // # The states of a key
 //
-// The work queue and its pool hold the state. The controller only adds keys.
+// The work queue and its pool hold the state.
 //
 //	idle     not dirty. A change, a resync, Enqueue or a new term makes it queued.
-//	queued   dirty. It waits for a worker, and then runs.
+//	queued   dirty. It waits for a worker. Then it is running, or held if its term is not open.
 //	delayed  dirty from a later time on: after a failure, RequeueAfter, or Enqueue with a delay.
 //	         That time or a change makes it queued. A resync does too, unless the key has failed.
-//	running  a worker reconciles it. If it gets dirty meanwhile, it is queued afterwards. Otherwise a
-//	         success makes it idle or delayed, and a failure makes it delayed or parked.
-//	parked   it has failed for good. It is like idle, but a resync leaves it alone.
-//	held     dirty, but its term is not open: see Term.held. It is queued when the term opens.
+//	running  a worker reconciles it. A change makes it queued afterwards, and a resync is ignored.
+//	         Otherwise the result decides: a success makes it idle or delayed, a failure delayed or
+//	         parked, and an interruption queued. If a layer has no work for it, it is idle.
+//	parked   it has failed for good. It is like idle, but a resync leaves it alone. Of the parked keys
+//	         without an object, all but the newest 1,000 become idle.
+//	held     dirty, and set aside in Term.held without its tries. It is queued when the term opens.
+//
+// The end of a term makes all its keys idle, because the next term queues every key. A layer can do the
+// same for one key by Forget, or end its backoff by ResetTries.
 //
 // # The states of a term
 //
-// A term is the right to work on the keys of one shard. Without Options.Replicas there is one term. A key
-// without a term has no state at all, because the next term queues every key.
+// A Term is the right to work on the keys of one shard. Without Options.Replicas there is one term. With
+// them, a term begins with a grant: a Lease that is held without a gap, which package replicas also calls
+// a term. A late renewal is a new grant for the same Term.
 //
-//	listing    The process has the Lease, and makes its caches current. Then the term is open.
+//	listing    The process has the Lease, and makes its caches current. Then the term is open. It ends
+//	           if the grant ends first.
 //	open       Reconciles start. A lost Lease suspends the term. A stop or a hand-over closes it.
-//	suspended  The Lease was not renewed in time. A late renewal opens the term again. It ends if
-//	           another process takes the Lease.
+//	suspended  The Lease was not renewed in time. A late renewal opens the term again. It ends at a stop,
+//	           or if another process takes the Lease.
 //	closing    The term waits for its running reconciles, and ends. See also Term.Finish.
 //
 // # Why no change is lost
@@ -39,10 +46,10 @@
 //
 // # Files
 //
-// controller.go has the life cycle, source.go makes keys dirty, term.go opens and closes the gate, and
-// reconcile.go runs one key. readiness.go tells the Elector whether this process should have Leases.
-// observers.go, secrets.go and status.go only report: nothing in them decides anything.
+// controller.go has the life cycle, source.go and overflow.go make keys dirty, term.go and finish.go open and
+// close the gate, and reconcile.go runs one key. readiness.go tells the Elector whether this process should
+// have Leases. observers.go, secrets.go and status.go only report: nothing in them decides anything.
 //
-// Controller.mu guards the terms. Under it the controller calls only its queue, its pool and the Elector,
-// none of which calls back.
+// Controller.mu guards the terms. Under it the controller takes only the locks of its queue, its pool, its
+// notes for observers and overflows, and the Elector. None of them calls back.
 package controller

@@ -9,7 +9,7 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// The other keys of a shard wait while Finish does. So it waits only for a few short pauses after failures.
+// The other keys of a shard wait while Finish does. So it waits only for a few short pauses.
 const (
 	finishTries    = 8
 	finishMaxPause = 2 * time.Second
@@ -17,10 +17,11 @@ const (
 )
 
 // Finish lets a closing term reconcile some keys, without their earlier backoff. A layer needs it for
-// work that the next term could not find. Finish returns when no key is pending, when the pending ones
-// keep failing, or when ctx ends. Call it only from TermListener.TermCloses.
+// work that the next term could not find. Finish returns when each key is no longer pending or is given up,
+// or when ctx ends. Call it only from TermListener.TermCloses.
 func (t *Term) Finish(ctx context.Context, keys []Key, pending func(Key) bool) {
 	c := t.controller
+	keys = slices.DeleteFunc(slices.Clone(keys), t.isGivenUp)
 	if len(keys) == 0 || ctx.Err() != nil {
 		return
 	}
@@ -33,9 +34,8 @@ func (t *Term) Finish(ctx context.Context, keys []Key, pending func(Key) bool) {
 	}
 	c.mu.Unlock()
 
-	keys = slices.Clone(keys)
 	for len(keys) > 0 && sleep.For(ctx, finishInterval) == nil {
-		keys = slices.DeleteFunc(keys, func(k Key) bool { return !pending(k) || c.keepsFailing(k) })
+		keys = slices.DeleteFunc(keys, func(k Key) bool { return !pending(k) || t.isGivenUp(k) })
 	}
 
 	c.mu.Lock()
@@ -43,10 +43,18 @@ func (t *Term) Finish(ctx context.Context, keys []Key, pending func(Key) bool) {
 	t.finishing = nil
 }
 
-func (c *Controller) keepsFailing(k Key) bool {
-	last, failed := c.pool.Failure(k)
-	if !failed {
-		return false
+// giveUpIfSlow ends the wait of Finish for a key that would not run again soon.
+func (t *Term) giveUpIfSlow(last workqueue.Attempt[Key]) {
+	t.controller.mu.Lock()
+	defer t.controller.mu.Unlock()
+	keepsFailing := last.Outcome == workqueue.Parked || last.Err != nil && last.Tries >= finishTries
+	if t.finishing[last.Item] && (keepsFailing || last.Next > finishMaxPause) {
+		t.givenUp[last.Item] = true
 	}
-	return last.Outcome == workqueue.Parked || last.Tries >= finishTries || last.Next > finishMaxPause
+}
+
+func (t *Term) isGivenUp(k Key) bool {
+	t.controller.mu.Lock()
+	defer t.controller.mu.Unlock()
+	return t.givenUp[k]
 }

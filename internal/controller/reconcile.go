@@ -119,6 +119,7 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 		if c.options.OnEnd != nil {
 			c.options.OnEnd(r)
 		}
+		r.term.giveUpIfSlow(attempt)
 		r.term.reconciles.Done()
 		c.options.AfterEnd(r)
 	}

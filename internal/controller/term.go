@@ -25,6 +25,8 @@ type Term struct {
 	held map[Key]bool
 	// finishing has the keys that may still run while the term is closing: see Finish.
 	finishing map[Key]bool
+	// givenUp has the keys that Finish does not wait for any more.
+	givenUp map[Key]bool
 	// unmapped is set from the opening of the term until enqueueMappedKeys serves it.
 	unmapped bool
 }
@@ -128,7 +130,7 @@ func (c *Controller) runShard(ctx context.Context, shard int) {
 
 // runTerm runs one term through its states. It returns the grant of the next term if it has received that.
 func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *grant) {
-	t := &Term{controller: c, shard: shard, state: listing, held: map[Key]bool{}}
+	t := &Term{controller: c, shard: shard, state: listing, held: map[Key]bool{}, givenUp: map[Key]bool{}}
 	c.mu.Lock()
 	c.terms[shard] = t
 	c.mu.Unlock()

@@ -135,8 +135,12 @@ func (f *Finalizer) add(ctx context.Context, r *controller.Reconcile) (workqueue
 			return workqueue.Result{}, err
 		}
 	}
-	err := f.sourceOf(r.Key).patch(ctx, r.Object, f.withName)
-	if err != nil && !errors.Is(err, errChanged) {
+	s := f.sourceOf(r.Key)
+	err := s.patch(ctx, r.Object, f.withName)
+	if errors.Is(err, errChanged) && s.hasChanged(ctx, r.Object) {
+		return skip()
+	}
+	if err != nil {
 		return workqueue.Result{}, fmt.Errorf("add finalizer %s: %w", f.options.Name, err)
 	}
 	return skip()

@@ -82,19 +82,27 @@ func (f *Finalizer) sourceOf(k controller.Key) *source {
 
 // mapUnselected returns the key of an unselected object that is being deleted, or is gone.
 func (f *Finalizer) mapUnselected(kind *kube.Kind, e untyped.Event) ([]controller.Key, error) {
-	if e.New != nil && !e.New.Deleting() {
-		return nil, nil
-	}
 	k := controller.Key{Resource: kind.String(), Key: e.Key}
-	if object := e.Object(); object != nil && isSameObject(object, f.core.Object(k)) {
+	object := e.Object()
+	if object != nil && isSameObject(object, f.core.Object(k)) {
 		return nil, nil // the primary source gets an event too
 	}
-	_, known := f.recordOf(k)
-	concerned := known || e.Object() != nil && f.Holds(e.Object())
+	rec, known := f.recordOf(k)
+	if e.New != nil && !e.New.Deleting() {
+		if known && isSameObject(rec.object, e.New) && f.losesFinalizer(e) {
+			f.dropRecord(k) // it is neither selected nor held, so it is no longer the controller's object
+		}
+		return nil, nil
+	}
+	concerned := known || object != nil && f.Holds(object)
 	if !concerned || !f.Needs(e) {
 		return nil, nil
 	}
 	return []controller.Key{k}, nil
+}
+
+func (f *Finalizer) losesFinalizer(e untyped.Event) bool {
+	return e.Old != nil && f.Holds(e.Old) && !f.Holds(e.New)
 }
 
 // unselectedObject returns the metadata of an object that the selection lacks, or nil.
@@ -140,6 +148,16 @@ func (s *source) patch(ctx context.Context, o *watch.Object, change func([]strin
 		return errors.New("the server has ignored the patch")
 	}
 	return nil
+}
+
+// hasChanged reports whether the server confirms a newer state of an object, or none. A webhook or a proxy can
+// answer a patch like a conflict too, and then no event follows.
+func (s *source) hasChanged(ctx context.Context, known *watch.Object) bool {
+	current, err := s.fetch(ctx, known)
+	if err != nil {
+		return false
+	}
+	return current == nil || current.ResourceVersion() != known.ResourceVersion()
 }
 
 // fetch returns the server's state of the object with this UID, or nil. It needs only the right to list.

@@ -166,6 +166,7 @@ var (
 // Messages of --finalizer.
 var (
 	BadFinalizer       = message(`--finalizer must be a name such as example.com/cleanup, not "{value}"`, `--finalizer 应是 example.com/cleanup 这样的名字，而不是 "{value}"`)
+	BadFormerFinalizer = message(`--former-finalizer "{value}" needs --finalizer, and must be a valid name`, `--former-finalizer "{value}" 必须与 --finalizer 一起使用，并且是合法的名字`)
 	FinalizerFailed    = message("a request for --finalizer failed, retrying: {reason}", "--finalizer 的请求失败，稍后重试：{reason}")
 	FinalizerForbidden = message("--finalizer needs the permission to {right}; nothing was changed", "--finalizer 缺少权限：{right}；尚未修改任何对象")
 )

@@ -17,12 +17,12 @@ import (
 
 // checkFinalizer returns a usage error for a bad name.
 func (f *Options) checkFinalizer(env *cmdutil.Env, cmd *cobra.Command) error {
-	if !cmd.Flags().Changed("finalizer") && len(f.formerFinalizers) == 0 {
-		return nil
+	if cmd.Flags().Changed("finalizer") && finalizer.ValidateName(f.Finalizer) != nil {
+		return cmdutil.UsageError(env.Say(text.BadFinalizer, "value", f.Finalizer), env.TryHelp(cmd))
 	}
-	for _, name := range append([]string{f.Finalizer}, f.formerFinalizers...) {
-		if finalizer.ValidateName(name) != nil {
-			return cmdutil.UsageError(env.Say(text.BadFinalizer, "value", name), env.TryHelp(cmd))
+	for _, name := range f.formerFinalizers {
+		if f.Finalizer == "" || finalizer.ValidateName(name) != nil {
+			return cmdutil.UsageError(env.Say(text.BadFormerFinalizer, "value", name), env.TryHelp(cmd))
 		}
 	}
 	return nil
