@@ -71,15 +71,20 @@ type Elector struct {
 	client  *leaseClient
 	options Options
 	times   lease.Times
-	shards  []*shard
-	logs    chan slog.Record // lines that wait for the Logger
+	shards  []*shard // at least one; the Lease of the first has the layout
 
-	mu       sync.Mutex // guards the fields below, and the state of the shards
-	started  bool
+	mu sync.Mutex // guards the fields below, and the state of the shards
+	// logs has the lines that wait for the Logger. It is nil after Run, so later lines are dropped.
+	logs chan slog.Record
+	// started is set by the first Run. members does not change after that.
+	started bool
+	members []*Member
+	// stopping is set when the context of Run has ended. From then on all machines drain.
 	stopping bool
-	active   int // shards whose run has not ended
-	members  []*Member
-	changed  chan struct{} // closed and replaced when the status changes
+	// active is the number of shards whose run has not returned.
+	active int
+	// changed is closed and replaced when the status changes.
+	changed chan struct{}
 }
 
 // withDefaults returns o with the default of each option that is not set, except for Identity.
@@ -139,26 +144,21 @@ func New(client *kube.Client, o Options) (*Elector, error) {
 	if o.Identity == "" {
 		o.Identity = newIdentity()
 	}
-	times := o.times()
-	c, err := newLeaseClient(client, o.Namespace)
+	leases, err := newLeaseClient(client, o.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	r := &Elector{client: c, options: o, times: times, logs: make(chan slog.Record, maxWaitingLogs), changed: make(chan struct{})}
-	for i := range o.Shards {
-		name, layout := o.Name, o.shardLayout()
-		if i > 0 {
-			name, layout = fmt.Sprintf("%s-%d", o.Name, i), ""
-		}
-		r.shards = append(r.shards, &shard{
-			Elector: r,
-			index:   i,
-			name:    name,
-			wake:    make(chan struct{}, 1),
-			machine: lease.New(o.Identity, layout, times),
-		})
+	e := &Elector{
+		client:  leases,
+		options: o,
+		times:   o.times(),
+		logs:    make(chan slog.Record, maxWaitingLogs),
+		changed: make(chan struct{}),
 	}
-	return r, nil
+	for i := range o.Shards {
+		e.shards = append(e.shards, newShard(e, i))
+	}
+	return e, nil
 }
 
 // shardLayout says how the keys are divided. Processes with different layouts do not work at the
@@ -185,46 +185,63 @@ func podNamespace() string {
 // the Lease expires. A second call returns an error.
 //
 // hark.Run calls it for controllers with hark.Options.Replicas.
-func (r *Elector) Run(ctx context.Context) error {
-	r.mu.Lock()
-	again := r.started
-	if !again {
-		r.started, r.active = true, len(r.shards)
-	}
-	r.mu.Unlock()
-	if again {
+func (e *Elector) Run(ctx context.Context) error {
+	if !e.markStarted() {
 		return errors.New("replicas: Elector.Run was called twice")
 	}
-	defer r.startLogging()()
-	working, stop := context.WithCancel(context.WithoutCancel(ctx))
+	stopLogging := e.startLogging()
+	defer stopLogging()
+	defer e.client.client.CloseIdle()
+
+	// Requests outlive ctx, because the Leases are renewed during the hand-over, and then released.
+	requestCtx, cancelRequests := context.WithCancel(context.WithoutCancel(ctx))
 	var requests, running sync.WaitGroup
-	defer r.client.client.CloseIdle()
 	defer requests.Wait()
-	defer stop()
-	errs := make([]error, len(r.shards))
-	for i, s := range r.shards {
-		requests.Go(func() { s.watchLease(working) })
+	defer cancelRequests()
+
+	errs := make([]error, len(e.shards))
+	for i, s := range e.shards {
+		send := func(request lease.Request, base *coordinationv1.Lease) {
+			requests.Go(func() { s.sendRequest(requestCtx, request, base) })
+		}
+		requests.Go(func() { s.watchLease(requestCtx) })
 		running.Go(func() {
-			errs[i] = s.run(func(request lease.Request, base *coordinationv1.Lease) {
-				requests.Go(func() { s.sendRequest(working, request, base) })
-			})
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			r.active--
-			r.shards[0].wakeUp()
+			errs[i] = s.run(send)
+			e.markShardEnded()
 		})
 	}
-	defer context.AfterFunc(ctx, r.drain)()
+	stopWaiting := context.AfterFunc(ctx, e.drain)
+	defer stopWaiting()
 	running.Wait()
 	return errors.Join(errs...)
 }
 
+// markStarted reports whether this is the first call of Run.
+func (e *Elector) markStarted() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.started {
+		return false
+	}
+	e.started = true
+	e.active = len(e.shards)
+	return true
+}
+
+// markShardEnded wakes the first shard, which ends last.
+func (e *Elector) markShardEnded() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.active--
+	e.shards[0].wakeUp()
+}
+
 // drain begins the hand-over of all shards.
-func (r *Elector) drain() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.stopping = true
-	for _, s := range r.shards {
+func (e *Elector) drain() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.stopping = true
+	for _, s := range e.shards {
 		s.machine.Drain()
 		s.updateTerm(time.Now())
 		s.wakeUp()
@@ -234,34 +251,42 @@ func (r *Elector) drain() {
 // balance asks other processes for Leases, and gives some away, so that all
 // processes have the same number. A process that is not ready gives all away when
 // one is wanted. The caller holds mu.
-func (r *Elector) balance(now time.Time) {
-	if r.stopping {
+func (e *Elector) balance(now time.Time) {
+	if e.stopping {
 		return
 	}
-	claims := make([]lease.Claim, len(r.shards))
-	held, giveAll := 0, false
-	for i, s := range r.shards {
+	claims := make([]lease.Claim, len(e.shards))
+	held := 0
+	wanted := false // another process asks for a Lease of this one
+	for i, s := range e.shards {
 		claims[i] = s.claim(now)
-		if claims[i].Holder == r.options.Identity {
+		if claims[i].Holder == e.options.Identity {
 			held++
 		}
-		giveAll = giveAll || s.machine.IsRecordedHolder() && claims[i].Wanted != "" && r.notReadyReason() != nil
-	}
-	give, ask := lease.Balance(r.options.Identity, claims)
-	delay := min(time.Duration(held)*delayPerLease, maxDelay)
-	differs := r.layoutDiffers()
-	if differs {
-		give, ask = nil, -1
-		if !r.shards[0].machine.Record().Acquired.IsZero() {
-			delay = r.times.Retry // processes that need no change come first
+		if s.machine.IsRecordedHolder() && claims[i].Wanted != "" {
+			wanted = true
 		}
 	}
-	for i, s := range r.shards {
+	giveAll := wanted && e.notReadyReason() != nil
+	give, ask := lease.Balance(e.options.Identity, claims)
+	delay := min(time.Duration(held)*delayPerLease, maxDelay)
+	differs := e.layoutDiffers()
+	if differs {
+		give = nil
+		ask = -1
+		if !e.shards[0].machine.Record().Acquired.IsZero() {
+			delay = e.times.Retry // processes that need no change come first
+		}
+	}
+	for i, s := range e.shards {
 		before := s.machine
 		s.machine.SetAcquireDelay(delay)
 		s.machine.SetWanted(i == ask)
+		surplus := slices.Contains(give, i)
+		awaitsLayout := differs && i > 0
+		yields := giveAll && s.machine.IsRecordedHolder()
 		switch {
-		case slices.Contains(give, i) || differs && i > 0 || giveAll && s.machine.IsRecordedHolder():
+		case surplus, awaitsLayout, yields:
 			s.machine.Drain()
 		case s.machine.Drained():
 			s.machine.Resume()
@@ -276,8 +301,8 @@ func (r *Elector) balance(now time.Time) {
 // layoutDiffers reports whether the first Lease says that the keys are divided in
 // another way. Then this process may take only the first Lease. The caller holds
 // mu.
-func (r *Elector) layoutDiffers() bool {
-	return r.shards[0].machine.Record().Layout != r.options.shardLayout()
+func (e *Elector) layoutDiffers() bool {
+	return e.shards[0].machine.Record().Layout != e.options.shardLayout()
 }
 
 // A process leaves a free Lease to others for delayPerLease times the number of Leases

@@ -46,7 +46,8 @@ type leaseClient struct {
 // newLeaseClient returns a client that uses the transport of client, without its rate limit.
 func newLeaseClient(client *kube.Client, namespace string) (*leaseClient, error) {
 	config := client.Config()
-	config.QPS, config.RateLimiter = -1, nil
+	config.QPS = -1
+	config.RateLimiter = nil
 	config.WarningHandlerWithContext = rest.NoWarnings{} // a blocked log must not delay a renewal
 	config.APIPath = "/apis"
 	config.GroupVersion = &coordinationv1.SchemeGroupVersion
@@ -79,12 +80,12 @@ func (c *leaseClient) do(ctx context.Context, name string, request lease.Request
 		}
 		return answer, err
 	}
-	object, call := newest, c.rest.Put().Name(name)
+	object := newest.DeepCopy()
+	call := c.rest.Put().Name(name)
 	if request.Record.Missing || newest == nil {
-		object, call = &coordinationv1.Lease{}, c.rest.Post()
-		object.Namespace, object.Name = c.namespace, name
+		object = &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: name}}
+		call = c.rest.Post()
 	}
-	object = object.DeepCopy()
 	setAnnotation(object, wantedBy, request.Record.Wanted)
 	setAnnotation(object, layout, request.Record.Layout)
 	if request.Action != lease.Ask {
@@ -147,6 +148,9 @@ func recordOf(object *coordinationv1.Lease) lease.Record {
 // setRecord sets the fields that a record has, as client-go's leader election does.
 func setRecord(spec *coordinationv1.LeaseSpec, r lease.Record) {
 	seconds := int32(r.Duration / time.Second)
-	spec.HolderIdentity, spec.LeaseDurationSeconds, spec.LeaseTransitions = &r.Holder, &seconds, &r.Transitions
-	spec.AcquireTime, spec.RenewTime = &metav1.MicroTime{Time: r.Acquired}, &metav1.MicroTime{Time: r.Renewed}
+	spec.HolderIdentity = &r.Holder
+	spec.LeaseDurationSeconds = &seconds
+	spec.LeaseTransitions = &r.Transitions
+	spec.AcquireTime = &metav1.MicroTime{Time: r.Acquired}
+	spec.RenewTime = &metav1.MicroTime{Time: r.Renewed}
 }

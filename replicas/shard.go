@@ -25,29 +25,55 @@ type shard struct {
 	name  string
 	wake  chan struct{} // run asks the machine again
 
-	// Guarded by Elector.mu.
-	machine     lease.Machine
-	object      *coordinationv1.Lease // of the machine's newest record
-	term        *Term                 // while this process may work, else nil
-	previous    *Term                 // the last term that has ended
-	renewalSeen time.Time             // when a holder's write was last seen
-	released    time.Time             // for Term.Released of the next term
-	lastWorked  time.Time             // see LastWorked
-	answered    time.Time             // when the last successful request was sent
-	lastStatus  LeaseStatus           // as Status returns it
-	err         error                 // of the last request
-	logged      string                // the last error in the log; "" after it has ended
+	// The fields below are guarded by Elector.mu.
+
+	machine lease.Machine
+	// object is the Lease of the machine's newest record, or nil before the first one. A write
+	// sends a changed copy, so the fields of other clients are kept.
+	object *coordinationv1.Lease
+	// term is set while this process may work on the shard. Only updateTerm changes it.
+	term *Term
+	// previous is the last term that has ended, or nil.
+	previous    *Term
+	renewalSeen time.Time // when a holder's write was last seen
+	released    time.Time // for Term.Released of the next term
+	lastWorked  time.Time // see LastWorked
+	// answered is when the last successful request was sent. The failure of an earlier read is ignored.
+	answered time.Time
+	// err is the failure of the last request that counts. Each success clears it.
+	err error
+	// lastStatus is what Status returns. updateTerm keeps it current.
+	lastStatus LeaseStatus
+	// logged is the last failure in the log. It is "" once the status has no Reason.
+	logged string
+}
+
+// newShard returns the shard with an index. Only the Lease of the first one has the layout.
+func newShard(e *Elector, index int) *shard {
+	name := e.options.Name
+	layout := e.options.shardLayout()
+	if index > 0 {
+		name = fmt.Sprintf("%s-%d", name, index)
+		layout = ""
+	}
+	return &shard{
+		Elector: e,
+		index:   index,
+		name:    name,
+		wake:    make(chan struct{}, 1),
+		machine: lease.New(e.options.Identity, layout, e.times),
+	}
 }
 
 // ShardOf returns the shard of a key, as an index into Status.Leases. It is the
 // same in all processes with the same options. It takes no lock.
-func (r *Elector) ShardOf(k watch.Key) int {
-	if len(r.shards) == 1 {
+func (e *Elector) ShardOf(k watch.Key) int {
+	if len(e.shards) == 1 {
 		return 0
 	}
-	if r.options.ByNamespace && k.Namespace != "" {
+	if e.options.ByNamespace && k.Namespace != "" {
 		k.Name = "" // a Namespace itself belongs to its objects
-	} else if r.options.ByNamespace {
+	} else if e.options.ByNamespace {
 		k = watch.Key{Namespace: k.Name}
 	}
 	hash := fnv.New64a()
@@ -56,7 +82,7 @@ func (r *Elector) ShardOf(k watch.Key) int {
 	// The end of a text changes only the low bits of FNV. These steps of MurmurHash3 spread them.
 	h = (h ^ h>>33) * 0xff51afd7ed558ccd
 	h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
-	i, _ := bits.Mul64(h^h>>33, uint64(len(r.shards)))
+	i, _ := bits.Mul64(h^h>>33, uint64(len(e.shards)))
 	return int(i)
 }
 
@@ -86,7 +112,11 @@ func (s *shard) watchLease(ctx context.Context) {
 
 // setBaseLease sets the object that the next write is based on. The caller holds mu.
 func (s *shard) setBaseLease(object *coordinationv1.Lease) {
-	if newest := s.machine.Record(); object != nil && !newest.Missing && newest.Version == recordOf(object).Version {
+	newest := s.machine.Record()
+	if object == nil || newest.Missing {
+		return
+	}
+	if newest.Version == recordOf(object).Version {
 		s.object = object
 	}
 }
@@ -106,20 +136,23 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 		if s.term != nil {
 			next = earliest(next, s.machine.HoldsUntil(), s.shards[0].machine.LayoutAgreedUntil())
 		}
-		if s.stopping && s.machine.ActiveWork() == 0 && ended.IsZero() {
+		workHasEnded := s.stopping && s.machine.ActiveWork() == 0
+		if workHasEnded && ended.IsZero() {
 			ended = now
 		}
 		// The first shard keeps reading its Lease while other shards are active.
-		ends := !ended.IsZero() && (s.index > 0 || s.active == 1)
+		othersNeedIt := s.index == 0 && s.active > 1
+		ends := !ended.IsZero() && !othersNeedIt
 		giveUp := ended.Add(2 * s.times.Deadline) // a slow renewal, then a slow release
 		if s.err != nil {
 			giveUp = ended.Add(2 * s.times.Retry) // enough for two tries
 		}
-		drained, base := s.machine.Drained(), s.object
+		finished := s.machine.Drained() || !now.Before(giveUp)
+		base := s.object
 		s.mu.Unlock()
 
 		switch {
-		case ends && (drained || !now.Before(giveUp)):
+		case ends && finished:
 			return s.checkReleased()
 		case request.Action != lease.None:
 			send(request, base)
@@ -140,7 +173,10 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 // earliest returns the first of some times; zero ones do not count.
 func earliest(times ...time.Time) (first time.Time) {
 	for _, t := range times {
-		if first.IsZero() || !t.IsZero() && t.Before(first) {
+		if t.IsZero() {
+			continue
+		}
+		if first.IsZero() || t.Before(first) {
 			first = t
 		}
 	}
@@ -178,7 +214,8 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 			s.machine.SetLatency(now.Sub(sent))
 			s.machine.HandleResponse(now, request, recordOf(object))
 			s.setBaseLease(object)
-			s.err, s.answered = nil, request.Sent
+			s.err = nil
+			s.answered = request.Sent
 			return
 		}
 		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) { // another write came first
@@ -186,9 +223,12 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 			return
 		}
 		s.machine.SetLatency(0)
-		current := s.machine.HandleFailure(request) || request.Action == lease.Read && !request.Sent.Before(s.answered)
+		awaitedWrite := s.machine.HandleFailure(request)
+		recentRead := request.Action == lease.Read && !request.Sent.Before(s.answered)
+		current := awaitedWrite || recentRead
 		deleted := isGone(err) && !request.Record.Missing // else the namespace does not exist
-		if current && !deleted && ctx.Err() != context.Canceled {
+		harmless := deleted || ctx.Err() == context.Canceled
+		if current && !harmless {
 			s.err = err
 		}
 	})
@@ -219,10 +259,13 @@ func (s *shard) updateMachine(f func(now time.Time)) {
 
 // claim returns the holder of the shard, for balancing. The caller holds mu.
 func (s *shard) claim(now time.Time) lease.Claim {
-	record, mine := s.machine.Record(), s.machine.IsRecordedHolder()
+	record := s.machine.Record()
+	mine := s.machine.IsRecordedHolder()
+	// If a Lease names this process but is not its own, another client has written the name.
+	nobodyRenews := record.Holder == s.options.Identity || s.machine.Expired(now)
 	c := lease.Claim{Holder: record.Holder, Wanted: record.Wanted}
 	switch {
-	case record.Missing, !mine && (record.Holder == s.options.Identity || s.machine.Expired(now)):
+	case record.Missing, !mine && nobodyRenews:
 		c.Holder = ""
 	case mine && s.machine.Draining():
 		c.Holder = record.Wanted // this process gives the Lease to that one

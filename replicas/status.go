@@ -43,15 +43,15 @@ type LeaseStatus struct {
 const notSynced = "the caches of this process are not synced"
 
 // Status returns the current state.
-func (r *Elector) Status() Status {
-	r.mu.Lock()
-	status := Status{Identity: r.options.Identity}
-	for _, s := range r.shards {
+func (e *Elector) Status() Status {
+	e.mu.Lock()
+	status := Status{Identity: e.options.Identity}
+	for _, s := range e.shards {
 		s.updateTerm(time.Now())
 		status.Leases = append(status.Leases, s.lastStatus)
 	}
-	problem := r.notReadyReason()
-	r.mu.Unlock()
+	problem := e.notReadyReason()
+	e.mu.Unlock()
 	for i, l := range status.Leases {
 		if l.Message == notSynced {
 			status.Leases[i].Message += ": " + problem.Error() // foreign code, so not under the lock
@@ -63,10 +63,10 @@ func (r *Elector) Status() Status {
 // StatusChanged returns a channel that is closed at the next change of Status. Get
 // the channel before the status, so that no change is missed. Another problem of a
 // Member that is already not ready does not count as a change.
-func (r *Elector) StatusChanged() <-chan struct{} {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.changed
+func (e *Elector) StatusChanged() <-chan struct{} {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.changed
 }
 
 func (s *shard) status(now time.Time) LeaseStatus {
@@ -74,14 +74,19 @@ func (s *shard) status(now time.Time) LeaseStatus {
 	status := LeaseStatus{Lease: s.String(), Working: s.term != nil}
 	status.Reason, status.Message = s.statusReason(now)
 	if !record.Missing && record.Holder != "" {
-		status.Holder, status.Since = record.Holder, record.Acquired
+		status.Holder = record.Holder
+		status.Since = record.Acquired
 	}
-	status.Vacant = !status.Working && (status.Holder == "" || s.machine.IsRecordedHolder() || s.machine.Expired(now))
+	namesAnother := status.Holder != "" && !s.machine.IsRecordedHolder()
+	anotherRenews := namesAnother && !s.machine.Expired(now)
+	status.Vacant = !status.Working && !anotherRenews
 	return status
 }
 
 func (s *shard) statusReason(now time.Time) (reason, message string) {
-	record, first := s.machine.Record(), s.shards[0].machine.Record()
+	first := s.shards[0].machine.Record()
+	firstInUse := first.Layout != "" || first.Holder != ""
+	record := s.machine.Record()
 	if record.Missing {
 		record.Holder = ""
 	}
@@ -96,7 +101,7 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 		return "Stopping", "this process is stopping"
 	case first.Layout == lease.Changing:
 		return "ShardsDiffer", "the number of shards changes: work begins when all processes with another number have stopped"
-	case s.layoutDiffers() && (first.Layout != "" || first.Holder != ""):
+	case s.layoutDiffers() && firstInUse:
 		return "ShardsDiffer", fmt.Sprintf("the number of shards is %s in other processes and %s in this one, which waits until they have stopped",
 			cmp.Or(first.Layout, "1"), cmp.Or(s.options.shardLayout(), "1"))
 	case s.machine.Draining() && record.Wanted != "":
@@ -135,19 +140,24 @@ func (s *shard) logStatusChange(status LeaseStatus) {
 	if status.Reason == "" {
 		s.logged = ""
 	}
-	switch before := s.lastStatus; {
+	before := s.lastStatus
+	stoppedWorking := before.Working && !status.Working
+	handedOver := s.machine.Draining() && s.machine.ActiveWork() == 0
+	becameUnsynced := status.Message == notSynced && before.Message != notSynced
+	newHolder := status.Holder != before.Holder && status.Holder != ""
+	switch {
 	case status.Working && !before.Working:
 		log(slog.LevelInfo, "lease acquired, working", "identity", status.Holder)
-	case !status.Working && before.Working && s.machine.Draining() && s.machine.ActiveWork() == 0:
+	case stoppedWorking && handedOver:
 		log(slog.LevelInfo, "lease released")
-	case !status.Working && before.Working:
+	case stoppedWorking:
 		log(slog.LevelWarn, "lease lost, runs are suspended", "holder", status.Holder, "reason", status.Message)
 	case s.err != nil && status.Message != s.logged: // reading may succeed between writes that fail
 		s.logged = status.Message
 		log(slog.LevelWarn, "lease cannot be used, retrying", "reason", status.Message)
-	case status.Working && status.Message == notSynced && before.Message != notSynced:
+	case status.Working && becameUnsynced:
 		log(slog.LevelWarn, "caches are not synced, offering the lease to other replicas", "reason", s.notReadyReason())
-	case status.Holder != before.Holder && status.Holder != "" && !status.Working:
+	case newHolder && !status.Working:
 		log(slog.LevelInfo, "standing by", "holder", status.Holder)
 	}
 }
@@ -156,11 +166,13 @@ const maxWaitingLogs = 1000
 
 // startLogging passes queued lines to the Logger. stop waits for the last line, but
 // for a second at most.
-func (r *Elector) startLogging() (stop func()) {
-	lines, done := r.logs, make(chan struct{})
+func (e *Elector) startLogging() (stop func()) {
+	lines := e.logs
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		ctx, handler := context.Background(), r.options.Logger.Handler()
+		ctx := context.Background()
+		handler := e.options.Logger.Handler()
 		for line := range lines {
 			if handler.Enabled(ctx, line.Level) {
 				_ = handler.Handle(ctx, line) // as slog.Logger does
@@ -168,9 +180,9 @@ func (r *Elector) startLogging() (stop func()) {
 		}
 	}()
 	return func() {
-		r.mu.Lock()
-		r.logs = nil
-		r.mu.Unlock()
+		e.mu.Lock()
+		e.logs = nil
+		e.mu.Unlock()
 		close(lines)
 		select {
 		case <-done:

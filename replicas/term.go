@@ -11,9 +11,9 @@ import (
 
 // Member is a part of a process that works under its Leases, such as a controller.
 type Member struct {
-	replicas *Elector
-	lead     func(context.Context, *Term)
-	problem  error // guarded by Elector.mu
+	elector *Elector
+	lead    func(context.Context, *Term)
+	problem error // nil while the member is ready; guarded by Elector.mu
 }
 
 var errStarting = errors.New("still starting")
@@ -24,15 +24,15 @@ var errStarting = errors.New("still starting")
 // ErrLeaseLost when the right to work ends. After Term.Ending, the Lease is renewed until
 // the lead calls of all members have returned. Then it is released. The next term of a
 // shard also waits for these calls.
-func (r *Elector) Join(lead func(ctx context.Context, t *Term)) *Member {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.started {
+func (e *Elector) Join(lead func(ctx context.Context, t *Term)) *Member {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.started {
 		panic("replicas: Elector.Join was called after Run")
 	}
-	m := &Member{replicas: r, lead: lead, problem: errStarting}
-	r.members = append(r.members, m)
-	r.updateReadiness()
+	m := &Member{elector: e, lead: lead, problem: errStarting}
+	e.members = append(e.members, m)
+	e.updateReadiness()
 	return m
 }
 
@@ -42,19 +42,19 @@ func (r *Elector) Join(lead func(ctx context.Context, t *Term)) *Member {
 // A process takes Leases only while all members are ready. Otherwise it keeps its Leases
 // and terms until a ready process asks for them.
 func (m *Member) SetReady(problem error) {
-	r := m.replicas
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	e := m.elector
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	changed := (problem == nil) != (m.problem == nil)
 	m.problem = problem
 	if changed {
-		r.updateReadiness()
+		e.updateReadiness()
 	}
 }
 
 // notReadyReason returns why this process is not ready, or nil. The caller holds mu.
-func (r *Elector) notReadyReason() error {
-	for _, m := range r.members {
+func (e *Elector) notReadyReason() error {
+	for _, m := range e.members {
 		if m.problem != nil {
 			return m.problem
 		}
@@ -63,14 +63,14 @@ func (r *Elector) notReadyReason() error {
 }
 
 // updateReadiness passes the readiness of the members to the shards. The caller holds mu.
-func (r *Elector) updateReadiness() {
+func (e *Elector) updateReadiness() {
 	now := time.Now()
-	for _, s := range r.shards {
-		s.machine.SetReady(r.notReadyReason() == nil)
+	for _, s := range e.shards {
+		s.machine.SetReady(e.notReadyReason() == nil)
 		s.updateTerm(now)
 		s.wakeUp()
 	}
-	r.balance(now)
+	e.balance(now)
 }
 
 // Term is one uninterrupted right to work on one shard. All members share it: do not
@@ -90,7 +90,7 @@ type Term struct {
 	shard    *shard
 	ending   chan struct{}
 	cancel   context.CancelCauseFunc
-	acquired time.Time // of the Lease
+	acquired time.Time // of the Lease when the term began; it changes with each new holder
 
 	// Guarded by Elector.mu.
 	handsOver   bool  // ending is closed
@@ -126,10 +126,10 @@ func (t *Term) Idle() (resume func()) {
 // LastWorked returns the local time at which this process last saw a renewal by a working
 // holder, itself included. A holder that hands over or is not ready does not count. The
 // time is zero if there was no such renewal. LastWorked panics if the shard does not exist.
-func (r *Elector) LastWorked(shard int) time.Time {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.shards[shard].lastWorked
+func (e *Elector) LastWorked(shard int) time.Time {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.shards[shard].lastWorked
 }
 
 // observeHolder notes a renewal or release since the record before. The caller holds mu.
@@ -155,16 +155,30 @@ func (s *shard) mayWork(now time.Time) bool {
 	return s.machine.HoldsLease(now) && s.shards[0].machine.LayoutAgreed(now)
 }
 
+// mayBeginTerm reports whether a term may begin. The lead calls of the previous one must have returned.
+// A process that is not ready may only continue its previous term.
+func (s *shard) mayBeginTerm(now time.Time) bool {
+	if !s.mayWork(now) {
+		return false
+	}
+	if s.machine.Draining() || s.machine.ActiveWork() > 0 {
+		return false
+	}
+	return s.notReadyReason() == nil || s.continuesPreviousTerm()
+}
+
 // updateTerm begins, hands over or ends the term, and updates the status. The caller holds mu.
 func (s *shard) updateTerm(now time.Time) {
-	switch t, may := s.term, s.mayWork(now); {
+	t := s.term
+	switch {
 	case t == nil:
-		if may && !s.machine.Draining() && s.machine.ActiveWork() == 0 && (s.notReadyReason() == nil || s.continuesPreviousTerm()) {
+		if s.mayBeginTerm(now) {
 			s.beginTerm(now)
 		}
-	case !may:
+	case !s.mayWork(now):
 		t.cancel(ErrLeaseLost)
-		s.term, s.previous = nil, t
+		s.term = nil
+		s.previous = t
 	case s.machine.Draining() && !t.handsOver:
 		t.handsOver = true
 		close(t.ending)
@@ -184,7 +198,11 @@ func (s *shard) updateTerm(now time.Time) {
 // continuesPreviousTerm reports whether no other process can have worked since the previous term.
 func (s *shard) continuesPreviousTerm() bool {
 	t := s.previous
-	if t == nil || t.handsOver || !t.acquired.Equal(s.machine.Record().Acquired) {
+	if t == nil || t.handsOver {
+		return false
+	}
+	keptLease := t.acquired.Equal(s.machine.Record().Acquired)
+	if !keptLease {
 		return false
 	}
 	// A process with another layout does not need this Lease. But a change to that layout
@@ -197,10 +215,16 @@ func (s *shard) continuesPreviousTerm() bool {
 func (s *shard) beginTerm(now time.Time) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	t := &Term{
-		Shard: s.index, Resumed: s.continuesPreviousTerm(), Released: s.released,
-		shard: s, ending: make(chan struct{}), cancel: cancel, acquired: s.machine.Record().Acquired,
+		Shard:    s.index,
+		Resumed:  s.continuesPreviousTerm(),
+		Released: s.released,
+		shard:    s,
+		ending:   make(chan struct{}),
+		cancel:   cancel,
+		acquired: s.machine.Record().Acquired,
 	}
-	s.term, s.released = t, time.Time{}
+	s.term = t
+	s.released = time.Time{}
 	for _, m := range s.members {
 		s.machine.BeginWork(now)
 		go func() {

@@ -23,8 +23,9 @@ type Backoff struct {
 // Delay returns the pause after a number of failures in a row. Less than one failure
 // counts as one.
 func (b Backoff) Delay(failures int) time.Duration {
-	delay, most := cmp.Or(max(b.Base, 0), defaultBackoffBase), cmp.Or(max(b.Max, 0), defaultBackoffMax)
-	for ; failures > 1 && delay < most; failures-- {
+	delay := cmp.Or(max(b.Base, 0), defaultBackoffBase)
+	most := cmp.Or(max(b.Max, 0), defaultBackoffMax)
+	for range max(failures, 1) - 1 {
 		if delay > most/2 {
 			return most
 		}
@@ -35,7 +36,7 @@ func (b Backoff) Delay(failures int) time.Duration {
 
 // failureState has an item's failures since the last Forget.
 type failureState struct {
-	count int
+	count int     // 0 if an error was recorded, but no failure was counted
 	pause instant // end of the pause that the last counted failure began
 	text  string  // of the last error
 	at    instant // of the last error
@@ -74,7 +75,8 @@ func (q *Queue[T]) updateRetryingCount(e *entry[T]) {
 	if e.retrying {
 		q.stats.Retrying--
 	}
-	if e.retrying = e.pending == delayed && e.failureCount() > 0; e.retrying {
+	e.retrying = e.pending == delayed && e.failureCount() > 0
+	if e.retrying {
 		q.stats.Retrying++
 	}
 }
@@ -83,7 +85,8 @@ func (q *Queue[T]) updateRetryingCount(e *entry[T]) {
 func (q *Queue[T]) RetryDelay(item T) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	e, now := q.findEntry(item), q.now()
+	e := q.findEntry(item)
+	now := q.now()
 	switch {
 	case e == nil:
 		return q.options.Backoff.Delay(1)
@@ -134,6 +137,7 @@ func (q *Queue[T]) RecordError(item T, err error) {
 	defer q.mu.Unlock()
 	if e := q.findEntry(item); e != nil {
 		f := e.ensureFailureState()
-		f.text, f.at = text, q.now()
+		f.text = text
+		f.at = q.now()
 	}
 }

@@ -34,20 +34,31 @@ type Queue[T comparable] struct {
 	options Options[T]
 	start   time.Time // instant 0, which is before any other
 
-	mu         sync.Mutex // guards the fields below
-	processing map[T]*entry[T]
-	others     map[T]*entry[T] // queued, delayed or idle
-	idle       int             // entries in others that are neither queued nor delayed
-	queued     readyQueue[T]
-	delayed    delayHeap[T] // items that are being processed too
-	arrivals   uint64
-	closed     bool
-	shutdowns  int // calls of ShutDown
-	stats      Stats
-	ready      sync.Cond   // signalled for each item that is queued
-	drained    sync.Cond   // signalled when a Drain may have ended
-	timer      *time.Timer // calls onTimer
-	timerDue   instant     // when the timer fires; 0 while it is not set
+	mu sync.Mutex // guards the fields below, and all entries
+	// An item that the queue knows has one entry. It is in processing from Get to Done, and
+	// otherwise in others.
+	processing, others map[T]*entry[T]
+	// idle is the number of entries with entry.idle. It is at most maxIdle.
+	idle int
+	// queued has the entries that Get may hand out: those that are ready and not being processed.
+	queued readyQueue[T]
+	// delayed has the entries whose delivery is delayed, also those that are being processed.
+	// It is empty once closed is set.
+	delayed delayHeap[T]
+	// arrivals counts the insertions into delayed.
+	arrivals uint64
+	// closed is set by the first shutdown, and stays set. No delivery is added after that.
+	closed bool
+	// shutdowns counts the calls of ShutDown. A Drain ends when the count changes.
+	shutdowns int
+	// stats has the counters and Retrying. statsLocked computes the other fields.
+	stats   Stats
+	ready   sync.Cond // signalled for each item that is queued
+	drained sync.Cond // signalled when a Drain may have ended
+	// timer calls onTimer at timerDue, which is not after the first delayed item is due.
+	// timerDue is 0 while the timer is not set. timer is nil before the first delay.
+	timer    *time.Timer
+	timerDue instant
 }
 
 // instant is a time on the monotonic clock, since Queue.start. 0 means none.
@@ -58,21 +69,36 @@ const forever = 100 * 365 * 24 * time.Hour
 
 // entry is the state of one item.
 type entry[T comparable] struct {
-	item       T
-	pending    deliveryState
+	item T
+	// pending is the state of the next delivery. It is independent of processing.
+	pending deliveryState
+	// processing is set from Get to Done.
 	processing bool
-	idle       bool
-	retrying   bool          // counted in Stats.Retrying
-	index      int32         // in Queue.delayed
-	priority   int           // of the pending delivery, or of the last one
-	at         instant       // when a delayed item is due, or when a ready one was queued
-	started    instant       // when the item was handed out
-	waited     instant       // how long it was queued before
-	failure    *failureState // nil if there is none
-	arrival    uint64        // by Queue.arrivals; orders delayed items that are due at the same time
+	// idle is set if the entry is kept only for its failures. Then it is neither pending nor
+	// being processed, and it is counted in Queue.idle.
+	idle bool
+	// retrying is set if the entry is delayed and has failures. Then it is counted in
+	// Stats.Retrying. Only updateRetryingCount changes it.
+	retrying bool
+	// index is the position in Queue.delayed. It is valid while pending is delayed.
+	index int32
+	// priority is that of the pending delivery, or of the last one. While the entry is in a
+	// line, only readyQueue.setPriority changes it.
+	priority int
+	// at is when a delayed item is due, or when a ready one was queued.
+	at instant
+	// started is when the item was handed out, and waited how long it was queued before. Both
+	// are valid while processing is set, and only with Options.Times.
+	started, waited instant
+	// failure is nil if the item has not failed since the last Forget.
+	failure *failureState
+	// arrival is Queue.arrivals when the item was delayed. It orders items that are due at the same time.
+	arrival uint64
 
-	lane          string
-	line          *laneQueue[T] // nil while the entry is not in a line
+	// lane is the result of Options.Lane. It does not change.
+	lane string
+	// line is set exactly while the entry is in Queue.queued. Then both links are in use.
+	line          *laneQueue[T]
 	inLine, byAge link[entry[T]]
 }
 
@@ -91,7 +117,8 @@ const (
 func New[T comparable](o Options[T]) *Queue[T] {
 	q := &Queue[T]{options: o, start: time.Now().Add(-1), processing: map[T]*entry[T]{}, others: map[T]*entry[T]{}}
 	q.queued.lines = map[laneKey]*laneQueue[T]{}
-	q.ready.L, q.drained.L = &q.mu, &q.mu
+	q.ready.L = &q.mu
+	q.drained.L = &q.mu
 	return q
 }
 
@@ -218,14 +245,17 @@ func (q *Queue[T]) cancelDelivery(e *entry[T]) {
 
 func (q *Queue[T]) enqueueDelayed(e *entry[T], due instant) {
 	q.arrivals++
-	e.pending, e.at, e.arrival = delayed, due, q.arrivals
+	e.pending = delayed
+	e.at = due
+	e.arrival = q.arrivals
 	heap.Push(&q.delayed, e)
 	q.setTimer()
 }
 
 // enqueue makes an entry ready. If the entry is being processed, Done queues it.
 func (q *Queue[T]) enqueue(e *entry[T], since instant) {
-	e.pending, e.at = ready, since
+	e.pending = ready
+	e.at = since
 	if !e.processing {
 		q.queued.push(e)
 		q.ready.Signal()
@@ -237,7 +267,8 @@ func (q *Queue[T]) promoteDue() {
 	if len(q.delayed) == 0 {
 		return
 	}
-	for now := q.now(); len(q.delayed) > 0 && q.delayed[0].at <= now; {
+	now := q.now()
+	for len(q.delayed) > 0 && q.delayed[0].at <= now {
 		e := q.delayed[0]
 		q.cancelDelivery(e)
 		q.enqueue(e, e.at)
@@ -256,7 +287,11 @@ func (q *Queue[T]) nowIfTimed() instant {
 
 // setTimer makes the timer fire when the first delayed item is due, or earlier.
 func (q *Queue[T]) setTimer() {
-	if len(q.delayed) == 0 || q.timerDue != 0 && q.timerDue <= q.delayed[0].at {
+	if len(q.delayed) == 0 {
+		return
+	}
+	firesInTime := q.timerDue != 0 && q.timerDue <= q.delayed[0].at
+	if firesInTime {
 		return
 	}
 	q.timerDue = q.delayed[0].at
@@ -299,7 +334,7 @@ func (q *Queue[T]) get(ctx context.Context) (item T, priority int, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.promoteDue()
-	if q.queued.len == 0 && !q.closed {
+	if q.getMustWait() {
 		q.waitForItem(ctx)
 	}
 	if ctx.Err() != nil {
@@ -310,7 +345,9 @@ func (q *Queue[T]) get(ctx context.Context) (item T, priority int, err error) {
 		return item, 0, ErrShutDown
 	}
 	e := q.queued.pop()
-	e.pending, e.processing, e.started = none, true, q.nowIfTimed()
+	e.pending = none
+	e.processing = true
+	e.started = q.nowIfTimed()
 	e.waited = e.started - e.at
 	delete(q.others, e.item)
 	q.processing[e.item] = e
@@ -318,10 +355,14 @@ func (q *Queue[T]) get(ctx context.Context) (item T, priority int, err error) {
 	return e.item, e.priority, nil
 }
 
+// getMustWait reports whether no item is queued, but one may still come.
+func (q *Queue[T]) getMustWait() bool { return q.queued.len == 0 && !q.closed }
+
 // waitForItem blocks until an item is queued, the queue is shut down, or ctx ends.
 func (q *Queue[T]) waitForItem(ctx context.Context) {
-	defer context.AfterFunc(ctx, func() { q.broadcast(&q.ready) })()
-	for q.queued.len == 0 && !q.closed && ctx.Err() == nil {
+	stop := context.AfterFunc(ctx, func() { q.broadcast(&q.ready) })
+	defer stop()
+	for q.getMustWait() && ctx.Err() == nil {
 		q.ready.Wait()
 		q.promoteDue()
 	}
@@ -405,8 +446,9 @@ const maxIdle = 4096
 // releaseIfIdle forgets an entry that is neither pending nor being processed. An item that has
 // failed is kept, because AddRateLimited may be called after Done.
 func (q *Queue[T]) releaseIfIdle(e *entry[T]) {
+	inUse := e.pending != none || e.processing
 	switch {
-	case e.pending != none || e.processing || e.idle:
+	case inUse, e.idle:
 		return
 	case e.failure == nil:
 		q.dropEntry(e)
@@ -455,17 +497,20 @@ func (q *Queue[T]) ShutDownWithDrain() {
 // the items that are not done, and the cause of ctx. If ShutDown ended it, the
 // error is ErrShutDown. The items stay in the queue.
 func (q *Queue[T]) Drain(ctx context.Context) (left []T, err error) {
-	defer context.AfterFunc(ctx, func() { q.broadcast(&q.drained) })()
+	stop := context.AfterFunc(ctx, func() { q.broadcast(&q.drained) })
+	defer stop()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.close()
-	for shutdowns := q.shutdowns; q.queued.len+len(q.processing) > 0; q.drained.Wait() {
+	shutdowns := q.shutdowns
+	for q.queued.len+len(q.processing) > 0 {
 		if q.shutdowns != shutdowns {
 			return q.unfinishedItems(), ErrShutDown
 		}
 		if ctx.Err() != nil {
 			return q.unfinishedItems(), context.Cause(ctx)
 		}
+		q.drained.Wait()
 	}
 	return nil, nil
 }

@@ -12,12 +12,18 @@ const aging = 10
 // readyQueue holds the queued entries, in one line for each priority and lane. A level has only lines
 // with entries. The cost of an operation does not depend on the number of lanes.
 type readyQueue[T comparable] struct {
-	levels  []priorityLevel[T] // the highest priority first
-	lines   map[laneKey]*laneQueue[T]
-	emptied laneKey        // the only line that may be empty; it is kept because it is often needed next
-	byAge   list[entry[T]] // all entries, the oldest first
-	len     int            // entries
-	turns   int            // taken while priorities differ
+	// levels has one element for each priority that has entries, the highest first.
+	levels []priorityLevel[T]
+	// lines has each line that has entries, and at most one empty line.
+	lines map[laneKey]*laneQueue[T]
+	// emptied is the key of the line that became empty last. Only that line may be empty in
+	// lines. It is kept because it is often needed next.
+	emptied laneKey
+	// byAge has all entries, the oldest first. len is their number.
+	byAge list[entry[T]]
+	len   int
+	// turns counts the calls of pop at which there were several levels.
+	turns int
 }
 
 // priorityLevel has the lines of one priority. They take turns: the next one is first.
@@ -37,92 +43,96 @@ type laneQueue[T comparable] struct {
 	inLevel link[laneQueue[T]]
 }
 
-func (o *readyQueue[T]) push(e *entry[T]) {
-	o.appendToLane(e)
-	o.byAge.push(&e.byAge, e)
-	o.len++
+func (r *readyQueue[T]) push(e *entry[T]) {
+	r.appendToLane(e)
+	r.byAge.push(&e.byAge, e)
+	r.len++
 }
 
 // remove takes an entry out. It does nothing if the entry is not queued.
-func (o *readyQueue[T]) remove(e *entry[T]) {
+func (r *readyQueue[T]) remove(e *entry[T]) {
 	if e.line != nil {
-		o.removeFromLane(e)
-		o.byAge.remove(&e.byAge)
-		o.len--
+		r.removeFromLane(e)
+		r.byAge.remove(&e.byAge)
+		r.len--
 	}
 }
 
 // setPriority changes the priority of an entry. A queued entry keeps its age.
-func (o *readyQueue[T]) setPriority(e *entry[T], priority int) {
+func (r *readyQueue[T]) setPriority(e *entry[T], priority int) {
 	if e.line == nil {
 		e.priority = priority
 		return
 	}
-	o.removeFromLane(e)
+	r.removeFromLane(e)
 	e.priority = priority
-	o.appendToLane(e)
+	r.appendToLane(e)
 }
 
 // appendToLane appends an entry to its line. A new line is the last of its level.
-func (o *readyQueue[T]) appendToLane(e *entry[T]) {
+func (r *readyQueue[T]) appendToLane(e *entry[T]) {
 	key := laneKey{e.priority, e.lane}
-	if e.line = o.lines[key]; e.line == nil {
+	e.line = r.lines[key]
+	if e.line == nil {
 		e.line = &laneQueue[T]{}
-		o.lines[key] = e.line
+		r.lines[key] = e.line
 	}
 	if e.line.entries.first == nil {
-		i, found := o.findLevel(e.priority)
+		i, found := r.findLevel(e.priority)
 		if !found {
-			o.levels = slices.Insert(o.levels, i, priorityLevel[T]{priority: e.priority})
+			r.levels = slices.Insert(r.levels, i, priorityLevel[T]{priority: e.priority})
 		}
-		o.levels[i].lines.push(&e.line.inLevel, e.line)
+		r.levels[i].lines.push(&e.line.inLevel, e.line)
 	}
 	e.line.entries.push(&e.inLine, e)
 }
 
-func (o *readyQueue[T]) removeFromLane(e *entry[T]) {
+func (r *readyQueue[T]) removeFromLane(e *entry[T]) {
 	l := e.line
 	e.line = nil
-	if l.entries.remove(&e.inLine); l.entries.first != nil {
+	l.entries.remove(&e.inLine)
+	if l.entries.first != nil {
 		return
 	}
-	if key := (laneKey{e.priority, e.lane}); key != o.emptied {
-		if kept := o.lines[o.emptied]; kept != nil && kept.entries.first == nil {
-			delete(o.lines, o.emptied)
+	if key := (laneKey{e.priority, e.lane}); key != r.emptied {
+		if kept := r.lines[r.emptied]; kept != nil && kept.entries.first == nil {
+			delete(r.lines, r.emptied)
 		}
-		o.emptied = key
+		r.emptied = key
 	}
-	i, _ := o.findLevel(e.priority)
-	if o.levels[i].lines.remove(&l.inLevel); o.levels[i].lines.first == nil {
-		o.levels = slices.Delete(o.levels, i, i+1)
+	i, _ := r.findLevel(e.priority)
+	r.levels[i].lines.remove(&l.inLevel)
+	if r.levels[i].lines.first == nil {
+		r.levels = slices.Delete(r.levels, i, i+1)
 	}
 }
 
-func (o *readyQueue[T]) findLevel(priority int) (index int, found bool) {
-	return slices.BinarySearchFunc(o.levels, priority, func(l priorityLevel[T], p int) int { return cmp.Compare(p, l.priority) })
+func (r *readyQueue[T]) findLevel(priority int) (index int, found bool) {
+	return slices.BinarySearchFunc(r.levels, priority, func(l priorityLevel[T], p int) int { return cmp.Compare(p, l.priority) })
 }
 
 // pop removes and returns the entry whose turn it is. There must be one.
-func (o *readyQueue[T]) pop() *entry[T] {
-	lines := &o.levels[0].lines
+func (r *readyQueue[T]) pop() *entry[T] {
+	lines := &r.levels[0].lines
 	next := lines.first.value
 	e := next.entries.first.value
-	if len(o.levels) > 1 {
-		if o.turns++; o.turns%aging == 0 {
-			e = o.byAge.first.value
+	if len(r.levels) > 1 {
+		r.turns++
+		if r.turns%aging == 0 {
+			e = r.byAge.first.value
 		}
 	}
 	if e.line == next { // the line has had its turn
 		lines.remove(&next.inLevel)
 		lines.push(&next.inLevel, next)
 	}
-	o.remove(e)
+	r.remove(e)
 	return e
 }
 
 // all iterates over the entries line by line.
-func (o *readyQueue[T]) all(yield func(*entry[T]) bool) {
-	for _, level := range o.levels {
+func (r *readyQueue[T]) all(yield func(*entry[T]) bool) {
+	for _, level := range r.levels {
 		for l := level.lines.first; l != nil; l = l.next {
 			for e := l.value.entries.first; e != nil; e = e.next {
 				if !yield(e.value) {
@@ -178,7 +188,8 @@ func (d delayHeap[T]) Less(i, j int) bool {
 
 func (d delayHeap[T]) Swap(i, j int) {
 	d[i], d[j] = d[j], d[i]
-	d[i].index, d[j].index = int32(i), int32(j)
+	d[i].index = int32(i)
+	d[j].index = int32(j)
 }
 
 func (d *delayHeap[T]) Push(e any) {

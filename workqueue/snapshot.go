@@ -74,7 +74,9 @@ func (q *Queue[T]) Stats() Stats {
 
 func (q *Queue[T]) statsLocked() Stats {
 	s := q.stats
-	s.Queued, s.Delayed, s.Processing = q.queued.len, len(q.delayed), len(q.processing)
+	s.Queued = q.queued.len
+	s.Delayed = len(q.delayed)
+	s.Processing = len(q.processing)
 	if oldest := q.queued.byAge.first; oldest != nil && q.options.Times {
 		s.OldestQueued = q.toTime(oldest.value.at)
 	}
@@ -83,13 +85,13 @@ func (q *Queue[T]) statsLocked() Stats {
 
 // Snapshot copies the content of the queue, and blocks the queue meanwhile. Stats is cheap.
 func (q *Queue[T]) Snapshot() Snapshot[T] {
-	s := q.snapshotLocked()
+	s := q.unsortedSnapshot()
 	slices.SortFunc(s.Delayed, func(a, b Entry[T]) int { return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.arrival, b.arrival)) })
 	slices.SortFunc(s.Processing, func(a, b Entry[T]) int { return a.Started.Compare(b.Started) })
 	return s
 }
 
-func (q *Queue[T]) snapshotLocked() Snapshot[T] {
+func (q *Queue[T]) unsortedSnapshot() Snapshot[T] {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.promoteDue()
@@ -115,7 +117,8 @@ func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
 	s := Entry[T]{Item: e.item, Priority: e.priority, Again: e.processing && e.pending == ready, Failures: e.failureCount()}
 	switch {
 	case e.pending == delayed:
-		s.Due, s.arrival = q.toTime(e.at), e.arrival
+		s.Due = q.toTime(e.at)
+		s.arrival = e.arrival
 	case e.line != nil:
 		s.Queued = q.toTime(e.at)
 	}
@@ -123,7 +126,8 @@ func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
 		s.Started = q.toTime(e.started)
 	}
 	if e.failure != nil {
-		s.LastError, s.FailedAt = e.failure.text, q.toTime(e.failure.at)
+		s.LastError = e.failure.text
+		s.FailedAt = q.toTime(e.failure.at)
 	}
 	return s
 }
