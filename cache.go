@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -49,6 +50,7 @@ type stores struct {
 	connected chan struct{} // closed when the kinds have their informers
 	stopped   chan struct{} // closed when the controller has stopped using them
 	undo      []func()      // releases the informers and indexes; only Run uses it
+	views     *view.Cache   // the decoded objects that readers share
 	readOnly  bool
 	log       *slog.Logger
 }
@@ -60,6 +62,7 @@ type cachedKind struct {
 	watches []Watch
 	owned   bool // one of the watches was made by Owns
 	indexes []Index
+	views   *view.Cache // of the Cache
 
 	// Set before Cache.connected is closed.
 	kind      kube.Kind
@@ -75,7 +78,13 @@ func newCache[T any](o *Options[T], log *slog.Logger) *Cache {
 	if o.Filter != nil {
 		own.filter = combineFilters(o.Filter)
 	}
-	c := &Cache{stores: &stores{connected: make(chan struct{}), stopped: make(chan struct{}), readOnly: o.ReadOnly, log: log}}
+	c := &Cache{stores: &stores{
+		connected: make(chan struct{}),
+		stopped:   make(chan struct{}),
+		views:     new(view.Cache),
+		readOnly:  o.ReadOnly,
+		log:       log,
+	}}
 	for _, w := range append([]Watch{own}, o.Watches...) {
 		if len(w.Namespaces) == 0 {
 			w.Namespaces = o.Namespaces
@@ -105,7 +114,7 @@ func (c *Cache) addWatch(w Watch) {
 		}
 	}
 	if kind == nil {
-		kind = &cachedKind{goType: w.goType, gvk: w.GVK}
+		kind = &cachedKind{views: c.views, goType: w.goType, gvk: w.GVK}
 		c.kinds = append(c.kinds, kind)
 	}
 	kind.watches = append(kind.watches, w)
@@ -250,7 +259,7 @@ func Get[T any](c *Cache, k Key) (*T, error) {
 func decode[T any](c *Cache, k *cachedKind, raw *watch.Object) (*T, error) {
 	c.secrets.Add(&k.kind, raw)
 	if c.readOnly {
-		return kube.View[T](k.kind, raw)
+		return view.Get[T](c.views, k.kind, raw)
 	}
 	object := new(T)
 	if err := k.kind.Decode(raw, object); err != nil {

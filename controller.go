@@ -97,7 +97,7 @@ type Options[T any] struct {
 	// saves memory. client-go's Extract functions need them, and so does the dashboard to name writers.
 	DropManagedFields bool
 	// ReadOnly promises that Reconcile does not modify objects. Then each version is decoded
-	// once for all readers: see kube.View.
+	// once for all readers of this controller, as long as one of them holds the result.
 	ReadOnly bool
 	// Replicas divides the keys among several processes, or lets one of them work while the
 	// others stand by. Nil means that this process works alone. Run also runs the Elector.

@@ -21,8 +21,8 @@
 //	informer          shared informers of Go types, with handlers, reads and indexes
 //	informer/compact  client-go's informer with compact objects, for the module controllerruntime
 //	workqueue         the keys that need work, with delays, backoff and workers
-//	watch             keys, objects, events, errors, and the Source of a list and watch
-//	kube              connects to a server, lists, watches and decodes
+//	watch             keys, objects, errors, and the status of a list and watch
+//	kube              connects to a server, finds kinds and decodes objects
 //	replicas          leader election and shards
 //	observe           the interface of observers; dash, metrics and tracing are below it
 //	harktest          an in-process API server for tests

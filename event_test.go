@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	k8sruntime "k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -72,14 +73,14 @@ func marshal(object k8sruntime.ProtobufMarshaller) ([]byte, error) {
 	return object.(interface{ Marshal() ([]byte, error) }).Marshal()
 }
 
-// bytesSource is a watch.Source with one watch, which reads an encoded body.
+// bytesSource is a protocol.Source with one watch, which reads an encoded body.
 type bytesSource struct{ body io.Reader }
 
-func (s bytesSource) List(context.Context, watch.ListOptions) (watch.ListStream, error) {
+func (s bytesSource) List(context.Context, protocol.ListOptions) (protocol.ListStream, error) {
 	return nil, &watch.Error{Type: watch.ErrorUnavailable}
 }
 
-func (s bytesSource) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream, error) {
+func (s bytesSource) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
 	return &bytesStream{ctx, wire.NewWatchReader(s.body, wire.Protobuf, wire.Options{})}, nil
 }
 
@@ -88,13 +89,13 @@ type bytesStream struct {
 	reader *wire.WatchReader
 }
 
-func (s *bytesStream) Next() (watch.Event, error) {
+func (s *bytesStream) Next() (protocol.Event, error) {
 	e, err := s.reader.Next()
 	if err == io.EOF {
 		<-s.ctx.Done()
-		return watch.Event{}, context.Cause(s.ctx)
+		return protocol.Event{}, context.Cause(s.ctx)
 	}
-	return watch.Event{Type: watch.EventType(e.Type), Object: (*watch.Object)(e.Object),
+	return protocol.Event{Type: watch.EventType(e.Type), Object: (*watch.Object)(e.Object),
 		ResourceVersion: e.ResourceVersion, InitialEventsEnd: e.InitialEventsEnd, More: e.More}, err
 }
 

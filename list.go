@@ -13,6 +13,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -167,7 +168,7 @@ func (q *listQuery) matches(raw *watch.Object, fields []fieldValue) bool {
 		}
 	}
 	for _, f := range fields {
-		values, err := f.index.values(&q.kind.kind, raw)
+		values, err := f.index.values(q.kind.views, &q.kind.kind, raw)
 		q.err = cmp.Or(q.err, err)
 		if !slices.Contains(values, f.value) {
 			return false
@@ -181,16 +182,16 @@ type Index struct {
 	name   string
 	id     string // its name in an informer, which controllers may share
 	goType reflect.Type
-	values func(*kube.Kind, *watch.Object) ([]string, error)
+	values func(*view.Cache, *kube.Kind, *watch.Object) ([]string, error)
 }
 
 // IndexField makes an index of the objects of type T, which the controller must watch. values returns
 // the values of an object for MatchingField. They must depend on the object alone. values must not
 // modify the object. If it panics, a List that uses the index returns an error.
 func IndexField[T any](name string, values func(object *T) []string) Index {
-	return Index{name: name, goType: reflect.TypeFor[T](), values: func(kind *kube.Kind, raw *watch.Object) (result []string, err error) {
+	return Index{name: name, goType: reflect.TypeFor[T](), values: func(views *view.Cache, kind *kube.Kind, raw *watch.Object) (result []string, err error) {
 		err = controller.Protect(kind, raw.Key(), func() error {
-			object, err := kube.View[T](*kind, raw)
+			object, err := view.Get[T](views, *kind, raw)
 			if err == nil {
 				result = values(object)
 			}
@@ -211,7 +212,7 @@ func (c *Cache) addIndexes(k *cachedKind, to *factory.Informer) error {
 	}
 	for _, i := range k.indexes {
 		indexes[i.id] = func(dst []string, raw *watch.Object) ([]string, error) {
-			values, err := i.values(&k.kind, raw)
+			values, err := i.values(k.views, &k.kind, raw)
 			return append(dst, values...), err
 		}
 	}

@@ -25,6 +25,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 )
@@ -38,7 +39,7 @@ var (
 // reader reads ConfigMaps as T with a controller and with a plain informer.
 type reader[T any] struct {
 	cache  *hark.Cache
-	source *kube.Source
+	source *listwatch.Source
 	plain  *untyped.Informer
 }
 
@@ -51,7 +52,7 @@ func startReader[T any](t *testing.T, config *rest.Config, o untyped.Options) re
 	start(t, c)
 	kind, err := client.KindFor(t.Context(), configMapGVK)
 	must(t, err)
-	source := client.Source(kind, kube.SourceOptions{}.For(reflect.TypeFor[T]()))
+	source := listwatch.New(client, kind, kube.SourceOptions{}.For(reflect.TypeFor[T]()))
 	plain := untyped.New(source, o)
 	go func() { _ = plain.Run(t.Context()) }()
 	return reader[T]{c.Cache(), source, plain}
@@ -64,8 +65,8 @@ func (r reader[T]) read(t *testing.T) (object *T, size int) {
 	object, err := hark.Get[T](r.cache, defaultA)
 	must(t, err)
 	raw, _ := r.plain.Store().Get(defaultA)
-	other, err := kube.View[T](r.source.Kind(), raw)
-	must(t, err)
+	other := new(T)
+	must(t, r.source.Kind().Decode(raw, other))
 	wantEqual(t, other, object)
 	document, err := r.source.Kind().JSON(raw)
 	must(t, err)
@@ -178,7 +179,7 @@ func TestGet_asksForMetadataOnlyIfTheServerCan(t *testing.T) {
 					wantEqual(t, size < 5000, server == serves)
 					must(t, w.Change(t.Context(), m, func() { m.Data["x"] += "x" }))
 				}
-				whole := r.source.Client().Source(r.source.Kind(), kube.SourceOptions{})
+				whole := listwatch.New(r.source.Client(), r.source.Kind(), kube.SourceOptions{})
 				uid, _, err := whole.Lookup(t.Context(), defaultA)
 				if server == 500 {
 					uid, _, err = whole.Lookup(t.Context(), defaultA)

@@ -13,7 +13,9 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -46,7 +48,7 @@ type Watch struct {
 type mapFunc func(*Cache, kube.Kind, *watch.Object) ([]Key, error)
 
 // filterFunc reports whether an event leads to reconciles.
-type filterFunc func(*kube.Kind, untyped.Event) bool
+type filterFunc func(*view.Cache, *kube.Kind, untyped.Event) bool
 
 // combineFilters returns a filter that passes an update if all functions do, or nil if there are
 // none. Objects that cannot be decoded pass.
@@ -54,13 +56,13 @@ func combineFilters[T any](filters ...func(old, new *T) bool) filterFunc {
 	if len(filters) == 0 {
 		return nil
 	}
-	return func(kind *kube.Kind, e untyped.Event) bool {
+	return func(views *view.Cache, kind *kube.Kind, e untyped.Event) bool {
 		isUpdate := e.Type == watch.EventModified && e.Cause != watch.CauseResync
 		if !isUpdate || e.New.Deleting() != e.Old.Deleting() {
 			return true
 		}
-		before, oldErr := kube.View[T](*kind, e.Old)
-		after, newErr := kube.View[T](*kind, e.New)
+		before, oldErr := view.Get[T](views, *kind, e.Old)
+		after, newErr := view.Get[T](views, *kind, e.New)
 		if oldErr != nil || newErr != nil {
 			return true
 		}
@@ -122,8 +124,8 @@ func (r *untypedController) connectKind(k *cachedKind) error {
 	return nil
 }
 
-func (r *untypedController) connectFinalizer(kind kube.Kind, primary *kube.Source) error {
-	return r.finalizer.AddSource(primary, func(o kube.SourceOptions) (*kube.Source, *untyped.Informer) {
+func (r *untypedController) connectFinalizer(kind kube.Kind, primary *listwatch.Source) error {
+	return r.finalizer.AddSource(primary, func(o kube.SourceOptions) (*listwatch.Source, *untyped.Informer) {
 		shared := r.cache.acquire(r.factory, kind, o)
 		return shared.Source, shared.Informer
 	})
@@ -152,7 +154,7 @@ func (r *untypedController) passesFilter(w Watch, kind *kube.Kind, e untyped.Eve
 	}
 	passes := true
 	err := controller.Protect(kind, e.Key, func() error {
-		passes = w.filter(kind, e)
+		passes = w.filter(r.cache.views, kind, e)
 		return nil
 	})
 	if err != nil {
@@ -240,7 +242,7 @@ func Watches[T any](keys func(c *Cache, object *T) ([]Key, error), filters ...fu
 	w.filter = combineFilters(filters...)
 	if keys != nil {
 		w.keys = func(c *Cache, kind kube.Kind, raw *watch.Object) ([]Key, error) {
-			object, err := kube.View[T](kind, raw)
+			object, err := view.Get[T](c.views, kind, raw)
 			if err != nil {
 				return nil, err
 			}

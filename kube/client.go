@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/flowcontrol"
 
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/connection"
 )
 
 // Options of a Client. The zero value is ready to use.
@@ -29,11 +29,6 @@ type Options struct {
 	RediscoverInterval time.Duration
 	// Scheme maps Go types to kinds. Nil means client-go's scheme with all built-in kinds.
 	Scheme *runtime.Scheme
-	// Partition and Partitions select a part of the namespaces for all lists and watches: Partition is
-	// from 0 to Partitions-1. A server with the feature ShardedListAndWatch sends no other
-	// objects. Cluster-scoped kinds are always read whole: see InPartition. 0 Partitions means all
-	// namespaces.
-	Partition, Partitions int
 }
 
 const (
@@ -44,29 +39,23 @@ const (
 
 // Client talks to one API server as one user. It is safe for concurrent use.
 type Client struct {
-	config          *rest.Config
-	http            *http.Client
-	base            *url.URL // its path ends without a slash
-	limiter         flowcontrol.RateLimiter
-	responseTimeout time.Duration
-	scheme          *runtime.Scheme
-	discovery       *discoveryCache
-	partition       *namespaceHashRange // nil means all namespaces
+	owner
+	scheme    *runtime.Scheme
+	discovery *discoveryCache
 }
+
+// owner makes the embedded field of Client private.
+type owner = connection.Owner
 
 // New returns a Client for a configuration. It sends nothing. The Client uses the
 // configuration's transport, authentication, proxies, user agent and rate limit. The default
 // user agent is client-go's, which begins with the program's name. The configuration's Timeout
 // limits only the time until a response begins: see Options.ResponseTimeout. As in client-go,
-// watches do not wait for the rate limit. New returns an error if cfg is nil, if its host, TLS
-// settings or credentials are invalid, or if Options.Partition is out of range.
+// watches do not wait for the rate limit. New returns an error if cfg is nil, or if its host, TLS
+// settings or credentials are invalid.
 func New(cfg *rest.Config, o Options) (*Client, error) {
 	if cfg == nil {
 		return nil, errors.New("kube: no configuration")
-	}
-	partition, err := newNamespaceRange(o.Partition, o.Partitions)
-	if err != nil {
-		return nil, err
 	}
 	config := rest.CopyConfig(cfg)
 	if config.UserAgent == "" {
@@ -87,42 +76,29 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 	if config.ExecProvider != nil {
 		client.Transport = cancelableTransport{client.Transport}
 	}
-	return &Client{
-		config:          config,
-		http:            client,
-		base:            &url.URL{Scheme: base.Scheme, Host: base.Host, Path: strings.TrimRight(base.Path, "/")},
-		limiter:         limiterOf(config),
-		responseTimeout: timeout,
-		scheme:          cmp.Or(o.Scheme, scheme.Scheme),
-		discovery:       newDiscoveryCache(config, client, timeout, firstPositive(o.RediscoverInterval, defaultRediscoverInterval)),
-		partition:       partition,
-	}, nil
+	kinds := newDiscoveryCache(config, client, timeout, firstPositive(o.RediscoverInterval, defaultRediscoverInterval))
+	owned := connection.Own(&connection.Connection{
+		Config:          config,
+		HTTP:            client,
+		Base:            &url.URL{Scheme: base.Scheme, Host: base.Host, Path: strings.TrimRight(base.Path, "/")},
+		Limiter:         limiterOf(config),
+		ResponseTimeout: timeout,
+		Discovery:       kinds,
+	})
+	return &Client{owner: owned, scheme: cmp.Or(o.Scheme, scheme.Scheme), discovery: kinds}, nil
 }
 
 // Config returns a copy of the configuration, for other clients of the same server.
-func (c *Client) Config() *rest.Config { return rest.CopyConfig(c.config) }
-
-// Unrestricted returns a client with the same connections, without the rate limit and Options.Partition.
-func (c *Client) Unrestricted() *Client {
-	whole := *c
-	whole.limiter, whole.partition = flowcontrol.NewFakeAlwaysRateLimiter(), nil
-	return &whole
-}
+func (c *Client) Config() *rest.Config { return rest.CopyConfig(connection.Of(c).Config) }
 
 // HTTP returns the http.Client, so that a typed clientset can share its connections: see
 // NewForConfigAndClient of client-go. It follows no redirect to another host.
-func (c *Client) HTTP() *http.Client { return c.http }
-
-// InPartition reports whether a key belongs to Options.Partition. A cluster-scoped object belongs to
-// the partition of the namespace with its name. A Controller reconciles only keys of its partition.
-func (c *Client) InPartition(k watch.Key) bool {
-	return c.partition == nil || c.partition.has(cmp.Or(k.Namespace, k.Name))
-}
+func (c *Client) HTTP() *http.Client { return connection.Of(c).HTTP }
 
 // CloseIdle closes idle connections. Other clients with the same configuration may share
 // them.
 func (c *Client) CloseIdle() {
-	utilnet.CloseIdleConnectionsFor(c.http.Transport)
+	utilnet.CloseIdleConnectionsFor(c.HTTP().Transport)
 }
 
 // limiterOf returns the rate limiter that client-go would use.

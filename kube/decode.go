@@ -34,7 +34,7 @@ func As[T any](obj *watch.Object) (*T, error) {
 // JSON to any struct with JSON tags. Decode replaces its content, and sets apiVersion and kind.
 //
 // An Unstructured of a built-in kind has only the fields that this program's client-go knows,
-// unless the Source reads JSON: see SourceOptions.For.
+// unless the informer reads JSON: see SourceOptions.For.
 func (k Kind) Decode(obj *watch.Object, into any) error {
 	return decode((*wire.Object)(obj), k.GVK, into)
 }
@@ -124,3 +124,6 @@ func decodeBuiltIn(obj *wire.Object, gvk schema.GroupVersionKind) (runtime.Objec
 	}
 	return object, decodeTyped(obj, object)
 }
+
+// metadataKind is the kind that objects name under SourceOptions.MetadataOnly.
+const metadataKind = "PartialObjectMetadata"

@@ -267,17 +267,6 @@ func FuzzDecodingNeverPanics(f *testing.F) {
 	})
 }
 
-func FuzzAnExcerptIsShortAndOnOneLine(f *testing.F) {
-	f.Add([]byte("<html><title> x\n</title>"))
-	f.Add([]byte("\x1b[31m\xff\u2028"))
-	f.Fuzz(func(t *testing.T, body []byte) {
-		got := excerpt(body)
-		if strings.ContainsAny(got, "\n\r\x1b") || len(got) > maxExcerpt*10+8 {
-			t.Errorf("excerpt(%q) = %q", body, got)
-		}
-	})
-}
-
 func TestSchemaKindsOfTheTestsAreTrue(t *testing.T) {
 	for _, kind := range []Kind{podKind, nodeKind, widgetKind, deploymentKind} {
 		if got := hasProtobuf(kind.GVK); got != kind.Protobuf {

@@ -21,7 +21,9 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/restmapper"
 
+	"github.com/gocampus/hark/internal/connection"
 	"github.com/gocampus/hark/kube/internal/bounded"
+	"github.com/gocampus/hark/watch"
 )
 
 // discoveryCache has the kinds that the server serves.
@@ -127,7 +129,7 @@ func (c *discoveryCache) newDiscoveryClient(ctx context.Context) (*discovery.Dis
 		if c.http.CheckRedirect(next, via) == nil {
 			return nil
 		}
-		return errors.New("a redirect that is not followed, to " + redactURL(next.URL.String()))
+		return errors.New("a redirect that is not followed, to " + connection.RedactURL(next.URL.String()))
 	}
 	client, err := discovery.NewDiscoveryClientForConfigAndClient(c.config, limited)
 	if err != nil {
@@ -164,7 +166,7 @@ func (c *discoveryCache) hasOtherVersion(ctx context.Context, gv schema.GroupVer
 }
 
 func (c *discoveryCache) fetch(ctx context.Context, known *discoveryResult) (*discoveryResult, error) {
-	limited, cancel := context.WithTimeoutCause(ctx, c.timeout, errNoAnswer)
+	limited, cancel := context.WithTimeoutCause(ctx, c.timeout, connection.ErrNoAnswer)
 	defer cancel()
 	client, err := c.newDiscoveryClient(limited)
 	if err != nil {
@@ -180,16 +182,16 @@ func (c *discoveryCache) fetch(ctx context.Context, known *discoveryResult) (*di
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case limited.Err() != nil:
-		return nil, discoveryRequest.timeoutError(c.timeout)
+		return nil, discoveryRequest.TimeoutError(c.timeout)
 	case err != nil && !partial:
-		return nil, discoveryRequest.clientGoError(err)
+		return nil, discoveryError(err)
 	case len(groups) == 0:
-		return nil, discoveryRequest.clientGoError(errNoGroups)
+		return nil, discoveryError(errNoGroups)
 	}
 	return newDiscoveryResult(groups, lists, failed, known), nil
 }
 
-var discoveryRequest = requestInfo{"discover", "what the server serves"}
+var discoveryRequest = connection.Request{Verb: "discover", What: "what the server serves"}
 
 var errNoGroups = errors.New("the server serves no API group")
 
@@ -305,4 +307,18 @@ func (e *discoveryResult) failedGroupsError() error {
 		return nil
 	}
 	return &discovery.ErrGroupDiscoveryFailed{Groups: maps.Clone(e.failed)}
+}
+
+// discoveryError returns the error for a failed discovery.
+func discoveryError(err error) *watch.Error {
+	if long, ok := errors.AsType[*bounded.TooLongError](err); ok {
+		return &watch.Error{Type: watch.ErrorMalformed, Message: discoveryRequest.String() + ": " + long.Error() + "; is this an API server?", Err: long}
+	}
+	var api apierrors.APIStatus // not an error type, which errors.AsType needs
+	if !errors.As(err, &api) {
+		return discoveryRequest.TransportError(err)
+	}
+	refused := discoveryRequest.StatusError(api.Status())
+	refused.Err = err
+	return refused
 }

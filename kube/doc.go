@@ -3,9 +3,9 @@
 //	LoadConfig  reads a kubeconfig file or the configuration inside a cluster
 //	New         makes a Client
 //	Resolve     finds a Kind by a name such as "po" or "widgets.example.com"
-//	Source      lists and watches a Kind without decoding the objects
 //	As, Decode  decode an object into a Go type
 //
+// The package informer lists and watches with a Client.
 // client-go does authentication, TLS, proxies, credential plugins, rate limits, discovery
 // and the rules of kubeconfig files.
 //

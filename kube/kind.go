@@ -3,7 +3,6 @@ package kube
 import (
 	"context"
 	"fmt"
-	"maps"
 	"reflect"
 	"regexp"
 	"slices"
@@ -138,33 +137,6 @@ func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind
 	})
 }
 
-// findOtherServedVersion returns the kind in another version, if the server has one.
-func (c *Client) findOtherServedVersion(ctx context.Context, gone Kind) (Kind, bool) {
-	if !c.discovery.hasOtherVersion(ctx, gone.GVR.GroupVersion()) {
-		return Kind{}, false
-	}
-	kind, err := c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
-		isGone := func(r metav1.APIResource) bool { return r.Name == gone.GVR.Resource }
-		kind, ok := e.resolveResourceOrKind(gone.GVR.GroupResource().String())
-		if !ok || slices.ContainsFunc(e.resources[gone.GVR.GroupVersion()], isGone) {
-			return Kind{}, &NoKindError{Resource: gone.GVR.Resource, Group: gone.GVR.Group}
-		}
-		return kind, nil
-	})
-	return kind, err == nil
-}
-
-// isGone reports whether a recent discovery shows that the server has a kind in no version.
-func (c *Client) isGone(ctx context.Context, kind Kind) bool {
-	e, err := c.discovery.current.Load(), error(nil)
-	if e == nil || time.Since(e.fetched) >= c.discovery.interval {
-		e, err = c.discovery.refresh(ctx, e)
-	}
-	_, stable := lookupBuiltInKind(kind.GVK)
-	inGroup := func(gv schema.GroupVersion) bool { return gv.Group == kind.GVR.Group }
-	return err == nil && !stable && !e.hasName(kind.GVR) && !slices.ContainsFunc(slices.Collect(maps.Keys(e.failed)), inGroup)
-}
-
 // hasProtobuf reports whether client-go has a generated type that decodes the kind from
 // protobuf.
 func hasProtobuf(gvk schema.GroupVersionKind) bool {
@@ -193,4 +165,41 @@ func (e *discoveryResult) resolveResourceOrKind(arg string) (Kind, bool) {
 		}
 	}
 	return e.kindOf(groupKind)
+}
+
+// FindOtherVersion implements connection.Discovery.
+func (c *discoveryCache) FindOtherVersion(ctx context.Context, gone schema.GroupVersionResource) (schema.GroupVersionKind, bool) {
+	if !c.hasOtherVersion(ctx, gone.GroupVersion()) {
+		return schema.GroupVersionKind{}, false
+	}
+	kind, err := c.findKind(ctx, func(e *discoveryResult) (Kind, error) {
+		isGone := func(r metav1.APIResource) bool { return r.Name == gone.Resource }
+		kind, ok := e.resolveResourceOrKind(gone.GroupResource().String())
+		if !ok || slices.ContainsFunc(e.resources[gone.GroupVersion()], isGone) {
+			return Kind{}, &NoKindError{Resource: gone.Resource, Group: gone.Group}
+		}
+		return kind, nil
+	})
+	return kind.GVK, err == nil
+}
+
+// IsGone implements connection.Discovery.
+func (c *discoveryCache) IsGone(ctx context.Context, gvr schema.GroupVersionResource, gvk schema.GroupVersionKind) bool {
+	if _, stable := lookupBuiltInKind(gvk); stable {
+		return false
+	}
+	result := c.current.Load()
+	if result == nil || time.Since(result.fetched) >= c.interval {
+		fresh, err := c.refresh(ctx, result)
+		if err != nil {
+			return false
+		}
+		result = fresh
+	}
+	for failed := range result.failed {
+		if failed.Group == gvr.Group {
+			return false
+		}
+	}
+	return !result.hasName(gvr)
 }

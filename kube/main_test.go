@@ -1,7 +1,6 @@
 package kube
 
 import (
-	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -13,13 +12,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/runtime/serializer/streaming"
-	apiwatch "k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
-	restwatch "k8s.io/client-go/rest/watch"
 
-	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -79,42 +74,6 @@ func answer(code int, contentType, body string) *http.Response {
 	}
 }
 
-// items reads a list to its end.
-func items(t testing.TB, source watch.Source, o watch.ListOptions) ([]*watch.Object, wire.ListMeta) {
-	t.Helper()
-	list, err := source.List(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer list.Close()
-	var all []*watch.Object
-	for {
-		object, err := list.Next()
-		if err == io.EOF {
-			version, token := list.Meta()
-			return all, wire.ListMeta{ResourceVersion: version, Continue: token}
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, object.Clone())
-	}
-}
-
-// listError reads a list to its end and returns the error.
-func listError(ctx context.Context, source watch.Source) error {
-	list, err := source.List(ctx, watch.ListOptions{})
-	if err != nil {
-		return err
-	}
-	defer list.Close()
-	for {
-		if _, err := list.Next(); err != nil {
-			return err
-		}
-	}
-}
-
 // watchError fails the test unless err is a *watch.Error.
 func watchError(t testing.TB, err error) *watch.Error {
 	t.Helper()
@@ -159,31 +118,4 @@ func encode(t testing.TB, mediaType string, object runtime.Object) []byte {
 		t.Fatal(err)
 	}
 	return raw
-}
-
-// writeEvent writes one frame of a watch as the API server does.
-func writeEvent(t testing.TB, w io.Writer, mediaType string, event apiwatch.EventType, object runtime.Object) {
-	t.Helper()
-	info := serializer(t, mediaType)
-	frames := streaming.NewEncoder(info.StreamSerializer.Framer.NewFrameWriter(w), info.StreamSerializer.Serializer)
-	embedded := scheme.Codecs.EncoderForVersion(info.Serializer, corev1.SchemeGroupVersion)
-	if err := restwatch.NewEncoder(frames, embedded).Encode(&apiwatch.Event{Type: event, Object: object}); err != nil {
-		t.Error(err) // Fatal is not allowed in this goroutine
-	}
-}
-
-// both runs a test in each encoding.
-func both(t *testing.T, f func(t *testing.T, mediaType string)) {
-	t.Run("protobuf", func(t *testing.T) { f(t, wire.ContentTypeProtobuf) })
-	t.Run("json", func(t *testing.T) { f(t, wire.ContentTypeJSON) })
-}
-
-// failure is the encoded Status of an API error.
-func failure(t testing.TB, mediaType string, status metav1.Status) string {
-	t.Helper()
-	status.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}
-	if status.Status == "" {
-		status.Status = metav1.StatusFailure
-	}
-	return string(encode(t, mediaType, &status))
 }

@@ -2,14 +2,13 @@ package kube
 
 import (
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
-
-	"github.com/gocampus/hark/watch"
 )
 
 // guarded serves an empty list over TLS for requests with the current token.
@@ -52,11 +51,15 @@ users: [{name: u, user: {token: %q}}, {name: other, user: {token: other}}]
 // list opens a list and returns its error.
 func list(t *testing.T, client *Client) error {
 	t.Helper()
-	pods, err := client.Source(podKind, SourceOptions{}).List(t.Context(), watch.ListOptions{})
-	if err == nil {
-		_ = pods.Close()
+	response, err := client.HTTP().Get(client.Config().Host + "/api/v1/pods")
+	if err != nil {
+		return err
 	}
-	return err
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return errors.New(response.Status)
+	}
+	return nil
 }
 
 func TestLoadConfig_followsRenewedCredentials(t *testing.T) {

@@ -343,3 +343,17 @@ func TestResolve_limitsTheSizeOfDiscovery(t *testing.T) {
 		t.Errorf("%d MiB were read", read>>20)
 	}
 }
+
+// endless repeats a text for ever.
+type endless struct {
+	frame []byte
+	at    int
+}
+
+func (e *endless) Read(p []byte) (int, error) {
+	n := copy(p, e.frame[e.at:])
+	e.at = (e.at + n) % len(e.frame)
+	return n, nil
+}
+
+func (e *endless) Close() error { return nil }

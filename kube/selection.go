@@ -1,33 +1,52 @@
 package kube
 
 import (
-	"context"
 	"fmt"
-	"io"
-	"net/url"
-	"strings"
+	"reflect"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
-	operators "k8s.io/apimachinery/pkg/selection"
 
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
 
-// parsedSelectors has the parsed selectors of a Source.
-type parsedSelectors struct {
-	labels labels.Selector // nil without one
-	// byKey are the terms of the field selector about name and namespace, byContent the others.
-	byKey, byContent fields.Requirements
+// SourceOptions select the objects that an informer reads. The zero value selects all objects of the
+// kind.
+type SourceOptions struct {
+	// Namespace; "" means all. It is ignored for cluster-scoped kinds.
+	Namespace string
+	// LabelSelector and FieldSelector in the API's text form; "" selects all.
+	LabelSelector string
+	FieldSelector string
+	// DropManagedFields removes metadata.managedFields, often half of an object. Do not set it
+	// if you use client-go's Extract functions: the next Apply would erase fields.
+	DropManagedFields bool
+	// MaxObject limits the bytes of one object; 0 means 16 MiB.
+	MaxObject int
+	// AnyVersion continues with another version of the kind if the server removes
+	// this one. Objects that do not change keep the form of the old version. So only JSON can
+	// be decoded, and a kind in an alpha or beta version is read in JSON.
+	AnyVersion bool
+	// JSON asks for JSON instead of protobuf. Go types without generated code need it for
+	// built-in kinds. Custom resources are always in JSON.
+	JSON bool
+	// MetadataOnly asks for objects as metav1.PartialObjectMetadata. A server that cannot
+	// do that sends whole objects.
+	MetadataOnly bool
 }
 
-const (
-	nameField      = "metadata.name"
-	namespaceField = "metadata.namespace"
-)
+// For returns o with the wire format for objects that are decoded into t, which is not a pointer
+// type. Generated API types get protobuf, and metav1.PartialObjectMetadata gets only metadata. All
+// other types, such as unstructured.Unstructured, get JSON, which has all fields of the server.
+func (o SourceOptions) For(t reflect.Type) SourceOptions {
+	o.JSON = o.JSON || !hasOwnUnmarshal(t)
+	o.MetadataOnly = o.MetadataOnly || t == reflect.TypeFor[metav1.PartialObjectMetadata]()
+	return o
+}
 
 // Validate returns an error if the namespace or a selector is malformed.
 func (o SourceOptions) Validate() error {
@@ -41,134 +60,6 @@ func (o SourceOptions) Validate() error {
 		return fmt.Errorf("namespace %q: %s", o.Namespace, wrong[0])
 	}
 	return nil
-}
-
-// parseSelection ignores invalid selectors, which the server refuses.
-func parseSelection(o SourceOptions) (s parsedSelectors) {
-	if parsed, err := labels.Parse(o.LabelSelector); err == nil && !parsed.Empty() {
-		s.labels = parsed
-	}
-	parsed, err := fields.ParseSelector(o.FieldSelector)
-	if err != nil {
-		return s
-	}
-	for _, term := range parsed.Requirements() {
-		if term.Field == nameField || term.Field == namespaceField {
-			s.byKey = append(s.byKey, term)
-		} else {
-			s.byContent = append(s.byContent, term)
-		}
-	}
-	return s
-}
-
-func matchesRequirement(term fields.Requirement, value string) bool {
-	return (value == term.Value) != (term.Operator == operators.NotEquals)
-}
-
-// Options returns the options of the Source.
-func (s *Source) Options() SourceOptions { return s.options }
-
-// Client returns the client that has made the Source.
-func (s *Source) Client() *Client { return s.client }
-
-// Name is like String, with version and selectors: `pods in namespace "default" (v1, app=web)`.
-func (s *Source) Name() string {
-	details := s.Kind().GVR.GroupVersion().String()
-	for _, selector := range []string{s.options.LabelSelector, s.options.FieldSelector} {
-		if selector != "" {
-			details += ", " + selector
-		}
-	}
-	if s.options.MetadataOnly {
-		details += ", metadata only"
-	}
-	return fmt.Sprintf("%s (%s)", s, details)
-}
-
-// Covers reports whether the Source can select an object with this key.
-func (s *Source) Covers(k watch.Key) bool {
-	for _, term := range s.selection.byKey {
-		if term.Field == nameField && !matchesRequirement(term, k.Name) {
-			return false
-		}
-	}
-	return s.CoversNamespace(k.Namespace)
-}
-
-// CoversNamespace reports whether the Source can select objects of a namespace.
-func (s *Source) CoversNamespace(namespace string) bool {
-	for _, term := range s.selection.byKey {
-		if term.Field == namespaceField && !matchesRequirement(term, namespace) {
-			return false
-		}
-	}
-	return (s.namespace == "" || s.namespace == namespace) && (s.partition() == nil || s.partition().has(namespace))
-}
-
-// SelectsByContent reports whether the selectors may leave out an object whose key the Source covers.
-func (s *Source) SelectsByContent() bool {
-	return s.selection.labels != nil || len(s.selection.byContent) > 0
-}
-
-// Selects reports whether the Source selects an object. certain is false if the object lacks a field
-// of the field selector: only the server knows its value then.
-func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
-	if !s.Covers(object.Key()) || s.selection.labels != nil && !s.selection.labels.Matches(LabelsOf(object)) {
-		return false, true
-	}
-	if s.options.MetadataOnly && (*wire.Object)(object).Encoding() == wire.Protobuf { // missing fields would read as zero
-		return true, len(s.selection.byContent) == 0
-	}
-	var decoded unstructured.Unstructured
-	certain = len(s.selection.byContent) == 0 || s.Kind().Decode(object, &decoded) == nil
-	for _, term := range s.selection.byContent {
-		value, found, _ := unstructured.NestedFieldNoCopy(decoded.Object, strings.Split(term.Field, ".")...)
-		if found && !matchesRequirement(term, fmt.Sprint(value)) {
-			return false, true
-		}
-		certain = certain && found
-	}
-	return true, certain
-}
-
-// Lookup asks the server for the UID of an object, whether the selectors match it or not. It needs
-// only the right to list, and does not wait for the rate limit. Errors: a *watch.Error, or the cause of ctx.
-func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bool, err error) {
-	if len(content.IsPathSegmentName(k.Name))+len(content.IsPathSegmentName(k.Namespace)) > 0 {
-		return "", false, nil
-	}
-	uid, exists, err = s.lookupOnce(ctx, k, s.jsonOnly.Load())
-	switch code := statusCode(err); {
-	case code == 404 && s.client.isGone(ctx, s.Kind()): // its objects were deleted with its definition
-		return "", false, nil
-	case err != nil && code != 429:
-		return s.lookupOnce(ctx, k, true)
-	}
-	return uid, exists, err
-}
-
-// lookupOnce asks for the metadata of an object, or for the whole object in JSON.
-func (s *Source) lookupOnce(ctx context.Context, k watch.Key, whole bool) (uid string, exists bool, err error) {
-	one := s.client.Source(s.Kind(), SourceOptions{Namespace: k.Namespace, MaxObject: s.options.MaxObject, MetadataOnly: true})
-	one.jsonOnly.Store(whole)
-	b, err := one.openWithVersionFallback(ctx, "look up", url.Values{"fieldSelector": {fields.OneTermEqualSelector(nameField, k.Name).String()}})
-	if err != nil {
-		return "", false, err
-	}
-	list := newListStream(b, one.reading)
-	defer list.Close()
-	for {
-		object, err := list.Next()
-		switch {
-		case err == io.EOF:
-			return uid, exists, nil
-		case err != nil:
-			return "", false, err
-		case object.Key() == k:
-			uid, exists = strings.Clone(object.UID()), true
-		}
-	}
 }
 
 // LabelsOf returns the labels of an object for a selector. It does not decode the object.

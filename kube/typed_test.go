@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
+	"time"
 	"weak"
 
 	"github.com/google/go-cmp/cmp"
@@ -110,11 +112,11 @@ func TestAs_keepsNoBytesOfTheObjectAlive(t *testing.T) {
 	}
 }
 
-// TestAs_ofABorrowedObjectStaysValid also checks View. The next object has the same address.
+// TestAs_ofABorrowedObjectStaysValid: the next object has the same address.
 func TestAs_ofABorrowedObjectStaysValid(t *testing.T) {
 	pods := manyPods()
 	r := podReader(t, pods...)
-	var decoded, viewed []*corev1.Pod
+	var decoded []*corev1.Pod
 	for range pods {
 		next, err := r.Next()
 		if err != nil {
@@ -125,15 +127,12 @@ func TestAs_ofABorrowedObjectStaysValid(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		decoded, viewed = append(decoded, own), append(viewed, mustView(t, viewOfPod[corev1.Pod], o))
+		decoded = append(decoded, own)
 	}
 	for i, want := range pods {
 		want.TypeMeta = wantPod().TypeMeta
 		if diff := cmp.Diff(decoded[i], want); diff != "" {
 			t.Fatalf("As (-got +want):\n%s", diff)
-		}
-		if diff := cmp.Diff(viewed[i], want); diff != "" {
-			t.Fatalf("View (-got +want):\n%s", diff)
 		}
 	}
 }
@@ -156,5 +155,17 @@ func TestSourceOptions_ForKeepsProtobufForAllBuiltInKinds(t *testing.T) {
 		if _, isObject := goType.FieldByName("ObjectMeta"); isObject && strings.HasPrefix(goType.PkgPath(), "k8s.io/api/") && (SourceOptions{}).For(goType).JSON {
 			t.Errorf("%s is read in JSON", gvk)
 		}
+	}
+}
+
+// collected runs the garbage collector until done returns true.
+func collected(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !done(); {
+		if time.Now().After(deadline) {
+			t.Fatalf("%s: not after a minute of collecting garbage", what)
+		}
+		runtime.GC()
+		runtime.Gosched()
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/kube"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -17,7 +19,6 @@ import (
 
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/replicas/internal/lease"
-	"github.com/gocampus/hark/watch"
 )
 
 var leaseKind = kube.Kind{
@@ -52,20 +53,21 @@ func newLeaseClient(client *kube.Client, namespace string) (*leaseClient, error)
 	config.APIPath = "/apis"
 	config.GroupVersion = &coordinationv1.SchemeGroupVersion
 	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
-	own := client.Unrestricted()
-	requests, err := rest.RESTClientForConfigAndClient(config, own.HTTP())
+	requests, err := rest.RESTClientForConfigAndClient(config, client.HTTP())
 	if err != nil {
 		return nil, fmt.Errorf("replicas: connection for leases: %w", err)
 	}
-	return &leaseClient{namespace: namespace, client: own, rest: requests}, nil
+	return &leaseClient{namespace: namespace, client: client, rest: requests}, nil
 }
 
 // newInformer returns an informer for one Lease.
 func (c *leaseClient) newInformer(name string) *untyped.Informer {
-	return untyped.New(c.client.Source(leaseKind, kube.SourceOptions{
+	return untyped.New(listwatch.NewUnlimited(c.client, leaseKind, kube.SourceOptions{
 		Namespace:     c.namespace,
 		FieldSelector: "metadata.name=" + name,
-	}), untyped.Options{Reflector: watch.ReflectorOptions{NoStreaming: true}}) // without permission each try is one request
+	}),
+
+		untyped.Options{Reflector: reflector.Options{NoStreaming: true}}) // without permission each try is one request
 }
 
 // do sends a request for a Lease. It returns the resulting Lease, or nil if the

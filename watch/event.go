@@ -38,19 +38,3 @@ func (c Cause) String() string {
 
 // MarshalText implements encoding.TextMarshaler. It never fails.
 func (c Cause) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
-
-// Event is one event of a Stream. Handlers get an informer.Event.
-type Event struct {
-	Type EventType
-	// Object is set unless Type is EventBookmark or EventError.
-	Object *Object
-	// ResourceVersion of an EventBookmark: the server has sent every change up to it.
-	ResourceVersion string
-	// InitialEventsEnd is set on the bookmark after the last object of a streaming list.
-	InitialEventsEnd bool
-	// Err is set when Type is EventError.
-	Err *Error
-	// More reports that Next returns the next event without waiting, so that handlers can
-	// be woken once for several events. It may always be false.
-	More bool
-}

@@ -9,8 +9,8 @@ import (
 // bytes in memory: use strings.Clone for a string that outlives it.
 type Object wire.Object
 
-// Clone returns an Object that stays valid. Objects of a Stream or ListStream may be valid
-// only until the next call of Next; for all others Clone returns the Object itself.
+// Clone returns an Object that stays valid. Only objects that Hark is still reading from a
+// response need that. For those that an informer hands out, Clone returns the Object itself.
 func (o *Object) Clone() *Object { return (*Object)((*wire.Object)(o).Clone()) }
 
 // Key returns the object's namespace and name.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -19,7 +20,7 @@ import (
 // Source is an informer, and what its changes mean for the controller.
 type Source struct {
 	Informer  *untyped.Informer
-	Selection *kube.Source
+	Selection *listwatch.Source
 	// Primary says that Reconcile gets the objects of this source. Primary sources of one kind must not overlap.
 	Primary bool
 	// Map returns the keys that an event makes dirty. If it is nil, no event makes any.

@@ -9,8 +9,9 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -26,7 +27,7 @@ const NamespaceIndex = "namespace"
 // Informer is an informer that several users share. They do not call its Run.
 type Informer struct {
 	*untyped.Informer
-	Source *kube.Source
+	Source *listwatch.Source
 
 	factory       *Factory
 	id            identity
@@ -43,7 +44,7 @@ type Informer struct {
 
 func newInformer(f *Factory, id identity) *Informer {
 	i := &Informer{
-		Source:        f.client.Source(id.kind, id.options),
+		Source:        listwatch.New(f.client, id.kind, id.options),
 		factory:       f,
 		id:            id,
 		statusChanged: make(chan struct{}, 1),
@@ -54,7 +55,7 @@ func newInformer(f *Factory, id identity) *Informer {
 		OnPanic: func(p *untyped.PanicError) {
 			f.log.Error("handler panicked", "error", p, "stack", string(p.Stack))
 		},
-		Reflector: watch.ReflectorOptions{OnStatus: func(watch.Status) {
+		Reflector: reflector.Options{OnStatus: func(watch.Status) {
 			select {
 			case i.statusChanged <- struct{}{}:
 			default:

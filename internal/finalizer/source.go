@@ -16,6 +16,8 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -23,18 +25,18 @@ import (
 
 // source is a primary source of the controller.
 type source struct {
-	selection *kube.Source
+	selection *listwatch.Source
 	writer    dynamic.Interface
 	// whole has the metadata of all objects, selected or not. It is nil if the selection has them all.
 	whole *untyped.Informer
 }
 
 // Watch returns a running informer with other options for the kind of a primary source.
-type Watch func(kube.SourceOptions) (*kube.Source, *untyped.Informer)
+type Watch func(kube.SourceOptions) (*listwatch.Source, *untyped.Informer)
 
 // AddSource must be called for each primary source of the controller. An object keeps its finalizer when it
 // leaves the selectors. So under selectors AddSource also watches the metadata of the whole kind.
-func (f *Finalizer) AddSource(selection *kube.Source, watchKind Watch) error {
+func (f *Finalizer) AddSource(selection *listwatch.Source, watchKind Watch) error {
 	client := selection.Client()
 	config := client.Config()
 	config.QPS = -1 // the workers limit the requests
@@ -168,7 +170,7 @@ func (s *source) fetch(ctx context.Context, known *watch.Object) (*watch.Object,
 	o.FieldSelector = selectName(known.Key().Name)
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	list, err := s.selection.Client().Unrestricted().Source(s.selection.Kind(), o).List(ctx, watch.ListOptions{})
+	list, err := listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o).List(ctx, protocol.ListOptions{})
 	if failure, ok := errors.AsType[*watch.Error](err); ok && failure.Type == watch.ErrorNotFound {
 		if _, exists, unknown := s.selection.Lookup(ctx, known.Key()); !exists { // its definition may be deleted
 			return nil, unknown

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -104,7 +105,7 @@ func (m *machine) openStreamingList(now time.Time, out *effects) {
 	m.startDeadlines(watch.PhaseStreaming, now, m.tuning.idle, m.tuning.initialLimit)
 	m.timeout = m.tuning.watchTimeout()
 	m.beginList(out)
-	out.add(effect{kind: openWatch, watch: watch.WatchOptions{
+	out.add(effect{kind: openWatch, watch: protocol.WatchOptions{
 		ResourceVersion: m.list.read, SendInitialEvents: true, Timeout: m.timeout,
 	}})
 }
@@ -134,7 +135,7 @@ func (m *machine) beginList(out *effects) {
 // openPage asks for the first or next page.
 func (m *machine) openPage(now time.Time, out *effects) {
 	m.extendDeadline(now, m.tuning.idle)
-	options := watch.ListOptions{ResourceVersion: m.list.read, Continue: m.list.token}
+	options := protocol.ListOptions{ResourceVersion: m.list.read, Continue: m.list.token}
 	if options.Continue != "" {
 		options.ResourceVersion = "" // it is part of the token
 	}
@@ -166,7 +167,7 @@ func (m *machine) handleInitialEvent(in input, now time.Time, out *effects) {
 // handleInitialChange handles an item of a streaming list, or a change that follows the
 // items. Items come in any order, and changes in the order of their versions. If a
 // change is out of order, the machine uses LIST instead.
-func (m *machine) handleInitialChange(e *watch.Event, now time.Time, out *effects) {
+func (m *machine) handleInitialChange(e *protocol.Event, now time.Time, out *effects) {
 	m.list.live = m.list.live || e.Type != watch.EventAdded
 	version := (*wire.Object)(e.Object).Version().Number()
 	if m.list.live && version != 0 && version < m.list.newest {

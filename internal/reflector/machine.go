@@ -3,6 +3,7 @@ package reflector
 import (
 	"time"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -71,7 +72,7 @@ type machine struct {
 	limit time.Time
 }
 
-// settings has the options and times of the protocol: see watch.ReflectorOptions.
+// settings has the options and times of the protocol: see Options.
 type settings struct {
 	pageSize     int64
 	pageGrowth   int64 // the factor from one page to the next
@@ -106,8 +107,8 @@ const (
 
 type input struct {
 	kind  inputKind
-	event *watch.Event // received
-	err   *watch.Error // failed
+	event *protocol.Event // received
+	err   *watch.Error    // failed
 	// pageEnded
 	version wire.Version
 	token   string
@@ -131,8 +132,8 @@ const (
 
 type effect struct {
 	kind    effectKind
-	list    watch.ListOptions
-	watch   watch.WatchOptions
+	list    protocol.ListOptions
+	watch   protocol.WatchOptions
 	version wire.Version
 	delay   time.Duration
 	parked  time.Duration // pause: if set, wait so long or until the kind may exist

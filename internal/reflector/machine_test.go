@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -73,7 +74,7 @@ type player struct {
 }
 
 func playScenario(t *testing.T, text string) string {
-	tuning := settingsOf(watch.ReflectorOptions{})
+	tuning := settingsOf(Options{})
 	tuning.backoff = func(failures int) time.Duration {
 		return exponentialBackoff(800*time.Millisecond, 30*time.Second, failures)
 	}
@@ -192,12 +193,12 @@ func parseInput(t *testing.T, words []string) input {
 		retry, _ := time.ParseDuration(word(2))
 		return input{kind: failed, err: &watch.Error{Type: parseKind(t, word(1)), RetryAfter: retry}}
 	case "ERROR":
-		return input{kind: received, event: &watch.Event{Type: watch.EventError, Err: &watch.Error{Type: parseKind(t, word(1))}}}
+		return input{kind: received, event: &protocol.Event{Type: watch.EventError, Err: &watch.Error{Type: parseKind(t, word(1))}}}
 	case "BOOKMARK":
-		return input{kind: received, event: &watch.Event{
+		return input{kind: received, event: &protocol.Event{
 			Type: watch.EventBookmark, ResourceVersion: version(word(1)), InitialEventsEnd: word(2) == "end"}}
 	}
-	return input{kind: received, event: &watch.Event{Type: watch.EventType(words[0]), Object: (*watch.Object)(watchtest.Object(word(1)))}}
+	return input{kind: received, event: &protocol.Event{Type: watch.EventType(words[0]), Object: (*watch.Object)(watchtest.Object(word(1)))}}
 }
 
 // version returns "" for "none".

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -13,9 +14,9 @@ import (
 
 // Reflector keeps a Sink equal to a Source.
 type Reflector struct {
-	source  watch.Source
+	source  protocol.Source
 	sink    Sink
-	options watch.ReflectorOptions
+	options Options
 
 	mu      sync.Mutex
 	status  watch.Status // without ResourceVersion, which is resume
@@ -26,7 +27,7 @@ type Reflector struct {
 }
 
 // New returns a reflector. It does nothing before Run.
-func New(source watch.Source, sink Sink, o watch.ReflectorOptions) *Reflector {
+func New(source protocol.Source, sink Sink, o Options) *Reflector {
 	return &Reflector{
 		source: source, sink: sink, options: o,
 		synced: make(chan struct{}), stopped: make(chan struct{}),
@@ -75,11 +76,11 @@ type loop struct {
 	reason       *watch.Error  // Status.Reason
 	relistReason *watch.Error  // why a list is due while the watch continues
 	faulted      bool          // the running step has reported a failure
-	list         watch.ListStream
-	stream       watch.Stream
+	list         protocol.ListStream
+	stream       protocol.Stream
 	guard        *watchdog
 	failure      error // error of opening the request
-	event        watch.Event
+	event        protocol.Event
 	stale        bool // the running list has an object older than the sink's
 	contradicts  bool // the last event contradicts the sink
 	counts       watch.Counts
@@ -248,7 +249,7 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 }
 
 // applyEvent passes an event to the sink. An ADDED event of a streaming list is a list item.
-func (l *loop) applyEvent(e *watch.Event) {
+func (l *loop) applyEvent(e *protocol.Event) {
 	if l.m.phase == watch.PhaseStreaming && e.Type == watch.EventAdded {
 		l.stale = l.r.sink.Put((*wire.Object)(e.Object)) || l.stale
 		return

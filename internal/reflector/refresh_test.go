@@ -25,7 +25,7 @@ func TestRefresh_returnsAfterAListWithAnUnreadableObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		unreadable := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}
 		list := watchtest.Watch(watchtest.Added("a@1"), unreadable, watchtest.InitialEnd("5"))
-		r := New(watchtest.New(list, list), discardSink{}, watch.ReflectorOptions{})
+		r := New(watchtest.New(list, list), discardSink{}, Options{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		go r.Run(ctx)

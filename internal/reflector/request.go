@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -65,7 +66,7 @@ func (l *loop) nextEvent() input {
 
 // readEventAfterFailure reads the next event after a failure. A watch that stays open
 // counts as recovered, even without events.
-func (l *loop) readEventAfterFailure() (event watch.Event, err error) {
+func (l *loop) readEventAfterFailure() (event protocol.Event, err error) {
 	came := make(chan struct{})
 	go func() {
 		defer close(came)
@@ -89,7 +90,7 @@ var (
 )
 
 // isWellFormed reports whether an event has the fields of its type.
-func isWellFormed(e *watch.Event) bool {
+func isWellFormed(e *protocol.Event) bool {
 	switch e.Type {
 	case watch.EventBookmark:
 		return true
@@ -113,7 +114,7 @@ func (l *loop) inputForError(err error) input {
 	return input{kind: failed, err: known}
 }
 
-func (l *loop) openList(ctx context.Context, o watch.ListOptions) {
+func (l *loop) openList(ctx context.Context, o protocol.ListOptions) {
 	ctx = l.replaceRequestContext(ctx)
 	l.counts.Lists++
 	l.list, l.failure = l.r.source.List(ctx, o)
@@ -122,7 +123,7 @@ func (l *loop) openList(ctx context.Context, o watch.ListOptions) {
 	}
 }
 
-func (l *loop) openWatch(ctx context.Context, o watch.WatchOptions) {
+func (l *loop) openWatch(ctx context.Context, o protocol.WatchOptions) {
 	ctx = l.replaceRequestContext(ctx)
 	l.counts.Watches++
 	if l.m.synced && !l.synced() { // a proxy may hold the response back until the first event

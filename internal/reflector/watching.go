@@ -3,6 +3,7 @@ package reflector
 import (
 	"time"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -13,7 +14,7 @@ func (m *machine) openWatch(now time.Time, out *effects) {
 		m.timeout *= 2 // its end will probably cost a list
 	}
 	m.startDeadlines(watch.PhaseWatching, now, m.tuning.idle, m.timeout+m.tuning.grace)
-	out.add(effect{kind: openWatch, watch: watch.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout}})
+	out.add(effect{kind: openWatch, watch: protocol.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout}})
 }
 
 // listHadNoVersion reports whether the last list had no version, as in some aggregated APIs. A watch
@@ -34,7 +35,7 @@ func (m *machine) versionCheckDue() bool {
 func (m *machine) openVersionCheck(now time.Time, out *effects) {
 	m.silence, m.noBookmarks = 0, !m.bookmarks && m.refusal == nil
 	m.startDeadlines(watch.PhaseChecking, now, m.tuning.initialIdle, m.tuning.initialIdle)
-	out.add(effect{kind: openList, list: watch.ListOptions{Limit: 1}})
+	out.add(effect{kind: openList, list: protocol.ListOptions{Limit: 1}})
 }
 
 // handleVersionCheck handles the response of a check.

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -30,7 +31,7 @@ func converge(t *testing.T, seed uint64, streaming bool) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	server := watchtest.NewServer(rand.New(rand.NewPCG(seed, 2)))
 	server.SetFaults(60)
-	i := New(server, Options{Reflector: watch.ReflectorOptions{
+	i := New(server, Options{Reflector: reflector.Options{
 		NoStreaming: !streaming, PageSize: 5, MaxBackoff: 2 * time.Second,
 	}})
 	folds := []*fold{{t: t}, {t: t, pause: time.Second}, {t: t}}

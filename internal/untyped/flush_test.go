@@ -8,24 +8,26 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/protocol"
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
 )
 
 // stuck is a source that answers only the first requests.
 type stuck struct {
-	watch.Source
+	protocol.Source
 	answers atomic.Int32 // number of remaining answers
 }
 
-func (s *stuck) List(ctx context.Context, o watch.ListOptions) (watch.ListStream, error) {
+func (s *stuck) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
 	if err := s.open(ctx); err != nil {
 		return nil, err
 	}
 	return s.Source.List(ctx, o)
 }
 
-func (s *stuck) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream, error) {
+func (s *stuck) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
 	if err := s.open(ctx); err != nil {
 		return nil, err
 	}
@@ -76,7 +78,7 @@ func TestHandlersGetTheirEventsBeforeTheNextRequest(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				source := &stuck{Source: watchtest.New(test.answers...)}
 				source.answers.Store(int32(len(test.answers)))
-				i := New(source, Options{Reflector: watch.ReflectorOptions{NoStreaming: true}})
+				i := New(source, Options{Reflector: reflector.Options{NoStreaming: true}})
 				var events recorder
 				handle(t, i, events.handle, HandlerOptions{})
 				run(t, i)
@@ -109,7 +111,7 @@ func TestHandlersGetTheirEventsBeforeACallback(t *testing.T) {
 					}
 				}
 				source := watchtest.New(watchtest.List("5", "a@5"), watchtest.Watch(later(watchtest.Added("b@6")), last))
-				i := New(source, Options{Reflector: watch.ReflectorOptions{
+				i := New(source, Options{Reflector: reflector.Options{
 					NoStreaming: true,
 					OnBadObject: func(*watch.Error) { look() },
 					OnStatus: func(s watch.Status) {

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/testing/watchtest"
-	"github.com/gocampus/hark/watch"
 )
 
 // at delays a step until a channel is closed.
@@ -57,7 +57,7 @@ func TestHandlersConvergeWhileOthersAreAddedAndClosed(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			server := watchtest.NewServer(rand.New(rand.NewPCG(seed, 2)))
 			server.SetFaults(60)
-			i := New(server, Options{Reflector: watch.ReflectorOptions{MaxBackoff: 2 * time.Second}})
+			i := New(server, Options{Reflector: reflector.Options{MaxBackoff: 2 * time.Second}})
 			c := crew{t: t, rng: rng, informer: i}
 			c.join()
 			run(t, i)

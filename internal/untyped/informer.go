@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/untyped/internal/store"
 	"github.com/gocampus/hark/internal/wire"
@@ -18,7 +19,7 @@ var ErrStopped = errors.New("informer: the informer is stopped")
 // Options of an Informer. The zero value is ready to use.
 type Options struct {
 	// Reflector says how to list and watch.
-	Reflector watch.ReflectorOptions
+	Reflector reflector.Options
 	// Indexes of the store, by name.
 	Indexes map[string]IndexFunc
 	// OnPanic is called for each panic of a handler, in its goroutine. The handler gets the
@@ -56,7 +57,7 @@ const (
 
 // New returns an informer for the objects of a source. kube.Client.Source returns one. The informer
 // does nothing before Run.
-func New(source watch.Source, o Options) *Informer {
+func New(source protocol.Source, o Options) *Informer {
 	i := &Informer{options: o, ended: make(chan struct{})}
 	s, writer := store.New(storeOptions(o))
 	i.store.store = s

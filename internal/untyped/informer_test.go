@@ -15,6 +15,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/gocampus/hark/internal/protocol"
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
 )
@@ -225,7 +227,7 @@ func TestCase08_TooLargeVersionLeadsToAConsistentList(t *testing.T) {
 		source := watchtest.New(watchtest.List("100", "a@90", "b@100"),
 			watchtest.Watch(watchtest.Error(watch.ErrorExpired)),
 			watchtest.Refuse(watch.ErrorTooLargeVersion), watchtest.List("50", "a@40"), watchtest.Watch())
-		i := New(source, Options{Reflector: watch.ReflectorOptions{NoStreaming: true}})
+		i := New(source, Options{Reflector: reflector.Options{NoStreaming: true}})
 		var l recorder
 		handle(t, i, l.handle, HandlerOptions{MaxPending: 10})
 		run(t, i)
@@ -246,7 +248,7 @@ func TestCase11_OneBadObjectLeavesTheOthersUsable(t *testing.T) {
 				bad, watchtest.Modified("three@6"), watchtest.Added("two@7")},
 		}
 		reports := 0
-		i := New(watchtest.New(answer), Options{Reflector: watch.ReflectorOptions{OnBadObject: func(*watch.Error) { reports++ }}})
+		i := New(watchtest.New(answer), Options{Reflector: reflector.Options{OnBadObject: func(*watch.Error) { reports++ }}})
 		run(t, i)
 		synctest.Wait()
 		expect(t, "store", content(i.Store()), []string{"one@1", "three@6", "two@7"})
@@ -615,7 +617,7 @@ func TestStoppedInformerReturnsErrStopped(t *testing.T) {
 func TestStatusShowsEachPhase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var seen []string
-		o := watch.ReflectorOptions{OnStatus: func(s watch.Status) {
+		o := reflector.Options{OnStatus: func(s watch.Status) {
 			text := s.Phase.String()
 			if s.Reason != nil {
 				text += ": " + s.Reason.Error()
@@ -727,7 +729,7 @@ func TestUnreadableEventLeadsToAList(t *testing.T) {
 func TestHandlersGetABatchBeforeTheNextWait(t *testing.T) {
 	for name, tail := range map[string]watchtest.Answer{
 		"silence":     watchtest.Watch(),
-		"a wait":      watchtest.Watch(watchtest.Step{Wait: time.Hour, Event: watch.Event{Type: watch.EventBookmark, ResourceVersion: "9"}}),
+		"a wait":      watchtest.Watch(watchtest.Step{Wait: time.Hour, Event: protocol.Event{Type: watch.EventBookmark, ResourceVersion: "9"}}),
 		"an end":      watchtest.Watch().ThenEnd(io.EOF),
 		"a break":     watchtest.Watch().ThenEnd(errors.New("broken")),
 		"a bad frame": watchtest.Watch(watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}),
@@ -738,11 +740,11 @@ func TestHandlersGetABatchBeforeTheNextWait(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					answer := watchtest.Watch(append([]watchtest.Step{watchtest.Added("b@6"), watchtest.Added("c@7")}, tail.Steps...)...)
 					answer.End = tail.End
-					var source watch.Source = watchtest.New(watchtest.List("5", "a@5"), answer)
+					var source protocol.Source = watchtest.New(watchtest.List("5", "a@5"), answer)
 					if !more {
 						source = oneByOne{source}
 					}
-					i := New(source, Options{Reflector: watch.ReflectorOptions{NoStreaming: true}})
+					i := New(source, Options{Reflector: reflector.Options{NoStreaming: true}})
 					var events recorder
 					if _, err := i.Handle(events.handle, HandlerOptions{}); err != nil {
 						t.Fatal(err)
@@ -760,16 +762,16 @@ func TestHandlersGetABatchBeforeTheNextWait(t *testing.T) {
 }
 
 // oneByOne is a source without Event.More.
-type oneByOne struct{ watch.Source }
+type oneByOne struct{ protocol.Source }
 
-func (o oneByOne) Watch(ctx context.Context, options watch.WatchOptions) (watch.Stream, error) {
+func (o oneByOne) Watch(ctx context.Context, options protocol.WatchOptions) (protocol.Stream, error) {
 	s, err := o.Source.Watch(ctx, options)
 	return oneByOneStream{s}, err
 }
 
-type oneByOneStream struct{ watch.Stream }
+type oneByOneStream struct{ protocol.Stream }
 
-func (s oneByOneStream) Next() (watch.Event, error) {
+func (s oneByOneStream) Next() (protocol.Event, error) {
 	e, err := s.Stream.Next()
 	e.More = false
 	return e, err

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
 )
@@ -41,7 +42,7 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(script(before(), gone(100))...)
 		var states []string
-		i := New(source, Options{Reflector: watch.ReflectorOptions{OnStatus: func(s watch.Status) {
+		i := New(source, Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
 			states = append(states, s.Phase.String())
 		}}})
 		var l recorder
@@ -80,7 +81,7 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 func TestCase13_DropMissingEmptiesTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(script(before(), gone(5), []watchtest.Answer{watchtest.List("7", "x/new@5"), watchtest.Watch()})...)
-		i := New(source, Options{Reflector: watch.ReflectorOptions{DropMissing: true}})
+		i := New(source, Options{Reflector: reflector.Options{DropMissing: true}})
 		var l recorder
 		handle(t, i, l.handle, HandlerOptions{MaxPending: 10})
 		run(t, i)
@@ -101,7 +102,7 @@ func TestCase13_DropMissingEmptiesTheStore(t *testing.T) {
 func TestCase13_InformerWaitsForAKindThatNeverExisted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i := New(watchtest.New(script(gone(5), []watchtest.Answer{watchtest.List("7", "x@5"), watchtest.Watch()})...),
-			Options{Reflector: watch.ReflectorOptions{DropMissing: true}})
+			Options{Reflector: reflector.Options{DropMissing: true}})
 		run(t, i)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()

@@ -35,8 +35,8 @@ func measure(ctx context.Context, server *harktest.Server, period, duration time
 	if err := server.Preload(newIdlePods()...); err != nil {
 		return 0, figures{}, figures{}, err
 	}
-	poller, err1 := newObserver(ctx, server.Config())
-	watcher, err2 := newObserver(ctx, server.Config())
+	poller, err1 := newObserver(server.Config())
+	watcher, err2 := newObserver(server.Config())
 	if err := errors.Join(err1, err2); err != nil {
 		return 0, figures{}, figures{}, err
 	}

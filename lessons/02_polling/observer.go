@@ -2,14 +2,14 @@ package main
 
 import (
 	"context"
-	"errors"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/informer"
@@ -19,7 +19,7 @@ import (
 
 // observer observes the pods over its own connection, whose bytes are counted.
 type observer struct {
-	source watch.Source
+	pods   corev1client.PodInterface
 	client *kube.Client
 	bytes  atomic.Int64 // received from the server
 
@@ -28,19 +28,18 @@ type observer struct {
 	observedAt map[string]time.Time // when each change was observed, by its name
 }
 
-func newObserver(ctx context.Context, cfg *rest.Config) (*observer, error) {
+func newObserver(cfg *rest.Config) (*observer, error) {
 	o := &observer{observedAt: map[string]time.Time{}}
 	client, err := kube.New(countBytes(cfg, &o.bytes), kube.Options{})
 	if err != nil {
 		return nil, err
 	}
-	kind, err := kube.KindOf[corev1.Pod](ctx, client)
+	core, err := corev1client.NewForConfigAndClient(client.Config(), client.HTTP())
 	if err != nil {
 		return nil, err
 	}
-	o.source = client.Source(kind, kube.SourceOptions{Namespace: namespace})
+	o.pods = core.Pods(namespace)
 	o.client = client
-	o.bytes.Store(0) // do not count discovery, which both ways need
 	return o, nil
 }
 
@@ -85,22 +84,15 @@ func (o *observer) poll(ctx context.Context, period time.Duration) error {
 
 // list returns the version of each pod.
 func (o *observer) list(ctx context.Context) (map[watch.Key]string, error) {
-	list, err := o.source.List(ctx, watch.ListOptions{})
+	list, err := o.pods.List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, err
 	}
-	defer list.Close()
 	versions := map[watch.Key]string{}
-	for {
-		pod, err := list.Next()
-		if errors.Is(err, io.EOF) {
-			return versions, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		versions[pod.Key().Clone()] = pod.ResourceVersion()
+	for _, pod := range list.Items {
+		versions[watch.Key{Namespace: pod.Namespace, Name: pod.Name}] = pod.ResourceVersion
 	}
+	return versions, nil
 }
 
 // watchPods gets changes from an informer.

@@ -10,8 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/watch"
 )
 
 // expired has the forms in which a server rejects an expired resourceVersion.
@@ -112,7 +112,7 @@ func TestCase09_ServerThatExpiresEveryWatchGetsFewRequests(t *testing.T) {
 }
 
 // pagesOf2 makes the informer list in pages of two objects.
-var pagesOf2 = untyped.Options{Reflector: watch.ReflectorOptions{PageSize: 2, NoStreaming: true}}
+var pagesOf2 = untyped.Options{Reflector: reflector.Options{PageSize: 2, NoStreaming: true}}
 
 // Objects change between two pages, and the server compacts the version of the pages.
 func TestCase09_ExpiredContinueTokenStartsAFullList(t *testing.T) {

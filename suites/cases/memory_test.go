@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
@@ -73,8 +75,8 @@ func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server
 	defer client.CloseIdle()
 	kind, err := client.Resolve(t.Context(), "configmaps")
 	must(t, err)
-	i := untyped.New(client.Source(kind, kube.SourceOptions{Namespace: "default", JSON: way.encoding == wire.JSON}), untyped.Options{
-		Indexes: map[string]untyped.IndexFunc{"number": byNumber}, Reflector: watch.ReflectorOptions{MinBackoff: 10 * time.Millisecond}})
+	i := untyped.New(listwatch.New(client, kind, kube.SourceOptions{Namespace: "default", JSON: way.encoding == wire.JSON}), untyped.Options{
+		Indexes: map[string]untyped.IndexFunc{"number": byNumber}, Reflector: reflector.Options{MinBackoff: 10 * time.Millisecond}})
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -15,11 +17,11 @@ import (
 
 // widgets defines a custom kind with two objects and runs an informer of it. It returns recorders
 // of the informer's events and phases.
-func (w *world) widgets(o watch.ReflectorOptions) (i *untyped.Informer, events, states *recorder) {
+func (w *world) widgets(o reflector.Options) (i *untyped.Informer, events, states *recorder) {
 	w.make(widgetDefinition(), newWidget("x", int64(1)), newWidget("y", int64(1)))
 	events, states = &recorder{}, &recorder{}
 	o.OnStatus = func(s watch.Status) { states.add(s.Phase.String()) }
-	i = untyped.New(w.client.Source(widgetKind, kube.SourceOptions{}), untyped.Options{Reflector: o})
+	i = untyped.New(listwatch.New(w.client, widgetKind, kube.SourceOptions{}), untyped.Options{Reflector: o})
 	w.handle(i, func(e untyped.Event) { events.add(string(e.Type) + " " + e.Key.Name) }, untyped.HandlerOptions{MaxPending: 100})
 	w.run(i)
 	settle(time.Second)
@@ -48,7 +50,7 @@ func (w *world) checkHour(i *untyped.Informer, states *recorder, most int) {
 // once.
 func TestCase13_DefinitionIsDeletedAndMadeAgain(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
-		i, l, states := w.widgets(watch.ReflectorOptions{})
+		i, l, states := w.widgets(reflector.Options{})
 		must(t, w.Delete(t.Context(), widgetDefinition()))
 		w.checkHour(i, states, 80) // about 15 attempts, each with a discovery request, and a list and a watch of the definition
 		expect(t, "deleted with their definition", l.take(), "DELETED x, DELETED y")
@@ -68,7 +70,7 @@ func TestCase13_DefinitionIsDeletedAndMadeAgain(t *testing.T) {
 func TestCase13_DefinitionIsDeletedDuringAnOutage(t *testing.T) {
 	policies := map[string]bool{"kept": false, "dropped": true}
 	playAll(t, bothOf, policies, func(t *testing.T, w *world, drop bool) {
-		i, l, states := w.widgets(watch.ReflectorOptions{DropMissing: drop})
+		i, l, states := w.widgets(reflector.Options{DropMissing: drop})
 		w.gap(true, func() { must(t, w.Delete(t.Context(), widgetDefinition())) })
 		w.checkHour(i, states, 60)
 		wantEvents, wantStore := "", "x, y"
@@ -99,7 +101,7 @@ func TestCase13_DefinitionIsDeletedDuringAnOutage(t *testing.T) {
 // Without permission to watch definitions the informer polls, and finds the kind within minutes.
 func TestCase13_WithoutPermissionForDefinitions(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
-		i, l, states := w.widgets(watch.ReflectorOptions{})
+		i, l, states := w.widgets(reflector.Options{})
 		w.Inject(harktest.Fault{Resource: "customresourcedefinitions", Code: 403})
 		must(t, w.Delete(t.Context(), widgetDefinition()))
 		w.checkHour(i, states, 60)
@@ -113,7 +115,7 @@ func TestCase13_WithoutPermissionForDefinitions(t *testing.T) {
 // The definition is deleted and created again several times, after different pauses.
 func TestCase13_DefinitionIsCreatedAndDeleted(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
-		i, l, _ := w.widgets(watch.ReflectorOptions{})
+		i, l, _ := w.widgets(reflector.Options{})
 		for _, pause := range []time.Duration{0, time.Second, time.Minute, 10 * time.Minute} {
 			must(t, w.Delete(t.Context(), widgetDefinition()))
 			settle(pause)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/watch"
 )
@@ -17,7 +18,7 @@ func TestCase53_OutageInWhichTheVersionExpired(t *testing.T) {
 		w.create("a=1", "b=1")
 		var i *untyped.Informer
 		var outage cell[bool]
-		i = w.newInformer(untyped.Options{Reflector: watch.ReflectorOptions{OnStatus: func(s watch.Status) {
+		i = w.newInformer(untyped.Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
 			if n := i.Store().Len(); outage.get() && s.Reason == nil && n != 1 {
 				t.Errorf("phase %s without a reason; the store still has %d objects", s.Phase, n)
 			}

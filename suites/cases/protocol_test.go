@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/watch"
 )
@@ -28,7 +29,7 @@ func TestCase07_EndOfInitialEventsNeverComes(t *testing.T) {
 		fault.Verb = "watch"
 		lift := w.Inject(fault)
 		var reasons recorder
-		i, l := w.startRecorded(untyped.Options{Reflector: watch.ReflectorOptions{OnStatus: func(s watch.Status) {
+		i, l := w.startRecorded(untyped.Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
 			if s.Reason != nil && !s.Synced {
 				reasons.add(s.Reason.Error())
 			}
@@ -78,7 +79,7 @@ func TestCase07_ListFollowsAnyFailedStreamingList(t *testing.T) {
 		fault.Verb = "watch"
 		w.Inject(fault)
 		busy := fault.Code == 429 || fault.RetryAfter > 0
-		i := w.start(untyped.Options{Reflector: watch.ReflectorOptions{OnStatus: func(s watch.Status) {
+		i := w.start(untyped.Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
 			if s.Reason != nil && !s.Synced && !busy {
 				t.Errorf("the status shows %v", s.Reason)
 			}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
@@ -206,9 +207,9 @@ func describe(r harktest.Request) string {
 func (w *world) rv() string { return fmt.Sprint(w.Version()) }
 
 // source returns a source of ConfigMaps with the world's encoding.
-func (w *world) source(o kube.SourceOptions) *kube.Source {
+func (w *world) source(o kube.SourceOptions) *listwatch.Source {
 	o.JSON = w.way.encoding == wire.JSON
-	return w.client.Source(w.kind, o)
+	return listwatch.New(w.client, w.kind, o)
 }
 
 // start runs an informer of the world's ConfigMaps until the test ends.

@@ -19,10 +19,12 @@ var layers = [][]string{
 		"internal/podstatus", "internal/probes", "internal/redact", "internal/renew", "internal/sleep", "internal/dashapi", "internal/console"},
 	{"internal/wire", "internal/mvcc", "internal/story"},
 	{"watch"},
+	{"internal/protocol", "internal/connection"},
 	{"internal/untyped/internal/delta", "internal/untyped/internal/store", "internal/reflector"},
 	{"internal/untyped"},
 	{"kube"},
-	{"internal/factory", "informer/compact", "replicas"},
+	{"internal/listwatch"},
+	{"internal/factory", "internal/view", "informer/compact", "replicas"},
 	{"informer"},
 	{"observe"},
 	{"internal/hotloop"},
@@ -38,7 +40,7 @@ var layers = [][]string{
 
 // plain are the packages that know neither Kubernetes' libraries, nor the network, files or logs.
 var plain = []string{
-	"internal/key", "internal/wire", "watch", "internal/untyped/internal/delta", "internal/untyped/internal/store", "internal/reflector", "internal/untyped", "replicas/internal/lease",
+	"internal/key", "internal/wire", "watch", "internal/protocol", "internal/untyped/internal/delta", "internal/untyped/internal/store", "internal/reflector", "internal/untyped", "replicas/internal/lease",
 }
 
 // layerOf returns the line and the entry of a package in layers, or -1.

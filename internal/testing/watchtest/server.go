@@ -9,11 +9,12 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
 
-// Server is a watch.Source with objects that change at random, a history that is compacted, and
+// Server is a protocol.Source with objects that change at random, a history that is compacted, and
 // random faults. It is safe for concurrent use.
 type Server struct {
 	mu      sync.Mutex
@@ -30,7 +31,7 @@ type Server struct {
 // historyEntry is one event of the history.
 type historyEntry struct {
 	version int
-	event   watch.Event
+	event   protocol.Event
 }
 
 // NewServer returns an empty server.
@@ -84,7 +85,7 @@ func (s *Server) recordChange(t watch.EventType, name, text string) {
 	if t == watch.EventDeleted {
 		delete(s.objects, name)
 	}
-	s.history = append(s.history, historyEntry{s.version, watch.Event{Type: t, Object: (*watch.Object)(o)}})
+	s.history = append(s.history, historyEntry{s.version, protocol.Event{Type: t, Object: (*watch.Object)(o)}})
 }
 
 // Content returns the objects in Text's notation, sorted.
@@ -125,8 +126,8 @@ func (s *Server) randomError() error {
 	return nil
 }
 
-// List implements watch.Source. A continue token expires with the next change.
-func (s *Server) List(ctx context.Context, o watch.ListOptions) (watch.ListStream, error) {
+// List implements protocol.Source. A continue token expires with the next change.
+func (s *Server) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.randomError(); err != nil {
@@ -145,7 +146,7 @@ func (s *Server) List(ctx context.Context, o watch.ListOptions) (watch.ListStrea
 		answer.Meta.Continue = fmt.Sprintf("%d-%d", version, start+int(o.Limit))
 	}
 	for _, item := range answer.Items {
-		answer.Steps = append(answer.Steps, Step{Event: watch.Event{Object: (*watch.Object)(item)}})
+		answer.Steps = append(answer.Steps, Step{Event: protocol.Event{Object: (*watch.Object)(item)}})
 	}
 	answer.End = io.EOF
 	if s.shouldInjectFault("list cut") {
@@ -164,8 +165,8 @@ func (s *Server) sortedObjects() []*wire.Object {
 	return out
 }
 
-// Watch implements watch.Source.
-func (s *Server) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream, error) {
+// Watch implements protocol.Source.
+func (s *Server) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.randomError(); err != nil {
@@ -174,7 +175,7 @@ func (s *Server) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream,
 	w := &serverWatch{server: s, ctx: ctx}
 	if o.SendInitialEvents {
 		for _, item := range s.sortedObjects() {
-			w.pending = append(w.pending, watch.Event{Type: watch.EventAdded, Object: (*watch.Object)(item)})
+			w.pending = append(w.pending, protocol.Event{Type: watch.EventAdded, Object: (*watch.Object)(item)})
 		}
 		switch {
 		case s.shouldInjectFault("end bookmark withheld"):
@@ -201,17 +202,17 @@ type serverWatch struct {
 	server         *Server
 	ctx            context.Context
 	version        int // sent up to here
-	pending        []watch.Event
+	pending        []protocol.Event
 	late           int  // number of changes before the end bookmark; 0: it was sent, or never will be
 	sentLiveChange bool // a change was sent that cannot be an item of the list
 }
 
-func initialEventsEndBookmark(version int) watch.Event {
-	return watch.Event{Type: watch.EventBookmark, ResourceVersion: strconv.Itoa(version), InitialEventsEnd: true}
+func initialEventsEndBookmark(version int) protocol.Event {
+	return protocol.Event{Type: watch.EventBookmark, ResourceVersion: strconv.Itoa(version), InitialEventsEnd: true}
 }
 
-// Next implements watch.Stream.
-func (w *serverWatch) Next() (watch.Event, error) {
+// Next implements protocol.Stream.
+func (w *serverWatch) Next() (protocol.Event, error) {
 	for {
 		event, changed, err := w.tryNext()
 		if changed == nil {
@@ -220,35 +221,35 @@ func (w *serverWatch) Next() (watch.Event, error) {
 		select {
 		case <-changed:
 		case <-w.ctx.Done():
-			return watch.Event{}, context.Cause(w.ctx)
+			return protocol.Event{}, context.Cause(w.ctx)
 		}
 	}
 }
 
 // tryNext returns what to send now, or a channel to wait for.
-func (w *serverWatch) tryNext() (watch.Event, <-chan struct{}, error) {
+func (w *serverWatch) tryNext() (protocol.Event, <-chan struct{}, error) {
 	s := w.server
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case w.ctx.Err() != nil:
-		return watch.Event{}, nil, context.Cause(w.ctx)
+		return protocol.Event{}, nil, context.Cause(w.ctx)
 	case s.shouldInjectFault("watch cut"):
-		return watch.Event{}, nil, &watch.Error{Type: watch.ErrorUnavailable}
+		return protocol.Event{}, nil, &watch.Error{Type: watch.ErrorUnavailable}
 	case s.shouldInjectFault("watch closed"):
-		return watch.Event{}, nil, io.EOF
+		return protocol.Event{}, nil, io.EOF
 	case s.rng.IntN(10) == 0 && s.shouldInjectFault("half-open"): // rare, because it takes minutes
-		return watch.Event{}, make(chan struct{}), nil
+		return protocol.Event{}, make(chan struct{}), nil
 	case len(w.pending) > 0:
 		e := w.pending[0]
 		w.pending = w.pending[1:]
 		return e, nil, nil
 	case w.version < s.oldest && w.version < s.version:
-		return watch.Event{Type: watch.EventError, Err: &watch.Error{Type: watch.ErrorExpired}}, nil, nil
+		return protocol.Event{Type: watch.EventError, Err: &watch.Error{Type: watch.ErrorExpired}}, nil, nil
 	}
 	next, _ := slices.BinarySearchFunc(s.history, w.version+1, func(c historyEntry, v int) int { return c.version - v })
 	if next == len(s.history) {
-		return watch.Event{}, s.changed, nil
+		return protocol.Event{}, s.changed, nil
 	}
 	c := s.history[next]
 	switch {
@@ -256,7 +257,7 @@ func (w *serverWatch) tryNext() (watch.Event, <-chan struct{}, error) {
 	case w.mayReplay() && s.shouldInjectFault("replayed") && next > 0:
 		return s.history[s.rng.IntN(next)].event, nil, nil
 	case s.shouldInjectFault("bookmark"):
-		return watch.Event{Type: watch.EventBookmark, ResourceVersion: strconv.Itoa(w.version)}, nil, nil
+		return protocol.Event{Type: watch.EventBookmark, ResourceVersion: strconv.Itoa(w.version)}, nil, nil
 	default:
 		w.advance(c)
 	}
@@ -279,5 +280,5 @@ func (w *serverWatch) advance(c historyEntry) {
 	}
 }
 
-// Close implements watch.Stream.
+// Close implements protocol.Stream.
 func (w *serverWatch) Close() error { return nil }

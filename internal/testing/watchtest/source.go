@@ -7,11 +7,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
 
-// Source is a watch.Source that answers requests from a script. Further requests stay open and
+// Source is a protocol.Source that answers requests from a script. Further requests stay open and
 // silent until their context ends. It is safe for concurrent use.
 type Source struct {
 	mu       sync.Mutex
@@ -34,7 +35,7 @@ type Answer struct {
 
 // Step is an event or an error of a stream.
 type Step struct {
-	Event watch.Event
+	Event protocol.Event
 	Err   error
 	// Wait is the time before the step.
 	Wait time.Duration
@@ -71,14 +72,14 @@ func (s *Source) nextAnswer(request string) Answer {
 	return answer
 }
 
-// List implements watch.Source.
-func (s *Source) List(ctx context.Context, o watch.ListOptions) (watch.ListStream, error) {
+// List implements protocol.Source.
+func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
 	answer := s.nextAnswer(ListText(o))
 	if answer.Err != nil {
 		return nil, answer.Err
 	}
 	for _, item := range answer.Items {
-		answer.Steps = append(answer.Steps, Step{Event: watch.Event{Object: (*watch.Object)(item)}})
+		answer.Steps = append(answer.Steps, Step{Event: protocol.Event{Object: (*watch.Object)(item)}})
 	}
 	if answer.End == nil && answer.Meta.ResourceVersion != "" {
 		answer.End = io.EOF
@@ -86,8 +87,8 @@ func (s *Source) List(ctx context.Context, o watch.ListOptions) (watch.ListStrea
 	return &listStream{stream: stream{ctx: ctx, answer: answer}}, nil
 }
 
-// Watch implements watch.Source.
-func (s *Source) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream, error) {
+// Watch implements protocol.Source.
+func (s *Source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
 	answer := s.nextAnswer(WatchText(o))
 	if answer.Err != nil {
 		return nil, answer.Err
@@ -96,7 +97,7 @@ func (s *Source) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream,
 }
 
 // ListText returns list options as in Requests.
-func ListText(o watch.ListOptions) string {
+func ListText(o protocol.ListOptions) string {
 	text := fmt.Sprintf("list rv=%q", o.ResourceVersion)
 	if o.Limit != 0 {
 		text += fmt.Sprintf(" limit=%d", o.Limit)
@@ -108,7 +109,7 @@ func ListText(o watch.ListOptions) string {
 }
 
 // WatchText returns watch options as in Requests, without the timeout.
-func WatchText(o watch.WatchOptions) string {
+func WatchText(o protocol.WatchOptions) string {
 	text := fmt.Sprintf("watch rv=%q", o.ResourceVersion)
 	if o.SendInitialEvents {
 		text += " initial"
@@ -131,19 +132,19 @@ func (s *stream) hasReadyEvent() bool {
 	return next.Err == nil && next.Wait == 0 && next.When == nil
 }
 
-// Next implements watch.Stream.
-func (s *stream) Next() (watch.Event, error) {
+// Next implements protocol.Stream.
+func (s *stream) Next() (protocol.Event, error) {
 	if len(s.answer.Steps) == 0 {
 		if s.answer.End != nil {
-			return watch.Event{}, s.answer.End
+			return protocol.Event{}, s.answer.End
 		}
 		<-s.ctx.Done()
-		return watch.Event{}, context.Cause(s.ctx)
+		return protocol.Event{}, context.Cause(s.ctx)
 	}
 	step := s.answer.Steps[0]
 	s.answer.Steps = s.answer.Steps[1:]
 	if err := step.wait(s.ctx); err != nil {
-		return watch.Event{}, err
+		return protocol.Event{}, err
 	}
 	step.Event.More = s.hasReadyEvent()
 	return step.Event, step.Err
@@ -167,23 +168,23 @@ func (s *Step) wait(ctx context.Context) error {
 	return nil
 }
 
-// Close implements watch.Stream.
+// Close implements protocol.Stream.
 func (s *stream) Close() error { return nil }
 
 type listStream struct{ stream stream }
 
-// Next implements watch.ListStream.
+// Next implements protocol.ListStream.
 func (l *listStream) Next() (*watch.Object, error) {
 	event, err := l.stream.Next()
 	return event.Object, err
 }
 
-// Meta implements watch.ListStream.
+// Meta implements protocol.ListStream.
 func (l *listStream) Meta() (resourceVersion, continueToken string) {
 	return l.stream.answer.Meta.ResourceVersion, l.stream.answer.Meta.Continue
 }
 
-// Close implements watch.ListStream.
+// Close implements protocol.ListStream.
 func (l *listStream) Close() error { return nil }
 
 // Added, Modified and Deleted make the steps of a watch.
@@ -196,22 +197,22 @@ func Modified(text string) Step { return eventStep(watch.EventModified, text) }
 func Deleted(text string) Step { return eventStep(watch.EventDeleted, text) }
 
 func eventStep(t watch.EventType, text string) Step {
-	return Step{Event: watch.Event{Type: t, Object: (*watch.Object)(Object(text))}}
+	return Step{Event: protocol.Event{Type: t, Object: (*watch.Object)(Object(text))}}
 }
 
 // Bookmark makes a BOOKMARK event.
 func Bookmark(version string) Step {
-	return Step{Event: watch.Event{Type: watch.EventBookmark, ResourceVersion: version}}
+	return Step{Event: protocol.Event{Type: watch.EventBookmark, ResourceVersion: version}}
 }
 
 // InitialEnd makes the BOOKMARK that ends a streaming list's initial events.
 func InitialEnd(version string) Step {
-	return Step{Event: watch.Event{Type: watch.EventBookmark, ResourceVersion: version, InitialEventsEnd: true}}
+	return Step{Event: protocol.Event{Type: watch.EventBookmark, ResourceVersion: version, InitialEventsEnd: true}}
 }
 
 // Error makes an ERROR event.
 func Error(kind watch.ErrorType) Step {
-	return Step{Event: watch.Event{Type: watch.EventError, Err: &watch.Error{Type: kind}}}
+	return Step{Event: protocol.Event{Type: watch.EventError, Err: &watch.Error{Type: kind}}}
 }
 
 // List makes the answer to a list: its version, then its items.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/reflector"
 )
 
 // patience is the timeout of waits in tests.
@@ -71,7 +71,7 @@ type live struct {
 
 // hurried has hooks with short pauses.
 var hurried = cmdutil.Hooks{
-	Reflector: watch.ReflectorOptions{MinBackoff: 5 * time.Millisecond, MaxBackoff: 50 * time.Millisecond},
+	Reflector: reflector.Options{MinBackoff: 5 * time.Millisecond, MaxBackoff: 50 * time.Millisecond},
 	Poll:      10 * time.Millisecond,
 	DemoPause: 10 * time.Millisecond,
 }

@@ -25,6 +25,7 @@ import (
 	controller "github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -160,7 +161,7 @@ func startController(f *callRecorder, client *kube.Client) {
 
 // Attach implements observe.Observer. It counts the events.
 func (f *callRecorder) Attach(observe.Controller) observe.Hooks {
-	return observe.Hooks{Informer: func(_ *kube.Source, i *untyped.Informer) {
+	return observe.Hooks{Informer: func(_ *listwatch.Source, i *untyped.Informer) {
 		if _, err := i.Handle(func(untyped.Event) { f.recordHandlerCall() }, untyped.HandlerOptions{}); err != nil {
 			panic(err)
 		}
@@ -172,7 +173,7 @@ func startIdleHarkInformer(config *rest.Config) error {
 	if err != nil {
 		return err
 	}
-	pods := untyped.New(client.Source(input.Pods, kube.SourceOptions{LabelSelector: apiserver.Idle}), untyped.Options{})
+	pods := untyped.New(listwatch.New(client, input.Pods, kube.SourceOptions{LabelSelector: apiserver.Idle}), untyped.Options{})
 	go func() { _ = pods.Run(context.Background()) }() // it ends with the process
 	return pods.WaitSync(context.Background())
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/process"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/console"
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/reflector"
 )
 
 // Process holds the arguments, streams and environment of an invocation.
@@ -38,7 +38,7 @@ type Process struct {
 // the zero value.
 type Hooks struct {
 	// Reflector tunes lists and watches.
-	Reflector watch.ReflectorOptions
+	Reflector reflector.Options
 	// Poll is the first pause between checks for something that does not exist yet;
 	// 0 means a second.
 	Poll time.Duration

@@ -16,6 +16,8 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/finalizer"
 	"github.com/gocampus/hark/internal/hotloop"
+	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
@@ -105,7 +107,7 @@ type Engine struct {
 
 // source is an informer with the engine's handler.
 type source struct {
-	selection *kube.Source
+	selection *listwatch.Source
 	informer  *untyped.Informer
 	handler   *untyped.Registration // nil for a related source
 }
@@ -199,7 +201,7 @@ func (e *Engine) awaitSources(ctx context.Context) error {
 }
 
 // AddPrimary adds an informer for whose objects the program runs. Call it before Sync.
-func (e *Engine) AddPrimary(selection *kube.Source, i *untyped.Informer) error {
+func (e *Engine) AddPrimary(selection *listwatch.Source, i *untyped.Informer) error {
 	for _, r := range e.options.Relations {
 		if err := r.addIndex(i, r.primaryValue); err != nil {
 			return err
@@ -209,8 +211,8 @@ func (e *Engine) AddPrimary(selection *kube.Source, i *untyped.Informer) error {
 	options := untyped.HandlerOptions{Name: e.options.Name, Resync: e.options.Resync}
 	if e.finalizer != nil {
 		options.OnOverflow = e.core.EnqueueAll
-		err := e.finalizer.AddSource(selection, func(o kube.SourceOptions) (*kube.Source, *untyped.Informer) {
-			return e.watch(selection.Client().Source(selection.Kind(), o))
+		err := e.finalizer.AddSource(selection, func(o kube.SourceOptions) (*listwatch.Source, *untyped.Informer) {
+			return e.watch(listwatch.New(selection.Client(), selection.Kind(), o))
 		})
 		if err != nil {
 			return err
@@ -230,7 +232,7 @@ func (e *Engine) AddPrimary(selection *kube.Source, i *untyped.Informer) error {
 const FinalizerFailed = "a request for the finalizer failed, retrying"
 
 // watch runs an informer for the finalizer until the last run has ended.
-func (e *Engine) watch(selection *kube.Source) (*kube.Source, *untyped.Informer) {
+func (e *Engine) watch(selection *listwatch.Source) (*listwatch.Source, *untyped.Informer) {
 	onStatus := func(status watch.Status) {
 		if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {
 			return
@@ -240,7 +242,7 @@ func (e *Engine) watch(selection *kube.Source) (*kube.Source, *untyped.Informer)
 			e.fail(nil) // the summary is incomplete
 		}
 	}
-	i := untyped.New(selection, untyped.Options{Reflector: watch.ReflectorOptions{OnStatus: onStatus}})
+	i := untyped.New(selection, untyped.Options{Reflector: reflector.Options{OnStatus: onStatus}})
 	e.watches.Go(func() { _ = i.Run(e.following) }) // it ends only with its context
 	return selection, i
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -597,7 +598,7 @@ func TestSummary_countsObjectsThatHaveLeftTheSelection(t *testing.T) {
 				}
 				return hook.Result{}, err
 			})
-			source := client.Source(kind("", "ConfigMap", "configmaps"), kube.SourceOptions{LabelSelector: "new"})
+			source := listwatch.New(client, kind("", "ConfigMap", "configmaps"), kube.SourceOptions{LabelSelector: "new"})
 			i, labels := untyped.New(source, untyped.Options{}), map[string]string{"new": ""}
 			if err := errors.Join(err, server.Put(object("good", labels), object("bad", labels)), w.engine.AddPrimary(source, i)); err != nil {
 				t.Fatal(err)

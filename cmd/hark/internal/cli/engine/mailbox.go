@@ -6,6 +6,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/hotloop"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -14,7 +15,7 @@ import (
 // mailbox has what has happened to one key. Engine.mu guards it. It exists while its key has an object or work.
 type mailbox struct {
 	kind      *kube.Kind
-	selection *kube.Source // nil if only the finalizer knows the key
+	selection *listwatch.Source // nil if only the finalizer knows the key
 
 	// removed has the objects of this name that have left the cache and still matter, the oldest first.
 	// Their runs come before those of present.

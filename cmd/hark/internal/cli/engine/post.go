@@ -11,6 +11,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/diff"
 	"github.com/gocampus/hark/internal/hotloop"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -19,7 +20,7 @@ import (
 )
 
 // deliver handles an event of a primary source. The events of one key come in order.
-func (e *Engine) deliver(kind *kube.Kind, selection *kube.Source, event untyped.Event) {
+func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event untyped.Event) {
 	k := controller.Key{Resource: kind.String(), Key: event.Key}
 	cause := controller.CauseOf(kind, event)
 	forFinalizer := e.finalizer != nil && e.finalizer.Needs(event)

@@ -11,6 +11,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/hotloop"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -55,7 +56,7 @@ func (r Relation) addIndex(i *untyped.Informer, value func(*watch.Object) string
 }
 
 // AddRelated adds an informer for one of Options.Relations. Call it before Sync.
-func (e *Engine) AddRelated(r Relation, selection *kube.Source, i *untyped.Informer) error {
+func (e *Engine) AddRelated(r Relation, selection *listwatch.Source, i *untyped.Informer) error {
 	if err := r.addIndex(i, r.relatedValue); err != nil {
 		return err
 	}

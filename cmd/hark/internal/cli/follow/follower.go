@@ -10,6 +10,8 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -67,13 +69,13 @@ type Options struct {
 	// changes of one object are merged; 0 means DefaultWaiting.
 	Waiting int
 	// Attach is called for each informer before that runs. It may be nil.
-	Attach func(*kube.Source, *untyped.Informer) error
+	Attach func(*listwatch.Source, *untyped.Informer) error
 	// Dash shows the informers. It may be nil.
 	Dash *dash.Dashboard
 	// ByKey is passed to Selections.Add.
 	ByKey bool
 	// Reflector configures lists and watches. Its callbacks are set by the Follower.
-	Reflector watch.ReflectorOptions
+	Reflector reflector.Options
 }
 
 // Follower watches targets and prints their events.
@@ -150,7 +152,7 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 	choice.JSON, choice.DropManagedFields = f.options.JSON, f.options.HideManagedFields && f.options.Dash == nil
 	read := choice
 	read.AnyVersion = target.AnyVersion
-	source := f.options.Client.Source(kind, read)
+	source := listwatch.New(f.options.Client, kind, read)
 	stream := &stream{
 		follower: f, kind: kind, source: source, name: target.Name, cancel: cancel,
 		link: connectionReporter{kind: kind, namespace: source.Options().Namespace, lang: f.options.Lang},

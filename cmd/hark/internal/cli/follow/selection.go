@@ -22,7 +22,7 @@ type Selection struct {
 	LabelSelector, FieldSelector string
 }
 
-// SourceOptions returns the selection for a kube.Source.
+// SourceOptions returns the selection for a listwatch.Source.
 func (s Selection) SourceOptions() kube.SourceOptions {
 	return kube.SourceOptions{Namespace: s.Namespace, LabelSelector: s.LabelSelector, FieldSelector: fieldSelector(s.FieldSelector, s.Name)}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -19,7 +20,7 @@ import (
 type stream struct {
 	follower *Follower
 	kind     kube.Kind // in the version that was found first
-	source   *kube.Source
+	source   *listwatch.Source
 	name     string
 	cancel   context.CancelCauseFunc // ends the whole Follower
 	link     connectionReporter

@@ -13,6 +13,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 )
@@ -97,6 +98,6 @@ func (c *clusterSource) resolveTargets(ctx context.Context) (err error) {
 // followRelated runs the informers of a relation. It takes the options of the primary targets.
 func (c *clusterSource) followRelated(ctx context.Context, runs *engine.Engine, r engine.Relation, o follow.Options) error {
 	o.OptionalNames, o.Handle = true, func(kube.Kind, untyped.Event) {}
-	o.Attach = func(source *kube.Source, i *untyped.Informer) error { return runs.AddRelated(r, source, i) }
+	o.Attach = func(source *listwatch.Source, i *untyped.Informer) error { return runs.AddRelated(r, source, i) }
 	return follow.New(o).Run(ctx, c.cluster.FollowTargets(c.related[r], nil))
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/runner"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
@@ -139,7 +140,7 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 		}
 	}
 	var shown sync.Map // resources on the dashboard
-	options.Attach = func(source *kube.Source, i *untyped.Informer) error {
+	options.Attach = func(source *listwatch.Source, i *untyped.Informer) error {
 		resource := source.Kind().String()
 		if _, known := shown.LoadOrStore(resource, true); !known && c.board.Dashboard != nil {
 			runs.Attach(c.board.Dashboard, resource)

@@ -1,4 +1,4 @@
-package kube
+package listwatch
 
 import (
 	"context"
@@ -14,7 +14,9 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/ktesting"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -34,10 +36,10 @@ func TestWatch_mayBeQuietForLongerThanTheRequestTimeout(t *testing.T) {
 			a := answer(http.StatusOK, "application/json;stream=watch", "")
 			a.Body = silentBody{r}
 			return a, nil
-		})}, Options{})
+		})}, kube.Options{})
 		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Hour, errors.New("an hour is over"))
 		defer cancel()
-		stream, err := client.Source(podKind, SourceOptions{}).Watch(ctx, watch.WatchOptions{})
+		stream, err := New(client, podKind, kube.SourceOptions{}).Watch(ctx, protocol.WatchOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,9 +56,9 @@ func TestList_needsAResponseWithinTheConfiguredTimeout(t *testing.T) {
 		client := connect(t, &rest.Config{Host: "server.test", Timeout: 3 * time.Second, Transport: transport(func(r *http.Request) (*http.Response, error) {
 			<-r.Context().Done()
 			return nil, r.Context().Err()
-		})}, Options{})
+		})}, kube.Options{})
 		start := time.Now()
-		listError(t.Context(), client.Source(podKind, SourceOptions{}))
+		listError(t.Context(), New(client, podKind, kube.SourceOptions{}))
 		if waited := time.Since(start); waited != 3*time.Second {
 			t.Errorf("it waited %s; want 3s", waited)
 		}
@@ -72,12 +74,12 @@ func TestAnEndedContextIsReturnedAsItsCause(t *testing.T) {
 	t.Run("before the answer", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(t.Context())
-			client := connect(t, &rest.Config{Host: "server.test", Transport: block}, Options{})
+			client := connect(t, &rest.Config{Host: "server.test", Transport: block}, kube.Options{})
 			go func() {
 				time.Sleep(time.Second)
 				cancel(stop)
 			}()
-			if _, err := client.Source(podKind, SourceOptions{}).List(ctx, watch.ListOptions{}); err != stop {
+			if _, err := New(client, podKind, kube.SourceOptions{}).List(ctx, protocol.ListOptions{}); err != stop {
 				t.Errorf("List: %v; want the cause, unwrapped", err)
 			}
 		})
@@ -87,14 +89,14 @@ func TestAnEndedContextIsReturnedAsItsCause(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(t.Context())
 			client := connect(t, &rest.Config{Host: "server.test", QPS: 0.001, Burst: 1, Transport: transport(func(*http.Request) (*http.Response, error) {
 				return answer(http.StatusNotFound, "text/plain", ""), nil
-			})}, Options{})
-			source := client.Source(podKind, SourceOptions{})
+			})}, kube.Options{})
+			source := New(client, podKind, kube.SourceOptions{})
 			watchError(t, listError(ctx, source)) // takes the only token
 			go func() {
 				time.Sleep(time.Second)
 				cancel(stop)
 			}()
-			if _, err := source.List(ctx, watch.ListOptions{}); err != stop {
+			if _, err := source.List(ctx, protocol.ListOptions{}); err != stop {
 				t.Errorf("List: %v; want the cause, unwrapped", err)
 			}
 		})
@@ -118,13 +120,13 @@ func TestRequests_followTheConfiguredRateLimit(t *testing.T) {
 				config.Transport = transport(func(*http.Request) (*http.Response, error) {
 					return answer(http.StatusNotFound, "text/plain", ""), nil
 				})
-				client, err := New(&config, Options{})
+				client, err := kube.New(&config, kube.Options{})
 				if err != nil {
 					t.Fatal(err)
 				}
 				start := time.Now()
 				for range 12 {
-					watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
+					watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
 				}
 				if got := time.Since(start).Round(time.Millisecond); got != tc.want {
 					t.Errorf("12 requests took %s; want %s", got, tc.want)
@@ -138,10 +140,10 @@ func TestRequests_failIfTheRateLimitExceedsTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := connect(t, &rest.Config{Host: "server.test", QPS: 0.001, Burst: 1, Transport: transport(func(*http.Request) (*http.Response, error) {
 			return answer(http.StatusNotFound, "text/plain", ""), nil
-		})}, Options{})
+		})}, kube.Options{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		source := client.Source(podKind, SourceOptions{})
+		source := New(client, podKind, kube.SourceOptions{})
 		listError(ctx, source)
 		if err := watchError(t, listError(ctx, source)); err.Type != watch.ErrorUnavailable {
 			t.Errorf("the error is %s (%v); want unavailable", err.Type, err)
@@ -175,8 +177,8 @@ func TestTheBodyIsAlwaysClosed(t *testing.T) {
 				a := answer(tc.code, tc.contentType, "")
 				a.Body = body
 				return a, nil
-			})}, Options{})
-			list, err := client.Source(podKind, SourceOptions{}).List(t.Context(), watch.ListOptions{})
+			})}, kube.Options{})
+			list, err := New(client, podKind, kube.SourceOptions{}).List(t.Context(), protocol.ListOptions{})
 			for err == nil {
 				_, err = list.Next()
 			}
@@ -201,8 +203,8 @@ func TestRequests_rejectAResponseAtTheTimeout(t *testing.T) {
 			a := answer(http.StatusOK, wire.ContentTypeJSON, "")
 			a.Body = body
 			return a, nil
-		})}, Options{})
-		stream, err := client.Source(podKind, SourceOptions{}).Watch(t.Context(), watch.WatchOptions{})
+		})}, kube.Options{})
+		stream, err := New(client, podKind, kube.SourceOptions{}).Watch(t.Context(), protocol.WatchOptions{})
 		if stream != nil || watchError(t, err).Type != watch.ErrorUnavailable || body.closed != 1 {
 			t.Errorf("Watch = %v, %v, body closed %d times; want no stream, unavailable, once", stream, err, body.closed)
 		}
@@ -228,7 +230,7 @@ func TestWarningsOfTheServerReachTheHandler(t *testing.T) {
 			a.Header.Set("Warning", `299 - "v1 ComponentStatus is deprecated"`)
 			return a, nil
 		})
-		listError(klog.NewContext(t.Context(), logger), connect(t, config, Options{}).Source(podKind, SourceOptions{}))
+		listError(klog.NewContext(t.Context(), logger), New(connect(t, config, kube.Options{}), podKind, kube.SourceOptions{}))
 	}
 	want := warnings{"v1 ComponentStatus is deprecated"}
 	if log := logger.GetSink().(ktesting.Underlier).GetBuffer().Data(); len(log) != 1 {
@@ -248,8 +250,8 @@ func TestRequests_haveAUserAgent(t *testing.T) {
 				t.Error("the token of the configuration was not sent")
 			}
 			return answer(http.StatusNotFound, "text/plain", ""), nil
-		})}, Options{})
-		listError(t.Context(), client.Source(podKind, SourceOptions{}))
+		})}, kube.Options{})
+		listError(t.Context(), New(client, podKind, kube.SourceOptions{}))
 		if got != want {
 			t.Errorf("User-Agent is %q; want %q", got, want)
 		}

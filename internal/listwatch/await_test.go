@@ -1,4 +1,4 @@
-package kube
+package listwatch
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -46,7 +47,7 @@ func pending(done <-chan error) bool {
 func TestAwaitEndsWhenTheVersionIsServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		source := connect(t, server.Config(), Options{}).Source(widgetKind, SourceOptions{})
+		source := New(connect(t, server.Config(), kube.Options{}), widgetKind, kube.SourceOptions{})
 		done := await(t.Context(), source)
 		other := widgetDefinition(true)
 		other.SetName("gadgets.example.com")
@@ -88,13 +89,13 @@ func TestAwaitEndsWhenTheVersionIsServed(t *testing.T) {
 func TestAwait_returnsErrorsOfTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		client := connect(t, server.Config(), Options{})
-		if err := client.Source(podKind, SourceOptions{}).Await(t.Context()); err != errNotCustom {
+		client := connect(t, server.Config(), kube.Options{})
+		if err := New(client, podKind, kube.SourceOptions{}).Await(t.Context()); err != errNotCustom {
 			t.Errorf("Await = %v of a built-in kind", err)
 		}
 		for code, kind := range map[int]watch.ErrorType{401: watch.ErrorUnauthorized, 403: watch.ErrorForbidden, 404: watch.ErrorNotFound} {
 			lift := server.Inject(harktest.Fault{Resource: "customresourcedefinitions", Code: code})
-			err := client.Source(widgetKind, SourceOptions{}).Await(t.Context())
+			err := New(client, widgetKind, kube.SourceOptions{}).Await(t.Context())
 			lift()
 			if known, ok := errors.AsType[*watch.Error](err); !ok || known.Type != kind {
 				t.Errorf("Await = %v when definitions are answered by %d", err, code)
@@ -107,7 +108,7 @@ func TestAwait_waitsWhileTheServerIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: true})
 		lift := server.Inject(harktest.Fault{Refuse: true})
-		done := await(t.Context(), connect(t, server.Config(), Options{}).Source(widgetKind, SourceOptions{}))
+		done := await(t.Context(), New(connect(t, server.Config(), kube.Options{}), widgetKind, kube.SourceOptions{}))
 		time.Sleep(10 * time.Minute)
 		if err := server.Create(t.Context(), widgetDefinition(true)); err != nil {
 			t.Fatal(err)

@@ -1,4 +1,4 @@
-package kube
+package listwatch
 
 import (
 	"bytes"
@@ -17,7 +17,8 @@ import (
 	"golang.org/x/net/http2/hpack"
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/protocol"
+	"github.com/gocampus/hark/kube"
 )
 
 // TestWatch_endsThoughThePeerReadsNothing has a server that answers a watch over HTTP/2, then sends PINGs
@@ -37,9 +38,9 @@ func TestWatch_endsThoughThePeerReadsNothing(t *testing.T) {
 	}()
 	client := connect(t, &rest.Config{
 		Host: "https://" + listener.Addr().String(), TLSClientConfig: rest.TLSClientConfig{Insecure: true},
-	}, Options{})
+	}, kube.Options{})
 	ctx, cancel := context.WithCancel(t.Context())
-	stream, err := client.Source(definitionKind, SourceOptions{}).Watch(ctx, watch.WatchOptions{})
+	stream, err := New(client, definitionKind, kube.SourceOptions{}).Watch(ctx, protocol.WatchOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

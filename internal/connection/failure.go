@@ -1,8 +1,9 @@
-package kube
+package connection
 
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -19,14 +20,13 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/kube/internal/bounded"
 	"github.com/gocampus/hark/watch"
 )
 
-// requestInfo names a request in errors: "list", "pods in all namespaces".
-type requestInfo struct{ verb, what string }
+// Request names a request in errors: "list", "pods in all namespaces".
+type Request struct{ Verb, What string }
 
-func (r requestInfo) String() string { return r.verb + " " + r.what }
+func (r Request) String() string { return r.Verb + " " + r.What }
 
 // errorResponse is a response with an error, or the ERROR event of a watch.
 type errorResponse struct {
@@ -44,8 +44,8 @@ func parseStatus(body []byte) (status metav1.Status, text string) {
 	return status, excerpt(body)
 }
 
-// responseError returns the error for a refusal.
-func (r requestInfo) responseError(a errorResponse) *watch.Error {
+// refusalError returns the error for a refusal.
+func (r Request) refusalError(a errorResponse) *watch.Error {
 	if a.retryAfter == 0 && a.status.Details != nil {
 		a.retryAfter = time.Duration(max(0, a.status.Details.RetryAfterSeconds)) * time.Second
 	}
@@ -59,7 +59,7 @@ const plainNotFound = `"404 page not found"`
 
 // errorMessage returns the message for a refusal. It does not repeat the request if the server's
 // message names it.
-func (r requestInfo) errorMessage(kind watch.ErrorType, a errorResponse) string {
+func (r Request) errorMessage(kind watch.ErrorType, a errorResponse) string {
 	message := a.status.Message
 	switch {
 	case kind == watch.ErrorNotFound && (a.text == "" || a.text == plainNotFound) && message == "":
@@ -69,7 +69,7 @@ func (r requestInfo) errorMessage(kind watch.ErrorType, a errorResponse) string 
 		if a.text != "" {
 			message += ": " + a.text
 		}
-	case kind == watch.ErrorForbidden && strings.Contains(message, "cannot "+r.verb+" "):
+	case kind == watch.ErrorForbidden && strings.Contains(message, "cannot "+r.Verb+" "):
 		return message
 	}
 	return r.String() + ": " + message
@@ -132,8 +132,8 @@ func parseRetryAfter(header string, now time.Time) time.Duration {
 	return 0
 }
 
-// transportError returns the error for a request without a response.
-func (r requestInfo) transportError(err error) *watch.Error {
+// TransportError returns the error for a request without a response.
+func (r Request) TransportError(err error) *watch.Error {
 	var host string
 	if urlError, ok := errors.AsType[*url.Error](err); ok {
 		if u, parseErr := url.Parse(urlError.URL); parseErr == nil {
@@ -150,21 +150,21 @@ func (r requestInfo) transportError(err error) *watch.Error {
 	return &watch.Error{Type: watch.ErrorUnavailable, Message: r.String() + ": " + text, Err: err}
 }
 
-// errNoAnswer is the cause of a request's end after the response timeout: a net.Error with
+// ErrNoAnswer is the cause of a request's end after the response timeout: a net.Error with
 // a Timeout.
-var errNoAnswer = fmt.Errorf("no answer in time: %w", os.ErrDeadlineExceeded)
+var ErrNoAnswer = fmt.Errorf("no answer in time: %w", os.ErrDeadlineExceeded)
 
-func (r requestInfo) timeoutError(after time.Duration) *watch.Error {
+func (r Request) TimeoutError(after time.Duration) *watch.Error {
 	return &watch.Error{
 		Type:    watch.ErrorUnavailable,
 		Message: fmt.Sprintf("%s: no answer within %s", r, after),
-		Err:     errNoAnswer,
+		Err:     ErrNoAnswer,
 	}
 }
 
-// readError returns the error for a body that cannot be read. A wire.Error with a cause means
+// ReadError returns the error for a body that cannot be read. A wire.Error with a cause means
 // that the connection broke: unavailable. Without a cause the content is wrong: malformed.
-func (r requestInfo) readError(err error) *watch.Error {
+func (r Request) ReadError(err error) *watch.Error {
 	wireError, ok := errors.AsType[*wire.Error](err)
 	switch {
 	case ok && wireError.Object:
@@ -175,16 +175,62 @@ func (r requestInfo) readError(err error) *watch.Error {
 	return &watch.Error{Type: watch.ErrorUnavailable, Message: r.String() + ": the connection was lost: " + err.Error(), Err: err}
 }
 
-// clientGoError returns the error for a request of client-go, such as discovery.
-func (r requestInfo) clientGoError(err error) *watch.Error {
-	if long, ok := errors.AsType[*bounded.TooLongError](err); ok {
-		return &watch.Error{Type: watch.ErrorMalformed, Message: r.String() + ": " + long.Error() + "; is this an API server?", Err: long}
+// ResponseError reads a response with the code of a failure, and returns its error.
+func (r Request) ResponseError(response *http.Response) *watch.Error {
+	return r.refusalError(readErrorResponse(response))
+}
+
+// EventError returns the error for the object of an ERROR event.
+func (r Request) EventError(object []byte) *watch.Error {
+	status, text := parseStatus(object)
+	return r.refusalError(errorResponse{status: status, text: text})
+}
+
+// StatusError returns the error for a Status that client-go has read.
+func (r Request) StatusError(status metav1.Status) *watch.Error {
+	return r.refusalError(errorResponse{status: status})
+}
+
+const (
+	// maxStatusBody is how many bytes are read of a refusal.
+	maxStatusBody = 64 << 10
+	// maxSample is how many bytes are read of a response that is not an API object.
+	maxSample = 4 << 10
+)
+
+// readErrorResponse reads a response with the code of a failure.
+func readErrorResponse(response *http.Response) errorResponse {
+	a := errorResponse{retryAfter: parseRetryAfter(response.Header.Get("Retry-After"), time.Now())}
+	raw, _ := io.ReadAll(io.LimitReader(response.Body, maxStatusBody)) // the code is enough
+	if _, err := wire.EncodingOf(response.Header.Get("Content-Type")); err == nil {
+		a.status, a.text = parseStatus(raw)
+	} else {
+		a.text = excerpt(raw)
 	}
-	var api apierrors.APIStatus // not an error type, which errors.AsType needs
-	if !errors.As(err, &api) {
-		return r.transportError(err)
+	a.status.Code = int32(response.StatusCode)
+	if location := response.Header.Get("Location"); location != "" && response.StatusCode/100 == 3 {
+		a.text = "a redirect that is not followed, to " + RedactURL(location)
 	}
-	refused := r.responseError(errorResponse{status: api.Status()})
-	refused.Err = err
-	return refused
+	return a
+}
+
+// RedactURL removes the parts of an address that may contain a token.
+func RedactURL(location string) string {
+	u, err := url.Parse(location)
+	if err != nil {
+		return "an unreadable address"
+	}
+	u.RawQuery, u.Fragment, u.User = "", "", nil
+	return u.String()
+}
+
+// NotAPIServerError returns the error for a response that is not from an API server, such as the
+// login page of a proxy.
+func (r Request) NotAPIServerError(contentType string, err error, from io.Reader) *watch.Error {
+	raw, _ := io.ReadAll(io.LimitReader(from, maxSample)) // for an excerpt
+	text := r.String() + ": the answer is " + contentType + " and not an API object"
+	if sample := excerpt(raw); sample != "" {
+		text += ": " + sample
+	}
+	return &watch.Error{Type: watch.ErrorMalformed, Code: http.StatusOK, Message: text, Err: err}
 }

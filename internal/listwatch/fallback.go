@@ -1,4 +1,4 @@
-package kube
+package listwatch
 
 import (
 	"errors"
@@ -44,7 +44,7 @@ func (f *plainRequestFallback) shouldTryPlain(err error, helped bool) bool {
 // withoutOptionalParameters returns the parameters that every server understands.
 func withoutOptionalParameters(parameters url.Values) url.Values {
 	plain := maps.Clone(parameters)
-	for _, name := range []string{"allowWatchBookmarks", "limit", "resourceVersionMatch", "shardSelector"} {
+	for _, name := range []string{"allowWatchBookmarks", "limit", "resourceVersionMatch"} {
 		plain.Del(name)
 	}
 	return plain

@@ -1,4 +1,4 @@
-package kube
+package listwatch
 
 import (
 	"context"
@@ -11,16 +11,17 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
 func TestClient_worksWithoutEachOptionalPart(t *testing.T) {
-	for _, part := range []string{"protobuf", "apidiscovery", "limit=", "allowWatchBookmarks", "resourceVersionMatch", "shardSelector"} {
+	for _, part := range []string{"protobuf", "apidiscovery", "limit=", "allowWatchBookmarks", "resourceVersionMatch"} {
 		for _, code := range []int{400, 403, 500, 502} {
 			t.Run(fmt.Sprint(part, code), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
@@ -33,12 +34,12 @@ func TestClient_worksWithoutEachOptionalPart(t *testing.T) {
 							return next.RoundTrip(r)
 						})
 					})
-					client := connect(t, config, Options{Partitions: 2})
+					client := connect(t, config, kube.Options{})
 					kind, err := client.Resolve(t.Context(), "pods")
 					if err != nil {
 						t.Fatal(err)
 					}
-					pods := untyped.New(client.Source(kind, SourceOptions{}), untyped.Options{})
+					pods := untyped.New(New(client, kind, kube.SourceOptions{}), untyped.Options{})
 					ctx, cancel := context.WithCancel(t.Context())
 					go pods.Run(ctx)
 					time.Sleep(10 * time.Second)
@@ -67,17 +68,18 @@ func TestSource_fallbackEndsWithTheOutage(t *testing.T) {
 		for _, verb := range []string{"list", "watch"} {
 			synctest.Test(t, func(t *testing.T) {
 				var sent []string
-				source := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(r *http.Request) (*http.Response, error) {
+				source := New(connect(t, &rest.Config{Host: "server.test", Transport: transport(func(r *http.Request) (*http.Response, error) {
 					if sent = append(sent, r.URL.RawQuery+" "+r.Header.Get("Accept")); len(sent) <= len(c.codes) {
 						return answer(c.codes[len(sent)-1], acceptJSON, ""), nil
 					}
 					return answer(200, acceptJSON, ""), nil
-				})}, Options{Partitions: 2}).Source(podKind, SourceOptions{MetadataOnly: c.metadata})
+				})}, kube.Options{}), podKind, kube.SourceOptions{MetadataOnly: c.metadata})
+
 				for range 3 {
 					time.Sleep(c.wait)
 					if verb == "list" {
 						listError(t.Context(), source)
-					} else if stream, err := source.Watch(t.Context(), watch.WatchOptions{}); err == nil {
+					} else if stream, err := source.Watch(t.Context(), protocol.WatchOptions{}); err == nil {
 						stream.Close()
 					}
 				}
@@ -92,7 +94,7 @@ func TestSource_fallbackEndsWithTheOutage(t *testing.T) {
 func TestLookup_believesA404OnlyIfDiscoveryAgrees(t *testing.T) {
 	server := harktest.Start(t)
 	for _, c := range []struct {
-		kind    Kind
+		kind    kube.Kind
 		refused string
 		gone    bool
 	}{{podKind, "/pods", false}, {definitionKind, "/customresource", false}, {widgetKind, "/", false}, {widgetKind, "/apis", false}, {widgetKind, "/widgets", true}} {
@@ -105,7 +107,7 @@ func TestLookup_believesA404OnlyIfDiscoveryAgrees(t *testing.T) {
 				return next.RoundTrip(r)
 			})
 		})
-		_, _, err := connect(t, config, Options{}).Source(c.kind, SourceOptions{}).Lookup(t.Context(), watch.Key{Name: "a"})
+		_, _, err := New(connect(t, config, kube.Options{}), c.kind, kube.SourceOptions{}).Lookup(t.Context(), watch.Key{Name: "a"})
 		if (err == nil) != c.gone {
 			t.Errorf("%s with 404 for %s: %v", c.kind, c.refused, err)
 		}
@@ -114,40 +116,29 @@ func TestLookup_believesA404OnlyIfDiscoveryAgrees(t *testing.T) {
 
 func TestDecode_setsTheKindOfAnOwnStruct(t *testing.T) {
 	var own struct{ metav1.TypeMeta }
-	o := SourceOptions{MetadataOnly: true}.For(reflect.TypeOf(own))
+	o := kube.SourceOptions{MetadataOnly: true}.For(reflect.TypeOf(own))
 	if !o.MetadataOnly {
 		t.Error("For has cleared MetadataOnly")
 	}
-	listed, _ := items(t, connect(t, &rest.Config{Host: "server.test", Transport: transport(func(*http.Request) (*http.Response, error) {
+	listed, _ := items(t, New(connect(t, &rest.Config{Host: "server.test", Transport: transport(func(*http.Request) (*http.Response, error) {
 		return answer(200, acceptJSON, `{"metadata":{},"items":[{"metadata":{"name":"a"}}]}`), nil
-	})}, Options{}).Source(podKind, o), watch.ListOptions{})
+	})}, kube.Options{}), podKind, o),
+
+		protocol.ListOptions{})
 	if err := podKind.Decode(listed[0], &own); err != nil || own.GroupVersionKind() != podKind.GVK {
 		t.Errorf("Decode = %+v, %v", own, err)
 	}
 }
 
-func TestKindFor_agreesWithDiscoveryOnStableKinds(t *testing.T) {
-	client := connect(t, harktest.Start(t).Config(), Options{})
-	for version, kinds := range stableKinds {
-		for name := range strings.FieldsSeq(kinds.namespaced + " " + kinds.cluster) {
-			gvk := schema.FromAPIVersionAndKind(version, name)
-			got, _ := client.KindFor(t.Context(), gvk)
-			if want, err := client.Resolve(t.Context(), name+"."+gvk.Version+"."+gvk.Group); got != want || err != nil {
-				t.Errorf("KindFor = %#v; discovery has %#v, %v", got, want, err)
-			}
-		}
-	}
-}
-
 func TestSource_followsABuiltInKindToItsServedVersion(t *testing.T) {
-	client := connect(t, harktest.Start(t).Config(), Options{})
+	client := connect(t, harktest.Start(t).Config(), kube.Options{})
 	removed, err := client.Resolve(t.Context(), "flowschemas")
 	if err != nil {
 		t.Fatal(err)
 	}
 	removed.GVR.Version, removed.GVK.Version = "v1beta2", "v1beta2"
-	source := client.Source(removed, SourceOptions{AnyVersion: true})
-	if items(t, source, watch.ListOptions{}); source.Kind().GVR.Version != "v1" {
+	source := New(client, removed, kube.SourceOptions{AnyVersion: true})
+	if items(t, source, protocol.ListOptions{}); source.Kind().GVR.Version != "v1" {
 		t.Errorf("the source reads %s", source.Kind().GVR)
 	}
 }
@@ -164,7 +155,7 @@ func TestStatus_hasAReasonUntilAnUnreadableObjectIsRead(t *testing.T) {
 				return next.RoundTrip(r)
 			})
 		})
-		pods := untyped.New(connect(t, config, Options{}).Source(podKind, SourceOptions{}), untyped.Options{})
+		pods := untyped.New(New(connect(t, config, kube.Options{}), podKind, kube.SourceOptions{}), untyped.Options{})
 		go pods.Run(t.Context())
 		for time.Sleep(time.Second); time.Now().Before(repair); time.Sleep(time.Second) {
 			if pods.Status().Reflector.Reason == nil {

@@ -1,4 +1,4 @@
-package kube
+package listwatch
 
 import (
 	"bytes"
@@ -17,14 +17,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
 // open opens a watch of pods.
-func open(t testing.TB, client *Client) watch.Stream {
+func open(t testing.TB, client *kube.Client) protocol.Stream {
 	t.Helper()
-	stream, err := client.Source(podKind, SourceOptions{}).Watch(t.Context(), watch.WatchOptions{})
+	stream, err := New(client, podKind, kube.SourceOptions{}).Watch(t.Context(), protocol.WatchOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +164,7 @@ func TestAFrameOverTheLimitIsABadObject(t *testing.T) {
 			w.Header().Set("Content-Type", mediaType)
 			w.Write(frames(t, mediaType, huge, pod("a", "3")))
 		})
-		stream, err := client.Source(podKind, SourceOptions{MaxObject: 4 << 10}).Watch(t.Context(), watch.WatchOptions{})
+		stream, err := New(client, podKind, kube.SourceOptions{MaxObject: 4 << 10}).Watch(t.Context(), protocol.WatchOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -234,7 +236,7 @@ func TestAHalfOpenWatchEndsWithItsContext(t *testing.T) {
 	})
 	timeout := errors.New("timeout")
 	ctx, cancel := context.WithCancelCause(t.Context())
-	stream, err := client.Source(podKind, SourceOptions{}).Watch(ctx, watch.WatchOptions{})
+	stream, err := New(client, podKind, kube.SourceOptions{}).Watch(ctx, protocol.WatchOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -255,7 +257,7 @@ func TestClose_neverOverlapsARead(t *testing.T) {
 				guarded.ctx = r.Context
 				a.Body = guarded
 				return a, nil
-			})}, Options{})
+			})}, kube.Options{})
 			stream := open(t, client)
 			var all sync.WaitGroup
 			all.Go(func() {
@@ -278,7 +280,7 @@ func TestClose_neverOverlapsARead(t *testing.T) {
 // closingBody closes its stream in the middle of a read that succeeds.
 type closingBody struct {
 	closeCounter
-	stream watch.Stream
+	stream protocol.Stream
 }
 
 func (c *closingBody) Read(p []byte) (int, error) {
@@ -294,7 +296,7 @@ func TestACloseDuringAReadThatSucceedsStillFreesTheConnection(t *testing.T) {
 		a := answer(http.StatusOK, wire.ContentTypeJSON, "")
 		a.Body = body
 		return a, nil
-	})}, Options{})
+	})}, kube.Options{})
 	body.stream = open(t, client)
 	if event, err := body.stream.Next(); err != nil || event.Object.Key().Name != "a" || body.closed != 1 {
 		t.Errorf("Next returned %+v, %v and the body was closed %d times; want the event, and once", event, err, body.closed)
@@ -369,7 +371,7 @@ func TestTheStreamAllocatesNoMoreThanItsReader(t *testing.T) {
 			a := answer(http.StatusOK, mediaType, "")
 			a.Body = &endless{frame: raw}
 			return a, nil
-		})}, Options{})
+		})}, kube.Options{})
 		stream := open(t, client)
 		wrapped := testing.AllocsPerRun(1000, func() {
 			if _, err := stream.Next(); err != nil {

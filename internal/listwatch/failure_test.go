@@ -1,4 +1,4 @@
-package kube
+package listwatch
 
 import (
 	"errors"
@@ -14,13 +14,12 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -86,7 +85,7 @@ func checkAnswer(t *testing.T, mediaType string, status metav1.Status, want watc
 		w.WriteHeader(int(status.Code))
 		io.WriteString(w, failure(t, mediaType, status))
 	})
-	err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
+	err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
 	if err.Type != want || err.Code != int(status.Code) {
 		t.Errorf("the list fails with %s, code %d; want %s", err.Type, err.Code, want)
 	}
@@ -102,7 +101,7 @@ func checkErrorEvent(t *testing.T, mediaType string, status metav1.Status, want 
 		status.Status = metav1.StatusFailure
 		writeEvent(t, w, mediaType, "ERROR", &status)
 	})
-	stream, err := client.Source(podKind, SourceOptions{}).Watch(t.Context(), watch.WatchOptions{})
+	stream, err := New(client, podKind, kube.SourceOptions{}).Watch(t.Context(), protocol.WatchOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,23 +129,6 @@ func TestWatch_quotesAnErrorEventWithoutAStatus(t *testing.T) {
 	})
 }
 
-// FuzzStatusIn reads any bytes as the body of a refusal. The result is a Status or an excerpt.
-func FuzzStatusIn(f *testing.F) {
-	refused := metav1.Status{Code: 429, Message: "slowly", Details: &metav1.StatusDetails{RetryAfterSeconds: -7}}
-	f.Add([]byte(failure(f, wire.ContentTypeProtobuf, refused)))
-	f.Add([]byte(failure(f, wire.ContentTypeJSON, refused)))
-	f.Add([]byte("kind: Status\nmessage: &a [*a]"))
-	f.Fuzz(func(t *testing.T, body []byte) {
-		status, text := parseStatus(body)
-		if text != "" && !equality.Semantic.DeepEqual(status, metav1.Status{}) {
-			t.Errorf("statusIn(%q) = %v and %q", body, status, text)
-		}
-		if err := (requestInfo{"list", "pods"}).responseError(errorResponse{status: status, text: text}); err.Message == "" || err.RetryAfter < 0 {
-			t.Errorf("%q: %+v", body, err)
-		}
-	})
-}
-
 func TestForbidden_keepsTheServersMessage(t *testing.T) {
 	const words = `pods is forbidden: User "eve" cannot list resource "pods" in API group "" in the namespace "default"`
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -154,7 +136,7 @@ func TestForbidden_keepsTheServersMessage(t *testing.T) {
 		w.WriteHeader(http.StatusForbidden)
 		io.WriteString(w, failure(t, wire.ContentTypeJSON, metav1.Status{Code: 403, Reason: metav1.StatusReasonForbidden, Message: words}))
 	})
-	err := listError(t.Context(), client.Source(podKind, SourceOptions{Namespace: "default"}))
+	err := listError(t.Context(), New(client, podKind, kube.SourceOptions{Namespace: "default"}))
 	if got := watchError(t, err).Message; got != words {
 		t.Errorf("the message is %q; want %q", got, words)
 	}
@@ -188,29 +170,12 @@ func TestRetryAfter_isReadFromTheResponse(t *testing.T) {
 						Details: &metav1.StatusDetails{RetryAfterSeconds: tc.details},
 					}))
 				})
-				err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
+				err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
 				if err.RetryAfter != tc.want || err.Type != watch.ErrorTooManyRequests {
 					t.Errorf("%s, wait %s; want %s", err.Type, err.RetryAfter, tc.want)
 				}
 			})
 		})
-	}
-}
-
-func TestRetryAfterMayBeADateAndIsBounded(t *testing.T) {
-	now := time.Date(2026, 8, 1, 12, 0, 0, 0, time.UTC)
-	for header, want := range map[string]time.Duration{
-		"Sat, 01 Aug 2026 12:00:30 GMT":    30 * time.Second,
-		"Sat, 01 Aug 2026 11:00:00 GMT":    0,
-		"Sat, 01 Aug 2099 11:00:00 GMT":    24 * time.Hour,
-		" 5 ":                              5 * time.Second,
-		"18446744073709551615":             24 * time.Hour,
-		"99999999999999999999999999999999": 24 * time.Hour,
-		"1.5":                              0,
-	} {
-		if got := parseRetryAfter(header, now); got != want {
-			t.Errorf("retryAfter(%q) = %s; want %s", header, got, want)
-		}
 	}
 }
 
@@ -251,7 +216,7 @@ func TestList_quotesAResponseThatIsNotFromAnAPIServer(t *testing.T) {
 				w.WriteHeader(tc.code)
 				io.WriteString(w, tc.body)
 			})
-			err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
+			err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
 			if err.Type != tc.kind || err.Message != tc.want || err.Code != tc.code {
 				t.Errorf("the error is %s, %d, %s; want %s, %s", err.Type, err.Code, err.Message, tc.kind, tc.want)
 			}
@@ -270,7 +235,7 @@ func TestList_limitsWhatItReadsOfAnErrorResponse(t *testing.T) {
 				}
 			}
 		})
-		err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
+		err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
 		if len(err.Message) > 400 {
 			t.Errorf("%d: the message has %d bytes", code, len(err.Message))
 		}
@@ -297,8 +262,8 @@ func TestErrorsOfTheNetworkAreUnavailableWithTheirCause(t *testing.T) {
 			"server gave HTTP response to HTTPS client"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			client := connect(t, &rest.Config{Host: tc.host}, Options{})
-			err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
+			client := connect(t, &rest.Config{Host: tc.host}, kube.Options{})
+			err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
 			if err.Type != watch.ErrorUnavailable || !tc.cause(err.Err) || err.Code != 0 {
 				t.Errorf("the error is %s, code %d, cause %v; want unavailable", err.Type, err.Code, err.Err)
 			}
@@ -325,62 +290,20 @@ func TestARedirectIsFollowedOnTheHostOnly(t *testing.T) {
 			http.Redirect(w, r, login.Config().Host+"/login?state=secret", http.StatusFound)
 		}
 	})
-	if err := listError(t.Context(), client.Source(podKind, SourceOptions{Namespace: "near"})); err != io.EOF {
+	if err := listError(t.Context(), New(client, podKind, kube.SourceOptions{Namespace: "near"})); err != io.EOF {
 		t.Errorf("a redirect on the host: %v; want a list", err)
 	}
 	for namespace, want := range map[string]string{
 		"loop": `list pods in namespace "loop": the server answered 302 Found: a redirect that is not followed, to /api/v1/namespaces/loop/pods`,
 		"far":  `list pods in namespace "far": the server answered 302 Found: a redirect that is not followed, to ` + login.Config().Host + "/login",
 	} {
-		err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{Namespace: namespace})))
+		err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{Namespace: namespace})))
 		if err.Type != watch.ErrorUnavailable || err.Message != want {
 			t.Errorf("the error is %s, %q; want unavailable, %q", err.Type, err.Message, want)
 		}
 	}
 	if asked {
 		t.Error("credentials would have gone to another host")
-	}
-}
-
-func TestReadErrors_showWhetherARetryCanHelp(t *testing.T) {
-	r := requestInfo{"watch", "pods"}
-	for _, tc := range []struct {
-		err  error
-		want watch.ErrorType
-	}{
-		{&wire.Error{What: "bad tag"}, watch.ErrorMalformed},
-		{&wire.Error{What: "bad name", Object: true}, watch.ErrorBadObject},
-		{&wire.Error{What: "stream ends inside a frame", Err: io.ErrUnexpectedEOF}, watch.ErrorUnavailable},
-		{io.ErrUnexpectedEOF, watch.ErrorUnavailable},
-		{syscall.ECONNRESET, watch.ErrorUnavailable},
-	} {
-		got := r.readError(tc.err)
-		if got.Type != tc.want || !errors.Is(got, tc.err) || !strings.HasPrefix(got.Message, "watch pods: ") {
-			t.Errorf("broken(%v) = %s, %q; want %s", tc.err, got.Type, got.Message, tc.want)
-		}
-	}
-}
-
-func TestClientGoErrors_haveTheSameKinds(t *testing.T) {
-	pods := schema.GroupResource{Resource: "pods"}
-	for _, tc := range []struct {
-		err  error
-		want watch.ErrorType
-	}{
-		{apierrors.NewForbidden(pods, "", errors.New("no")), watch.ErrorForbidden},
-		{apierrors.NewUnauthorized("who?"), watch.ErrorUnauthorized},
-		{apierrors.NewResourceExpired("old"), watch.ErrorExpired},
-		{apierrors.NewTooManyRequests("slowly", 9), watch.ErrorTooManyRequests},
-		{fmt.Errorf("wrapped: %w", apierrors.NewNotFound(pods, "x")), watch.ErrorNotFound},
-		{syscall.ECONNRESET, watch.ErrorUnavailable},
-	} {
-		got := discoveryRequest.clientGoError(tc.err)
-		if got.Type != tc.want || !errors.Is(got, tc.err) {
-			t.Errorf("%v: %s; want %s", tc.err, got.Type, tc.want)
-		}
-		if wait := got.RetryAfter; tc.want == watch.ErrorTooManyRequests && wait != 9*time.Second {
-			t.Errorf("RetryAfter is %s; want 9s", wait)
-		}
 	}
 }
 
@@ -402,10 +325,10 @@ func TestRequests_endWithoutAResponseInTime(t *testing.T) {
 	for name, behaviour := range map[string]transport{"no headers": silent, "no end of a refusal": slowRefusal, "no end of a page": slowPage} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				for timeout, o := range map[time.Duration]Options{2 * time.Minute: {}, 3 * time.Second: {ResponseTimeout: 3 * time.Second}} {
+				for timeout, o := range map[time.Duration]kube.Options{2 * time.Minute: {}, 3 * time.Second: {ResponseTimeout: 3 * time.Second}} {
 					client := connect(t, &rest.Config{Host: "server.test", Transport: behaviour}, o)
 					start := time.Now()
-					err := watchError(t, listError(t.Context(), client.Source(nodeKind, SourceOptions{})))
+					err := watchError(t, listError(t.Context(), New(client, nodeKind, kube.SourceOptions{})))
 					if waited := time.Since(start); waited != timeout || err.Type != watch.ErrorUnavailable {
 						t.Errorf("after %s: %s; want unavailable after %s", waited, err.Type, timeout)
 					}
@@ -418,21 +341,10 @@ func TestRequests_endWithoutAResponseInTime(t *testing.T) {
 	}
 }
 
-func TestDiscovery_saysWhereARedirectLeads(t *testing.T) {
-	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		http.Redirect(w, r, "http://login.test/form?token=secret", http.StatusFound)
-	})
-	_, err := client.Resolve(t.Context(), "pods")
-	want := "discover what the server serves: a redirect that is not followed, to http://login.test/form"
-	if e := watchError(t, err); e.Message != want {
-		t.Errorf("the error is %q; want %q", e.Message, want)
-	}
-}
-
 func TestList_namesAProxyThatRefuses(t *testing.T) {
 	proxy, _ := url.Parse("http://127.0.0.1:1")
-	client := connect(t, &rest.Config{Host: "http://server.test", Proxy: http.ProxyURL(proxy)}, Options{})
-	_, err := client.Source(podKind, SourceOptions{}).List(t.Context(), watch.ListOptions{})
+	client := connect(t, &rest.Config{Host: "http://server.test", Proxy: http.ProxyURL(proxy)}, kube.Options{})
+	_, err := New(client, podKind, kube.SourceOptions{}).List(t.Context(), protocol.ListOptions{})
 	if e := watchError(t, err); !strings.Contains(e.Message, "no connection to the proxy: dial tcp 127.0.0.1:1: ") {
 		t.Errorf("the error is %q; want the proxy named", e.Message)
 	}

@@ -1,4 +1,4 @@
-package kube
+package listwatch
 
 import (
 	"bytes"
@@ -15,7 +15,9 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -29,7 +31,7 @@ func TestAListReadsItemsAndMetadataInBothEncodings(t *testing.T) {
 			w.Header().Set("Content-Type", mediaType)
 			w.Write(encode(t, mediaType, list))
 		})
-		got, meta := items(t, client.Source(podKind, SourceOptions{}), watch.ListOptions{})
+		got, meta := items(t, New(client, podKind, kube.SourceOptions{}), protocol.ListOptions{})
 		if len(got) != 2 || got[1].Key().String() != "default/b" || got[1].ResourceVersion() != "2" {
 			t.Errorf("the items are %v; want a@1 and b@2", got)
 		}
@@ -45,8 +47,8 @@ func TestList_keepsManagedFieldsByDefault(t *testing.T) {
 		w.Write(encode(t, wire.ContentTypeProtobuf, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 	})
 	for _, keep := range []bool{false, true} {
-		got, _ := items(t, client.Source(podKind, SourceOptions{DropManagedFields: !keep}), watch.ListOptions{})
-		decoded, err := As[corev1.Pod](got[0])
+		got, _ := items(t, New(client, podKind, kube.SourceOptions{DropManagedFields: !keep}), protocol.ListOptions{})
+		decoded, err := kube.As[corev1.Pod](got[0])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,49 +59,49 @@ func TestList_keepsManagedFieldsByDefault(t *testing.T) {
 }
 
 func TestRequests_haveTheParametersOfTheAPI(t *testing.T) {
-	list := func(o watch.ListOptions) func(*testing.T, *Source) {
+	list := func(o protocol.ListOptions) func(*testing.T, *Source) {
 		return func(t *testing.T, s *Source) { s.List(t.Context(), o) }
 	}
-	watching := func(o watch.WatchOptions) func(*testing.T, *Source) {
+	watching := func(o protocol.WatchOptions) func(*testing.T, *Source) {
 		return func(t *testing.T, s *Source) { s.Watch(t.Context(), o) }
 	}
-	everything := SourceOptions{Namespace: "shop", LabelSelector: "app in (a,b)", FieldSelector: "metadata.name=x"}
+	everything := kube.SourceOptions{Namespace: "shop", LabelSelector: "app in (a,b)", FieldSelector: "metadata.name=x"}
 	for _, tc := range []struct {
 		name    string
 		prefix  string
-		kind    Kind
-		options SourceOptions
+		kind    kube.Kind
+		options kube.SourceOptions
 		send    func(*testing.T, *Source)
 		path    string
 		query   string // as it is read
 	}{
-		{"a consistent list", "", podKind, SourceOptions{}, list(watch.ListOptions{}), "/api/v1/pods", ""},
-		{"any state", "", podKind, SourceOptions{}, list(watch.ListOptions{ResourceVersion: "0"}),
+		{"a consistent list", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{}), "/api/v1/pods", ""},
+		{"any state", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{ResourceVersion: "0"}),
 			"/api/v1/pods", "resourceVersion=0"},
-		{"a state not older", "", podKind, SourceOptions{}, list(watch.ListOptions{ResourceVersion: "9"}),
+		{"a state not older", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{ResourceVersion: "9"}),
 			"/api/v1/pods", "resourceVersion=9"},
-		{"a first page", "", podKind, SourceOptions{}, list(watch.ListOptions{Limit: 500}), "/api/v1/pods", "limit=500"},
-		{"a first page not older", "", podKind, SourceOptions{}, list(watch.ListOptions{Limit: 500, ResourceVersion: "9"}),
+		{"a first page", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{Limit: 500}), "/api/v1/pods", "limit=500"},
+		{"a first page not older", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{Limit: 500, ResourceVersion: "9"}),
 			"/api/v1/pods", "limit=500&resourceVersion=9&resourceVersionMatch=NotOlderThan"},
-		{"a further page, whose token has the version", "", podKind, SourceOptions{},
-			list(watch.ListOptions{Limit: 500, Continue: "tok&en", ResourceVersion: "9"}),
+		{"a further page, whose token has the version", "", podKind, kube.SourceOptions{},
+			list(protocol.ListOptions{Limit: 500, Continue: "tok&en", ResourceVersion: "9"}),
 			"/api/v1/pods", "continue=tok&en&limit=500"},
-		{"selectors and a namespace", "", podKind, everything, list(watch.ListOptions{}),
+		{"selectors and a namespace", "", podKind, everything, list(protocol.ListOptions{}),
 			"/api/v1/namespaces/shop/pods", "fieldSelector=metadata.name=x&labelSelector=app in (a,b)"},
-		{"a named group", "", widgetKind, everything, list(watch.ListOptions{}),
+		{"a named group", "", widgetKind, everything, list(protocol.ListOptions{}),
 			"/apis/example.com/v1/namespaces/shop/widgets", "fieldSelector=metadata.name=x&labelSelector=app in (a,b)"},
-		{"a cluster-scoped kind has no namespace", "", nodeKind, SourceOptions{Namespace: "shop"}, list(watch.ListOptions{}),
+		{"a cluster-scoped kind has no namespace", "", nodeKind, kube.SourceOptions{Namespace: "shop"}, list(protocol.ListOptions{}),
 			"/api/v1/nodes", ""},
-		{"a server behind a path", "/clusters/c1/", podKind, SourceOptions{}, list(watch.ListOptions{}),
+		{"a server behind a path", "/clusters/c1/", podKind, kube.SourceOptions{}, list(protocol.ListOptions{}),
 			"/clusters/c1/api/v1/pods", ""},
-		{"a watch from a version", "", podKind, SourceOptions{}, watching(watch.WatchOptions{ResourceVersion: "9", Timeout: 5 * time.Minute}),
+		{"a watch from a version", "", podKind, kube.SourceOptions{}, watching(protocol.WatchOptions{ResourceVersion: "9", Timeout: 5 * time.Minute}),
 			"/api/v1/pods", "allowWatchBookmarks=true&resourceVersion=9&timeoutSeconds=300&watch=1"},
-		{"a streaming list", "", podKind, everything, watching(watch.WatchOptions{SendInitialEvents: true}),
+		{"a streaming list", "", podKind, everything, watching(protocol.WatchOptions{SendInitialEvents: true}),
 			"/api/v1/namespaces/shop/pods", "allowWatchBookmarks=true&fieldSelector=metadata.name=x&labelSelector=app in (a,b)" +
 				"&resourceVersionMatch=NotOlderThan&sendInitialEvents=true&watch=1"},
-		{"a streaming list not older", "", podKind, SourceOptions{}, watching(watch.WatchOptions{SendInitialEvents: true, ResourceVersion: "9"}),
+		{"a streaming list not older", "", podKind, kube.SourceOptions{}, watching(protocol.WatchOptions{SendInitialEvents: true, ResourceVersion: "9"}),
 			"/api/v1/pods", "allowWatchBookmarks=true&resourceVersion=9&resourceVersionMatch=NotOlderThan&sendInitialEvents=true&watch=1"},
-		{"a part of a second is a second", "", podKind, SourceOptions{}, watching(watch.WatchOptions{Timeout: time.Millisecond}),
+		{"a part of a second is a second", "", podKind, kube.SourceOptions{}, watching(protocol.WatchOptions{Timeout: time.Millisecond}),
 			"/api/v1/pods", "allowWatchBookmarks=true&timeoutSeconds=1&watch=1"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -110,8 +112,8 @@ func TestRequests_haveTheParametersOfTheAPI(t *testing.T) {
 					got = r
 					return answer(http.StatusServiceUnavailable, "text/plain", ""), nil
 				}),
-			}, Options{})
-			tc.send(t, client.Source(tc.kind, tc.options))
+			}, kube.Options{})
+			tc.send(t, New(client, tc.kind, tc.options))
 			query, err := url.QueryUnescape(got.URL.RawQuery)
 			if err != nil {
 				t.Fatal(err)
@@ -126,7 +128,7 @@ func TestRequests_haveTheParametersOfTheAPI(t *testing.T) {
 func TestList_rejectsANamespaceThatIsAPath(t *testing.T) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) { t.Errorf("%s was requested", r.URL) })
 	for _, namespace := range []string{"..", ".", "a/b", "a%2fb"} {
-		err := listError(t.Context(), client.Source(podKind, SourceOptions{Namespace: namespace}))
+		err := listError(t.Context(), New(client, podKind, kube.SourceOptions{Namespace: namespace}))
 		if e := watchError(t, err); e.Type != watch.ErrorInvalid {
 			t.Errorf("namespace %q: %s; want invalid", namespace, e.Type)
 		}
@@ -135,7 +137,7 @@ func TestList_rejectsANamespaceThatIsAPath(t *testing.T) {
 
 func TestTheAcceptHeaderFollowsKindAndOptions(t *testing.T) {
 	for _, tc := range []struct {
-		kind Kind
+		kind kube.Kind
 		json bool
 		want string
 	}{
@@ -147,8 +149,8 @@ func TestTheAcceptHeaderFollowsKindAndOptions(t *testing.T) {
 		client := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(r *http.Request) (*http.Response, error) {
 			got = r.Header.Get("Accept")
 			return answer(http.StatusServiceUnavailable, "text/plain", ""), nil
-		})}, Options{})
-		client.Source(tc.kind, SourceOptions{JSON: tc.json}).List(t.Context(), watch.ListOptions{})
+		})}, kube.Options{})
+		New(client, tc.kind, kube.SourceOptions{JSON: tc.json}).List(t.Context(), protocol.ListOptions{})
 		if got != tc.want {
 			t.Errorf("%s, JSON %v: Accept is %q; want %q", tc.kind, tc.json, got, tc.want)
 		}
@@ -167,9 +169,9 @@ func TestList_usesOnlyJSONAfterProtobufWasRejected(t *testing.T) {
 			w.Header().Set("Content-Type", "application/json")
 			w.Write(encode(t, wire.ContentTypeJSON, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 		})
-		source := client.Source(podKind, SourceOptions{})
+		source := New(client, podKind, kube.SourceOptions{})
 		for range 2 {
-			if got, _ := items(t, source, watch.ListOptions{}); len(got) != 1 {
+			if got, _ := items(t, source, protocol.ListOptions{}); len(got) != 1 {
 				t.Fatalf("%d: %d items; want 1", code, len(got))
 			}
 		}
@@ -191,7 +193,7 @@ func TestACompressedListIsRead(t *testing.T) {
 			z.Write(encode(t, mediaType, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 			z.Close()
 		})
-		if got, _ := items(t, client.Source(podKind, SourceOptions{}), watch.ListOptions{}); len(got) != 1 {
+		if got, _ := items(t, New(client, podKind, kube.SourceOptions{}), protocol.ListOptions{}); len(got) != 1 {
 			t.Errorf("%d items; want 1", len(got))
 		}
 	})
@@ -207,7 +209,7 @@ func TestACompressedListThatIsCutIsUnavailable(t *testing.T) {
 		w.Header().Set("Content-Encoding", "gzip")
 		w.Write(whole.Bytes()[:whole.Len()/2])
 	})
-	err := listError(t.Context(), client.Source(podKind, SourceOptions{}))
+	err := listError(t.Context(), New(client, podKind, kube.SourceOptions{}))
 	if e := watchError(t, err); e.Type != watch.ErrorUnavailable || !strings.Contains(e.Message, "connection was lost") {
 		t.Errorf("the error is %s, %q; want unavailable, and that the connection was lost", e.Type, e.Message)
 	}
@@ -222,9 +224,9 @@ func TestTheConnectionIsUsedForTheNextPage(t *testing.T) {
 			w.(http.Flusher).Flush() // chunked, so that the end of the body is a read of its own
 			w.Write(encode(t, mediaType, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 		})
-		source := client.Source(podKind, SourceOptions{})
+		source := New(client, podKind, kube.SourceOptions{})
 		for range 3 {
-			items(t, source, watch.ListOptions{})
+			items(t, source, protocol.ListOptions{})
 		}
 		if len(peers) != 1 {
 			t.Errorf("%d connections were used; want 1", len(peers))
@@ -233,7 +235,7 @@ func TestTheConnectionIsUsedForTheNextPage(t *testing.T) {
 }
 
 // replaced starts a server that serves widgets in v2 and no longer in v1.
-func replaced(t *testing.T) *Client {
+func replaced(t *testing.T) *kube.Client {
 	t.Helper()
 	server, client := apiOf(t, harktest.Options{})
 	create(t, server, widgetDefinition(false))
@@ -241,8 +243,8 @@ func replaced(t *testing.T) *Client {
 }
 
 func TestSource_goesOnWithAnotherVersion(t *testing.T) {
-	source := replaced(t).Source(widgetKind, SourceOptions{AnyVersion: true})
-	if _, meta := items(t, source, watch.ListOptions{}); meta.ResourceVersion == "" {
+	source := New(replaced(t), widgetKind, kube.SourceOptions{AnyVersion: true})
+	if _, meta := items(t, source, protocol.ListOptions{}); meta.ResourceVersion == "" {
 		t.Error("the list has no version")
 	}
 	if got := source.Kind().GVK.Version; got != "v2" {
@@ -251,7 +253,7 @@ func TestSource_goesOnWithAnotherVersion(t *testing.T) {
 }
 
 func TestSource_namesTheVersionThatIsServed(t *testing.T) {
-	_, err := replaced(t).Source(widgetKind, SourceOptions{}).List(t.Context(), watch.ListOptions{})
+	_, err := New(replaced(t), widgetKind, kube.SourceOptions{}).List(t.Context(), protocol.ListOptions{})
 	want := "list widgets.example.com in all namespaces: " +
 		`the server doesn't have a resource type "widgets" in group "example.com" and version "v1", but in version "v2"`
 	if e := watchError(t, err); e.Type != watch.ErrorNotFound || e.Message != want {

@@ -1,4 +1,4 @@
-package kube
+package listwatch
 
 import (
 	"context"
@@ -10,15 +10,16 @@ import (
 
 	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
 var _ reflector.Awaiter = (*Source)(nil)
 
-var errNotCustom = errors.New("kube: not a custom resource")
+var errNotCustom = errors.New("listwatch: not a custom resource")
 
 // errServed ends Await with success.
-var errServed = errors.New("kube: the kind is served")
+var errServed = errors.New("listwatch: the kind is served")
 
 // Await waits until the server has the kind, which must be a custom resource. It watches the
 // CustomResourceDefinition, and needs permission for that. An informer calls it when the
@@ -29,23 +30,24 @@ func (s *Source) Await(ctx context.Context) error {
 	if !strings.Contains(kind.GVR.Group, ".") {
 		return errNotCustom
 	}
-	definitions := s.client.Source(definitionKind, SourceOptions{
+	definitions := New(s.client, definitionKind, kube.SourceOptions{
 		FieldSelector: "metadata.name=" + kind.GVR.GroupResource().String(),
 	})
+
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	w := &crdAwaitSink{version: kind.GVR.Version, end: end}
 	if s.options.AnyVersion {
 		w.version = ""
 	}
-	err := reflector.New(definitions, w, watch.ReflectorOptions{NoStreaming: true, OnStatus: w.stopOnPermanentFailure}).Run(ctx)
+	err := reflector.New(definitions, w, reflector.Options{NoStreaming: true, OnStatus: w.stopOnPermanentFailure}).Run(ctx)
 	if err == errServed {
 		return nil
 	}
 	return err
 }
 
-var definitionKind = Kind{
+var definitionKind = kube.Kind{
 	GVR:      schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"},
 	GVK:      schema.GroupVersionKind{Group: "apiextensions.k8s.io", Version: "v1", Kind: "CustomResourceDefinition"},
 	Singular: "customresourcedefinition", Watchable: true,
@@ -92,7 +94,7 @@ func (w *crdAwaitSink) stopOnPermanentFailure(s watch.Status) {
 	}
 	switch s.Reason.Type {
 	case watch.ErrorUnauthorized, watch.ErrorForbidden, watch.ErrorNotFound, watch.ErrorInvalid:
-		w.end(fmt.Errorf("kube: the definition cannot be watched: %w", s.Reason))
+		w.end(fmt.Errorf("listwatch: the definition cannot be watched: %w", s.Reason))
 	}
 }
 
@@ -114,7 +116,7 @@ type partialCRD struct {
 
 // servesVersion reports whether a definition serves a version; "" means any.
 func servesVersion(o *wire.Object, version string) bool {
-	d, err := As[partialCRD]((*watch.Object)(o))
+	d, err := kube.As[partialCRD]((*watch.Object)(o))
 	if err != nil || o.Deleting() {
 		return false
 	}

@@ -1,14 +1,17 @@
-package watch
+// Package protocol has the interface between a reflector and its source of lists and watches.
+package protocol
 
 import (
 	"context"
 	"time"
+
+	"github.com/gocampus/hark/watch"
 )
 
-// Source lists and watches the objects of one kind. kube.Client.Source returns one for a
+// Source lists and watches the objects of one kind. listwatch.New returns one for a
 // server. Its methods are safe for concurrent use.
 //
-// A Source and its streams return an *Error, io.EOF at the regular end of a stream, or the
+// A Source and its streams return a *watch.Error, io.EOF at the regular end of a stream, or the
 // cause of a context that ended.
 type Source interface {
 	// List opens a list, or one page of it.
@@ -45,9 +48,9 @@ type WatchOptions struct {
 // called from another one.
 type ListStream interface {
 	// Next returns the next object, or io.EOF after the last one. The object may be valid
-	// only until the next call; Clone returns one that stays valid. After an *Error of
+	// only until the next call; Clone returns one that stays valid. After a *watch.Error of
 	// ErrorBadObject the next call returns the next object.
-	Next() (*Object, error)
+	Next() (*watch.Object, error)
 	// Meta returns the list's resourceVersion and its continue token. It is complete once
 	// Next has returned io.EOF.
 	Meta() (resourceVersion, continueToken string)
@@ -60,9 +63,25 @@ type ListStream interface {
 type Stream interface {
 	// Next waits for the next event. It returns io.EOF when the server has ended the watch
 	// regularly. The event's Object may be valid only until the next call; Clone returns
-	// one that stays valid. After an *Error of type ErrorBadObject the next call returns the next
+	// one that stays valid. After a *watch.Error of type ErrorBadObject the next call returns the next
 	// event.
 	Next() (Event, error)
 	// Close frees the connection and ends a blocked Next. It may be called more than once.
 	Close() error
+}
+
+// Event is one event of a Stream. Handlers get an informer.Event.
+type Event struct {
+	Type watch.EventType
+	// Object is set unless Type is EventBookmark or EventError.
+	Object *watch.Object
+	// ResourceVersion of an EventBookmark: the server has sent every change up to it.
+	ResourceVersion string
+	// InitialEventsEnd is set on the bookmark after the last object of a streaming list.
+	InitialEventsEnd bool
+	// Err is set when Type is EventError.
+	Err *watch.Error
+	// More reports that Next returns the next event without waiting, so that handlers can
+	// be woken once for several events. It may always be false.
+	More bool
 }

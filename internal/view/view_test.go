@@ -1,13 +1,16 @@
-package kube
+package view
 
 import (
 	"fmt"
 	"runtime"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 	"unsafe"
 	"weak"
+
+	"github.com/gocampus/hark/kube"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
@@ -17,6 +20,9 @@ import (
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
+
+// views is the cache of the tests.
+var views Cache
 
 // mustView fails the test if view returns an error.
 func mustView[T any](t testing.TB, view func(*watch.Object) (*T, error), object *watch.Object) *T {
@@ -28,16 +34,16 @@ func mustView[T any](t testing.TB, view func(*watch.Object) (*T, error), object 
 	return result
 }
 
-// viewOfPod is View with the kind of pods.
-func viewOfPod[T any](object *watch.Object) (*T, error) { return View[T](podKind, object) }
+// viewOfPod is Get with the kind of pods.
+func viewOfPod[T any](object *watch.Object) (*T, error) { return Get[T](&views, podKind, object) }
 
 // viewedAs returns the number of cached results for an object.
 func viewedAs(object *watch.Object) int {
-	views.Lock()
-	defer views.Unlock()
+	views.mu.Lock()
+	defer views.mu.Unlock()
 	n := 0
 	for k := range views.results {
-		if k.object.Value() == (*wire.Object)(object) {
+		if k.object.Value() == object {
 			n++
 		}
 	}
@@ -56,16 +62,16 @@ func collected(t *testing.T, what string, done func() bool) {
 	}
 }
 
-func TestView_returnsOneSharedResultEqualToAs(t *testing.T) {
+func TestGet_returnsOneSharedResultEqualToAs(t *testing.T) {
 	inBoth(t, func(t *testing.T, kept *watch.Object) {
 		first := mustView(t, viewOfPod[corev1.Pod], kept)
 		if diff := cmp.Diff(first, wantPod()); diff != "" {
-			t.Errorf("View (-got +want):\n%s", diff)
+			t.Errorf("Get (-got +want):\n%s", diff)
 		}
 		if second := mustView(t, viewOfPod[corev1.Pod], kept); second != first {
-			t.Error("a second View decoded again while the first result was held")
+			t.Error("a second Get decoded again while the first result was held")
 		}
-		owned, err := As[corev1.Pod](kept)
+		owned, err := kube.As[corev1.Pod](kept)
 		if err != nil || owned == first {
 			t.Errorf("As = the shared result, %v; want one of its own", err)
 		}
@@ -109,9 +115,9 @@ func TestAViewIsOfItsOwnVersionAndKind(t *testing.T) {
 		t.Errorf("versions %s and %s; want 7 and 8", first.ResourceVersion, second.ResourceVersion)
 	}
 	unnamed := keep(t, wire.JSON, []byte(`{"metadata":{"name":"w"}}`))
-	widget, err := View[unstructured.Unstructured](widgetKind, unnamed)
+	widget, err := Get[unstructured.Unstructured](&views, widgetKind, unnamed)
 	if err != nil || widget.GetKind() != "Widget" {
-		t.Fatalf("View = %v, %v; want a Widget", widget, err)
+		t.Fatalf("Get = %v, %v; want a Widget", widget, err)
 	}
 	asPod := mustView(t, viewOfPod[unstructured.Unstructured], unnamed)
 	if asPod.GetKind() != "Pod" || widget.GetKind() != "Widget" {
@@ -122,22 +128,22 @@ func TestAViewIsOfItsOwnVersionAndKind(t *testing.T) {
 func TestAnErrorOfAViewIsNotRemembered(t *testing.T) {
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	for range 2 {
-		if got, err := View[corev1.Pod](deploymentKind, kept); err == nil || got != nil {
-			t.Errorf("View = %v, %v; want an error", got, err)
+		if got, err := Get[corev1.Pod](&views, deploymentKind, kept); err == nil || got != nil {
+			t.Errorf("Get = %v, %v; want an error", got, err)
 		}
 	}
 	if n := viewedAs(kept); n != 0 {
 		t.Errorf("%d results are remembered after errors; want none", n)
 	}
 	if got := mustView(t, viewOfPod[corev1.Pod], kept); got.Name != "a" {
-		t.Errorf("View after errors = %v", got)
+		t.Errorf("Get after errors = %v", got)
 	}
 	if _, err := viewOfPod[corev1.Pod](nil); err == nil {
 		t.Error("no object at all was decoded")
 	}
 }
 
-func TestView_isFreedWhenItIsNotUsed(t *testing.T) {
+func TestGet_isFreedWhenItIsNotUsed(t *testing.T) {
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	pods := weak.Make(mustView(t, viewOfPod[corev1.Pod], kept))
 	meta := mustView(t, viewOfPod[metav1.PartialObjectMetadata], kept)
@@ -148,7 +154,7 @@ func TestView_isFreedWhenItIsNotUsed(t *testing.T) {
 	runtime.KeepAlive(meta)
 	collected(t, "all", func() bool { return viewedAs(kept) == 0 })
 	if again := mustView(t, viewOfPod[corev1.Pod], kept); again.Name != "a" {
-		t.Errorf("View after that = %v", again)
+		t.Errorf("Get after that = %v", again)
 	}
 }
 
@@ -163,7 +169,7 @@ func TestAViewDoesNotKeepItsObjectAlive(t *testing.T) {
 }
 
 // The test keeps results and drops their objects, so that new objects get the same addresses.
-func TestView_isNotReusedForAnObjectAtTheSameAddress(t *testing.T) {
+func TestGet_isNotReusedForAnObjectAtTheSameAddress(t *testing.T) {
 	var held []*corev1.Pod
 	addresses, again := map[uintptr]bool{}, 0
 	for i := 0; again < 20 && i < 20_000; i++ {
@@ -188,11 +194,11 @@ func TestView_isNotReusedForAnObjectAtTheSameAddress(t *testing.T) {
 	runtime.KeepAlive(held)
 }
 
-// The runtime runs no cleanup for a type without size, so View must not cache its result.
-func TestView_doesNotCacheATypeWithoutSize(t *testing.T) {
+// The runtime runs no cleanup for a type without size, so Get must not cache its result.
+func TestGet_doesNotCacheATypeWithoutSize(t *testing.T) {
 	kept := keep(t, wire.JSON, []byte(`{"metadata":{"name":"w"}}`))
 	if got := mustView(t, viewOfPod[struct{}], kept); got == nil || viewedAs(kept) != 0 {
-		t.Errorf("View = %v, and %d results are remembered; want none", got, viewedAs(kept))
+		t.Errorf("Get = %v, and %d results are remembered; want none", got, viewedAs(kept))
 	}
 }
 
@@ -203,13 +209,13 @@ func TestAViewOfATypeWithoutPointers(t *testing.T) {
 		small := mustView(t, viewOfPod[struct{ Size int8 }], kept)
 		none := mustView(t, viewOfPod[struct{}], kept)
 		if small.Size != 3 || none == nil {
-			t.Fatalf("View = %v; want size 3", small)
+			t.Fatalf("Get = %v; want size 3", small)
 		}
 		runtime.GC()
 	}
 }
 
-func TestView_isSharedByConcurrentCallers(t *testing.T) {
+func TestGet_isSharedByConcurrentCallers(t *testing.T) {
 	for round := range 50 {
 		kept := object(t, wire.Protobuf, pod("a", fmt.Sprint(round)))
 		var asking sync.WaitGroup
@@ -236,15 +242,40 @@ func TestView_isSharedByConcurrentCallers(t *testing.T) {
 	}
 }
 
-func TestView_allocatesNothingForACachedResult(t *testing.T) {
+func TestGet_allocatesNothingForACachedResult(t *testing.T) {
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	held, tree := mustView(t, viewOfPod[corev1.Pod], kept), mustView(t, viewOfPod[unstructured.Unstructured], kept)
 	if got := testing.AllocsPerRun(100, func() {
-		if again, err := View[corev1.Pod](podKind, kept); err != nil || again != held {
-			t.Fatalf("View = %p, %v; want %p", again, err, held)
+		if again, err := Get[corev1.Pod](&views, podKind, kept); err != nil || again != held {
+			t.Fatalf("Get = %p, %v; want %p", again, err, held)
 		}
 	}); got != 0 {
 		t.Errorf("%v allocations; want none", got)
 	}
 	runtime.KeepAlive(tree)
+}
+
+func TestGet_sharesNothingBetweenCaches(t *testing.T) {
+	kept := object(t, wire.Protobuf, pod("a", "7"))
+	held := mustView(t, viewOfPod[corev1.Pod], kept)
+	if other, err := Get[corev1.Pod](new(Cache), podKind, kept); err != nil || other == held {
+		t.Errorf("Get = %p, %v; want another result than %p", other, err, held)
+	}
+}
+
+// A reader gives each object the address of the one before.
+func TestGet_ofABorrowedObjectStaysValid(t *testing.T) {
+	const list = `{"metadata":{},"items":[{"metadata":{"name":"a"}},{"metadata":{"name":"b"}}]}`
+	reader := wire.NewListReader(strings.NewReader(list), wire.JSON, wire.Options{})
+	var pods []*corev1.Pod
+	for range 2 {
+		next, err := reader.Next()
+		if err != nil {
+			t.Fatal(err)
+		}
+		pods = append(pods, mustView(t, viewOfPod[corev1.Pod], (*watch.Object)(next)))
+	}
+	if pods[0].Name != "a" || pods[1].Name != "b" {
+		t.Errorf("the names are %s and %s; want a and b", pods[0].Name, pods[1].Name)
+	}
 }

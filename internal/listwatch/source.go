@@ -1,62 +1,31 @@
-package kube
+package listwatch
 
 import (
 	"cmp"
 	"context"
 	"net/url"
-	"reflect"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/flowcontrol"
 
+	"github.com/gocampus/hark/internal/connection"
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
-// SourceOptions select the objects of a Source. The zero value selects all objects of the
-// kind.
-type SourceOptions struct {
-	// Namespace; "" means all. It is ignored for cluster-scoped kinds.
-	Namespace string
-	// LabelSelector and FieldSelector in the API's text form; "" selects all.
-	LabelSelector string
-	FieldSelector string
-	// DropManagedFields removes metadata.managedFields, often half of an object. Do not set it
-	// if you use client-go's Extract functions: the next Apply would erase fields.
-	DropManagedFields bool
-	// MaxObject limits the bytes of one object; 0 means 16 MiB.
-	MaxObject int
-	// AnyVersion continues with another version of the kind if the server removes
-	// this one. Objects that do not change keep the form of the old version. So only JSON can
-	// be decoded, and a kind in an alpha or beta version is read in JSON.
-	AnyVersion bool
-	// JSON asks for JSON instead of protobuf. Go types without generated code need it for
-	// built-in kinds. Custom resources are always in JSON.
-	JSON bool
-	// MetadataOnly asks for objects as metav1.PartialObjectMetadata. A server that cannot
-	// do that sends whole objects.
-	MetadataOnly bool
-}
-
-// For returns o with the wire format for objects that are decoded into t, which is not a pointer
-// type. Generated API types get protobuf, and metav1.PartialObjectMetadata gets only metadata. All
-// other types, such as unstructured.Unstructured, get JSON, which has all fields of the server.
-func (o SourceOptions) For(t reflect.Type) SourceOptions {
-	o.JSON = o.JSON || !hasOwnUnmarshal(t)
-	o.MetadataOnly = o.MetadataOnly || t == reflect.TypeFor[metav1.PartialObjectMetadata]()
-	return o
-}
-
-// Source lists and watches the objects of one kind. It implements watch.Source.
+// Source lists and watches the objects of one kind. It implements protocol.Source.
 type Source struct {
-	client         *Client
-	kind           atomic.Pointer[Kind] // its version changes with AnyVersion
+	client         *kube.Client
+	connection     connection.Connection     // of client; see NewUnlimited
+	kind           atomic.Pointer[kube.Kind] // its version changes with AnyVersion
 	namespace      string
-	options        SourceOptions
+	options        kube.SourceOptions
 	reading        wire.Options
 	secrets        bool // the objects are Secrets
 	selection      parsedSelectors
@@ -66,16 +35,17 @@ type Source struct {
 	lists, watches plainRequestFallback
 }
 
-var _ watch.Source = (*Source)(nil)
+var _ protocol.Source = (*Source)(nil)
 
-// Source returns the Source of a kind. It sends nothing.
-func (c *Client) Source(kind Kind, o SourceOptions) *Source {
+// New returns the Source of a kind. It sends nothing.
+func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
 	s := &Source{
-		client:    c,
-		options:   o,
-		selection: parseSelection(o),
-		secrets:   kind.GVK.Group == "" && kind.GVK.Kind == "Secret",
-		reading:   wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},
+		client:     c,
+		connection: *connection.Of(c),
+		options:    o,
+		selection:  parseSelection(o),
+		secrets:    kind.GVK.Group == "" && kind.GVK.Kind == "Secret",
+		reading:    wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},
 	}
 	if kind.Protobuf && !o.MetadataOnly {
 		s.reading.Kind = kind.GVK.Kind
@@ -88,11 +58,18 @@ func (c *Client) Source(kind Kind, o SourceOptions) *Source {
 	return s
 }
 
+// NewUnlimited is like New, but its lists do not wait for the client's rate limit.
+func NewUnlimited(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
+	s := New(c, kind, o)
+	s.connection.Limiter = flowcontrol.NewFakeAlwaysRateLimiter()
+	return s
+}
+
 // Kind returns the kind that is read.
-func (s *Source) Kind() Kind { return *s.kind.Load() }
+func (s *Source) Kind() kube.Kind { return *s.kind.Load() }
 
 // resourcePath is the path of a kind's collection.
-func resourcePath(kind Kind, namespace string) string {
+func resourcePath(kind kube.Kind, namespace string) string {
 	segments := []string{"", "apis", kind.GVR.Group, kind.GVR.Version}
 	if kind.GVR.Group == "" {
 		segments = []string{"", "api", kind.GVR.Version}
@@ -117,35 +94,21 @@ func (s *Source) String() string {
 
 // List opens a list, or one page of it. It returns a *watch.Error if the request fails, or the
 // cause of ctx.
-func (s *Source) List(ctx context.Context, o watch.ListOptions) (watch.ListStream, error) {
+func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
 	b, err := s.openWithVersionFallback(ctx, "list", s.listParameters(o))
 	if err != nil {
 		return nil, err
 	}
-	if s.partition() == nil {
-		return newListStream(b, s.reading), nil
-	}
-	return partitionFilteredList{newListStream(b, s.reading), s.partition()}, nil
+	return newListStream(b, s.reading), nil
 }
 
 // Watch opens a watch. It returns a *watch.Error if the request fails, or the cause of ctx.
-func (s *Source) Watch(ctx context.Context, o watch.WatchOptions) (watch.Stream, error) {
+func (s *Source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
 	b, err := s.openWithVersionFallback(ctx, "watch", s.watchParameters(o))
 	if err != nil {
 		return nil, err
 	}
-	if s.partition() == nil {
-		return newWatchStream(b, s.reading), nil
-	}
-	return &partitionFilteredWatch{newWatchStream(b, s.reading), s.partition(), o.SendInitialEvents}, nil
-}
-
-// partition returns the part of the namespaces that is read, or nil for all.
-func (s *Source) partition() *namespaceHashRange {
-	if !s.Kind().Namespaced {
-		return nil
-	}
-	return s.client.partition
+	return newWatchStream(b, s.reading), nil
 }
 
 const (
@@ -156,14 +119,14 @@ const (
 // openWithVersionFallback opens a request. If the server does not have the version of the kind, open
 // looks for another version.
 func (s *Source) openWithVersionFallback(ctx context.Context, verb string, parameters url.Values) (*responseBody, error) {
-	r := requestInfo{verb, s.String()}
+	r := connection.Request{Verb: verb, What: s.String()}
 	kind := s.Kind()
 	b, err := s.openWithPlainFallback(ctx, r, kind, parameters)
 	missing, ok := err.(*watch.Error)
 	if !ok || missing.Type != watch.ErrorNotFound || kind.GVR.Group == "" {
 		return b, err
 	}
-	other, found := s.client.findOtherServedVersion(ctx, kind)
+	other, found := s.findOtherVersion(ctx, kind)
 	switch {
 	case !found:
 		return nil, err
@@ -171,13 +134,23 @@ func (s *Source) openWithVersionFallback(ctx context.Context, verb string, param
 		s.kind.Store(&other)
 		return s.openWithPlainFallback(ctx, r, other, parameters)
 	}
-	why := &NoKindError{Resource: kind.GVR.Resource, Group: kind.GVR.Group, Version: kind.GVR.Version, Served: other.GVR.Version}
+	why := &kube.NoKindError{Resource: kind.GVR.Resource, Group: kind.GVR.Group, Version: kind.GVR.Version, Served: other.GVR.Version}
 	missing.Message, missing.Err = r.String()+": "+why.Error(), why
 	return nil, missing
 }
 
+// findOtherVersion returns the kind in another version, if the server has one.
+func (s *Source) findOtherVersion(ctx context.Context, gone kube.Kind) (kube.Kind, bool) {
+	gvk, found := s.connection.Discovery.FindOtherVersion(ctx, gone.GVR)
+	if !found {
+		return kube.Kind{}, false
+	}
+	kind, err := s.client.KindFor(ctx, gvk) // sends nothing after a discovery
+	return kind, err == nil
+}
+
 // openWithPlainFallback opens a request with its optional parts, or without them if only that works.
-func (s *Source) openWithPlainFallback(ctx context.Context, r requestInfo, kind Kind, parameters url.Values) (*responseBody, error) {
+func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request, kind kube.Kind, parameters url.Values) (*responseBody, error) {
 	if wrong := content.IsPathSegmentName(s.namespace); len(wrong) > 0 {
 		return nil, &watch.Error{
 			Type:    watch.ErrorInvalid,
@@ -185,21 +158,21 @@ func (s *Source) openWithPlainFallback(ctx context.Context, r requestInfo, kind 
 		}
 	}
 	send := func(parameters url.Values, accept string) (*responseBody, error) {
-		target := *s.client.base
+		target := *s.connection.Base
 		target.Path += resourcePath(kind, s.namespace)
 		target.RawQuery = parameters.Encode()
-		b, err := s.client.getResponseBody(ctx, r, &target, accept)
+		b, err := s.getResponseBody(ctx, r, &target, accept)
 		if code := statusCode(err); accept != acceptJSON && (code == 406 || code == 415) {
 			s.jsonOnly.Store(true)
-			b, err = s.client.getResponseBody(ctx, r, &target, acceptJSON)
+			b, err = s.getResponseBody(ctx, r, &target, acceptJSON)
 		}
 		if err == nil {
 			b.source = s
 		}
 		return b, err
 	}
-	f, accept := &s.lists, s.acceptHeader(kind, r.verb)
-	if r.verb == "watch" {
+	f, accept := &s.lists, s.acceptHeader(kind, r.Verb)
+	if r.Verb == "watch" {
 		f = &s.watches
 	}
 	partial := parameters.Has("sendInitialEvents") || parameters.Has("continue") // the reflector falls back
@@ -235,7 +208,7 @@ func (s *Source) openWithPlainFallback(ctx context.Context, r requestInfo, kind 
 }
 
 // acceptHeader returns the Accept header of a request.
-func (s *Source) acceptHeader(kind Kind, verb string) string {
+func (s *Source) acceptHeader(kind kube.Kind, verb string) string {
 	if s.jsonOnly.Load() {
 		return acceptJSON
 	}
@@ -258,7 +231,7 @@ const metadataKind = "PartialObjectMetadata"
 
 // listParameters are the query parameters of a list. The server refuses a resourceVersion
 // beside a continue token.
-func (s *Source) listParameters(o watch.ListOptions) url.Values {
+func (s *Source) listParameters(o protocol.ListOptions) url.Values {
 	q := s.selectorParameters()
 	if o.Limit > 0 {
 		q.Set("limit", strconv.FormatInt(o.Limit, 10))
@@ -276,7 +249,7 @@ func (s *Source) listParameters(o watch.ListOptions) url.Values {
 }
 
 // watchParameters are the query parameters of a watch.
-func (s *Source) watchParameters(o watch.WatchOptions) url.Values {
+func (s *Source) watchParameters(o protocol.WatchOptions) url.Values {
 	q := s.selectorParameters()
 	q.Set("watch", "1")
 	q.Set("allowWatchBookmarks", "true")
@@ -301,9 +274,6 @@ func (s *Source) selectorParameters() url.Values {
 	}
 	if s.options.FieldSelector != "" {
 		q.Set("fieldSelector", s.options.FieldSelector)
-	}
-	if partition := s.partition(); partition != nil {
-		q.Set("shardSelector", partition.selector())
 	}
 	return q
 }

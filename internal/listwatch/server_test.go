@@ -1,4 +1,4 @@
-package kube
+package listwatch
 
 import (
 	"encoding/json"
@@ -18,15 +18,17 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
 // apiOf starts a server and returns it with a client.
-func apiOf(t testing.TB, o harktest.Options) (*harktest.Server, *Client) {
+func apiOf(t testing.TB, o harktest.Options) (*harktest.Server, *kube.Client) {
 	t.Helper()
 	server := harktest.StartWith(t, o)
-	return server, connect(t, server.Config(), Options{})
+	return server, connect(t, server.Config(), kube.Options{})
 }
 
 func create(t testing.TB, server *harktest.Server, objects ...harktest.Object) {
@@ -45,7 +47,7 @@ func newPod(name string) *corev1.Pod {
 	}
 }
 
-func mustResolve(t testing.TB, client *Client, arg string) Kind {
+func mustResolve(t testing.TB, client *kube.Client, arg string) kube.Kind {
 	t.Helper()
 	kind, err := client.Resolve(t.Context(), arg)
 	if err != nil {
@@ -56,7 +58,7 @@ func mustResolve(t testing.TB, client *Client, arg string) Kind {
 
 func TestAServersKindsAreFoundByAggregatedDiscovery(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
-	for arg, want := range map[string]Kind{"po": podKind, "nodes": nodeKind, "Deployment.v1.apps": deploymentKind} {
+	for arg, want := range map[string]kube.Kind{"po": podKind, "nodes": nodeKind, "Deployment.v1.apps": deploymentKind} {
 		if got := mustResolve(t, client, arg); got != want {
 			t.Errorf("Resolve(%q) = %+v; want %+v", arg, got, want)
 		}
@@ -77,7 +79,7 @@ func TestADefinitionMakesItsKindWatchable(t *testing.T) {
 		if err := server.Register(harktest.Kind{GroupVersionKind: widgetKind.GVK, ShortNames: []string{"wd"}}); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(defaultRediscoverInterval)
+		time.Sleep(5 * time.Second) // the default of RediscoverInterval
 		kind := mustResolve(t, client, "wd")
 		if kind != widgetKind {
 			t.Errorf("Resolve = %+v; want %+v", kind, widgetKind)
@@ -87,7 +89,7 @@ func TestADefinitionMakesItsKindWatchable(t *testing.T) {
 		widget.SetNamespace("default")
 		widget.SetName("w")
 		create(t, server, widget)
-		all, _ := items(t, client.Source(kind, SourceOptions{}), watch.ListOptions{})
+		all, _ := items(t, New(client, kind, kube.SourceOptions{}), protocol.ListOptions{})
 		got := &unstructured.Unstructured{}
 		if err := kind.Decode(all[0], got); err != nil {
 			t.Fatal(err)
@@ -99,7 +101,7 @@ func TestADefinitionMakesItsKindWatchable(t *testing.T) {
 }
 
 // script returns n events of a stream in short form.
-func script(t testing.TB, stream watch.Stream, n int) []string {
+func script(t testing.TB, stream protocol.Stream, n int) []string {
 	t.Helper()
 	var got []string
 	for range n {
@@ -123,8 +125,8 @@ func TestAStreamingListIsReadOverEveryProtocol(t *testing.T) {
 				server, client := apiOf(t, o)
 				a, b := newPod("a"), newPod("b")
 				create(t, server, a, b)
-				source := client.Source(podKind, SourceOptions{Namespace: "default", JSON: encoding == wire.JSON})
-				stream, err := source.Watch(t.Context(), watch.WatchOptions{SendInitialEvents: true, Timeout: time.Hour})
+				source := New(client, podKind, kube.SourceOptions{Namespace: "default", JSON: encoding == wire.JSON})
+				stream, err := source.Watch(t.Context(), protocol.WatchOptions{SendInitialEvents: true, Timeout: time.Hour})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -151,18 +153,18 @@ func TestSelectorsAreTheServers(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	create(t, server, newPod("a"), newPod("b"), newPod("c"))
 	for _, tc := range []struct {
-		options SourceOptions
+		options kube.SourceOptions
 		want    int
 	}{
-		{SourceOptions{LabelSelector: "app in (a,b)"}, 2},
-		{SourceOptions{FieldSelector: "metadata.name=c"}, 1},
-		{SourceOptions{Namespace: "kube-system"}, 0},
+		{kube.SourceOptions{LabelSelector: "app in (a,b)"}, 2},
+		{kube.SourceOptions{FieldSelector: "metadata.name=c"}, 1},
+		{kube.SourceOptions{Namespace: "kube-system"}, 0},
 	} {
-		if got, _ := items(t, client.Source(podKind, tc.options), watch.ListOptions{}); len(got) != tc.want {
+		if got, _ := items(t, New(client, podKind, tc.options), protocol.ListOptions{}); len(got) != tc.want {
 			t.Errorf("%+v: %d pods; want %d", tc.options, len(got), tc.want)
 		}
 	}
-	err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{LabelSelector: "a in ("})))
+	err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{LabelSelector: "a in ("})))
 	if err.Type != watch.ErrorInvalid {
 		t.Errorf("a selector that does not parse: %s (%v); want invalid", err.Type, err)
 	}
@@ -173,9 +175,9 @@ func TestPagesAreReadToTheEnd(t *testing.T) {
 	for i := range 7 {
 		create(t, server, newPod(fmt.Sprintf("p%d", i)))
 	}
-	source := client.Source(podKind, SourceOptions{})
+	source := New(client, podKind, kube.SourceOptions{})
 	var names []string
-	o := watch.ListOptions{Limit: 3}
+	o := protocol.ListOptions{Limit: 3}
 	for {
 		page, meta := items(t, source, o)
 		for _, object := range page {
@@ -200,8 +202,8 @@ func TestALongListIsReadWithAndWithoutCompression(t *testing.T) {
 		}
 		config := server.Config()
 		config.DisableCompression = plain
-		client := connect(t, config, Options{})
-		if got, _ := items(t, client.Source(podKind, SourceOptions{}), watch.ListOptions{}); len(got) != 300 {
+		client := connect(t, config, kube.Options{})
+		if got, _ := items(t, New(client, podKind, kube.SourceOptions{}), protocol.ListOptions{}); len(got) != 300 {
 			t.Errorf("DisableCompression %v: %d pods; want 300", plain, len(got))
 		}
 	}
@@ -210,8 +212,8 @@ func TestALongListIsReadWithAndWithoutCompression(t *testing.T) {
 func TestVersionsThatAServerCannotServeHaveTheirKinds(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	create(t, server, newPod("a"), newPod("b"))
-	source := client.Source(podKind, SourceOptions{})
-	list, err := source.List(t.Context(), watch.ListOptions{Limit: 1})
+	source := New(client, podKind, kube.SourceOptions{})
+	list, err := source.List(t.Context(), protocol.ListOptions{Limit: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -228,12 +230,12 @@ func TestVersionsThatAServerCannotServeHaveTheirKinds(t *testing.T) {
 		}
 	}
 	_, token := list.Meta()
-	_, err = source.List(t.Context(), watch.ListOptions{Continue: token, Limit: 1})
+	_, err = source.List(t.Context(), protocol.ListOptions{Continue: token, Limit: 1})
 	checkRefused("a token that is too old", err, watch.ErrorExpired)
-	_, err = source.List(t.Context(), watch.ListOptions{ResourceVersion: "1000000"})
+	_, err = source.List(t.Context(), protocol.ListOptions{ResourceVersion: "1000000"})
 	checkRefused("a version that is too large", err, watch.ErrorTooLargeVersion)
 
-	stream, err := source.Watch(t.Context(), watch.WatchOptions{ResourceVersion: "1"})
+	stream, err := source.Watch(t.Context(), protocol.WatchOptions{ResourceVersion: "1"})
 	if err == nil {
 		defer stream.Close()
 		event, nextErr := stream.Next()
@@ -263,7 +265,7 @@ func TestFaultsOfAServerHaveTheirKinds(t *testing.T) {
 			create(t, server, newPod("a"))
 			tc.fault.Verb, tc.fault.Resource = "list", "pods"
 			defer server.Inject(tc.fault)()
-			err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
+			err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
 			if err.Type != tc.want || err.RetryAfter != tc.fault.RetryAfter {
 				t.Errorf("%s, wait %s (%v); want %s, %s", err.Type, err.RetryAfter, err, tc.want, tc.fault.RetryAfter)
 			}
@@ -287,7 +289,7 @@ func TestFaultsWithinAWatchHaveTheirKinds(t *testing.T) {
 				create(t, server, newPod("a"), newPod("b"), newPod("c"))
 				tc.fault.Verb = "watch"
 				defer server.Inject(tc.fault)()
-				stream, err := client.Source(podKind, SourceOptions{JSON: encoding == wire.JSON}).Watch(t.Context(), watch.WatchOptions{SendInitialEvents: true})
+				stream, err := New(client, podKind, kube.SourceOptions{JSON: encoding == wire.JSON}).Watch(t.Context(), protocol.WatchOptions{SendInitialEvents: true})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -315,14 +317,14 @@ func TestFaultsWithinAWatchHaveTheirKinds(t *testing.T) {
 func TestARefusedConnectionIsUnavailable(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	up := server.GoDown()
-	err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
+	err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
 	if err.Type != watch.ErrorUnavailable || !strings.Contains(err.Message, "was refused") {
 		t.Errorf("%s, %q; want unavailable, and that it was refused", err.Type, err.Message)
 	}
 	if err := up(); err != nil {
 		t.Fatal(err)
 	}
-	if err := listError(t.Context(), client.Source(podKind, SourceOptions{})); err != io.EOF {
+	if err := listError(t.Context(), New(client, podKind, kube.SourceOptions{})); err != io.EOF {
 		t.Errorf("when the server is back: %v; want a list", err)
 	}
 }
@@ -332,9 +334,9 @@ func TestASilentServerIsBoundedInTime(t *testing.T) {
 		server, client := apiOf(t, harktest.Options{InMemory: true})
 		defer server.Inject(harktest.Fault{Verb: "list", Silent: true})()
 		start := time.Now()
-		err := watchError(t, listError(t.Context(), client.Source(podKind, SourceOptions{})))
-		if err.Type != watch.ErrorUnavailable || time.Since(start) != defaultResponseTimeout {
-			t.Errorf("%s after %s; want unavailable after %s", err.Type, time.Since(start), defaultResponseTimeout)
+		err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
+		if err.Type != watch.ErrorUnavailable || time.Since(start) != 2*time.Minute {
+			t.Errorf("%s after %s; want unavailable after %s", err.Type, time.Since(start), 2*time.Minute)
 		}
 	})
 }
@@ -364,8 +366,8 @@ func TestBothEncodingsDecodeToTheSame(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
-			source := client.Source(kind, SourceOptions{JSON: encoding == wire.JSON, FieldSelector: "metadata.name=" + name})
-			all, _ := items(t, source, watch.ListOptions{})
+			source := New(client, kind, kube.SourceOptions{JSON: encoding == wire.JSON, FieldSelector: "metadata.name=" + name})
+			all, _ := items(t, source, protocol.ListOptions{})
 			got := &unstructured.Unstructured{}
 			if err := kind.Decode(all[0], got); err != nil {
 				t.Fatal(err)

@@ -1,4 +1,4 @@
-package kube
+package listwatch
 
 import (
 	"context"
@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gocampus/hark/internal/connection"
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -22,20 +24,20 @@ func newWatchStream(b *responseBody, reading wire.Options) *watchStream {
 	return &watchStream{responseBody: b, reader: wire.NewWatchReader(b.stream, b.encoding, reading)}
 }
 
-// Next implements watch.Stream.
-func (s *watchStream) Next() (watch.Event, error) {
+// Next implements protocol.Stream.
+func (s *watchStream) Next() (protocol.Event, error) {
 	if err := s.beginRead(); err != nil {
-		return watch.Event{}, err
+		return protocol.Event{}, err
 	}
 	frame, err := s.reader.Next()
 	if err != nil {
-		return watch.Event{}, s.failRead(err)
+		return protocol.Event{}, s.failRead(err)
 	}
 	s.endRead()
 	if frame.Object != nil {
 		s.source.acceptObject(frame.Object)
 	}
-	event := watch.Event{
+	event := protocol.Event{
 		Type:             watch.EventType(frame.Type),
 		Object:           (*watch.Object)(frame.Object),
 		ResourceVersion:  frame.ResourceVersion,
@@ -43,9 +45,7 @@ func (s *watchStream) Next() (watch.Event, error) {
 		More:             frame.More,
 	}
 	if event.Type == watch.EventError {
-		var a errorResponse
-		a.status, a.text = parseStatus(frame.Status)
-		event.Err = s.request.responseError(a)
+		event.Err = s.request.EventError(frame.Status)
 	}
 	return event, nil
 }
@@ -60,7 +60,7 @@ func newListStream(b *responseBody, reading wire.Options) *listStream {
 	return &listStream{b, wire.NewListReader(b.stream, b.encoding, reading)}
 }
 
-// Next implements watch.ListStream.
+// Next implements protocol.ListStream.
 func (l *listStream) Next() (*watch.Object, error) {
 	if err := l.beginRead(); err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (l *listStream) Next() (*watch.Object, error) {
 	return (*watch.Object)(object), nil
 }
 
-// Meta implements watch.ListStream.
+// Meta implements protocol.ListStream.
 func (l *listStream) Meta() (resourceVersion, continueToken string) {
 	meta := l.reader.Meta()
 	return meta.ResourceVersion, meta.Continue
@@ -92,7 +92,7 @@ func (s *Source) acceptObject(object *wire.Object) {
 // another one, also during a read.
 type responseBody struct {
 	source   *Source
-	request  requestInfo
+	request  connection.Request
 	encoding wire.Encoding
 	stream   io.ReadCloser
 	conn     net.Conn
@@ -205,7 +205,7 @@ func (b *responseBody) translateError(err error) error {
 	case cause != nil:
 		return cause
 	}
-	return b.request.readError(err)
+	return b.request.ReadError(err)
 }
 
 func (b *responseBody) closedError() error {

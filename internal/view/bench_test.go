@@ -1,9 +1,11 @@
-package kube
+package view
 
 import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/gocampus/hark/kube"
 
 	corev1 "k8s.io/api/core/v1"
 	quantity "k8s.io/apimachinery/pkg/api/resource"
@@ -32,7 +34,7 @@ func BenchmarkGet(b *testing.B) {
 	b.Run("hot/hark", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			if _, err := View[corev1.Pod](podKind, (*watch.Object)(object)); err != nil {
+			if _, err := Get[corev1.Pod](&views, podKind, (*watch.Object)(object)); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -57,7 +59,7 @@ func BenchmarkGet(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			if _, err := View[corev1.Pod](podKind, (*watch.Object)(again)); err != nil {
+			if _, err := Get[corev1.Pod](&views, podKind, (*watch.Object)(again)); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -65,7 +67,7 @@ func BenchmarkGet(b *testing.B) {
 	b.Run("cold/hark-as", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			if _, err := As[corev1.Pod]((*watch.Object)(object)); err != nil {
+			if _, err := kube.As[corev1.Pod]((*watch.Object)(object)); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -84,7 +86,6 @@ func BenchmarkGet(b *testing.B) {
 // richPod returns a pod of a realistic size, 5 KB.
 func richPod() *corev1.Pod {
 	p := pod("web-7d4b9c6f5d-x2v8q", "1234567")
-	p.ManagedFields = nil
 	for i := range 12 {
 		p.Labels[fmt.Sprintf("example.com/label-%d", i)] = strings.Repeat("v", i)
 	}

@@ -1,4 +1,4 @@
-package kube
+package listwatch
 
 import (
 	"net/http"
@@ -8,8 +8,9 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/flowcontrol"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/kube"
 )
 
 func TestWatch_usesTheConfigurationsTransportWithoutItsRateLimit(t *testing.T) {
@@ -26,7 +27,7 @@ func TestWatch_usesTheConfigurationsTransportWithoutItsRateLimit(t *testing.T) {
 		"HTTP/1.1 ":     {TLSClientConfig: rest.TLSClientConfig{NextProtos: []string{"http/1.1"}}, DisableCompression: true},
 	} {
 		config.Host, config.Insecure, config.RateLimiter = server.URL, true, flowcontrol.NewFakeNeverRateLimiter()
-		stream, err := connect(t, config, Options{}).Source(podKind, SourceOptions{}).Watch(t.Context(), watch.WatchOptions{})
+		stream, err := New(connect(t, config, kube.Options{}), podKind, kube.SourceOptions{}).Watch(t.Context(), protocol.WatchOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
