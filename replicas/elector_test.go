@@ -264,7 +264,7 @@ func TestReplicas_replaceAHolderThatIsGone(t *testing.T) {
 		if !b.leads() {
 			t.Errorf("b says %+v", b.Status())
 		}
-		if term := f.termsOf("b")[0]; term.Resumed || !term.Released.IsZero() {
+		if term := f.termsOf("b")[0]; term.Resumed {
 			t.Errorf("the term of b is %+v", term)
 		}
 		heal()

@@ -34,10 +34,7 @@ type shard struct {
 	// term is set while this process may work on the shard. Only updateTerm changes it.
 	term *Term
 	// previous is the last term that has ended, or nil.
-	previous    *Term
-	renewalSeen time.Time // when a holder's write was last seen
-	released    time.Time // for Term.Released of the next term
-	lastWorked  time.Time // see LastWorked
+	previous *Term
 	// answered is when the last successful request was sent. The failure of an earlier read is ignored.
 	answered time.Time
 	// err is the failure of the last request that counts. Each success clears it.
@@ -241,15 +238,10 @@ func (s *shard) updateMachine(f func(now time.Time)) {
 	defer s.mu.Unlock()
 	now := time.Now()
 	s.updateTerm(now)
-	before := s.machine.Record()
 	f(now)
-	s.observeHolder(now, before)
 	s.updateTerm(now)
 	if s == s.shards[0] { // it decides whether the others may work
 		for _, other := range s.shards[1:] {
-			if s.layoutDiffers() {
-				other.released = time.Time{} // the shard had other keys
-			}
 			other.updateTerm(now)
 		}
 	}

@@ -3,10 +3,7 @@ package replicas
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
-
-	"github.com/gocampus/hark/replicas/internal/lease"
 )
 
 // Member is a part of a process that works under its Leases, such as a controller.
@@ -81,11 +78,6 @@ type Term struct {
 	// Resumed is set if this process had the previous term and has kept the Lease, but
 	// renewed it late. No other process can have worked on the shard since.
 	Resumed bool
-	// Released is when the previous holder released the Lease. It is the earlier of that holder's
-	// timestamp and the time at which this process saw the release. It is zero if the Lease expired, or
-	// if that holder was not ready or not working. It is also zero unless this process saw that holder
-	// within RenewDeadline before: the release may be much older then.
-	Released time.Time
 
 	shard    *shard
 	ending   chan struct{}
@@ -94,7 +86,6 @@ type Term struct {
 
 	// Guarded by Elector.mu.
 	handsOver   bool  // ending is closed
-	idle        int   // calls of Idle that are not undone
 	transitions int32 // of the first Lease, when the term was last valid
 }
 
@@ -113,42 +104,6 @@ func (t *Term) Valid() bool {
 		s.updateTerm(now)
 	}
 	return s.term == t
-}
-
-// Idle tells other processes that this one does not do the shard's work, until resume is called. Its
-// renewals then do not count for LastWorked, and its release does not count for Released.
-func (t *Term) Idle() (resume func()) {
-	add := func(n int) { t.shard.updateMachine(func(time.Time) { t.idle += n }) }
-	add(1)
-	return sync.OnceFunc(func() { add(-1) })
-}
-
-// LastWorked returns the local time at which this process last saw a renewal by a working
-// holder, itself included. A holder that hands over or is not ready does not count. The
-// time is zero if there was no such renewal. LastWorked panics if the shard does not exist.
-func (e *Elector) LastWorked(shard int) time.Time {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.shards[shard].lastWorked
-}
-
-// observeHolder notes a renewal or release since the record before. The caller holds mu.
-func (s *shard) observeHolder(now time.Time, before lease.Record) {
-	record := s.machine.Record()
-	if record.Renewed.Equal(before.Renewed) && record.Holder == before.Holder {
-		return
-	}
-	if !s.machine.IsRecordedHolder() {
-		s.released = time.Time{}
-	}
-	switch {
-	case record.State != "", s.layoutDiffers(), before.Holder == "", record.Transitions != before.Transitions:
-	case record.Holder == before.Holder:
-		s.lastWorked = now
-	case record.Released() && before.State != lease.NotReady && now.Sub(s.renewalSeen) < s.times.Deadline:
-		s.released = earliest(now, record.Renewed) // without a watch the record comes late
-	}
-	s.renewalSeen = now
 }
 
 func (s *shard) mayWork(now time.Time) bool {
@@ -186,7 +141,6 @@ func (s *shard) updateTerm(now time.Time) {
 	if s.term != nil {
 		s.term.transitions = s.shards[0].machine.Record().Transitions
 	}
-	s.machine.SetWorking(s.term != nil && s.term.idle == 0)
 	if status := s.status(now); status != s.lastStatus {
 		s.logStatusChange(status)
 		s.lastStatus = status
@@ -217,14 +171,12 @@ func (s *shard) beginTerm(now time.Time) {
 	t := &Term{
 		Shard:    s.index,
 		Resumed:  s.continuesPreviousTerm(),
-		Released: s.released,
 		shard:    s,
 		ending:   make(chan struct{}),
 		cancel:   cancel,
 		acquired: s.machine.Record().Acquired,
 	}
 	s.term = t
-	s.released = time.Time{}
 	for _, m := range s.members {
 		s.machine.BeginWork(now)
 		go func() {

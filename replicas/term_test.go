@@ -108,19 +108,18 @@ func TestReplicas_handOverToAReadyProcess(t *testing.T) {
 			a := f.add("a", nil)
 			time.Sleep(10 * time.Second)
 			a.SetReady(errNoCache)
-			worked := a.LastWorked(0)
 			time.Sleep(time.Minute)
 			f.wantShare(a, f.shards)
 			f.wantNotSynced(a, errNoCache.Error())
-			if n := len(f.termsOf("a")); n != f.shards || worked.IsZero() || a.LastWorked(0) != worked {
-				t.Errorf("%d terms; worked at %v, then at %v", n, worked, a.LastWorked(0))
+			if n := len(f.termsOf("a")); n != f.shards {
+				t.Errorf("%d terms", n)
 			}
 			f.shards += more
 			b := f.add("b", nil)
 			time.Sleep(time.Duration(more) * 25 * time.Second)
 			f.wantShare(b, f.shards)
 			for _, term := range f.termsOf("b") {
-				if term.Resumed || !term.Released.IsZero() {
+				if term.Resumed {
 					t.Errorf("the term of b is %+v", term)
 				}
 			}
@@ -151,7 +150,7 @@ func TestReplicas_ignoreAMarkThatClientGoHasKept(t *testing.T) {
 		b := f.add("b", nil)
 		time.Sleep(10 * time.Second)
 		s, annotations := b.Status().Leases[0], f.lease().Annotations
-		if s.Holder != "client-go" || s.Reason != "" || b.LastWorked(0).IsZero() || len(annotations) != 1 {
+		if s.Holder != "client-go" || s.Reason != "" || len(annotations) != 1 {
 			t.Errorf("b says %+v; annotations %v", s, annotations)
 		}
 	})
@@ -168,12 +167,12 @@ func TestTerm_staysValidDuringALongHandOver(t *testing.T) {
 		term := f.termsOf("a")[0]
 		<-term.Ending()
 		time.Sleep(45 * time.Second)
-		if worked := b.LastWorked(0).Sub(start); !term.Valid() || worked != 10*time.Second {
-			t.Errorf("valid: %t; last worked after %v", term.Valid(), worked)
+		if !term.Valid() || len(f.termsOf("b")) > 0 {
+			t.Errorf("valid: %t; b says %+v", term.Valid(), b.Status())
 		}
 		time.Sleep(6 * time.Second)
-		if released := f.termsOf("b")[0].Released.Sub(start); term.Valid() || released != 62*time.Second {
-			t.Errorf("valid: %t; released after %v", term.Valid(), released)
+		if term.Valid() || len(f.termsOf("b")) != 1 {
+			t.Errorf("after the hand-over: valid: %t; b says %+v", term.Valid(), b.Status())
 		}
 	})
 }

@@ -51,8 +51,8 @@ type Record struct {
 type State string
 
 const (
-	// Idle: the holder has not begun to work, was interrupted, or hands the Lease over.
-	Idle State = "idle"
+	// HandingOver: the holder releases the Lease when its runs have ended.
+	HandingOver State = "handing-over"
 	// NotReady: the holder gives the Lease to any process that asks.
 	NotReady State = "not-ready"
 )
@@ -123,7 +123,6 @@ type Machine struct {
 	latency  time.Duration // see SetLatency
 	asking   bool          // see SetWanted
 	notReady bool          // see SetReady
-	working  bool          // see SetWorking
 	draining bool          // see Drain
 	runs     int
 }
@@ -288,8 +287,8 @@ func (m *Machine) beginWrite(action Action, now time.Time) Record {
 	switch {
 	case m.notReady:
 		r.State = NotReady
-	case !m.working, m.draining && action == Acquire:
-		r.State = Idle
+	case m.draining && action == Acquire:
+		r.State = HandingOver
 	}
 	if action == Release {
 		m.renewed, m.holdsFrom = time.Time{}, time.Time{}
@@ -435,9 +434,6 @@ func (m *Machine) SetAcquireDelay(d time.Duration) { m.delay = d }
 // ready neither takes a Lease nor asks for one. It renews its own with the State NotReady.
 // A ready process asks for such a Lease.
 func (m *Machine) SetReady(ready bool) { m.notReady = !ready }
-
-// SetWorking sets whether this process uses its right to work. If not, it writes the State Idle.
-func (m *Machine) SetWorking(working bool) { m.working = working }
 
 // SetWanted sets whether to ask another process for its Lease. The holder sees the
 // request in Record.Wanted. If the holder releases the Lease, other processes
