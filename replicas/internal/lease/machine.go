@@ -60,7 +60,10 @@ const (
 // Released reports whether the last holder has released the Lease. A release sets both
 // times to one value, as in client-go. An edit that only removes the holder does not.
 func (r Record) Released() bool {
-	return !r.Missing && r.Holder == "" && r.Duration == released && !r.Renewed.IsZero() && r.Renewed.Equal(r.Acquired)
+	free := !r.Missing && r.Holder == ""
+	timesEqual := !r.Renewed.IsZero() && r.Renewed.Equal(r.Acquired)
+	looksReleased := timesEqual && r.Duration == released
+	return free && looksReleased
 }
 
 // Changing is the Layout while a holder waits until all processes with another
@@ -176,7 +179,10 @@ func (m *Machine) matchesKnownVersion(r Record) bool {
 
 // updateLayoutAgreement handles a record that the server had at some time after from.
 func (m *Machine) updateLayoutAgreement(from time.Time, r Record) {
-	if !r.Missing && m.layout != "" && r.Layout == m.layout && from.After(m.agreedFrom) {
+	if r.Missing || m.layout == "" {
+		return
+	}
+	if r.Layout == m.layout && from.After(m.agreedFrom) {
 		m.agreedFrom = from
 	}
 }
@@ -187,7 +193,8 @@ func (m *Machine) HandleFailure(request Request) bool {
 	if request != m.pending {
 		return false
 	}
-	m.pending, m.mustRead = Request{}, true
+	m.pending = Request{}
+	m.mustRead = true
 	return true
 }
 
@@ -201,7 +208,8 @@ func (m *Machine) HandleConflict(request Request) {
 
 func (m *Machine) adoptRecord(now time.Time, r Record) {
 	m.mustRead = false
-	if r.Missing != m.record.Missing || !r.Missing && r.Version != m.record.Version {
+	otherVersion := !r.Missing && r.Version != m.record.Version
+	if otherVersion || r.Missing != m.record.Missing {
 		m.pending = Request{} // it has succeeded, or will be refused
 	}
 	if m.observed.IsZero() {
@@ -213,20 +221,24 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 		case m.HoldsLease(now):
 			m.wait = 0
 		case !old.Missing && old.Version > 0:
-			m.observed, m.wait = now, m.times.Duration
+			m.observed = now
+			m.wait = m.times.Duration
 		}
 		if !old.Missing {
 			m.acquired = time.Time{}
 		}
-		m.record.Missing, m.record.Version = true, max(old.Version, r.Version)
+		m.record.Missing = true
+		m.record.Version = max(old.Version, r.Version)
 		m.holdsFrom = time.Time{}
 		return
 	}
 	m.record = r
-	if r.Layout != old.Layout || r.Holder != old.Holder || !r.Acquired.Equal(old.Acquired) {
+	newHolder := r.Holder != old.Holder || !r.Acquired.Equal(old.Acquired)
+	if newHolder || r.Layout != old.Layout {
 		m.layoutObserved = now
 	}
-	if r.Holder != old.Holder || r.Duration != old.Duration || !r.Renewed.Equal(old.Renewed) || !r.Acquired.Equal(old.Acquired) {
+	renewed := r.Duration != old.Duration || !r.Renewed.Equal(old.Renewed)
+	if newHolder || renewed {
 		m.observed = now
 		if !m.IsRecordedHolder() {
 			m.acquired = time.Time{}
@@ -234,7 +246,7 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 		switch {
 		case r.Released():
 			m.wait = 0
-		case r.Holder != "" || r.Duration > 0 || old.Holder != "": // without a holder: another client has removed it
+		case r.Holder != "", r.Duration > 0, old.Holder != "": // without a holder: another client has removed it
 			m.wait = max(r.Duration, m.times.Duration)
 		}
 	}
@@ -255,7 +267,8 @@ const released = time.Second
 // only an input can change the result.
 func (m *Machine) NextRequest(now time.Time) (Request, time.Time) {
 	action, at := m.nextWriteDue(now)
-	if again := m.written.Add(m.times.Retry + m.latency); action != None && m.pending.Action != None && at.Before(again) {
+	repeats := action != None && m.pending.Action != None
+	if again := m.written.Add(m.times.Retry + m.latency); repeats && at.Before(again) {
 		at = again
 	}
 	if action != None && !now.Before(at) {
@@ -266,11 +279,12 @@ func (m *Machine) NextRequest(now time.Time) (Request, time.Time) {
 		return m.pending, time.Time{}
 	}
 	read, ok := m.readDue(now)
+	readComesFirst := action == None || read.Before(at)
 	switch {
 	case ok && !now.Before(read):
 		m.read = now
 		return Request{Read, m.record, now}, time.Time{}
-	case ok && (action == None || read.Before(at)):
+	case ok && readComesFirst:
 		at = read
 	}
 	return Request{}, at
@@ -283,7 +297,8 @@ func (m *Machine) beginWrite(action Action, now time.Time) Record {
 		r.Wanted = m.identity
 		return r
 	}
-	m.wrote, r.State = true, ""
+	m.wrote = true
+	r.State = ""
 	switch {
 	case m.notReady:
 		r.State = NotReady
@@ -291,8 +306,12 @@ func (m *Machine) beginWrite(action Action, now time.Time) Record {
 		r.State = HandingOver
 	}
 	if action == Release {
-		m.renewed, m.holdsFrom = time.Time{}, time.Time{}
-		r.Holder, r.Duration, r.Acquired, r.Renewed = "", released, truncateTime(now), truncateTime(now)
+		m.renewed = time.Time{}
+		m.holdsFrom = time.Time{}
+		r.Holder = ""
+		r.Duration = released
+		r.Acquired = truncateTime(now)
+		r.Renewed = r.Acquired
 		return r
 	}
 	if !m.IsRecordedHolder() {
@@ -305,7 +324,9 @@ func (m *Machine) beginWrite(action Action, now time.Time) Record {
 		}
 	}
 	m.renewed = now
-	r.Holder, r.Duration, r.Renewed = m.identity, wholeSeconds(m.times.Duration), renewalTime(now)
+	r.Holder = m.identity
+	r.Duration = wholeSeconds(m.times.Duration)
+	r.Renewed = renewalTime(now)
 	if !m.draining {
 		r.Wanted = ""
 	}
@@ -332,7 +353,7 @@ func (m *Machine) nextWriteDue(now time.Time) (Action, time.Time) {
 	switch {
 	case m.mustRead:
 		return None, time.Time{}
-	case m.IsRecordedHolder() && m.draining && m.runs == 0:
+	case m.IsRecordedHolder() && m.workHasEnded():
 		return Release, now
 	case m.HoldsLease(now) && marked != m.notReady: // not at once: a webhook may remove the mark each time
 		return Acquire, m.renewed.Add(m.times.Retry / 4)
@@ -355,13 +376,14 @@ func (m *Machine) nextWriteDue(now time.Time) (Action, time.Time) {
 // other requests.
 func (m *Machine) readDue(now time.Time) (at time.Time, ok bool) {
 	pause := m.times.Retry
+	releaseIsLikely := m.record.State != "" || now.Sub(m.written) < m.times.Deadline
 	switch {
 	case m.mustRead:
 	case m.pending.Action != None && m.IsRecordedHolder(): // the response may be lost
 		at = m.pending.Sent.Add(m.times.Retry + m.latency)
 	case m.IsRecordedHolder():
 		return at, false
-	case m.record.Wanted == m.identity && (m.record.State != "" || now.Sub(m.written) < m.times.Deadline):
+	case m.record.Wanted == m.identity && releaseIsLikely:
 		pause /= 2 // others leave the released Lease to this process only for Retry
 	default:
 		at = m.watched.Add(m.times.Deadline/2 + m.times.Retry/4) // the watch has missed a renewal
@@ -378,7 +400,9 @@ func (m *Machine) readDue(now time.Time) (at time.Time, ok bool) {
 // IsRecordedHolder reports whether this process has written itself into the newest record. If
 // another client has written its name there, the former holder may still work.
 func (m *Machine) IsRecordedHolder() bool {
-	return m.record.Holder == m.identity && !m.record.Missing && !m.acquired.IsZero() && m.record.Acquired.Equal(m.acquired)
+	named := m.record.Holder == m.identity && !m.record.Missing
+	ownWrite := !m.acquired.IsZero() && m.record.Acquired.Equal(m.acquired)
+	return named && ownWrite
 }
 
 // acquirableAt returns when this process may take a Lease that is not its own.
@@ -407,7 +431,11 @@ func (m *Machine) HoldsUntil() time.Time { return m.holdsFrom.Add(m.times.Deadli
 // false in all others. LayoutAgreed becomes false by time alone; reading the Lease makes
 // it true again.
 func (m *Machine) LayoutAgreed(now time.Time) bool {
-	return m.record.Layout == m.layout && (m.layout == "" || !m.agreedFrom.IsZero() && elapsed(m.agreedFrom, now) < m.times.Deadline)
+	if m.record.Layout != m.layout {
+		return false
+	}
+	readRecently := !m.agreedFrom.IsZero() && elapsed(m.agreedFrom, now) < m.times.Deadline
+	return m.layout == "" || readRecently
 }
 
 // LayoutAgreedUntil returns when LayoutAgreed becomes false unless the Lease is read; zero is never.
@@ -467,8 +495,13 @@ func (m *Machine) ActiveWork() int { return m.runs }
 
 // Drained reports whether, after Drain, there is nothing left to do.
 func (m *Machine) Drained() bool {
-	return m.draining && m.runs == 0 && m.pending.Action != Acquire && !m.IsRecordedHolder() && (!m.mustRead || !m.wrote)
+	resultUnknown := m.mustRead && m.wrote
+	mayHold := m.IsRecordedHolder() || m.pending.Action == Acquire || resultUnknown
+	return m.workHasEnded() && !mayHold
 }
+
+// workHasEnded reports whether the last run has ended after Drain.
+func (m *Machine) workHasEnded() bool { return m.draining && m.runs == 0 }
 
 // elapsed returns the time between from and to by the monotonic clock or by the
 // wall clock, whichever is longer. The monotonic clock stops while the computer is
