@@ -82,7 +82,7 @@ func TestTerm_beginsDespiteAnUnreadableObject(t *testing.T) {
 					must(t, err)
 				}
 				start(t, hark.New(client, options))
-				settle(time.Minute)
+				settle(2 * time.Second)
 				if reconciles.Load() == 0 {
 					t.Error("the readable object was not reconciled")
 				}

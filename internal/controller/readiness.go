@@ -146,7 +146,9 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 	stalled := c.listsAreOverdue()
 	for _, s := range c.distinctSources() {
 		status := s.Informer.Status().Reflector
-		if status.Reason != nil && time.Since(status.Failing) >= tolerance {
+		// An unreadable object is no reason: the other processes cannot read it either.
+		fails := status.Reason != nil && status.Reason.Type != watch.ErrorBadObject
+		if fails && time.Since(status.Failing) >= tolerance {
 			failing = append(failing, s)
 			problem = fmt.Errorf("%s: %w", s.Selection, status.Reason)
 		}
