@@ -71,7 +71,7 @@ func (o Outcome) MarshalText() ([]byte, error) { return []byte(o.String()), nil 
 
 // runAttempt calls the function for one item, and then finishAttempt, also after a panic.
 func (p *Pool[T]) runAttempt(runs context.Context, item T) {
-	r := Attempt[T]{Item: item, Waited: p.queue.Waited(item), Started: time.Now(), Err: errGoexit}
+	r := Attempt[T]{Item: item, Waited: p.queue.waited(item), Started: time.Now(), Err: errGoexit}
 	if !p.beginAttempt(item, r.Started) {
 		return
 	}
@@ -124,8 +124,8 @@ func (p *Pool[T]) finishAttempt(r *Attempt[T], drained bool) {
 		p.queue.Forget(r.Item)
 		p.queue.AddAfter(r.Item, r.Next)
 	case Retried:
-		r.Next = p.queue.RetryDelay(r.Item)
-		p.queue.RecordError(r.Item, r.Err)
+		r.Next = p.queue.retryDelay(r.Item)
+		p.queue.recordError(r.Item, r.Err)
 		p.queue.AddRateLimited(r.Item)
 	}
 	again := p.recordAttempt(r, drained)

@@ -81,8 +81,8 @@ func (q *Queue[T]) updateRetryingCount(e *entry[T]) {
 	}
 }
 
-// RetryDelay returns the pause that AddRateLimited would give an item now.
-func (q *Queue[T]) RetryDelay(item T) time.Duration {
+// retryDelay returns the pause that AddRateLimited would give an item now.
+func (q *Queue[T]) retryDelay(item T) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.findEntry(item)
@@ -123,9 +123,9 @@ func (q *Queue[T]) Forget(item T) {
 // maxErrorText bounds the bytes of an error that are kept.
 const maxErrorText = 512
 
-// RecordError keeps the text of an item's last error for Snapshot, until Forget. It does
+// recordError keeps the text of an item's last error for Snapshot, until Forget. It does
 // nothing for an item that the queue does not know.
-func (q *Queue[T]) RecordError(item T, err error) {
+func (q *Queue[T]) recordError(item T, err error) {
 	if err == nil {
 		return
 	}

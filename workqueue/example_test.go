@@ -1,7 +1,6 @@
 package workqueue_test
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -57,14 +56,13 @@ func ExampleQueue_Snapshot() {
 	q := workqueue.New(workqueue.Options[string]{})
 	q.Add("default/web")
 	key, _ := q.Get()
-	q.RecordError(key, errors.New("the image is missing"))
 	q.AddRateLimited(key)
 	q.Done(key)
 
 	for _, entry := range q.Snapshot().Delayed {
-		fmt.Printf("%s failed %d time: %s\n", entry.Item, entry.Failures, entry.LastError)
+		fmt.Printf("%s failed %d time\n", entry.Item, entry.Failures)
 	}
 	q.ShutDown()
 	// Output:
-	// default/web failed 1 time: the image is missing
+	// default/web failed 1 time
 }

@@ -187,7 +187,7 @@ func (p *Pool[T]) restore(item T, saved *outcome.Restored) {
 	last := Attempt[T]{Item: item, Started: saved.Parked, Tries: saved.Tries, Failures: saved.Failures, Err: saved.Err, Outcome: Parked}
 	if saved.Parked.IsZero() {
 		last.Outcome = Retried
-		p.queue.AddWith(item, AddOptions{Failures: saved.Tries})
+		p.queue.AddWith(item, AddOptions{failures: saved.Tries})
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

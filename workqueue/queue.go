@@ -21,7 +21,7 @@ type Options[T comparable] struct {
 	// Lane returns the lane of an item, such as its namespace. Lanes take turns.
 	// It is called without a lock. Nil, the default, means one lane.
 	Lane func(item T) string
-	// Times records when items are queued and handed out, for Snapshot, Stats and Waited.
+	// Times records when items are queued and handed out, for Snapshot, Stats and Attempt.Waited.
 	// It is off by default, because reading the clock takes as long as the rest of
 	// Add and Get.
 	Times bool
@@ -135,9 +135,10 @@ type AddOptions struct {
 	// Priority of this delivery. Items of a higher priority are delivered first.
 	// The highest priority of a pending delivery counts.
 	Priority int
-	// Failures that happened before the queue was made. The item's count becomes
+
+	// failures that happened before the queue was made. The item's count becomes
 	// at least that.
-	Failures int
+	failures int
 }
 
 // Add queues an item. An item that is being processed is queued after Done. After
@@ -197,8 +198,8 @@ func (q *Queue[T]) AddWith(item T, o AddOptions) {
 
 // dueTime returns when an item is to be queued: 0 means now.
 func (q *Queue[T]) dueTime(e *entry[T], o *AddOptions) instant {
-	if o.Failures > e.failureCount() {
-		e.failure = &failureState{count: o.Failures}
+	if o.failures > e.failureCount() {
+		e.failure = &failureState{count: o.failures}
 	}
 	due := instant(0)
 	if o.After > 0 {
@@ -399,9 +400,9 @@ func (q *Queue[T]) Done(item T) {
 	}
 }
 
-// Waited returns how long an item that is being processed was queued before; 0 without
+// waited returns how long an item that is being processed was queued before; 0 without
 // Options.Times.
-func (q *Queue[T]) Waited(item T) time.Duration {
+func (q *Queue[T]) waited(item T) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if e := q.processing[item]; e != nil && q.options.Times {

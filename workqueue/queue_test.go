@@ -40,9 +40,9 @@ func TestAnItemIsDeliveredOnceHoweverOftenItIsAdded(t *testing.T) {
 func TestQueue_forgetsTheFailuresOfMostItems(t *testing.T) {
 	const items = 10_000
 	q := workqueue.New(workqueue.Options[int]{})
-	q.AddWith(-1, workqueue.AddOptions{After: time.Hour, Failures: 3})
+	q.AddWith(-1, workqueue.AddOptions{After: time.Hour}.WithFailures(3))
 	for item := range items {
-		q.AddWith(item, workqueue.AddOptions{Failures: 1})
+		q.AddWith(item, workqueue.AddOptions{}.WithFailures(1))
 		q.Get()
 		q.Done(item)
 	}

@@ -311,7 +311,7 @@ func addOptions(args []string) workqueue.AddOptions {
 		case "replace":
 			options.Replace = true
 		case "failures":
-			options.Failures = number(value)
+			options = options.WithFailures(number(value))
 		default:
 			panic("unknown option " + arg)
 		}

@@ -43,7 +43,7 @@ type Entry[T comparable] struct {
 	Again bool
 	// Failures since the last Forget, as AddRateLimited counts them.
 	Failures int
-	// LastError and FailedAt are of the last RecordError since the last Forget.
+	// LastError and FailedAt are of the last error that a Pool has retried since the last Forget.
 	LastError string
 	FailedAt  time.Time
 
