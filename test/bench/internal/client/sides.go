@@ -28,7 +28,6 @@ import (
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/test/bench/internal/apiserver"
 	"github.com/gocampus/hark/test/bench/internal/input"
@@ -145,9 +144,14 @@ func expectSome[T any](found []T, err error) error {
 
 // startController starts a whole controller that decodes each pod.
 func startController(f *callRecorder, client *kube.Client) {
+	quiet := slog.New(slog.DiscardHandler)
+	shared := informer.NewFactory(client, informer.Options{Logger: quiet})
+	// A second handler on the controller's informer counts the events.
+	kind := input.Must(kube.KindOf[corev1.Pod](context.Background(), client))
+	pods := factory.Of(shared).Acquire(kind, kube.SourceOptions{})
+	input.Must(pods.Handle(func(untyped.Event) { f.recordHandlerCall() }, untyped.HandlerOptions{}))
 	o := controller.Options[corev1.Pod]{
-		Workers: 1, Logger: slog.New(slog.DiscardHandler),
-		Observers: []observe.Observer{f},
+		Workers: 1, Logger: quiet, Factory: shared,
 		Reconcile: func(_ context.Context, _ *controller.Cache, k watch.Key, _ *corev1.Pod) (controller.Result, error) {
 			f.recordWorkerCall(k == f.job.Server.Last)
 			return controller.Result{}, nil
@@ -157,15 +161,6 @@ func startController(f *callRecorder, client *kube.Client) {
 		o.Observers = append(o.Observers, dash.New(dash.Options{}))
 	}
 	go func() { panic(controller.New(client, o).Run(context.Background())) }() // it returns only if it cannot start
-}
-
-// Attach implements observe.Observer. It counts the events.
-func (f *callRecorder) Attach(observe.Controller) observe.Hooks {
-	return observe.Hooks{Informer: func(_ *listwatch.Source, i *untyped.Informer) {
-		if _, err := i.Handle(func(untyped.Event) { f.recordHandlerCall() }, untyped.HandlerOptions{}); err != nil {
-			panic(err)
-		}
-	}}
 }
 
 func startIdleHarkInformer(config *rest.Config) error {
