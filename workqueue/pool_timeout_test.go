@@ -90,3 +90,18 @@ func TestWithoutATimeoutARunHasNoDeadline(t *testing.T) {
 		}
 	})
 }
+
+func TestCounts_includeALateRunThatSucceeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, func(context.Context, string) (workqueue.Result, error) {
+			time.Sleep(time.Minute)
+			return workqueue.Result{}, nil
+		}, workqueue.PoolOptions[string]{Timeout: time.Second})
+		b.queue.Add("a")
+		time.Sleep(time.Hour)
+		b.mustEnd(t)
+		if s := b.pool.Stats(); s.Timeouts != 1 || s.Succeeded != 1 {
+			t.Errorf("%d timeouts, %d successes; want 1 and 1", s.Timeouts, s.Succeeded)
+		}
+	})
+}
