@@ -379,3 +379,20 @@ func TestFinalizer_doesNotDelayAStopForALongRequeueAfter(t *testing.T) {
 		f.calls.want(t, "a deleted")
 	})
 }
+
+// The watch of the whole kind may show the loss of the finalizer when the object has already left the cache.
+func TestFinalizer_cleansUpASelectedObjectThatWasReleased(t *testing.T) {
+	for late := range 8 { // the two watches begin in any order
+		testFinalizer(t, func(t *testing.T, f *finalized) {
+			f.start()
+			f.want("reconcile true", ours)
+			f.Inject(harktest.Fault{Verb: "watch", Skip: late % 2, Times: 1, Delay: 10 * time.Second})
+			f.Inject(harktest.Fault{Verb: "patch", Delay: time.Second})
+			f.CloseWatches()
+			settle(5 * time.Second)
+			f.setFinalizers()
+			f.delete()
+			f.want("a deleted", "gone")
+		})
+	}
+}

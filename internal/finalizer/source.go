@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -91,7 +92,7 @@ func (f *Finalizer) mapUnselected(kind *kube.Kind, e untyped.Event) ([]controlle
 	}
 	rec, known := f.recordOf(k)
 	if e.New != nil && !e.New.Deleting() {
-		if known && isSameObject(rec.object, e.New) && f.losesFinalizer(e) {
+		if known && f.isReleased(k, rec, e) {
 			f.dropRecord(k) // it is neither selected nor held, so it is no longer the controller's object
 		}
 		return nil, nil
@@ -103,8 +104,18 @@ func (f *Finalizer) mapUnselected(kind *kube.Kind, e untyped.Event) ([]controlle
 	return []controller.Key{k}, nil
 }
 
-func (f *Finalizer) losesFinalizer(e untyped.Event) bool {
-	return e.Old != nil && f.Holds(e.Old) && !f.Holds(e.New)
+// isReleased reports whether an update takes the finalizer from the object of a record while that is unselected.
+// The primary source may be ahead of the event. So its lack of the object does not show that.
+func (f *Finalizer) isReleased(k controller.Key, rec record, e untyped.Event) bool {
+	if e.Old == nil || !isSameObject(rec.object, e.New) {
+		return false
+	}
+	isOutdated := (*wire.Object)(e.New).Version().Older((*wire.Object)(rec.object).Version())
+	selected, _ := f.sourceOf(k).selection.Selects(e.New)
+	if isOutdated || selected {
+		return false
+	}
+	return f.Holds(e.Old) && !f.Holds(e.New)
 }
 
 // unselectedObject returns the metadata of an object that the selection lacks, or nil.
