@@ -27,6 +27,9 @@ func ownFinalizers(names []string) []string {
 type life struct {
 	inherited bool // it was created with the former name
 	tampered  bool // the finalizer was removed by hand, or a deletion may have overlooked it
+	// released is the serial of the last living, unselected state that lost the finalizer by hand, or 0.
+	// The controller may forget the object then.
+	released int
 	// exposed is set when the object was deleted, and no finalizer guaranteed its clean-up any more.
 	exposed *exposure
 }
@@ -162,6 +165,33 @@ func (s *scenario) dropParents() {
 	})
 }
 
+// stopAfterVanishing stops a replica that alone knows of some clean-ups. One may take longer than the stop allows.
+func (s *scenario) stopAfterVanishing() {
+	r := pick(s.random, s.live...)
+	s.locked(func() { r.delay = pick(s.random, 0, 2*time.Second) })
+	s.dropParents()
+	time.Sleep(time.Millisecond)
+	s.end(r, (*replica).stop)
+}
+
+// unselectUnseen lets a new object leave the selection before the watch of the whole kind has shown it.
+func (s *scenario) unselectUnseen() {
+	if !slices.Contains(s.Selectors, parents) {
+		return
+	}
+	const length = 5 * time.Second
+	i := s.drawParent()
+	s.edit(i, remove)
+	time.Sleep(2 * time.Second)
+	s.recordFault(watchFault, length, "the watches of all %s are frozen", parents)
+	for _, r := range s.live {
+		r.link.freezeUnselective(parents, length)
+	}
+	s.edit(i, touch)
+	time.Sleep(2 * time.Second)
+	s.edit(i, exclude)
+}
+
 func (s *scenario) deleteUnselected() {
 	i := s.drawParent()
 	s.edit(i, func(o *state) { o.excluded = true })
@@ -199,6 +229,8 @@ func (h *history) strip(s state) {
 	h.changeFinalizers(s, func(names []string) []string { return slices.DeleteFunc(names, isOwnFinalizer) })
 	if s.deleted {
 		h.noteExposure(s)
+	} else if !h.selects(s) {
+		h.lives[s.uid].released = s.serial
 	}
 }
 
@@ -341,6 +373,7 @@ func (h *history) checkCleanup(v violations, s state) {
 			v.add("clean-up lost", "%v, after %v", s, last)
 		}
 	case last == nil, e.givenUp:
+	case last.parent.serial < l.released:
 	case h.lasts(last.term), h.endedCleanly(last.term, e):
 		v.add("clean-up of a vanished object lost", "%v at %v, after %v", s, e.at, last)
 	}

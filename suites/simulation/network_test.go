@@ -63,6 +63,15 @@ func (l *link) freeze(kind string, length time.Duration) {
 	l.eachOpen(kind, func(b *body) { l.open[b] = time.Now().Add(length) })
 }
 
+// freezeUnselective is like freeze, but spares the responses to requests with a label selector.
+func (l *link) freezeUnselective(kind string, length time.Duration) {
+	l.eachOpen(kind, func(b *body) {
+		if b.selector == "" {
+			l.open[b] = time.Now().Add(length)
+		}
+	})
+}
+
 // countOpen returns the number of open responses.
 func (l *link) countOpen(kind string) (n int) {
 	l.eachOpen(kind, func(*body) { n++ })
@@ -105,7 +114,8 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 			Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(status))}, nil
 	}
 	ctx, cancel := context.WithCancel(r.Context())
-	b := &body{link: t.link, kind: kind, cancel: cancel, sleep: func(d time.Duration) error { return sleep(ctx, d) }}
+	b := &body{link: t.link, kind: kind, selector: r.URL.Query().Get("labelSelector"),
+		cancel: cancel, sleep: func(d time.Duration) error { return sleep(ctx, d) }}
 	t.mu.Lock()
 	t.open[b] = time.Time{}
 	t.mu.Unlock()
@@ -125,11 +135,12 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // body is the body of a response.
 type body struct {
-	link   *link
-	kind   string
-	source io.ReadCloser
-	cancel func()
-	sleep  func(time.Duration) error // fails after cancel
+	link     *link
+	kind     string
+	selector string
+	source   io.ReadCloser
+	cancel   func()
+	sleep    func(time.Duration) error // fails after cancel
 }
 
 func (b *body) Read(p []byte) (int, error) {

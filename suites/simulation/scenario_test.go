@@ -33,7 +33,7 @@ var (
 	}
 	finalizerChanges = []action{
 		(*scenario).addOtherFinalizer, (*scenario).createWithOtherFinalizer, (*scenario).raceDeletion,
-		(*scenario).removeFinalizerByHand, (*scenario).deleteUnselected,
+		(*scenario).removeFinalizerByHand, (*scenario).deleteUnselected, (*scenario).unselectUnseen,
 	}
 	guestChanges = []action{(*scenario).addGuest, (*scenario).addGuest, (*scenario).removeGuest, (*scenario).removeGuest}
 	rollouts     = []action{(*scenario).scaleUp, (*scenario).stopOne, (*scenario).replaceOne}
@@ -71,6 +71,9 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	}
 	// A seed has only some kinds of incidents, because one can repair or excuse the damage of another.
 	incidents := subset(r, 3, rollouts...)
+	if c.Finalizer && r.oneIn(3) {
+		incidents = append(incidents, (*scenario).stopAfterVanishing)
+	}
 	if !r.oneIn(3) {
 		incidents = append(incidents, subset(r, 3, faults...)...)
 	}
@@ -470,6 +473,9 @@ func (s *scenario) rest() {
 				s.checkRemovals(v)
 			}
 		})
+		if len(v) > 0 { // Status delivers the keys that are due, and would hide a wrong timer
+			return
+		}
 		s.checkReplicas(v)
 		s.checkGuests(v)
 	})
