@@ -396,3 +396,31 @@ func TestFinalizer_cleansUpASelectedObjectThatWasReleased(t *testing.T) {
 		})
 	}
 }
+
+func TestFinalizer_isRemovedWhenTheKindIsServedAgain(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.cleanup = func() (hark.Result, error) {
+			time.AfterFunc(10*time.Second, f.Inject(harktest.Fault{Code: 404}))
+			return hark.Result{}, nil
+		}
+		f.start()
+		f.want("reconcile true", ours)
+		f.delete()
+		f.want("a deleted", "gone")
+	})
+}
+
+func TestFinalizer_wakesTheParkedCleanupOfAnUnselectedObject(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.cleanup = func() (hark.Result, error) { return hark.Result{}, hark.Permanent(errors.New("no")) }
+		f.label("no")
+		f.setFinalizers(ours)
+		f.delete()
+		f.start()
+		f.want("a deleted", ours)
+		f.cleanup = func() (hark.Result, error) { return hark.Result{}, nil }
+		m := configMap("a")
+		must(t, f.Change(t.Context(), m, func() { m.Data = map[string]string{"repaired": "yes"} }))
+		f.want("a deleted", "gone")
+	})
+}

@@ -130,7 +130,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for k, version := range want {
-		if got, ok := r.done[k]; !ok && version != "" || got != version {
+		if got := r.done[k]; version != "" && got != version { // a deletion may fall into a hand-over
 			t.Errorf("%s: last run with version %q, want %q", k, got, version)
 		}
 	}

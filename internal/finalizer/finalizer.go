@@ -119,7 +119,7 @@ func (f *Finalizer) Reconcile(ctx context.Context, r *controller.Reconcile) (wor
 		return f.finalize(ctx, r, current)
 	case r.Object == nil:
 		return skip()
-	case !f.isCurrent(current):
+	case !f.IsCurrent(current):
 		return f.add(ctx, r)
 	}
 	f.setRecord(r.Key, record{object: current})
@@ -245,7 +245,7 @@ func (f *Finalizer) cleanUpVanished(ctx context.Context, r *controller.Reconcile
 	mayExist := s.whole != nil && r.Object == nil // two watches cannot prove a deletion: either may be late
 	if mayExist && rec.unprotected.IsZero() {
 		existing, err := s.fetch(ctx, rec.object)
-		if err != nil {
+		if err != nil && !isKindMissing(err) { // both watches have reported the object as gone, and now its kind is
 			return workqueue.Result{}, fmt.Errorf("check whether the object exists: %w", err)
 		}
 		if existing != nil {

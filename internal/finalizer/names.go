@@ -43,8 +43,8 @@ func (f *Finalizer) Holds(o *watch.Object) bool {
 	return slices.ContainsFunc(names, f.isOwnName)
 }
 
-// isCurrent reports whether an object has the finalizer under its name, and under no former one.
-func (f *Finalizer) isCurrent(o *watch.Object) bool {
+// IsCurrent reports whether an object has the finalizer under its name, and under no former one.
+func (f *Finalizer) IsCurrent(o *watch.Object) bool {
 	names, _ := finalizersOf(o) // patch reports the error
 	own := slices.DeleteFunc(names, func(name string) bool { return !f.isOwnName(name) })
 	return slices.Equal(own, []string{f.options.Name})
@@ -66,5 +66,5 @@ func (f *Finalizer) Needs(e untyped.Event) bool {
 	case e.New.Deleting():
 		return !e.Old.Deleting() || f.Holds(e.Old) != f.Holds(e.New)
 	}
-	return !f.isCurrent(e.Old) || !f.isCurrent(e.New)
+	return !f.IsCurrent(e.Old) || !f.IsCurrent(e.New)
 }

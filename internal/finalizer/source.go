@@ -98,7 +98,8 @@ func (f *Finalizer) mapUnselected(kind *kube.Kind, e untyped.Event) ([]controlle
 		return nil, nil
 	}
 	concerned := known || object != nil && f.Holds(object)
-	if !concerned || !f.Needs(e) {
+	wakes := f.Needs(e) || f.core.IsParked(k) // the change may repair what has parked the clean-up
+	if !concerned || !wakes {
 		return nil, nil
 	}
 	return []controller.Key{k}, nil
@@ -163,6 +164,11 @@ func (s *source) patch(ctx context.Context, o *watch.Object, change func([]strin
 	return nil
 }
 
+func isKindMissing(err error) bool {
+	failure, ok := errors.AsType[*watch.Error](err)
+	return ok && failure.Type == watch.ErrorNotFound
+}
+
 // hasChanged reports whether the server confirms a newer state of an object, or none. A webhook or a proxy can
 // answer a patch like a conflict too, and then no event follows.
 func (s *source) hasChanged(ctx context.Context, known *watch.Object) bool {
@@ -173,7 +179,8 @@ func (s *source) hasChanged(ctx context.Context, known *watch.Object) bool {
 	return current == nil || current.ResourceVersion() != known.ResourceVersion()
 }
 
-// fetch returns the server's state of the object with this UID, or nil. It needs only the right to list.
+// fetch returns the server's state of the object with this UID, or nil. It needs only the right to list. It
+// fails while the server does not serve the kind: the object may exist all the same.
 func (s *source) fetch(ctx context.Context, known *watch.Object) (*watch.Object, error) {
 	o := s.selection.Options()
 	o.Namespace = known.Key().Namespace
@@ -182,11 +189,6 @@ func (s *source) fetch(ctx context.Context, known *watch.Object) (*watch.Object,
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	list, err := listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o).List(ctx, protocol.ListOptions{})
-	if failure, ok := errors.AsType[*watch.Error](err); ok && failure.Type == watch.ErrorNotFound {
-		if _, exists, unknown := s.selection.Lookup(ctx, known.Key()); !exists { // its definition may be deleted
-			return nil, unknown
-		}
-	}
 	if err != nil {
 		return nil, err
 	}

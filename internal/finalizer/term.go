@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/watch"
 )
 
 // TermBegins implements controller.TermListener. It records the objects that earlier terms may have reconciled.
@@ -62,12 +63,52 @@ func (f *Finalizer) isUnprotected(k controller.Key) bool {
 	if !exists || rec.cleanup == done {
 		return false
 	}
-	current := f.core.Object(k)
-	if current == nil {
-		current = f.sourceOf(k).unselectedObject(k.Key)
-	}
+	current := f.newestObject(k)
 	if !isSameObject(rec.object, current) {
 		return true
 	}
 	return current.Deleting() && !f.Holds(current)
+}
+
+// IsDue reports whether the caches show that a key needs a clean-up.
+func (f *Finalizer) IsDue(k controller.Key) bool {
+	if f.isUnprotected(k) {
+		return true
+	}
+	current := f.newestObject(k)
+	if current == nil || !current.Deleting() {
+		return false
+	}
+	rec, known := f.recordOf(k)
+	isDone := known && rec.cleanup == done && isSameObject(rec.object, current)
+	return !isDone && f.Holds(current)
+}
+
+// TerminatingKeys returns the keys of the objects that terminate and wait for their clean-up, sorted.
+func (f *Finalizer) TerminatingKeys() []controller.Key {
+	f.mu.Lock()
+	sources := f.sources
+	f.mu.Unlock()
+	keys := f.core.ObjectKeys()
+	for _, s := range sources {
+		if s.whole == nil {
+			continue
+		}
+		for object := range s.whole.Store().All() {
+			if k := (controller.Key{Resource: s.selection.Kind().String(), Key: object.Key()}); f.core.Covers(k) {
+				keys = append(keys, k)
+			}
+		}
+	}
+	keys = slices.DeleteFunc(keys, func(k controller.Key) bool { return !f.IsDue(k) || f.isUnprotected(k) })
+	slices.SortFunc(keys, controller.CompareKeys)
+	return slices.Compact(keys)
+}
+
+// newestObject returns the selected object of a key, or else the metadata of an unselected one, or nil.
+func (f *Finalizer) newestObject(k controller.Key) *watch.Object {
+	if object := f.core.Object(k); object != nil {
+		return object
+	}
+	return f.sourceOf(k).unselectedObject(k.Key)
 }

@@ -102,7 +102,9 @@ type Engine struct {
 	terms     []*controller.Term         // that have begun and not ended
 	restored  map[controller.Key]Failure // of Options.State, until their objects arrive
 	finished  int                        // objects that are gone, and whose last run has succeeded
-	abandoned []Failure                  // work that was given up: the newest maxAbandoned
+	// waitingCleanups has the terminating objects that a stop without replicas has left.
+	waitingCleanups map[controller.Key]bool
+	abandoned       []Failure // work that was given up: the newest maxAbandoned
 }
 
 // source is an informer with the engine's handler.

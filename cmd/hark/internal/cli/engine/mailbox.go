@@ -45,6 +45,8 @@ type life struct {
 
 	result  result
 	failure Failure // if result is failing or parked
+	// requestFailed is set if the failure is that of a request of the finalizer, and not the program's.
+	requestFailed bool
 	// restoring is set until the controller has got a failure of Options.State.
 	restoring bool
 }
@@ -104,6 +106,14 @@ func (b *mailbox) object() *watch.Object {
 	return b.present.object
 }
 
+// lives returns the removed objects, and then the present one.
+func (b *mailbox) lives() []*life {
+	if b.present == nil {
+		return b.removed
+	}
+	return append(slices.Clone(b.removed), b.present)
+}
+
 func (b *mailbox) hasWork() bool {
 	return b.hasRemovals() || b.present != nil && b.present.hasChanges()
 }
@@ -160,7 +170,7 @@ func (e *Engine) count(box *mailbox, l *life) {
 	switch {
 	case l.result == done:
 		e.finished++
-	case l.hasFailed() && mayExist && e.finalizer == nil:
+	case l.hasFailed() && mayExist && !l.object.Deleting():
 		e.abandon(l.failure)
 	}
 }

@@ -115,6 +115,9 @@ func (b *mailbox) setObject(object *watch.Object) {
 	if last := len(b.removed) - 1; b.present == nil && last >= 0 && b.canReturn(b.removed[last], object) {
 		b.present = b.removed[last]
 		b.removed = b.removed[:last]
+		if b.present.removal == repeated {
+			b.present.requeue = false
+		}
 		b.present.removal = ignored
 		b.present.absence = observe.Present
 		b.present.causes = slices.DeleteFunc(b.present.causes, func(c observe.Cause) bool { return c.Type == watch.EventDeleted })
@@ -171,7 +174,7 @@ func (e *Engine) delayOf(box *mailbox, cause *observe.Cause, author hotloop.Auth
 		return workqueue.AddOptions{After: box.loop.Loop.Delay}
 	case debounce <= 0 || !cause.IsChange():
 		return workqueue.AddOptions{}
-	case box.present.hasFailed():
+	case box.present.hasFailed(), box.hasRemovals():
 		return workqueue.AddOptions{After: debounce}
 	}
 	latest := box.present.causes[0].Queued.Add(10 * debounce)
@@ -222,7 +225,7 @@ func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause
 func (e *Engine) wakeFinalizer(k controller.Key, box *mailbox) {
 	var o workqueue.AddOptions
 	if l := box.present; l != nil && !l.object.Deleting() {
-		if l.result == parked && l.news == noNews && e.finalizer.Holds(l.object) {
+		if l.result == parked && l.news == noNews && e.finalizer.IsCurrent(l.object) {
 			return
 		}
 		if len(l.causes) > 0 && l.causes[0].IsChange() {

@@ -22,8 +22,14 @@ func skip() (workqueue.Result, error) { return workqueue.Result{}, outcome.ErrSk
 
 // reconcile is the function of the controller. It does the oldest work in the mailbox of a key.
 func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
+	cleanupIsDue := e.finalizer != nil && e.finalizer.IsDue(r.Key)
 	e.mu.Lock()
 	box := e.mailboxOf(r.Key)
+	if cleanupIsDue { // it takes the place of a run for leaving the selection, which could delay it for ever
+		for _, l := range box.removed {
+			l.removal = ignored
+		}
+	}
 	if box.kind != nil {
 		r.Kind = box.kind
 	}
@@ -98,7 +104,6 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 	e.take(box, l, r)
 	now := time.Now()
 	r.Causes = []observe.Cause{{Reason: observe.ReasonWatch, Received: now, Queued: now, Kind: r.Kind, Key: r.Item, Type: watch.EventDeleted, Old: r.Last}}
-	box.running.causes = nil // the finalizer knows that the clean-up is due
 	e.mu.Unlock()
 
 	result, err := e.runProgram(ctx, r, box)
@@ -128,7 +133,8 @@ func (e *Engine) runRemoval(ctx context.Context, r *controller.Reconcile, box *m
 	r.Object = nil
 	r.Last = l.object
 	r.Absence = l.absence
-	lastTry := !isFirstTry && box.newObjectWaited() >= newObjectPatience
+	waited, _ := box.newObjectWaited()
+	lastTry := !isFirstTry && waited >= newObjectPatience
 	selection := box.selection
 	byContent := box.selectsByContent()
 	if isFirstTry {
@@ -174,12 +180,16 @@ func (e *Engine) runsFor(absence observe.Absence) bool {
 	return e.options.On[watch.EventDeleted] && e.finalizer == nil
 }
 
-// newObjectWaited returns how long the present object has waited for its run.
-func (b *mailbox) newObjectWaited() time.Duration {
-	if b.present == nil || len(b.present.causes) == 0 {
-		return 0
+// newObjectWaited returns how long the later objects of the name have waited behind the first removal. ok is
+// false if none waits.
+func (b *mailbox) newObjectWaited() (waited time.Duration, ok bool) {
+	lives := b.lives()
+	for _, l := range lives[min(1, len(lives)):] {
+		if len(l.causes) > 0 {
+			return time.Since(l.causes[0].Queued), true
+		}
 	}
-	return time.Since(b.present.causes[0].Queued)
+	return 0, false
 }
 
 // runProgram runs the program, and gives its errors the meanings of package workqueue.
@@ -233,12 +243,13 @@ const (
 func (e *Engine) detectLoop(r *controller.Reconcile, box *mailbox) *observe.Loop {
 	e.mu.Lock()
 	previous := box.previous
+	causes := box.running.causes
 	box.previous = hotloop.Span{Started: r.Started}
 	e.mu.Unlock()
 	if e.options.Loops.Runs == 0 || previous.Started.IsZero() {
 		return nil
 	}
-	trigger := e.manager.TriggerOf(r.Causes, previous)
+	trigger := e.manager.TriggerOf(causes, previous)
 	if trigger == hotloop.Retry || trigger == hotloop.Self && r.Tries > 1 {
 		return nil
 	}
@@ -312,6 +323,7 @@ func (l *life) setResult(r *controller.Reconcile) {
 func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 	l := ended.life
 	l.setResult(r)
+	l.requestFailed = false
 	isDropped := l != box.present && l.removal == ignored
 	switch r.Outcome {
 	case workqueue.Retried, workqueue.Interrupted:
@@ -350,6 +362,7 @@ func recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 			l = box.lifeWithoutObject()
 		}
 		l.setResult(r)
+		l.requestFailed = true
 		l.news = noNews
 		return
 	}
@@ -360,7 +373,8 @@ func recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	if l.object.Deleting() { // the program gets no changes of a terminating object
 		l.causes = nil
 	}
-	if l.hasFailed() { // the failure was the finalizer's, and has ended
+	if l.requestFailed { // that failure has ended
+		l.requestFailed = false
 		l.result = notRun
 	}
 }
@@ -370,13 +384,14 @@ func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *r
 	isRetried := r.Outcome == workqueue.Retried || r.Outcome == workqueue.Interrupted
 	switch {
 	case isRetried && ended.removal:
-		if waited := box.newObjectWaited(); waited > 0 || box.present != nil && box.present.hasChanges() {
+		if waited, ok := box.newObjectWaited(); ok {
 			e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: newObjectPatience - waited})
 		}
 	case isRetried:
 		if len(box.removed) == 0 && box.present == nil && e.finalizer == nil {
 			e.core.Forget(r.Key) // a filter has dropped the removal
 		}
+	case ended.life.removal == repeated && box.present == nil && !box.hasRemovals(): // RequeueAfter has set its time
 	case ended.removal && (box.hasWork() || e.finalizer != nil):
 		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{})
 	case box.present != nil && box.present.hasChanges() && box.present.news == noNews: // its own changes

@@ -55,6 +55,7 @@ type SavedKey struct {
 	Resource  string `json:"resource"`
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name"`
+	UID       string `json:"uid,omitempty"`
 	// ResourceVersion of the newest state at the time of saving.
 	ResourceVersion string `json:"resourceVersion,omitempty"`
 	// Tries since the last success, and how many of them were failures.
@@ -74,7 +75,7 @@ func (s *State) failures() map[controller.Key]Failure {
 	for _, kept := range s.Keys {
 		k := controller.Key{Resource: kept.Resource, Key: watch.Key{Namespace: kept.Namespace, Name: kept.Name}}
 		all[k] = Failure{
-			Key: k, ResourceVersion: kept.ResourceVersion, Tries: kept.Tries, Failures: kept.Failures, Error: kept.Error, Parked: kept.Parked,
+			Key: k, UID: kept.UID, ResourceVersion: kept.ResourceVersion, Tries: kept.Tries, Failures: kept.Failures, Error: kept.Error, Parked: kept.Parked,
 		}
 	}
 	return all
@@ -84,7 +85,7 @@ func stateOf(failures []Failure) *State {
 	s := &State{Keys: []SavedKey{}}
 	for _, f := range failures {
 		s.Keys = append(s.Keys, SavedKey{
-			Resource: f.Key.Resource, Namespace: f.Key.Namespace, Name: f.Key.Name, ResourceVersion: f.ResourceVersion,
+			Resource: f.Key.Resource, Namespace: f.Key.Namespace, Name: f.Key.Name, UID: f.UID, ResourceVersion: f.ResourceVersion,
 			Tries: f.Tries, Failures: f.Failures, Error: truncate(f.Error), Parked: f.Parked,
 		})
 	}

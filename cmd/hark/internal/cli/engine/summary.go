@@ -13,8 +13,8 @@ import (
 // Failure is a key whose last run has failed.
 type Failure struct {
 	Key controller.Key
-	// ResourceVersion of its object.
-	ResourceVersion string
+	// UID and ResourceVersion of its object.
+	UID, ResourceVersion string
 	// Tries and Failures are those of workqueue.Attempt.
 	Tries, Failures int
 	Error           string
@@ -45,10 +45,14 @@ func (e *Engine) Failures() []Failure {
 		if l == nil || !l.hasFailed() {
 			continue
 		}
+		if e.finalizer != nil && (l.requestFailed || l.object.Deleting()) {
+			continue // the finalizer finds that work again, and it must not become a run for a living object
+		}
 		f := l.failure
 		if l.result == parked && (l.hasChanges() || box.isRunning(l)) { // it has changed since
 			f = Failure{Key: k}
 		}
+		f.UID = l.object.UID()
 		f.ResourceVersion = l.object.ResourceVersion()
 		all = append(all, f)
 	}
@@ -65,6 +69,10 @@ func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
 	}
 	delete(e.restored, k)
 	l := box.present
+	isAnotherObject := saved.UID != "" && saved.UID != l.object.UID()
+	if isAnotherObject && !wanted {
+		return false
+	}
 	if saved.Parked.IsZero() {
 		l.result = failing
 		l.failure = saved
@@ -75,7 +83,7 @@ func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
 	if mayRun && l.object.ResourceVersion() != saved.ResourceVersion {
 		return true
 	}
-	if e.finalizer != nil && (l.object.Deleting() || !e.finalizer.Holds(l.object)) { // a parked key gets no patch and no clean-up
+	if e.finalizer != nil && (l.object.Deleting() || !e.finalizer.IsCurrent(l.object)) { // a parked key gets no patch and no clean-up
 		return mayRun
 	}
 	l.result = parked
@@ -120,13 +128,19 @@ func (e *Engine) Summary() Summary {
 		ParkedRemovals: len(e.abandoned),
 		Complete:       e.Synced(),
 	}
-	for _, box := range e.mailboxes {
-		for _, l := range box.removed {
+	waiting := maps.Clone(e.waitingCleanups)
+	for k, box := range e.mailboxes {
+		for _, l := range box.lives() {
+			if l.hasFailed() || l.result == interrupted {
+				delete(waiting, k) // the failure says more
+			} else if e.waitingCleanups[k] {
+				continue
+			}
 			s.add(box, l)
 		}
-		if box.present != nil {
-			s.add(box, box.present)
-		}
+	}
+	for k := range waiting {
+		s.FailingKeys = append(s.FailingKeys, Failure{Key: k, Error: "the clean-up has not finished, so the finalizer stays"})
 	}
 	slices.SortFunc(s.ParkedKeys, compareFailures)
 	slices.SortFunc(s.FailingKeys, compareFailures)

@@ -71,6 +71,21 @@ func (e *Engine) TermCloses(ctx context.Context, t *controller.Term) {
 		box := e.mailboxes[k]
 		return box != nil && e.isUnfinished(box)
 	})
+	if e.finalizer != nil && e.options.Replicas == nil {
+		e.finishCleanups(ctx, t)
+	}
+}
+
+// finishCleanups runs the clean-ups that wait at a stop, because no other process is there for them.
+func (e *Engine) finishCleanups(ctx context.Context, t *controller.Term) {
+	t.Finish(ctx, slices.DeleteFunc(e.finalizer.TerminatingKeys(), e.core.IsParked), e.finalizer.IsDue)
+	waiting := map[controller.Key]bool{}
+	for _, k := range e.finalizer.TerminatingKeys() {
+		waiting[k] = true
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.waitingCleanups = waiting
 }
 
 // isUnfinished reports whether a mailbox has work that a list of the objects does not show. The caller holds mu.
@@ -136,6 +151,9 @@ func (e *Engine) empty(k controller.Key, box *mailbox) {
 func (e *Engine) reportLostCleanups(keys []controller.Key) {
 	e.mu.Lock()
 	for _, k := range keys {
+		if box := e.mailboxes[k]; box != nil { // the key is listed once
+			box.removed = slices.DeleteFunc(box.removed, func(l *life) bool { return l.object == nil })
+		}
 		e.abandon(Failure{Key: k, Error: "the object is gone, and its clean-up is given up"})
 	}
 	e.mu.Unlock()

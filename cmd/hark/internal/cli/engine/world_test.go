@@ -84,6 +84,7 @@ type settings struct {
 	Save                         func(*State) error
 	OnSaveError                  func(error)
 	Loop                         hotloop.Limit
+	Finalizer                    string
 	Replicas                     *replicas.Elector
 }
 
@@ -97,7 +98,7 @@ func (s settings) options() Options {
 			FieldManager: "hark-run", OnProblem: func(string, error) {},
 		},
 		Debounce: s.Debounce, Once: s.Once, Loops: s.Loop, ManagerNamed: s.Named, EdgeTriggered: !s.On[watch.EventAdded],
-		On: s.On, When: s.When, State: s.State, Save: s.Save, OnSaveError: s.OnSaveError,
+		Finalizer: s.Finalizer, On: s.On, When: s.When, State: s.State, Save: s.Save, OnSaveError: s.OnSaveError,
 	}
 	o.Queue.Backoff = s.Backoff
 	if s.FairByNamespace {

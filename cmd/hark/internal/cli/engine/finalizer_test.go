@@ -1,0 +1,159 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// finalized is an engine with a finalizer, for the ConfigMaps with the label "on".
+type finalized struct {
+	*world
+	server *harktest.Server
+}
+
+func selectedMap(name string) *corev1.ConfigMap {
+	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"on": ""}}}
+}
+
+func beginFinalized(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error), names ...string) finalized {
+	f := finalized{server: harktest.StartWith(t, harktest.Options{InMemory: true})}
+	s.Finalizer = "example.com/f"
+	f.world = begin(t, s, work)
+	for _, name := range names {
+		f.do(f.server.Create(t.Context(), selectedMap(name)))
+	}
+	client, err := kube.New(f.server.Config(), kube.Options{})
+	f.do(err)
+	source := listwatch.New(client, kind("", "ConfigMap", "configmaps"), kube.SourceOptions{LabelSelector: "on"})
+	i := untyped.New(source, untyped.Options{})
+	f.do(f.engine.AddPrimary(source, i))
+	go i.Run(t.Context())
+	f.synced()
+	time.Sleep(time.Minute)
+	return f
+}
+
+func (f finalized) do(err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (f finalized) change(name string, change func(*corev1.ConfigMap)) {
+	m := selectedMap(name)
+	f.do(f.server.Change(f.t.Context(), m, func() { change(m) }))
+	time.Sleep(time.Second)
+}
+
+func (f finalized) types() string {
+	var types []string
+	for _, r := range f.requests() {
+		types = append(types, string(r.Type))
+	}
+	return strings.Join(types, " ")
+}
+
+func TestCleanup_doesNotWaitForARunForLeavingTheSelection(t *testing.T) {
+	for _, failure := range []error{nil, errWrong} {
+		synctest.Test(t, func(t *testing.T) {
+			s := settings{On: map[watch.EventType]bool{watch.EventAdded: true, hook.Unselected: true}}
+			s.Backoff.Base = time.Hour
+			f := beginFinalized(t, s, func(_ context.Context, r *hook.Request) (hook.Result, error) {
+				if r.Type == hook.Unselected {
+					return hook.Result{RequeueAfter: time.Hour}, failure
+				}
+				return hook.Result{}, nil
+			}, "a")
+			f.change("a", func(m *corev1.ConfigMap) { m.Labels = nil })
+			f.do(f.server.Delete(t.Context(), selectedMap("a")))
+			time.Sleep(time.Minute)
+			if got := f.types(); got != "ADDED UNSELECTED DELETED" || f.server.Get(t.Context(), selectedMap("a")) == nil {
+				t.Errorf("runs: %s; want one of each type, and that the object is gone", got)
+			}
+		})
+	}
+}
+
+func TestStop_runsWaitingCleanupsOrNamesThem(t *testing.T) {
+	for grace, wantLeft := range map[time.Duration]int{time.Minute: 0, 1500 * time.Millisecond: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			names := []string{"a", "b", "c", "d"}
+			f := beginFinalized(t, settings{Workers: 1, Grace: grace}, func(context.Context, *hook.Request) (hook.Result, error) {
+				time.Sleep(time.Second)
+				return hook.Result{}, nil
+			}, names...)
+			for _, name := range names {
+				f.do(f.server.Delete(t.Context(), selectedMap(name)))
+			}
+			synctest.Wait()
+			if s := f.end(); s.Undone() < wantLeft || s.Clean() != (wantLeft == 0) || s.Done+s.Undone() != 4 {
+				t.Errorf("--grace %v: summary %+v; want %d left", grace, s, wantLeft)
+			}
+		})
+	}
+}
+
+func TestFinalizer_keepsAnObjectParkedWhenItIsAddedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginFinalized(t, settings{MaxTries: 1}, alwaysFails, "a")
+		f.change("a", func(m *corev1.ConfigMap) { m.Finalizers = nil })
+		if s := f.end(); len(s.ParkedKeys) != 1 || f.types() != "ADDED" {
+			t.Errorf("runs: %s, summary %+v; want one parked", f.types(), s)
+		}
+	})
+}
+
+func TestState_runsNoProgramForDeletionsForAnotherObjectOfTheName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := &State{Keys: []SavedKey{{Resource: "pods", Namespace: "default", Name: "a", UID: "earlier", Tries: 1}}}
+		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventDeleted: true}, State: state}, nil)
+		w.deliver(pods, "a", watch.CauseInitial)
+		w.expectRuns(0)
+	})
+}
+
+func TestDebounce_doesNotStarveDeletions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{Debounce: 2 * time.Second}, nil)
+		for range 20 {
+			w.set(pods, "a")
+			time.Sleep(300 * time.Millisecond)
+			w.remove(pods, "a")
+			time.Sleep(300 * time.Millisecond)
+		}
+		if len(w.requests()) == 0 {
+			t.Error("nothing has run")
+		}
+	})
+}
+
+func TestEngine_runsALaterDeletionBehindAFailingOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventDeleted: true}}, alwaysFails)
+		for range 2 {
+			w.set(pods, "a")
+			w.remove(pods, "a")
+		}
+		time.Sleep(70 * time.Second)
+		synctest.Wait()
+		runs := w.requests()
+		if last := fmt.Sprint(runs[len(runs)-1].Last["spec"]); last != "2" {
+			t.Errorf("the last run is for object %s; want 2", last)
+		}
+	})
+}
