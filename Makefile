@@ -71,6 +71,11 @@ simulate: ## whole controllers with random features, histories and faults: SEEDS
 	$(GO) test -c -o bin/simulation.test ./suites/simulation
 	@bin/simulation.test -seeds $(SEEDS) -seed $(SEED)
 
+.PHONY: mutants
+mutants: ## plant bugs one at a time, and show which tests catch them; BUGS="NAME ..." tries some
+	$(GO) build -o bin/mutants ./suites/mutants
+	@bin/mutants $(BUGS)
+
 soak: ## informers under random faults of the protocol, for SOAK (default 10m); prints seeds and figures
 	$(GO) test ./suites/soak -count=1 -v -timeout 0 -args -last $(SOAK)
 

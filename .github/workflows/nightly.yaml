@@ -13,6 +13,7 @@ jobs:
         make:
           - fuzz FUZZTIME=2m
           - simulate
+          - mutants
           - soak
           - cluster
           - controller-runtime-tests PKG="./pkg/cache ./pkg/cluster ./pkg/controller ./pkg/internal/controller ./pkg/internal/recorder ./pkg/manager/... ./pkg/reconcile ./pkg/source ./pkg/webhook"

@@ -1,0 +1,93 @@
+package main
+
+import "path"
+
+// bug is one edit of a file.
+type bug struct {
+	name string
+	file string // from the repository's root
+	// right is a text that the file has exactly once.
+	right string
+	// wrong replaces right. In it, BUG is a condition that is true while this bug is on, and RIGHT stands for
+	// right. While BUG is false, the code must behave as before.
+	wrong string
+}
+
+// area returns the name of the bug's package.
+func (b bug) area() string { return path.Base(path.Dir(b.file)) }
+
+// The usual edits.
+const (
+	omit   = "if !BUG { RIGHT }" // of statements
+	always = "(BUG || RIGHT)"    // of a condition
+	never  = "(!BUG && RIGHT)"   // of a condition
+)
+
+const (
+	core      = "internal/controller/"
+	finalizer = "internal/finalizer/"
+	factory   = "internal/factory/"
+	engine    = "cmd/hark/internal/cli/engine/"
+)
+
+var bugs = []bug{
+	// The core.
+	{"deletion-ignored", core + "source.go", "e.Cause == watch.CauseInitial", "RIGHT || BUG && s.Primary && e.New == nil"},
+	{"relist-ignored", core + "source.go", "keys, err := c.mapEvent(s, kind, e)\n\tif s.Primary", "if BUG && e.Cause == watch.CauseRelist { return }\nRIGHT"},
+	{"change-in-backoff-dropped", core + "source.go", "e.Cause == watch.CauseResync", always},
+	{"delayed-enqueue-dropped", core + "source.go", "c.queue.AddWith(k, o)", "if !BUG || o.After <= 0 { RIGHT }"},
+	{"handler-left-behind", core + "controller.go", "c.closeHandlers()", omit},
+
+	// Terms.
+	{"term-without-list", core + "term.go", "if g.lease != nil {\n\t\tselect {", "if !BUG && g.lease != nil {\nselect {"},
+	{"takeover-queues-nothing", core + "term.go", "c.enqueueObjects(t.Has, t.Reason())", "if !BUG || g.lease == nil { RIGHT }"},
+	{"held-keys-dropped", core + "term.go", "t.held[k] = true", "if !BUG || t.state != suspended { RIGHT }"},
+	{"late-renewal-ends-term", core + "term.go", "!g.lease.Resumed", always},
+	{"hand-over-does-not-wait", core + "term.go", "\t\t\tt.close(g)", "if !BUG || g.lease == nil { RIGHT }"},
+	{"gate-not-asked-again", core + "term.go", "if !t.admits(k) {", "if !BUG && !t.admits(k) {"},
+	{"lost-lease-cancels-nothing", core + "reconcile.go", "cancel(replicas.ErrLeaseLost)", omit},
+
+	// Overflows.
+	{"overflow-ignored", core + "source.go", "OnOverflow: c.EnqueueAll,", "OnOverflow: func() { if !BUG { c.EnqueueAll() } },"},
+	{"failed-mapping-ignored", core + "source.go", "\t\tc.EnqueueAll()\n", omit + "\n"},
+	{"overflow-in-pause-dropped", core + "overflow.go", "if len(c.overflows.requested) == 0 {", "if BUG && rounds > 0 && len(c.overflows.requested) > 0 { <-c.overflows.requested }\nRIGHT"},
+	{"observed-write-replaced", "internal/untyped/sink.go", "observed && r.options.OnOverflow != nil", never},
+
+	// The finalizer.
+	{"patch-without-version", finalizer + "source.go", `body, err := json.Marshal(`, "if BUG { delete(metadata, \"resourceVersion\") }\nRIGHT"},
+	{"all-finalizers-removed", finalizer + "names.go", "return slices.DeleteFunc(names, f.isOwnName)", "if BUG { return nil }\nRIGHT"},
+	{"former-name-ignored", finalizer + "names.go", "slices.Contains(f.options.Former, name)", never},
+	{"filter-hides-finalizer", finalizer + "names.go", "!f.IsCurrent(e.Old) || ", "!BUG && RIGHT"},
+	{"requeue-completes-cleanup", finalizer + "finalizer.go", "result.RequeueAfter <= 0", always},
+	{"unselected-is-cleaned-up", finalizer + "finalizer.go", "case current.Deleting():", "case current.Deleting(), BUG && r.Object == nil:"},
+	{"vanished-without-cleanup", finalizer + "finalizer.go", "if rec.cleanup != done {", "if !BUG && rec.cleanup != done {"},
+	{"uid-not-compared", finalizer + "finalizer.go", "a.UID() == b.UID()", always},
+	{"caches-prove-deletion", finalizer + "finalizer.go", "mayExist && rec.unprotected.IsZero()", never},
+	{"successor-forgotten", finalizer + "finalizer.go", "if successor != nil {", "if !BUG && successor != nil {"},
+	{"unselected-deletion-missed", finalizer + "source.go", "!concerned", always},
+	{"selected-object-released", finalizer + "source.go", "isOutdated || selected", "isOutdated || !BUG && selected"},
+	{"stop-skips-cleanups", finalizer + "term.go", "t.Finish(ctx, keys, f.isUnprotected)", omit},
+	{"lost-cleanup-not-reported", finalizer + "term.go", "len(lost) > 0", never},
+
+	// Shared informers.
+	{"first-user-stops-informer", factory + "informer.go", "i.users > 0", never},
+	{"informer-never-stopped", factory + "informer.go", "i.users--", omit},
+	{"index-left-behind", factory + "informer.go", "i.RemoveIndex(name)", omit},
+
+	// The work queue.
+	{"timer-not-moved", "workqueue/queue.go", "q.timerDue <= q.delayed[0].at", always},
+	{"add-while-running-lost", "workqueue/queue.go", "if e.pending == ready {\n\t\tq.enqueue(", "if BUG && e.pending == ready { e.pending = none }\nRIGHT"},
+	{"requeue-after-lost", "workqueue/attempt.go", "p.queue.AddAfter(r.Item, r.Next)", omit},
+	{"interrupted-not-retried", "workqueue/attempt.go", "again || r.Outcome == Interrupted", "again || !BUG && r.Outcome == Interrupted"},
+
+	// Leases.
+	{"valid-ignores-clock", "replicas/term.go", "s.term == t && !s.mayWork(now)", never},
+	{"foreign-lease-resumed", "replicas/term.go", "t.acquired.Equal(s.machine.Record().Acquired)", always},
+	{"lost-term-keeps-context", "replicas/term.go", "t.cancel(ErrLeaseLost)", omit},
+
+	// The mailboxes of "hark run".
+	{"change-replaces-causes", engine + "post.go", "l.selected = true", "RIGHT\nif BUG { l.causes = nil }"},
+	{"removal-wakes-nothing", engine + "post.go", "e.enqueue(k, cause, workqueue.AddOptions{After: e.options.Debounce})", omit},
+	{"failed-removal-dropped", engine + "mailbox.go", "l.removal == awaited || l.removal == tried", "l.removal == awaited || !BUG && l.removal == tried"},
+	{"new-object-drops-removal", engine + "post.go", "b.present = &life{}", "RIGHT\nif BUG { b.removed = nil }"},
+}

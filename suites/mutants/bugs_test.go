@@ -1,0 +1,26 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestBugs_applyToExactlyOnePlace(t *testing.T) {
+	t.Chdir("../..")
+	names := map[string]bool{}
+	for _, b := range bugs {
+		if names[b.name] {
+			t.Errorf("two bugs are named %s", b.name)
+		}
+		names[b.name] = true
+		if !strings.Contains(b.wrong, "BUG") {
+			t.Errorf("bug %s has no switch", b.name)
+		}
+		if _, err := plant([]bug{b}); err != nil {
+			t.Error(err)
+		}
+	}
+	if _, err := plant(bugs); err != nil && !t.Failed() {
+		t.Errorf("two edits overlap: %v", err)
+	}
+}

@@ -1,0 +1,100 @@
+// Mutants checks the tests. It plants plausible bugs, one at a time, and reports which tests notice them.
+//
+//	make mutants
+//	make mutants BUGS="timer-not-moved patch-without-version"
+//
+// It prints a line for each bug, and then "MUTANTS caught N of M, simulation K". K counts the bugs that a
+// simulation catches alone. The exit status is 1 if no test catches a bug.
+//
+// The bugs are a table of edits in bugs.go. Mutation libraries such as gremlins and go-mutesting make small
+// mechanical changes, mostly to operators. They cannot plant a bug such as "a term begins without a list".
+// Most of their mutants fail any test, and each needs a build of its own.
+//
+// The source files stay unchanged: go's flag -overlay replaces them. Each test program is compiled once with all
+// bugs, and an environment variable switches one on. A run stops at its first failure. A failure counts only if
+// the same tests pass without the bug. A test other than a simulation must also fail twice.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+)
+
+func main() {
+	seeds := flag.Int("seeds", 1000, "the number of seeds in which the simulation may find a bug")
+	flag.Parse()
+	err := run(flag.Args(), *seeds)
+	if err == nil {
+		return
+	}
+	if !errors.Is(err, errNotCaught) { // the figures stay the last line
+		fmt.Fprintln(os.Stderr, "mutants:", err)
+	}
+	os.Exit(1)
+}
+
+var errNotCaught = errors.New("a bug was not caught")
+
+// run tries the bugs with these names, or all. The working directory must be the repository's root.
+func run(names []string, seeds int) error {
+	chosen, err := choose(names)
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "hark-mutants-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	overlay, err := writeOverlay(dir, bugs)
+	if err != nil {
+		return err
+	}
+	tester := newTester(dir, overlay)
+
+	caught, simulated := 0, 0
+	for _, b := range chosen {
+		verdict := "NOT CAUGHT"
+		for _, s := range b.suites(seeds) {
+			failure, err := tester.try(s, b)
+			if err != nil {
+				return err
+			}
+			if failure == "" {
+				continue
+			}
+			caught++
+			verdict = fmt.Sprintf("tests       ./%s: %s", s.dir, failure)
+			if s.simulation {
+				simulated++
+				verdict = "simulation  " + failure
+			}
+			break
+		}
+		fmt.Printf("%-30s %-11s %s\n", b.name, b.area(), verdict)
+	}
+	fmt.Printf("MUTANTS caught %d of %d, simulation %d\n", caught, len(chosen), simulated)
+	if caught < len(chosen) {
+		return errNotCaught
+	}
+	return nil
+}
+
+// choose returns the bugs with these names. No name means all.
+func choose(names []string) ([]bug, error) {
+	if len(names) == 0 {
+		return bugs, nil
+	}
+	var chosen []bug
+	for _, name := range names {
+		at := slices.IndexFunc(bugs, func(b bug) bool { return b.name == name })
+		if at < 0 {
+			return nil, fmt.Errorf("no bug is named %q", name)
+		}
+		chosen = append(chosen, bugs[at])
+	}
+	return chosen, nil
+}

@@ -1,0 +1,75 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"go/parser"
+	"go/token"
+	"os"
+	"path"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// switchVariable is the environment variable with the name of the bug that is on.
+const switchVariable = "HARK_PLANTED_BUG"
+
+// switchFile is added to each package with a bug.
+const switchFile = `package %s
+
+import "os"
+
+var plantedBug = os.Getenv(%q)
+`
+
+// plant returns the files that differ from those in the working directory if all bugs are in them. It fails
+// unless each edit applies to exactly one place.
+func plant(bugs []bug) (map[string]string, error) {
+	files := map[string]string{}
+	for _, b := range bugs {
+		text, isRead := files[b.file]
+		if !isRead {
+			content, err := os.ReadFile(b.file)
+			if err != nil {
+				return nil, fmt.Errorf("bug %s: %w", b.name, err)
+			}
+			text = string(content)
+		}
+		if n := strings.Count(text, b.right); n != 1 {
+			return nil, fmt.Errorf("bug %s: %s has %q %d times, want once: update suites/mutants/bugs.go", b.name, b.file, b.right, n)
+		}
+		wrong := strings.ReplaceAll(b.wrong, "BUG", fmt.Sprintf("(plantedBug == %q)", b.name))
+		wrong = strings.ReplaceAll(wrong, "RIGHT", b.right)
+		text = strings.Replace(text, b.right, wrong, 1)
+		parsed, err := parser.ParseFile(token.NewFileSet(), b.file, text, parser.SkipObjectResolution)
+		if err != nil {
+			return nil, fmt.Errorf("bug %s: %w", b.name, err)
+		}
+		files[b.file] = text
+		files[path.Join(path.Dir(b.file), "planted.go")] = fmt.Sprintf(switchFile, parsed.Name.Name, switchVariable)
+	}
+	return files, nil
+}
+
+// writeOverlay writes the files with the bugs into dir. It returns the path for go's flag -overlay.
+func writeOverlay(dir string, bugs []bug) (string, error) {
+	files, err := plant(bugs)
+	if err != nil {
+		return "", err
+	}
+	replace := map[string]string{}
+	for name, text := range files {
+		replacement := filepath.Join(dir, strconv.Itoa(len(replace))+".go")
+		if err := os.WriteFile(replacement, []byte(text), 0o600); err != nil {
+			return "", err
+		}
+		replace[name] = replacement
+	}
+	content, err := json.Marshal(map[string]any{"Replace": replace})
+	if err != nil {
+		return "", err
+	}
+	overlay := filepath.Join(dir, "overlay.json")
+	return overlay, os.WriteFile(overlay, content, 0o600)
+}

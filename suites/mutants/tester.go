@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strconv"
+)
+
+// suite is some tests of one package.
+type suite struct {
+	dir        string
+	flag       string // of the test program; may be ""
+	simulation bool
+}
+
+// suites returns the tests that may catch a bug, in the order in which they are tried.
+func (b bug) suites(seeds int) []suite {
+	own := suite{dir: path.Dir(b.file)}
+	if b.area() == "engine" {
+		return []suite{{dir: own.dir, flag: "-test.run=^TestEngine_agreesWithAModel$", simulation: true}, own}
+	}
+	return []suite{{dir: "suites/simulation", flag: fmt.Sprint("-seeds=", seeds), simulation: true}, own, {dir: "."}}
+}
+
+// tester builds and runs test programs with an overlay.
+type tester struct {
+	dir      string // for the programs
+	overlay  string
+	programs map[string]string // by the directory of the package
+	sound    map[suite]bool    // the suites that have passed without a bug
+}
+
+func newTester(dir, overlay string) *tester {
+	return &tester{dir: dir, overlay: overlay, programs: map[string]string{}, sound: map[suite]bool{}}
+}
+
+// try runs a suite with a bug, and returns a short text about its failure, or "". It returns an error if
+// the suite also fails without the bug.
+func (t *tester) try(s suite, b bug) (failure string, err error) {
+	output, failed, err := t.run(s, b.name)
+	if err != nil || !failed {
+		return "", err
+	}
+	if !s.simulation { // a flaky test must not count
+		output, failed, err = t.run(s, b.name)
+		if err != nil || !failed {
+			return "", err
+		}
+	}
+	if !t.sound[s] {
+		output, failed, err := t.run(s, "")
+		if err != nil {
+			return "", err
+		}
+		if failed {
+			return "", fmt.Errorf("the tests in %s fail without a bug:\n%s", s.dir, output)
+		}
+		t.sound[s] = true
+	}
+	return summarize(output), nil
+}
+
+// run runs a suite until its first failure. A package without tests does not fail.
+func (t *tester) run(s suite, bugName string) (output []byte, failed bool, err error) {
+	program, err := t.build(s.dir)
+	if err != nil {
+		return nil, false, err
+	}
+	if _, err := os.Stat(program); errors.Is(err, os.ErrNotExist) {
+		return nil, false, nil
+	}
+	args := []string{"-test.failfast", "-test.timeout=10m"}
+	if s.flag != "" {
+		args = append(args, s.flag)
+	}
+	cmd := exec.CommandContext(context.Background(), program, args...)
+	cmd.Dir = s.dir
+	cmd.Env = append(os.Environ(), switchVariable+"="+bugName)
+	output, err = cmd.CombinedOutput()
+	if _, exited := errors.AsType[*exec.ExitError](err); exited {
+		return output, true, nil
+	}
+	return output, false, err
+}
+
+// build compiles the tests of a package once, and returns the path of the program.
+func (t *tester) build(dir string) (string, error) {
+	if program, isBuilt := t.programs[dir]; isBuilt {
+		return program, nil
+	}
+	program := filepath.Join(t.dir, strconv.Itoa(len(t.programs))+".test.exe") // Windows needs the suffix
+	cmd := exec.CommandContext(context.Background(), "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", t.overlay, "-o", program, "./"+dir)
+	if output, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build the tests in %s: %w\n%s", dir, err, output)
+	}
+	t.programs[dir] = program
+	return program, nil
+}
+
+// summaries match the lines that say most about a failure, the best first.
+var summaries = []*regexp.Regexp{
+	regexp.MustCompile(`(?m)^ *\d+ seeds: (.*)`),
+	regexp.MustCompile(`(?m)^((?:panic|fatal error): .{0,80})`),
+	regexp.MustCompile(`(?m)^--- FAIL: (\S+)`),
+}
+
+func summarize(output []byte) string {
+	for _, summary := range summaries {
+		if match := summary.FindSubmatch(output); match != nil {
+			return string(match[1])
+		}
+	}
+	return "the test program failed"
+}
