@@ -10,9 +10,7 @@ import (
 	"go.uber.org/goleak"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/watch"
@@ -97,25 +95,4 @@ func pod(name, version string) *corev1.Pod {
 		Spec:   corev1.PodSpec{NodeName: "node-1", Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}}},
 		Status: corev1.PodStatus{Phase: corev1.PodRunning},
 	}
-}
-
-// serializer returns the API server's own serializer for a media type.
-func serializer(t testing.TB, mediaType string) runtime.SerializerInfo {
-	t.Helper()
-	info, ok := runtime.SerializerInfoForMediaType(scheme.Codecs.SupportedMediaTypes(), mediaType)
-	if !ok {
-		t.Fatalf("no serializer for %s", mediaType)
-	}
-	return info
-}
-
-// encode writes an object as the API server does, with envelope and kind.
-func encode(t testing.TB, mediaType string, object runtime.Object) []byte {
-	t.Helper()
-	encoder := scheme.Codecs.EncoderForVersion(serializer(t, mediaType).Serializer, corev1.SchemeGroupVersion)
-	raw, err := runtime.Encode(encoder, object)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return raw
 }

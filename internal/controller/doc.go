@@ -20,7 +20,7 @@
 //	         parked, and an interruption queued. If a layer has no work for it, it is idle.
 //	parked   it has failed for good. It is like idle, but a resync leaves it alone. Of the parked keys
 //	         without an object, all but the newest 1,000 become idle.
-//	held     dirty, and set aside in Term.held without its tries. It is queued when the term opens.
+//	held     dirty while its term is listing or suspended: see Term.held. It is queued when the term opens.
 //
 // The end of a term makes all its keys idle, because the next term queues every key. A layer can do the
 // same for one key by Forget, or end its backoff by ResetTries.

@@ -109,6 +109,11 @@ func (c *Controller) Enqueue(k Key, cause observe.Cause, o workqueue.AddOptions)
 		return ErrNotWorking
 	}
 	c.observers.noteCause(k, cause)
+	waits := t.state == listing || t.state == suspended
+	if waits && o.After <= 0 {
+		t.held[k] = true // in the queue too, it might run twice when the term opens
+		return nil
+	}
 	c.queue.AddWith(k, o)
 	if t.state == closing {
 		return ErrNotWorking // only Term.Finish could run the key

@@ -21,7 +21,7 @@ type Term struct {
 	// Controller.mu guards these fields.
 	state termState
 	grant *grant // under which the term was last opened
-	// held has the dirty keys that workers have met while the term was listing or suspended.
+	// held has the keys that have become due while the term was listing or suspended.
 	held map[Key]bool
 	// finishing has the keys that may still run while the term is closing: see Finish.
 	finishing map[Key]bool
@@ -142,6 +142,9 @@ func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *gr
 	}
 	for {
 		t.open(g)
+		if g.lease == nil {
+			close(c.synced) // it is the only term, and it has queued every key
+		}
 		if c.awaitEndOfGrant(g) {
 			t.close(g)
 			t.end()
@@ -183,7 +186,6 @@ func (t *Term) begin(ctx context.Context, g *grant) bool {
 	c.enqueueObjects(t.Has, t.Reason())
 	if g.lease == nil {
 		c.enqueueMappedKeys(ctx, t.Has, t.Reason())
-		close(c.synced)
 		return true
 	}
 	c.mu.Lock()
