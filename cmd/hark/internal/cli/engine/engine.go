@@ -151,6 +151,7 @@ func New(o Options) *Engine {
 func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Summary, error) {
 	following, stopFollowing := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopFollowing()
+	caller := ctx
 	ctx, e.fail = context.WithCancelCause(ctx)
 	defer e.fail(nil)
 	e.stopping = ctx.Done()
@@ -159,8 +160,14 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 	var goroutines sync.WaitGroup
 	var feedErr error
 	goroutines.Go(func() {
+		if e.sourcesAreIndependent() { // the controller would wait for a source that it has at its start
+			select {
+			case <-e.core.Synced():
+			case <-following.Done():
+			}
+		}
 		err := feed(following)
-		if ctx.Err() == nil {
+		if caller.Err() == nil && following.Err() == nil {
 			feedErr = err
 			e.fail(nil)
 		}
@@ -172,7 +179,10 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 	if e.options.Once {
 		goroutines.Go(func() { e.stopWhenDone(ctx) })
 	}
-	_ = e.core.Run(ctx, e.awaitSources) // the summary says what is incomplete or interrupted
+	coreErr := e.core.Run(ctx, e.awaitSources) // the summary says what is incomplete or interrupted
+	if errors.Is(coreErr, untyped.ErrStopped) {
+		<-ctx.Done() // the feed has stopped an informer, and is about to say why
+	}
 	e.fail(nil)
 	stopFollowing()
 	goroutines.Wait()
@@ -188,10 +198,14 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 	return e.Summary(), err
 }
 
-// awaitSources lets the controller start. Where it can, one type that is missing does not delay the others.
+// sourcesAreIndependent reports whether each type can run while another one is missing.
+func (e *Engine) sourcesAreIndependent() bool {
+	return e.options.Replicas == nil && e.finalizer == nil && len(e.options.Relations) == 0
+}
+
+// awaitSources lets the controller start.
 func (e *Engine) awaitSources(ctx context.Context) error {
-	independent := e.options.Replicas == nil && e.finalizer == nil && len(e.options.Relations) == 0
-	if independent {
+	if e.sourcesAreIndependent() {
 		return nil
 	}
 	select {
@@ -267,7 +281,12 @@ func (e *Engine) Sync(ctx context.Context) error {
 		return err
 	}
 	close(e.synced)
-	return nil
+	select {
+	case <-e.core.Synced(): // without replicas the term is open, so no later change is missed
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // Synced reports whether the engine has seen all objects.
