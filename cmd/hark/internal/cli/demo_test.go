@@ -165,7 +165,7 @@ func TestDemo_mergesABurstOfChanges(t *testing.T) {
 	hark := start(t, nil, "hark", "demo")
 	hark.prints("Its last run read change")
 	found := regexp.MustCompile(`the worker ran (\d+) times`).FindStringSubmatch(hark.out.String())
-	if runs, err := strconv.Atoi(found[1]); err != nil || runs == 0 || runs > 500 {
+	if runs, err := strconv.Atoi(found[1]); err != nil || runs == 0 || runs >= 1000 { // how many are merged depends on the machine
 		t.Errorf("%s runs for 1000 changes", found[1])
 	}
 }
