@@ -26,7 +26,7 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Options of a Finalizer. Only Former and Validate may be nil.
+// Options of a Finalizer. Only Former, Validate and OnReleased may be nil.
 type Options struct {
 	// Name is added to objects. Former names are replaced by it, and count like it until then.
 	Name   string
@@ -40,6 +40,8 @@ type Options struct {
 	// OnLost is called with the keys of objects that are gone, and whose clean-ups are given up. The reason
 	// may be nil.
 	OnLost func(keys []controller.Key, reason error)
+	// OnReleased is called for an unselected object whose finalizer somebody has removed. It gets no clean-up.
+	OnReleased func(controller.Key)
 }
 
 // Finalizer is the wrapper. It is safe for concurrent use.

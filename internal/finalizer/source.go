@@ -94,6 +94,9 @@ func (f *Finalizer) mapUnselected(kind *kube.Kind, e untyped.Event) ([]controlle
 	if e.New != nil && !e.New.Deleting() {
 		if known && f.isReleased(k, rec, e) {
 			f.dropRecord(k) // it is neither selected nor held, so it is no longer the controller's object
+			if f.options.OnReleased != nil {
+				f.options.OnReleased(k)
+			}
 		}
 		return nil, nil
 	}

@@ -70,6 +70,15 @@ func (f *Finalizer) isUnprotected(k controller.Key) bool {
 	return current.Deleting() && !f.Holds(current)
 }
 
+// OwesCleanup reports whether the wrapper remembers an object, and has not completed its clean-up.
+func (f *Finalizer) OwesCleanup(k controller.Key, object *watch.Object) bool {
+	rec, exists := f.recordOf(k)
+	if !exists || rec.cleanup == done {
+		return false
+	}
+	return isSameObject(rec.object, object)
+}
+
 // IsDue reports whether the caches show that a key needs a clean-up.
 func (f *Finalizer) IsDue(k controller.Key) bool {
 	if f.isUnprotected(k) {

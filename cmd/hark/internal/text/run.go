@@ -167,6 +167,7 @@ var (
 var (
 	BadFinalizer       = message(`--finalizer must be a name such as example.com/cleanup, not "{value}"`, `--finalizer 应是 example.com/cleanup 这样的名字，而不是 "{value}"`)
 	BadFormerFinalizer = message(`--former-finalizer "{value}" needs --finalizer, and must be a valid name`, `--former-finalizer "{value}" 必须与 --finalizer 一起使用，并且是合法的名字`)
+	LookupFailed       = message("cannot tell whether a failed object was deleted, so it counts as parked: {reason}", "无法确认失败的对象是否已删除，按已搁置统计：{reason}")
 	FinalizerFailed    = message("a request for --finalizer failed, retrying: {reason}", "--finalizer 的请求失败，稍后重试：{reason}")
 	FinalizerForbidden = message("--finalizer needs the permission to {right}; nothing was changed", "--finalizer 缺少权限：{right}；尚未修改任何对象")
 )

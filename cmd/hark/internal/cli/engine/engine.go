@@ -83,6 +83,7 @@ type Engine struct {
 	finalizer *finalizer.Finalizer // nil without Options.Finalizer
 	manager   *hotloop.Manager
 	synced    chan struct{} // closed by Sync
+	lookups   chan lookup   // from requestLookup to runLookups
 
 	// Set by Run.
 	fail      context.CancelCauseFunc
@@ -105,6 +106,11 @@ type Engine struct {
 	// waitingCleanups has the terminating objects that a stop without replicas has left.
 	waitingCleanups map[controller.Key]bool
 	abandoned       []Failure // work that was given up: the newest maxAbandoned
+	// provisional has the counted results of objects whose clean-ups the finalizer owes. An entry ends with
+	// the beginning of that clean-up, or with the finalizer's record.
+	provisional map[controller.Key]provisionalCount
+	// pendingLookups is the number of look-ups that are requested and have not ended.
+	pendingLookups int
 }
 
 // source is an informer with the engine's handler.
@@ -120,12 +126,14 @@ var errPanicked = errors.New("engine: a run panicked")
 // New returns an engine. It does nothing before Run.
 func New(o Options) *Engine {
 	e := &Engine{
-		options:   o,
-		manager:   hotloop.NewManager(o.FieldManager, o.ManagerNamed),
-		synced:    make(chan struct{}),
-		related:   map[Relation][]*source{},
-		mailboxes: map[controller.Key]*mailbox{},
-		restored:  o.State.failures(),
+		options:     o,
+		manager:     hotloop.NewManager(o.FieldManager, o.ManagerNamed),
+		synced:      make(chan struct{}),
+		related:     map[Relation][]*source{},
+		mailboxes:   map[controller.Key]*mailbox{},
+		lookups:     make(chan lookup, maxAbandoned),
+		provisional: map[controller.Key]provisionalCount{},
+		restored:    o.State.failures(),
 	}
 	core := o.Options
 	core.Reconcile = e.reconcile
@@ -134,11 +142,12 @@ func New(o Options) *Engine {
 	e.core = controller.New(core)
 	if o.Finalizer != "" { // it listens first: the mailboxes must not be older than its records
 		e.finalizer = finalizer.New(e.core, finalizer.Options{
-			Name:      o.Finalizer,
-			Former:    o.FormerFinalizers,
-			Reconcile: e.runChanges,
-			Cleanup:   e.runCleanup,
-			OnLost:    func(keys []controller.Key, _ error) { e.reportLostCleanups(keys) },
+			Name:       o.Finalizer,
+			Former:     o.FormerFinalizers,
+			Reconcile:  e.runChanges,
+			Cleanup:    e.runCleanup,
+			OnReleased: e.keepCount,
+			OnLost:     func(keys []controller.Key, _ error) { e.reportLostCleanups(keys) },
 		})
 	}
 	e.core.Listen(e)
@@ -172,6 +181,7 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 			e.fail(nil)
 		}
 	})
+	goroutines.Go(func() { e.runLookups(following) })
 	if e.options.Save != nil {
 		restored := e.Failures()
 		goroutines.Go(func() { e.saveStatePeriodically(ctx, restored) })
@@ -318,7 +328,7 @@ func (e *Engine) isIdle() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	queue := e.core.Status().Queue
-	if queue.Queued+queue.Delayed+queue.Processing > 0 {
+	if queue.Queued+queue.Delayed+queue.Processing > 0 || e.pendingLookups > 0 {
 		return false
 	}
 	for _, box := range e.mailboxes {

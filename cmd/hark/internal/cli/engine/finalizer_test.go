@@ -19,8 +19,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// finalized is an engine with a finalizer, for the ConfigMaps with the label "on".
-type finalized struct {
+// selecting is an engine for the ConfigMaps with the label "on".
+type selecting struct {
 	*world
 	server *harktest.Server
 }
@@ -29,38 +29,54 @@ func selectedMap(name string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"on": ""}}}
 }
 
-func beginFinalized(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error), names ...string) finalized {
-	f := finalized{server: harktest.StartWith(t, harktest.Options{InMemory: true})}
+// beginFinalized is like beginSelecting with a finalizer, and lets a minute pass.
+func beginFinalized(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error), names ...string) selecting {
 	s.Finalizer = "example.com/f"
-	f.world = begin(t, s, work)
+	var objects []*corev1.ConfigMap
 	for _, name := range names {
-		f.do(f.server.Create(t.Context(), selectedMap(name)))
+		objects = append(objects, selectedMap(name))
 	}
+	f := beginSelecting(t, s, work, objects...)
+	time.Sleep(time.Minute)
+	return f
+}
+
+func beginSelecting(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error), objects ...*corev1.ConfigMap) selecting {
+	f := selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true})}
+	f.world = begin(t, s, work)
+	for _, object := range objects {
+		f.do(f.server.Create(t.Context(), object))
+	}
+	f.addSource()
+	return f
+}
+
+func (f selecting) addSource() {
 	client, err := kube.New(f.server.Config(), kube.Options{})
 	f.do(err)
 	source := listwatch.New(client, kind("", "ConfigMap", "configmaps"), kube.SourceOptions{LabelSelector: "on"})
 	i := untyped.New(source, untyped.Options{})
 	f.do(f.engine.AddPrimary(source, i))
-	go i.Run(t.Context())
+	go i.Run(f.t.Context())
 	f.synced()
-	time.Sleep(time.Minute)
-	return f
 }
 
-func (f finalized) do(err error) {
+func (f selecting) do(err error) {
 	f.t.Helper()
 	if err != nil {
 		f.t.Fatal(err)
 	}
 }
 
-func (f finalized) change(name string, change func(*corev1.ConfigMap)) {
+func (f selecting) change(name string, change func(*corev1.ConfigMap)) {
 	m := selectedMap(name)
 	f.do(f.server.Change(f.t.Context(), m, func() { change(m) }))
 	time.Sleep(time.Second)
 }
 
-func (f finalized) types() string {
+func unselect(m *corev1.ConfigMap) { m.Labels = nil }
+
+func (f selecting) types() string {
 	var types []string
 	for _, r := range f.requests() {
 		types = append(types, string(r.Type))
@@ -79,7 +95,7 @@ func TestCleanup_doesNotWaitForARunForLeavingTheSelection(t *testing.T) {
 				}
 				return hook.Result{}, nil
 			}, "a")
-			f.change("a", func(m *corev1.ConfigMap) { m.Labels = nil })
+			f.change("a", unselect)
 			f.do(f.server.Delete(t.Context(), selectedMap("a")))
 			time.Sleep(time.Minute)
 			if got := f.types(); got != "ADDED UNSELECTED DELETED" || f.server.Get(t.Context(), selectedMap("a")) == nil {
@@ -114,6 +130,54 @@ func TestFinalizer_keepsAnObjectParkedWhenItIsAddedAgain(t *testing.T) {
 		f.change("a", func(m *corev1.ConfigMap) { m.Finalizers = nil })
 		if s := f.end(); len(s.ParkedKeys) != 1 || f.types() != "ADDED" {
 			t.Errorf("runs: %s, summary %+v; want one parked", f.types(), s)
+		}
+	})
+}
+
+func TestState_replacesAFormerFinalizerOfAParkedObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		object := selectedMap("a")
+		object.Finalizers = []string{"example.com/former"}
+		f := selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true})}
+		if err := f.server.Create(t.Context(), object); err != nil {
+			t.Fatal(err)
+		}
+		saved := SavedKey{Resource: "configmaps", Namespace: "default", Name: "a", ResourceVersion: object.ResourceVersion, Tries: 1, Parked: time.Now()}
+		f.world = begin(t, settings{Finalizer: "example.com/f", FormerFinalizers: []string{"example.com/former"}, State: &State{Keys: []SavedKey{saved}}}, nil)
+		f.addSource()
+		time.Sleep(time.Minute)
+		f.do(f.server.Get(t.Context(), object))
+		if got := strings.Join(object.Finalizers, " "); got != "example.com/f" {
+			t.Errorf("finalizers: %s; want only the new name", got)
+		}
+	})
+}
+
+func TestFinalizer_replacesAFormerNameThatAParkedObjectGets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		former := []string{"example.com/former"}
+		f := beginFinalized(t, settings{MaxTries: 1, FormerFinalizers: former}, alwaysFails, "a")
+		f.change("a", func(m *corev1.ConfigMap) { m.Finalizers = former })
+		object := selectedMap("a")
+		f.do(f.server.Get(t.Context(), object))
+		if got := strings.Join(object.Finalizers, " "); got != "example.com/f" || f.types() != "ADDED" {
+			t.Errorf("finalizers: %s, runs: %s; want only the new name, and one run", got, f.types())
+		}
+	})
+}
+
+func TestRequeueAfter_ofAnUnselectedRunEndsWhenTheObjectReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := settings{On: map[watch.EventType]bool{hook.Unselected: true}}
+		f := beginSelecting(t, s, func(context.Context, *hook.Request) (hook.Result, error) {
+			return hook.Result{RequeueAfter: time.Minute}, nil
+		}, selectedMap("a"))
+		f.change("a", unselect)
+		time.Sleep(90 * time.Second)
+		f.change("a", func(m *corev1.ConfigMap) { m.Labels = selectedMap("a").Labels })
+		time.Sleep(time.Hour)
+		if got := f.types(); got != "UNSELECTED UNSELECTED" {
+			t.Errorf("runs: %.80s; want two, both before the return", got)
 		}
 	})
 }

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"slices"
-	"time"
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/hotloop"
@@ -86,6 +85,14 @@ type run struct {
 	removal bool // the run is for the removal of the object
 }
 
+// is reports whether the life is that of an object. Both may be nil, and then it is not.
+func (l *life) is(object *watch.Object) bool {
+	if l == nil || l.object == nil {
+		return false
+	}
+	return object != nil && l.object.UID() == object.UID()
+}
+
 func (l *life) hasFailed() bool { return l.result == failing || l.result == parked }
 
 // awaitsRemovalRun reports whether the program has not yet handled the removal.
@@ -144,7 +151,7 @@ func (e *Engine) tidy(k controller.Key, box *mailbox) {
 		if box.isRunning(l) || e.needsRun(l, isLast) {
 			continue
 		}
-		e.count(box, l)
+		e.count(k, box, l)
 		box.removed = slices.Delete(box.removed, i, i+1)
 	}
 	isEmpty := box.present == nil && len(box.removed) == 0
@@ -162,24 +169,4 @@ func (e *Engine) needsRun(l *life, isLast bool) bool {
 		return isLast && l.result != done && l.result != notRun // the finalizer has work for it
 	}
 	return l.awaitsRemovalRun()
-}
-
-// count adds the result of a removed object to the summary.
-func (e *Engine) count(box *mailbox, l *life) {
-	mayExist := box.selectsByContent() && l.absence != observe.Deleted
-	switch {
-	case l.result == done:
-		e.finished++
-	case l.hasFailed() && mayExist && !l.object.Deleting():
-		e.abandon(l.failure)
-	}
-}
-
-// maxAbandoned bounds the given-up work that the summary names.
-const maxAbandoned = 1000
-
-// abandon remembers work that is given up, for the summary and the dashboard.
-func (e *Engine) abandon(f Failure) {
-	f.Parked = time.Now()
-	e.abandoned = append(e.abandoned[max(0, len(e.abandoned)-maxAbandoned+1):], f)
 }

@@ -98,9 +98,11 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 	e.mu.Lock()
 	box := e.mailboxOf(r.Key)
 	l := box.present
-	if l == nil || l.object.UID() != r.Last.UID() {
+	if !l.is(r.Last) {
+		box.removed = slices.DeleteFunc(box.removed, func(l *life) bool { return l.is(r.Last) }) // it counts once
 		l = box.lifeWithoutObject()
 	}
+	e.uncount(r.Key)
 	e.take(box, l, r)
 	now := time.Now()
 	r.Causes = []observe.Cause{{Reason: observe.ReasonWatch, Received: now, Queued: now, Kind: r.Kind, Key: r.Item, Type: watch.EventDeleted, Old: r.Last}}
@@ -285,7 +287,7 @@ func (e *Engine) endReconcile(r *controller.Reconcile) {
 		box.previous.Ended = time.Now()
 		e.recordRun(r, box, ended)
 	} else if e.finalizer != nil {
-		recordFinalizerStep(r, box)
+		e.recordFinalizerStep(r, box)
 	}
 	e.tidy(r.Key, box)
 	if ended != nil {
@@ -338,7 +340,7 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 		}
 	case workqueue.Parked:
 		if ended.removal {
-			e.abandon(l.failure)
+			e.abandonRemoved(r.Key, l)
 			l.removal = ignored
 			l.result = notRun // it is counted
 		} else if l == box.present && l.news == noNews {
@@ -352,13 +354,14 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 }
 
 // recordFinalizerStep records a reconcile in which the finalizer has not run the program.
-func recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
+func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	l := box.present
 	if _, restored := errors.AsType[*outcome.Restored](r.Err); restored {
 		return
 	}
 	if r.Outcome != workqueue.Skipped { // a request has failed
 		if l == nil {
+			e.uncount(r.Key)
 			l = box.lifeWithoutObject()
 		}
 		l.setResult(r)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
@@ -86,6 +87,9 @@ func (e *Engine) finishCleanups(ctx context.Context, t *controller.Term) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.waitingCleanups = waiting
+	for k := range waiting {
+		e.uncount(k)
+	}
 }
 
 // isUnfinished reports whether a mailbox has work that a list of the objects does not show. The caller holds mu.
@@ -118,6 +122,7 @@ func (e *Engine) TermEnded(t *controller.Term) {
 	left := e.unfinishedKeys(t)
 	e.mu.Lock()
 	e.terms = slices.DeleteFunc(e.terms, func(other *controller.Term) bool { return other == t })
+	maps.DeleteFunc(e.provisional, func(k controller.Key, _ provisionalCount) bool { return t.Has(k) })
 	if !isClosed(e.stopping) {
 		for _, k := range left {
 			e.abandon(Failure{Key: k, Error: "not run before the hand-over"})
@@ -154,6 +159,7 @@ func (e *Engine) reportLostCleanups(keys []controller.Key) {
 		if box := e.mailboxes[k]; box != nil { // the key is listed once
 			box.removed = slices.DeleteFunc(box.removed, func(l *life) bool { return l.object == nil })
 		}
+		e.uncount(k)
 		e.abandon(Failure{Key: k, Error: "the object is gone, and its clean-up is given up"})
 	}
 	e.mu.Unlock()

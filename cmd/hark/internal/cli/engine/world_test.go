@@ -63,13 +63,14 @@ type world struct {
 	version    int
 	states     map[controller.Key]*watch.Object
 
-	mu    sync.Mutex // guards the fields below
-	runs  []*hook.Request
-	ends  []*controller.Reconcile
-	loops []hotLoop
-	when  []error
-	left  []controller.Key
-	work  func(ctx context.Context, r *hook.Request) (hook.Result, error)
+	mu       sync.Mutex // guards the fields below
+	runs     []*hook.Request
+	ends     []*controller.Reconcile
+	loops    []hotLoop
+	when     []error
+	problems []string
+	left     []controller.Key
+	work     func(ctx context.Context, r *hook.Request) (hook.Result, error)
 }
 
 // settings are the options that tests vary.
@@ -85,6 +86,7 @@ type settings struct {
 	OnSaveError                  func(error)
 	Loop                         hotloop.Limit
 	Finalizer                    string
+	FormerFinalizers             []string
 	Replicas                     *replicas.Elector
 }
 
@@ -98,7 +100,7 @@ func (s settings) options() Options {
 			FieldManager: "hark-run", OnProblem: func(string, error) {},
 		},
 		Debounce: s.Debounce, Once: s.Once, Loops: s.Loop, ManagerNamed: s.Named, EdgeTriggered: !s.On[watch.EventAdded],
-		Finalizer: s.Finalizer, On: s.On, When: s.When, State: s.State, Save: s.Save, OnSaveError: s.OnSaveError,
+		Finalizer: s.Finalizer, FormerFinalizers: s.FormerFinalizers, On: s.On, When: s.When, State: s.State, Save: s.Save, OnSaveError: s.OnSaveError,
 	}
 	o.Queue.Backoff = s.Backoff
 	if s.FairByNamespace {
@@ -158,6 +160,7 @@ func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (
 	}
 	o.OnWhenError = func(_ controller.Key, err error) { w.mu.Lock(); defer w.mu.Unlock(); w.when = append(w.when, err) }
 	o.OnLeft = func(keys []controller.Key) { w.mu.Lock(); defer w.mu.Unlock(); w.left = append(w.left, keys...) }
+	o.OnProblem = func(what string, _ error) { w.mu.Lock(); defer w.mu.Unlock(); w.problems = append(w.problems, what) }
 	w.engine = New(o)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	w.cancel = cancel

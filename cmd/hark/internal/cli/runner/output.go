@@ -228,8 +228,11 @@ func (o *reporter) printProblem(what string, err error) {
 	if !o.isNewProblem(line) {
 		return
 	}
-	if what == engine.FinalizerFailed {
+	switch what {
+	case engine.FinalizerFailed:
 		line = o.env.Say(text.FinalizerFailed, "reason", err.Error())
+	case engine.LookupFailed:
+		line = o.env.Say(text.LookupFailed, "reason", err.Error())
 	}
 	o.env.Log(text.Printable(cmdutil.OneLine(line)))
 }
