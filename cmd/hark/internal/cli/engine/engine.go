@@ -264,7 +264,8 @@ func (e *Engine) watch(selection *listwatch.Source) (*listwatch.Source, *untyped
 			return
 		}
 		e.options.OnProblem(FinalizerFailed, status.Reason)
-		if e.options.Once && e.options.MaxTries > 0 && status.Failures >= e.options.MaxTries {
+		hasUsedAllTries := e.options.MaxTries > 0 && status.Failures >= e.options.MaxTries
+		if e.options.Once && hasUsedAllTries {
 			e.fail(nil) // the summary is incomplete
 		}
 	}

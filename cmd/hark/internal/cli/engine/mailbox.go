@@ -100,11 +100,28 @@ func (l *life) awaitsRemovalRun() bool { return l.removal == awaited || l.remova
 
 // hasChanges reports whether a run for a present object is due.
 func (l *life) hasChanges() bool {
-	if l.result == parked && l.news == noNews {
+	if l.staysParked() {
 		return false
 	}
 	return len(l.causes) > 0
 }
+
+// staysParked reports whether the life is parked, and nobody has changed its object since.
+func (l *life) staysParked() bool { return l.result == parked && l.news == noNews }
+
+// isEmpty reports whether the mailbox has no object, neither a present nor a removed one.
+func (b *mailbox) isEmpty() bool { return b.present == nil && len(b.removed) == 0 }
+
+// hasRun reports whether the program has run for the key, in this process or before Options.State was saved.
+func (b *mailbox) hasRun() bool {
+	if !b.previous.Started.IsZero() {
+		return true
+	}
+	return b.present != nil && b.present.hasFailed()
+}
+
+// hasChanges reports whether a run for the present object is due.
+func (b *mailbox) hasChanges() bool { return b.present != nil && b.present.hasChanges() }
 
 func (b *mailbox) object() *watch.Object {
 	if b.present == nil {
@@ -121,9 +138,7 @@ func (b *mailbox) lives() []*life {
 	return append(slices.Clone(b.removed), b.present)
 }
 
-func (b *mailbox) hasWork() bool {
-	return b.hasRemovals() || b.present != nil && b.present.hasChanges()
-}
+func (b *mailbox) hasWork() bool { return b.hasRemovals() || b.hasChanges() }
 
 func (b *mailbox) hasRemovals() bool { return slices.ContainsFunc(b.removed, (*life).awaitsRemovalRun) }
 
@@ -154,8 +169,7 @@ func (e *Engine) tidy(k controller.Key, box *mailbox) {
 		e.count(k, box, l)
 		box.removed = slices.Delete(box.removed, i, i+1)
 	}
-	isEmpty := box.present == nil && len(box.removed) == 0
-	if isEmpty && box.running == nil {
+	if box.isEmpty() && box.running == nil {
 		delete(e.mailboxes, k)
 	}
 }
@@ -166,7 +180,8 @@ func (e *Engine) needsRun(l *life, isLast bool) bool {
 	case l.removal == repeated:
 		return isLast // a new object does not wait for RequeueAfter
 	case l.object == nil:
-		return isLast && l.result != done && l.result != notRun // the finalizer has work for it
+		finalizerHasWork := l.result != done && l.result != notRun
+		return isLast && finalizerHasWork
 	}
 	return l.awaitsRemovalRun()
 }

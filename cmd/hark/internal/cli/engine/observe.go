@@ -82,7 +82,8 @@ func (v view) Status() observe.Status {
 			s.Informers = slices.DeleteFunc(s.Informers, func(i observe.Informer) bool { return i.Name == p.selection.Name() })
 		}
 		isListing := slices.ContainsFunc(s.Informers, func(i observe.Informer) bool { return !i.Reflector.Synced })
-		if len(s.Informers) > 0 && !isListing && isClosed(v.engine.core.Synced()) {
+		hasListed := len(s.Informers) > 0 && !isListing
+		if hasListed && isClosed(v.engine.core.Synced()) {
 			s.Synced = true // it does not wait for the other kinds
 		}
 	}
@@ -111,18 +112,21 @@ func (v view) Keys() []observe.KeyStatus {
 			continue
 		}
 		s.Loop = box.loop.Loop
-		if l := box.present; l != nil && l.hasFailed() && s.Error == "" { // it comes from Options.State
-			s.Error = l.failure.Error
+		hasFailed := box.present != nil && box.present.hasFailed()
+		if hasFailed && s.Error == "" { // it comes from Options.State
+			s.Error = box.present.failure.Error
 		}
 	}
+	isMissing := func(k controller.Key) bool { return k.Resource == v.resource && !listed[k.Key] }
 	for _, f := range slices.Backward(e.abandoned) {
-		if f.Key.Resource == v.resource && !listed[f.Key.Key] && time.Since(f.Parked) < showAbandoned {
+		if isMissing(f.Key) && time.Since(f.Parked) < showAbandoned {
 			listed[f.Key.Key] = true
 			keys = append(keys, observe.KeyStatus{Key: f.Key.Key, State: observe.Parked, Since: f.Parked, Tries: f.Tries, Error: f.Error})
 		}
 	}
 	for k, box := range e.mailboxes {
-		if k.Resource == v.resource && !listed[k.Key] && box.present != nil && !box.present.selected {
+		isFiltered := box.present != nil && !box.present.selected
+		if isMissing(k) && isFiltered {
 			keys = append(keys, observe.KeyStatus{Key: k.Key, State: observe.Skipped})
 		}
 	}

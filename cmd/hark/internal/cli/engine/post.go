@@ -47,7 +47,9 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event unt
 			e.post(k, box, cause, author)
 		}
 	}
-	if forFinalizer && works && !(isLate && event.Old == nil) {
+	isLateObject := isLate && event.Old == nil // it gets no run, so it needs no finalizer
+	wakesFinalizer := forFinalizer && works && !isLateObject
+	if wakesFinalizer {
 		e.wakeFinalizer(k, box)
 	}
 	e.tidy(k, box)
@@ -102,7 +104,7 @@ func changesOnlyFinalizers(kind *kube.Kind, event untyped.Event) bool {
 func (e *Engine) authorOf(k controller.Key, cause *observe.Cause) hotloop.Author {
 	e.mu.Lock()
 	box := e.mailboxes[k]
-	hasRun := box != nil && (!box.previous.Started.IsZero() || box.present != nil && box.present.hasFailed())
+	hasRun := box != nil && box.hasRun()
 	e.mu.Unlock()
 	if !hasRun || cause.Old == nil {
 		return hotloop.Foreign
@@ -112,7 +114,8 @@ func (e *Engine) authorOf(k controller.Key, cause *observe.Cause) hotloop.Author
 
 // setObject stores the newest state. An object that returns into the selection continues its life.
 func (b *mailbox) setObject(object *watch.Object) {
-	if last := len(b.removed) - 1; b.present == nil && last >= 0 && b.canReturn(b.removed[last], object) {
+	if b.isReturning(object) {
+		last := len(b.removed) - 1
 		b.present = b.removed[last]
 		b.removed = b.removed[:last]
 		if b.present.removal == repeated {
@@ -128,11 +131,16 @@ func (b *mailbox) setObject(object *watch.Object) {
 	b.present.object = object
 }
 
-func (b *mailbox) canReturn(l *life, object *watch.Object) bool {
+// isReturning reports whether an object is the one that was removed last, and can continue its life.
+func (b *mailbox) isReturning(object *watch.Object) bool {
+	if b.present != nil || len(b.removed) == 0 {
+		return false
+	}
+	l := b.removed[len(b.removed)-1]
 	if b.isRunning(l) && b.running.removal {
 		return false
 	}
-	return l.object != nil && l.object.UID() == object.UID()
+	return l.is(object)
 }
 
 // post adds a cause for the present object, and makes the key dirty. The caller holds mu, as for all
@@ -141,10 +149,12 @@ func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, autho
 	l := box.present
 	l.selected = true
 	busy := l.hasFailed() || box.isRunning(l)
+	isIdle := !busy && len(l.causes) == 0
+	isParked := l.result == parked && !box.isRunning(l)
 	switch {
-	case cause.Reason == observe.ReasonResync && (busy || len(l.causes) > 0):
+	case cause.Reason == observe.ReasonResync && !isIdle:
 		return
-	case author == hotloop.Own && l.result == parked && !box.isRunning(l):
+	case author == hotloop.Own && isParked:
 		return
 	}
 	l.causes = controller.AppendCauses(l.causes, cause)
@@ -200,7 +210,8 @@ func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause
 	}
 	l.requeue = false
 	l.restoring = false
-	if e.finalizer != nil && !(e.options.On[hook.Unselected] && box.selectsByContent()) {
+	mayRunAsUnselected := e.options.On[hook.Unselected] && box.selectsByContent()
+	if e.finalizer != nil && !mayRunAsUnselected {
 		wanted = false // the clean-up is the run for a deletion
 	}
 	if wanted && len(box.removed) > maxRemovals {
@@ -225,7 +236,7 @@ func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause
 func (e *Engine) wakeFinalizer(k controller.Key, box *mailbox) {
 	var o workqueue.AddOptions
 	if l := box.present; l != nil && !l.object.Deleting() {
-		if l.result == parked && l.news == noNews && e.finalizer.IsCurrent(l.object) {
+		if l.staysParked() && e.finalizer.IsCurrent(l.object) {
 			return
 		}
 		if len(l.causes) > 0 && l.causes[0].IsChange() {

@@ -129,7 +129,7 @@ func (e *Engine) postRelated(keys []controller.Key, cause observe.Cause) {
 		}
 		e.mu.Lock()
 		box := e.mailboxes[k]
-		exists := box != nil && box.present != nil && box.object().UID() == object.UID()
+		exists := box != nil && box.present.is(object)
 		if exists && e.worksOn(k) {
 			e.post(k, box, cause, author)
 		}

@@ -73,7 +73,7 @@ func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workq
 	e.mu.Lock()
 	box := e.mailboxOf(r.Key)
 	l := box.present
-	if l == nil || r.Object == nil || l.object.UID() != r.Object.UID() {
+	if !l.is(r.Object) {
 		e.mu.Unlock()
 		return skip()
 	}
@@ -161,7 +161,7 @@ func (e *Engine) runRemoval(ctx context.Context, r *controller.Reconcile, box *m
 	}
 	e.mu.Lock()
 	l.absence = r.Absence
-	hasReturned := box.present != nil && box.present.object.UID() == r.Last.UID()
+	hasReturned := box.present.is(r.Last)
 	e.mu.Unlock()
 	if hasReturned || !e.runsFor(r.Absence) {
 		return skip()
@@ -385,19 +385,22 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 // enqueueNextWork makes a key dirty for the work that has waited behind a run.
 func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *run) {
 	isRetried := r.Outcome == workqueue.Retried || r.Outcome == workqueue.Interrupted
+	hasOnlyRepeats := box.present == nil && !box.hasRemovals()
+	mayHaveWork := box.hasWork() || e.finalizer != nil
+	hasOnlyOwnChanges := box.hasChanges() && box.present.news == noNews
 	switch {
 	case isRetried && ended.removal:
 		if waited, ok := box.newObjectWaited(); ok {
 			e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: newObjectPatience - waited})
 		}
 	case isRetried:
-		if len(box.removed) == 0 && box.present == nil && e.finalizer == nil {
+		if box.isEmpty() && e.finalizer == nil {
 			e.core.Forget(r.Key) // a filter has dropped the removal
 		}
-	case ended.life.removal == repeated && box.present == nil && !box.hasRemovals(): // RequeueAfter has set its time
-	case ended.removal && (box.hasWork() || e.finalizer != nil):
+	case ended.life.removal == repeated && hasOnlyRepeats: // RequeueAfter has set its time
+	case ended.removal && mayHaveWork:
 		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{})
-	case box.present != nil && box.present.hasChanges() && box.present.news == noNews: // its own changes
+	case hasOnlyOwnChanges:
 		delay := e.options.Debounce
 		if loop := box.loop.Loop; loop != nil {
 			delay = max(delay, loop.Delay)

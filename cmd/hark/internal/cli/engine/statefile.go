@@ -32,7 +32,8 @@ func ReadState(path string) (*State, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return &State{}, nil
 	}
-	if err == nil && !info.IsDir() && !info.Mode().IsRegular() { // do not replace a device or wait for a pipe
+	isSpecialFile := err == nil && !info.IsDir() && !info.Mode().IsRegular()
+	if isSpecialFile { // do not replace a device or wait for a pipe
 		return nil, fmt.Errorf("%s: %w: not a regular file", path, ErrNoState)
 	}
 	content, err := os.ReadFile(path)
@@ -59,7 +60,9 @@ func parseState(content []byte) (*State, error) {
 	}
 	for i := range f.Keys {
 		kept := &f.Keys[i]
-		if kept.Resource == "" || kept.Name == "" || kept.Tries < 0 || kept.Failures < 0 {
+		lacksName := kept.Resource == "" || kept.Name == ""
+		hasNegativeCount := kept.Tries < 0 || kept.Failures < 0
+		if lacksName || hasNegativeCount {
 			return nil, fmt.Errorf("%w: key %d is incomplete", ErrNoState, i+1)
 		}
 		kept.Error = truncate(kept.Error)

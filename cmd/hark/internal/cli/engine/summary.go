@@ -45,11 +45,13 @@ func (e *Engine) Failures() []Failure {
 		if l == nil || !l.hasFailed() {
 			continue
 		}
-		if e.finalizer != nil && (l.requestFailed || l.object.Deleting()) {
+		isFinalizerWork := l.requestFailed || l.object.Deleting()
+		if e.finalizer != nil && isFinalizerWork {
 			continue // the finalizer finds that work again, and it must not become a run for a living object
 		}
 		f := l.failure
-		if l.result == parked && (l.hasChanges() || box.isRunning(l)) { // it has changed since
+		hasChangedSince := l.hasChanges() || box.isRunning(l)
+		if l.result == parked && hasChangedSince {
 			f = Failure{Key: k}
 		}
 		f.UID = l.object.UID()
@@ -83,7 +85,8 @@ func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
 	if mayRun && l.object.ResourceVersion() != saved.ResourceVersion {
 		return true
 	}
-	if e.finalizer != nil && (l.object.Deleting() || !e.finalizer.IsCurrent(l.object)) { // a parked key gets no patch and no clean-up
+	finalizerHasWork := e.finalizer != nil && (l.object.Deleting() || !e.finalizer.IsCurrent(l.object))
+	if finalizerHasWork { // a parked key gets no patch and no clean-up
 		return mayRun
 	}
 	l.result = parked
@@ -154,6 +157,7 @@ func (s *Summary) add(box *mailbox, l *life) {
 		}
 		return l.news == foreignNews || !box.previous.MayHaveCaused(&cause)
 	}
+	hasNews := l.news != noNews && slices.ContainsFunc(l.causes, isNews)
 	switch {
 	case l.result == parked:
 		s.ParkedKeys = append(s.ParkedKeys, l.failure)
@@ -161,7 +165,7 @@ func (s *Summary) add(box *mailbox, l *life) {
 		s.Interrupted++
 	case l.result == failing && l.failure.Tries > 0:
 		s.FailingKeys = append(s.FailingKeys, l.failure)
-	case l.awaitsRemovalRun(), l.news != noNews && slices.ContainsFunc(l.causes, isNews):
+	case l.awaitsRemovalRun(), hasNews:
 		s.NotRun++
 	case l.result == done:
 		s.Done++

@@ -52,7 +52,7 @@ func (e *Engine) postExisting(k controller.Key, cause observe.Cause, passes bool
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	box := e.mailboxes[k]
-	if box == nil || box.present == nil || box.object().UID() != cause.New.UID() {
+	if box == nil || !box.present.is(cause.New) {
 		return
 	}
 	if e.restore(k, box, passes) {
@@ -97,7 +97,8 @@ func (e *Engine) isUnfinished(box *mailbox) bool {
 	if box.hasRemovals() {
 		return true
 	}
-	if !e.options.EdgeTriggered || e.options.Replicas == nil || box.present == nil {
+	successorMissesChanges := e.options.EdgeTriggered && e.options.Replicas != nil
+	if !successorMissesChanges || box.present == nil {
 		return false
 	}
 	return box.present.hasChanges() || box.isRunning(box.present)
