@@ -29,7 +29,7 @@
 // Semantics: generated names, conflicts, preconditions, finalizers, grace periods,
 // generations, the status and scale subresources, label and field selectors, the API's own
 // Status errors, and all types of patches, also server-side apply. Pods, Deployments,
-// ReplicaSets, Secrets, namespaces, nodes and autoscalers get their defaults. Services get only
+// ReplicaSets, Secrets, namespaces and nodes get their defaults. Services get only
 // the common ones, and most other kinds none.
 //
 // Faults: [Server.Inject] makes requests and watches fail as in a real cluster.
@@ -51,6 +51,9 @@
 // The server stores admission webhooks and policies, but never calls them. It has no users and
 // no authorization: every request may do everything. To test these, or whether a real server
 // accepts your objects, use the program hark-apiserver. It runs Kubernetes' own code.
+//
+// It converts no built-in kinds. Autoscalers exist only in autoscaling/v2. The Events of
+// events.k8s.io and those of the core group are different objects.
 //
 // It assigns no cluster IPs or node ports, and knows no priority or storage classes. Pods lack
 // the subresources eviction, resize and ephemeralcontainers.

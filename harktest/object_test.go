@@ -9,10 +9,7 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
-	autoscalingv1 "k8s.io/api/autoscaling/v1"
-	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
-	eventsv1 "k8s.io/api/events/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -163,43 +160,17 @@ func TestGenerationCountsChangesOfTheSpec(t *testing.T) {
 	}
 }
 
-func TestTwoVersionsOfAKindAreOneObject(t *testing.T) {
-	eachEncoding(t, func(t *testing.T, s *harktest.Server, c *kubernetes.Clientset) {
-		event := &eventsv1.Event{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "e"}, Note: "hello", Reason: "R", Type: "Normal",
-			Regarding: corev1.ObjectReference{Kind: "Pod", Name: "a", Namespace: "default"}, Action: "A", ReportingController: "c", ReportingInstance: "i",
-		}
-		if _, err := c.EventsV1().Events("default").Create(ctx, event, metav1.CreateOptions{}); err != nil {
-			t.Fatal(err)
+func TestEvents_areSelectedByTheirFields(t *testing.T) {
+	eachEncoding(t, func(t *testing.T, _ *harktest.Server, c *kubernetes.Clientset) {
+		for _, name := range []string{"a", "b"} {
+			event := &corev1.Event{ObjectMeta: metav1.ObjectMeta{Name: name}, InvolvedObject: corev1.ObjectReference{Name: name}, ReportingController: "c"}
+			if _, err := c.CoreV1().Events("default").Create(ctx, event, metav1.CreateOptions{}); err != nil {
+				t.Fatal(err)
+			}
 		}
 		list, err := c.CoreV1().Events("default").List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.name=a,reportingComponent=c"})
-		if err != nil || len(list.Items) != 1 || list.Items[0].Message != "hello" {
-			t.Fatalf("core events = %+v, %v; want the one created in events.k8s.io", list, err)
-		}
-		hpa := &autoscalingv1.HorizontalPodAutoscaler{ObjectMeta: metav1.ObjectMeta{Name: "h"}, Spec: autoscalingv1.HorizontalPodAutoscalerSpec{
-			ScaleTargetRef: autoscalingv1.CrossVersionObjectReference{APIVersion: "apps/v1", Kind: "Deployment", Name: "d"}, MaxReplicas: 3, TargetCPUUtilizationPercentage: new(int32(50))}}
-		if _, err := c.AutoscalingV1().HorizontalPodAutoscalers("default").Create(ctx, hpa, metav1.CreateOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		two, err := c.AutoscalingV2().HorizontalPodAutoscalers("default").Get(ctx, "h", metav1.GetOptions{})
-		if err != nil || len(two.Spec.Metrics) != 1 || *two.Spec.Metrics[0].Resource.Target.AverageUtilization != 50 {
-			t.Fatalf("v2 = %+v, %v", two, err)
-		}
-		two.Spec.Metrics = append(two.Spec.Metrics, autoscalingv2.MetricSpec{Type: autoscalingv2.PodsMetricSourceType, Pods: &autoscalingv2.PodsMetricSource{Metric: autoscalingv2.MetricIdentifier{Name: "m"}, Target: autoscalingv2.MetricTarget{Type: autoscalingv2.ValueMetricType}}})
-		if _, err := c.AutoscalingV2().HorizontalPodAutoscalers("default").Update(ctx, two, metav1.UpdateOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		one, err := c.AutoscalingV1().HorizontalPodAutoscalers("default").Get(ctx, "h", metav1.GetOptions{})
-		if err != nil || *one.Spec.TargetCPUUtilizationPercentage != 50 {
-			t.Fatalf("v1 = %+v, %v", one, err)
-		}
-		one.Spec.MaxReplicas = 9
-		if _, err := c.AutoscalingV1().HorizontalPodAutoscalers("default").Update(ctx, one, metav1.UpdateOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		back := &autoscalingv2.HorizontalPodAutoscaler{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "h"}}
-		if err := s.Get(ctx, back); err != nil || len(back.Spec.Metrics) != 2 || back.Spec.MaxReplicas != 9 {
-			t.Errorf("v2 after an update in v1 = %+v, %v; want both metrics and 9", back.Spec, err)
+		if err != nil || len(list.Items) != 1 || list.Items[0].Name != "a" {
+			t.Errorf("events = %+v, %v; want only a", list, err)
 		}
 	})
 }

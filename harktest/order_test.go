@@ -60,18 +60,15 @@ func startWithTwoVersions(t *testing.T) *harktest.Server {
 	return s
 }
 
+func TestCreate_rejectsABodyInAnotherVersion(t *testing.T) {
+	s := startWithTwoVersions(t)
+	mustContain(t, "the error", mustCode(t, s, 400, http.MethodPost, thingsV2, thing("v1", "a", "")), "does not match the expected API version")
+}
+
 func TestApply_worksInEachVersion(t *testing.T) {
 	s := startWithTwoVersions(t)
 	mustPatch(t, s, 201, applyPatch, thingsV2+"/a?fieldManager=new", thing("v2", "a", `,"labels":{"colour":"blue"}`))
 	mustContain(t, "a conflict", mustPatch(t, s, 409, applyPatch, things+"/a?fieldManager=old", thing("v1", "a", `,"labels":{"colour":"pink"}`)), ".metadata.labels.colour")
-
-	autoscaler := func(code int, version, replicas string) {
-		t.Helper()
-		mustPatch(t, s, code, applyPatch, "/apis/autoscaling/"+version+"/namespaces/default/horizontalpodautoscalers/a?fieldManager="+version,
-			`{"apiVersion":"autoscaling/`+version+`","kind":"HorizontalPodAutoscaler","metadata":{"name":"a"},"spec":{"maxReplicas":`+replicas+`}}`)
-	}
-	autoscaler(201, "v1", "1")
-	autoscaler(409, "v2", "2")
 }
 
 func TestManagedFields_haveTheVersionOfTheRequest(t *testing.T) {

@@ -77,11 +77,12 @@ func newSequence(t *testing.T, servers [2]*server, hooks *webhooks, seed uint64)
 
 // run plays the life of a definition: it gets new storage versions, and loses its first version.
 // A server that is not complete applies no schemas and assigns no addresses, so it gets no things and services.
+// It gets no autoscalers either, because it does not convert them.
 func (s *sequence) run(complete bool) {
 	s.setUp(step{verb: "POST", target: "/api/v1/namespaces", body: encode(object{"metadata": object{"name": s.id}})})
 	if !complete {
-		isService := func(r resource) bool { return r.plural == "services" }
-		s.writeRandomly(slices.DeleteFunc(slices.Clone(builtinResources), isService)...)
+		needsCompleteServer := func(r resource) bool { return r.plural == "services" || r.group == "autoscaling" }
+		s.writeRandomly(slices.DeleteFunc(slices.Clone(builtinResources), needsCompleteServer)...)
 		return
 	}
 	s.registerWebhooks()

@@ -92,9 +92,6 @@ var builtinTable = []groupEntries{
 	{"autoscaling", "v2", []builtinEntry{
 		{&autoscalingv2.HorizontalPodAutoscaler{}, "horizontalpodautoscalers hpa", "status all gen"},
 	}},
-	{"autoscaling", "v1", []builtinEntry{
-		{&autoscalingv1.HorizontalPodAutoscaler{}, "horizontalpodautoscalers hpa", "status all gen"},
-	}},
 	{"batch", "v1", []builtinEntry{
 		{&batchv1.CronJob{}, "cronjobs cj", "status all gen"},
 		{&batchv1.Job{}, "jobs", "status all gen"},
@@ -181,7 +178,6 @@ func builtinKinds() []*Kind {
 		}
 	}
 	addSubresourcesAndWarnings(kinds)
-	linkSharedStorage(kinds)
 	return kinds
 }
 

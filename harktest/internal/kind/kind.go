@@ -39,7 +39,7 @@ type Kind struct {
 	// SelectableFields are JSON paths that field selectors may name, for a
 	// custom resource: "spec.colour".
 	SelectableFields []string
-	// Hub is the kind that objects are stored as. It is nil if they are stored as
+	// Hub is the version that custom resources are stored as. It is nil if they are stored as
 	// this kind. FromHub and ToHub convert objects and do not change their argument.
 	// A kind that is stored has a FromHub if its objects may have been stored as
 	// another kind.

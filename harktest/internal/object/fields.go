@@ -32,14 +32,6 @@ var fieldNames = map[string][]string{
 	"certificatesigningrequests.certificates.k8s.io": {"spec.signerName"},
 }
 
-// eventAliases are the names of an event's fields in events.k8s.io.
-var eventAliases = map[string]string{
-	"regarding.kind": "involvedObject.kind", "regarding.namespace": "involvedObject.namespace",
-	"regarding.name": "involvedObject.name", "regarding.uid": "involvedObject.uid",
-	"regarding.apiVersion": "involvedObject.apiVersion", "regarding.resourceVersion": "involvedObject.resourceVersion",
-	"regarding.fieldPath": "involvedObject.fieldPath", "reportingController": "reportingComponent",
-}
-
 // FieldName returns the name under which Fields knows a field of a selector, and
 // whether the kind supports it.
 func FieldName(k *kind.Kind, name string) (string, bool) {
@@ -48,9 +40,6 @@ func FieldName(k *kind.Kind, name string) (string, bool) {
 		return name, true
 	case k.StorageName() == "pods" && name == "spec.host":
 		return "spec.nodeName", true
-	}
-	if alias := eventAliases[name]; alias != "" && k.GVK.Group == "events.k8s.io" {
-		return alias, true
 	}
 	return name, slices.Contains(fieldNames[k.StorageName()], name) || slices.Contains(k.StorageKind().SelectableFields, name)
 }

@@ -45,7 +45,7 @@ func (s *Service) fieldManager(t Target) (*fieldManager, error) {
 }
 
 func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
-	c := fieldManagerScheme{kinds: kinds, kind: t.Kind}
+	c := fieldManagerScheme{kind: t.Kind}
 	ignored := map[fieldpath.APIVersion]*fieldpath.Set{}
 	for _, k := range kinds.VersionsOf(t.Kind) {
 		// The main endpoint of a custom resource knows only its own version, as in the API.
@@ -62,8 +62,7 @@ func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
 
 // fieldManagerScheme is the part of a scheme that the field manager of a kind needs.
 type fieldManagerScheme struct {
-	kinds *kind.Registry
-	kind  *kind.Kind
+	kind *kind.Kind
 }
 
 // ConvertToVersion implements runtime.ObjectConvertor. The field manager converts objects
@@ -80,33 +79,17 @@ func (c fieldManagerScheme) ConvertToVersion(in runtime.Object, target runtime.G
 		converted.SetGroupVersionKind(c.kind.GVK.GroupKind().WithVersion(to.Version))
 		return converted, nil
 	}
-	source, destination := c.kindOf(from), c.kindOf(to)
-	if source == nil || destination == nil {
+	if from != c.kind.GVK || to != from { // a kind with a Go type has one version
 		return nil, runtime.NewNotRegisteredErrForKind(kind.SchemeName, to)
 	}
-	var err error
 	if isUnstructured {
-		in = source.New()
-		err = runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, in)
-	}
-	if err == nil && source != destination {
-		if in, err = toStorageKind(source, in); err == nil && destination.Hub != nil {
-			in, err = destination.FromHub(in)
+		in = c.kind.New()
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, in); err != nil {
+			return nil, err
 		}
-	}
-	if err != nil {
-		return nil, err
 	}
 	in.GetObjectKind().SetGroupVersionKind(to)
 	return in, nil
-}
-
-// kindOf returns a version of the manager's kind, or nil.
-func (c fieldManagerScheme) kindOf(gvk schema.GroupVersionKind) *kind.Kind {
-	if gvk == c.kind.GVK {
-		return c.kind
-	}
-	return c.kinds.ByKind(gvk)
 }
 
 // Convert implements runtime.ObjectConvertor.

@@ -103,9 +103,6 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if err != nil {
 		return nil, err
 	}
-	if t, obj, err = toPreparedKind(t, obj); err != nil {
-		return nil, err
-	}
 	setSystemMetadata(t.Kind, metadataOf(obj))
 	if t.Kind.Status && t.Kind.StorageName() != "nodes" { // a kubelet sends the status with the new node
 		clearStatus(obj)

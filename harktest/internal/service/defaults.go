@@ -2,15 +2,12 @@ package service
 
 import (
 	appsv1 "k8s.io/api/apps/v1"
-	autoscalingv1 "k8s.io/api/autoscaling/v1"
-	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
@@ -67,11 +64,6 @@ func applyDefaults(k *kind.Kind, obj runtime.Object) {
 		setDefaultPointer(&o.Spec.Replicas, 1) // for the scale subresource
 	case *corev1.ReplicationController:
 		setDefaultPointer(&o.Spec.Replicas, 1) // for the scale subresource
-	case *autoscalingv2.HorizontalPodAutoscaler:
-		defaultAutoscaler(o)
-	case *autoscalingv1.HorizontalPodAutoscaler:
-		setDefaultPointer(&o.Spec.MinReplicas, 1)
-		kind.DefaultCPUTarget(o)
 	}
 }
 
@@ -93,21 +85,6 @@ func defaultDeployment(d *appsv1.Deployment) {
 	setDefaultPointer(&d.Spec.RevisionHistoryLimit, 10)
 	setDefaultPointer(&d.Spec.ProgressDeadlineSeconds, 600)
 	defaultPodSpec(&d.Spec.Template.Spec)
-}
-
-// defaultAutoscaler sets a CPU target of 80 % for an autoscaler without metrics.
-func defaultAutoscaler(h *autoscalingv2.HorizontalPodAutoscaler) {
-	setDefaultPointer(&h.Spec.MinReplicas, 1)
-	if len(h.Spec.Metrics) > 0 {
-		return
-	}
-	h.Spec.Metrics = []autoscalingv2.MetricSpec{{
-		Type: autoscalingv2.ResourceMetricSourceType,
-		Resource: &autoscalingv2.ResourceMetricSource{
-			Name:   corev1.ResourceCPU,
-			Target: autoscalingv2.MetricTarget{Type: autoscalingv2.UtilizationMetricType, AverageUtilization: ptr.To[int32](80)},
-		},
-	}}
 }
 
 func defaultService(s *corev1.Service) {

@@ -75,9 +75,6 @@ func (s *Service) deleteTarget(t Target, d deleteRequest) (version *object.Versi
 }
 
 func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.Version, bool, error) {
-	if !t.Kind.Custom {
-		t.Kind = t.Kind.StorageKind()
-	}
 	old, err := record.Value.ConvertTo(t.Kind)
 	if err != nil {
 		return nil, false, apierrors.NewInternalError(err)

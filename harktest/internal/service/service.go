@@ -177,21 +177,6 @@ func toStoredVersion(k *kind.Kind, obj runtime.Object) (*object.Version, error) 
 	return object.New(k.StorageKind(), stored), nil
 }
 
-// toPreparedKind converts a request to the kind in which its object is prepared and validated.
-// Custom resources keep the version of the request. Built-in kinds get the stored version.
-func toPreparedKind(t Target, obj runtime.Object) (Target, runtime.Object, error) {
-	if t.Kind.Custom || t.Kind.Hub == nil {
-		return t, obj, nil
-	}
-	obj, err := toStorageKind(t.Kind, obj)
-	if err != nil {
-		return t, nil, err
-	}
-	t.Kind = t.Kind.Hub
-	applyDefaults(t.Kind, obj)
-	return t, obj, nil
-}
-
 // CheckName rejects an object whose name or namespace differs from the target's.
 func CheckName(obj runtime.Object, t Target) error {
 	m, err := meta.Accessor(obj)

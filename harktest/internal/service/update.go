@@ -95,13 +95,6 @@ func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteO
 	}
 	o.tracked = true
 	deduplicateOwners(metadataOf(next), o)
-	prepared, next, err := toPreparedKind(t, next)
-	if err != nil {
-		return nil, err
-	}
-	if prepared.Kind != t.Kind {
-		t, old = prepared, record.Value
-	}
 	if err := s.prepareUpdate(t, next, old); err != nil {
 		return nil, err
 	}

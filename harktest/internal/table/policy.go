@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -19,14 +18,6 @@ func addPolicyPrinters(add func(reflect.Type, printer)) {
 	add(newPrinter(func(b *policyv1.PodDisruptionBudget, m metav1.Object) []any {
 		return []any{b.Name, orNotApplicable(b.Spec.MinAvailable), orNotApplicable(b.Spec.MaxUnavailable), int64(b.Status.DisruptionsAllowed), age(m)}
 	}, "Name", "Min Available", "Max Unavailable", "#Allowed Disruptions", "Age"))
-	add(newPrinter(func(h *autoscalingv2.HorizontalPodAutoscaler, m metav1.Object) []any {
-		reference := h.Spec.ScaleTargetRef.Kind + "/" + h.Spec.ScaleTargetRef.Name
-		least := "<unset>"
-		if h.Spec.MinReplicas != nil {
-			least = fmt.Sprint(*h.Spec.MinReplicas)
-		}
-		return []any{h.Name, reference, formatMetricTargets(h), least, int64(h.Spec.MaxReplicas), int64(h.Status.CurrentReplicas), age(m)}
-	}, "Name", "Reference", "Targets", "MinPods", "MaxPods", "Replicas", "Age"))
 	add(newPrinter(endpointSliceCells, "Name", "AddressType", "Ports", "Endpoints", "Age"))
 	add(newPrinter(func(r *rbacv1.Role, m metav1.Object) []any { return []any{r.Name, creationTime(m)} }, "Name", "@Created At"))
 	add(newPrinter(func(r *rbacv1.ClusterRole, m metav1.Object) []any { return []any{r.Name, creationTime(m)} }, "Name", "@Created At"))
@@ -42,40 +33,6 @@ func orNotApplicable(value *intstr.IntOrString) string {
 		return "N/A"
 	}
 	return value.String()
-}
-
-// formatMetricTargets returns the current and target values of an autoscaler's metrics.
-func formatMetricTargets(h *autoscalingv2.HorizontalPodAutoscaler) string {
-	var list []string
-	for i, spec := range h.Spec.Metrics {
-		if spec.Resource == nil {
-			list = append(list, "<unknown>")
-			continue
-		}
-		var current *autoscalingv2.MetricValueStatus
-		if i < len(h.Status.CurrentMetrics) && h.Status.CurrentMetrics[i].Resource != nil {
-			current = &h.Status.CurrentMetrics[i].Resource.Current
-		}
-		list = append(list, fmt.Sprintf("%s: %s", spec.Resource.Name, formatResourceMetric(spec.Resource.Target, current)))
-	}
-	return orNone(strings.Join(list, ", "))
-}
-
-func formatResourceMetric(target autoscalingv2.MetricTarget, current *autoscalingv2.MetricValueStatus) string {
-	now := "<unknown>"
-	if target.AverageValue != nil {
-		if current != nil && current.AverageValue != nil {
-			now = current.AverageValue.String()
-		}
-		return now + "/" + target.AverageValue.String()
-	}
-	if current != nil && current.AverageUtilization != nil {
-		now = fmt.Sprintf("%d%%", *current.AverageUtilization)
-	}
-	if target.AverageUtilization == nil {
-		return now + "/<auto>"
-	}
-	return fmt.Sprintf("%s/%d%%", now, *target.AverageUtilization)
 }
 
 func endpointSliceCells(s *discoveryv1.EndpointSlice, m metav1.Object) []any {
