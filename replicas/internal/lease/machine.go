@@ -1,74 +1,9 @@
 package lease
 
 import (
-	"fmt"
 	"math"
 	"time"
 )
-
-// Times of the protocol. All processes that share a Lease should have the same.
-type Times struct {
-	// Duration is how long a record must stay unchanged before another process may
-	// take the Lease. It is written to the Lease in whole seconds.
-	Duration time.Duration
-	// Deadline is how long the holder may work after it sent its last acknowledged
-	// write. It is less than Duration. The difference allows for clocks that run at
-	// different rates, and for runs that end slowly.
-	Deadline time.Duration
-	// Retry is the time between two attempts. An attempt may take up to Deadline, so
-	// several can be in flight.
-	Retry time.Duration
-}
-
-// Check returns an error unless the times fit together. It uses the names of replicas.Options.
-func (t Times) Check() error {
-	switch {
-	case t.Retry <= 0:
-		return fmt.Errorf("RetryPeriod must be positive, not %v", t.Retry)
-	case t.Deadline < 3*t.Retry:
-		return fmt.Errorf("RenewDeadline must be at least three times RetryPeriod, which is %v: it is %v", t.Retry, t.Deadline)
-	case t.Duration < t.Deadline+t.Retry:
-		return fmt.Errorf("LeaseDuration must be at least RenewDeadline and RetryPeriod together, which are %v: it is %v", t.Deadline+t.Retry, t.Duration)
-	}
-	return nil
-}
-
-// Record is the content of a Lease.
-type Record struct {
-	Version     uint64 // metadata.resourceVersion
-	Missing     bool   // the Lease does not exist
-	Holder      string // "" if there is none
-	Duration    time.Duration
-	Acquired    time.Time
-	Renewed     time.Time
-	Transitions int32
-	Wanted      string // the process that asks the holder for the Lease; "" if there is none
-	Layout      string // how the keys are divided among Leases; "" is not at all
-	State       State  // of the holder, when it renewed or released the Lease
-}
-
-// State says why a holder does not work as usual. It is "" if the holder does.
-type State string
-
-const (
-	// HandingOver: the holder releases the Lease when its runs have ended.
-	HandingOver State = "handing-over"
-	// NotReady: the holder gives the Lease to any process that asks.
-	NotReady State = "not-ready"
-)
-
-// Released reports whether the last holder has released the Lease. A release sets both
-// times to one value, as in client-go. An edit that only removes the holder does not.
-func (r Record) Released() bool {
-	free := !r.Missing && r.Holder == ""
-	timesEqual := !r.Renewed.IsZero() && r.Renewed.Equal(r.Acquired)
-	looksReleased := timesEqual && r.Duration == released
-	return free && looksReleased
-}
-
-// Changing is the Layout while a holder waits until all processes with another
-// Layout have stopped.
-const Changing = "changing"
 
 // Action is the type of a Request.
 type Action uint8
@@ -258,9 +193,6 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 		m.holdsFrom = m.renewed
 	}
 }
-
-// released is the Duration of a Lease that its holder has released, as client-go writes it.
-const released = time.Second
 
 // NextRequest returns a request to send now; call it again for further ones. If there is none,
 // the Action is None, and NextRequest returns the time of the next call. That time is zero if
@@ -502,20 +434,3 @@ func (m *Machine) Drained() bool {
 
 // workHasEnded reports whether the last run has ended after Drain.
 func (m *Machine) workHasEnded() bool { return m.draining && m.runs == 0 }
-
-// elapsed returns the time between from and to by the monotonic clock or by the
-// wall clock, whichever is longer. The monotonic clock stops while the computer is
-// suspended.
-func elapsed(from, to time.Time) time.Duration {
-	return max(to.Sub(from), to.Round(0).Sub(from.Round(0)))
-}
-
-// truncateTime returns a time with the precision that a Lease stores.
-func truncateTime(t time.Time) time.Time { return t.UTC().Truncate(time.Microsecond) }
-
-// renewalTime returns the Renewed of an Acquire. It differs from Acquired: see Record.Released.
-func renewalTime(t time.Time) time.Time { return truncateTime(t).Add(time.Microsecond) }
-
-func wholeSeconds(d time.Duration) time.Duration {
-	return (d + time.Second - 1).Truncate(time.Second)
-}

@@ -1,0 +1,53 @@
+package lease
+
+import "time"
+
+// Record is the content of a Lease.
+type Record struct {
+	Version     uint64 // metadata.resourceVersion
+	Missing     bool   // the Lease does not exist
+	Holder      string // "" if there is none
+	Duration    time.Duration
+	Acquired    time.Time
+	Renewed     time.Time
+	Transitions int32
+	Wanted      string // the process that asks the holder for the Lease; "" if there is none
+	Layout      string // how the keys are divided among Leases; "" is not at all
+	State       State  // of the holder, when it renewed or released the Lease
+}
+
+// State says why a holder does not work as usual. It is "" if the holder does.
+type State string
+
+const (
+	// HandingOver: the holder releases the Lease when its runs have ended.
+	HandingOver State = "handing-over"
+	// NotReady: the holder gives the Lease to any process that asks.
+	NotReady State = "not-ready"
+)
+
+// released is the Duration of a Lease that its holder has released, as client-go writes it.
+const released = time.Second
+
+// Released reports whether the last holder has released the Lease. A release sets both
+// times to one value, as in client-go. An edit that only removes the holder does not.
+func (r Record) Released() bool {
+	free := !r.Missing && r.Holder == ""
+	timesEqual := !r.Renewed.IsZero() && r.Renewed.Equal(r.Acquired)
+	looksReleased := timesEqual && r.Duration == released
+	return free && looksReleased
+}
+
+// Changing is the Layout while a holder waits until all processes with another
+// Layout have stopped.
+const Changing = "changing"
+
+// truncateTime returns a time with the precision that a Lease stores.
+func truncateTime(t time.Time) time.Time { return t.UTC().Truncate(time.Microsecond) }
+
+// renewalTime returns the Renewed of an Acquire. It differs from Acquired: see Record.Released.
+func renewalTime(t time.Time) time.Time { return truncateTime(t).Add(time.Microsecond) }
+
+func wholeSeconds(d time.Duration) time.Duration {
+	return (d + time.Second - 1).Truncate(time.Second)
+}
