@@ -175,7 +175,7 @@ func updates(t testing.TB, n int) (gate, []io.Reader) {
 	}
 	end := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "1000001",
 		Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"}}}
-	head.Write(frame(t, watch.EventBookmark, end))
+	head.Write(frame(t, protocol.EventBookmark, end))
 	g := gate{make(chan struct{}), make(chan struct{})}
 	return g, []io.Reader{&head, g, tail}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/view"
+	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -93,7 +94,7 @@ func MatchingLabels(set map[string]string) ListOption {
 // metav1.LabelSelectorAsSelector.
 func MatchingLabelsSelector(selector labels.Selector) ListOption {
 	return func(q *listQuery) {
-		q.conditions = append(q.conditions, func(o *watch.Object) bool { return selector.Matches(kube.LabelsOf(o)) })
+		q.conditions = append(q.conditions, func(o *watch.Object) bool { return selector.Matches((*wire.Object)(o).Labels()) })
 	}
 }
 

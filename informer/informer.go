@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -133,7 +134,7 @@ func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selecto
 	var objects []*T
 	var failure error
 	for raw := range candidates {
-		if selector != nil && !selector.Matches(kube.LabelsOf(raw)) {
+		if selector != nil && !selector.Matches((*wire.Object)(raw).Labels()) {
 			continue
 		}
 		object, err := i.decode(raw)

@@ -9,9 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
-
-	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // SourceOptions select the objects that an informer reads. The zero value selects all objects of the
@@ -61,6 +58,3 @@ func (o SourceOptions) Validate() error {
 	}
 	return nil
 }
-
-// LabelsOf returns the labels of an object for a selector. It does not decode the object.
-func LabelsOf(object *watch.Object) labels.Labels { return (*wire.Object)(object).Labels() }

@@ -3,13 +3,11 @@ package watch
 // EventType is the type of a watch event, as the API writes it.
 type EventType string
 
-// The event types of the API.
+// The types of changes.
 const (
 	EventAdded    EventType = "ADDED"
 	EventModified EventType = "MODIFIED"
 	EventDeleted  EventType = "DELETED"
-	EventBookmark EventType = "BOOKMARK"
-	EventError    EventType = "ERROR"
 )
 
 // Cause says why a handler gets an event.

@@ -9,10 +9,6 @@ import (
 // bytes in memory: use strings.Clone for a string that outlives it.
 type Object wire.Object
 
-// Clone returns an Object that stays valid. Only objects that Hark is still reading from a
-// response need that. For those that an informer hands out, Clone returns the Object itself.
-func (o *Object) Clone() *Object { return (*Object)((*wire.Object)(o).Clone()) }
-
 // Key returns the object's namespace and name.
 func (o *Object) Key() Key { return (*wire.Object)(o).Key() }
 

@@ -204,7 +204,7 @@ func (s *source) fetch(ctx context.Context, known *watch.Object) (*watch.Object,
 		case err != nil:
 			return nil, err
 		case object.UID() == known.UID():
-			return object.Clone(), nil
+			return protocol.Clone(object), nil
 		}
 	}
 }

@@ -107,7 +107,7 @@ func checkErrorEvent(t *testing.T, mediaType string, status metav1.Status, want 
 	}
 	defer stream.Close()
 	event, err := stream.Next()
-	if err != nil || event.Type != watch.EventError || event.Err.Type != want || event.Err.Code != int(status.Code) {
+	if err != nil || event.Type != protocol.EventError || event.Err.Type != want || event.Err.Code != int(status.Code) {
 		t.Errorf("the event is %+v, %v; want an ERROR that is %s", event, err, want)
 	}
 }
@@ -119,7 +119,7 @@ func TestWatch_quotesAnErrorEventWithoutAStatus(t *testing.T) {
 			writeEvent(t, w, mediaType, "ERROR", pod("strange", "1"))
 		})
 		event, err := open(t, client).Next()
-		if err != nil || event.Type != watch.EventError || event.Err == nil {
+		if err != nil || event.Type != protocol.EventError || event.Err == nil {
 			t.Fatalf("the event is %+v, %v; want an ERROR", event, err)
 		}
 		const want = "watch pods in all namespaces: the server answered with an error and no reason: "

@@ -104,7 +104,7 @@ func items(t testing.TB, source protocol.Source, o protocol.ListOptions) ([]*wat
 		if err != nil {
 			t.Fatal(err)
 		}
-		all = append(all, object.Clone())
+		all = append(all, protocol.Clone(object))
 	}
 }
 

@@ -101,7 +101,7 @@ func (s *Source) SelectsByContent() bool {
 // Selects reports whether the Source selects an object. certain is false if the object lacks a field
 // of the field selector: only the server knows its value then.
 func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
-	if !s.Covers(object.Key()) || s.selection.labels != nil && !s.selection.labels.Matches(kube.LabelsOf(object)) {
+	if !s.Covers(object.Key()) || s.selection.labels != nil && !s.selection.labels.Matches((*wire.Object)(object).Labels()) {
 		return false, true
 	}
 	if s.options.MetadataOnly && (*wire.Object)(object).Encoding() == wire.Protobuf { // missing fields would read as zero

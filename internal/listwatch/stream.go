@@ -44,7 +44,7 @@ func (s *watchStream) Next() (protocol.Event, error) {
 		InitialEventsEnd: frame.InitialEventsEnd,
 		More:             frame.More,
 	}
-	if event.Type == watch.EventError {
+	if event.Type == protocol.EventError {
 		event.Err = s.request.EventError(frame.Status)
 	}
 	return event, nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -69,6 +70,15 @@ type Stream interface {
 	// Close frees the connection and ends a blocked Next. It may be called more than once.
 	Close() error
 }
+
+// The types of events that only a Stream has. Handlers never get them.
+const (
+	EventBookmark watch.EventType = "BOOKMARK"
+	EventError    watch.EventType = "ERROR"
+)
+
+// Clone returns an object of a stream in a form that stays valid. It returns any other object itself.
+func Clone(o *watch.Object) *watch.Object { return (*watch.Object)((*wire.Object)(o).Clone()) }
 
 // Event is one event of a Stream. Handlers get an informer.Event.
 type Event struct {

@@ -150,7 +150,7 @@ func (m *machine) openPage(now time.Time, out *effects) {
 func (m *machine) handleInitialEvent(in input, now time.Time, out *effects) {
 	e := in.event
 	switch {
-	case e.Type != watch.EventBookmark:
+	case e.Type != protocol.EventBookmark:
 		m.handleInitialChange(e, now, out)
 	case !e.InitialEventsEnd:
 		m.list.marked = true

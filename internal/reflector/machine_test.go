@@ -193,10 +193,10 @@ func parseInput(t *testing.T, words []string) input {
 		retry, _ := time.ParseDuration(word(2))
 		return input{kind: failed, err: &watch.Error{Type: parseKind(t, word(1)), RetryAfter: retry}}
 	case "ERROR":
-		return input{kind: received, event: &protocol.Event{Type: watch.EventError, Err: &watch.Error{Type: parseKind(t, word(1))}}}
+		return input{kind: received, event: &protocol.Event{Type: protocol.EventError, Err: &watch.Error{Type: parseKind(t, word(1))}}}
 	case "BOOKMARK":
 		return input{kind: received, event: &protocol.Event{
-			Type: watch.EventBookmark, ResourceVersion: version(word(1)), InitialEventsEnd: word(2) == "end"}}
+			Type: protocol.EventBookmark, ResourceVersion: version(word(1)), InitialEventsEnd: word(2) == "end"}}
 	}
 	return input{kind: received, event: &protocol.Event{Type: watch.EventType(words[0]), Object: (*watch.Object)(watchtest.Object(word(1)))}}
 }

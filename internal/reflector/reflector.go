@@ -183,9 +183,9 @@ func (l *loop) recordInput(in input, now time.Time) {
 	case in.kind == failed:
 		l.reportRequestFailure(in.err, now)
 	case in.kind != received:
-	case in.event.Type == watch.EventError:
+	case in.event.Type == protocol.EventError:
 		l.reportRequestFailure(in.event.Err, now)
-	case in.event.Type == watch.EventBookmark:
+	case in.event.Type == protocol.EventBookmark:
 		l.last = now
 		l.counts.Bookmarks++
 	default:

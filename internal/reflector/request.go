@@ -92,9 +92,9 @@ var (
 // isWellFormed reports whether an event has the fields of its type.
 func isWellFormed(e *protocol.Event) bool {
 	switch e.Type {
-	case watch.EventBookmark:
+	case protocol.EventBookmark:
 		return true
-	case watch.EventError:
+	case protocol.EventError:
 		return e.Err != nil
 	}
 	return e.Object != nil

@@ -70,11 +70,11 @@ func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 	e := in.event
 	m.replaying = m.replaying && e.Type == watch.EventAdded
 	switch {
-	case e.Type == watch.EventError:
+	case e.Type == protocol.EventError:
 		m.handleFailure(e.Err, now, out)
 	case m.phase == watch.PhaseStreaming:
 		m.handleInitialEvent(in, now, out)
-	case e.Type == watch.EventBookmark:
+	case e.Type == protocol.EventBookmark:
 		m.bookmarks, m.noBookmarks = true, false
 		if version := wire.ParseVersion(e.ResourceVersion); version.Older(m.resume) {
 			m.handleInconsistentEvent(now, out)

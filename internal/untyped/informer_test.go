@@ -729,7 +729,7 @@ func TestUnreadableEventLeadsToAList(t *testing.T) {
 func TestHandlersGetABatchBeforeTheNextWait(t *testing.T) {
 	for name, tail := range map[string]watchtest.Answer{
 		"silence":     watchtest.Watch(),
-		"a wait":      watchtest.Watch(watchtest.Step{Wait: time.Hour, Event: protocol.Event{Type: watch.EventBookmark, ResourceVersion: "9"}}),
+		"a wait":      watchtest.Watch(watchtest.Step{Wait: time.Hour, Event: protocol.Event{Type: protocol.EventBookmark, ResourceVersion: "9"}}),
 		"an end":      watchtest.Watch().ThenEnd(io.EOF),
 		"a break":     watchtest.Watch().ThenEnd(errors.New("broken")),
 		"a bad frame": watchtest.Watch(watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}),

@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -35,7 +36,7 @@ func Get[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
 	if object == nil {
 		return nil, errors.New("view: there is no object")
 	}
-	object = object.Clone() // a reader reuses the address of a borrowed object
+	object = protocol.Clone(object) // a reader reuses the address of a borrowed object
 	k := key{weak.Make(object), kind.GVK, reflect.TypeFor[T]()}
 	if known := lookup[T](c, k); known != nil {
 		return known, nil

@@ -208,7 +208,7 @@ type serverWatch struct {
 }
 
 func initialEventsEndBookmark(version int) protocol.Event {
-	return protocol.Event{Type: watch.EventBookmark, ResourceVersion: strconv.Itoa(version), InitialEventsEnd: true}
+	return protocol.Event{Type: protocol.EventBookmark, ResourceVersion: strconv.Itoa(version), InitialEventsEnd: true}
 }
 
 // Next implements protocol.Stream.
@@ -245,7 +245,7 @@ func (w *serverWatch) tryNext() (protocol.Event, <-chan struct{}, error) {
 		w.pending = w.pending[1:]
 		return e, nil, nil
 	case w.version < s.oldest && w.version < s.version:
-		return protocol.Event{Type: watch.EventError, Err: &watch.Error{Type: watch.ErrorExpired}}, nil, nil
+		return protocol.Event{Type: protocol.EventError, Err: &watch.Error{Type: watch.ErrorExpired}}, nil, nil
 	}
 	next, _ := slices.BinarySearchFunc(s.history, w.version+1, func(c historyEntry, v int) int { return c.version - v })
 	if next == len(s.history) {
@@ -257,7 +257,7 @@ func (w *serverWatch) tryNext() (protocol.Event, <-chan struct{}, error) {
 	case w.mayReplay() && s.shouldInjectFault("replayed") && next > 0:
 		return s.history[s.rng.IntN(next)].event, nil, nil
 	case s.shouldInjectFault("bookmark"):
-		return protocol.Event{Type: watch.EventBookmark, ResourceVersion: strconv.Itoa(w.version)}, nil, nil
+		return protocol.Event{Type: protocol.EventBookmark, ResourceVersion: strconv.Itoa(w.version)}, nil, nil
 	default:
 		w.advance(c)
 	}

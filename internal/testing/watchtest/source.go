@@ -202,17 +202,17 @@ func eventStep(t watch.EventType, text string) Step {
 
 // Bookmark makes a BOOKMARK event.
 func Bookmark(version string) Step {
-	return Step{Event: protocol.Event{Type: watch.EventBookmark, ResourceVersion: version}}
+	return Step{Event: protocol.Event{Type: protocol.EventBookmark, ResourceVersion: version}}
 }
 
 // InitialEnd makes the BOOKMARK that ends a streaming list's initial events.
 func InitialEnd(version string) Step {
-	return Step{Event: protocol.Event{Type: watch.EventBookmark, ResourceVersion: version, InitialEventsEnd: true}}
+	return Step{Event: protocol.Event{Type: protocol.EventBookmark, ResourceVersion: version, InitialEventsEnd: true}}
 }
 
 // Error makes an ERROR event.
 func Error(kind watch.ErrorType) Step {
-	return Step{Event: protocol.Event{Type: watch.EventError, Err: &watch.Error{Type: kind}}}
+	return Step{Event: protocol.Event{Type: protocol.EventError, Err: &watch.Error{Type: kind}}}
 }
 
 // List makes the answer to a list: its version, then its items.
