@@ -105,6 +105,9 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 
 // readAnswer reads the answer of a program that has ended. An empty file means done.
 func readAnswer(path string) (answer, error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return answer{}, errBadAnswer // opening a pipe would block for ever
+	}
 	file, err := os.Open(path)
 	if err != nil {
 		return answer{}, err
