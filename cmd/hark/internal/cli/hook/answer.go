@@ -2,6 +2,7 @@ package hook
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -95,6 +96,9 @@ func splitAnswers(data []byte, atEOF bool) (advance int, token []byte, err error
 	return spaces + len(line), line, nil
 }
 
+// noReason replaces an empty text of park or error.
+const noReason = "the answer in $HARK_RESULT gives no reason"
+
 // toResult converts an answer to the result of a run.
 func (a answer) toResult() (Result, error) {
 	results := 0
@@ -109,9 +113,9 @@ func (a answer) toResult() (Result, error) {
 	case a.RequeueAfter != nil:
 		return parseRequeueAfter(*a.RequeueAfter)
 	case a.Park != nil:
-		return Result{}, &ParkError{Reason: truncate(*a.Park)}
+		return Result{}, &ParkError{Reason: cmp.Or(truncate(*a.Park), noReason)}
 	case a.Error != nil:
-		return Result{}, errors.New(truncate(*a.Error))
+		return Result{}, errors.New(cmp.Or(truncate(*a.Error), noReason))
 	case a.Retry != nil && *a.Retry:
 		return Result{}, ErrAgain
 	}

@@ -90,3 +90,15 @@ func TestClip_keepsWholeCharacters(t *testing.T) {
 		t.Errorf("%d bytes that end in %q", len(got), got[len(got)-5:])
 	}
 }
+
+func TestAnswer_failsWithAReasonIfTheProgramGivesNone(t *testing.T) {
+	for _, text := range []string{`{"error":""}`, `{"park":""}`} {
+		a, err := parseAnswer([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := a.toResult(); err == nil || err.Error() == "" {
+			t.Errorf("%s: error %q; want one with a text", text, err)
+		}
+	}
+}
