@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/time/rate"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/informer"
@@ -32,6 +33,10 @@ type Result = workqueue.Result
 // Permanent marks an error that a retry cannot cure. The key is parked: it is reconciled again when
 // its object or a related one changes, or when Unpark is called.
 func Permanent(err error) error { return workqueue.Permanent(err) }
+
+// RetryAfter marks an error with the pause before its retry, in the place of Options.Backoff. A change of the
+// object ends the pause.
+func RetryAfter(err error, pause time.Duration) error { return workqueue.RetryAfter(err, pause) }
 
 // Reconcile brings the cluster to the state that an object describes.
 //
@@ -79,19 +84,34 @@ type Options[T any] struct {
 	// Indexes find objects of any watched kind by a value: see IndexField.
 	Indexes []Index
 	// Resync is the interval at which every object is reconciled again, unless it fails. It causes
-	// no requests. 0 means never.
+	// no requests. Each object has its own phase, so its first resync is late by up to half the interval,
+	// and by 10 minutes at most. 0 means never.
 	Resync time.Duration
 	// MaxPending bounds the events that wait for a slow filter or mapping: see
 	// informer.Handler. At the bound all keys are reconciled, so no change is lost.
 	MaxPending int
-	// Backoff after failures; the zero value is 10 ms, doubled up to 1000 s.
+	// Backoff after failures; the zero value is 10 ms, doubled up to 1000 s. Jitter makes each pause longer by
+	// up to 10 %, and by 1 minute at most. The same holds for Result.RequeueAfter.
 	Backoff workqueue.Backoff
+	// RetryLimit limits the retries of all keys together, such as rate.NewLimiter(10, 100). It never delays a
+	// change. Controllers may share it. Nil means no limit.
+	RetryLimit *rate.Limiter
+	// Debounce delays the reconcile of a change until its key has had no further change for this time, but at
+	// most ten times as long. 0 means no delay.
+	Debounce time.Duration
+	// Pace slows down a key that is reconciled again and again. The zero value means workqueue.DefaultPace:
+	// after 10 quick reconciles the key rests for 1 s after each. A negative Burst turns it off.
+	Pace workqueue.Pace
+	// Lane returns the lane of a key, such as its tenant. Lanes share the workers' time equally. Nil, or the
+	// result "", means the key's namespace. Lane is called for each change, so it must be quick. It may read
+	// the cache, and must be safe for concurrent use.
+	Lane func(c *Cache, k Key) string
 	// Workers, Timeout and MaxTries are those of workqueue.PoolOptions.
 	Workers  int
 	Timeout  time.Duration
 	MaxTries int
 	// DrainTimeout limits the work after the context of Run has ended. 0 means 30 s, and a negative
-	// value interrupts it at once.
+	// value interrupts it at once. Run returns at most 1 s later, also if a reconcile ignores its context.
 	DrainTimeout time.Duration
 	// DropManagedFields removes metadata.managedFields from the objects of all watched kinds, which
 	// saves memory. client-go's Extract functions need them, and so does the dashboard to name writers.
@@ -122,8 +142,8 @@ type Controller[T any] struct {
 }
 
 // New returns a controller. It does nothing before Run. New panics if Reconcile is missing, if only one of
-// Finalizer and Cleanup is set, if an index is given twice or for a type that is not watched, or if one Go
-// type is watched both with and without a GVK.
+// Finalizer and Cleanup is set, if an index is given twice or for a type that is not watched, if one Go
+// type is watched both with and without a GVK, or if RetryLimit has a burst of 0.
 func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	if o.Reconcile == nil {
 		panic("hark: Options.Reconcile is missing")
@@ -160,7 +180,10 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 		Reconcile:    reconcile,
 		AfterEnd:     r.logReconcile,
 		OnProblem:    func(what string, err error) { r.log.Warn(what, "error", err) },
-		Queue:        workqueue.Options[controller.Key]{Backoff: o.Backoff},
+		OnLoop:       r.logLoop,
+		OnStuck:      r.logStuck,
+		Queue:        queueOptions(&o),
+		Lane:         r.protectLane(o.Lane),
 		Workers:      o.Workers,
 		Timeout:      o.Timeout,
 		MaxTries:     o.MaxTries,
@@ -183,6 +206,16 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 		r.core.Observe(observer.Attach(observedController{r}))
 	}
 	return c
+}
+
+func queueOptions[T any](o *Options[T]) workqueue.Options[controller.Key] {
+	q := controller.QueueOptions()
+	q.Backoff = o.Backoff
+	q.RetryLimit = o.RetryLimit
+	q.Debounce = o.Debounce
+	q.Pace.Burst = cmp.Or(o.Pace.Burst, q.Pace.Burst)
+	q.Pace.Rest = cmp.Or(o.Pace.Rest, q.Pace.Rest)
+	return q
 }
 
 // checkDecodable keeps the finalizer from an object that could not be cleaned up.
@@ -243,7 +276,7 @@ var ErrNotWorking = controller.ErrNotWorking
 //
 // The error wraps ErrNotWorking, ErrOutsideSelection, or before Synced ErrNotSynced.
 func (c *Controller[T]) Enqueue(k Key, after time.Duration) error {
-	if err := c.runner.enqueue(k, after); err != nil {
+	if err := c.runner.enqueue(k, workqueue.AddOptions{After: after}); err != nil {
 		return fmt.Errorf("hark: enqueue %s: %w", k, err)
 	}
 	return nil
@@ -259,7 +292,7 @@ func (c *Controller[T]) Unpark(k Key) bool {
 	if !isClosed(r.core.Synced()) {
 		return false
 	}
-	return r.core.IsParked(r.cache.queueKey(k)) && r.enqueue(k, 0) == nil
+	return r.core.IsParked(r.cache.queueKey(k)) && r.enqueue(k, workqueue.AddOptions{}) == nil
 }
 
 // Status returns the current state.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,7 +58,8 @@ var ErrUnfinished = controller.ErrUnfinished
 // answer, or a kind or a permission is missing, Run logs the reason and waits.
 //
 // When ctx ends, no further reconcile starts. The running ones may finish within
-// Options.DrainTimeout. Run returns nil after a clean end.
+// Options.DrainTimeout. Then their contexts end, and Run waits for one more second. If a reconcile is still
+// running, the program should exit: its Lease is left to expire. Run returns nil after a clean end.
 // If one controller cannot start or go on, Run stops the others too. Errors:
 //
 //   - A Go type is not in the client's scheme.
@@ -65,7 +67,7 @@ var ErrUnfinished = controller.ErrUnfinished
 //   - Two controllers have the same name, or the same client, kind and finalizer.
 //   - A controller has run before.
 //   - ctx ended before the caches were complete. The error has the reason.
-//   - Reconciles were interrupted, or the clean-up of an object that is gone was given up: ErrUnfinished.
+//   - Reconciles were interrupted or stuck, or the clean-up of an object that is gone was given up: ErrUnfinished.
 //   - A Lease of Options.Replicas could not be released.
 func Run(ctx context.Context, controllers ...Runnable) error {
 	for i, c := range controllers {
@@ -235,7 +237,7 @@ func (r *untypedController) connect(ctx context.Context) error {
 	return nil
 }
 
-func (r *untypedController) enqueue(k Key, after time.Duration) error {
+func (r *untypedController) enqueue(k Key, o workqueue.AddOptions) error {
 	if !isClosed(r.core.Synced()) {
 		return ErrNotSynced
 	}
@@ -243,7 +245,24 @@ func (r *untypedController) enqueue(k Key, after time.Duration) error {
 	if !r.core.Covers(key) {
 		return ErrOutsideSelection
 	}
-	return r.core.Enqueue(key, controller.CauseWithoutObject(observe.ReasonProgram), workqueue.AddOptions{After: after})
+	return r.core.Enqueue(key, controller.CauseWithoutObject(observe.ReasonProgram), o)
+}
+
+// protectLane returns Options.Lane for the core, or nil. A key whose function panics keeps its namespace as lane.
+func (r *untypedController) protectLane(lane func(*Cache, Key) string) func(controller.Key) string {
+	if lane == nil {
+		return nil
+	}
+	return func(k controller.Key) (name string) {
+		err := controller.Protect(&r.cache.kinds[0].kind, k.Key, func() error {
+			name = lane(r.cache, k.Key)
+			return nil
+		})
+		if err != nil {
+			r.log.Warn("lane failed", "error", err)
+		}
+		return name
+	}
 }
 
 // maxLost bounds the keys that the error of Run counts.
@@ -274,4 +293,26 @@ func (r *untypedController) logReconcile(ended *controller.Reconcile) {
 		return
 	}
 	log.Warn("reconcile failed")
+}
+
+// maxLoggedFields bounds the fields in the line for a hot loop.
+const maxLoggedFields = 5
+
+// logLoop logs a hot loop with the change that keeps it going.
+func (r *untypedController) logLoop(k controller.Key, loop workqueue.Loop, cause observe.Cause) {
+	log := r.log.With("key", k.Key, "reconciles", loop.Runs, "rest", loop.Rest, "cause", cause.Reason)
+	if cause.Kind != nil {
+		log = log.With("object", cause.Kind.String()+"/"+cause.Key.String(), "event", cause.Type)
+	}
+	if fields := cause.ChangedFields(); len(fields) > 0 {
+		log = log.With("fields", strings.Join(fields[:min(len(fields), maxLoggedFields)], ", "))
+	}
+	if writers, _ := cause.Writers(); len(writers) > 0 {
+		log = log.With("writer", writers[0].Manager)
+	}
+	log.Warn("hot loop, slowing the key down")
+}
+
+func (r *untypedController) logStuck(stuck workqueue.Running[controller.Key]) {
+	r.log.Error("reconcile is stuck", "key", stuck.Item.Key, "running", time.Since(stuck.Started).Round(time.Second), "stack", stuck.Stack)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // status returns the status of the core, with the kinds that have no informer yet.
@@ -95,4 +96,6 @@ func (c observedController) Object(k watch.Key) (*watch.Object, bool) {
 	return object, object != nil
 }
 
-func (c observedController) Requeue(k watch.Key) error { return c.enqueue(k, 0) }
+func (c observedController) Requeue(k watch.Key) error {
+	return c.enqueue(k, workqueue.AddOptions{Class: workqueue.Urgent})
+}

@@ -42,20 +42,20 @@ type Hooks struct {
 type Controller interface {
 	// Status returns the current state. Its cost does not grow with the number of keys.
 	Status() Status
-	// Keys returns all keys but the idle ones of this process. Queued keys are in their order.
+	// Keys returns all keys but the idle ones of this process. Queued keys are in their expected order.
 	Keys() []KeyStatus
 	// Objects iterates over the keys of all objects of the controller's own kind.
 	Objects(yield func(watch.Key) bool)
 	// Object returns the newest version of such an object, and whether the controller has it.
 	Object(watch.Key) (*watch.Object, bool)
-	// Requeue reconciles a key soon. It returns an error if this process does not work on it.
+	// Requeue reconciles a key before all others. It returns an error if this process does not work on it.
 	Requeue(watch.Key) error
 }
 
 // Reconcile is one call of the user's function. Observers must not modify it.
 type Reconcile struct {
-	// Attempt has the key as Item. Before the end only Item, Started and Tries are set. The text
-	// of Err hides the values of Secrets, as a best effort.
+	// Attempt has the key as Item. Before the end it has what workqueue.AttemptOf returns. The
+	// text of Err hides the values of Secrets, as a best effort.
 	workqueue.Attempt[watch.Key]
 	Kind *kube.Kind
 	// Object is nil if Absence is set.

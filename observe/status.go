@@ -32,8 +32,8 @@ type Status struct {
 	// Workers is the limit of reconciles at a time. Running has the start of each current one.
 	Workers int
 	Running []time.Time
-	// Parked is the number of parked keys.
-	Parked int
+	// Stuck is the number of current reconciles that are stuck: see workqueue.Running.
+	Stuck int
 }
 
 // Informer is the state of one informer.
@@ -65,26 +65,27 @@ type KeyStatus struct {
 	State State
 	// Since is when the State began, or zero.
 	Since time.Time
+	// Class and Lane decide its place in the queue.
+	Class workqueue.Class
+	Lane  string
+	// Wait is how much longer a Queued key is expected to wait. It is 0 until a reconcile has ended.
+	Wait time.Duration
+	// Failing is set from a failure until the next success, whatever the State.
+	Failing bool
 	// Tries is the number of reconciles since the last success. Error is that of the last one.
 	Tries int
 	Error string
-	// Next is when a key that is Retrying or Scheduled is queued.
-	Next time.Time
+	// Next is when a key that is Retrying or Scheduled is queued. With Limited that time has passed, and
+	// the key waits for the limit of all retries.
+	Next    time.Time
+	Limited bool
+	// Stuck and Stack are those of workqueue.Running, for a Running key.
+	Stuck bool
+	Stack string
 	// Cause is the newest cause of the current or the next reconcile, or nil.
 	Cause *Cause
 	// Holder is the other process that holds the Lease of a key that is Elsewhere, or "".
 	Holder string
-	// Loop is nil unless the key is in a hot loop.
-	Loop *Loop
-}
-
-// Loop is a hot loop: each reconcile of a key makes a change that causes the next one.
-type Loop struct {
-	// Runs is the number of such reconciles from Since on.
-	Runs  int
-	Since time.Time
-	// Certain is set if managedFields prove that the controller made the last change.
-	Certain bool
-	// Delay is how long the controller's own changes wait; 0 if it only reports the loop.
-	Delay time.Duration
+	// Loop is nil unless the key is in a hot loop, and so slowed down.
+	Loop *workqueue.Loop
 }

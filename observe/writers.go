@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/internal/diff"
 	"github.com/gocampus/hark/kube"
@@ -79,4 +80,21 @@ func hasExtraField(a, b *metav1.FieldsV1) bool {
 		_, found := slices.BinarySearch(known, field)
 		return !found
 	})
+}
+
+// ChangedFields returns the paths of the fields that an update has changed, such as status.message. It returns
+// none for other causes, and if an object cannot be decoded. It decodes both objects.
+func (c *Cause) ChangedFields() []string {
+	if c.Old == nil || c.New == nil {
+		return nil
+	}
+	var before, after unstructured.Unstructured
+	if c.Kind.Decode(c.Old, &before) != nil || c.Kind.Decode(c.New, &after) != nil {
+		return nil
+	}
+	var paths []string
+	for _, change := range diff.Compare(before.Object, after.Object) {
+		paths = append(paths, change.Path)
+	}
+	return paths
 }

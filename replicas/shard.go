@@ -35,6 +35,8 @@ type shard struct {
 	term *Term
 	// previous is the last term that has ended, or nil.
 	previous *Term
+	// expires is set by Term.LetExpire, and stays set.
+	expires bool
 	// answered is when the last successful request was sent. The failure of an earlier read is ignored.
 	answered time.Time
 	// err is the failure of the last request that counts. Each success clears it.
@@ -128,12 +130,16 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 		s.mu.Lock()
 		now := time.Now()
 		s.updateTerm(now)
+		workHasEnded := s.stopping && s.machine.ActiveWork() == 0
+		if workHasEnded && s.expires {
+			s.mu.Unlock()
+			return fmt.Errorf("replicas: the lease %s is not released, because work is still running: others can take it when it expires after %v", s, s.times.Duration)
+		}
 		request, next := s.machine.NextRequest(now)
 		s.updateTerm(now) // a Release ends the term
 		if s.term != nil {
 			next = earliest(next, s.machine.HoldsUntil(), s.shards[0].machine.LayoutAgreedUntil())
 		}
-		workHasEnded := s.stopping && s.machine.ActiveWork() == 0
 		if workHasEnded && ended.IsZero() {
 			ended = now
 		}

@@ -106,6 +106,18 @@ func (t *Term) Valid() bool {
 	return s.term == t
 }
 
+// LetExpire says that work of the term still runs although its lead call is about to return. If the Elector is
+// stopping, it then neither renews nor releases the Lease. So other processes wait until the Lease has expired,
+// and this process has that time to exit. LetExpire has no effect on a shard that moves while the Elector runs.
+func (t *Term) LetExpire() {
+	s := t.shard
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stopping {
+		s.expires = true
+	}
+}
+
 func (s *shard) mayWork(now time.Time) bool {
 	return s.machine.HoldsLease(now) && s.shards[0].machine.LayoutAgreed(now)
 }

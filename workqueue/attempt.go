@@ -22,7 +22,9 @@ type Result struct {
 // Attempt is one call of a pool's function for an item.
 type Attempt[T comparable] struct {
 	Item T
-	// Waited is how long the item was queued; 0 if the queue keeps no times.
+	// Class and Lane are those of the delivery, and Waited is how long the item was queued.
+	Class    Class
+	Lane     string
 	Waited   time.Duration
 	Started  time.Time
 	Duration time.Duration
@@ -33,8 +35,11 @@ type Attempt[T comparable] struct {
 	Result   Result
 	Err      error
 	Outcome  Outcome
-	// Next is the pause before the next run, for Requeued and Retried.
+	// Next is the pause before the next run with its jitter, for Requeued and Retried. The queue's Pace
+	// and RetryLimit may add to it.
 	Next time.Duration
+	// Loop has the runs since the item last rested, with this one.
+	Loop Loop
 }
 
 // Outcome says what happens to an item after a run.
@@ -70,24 +75,28 @@ func (o Outcome) String() string {
 func (o Outcome) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
 
 // runAttempt calls the function for one item, and then finishAttempt, also after a panic.
-func (p *Pool[T]) runAttempt(runs context.Context, item T) {
-	r := Attempt[T]{Item: item, Waited: p.queue.waited(item), Started: time.Now(), Err: errGoexit}
-	if !p.beginAttempt(item, r.Started) {
+func (p *Pool[T]) runAttempt(runs context.Context, item T, worker string) {
+	r := p.queue.newAttempt(item)
+	r.Err = errGoexit
+	run := &activeRun[T]{Running: Running[T]{Item: item, Started: r.Started}, worker: worker}
+	if !p.beginAttempt(run) {
 		return
 	}
 	ctx, cancel := runs, context.CancelFunc(func() {})
 	if p.options.Timeout > 0 {
 		ctx, cancel = context.WithTimeoutCause(runs, p.options.Timeout, p.timeout)
 	}
+	watchdog := time.AfterFunc(p.stuckAfter(), func() { p.reportStuck(run) })
 	defer func() {
 		if value := recover(); value != nil {
 			r.Err = &PanicError{Value: value, Stack: debug.Stack()}
 		}
-		interrupted := errors.Is(context.Cause(ctx), ErrDrainTimeout)
+		watchdog.Stop()
+		drained := errors.Is(context.Cause(ctx), ErrDrainTimeout)
 		cancel()
-		p.finishAttempt(&r, interrupted)
+		p.finishAttempt(&r, drained)
 	}()
-	r.Result, r.Err = p.fn(ctx, item)
+	r.Result, r.Err = p.fn(context.WithValue(ctx, attemptKey{}, r), item)
 	if r.Err == nil {
 		return
 	}
@@ -97,17 +106,27 @@ func (p *Pool[T]) runAttempt(runs context.Context, item T) {
 	_ = r.Err.Error() // if Err holds a nil pointer, this panics here and not in a log call
 }
 
+type attemptKey struct{}
+
+// AttemptOf returns the beginning of the run that a Pool has made ctx for: Item, Class, Lane, Waited, Started,
+// Tries and Loop. It returns false for other contexts.
+func AttemptOf[T comparable](ctx context.Context) (Attempt[T], bool) {
+	attempt, ok := ctx.Value(attemptKey{}).(Attempt[T])
+	attempt.Err = nil
+	return attempt, ok
+}
+
 // beginAttempt records the start of a run. It returns false for an item that is running already:
 // the queue hands it out if the function has called Done itself. The item is then queued after its
 // run.
-func (p *Pool[T]) beginAttempt(item T, now time.Time) bool {
+func (p *Pool[T]) beginAttempt(run *activeRun[T]) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if r := p.running[item]; r != nil {
-		r.again = true
+	if earlier := p.running[run.Item]; earlier != nil {
+		earlier.again = true
 		return false
 	}
-	p.running[item] = &activeAttempt{started: now}
+	p.running[run.Item] = run
 	return true
 }
 
@@ -115,39 +134,26 @@ func (p *Pool[T]) beginAttempt(item T, now time.Time) bool {
 // Done, because after Done another worker may have the item.
 func (p *Pool[T]) finishAttempt(r *Attempt[T], drained bool) {
 	r.Duration = time.Since(r.Started)
-	p.decideOutcome(r, drained)
-	switch r.Outcome {
-	case Succeeded, Parked, Skipped:
-		p.queue.Forget(r.Item)
-	case Requeued:
-		r.Next = r.Result.RequeueAfter
-		p.queue.Forget(r.Item)
-		p.queue.AddAfter(r.Item, r.Next)
-	case Retried:
-		r.Next = p.queue.retryDelay(r.Item)
-		p.queue.recordError(r.Item, r.Err)
-		p.queue.AddRateLimited(r.Item)
-	}
-	again := p.recordAttempt(r, drained)
-	if again || r.Outcome == Interrupted {
+	p.queue.conclude(r, judge(r.Result, r.Err, drained), p.options.MaxTries)
+	if again := p.recordAttempt(r, drained); again {
 		p.queue.Add(r.Item)
 	}
-	if restored, ok := errors.AsType[*outcome.Restored](r.Err); ok {
-		p.restore(r.Item, restored)
-	}
-	p.logFailure(r)
+	p.logAttempt(r)
 	if p.options.OnEnd != nil {
 		p.options.OnEnd(*r)
 	}
 	p.queue.Done(r.Item)
 }
 
-// logFailure logs a run that has ended with an error.
-func (p *Pool[T]) logFailure(r *Attempt[T]) {
+// logAttempt logs a run that has ended with an error, and the first run of a loop that is slowed down.
+func (p *Pool[T]) logAttempt(r *Attempt[T]) {
+	log := p.options.Logger
+	if pace := p.queue.options.Pace; r.Loop.Runs == pace.Burst+1 {
+		log.Warn("item runs again and again, slowing it down", "item", r.Item, "runs", r.Loop.Runs, "rest", pace.Rest)
+	}
 	if r.Err == nil || r.Outcome == Skipped {
 		return
 	}
-	log := p.options.Logger
 	attributes := []any{"item", r.Item, "tries", r.Tries, "outcome", r.Outcome, "error", r.Err}
 	if panicked, ok := errors.AsType[*PanicError](r.Err); ok {
 		log.Error("work panicked", append(attributes, "stack", string(panicked.Stack))...)
@@ -156,52 +162,22 @@ func (p *Pool[T]) logFailure(r *Attempt[T]) {
 	log.Error("work failed", attributes...)
 }
 
-// decideOutcome sets Tries, Failures and Outcome.
-func (p *Pool[T]) decideOutcome(r *Attempt[T], drained bool) {
-	last, _ := p.Failure(r.Item)
-	if last.Outcome == Parked {
-		last = Attempt[T]{}
-	}
-	r.Tries = last.Tries + 1
-	r.Failures = last.Failures
-	_, permanent := errors.AsType[*permanentError](r.Err)
-	switch {
-	case r.Err == nil && r.Result.RequeueAfter > 0:
-		r.Outcome = Requeued
-	case r.Err == nil:
-		r.Outcome = Succeeded
-	case errors.Is(r.Err, outcome.ErrSkipped):
-		r.Outcome = Skipped
-	case drained && !permanent, errors.Is(r.Err, outcome.ErrInterrupted):
-		r.Outcome = Interrupted
-	case errors.Is(r.Err, outcome.ErrAgain) && !permanent:
-		r.Outcome = Retried
-	default:
-		if last.Failures == 0 || !r.endTime().Before(last.endTime().Add(last.Next)) {
-			r.Failures++
-		}
-		exhausted := p.options.MaxTries > 0 && r.Failures >= p.options.MaxTries
-		r.Outcome = Retried
-		if permanent || exhausted {
-			r.Outcome = Parked
-		}
-	}
-}
-
 func (r *Attempt[T]) endTime() time.Time { return r.Started.Add(r.Duration) }
 
 // recordAttempt counts a run that has ended, and reports whether the item is to be queued again
 // because the queue has handed it out meanwhile.
 func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
+	failed := r.Err != nil && !errors.Is(r.Err, outcome.ErrAgain)
+	_, panicked := errors.AsType[*PanicError](r.Err)
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	again = p.running[r.Item].again
+	run := p.running[r.Item]
 	delete(p.running, r.Item)
 	s := &p.counts
 	switch r.Outcome {
 	case Skipped:
-		p.setLastAttempt(*r)
-		return again
+		return run.again
 	case Succeeded:
 		s.Succeeded++
 	case Requeued:
@@ -216,33 +192,17 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 			p.interrupted = append(p.interrupted, r.Item)
 		}
 	}
-	p.setLastAttempt(*r)
 	s.Runs++
 	s.Durations.add(r.Duration)
 	s.Waits.add(r.Waited)
-	if p.options.Timeout > 0 && r.Duration >= p.options.Timeout {
+	if p.isOverdue(r.Duration) && !run.Stuck { // reportStuck has counted that one
 		s.Timeouts++
 	}
-	if r.Err != nil && !errors.Is(r.Err, outcome.ErrAgain) {
+	if failed {
 		s.Failures++
 	}
-	if _, panicked := errors.AsType[*PanicError](r.Err); panicked {
+	if panicked {
 		s.Panics++
 	}
-	return again
-}
-
-// setLastAttempt keeps the last run of an item if it has failed. The caller holds mu.
-func (p *Pool[T]) setLastAttempt(r Attempt[T]) {
-	delete(p.parked, r.Item)
-	switch r.Outcome {
-	case Interrupted:
-	case Retried:
-		p.retried[r.Item] = r
-	case Parked:
-		p.parked[r.Item] = r
-		fallthrough
-	default:
-		delete(p.retried, r.Item)
-	}
+	return run.again
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 )
 
 var (
@@ -35,6 +36,25 @@ func (e *permanentError) Error() string { return e.Err.Error() }
 // Unwrap returns the marked error.
 func (e *permanentError) Unwrap() error { return e.Err }
 
+// retryAfterError is an error with the time of its retry.
+type retryAfterError struct {
+	error
+	delay time.Duration
+}
+
+// RetryAfter marks err with the pause before its retry, such as the Retry-After of a response. The pause takes
+// the place of the backoff, for this failure. The failure counts as any other, and a change ends the pause.
+// For a nil error, or a delay of 0 or less, RetryAfter returns err.
+func RetryAfter(err error, delay time.Duration) error {
+	if err == nil || delay <= 0 {
+		return err
+	}
+	return &retryAfterError{err, delay}
+}
+
+// Unwrap returns the marked error.
+func (e *retryAfterError) Unwrap() error { return e.error }
+
 // PanicError is the error of a run that panicked.
 type PanicError struct {
 	// Value given to panic.
@@ -53,10 +73,12 @@ func (e *PanicError) Unwrap() error {
 }
 
 // DrainError is returned by Run when PoolOptions.DrainTimeout interrupted runs and
-// they failed. It wraps ErrDrainTimeout.
+// they failed or did not return. It wraps ErrDrainTimeout.
 type DrainError[T comparable] struct {
 	// Left are the items whose runs were interrupted.
 	Left []T
+	// Stuck are those of Left whose runs have not returned. Their goroutines go on.
+	Stuck []T
 }
 
 // maxNamed bounds the items that the text of a DrainError names.
@@ -75,6 +97,9 @@ func (e *DrainError[T]) Error() string {
 			b.WriteByte(',')
 		}
 		fmt.Fprintf(&b, " %v", item)
+	}
+	if len(e.Stuck) > 0 {
+		fmt.Fprintf(&b, " (%d still running)", len(e.Stuck))
 	}
 	return b.String()
 }

@@ -13,39 +13,61 @@ type Stats struct {
 	Added uint64
 	// Delivered counts items that were handed out.
 	Delivered uint64
-	// Retries counts calls of AddRateLimited.
+	// Retries counts calls of AddRateLimited, and the retries of a Pool.
 	Retries uint64
 	// Misused counts calls of Done for items that were not being processed.
 	Misused uint64
 
 	// Queued, Delayed and Processing are numbers of items. An item may be delayed and
-	// processing at the same time.
+	// processing at the same time. A retry that waits for Options.RetryLimit is delayed.
 	Queued, Delayed, Processing int
-	// Retrying is the number of delayed items that have failures.
-	Retrying int
+	// QueuedRoutine is the number of queued items of the class Routine. It is 0 without Options.Fair.
+	QueuedRoutine int
+	// Failing is the number of items that have failed since their last success, and are not parked. They may be
+	// delayed, queued or being processed.
+	Failing int
+	// Parked is the number of items that a Pool has parked. An item stays parked until its next run has ended.
+	Parked int
 	// OldestQueued is when the item that has waited longest was queued. It is zero if no item
 	// is queued, and without Options.Times.
 	OldestQueued time.Time
 }
 
+// Loop describes the runs of an item since it last rested: see Pace. It is zero without a Pace.
+type Loop struct {
+	// Runs is their number, and Since the start of the first.
+	Runs  int
+	Since time.Time
+	// Rest is Pace.Rest if there were more than Pace.Burst runs, so the item is slowed down. Otherwise it is 0.
+	Rest time.Duration
+}
+
 // Entry is the state of one item in the queue.
 type Entry[T comparable] struct {
-	Item     T
-	Priority int
-	// Queued is when the item was queued. It is zero if the item is not queued.
+	Item T
+	// Class is that of the pending delivery, or else of the current run.
+	Class Class
+	// Lane is the result of Options.Lane, or the last AddOptions.Lane.
+	Lane string
+	// Queued is when the item was queued. It is zero if the item is not queued, and without Options.Times.
 	Queued time.Time
+	// WorkAhead is the worker time that the items before a queued one are expected to take, by the durations of
+	// recent runs. Divide it by the number of workers to get the wait. It is 0 until a run has ended.
+	WorkAhead time.Duration
 	// Due is when a delayed item will be queued. It is zero if the item is not delayed.
 	Due time.Time
+	// Limited: Due has passed, and the retry waits for Options.RetryLimit.
+	Limited bool
 	// Started is when the item was handed out. It is zero if the item is not being
-	// processed.
+	// processed, and without Options.Times.
 	Started time.Time
-	// Again: the item is being processed, and will be queued after Done.
+	// Again: the item is being processed, and is due after Done.
 	Again bool
-	// Failures since the last Forget, as AddRateLimited counts them.
+	// Failures since the last Forget. Those within one pause count once.
 	Failures int
-	// LastError and FailedAt are of the last error that a Pool has retried since the last Forget.
-	LastError string
-	FailedAt  time.Time
+	// Failed is the last run of a Pool if that has not succeeded, or nil. Do not modify it.
+	Failed *Attempt[T]
+	Loop   Loop
 
 	arrival uint64 // orders equal values of Due
 }
@@ -55,7 +77,7 @@ type Snapshot[T comparable] struct {
 	Time         time.Time
 	ShuttingDown bool
 	Stats        Stats
-	// Queued items by priority and lane. In each lane the next item is first.
+	// Queued items, in the order in which they are expected to run if nothing is added.
 	Queued []Entry[T]
 	// Delayed items, the earliest first. Items that are being processed are only in
 	// Processing.
@@ -68,68 +90,95 @@ type Snapshot[T comparable] struct {
 func (q *Queue[T]) Stats() Stats {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.promoteDue()
+	q.advance()
 	return q.statsLocked()
 }
 
 func (q *Queue[T]) statsLocked() Stats {
 	s := q.stats
-	s.Queued = q.queued.len
-	s.Delayed = len(q.delayed)
-	s.Processing = len(q.processing)
-	if oldest := q.queued.byAge.first; oldest != nil && q.options.Times {
-		s.OldestQueued = q.toTime(oldest.value.at)
+	s.Queued = q.queued.len()
+	s.QueuedRoutine = q.queued.routine.len
+	s.Delayed = len(q.delayed) + q.limited.len()
+	s.Processing = q.processing.len
+	if oldest := q.queued.byAge.first; oldest != nil && q.timed {
+		s.OldestQueued = q.toTime(oldest.value.next.at)
 	}
 	return s
 }
 
 // Snapshot copies the content of the queue, and blocks the queue meanwhile. Stats is cheap.
 func (q *Queue[T]) Snapshot() Snapshot[T] {
-	s := q.unsortedSnapshot()
+	s, order := q.unsortedSnapshot()
 	slices.SortFunc(s.Delayed, func(a, b Entry[T]) int { return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.arrival, b.arrival)) })
-	slices.SortFunc(s.Processing, func(a, b Entry[T]) int { return a.Started.Compare(b.Started) })
+	s.Queued = order.sort(s.Queued)
 	return s
 }
 
-func (q *Queue[T]) unsortedSnapshot() Snapshot[T] {
+func (q *Queue[T]) unsortedSnapshot() (Snapshot[T], *forecast[T]) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.promoteDue()
+	q.advance()
 	s := Snapshot[T]{Time: q.start.Add(q.now()), ShuttingDown: q.closed, Stats: q.statsLocked()}
 	s.Queued = slices.Grow(s.Queued, s.Stats.Queued)
 	s.Delayed = slices.Grow(s.Delayed, s.Stats.Delayed)
-	s.Processing = slices.Grow(s.Processing, s.Stats.Processing)
-	for e := range q.queued.all {
-		s.Queued = append(s.Queued, q.snapshotEntry(e))
-	}
+	order := q.queued.forecast(func(e *entry[T]) { s.Queued = append(s.Queued, q.snapshotEntry(e)) })
 	for _, e := range q.delayed {
 		if !e.processing {
 			s.Delayed = append(s.Delayed, q.snapshotEntry(e))
 		}
 	}
-	for _, e := range q.processing {
+	for e := range q.limited.byAge.all {
+		s.Delayed = append(s.Delayed, q.snapshotEntry(e))
+	}
+	for e := range q.processing.all {
 		s.Processing = append(s.Processing, q.snapshotEntry(e))
+	}
+	return s, order
+}
+
+func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
+	s := Entry[T]{Item: e.item, Class: e.next.class, Again: e.next.state == afterDone, Limited: e.next.state == limited}
+	if e.next.state == delayed || s.Limited {
+		s.Due = q.toTime(e.next.at)
+		s.arrival = e.next.arrival
+	}
+	if f := e.failure; f != nil {
+		s.Failures = f.count
+		if f.last.Outcome != 0 {
+			s.Failed = &f.last
+		}
+	}
+	h := e.history
+	if h == nil {
+		return s
+	}
+	s.Lane = h.laneName
+	s.Loop = q.loopOf(e)
+	if e.next.state == queued {
+		s.Queued = q.toTime(e.next.at)
+	}
+	if e.processing {
+		s.Started = q.toTime(h.started)
+	}
+	if e.next.state == none {
+		s.Class = h.class
 	}
 	return s
 }
 
-func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
-	s := Entry[T]{Item: e.item, Priority: e.priority, Again: e.processing && e.pending == ready, Failures: e.failureCount()}
-	switch {
-	case e.pending == delayed:
-		s.Due = q.toTime(e.at)
-		s.arrival = e.arrival
-	case e.line != nil:
-		s.Queued = q.toTime(e.at)
+// loopOf returns the Loop that the current or the next run of an entry belongs to.
+func (q *Queue[T]) loopOf(e *entry[T]) Loop {
+	h := e.history
+	pace := q.options.Pace
+	continues := e.processing || h.nextIsQuick
+	if pace.Burst == 0 || !continues {
+		return Loop{}
 	}
-	if e.processing {
-		s.Started = q.toTime(e.started)
+	loop := Loop{Runs: h.loopRuns, Since: q.toTime(h.loopSince)}
+	if loop.Runs > pace.Burst {
+		loop.Rest = pace.Rest
 	}
-	if e.failure != nil {
-		s.LastError = e.failure.text
-		s.FailedAt = q.toTime(e.failure.at)
-	}
-	return s
+	return loop
 }
 
 // toTime returns the zero time for 0, which means that no time was kept.
@@ -138,4 +187,74 @@ func (q *Queue[T]) toTime(t instant) time.Time {
 		return time.Time{}
 	}
 	return q.start.Add(t)
+}
+
+// forecast has what is needed to predict the order of the queued items without the queue's lock.
+type forecast[T comparable] struct {
+	routine, changes, urgent []expectedRun
+	changeLead               time.Duration
+}
+
+// expectedRun is the run of one queued item.
+type expectedRun struct {
+	// position is that of the item in the unsorted snapshot.
+	position int
+	// used and turn are those that its lane will have when the item is next.
+	used     time.Duration
+	turn     uint64
+	duration time.Duration
+}
+
+// forecast calls visit for each entry, and returns their expected runs.
+func (r *readyQueue[T]) forecast(visit func(*entry[T])) *forecast[T] {
+	f := &forecast[T]{changeLead: r.changeLead}
+	position := 0
+	runsOf := func(entries *list[entry[T]], first expectedRun) (runs []expectedRun) {
+		for e := range entries.all {
+			visit(e)
+			first.position = position
+			runs = append(runs, first)
+			first.used += max(first.duration, minCharge)
+			position++
+		}
+		return runs
+	}
+	runsOfClass := func(c *classQueue[T]) (runs []expectedRun) {
+		for _, l := range c.byUsage {
+			first := expectedRun{used: l.used, turn: l.turn, duration: cmp.Or(l.meanDuration, r.meanDuration)}
+			runs = append(runs, runsOf(&l.entries, first)...)
+		}
+		return runs
+	}
+	if !r.fair {
+		f.changes = runsOf(&r.byAge, expectedRun{duration: r.meanDuration})
+		return f
+	}
+	f.routine = runsOfClass(&r.routine)
+	f.changes = runsOfClass(&r.changes)
+	f.urgent = runsOfClass(&r.urgent)
+	return f
+}
+
+// sort returns the entries in their expected order, with WorkAhead.
+func (f *forecast[T]) sort(entries []Entry[T]) []Entry[T] {
+	byClass := map[Class]*[]expectedRun{Routine: &f.routine, Change: &f.changes, Urgent: &f.urgent}
+	for _, runs := range byClass {
+		slices.SortFunc(*runs, func(a, b expectedRun) int { return cmp.Or(cmp.Compare(a.used, b.used), cmp.Compare(a.turn, b.turn)) })
+	}
+	sorted := slices.Grow([]Entry[T](nil), len(entries))
+	ahead := time.Duration(0)
+	for range entries {
+		class := nextClass(len(f.urgent), len(f.changes), len(f.routine), f.changeLead)
+		runs := byClass[class]
+		run := (*runs)[0]
+		*runs = (*runs)[1:]
+
+		entry := entries[run.position]
+		entry.WorkAhead = ahead
+		sorted = append(sorted, entry)
+		ahead += run.duration
+		f.changeLead += leadOf(class, max(run.duration, minCharge))
+	}
+	return sorted
 }

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -22,7 +24,7 @@ type Key struct {
 // String returns pods/default/web, or nodes/node-1.
 func (k Key) String() string { return k.Resource + "/" + k.Key.String() }
 
-// Options of a Controller. Reconcile, AfterEnd and OnProblem are required.
+// Options of a Controller. Reconcile, AfterEnd, OnProblem, OnLoop and OnStuck are required.
 type Options struct {
 	// Name and FieldManager describe the controller to observers.
 	Name         string
@@ -35,9 +37,17 @@ type Options struct {
 	AfterEnd func(*Reconcile)
 	// OnProblem is called with failures outside of Reconcile: what has failed, and why.
 	OnProblem func(what string, err error)
+	// OnLoop is called once for a hot loop, when the queue begins to slow its key down. The cause is that of the
+	// reconcile which is about to start.
+	OnLoop func(Key, workqueue.Loop, observe.Cause)
+	// OnStuck is that of workqueue.PoolOptions.
+	OnStuck func(workqueue.Running[Key])
 
-	// Queue has the options of the work queue.
+	// Queue has the options of the work queue: see QueueOptions.
 	Queue workqueue.Options[Key]
+	// Lane returns the lane of a key, or "" for that of Queue.Lane. Unlike that, it is called without a lock.
+	// It may be nil.
+	Lane func(Key) string
 	// Workers, Timeout and MaxTries are those of workqueue.PoolOptions.
 	Workers  int
 	Timeout  time.Duration
@@ -50,6 +60,11 @@ type Options struct {
 	Replicas *replicas.Elector
 }
 
+// QueueOptions returns the default of Options.Queue. Each namespace is a lane.
+func QueueOptions() workqueue.Options[Key] {
+	return workqueue.ControllerOptions(func(k Key) string { return k.Namespace })
+}
+
 // Controller reconciles the keys of its sources. It is safe for concurrent use.
 type Controller struct {
 	options   Options
@@ -60,6 +75,7 @@ type Controller struct {
 	listeners []TermListener   // does not change during Run
 	observers observers
 	overflows overflows
+	loops     loops
 
 	synced     chan struct{} // closed when the caches are complete, and Enqueue works
 	stopping   chan struct{} // closed when Run begins to end
@@ -84,9 +100,8 @@ func New(o Options) *Controller {
 		newTerms: make(chan struct{}, 1),
 		running:  map[Key]*Reconcile{},
 	}
-	c.observers.init(o.FieldManager)
+	c.observers.init()
 	c.overflows.init()
-	o.Queue.Times = true
 	c.queue = workqueue.New(o.Queue)
 	c.pool = workqueue.NewPool(c.queue, c.reconcile, workqueue.PoolOptions[Key]{
 		Workers:      o.Workers,
@@ -95,6 +110,7 @@ func New(o Options) *Controller {
 		DrainTimeout: -1,                            // work applies Options.DrainTimeout
 		Logger:       slog.New(slog.DiscardHandler), // Options.AfterEnd reports
 		OnEnd:        c.endReconcile,
+		OnStuck:      o.OnStuck,
 	})
 	shards := 1
 	if o.Replicas != nil {
@@ -119,12 +135,12 @@ func Unfinished(what string, keys []Key) error {
 	return fmt.Errorf("%w: %d %s: %v", ErrUnfinished, len(keys), what, keys[:min(len(keys), 10)])
 }
 
-// Run works until ctx ends, and then for at most DrainTimeout. Call it once. The caller runs
+// Run works until ctx ends, and then for at most DrainTimeout and 1 s. Call it once. The caller runs
 // Options.Replicas with the same ctx, and the informers until Run has returned.
 //
 // connect adds the sources. Work begins when it has returned, and all of these sources are synced.
 // Run returns the error of connect, or says that ctx ended before the sync. If it has interrupted
-// reconciles, the error wraps ErrUnfinished.
+// reconciles, the error wraps ErrUnfinished. A reconcile that is stuck goes on after Run.
 func (c *Controller) Run(ctx context.Context, connect func(context.Context) error) error {
 	background, endBackground := context.WithCancel(context.WithoutCancel(ctx))
 	c.observers.start(background)
@@ -176,7 +192,11 @@ func (c *Controller) work(ctx, background context.Context) error {
 	working, interrupt := context.WithCancel(background)
 	defer interrupt()
 	poolEnded := make(chan error)
-	go func() { poolEnded <- c.pool.Run(working) }()
+	go func() {
+		err := c.pool.Run(working)
+		c.stopWaitingForReconciles()
+		poolEnded <- err
+	}()
 
 	var shards sync.WaitGroup
 	for shard := range c.grants {
@@ -189,10 +209,12 @@ func (c *Controller) work(ctx, background context.Context) error {
 	shards.Wait()
 	interrupt()
 
-	if drain, ok := errors.AsType[*workqueue.DrainError[Key]](<-poolEnded); ok {
-		return Unfinished("interrupted", drain.Left)
+	drain, ok := errors.AsType[*workqueue.DrainError[Key]](<-poolEnded)
+	if !ok {
+		return nil
 	}
-	return nil
+	interrupted := slices.DeleteFunc(drain.Left, func(k Key) bool { return slices.Contains(drain.Stuck, k) })
+	return errors.Join(Unfinished("interrupted", interrupted), Unfinished("stuck and still running", drain.Stuck))
 }
 
 // Synced is closed when the caches are complete.

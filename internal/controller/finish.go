@@ -29,8 +29,8 @@ func (t *Term) Finish(ctx context.Context, keys []Key, pending func(Key) bool) {
 	t.finishing = map[Key]bool{}
 	for _, k := range keys {
 		t.finishing[k] = true
-		c.pool.Forget(k)
-		c.queue.Add(k)
+		c.queue.Forget(k)
+		c.queue.AddWith(k, workqueue.AddOptions{Class: workqueue.Urgent})
 	}
 	c.mu.Unlock()
 

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
@@ -21,13 +20,9 @@ const (
 	maxCauseBytes = 16 << 20 // of old versions in all notes; further causes have no versions
 )
 
-// shownLoops is the hot loop that observers are told of.
-var shownLoops = hotloop.Limit{Runs: 10, Window: time.Minute}
-
 // observers calls the hooks of the observers, and keeps notes for them. Without an observer it keeps nothing.
 // It takes no other lock under mu, and calls no hook under it.
 type observers struct {
-	manager    *hotloop.Manager
 	goroutines sync.WaitGroup
 
 	mu         sync.Mutex
@@ -39,11 +34,9 @@ type observers struct {
 
 // note is what observers are told about a key besides its state.
 type note struct {
-	causes   []observe.Cause // of the next reconcile
-	current  *observe.Cause  // the newest cause of the running reconcile, or nil
-	error    string          // of the last reconcile, without the values of Secrets
-	previous hotloop.Span    // of the last reconcile
-	loop     hotloop.Detector
+	causes  []observe.Cause // of the next reconcile
+	current *observe.Cause  // the newest cause of the running reconcile, or nil
+	error   string          // of the last reconcile, without the values of Secrets
 }
 
 // observation is the part of a Reconcile that started leaves for ended.
@@ -52,10 +45,7 @@ type observation struct {
 	ctx   context.Context // the result of their Started
 }
 
-func (o *observers) init(fieldManager string) {
-	o.manager = hotloop.NewManager(fieldManager, true)
-	o.notes = map[Key]*note{}
-}
+func (o *observers) init() { o.notes = map[Key]*note{} }
 
 // Observe adds the hooks of an observer, before or during Run.
 func (c *Controller) Observe(hooks observe.Hooks) {
@@ -240,18 +230,6 @@ func (o *observers) started(ctx context.Context, r *Reconcile) context.Context {
 	}
 	newest := r.Causes[len(r.Causes)-1]
 	n.current = &newest
-	previous := n.previous
-	o.mu.Unlock()
-
-	trigger := hotloop.Others
-	if previous.MayHaveCaused(&newest) || !newest.IsChange() { // most changes need no decoding
-		trigger = o.manager.TriggerOf(r.Causes, previous)
-	}
-	if trigger == hotloop.ProbablySelf {
-		trigger = hotloop.Retry // only managedFields prove a loop
-	}
-	o.mu.Lock()
-	n.loop.Record(shownLoops, trigger, r.Started)
 	o.mu.Unlock()
 
 	for _, h := range hooks {
@@ -288,14 +266,10 @@ func (o *observers) ended(r *Reconcile) {
 		}
 	}
 	o.addCauses(n, slices.Concat(again, o.takeCauses(n))...)
-	if r.Outcome != workqueue.Skipped {
-		n.previous = hotloop.Span{Started: r.Started, Ended: r.Started.Add(r.Duration)}
-		if shown.Err != nil {
-			n.error = shown.Err.Error()
-		}
+	if r.Outcome != workqueue.Skipped && shown.Err != nil {
+		n.error = shown.Err.Error()
 	}
-	hasNews := len(n.causes) > 0 || n.error != ""
-	if r.Object == nil && !hasNews {
+	if len(n.causes) == 0 && n.error == "" {
 		delete(o.notes, r.Key)
 	}
 	o.mu.Unlock()
@@ -327,7 +301,6 @@ func (o *observers) describe(k Key, s *observe.KeyStatus) {
 		return
 	}
 	s.Error = n.error
-	s.Loop = n.loop.Loop
 	s.Cause = n.current
 	if s.Cause == nil && len(n.causes) > 0 {
 		s.Cause = new(n.causes[len(n.causes)-1])

@@ -55,7 +55,7 @@ func (c *Controller) EnqueueAll() {
 
 	for _, k := range keys {
 		if c.Object(k) == nil {
-			c.enqueue(k, CauseWithoutObject(observe.ReasonOverflow))
+			c.enqueue(k, CauseWithoutObject(observe.ReasonOverflow), routine)
 		}
 	}
 	trySignal(c.overflows.requested)

@@ -24,23 +24,27 @@ type Reconcile struct {
 	// Secrets has the Secrets that the reconcile has read. Observers do not get their values.
 	Secrets Secrets
 
-	source      *Source // that has or would have the object
-	term        *Term   // set when the gate has let it pass; the term waits for it
+	source *Source // that has or would have the object
+	// term is set when the gate has let the reconcile pass. The term waits for it until leaveTerm is called.
+	// Both are set under Controller.mu. leaveTerm may be called several times.
+	term        *Term
+	leaveTerm   func()
 	observation observation
 }
 
 // reconcile is the function of the pool. endReconcile follows each call.
 func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, error) {
-	r, t := c.newReconcile(k)
+	attempt, _ := workqueue.AttemptOf[Key](ctx)
+	r, t := c.newReconcile(attempt)
 	if r == nil {
 		return workqueue.Result{}, outcome.ErrSkipped
 	}
+	c.followLoop(r)
 	ctx = c.observers.started(ctx, r) // before the gate: a blocked observer must not keep the Lease
-	g := t.enter(k)
+	g := t.enter(r)
 	if g == nil {
 		return workqueue.Result{}, outcome.ErrSkipped
 	}
-	r.term = t
 
 	if g.lease != nil {
 		var cancel context.CancelCauseFunc
@@ -48,6 +52,8 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 		defer cancel(nil)
 		stop := context.AfterFunc(g.ctx, func() { cancel(replicas.ErrLeaseLost) })
 		defer stop()
+		stopLimit := context.AfterFunc(ctx, func() { time.AfterFunc(stuckLimit, r.leaveTerm) })
+		defer stopLimit()
 	}
 	result, err := c.options.Reconcile(ctx, r)
 	if err != nil && !g.valid() {
@@ -56,24 +62,35 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	return result, err
 }
 
+// stuckLimit is how long a term waits for a reconcile whose context has ended. Without a limit, one stuck
+// reconcile would stop all keys of its shard at the next hand-over or late renewal.
+const stuckLimit = 15 * time.Second
+
+// stopWaitingForReconciles lets the terms end although some of their reconciles are stuck.
+func (c *Controller) stopWaitingForReconciles() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range c.running {
+		if r.term != nil {
+			r.leaveTerm()
+		}
+	}
+}
+
 // newReconcile prepares the reconcile of a key. It returns nil if the gate is closed.
-func (c *Controller) newReconcile(k Key) (*Reconcile, *Term) {
+func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *Term) {
+	k := attempt.Item
+	r := &Reconcile{Key: k}
+	r.Attempt = withPlainKey(attempt)
 	c.mu.Lock()
 	t := c.termOf(k)
-	if t == nil || !t.admits(k) {
+	if t == nil || !t.admits(r) {
 		c.mu.Unlock()
 		return nil, nil
 	}
-	r := &Reconcile{Key: k}
-	r.Item = k.Key
-	r.Started = time.Now()
 	c.running[k] = r
 	c.mu.Unlock()
 
-	r.Tries = 1
-	if last, failed := c.pool.Failure(k); failed && last.Outcome != workqueue.Parked {
-		r.Tries += last.Tries
-	}
 	if s := c.primarySourceOf(k); s != nil {
 		r.source = s
 		r.Kind = new(s.Selection.Kind())
@@ -87,15 +104,15 @@ func (c *Controller) newReconcile(k Key) (*Reconcile, *Term) {
 
 // ResetTries makes a running reconcile the first try of its key. A layer calls it when other work begins.
 func (c *Controller) ResetTries(r *Reconcile) {
-	c.pool.Forget(r.Key)
+	c.queue.Forget(r.Key)
 	r.Tries = 1
 }
 
 // Forget makes a key idle: it is neither dirty nor failing any more.
 func (c *Controller) Forget(k Key) {
 	c.queue.Remove(k)
-	c.pool.Forget(k)
 	c.observers.forget(k)
+	c.loops.take(k)
 }
 
 // endReconcile reports a reconcile. The pool has decided what happens to the key.
@@ -120,7 +137,7 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 			c.options.OnEnd(r)
 		}
 		r.term.giveUpIfSlow(attempt)
-		r.term.reconciles.Done()
+		r.leaveTerm()
 		c.options.AfterEnd(r)
 	}
 	c.observers.ended(r)
@@ -143,7 +160,7 @@ func (c *Controller) limitParkedAbsent(k Key) {
 	c.mu.Unlock()
 
 	if c.pool.IsParked(oldest) && c.Object(oldest) == nil {
-		c.pool.Forget(oldest)
+		c.queue.Forget(oldest)
 		c.observers.forget(oldest)
 	}
 }
@@ -151,7 +168,7 @@ func (c *Controller) limitParkedAbsent(k Key) {
 // withPlainKey returns an attempt with the key alone as its item.
 func withPlainKey(a workqueue.Attempt[Key]) workqueue.Attempt[watch.Key] {
 	return workqueue.Attempt[watch.Key]{
-		Item: a.Item.Key, Waited: a.Waited, Started: a.Started, Duration: a.Duration, Tries: a.Tries, Failures: a.Failures,
-		Result: a.Result, Err: a.Err, Outcome: a.Outcome, Next: a.Next,
+		Item: a.Item.Key, Class: a.Class, Lane: a.Lane, Waited: a.Waited, Started: a.Started, Duration: a.Duration, Tries: a.Tries, Failures: a.Failures,
+		Result: a.Result, Err: a.Err, Outcome: a.Outcome, Next: a.Next, Loop: a.Loop,
 	}
 }

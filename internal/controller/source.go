@@ -11,6 +11,7 @@ import (
 
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -102,6 +103,9 @@ var ErrNotWorking = errors.New("this process does not work on the key")
 // Enqueue makes a key dirty, now or after a delay. The cause is a note for observers. Enqueue returns
 // ErrNotWorking if the key has no term.
 func (c *Controller) Enqueue(k Key, cause observe.Cause, o workqueue.AddOptions) error {
+	if o.Lane == "" && c.options.Lane != nil {
+		o.Lane = c.options.Lane(k)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := c.termOf(k)
@@ -109,9 +113,11 @@ func (c *Controller) Enqueue(k Key, cause observe.Cause, o workqueue.AddOptions)
 		return ErrNotWorking
 	}
 	c.observers.noteCause(k, cause)
+	c.loops.noteCause(k, cause)
 	waits := t.state == listing || t.state == suspended
-	if waits && o.After <= 0 {
-		t.held[k] = true // in the queue too, it might run twice when the term opens
+	isDueNow := o == workqueue.AddOptions{Class: o.Class, Lane: o.Lane}
+	if waits && isDueNow {
+		t.hold(k, o) // in the queue too, it might run twice when the term opens
 		return nil
 	}
 	c.queue.AddWith(k, o)
@@ -121,9 +127,37 @@ func (c *Controller) Enqueue(k Key, cause observe.Cause, o workqueue.AddOptions)
 	return nil
 }
 
-// enqueue makes a key dirty now. A key without a term is left to the next term.
-func (c *Controller) enqueue(k Key, cause observe.Cause) {
-	_ = c.Enqueue(k, cause, workqueue.AddOptions{})
+// enqueue is like Enqueue. A key without a term is left to the next term.
+func (c *Controller) enqueue(k Key, cause observe.Cause, o workqueue.AddOptions) {
+	_ = c.Enqueue(k, cause, o)
+}
+
+// routine has the options for work that no change has caused.
+var routine = workqueue.AddOptions{Class: workqueue.Routine}
+
+// maxResyncSpread limits the time for which the queue has all keys after a resync.
+const maxResyncSpread = 10 * time.Minute
+
+// ResyncOptions returns the options for the keys of a resync with this interval. Each key keeps the interval,
+// at its own phase.
+func ResyncOptions(interval time.Duration) workqueue.AddOptions {
+	return workqueue.AddOptions{Class: workqueue.Routine, Spread: min(interval/2, maxResyncSpread)}
+}
+
+// ListedOptions returns the options for an object that was found by a list. Somebody waits for a deletion.
+func ListedOptions(object *watch.Object) workqueue.AddOptions {
+	if object.Deleting() {
+		return workqueue.AddOptions{}
+	}
+	return routine
+}
+
+// CompareNewestFirst orders listed objects by their last change. So an object that has changed while no process
+// worked comes early. Objects with equal versions, or versions that are no numbers, are ordered by key.
+func CompareNewestFirst(a, b *watch.Object) int {
+	x := (*wire.Object)(a).Version().Number()
+	y := (*wire.Object)(b).Version().Number()
+	return cmp.Or(cmp.Compare(y, x), a.Key().Compare(b.Key()))
 }
 
 // addHandler passes the events of a source to its Map.
@@ -159,10 +193,12 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e untyped.Event) {
 	}
 	cause := CauseOf(kind, e)
 	for _, k := range keys {
-		if e.Cause == watch.CauseResync && c.mayBeFailing(k) {
-			continue // a resync ends no backoff, and wakes no parked key
+		switch {
+		case e.Cause != watch.CauseResync:
+			c.enqueue(k, cause, workqueue.AddOptions{})
+		case !c.mayBeFailing(k): // a resync ends no backoff, and wakes no parked key
+			c.enqueue(k, cause, ResyncOptions(s.Resync))
 		}
-		c.enqueue(k, cause)
 	}
 	if err != nil {
 		c.EnqueueAll()
@@ -207,22 +243,27 @@ func InitialEvent(o *watch.Object) untyped.Event {
 	return untyped.Event{Type: watch.EventAdded, Key: o.Key(), New: o, Cause: watch.CauseInitial, Received: time.Now()}
 }
 
-// enqueueObjects queues the keys of all objects that wanted selects, in the order of their names.
+// enqueueObjects queues the keys of all objects that wanted selects, the newest first.
 func (c *Controller) enqueueObjects(wanted func(Key) bool, reason observe.Reason) {
+	type listed struct {
+		key    Key
+		kind   *kube.Kind
+		object *watch.Object
+	}
+	var all []listed
 	for _, s := range c.primarySources() {
 		kind := new(s.Selection.Kind())
-		var objects []*watch.Object
 		for object := range s.Informer.Store().All() {
-			if wanted(Key{s.resource, object.Key()}) {
-				objects = append(objects, object)
+			if k := (Key{s.resource, object.Key()}); wanted(k) {
+				all = append(all, listed{k, kind, object})
 			}
 		}
-		slices.SortFunc(objects, func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) })
-		for _, object := range objects {
-			cause := CauseOf(kind, InitialEvent(object))
-			cause.Reason = reason
-			c.enqueue(Key{s.resource, object.Key()}, cause)
-		}
+	}
+	slices.SortFunc(all, func(a, b listed) int { return CompareNewestFirst(a.object, b.object) })
+	for _, l := range all {
+		cause := CauseOf(l.kind, InitialEvent(l.object))
+		cause.Reason = reason
+		c.enqueue(l.key, cause, ListedOptions(l.object))
 	}
 }
 
@@ -247,7 +288,7 @@ func (c *Controller) enqueueMappedKeys(ctx context.Context, wanted func(Key) boo
 			cause.Reason = reason
 			for _, k := range keys {
 				if wanted(k) && c.Object(k) == nil {
-					c.enqueue(k, cause)
+					c.enqueue(k, cause, routine)
 				}
 			}
 		}

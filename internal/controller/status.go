@@ -2,8 +2,8 @@ package controller
 
 import (
 	"fmt"
-	"slices"
 
+	"github.com/gocampus/hark/internal/keystatus"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -21,10 +21,12 @@ func (c *Controller) Status() observe.Status {
 		Queue:        c.queue.Stats(),
 		Counts:       pool.Counts,
 		Workers:      pool.Workers,
-		Parked:       pool.ParkedNow,
 	}
-	for _, attempt := range pool.Running {
-		s.Running = append(s.Running, attempt.Started)
+	for _, running := range pool.Running {
+		s.Running = append(s.Running, running.Started)
+		if running.Stuck {
+			s.Stuck++
+		}
 	}
 	for _, source := range c.distinctSources() {
 		selection := source.Selection
@@ -104,31 +106,11 @@ func (c *Controller) Keys(resource string) []observe.KeyStatus {
 		}
 		listed[k] = true
 		s.Key = k.Key
-		if last, failed := c.pool.Failure(k); failed {
-			s.Tries = last.Tries
-		}
 		c.observers.describe(k, &s)
 		keys = append(keys, s)
 	}
-
-	queue := c.queue.Snapshot()
-	for _, attempt := range c.pool.Stats().Running {
-		add(attempt.Item, observe.KeyStatus{State: observe.Running, Since: attempt.Started})
-	}
-	for _, entry := range queue.Queued {
-		add(entry.Item, observe.KeyStatus{State: observe.Queued, Since: entry.Queued})
-	}
-	for _, entry := range slices.Concat(queue.Delayed, queue.Processing) {
-		switch {
-		case entry.Due.IsZero():
-		case entry.Failures > 0:
-			add(entry.Item, observe.KeyStatus{State: observe.Retrying, Since: entry.FailedAt, Next: entry.Due})
-		default:
-			add(entry.Item, observe.KeyStatus{State: observe.Scheduled, Next: entry.Due})
-		}
-	}
-	for _, attempt := range c.pool.Parked() {
-		add(attempt.Item, observe.KeyStatus{State: observe.Parked, Since: attempt.Started.Add(attempt.Duration)})
+	for k, s := range keystatus.All(c.pool) {
+		add(k, s)
 	}
 	if c.member == nil {
 		return keys

@@ -2,12 +2,12 @@ package controller
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Term is the right of this process to work on the keys of one shard, until another process may have
@@ -15,14 +15,16 @@ import (
 type Term struct {
 	controller *Controller
 	shard      int
-	// reconciles counts the running reconciles. It grows only under Controller.mu, while the gate is open.
+	// reconciles counts the reconciles that the term waits for. It grows only under Controller.mu, while the gate is open.
 	reconciles sync.WaitGroup
 
 	// Controller.mu guards these fields.
 	state termState
 	grant *grant // under which the term was last opened
-	// held has the keys that have become due while the term was listing or suspended.
-	held map[Key]bool
+	// held has the keys that have become due while the term was listing or suspended. heldOrder has them too,
+	// the first one first.
+	held      map[Key]workqueue.AddOptions
+	heldOrder []Key
 	// finishing has the keys that may still run while the term is closing: see Finish.
 	finishing map[Key]bool
 	// givenUp has the keys that Finish does not wait for any more.
@@ -130,7 +132,7 @@ func (c *Controller) runShard(ctx context.Context, shard int) {
 
 // runTerm runs one term through its states. It returns the grant of the next term if it has received that.
 func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *grant) {
-	t := &Term{controller: c, shard: shard, state: listing, held: map[Key]bool{}, givenUp: map[Key]bool{}}
+	t := &Term{controller: c, shard: shard, state: listing, held: map[Key]workqueue.AddOptions{}, givenUp: map[Key]bool{}}
 	c.mu.Lock()
 	c.terms[shard] = t
 	c.mu.Unlock()
@@ -224,10 +226,21 @@ func (t *Term) open(g *grant) {
 	defer c.mu.Unlock()
 	t.state = open
 	t.grant = g
-	for _, k := range slices.SortedFunc(maps.Keys(t.held), CompareKeys) {
-		c.queue.Add(k)
+	for _, k := range t.heldOrder {
+		c.queue.AddWith(k, t.held[k])
 	}
-	t.held = map[Key]bool{}
+	t.held = map[Key]workqueue.AddOptions{}
+	t.heldOrder = nil
+}
+
+// hold keeps a key until the term opens. The caller holds mu.
+func (t *Term) hold(k Key, o workqueue.AddOptions) {
+	if earlier, isHeld := t.held[k]; isHeld {
+		o.Class = max(o.Class, earlier.Class)
+	} else {
+		t.heldOrder = append(t.heldOrder, k)
+	}
+	t.held[k] = o
 }
 
 func (t *Term) setState(state termState) {
@@ -277,6 +290,14 @@ func (t *Term) close(g *grant) {
 		}
 		t.reconciles.Wait()
 	}
+	if g.lease != nil && t.hasStuckReconciles() {
+		g.lease.LetExpire()
+	}
+}
+
+// hasStuckReconciles reports whether reconciles of the shard are running although the term has waited for them.
+func (t *Term) hasStuckReconciles() bool {
+	return slices.ContainsFunc(t.controller.pool.Stats().Running, func(r workqueue.Running[Key]) bool { return r.Stuck && t.Has(r.Item) })
 }
 
 // end makes this process a standby for the shard, and drops the states of its keys. At a stop they stay,
@@ -306,24 +327,26 @@ func (t *Term) end() {
 	c.observers.forgetAll(t.Has)
 }
 
-// enter is the gate. It returns the grant under which a reconcile of a key may start now, or nil. With a
-// grant, the caller must call t.reconciles.Done.
-func (t *Term) enter(k Key) *grant {
+// enter is the gate. It returns the grant under which a reconcile may start now, or nil. With a grant, the
+// caller must call r.leaveTerm.
+func (t *Term) enter(r *Reconcile) *grant {
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()
-	if !t.admits(k) {
+	if !t.admits(r) {
 		return nil
 	}
 	t.reconciles.Add(1)
+	r.term = t
+	r.leaveTerm = sync.OnceFunc(t.reconciles.Done)
 	return t.grant
 }
 
-// admits reports whether the gate is open for a key. If not, it holds the key. The caller holds mu.
-func (t *Term) admits(k Key) bool {
-	allowed := t.state == open || t.finishing[k]
+// admits reports whether the gate is open for a reconcile. If not, it holds the key. The caller holds mu.
+func (t *Term) admits(r *Reconcile) bool {
+	allowed := t.state == open || t.finishing[r.Key]
 	if allowed && t.grant.valid() { // it reads the clock, because the process may have been paused
 		return true
 	}
-	t.held[k] = true
+	t.hold(r.Key, workqueue.AddOptions{Class: r.Class, Lane: r.Lane})
 	return false
 }

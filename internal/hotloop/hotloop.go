@@ -116,7 +116,7 @@ func (m *Manager) TriggerOf(causes []observe.Cause, previous Span) Trigger {
 // Detector follows the reconciles of one key. The zero value is ready to use.
 type Detector struct {
 	// Loop is nil unless the key is in a hot loop. Its value is replaced, never modified.
-	Loop   *observe.Loop
+	Loop   *Loop
 	starts []time.Time // of the last reconciles that have caused each other, until Loop is set
 }
 
@@ -127,11 +127,19 @@ func (d *Detector) Record(limit Limit, trigger Trigger, now time.Time) {
 	case trigger == Others:
 		*d = Detector{}
 	case d.Loop != nil:
-		d.Loop = &observe.Loop{Runs: d.Loop.Runs + 1, Since: d.Loop.Since, Certain: trigger == Self, Delay: d.Loop.Delay}
+		d.Loop = &Loop{Runs: d.Loop.Runs + 1, Since: d.Loop.Since, Certain: trigger == Self, Delay: d.Loop.Delay}
 	default:
 		d.starts = append(d.starts[max(0, len(d.starts)-limit.Runs):], now)
 		if len(d.starts) > limit.Runs && now.Sub(d.starts[0]) <= limit.Window {
-			*d = Detector{Loop: &observe.Loop{Runs: len(d.starts), Since: d.starts[0], Certain: trigger == Self}}
+			*d = Detector{Loop: &Loop{Runs: len(d.starts), Since: d.starts[0], Certain: trigger == Self}}
 		}
 	}
+}
+
+// Loop is a hot loop.
+type Loop struct {
+	Runs    int
+	Since   time.Time
+	Certain bool
+	Delay   time.Duration
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // controllerSnapshot is a snapshot of a controller and its keys.
@@ -29,7 +30,7 @@ type keyEntry struct {
 	name watch.Key
 	dashapi.Key
 	cause *observe.Cause
-	loop  *observe.Loop
+	loop  *workqueue.Loop
 }
 
 // snapshotCache caches the newest view, because copying a long queue blocks it.

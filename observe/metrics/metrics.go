@@ -181,8 +181,8 @@ func collectController(out chan<- prometheus.Metric, name string, status *observ
 		waited = now.Sub(q.OldestQueued).Seconds()
 	}
 	send(oldest, waited, name)
-	send(failing, float64(q.Retrying), name)
-	send(parked, float64(status.Parked), name)
+	send(failing, float64(q.Failing), name)
+	send(parked, float64(q.Parked), name)
 }
 
 func collectInformer(out chan<- prometheus.Metric, name string, status watch.InformerStatus) {

@@ -69,7 +69,7 @@ type Options struct {
 	Save func(*State) error
 
 	// OnLoop is called when a hot loop begins or gets a longer delay.
-	OnLoop func(*hook.Request, *observe.Loop)
+	OnLoop func(*hook.Request, *hotloop.Loop)
 	// OnLeft is called with keys whose changes were not run, and which no other process may see.
 	OnLeft      func([]controller.Key)
 	OnWhenError func(controller.Key, error)
@@ -139,6 +139,8 @@ func New(o Options) *Engine {
 	core.Reconcile = e.reconcile
 	core.OnEnd = e.endReconcile
 	core.AfterEnd = e.report
+	core.OnLoop = func(controller.Key, workqueue.Loop, observe.Cause) {}
+	core.OnStuck = func(workqueue.Running[controller.Key]) {}
 	e.core = controller.New(core)
 	if o.Finalizer != "" { // it listens first: the mailboxes must not be older than its records
 		e.finalizer = finalizer.New(e.core, finalizer.Options{

@@ -111,7 +111,6 @@ func (v view) Keys() []observe.KeyStatus {
 		if box == nil {
 			continue
 		}
-		s.Loop = box.loop.Loop
 		hasFailed := box.present != nil && box.present.hasFailed()
 		if hasFailed && s.Error == "" { // it comes from Options.State
 			s.Error = box.present.failure.Error

@@ -242,7 +242,7 @@ const (
 )
 
 // detectLoop notes that a run begins. It returns the key's hot loop if that is new, or gets a longer delay.
-func (e *Engine) detectLoop(r *controller.Reconcile, box *mailbox) *observe.Loop {
+func (e *Engine) detectLoop(r *controller.Reconcile, box *mailbox) *hotloop.Loop {
 	e.mu.Lock()
 	previous := box.previous
 	causes := box.running.causes

@@ -21,7 +21,6 @@ import (
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -111,7 +110,7 @@ func (s settings) options() Options {
 
 // hotLoop is a call of OnLoop.
 type hotLoop struct {
-	*observe.Loop
+	*hotloop.Loop
 	Changes []diff.Change
 }
 
@@ -153,7 +152,7 @@ func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (
 	o := s.options()
 	o.Program = program{w}
 	o.AfterEnd = func(r *controller.Reconcile) { w.mu.Lock(); defer w.mu.Unlock(); w.ends = append(w.ends, r) }
-	o.OnLoop = func(r *hook.Request, l *observe.Loop) {
+	o.OnLoop = func(r *hook.Request, l *hotloop.Loop) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.loops = append(w.loops, hotLoop{l, *r.Causes[0].Diff})

@@ -22,7 +22,6 @@ import (
 	"github.com/gocampus/hark/internal/diff"
 	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/internal/redact"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -154,7 +153,7 @@ func failureReason(err error) string {
 }
 
 // printHotLoop reports a hot loop, with the fields that keep changing.
-func (o *reporter) printHotLoop(r *hook.Request, l *observe.Loop) {
+func (o *reporter) printHotLoop(r *hook.Request, l *hotloop.Loop) {
 	say := o.env.Say
 	block := []byte(say(text.HotLoop, "key", text.Printable(r.Key.String()), "runs", strconv.Itoa(o.loops.Runs),
 		"window", o.loops.Window.String(), "pause", l.Delay.String()) + "\n")

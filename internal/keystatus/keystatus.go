@@ -1,0 +1,71 @@
+// Package keystatus describes the items of a workqueue.Pool for observers.
+package keystatus
+
+import (
+	"iter"
+	"time"
+
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// All iterates over the items that are not idle, each once: the running ones, the queued ones in their expected
+// order, the delayed ones, and the parked ones. It sets neither Key, Error nor Cause.
+func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, observe.KeyStatus] {
+	return func(yield func(T, observe.KeyStatus) bool) {
+		stats := pool.Stats()
+		queue := pool.Queue().Snapshot()
+		running := map[T]workqueue.Running[T]{}
+		for _, r := range stats.Running {
+			running[r.Item] = r
+		}
+		parkedAndBusy := map[T]bool{}
+		for _, entries := range [][]workqueue.Entry[T]{queue.Processing, queue.Queued, queue.Delayed} {
+			for _, e := range entries {
+				if e.Failed != nil && e.Failed.Outcome == workqueue.Parked {
+					parkedAndBusy[e.Item] = true
+				}
+				s := describe(&e, stats.Workers)
+				s.Stuck = running[e.Item].Stuck
+				s.Stack = running[e.Item].Stack
+				if !yield(e.Item, s) {
+					return
+				}
+			}
+		}
+		for _, last := range pool.Parked() {
+			s := observe.KeyStatus{State: observe.Parked, Since: endOf(&last), Lane: last.Lane, Failing: true, Tries: last.Tries}
+			if !parkedAndBusy[last.Item] && !yield(last.Item, s) {
+				return
+			}
+		}
+	}
+}
+
+func describe[T comparable](e *workqueue.Entry[T], workers int) observe.KeyStatus {
+	s := observe.KeyStatus{Class: e.Class, Lane: e.Lane, Failing: e.Failures > 0, Next: e.Due, Limited: e.Limited}
+	if e.Failed != nil {
+		s.Tries = e.Failed.Tries
+	}
+	if e.Loop.Rest > 0 {
+		s.Loop = new(e.Loop)
+	}
+	switch {
+	case !e.Started.IsZero():
+		s.State = observe.Running
+		s.Since = e.Started
+		s.Next = time.Time{}
+	case e.Due.IsZero():
+		s.State = observe.Queued
+		s.Since = e.Queued
+		s.Wait = e.WorkAhead / time.Duration(workers)
+	case e.Failed != nil && e.Failed.Outcome == workqueue.Retried:
+		s.State = observe.Retrying
+		s.Since = endOf(e.Failed)
+	default:
+		s.State = observe.Scheduled
+	}
+	return s
+}
+
+func endOf[T comparable](a *workqueue.Attempt[T]) time.Time { return a.Started.Add(a.Duration) }

@@ -1,0 +1,138 @@
+package workqueue
+
+import "time"
+
+// instant is a time on the monotonic clock, since Queue.start. 0 means none.
+type instant = time.Duration
+
+// forever is the limit of delays. It prevents an overflow.
+const forever = 50 * 365 * 24 * time.Hour
+
+// entry is the state of one item. Queue.mu guards it.
+type entry[T comparable] struct {
+	item T
+	// next is the pending delivery. It is independent of processing.
+	next delivery
+	// processing is set from Get to Done. Then the entry is in Queue.processing.
+	processing bool
+	// ownChange is set if AddOptions.Own was used while the item is being processed.
+	ownChange bool
+	// index is the position in Queue.delayed. It is valid while next.state is delayed.
+	index int32
+	// link is the entry's place in a readyQueue's byAge, or in Queue.processing, resting or failed.
+	link link[entry[T]]
+	// failure is nil if the item has not failed since the last Forget. Only Queue.setFailure changes it.
+	failure *failure[T]
+	// history is nil while the queue keeps no times.
+	history *history[T]
+}
+
+// delivery is the merger of all requests for an item since it was last handed out.
+type delivery struct {
+	state deliveryState
+	class Class
+	// wantedNow is set if a request had no delay. Only Debounce or Pace can then delay the delivery.
+	wantedNow bool
+	// isRetry is set if a request was a retry.
+	isRetry bool
+	// at is when a delayed item is due, or when a due one became so.
+	at instant
+	// latest is the time beyond which Debounce does not move at. It is valid while state is delayed.
+	latest instant
+	// arrival is Queue.arrivals when the item was delayed. It orders items that are due at the same time.
+	arrival uint64
+}
+
+type deliveryState uint8
+
+const (
+	none deliveryState = iota
+	// delayed: the entry is in Queue.delayed.
+	delayed
+	// afterDone: the delivery is due, but the item is being processed.
+	afterDone
+	// limited: the entry is a retry that waits for a token in Queue.limited.
+	limited
+	// queued: the entry is in Queue.queued.
+	queued
+)
+
+// history has what the order and the pace need to know about an item.
+type history[T comparable] struct {
+	// laneName is the result of Options.Lane, or the last AddOptions.Lane.
+	laneName string
+	// lane is set while the entry is in a lane of a fair readyQueue, and from Get to Done. inLane is its place.
+	lane   *lane[T]
+	inLane link[entry[T]]
+	// charged is the worker time that Get has charged to lane in advance.
+	charged time.Duration
+
+	// started is when the item was last handed out, waited how long it had been queued, and class why.
+	started instant
+	waited  time.Duration
+	class   Class
+	// ended is when Done was last called, and changed when a change was last added.
+	ended, changed instant
+
+	// nextIsQuick is set if the pending delivery was asked for before the item had rested: see Pace.
+	nextIsQuick bool
+	// loopRuns counts the runs since the item last rested, with the current one. loopSince is the start of the first.
+	loopRuns  int
+	loopSince instant
+}
+
+// list is a doubly linked list. Its links are fields of the values, so it allocates
+// nothing, unlike container/list.
+type list[V any] struct {
+	first, last *link[V]
+	len         int
+}
+
+type link[V any] struct {
+	value      *V
+	list       *list[V] // nil while the link is in no list
+	prev, next *link[V]
+}
+
+// push appends a value by a link that is in no list.
+func (l *list[V]) push(k *link[V], value *V) {
+	*k = link[V]{value: value, list: l, prev: l.last}
+	if l.last == nil {
+		l.first = k
+	} else {
+		l.last.next = k
+	}
+	l.last = k
+	l.len++
+}
+
+// all iterates over the values. The loop may remove the current one.
+func (l *list[V]) all(yield func(*V) bool) {
+	for k := l.first; k != nil; {
+		next := k.next
+		if !yield(k.value) {
+			return
+		}
+		k = next
+	}
+}
+
+// remove takes the link out of its list, if it is in one.
+func (k *link[V]) remove() {
+	l := k.list
+	if l == nil {
+		return
+	}
+	if k.prev == nil {
+		l.first = k.next
+	} else {
+		k.prev.next = k.next
+	}
+	if k.next == nil {
+		l.last = k.prev
+	} else {
+		k.next.prev = k.prev
+	}
+	l.len--
+	*k = link[V]{}
+}

@@ -1,0 +1,126 @@
+package workqueue
+
+import (
+	"time"
+
+	"golang.org/x/time/rate"
+)
+
+// Options of a queue. With the zero value the queue is first in, first out, and its pauses are exact.
+// ControllerOptions returns the options that a controller should have.
+type Options[T comparable] struct {
+	// Backoff of AddRateLimited; the zero value is 10 ms, doubled up to 1000 s.
+	Backoff Backoff
+	// Fair makes classes and lanes share the workers' time: see "Order" in the package's documentation.
+	// Without it the order ignores both.
+	Fair bool
+	// Lane returns the lane of an item, such as its namespace or its tenant. It must return the same lane for
+	// the same item. It is called without a lock. Nil means one lane. A Lane turns Fair on.
+	Lane func(item T) string
+	// Jitter makes each delay longer by a random time of up to 10 %, and of 1 minute at most.
+	Jitter bool
+	// Pace slows down an item that runs again and again. The zero value slows down none.
+	Pace Pace
+	// Debounce delays a change until its item has had no further change for this time, but at most ten
+	// times as long. It delays neither retries nor routine work. 0 or less means no delay.
+	Debounce time.Duration
+	// RetryLimit limits the retries of all items together. A retry takes a token when its pause has passed. The
+	// classes and lanes take turns for the tokens. A change needs none, also if its item has failed.
+	// Queues may share a limiter. Nil means no limit.
+	RetryLimit *rate.Limiter
+	// Times records when items are queued and handed out, for Snapshot and Stats. Reading the clock takes as
+	// long as the rest of Add and Get. Fair, Pace, Debounce, RetryLimit and a Pool turn Times on.
+	Times bool
+}
+
+// ControllerOptions returns the options of hark.Controller's queue: Fair, Jitter and DefaultPace, with these
+// lanes. lane may be nil.
+func ControllerOptions[T comparable](lane func(item T) string) Options[T] {
+	return Options[T]{Fair: true, Lane: lane, Jitter: true, Pace: DefaultPace()}
+}
+
+// normalize turns on what other options imply. It panics for a limiter that would never allow a retry.
+func (o Options[T]) normalize() Options[T] {
+	if limit := o.RetryLimit; limit != nil {
+		if limit.Burst() < 1 && limit.Limit() != rate.Inf {
+			panic("workqueue: Options.RetryLimit allows no retry: give it a burst of 1 or more")
+		}
+		o.Times = true
+	}
+	if o.Lane != nil {
+		o.Fair = true
+	}
+	if o.Pace.Burst <= 0 || o.Pace.Rest <= 0 {
+		o.Pace = Pace{}
+	}
+	delaysChanges := o.Pace.Burst > 0 || o.Debounce > 0
+	if o.Fair || delaysChanges {
+		o.Times = true
+	}
+	o.Debounce = min(o.Debounce, forever/maxDebounces)
+	o.Pace.Rest = min(o.Pace.Rest, forever)
+	return o
+}
+
+// Pace is the cure for hot loops. A run is quick if it was asked for during the item's previous run, or less
+// than Rest after it. After Burst runs without such a rest, the item rests between its runs. That ends when
+// nothing asks for the item during a run and the following Rest.
+//
+// The cause does not matter: a change, a retry, or a short delay. A Pace delays deliveries, and drops none.
+// It has no effect unless both fields are positive.
+type Pace struct {
+	Burst int
+	Rest  time.Duration
+}
+
+// DefaultPace returns 10 quick runs, and then a rest of 1 s after each.
+func DefaultPace() Pace { return Pace{Burst: 10, Rest: time.Second} }
+
+// Class says why an item needs work. If requests are merged, the higher class counts.
+type Class int8
+
+const (
+	// Routine is work that no change has caused: the first list, a resync, or polling.
+	Routine Class = iota - 1
+	// Change is the default. Changes go before routine work.
+	Change
+	// Urgent goes before all other work. Neither Pace nor Debounce delays it. It is meant for a person who
+	// asks for a run: a program that keeps adding urgent items starves the others.
+	Urgent
+)
+
+// String returns routine, change or urgent.
+func (c Class) String() string {
+	switch {
+	case c <= Routine:
+		return "routine"
+	case c >= Urgent:
+		return "urgent"
+	}
+	return "change"
+}
+
+// MarshalText implements encoding.TextMarshaler. It never fails.
+func (c Class) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
+
+// AddOptions are the options of AddWith. With the zero value AddWith is the same as Add.
+type AddOptions struct {
+	// Class of the delivery. A retry or a delayed delivery is of the class Change only if it is due within 10 s
+	// of the item's last change. Otherwise it is polling, and so Routine.
+	Class Class
+	// Lane takes the place of Options.Lane, unless it is "". It counts from the next time the item is queued.
+	Lane string
+	// After is the delay; 0 or less means now.
+	After time.Duration
+	// Spread adds a delay of up to this time, which is always the same for one item. So items that are added
+	// together at an interval run at that interval, but not together.
+	Spread time.Duration
+	// RateLimited counts a failure and delays the item by the backoff, as
+	// AddRateLimited does. If After is positive and shorter, After is the delay.
+	RateLimited bool
+	// Replace postpones a pending delivery. Without it the earlier one counts.
+	Replace bool
+	// Own says that the item's own run has made the change. Such a change ends no backoff, and wakes no parked
+	// item. If the item is being processed, the change counts only after a success.
+	Own bool
+}

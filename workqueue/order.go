@@ -1,0 +1,285 @@
+package workqueue
+
+import (
+	"container/heap"
+	"time"
+)
+
+// This file decides which due item is next. It is start-time fair queueing (Goyal, Vin and Cheng, 1996). The
+// duration of a run is unknown at its start. So pop charges a guess, and settle corrects it, as the API
+// server's Priority and Fairness does (KEP-1040).
+
+const (
+	// changeWeight is how much more worker time changes get than routine work, while both wait.
+	changeWeight = 3
+	// changeBurst is the worker time that changes may take at once, before routine work gets its share.
+	changeBurst = 10 * time.Second
+	// minCharge is the least that a run costs. So lanes whose runs take no time still take turns.
+	minCharge = 100 * time.Microsecond
+)
+
+// readyQueue has entries that are due. Without fair it is one first-in, first-out list.
+type readyQueue[T comparable] struct {
+	fair bool
+	// byAge has all entries, the oldest first.
+	byAge list[entry[T]]
+
+	// With fair, each entry is also in a lane of its class.
+	routine, changes, urgent classQueue[T]
+	// changeLead is the worker time that changes have taken beyond their share. Routine work is next once it has
+	// reached changeBurst. It is at least 0 when a change comes to an empty class, and at most 0 for routine work.
+	changeLead time.Duration
+	// meanDuration is the moving average of all runs. Only estimates use it.
+	meanDuration time.Duration
+}
+
+// classQueue has the lanes of one class.
+type classQueue[T comparable] struct {
+	// len is the number of entries in its lanes.
+	len int
+	// lanes has each lane that is in byUsage, or has running items.
+	lanes map[string]*lane[T]
+	// byUsage has each lane with entries. A lane that has become empty stays until it would be next, because
+	// it must not escape its debt.
+	byUsage laneHeap[T]
+	// virtualTime is the usage of a lane that has always got its exact share. It never decreases. A lane
+	// that returns starts from there, so it earns no credit while it is empty.
+	virtualTime time.Duration
+	// turns counts the changes of usage, for usage.turn.
+	turns uint64
+}
+
+// lane is a first-in, first-out list of the entries that have one class and one history.laneName.
+type lane[T comparable] struct {
+	name    string
+	class   Class
+	entries list[entry[T]]
+	// index is the position in classQueue.byUsage, or -1.
+	index int
+	// used is the worker time that the lane has been charged, on the scale of classQueue.virtualTime.
+	used time.Duration
+	// turn orders lanes that have used the same time: the one that has waited longest is first.
+	turn uint64
+	// meanDuration is the moving average of its runs, or 0 before the first one has ended.
+	meanDuration time.Duration
+	// running counts its items between pop and settle. None of them has ended since busySince.
+	running   int
+	busySince instant
+}
+
+func (r *readyQueue[T]) len() int { return r.byAge.len }
+
+func (r *readyQueue[T]) classQueue(class Class) *classQueue[T] {
+	switch class {
+	case Routine:
+		return &r.routine
+	case Urgent:
+		return &r.urgent
+	}
+	return &r.changes
+}
+
+func (r *readyQueue[T]) push(e *entry[T]) {
+	r.byAge.push(&e.link, e)
+	if r.fair {
+		r.joinLane(e)
+	}
+}
+
+func (r *readyQueue[T]) remove(e *entry[T]) {
+	e.link.remove()
+	if r.fair {
+		r.leaveLane(e)
+		e.history.lane = nil
+	}
+}
+
+// setClass moves an entry to the end of its lane in another class. It keeps its age.
+func (r *readyQueue[T]) setClass(e *entry[T], class Class) {
+	if !r.fair {
+		e.next.class = class
+		return
+	}
+	r.leaveLane(e)
+	e.next.class = class
+	r.joinLane(e)
+}
+
+func (r *readyQueue[T]) joinLane(e *entry[T]) {
+	class := e.next.class
+	c := r.classQueue(class)
+	if c.len == 0 { // the class earns nothing while it is empty
+		switch class {
+		case Change:
+			r.changeLead = max(r.changeLead, 0)
+		case Routine:
+			r.changeLead = min(r.changeLead, 0)
+		}
+	}
+	l := c.lanes[e.history.laneName]
+	if l == nil {
+		l = c.newLane(e.history.laneName, class)
+	}
+	isBehind := l.entries.len == 0 && l.used < c.virtualTime
+	if isBehind || l.index < 0 {
+		c.setUsage(l, max(l.used, c.virtualTime))
+	}
+	l.entries.push(&e.history.inLane, e)
+	e.history.lane = l
+	c.len++
+}
+
+func (r *readyQueue[T]) leaveLane(e *entry[T]) {
+	e.history.inLane.remove()
+	c := r.classQueue(e.next.class)
+	c.len--
+	if c.len == 0 { // nothing competes, so no debt matters
+		c.dropEmptyLanes()
+	}
+}
+
+// pop removes and returns the entry whose turn it is. There must be one. The caller must call settle for it.
+func (r *readyQueue[T]) pop(now instant) *entry[T] {
+	if !r.fair {
+		e := r.byAge.first.value
+		e.link.remove()
+		return e
+	}
+	c := r.classQueue(nextClass(r.urgent.len, r.changes.len, r.routine.len, r.changeLead))
+	c.dropEmptyLanes()
+	l := c.byUsage[0]
+	c.virtualTime = max(c.virtualTime, l.used)
+
+	if l.running == 0 {
+		l.busySince = now
+	}
+	l.running++
+	guess := max(minCharge, l.meanDuration, now-l.busySince) // runs that hang raise the price of the next one
+	c.setUsage(l, l.used+guess)
+	r.changeLead += leadOf(l.class, guess)
+
+	e := l.entries.first.value
+	e.history.charged = guess
+	e.link.remove()
+	r.leaveLane(e)
+	return e
+}
+
+// nextClass returns the class whose turn it is, by the numbers of entries. There must be one.
+func nextClass(urgent, changes, routine int, changeLead time.Duration) Class {
+	switch {
+	case urgent > 0:
+		return Urgent
+	case changes == 0:
+		return Routine
+	case routine > 0 && changeLead >= changeBurst:
+		return Routine
+	}
+	return Change
+}
+
+// leadOf returns how worker time of a class changes readyQueue.changeLead.
+func leadOf(class Class, d time.Duration) time.Duration {
+	if class == Routine {
+		return -changeWeight * d
+	}
+	return d
+}
+
+// settle replaces the guess of pop by the duration of the run.
+func (r *readyQueue[T]) settle(h *history[T], duration time.Duration, now instant) {
+	duration = max(duration, minCharge)
+	r.meanDuration = movingAverage(r.meanDuration, duration)
+	l := h.lane
+	if l == nil {
+		return
+	}
+	h.lane = nil
+	l.running--
+	l.busySince = now
+	l.meanDuration = movingAverage(l.meanDuration, duration)
+
+	correction := duration - h.charged
+	r.changeLead += leadOf(l.class, correction)
+	c := r.classQueue(l.class)
+	if correction != 0 || l.index < 0 {
+		leastUsage := min(l.used, c.virtualTime) // a refund earns no credit
+		c.setUsage(l, max(l.used+correction, leastUsage))
+	}
+	// Without this, a stream of new lanes would keep virtualTime still, and starve the lanes with a debt.
+	c.virtualTime += duration / time.Duration(len(c.lanes))
+}
+
+// movingAverage returns an average in which the newest value has a weight of a quarter. 0 stands for no value.
+func movingAverage(average, newest time.Duration) time.Duration {
+	if average == 0 {
+		return newest
+	}
+	return average + (newest-average)/4
+}
+
+func (c *classQueue[T]) newLane(name string, class Class) *lane[T] {
+	if len(c.lanes) == 0 {
+		c.virtualTime = 0 // so it cannot overflow
+	}
+	if c.lanes == nil {
+		c.lanes = map[string]*lane[T]{}
+	}
+	l := &lane[T]{name: name, class: class, index: -1}
+	c.lanes[name] = l
+	return l
+}
+
+// setUsage changes the usage of a lane, and gives it its place in byUsage.
+func (c *classQueue[T]) setUsage(l *lane[T], used time.Duration) {
+	c.turns++
+	l.used = used
+	l.turn = c.turns
+	if l.index < 0 {
+		heap.Push(&c.byUsage, l)
+	} else {
+		heap.Fix(&c.byUsage, l.index)
+	}
+}
+
+// dropEmptyLanes removes the empty lanes that would be next.
+func (c *classQueue[T]) dropEmptyLanes() {
+	for len(c.byUsage) > 0 && c.byUsage[0].entries.len == 0 {
+		l := heap.Pop(&c.byUsage).(*lane[T])
+		if l.running == 0 {
+			delete(c.lanes, l.name)
+		}
+	}
+}
+
+// laneHeap is a heap of lanes, for container/heap. The lane that has used the least time is first.
+type laneHeap[T comparable] []*lane[T]
+
+func (h laneHeap[T]) Len() int { return len(h) }
+
+func (h laneHeap[T]) Less(i, j int) bool {
+	if h[i].used != h[j].used {
+		return h[i].used < h[j].used
+	}
+	return h[i].turn < h[j].turn
+}
+
+func (h laneHeap[T]) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index = i
+	h[j].index = j
+}
+
+func (h *laneHeap[T]) Push(l any) {
+	l.(*lane[T]).index = len(*h)
+	*h = append(*h, l.(*lane[T]))
+}
+
+func (h *laneHeap[T]) Pop() any {
+	last := len(*h) - 1
+	l := (*h)[last]
+	l.index = -1
+	(*h)[last] = nil
+	*h = (*h)[:last]
+	return l
+}

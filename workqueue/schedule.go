@@ -1,0 +1,366 @@
+package workqueue
+
+import (
+	"cmp"
+	"container/heap"
+	"hash/maphash"
+	"math/rand/v2"
+	"time"
+)
+
+// This file decides when an item is due. order.go decides which due item is next.
+//
+//	request → (delayed) → makeDue → (rest of the Pace) → (limited) → queued
+
+const (
+	// maxDebounces is the longest delay of a change, in multiples of Options.Debounce.
+	maxDebounces = 10
+	// followUpWindow is how long after a change the retries and requeues of its item count as changes too. So
+	// an item that polls does not stay ahead of others because it has changed once.
+	followUpWindow = 10 * time.Second
+	maxJitter      = time.Minute
+)
+
+// request asks for a delivery.
+type request struct {
+	class Class
+	// due is when the item is to be queued; 0 means now.
+	due     instant
+	isRetry bool
+	replace bool
+}
+
+// newRequest returns the request for a call of AddWith. It counts the failure of a retry.
+func (q *Queue[T]) newRequest(e *entry[T], o *AddOptions) request {
+	r := request{class: max(Routine, min(o.Class, Urgent)), isRetry: o.RateLimited, replace: o.Replace}
+	if o.After <= 0 && o.Spread <= 0 && !o.RateLimited {
+		return r
+	}
+	now := q.now()
+	if delay := q.addJitter(o.After) + q.phaseOf(e.item, o.Spread); delay > 0 {
+		r.due = now + delay
+	}
+	if o.RateLimited {
+		retry := q.countFailure(e, now).pauseEnd
+		if r.due == 0 || retry < r.due {
+			r.due = retry
+		}
+	}
+	return r
+}
+
+// addJitter returns a delay with Options.Jitter. The result is between 0 and forever plus maxJitter.
+func (q *Queue[T]) addJitter(delay time.Duration) time.Duration {
+	delay = max(0, min(delay, forever))
+	if !q.options.Jitter {
+		return delay
+	}
+	return delay + rand.N(min(delay/10, maxJitter)+1)
+}
+
+// phaseOf returns the delay of an item for AddOptions.Spread.
+func (q *Queue[T]) phaseOf(item T, spread time.Duration) time.Duration {
+	if spread <= 0 {
+		return 0
+	}
+	return time.Duration(maphash.Comparable(q.seed, item) % uint64(min(spread, forever)))
+}
+
+// request merges a request into the pending delivery of an entry.
+func (q *Queue[T]) request(e *entry[T], r request, now instant) {
+	if r.isRetry {
+		q.stats.Retries++
+	}
+	r.class = q.classify(e, r, now)
+	if e.next.state == none {
+		q.stats.Added++
+		e.next = delivery{class: r.class}
+		if !e.processing {
+			e.link.remove() // from resting or failed
+		}
+	}
+	if r.class > e.next.class {
+		q.lift(e, r.class)
+	}
+	if r.isRetry {
+		e.next.isRetry = true
+	}
+	if r.due > 0 {
+		q.requestLater(e, r)
+	} else {
+		q.requestNow(e, r, now)
+	}
+}
+
+// classify returns the class of a request, and notes the time of a change.
+func (q *Queue[T]) classify(e *entry[T], r request, now instant) Class {
+	h := e.history
+	switch {
+	case h == nil, r.class == Routine:
+	case r.due == 0:
+		h.changed = now
+		if e.processing || q.isResting(h, now) {
+			h.nextIsQuick = true // also if Debounce delays it beyond the rest
+		}
+	case r.class == Change && (h.changed == 0 || r.due >= h.changed+followUpWindow):
+		return Routine
+	}
+	return r.class
+}
+
+// lift raises the class of a pending delivery.
+func (q *Queue[T]) lift(e *entry[T], class Class) {
+	switch e.next.state {
+	case queued:
+		q.queued.setClass(e, class)
+	case limited:
+		q.limited.setClass(e, class)
+	default:
+		e.next.class = class
+	}
+}
+
+// requestLater handles a request with a delay.
+func (q *Queue[T]) requestLater(e *entry[T], r request) {
+	switch {
+	case e.next.state == none, r.replace:
+		e.next.wantedNow = false
+		q.delay(e, r.due, r.due)
+	case e.next.state == delayed:
+		q.delay(e, min(r.due, e.next.at), min(r.due, e.next.latest))
+	}
+}
+
+// requestNow handles a request without a delay.
+func (q *Queue[T]) requestNow(e *entry[T], r request, now instant) {
+	e.next.wantedNow = true
+	if e.next.state == queued || e.next.state == afterDone {
+		return
+	}
+	isDebounced := e.next.class == Change && !q.closed
+	if debounce := q.options.Debounce; debounce > 0 && isDebounced {
+		if r.class == Routine && e.next.state == delayed {
+			return // the change that waits does this work too
+		}
+		latest := now + maxDebounces*debounce
+		if e.next.state == delayed {
+			latest = min(latest, e.next.latest)
+		}
+		q.delay(e, min(now+debounce, latest), latest)
+		return
+	}
+	q.withdraw(e)
+	q.makeDue(e, now)
+}
+
+// delay sets the time of a delivery.
+func (q *Queue[T]) delay(e *entry[T], due, latest instant) {
+	e.next.latest = latest
+	if e.next.state == delayed && e.next.at == due {
+		return
+	}
+	q.withdraw(e)
+	q.arrivals++
+	e.next.state = delayed
+	e.next.at = due
+	e.next.arrival = q.arrivals
+	heap.Push(&q.delayed, e)
+	q.setTimer()
+}
+
+// makeDue passes on a delivery whose time has come. The entry must be in no readyQueue, and not in delayed.
+func (q *Queue[T]) makeDue(e *entry[T], since instant) {
+	e.next.at = since
+	if e.processing {
+		e.next.state = afterDone
+		return
+	}
+	if h := e.history; h != nil && q.isResting(h, since) {
+		h.nextIsQuick = true
+		mayRestLonger := e.next.class != Urgent && !q.closed
+		if mayRestLonger && h.loopRuns >= q.options.Pace.Burst {
+			restEnd := h.ended + q.options.Pace.Rest
+			q.delay(e, restEnd, restEnd)
+			return
+		}
+	}
+	isOnlyRetry := e.next.isRetry && !e.next.wantedNow
+	if isOnlyRetry && q.options.RetryLimit != nil && !q.closed {
+		e.next.state = limited
+		q.limited.push(e)
+		q.setTimer()
+		return
+	}
+	q.enqueue(e)
+}
+
+func (q *Queue[T]) enqueue(e *entry[T]) {
+	e.next.state = queued
+	q.queued.push(e)
+	q.ready.Signal()
+}
+
+// isResting reports whether an item has run less than Pace.Rest before a time.
+func (q *Queue[T]) isResting(h *history[T], at instant) bool {
+	return h.ended > 0 && q.options.Pace.Rest > 0 && at < h.ended+q.options.Pace.Rest
+}
+
+// countRun counts a run that starts now, for the Pace.
+func (h *history[T]) countRun(now instant) {
+	if !h.nextIsQuick || h.loopRuns == 0 {
+		h.loopRuns = 0
+		h.loopSince = now
+	}
+	h.loopRuns++
+	h.nextIsQuick = false
+}
+
+// withholdOwnChange reports whether a change with AddOptions.Own causes no delivery now.
+func (q *Queue[T]) withholdOwnChange(e *entry[T]) bool {
+	if e.processing {
+		e.ownChange = true // the run may still fail
+		return true
+	}
+	return e.awaitsRetryOrChange()
+}
+
+// requestOwnChange adds the change that withholdOwnChange has kept during a run, unless the run has failed.
+func (q *Queue[T]) requestOwnChange(e *entry[T], now instant) {
+	if !e.ownChange {
+		return
+	}
+	e.ownChange = false
+	if !e.awaitsRetryOrChange() {
+		q.request(e, request{class: Change}, now)
+	}
+}
+
+// advance does all that has become due, and returns the time. It returns 0 if the queue needs no time.
+func (q *Queue[T]) advance() instant {
+	if !q.timed && len(q.delayed) == 0 {
+		return 0
+	}
+	now := q.now()
+	for len(q.delayed) > 0 && q.delayed[0].next.at <= now {
+		e := q.delayed[0]
+		q.withdraw(e)
+		q.makeDue(e, e.next.at)
+	}
+	q.admitRetries(now)
+	for q.resting.first != nil && !q.isResting(q.resting.first.value.history, now) {
+		q.dropEntry(q.resting.first.value)
+	}
+	return now
+}
+
+// token is the state of the one request that a queue has made to Options.RetryLimit. client-go reserves a token
+// for each failure instead. There one conflict waits for minutes behind items that keep failing.
+type token struct {
+	// reserved is set if the queue has a token, which it may use from due on.
+	reserved bool
+	// due is also when the queue asks again, if it has got no token.
+	due instant
+}
+
+// admitRetries queues as many retries as Options.RetryLimit allows now.
+func (q *Queue[T]) admitRetries(now instant) {
+	for q.limited.len() > 0 && q.token.due <= now {
+		if !q.token.reserved {
+			q.reserveToken(now)
+			continue
+		}
+		q.token = token{}
+		e := q.limited.pop(now)
+		q.limited.settle(e.history, time.Second, now) // each token costs the same
+		e.next.at = now
+		q.enqueue(e)
+	}
+}
+
+// reserveToken asks Options.RetryLimit for a token. It reserves none far ahead, because the limit may change.
+func (q *Queue[T]) reserveToken(now instant) {
+	at := q.start.Add(now)
+	reservation := q.options.RetryLimit.ReserveN(at, 1)
+	wait := reservation.DelayFrom(at)
+	if wait > time.Minute {
+		reservation.CancelAt(at)
+		q.token = token{due: now + time.Second}
+	} else {
+		q.token = token{reserved: true, due: now + wait}
+	}
+	q.setTimer()
+}
+
+func (q *Queue[T]) now() instant { return time.Since(q.start) }
+
+// nextTimerDue returns when advance must be called next, or 0.
+func (q *Queue[T]) nextTimerDue() instant {
+	const never = 4 * forever
+	due := instant(never)
+	if len(q.delayed) > 0 {
+		due = q.delayed[0].next.at
+	}
+	if q.limited.len() > 0 {
+		due = min(due, max(q.token.due, 1))
+	}
+	if first := q.resting.first; first != nil { // twice the rest, so that one call drops many
+		due = min(due, first.value.history.ended+2*q.options.Pace.Rest)
+	}
+	if due == never {
+		return 0
+	}
+	return due
+}
+
+// setTimer makes the timer fire at nextTimerDue, or earlier.
+func (q *Queue[T]) setTimer() {
+	due := q.nextTimerDue()
+	firesInTime := q.timerDue != 0 && q.timerDue <= due
+	if due == 0 || firesInTime {
+		return
+	}
+	q.timerDue = due
+	if q.timer == nil {
+		q.timer = time.AfterFunc(due-q.now(), q.onTimer)
+	} else {
+		q.timer.Reset(due - q.now())
+	}
+}
+
+func (q *Queue[T]) onTimer() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.timerDue = 0
+	q.advance()
+	q.setTimer()
+}
+
+// delayHeap is a heap of the delayed entries, for container/heap. Entries that are
+// due at the same time keep their order of arrival.
+type delayHeap[T comparable] []*entry[T]
+
+func (d delayHeap[T]) Len() int { return len(d) }
+
+func (d delayHeap[T]) Less(i, j int) bool {
+	a, b := &d[i].next, &d[j].next
+	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.arrival, b.arrival)) < 0
+}
+
+func (d delayHeap[T]) Swap(i, j int) {
+	d[i], d[j] = d[j], d[i]
+	d[i].index = int32(i)
+	d[j].index = int32(j)
+}
+
+func (d *delayHeap[T]) Push(e any) {
+	e.(*entry[T]).index = int32(len(*d))
+	*d = append(*d, e.(*entry[T]))
+}
+
+func (d *delayHeap[T]) Pop() any {
+	last := len(*d) - 1
+	e := (*d)[last]
+	(*d)[last] = nil
+	*d = (*d)[:last]
+	return e
+}
