@@ -141,6 +141,20 @@ func (q *Queue[T]) newAttempt(item T) Attempt[T] {
 	return a
 }
 
+// Attempt returns the beginning of the current run of an item, for workers that use no Pool: Item, Started, Class,
+// Lane, Waited and Loop. It returns false if the item is not being processed, and without Options.Times.
+func (q *Queue[T]) Attempt(item T) (Attempt[T], bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	e := q.entries[item]
+	isProcessing := e != nil && e.processing
+	if !isProcessing || !q.timed {
+		return Attempt[T]{}, false
+	}
+	h := e.history
+	return Attempt[T]{Item: item, Started: q.toTime(h.started), Class: h.class, Lane: h.laneName, Waited: h.waited, Loop: q.loopOf(e)}, true
+}
+
 // verdict is what the error of a run asks for.
 type verdict struct {
 	// outcome is Retried for a failure that may still be parked by MaxTries.
