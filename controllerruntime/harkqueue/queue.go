@@ -1,0 +1,202 @@
+// Package harkqueue gives a controller of controller-runtime the order of Hark's workqueue:
+//
+//	ctrl.NewControllerManagedBy(mgr).For(&appsv1.Deployment{}).
+//		WithOptions(controller.Options{NewQueue: harkqueue.New}).Complete(r)
+//
+// Changes go before the first list and resyncs, and neither starves. Namespaces share the workers' time, which
+// is the time from Get to Done. Delays have jitter. A key that runs again and again is slowed down, and
+// the logger "harkqueue" names it.
+//
+// The controller's RateLimiter still decides the pause after each failure. Jitter and the pace can only make
+// it longer.
+//
+// There are two priorities. One below 0 is routine work, and all others are changes. The first priority that
+// is neither 0 nor handler.LowPriority is logged. UsePriorityQueue has no effect.
+//
+// The first list runs in the order of its events, and not newest first: the queue gets keys without versions.
+// For the same reason the log of a hot loop names no field.
+//
+// The metrics workqueue_… are those of controller-runtime's own queue. The depth, the adds and the unfinished
+// work are updated twice a second.
+package harkqueue
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"github.com/go-logr/logr"
+	"golang.org/x/time/rate"
+	clientqueue "k8s.io/client-go/util/workqueue"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/gocampus/hark/workqueue"
+)
+
+// Options of a queue for requests of the type T. The zero value is ready to use.
+type Options[T comparable] struct {
+	// Lane returns the lane of a request, such as its tenant: see workqueue.Options. Nil means the namespace
+	// for a reconcile.Request, and one lane for other types.
+	Lane func(request T) string
+	// Pace slows down a request that runs again and again. The zero value means workqueue.DefaultPace: after
+	// 10 quick reconciles it rests for 1 s after each. A negative Burst turns it off.
+	Pace workqueue.Pace
+	// Debounce and RetryLimit are those of workqueue.Options.
+	Debounce   time.Duration
+	RetryLimit *rate.Limiter
+}
+
+// New is a value for controller.Options.NewQueue. The result implements priorityqueue.PriorityQueue. It has a
+// goroutine for its metrics until it is shut down. limiter must not be nil.
+func New(name string, limiter clientqueue.TypedRateLimiter[reconcile.Request]) clientqueue.TypedRateLimitingInterface[reconcile.Request] {
+	return With(Options[reconcile.Request]{})(name, limiter)
+}
+
+// With returns a function like New, with options and for any type of request. That function panics if
+// Options.RetryLimit has a burst of 0.
+func With[T comparable](o Options[T]) func(name string, limiter clientqueue.TypedRateLimiter[T]) clientqueue.TypedRateLimitingInterface[T] {
+	options := o.queueOptions()
+	return func(name string, limiter clientqueue.TypedRateLimiter[T]) clientqueue.TypedRateLimitingInterface[T] {
+		logger := log.Log.WithName("harkqueue").WithValues("controller", name)
+		q := &queue[T]{
+			inner:   workqueue.New(options),
+			limiter: limiter,
+			pace:    options.Pace,
+			logger:  logger,
+			metrics: newMetrics[T](name, logger),
+			stopped: make(chan struct{}),
+		}
+		go q.metrics.updateUntil(q.stopped, q.inner)
+		return q
+	}
+}
+
+func (o Options[T]) queueOptions() workqueue.Options[T] {
+	options := workqueue.ControllerOptions(o.Lane)
+	if o.Lane == nil {
+		options.Lane, _ = any(namespaceOf).(func(T) string) // nil for other types
+	}
+	if o.Pace != (workqueue.Pace{}) {
+		options.Pace = o.Pace
+	}
+	options.Debounce = o.Debounce
+	options.RetryLimit = o.RetryLimit
+	// A retry takes the shorter of the backoff and AddOptions.After. So the controller's limiter always decides.
+	options.Backoff = workqueue.Backoff{Base: math.MaxInt64, Max: math.MaxInt64}
+	return options
+}
+
+func namespaceOf(r reconcile.Request) string { return r.Namespace }
+
+// queue adapts a workqueue.Queue to priorityqueue.PriorityQueue.
+type queue[T comparable] struct {
+	inner   *workqueue.Queue[T]
+	limiter clientqueue.TypedRateLimiter[T]
+	pace    workqueue.Pace
+	logger  logr.Logger
+	metrics *metrics[T]
+	// stopped is closed by the first ShutDown. Get hands out nothing after that.
+	stopped       chan struct{}
+	stop          sync.Once
+	logPriorities sync.Once
+}
+
+var _ priorityqueue.PriorityQueue[reconcile.Request] = (*queue[reconcile.Request])(nil)
+
+func (q *queue[T]) Add(item T) { q.AddWithOpts(priorityqueue.AddOpts{}, item) }
+
+func (q *queue[T]) AddAfter(item T, delay time.Duration) {
+	q.AddWithOpts(priorityqueue.AddOpts{After: delay}, item)
+}
+
+func (q *queue[T]) AddRateLimited(item T) {
+	q.AddWithOpts(priorityqueue.AddOpts{RateLimited: true}, item)
+}
+
+func (q *queue[T]) AddWithOpts(o priorityqueue.AddOpts, items ...T) {
+	class := q.classOf(ptr.Deref(o.Priority, 0))
+	for _, item := range items {
+		delay := o.After
+		if o.RateLimited {
+			pause := max(q.limiter.When(item), time.Nanosecond) // 0 would select the backoff
+			if delay <= 0 || pause < delay {
+				delay = pause
+			}
+		}
+		if delay > 0 {
+			q.metrics.retries.Inc()
+		}
+		q.inner.AddWith(item, workqueue.AddOptions{Class: class, After: delay, RateLimited: o.RateLimited})
+	}
+}
+
+// classOf returns the class of a priority. No priority is Urgent, because that would starve other work.
+func (q *queue[T]) classOf(priority int) workqueue.Class {
+	if priority != 0 && priority != handler.LowPriority {
+		q.logPriorities.Do(func() {
+			q.logger.Info("priorities are merged: those below 0 are routine work, and all others are changes", "priority", priority)
+		})
+	}
+	if priority < 0 {
+		return workqueue.Routine
+	}
+	return workqueue.Change
+}
+
+func (q *queue[T]) Get() (item T, shutdown bool) {
+	item, _, shutdown = q.GetWithPriority()
+	return item, shutdown
+}
+
+// GetWithPriority hands out nothing after ShutDown, as controller-runtime's queue does. Otherwise a manager that
+// stops would reconcile its whole backlog with a context that has ended.
+func (q *queue[T]) GetWithPriority() (item T, priority int, shutdown bool) {
+	select {
+	case <-q.stopped:
+		return item, 0, true
+	default:
+	}
+	item, shutdown = q.inner.Get()
+	if shutdown {
+		return item, 0, true
+	}
+	run, _ := q.inner.Attempt(item) // the item is being processed
+	q.metrics.begin(run)
+	if run.Loop.Runs == q.pace.Burst+1 && run.Loop.Rest > 0 {
+		q.logger.Info("request runs again and again, slowing it down", "request", item, "runs", run.Loop.Runs, "rest", run.Loop.Rest)
+	}
+	if run.Class == workqueue.Routine {
+		priority = handler.LowPriority
+	}
+	return item, priority, false
+}
+
+func (q *queue[T]) Done(item T) {
+	q.metrics.end(item) // first, because another worker may get the item after Done
+	q.inner.Done(item)
+}
+
+func (q *queue[T]) Forget(item T) {
+	q.limiter.Forget(item)
+	q.inner.Forget(item)
+}
+
+func (q *queue[T]) NumRequeues(item T) int { return q.limiter.NumRequeues(item) }
+
+func (q *queue[T]) Len() int { return q.inner.Len() }
+
+func (q *queue[T]) ShuttingDown() bool { return q.inner.ShuttingDown() }
+
+func (q *queue[T]) ShutDown() {
+	q.stop.Do(func() { close(q.stopped) })
+	q.inner.ShutDown()
+}
+
+func (q *queue[T]) ShutDownWithDrain() {
+	q.inner.ShutDownWithDrain()
+	q.ShutDown()
+}
