@@ -106,8 +106,8 @@ controller-runtime-tests: ## controller-runtime's own quick tests on hark-apiser
 cache-suite: ## controller-runtime's cache tests with harkcache.New, on a real control plane
 	GO="$(GO)" KUBEBUILDER_ASSETS="$$(cd test/cluster && $(GO) run ./cmd/hark-cluster build)" controllerruntime/upstream.sh
 
-bench: ## Hark and client-go side by side, in 20 minutes; writes docs/perf.md
-	cd test/bench && $(GO) run . -real -doc ../../docs/perf.md
+bench: ## Hark and client-go side by side, in 20 minutes; writes docs/perf.md; ROWS='queue|order' for some groups
+	cd test/bench && $(GO) run . -real -rows '$(ROWS)' -doc ../../docs/perf.md
 
 bench-quick: ## the same in a few minutes, printed alone
 	cd test/bench && $(GO) run . -quick

@@ -67,7 +67,13 @@ func run(args []string) error {
 		return err
 	}
 	text := fmt.Sprintf("%s, %s/%s, %d CPUs.\n\n%s", runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), report.Table(lines))
-	if failed := report.ReplaceFile(o.doc, text); failed != nil {
+	var failed error
+	if o.someRows {
+		failed = report.MergeFile(o.doc, lines)
+	} else {
+		failed = report.ReplaceFile(o.doc, text)
+	}
+	if failed != nil {
 		fmt.Fprintln(os.Stderr, text) // measuring again would take long
 		return errors.Join(err, failed)
 	}

@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func measure(t *testing.T, groups []rows.Group, want int, sides ...string) {
+func measure(t *testing.T, groups []rows.Group, want int, sides ...string) []report.Line {
 	t.Helper()
 	r := rows.Runner{Program: input.Must(os.Executable()), Log: t.Output(), Sides: sides}
 	lines, err := r.All(t.Context(), groups, t.Output())
@@ -38,12 +38,26 @@ func measure(t *testing.T, groups []rows.Group, want int, sides ...string) {
 			t.Errorf("%s was not measured: %s", l.Name, l)
 		}
 	}
+	return lines
 }
 
 func TestAll_measuresEveryRow(t *testing.T) {
-	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Rounds: 1, Pods: 300}), func(g rows.Group) bool { return g.Name == "real" || g.Name == "idle" })
-	measure(t, groups, 32)
+	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Rounds: 1, Pods: 300}), func(g rows.Group) bool { return slices.Contains([]string{"real", "idle", "order"}, g.Name) })
+	measure(t, groups, 34)
 	measure(t, groups[:1], 0, "hark+dash+http1+plain")
+}
+
+// These rows are in virtual time, so a test can judge them.
+func TestAll_reachesTheGoalsForTheOrder(t *testing.T) {
+	o, err := parse([]string{"-quick", "-rows", "^order$"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, l := range measure(t, o.groups, 12) {
+		if l.Goal.Verdict(l.Ratio) == "FAIL" {
+			t.Error(l)
+		}
+	}
 }
 
 func writeFile(t *testing.T, content string) string {

@@ -21,6 +21,7 @@ type options struct {
 	groups        []rows.Group
 	sides         []string
 	profiles, doc string
+	someRows      bool // -rows was given, so doc keeps its other rows
 }
 
 // parse reads the arguments. It exits on an unknown flag, as flag does.
@@ -33,7 +34,7 @@ func parse(args []string) (*options, error) {
 	sides := flags.String("sides", "", "measure these sides instead of each group's own, such as hark+dash,client-go+http1+plain")
 	objects := flags.String("objects", "", "measure the objects in this `file`, from: kubectl get pods -A -o json --show-managed-fields")
 	profiles := flags.String("profiles", "", "write CPU profiles into this directory")
-	doc := flags.String("doc", "", "replace the table in this document by the measured rows")
+	doc := flags.String("doc", "", "replace the table in this document by the measured rows; with -rows the other rows stay")
 	_ = flags.Parse(args) // it exits on errors
 	if flags.NArg() > 0 {
 		return nil, fmt.Errorf("unknown argument %q; -help shows the flags", flags.Arg(0))
@@ -59,7 +60,7 @@ func parse(args []string) (*options, error) {
 	if err != nil {
 		return nil, fmt.Errorf("-rows: %w", err)
 	}
-	o := &options{profiles: *profiles, doc: *doc}
+	o := &options{profiles: *profiles, doc: *doc, someRows: *match != ""}
 	var names []string
 	for _, g := range groups {
 		if names = append(names, g.Name); pattern.MatchString(g.Name) && (g.Name != "real" || *real || *match != "") {

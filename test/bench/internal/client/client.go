@@ -51,6 +51,8 @@ type Job struct {
 	// Queue, if set, is a number of keys that go through a work queue. The job then
 	// does nothing else.
 	Queue int
+	// Order plays the cases of the package order. The job then does nothing else.
+	Order bool
 	// Profile is the prefix of the file names for CPU profiles; "" writes none.
 	Profile string
 }
@@ -126,6 +128,9 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 	if err := json.Unmarshal([]byte(argument), &j); err != nil {
 		return fmt.Errorf("client: job: %w", err)
 	}
+	if j.Order {
+		j.measureOrderAndExit(out)
+	}
 	result, err := j.do()
 	if err != nil {
 		return err
@@ -135,7 +140,7 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 
 func (j *Job) do() (Result, error) {
 	if j.Queue > 0 {
-		return j.measureWorkQueue(), nil
+		return j.measureWorkQueue()
 	}
 	config, err := j.config()
 	if err != nil {

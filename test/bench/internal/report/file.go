@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 )
 
 // CheckFile returns an error if the file cannot be written or has no markers.
@@ -33,4 +34,15 @@ func ReplaceFile(name, text string) error {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	return os.WriteFile(name, document, 0o644)
+}
+
+// MergeFile is MergeRows for the text between the markers of a file.
+func MergeFile(name string, lines []Line) error {
+	document, err := os.ReadFile(name)
+	if err != nil {
+		return fmt.Errorf("report: %w", err)
+	}
+	_, rest, _ := strings.Cut(string(document), Begin) // ReplaceFile checks the markers
+	text, _, _ := strings.Cut(rest, End)
+	return ReplaceFile(name, MergeRows(text, lines))
 }

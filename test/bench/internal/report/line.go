@@ -51,6 +51,7 @@ type Unit string
 const (
 	Seconds Unit = "s"
 	Bytes   Unit = "B"
+	Count   Unit = "count"
 	Times   Unit = "×"
 )
 

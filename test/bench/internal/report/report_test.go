@@ -138,6 +138,21 @@ func TestADocumentWithoutMarkersIsNotChanged(t *testing.T) {
 	}
 }
 
+func TestMergeFile_keepsTheOtherRows(t *testing.T) {
+	document := func(lines ...Line) string { return "head\n" + Begin + "\nmachine\n\n" + Table(lines) + End + "\ntail\n" }
+	name := filepath.Join(t.TempDir(), "perf.md")
+	if err := os.WriteFile(name, []byte(document(Line{Name: "a-b"}, Line{Name: "a"}, Line{Name: "z"})), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := MergeFile(name, []Line{{Name: "last"}, {Name: "a", Hark: 2}, {Name: "new"}}); err != nil {
+		t.Fatal(err)
+	}
+	want := document(Line{Name: "a-b"}, Line{Name: "a", Hark: 2}, Line{Name: "new"}, Line{Name: "z"}, Line{Name: "last"})
+	if got, err := os.ReadFile(name); err != nil || string(got) != want {
+		t.Errorf("got %v:\n%s\nwant:\n%s", err, got, want)
+	}
+}
+
 func TestATableHasARowForEachLine(t *testing.T) {
 	got := Table([]Line{{Name: "a", Work: "w", Base: 2, Hark: 1, Unit: Seconds, Ratio: 2, Goal: 3, BaseSpread: 0.2, Spread: 0.07}, {Name: "b"}})
 	if !strings.Contains(got, "| a | w | 2.00s | 1.00s | 2.00 | 3 | FAIL | 20 % | 7 % |\n") || strings.Count(got, "\n") != 4 {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -12,10 +13,34 @@ func Table(lines []Line) string {
 	var b strings.Builder
 	b.WriteString("| row | work | peer | Hark | peer ÷ Hark | goal | | spread of the peer | of Hark |\n|---|---|---|---|---|---|---|---|---|\n")
 	for _, l := range lines {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s | %s | %s | %s |\n", l.Name, l.Work,
-			Format(l.Base, l.Unit), Format(l.Hark, l.Unit), Format(l.Ratio, Times), l.Goal, l.Goal.Verdict(l.Ratio), percent(l.BaseSpread), percent(l.Spread))
+		b.WriteString(l.tableRow() + "\n")
 	}
 	return b.String()
+}
+
+func (l Line) tableRow() string {
+	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s | %s | %s |", l.Name, l.Work,
+		Format(l.Base, l.Unit), Format(l.Hark, l.Unit), Format(l.Ratio, Times), l.Goal, l.Goal.Verdict(l.Ratio), percent(l.BaseSpread), percent(l.Spread))
+}
+
+// MergeRows puts lines into the table at the end of a text, and keeps its other rows. A new row follows
+// the line before it. If there is none, it goes to the end.
+func MergeRows(text string, lines []Line) string {
+	if strings.TrimSpace(text) == "" {
+		return Table(lines)
+	}
+	rows := strings.Split(strings.TrimSpace(text), "\n")
+	next := len(rows)
+	for _, l := range lines {
+		old := slices.IndexFunc(rows, func(row string) bool { return strings.HasPrefix(row, "| "+l.Name+" |") })
+		if old >= 0 {
+			rows = slices.Delete(rows, old, old+1)
+			next = old
+		}
+		rows = slices.Insert(rows, next, l.tableRow())
+		next++
+	}
+	return strings.Join(rows, "\n") + "\n"
 }
 
 // percent formats a part as a percentage, and NaN as "-".

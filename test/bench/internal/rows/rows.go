@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/test/bench/internal/client"
 	"github.com/gocampus/hark/test/bench/internal/input"
+	"github.com/gocampus/hark/test/bench/internal/order"
 	"github.com/gocampus/hark/test/bench/internal/report"
 )
 
@@ -34,6 +35,8 @@ type row struct {
 	goal                report.Goal
 	peer, ours          string  // "" means the first and the second side of the group
 	limit               float64 // stands in for the peer's value
+	// atMost, if set, returns the largest value that passes. The goal then follows from the peer's value.
+	atMost func(peer float64) float64
 }
 
 // Group is a set of rows that are measured together.
@@ -103,9 +106,8 @@ func Groups(s Scale) []Group {
 		{Name: "idle", sides: []string{stock, hark}, rounds: 1, job: client.Job{Sets: set(input.Pods, 1), Idle: 30}, rows: []row{
 			{name: "idle", work: "CPU a second of 30 informers that get nothing but a bookmark a second each", measure: client.IdleCPU},
 		}},
-		{Name: "queue", sides: []string{stock, hark}, rounds: s.Rounds, job: client.Job{Sets: set(input.Pods, 1), Queue: 5 * n}, rows: []row{
-			{name: "queue", work: "CPU of Add, Get and Done of a key, 2 producers and 4 workers", measure: client.QueueCPU, goal: 1},
-		}},
+		queueGroup(s),
+		orderGroup(s),
 		{Name: "real", sides: []string{stock, hark, manager, managerWithHark}, rounds: min(s.Rounds, 2), measure: (*Runner).measureRealServer,
 			job: client.Job{Sets: operator(n), Runs: []client.Run{{Name: "real", Updates: n / 10}}}, rows: []row{
 				{name: "real-heap", work: "real API server: live heap a pod", measure: client.Heap, goal: 10},
@@ -191,6 +193,9 @@ func unitOf(measure string) report.Unit {
 	if measure == client.PeakRSS || strings.HasSuffix(measure, client.Heap) {
 		return report.Bytes
 	}
+	if measure == order.HerdCalls || measure == order.LoopCalls {
+		return report.Count
+	}
 	return report.Seconds
 }
 
@@ -202,5 +207,8 @@ func (w row) line(s samples, sides []string) report.Line {
 		Base: cmp.Or(w.limit, report.Median(peer)), Hark: report.Median(ours), BaseSpread: report.Spread(peer), Spread: report.Spread(ours),
 	}
 	l.Ratio = l.Base / l.Hark
+	if w.atMost != nil {
+		l.Goal = report.Goal(l.Base / w.atMost(l.Base))
+	}
 	return l
 }

@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -81,7 +82,7 @@ func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, round
 				job.Runs = slices.DeleteFunc(slices.Clone(job.Runs), func(r client.Run) bool { return r.Updates == 0 })
 			}
 			if r.Profiles != "" && round == 0 {
-				job.Profile = filepath.Join(r.Profiles, job.Sets[0].Kind.Singular+"-"+job.Side)
+				job.Profile = filepath.Join(r.Profiles, profileName(job))
 			}
 			began := time.Now()
 			result, err := r.runInSubprocess(ctx, job)
@@ -94,6 +95,14 @@ func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, round
 		slices.Reverse(order)
 	}
 	return all, nil
+}
+
+// profileName returns the beginning of the names of a job's profiles.
+func profileName(job client.Job) string {
+	if len(job.Sets) == 0 {
+		return job.Side
+	}
+	return job.Sets[0].Kind.Singular + "-" + job.Side
 }
 
 // runInSubprocess runs one job in a new process. The process ends with ctx, and with this
@@ -114,10 +123,11 @@ func (r *Runner) runInSubprocess(ctx context.Context, job client.Job) (client.Re
 	defer in.Close()
 	text, err := command.Output()
 	if err != nil {
+		_, _ = r.Log.Write(text) // a job in virtual time prints its failures there
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	var result client.Result
-	if err := json.Unmarshal(text, &result); err != nil {
+	if err := json.NewDecoder(bytes.NewReader(text)).Decode(&result); err != nil {
 		return nil, errors.Join(errors.New("the process ended without a result"), err)
 	}
 	return result, nil

@@ -1,0 +1,149 @@
+package order
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	clientqueue "k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/controllerruntime/harkqueue"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// startFunc starts a side, and returns when it has its first list. write creates or changes an object. stop returns
+// when all reconciles have ended.
+type startFunc func(*trial) (write func(watch.Key), stop func())
+
+var sides = map[string]startFunc{
+	"client-go":    startClientGo,
+	"manager":      func(tr *trial) (func(watch.Key), func()) { return startPriorityQueue(tr, newStockQueue) },
+	"manager+hark": func(tr *trial) (func(watch.Key), func()) { return startPriorityQueue(tr, harkqueue.New) },
+	"hark":         startHark,
+}
+
+// startHark runs a whole hark.Controller with default options against a server.
+func startHark(tr *trial) (write func(watch.Key), stop func()) {
+	server := harktest.StartWith(tr.t, harktest.Options{InMemory: true})
+	write = func(key watch.Key) {
+		err := server.Put(&corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, UID: types.UID(key.Name)},
+			Status:     corev1.PodStatus{Message: fmt.Sprint("written after version ", server.Version())},
+		})
+		if err != nil {
+			tr.t.Error(err)
+		}
+	}
+	for _, o := range tr.listed {
+		write(o.key)
+	}
+	if tr.missed != nil {
+		write(tr.missed.key)
+	}
+	client, err := kube.New(server.Config(), kube.Options{})
+	if err != nil {
+		tr.t.Fatal(err)
+	}
+	tr.t.Cleanup(client.CloseIdle)
+	controller := hark.New(client, hark.Options[corev1.Pod]{
+		Workers: tr.workers,
+		Logger:  slog.New(slog.DiscardHandler),
+		Reconcile: func(_ context.Context, _ *hark.Cache, key hark.Key, _ *corev1.Pod) (hark.Result, error) {
+			return hark.Result{}, tr.reconcile(key, write)
+		},
+	})
+	ctx, cancel := context.WithCancel(tr.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := controller.Run(ctx); err != nil {
+			tr.t.Error(err)
+		}
+	})
+	<-controller.Synced()
+	return write, func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// startClientGo uses client-go's queue as its sample-controller does, with the default rate limiter.
+func startClientGo(tr *trial) (write func(watch.Key), stop func()) {
+	q := clientqueue.NewTypedRateLimitingQueue(clientqueue.DefaultTypedControllerRateLimiter[watch.Key]())
+	for _, o := range tr.listed {
+		q.Add(o.key)
+	}
+	return q.Add, startWorkers(tr.workers, q.ShutDown, func() bool {
+		key, shutdown := q.Get()
+		if shutdown {
+			return false
+		}
+		defer q.Done(key)
+		if tr.reconcile(key, q.Add) != nil {
+			q.AddRateLimited(key)
+		} else {
+			q.Forget(key)
+		}
+		return true
+	})
+}
+
+type (
+	requestQueue   = clientqueue.TypedRateLimitingInterface[reconcile.Request]
+	requestLimiter = clientqueue.TypedRateLimiter[reconcile.Request]
+)
+
+func newStockQueue(name string, limiter requestLimiter) requestQueue {
+	return priorityqueue.New(name, func(o *priorityqueue.Opts[reconcile.Request]) { o.RateLimiter = limiter })
+}
+
+// startPriorityQueue uses a queue as a controller of controller-runtime does, with its default rate limiter.
+func startPriorityQueue(tr *trial, newQueue func(string, requestLimiter) requestQueue) (write func(watch.Key), stop func()) {
+	limiter := clientqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](5*time.Millisecond, 1000*time.Second)
+	q := newQueue("order", limiter).(priorityqueue.PriorityQueue[reconcile.Request])
+	add := func(key watch.Key, priority int) {
+		q.AddWithOpts(priorityqueue.AddOpts{Priority: &priority}, reconcile.Request{NamespacedName: types.NamespacedName(key)})
+	}
+	for _, o := range tr.listed {
+		add(o.key, handler.LowPriority)
+	}
+	write = func(key watch.Key) { add(key, 0) }
+	return write, startWorkers(tr.workers, q.ShutDown, func() bool {
+		request, priority, shutdown := q.GetWithPriority()
+		if shutdown {
+			return false
+		}
+		defer q.Done(request)
+		if tr.reconcile(watch.Key(request.NamespacedName), write) != nil {
+			q.AddWithOpts(priorityqueue.AddOpts{RateLimited: true, Priority: &priority}, request)
+		} else {
+			q.Forget(request)
+		}
+		return true
+	})
+}
+
+// startWorkers starts workers that call processNext until it returns false.
+func startWorkers(count int, shutDown func(), processNext func() bool) (stop func()) {
+	var workers sync.WaitGroup
+	for range count {
+		workers.Go(func() {
+			for processNext() {
+			}
+		})
+	}
+	return func() {
+		shutDown()
+		workers.Wait()
+	}
+}
