@@ -23,8 +23,11 @@ type PoolOptions[T comparable] struct {
 	// of the backoff count once.
 	MaxTries int
 	// DrainTimeout is how long runs may continue after the context of Pool.Run has
-	// ended. 0 means 30 s; a negative value interrupts them at once. Run returns at most 1 s later.
+	// ended. 0 means 30 s; a negative value interrupts them at once. Run returns at most StuckGrace later.
 	DrainTimeout time.Duration
+	// StuckGrace is how long a run may take to return after its context has ended. Then it is stuck.
+	// 0 or less means 1 s.
+	StuckGrace time.Duration
 	// Logger gets a line for each failure, hot loop and stuck run; nil means slog.Default().
 	Logger *slog.Logger
 	// OnEnd is called by the worker after each run, before the item can run again.
@@ -58,6 +61,9 @@ func NewPool[T comparable](queue *Queue[T], fn func(context.Context, T) (Result,
 	if o.DrainTimeout == 0 {
 		o.DrainTimeout = 30 * time.Second
 	}
+	if o.StuckGrace <= 0 {
+		o.StuckGrace = time.Second
+	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
@@ -72,7 +78,7 @@ func NewPool[T comparable](queue *Queue[T], fn func(context.Context, T) (Result,
 }
 
 // Run starts the workers. It returns when ctx has ended or the queue is shut down, and all runs have returned.
-// After ctx has ended, it waits at most for DrainTimeout and 1 s. The error is nil, or a *DrainError[T] with the
+// After ctx has ended, it waits at most for DrainTimeout and StuckGrace. The error is nil, or a *DrainError[T] with the
 // items whose runs were interrupted. A second call returns an error.
 func (p *Pool[T]) Run(ctx context.Context) error {
 	if !p.beginRun() {
@@ -95,7 +101,7 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 	}
 	if !isClosedWithin(ended, p.options.DrainTimeout) {
 		interrupt(ErrDrainTimeout)
-		if !isClosedWithin(ended, stuckGrace) {
+		if !isClosedWithin(ended, p.options.StuckGrace) {
 			p.reportAllAsStuck()
 		}
 	}

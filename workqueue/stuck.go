@@ -9,19 +9,15 @@ import (
 	"time"
 )
 
-const (
-	// stuckGrace is how long a run may take to return after its context has ended. Then it is stuck.
-	stuckGrace = time.Second
-	// stuckWithoutTimeout is how long a run without a timeout may take before it is reported.
-	stuckWithoutTimeout = 5 * time.Minute
-)
+// stuckWithoutTimeout is how long a run without a timeout may take before it is reported.
+const stuckWithoutTimeout = 5 * time.Minute
 
 // Running is a run that has not ended.
 type Running[T comparable] struct {
 	Item    T
 	Started time.Time
-	// Stuck is set if the run has not returned 1 s after its context has ended. Without a timeout it is set
-	// after 5 minutes.
+	// Stuck is set if the run has not returned PoolOptions.StuckGrace after its context has ended. Without a
+	// timeout it is set after 5 minutes.
 	Stuck bool
 	// Stack is where the run was when it became Stuck: two lines for each call, as in a panic.
 	Stack string
@@ -37,7 +33,7 @@ type activeRun[T comparable] struct {
 // stuckAfter returns the duration from which a run is stuck.
 func (p *Pool[T]) stuckAfter() time.Duration {
 	if p.options.Timeout > 0 {
-		return min(p.options.Timeout, forever) + stuckGrace
+		return min(p.options.Timeout, forever) + min(p.options.StuckGrace, forever)
 	}
 	return stuckWithoutTimeout
 }

@@ -48,10 +48,11 @@ type Options struct {
 	// Lane returns the lane of a key, or "" for that of Queue.Lane. Unlike that, it is called without a lock.
 	// It may be nil.
 	Lane func(Key) string
-	// Workers, Timeout and MaxTries are those of workqueue.PoolOptions.
-	Workers  int
-	Timeout  time.Duration
-	MaxTries int
+	// Workers, Timeout, StuckGrace and MaxTries are those of workqueue.PoolOptions.
+	Workers    int
+	Timeout    time.Duration
+	StuckGrace time.Duration
+	MaxTries   int
 	// DrainTimeout limits the work after the context of Run has ended.
 	DrainTimeout time.Duration
 	// MaxPending is that of untyped.HandlerOptions.
@@ -106,6 +107,7 @@ func New(o Options) *Controller {
 	c.pool = workqueue.NewPool(c.queue, c.reconcile, workqueue.PoolOptions[Key]{
 		Workers:      o.Workers,
 		Timeout:      o.Timeout,
+		StuckGrace:   o.StuckGrace,
 		MaxTries:     o.MaxTries,
 		DrainTimeout: -1,                            // work applies Options.DrainTimeout
 		Logger:       slog.New(slog.DiscardHandler), // Options.AfterEnd reports
@@ -135,7 +137,7 @@ func Unfinished(what string, keys []Key) error {
 	return fmt.Errorf("%w: %d %s: %v", ErrUnfinished, len(keys), what, keys[:min(len(keys), 10)])
 }
 
-// Run works until ctx ends, and then for at most DrainTimeout and 1 s. Call it once. The caller runs
+// Run works until ctx ends, and then for at most DrainTimeout and StuckGrace. Call it once. The caller runs
 // Options.Replicas with the same ctx, and the informers until Run has returned.
 //
 // connect adds the sources. Work begins when it has returned, and all of these sources are synced.
