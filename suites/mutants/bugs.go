@@ -87,7 +87,7 @@ var bugs = []bug{
 
 	// The mailboxes of "hark run".
 	{"change-replaces-causes", engine + "post.go", "l.selected = true", "RIGHT\nif BUG { l.causes = nil }"},
-	{"removal-wakes-nothing", engine + "post.go", "e.enqueue(k, cause, workqueue.AddOptions{After: e.options.Debounce})", omit},
+	{"removal-wakes-nothing", engine + "post.go", "e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(l.object)})", omit},
 	{"failed-removal-dropped", engine + "mailbox.go", "l.removal == awaited || l.removal == tried", "l.removal == awaited || !BUG && l.removal == tried"},
 	{"new-object-drops-removal", engine + "post.go", "b.present = &life{}", "RIGHT\nif BUG { b.removed = nil }"},
 }

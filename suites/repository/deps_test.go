@@ -27,7 +27,6 @@ var layers = [][]string{
 	{"internal/factory", "internal/view", "informer/compact", "replicas"},
 	{"informer"},
 	{"observe"},
-	{"internal/hotloop"},
 	{"internal/controller"},
 	{"internal/finalizer"},
 	{"."},

@@ -23,7 +23,7 @@ func TestRunOnce_endsWith1WhenItIsInterrupted(t *testing.T) {
 	if code := hark.interrupt(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want 1", code)
 	}
-	want := "] 3 objects: 0 done, 2 interrupted, 1 not run (2 runs)\nerror: 3 of 3 objects are not done\n"
+	want := "] 3 objects: 0 done, 2 interrupted, 1 not run (2 runs)\nerror: 3 of 3 objects are not done\ntry: let it run longer, or give it more --workers\n"
 	if !strings.HasSuffix(hark.err.String(), want) {
 		t.Errorf("stderr does not end with %q:\n%s", want, hark.err)
 	}

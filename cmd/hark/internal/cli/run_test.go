@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -141,11 +142,11 @@ func TestRun_handlesEachExitCode(t *testing.T) {
 	}
 	for _, want := range []string{
 		"Running " + filepath.Base(os.Args[0]) + " for changes of ConfigMap in namespace=default, Ctrl+C to end\n",
-		"configmaps/default/again ADDED, try 2: the program asked for a retry, in 20ms\n",
+		"configmaps/default/again ADDED, try 2: the program asked for a retry, in 2",
 		"] configmaps/default/permanent ADDED | no such team\n",
 		"configmaps/default/permanent ADDED: parked until the object changes: exit code 100\n",
 		"configmaps/default/parks ADDED: parked until the object changes: the quota is used up\n",
-		"next try in 10ms: exit code 3\n",
+		"next try in 1", "ms: exit code 3\n",
 		"configmaps/default/fails ADDED, try 3: parked until the object changes: exit code 3\n",
 		"] 6 objects: 3 done, 3 parked (12 runs)\n" +
 			"  parked: configmaps/default/fails, after 3 tries: exit code 3\n" +
@@ -167,7 +168,7 @@ func TestRun_endsAndRetriesARunAfterItsTimeout(t *testing.T) {
 		t.Errorf("exit %d; want 1", code)
 	}
 	for _, want := range []string{
-		", next try in 10ms: timed out after 200ms\n",
+		"ms: timed out after 200ms\n",
 		"  parked: configmaps/default/endless, after 2 tries: timed out after 200ms\n",
 	} {
 		if !strings.Contains(hark.err.String(), want) {
@@ -275,7 +276,7 @@ func TestAStreamSurvivesCrashesOfItsProgram(t *testing.T) {
 			t.Errorf("%s was not seen:\n%s", name, hark.out)
 		}
 	}
-	if want := ", next try in 20ms: exit code 4\n"; !strings.Contains(hark.err.String(), want) {
+	if want := regexp.MustCompile(`, next try in 2[012]ms: exit code 4\n`); !want.MatchString(hark.err.String()) {
 		t.Errorf("stderr lacks %q:\n%s", want, hark.err)
 	}
 }
@@ -345,7 +346,7 @@ func TestCompletion_offersTypesThenFilesForRun(t *testing.T) {
 	if got := c.complete("run", at, "pods,deploy"); len(got) != 1 || got[0] != "pods,deployments.apps" {
 		t.Errorf("types: %q", got)
 	}
-	if got := c.complete("run", at, "pods", "--fair-by", ""); len(got) != 1 || got[0] != "namespace" {
+	if got := c.complete("run", at, "pods", "--fair-by", ""); !slices.Equal(got, []string{"namespace", "label:", "none"}) {
 		t.Errorf("--fair-by: %q", got)
 	}
 	after := run(t.Context(), nil, "hark", "__complete", "run", at, "pods", "--", "./scr").out

@@ -158,6 +158,26 @@ func TestASecondInterruptKillsProgramsAndTheirChildren(t *testing.T) {
 	expectGone(t, second)
 }
 
+func TestRun_waitsForTheKillOfItsProgramsAndReleasesTheLease(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	c.createConfigMap("a", "1")
+	hark := c.separate("ignoresTerm", "--leader-elect", "--grace", "1ms")
+	first, second := hark.line(), hark.line()
+	signalTo(t, hark.cmd, syscall.SIGTERM)
+	err := hark.cmd.Wait()
+	said := hark.err.String()
+	if err != nil || strings.Contains(said, "still running") {
+		t.Errorf("hark ended with %v\n%s", err, said)
+	}
+	for _, want := range []string{"ADDED: interrupted after ", "released, another process may work", "1 object: 0 done, 1 interrupted (1 run)"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("stderr lacks %q:\n%s", want, said)
+		}
+	}
+	expectGone(t, first)
+	expectGone(t, second)
+}
+
 func TestRun_killedLeavesNoProcesses(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")

@@ -6,7 +6,8 @@ var (
 	RunLong  = message(`Run a program for each object that changes. Runs for one object never overlap; runs for
 different objects do. Changes that arrive together cause one run. A failed run is tried
 again after growing pauses. With --max-tries, an object that keeps failing is parked: it
-runs again when it changes.
+runs again when it changes. Changes run before existing objects and resyncs, and
+namespaces share the workers equally.
 
 The program gets the newest state as JSON on stdin ({schema, key, type, object, last,
 causes, merged, attempt, deadline}). The main fields are also in HARK_KEY, HARK_TYPE,
@@ -16,6 +17,7 @@ HARK_KIND, HARK_NAMESPACE, HARK_NAME, HARK_CAUSE, HARK_ATTEMPT and so on. {names
 Exit codes of the program: 0 done; 75 try again later; 100 park the object; any other
 failed, try again. For more, it writes an answer to the path in HARK_RESULT:
 {"requeueAfter":"30s"}, {"park":"reason"}, {"retry":true} or {"error":"reason"}.
+A failure can name the time of its retry: {"error":"reason","retryAfter":"30s"}.
 Its stdout and stderr are passed on, and are never taken for an answer.
 
 With --stream, one program per worker is kept running. It reads one request per line, and
@@ -30,7 +32,7 @@ Ctrl+C, and at the end of --once, it prints a summary. The exit code is 0 if all
 are done, otherwise 1.`,
 		`为每个变化的对象运行程序。同一对象一次只运行一个，不同对象并行；同时到来的变化
 合并为一次运行。失败后按逐渐变长的间隔重试。加 --max-tries 时，一直失败的对象会被
-搁置，直到它再次变化。
+搁置，直到它再次变化。新的变化先于已有对象和 resync 运行；各命名空间平分 worker。
 
 程序从 stdin 得到 JSON 格式的最新状态（{schema, key, type, object, last, causes,
 merged, attempt, deadline}），主要字段也在环境变量 HARK_KEY、HARK_TYPE、HARK_KIND、
@@ -39,7 +41,8 @@ HARK_NAMESPACE、HARK_NAME、HARK_CAUSE、HARK_ATTEMPT 等中。ARGS 里的 {nam
 
 程序的退出码：0 完成；75 稍后再试；100 搁置；其他表示失败，会重试。
 程序还可以把应答写入 HARK_RESULT 所指的路径：{"requeueAfter":"30s"}、{"park":"原因"}、
-{"retry":true} 或 {"error":"出错原因"}。stdout 和 stderr 原样转出，不会被当作应答。
+{"retry":true} 或 {"error":"出错原因"}。失败时可以指定多久后重试：
+{"error":"出错原因","retryAfter":"30s"}。stdout 和 stderr 原样转出，不会被当作应答。
 
 加 --stream 时，每个 worker 保持一个常驻程序：它每行读入一个请求，再把应答写入
 HARK_RESULT。应答须带上请求的 id：{"id":"…"} 表示完成，{"id":"…","error":"出错原因"}
@@ -85,16 +88,21 @@ DELETED 为止。对象不再匹配选择器不算删除。
 	RunSuspended = message("{run}: ended after {took}, because another process may take over", "{run}：运行 {took} 后被结束，因为其他进程可能接替")
 	WouldRun     = message("{key}: would run {command} because of {causes}", "{key}：将会运行 {command}，原因：{causes}")
 
-	HotLoop = message("HOT LOOP: {key} was run more than {runs} {runs:time|times} within {window}, each time because of what its own run had changed; such changes now wait {pause}. It keeps changing:",
-		"热循环：{key} 在 {window} 内运行了 {runs} 次以上，每次都由它自己的运行引起；这类变化现在要等待 {pause}。它反复修改的是：")
-	TryHotLoop      = message("compare before you write, and write only what differs", "先比较，只写入不同的部分")
-	TryFieldManager = message("compare before you write; and write with --field-manager \"$HARK_FIELD_MANAGER\", so that hark recognizes the program's own changes",
-		"先比较再写入；并用 --field-manager \"$HARK_FIELD_MANAGER\" 写入，以便 hark 识别程序自己的修改")
-	WhenFailed   = message("{key}: --when failed, so the change is skipped: {reason}", "{key}：--when 出错，已跳过这次变化：{reason}")
-	WhenSkipped  = message("--when failed for {number} {number:change|changes}", "有 {number} 个变化因 --when 求值失败而被跳过")
-	TryWhen      = message("object != null && has(object.spec.x), or object.?spec.?x.orValue(0); object is null after a deletion, old before a creation", "object != null && has(object.spec.x)，或 object.?spec.?x.orValue(0)；删除后 object 为 null，新建时 old 为 null")
-	TracesFailed = message("traces cannot be sent: {reason}", "无法发送 trace：{reason}")
-	StateFailed  = message("the state could not be saved, retrying: {reason}", "无法保存状态，会继续尝试：{reason}")
+	HotLoop = message("HOT LOOP: {key} has run {runs} {runs:time|times} without a rest, and now rests {pause} between runs",
+		"热循环：{key} 已连续运行 {runs} 次，现在每次运行之间等待 {pause}")
+	LoopByChange    = message("the last cause is {change}", "最近一次的起因是 {change}")
+	LoopByRequeue   = message("the cause is no change, but requeueAfter, retries or --resync", "起因不是对象变化，而是 requeueAfter、重试或 --resync")
+	TryLongerPause  = message("longer pauses, or --hot-loop 0 if this is intended", "加长间隔；如果是有意为之，加上 --hot-loop 0")
+	TryFewerChanges = message("another writer makes these changes: skip them with --when, or give --hot-loop 0 to run for each",
+		"这些变化来自其他写入方：可用 --when 跳过；如需每次都运行，加上 --hot-loop 0")
+	RunStuck      = message("{key}: still running after {took}; it keeps its worker", "{key}：已运行 {took}，仍未结束，一直占用着 worker")
+	TryRunTimeout = message("--timeout ends runs that take too long", "用 --timeout 结束耗时过长的运行")
+	TryHotLoop    = message("compare before you write, and write only what differs", "先比较，只写入不同的部分")
+	WhenFailed    = message("{key}: --when failed, so the change is skipped: {reason}", "{key}：--when 出错，已跳过这次变化：{reason}")
+	WhenSkipped   = message("--when failed for {number} {number:change|changes}", "有 {number} 个变化因 --when 求值失败而被跳过")
+	TryWhen       = message("object != null && has(object.spec.x), or object.?spec.?x.orValue(0); object is null after a deletion, old before a creation", "object != null && has(object.spec.x)，或 object.?spec.?x.orValue(0)；删除后 object 为 null，新建时 old 为 null")
+	TracesFailed  = message("traces cannot be sent: {reason}", "无法发送 trace：{reason}")
+	StateFailed   = message("the state could not be saved, retrying: {reason}", "无法保存状态，会继续尝试：{reason}")
 
 	RunSummary     = message("{objects} {objects:object|objects}: {counts} ({runs} {runs:run|runs})", "{objects} 个对象：{counts}（共运行 {runs} 次）")
 	CountDone      = message("{number} done", "完成 {number}")
@@ -105,6 +113,7 @@ DELETED 为止。对象不再匹配选择器不算删除。
 	DrySummary     = message("dry run: the program would run for {objects} {objects:object|objects}, nothing was run", "试运行：程序会处理 {objects} 个对象，实际没有运行")
 	SummaryParked  = message("parked: {key}, after {tries} {tries:try|tries}: {reason}", "搁置：{key}，尝试 {tries} 次：{reason}")
 	SummaryFailing = message("failing: {key}, after {tries} {tries:try|tries}: {reason}", "未成功：{key}，尝试 {tries} 次：{reason}")
+	SummaryCleanup = message("not run: {key}: the clean-up has not finished, so the finalizer stays", "未运行：{key}：清理尚未完成，finalizer 仍然保留")
 	SummaryMore    = message("  and {number} more", "  还有 {number} 个")
 
 	NotAllDone     = message("{left} of {objects} {objects:object|objects} {left:is|are} not done", "{objects} 个对象中有 {left} 个没有完成")
@@ -114,6 +123,8 @@ DELETED 为止。对象不再匹配选择器不算删除。
 	HandOverFailed = message("some changes were not run before the hand-over", "交接之前有些变化没有处理")
 	TryLongerGrace = message("fix failing runs, or give a longer --grace; only a finalizer guarantees a clean-up", "修好失败的运行，或加大 --grace；只有 finalizer 能保证完成清理")
 	RunIncomplete  = message("hark ended before it had listed all objects: some were not run", "hark 还没有列出全部对象就结束了：有些对象没有运行")
+	TryMoreGrace   = message("run it again, and give a longer --grace", "重新运行，并加大 --grace")
+	TryMoreTime    = message("let it run longer, or give it more --workers", "让它运行更久，或加大 --workers")
 	TryMend        = message("fix the program, then run it again", "修好程序，再重新运行")
 	TryRetryParked = message("fix the program, then run it again with --retry-parked", "修好程序，再加上 --retry-parked 重新运行")
 

@@ -2,7 +2,8 @@
 //
 // The controller knows only that a key is dirty, but a program wants to know what has happened. So each key
 // has a mailbox. Events pass --on and --when into the mailbox, and make the key dirty: see post.go. A
-// reconcile takes the next work from the mailbox, and runs the program: see run.go.
+// reconcile takes the next work from the mailbox, and runs the program: see run.go. The queue alone
+// decides when: order, debounce, pace and retries are its options.
 package engine
 
 import (
@@ -15,7 +16,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/finalizer"
-	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/sleep"
@@ -35,7 +35,7 @@ type Program interface {
 
 // Options of an Engine. Program and the functions whose names begin with On are required.
 type Options struct {
-	// Options of the controller. The engine sets Reconcile and OnEnd, and calls AfterEnd only for runs.
+	// Options of the controller. The engine sets Reconcile, OnEnd, OnLoop and Lane, and calls AfterEnd only for runs.
 	controller.Options
 	Program Program
 	// On has the types of changes that cause runs.
@@ -50,12 +50,10 @@ type Options struct {
 	// Finalizer and FormerFinalizers are the names of finalizer.Options; "" means none.
 	Finalizer        string
 	FormerFinalizers []string
-	// Debounce delays a run until its key has had no change for this time, but at most ten times as long.
-	Debounce time.Duration
+	// LaneLabel is the label whose value is the lane of an object. Objects without it get the lane of Queue.Lane.
+	LaneLabel string
 	// Resync is that of untyped.HandlerOptions.
 	Resync time.Duration
-	// Loops is the limit from which the program's own changes are delayed.
-	Loops hotloop.Limit
 	// ManagerNamed says that the program certainly writes under FieldManager.
 	ManagerNamed bool
 	// Once ends Run when the objects of the first lists are done or parked. RequeueAfter is then ignored, or
@@ -68,8 +66,8 @@ type Options struct {
 	// Save is called with the changed state, at most once a second and at the end. It may be nil.
 	Save func(*State) error
 
-	// OnLoop is called when a hot loop begins or gets a longer delay.
-	OnLoop func(*hook.Request, *hotloop.Loop)
+	// OnHotLoop is like controller.Options.OnLoop, and also gets the author of the cause.
+	OnHotLoop func(controller.Key, workqueue.Loop, observe.Cause, Author)
 	// OnLeft is called with keys whose changes were not run, and which no other process may see.
 	OnLeft      func([]controller.Key)
 	OnWhenError func(controller.Key, error)
@@ -81,7 +79,7 @@ type Engine struct {
 	options   Options
 	core      *controller.Controller
 	finalizer *finalizer.Finalizer // nil without Options.Finalizer
-	manager   *hotloop.Manager
+	manager   fieldManager
 	synced    chan struct{} // closed by Sync
 	lookups   chan lookup   // from requestLookup to runLookups
 
@@ -89,7 +87,7 @@ type Engine struct {
 	fail      context.CancelCauseFunc
 	stopping  <-chan struct{}
 	following context.Context // ends after the last run
-	watches   sync.WaitGroup  // of the informers that the engine runs itself
+	watches   sync.WaitGroup  // of the goroutines that AddPrimary starts
 
 	adding   sync.Mutex // guards the fields below
 	primary  []*source
@@ -118,6 +116,7 @@ type source struct {
 	selection *listwatch.Source
 	informer  *untyped.Informer
 	handler   *untyped.Registration // nil for a related source
+	sorter    *listSorter           // nil for a related source
 }
 
 // errPanicked is wrapped by the error of Run after a panic, which is a bug of the tool.
@@ -127,7 +126,7 @@ var errPanicked = errors.New("engine: a run panicked")
 func New(o Options) *Engine {
 	e := &Engine{
 		options:     o,
-		manager:     hotloop.NewManager(o.FieldManager, o.ManagerNamed),
+		manager:     fieldManager{name: o.FieldManager},
 		synced:      make(chan struct{}),
 		related:     map[Relation][]*source{},
 		mailboxes:   map[controller.Key]*mailbox{},
@@ -135,12 +134,17 @@ func New(o Options) *Engine {
 		provisional: map[controller.Key]provisionalCount{},
 		restored:    o.State.failures(),
 	}
+	e.manager.confirmed.Store(o.ManagerNamed)
 	core := o.Options
 	core.Reconcile = e.reconcile
 	core.OnEnd = e.endReconcile
 	core.AfterEnd = e.report
-	core.OnLoop = func(controller.Key, workqueue.Loop, observe.Cause) {}
-	core.OnStuck = func(workqueue.Running[controller.Key]) {}
+	core.OnLoop = func(k controller.Key, loop workqueue.Loop, cause observe.Cause) {
+		o.OnHotLoop(k, loop, cause, e.manager.authorOf(&cause))
+	}
+	if o.LaneLabel != "" {
+		core.Lane = func(k controller.Key) string { return e.laneOf(e.core.Object(k)) }
+	}
 	e.core = controller.New(core)
 	if o.Finalizer != "" { // it listens first: the mailboxes must not be older than its records
 		e.finalizer = finalizer.New(e.core, finalizer.Options{
@@ -246,13 +250,25 @@ func (e *Engine) AddPrimary(selection *listwatch.Source, i *untyped.Informer) er
 			return err
 		}
 	}
-	handler, err := i.Handle(func(event untyped.Event) { e.deliver(new(selection.Kind()), selection, event) }, options)
+	sorter := &listSorter{deliver: func(event untyped.Event) { e.deliver(new(selection.Kind()), selection, event) }}
+	handler, err := i.Handle(sorter.handle, options)
 	if err != nil {
 		return err
 	}
+	s := &source{selection: selection, informer: i, handler: handler, sorter: sorter}
+	e.watches.Go(func() { _ = s.waitSync(e.following) }) // it does not wait for other sources; Sync reports the error
 	e.adding.Lock()
 	defer e.adding.Unlock()
-	e.primary = append(e.primary, &source{selection: selection, informer: i, handler: handler})
+	e.primary = append(e.primary, s)
+	return nil
+}
+
+// waitSync waits until the mailboxes have the first list of a primary source.
+func (s *source) waitSync(ctx context.Context) error {
+	if err := s.handler.WaitSync(ctx); err != nil {
+		return err
+	}
+	s.sorter.release()
 	return nil
 }
 
@@ -286,7 +302,7 @@ func (e *Engine) primarySources() []*source {
 // first, the error says what is missing.
 func (e *Engine) Sync(ctx context.Context) error {
 	for _, s := range e.primarySources() {
-		if err := s.handler.WaitSync(ctx); err != nil {
+		if err := s.waitSync(ctx); err != nil {
 			return err
 		}
 	}

@@ -196,7 +196,7 @@ func TestOutcomesFollowFromTheResultOfTheProgram(t *testing.T) {
 			t.Errorf("runs (-want +got):\n%s", d)
 		}
 		status := w.engine.Status()
-		if r := status.Counts; r.Succeeded != 2 || r.Requeued != 2 || r.Failures != 4 || r.Parked != 2 || status.Parked != 2 {
+		if r := status.Counts; r.Succeeded != 2 || r.Requeued != 2 || r.Failures != 4 || r.Parked != 2 || status.Queue.Parked != 2 {
 			t.Errorf("status %+v", status)
 		}
 		s := w.end()

@@ -120,6 +120,9 @@ func TestStop_runsWaitingCleanupsOrNamesThem(t *testing.T) {
 			if s := f.end(); s.Undone() < wantLeft || s.Clean() != (wantLeft == 0) || s.Done+s.Undone() != 4 {
 				t.Errorf("--grace %v: summary %+v; want %d left", grace, s, wantLeft)
 			}
+			if s := f.result; s.HasFailures() || len(s.FailingKeys) > 0 || s.NotRun != len(s.WaitingCleanups) || s.NotRun < wantLeft {
+				t.Errorf("--grace %v: summary %+v; want that the clean-ups count as not run", grace, s)
+			}
 		})
 	}
 }
@@ -194,7 +197,7 @@ func TestState_runsNoProgramForDeletionsForAnotherObjectOfTheName(t *testing.T) 
 func TestDebounce_doesNotStarveDeletions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{Debounce: 2 * time.Second}, nil)
-		for range 20 {
+		for range 35 { // longer than ten times the debounce
 			w.set(pods, "a")
 			time.Sleep(300 * time.Millisecond)
 			w.remove(pods, "a")

@@ -2,13 +2,11 @@ package engine
 
 import (
 	"context"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
-	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -31,79 +29,58 @@ func writing(w **world, fields func() map[string]any) func(context.Context, *hoo
 	}
 }
 
-func TestAHotLoopIsReportedAndSlowedDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var w *world
-		w = begin(t, settings{Loop: hotloop.Limit{Runs: 10, Window: 10 * time.Second}, Workers: 1}, writing(&w, func() map[string]any {
-			return by("hark-run", time.Now().UTC().Format(time.RFC3339))
-		}))
-		w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))
-		time.Sleep(10 * time.Minute)
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if len(w.loops) != 7 { // 1s, 2s … 1m
-			t.Fatalf("said %d times; want 7", len(w.loops))
-		}
-		first, last := w.loops[0], w.loops[6]
-		if first.Delay != time.Second || last.Delay != time.Minute || !first.Certain || len(first.Changes) != 1 || first.Changes[0].Path != "spec" {
-			t.Errorf("first %+v, last penalty %s", first, last.Delay)
-		}
-		if len(w.runs) < 20 || len(w.runs) > 30 {
-			t.Errorf("%d runs in ten minutes; want about 11, then 7, then one a minute", len(w.runs))
-		}
-		if !w.runs[5].Causes[0].Own || w.runs[0].Causes[0].Own {
-			t.Errorf("own: %s, %s", describe(w.runs[0]), describe(w.runs[5]))
-		}
-	})
+func TestHotLoop_isReportedOnceAndSlowedDown(t *testing.T) {
+	for author, fields := range map[Author]func() map[string]any{
+		Own:     func() map[string]any { return by("hark-run", time.Now().UTC().Format(time.RFC3339)) },
+		Unknown: func() map[string]any { return map[string]any{} },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var w *world
+			w = begin(t, settings{Pace: workqueue.DefaultPace()}, writing(&w, fields))
+			w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))
+			time.Sleep(time.Minute)
+			runs := w.expectRuns(69) // ten, and then one in 1.01 s
+			if len(w.loops) != 1 {
+				t.Errorf("reported %d times; want once", len(w.loops))
+			}
+			if runs[5].Causes[0].Own != (author == Own) || runs[0].Causes[0].Own {
+				t.Errorf("own: %s, %s", describe(runs[0]), describe(runs[5]))
+			}
+		})
+	}
 }
 
-func TestAHotLoopWithoutManagersIsFoundByTime(t *testing.T) {
+func TestHotLoop_byRequeueAfterIsReportedOnceAndSlowedDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var w *world
-		w = begin(t, settings{Loop: hotloop.Limit{Runs: 10, Window: 10 * time.Second}}, writing(&w, func() map[string]any { return map[string]any{} }))
+		w := begin(t, settings{Pace: workqueue.DefaultPace()}, func(context.Context, *hook.Request) (hook.Result, error) {
+			return hook.Result{RequeueAfter: time.Millisecond}, nil
+		})
 		w.set(pods, "a")
 		time.Sleep(time.Minute)
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if len(w.loops) != 4 || w.loops[3].Delay != 8*time.Second || w.loops[0].Certain {
-			t.Errorf("%d times, %+v", len(w.loops), w.loops)
+		w.expectRuns(69)
+		if len(w.loops) != 1 {
+			t.Errorf("loops %+v; want one", w.loops)
 		}
 	})
 }
 
-func TestAChangeByOthersDoesNotWaitAndEndsTheLoop(t *testing.T) {
+func TestHotLoop_ofAnotherWriterLosesNoChangeAndEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var w *world
-		var stop atomic.Bool
-		w = begin(t, settings{Loop: hotloop.Limit{Runs: 3, Window: time.Second}, Workers: 1, Named: true}, writing(&w, func() map[string]any {
-			if stop.Load() {
-				return nil
-			}
-			return by("hark-run", time.Now().UTC().Format(time.RFC3339))
-		}))
-		w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))
-		time.Sleep(5 * time.Minute) // the next run starts within a minute
-		stop.Store(true)
-		synctest.Wait()
-		before := len(w.requests())
-		w.set(pods, "a", by("other", "2027-01-01T00:00:00Z"))
-		time.Sleep(time.Second)
-		w.expectRuns(before + 1)
-		w.set(pods, "a", by("hark-run", "2028-01-01T00:00:00Z"))
-		w.expectRuns(before + 2) // at once
-	})
-}
-
-func TestManyChangesByOthersAreNoLoop(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, settings{Loop: hotloop.Limit{Runs: 3, Window: time.Minute}, Named: true}, nil)
+		w := begin(t, settings{Pace: workqueue.DefaultPace(), Named: true}, nil)
 		for range 100 {
 			w.set(pods, "a", by("other", time.Now().UTC().Format(time.RFC3339)))
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(70 * time.Millisecond)
 		}
-		w.expectRuns(100)
-		if len(w.loops) != 0 {
-			t.Errorf("said %+v", w.loops[0])
+		time.Sleep(3 * time.Second)
+		if last := w.expectRuns(17)[16]; last.Object["spec"] != int64(100) {
+			t.Errorf("the last run is %s; want the newest state", describe(last))
+		}
+		if len(w.loops) != 1 {
+			t.Errorf("loops %+v; want one", w.loops)
+		}
+		for i := range 2 {
+			w.set(pods, "a")
+			w.expectRuns(18 + i) // at once
 		}
 	})
 }
@@ -146,7 +123,7 @@ func TestWritesOfARunDoNotShortenItsBackoff(t *testing.T) {
 			}
 		}
 		w = begin(t, settings{
-			Backoff: workqueue.Backoff{Base: time.Minute, Max: time.Minute}, Loop: hotloop.Limit{Runs: 1, Window: time.Hour},
+			Backoff: workqueue.Backoff{Base: time.Minute, Max: time.Minute}, Pace: workqueue.DefaultPace(),
 		}, writes(errWrong))
 		w.synced()
 		w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -24,8 +23,7 @@ type mailbox struct {
 	// running is the run that has taken causes from this mailbox, or nil.
 	running *run
 
-	previous hotloop.Span // of the last run
-	loop     hotloop.Detector
+	lastRun span
 }
 
 // life is one object, from its first event until its last run.
@@ -114,7 +112,7 @@ func (b *mailbox) isEmpty() bool { return b.present == nil && len(b.removed) == 
 
 // hasRun reports whether the program has run for the key, in this process or before Options.State was saved.
 func (b *mailbox) hasRun() bool {
-	if !b.previous.Started.IsZero() {
+	if !b.lastRun.started.IsZero() {
 		return true
 	}
 	return b.present != nil && b.present.hasFailed()

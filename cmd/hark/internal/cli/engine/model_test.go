@@ -79,7 +79,10 @@ func (s *seen) end(r *hook.Request, err error) {
 
 func model(t *testing.T, random *rand.Rand) {
 	s := &seen{random: rand.New(rand.NewPCG(random.Uint64(), 2)), running: map[hook.Key]bool{}, good: map[hook.Key]any{}}
-	options := settings{Workers: 3, Backoff: workqueue.Backoff{Max: 10 * time.Second}, FairByNamespace: random.IntN(2) == 0}
+	options := settings{Workers: 3, Backoff: workqueue.Backoff{Max: 10 * time.Second}}
+	if random.IntN(2) == 0 {
+		options.Pace = workqueue.DefaultPace()
+	}
 	if random.IntN(2) == 0 {
 		options.Debounce = 50 * time.Millisecond
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -164,10 +163,10 @@ func (e *Engine) Requeue(k controller.Key) error {
 	case box == nil:
 		return fmt.Errorf("%s: there is no such object", k)
 	case len(box.removed) > 0:
-		return e.core.Enqueue(k, cause, workqueue.AddOptions{})
+		return e.core.Enqueue(k, cause, workqueue.AddOptions{Class: workqueue.Urgent})
 	case box.present == nil, !box.present.selected && !box.present.hasFailed():
 		return fmt.Errorf("%s: the filter has selected none of its changes", k)
 	}
-	e.post(k, box, cause, hotloop.Foreign)
+	e.post(k, box, cause, Foreign)
 	return nil
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/diff"
-	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
@@ -50,7 +49,7 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event unt
 	isLateObject := isLate && event.Old == nil // it gets no run, so it needs no finalizer
 	wakesFinalizer := forFinalizer && works && !isLateObject
 	if wakesFinalizer {
-		e.wakeFinalizer(k, box)
+		e.wakeFinalizer(k, box, &cause)
 	}
 	e.tidy(k, box)
 	e.mu.Unlock()
@@ -101,15 +100,15 @@ func changesOnlyFinalizers(kind *kube.Kind, event untyped.Event) bool {
 }
 
 // authorOf returns the author of a change. It decodes nothing for a key that has never run.
-func (e *Engine) authorOf(k controller.Key, cause *observe.Cause) hotloop.Author {
+func (e *Engine) authorOf(k controller.Key, cause *observe.Cause) Author {
 	e.mu.Lock()
 	box := e.mailboxes[k]
 	hasRun := box != nil && box.hasRun()
 	e.mu.Unlock()
 	if !hasRun || cause.Old == nil {
-		return hotloop.Foreign
+		return Foreign
 	}
-	return e.manager.AuthorOf(cause)
+	return e.manager.authorOf(cause)
 }
 
 // setObject stores the newest state. An object that returns into the selection continues its life.
@@ -145,7 +144,7 @@ func (b *mailbox) isReturning(object *watch.Object) bool {
 
 // post adds a cause for the present object, and makes the key dirty. The caller holds mu, as for all
 // functions below.
-func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, author hotloop.Author) {
+func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, author Author) {
 	l := box.present
 	l.selected = true
 	busy := l.hasFailed() || box.isRunning(l)
@@ -154,41 +153,55 @@ func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, autho
 	switch {
 	case cause.Reason == observe.ReasonResync && !isIdle:
 		return
-	case author == hotloop.Own && isParked:
+	case author == Own && isParked:
 		return
 	}
 	l.causes = controller.AppendCauses(l.causes, cause)
-	if author == hotloop.Own && busy {
-		return // it shortens no pause; a success makes the key dirty
+	if author == Own && busy {
+		e.enqueue(k, cause, workqueue.AddOptions{Own: true})
+		return
 	}
-	if author == hotloop.Foreign && cause.IsChange() {
+	if author == Foreign && cause.IsChange() {
 		l.news = foreignNews
 	}
 	l.news = max(l.news, unknownNews)
 	if l.result == parked {
 		l.restoring = false
 	}
-	if box.hasRemovals() && box.removed[0].removal == tried {
-		e.enqueue(k, cause, workqueue.AddOptions{After: time.Until(l.causes[0].Queued.Add(newObjectPatience))})
-		return // the failing removal comes first
+	o := e.addOptionsFor(&cause)
+	o.Lane = e.laneOf(l.object)
+	if box.hasRemovals() && box.removed[0].removal == tried { // the failing removal comes first
+		o.After = time.Until(l.causes[0].Queued.Add(newObjectPatience))
 	}
-	e.enqueue(k, cause, e.delayOf(box, &cause, author))
+	e.enqueue(k, cause, o)
 }
 
-// delayOf returns when the run for a new cause is due.
-func (e *Engine) delayOf(box *mailbox, cause *observe.Cause, author hotloop.Author) workqueue.AddOptions {
-	mayBeOwn := author == hotloop.Own || author == hotloop.Unknown && box.previous.MayHaveCaused(cause)
-	debounce := e.options.Debounce
-	switch {
-	case box.loop.Loop != nil && mayBeOwn:
-		return workqueue.AddOptions{After: box.loop.Loop.Delay}
-	case debounce <= 0 || !cause.IsChange():
-		return workqueue.AddOptions{}
-	case box.present.hasFailed(), box.hasRemovals():
-		return workqueue.AddOptions{After: debounce}
+// addOptionsFor returns the class of the run for a cause, and the spread of a resync.
+func (e *Engine) addOptionsFor(cause *observe.Cause) workqueue.AddOptions {
+	switch cause.Reason {
+	case observe.ReasonInitial, observe.ReasonTakeover:
+		return controller.ListedOptions(cause.New)
+	case observe.ReasonOverflow:
+		return workqueue.AddOptions{Class: workqueue.Routine}
+	case observe.ReasonResync:
+		return controller.ResyncOptions(e.options.Resync)
+	case observe.ReasonProgram:
+		return workqueue.AddOptions{Class: workqueue.Urgent}
 	}
-	latest := box.present.causes[0].Queued.Add(10 * debounce)
-	return workqueue.AddOptions{After: min(debounce, time.Until(latest)), Replace: true}
+	return workqueue.AddOptions{}
+}
+
+// laneOf returns the lane that Options.LaneLabel gives an object, or "". The object may be nil.
+func (e *Engine) laneOf(object *watch.Object) string {
+	name := e.options.LaneLabel
+	if object == nil || name == "" {
+		return ""
+	}
+	value, exists := object.Label(name)
+	if !exists {
+		return ""
+	}
+	return name + "=" + value // no namespace has such a name
 }
 
 // maxRemovals bounds the removed objects of one name that wait for their runs.
@@ -228,22 +241,18 @@ func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause
 	}
 	l.removal = awaited
 	l.causes = controller.AppendCauses(l.causes, cause)
-	e.enqueue(k, cause, workqueue.AddOptions{After: e.options.Debounce})
+	e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(l.object)})
 	return false
 }
 
-// wakeFinalizer makes a key dirty for the finalizer's sake. A run that is due keeps its time.
-func (e *Engine) wakeFinalizer(k controller.Key, box *mailbox) {
-	var o workqueue.AddOptions
+// wakeFinalizer makes a key dirty for the finalizer's sake.
+func (e *Engine) wakeFinalizer(k controller.Key, box *mailbox, cause *observe.Cause) {
 	if l := box.present; l != nil && !l.object.Deleting() {
 		if l.staysParked() && e.finalizer.IsCurrent(l.object) {
 			return
 		}
-		if len(l.causes) > 0 && l.causes[0].IsChange() {
-			o.After = time.Until(l.causes[0].Queued.Add(e.options.Debounce))
-		}
 	}
-	e.enqueue(k, observe.Cause{}, o)
+	e.enqueue(k, observe.Cause{}, e.addOptionsFor(cause))
 }
 
 func (e *Engine) enqueue(k controller.Key, cause observe.Cause, o workqueue.AddOptions) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
@@ -118,9 +117,9 @@ func (e *Engine) postRelated(keys []controller.Key, cause observe.Cause) {
 	if len(keys) == 0 || e.options.Once {
 		return
 	}
-	author := hotloop.Foreign
+	author := Foreign
 	if cause.New != nil {
-		author = e.manager.AuthorOf(&cause)
+		author = e.manager.authorOf(&cause)
 	}
 	for _, k := range keys {
 		kind, object := e.presentObject(k)

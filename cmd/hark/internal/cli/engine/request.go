@@ -9,7 +9,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/diff"
-	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -69,7 +68,7 @@ func TypeOf(r *controller.Reconcile) watch.EventType {
 
 // describeCause returns a cause as the program gets it.
 func (e *Engine) describeCause(c *observe.Cause, r *controller.Reconcile) hook.Cause {
-	described := hook.Cause{Type: c.Type, Cause: string(c.Reason), Time: c.Received.UTC(), Own: e.manager.AuthorOf(c) == hotloop.Own}
+	described := hook.Cause{Type: c.Type, Cause: string(c.Reason), Time: c.Received.UTC(), Own: e.manager.authorOf(c) == Own}
 	if c.Reason == observe.ReasonProgram {
 		described.Cause = string(observe.ReasonRequeue)
 	}

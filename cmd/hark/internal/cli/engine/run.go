@@ -10,7 +10,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/tracing"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -59,6 +58,7 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 // take moves the causes of a life into a run. The caller holds mu.
 func (e *Engine) take(box *mailbox, l *life, r *controller.Reconcile) {
 	box.running = &run{life: l, causes: l.causes}
+	box.lastRun = span{started: r.Started}
 	r.Causes = l.causes
 	if len(r.Causes) == 0 {
 		r.Causes = []observe.Cause{controller.CauseWithoutObject(observe.ReasonRequeue)}
@@ -90,7 +90,7 @@ func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workq
 	e.take(box, l, r)
 	r.Object = l.object
 	e.mu.Unlock()
-	return e.runProgram(ctx, r, box)
+	return e.runProgram(ctx, r)
 }
 
 // runCleanup runs the program for the finalizer.
@@ -108,7 +108,7 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 	r.Causes = []observe.Cause{{Reason: observe.ReasonWatch, Received: now, Queued: now, Kind: r.Kind, Key: r.Item, Type: watch.EventDeleted, Old: r.Last}}
 	e.mu.Unlock()
 
-	result, err := e.runProgram(ctx, r, box)
+	result, err := e.runProgram(ctx, r)
 	if e.options.Once && result.RequeueAfter > 0 {
 		return workqueue.Result{}, errors.New("the clean-up is unfinished: the program has answered with requeueAfter")
 	}
@@ -167,7 +167,7 @@ func (e *Engine) runRemoval(ctx context.Context, r *controller.Reconcile, box *m
 		return skip()
 	}
 
-	result, err := e.runProgram(ctx, r, box)
+	result, err := e.runProgram(ctx, r)
 	if err != nil && lastTry {
 		err = workqueue.Permanent(fmt.Errorf("given up, because a new object of this name waits: %w", err))
 	}
@@ -195,15 +195,12 @@ func (b *mailbox) newObjectWaited() (waited time.Duration, ok bool) {
 }
 
 // runProgram runs the program, and gives its errors the meanings of package workqueue.
-func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile, box *mailbox) (workqueue.Result, error) {
+func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	request, err := e.buildRequest(ctx, r)
 	if err != nil {
 		return workqueue.Result{}, workqueue.Permanent(err)
 	}
 	request.TraceParent = tracing.Parent(ctx)
-	if loop := e.detectLoop(r, box); loop != nil {
-		e.options.OnLoop(request, loop)
-	}
 	answer, err := e.options.Program.Run(ctx, request)
 	switch _, parks := errors.AsType[*hook.ParkError](err); {
 	case err == nil:
@@ -234,48 +231,6 @@ type markedError struct {
 
 func (e *markedError) Unwrap() []error { return []error{e.error, e.mark} }
 
-// The delay in a hot loop doubles up to a limit, which is lower if the author is not certain.
-const (
-	firstLoopDelay     = time.Second
-	certainLoopDelay   = time.Minute
-	uncertainLoopDelay = 8 * time.Second
-)
-
-// detectLoop notes that a run begins. It returns the key's hot loop if that is new, or gets a longer delay.
-func (e *Engine) detectLoop(r *controller.Reconcile, box *mailbox) *hotloop.Loop {
-	e.mu.Lock()
-	previous := box.previous
-	causes := box.running.causes
-	box.previous = hotloop.Span{Started: r.Started}
-	e.mu.Unlock()
-	if e.options.Loops.Runs == 0 || previous.Started.IsZero() {
-		return nil
-	}
-	trigger := e.manager.TriggerOf(causes, previous)
-	if trigger == hotloop.Retry || trigger == hotloop.Self && r.Tries > 1 {
-		return nil
-	}
-
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	box.loop.Record(e.options.Loops, trigger, r.Started)
-	if box.loop.Loop == nil {
-		return nil
-	}
-	loop := *box.loop.Loop
-	limit := uncertainLoopDelay
-	if loop.Certain {
-		limit = certainLoopDelay
-	}
-	delay := max(firstLoopDelay, min(2*loop.Delay, limit))
-	if delay <= loop.Delay {
-		return nil
-	}
-	loop.Delay = delay
-	box.loop.Loop = &loop
-	return &loop
-}
-
 // endReconcile records the result of a reconcile.
 func (e *Engine) endReconcile(r *controller.Reconcile) {
 	e.mu.Lock()
@@ -284,7 +239,7 @@ func (e *Engine) endReconcile(r *controller.Reconcile) {
 	ended := box.running
 	box.running = nil
 	if ended != nil {
-		box.previous.Ended = time.Now()
+		box.lastRun.ended = time.Now()
 		e.recordRun(r, box, ended)
 	} else if e.finalizer != nil {
 		e.recordFinalizerStep(r, box)
@@ -387,7 +342,6 @@ func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *r
 	isRetried := r.Outcome == workqueue.Retried || r.Outcome == workqueue.Interrupted
 	hasOnlyRepeats := box.present == nil && !box.hasRemovals()
 	mayHaveWork := box.hasWork() || e.finalizer != nil
-	hasOnlyOwnChanges := box.hasChanges() && box.present.news == noNews
 	switch {
 	case isRetried && ended.removal:
 		if waited, ok := box.newObjectWaited(); ok {
@@ -400,11 +354,5 @@ func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *r
 	case ended.life.removal == repeated && hasOnlyRepeats: // RequeueAfter has set its time
 	case ended.removal && mayHaveWork:
 		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{})
-	case hasOnlyOwnChanges:
-		delay := e.options.Debounce
-		if loop := box.loop.Loop; loop != nil {
-			delay = max(delay, loop.Delay)
-		}
-		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: delay})
 	}
 }

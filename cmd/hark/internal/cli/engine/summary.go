@@ -92,7 +92,7 @@ func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
 	l.result = parked
 	l.failure = saved
 	l.restoring = true
-	e.enqueue(k, observe.Cause{}, workqueue.AddOptions{})
+	e.enqueue(k, observe.Cause{}, controller.ListedOptions(l.object))
 	return false
 }
 
@@ -106,6 +106,8 @@ type Summary struct {
 	Done, Interrupted, NotRun int
 	// ParkedKeys are not retried, and FailingKeys wait for a retry. Both are sorted.
 	ParkedKeys, FailingKeys []Failure
+	// WaitingCleanups has the keys among NotRun whose finalizers stay, sorted.
+	WaitingCleanups []controller.Key
 	// ParkedRemovals is the number of ParkedKeys that have no object.
 	ParkedRemovals int
 	// Complete is set if the engine has seen all objects.
@@ -115,6 +117,11 @@ type Summary struct {
 // Undone returns the number of objects that are not done.
 func (s *Summary) Undone() int {
 	return len(s.ParkedKeys) + len(s.FailingKeys) + s.Interrupted + s.NotRun
+}
+
+// HasFailures reports whether an object is parked or has failed. A request for a retry is no failure.
+func (s *Summary) HasFailures() bool {
+	return len(s.ParkedKeys) > 0 || slices.ContainsFunc(s.FailingKeys, func(f Failure) bool { return f.Failures > 0 })
 }
 
 // Clean reports whether everything is done.
@@ -134,6 +141,11 @@ func (e *Engine) Summary() Summary {
 	waiting := maps.Clone(e.waitingCleanups)
 	for k, box := range e.mailboxes {
 		for _, l := range box.lives() {
+			if box.isRunning(l) && isClosed(e.stopping) { // it is stuck
+				delete(waiting, k)
+				s.Interrupted++
+				continue
+			}
 			if l.hasFailed() || l.result == interrupted {
 				delete(waiting, k) // the failure says more
 			} else if e.waitingCleanups[k] {
@@ -142,9 +154,8 @@ func (e *Engine) Summary() Summary {
 			s.add(box, l)
 		}
 	}
-	for k := range waiting {
-		s.FailingKeys = append(s.FailingKeys, Failure{Key: k, Error: "the clean-up has not finished, so the finalizer stays"})
-	}
+	s.WaitingCleanups = slices.SortedFunc(maps.Keys(waiting), controller.CompareKeys)
+	s.NotRun += len(waiting)
 	slices.SortFunc(s.ParkedKeys, compareFailures)
 	slices.SortFunc(s.FailingKeys, compareFailures)
 	return s
@@ -155,7 +166,7 @@ func (s *Summary) add(box *mailbox, l *life) {
 		if cause.Kind == nil || cause.Reason == observe.ReasonResync {
 			return false
 		}
-		return l.news == foreignNews || !box.previous.MayHaveCaused(&cause)
+		return l.news == foreignNews || !box.lastRun.mayHaveCaused(&cause)
 	}
 	hasNews := l.news != noNews && slices.ContainsFunc(l.causes, isNews)
 	switch {

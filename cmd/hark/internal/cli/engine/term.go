@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -38,7 +37,7 @@ func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
 	}
 	e.mu.Unlock()
 
-	slices.SortFunc(objects, func(a, b existing) int { return controller.CompareKeys(a.key, b.key) })
+	slices.SortFunc(objects, func(a, b existing) int { return controller.CompareNewestFirst(a.object, b.object) })
 	for _, o := range objects {
 		event := controller.InitialEvent(o.object)
 		cause := controller.CauseOf(o.kind, event)
@@ -58,7 +57,7 @@ func (e *Engine) postExisting(k controller.Key, cause observe.Cause, passes bool
 	if e.restore(k, box, passes) {
 		later := box.present.causes
 		box.present.causes = nil
-		e.post(k, box, cause, hotloop.Foreign)
+		e.post(k, box, cause, Foreign)
 		box.present.causes = controller.AppendCauses(box.present.causes, later...)
 	}
 }
@@ -143,7 +142,6 @@ func (e *Engine) TermEnded(t *controller.Term) {
 // empty drops all work of a mailbox. The caller holds mu.
 func (e *Engine) empty(k controller.Key, box *mailbox) {
 	box.removed = nil
-	box.loop = hotloop.Detector{}
 	if l := box.present; l != nil {
 		box.present = &life{object: l.object}
 		if l.result == done {

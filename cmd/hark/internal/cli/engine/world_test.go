@@ -12,15 +12,15 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+	"golang.org/x/time/rate"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/diff"
-	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -65,28 +65,31 @@ type world struct {
 	mu       sync.Mutex // guards the fields below
 	runs     []*hook.Request
 	ends     []*controller.Reconcile
-	loops    []hotLoop
+	loops    []controller.Key
 	when     []error
 	problems []string
+	stuck    []controller.Key
 	left     []controller.Key
 	work     func(ctx context.Context, r *hook.Request) (hook.Result, error)
 }
 
 // settings are the options that tests vary.
 type settings struct {
-	Workers, MaxTries            int
-	Timeout, Grace, Debounce     time.Duration
-	Backoff                      workqueue.Backoff
-	FairByNamespace, Once, Named bool
-	On                           map[watch.EventType]bool
-	When                         func(object, old map[string]any) (bool, error)
-	State                        *State
-	Save                         func(*State) error
-	OnSaveError                  func(error)
-	Loop                         hotloop.Limit
-	Finalizer                    string
-	FormerFinalizers             []string
-	Replicas                     *replicas.Elector
+	Workers, MaxTries                            int
+	Timeout, Grace, Debounce, Resync, StuckGrace time.Duration
+	Backoff                                      workqueue.Backoff
+	Once, Named                                  bool
+	On                                           map[watch.EventType]bool
+	When                                         func(object, old map[string]any) (bool, error)
+	State                                        *State
+	Save                                         func(*State) error
+	OnSaveError                                  func(error)
+	Relations                                    []Relation
+	RetryLimit                                   *rate.Limiter
+	Pace                                         workqueue.Pace
+	Finalizer, LaneLabel                         string
+	FormerFinalizers                             []string
+	Replicas                                     *replicas.Elector
 }
 
 func (s settings) options() Options {
@@ -96,22 +99,17 @@ func (s settings) options() Options {
 	o := Options{
 		Options: controller.Options{
 			Workers: s.Workers, MaxTries: s.MaxTries, Timeout: s.Timeout, DrainTimeout: s.Grace, Replicas: s.Replicas,
-			FieldManager: "hark-run", OnProblem: func(string, error) {},
+			StuckGrace: s.StuckGrace, Queue: controller.QueueOptions(), FieldManager: "hark-run", OnProblem: func(string, error) {},
 		},
-		Debounce: s.Debounce, Once: s.Once, Loops: s.Loop, ManagerNamed: s.Named, EdgeTriggered: !s.On[watch.EventAdded],
+		Once: s.Once, LaneLabel: s.LaneLabel, Relations: s.Relations, Resync: s.Resync, ManagerNamed: s.Named, EdgeTriggered: !s.On[watch.EventAdded],
 		Finalizer: s.Finalizer, FormerFinalizers: s.FormerFinalizers, On: s.On, When: s.When, State: s.State, Save: s.Save, OnSaveError: s.OnSaveError,
 	}
 	o.Queue.Backoff = s.Backoff
-	if s.FairByNamespace {
-		o.Queue.Lane = func(k controller.Key) string { return k.Namespace }
-	}
+	o.Queue.RetryLimit = s.RetryLimit
+	o.Queue.Pace = s.Pace
+	o.Queue.Debounce = s.Debounce
+	o.Queue.Jitter = false
 	return o
-}
-
-// hotLoop is a call of OnLoop.
-type hotLoop struct {
-	*hotloop.Loop
-	Changes []diff.Change
 }
 
 func (w *world) synced() { _ = w.engine.Sync(w.t.Context()) }
@@ -152,10 +150,15 @@ func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (
 	o := s.options()
 	o.Program = program{w}
 	o.AfterEnd = func(r *controller.Reconcile) { w.mu.Lock(); defer w.mu.Unlock(); w.ends = append(w.ends, r) }
-	o.OnLoop = func(r *hook.Request, l *hotloop.Loop) {
+	o.OnStuck = func(r workqueue.Running[controller.Key]) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.loops = append(w.loops, hotLoop{l, *r.Causes[0].Diff})
+		w.stuck = append(w.stuck, r.Item)
+	}
+	o.OnHotLoop = func(k controller.Key, _ workqueue.Loop, _ observe.Cause, _ Author) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.loops = append(w.loops, k)
 	}
 	o.OnWhenError = func(_ controller.Key, err error) { w.mu.Lock(); defer w.mu.Unlock(); w.when = append(w.when, err) }
 	o.OnLeft = func(keys []controller.Key) { w.mu.Lock(); defer w.mu.Unlock(); w.left = append(w.left, keys...) }
@@ -208,7 +211,7 @@ func (w *world) deliver(k kube.Kind, name string, cause watch.Cause, fields ...m
 	object := map[string]any{"metadata": metadata, "spec": w.version}
 	for _, some := range fields {
 		for field, value := range some {
-			if field == "managedFields" {
+			if field == "managedFields" || field == "labels" {
 				metadata[field] = value
 			} else {
 				object[field] = value

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	strictjson "sigs.k8s.io/json"
+
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Result is the result of a successful run.
@@ -44,6 +46,7 @@ type answer struct {
 	Park         *string `json:"park"`
 	Retry        *bool   `json:"retry"`
 	Error        *string `json:"error"`
+	RetryAfter   *string `json:"retryAfter"`
 }
 
 // maxAnswer is the maximum length of an answer in bytes.
@@ -107,25 +110,42 @@ func (a answer) toResult() (Result, error) {
 			results++
 		}
 	}
+	isRetried := a.RequeueAfter == nil && a.Park == nil
 	switch {
-	case results > 1:
+	case results > 1, a.RetryAfter != nil && !isRetried:
 		return Result{}, errors.New("the answer says several things at once")
 	case a.RequeueAfter != nil:
-		return parseRequeueAfter(*a.RequeueAfter)
+		after, err := parsePause("requeueAfter", *a.RequeueAfter)
+		return Result{RequeueAfter: after}, err
 	case a.Park != nil:
 		return Result{}, &ParkError{Reason: cmp.Or(truncate(*a.Park), noReason)}
 	case a.Error != nil:
-		return Result{}, errors.New(cmp.Or(truncate(*a.Error), noReason))
+		return Result{}, a.withRetryAfter(errors.New(cmp.Or(truncate(*a.Error), noReason)))
 	case a.Retry != nil && *a.Retry:
-		return Result{}, ErrAgain
+		return Result{}, a.withRetryAfter(ErrAgain)
+	case a.RetryAfter != nil:
+		return Result{}, a.withRetryAfter(errors.New(noReason))
 	}
 	return Result{}, nil
 }
 
-func parseRequeueAfter(text string) (Result, error) {
+// withRetryAfter gives an error the time of its retry, if the answer has one.
+func (a answer) withRetryAfter(err error) error {
+	if a.RetryAfter == nil {
+		return err
+	}
+	after, invalid := parsePause("retryAfter", *a.RetryAfter)
+	if invalid != nil {
+		return fmt.Errorf("%s; %w", err.Error(), invalid) // an ordinary failure, whose text names both
+	}
+	return workqueue.RetryAfter(err, after)
+}
+
+// parsePause reads the positive duration in a field of an answer.
+func parsePause(field, text string) (time.Duration, error) {
 	after, err := time.ParseDuration(text)
 	if err != nil || after <= 0 {
-		return Result{}, fmt.Errorf("requeueAfter is %q; want a time such as 30s", truncate(text))
+		return 0, fmt.Errorf("%s is %q; want a time such as 30s", field, truncate(text))
 	}
-	return Result{RequeueAfter: after}, nil
+	return after, nil
 }

@@ -11,6 +11,8 @@
 //	{"retry":true}          try again later: no failure
 //	{"error":"what"}        failed, to be retried with backoff
 //
+// A failure or a retry may also have "retryAfter":"30s", which takes the place of the backoff.
+//
 // Once starts the program for each request. The request is a JSON document on
 // stdin. The HARK_* variables of the environment have its main fields. HARK_RESULT
 // is a file of this run alone. The answer is optional, and the exit code comes first:

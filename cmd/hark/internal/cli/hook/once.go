@@ -2,6 +2,7 @@ package hook
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -129,7 +130,7 @@ func (o *Once) warnOfAnswerOnStdout(last []string) {
 	if err != nil {
 		return
 	}
-	if a.RequeueAfter != nil || a.Park != nil {
+	if cmp.Or(a.RequeueAfter, a.RetryAfter, a.Park) != nil {
 		o.Output.Warn(AnswerOnStdout)
 	}
 }
@@ -158,11 +159,11 @@ func resultOfFailure(err error, a answer, lastOutput string) (Result, error) {
 	}
 	switch {
 	case failed.Code == exitAgain:
-		return Result{}, ErrAgain
+		return Result{}, a.withRetryAfter(ErrAgain)
 	case failed.Code == exitPark && reason != "":
 		return Result{}, &ParkError{Reason: reason}
 	case failed.Code == exitPark:
 		return Result{}, &ParkError{Reason: failed.Error(), Err: failed}
 	}
-	return Result{}, failed
+	return Result{}, a.withRetryAfter(failed)
 }

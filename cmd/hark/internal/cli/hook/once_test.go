@@ -87,6 +87,9 @@ func TestOnce_combinesExitCodeAndAnswer(t *testing.T) {
 		{code: 100, answer: `{"park":""}`, err: "exit code 100: said"},
 		{code: 75, answer: `{"requeueAfter":"30s"}`, err: ErrAgain.Error()},
 		{code: 0, answer: `{"requeueAfter":"soon"}`, err: `requeueAfter is "soon"; want a time such as 30s`},
+		{code: 1, answer: `{"retryAfter":"soon"}`, err: `exit code 1: said; retryAfter is "soon"; want a time such as 30s`},
+		{code: 0, answer: `{"retryAfter":"1s"}`, err: noReason},
+		{code: 0, answer: `{"retryAfter":"1s","park":"no"}`, err: "the answer says several things at once"},
 		{code: 0, answer: `{"level":"info"}`, err: errBadAnswer.Error()},
 		{code: 0, answer: `{"error":"x"}` + "\n{}", err: errBadAnswer.Error()},
 	} {

@@ -78,9 +78,12 @@ func (hide redactor) redactAnswer(a *answer) {
 			*text = hide(*text)
 		}
 	}
-	if a.RequeueAfter != nil {
-		if _, err := parseRequeueAfter(*a.RequeueAfter); err != nil {
-			*a.RequeueAfter = hide(*a.RequeueAfter)
+	for _, text := range [...]*string{a.RequeueAfter, a.RetryAfter} {
+		if text == nil {
+			continue
+		}
+		if _, err := parsePause("", *text); err != nil {
+			*text = hide(*text)
 		}
 	}
 }

@@ -40,6 +40,7 @@ func TestRun_quotesTheLastLinesWithoutSecretValues(t *testing.T) {
 		{"", token + " is wrong", "1", "exit code 1: REDACTED is wrong"},
 		{"hunter22 is old", "", "100", "exit code 100: REDACTED is old"},
 		{`{"park":"` + token + `!"}`, "", "0", "REDACTED!"},
+		{`{"error":"x","retryAfter":"` + token + `"}`, "", "0", `x; retryAfter is "REDACTED"; want a time such as 30s`},
 		{`{"requeueAfter":"` + token + `"}`, "", "0", `requeueAfter is "REDACTED"; want a time such as 30s`},
 	} {
 		output, program := &collected{}, command("prints", c.stdout, c.stderr, c.code)

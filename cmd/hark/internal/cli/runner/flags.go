@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/time/rate"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
@@ -16,7 +18,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/when"
 	"github.com/gocampus/hark/internal/console"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -26,7 +27,7 @@ type Flags struct {
 	workers, maxTries                     int
 	timeout, resync, debounce, Grace      time.Duration
 	backoff, fairBy, when, State, hotLoop string
-	fieldManager                          string
+	fieldManager, retryLimit              string
 	on                                    []string
 	Once, DryRun, stream, retryParked     bool
 }
@@ -53,12 +54,14 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 		"连续失败多少次后搁置；0 表示不限；默认为 0，使用 --once 时为 5"))
 	flags.StringVar(&f.backoff, "backoff", "1s..1000s", env.Pick("Pauses between tries, `MIN..MAX`; each failure doubles the pause",
 		"重试的间隔，`MIN..MAX`；每次失败后加倍"))
+	flags.StringVar(&f.retryLimit, "retry-limit", "0", env.Pick("Limit the retries of all objects together to `RUNS/TIME`, such as 10/1s; 0 means no limit",
+		"所有对象合计的重试频率上限（`次数/时间`），如 10/1s；0 表示不限"))
 	flags.DurationVar(&f.resync, "resync", 0, env.Pick("Run again for every object at this interval, such as 10m; 0 means never",
 		"每隔多久对所有对象再运行一次，如 10m；0 表示从不"))
 	flags.DurationVar(&f.debounce, "debounce", 0, env.Pick("Wait until an object has not changed for this time, such as 200ms, but at most ten times as long",
 		"对象在此时间内没有新变化才运行，如 200ms；最多等待十倍时间"))
-	flags.StringVar(&f.fairBy, "fair-by", "", env.Pick("Take turns by this `key`, so that a busy namespace does not delay others; it must be namespace",
-		"按此`字段`轮流运行，繁忙的命名空间不会拖慢其他命名空间；只能是 namespace"))
+	flags.StringVar(&f.fairBy, "fair-by", "namespace", env.Pick("Share the workers' time equally by this `key`: namespace, label:NAME or none",
+		"按此`字段`平分 worker 的时间：namespace、label:NAME 或 none"))
 	flags.StringSliceVar(&f.on, "on", onWords[:3:3], env.Pick("`Types` of changes that cause runs: add,update,delete,unselect; by default all but unselect",
 		"引起运行的变化`类型`：add,update,delete,unselect；默认为 unselect 以外的全部"))
 	flags.Lookup("on").DefValue = "" // the help names it
@@ -76,16 +79,16 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 	flags.DurationVar(&f.Grace, "grace", 30*time.Second, env.Pick("Maximum time of current runs after Ctrl+C", "按 Ctrl+C 后，正在进行的运行还可持续多久"))
 	flags.StringVar(&f.fieldManager, "field-manager", defaultFieldManager, env.Pick("Field `manager` for the program's writes; the program gets it as HARK_FIELD_MANAGER",
 		"程序写入时使用的`名字`；通过 HARK_FIELD_MANAGER 传给它"))
-	flags.StringVar(&f.hotLoop, "hot-loop", "10/10s", env.Pick("Delay an object whose own changes cause more than `RUNS/TIME`; 0 means never",
-		"同一对象因自身修改而运行超过此频率（`次数/时间`）时放慢；0 表示从不"))
+	flags.StringVar(&f.hotLoop, "hot-loop", "10/1s", env.Pick("After `RUNS/TIME`, that many runs less than TIME apart, an object rests for TIME between runs; 0 means never",
+		"同一对象的连续运行达到此`次数/时间`（间隔都短于该时间）后，每次运行之间等待该时间；0 表示从不"))
 	cmdutil.CompleteWords(cmd, "on", onWords...)
-	cmdutil.CompleteWords(cmd, "fair-by", "namespace")
+	cmdutil.CompleteWords(cmd, "fair-by", "namespace", "label:", "none")
 	cmdutil.CompletePaths(cmd, "state")
 }
 
 // EngineOptions returns the engine's options that depend only on the flags.
 func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
-	o := engine.Options{Debounce: f.debounce, Resync: f.resync, Once: f.Once, Options: controller.Options{
+	o := engine.Options{Resync: f.resync, Once: f.Once, Options: controller.Options{
 		Workers: f.workers, Timeout: f.timeout, DrainTimeout: f.Grace, MaxTries: f.maxTries, FieldManager: f.fieldManager,
 	}}
 	if f.Once && !cmd.Flags().Changed("max-tries") {
@@ -95,10 +98,10 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 		return o, err
 	}
 	var err error
-	if o.Queue.Backoff, err = parseBackoff(f.backoff); err != nil {
+	if o.Queue, err = f.queueOptions(); err != nil {
 		return o, err
 	}
-	if o.Loops, err = parseHotLoopLimit(f.hotLoop); err != nil {
+	if o.LaneLabel, err = parseLaneLabel(f.fairBy); err != nil {
 		return o, err
 	}
 	if o.On, err = parseEventTypes(f.on); err != nil {
@@ -108,13 +111,6 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 	o.EdgeTriggered = !o.On[watch.EventAdded]
 	if f.Once && !o.On[watch.EventAdded] && f.State == "" {
 		return o, errors.New("--once sees existing objects as added, so nothing would run: put add into --on, or leave out --once")
-	}
-	switch f.fairBy {
-	case "":
-	case "namespace":
-		o.Queue.Lane = func(k controller.Key) string { return k.Namespace }
-	default:
-		return o, fmt.Errorf("--fair-by must be namespace, not %q", f.fairBy)
 	}
 	if f.when == "" {
 		return o, nil
@@ -133,6 +129,27 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 	}
 	o.When, o.EdgeTriggered = expression.Match, o.EdgeTriggered || expression.UsesOld()
 	return o, nil
+}
+
+// queueOptions returns the controller's default, as the flags change it.
+func (f *Flags) queueOptions() (workqueue.Options[controller.Key], error) {
+	o := controller.QueueOptions()
+	o.Debounce = f.debounce
+	if f.fairBy == "none" {
+		o.Lane = nil
+	}
+	var err error
+	if o.Backoff, err = parseBackoff(f.backoff); err != nil {
+		return o, err
+	}
+	if o.Pace.Burst, o.Pace.Rest, err = parseRunsAndTime("hot-loop", f.hotLoop); err != nil {
+		return o, err
+	}
+	retries, interval, err := parseRunsAndTime("retry-limit", f.retryLimit)
+	if retries > 0 {
+		o.RetryLimit = rate.NewLimiter(rate.Limit(float64(retries)/interval.Seconds()), retries)
+	}
+	return o, err
 }
 
 // checkRanges rejects numbers that are out of range.
@@ -166,18 +183,31 @@ func parseBackoff(value string) (workqueue.Backoff, error) {
 	return workqueue.Backoff{Base: base, Max: top}, nil
 }
 
-// parseHotLoopLimit reads RUNS/TIME, or 0.
-func parseHotLoopLimit(value string) (hotloop.Limit, error) {
+// parseRunsAndTime reads the value of a flag: RUNS/TIME, or 0.
+func parseRunsAndTime(flag, value string) (int, time.Duration, error) {
 	if value == "0" {
-		return hotloop.Limit{}, nil
+		return 0, 0, nil
 	}
-	runs, window, both := strings.Cut(value, "/")
-	n, err := strconv.Atoi(runs)
-	d, windowErr := time.ParseDuration(window)
-	if !both || err != nil || windowErr != nil || n < 1 || n > 1000 || d <= 0 {
-		return hotloop.Limit{}, fmt.Errorf("--hot-loop must be runs and a time such as 10/10s, or 0, not %q", value)
+	left, right, _ := strings.Cut(value, "/")
+	runs, runsErr := strconv.Atoi(left)
+	d, timeErr := time.ParseDuration(right)
+	isPositive := runs > 0 && d > 0
+	if errors.Join(runsErr, timeErr) != nil || !isPositive {
+		return 0, 0, fmt.Errorf("--%s must be runs and a time such as 10/1s, or 0, not %q", flag, value)
 	}
-	return hotloop.Limit{Runs: n, Window: d}, nil
+	return runs, d, nil
+}
+
+// parseLaneLabel reads --fair-by, and returns the name of its label, or "".
+func parseLaneLabel(value string) (string, error) {
+	if value == "namespace" || value == "none" {
+		return "", nil
+	}
+	name, isLabel := strings.CutPrefix(value, "label:")
+	if !isLabel || len(validation.IsQualifiedName(name)) > 0 {
+		return "", fmt.Errorf("--fair-by must be namespace, label:NAME or none, not %q", value)
+	}
+	return name, nil
 }
 
 // parseEventTypes reads the types of changes.

@@ -20,8 +20,8 @@ import (
 	"github.com/gocampus/hark/internal/console"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/diff"
-	"github.com/gocampus/hark/internal/hotloop"
 	"github.com/gocampus/hark/internal/redact"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -33,7 +33,7 @@ type reporter struct {
 	env *cmdutil.Env
 	// abort ends the command when standard output cannot be written.
 	abort       context.CancelCauseFunc
-	loops       hotloop.Limit
+	hasTimeout  bool
 	leftChanges atomic.Bool // a hand-over has left changes
 	whenErrors  atomic.Int64
 
@@ -152,17 +152,33 @@ func failureReason(err error) string {
 	return err.Error()
 }
 
-// printHotLoop reports a hot loop, with the fields that keep changing.
-func (o *reporter) printHotLoop(r *hook.Request, l *hotloop.Loop) {
+// printHotLoop reports a hot loop, with what keeps changing. It prints no values, so none of a Secret.
+func (o *reporter) printHotLoop(k controller.Key, loop workqueue.Loop, cause observe.Cause, author engine.Author) {
 	say := o.env.Say
-	block := []byte(say(text.HotLoop, "key", text.Printable(r.Key.String()), "runs", strconv.Itoa(o.loops.Runs),
-		"window", o.loops.Window.String(), "pause", l.Delay.String()) + "\n")
-	block = appendChanges(block, r)
-	try := say(text.TryHotLoop)
-	if !l.Certain {
-		try = say(text.TryFieldManager)
+	why := say(text.LoopByRequeue)
+	try := text.TryLongerPause
+	if cause.IsChange() {
+		changed := controller.Key{Resource: cause.Kind.String(), Key: cause.Key}.String() + " " + string(cause.Type)
+		if fields := cause.ChangedFields(); len(fields) > 0 {
+			changed += ": " + o.env.Lang.List(fields[:min(len(fields), maxListed)])
+		}
+		why = say(text.LoopByChange, "change", changed)
+		try = text.TryHotLoop
+		if author == engine.Foreign {
+			try = text.TryFewerChanges
+		}
 	}
-	o.env.Log(string(block) + "try: " + try)
+	line := say(text.HotLoop, "key", k.String(), "runs", strconv.Itoa(loop.Runs-1), "pause", loop.Rest.String())
+	o.env.Log(text.Printable(line) + "\n    " + text.Printable(why) + "\ntry: " + say(try))
+}
+
+// printStuck names a run that does not end. Its stack is that of hark, which would not help.
+func (o *reporter) printStuck(r workqueue.Running[controller.Key]) {
+	line := text.Printable(o.env.Say(text.RunStuck, "key", r.Item.String(), "took", time.Since(r.Started).Round(time.Second).String()))
+	if !o.hasTimeout {
+		line += "\ntry: " + o.env.Say(text.TryRunTimeout)
+	}
+	o.env.Log(line)
 }
 
 // appendChanges appends a line for each changed field and each changed related object of a request.
@@ -273,21 +289,33 @@ func (o *reporter) printSummary(s *engine.Summary, dry bool) {
 	if dry {
 		line = say(text.DrySummary, "objects", strconv.Itoa(s.Done))
 	}
-	o.env.Log(line + o.listFailures(text.SummaryParked, s.ParkedKeys) + o.listFailures(text.SummaryFailing, s.FailingKeys))
+	var cleanups []string
+	for _, k := range s.WaitingCleanups {
+		cleanups = append(cleanups, say(text.SummaryCleanup, "key", k.String()))
+	}
+	o.env.Log(line + o.listFailures(text.SummaryParked, s.ParkedKeys) + o.listFailures(text.SummaryFailing, s.FailingKeys) + o.list(cleanups))
 }
 
-// listFailures returns a line for each object, each after a line end.
-func (o *reporter) listFailures(m text.Message, troubles []engine.Failure) string {
-	var lines strings.Builder
-	for i, t := range troubles {
+// listFailures returns a list with a line for each object.
+func (o *reporter) listFailures(m text.Message, failures []engine.Failure) string {
+	var lines []string
+	for _, f := range failures {
+		lines = append(lines, o.env.Say(m, "key", f.Key.String(), "tries", strconv.Itoa(f.Tries), "reason", f.Error))
+	}
+	return o.list(lines)
+}
+
+// list returns the first maxListed lines, each indented and after a line end.
+func (o *reporter) list(lines []string) string {
+	var list strings.Builder
+	for i, line := range lines {
 		if i == maxListed {
-			lines.WriteString("\n" + o.env.Say(text.SummaryMore, "number", strconv.Itoa(len(troubles)-maxListed)))
+			list.WriteString("\n" + o.env.Say(text.SummaryMore, "number", strconv.Itoa(len(lines)-maxListed)))
 			break
 		}
-		line := o.env.Say(m, "key", t.Key.String(), "tries", strconv.Itoa(t.Tries), "reason", t.Error)
-		lines.WriteString("\n  " + text.Printable(cmdutil.OneLine(line)))
+		list.WriteString("\n  " + text.Printable(cmdutil.OneLine(line)))
 	}
-	return lines.String()
+	return list.String()
 }
 
 // dryRun is a program that only prints what would be run, and why.

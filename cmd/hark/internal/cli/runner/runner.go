@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/process"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/tracing"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/console"
@@ -57,11 +58,14 @@ func New(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []string) (*Run
 	return r, r.lockAndReadState()
 }
 
+// endAfterKill is how long a run may take to end after its processes have got KILL. Then it is stuck.
+const endAfterKill = 5 * time.Second
+
 // Run runs the program for the changes of a source, and prints the summary.
 func (r *Runner) Run(ctx context.Context, source Source) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	r.output = &reporter{env: r.env, abort: cancel, loops: r.Options.Loops, printed: map[string]bool{}, reported: map[string]bool{}}
+	r.output = &reporter{env: r.env, abort: cancel, hasTimeout: r.Options.Timeout > 0, printed: map[string]bool{}, reported: map[string]bool{}}
 	program, closeProgram := r.newProgram()
 	traces, endTraces := tracing.Observer(r.env.Getenv, func(err error) {
 		r.env.LogMessage(text.TracesFailed, "reason", err.Error())
@@ -69,7 +73,9 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	defer endTraces()
 	r.Options.Program, r.Options.Name = program, strings.ToValidUTF8(filepath.Base(r.Command.Path), "\uFFFD")
 	r.Options.AfterEnd = r.output.printResult
-	r.Options.OnLoop = r.output.printHotLoop
+	r.Options.OnHotLoop = r.output.printHotLoop
+	r.Options.OnStuck = r.output.printStuck
+	r.Options.StuckGrace = cmp.Or(r.KillAfter, process.DefaultKillAfter) + endAfterKill
 	r.Options.OnProblem = r.output.printProblem
 	r.Options.OnLeft = r.output.printLeft
 	r.Options.OnWhenError, r.Options.OnSaveError = r.output.printWhenError, r.output.printSaveError

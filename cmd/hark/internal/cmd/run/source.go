@@ -82,10 +82,16 @@ func (c *clusterSource) CheckSummary(s *engine.Summary) error {
 		return cmdutil.NewFailure(c.env.Say(text.HandOverFailed), c.env.Say(text.TryLongerGrace), nil)
 	case c.elector != nil:
 		return c.checkLeasesWereHeld(s.Runs)
+	case len(s.WaitingCleanups) > 0, s.NotRun > 0 && c.runner.LeftChanges():
+		try = c.env.Say(text.TryMoreGrace)
+	case s.NotRun > 0:
+		try = c.env.Say(text.TryMoreTime)
 	case len(s.ParkedKeys) > 0 && c.flags.Program.State != "":
 		try = c.env.Say(text.TryRetryParked)
-	case len(s.ParkedKeys)+len(s.FailingKeys) > 0:
+	case s.HasFailures():
 		try = c.env.Say(text.TryMend)
+	case s.Interrupted > 0:
+		try = c.env.Say(text.TryMoreGrace)
 	}
 	return c.runner.RequireAllDone(s, try)
 }
