@@ -32,9 +32,13 @@ var (
 // Informer is a shared informer for objects of the Go type T. Each read and each call of a handler gets
 // its own copy of an object, and may modify it. An Informer is safe for concurrent use.
 type Informer[T any] struct {
+	holder
 	shared  *factory.Informer
 	factory *Factory
 }
+
+// holder makes the embedded field of Informer private.
+type holder = factory.Holder
 
 // For returns the informer of all objects of a type, such as corev1.Pod, in Options.Namespace. It
 // waits and fails as Select does.
@@ -67,7 +71,7 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 	if err != nil {
 		return nil, err
 	}
-	return &Informer[T]{shared: shared, factory: f}, nil
+	return &Informer[T]{holder: factory.Hold(shared), shared: shared, factory: f}, nil
 }
 
 // Status returns the state of the watch, the store and the handlers of all users.

@@ -2,6 +2,8 @@
 // and traces. Observers import this package. The controller imports none of them.
 //
 //	hark.Options[appsv1.Deployment]{Observers: []observe.Observer{board, collector}, …}
+//
+// Package standalone shows informers and a workqueue.Pool to the same observers, without a controller.
 package observe
 
 import (
@@ -29,6 +31,9 @@ type Hooks struct {
 	Run func(ctx context.Context)
 	// Connected is called with the client of each informer that the controller gets.
 	Connected func(*kube.Client)
+	// Changed is called for each change of a watched object, before any filter. It is not called for a first list
+	// or a resync. It runs in the event handler, so it must be quick.
+	Changed func(Cause)
 	// Filtered is called when a filter has dropped a change of the object with this key.
 	Filtered func(watch.Key)
 	// Started is called before a reconcile. It returns ctx, or a context derived from it.

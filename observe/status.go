@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"iter"
 	"time"
 
 	"github.com/gocampus/hark/kube"
@@ -22,6 +23,8 @@ type Status struct {
 	Waiting string
 	// Informers are all that it uses. Those of its own kind come first.
 	Informers []Informer
+	// InformersOnly is set for informers without a queue. The fields below are then zero.
+	InformersOnly bool
 	// Replicas says which processes work. It has no Leases if this process works alone. A Lease
 	// whose term still waits for current caches is not Working, with the reason CatchingUp.
 	Replicas replicas.Status
@@ -43,6 +46,8 @@ type Informer struct {
 	Kind    kube.Kind
 	Options kube.SourceOptions
 	watch.InformerStatus
+	// All iterates over the objects in its store. It may be nil.
+	All iter.Seq[*watch.Object] `json:"-"`
 }
 
 // State is the state of a key.
@@ -68,7 +73,8 @@ type KeyStatus struct {
 	// Class and Lane decide its place in the queue.
 	Class workqueue.Class
 	Lane  string
-	// Wait is how much longer a Queued key is expected to wait. It is 0 until a reconcile has ended.
+	// Wait is how much longer a Queued key is expected to wait. It is 0 until a reconcile has ended, and
+	// while all workers are stuck.
 	Wait time.Duration
 	// Failing is set from a failure until the next success, whatever the State.
 	Failing bool

@@ -98,6 +98,9 @@ func (t *tracker) add(r reconcile.Request, o priorityqueue.AddOpts) {
 			cause.Old, cause.New = e.versions()
 		}
 	}
+	if cause.IsChange() {
+		t.hooks.Changed(cause)
+	}
 	t.addCause(watch.Key(r.NamespacedName), cause, o)
 }
 
@@ -219,6 +222,7 @@ func (k *keyState) status() observe.KeyStatus {
 	s, causes := observe.KeyStatus{State: observe.Scheduled, Next: k.next}, k.causes
 	if last := k.last; last != nil && last.Err != nil {
 		s.State, s.Since, s.Tries, s.Error = observe.Retrying, last.Started.Add(last.Duration), last.Tries, last.Err.Error()
+		s.Failing = true
 		if last.Outcome == workqueue.Parked && len(causes) == 0 {
 			s.State = observe.Parked
 		}
@@ -231,11 +235,17 @@ func (k *keyState) status() observe.KeyStatus {
 	case !k.next.IsZero() && k.next.Before(time.Now()):
 		s.State, s.Since, s.Next = observe.Queued, k.next, time.Time{}
 	}
+	if !slices.ContainsFunc(causes, isNews) {
+		s.Class = workqueue.Routine
+	}
 	if len(causes) > 0 {
 		s.Cause = new(causes[len(causes)-1])
 	}
 	return s
 }
+
+// isNews reports whether a cause is a change, or a request of the program.
+func isNews(c observe.Cause) bool { return c.IsChange() || c.Reason == observe.ReasonProgram }
 
 func (t *tracker) Status() observe.Status {
 	s := t.status

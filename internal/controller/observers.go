@@ -91,6 +91,18 @@ func (o *observers) connected(client *kube.Client) {
 	}
 }
 
+// ReportChange calls the hooks Changed, unless the cause is no change.
+func (c *Controller) ReportChange(cause observe.Cause) {
+	if !cause.IsChange() {
+		return
+	}
+	for _, hooks := range c.observers.all() {
+		if hooks.Changed != nil {
+			hooks.Changed(cause)
+		}
+	}
+}
+
 func (o *observers) filtered(k watch.Key) {
 	for _, hooks := range o.all() {
 		if hooks.Filtered != nil {

@@ -192,6 +192,7 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e untyped.Event) {
 		c.observers.filtered(e.Key)
 	}
 	cause := CauseOf(kind, e)
+	c.ReportChange(cause)
 	for _, k := range keys {
 		switch {
 		case e.Cause != watch.CauseResync:

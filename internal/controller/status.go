@@ -12,22 +12,14 @@ import (
 
 // Status returns the current state.
 func (c *Controller) Status() observe.Status {
-	pool := c.pool.Stats()
 	s := observe.Status{
 		Name:         c.options.Name,
 		FieldManager: c.options.FieldManager,
 		Synced:       isClosed(c.synced),
 		Replicas:     c.replicasStatus(),
 		Queue:        c.queue.Stats(),
-		Counts:       pool.Counts,
-		Workers:      pool.Workers,
 	}
-	for _, running := range pool.Running {
-		s.Running = append(s.Running, running.Started)
-		if running.Stuck {
-			s.Stuck++
-		}
-	}
+	keystatus.AddPool(&s, c.pool.Stats())
 	for _, source := range c.distinctSources() {
 		selection := source.Selection
 		if source.Primary && s.Kind.GVK.Empty() {
@@ -35,6 +27,7 @@ func (c *Controller) Status() observe.Status {
 		}
 		s.Informers = append(s.Informers, observe.Informer{
 			Name: selection.Name(), Kind: selection.Kind(), Options: selection.Options(), InformerStatus: source.Informer.Status(),
+			All: source.Informer.Store().All(),
 		})
 	}
 	if !s.Synced {

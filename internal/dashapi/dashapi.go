@@ -12,12 +12,16 @@
 // {"error": "…"} with a status of 400 or more. The error for an unknown key also has a "code":
 // not-synced or not-watched.
 //
-// api/keys takes the parameters state (several with commas), controller, namespace, kind,
+// api/keys takes the parameters state (several with commas; also "failing": see KeyCounts), controller, namespace, kind,
 // q (text in the name or the last error), sort (urgency, age, tries, duration, next or key),
 // desc, limit (50, at most 500) and after (KeyList.Next of the page before). With q the list also
 // has deleted objects whose runs are remembered.
 //
-// api/requeue needs dash.Options.Actions, the header "Authorization: Bearer TOKEN" with
+// The states of keys may be some seconds old if there are many. With the parameter fresh=true, api/keys and
+// api/keys/ID read them anew.
+//
+// api/requeue runs keys before all others. It needs dash.Options.Actions,
+// the header "Authorization: Bearer TOKEN" with
 // Dashboard.Token, and "Content-Type: application/json".
 package dashapi
 
@@ -44,8 +48,40 @@ type Status struct {
 	Attention   []Attention  `json:"attention"`
 	Informers   []Informer   `json:"informers"`
 	Controllers []Controller `json:"controllers"`
+	Load        Load         `json:"load"`
 	// Runs are the last ones of all controllers, the newest first.
 	Runs []Run `json:"runs"`
+}
+
+// Load says who causes the load of the whole program.
+type Load struct {
+	// Namespaces are those with the largest share of any figure, the largest first. Others has the sums of the rest.
+	Namespaces []NamespaceLoad `json:"namespaces,omitempty"`
+	Others     NamespaceLoad   `json:"others,omitzero"`
+	// Writers are the field managers with the most changes in about the last minute, the busiest first.
+	// OtherChanges is the sum of the rest. A change counts once for each controller that watches the object.
+	Writers      []WriterLoad `json:"writers,omitempty"`
+	OtherChanges int          `json:"otherChanges,omitempty"`
+	// Sampled is set if the numbers of changes are estimated from a random sample.
+	Sampled bool `json:"sampled,omitempty"`
+}
+
+// NamespaceLoad is the load that a namespace causes. The Name "" stands for objects without a namespace.
+type NamespaceLoad struct {
+	Name string `json:"name"`
+	// Waiting is the number of queued keys.
+	Waiting int `json:"waiting"`
+	// WorkerTime is the duration of its runs in about the last minute, with those that have not ended.
+	WorkerTime float64 `json:"workerTime"`
+	// Bytes is the size of its cached objects as the server sent them.
+	Bytes int `json:"bytes"`
+}
+
+// WriterLoad has the changes of a field manager. The Name "" stands for changes whose writer is not known,
+// such as deletions.
+type WriterLoad struct {
+	Name    string `json:"name"`
+	Changes int    `json:"changes"`
 }
 
 // Attention is a problem that a person should look at.
@@ -55,7 +91,7 @@ type Attention struct {
 	//   - with an informer: forbidden, unauthorized, missing, throttled, unreachable, silent
 	//   - with a controller: no-worker, behind, overrun
 	//   - with failing keys: panic, parked, retrying
-	//   - with one key: loop
+	//   - with one key: stuck, loop
 	Code        string   `json:"code"`
 	Informer    string   `json:"informer,omitempty"`
 	Controllers []string `json:"controllers,omitempty"`
@@ -71,11 +107,13 @@ type Attention struct {
 	Since     time.Time `json:"since,omitzero"`
 	// PerSecond is set for a controller that is behind.
 	PerSecond *Rates `json:"perSecond,omitempty"`
-	// Key is set if only one key fails, and for a loop. Field and Runs are set for a
-	// loop. Runs is the number of runs in a minute. Each of them changed Field,
-	// which led to the next run.
-	Key   string `json:"key,omitempty"`
+	// Key is set if only one key fails, and for stuck and loop. Only a few of these are listed. The last one has
+	// the number of the rest as More.
+	Key  string `json:"key,omitempty"`
+	More int    `json:"more,omitempty"`
+	// Field, By and Runs are those of a Loop.
 	Field string `json:"field,omitempty"`
+	By    string `json:"by,omitempty"`
 	Runs  int    `json:"runs,omitempty"`
 }
 
@@ -190,6 +228,9 @@ type KeyCounts struct {
 	Done      int `json:"done,omitempty"`
 	Skipped   int `json:"skipped,omitempty"`
 	Elsewhere int `json:"elsewhere,omitempty"`
+	// Failing is no state. It counts the keys that have failed since their last success, and are not parked. They
+	// may be retrying, queued or running.
+	Failing int `json:"failing,omitempty"`
 }
 
 // ControllerCounts are counts since the controller was made.
@@ -217,7 +258,8 @@ type History struct {
 // Key is one key of a controller.
 type Key struct {
 	// ID is CONTROLLER/NAMESPACE/NAME, with "-" for no namespace.
-	ID   string `json:"id"`
+	ID string `json:"id"`
+	// Kind is "" for the items of a pool without an informer. They have no objects.
 	Kind string `json:"kind"`
 	// Holder is the process that has the Lease of a key that is elsewhere, or "".
 	Holder string `json:"holder,omitempty"`
@@ -225,6 +267,17 @@ type Key struct {
 	// gone, and this process does not try again.
 	State string    `json:"state"`
 	Since time.Time `json:"since,omitzero"`
+	// Failing is set from a failure until the next success, whatever the State.
+	Failing bool `json:"failing,omitempty"`
+	// Stuck is set for a running key: see workqueue.Running.
+	Stuck bool `json:"stuck,omitempty"`
+	// Class is routine, change or urgent. It and Lane are set for a key that runs or waits for a run.
+	Class string `json:"class,omitempty"`
+	Lane  string `json:"lane,omitempty"`
+	// Wait is how much longer a queued key is expected to wait, if no other key is added.
+	Wait float64 `json:"wait,omitempty"`
+	// Limited: the pause of a retry has passed, and it waits for the limit of all retries.
+	Limited bool `json:"limited,omitempty"`
 	// Tries since the last success.
 	Tries int    `json:"tries,omitempty"`
 	Error string `json:"error,omitempty"`
@@ -254,8 +307,10 @@ type KeyList struct {
 type KeyDetails struct {
 	Time time.Time `json:"time"`
 	Key
-	// Ahead is the number of keys that are queued before this one.
+	// Ahead is the number of queued keys that are expected to run before this one.
 	Ahead int `json:"ahead,omitempty"`
+	// Stack is where the run was when it became Stuck.
+	Stack string `json:"stack,omitempty"`
 	// WaitsFor has the informers whose first list the controller waits for.
 	WaitsFor []string `json:"waitsFor,omitempty"`
 	Steps    *Steps   `json:"steps,omitempty"`
@@ -293,10 +348,11 @@ type Dropped struct {
 	Last  time.Time `json:"last"`
 }
 
-// Loop says that changes of Field by the program itself lead to new runs. Runs is
-// the number of runs in a minute.
+// Loop says that a key runs again and again, so that the queue slows it down. Runs is the recent number of runs
+// in a minute. If a change has caused one of the last runs, Field is a field that it changed, and By is its writer.
 type Loop struct {
 	Field string    `json:"field"`
+	By    string    `json:"by,omitempty"`
 	Runs  int       `json:"runs"`
 	Since time.Time `json:"since"`
 }
@@ -370,7 +426,7 @@ type Requeued struct {
 	Left     []LeftKey `json:"left,omitempty"`
 }
 
-// LeftKey is a key that was not requeued: running, queued, elsewhere or unknown.
+// LeftKey is a key that was not requeued: running, queued (and urgent already), elsewhere or unknown.
 type LeftKey struct {
 	Key string `json:"key"`
 	Why string `json:"why"`

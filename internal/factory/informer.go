@@ -197,3 +197,17 @@ func isExpectedFailure(s watch.Status) bool {
 	transient := s.Reason.Type == watch.ErrorExpired || s.Reason.Type == watch.ErrorTooManyRequests
 	return transient && s.Failures < 3
 }
+
+// Holder is embedded by the public informer, as Owner is by the public factory.
+type Holder struct{ informer *Informer }
+
+// Hold returns the Holder of an informer.
+func Hold(i *Informer) Holder { return Holder{i} }
+
+func (h Holder) held() *Informer { return h.informer }
+
+// Typed is a type that embeds Holder.
+type Typed interface{ held() *Informer }
+
+// InformerOf returns the Informer of a type that embeds Holder.
+func InformerOf(t Typed) *Informer { return t.held() }

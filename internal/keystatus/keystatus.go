@@ -9,6 +9,18 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
+// AddPool sets the fields of a status that describe the workers and their runs.
+func AddPool[T comparable](s *observe.Status, pool workqueue.PoolStats[T]) {
+	s.Counts = pool.Counts
+	s.Workers = pool.Workers
+	for _, running := range pool.Running {
+		s.Running = append(s.Running, running.Started)
+		if running.Stuck {
+			s.Stuck++
+		}
+	}
+}
+
 // All iterates over the items that are not idle, each once: the running ones, the queued ones in their expected
 // order, the delayed ones, and the parked ones. It sets neither Key, Error nor Cause.
 func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, observe.KeyStatus] {
@@ -16,8 +28,12 @@ func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, observe.KeyStatus] 
 		stats := pool.Stats()
 		queue := pool.Queue().Snapshot()
 		running := map[T]workqueue.Running[T]{}
+		workers := stats.Workers // that are not stuck
 		for _, r := range stats.Running {
 			running[r.Item] = r
+			if r.Stuck {
+				workers--
+			}
 		}
 		parkedAndBusy := map[T]bool{}
 		for _, entries := range [][]workqueue.Entry[T]{queue.Processing, queue.Queued, queue.Delayed} {
@@ -25,7 +41,7 @@ func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, observe.KeyStatus] 
 				if e.Failed != nil && e.Failed.Outcome == workqueue.Parked {
 					parkedAndBusy[e.Item] = true
 				}
-				s := describe(&e, stats.Workers)
+				s := describe(&e, workers)
 				s.Stuck = running[e.Item].Stuck
 				s.Stack = running[e.Item].Stack
 				if !yield(e.Item, s) {
@@ -58,7 +74,9 @@ func describe[T comparable](e *workqueue.Entry[T], workers int) observe.KeyStatu
 	case e.Due.IsZero():
 		s.State = observe.Queued
 		s.Since = e.Queued
-		s.Wait = e.WorkAhead / time.Duration(workers)
+		if workers > 0 {
+			s.Wait = e.WorkAhead / time.Duration(workers)
+		}
 	case e.Failed != nil && e.Failed.Outcome == workqueue.Retried:
 		s.State = observe.Retrying
 		s.Since = endOf(e.Failed)

@@ -15,7 +15,7 @@ import (
 // those of Cause.Writers. If there are several, the author is the one that owns the first
 // changed field. A pod is bound to a node without an entry.
 func authorOf(kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []dashapi.FieldChange) string {
-	if len(changes) > 0 && changes[0].Path == "spec.nodeName" && kind.GVK.GroupKind() == (schema.GroupKind{Kind: "Pod"}) {
+	if len(changes) > 0 && changes[0].Path == "spec.nodeName" && isPod(kind) {
 		return ""
 	}
 	if len(writers) == 1 {
@@ -37,6 +37,8 @@ func authorOf(kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []da
 	}
 	return ""
 }
+
+func isPod(kind *kube.Kind) bool { return kind.GVK.GroupKind() == schema.GroupKind{Kind: "Pod"} }
 
 // ownedPrefixLen returns the length of the longest path that path has in common with one of the fields:
 // that of the field, if path is inside of it, or that of path, if the field is inside of path.

@@ -48,6 +48,10 @@ type Dashboard struct {
 	size    atomic.Int32 // of controllers
 	server  atomic.Value // its version as a string, once it is known
 
+	workerTime recentSums // seconds by namespace
+	writers    writerCounts
+	load       loadCache
+
 	mu          sync.Mutex // guards the fields below
 	controllers []*recorder
 	informers   []*standaloneInformer
@@ -86,26 +90,41 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 	if d == nil {
 		return observe.Hooks{}
 	}
-	r, clients := d.addController(c.Status().Name, c), make(chan *kube.Client, 1)
-	return observe.Hooks{
-		Started: r.runStarted, Ended: r.runEnded, Filtered: r.recordFiltered,
-		Connected: func(client *kube.Client) {
-			select {
-			case clients <- client:
-			default:
-			}
-		},
-		Run: func(ctx context.Context) {
-			var sampling sync.WaitGroup
-			defer sampling.Wait()
-			sampling.Go(func() { r.takeSamples(ctx) })
-			select {
-			case client := <-clients:
-				d.AskServer(ctx, client)
-			case <-ctx.Done():
-			}
-		},
+	hooks := observe.Hooks{Changed: d.writers.count}
+	var samplers []func(context.Context)
+	if status := c.Status(); status.InformersOnly {
+		for i := range status.Informers {
+			samplers = append(samplers, func(ctx context.Context) {
+				d.ShowInformer(ctx, func() observe.Informer { return c.Status().Informers[i] })
+			})
+		}
+	} else {
+		r := d.addController(status.Name, c)
+		hooks.Started = r.runStarted
+		hooks.Ended = r.runEnded
+		hooks.Filtered = r.recordFiltered
+		samplers = append(samplers, r.takeSamples)
 	}
+	clients := make(chan *kube.Client, 1)
+	hooks.Connected = func(client *kube.Client) {
+		select {
+		case clients <- client:
+		default:
+		}
+	}
+	hooks.Run = func(ctx context.Context) {
+		var sampling sync.WaitGroup
+		defer sampling.Wait()
+		for _, takeSamples := range samplers {
+			sampling.Go(func() { takeSamples(ctx) })
+		}
+		select {
+		case client := <-clients:
+			d.AskServer(ctx, client)
+		case <-ctx.Done():
+		}
+	}
+	return hooks
 }
 
 func (d *Dashboard) addController(name string, c observe.Controller) *recorder {

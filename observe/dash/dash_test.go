@@ -185,7 +185,7 @@ func TestDashboard_showsEachKeyInItsState(t *testing.T) {
 		}
 		slices.Sort(got[3:])
 		slices.Sort(want[3:])
-		if !slices.Equal(got, want) || list.Total != 5 || list.Counts != (dashapi.KeyCounts{Running: 1, Retrying: 1, Parked: 1, Scheduled: 1, Done: 1}) {
+		if !slices.Equal(got, want) || list.Total != 5 || list.Counts != (dashapi.KeyCounts{Running: 1, Retrying: 1, Parked: 1, Scheduled: 1, Done: 1, Failing: 1}) {
 			t.Errorf("%q, total %d, %+v; want %q", got, list.Total, list.Counts, want)
 		}
 
@@ -219,14 +219,17 @@ func TestDashboard_showsTheCausesOfARun(t *testing.T) {
 		run(w, w.settings())
 		settle(time.Second)
 		w.change(m, "fail")
-		settle(10 * time.Minute)
+		settle(10*time.Minute - time.Second) // nine pauses of 60 to 66 s
 		k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a")
-		if k.State != "retrying" || k.Tries != 11 || !strings.Contains(k.Object.YAML, "do: fail") {
-			t.Errorf("key %+v; want it retrying after 11 tries", k)
+		if k.State != "retrying" || k.Tries != 10 || !strings.Contains(k.Object.YAML, "do: fail") {
+			t.Errorf("key %+v; want it retrying after 10 tries", k)
 		}
 		// The newest 7 tries, a gap, and the first try with its cause.
-		if len(k.Runs) != 9 || k.Runs[0].Causes[0].Type != "retry" || k.Runs[0].Causes[0].Backoff != 60 || k.Runs[7].Gap != 3 {
-			t.Fatalf("runs %+v; want 7, a gap of 3, and the first", k.Runs)
+		if len(k.Runs) != 9 || k.Runs[0].Causes[0].Type != "retry" || k.Runs[7].Gap != 2 {
+			t.Fatalf("runs %+v; want 7, a gap of 2, and the first", k.Runs)
+		}
+		if backoff := k.Runs[0].Causes[0].Backoff; backoff < 60 || backoff > 66 {
+			t.Errorf("backoff %v; want a minute with its jitter", backoff)
 		}
 		first := k.Runs[8]
 		if first.Try != 1 || first.Outcome != "retried" || len(first.Causes) != 1 {
@@ -576,15 +579,15 @@ func TestDashboard_findsTheKeyThatRunsInALoop(t *testing.T) {
 			return hark.Result{}, err
 		}
 		run(w, o)
-		settle(39 * time.Second)
+		settle(25 * time.Second)
 		if l := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Loop; l == nil || l.Runs < 28 || l.Runs > 32 {
 			t.Errorf("a young loop: %+v; want 30 runs a minute", l)
 		}
 		settle(5 * time.Minute)
 		state := get[dashapi.Status](w, "/api/state")
 		if len(state.Attention) != 1 || state.Attention[0].Key != "settings/shop/a" || state.Attention[0].Field != "data.seen" ||
-			state.Attention[0].Runs < 25 || state.Attention[0].Runs > 31 {
-			t.Errorf("attention %+v; want a loop of 30 runs a minute that changes data.seen", state.Attention)
+			state.Attention[0].Runs != 20 || state.Attention[0].By != "tester" {
+			t.Errorf("attention %+v; want a loop that is slowed down to 20 runs a minute that changes data.seen", state.Attention)
 		}
 		if k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a"); k.Loop == nil || k.Loop.Field != "data.seen" {
 			t.Errorf("loop %+v; want one that changes data.seen", k.Loop)

@@ -72,15 +72,12 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	default:
 		return nil, r.explainUnknownKey(k, &status)
 	}
-	if found.State == queued {
-		for _, other := range v.keys[:max(i, 0)] {
-			if known && other.State == queued {
-				details.Ahead++
-			}
-		}
-	}
+	details.Ahead = found.ahead
+	details.Stack = found.stack
 	details.Key = r.keyDocument(found)
-	details.Loop = r.detectHotLoop(&found, now)
+	if r.isLooping(&found, now) {
+		details.Loop = r.loopDocument(&found, now)
+	}
 	for _, informer := range r.informers() {
 		if informer.Synced && isFailing(&informer) {
 			details.Stale = append(details.Stale, dashapi.Stale{Informer: ids[informerID(&informer)], Since: informer.Since})

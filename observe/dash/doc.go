@@ -10,6 +10,10 @@
 // loads nothing from other sites. It hides the values of Secrets in objects and in changes. The
 // controller hides them in errors, as a best effort.
 //
+// The overview says who causes the load: queued keys, worker time and cached bytes by namespace, and changes by
+// field manager. Times and changes are those of the last minute. Above 5 changes a second, their writers are
+// estimated from a random sample.
+//
 // A Dashboard knows only the runs of its own process. With replicas it names the processes that
 // work on the other keys.
 //
@@ -18,5 +22,5 @@
 //
 //	go doc github.com/gocampus/hark/internal/dashapi
 //
-// ShowInformer shows an informer without a controller.
+// Package standalone shows informers and a workqueue.Pool without a controller.
 package dash

@@ -49,8 +49,11 @@ const (
 	abandoned = "abandoned"
 )
 
+// failing selects keys like a state: see dashapi.KeyCounts.
+const failing = "failing"
+
 var (
-	allStates = []string{running, queued, retrying, parked, scheduled, done, skipped, elsewhere}
+	allStates = []string{running, queued, retrying, parked, scheduled, done, skipped, elsewhere, failing}
 	allSorts  = []string{"urgency", "age", "tries", "duration", "next", "key"}
 )
 
@@ -117,8 +120,22 @@ func (q *keyQuery) compare(p, other *sortPosition) int {
 	return cmp.Or(cmp.Compare(p.By, other.By), cmp.Compare(p.Since, other.Since), p.Key.Compare(other.Key), cmp.Compare(p.Controller, other.Controller))
 }
 
-// urgency sorts the states that need attention to the top.
-var urgency = map[string]float64{parked: 0, retrying: 1, running: 2, queued: 3}
+// urgency sorts the keys that need attention to the top, and queued keys by their expected wait.
+func urgency(k *keyEntry) float64 {
+	switch {
+	case k.Stuck:
+		return 0
+	case k.State == parked:
+		return 1
+	case k.Failing:
+		return 2
+	case k.State == running:
+		return 3
+	case k.State == queued:
+		return 4 + k.Wait/(k.Wait+1) // less than 5
+	}
+	return 5
+}
 
 // positionOf returns the position of a key.
 func (q *keyQuery) positionOf(controller string, k *keyEntry) sortPosition {
@@ -128,10 +145,7 @@ func (q *keyQuery) positionOf(controller string, k *keyEntry) sortPosition {
 	}
 	switch q.sort {
 	case "urgency":
-		p.By = 4
-		if by, urgent := urgency[k.State]; urgent {
-			p.By = by
-		}
+		p.By = urgency(k)
 	case "tries":
 		p.By = -float64(k.Tries)
 	case "duration":
@@ -171,7 +185,7 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 	for _, r := range controllers {
 		s.list.Controllers = append(s.list.Controllers, r.name)
 		r.forEachKey(func(k *keyEntry) { s.addKey(r, k) })
-		if s.text != "" {
+		if s.text != "" || !r.snapshot().hasObjects() {
 			s.addDeletedKeys(r)
 		}
 	}
@@ -233,8 +247,8 @@ func (s *keySearch) addKey(r *recorder, k *keyEntry) {
 		s.kind != "" && s.kind != k.Kind || !s.matchesText(k) {
 		return
 	}
-	countKey(&s.list.Counts, k.State)
-	if len(s.states) > 0 && !slices.Contains(s.states, k.State) {
+	countKey(&s.list.Counts, k)
+	if !s.matchesState(k) {
 		return
 	}
 	s.list.Matched++
@@ -245,6 +259,13 @@ func (s *keySearch) addKey(r *recorder, k *keyEntry) {
 	if s.rows = append(s.rows, keyRow{place, r, *k}); len(s.rows) > 2*s.limit {
 		s.trimRows()
 	}
+}
+
+func (s *keySearch) matchesState(k *keyEntry) bool {
+	if k.isRetried() && slices.Contains(s.states, failing) {
+		return true
+	}
+	return len(s.states) == 0 || slices.Contains(s.states, k.State)
 }
 
 // trimRows sorts the rows. It keeps one more than the page has, which shows that there is a next page.

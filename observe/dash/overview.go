@@ -1,13 +1,10 @@
 package dash
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // controllersAndInformers returns the controllers and informers, in the order in which they were
@@ -38,6 +35,7 @@ func (d *Dashboard) stateDocument() dashapi.Status {
 	slices.SortStableFunc(s.Runs, func(a, b dashapi.Run) int { return b.Ended.Compare(a.Ended) })
 	s.Runs = s.Runs[:min(len(s.Runs), maxLast)]
 	s.Attention = d.findProblems(&s, controllers)
+	s.Load = d.loadDocument()
 	return s
 }
 
@@ -154,9 +152,12 @@ func isFallingBehind(list []sample, c *dashapi.Controller, now time.Time) bool {
 	return c.Counts.Queued+before.Runs > c.Counts.Runs+before.Queued
 }
 
-// countKey counts a key in a state.
-func countKey(c *dashapi.KeyCounts, state string) {
-	switch state {
+// countKey counts a key in its state.
+func countKey(c *dashapi.KeyCounts, k *keyEntry) {
+	if k.isRetried() {
+		c.Failing++
+	}
+	switch k.State {
 	case running:
 		c.Running++
 	case queued:
@@ -186,134 +187,4 @@ func (r *recorder) lastRuns() []dashapi.Run {
 		runs = append(runs, r.runDocument(run))
 	}
 	return runs
-}
-
-// settled is how long a temporary failure must last before it is shown as a
-// problem.
-const settled = 5 * time.Second
-
-// urgent are the codes of Attention, the worst first.
-var urgent = []string{
-	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent",
-	noWorker, "behind", "overrun", "panic", parked, retrying, "loop",
-}
-
-// findProblems returns the problems, the worst first.
-func (d *Dashboard) findProblems(s *dashapi.Status, controllers []*recorder) []dashapi.Attention {
-	list := []dashapi.Attention{}
-	for _, i := range s.Informers {
-		if heals := i.State == "throttled" || i.State == "unreachable" || i.State == "silent"; isFailing(&i) && (!heals || s.Time.Sub(i.Since) >= settled) {
-			a := dashapi.Attention{Code: i.State, Informer: i.ID, Error: i.Reason.Message, Since: i.Since}
-			for _, c := range s.Controllers {
-				if usesInformer(&c, i.ID) {
-					a.Controllers = append(a.Controllers, c.Name)
-					if c.State == notStarted {
-						a.Keys += c.Keys.Queued
-					}
-				}
-			}
-			list = append(list, a)
-		}
-		for _, h := range i.Handlers {
-			if h.Pending >= overrun && h.Synced {
-				list = append(list, dashapi.Attention{Code: "overrun", Informer: i.ID, Controllers: []string{h.Controller}, Keys: h.Pending})
-			}
-		}
-	}
-	for _, c := range s.Controllers {
-		if c.State != "stopped" {
-			list = append(list, leaseProblems(&c, s.Time)...)
-		}
-		if c.State == "behind" {
-			list = append(list, dashapi.Attention{Code: c.State, Controllers: []string{c.Name}, Keys: c.Keys.Queued, Since: c.OldestQueued, PerSecond: &c.PerSecond})
-		}
-	}
-	list = append(list, groupFailingKeys(controllers)...)
-	for _, r := range controllers {
-		list = append(list, r.loopingKeys(s.Time)...)
-	}
-	slices.SortStableFunc(list, func(a, b dashapi.Attention) int {
-		return cmp.Or(slices.Index(urgent, a.Code)-slices.Index(urgent, b.Code), a.Since.Compare(b.Since))
-	})
-	return list
-}
-
-// A handler with this number of pending events or more is too slow.
-const overrun = 1000
-
-func usesInformer(c *dashapi.Controller, informer string) bool {
-	return slices.ContainsFunc(c.Handlers, func(h dashapi.Handler) bool { return h.Informer == informer })
-}
-
-// groupFailingKeys groups the failing keys into parked, retrying and panic. Each group has
-// its most frequent error.
-func groupFailingKeys(controllers []*recorder) []dashapi.Attention {
-	groups, same := map[string]*dashapi.Attention{}, map[[2]string]int{}
-	for _, r := range controllers {
-		for _, k := range r.snapshot().keys {
-			code := k.State
-			switch {
-			case code != parked && code != retrying:
-				continue
-			case strings.HasPrefix(k.Error, panicked):
-				code = "panic"
-			}
-			a := groups[code]
-			if a == nil {
-				a = &dashapi.Attention{Code: code, Since: k.Since}
-				groups[code] = a
-			}
-			if a.Keys++; a.Keys == 1 {
-				a.Key = r.keyID(k.name)
-			} else {
-				a.Key = ""
-			}
-			if k.Since.Before(a.Since) {
-				a.Since = k.Since
-			}
-			if same[[2]string{code, k.Error}]++; same[[2]string{code, k.Error}] == 1 {
-				a.Different++
-			}
-			if n := same[[2]string{code, k.Error}]; n > a.Same {
-				a.Error, a.Same = k.Error, n
-			}
-		}
-	}
-	var list []dashapi.Attention
-	for _, a := range groups {
-		list = append(list, *a)
-	}
-	return list
-}
-
-// panicked is the beginning of the error of a run that panicked.
-var panicked = strings.TrimSuffix((&workqueue.PanicError{}).Error(), "<nil>")
-
-// loopingKeys returns the keys that are in a loop.
-func (r *recorder) loopingKeys(now time.Time) []dashapi.Attention {
-	var list []dashapi.Attention
-	for _, k := range r.snapshot().keys {
-		if l := r.detectHotLoop(&k, now); l != nil {
-			list = append(list, dashapi.Attention{Code: "loop", Key: r.keyID(k.name), Field: l.Field, Runs: l.Runs, Since: l.Since})
-		}
-	}
-	return list
-}
-
-// detectHotLoop returns the hot loop of a key, or nil.
-func (r *recorder) detectHotLoop(k *keyEntry, now time.Time) *dashapi.Loop {
-	if k.loop == nil {
-		return nil
-	}
-	minutes := max(now.Sub(k.loop.Since), time.Second).Minutes()
-	l := &dashapi.Loop{Runs: max(1, int(float64(k.loop.Runs)/minutes)), Since: k.loop.Since}
-	for _, run := range slices.Backward(r.copyHistory(k.name).runs) {
-		for _, c := range run.changes {
-			if fields := r.causeDocument(c).Diff; len(fields) > 0 {
-				l.Field = fields[0].Path
-				return l
-			}
-		}
-	}
-	return l
 }

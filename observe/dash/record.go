@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -102,6 +103,7 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 		return
 	}
 	r.counts.Runs++
+	r.board.workerTime.add(this.Ended, this.key.Namespace, min(ended.Duration, recentWindow).Seconds())
 	if failure {
 		r.counts.Failures++
 	}
@@ -252,4 +254,28 @@ func (m *keyHistory) add(r *finishedRun) {
 	default:
 		m.runs, m.gap = slices.Delete(m.runs, 0, 1), 0
 	}
+}
+
+// consecutiveRuns returns the last runs, up to a gap.
+func (m *keyHistory) consecutiveRuns() []*finishedRun {
+	if m.gap > 0 {
+		return m.runs[1:]
+	}
+	return m.runs
+}
+
+// runsPerMinute returns the number of runs that have ended in the last minute. If the remembered runs cover
+// less than that, it returns their rate.
+func (m *keyHistory) runsPerMinute(now time.Time) int {
+	runs := m.consecutiveRuns()
+	first := slices.IndexFunc(runs, func(r *finishedRun) bool { return now.Sub(r.Ended) < time.Minute })
+	switch {
+	case first < 0:
+		return 0
+	case first > 0 || len(runs) == 1:
+		return len(runs) - first
+	}
+	// A key that has stopped running gets a lower rate each second. A usual pause does not lower it.
+	covered := max(runs[len(runs)-1].Ended.Sub(runs[0].Ended), now.Sub(runs[1].Ended), time.Second)
+	return int(math.Round(float64(len(runs)-1) / covered.Minutes()))
 }

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/dashapi"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 //go:embed page
@@ -93,6 +95,12 @@ func (d *Dashboard) serveLimited(w http.ResponseWriter, r *http.Request, build f
 	}
 	document, err := func() (any, error) {
 		defer func() { <-d.turns }()
+		if r.URL.Query().Get("fresh") == "true" {
+			controllers, _ := d.controllersAndInformers()
+			for _, c := range controllers {
+				c.invalidateSnapshot()
+			}
+		}
 		return build()
 	}()
 	if err != nil {
@@ -202,10 +210,10 @@ func (d *Dashboard) requeueKey(id string) string {
 	}
 	v := r.snapshot()
 	if i, ok := v.places[k]; ok {
-		if state := v.keys[i].State; state == queued || state == running {
-			return state
+		if entry := &v.keys[i]; !canRunSooner(entry) {
+			return entry.State
 		}
-	} else if _, exists := r.controller.Object(k); !exists {
+	} else if !r.knowsIdleKey(v, k) {
 		return "unknown"
 	}
 	r.updateHistory(k, func(m *keyHistory) { m.manual = true })
@@ -215,6 +223,22 @@ func (d *Dashboard) requeueKey(id string) string {
 	}
 	r.invalidateSnapshot()
 	return ""
+}
+
+func (r *recorder) knowsIdleKey(v *controllerSnapshot, k watch.Key) bool {
+	if !v.hasObjects() {
+		return v.ended[k] != nil
+	}
+	_, exists := r.controller.Object(k)
+	return exists
+}
+
+// canRunSooner reports whether a requeue may help a key.
+func canRunSooner(k *keyEntry) bool {
+	if k.State == queued {
+		return k.Class != workqueue.Urgent.String()
+	}
+	return k.State != running
 }
 
 var errReadOnly = errors.New("the dashboard is read-only: start the program with --dash-actions, or set dash.Options.Actions")

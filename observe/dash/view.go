@@ -25,13 +25,44 @@ type controllerSnapshot struct {
 	ended    map[watch.Key]*finishedRun // the last runs of remembered keys
 }
 
+// hasObjects reports whether the keys name objects. Those of a pool without an informer do not.
+func (v *controllerSnapshot) hasObjects() bool {
+	return !v.kind.GVK.Empty() || v.status.State == notStarted
+}
+
 // keyEntry is a key and its document, without ID and Cause: see recorder.keyDocument.
 type keyEntry struct {
 	name watch.Key
 	dashapi.Key
 	cause *observe.Cause
 	loop  *workqueue.Loop
+	stack string
+	// ahead is the number of keys that run before a queued one.
+	ahead int
+	// failingSince is the first remembered failure since the last success, for a key that is Failing.
+	failingSince time.Time
 }
+
+// newKeyEntry converts the status of a key.
+func newKeyEntry(k *observe.KeyStatus, kind string) keyEntry {
+	e := keyEntry{name: k.Key, cause: k.Cause, loop: k.Loop, stack: k.Stack, failingSince: k.Since, Key: dashapi.Key{
+		Kind: kind, State: string(k.State), Since: k.Since, Tries: k.Tries, Error: truncate(k.Error), Next: k.Next, Holder: k.Holder,
+		Failing: k.Failing, Stuck: k.Stuck, Wait: k.Wait.Seconds(), Limited: k.Limited,
+	}}
+	switch k.State {
+	case observe.Retrying, observe.Parked:
+		e.Failing = true
+	}
+	switch k.State {
+	case observe.Running, observe.Queued, observe.Retrying, observe.Scheduled:
+		e.Class = k.Class.String()
+		e.Lane = k.Lane
+	}
+	return e
+}
+
+// isRetried reports whether a key has failed since its last success, and is not parked.
+func (k *keyEntry) isRetried() bool { return k.Failing && k.State != parked }
 
 // snapshotCache caches the newest view, because copying a long queue blocks it.
 type snapshotCache struct {
@@ -66,10 +97,12 @@ func (r *recorder) snapshot() *controllerSnapshot {
 	addReplicas(c, s.Replicas)
 	v.keys, v.places = make([]keyEntry, len(keys)), make(map[watch.Key]int, len(keys))
 	for i, k := range keys {
-		v.places[k.Key], v.keys[i] = i, keyEntry{k.Key, dashapi.Key{
-			Kind: c.ObjectKind, State: string(k.State), Since: k.Since, Tries: k.Tries, Error: truncate(k.Error), Next: k.Next, Holder: k.Holder,
-		}, k.Cause, k.Loop}
-		countKey(&c.Keys, string(k.State))
+		v.places[k.Key] = i
+		v.keys[i] = newKeyEntry(&k, c.ObjectKind)
+		if k.State == observe.Queued {
+			v.keys[i].ahead = c.Keys.Queued
+		}
+		countKey(&c.Keys, &v.keys[i])
 		if k.State == observe.Queued && !k.Since.IsZero() && (c.OldestQueued.IsZero() || k.Since.Before(c.OldestQueued)) {
 			c.OldestQueued = k.Since
 		}
@@ -115,9 +148,12 @@ func (r *recorder) addRuns(v *controllerSnapshot) {
 		}
 		s := &v.keys[i]
 		s.Duration = last.Duration
+		if s.isRetried() && last.failed {
+			s.failingSince = m.runs[m.firstTry()].Ended
+		}
 		switch s.State {
 		case retrying:
-			s.Since = m.runs[m.firstTry()].Ended
+			s.Since = s.failingSince
 		case scheduled:
 			s.Since = last.Ended
 		}

@@ -15,7 +15,14 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: 'A key of controller {{ $labels.controller }} has waited for {{ $value | humanizeDuration }}.'
-      action: Look for runs that hang (workqueue_longest_running_processor_seconds), or raise the number of workers.
+      action: The dashboard says which namespace and which writer cause the load. Otherwise raise the number of workers.
+  - alert: ControllerStuck
+    expr: hark_stuck_reconciles > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Controller {{ $labels.controller }} has {{ $value }} reconciles that do not return.'
+      action: Its log and its dashboard have the key and the stack. Each one blocks a worker until it returns.
   - alert: ControllerFailing
     expr: |
       sum by (controller, job) (rate(controller_runtime_reconcile_errors_total[15m]))

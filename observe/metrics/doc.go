@@ -4,6 +4,9 @@
 //	registry.MustRegister(collector)
 //	config = metrics.CountRequests(config, registry)
 //
+// Package standalone gives informers and a workqueue.Pool the same metrics, without a controller. No label has a
+// key, a lane or the namespace of an object, so the number of series does not grow with them.
+//
 // The names are those of controller-runtime and client-go, so existing dashboards and alerts
 // keep working:
 //
@@ -28,9 +31,11 @@
 // These metrics have no counterpart in controller-runtime:
 //
 //	hark_controller_synced{controller}                 1 once the first lists are complete
-//	hark_oldest_queued_seconds{controller}             how long the first key in the queue has waited
+//	hark_oldest_queued_seconds{controller}             how long the oldest queued key has waited
 //	hark_parked_keys{controller}                       keys that are not retried any more
-//	hark_failing_keys{controller}                      keys that wait for a retry
+//	hark_failing_keys{controller}                      keys that have failed since their last success, and are not parked
+//	hark_queued_keys{controller,class}                 class: change (also urgent keys), routine
+//	hark_stuck_reconciles{controller}                  reconciles past their timeout, or 5 minutes without one
 //	hark_informer_objects{informer}
 //	hark_informer_events_total{informer}
 //	hark_informer_relists_total{informer}

@@ -89,7 +89,9 @@ var (
 	synced  = newGauge("hark_controller_synced", "Whether the first lists of all kinds are complete", "controller")
 	oldest  = newGauge("hark_oldest_queued_seconds", "How long the oldest queued key has waited", "controller")
 	parked  = newGauge("hark_parked_keys", "Keys that are not retried until their object or a related one changes", "controller")
-	failing = newGauge("hark_failing_keys", "Keys that have failed and wait for a retry", "controller")
+	failing = newGauge("hark_failing_keys", "Keys that have failed since their last success, and are not parked", "controller")
+	queued  = newGauge("hark_queued_keys", "Queued keys by class; urgent ones count as changes", "controller", "class")
+	stuck   = newGauge("hark_stuck_reconciles", "Reconciles that run past their timeout, or for 5 minutes without one", "controller")
 
 	objects       = newGauge("hark_informer_objects", "Objects in the informer's store", "informer")
 	events        = newCounter("hark_informer_events_total", "Events received from the API server", "informer")
@@ -102,7 +104,7 @@ var (
 var all = []metric{
 	reconciles, failures, terminal, panics, timeouts, durations, workers, active,
 	depth, adds, retries, waits, works, unfinished, longest,
-	synced, oldest, parked, failing,
+	synced, oldest, parked, failing, queued, stuck,
 	objects, events, relists, watchFailures, lastEvent, pending,
 	master, holder, acquired, reason,
 }
@@ -130,7 +132,9 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	leases := map[string]replicas.LeaseStatus{}
 	for _, controller := range controllers {
 		status := controller.Status()
-		collectController(out, controller.name, &status)
+		if !status.InformersOnly {
+			collectController(out, controller.name, &status)
+		}
 		for _, i := range status.Informers {
 			name := sanitizeLabel(i.Name) // informers may share a name: report the last one, but hide no failures
 			i.Reflector.Failures = max(i.Reflector.Failures, informers[name].Reflector.Failures)
@@ -183,6 +187,9 @@ func collectController(out chan<- prometheus.Metric, name string, status *observ
 	send(oldest, waited, name)
 	send(failing, float64(q.Failing), name)
 	send(parked, float64(q.Parked), name)
+	send(queued, float64(q.Queued-q.QueuedRoutine), name, workqueue.Change.String())
+	send(queued, float64(q.QueuedRoutine), name, workqueue.Routine.String())
+	send(stuck, float64(status.Stuck), name)
 }
 
 func collectInformer(out chan<- prometheus.Metric, name string, status watch.InformerStatus) {

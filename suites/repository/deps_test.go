@@ -30,7 +30,7 @@ var layers = [][]string{
 	{"internal/controller"},
 	{"internal/finalizer"},
 	{"."},
-	{"harktest/...", "observe/dash/...", "observe/metrics", "observe/tracing"},
+	{"harktest/...", "observe/dash/...", "observe/metrics", "observe/standalone", "observe/tracing"},
 	{"internal/testing/..."},
 	{"suites/..."},
 	{"cmd/...", "controllerruntime/...", "examples/...", "lessons/..."},

@@ -28,7 +28,7 @@ func TestREADMEs_showOnlyCodeThatIsCompiled(t *testing.T) {
 		must(t, err)
 		return strings.ReplaceAll(string(text), "\t", "")
 	}
-	compiled := read("examples/pods/main.go") + read("example_test.go")
+	compiled := read("examples/pods/main.go") + read("example_test.go") + read("observe/standalone/example_test.go")
 	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read("README.md")+read("README.zh.md"), -1) {
 		if !strings.Contains(compiled, block[1]) {
 			t.Errorf("no example has:\n%s", block[1])

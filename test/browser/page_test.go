@@ -67,6 +67,15 @@ func TestOverview_showsEachRunOnOneLine(t *testing.T) {
 	p.says(".runs", "default/fast Pod status.containerStatuses kubelet")
 }
 
+func TestOverview_saysWhoCausesTheLoad(t *testing.T) {
+	p := open(t, serve(t, trouble()).URL, desktop)
+	p.says(".load", "shop 21 3m1s 2.0 MiB media – 200ms 29.0 MiB No namespace 2 3s 9 KiB All others 4 12s 1.0 MiB")
+	p.says(".load", "kubelet ≈ 2,400 Unknown, or a deletion ≈ 31 All others ≈ 7")
+	p.says("h2:has(+ .load)", "changes are sampled")
+	p.click(".load a")
+	p.until("location.hash === '#/keys?namespace=shop'")
+}
+
 func TestViews_areAccessible(t *testing.T) {
 	t.Parallel()
 	srv := serve(t, trouble())
@@ -98,9 +107,14 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 	s := trouble()
 	s.keys = append(s.keys, object{"id": "rollout/shop/checkout-deleted", "kind": "Deployment", "state": "done", "since": at(9), "object": nil,
 		"runs": []object{{"started": at(9), "absence": "deleted"}}})
+	s.keys = append(s.keys,
+		object{"id": "rollout/shop/stuck", "kind": "Deployment", "state": "running", "since": at(400), "stuck": true, "stack": "main.reconcile\n\tmain.go:12\n"},
+		object{"id": "rollout/shop/limited", "kind": "Deployment", "state": "retrying", "since": at(9), "tries": 2, "limited": true, "next": at(3)},
+		object{"id": "rollout/shop/behind", "kind": "Deployment", "state": "queued", "since": at(9), "tries": 13, "failing": true, "error": refused},
+		object{"id": "jobs/-/42", "kind": "", "state": "done", "since": at(9), "object": nil})
 	srv := serve(t, s)
 	p := open(t, srv.URL, desktop)
-	p.click("main a[href='#/keys?state=retrying']")
+	p.click("main a[href='#/keys?state=failing']")
 	p.says("h1", "Keys")
 	p.click(".keys .name a")
 	p.says(".answer", "Not reconciled: 16 tries in a row have failed. The next one is in")
@@ -113,9 +127,12 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 	for hash, answer := range map[string]string{
 		"#/keys/rollout/shop/checkout-parked":      "ago and not retried any more. It runs again when its object or a related one changes, or when you requeue it.",
 		"#/keys/rollout/shop/checkout-running":     "Being reconciled now, for",
-		"#/keys/rollout/payments/ledger-queued":    "; 12 keys are ahead of it.",
+		"#/keys/rollout/payments/ledger-queued":    "; 12 keys are ahead of it. It is expected to run in about 42s. Class: change · Lane: shop",
+		"#/keys/rollout/shop/limited":              "The next one is due, and waits for the limit of all retries.",
+		"#/keys/rollout/shop/behind":               "Its last 13 tries have failed.",
+		"#/keys/jobs/-/42":                         "Its last run succeeded",
 		"#/keys/certificates/shop/checkout-queued": "the workers of certificates have not started, because they wait for the informer ingresses.networking.k8s.io.",
-		"#/keys/rollout/shop/checkout-queued":      "Runs in a loop: 41 times a minute.",
+		"#/keys/rollout/shop/checkout-queued":      "It runs in a loop and is slowed down: 41 runs a minute; last change: metadata.",
 		"#/keys/rollout/shop/checkout-scheduled":   "Reconciled. Its last run asked for another one, in",
 		"#/keys/rollout/shop/checkout-done":        "ago, with its newest version.",
 		"#/keys/rollout/shop/checkout-deleted":     "The object was deleted. The last run was",
@@ -124,6 +141,11 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 		p.visit(hash)
 		p.says(".answer", answer)
 	}
+	p.visit("#/keys/rollout/shop/stuck")
+	p.says(".answer", "Stuck: its reconcile began")
+	p.says(".stuck", "main.reconcile main.go:12")
+	p.visit("#/keys/rollout/shop/behind")
+	p.says("[data-do=requeueOne]", "Run now")
 	p.visit("#/keys/rollout/shop/nobody")
 	p.says(".answer", "shop/nobody is not among the objects that this program watches.")
 	p.forget("404")

@@ -131,7 +131,10 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) {
 			continue
 		}
 		counts[k["state"].(string)]++
-		if want := filters.Get("state"); want == "" || want == k["state"] {
+		if k["failing"] == true {
+			counts["failing"]++
+		}
+		if want := filters.Get("state"); want == "" || want == k["state"] || k[want] == true {
 			found = append(found, k)
 		}
 	}
@@ -244,11 +247,11 @@ func trouble() scene {
 	}
 	add(3, "rollout", "Deployment", "parked", object{"tries": 1, "error": invalid})
 	keys[2]["error"] = plain
-	add(13, "rollout", "Deployment", "retrying", object{"tries": 16, "error": refused, "next": at(-42)})
+	add(13, "rollout", "Deployment", "retrying", object{"tries": 16, "failing": true, "error": refused, "next": at(-42)})
 	add(4, "rollout", "Deployment", "running", object{"cause": ready})
-	add(27, "rollout", "Deployment", "queued", object{"cause": ready, "ahead": 12})
+	add(27, "rollout", "Deployment", "queued", object{"cause": ready, "ahead": 12, "wait": 41.3, "class": "change", "lane": "shop"})
 	add(58, "certificates", "Certificate", "queued", object{"cause": object{"type": "initial"}, "waitsFor": []string{"ingresses.networking.k8s.io"}})
-	add(41, "rollout", "Deployment", "scheduled", object{"next": at(-100), "cause": object{"type": "after"}})
+	add(41, "rollout", "Deployment", "scheduled", object{"next": at(-100), "cause": object{"type": "after"}, "runs": []object{{"started": at(9), "outcome": "requeued"}}})
 	add(320, "rollout", "Deployment", "done", object{"cause": object{"type": "resync"}})
 	add(1, "rollout", "Deployment", "skipped", object{"dropped": object{"count": 12, "last": at(90)}})
 	keys[slices.IndexFunc(keys, func(k object) bool { return k["state"] == "queued" })]["loop"] = object{"field": loopField, "runs": 41, "since": at(190)}
@@ -271,9 +274,18 @@ func trouble() scene {
 				{"code": "retrying", "keys": 13, "error": refused, "same": 11, "since": at(625)},
 				{"code": "loop", "key": id("queued"), "field": loopField, "runs": 41, "since": at(190)},
 			},
+			"load": object{
+				"namespaces": []object{
+					{"name": "shop", "waiting": 21, "workerTime": 181.5, "bytes": 2 << 20},
+					{"name": "media", "waiting": 0, "workerTime": 0.2, "bytes": 29 << 20},
+					{"name": "", "waiting": 2, "workerTime": 3, "bytes": 9000},
+				},
+				"others":  object{"name": "", "waiting": 4, "workerTime": 12, "bytes": 1 << 20},
+				"writers": []object{{"name": "kubelet", "changes": 2400}, {"name": "", "changes": 31}}, "otherChanges": 7, "sampled": true,
+			},
 			"informers": informers,
 			"controllers": []object{
-				with(controller("rollout", "deployments.apps", "keeping-up", object{"running": 4, "queued": 27, "retrying": 13, "parked": 3, "scheduled": 41},
+				with(controller("rollout", "deployments.apps", "keeping-up", object{"running": 4, "queued": 27, "retrying": 13, "failing": 13, "parked": 3, "scheduled": 41},
 					object{"informer": "pods", "pending": 38}, object{"informer": "deployments.apps"}, object{"informer": "configmaps"}), object{"oldestQueued": at(7.6)}),
 				controller("pull-secrets", "secrets", "idle", object{}, object{"informer": "secrets"}),
 				with(controller("certificates", "certificates.cert-manager.io", "not-started", object{"queued": 58}, object{"informer": "ingresses.networking.k8s.io"}, object{"informer": "certificates.cert-manager.io"}),
@@ -328,7 +340,7 @@ func beginning() scene {
 // hostile returns a program whose texts are all long and contain markup.
 func hostile() scene {
 	const markup = `"'><img src=x onerror="window.broken=1"><script>window.broken=1</script>&lt;b&gt;`
-	texts := []string{"error", "message", "by", "path", "old", "new", "kind", "field", "program", "server", "yaml", "scope"}
+	texts := []string{"error", "message", "by", "path", "old", "new", "kind", "field", "program", "server", "yaml", "scope", "lane"}
 	var corrupt func(v any) any
 	corrupt = func(v any) any {
 		switch v := v.(type) {
@@ -353,6 +365,9 @@ func hostile() scene {
 	s := trouble()
 	s.state, s.key = corrupt(s.state).(object), corrupt(s.key).(object)
 	s.keys, s.informers = corrupt(s.keys).([]object), corrupt(s.informers).([]object)
+	for _, list := range []string{"namespaces", "writers"} {
+		s.state["load"].(object)[list].([]object)[0]["name"] = markup + strings.Repeat("long", 40)
+	}
 	s.keys[0]["id"] = "rollout/" + strings.Repeat("namespace", 7) + "/" + strings.Repeat("name-", 50) + "<b>"
 	return s
 }
@@ -381,6 +396,7 @@ func crowd() scene {
 		object{"code": "overrun", "informer": "pods", "controllers": []string{"rollout"}, "keys": 1200},
 		object{"code": "panic", "keys": 1, "key": s.keys[0]["id"], "error": "workqueue: the run panicked: index out of range", "same": 1, "since": at(9)},
 		object{"code": "unreachable", "informer": "secrets", "controllers": []string{"pull-secrets", "more-1"}, "since": at(9)},
+		object{"code": "stuck", "key": s.keys[1]["id"], "more": 2, "since": at(400)},
 		object{"code": "from-the-future", "error": plain, "since": at(9)})
 	return s
 }

@@ -86,7 +86,7 @@ function header(at) {
   const { state, status } = live;
   const count = (keys, name) => keys[name] || 0;
   const trouble = {
-    keys: state?.controllers.reduce((sum, c) => sum + count(c.keys, 'parked') + count(c.keys, 'retrying'), 0),
+    keys: state?.controllers.reduce((sum, c) => sum + count(c.keys, 'parked') + count(c.keys, 'failing'), 0),
     informers: state?.informers.filter(i => tone(i.state)).length,
   };
   const tab = name => html`<a href="${link(name === 'overview' ? '' : name)}" ${at.view === name && html`aria-current="page"`}>${t(name)}

@@ -2,26 +2,32 @@
 
 import { html } from './html.js';
 import { t } from './text.js';
-import { age, because, change, clock, icon, link, name, outcome, span, split, title, tone, until, value, word } from './parts.js';
+import { about, age, because, change, clock, icon, keyState, link, loopFacts, name, outcome, span, split, title, tone, until, value } from './parts.js';
 
 export function keyView(k, mayRequeue) {
   const { controller } = split(k.id);
-  const deleted = k.state === 'done' && !k.object;
-  const edge = k.waitsFor ? 'bad' : tone(k.loop ? 'loop' : k.state);
+  const deleted = k.state === 'done' && k.kind && !k.object;
+  const edge = k.waitsFor ? 'bad' : tone(k.stuck ? 'stuck' : k.state) || tone(k.loop ? 'loop' : k.failing && 'failing');
+  const canRunSooner = k.state === 'queued' ? k.class !== 'urgent' && !k.waitsFor : !deleted && !/^(running|elsewhere|abandoned)$/.test(k.state);
   return html`${crumbs(controller)}
-    <div class="row"><h1 tabindex="-1">${title(k.id)}</h1><span class="soft">${k.kind}</span>${!deleted && word(k.state)}
+    <div class="row"><h1 tabindex="-1">${title(k.id)}</h1><span class="soft">${k.kind}</span>${!deleted && keyState(k)}
       <span class="push row"><button data-do="copy">${t('copyLink')}</button>
-        ${mayRequeue && !deleted && !/^(queued|running|elsewhere|abandoned)$/.test(k.state) && html`<button class="main" data-do="requeueOne" data-id="${k.id}"
-          data-state="${k.state}">${t('requeue')}</button>`}</span></div>
-    <div class="answer ${edge}-edge"><p><b>${answer(k, controller, mayRequeue)}</b></p>${k.error && html`<code>${k.error}</code>`}
+        ${mayRequeue && canRunSooner && html`<button class="main" data-do="requeueOne" data-id="${k.id}"
+          data-state="${k.state}">${t('runNow')}</button>`}</span></div>
+    <div class="answer ${edge}-edge"><p><b>${answer(k, controller, mayRequeue)}</b></p>
+      ${k.failing && k.state === 'queued' && html`<p>${t('stillFailing', { n: k.tries || 1 })}</p>`}${k.error && html`<code>${k.error}</code>`}
+      ${k.loop && html`<p>${t('isLoop', { facts: loopFacts(k.loop) })}</p>`}
+      ${k.class && !k.waitsFor && html`<p class="soft place">${t(k.lane ? 'classAndLane' : 'classOnly', { class: name(`class.${k.class}`), lane: k.lane })}</p>`}
       ${k.stale?.map(s => html`<p class="soft">${t('stale', { informer: html`<a href="${link('informers')}">${s.informer}</a>`, age: age(s.since, k) })}</p>`)}</div>
+    ${k.stack && html`<section class="stuck"><h2>${t('stack')} <span class="soft">${t('stackTime')}</span></h2>
+      <pre class="yaml" tabindex="0" aria-label="${t('stack')}">${k.stack}</pre></section>`}
     ${k.steps?.received && html`<ol class="steps">${steps(k).map(s => html`<li class="${s.icon === 'toCome' && 'to-come'}">
       <span class="${tone(s.icon)}">${icon(s.icon)}</span><b>${s.title}</b> <span class="soft">${s.detail}</span></li>`)}</ol>`}
     <div class="halves">
       <section><h2>${t('runs')} <span class="soft">${k.runs?.length > 1 && t('newestFirst')}</span></h2>
         ${k.runs?.length ? runs(k) : html`<p class="soft">${t('noRuns')}</p>`}</section>
-      <section><h2>${t('object')} <span class="soft">${k.object && t('asStored', { version: k.object.resourceVersion })}</span></h2>
-        ${k.object ? object(k) : html`<p class="soft">${t('noObject')}</p>`}</section></div>`;
+      ${k.kind && html`<section><h2>${t('object')} <span class="soft">${k.object && t('asStored', { version: k.object.resourceVersion })}</span></h2>
+        ${k.object ? object(k) : html`<p class="soft">${t('noObject')}</p>`}</section>`}</div>`;
 }
 
 // noKeyView is shown when the program does not know the key.
@@ -34,18 +40,23 @@ const crumbs = controller => html`<p class="soft"><a href="${link('keys')}">${t(
 // answer says in a sentence or two why a key is or is not reconciled.
 function answer(k, controller, mayRequeue) {
   const values = { age: age(k.since, k), due: k.next && until(k.next, k), n: k.tries, byHand: mayRequeue && t('orByHand') };
-  if (k.loop) return t('isLoop', { n: k.loop.runs, field: html`<code>${k.loop.field}</code>` });
+  if (k.stuck) return t('isStuck', values);
+  if (k.limited) return t('isLimited', values);
   switch (k.state) {
-    case 'done': return t(!k.object ? { deleted: 'isDeleted', unselected: 'isUnselected' }[k.runs[0]?.absence] || 'isAbsent' : k.since ? 'isDone' : 'isLongDone', values);
+    case 'done':
+      if (!k.kind) return t('hasSucceeded', values);
+      return t(!k.object ? { deleted: 'isDeleted', unselected: 'isUnselected' }[k.runs[0]?.absence] || 'isAbsent' : k.since ? 'isDone' : 'isLongDone', values);
     case 'running': return t(k.tries ? 'isRunningAgain' : 'isRunning', values);
     case 'queued':
       if (k.waitsFor) return t('isBlocked', { controller, informer: html`<a href="${link('informers')}">${k.waitsFor.join(', ')}</a>` });
-      return t(k.ahead ? 'isQueuedBehind' : 'isQueued', { ...values, n: k.ahead });
+      return [t(k.ahead ? 'isQueuedBehind' : 'isQueued', { ...values, n: k.ahead }), k.wait > 0 && [t('space'), t('expectedWait', { wait: about(k.wait) })]];
     case 'retrying': return t('isRetrying', values);
     case 'elsewhere': return t(k.holder ? 'isElsewhere' : 'isVacant', k);
     case 'abandoned': return t('isAbandoned');
     case 'parked': return t('isParked', values);
-    case 'scheduled': return t('isScheduled', values);
+    case 'scheduled':
+      if (k.loop) return t('isResting');
+      return t(k.runs[0]?.outcome === 'requeued' ? 'isScheduled' : 'isDelayed', values);
     case 'skipped': return k.dropped ? t('isDropped', { n: k.dropped.count }) : t('isSkipped');
     default: return name(k.state);
   }
@@ -73,7 +84,7 @@ function steps(k) {
   else if (k.error) done.push({ icon: 'failed', title: t('failed') });
   else done.push({ icon: 'done', title: t('succeeded'), detail: after(times.ended) });
   if (k.state === 'running' || k.state === 'queued') done.push({ icon: k.state, title: name(k.state), detail: lasting });
-  if (k.next) done.push({ icon: k.state, title: t('nextRun'), detail: t('in', { due: until(k.next, k) }) });
+  if (k.next) done.push({ icon: k.state, title: t('nextRun'), detail: k.limited ? t('limited') : t('in', { due: until(k.next, k) }) });
   if (k.state === 'parked') done.push({ icon: 'parked', title: t('noNextRun'), detail: t('untilChange') });
   return done;
 }

@@ -2,10 +2,10 @@
 
 import { html } from './html.js';
 import { number, t } from './text.js';
-import { age, because, cell, cut, icon, keyLink, link, name, span, title, until, word } from './parts.js';
+import { about, age, because, cell, cut, icon, keyLink, keyState, link, name, span, title, until } from './parts.js';
 
 export const pageSize = 50;
-const states = ['running', 'queued', 'retrying', 'parked', 'scheduled', 'done', 'skipped', 'elsewhere'];
+const states = ['failing', 'running', 'queued', 'retrying', 'parked', 'scheduled', 'done', 'skipped', 'elsewhere'];
 
 export const picked = new Map(); // the states of keys whose boxes are checked, by id
 
@@ -37,9 +37,10 @@ function choice(name, all, known, filters) {
 }
 
 function chip(state, { counts }, filters) {
-  const n = state ? counts[state] || 0 : Object.values(counts).reduce((sum, n) => sum + n, 0);
+  const n = state ? counts[state] || 0 : Object.values({ ...counts, failing: 0 }).reduce((sum, n) => sum + n, 0); // failing keys have a state, too
   const chosen = (filters.state || '') === state;
-  if (!n && !chosen) return '';
+  const repeats = state === 'failing' && n === counts.retrying;
+  if ((!n || repeats) && !chosen) return '';
   return html`<a href="${link('keys', first({ ...filters, state }))}" ${chosen && html`aria-current="true"`}>
     ${state && icon(state)}${state ? name(state) : t('all')} <span>${number(n)}</span></a>`;
 }
@@ -49,7 +50,7 @@ export const first = ({ after, from, ...filters }) => filters;
 
 // requeueButton is for the keys that are checked. Without any it is for all that match, where these have failed.
 function requeueButton(data, filters) {
-  const failed = /^(parked|retrying)$/.test(filters.state), n = picked.size || (failed && Math.min(data.matched, 500));
+  const failed = /^(parked|retrying|failing)$/.test(filters.state), n = picked.size || (failed && Math.min(data.matched, 500));
   return n > 0 && html`<button data-do="${picked.size ? 'requeuePicked' : 'requeueAll'}"
     data-filters="${new URLSearchParams(first(filters))}">${t('requeueN', { n })}</button>`;
 }
@@ -66,12 +67,14 @@ function table(rows, data, filters, mayRequeue) {
       <th class="c-kind">${t('kind')}</th><th>${t('reason')}</th>${['tries', 'duration', 'next'].map(column => head(column, `c-num c-${column} num`))}</tr></thead>
     <tbody>${rows.map(k => html`<tr data-key="${k.id}">
       <td class="c-pick">${!k.left && box(k.id, t('select', { key: title(k.id) }), k.state)}</td>
-      <td class="c-state">${k.left ? html`<span class="soft">${t('left')}</span>` : word(k.state)}</td>
+      <td class="c-state">${k.left ? html`<span class="soft">${t('left')}</span>` : keyState(k)}</td>
       ${cell('age', !k.left && k.since && age(k.since, data))}
       <td class="c-key name cut">${keyLink(k.id)}</td><td class="c-kind soft">${k.kind}</td>
       <td class="wide">${k.error ? cut(k.error) : html`<span class="soft cut">${k.holder ? t('heldBy', k) : because(k.cause)}</span>`}</td>
-      ${cell('tries', k.tries || '')}${cell('duration', k.duration && span(k.duration))}${cell('next', k.next && until(k.next, data))}</tr>`)}</tbody></table>`;
+      ${cell('tries', k.tries || '')}${cell('duration', k.duration && span(k.duration))}${cell('next', nextRun(k, data))}</tr>`)}</tbody></table>`;
 }
+
+const nextRun = (k, data) => k.limited ? t('limited') : k.wait ? `≈ ${about(k.wait)}` : k.next && until(k.next, data);
 
 function pages(data, filters) {
   const from = Number(filters.from) || 0, rest = data.matched - from - data.keys.length;

@@ -1,14 +1,16 @@
-// The overview: what needs attention, the way from the API server to the workers, the last runs.
+// The overview: what needs attention, the way from the API server to the workers, who causes the load, the last runs.
 
 import { html } from './html.js';
 import { number, t } from './text.js';
-import { age, because, cell, clock, cut, icon, keyLink, link, name, outcome, rate, span, title, tone, word } from './parts.js';
+import { age, because, cell, clock, cut, icon, keyLink, link, loopFacts, name, outcome, rate, span, title, tone, word } from './parts.js';
+import { load } from './load.js';
 
 export function overview(state, mayRequeue) {
   const others = [...new Set(state.controllers.flatMap(c => c.others || []))];
   return html`<h1 class="hidden" tabindex="-1">${t('overview')}</h1>
     <section>${attention(state, mayRequeue)}${others.length > 0 && html`<p class="soft">${t('othersWork', { others: list(others), o: others.length })}</p>`}</section>
-    <section><h2>${t(state.controllers.length ? 'flow' : 'informers')}</h2>${flow(state)}</section>
+    <section><h2>${t(!state.controllers.length ? 'informers' : state.informers.length ? 'flow' : 'controllers')}</h2>${flow(state)}</section>
+    ${load(state)}
     ${state.controllers.length > 0 && html`<section><h2>${t('lastRuns')}</h2>
       ${state.runs?.length ? lastRuns(state) : html`<p class="soft">${t('noRuns')}</p>`}</section>`}`;
 }
@@ -23,7 +25,7 @@ function attention(state, mayRequeue) {
       const { heading, why, to } = explain(alert, state);
       return html`<li data-key="${alert.code} ${alert.reason} ${alert.informer || alert.key || alert.controllers}">
         <span class="${tone(alert.code)}">${icon(alert.code)}</span>
-        <a href="${to}">${heading}</a>
+        <a href="${to}">${heading}${alert.more > 0 && t('andMoreKeys', { n: alert.more })}</a>
         <span class="soft why">${why}</span>
         <span class="num">${alert.since && age(alert.since, state)}</span>
         <span class="num">${alert.code === 'parked' && mayRequeue && html`<button data-do="requeueAll" data-filters="state=parked">${t('requeueN', { n: alert.keys })}</button>`}</span></li>`;
@@ -44,7 +46,7 @@ function explain(alert, state) {
   const names = alert.controllers || [];
   const some = state.controllers.filter(c => names.includes(c.name));
   const values = {
-    informer: alert.informer, state: html`<span class="lower">${name(alert.code)}</span>`, n: alert.keys || alert.runs,
+    informer: alert.informer, state: html`<span class="lower">${name(alert.code)}</span>`, n: alert.keys,
     controllers: list(names), c: names.length, time: alert.since && clock(alert.since),
   };
   const sample = alert.same > 1 ? `${alert.same} × ${alert.error}` : alert.error;
@@ -54,9 +56,11 @@ function explain(alert, state) {
     case 'retrying':
     case 'panic': // one key is named, of several there is a list
       if (alert.key) return { heading: t(`${alert.code}.one`, { key: title(alert.key) }), why: error, to: link(`keys/${alert.key}`) };
-      return { heading: t(`${alert.code}.many`, values), why: error, to: link('keys', alert.code === 'panic' ? { q: 'panicked' } : { state: alert.code }) };
+      return { heading: t(`${alert.code}.many`, values), why: error, to: link('keys', alert.code === 'panic' ? { q: 'panicked' } : { state: alert.code === 'retrying' ? 'failing' : alert.code }) };
+    case 'stuck':
+      return { heading: t('isStuckKey', { key: title(alert.key) }), why: t('stuckWhy'), to: link(`keys/${alert.key}`) };
     case 'loop':
-      return { heading: t('loops', { key: title(alert.key) }), why: t('loopsWhy', { ...values, field: alert.field }), to: link(`keys/${alert.key}`) };
+      return { heading: t('loops', { key: title(alert.key) }), why: loopFacts(alert), to: link(`keys/${alert.key}`) };
     case 'behind': {
       const [c] = some;
       const why = c && t('fallsBehindWhy', {
@@ -85,8 +89,9 @@ const list = names => names.flatMap((name, n) => n ? [t('and'), name] : [name]);
 function flow(state) {
   const events = state.informers.reduce((sum, i) => sum + (i.eventsPerSecond || 0), 0);
   const informers = busiest(inOrder(state), 15, i => tone(i.state) ? 1e9 : i.eventsPerSecond || 0);
-  const controllers = busiest(state.controllers, 8, c => tone(c.state) || c.keys.parked || c.keys.retrying ? 1e9 : c.keys.queued || 0);
+  const controllers = busiest(state.controllers, 8, c => tone(c.state) || c.keys.parked || c.keys.failing ? 1e9 : c.keys.queued || 0);
   const rest = (all, shown, to) => all.length > shown.length && html`<a class="soft" href="${link(to)}">${t('moreWell', { n: all.length - shown.length })}</a>`;
+  if (!informers.length && controllers.length) return html`<div class="stack">${controllers.map(c => controller(c, state))}${rest(state.controllers, controllers, 'keys')}</div>`;
   return html`<div class="flow">
     <div class="column"><h3>${t('apiServer')}</h3>
       <div class="api">${state.server && html`<b>${state.server}</b><br>`}${state.informers.length ? rate(events) : '–'} <span class="soft">${t('eventsPerSecond')}</span></div></div>
@@ -125,8 +130,8 @@ function controller(c, state) {
   const verdict = begins ? 'listing' : c.state;
   return html`<div class="controller ${tone(verdict)}-edge" data-key="${c.name}" data-controller="${c.name}">
     <div class="row"><h4>${c.name}</h4>
-      <span class="soft">${c.kind !== c.name && (c.objectKind || c.kind)} <span class="from">${t('from', { informers: list(c.handlers.map(h => h.informer)) })}</span></span>
-      ${['retrying', 'parked', 'scheduled', 'elsewhere'].map(state => c.keys[state] > 0 && html`<a href="${keys(state)}">
+      <span class="soft">${c.kind !== c.name && (c.objectKind || c.kind)} <span class="from">${c.handlers.length > 0 && t('from', { informers: list(c.handlers.map(h => h.informer)) })}</span></span>
+      ${['failing', 'parked', 'scheduled', 'elsewhere'].map(state => c.keys[state] > 0 && html`<a href="${keys(state)}">
         ${word(state, html`${number(c.keys[state])} <span class="lower">${name(state)}</span>`)}</a>`)}
       <span class="push">${word(verdict, waits ? t('waitsFor', { informer: list(c.waitsFor) })
         : c.state === 'standby' ? t('standbyFor', { others: list(c.others), o: c.others.length }) : name(c.state))}</span></div>

@@ -46,6 +46,7 @@ const shapes = {
   done: check,
   skipped: `${circle}M4.2 4.2l7.6 7.6`,
   failed: cross,
+  failing: cross,
   toCome: dot,
   watching: check,
   listing: 'M8 2.5v8M5 7.5l3 3 3-3M3.5 13.5h9',
@@ -69,7 +70,7 @@ const solid = new Set(['running', 'parked', 'live']);
 const tones = {
   'no-worker': 'bad', abandoned: 'bad',
   parked: 'bad', failed: 'bad', forbidden: 'bad', unauthorized: 'bad', missing: 'bad', silent: 'bad', unreachable: 'bad',
-  panic: 'bad', 'not-started': 'bad', retrying: 'warn', throttled: 'warn', loop: 'warn', behind: 'warn', overrun: 'warn',
+  panic: 'bad', stuck: 'bad', failing: 'warn', 'not-started': 'bad', retrying: 'warn', throttled: 'warn', loop: 'warn', behind: 'warn', overrun: 'warn',
 };
 export const tone = state => tones[state];
 
@@ -131,6 +132,15 @@ export function change({ event, kind, name, by }) {
   const text = event === 'added' ? 'created' : event === 'deleted' || event === 'unselected' ? event : by ? 'changedBy' : 'changed';
   return t(text, { object: html`${kind} <b>${name}</b>`, who: html`<b>${by}</b>` });
 }
+
+// loopFacts says how often a key in a loop runs, and what has changed last.
+export const loopFacts = ({ runs, field, by }) => t(!field ? 'loopRate' : by ? 'loopFieldBy' : 'loopField', { n: runs, field: html`<code>${field}</code>`, by });
+
+// keyState is the state of a key in a word. A key that waits or runs after a failure keeps the tone of a failure.
+export const keyState = k => k.stuck ? word('stuck') : k.failing && !tone(k.state) ? html`<span class="warn">${word(k.state)}</span>` : word(k.state);
+
+// about writes an expected wait, without the digits that nobody can know.
+export const about = seconds => span(seconds < 100 ? Math.ceil(seconds) : Math.round(seconds / 10) * 10);
 
 // value writes a value of a diff; what was not there is –.
 export const value = v => v === undefined ? '–' : typeof v === 'string' ? v : JSON.stringify(v);

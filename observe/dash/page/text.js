@@ -27,6 +27,8 @@ const texts = {
   running: ['Running', '运行中'],
   queued: ['Queued', '排队中'],
   retrying: ['Retrying', '重试中'],
+  failing: ['Failing', '失败未恢复'],
+  stuck: ['Stuck', '卡住'],
   parked: ['Parked', '已搁置'],
   scheduled: ['Scheduled', '已安排'],
   done: ['Done', '已完成'],
@@ -80,10 +82,27 @@ const texts = {
   'retrying.many': ['{n} {n:key fails and is|keys fail and are} retried', '{n} 个 key 失败，正在重试'],
   'panic.one': ['{key} panics when it runs', '{key} 运行时发生 panic'],
   'panic.many': ['{n} {n:key panics|keys panic} when {n:it runs|they run}', '{n} 个 key 运行时发生 panic'],
-  loops: ['{key} runs in a loop', '{key} 在循环运行'],
-  loopsWhy: [
-    '{n} {n:run|runs} a minute: each changes {field}, which leads to the next',
-    '每分钟运行 {n} 次：每次都修改 {field}，又触发下一次'],
+  isStuckKey: ['{key} is stuck', '{key} 卡住了'],
+  stuckWhy: ['Its reconcile does not return, and blocks a worker. Its page has the stack.', '调谐一直没有返回，占着一个 worker。点开可查看调用栈。'],
+  andMoreKeys: [' (and {n} more {n:key|keys})', '（另有 {n} 个 key）'],
+  loops: ['{key} runs in a loop and is slowed down', '{key} 在循环运行，已被限速'],
+  loopRate: ['{n} {n:run|runs} a minute', '每分钟运行 {n} 次'],
+  loopField: ['{n} {n:run|runs} a minute; last change: {field}', '每分钟运行 {n} 次；最近的变化是 {field}'],
+  loopFieldBy: ['{n} {n:run|runs} a minute; last change: {field}, by {by}', '每分钟运行 {n} 次；最近一次是 {by} 修改了 {field}'],
+
+  // Who causes the load
+  load: ['Who causes the load?', '负载来自哪里？'],
+  loadWindow: ['worker time and changes of the last minute', 'worker 时间和变化次数按最近一分钟统计'],
+  loadSampled: ['worker time and changes of the last minute; changes are sampled', 'worker 时间和变化次数按最近一分钟统计，变化次数为抽样估算'],
+  namespace: ['Namespace', '命名空间'],
+  waiting: ['Queued', '排队'],
+  workerTime: ['Worker time', 'worker 时间'],
+  bytes: ['Cached', '缓存'],
+  writer: ['Writer', '写入方'],
+  changes: ['Changes', '变化次数'],
+  others: ['All others', '其他'],
+  noNamespace: ['No namespace', '无命名空间'],
+  noWriter: ['Unknown, or a deletion', '未知或删除操作'],
 
   // From the API server to the workers
   flow: ['From the API server to the workers', '从 API server 到 worker'],
@@ -164,6 +183,7 @@ const texts = {
 
   // One key
   isDone: ['Reconciled {age} ago, with its newest version.', '{age} 前已按最新版本调谐。'],
+  hasSucceeded: ['Its last run succeeded {age} ago.', '上次运行已在 {age} 前成功。'],
   isDeleted: ['The object was deleted. The last run was {age} ago.', '对象已删除，上次运行在 {age} 前。'],
   isUnselected: ['The object no longer matches the selectors. The last run was {age} ago.', '对象不再匹配选择器，上次运行在 {age} 前。'],
   isAbsent: ['The cache has no such object. The last run was {age} ago.', '缓存中没有该对象，上次运行在 {age} 前。'],
@@ -195,9 +215,23 @@ const texts = {
   isDropped: [
     'Never queued: a filter dropped {n:its only change|all of its {n} changes}.',
     '从未入队：它的 {n} 次变化都被过滤条件丢弃。'],
-  isLoop: [
-    'Runs in a loop: {n} {n:time|times} a minute. Each run changes {field}, which leads to the next.',
-    '在循环运行：每分钟运行 {n} 次。每次都修改 {field}，又触发下一次。'],
+  isLoop: ['It runs in a loop and is slowed down: {facts}.', '它在循环运行，已被限速：{facts}。'],
+  isResting: ['It rests between two runs.', '正在两次运行之间暂停。'],
+  isDelayed: ['Its next run is delayed. It is queued in {due}.', '下次运行已推迟，{due} 后入队。'],
+  isStuck: ['Stuck: its reconcile began {age} ago and has not returned.', '卡住了：调谐在 {age} 前开始，至今没有返回。'],
+  isLimited: [
+    'Not reconciled: {n} {n:try has failed|tries in a row have failed}. The next one is due, and waits for the limit of all retries.',
+    '尚未调谐：已连续失败 {n} 次。下次重试已到时间，但受重试总速率限制，仍在等待。'],
+  expectedWait: ['It is expected to run in about {wait}.', '预计约 {wait} 后运行。'],
+  stillFailing: ['{n:Its last try has|Its last {n} tries have} failed.', '此前已连续失败 {n} 次。'],
+  classOnly: ['Class: {class}', '类别：{class}'],
+  classAndLane: ['Class: {class} · Lane: {lane}', '类别：{class} · 通道：{lane}'],
+  'class.routine': ['routine work', '例行任务'],
+  'class.change': ['change', '变化'],
+  'class.urgent': ['urgent', '紧急'],
+  limited: ['retry limit', '重试限速'],
+  stack: ['Stack', '调用栈'],
+  stackTime: ['when it became stuck', '记录于发现卡住时'],
   stale: ['Changes of {informer} have not been seen for {age}: this may be out of date.', '已有 {age} 收不到 {informer} 的变化，以上内容可能已过时。'],
   notSynced: ['{key} is not known yet: its informer is still listing.', '暂时查不到 {key}：informer 还在列出对象。'],
   notWatched: ['{key} is not among the objects that this program watches.', '本程序没有监听 {key}。'],
@@ -227,7 +261,7 @@ const texts = {
   copied: ['Link copied', '链接已复制'],
 
   // Requeue
-  requeue: ['Requeue…', '重新入队…'],
+  runNow: ['Run now…', '立即运行…'],
   requeueN: ['Requeue {n}…', '重新入队 {n} 个…'],
   askRequeue: ['Requeue {n} {n:key|keys}?', '将 {n} 个 key 重新入队？'],
   askParked: [

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,6 +23,7 @@ import (
 	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // shownKeys is a controller with fixed keys.
@@ -75,6 +77,62 @@ func TestInspect_showsFailingKeysAndTheirErrors(t *testing.T) {
 		if missing := inOrder(got.out, c.want); got.code != cmdutil.ExitDone || got.err != "" || missing != "" {
 			t.Errorf("%s: no %s in\n%s", c.args, missing, got)
 		}
+	}
+}
+
+func TestInspect_staysTrueUnderABacklog(t *testing.T) {
+	board := dash.New(dash.Options{})
+	since := time.Now().Add(-time.Hour)
+	hooks := board.Attach(shownKeys{keys: []observe.KeyStatus{
+		{Key: watch.Key{Namespace: "data", Name: "hangs"}, State: observe.Running, Since: since, Stuck: true, Stack: "main.reconcile\n\tmain.go:12\n"},
+		{Key: watch.Key{Namespace: "shop", Name: "first"}, State: observe.Queued, Since: since},
+		{Key: watch.Key{Namespace: "shop", Name: "fails"}, State: observe.Queued, Since: since, Failing: true, Tries: 13, Error: "refused",
+			Class: workqueue.Routine, Lane: "tenant-a", Wait: 42 * time.Second},
+		{Key: watch.Key{Namespace: "shop", Name: "limited"}, State: observe.Retrying, Since: since, Failing: true, Tries: 2, Error: "refused", Next: since, Limited: true},
+	}})
+	written, err := kube.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "ci-bot"}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	hooks.Changed(observe.Cause{Reason: observe.ReasonWatch, Kind: &kube.Kind{}, New: written})
+	server := httptest.NewServer(board)
+	defer server.Close()
+	for args, want := range map[string][]string{
+		"": {`! rollout/data/hangs is stuck`, `! 2 keys fail and are retried +60m +refused`, `FAILING`, `1/2 +2 `, `NAMESPACE +QUEUED +WORKER TIME +CACHED`,
+			`data +0 +60s`, `shop +2 `, `WRITER +CHANGES`, `ci-bot +1`, `rollout/shop/fails +queued +60m +13 +about 42s +refused`, `limited +retrying +60m +2 +retry limit`},
+		"--lang zh": {`rollout/data/hangs 卡住了`, `负载来自哪里`, `写入方`},
+		"hangs":     {`ConfigMap  stuck`, `STUCK AT`, `main.reconcile`, `    main.go:12`},
+		"fails":     {`ERROR +refused`, `CLASS +routine`, `LANE +tenant-a`, `EXPECTED WAIT +about 42s`, `AHEAD +1`},
+		"limited":   {`WAITS FOR +retry limit`},
+	} {
+		got := run(t.Context(), nil, append([]string{"hark", "inspect", server.URL}, strings.Fields(args)...)...)
+		if missing := inOrder(got.out, want); got.code != cmdutil.ExitDone || missing != "" {
+			t.Errorf("%s: no %s in\n%s", args, missing, got)
+		}
+	}
+}
+
+// growingKeys is a controller that gets a key after it was first asked.
+type growingKeys struct {
+	shownKeys
+	asked *atomic.Bool
+}
+
+func (c growingKeys) Keys() []observe.KeyStatus {
+	if !c.asked.Swap(true) {
+		return nil
+	}
+	return c.keys
+}
+
+func TestInspect_findsAKeyThatIsNewerThanTheLastList(t *testing.T) {
+	board := dash.New(dash.Options{})
+	board.Attach(growingKeys{shownKeys{keys: []observe.KeyStatus{{Key: watch.Key{Namespace: "shop", Name: "new"}, State: observe.Queued}}}, new(atomic.Bool)})
+	server := httptest.NewServer(board)
+	defer server.Close()
+	run(t.Context(), nil, "hark", "inspect", server.URL)
+	if got := run(t.Context(), nil, "hark", "inspect", server.URL, "shop/new"); !strings.HasPrefix(got.out, "rollout/shop/new  ConfigMap  queued") {
+		t.Errorf("%s; want the key", got)
 	}
 }
 

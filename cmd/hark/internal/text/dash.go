@@ -10,12 +10,12 @@ var (
 	TryDashPort   = message("--dash 127.0.0.1:0, which takes a free port", "用 --dash 127.0.0.1:0，由系统选择空闲端口")
 
 	InspectShort = message("Print what controllers do, and why a key failed", "打印控制器的状态，以及某个 key 失败的原因")
-	InspectLong  = message(`Print the dashboard of a program: problems, controllers, informers and failing keys. With
-KEY, print its state, its last runs with their causes, and the object.
+	InspectLong  = message(`Print the dashboard of a program: problems, controllers, informers, who causes the load, and
+failing keys. With KEY, print its state, its last runs with their causes, and the object.
 
 ADDR is the address of the dashboard, HOST:PORT or a URL. KEY is
 CONTROLLER/NAMESPACE/NAME. NAMESPACE/NAME or NAME is enough if only one key matches.`,
-		`打印程序仪表盘上的内容：需要关注的问题、控制器、informer 和失败的 key。
+		`打印程序仪表盘上的内容：需要关注的问题、控制器、informer、负载来源和失败的 key。
 指定 KEY 时，打印它的状态、最近几次运行及其原因，以及对象本身。
 
 ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE/NAME；
@@ -58,7 +58,19 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	AttentionBehind   = message("{controllers} is falling behind, {keys} {keys:key waits|keys wait}", "{controllers} 出现积压，{keys} 个 key 在等待")
 	AttentionOverrun  = message("{controllers} is slow, {keys} {keys:event waits|events wait}", "{controllers} 处理太慢，{keys} 个事件在等待")
 	AttentionNoWorker = message("{controllers}: no process is known to work with {leases}", "{controllers}：未发现持有 {leases} 并在工作的进程")
-	AttentionLoop     = message("{key} runs in a loop: {runs} {runs:run|runs} a minute, each changes {field}", "{key} 在循环运行：每分钟 {runs} 次，每次都修改 {field}")
+	AttentionLoop     = message("{key} runs in a loop and is slowed down", "{key} 在循环运行，已被限速")
+	AttentionStuck    = message("{key} is stuck: its reconcile does not return", "{key} 卡住了：调谐一直没有返回")
+	AttentionMore     = message("{problem} (and {keys} more {keys:key|keys})", "{problem}（另有 {keys} 个 key）")
+
+	LoopRate        = message("{runs} {runs:run|runs} a minute", "每分钟运行 {runs} 次")
+	LoopField       = message("{rate}; last change: {field}", "{rate}；最近的变化：{field}")
+	DashLimited     = message("retry limit", "重试限速")
+	DashAbout       = message("about {age}", "约 {age}")
+	DashLoad        = message("Who causes the load? Worker time and changes are those of the last minute.", "负载来自哪里？worker 时间和变化次数按最近一分钟统计。")
+	DashSampled     = message("Changes are estimated from a sample.", "变化次数为抽样估算。")
+	DashOthers      = message("(others)", "（其他）")
+	DashNoNamespace = message("(no namespace)", "（无命名空间）")
+	DashNoWriter    = message("(unknown)", "（未知）")
 
 	HeadController = message("CONTROLLER", "控制器")
 	HeadInformer   = message("INFORMER", "INFORMER")
@@ -67,7 +79,7 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	HeadQueued     = message("QUEUED", "排队")
 	HeadOldest     = message("OLDEST", "最长等待")
 	HeadRunning    = message("RUNNING", "运行")
-	HeadRetrying   = message("RETRYING", "重试")
+	HeadFailing    = message("FAILING", "失败")
 	HeadParked     = message("PARKED", "搁置")
 	HeadScheduled  = message("SCHEDULED", "已安排")
 	HeadRuns       = message("RUNS/S", "每秒调谐")
@@ -81,6 +93,15 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	HeadError      = message("ERROR", "错误")
 	HeadAgain      = message("RUNS AGAIN", "再次运行")
 	HeadAhead      = message("AHEAD", "排在前面")
+	HeadClass      = message("CLASS", "类别")
+	HeadLane       = message("LANE", "通道")
+	HeadWait       = message("EXPECTED WAIT", "预计等待")
+	HeadStack      = message("STUCK AT", "卡住的位置")
+	HeadNamespace  = message("NAMESPACE", "命名空间")
+	HeadWorkerTime = message("WORKER TIME", "WORKER 时间")
+	HeadCached     = message("CACHED", "缓存")
+	HeadWriter     = message("WRITER", "写入方")
+	HeadChanges    = message("CHANGES", "变化次数")
 	HeadWaitsFor   = message("WAITS FOR", "等待")
 	HeadStale      = message("NO CHANGES OF", "收不到变化")
 	HeadDropped    = message("DROPPED", "已过滤")
@@ -114,6 +135,10 @@ var dashStates = map[string]Message{
 	"elsewhere":    message("not handled here", "非本进程处理"),
 	"abandoned":    message("given up", "已放弃"),
 	"running":      message("running", "运行中"),
+	"stuck":        message("stuck", "卡住"),
+	"routine":      message("routine", "例行"),
+	"change":       message("change", "变化"),
+	"urgent":       message("urgent", "紧急"),
 	"queued":       message("queued", "排队中"),
 	"retrying":     message("retrying", "重试中"),
 	"parked":       message("parked", "已搁置"),

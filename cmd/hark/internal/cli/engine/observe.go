@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -41,6 +42,13 @@ func (e *Engine) Attach(observer observe.Observer, resource string) {
 			}
 		}
 	}
+	if own.Changed != nil {
+		hooks.Changed = func(cause observe.Cause) {
+			if v.includes(cause.Kind.String()) || !e.isPrimaryKind(cause.Kind) {
+				own.Changed(cause)
+			}
+		}
+	}
 	e.core.Observe(hooks)
 	if own.Filtered == nil {
 		return
@@ -52,6 +60,10 @@ func (e *Engine) Attach(observer observe.Observer, resource string) {
 			own.Filtered(k.Key)
 		}
 	})
+}
+
+func (e *Engine) isPrimaryKind(kind *kube.Kind) bool {
+	return slices.ContainsFunc(e.primarySources(), func(p *source) bool { return p.selection.Kind().GVK == kind.GVK })
 }
 
 func (e *Engine) reportFiltered(k controller.Key) {

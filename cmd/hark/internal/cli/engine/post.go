@@ -22,6 +22,7 @@ import (
 func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event untyped.Event) {
 	k := controller.Key{Resource: kind.String(), Key: event.Key}
 	cause := controller.CauseOf(kind, event)
+	e.core.ReportChange(cause)
 	forFinalizer := e.finalizer != nil && e.finalizer.Needs(event)
 	isPatch := forFinalizer && changesOnlyFinalizers(kind, event)
 	passes := !isPatch && e.causesRun(kind, event)

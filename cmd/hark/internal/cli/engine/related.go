@@ -81,7 +81,9 @@ func (e *Engine) followRelated(ctx context.Context) error {
 			onOverflow := func() { e.postRelated(e.core.ObjectKeys(), controller.CauseWithoutObject(observe.ReasonOverflow)) }
 			handle := func(event untyped.Event) {
 				if event.Cause != watch.CauseInitial { // no work has begun
-					e.postRelated(e.keysRelatedTo(r, event), controller.CauseOf(new(s.selection.Kind()), event))
+					cause := controller.CauseOf(new(s.selection.Kind()), event)
+					e.core.ReportChange(cause)
+					e.postRelated(e.keysRelatedTo(r, event), cause)
 				}
 			}
 			if _, err := s.informer.Handle(handle, untyped.HandlerOptions{Name: e.options.Name, OnOverflow: onOverflow}); err != nil {

@@ -177,7 +177,7 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 	waiting.Go(func() { stream.waitInitialPrinted(ctx, i, registration) })
 	waiting.Go(func() {
 		f.options.Dash.ShowInformer(ctx, func() observe.Informer {
-			return observe.Informer{Kind: kind, Options: choice, InformerStatus: i.Status()}
+			return observe.Informer{Kind: kind, Options: choice, InformerStatus: i.Status(), All: i.Store().All()}
 		})
 	})
 	err = i.Run(ctx)

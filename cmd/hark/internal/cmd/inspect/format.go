@@ -48,12 +48,12 @@ func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key)
 	lines := []string{strings.Join(append(head, st.Time.Local().Format(cmdutil.ClockFormat)), "  "), ""}
 	lines = append(append(lines, formatProblems(env, st)...), "")
 
-	rows := [][]string{headerRow(env, text.HeadController, text.HeadState, text.HeadQueued, text.HeadOldest, text.HeadRunning, text.HeadRetrying,
+	rows := [][]string{headerRow(env, text.HeadController, text.HeadState, text.HeadQueued, text.HeadOldest, text.HeadRunning, text.HeadFailing,
 		text.HeadParked, text.HeadScheduled, text.HeadRuns, text.HeadHandled)}
 	for _, c := range st.Controllers {
 		rows = append(rows, []string{
 			c.Name, translateState(env, c.State), fmt.Sprint(c.Keys.Queued), formatAge(c.OldestQueued, st.Time), fmt.Sprintf("%d/%d", c.Keys.Running, c.Workers),
-			fmt.Sprint(c.Keys.Retrying), fmt.Sprint(c.Keys.Parked), fmt.Sprint(c.Keys.Scheduled), fmt.Sprintf("%.1f", c.PerSecond.Runs), formatAge(c.LastHandled, st.Time),
+			fmt.Sprint(c.Keys.Failing), fmt.Sprint(c.Keys.Parked), fmt.Sprint(c.Keys.Scheduled), fmt.Sprintf("%.1f", c.PerSecond.Runs), formatAge(c.LastHandled, st.Time),
 		})
 	}
 	if len(st.Controllers) > 0 {
@@ -66,19 +66,49 @@ func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key)
 			i.ID, translateState(env, i.State), formatAge(i.Since, st.Time), fmt.Sprint(i.Objects), fmt.Sprintf("%.1f", i.EventsPerSecond), formatAge(i.LastEvent, st.Time),
 		})
 	}
-	lines = append(lines, alignColumns(rows)...)
+	if len(st.Informers) > 0 {
+		lines = append(append(lines, alignColumns(rows)...), "")
+	}
+	lines = append(lines, formatLoad(env, &st.Load)...)
 	if len(failing) == 0 {
-		return lines
+		return lines[:len(lines)-1] // without the last empty line
 	}
 	rows = [][]string{headerRow(env, text.HeadKey, text.HeadState, text.HeadSince, text.HeadTries, text.HeadNext, text.HeadError)}
 	for _, k := range failing {
-		next := "-"
-		if !k.Next.IsZero() {
-			next = formatDuration(k.Next.Sub(st.Time))
-		}
+		next := cmp.Or(describeNext(env, &k, st.Time), describeWait(env, &k), "-")
 		rows = append(rows, []string{k.ID, translateState(env, k.State), formatAge(k.Since, st.Time), fmt.Sprint(k.Tries), next, cmdutil.OneLine(k.Error)})
 	}
-	return append(append(lines, ""), alignColumns(rows)...)
+	return append(lines, alignColumns(rows)...)
+}
+
+// describeNext says when a key is queued, or returns "".
+func describeNext(env *cmdutil.Env, k *dashapi.Key, now time.Time) string {
+	switch {
+	case k.Limited:
+		return env.Say(text.DashLimited)
+	case k.Next.IsZero():
+		return ""
+	}
+	return formatDuration(k.Next.Sub(now))
+}
+
+// describeWait says how long a queued key is expected to wait, or returns "".
+func describeWait(env *cmdutil.Env, k *dashapi.Key) string {
+	if k.Wait <= 0 {
+		return ""
+	}
+	return env.Say(text.DashAbout, "age", formatSeconds(k.Wait))
+}
+
+func describeLoop(env *cmdutil.Env, runs int, field, writer string) string {
+	rate := env.Say(text.LoopRate, "runs", fmt.Sprint(runs))
+	if field == "" {
+		return rate
+	}
+	if writer != "" {
+		field += " (" + writer + ")"
+	}
+	return env.Say(text.LoopField, "rate", rate, "field", field)
 }
 
 // formatProblems says what needs attention, and which other processes work.
@@ -89,7 +119,14 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 		if a.Different > 1 {
 			reason = env.Say(text.DashDifferent, "count", fmt.Sprint(a.Different), "error", reason)
 		}
-		rows = append(rows, []string{"! " + describeProblem(env, &a), formatAge(a.Since, st.Time), reason})
+		if a.Code == "loop" {
+			reason = describeLoop(env, a.Runs, a.Field, a.By)
+		}
+		problem := describeProblem(env, &a)
+		if a.More > 0 {
+			problem = env.Say(text.AttentionMore, "problem", problem, "keys", fmt.Sprint(a.More))
+		}
+		rows = append(rows, []string{"! " + problem, formatAge(a.Since, st.Time), reason})
 	}
 	var others []string
 	calm := text.DashStandsBy
@@ -131,7 +168,7 @@ func translateState(env *cmdutil.Env, code string) string {
 // problems are the codes of problems that need a user's attention. Other codes are
 // states of informers.
 var problems = map[string]text.Message{
-	"parked": text.AttentionParked, "retrying": text.AttentionRetrying, "panic": text.AttentionPanic,
+	"parked": text.AttentionParked, "retrying": text.AttentionRetrying, "panic": text.AttentionPanic, "stuck": text.AttentionStuck,
 	"behind": text.AttentionBehind, "overrun": text.AttentionOverrun, "loop": text.AttentionLoop, "no-worker": text.AttentionNoWorker,
 }
 
@@ -151,14 +188,18 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 		m = one
 	}
 	return env.Say(m, "keys", fmt.Sprint(a.Keys), "controllers", strings.Join(a.Controllers, ", "), "key", a.Key, "leases", strings.Join(a.Leases, ", "),
-		"runs", fmt.Sprint(a.Runs), "field", a.Field, "informer", a.Informer, "state", translateState(env, a.Code))
+		"informer", a.Informer, "state", translateState(env, a.Code))
 }
 
 // formatKeyDetails writes the details of a key. again says when a parked one runs again.
 func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []string {
 	state := k.State
-	if state == "done" && k.Object == nil && len(k.Runs) > 0 {
+	lacksObject := k.Kind != "" && k.Object == nil
+	if state == "done" && lacksObject && len(k.Runs) > 0 {
 		state = cmp.Or(k.Runs[0].Absence, "not found")
+	}
+	if k.Stuck {
+		state = "stuck"
 	}
 	lines := []string{strings.Join([]string{k.ID, k.Kind, translateState(env, state), formatAge(k.Since, k.Time)}, "  ")}
 	facts := [][]string{}
@@ -172,10 +213,15 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 	if k.Tries > 0 {
 		fact(text.HeadTries, fmt.Sprint(k.Tries))
 	}
-	if !k.Next.IsZero() {
-		fact(text.HeadNext, formatDuration(k.Next.Sub(k.Time)))
+	if k.Limited {
+		fact(text.HeadWaitsFor, env.Say(text.DashLimited))
+	} else {
+		fact(text.HeadNext, describeNext(env, &k.Key, k.Time))
 	}
 	fact(text.HeadAgain, again)
+	fact(text.HeadClass, translateState(env, k.Class))
+	fact(text.HeadLane, k.Lane)
+	fact(text.HeadWait, describeWait(env, &k.Key))
 	if k.Ahead > 0 {
 		fact(text.HeadAhead, fmt.Sprint(k.Ahead))
 	}
@@ -187,9 +233,15 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 		fact(text.HeadDropped, fmt.Sprint(k.Dropped.Count))
 	}
 	if k.Loop != nil {
-		fact(text.HeadLoop, env.Say(text.AttentionLoop, "key", k.ID, "runs", fmt.Sprint(k.Loop.Runs), "field", k.Loop.Field))
+		fact(text.HeadLoop, describeLoop(env, k.Loop.Runs, k.Loop.Field, k.Loop.By))
 	}
 	lines = append(lines, alignColumns(facts)...)
+	if k.Stack != "" {
+		lines = append(lines, "", env.Say(text.HeadStack))
+		for line := range strings.Lines(k.Stack) {
+			lines = append(lines, strings.ReplaceAll(strings.TrimSuffix(line, "\n"), "\t", "    "))
+		}
+	}
 	rows := [][]string{headerRow(env, text.HeadTime, text.HeadTry, text.HeadResult, text.HeadWaited, text.HeadRan, text.HeadWhy)}
 	for _, r := range k.Runs {
 		if r.Gap > 0 {

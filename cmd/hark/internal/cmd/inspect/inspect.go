@@ -143,15 +143,14 @@ func (r *dashReader) printOverview(ctx context.Context, format string) error {
 	return printLines(r.env, lines)
 }
 
-// overviewPage returns the state of all, and the first keys that are parked or wait for a
-// retry.
+// overviewPage returns the state of all, and the first keys that fail.
 func (r *dashReader) overviewPage(ctx context.Context) ([]string, error) {
 	status, _, err := r.fetchStatus(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var failing dashapi.KeyList
-	if _, err := r.fetchJSON(ctx, "api/keys?state=parked,retrying&limit=10", &failing); err != nil {
+	if _, err := r.fetchJSON(ctx, "api/keys?state=parked,failing&limit=10", &failing); err != nil {
 		return nil, err
 	}
 	return formatOverview(r.env, status, failing.Keys), nil
@@ -169,12 +168,13 @@ func printLines(env *cmdutil.Env, lines []string) error {
 // inspectKey prints the details of a key. The argument is
 // CONTROLLER/NAMESPACE/NAME, or a part of it that matches only one key.
 func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
-	id := key
+	id, query := key, "?fresh=true" // the object may be new
 	if strings.Count(key, "/") < 2 {
 		var list dashapi.KeyList
-		if _, err := r.fetchJSON(ctx, "api/keys?limit=500&sort=key&q="+url.QueryEscape(strings.ToLower(key)), &list); err != nil {
+		if _, err := r.fetchJSON(ctx, "api/keys"+query+"&limit=500&sort=key&q="+url.QueryEscape(strings.ToLower(key)), &list); err != nil {
 			return err
 		}
+		query = ""
 		var alike []string
 		for _, k := range list.Keys {
 			if strings.HasSuffix(k.ID, "/"+key) {
@@ -195,7 +195,7 @@ func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
 		}
 	}
 	var details dashapi.KeyDetails
-	raw, err := r.fetchJSON(ctx, "api/keys/"+(&url.URL{Path: id}).EscapedPath(), &details)
+	raw, err := r.fetchJSON(ctx, "api/keys/"+(&url.URL{Path: id}).EscapedPath()+query, &details)
 	if err != nil {
 		return err
 	}
