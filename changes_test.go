@@ -250,7 +250,7 @@ func TestMaxTries_countsTheFailuresOfAPauseOnce(t *testing.T) {
 		if settle(time.Second); len(c.Parked()) != 0 {
 			t.Error("the key is parked within its first pause")
 		}
-		if settle(time.Minute); len(c.Parked()) != 1 || c.Parked()[0].Tries != 3 {
+		if settle(66 * time.Second); len(c.Parked()) != 1 || c.Parked()[0].Tries != 3 {
 			t.Errorf("parked: %v; want the key after 3 tries", c.Parked())
 		}
 	})
@@ -270,7 +270,7 @@ func TestParked_keepsALimitedNumberOfDeletedObjects(t *testing.T) {
 			must(t, w.Delete(t.Context(), configMap(fmt.Sprint("m", i))))
 			synctest.Wait()
 		}
-		if n := c.Status().Parked; n != 1000 {
+		if n := c.Status().Queue.Parked; n != 1000 {
 			t.Errorf("%d keys are parked; want 1000", n)
 		}
 	})

@@ -353,7 +353,7 @@ func TestWatches_ofOneKindAddUp(t *testing.T) {
 		must(t, w.Create(t.Context(), token))
 		synctest.Wait()
 		seen.want(t, "base, user")
-		settle(time.Hour)
+		settle(70 * time.Minute)
 		seen.want(t, "base, user")
 	})
 }
@@ -399,7 +399,7 @@ func TestPermanentErrorParksTheKeyUntilItChanges(t *testing.T) {
 		start(t, c)
 		settle(time.Hour)
 		parked := c.Parked()
-		if runs != 1 || len(parked) != 1 || parked[0].Item.Name != "bad" || c.Status().Parked != 1 {
+		if runs != 1 || len(parked) != 1 || parked[0].Item.Name != "bad" || c.Status().Queue.Parked != 1 {
 			t.Fatalf("%d runs, parked %+v; want one run, and the key parked", runs, parked)
 		}
 		if !c.Unpark(parked[0].Item) {
@@ -584,7 +584,7 @@ func TestResync_runsKeysThatAreNotParked(t *testing.T) {
 				}
 				return hark.Result{}, nil
 			}}))
-		settle(10*time.Minute + time.Second)
+		settle(10*time.Minute + 31*time.Second)
 		if runs["bad"] != 1 || runs["good"] != 11 {
 			t.Errorf("runs %v; want 1 of bad and 11 of good", runs)
 		}

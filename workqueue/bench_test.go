@@ -120,19 +120,19 @@ func BenchmarkAddRateLimited(b *testing.B) {
 	})
 }
 
-// BenchmarkLanes handles and adds 10,000 items of two priorities, in one lane and in 10,000.
+// BenchmarkLanes handles and adds 10,000 items of two classes, in one lane and in 10,000.
 func BenchmarkLanes(b *testing.B) {
 	names := itemNames(10_000)
 	for _, lanes := range []int{1, len(names)} {
 		b.Run(fmt.Sprint(lanes), func(b *testing.B) {
 			q := workqueue.New(workqueue.Options[int]{Lane: func(item int) string { return names[item%lanes] }})
 			for item := range names {
-				q.AddWith(item, workqueue.AddOptions{Priority: item % 2})
+				q.AddWith(item, workqueue.AddOptions{Class: workqueue.Class(-item % 2)})
 			}
 			for b.Loop() {
 				item, _ := q.Get()
 				q.Done(item)
-				q.AddWith(item, workqueue.AddOptions{Priority: item % 2})
+				q.AddWith(item, workqueue.AddOptions{Class: workqueue.Class(-item % 2)})
 			}
 		})
 	}

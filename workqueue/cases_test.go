@@ -3,9 +3,7 @@ package workqueue_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -197,11 +195,11 @@ func TestCase38_EveryGetReturnsAtShutdown(t *testing.T) {
 	}
 }
 
-func TestCase39_AnItemThatBecomesDueTakesItsPlaceByPriority(t *testing.T) {
+func TestCase39_AnItemThatBecomesDueTakesItsPlaceByClass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := workqueue.New(workqueue.Options[string]{})
-		q.Add("low")
-		q.AddWith("high", workqueue.AddOptions{After: time.Second, Priority: 1})
+		q := workqueue.New(workqueue.Options[string]{Fair: true})
+		q.AddWith("low", workqueue.AddOptions{Class: workqueue.Routine})
+		q.AddWith("high", workqueue.AddOptions{After: time.Second, Class: workqueue.Urgent})
 		time.Sleep(time.Second) // no synctest.Wait: the timer may not have fired yet
 		for _, want := range []string{"high", "low"} {
 			if got, _ := q.Get(); got != want {
@@ -209,25 +207,6 @@ func TestCase39_AnItemThatBecomesDueTakesItsPlaceByPriority(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestCase41_ItemsOfHighPriorityDoNotStarveOthers(t *testing.T) {
-	q := workqueue.New(workqueue.Options[string]{})
-	for n := range 5 {
-		q.AddWith(fmt.Sprint("low ", n), workqueue.AddOptions{Priority: -n})
-	}
-	var low []string
-	for n := range 50 {
-		q.AddWith(fmt.Sprint("high ", n), workqueue.AddOptions{Priority: 1}) // keeps an item of high priority in the queue
-		item, _ := q.Get()
-		if strings.HasPrefix(item, "low") {
-			low = append(low, fmt.Sprint(n+1, ": ", item))
-		}
-		q.Done(item)
-	}
-	if want := []string{"10: low 0", "20: low 1", "30: low 2", "40: low 3", "50: low 4"}; !slices.Equal(low, want) {
-		t.Errorf("got %q; want every tenth turn, %q", low, want)
-	}
 }
 
 func TestCase42_ShutdownStopsTheTimer(t *testing.T) {

@@ -84,7 +84,7 @@ func produce(q *workqueue.Queue[int], book *ledger, changes int) {
 		case 1:
 			q.AddRateLimited(item)
 		case 2:
-			q.AddWith(item, workqueue.AddOptions{Priority: rand.IntN(5) - 2, After: time.Duration(rand.IntN(100)) * time.Microsecond, Replace: true})
+			q.AddWith(item, workqueue.AddOptions{Class: workqueue.Class(rand.IntN(3) - 1), After: time.Duration(rand.IntN(100)) * time.Microsecond, Replace: true})
 		case 3:
 			q.Forget(item)
 			q.Add(item)

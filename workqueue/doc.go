@@ -7,14 +7,24 @@
 //
 // An item has at most one pending delivery. It is due now or after a delay. A further
 // request is merged into it: the earlier time counts, unless [AddOptions].Replace is
-// set, and the higher priority. [Queue.Remove] withdraws it.
+// set, and the higher [Class]. [Queue.Remove] withdraws it.
+//
+// With zero [Options] the queue is first in, first out, and its pauses are exact.
+// [ControllerOptions] adds what a controller needs under load: the order below, jitter, and a [Pace]
+// against hot loops.
 //
 // # Order
 //
-// Items of a higher priority are handed out first. Items of one priority are handed
-// out in the order in which they became due. While priorities differ, every tenth turn
-// goes to the item that has waited for the longest time, so that no item waits for
-// ever. With [Options].Lane the lanes of one priority take turns.
+// With [Options].Fair the queue divides the time between Get and Done, not the turns:
+//
+//   - Changes go before [Routine] work. They may take 10 s of worker time at once. While both keep waiting,
+//     changes then get three quarters of the time, and routine work one quarter. So neither starves.
+//   - Within a class, the lanes that have items share the time equally. A lane earns no credit while it is
+//     empty. A lane is first in, first out.
+//   - [Urgent] items go before all others.
+//
+// The queue interrupts no run, so an item always waits for one worker to become free. It learns from a lane's first
+// run whether the lane is slow.
 //
 // # Backoff
 //
@@ -22,8 +32,8 @@
 // An item that is added again during its pause is handed out at once. If it fails
 // again, that failure does not count, and the retry keeps its time.
 //
-// [Queue.Forget] ends the count. The queue also forgets the counts of items that are
-// neither pending nor being processed, when there are more than 4096 of them.
+// [Queue.Forget] ends the count. The queue also forgets the oldest counts of items that are
+// neither pending, being processed nor parked, when there are more than 4096 of them.
 //
 // # Workers
 //
@@ -36,12 +46,13 @@
 //	nil, Result.RequeueAfter    success, and it runs again after that time
 //	an error                    it is retried after the queue's backoff
 //	a panic                     the same, with a *PanicError that holds the stack
+//	RetryAfter(err, pause)      it is retried after that pause
 //	Permanent(err)              it is parked
 //	an error, MaxTries reached  it is parked
 //
-// The pool logs each failure. It calls Done after each run, also after a panic or runtime.Goexit. An item
-// never runs twice at the same time. A failing item waits in the queue, and delays no
-// other item.
+// The pool logs each failure, each hot loop, and each run that is stuck, with its stack. It calls Done after
+// each run, also after a panic or runtime.Goexit. An item never runs twice at the same time. A failing item
+// waits in the queue, and delays no other item.
 //
 // A parked item is not retried. It runs again when it is added to the queue, for
 // example because its object has changed, or by [Pool.Requeue]. Until then
@@ -50,7 +61,7 @@
 // When the context of [Pool.Run] ends, no new run starts. Current runs may finish
 // within [PoolOptions].DrainTimeout. After that their contexts end with the cause
 // [ErrDrainTimeout]. If runs then fail, their items are queued again, and Run returns a
-// [DrainError] with these items.
+// [DrainError] with these items. Run waits for 1 s more at most. The error names the runs that have not returned.
 //
 // # Resources
 //
@@ -68,8 +79,8 @@
 //     client-go it queues a re-added item twice (C32).
 //   - AddAfter followed by Add is one delivery, not two (C33).
 //   - A delay can be postponed (C34).
-//   - Each item has its own backoff: 10 ms, 20 ms, 40 ms … 1000 s. There is no bucket
-//     shared by all items (C35).
+//   - Each item has its own backoff: 10 ms, 20 ms, 40 ms … 1000 s. A limit for all
+//     items is an option, and a retry takes its token only when it is due (C35).
 //   - Get hands out delayed items as soon as they are due. In client-go a goroutine
 //     queues them first, which can be later (C39).
 //   - AddRateLimited counts one failure per pause. In client-go each call doubles the

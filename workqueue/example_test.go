@@ -30,11 +30,11 @@ func Example() {
 	// shutdown: true
 }
 
-// AddWith delays a key or sets its priority.
+// With the options of a controller, a change goes before the first list.
 func ExampleQueue_AddWith() {
-	q := workqueue.New(workqueue.Options[string]{})
-	q.Add("default/web")
-	q.AddWith("default/db", workqueue.AddOptions{Priority: 1})
+	q := workqueue.New(workqueue.ControllerOptions[string](nil))
+	q.AddWith("default/web", workqueue.AddOptions{Class: workqueue.Routine})
+	q.Add("default/db")
 	q.AddWith("default/cache", workqueue.AddOptions{After: time.Hour})
 	q.AddWith("default/cache", workqueue.AddOptions{After: 2 * time.Hour, Replace: true})
 

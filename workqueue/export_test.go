@@ -1,14 +1,8 @@
 package workqueue
 
-import "time"
-
-// These names give the external tests what only a Pool may use.
-
-func (q *Queue[T]) RecordError(item T, err error) { q.recordError(item, err) }
-
-func (q *Queue[T]) RetryDelay(item T) time.Duration { return q.retryDelay(item) }
-
-func (o AddOptions) WithFailures(n int) AddOptions {
-	o.failures = n
-	return o
+// Remembered returns the number of items and lanes that the queue keeps in memory. It does not advance the queue.
+func (q *Queue[T]) Remembered() (items, lanes int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.entries), len(q.queued.routine.lanes) + len(q.queued.changes.lanes) + len(q.queued.urgent.lanes)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -18,24 +17,21 @@ import (
 
 var seedFlag = flag.Uint64("seed", 0, "run the random operations with this seed only")
 
-// model is a simple queue: one list of items.
+// model is a simple first-in, first-out queue: one list of items.
 type model struct {
 	items  []*modelItem
-	clock  int              // counts arrivals
-	turns  int              // deliveries while priorities differed
-	lanes  map[int][]string // by priority: lanes with queued items, in the order of their turns
+	clock  int // counts arrivals
 	failed workqueue.Backoff
 }
 
 type modelItem struct {
-	name, lane      string
-	ready, delayed  bool
-	processing      bool
-	priority        int
-	due             time.Duration
-	arrived, joined int // times of queuing or delaying, and of joining the lane
-	failures        int
-	pause           time.Duration
+	name           string
+	ready, delayed bool
+	processing     bool
+	due            time.Duration
+	arrived        int // time of queuing or delaying
+	failures       int
+	pause          time.Duration
 }
 
 func (m *model) find(name string) *modelItem {
@@ -44,13 +40,10 @@ func (m *model) find(name string) *modelItem {
 			return it
 		}
 	}
-	it := &modelItem{name: name, lane: laneOf(name)}
+	it := &modelItem{name: name}
 	m.items = append(m.items, it)
 	return it
 }
-
-// laneOf returns one of two lanes.
-func laneOf(name string) string { return []string{"even", "odd"}[name[0]%2] }
 
 func (m *model) tick() int { m.clock++; return m.clock }
 
@@ -68,23 +61,9 @@ func (m *model) add(name string, o workqueue.AddOptions, now time.Duration) {
 			due = it.pause
 		}
 	}
-	if !it.ready && !it.delayed {
-		it.priority = o.Priority
-	} else if o.Priority > it.priority {
-		queued := it.ready && !it.processing
-		if queued {
-			m.leave(it)
-		}
-		it.priority = o.Priority
-		if queued {
-			m.join(it)
-		}
-	}
 	switch {
 	case it.ready && (due == 0 || !o.Replace), it.delayed && due >= it.due && !o.Replace, it.delayed && due == it.due:
 		return
-	case it.ready && !it.processing:
-		m.leave(it)
 	}
 	it.ready, it.delayed = false, false
 	if due == 0 {
@@ -96,35 +75,6 @@ func (m *model) add(name string, o workqueue.AddOptions, now time.Duration) {
 
 func (m *model) enqueue(it *modelItem) {
 	it.ready, it.delayed, it.arrived = true, false, m.tick()
-	if !it.processing {
-		m.join(it)
-	}
-}
-
-func (m *model) join(it *modelItem) {
-	it.joined = m.tick()
-	if !slices.Contains(m.lanes[it.priority], it.lane) {
-		m.lanes[it.priority] = append(m.lanes[it.priority], it.lane)
-	}
-}
-
-// leave removes the lane of a queued item if no other item is queued there.
-func (m *model) leave(it *modelItem) {
-	if len(m.line(it.priority, it.lane)) == 1 {
-		m.lanes[it.priority] = slices.DeleteFunc(m.lanes[it.priority], func(lane string) bool { return lane == it.lane })
-	}
-}
-
-// line returns the queued items of a priority and lane in their order.
-func (m *model) line(priority int, lane string) []*modelItem {
-	var line []*modelItem
-	for _, it := range m.items {
-		if it.ready && !it.processing && it.priority == priority && it.lane == lane {
-			line = append(line, it)
-		}
-	}
-	slices.SortFunc(line, func(a, b *modelItem) int { return a.joined - b.joined })
-	return line
 }
 
 func (m *model) promote(now time.Duration) {
@@ -140,27 +90,11 @@ func (m *model) promote(now time.Duration) {
 	}
 }
 
-func (m *model) get() (name string, priority int) {
-	var first []*modelItem // the first item of each lane, in the order of turns
-	for _, priority := range slices.Backward(slices.Sorted(maps.Keys(m.lanes))) {
-		for _, lane := range m.lanes[priority] {
-			first = append(first, m.line(priority, lane)[0])
-		}
-	}
-	it := first[0]
-	if first[len(first)-1].priority < it.priority {
-		if m.turns++; m.turns%10 == 0 {
-			queued := slices.DeleteFunc(slices.Clone(m.items), func(it *modelItem) bool { return !it.ready || it.processing })
-			it = slices.MinFunc(queued, func(a, b *modelItem) int { return a.arrived - b.arrived })
-		}
-	}
-	lanes := m.lanes[it.priority]
-	if it.priority == first[0].priority && it.lane == first[0].lane {
-		m.lanes[it.priority] = append(slices.Clone(lanes[1:]), lanes[0])
-	}
-	m.leave(it)
+func (m *model) get() string {
+	queued := slices.DeleteFunc(slices.Clone(m.items), func(it *modelItem) bool { return !it.ready || it.processing })
+	it := slices.MinFunc(queued, func(a, b *modelItem) int { return a.arrived - b.arrived })
 	it.ready, it.processing = false, true
-	return it.name, it.priority
+	return it.name
 }
 
 func (m *model) done(name string) {
@@ -174,27 +108,19 @@ func (m *model) done(name string) {
 
 func (m *model) remove(name string) {
 	it := m.find(name)
-	if it.ready && !it.processing {
-		m.leave(it)
-	}
 	it.ready, it.delayed, it.failures, it.pause = false, false, 0, 0
 }
 
 // checkStats compares the counts of a snapshot with its entries.
 func checkStats(s workqueue.Snapshot[string]) error {
-	retrying, oldest := 0, time.Time{}
-	for _, e := range slices.Concat(s.Delayed, s.Processing) {
-		if !e.Due.IsZero() && e.Failures > 0 {
-			retrying++
-		}
-	}
+	oldest := time.Time{}
 	for _, e := range s.Queued {
 		if oldest.IsZero() || e.Queued.Before(oldest) {
 			oldest = e.Queued
 		}
 	}
-	if s.Stats.Retrying != retrying || !s.Stats.OldestQueued.Equal(oldest) {
-		return fmt.Errorf("%+v; want Retrying %d, OldestQueued %v", s.Stats, retrying, oldest)
+	if s.Stats.Queued != len(s.Queued) || !s.Stats.OldestQueued.Equal(oldest) {
+		return fmt.Errorf("%+v; want Queued %d, OldestQueued %v", s.Stats, len(s.Queued), oldest)
 	}
 	return nil
 }
@@ -206,23 +132,23 @@ func (m *model) view() view {
 	v := view{}
 	for _, it := range m.items {
 		if it.ready || it.delayed || it.processing {
-			v.add(it.name, it.ready && !it.processing, it.processing, it.ready && it.processing, it.delayed, it.due, it.priority, it.failures)
+			v.add(it.name, it.ready && !it.processing, it.processing, it.ready && it.processing, it.delayed, it.due, it.failures)
 		}
 	}
 	return v
 }
 
-func (v view) add(name string, queued, processing, again, delayed bool, due time.Duration, priority, failures int) {
+func (v view) add(name string, queued, processing, again, delayed bool, due time.Duration, failures int) {
 	if !delayed {
 		due = 0
 	}
-	v[name] = fmt.Sprintf("queued %t processing %t again %t due %v priority %d failures %d", queued, processing, again, due, priority, failures)
+	v[name] = fmt.Sprintf("queued %t processing %t again %t due %v failures %d", queued, processing, again, due, failures)
 }
 
 func viewOf(s workqueue.Snapshot[string], start time.Time) view {
 	v := view{}
 	for _, e := range slices.Concat(s.Queued, s.Delayed, s.Processing) {
-		v.add(e.Item, !e.Queued.IsZero(), !e.Started.IsZero(), e.Again, !e.Due.IsZero(), e.Due.Sub(start), e.Priority, e.Failures)
+		v.add(e.Item, !e.Queued.IsZero(), !e.Started.IsZero(), e.Again, !e.Due.IsZero(), e.Due.Sub(start), e.Failures)
 	}
 	return v
 }
@@ -241,9 +167,9 @@ func TestQueue_agreesWithAModel(t *testing.T) {
 func walk(random *rand.Rand) (trace []string, err error) {
 	backoff := workqueue.Backoff{Base: 3 * time.Millisecond, Max: 40 * time.Millisecond}
 	start := time.Now()
-	q := workqueue.New(workqueue.Options[string]{Backoff: backoff, Lane: laneOf, Times: true})
+	q := workqueue.New(workqueue.Options[string]{Backoff: backoff, Times: true})
 	defer q.ShutDown()
-	m := &model{lanes: map[int][]string{}, failed: backoff}
+	m := &model{failed: backoff}
 	for range 300 {
 		now := time.Since(start)
 		m.promote(now)
@@ -254,7 +180,7 @@ func walk(random *rand.Rand) (trace []string, err error) {
 				After:       time.Duration(random.IntN(20)-8) * time.Millisecond,
 				RateLimited: random.IntN(4) == 0,
 				Replace:     random.IntN(3) == 0,
-				Priority:    random.IntN(4) - 2,
+				Class:       workqueue.Class(random.IntN(3) - 1),
 			}
 			trace = append(trace, fmt.Sprintf("%v: add %s %+v", now, name, o))
 			q.AddWith(name, o)
@@ -263,10 +189,10 @@ func walk(random *rand.Rand) (trace []string, err error) {
 			if q.Len() == 0 {
 				continue
 			}
-			got, priority, _ := q.GetWithPriority()
+			got, _ := q.Get()
 			trace = append(trace, fmt.Sprintf("%v: get %s", now, got))
-			if want, wantPriority := m.get(); got != want || priority != wantPriority {
-				return trace, fmt.Errorf("got %s, priority %d; want %s, %d", got, priority, want, wantPriority)
+			if want := m.get(); got != want {
+				return trace, fmt.Errorf("got %s; want %s", got, want)
 			}
 		case 5, 6:
 			trace = append(trace, fmt.Sprintf("%v: done %s", now, name))

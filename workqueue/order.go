@@ -35,15 +35,15 @@ type readyQueue[T comparable] struct {
 
 // classQueue has the lanes of one class.
 type classQueue[T comparable] struct {
-	// len is the number of entries in its lanes.
-	len int
+	// len is the number of entries in its lanes, and waitingLanes the number of lanes that have some.
+	len, waitingLanes int
 	// lanes has each lane that is in byUsage, or has running items.
 	lanes map[string]*lane[T]
 	// byUsage has each lane with entries. A lane that has become empty stays until it would be next, because
 	// it must not escape its debt.
 	byUsage laneHeap[T]
-	// virtualTime is the usage of a lane that has always got its exact share. It never decreases. A lane
-	// that returns starts from there, so it earns no credit while it is empty.
+	// virtualTime is at least the usage at which the last lane was chosen. It decreases only while there are no
+	// lanes. A lane that returns starts from there, so it earns no credit while it is empty.
 	virtualTime time.Duration
 	// turns counts the changes of usage, for usage.turn.
 	turns uint64
@@ -120,9 +120,14 @@ func (r *readyQueue[T]) joinLane(e *entry[T]) {
 	if l == nil {
 		l = c.newLane(e.history.laneName, class)
 	}
-	isBehind := l.entries.len == 0 && l.used < c.virtualTime
-	if isBehind || l.index < 0 {
-		c.setUsage(l, max(l.used, c.virtualTime))
+	switch {
+	case l.entries.len == 0 && l.used <= c.virtualTime:
+		c.setUsage(l, c.virtualTime-1) // before the busy lanes that are next
+	case l.index < 0:
+		c.setUsage(l, l.used)
+	}
+	if l.entries.len == 0 {
+		c.waitingLanes++
 	}
 	l.entries.push(&e.history.inLane, e)
 	e.history.lane = l
@@ -133,6 +138,9 @@ func (r *readyQueue[T]) leaveLane(e *entry[T]) {
 	e.history.inLane.remove()
 	c := r.classQueue(e.next.class)
 	c.len--
+	if e.history.lane.entries.len == 0 {
+		c.waitingLanes--
+	}
 	if c.len == 0 { // nothing competes, so no debt matters
 		c.dropEmptyLanes()
 	}
@@ -197,6 +205,7 @@ func (r *readyQueue[T]) settle(h *history[T], duration time.Duration, now instan
 	h.lane = nil
 	l.running--
 	l.busySince = now
+	isNewLane := l.meanDuration == 0
 	l.meanDuration = movingAverage(l.meanDuration, duration)
 
 	correction := duration - h.charged
@@ -206,8 +215,9 @@ func (r *readyQueue[T]) settle(h *history[T], duration time.Duration, now instan
 		leastUsage := min(l.used, c.virtualTime) // a refund earns no credit
 		c.setUsage(l, max(l.used+correction, leastUsage))
 	}
-	// Without this, a stream of new lanes would keep virtualTime still, and starve the lanes with a debt.
-	c.virtualTime += duration / time.Duration(len(c.lanes))
+	if isNewLane { // a stream of new lanes must not keep virtualTime still, and starve the lanes with a debt
+		c.virtualTime += duration / time.Duration(c.waitingLanes+1)
+	}
 }
 
 // movingAverage returns an average in which the newest value has a weight of a quarter. 0 stands for no value.

@@ -103,7 +103,7 @@ func TestATimeoutIsNotAnInterruption(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, func(context.Context, string) (workqueue.Result, error) {
-				time.Sleep(10 * time.Second)
+				time.Sleep(5500 * time.Millisecond)
 				return workqueue.Result{}, fail()
 			}, workqueue.PoolOptions[string]{Timeout: 2 * time.Second, MaxTries: 1, DrainTimeout: -1})
 			b.queue.Add("a")
@@ -154,21 +154,6 @@ func TestAPermanentErrorParksTheItemEvenAtTheEnd(t *testing.T) {
 		b.mustEnd(t)
 		if got := b.pool.Parked(); len(got) != 1 || b.queue.Len() != 0 {
 			t.Errorf("Parked = %+v, Len = %d; want a parked and not queued", got, b.queue.Len())
-		}
-	})
-}
-
-func TestPoolRun_waitsForARunThatIgnoresItsContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, func(context.Context, string) (workqueue.Result, error) {
-			time.Sleep(time.Hour)
-			return workqueue.Result{}, errors.New("ignored the end")
-		}, workqueue.PoolOptions[string]{DrainTimeout: 2 * time.Second})
-		b.queue.Add("stuck")
-		synctest.Wait()
-		err := b.end()
-		if e, ok := errors.AsType[*workqueue.DrainError[string]](err); !ok || !slices.Equal(e.Left, []string{"stuck"}) || time.Since(b.start) != time.Hour {
-			t.Errorf("Run = %v after %v; want stuck left after an hour", err, time.Since(b.start))
 		}
 	})
 }

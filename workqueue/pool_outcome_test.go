@@ -113,7 +113,7 @@ func TestAFailingItemIsRetriedWithBackoffUntilItSucceeds(t *testing.T) {
 		b := newBench(t, script(fail, fail, fail, succeed), workqueue.PoolOptions[string]{})
 		b.queue.Add("a")
 		synctest.Wait()
-		if e := b.queue.Snapshot().Delayed[0]; e.LastError != "no" || e.Failures != 1 || !e.FailedAt.Equal(b.start) {
+		if e := b.queue.Snapshot().Delayed[0]; e.Failed.Err.Error() != "no" || e.Failures != 1 || !e.Failed.Started.Equal(b.start) {
 			t.Errorf("the queue shows %+v; want the error of the first run", e)
 		}
 		time.Sleep(time.Hour)

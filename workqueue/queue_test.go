@@ -1,9 +1,7 @@
 package workqueue_test
 
 import (
-	"errors"
 	"math"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,10 +37,11 @@ func TestAnItemIsDeliveredOnceHoweverOftenItIsAdded(t *testing.T) {
 
 func TestQueue_forgetsTheFailuresOfMostItems(t *testing.T) {
 	const items = 10_000
-	q := workqueue.New(workqueue.Options[int]{})
-	q.AddWith(-1, workqueue.AddOptions{After: time.Hour}.WithFailures(3))
+	q := workqueue.New(workqueue.Options[int]{Backoff: workqueue.Backoff{Base: time.Hour, Max: time.Hour}})
+	q.AddRateLimited(-1)
 	for item := range items {
-		q.AddWith(item, workqueue.AddOptions{}.WithFailures(1))
+		q.AddRateLimited(item)
+		q.Add(item)
 		q.Get()
 		q.Done(item)
 	}
@@ -53,8 +52,8 @@ func TestQueue_forgetsTheFailuresOfMostItems(t *testing.T) {
 	if kept == 0 || kept > 4096 || q.NumRequeues(items-1) != 1 {
 		t.Errorf("failures of %d idle items; want at most 4096, and the last one's", kept)
 	}
-	if got := q.NumRequeues(-1); got != 3 {
-		t.Errorf("a delayed item has %d failures; want 3", got)
+	if got := q.NumRequeues(-1); got != 1 {
+		t.Errorf("a delayed item has %d failures; want 1", got)
 	}
 	q.ShutDown()
 }
@@ -71,35 +70,6 @@ func TestAddAfter_neverEndsTheLongestDelay(t *testing.T) {
 		}
 		q.ShutDown()
 	})
-}
-
-func TestRetryDelay_isTheRestOfAPauseOrTheNextOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := workqueue.New(workqueue.Options[string]{})
-		check := func(want time.Duration) {
-			t.Helper()
-			if got := q.RetryDelay("a"); got != want {
-				t.Errorf("RetryDelay = %v; want %v", got, want)
-			}
-		}
-		check(10 * time.Millisecond)
-		q.AddRateLimited("a")
-		time.Sleep(4 * time.Millisecond)
-		check(6 * time.Millisecond)
-		time.Sleep(6 * time.Millisecond)
-		check(20 * time.Millisecond)
-		q.ShutDown()
-	})
-}
-
-func TestRecordError_cutsALongText(t *testing.T) {
-	q := workqueue.New(workqueue.Options[string]{})
-	q.Add("a")
-	q.RecordError("a", errors.New(strings.Repeat("x", 511)+"稍后再试"))
-	if got := q.Snapshot().Queued[0].LastError; got != strings.Repeat("x", 511) {
-		t.Errorf("LastError is %q; want its 511 bytes before the cut character", got)
-	}
-	q.ShutDown()
 }
 
 func TestRemove_ofTheLastItemEndsADrain(t *testing.T) {

@@ -3,7 +3,6 @@ package workqueue_test
 import (
 	"cmp"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	gocmp "github.com/google/go-cmp/cmp"
+	"golang.org/x/time/rate"
 	clientgo "k8s.io/client-go/util/workqueue"
 
 	"github.com/gocampus/hark/workqueue"
@@ -187,10 +187,8 @@ func (s *scenario) doOurs(verb string, args []string) []string {
 		s.make(args)
 	case "with":
 		s.ours.AddWith(args[0], addOptions(args[1:]))
-	case "fail":
-		s.ours.RecordError(args[0], errors.New(strings.Join(args[1:], " ")))
-	case "take":
-		return s.take()
+	case "work":
+		return s.work(number(args[0]), args[1:])
 	case "drainfor":
 		ctx, cancel := context.WithTimeout(context.Background(), duration(args[0]))
 		go func() {
@@ -218,6 +216,12 @@ func (s *scenario) make(args []string) {
 		switch name {
 		case "lanes":
 			options.Lane = func(item string) string { lane, _, _ := strings.Cut(item, "/"); return lane }
+		case "debounce":
+			options.Debounce = duration(value)
+		case "pace":
+			options.Pace = workqueue.Pace{Burst: number(value), Rest: time.Second}
+		case "limit":
+			options.RetryLimit = rate.NewLimiter(rate.Every(duration(value)), 1)
 		case "base":
 			options.Backoff.Base = duration(value)
 		case "max":
@@ -243,9 +247,20 @@ func (s *scenario) get() []string {
 	return []string{item}
 }
 
-func (s *scenario) take() []string {
-	item, priority, _ := s.ours.GetWithPriority()
-	return []string{fmt.Sprintf("%s priority %d", item, priority)}
+// work processes up to n items, one after the other. An item takes the time of a duration PREFIX=TIME, or none.
+func (s *scenario) work(n int, durations []string) []string {
+	var items []string
+	for len(items) < n && s.queue.Len() > 0 {
+		item, _ := s.queue.Get()
+		for _, d := range durations {
+			if prefix, takes, _ := strings.Cut(d, "="); strings.HasPrefix(item, prefix) {
+				time.Sleep(duration(takes))
+			}
+		}
+		s.queue.Done(item)
+		items = append(items, item)
+	}
+	return []string{strings.Join(items, " ")}
 }
 
 func (s *scenario) show() []string {
@@ -273,7 +288,7 @@ func (s *scenario) entry(e workqueue.Entry[string]) string {
 	for _, at := range []struct {
 		name string
 		time time.Time
-	}{{"queued", e.Queued}, {"started", e.Started}, {"due", e.Due}, {"failed", e.FailedAt}} {
+	}{{"queued", e.Queued}, {"started", e.Started}, {"due", e.Due}} {
 		if !at.time.IsZero() {
 			fmt.Fprintf(&b, " %s=%s", at.name, s.at(at.time))
 		}
@@ -281,11 +296,20 @@ func (s *scenario) entry(e workqueue.Entry[string]) string {
 	if e.Again {
 		b.WriteString(" again")
 	}
-	if e.Priority != 0 {
-		fmt.Fprintf(&b, " priority=%d", e.Priority)
+	if e.Limited {
+		b.WriteString(" limited")
 	}
-	if e.Failures != 0 || e.LastError != "" {
-		fmt.Fprintf(&b, " failures=%d %q", e.Failures, e.LastError)
+	if e.Class != workqueue.Change {
+		fmt.Fprintf(&b, " %v", e.Class)
+	}
+	if e.Failures != 0 {
+		fmt.Fprintf(&b, " failures=%d", e.Failures)
+	}
+	if e.WorkAhead >= time.Second {
+		fmt.Fprintf(&b, " ahead=%v", e.WorkAhead.Round(time.Second))
+	}
+	if e.Loop.Rest > 0 {
+		fmt.Fprintf(&b, " loop=%d", e.Loop.Runs)
 	}
 	return b.String()
 }
@@ -306,12 +330,16 @@ func addOptions(args []string) workqueue.AddOptions {
 		switch name {
 		case "after":
 			options.After = duration(value)
-		case "priority":
-			options.Priority = number(value)
+		case "routine":
+			options.Class = workqueue.Routine
+		case "urgent":
+			options.Class = workqueue.Urgent
+		case "own":
+			options.Own = true
+		case "lane":
+			options.Lane = value
 		case "replace":
 			options.Replace = true
-		case "failures":
-			options = options.WithFailures(number(value))
 		default:
 			panic("unknown option " + arg)
 		}

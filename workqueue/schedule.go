@@ -133,15 +133,18 @@ func (q *Queue[T]) requestLater(e *entry[T], r request) {
 
 // requestNow handles a request without a delay.
 func (q *Queue[T]) requestNow(e *entry[T], r request, now instant) {
+	isOnItsWay := e.next.state == queued || e.next.state == afterDone
+	if r.class == Routine && e.next.wantedNow { // only Debounce or Pace delays the earlier request
+		isOnItsWay = true
+	}
 	e.next.wantedNow = true
-	if e.next.state == queued || e.next.state == afterDone {
+	if isOnItsWay {
 		return
 	}
-	isDebounced := e.next.class == Change && !q.closed
-	if debounce := q.options.Debounce; debounce > 0 && isDebounced {
-		if r.class == Routine && e.next.state == delayed {
-			return // the change that waits does this work too
-		}
+	debounce := q.options.Debounce
+	isChange := r.class == Change && e.next.class == Change
+	mayDelay := debounce > 0 && !q.closed
+	if isChange && mayDelay {
 		latest := now + maxDebounces*debounce
 		if e.next.state == delayed {
 			latest = min(latest, e.next.latest)

@@ -9,21 +9,24 @@
 //
 // # The states of a key
 //
-// The work queue and its pool hold the state.
+// The work queue holds the state. It also decides the order of keys and the time of retries: the controller only
+// tells it whether a change has caused the work. First lists, overflows and resyncs are routine.
 //
-//	idle     not dirty. A change, a resync, Enqueue or a new term makes it queued.
-//	queued   dirty. It waits for a worker. Then it is running, or held if its term is not open.
-//	delayed  dirty from a later time on: after a failure, RequeueAfter, or Enqueue with a delay.
-//	         That time or a change makes it queued. A resync does too, unless the key has failed.
+//	idle     not dirty. A change, a resync, an overflow, Enqueue or a new term makes it queued or delayed.
+//	queued   dirty. It waits for a worker. Then it is running, or held if the gate is closed.
+//	delayed  dirty from a later time on: after a failure, RequeueAfter, a resync or Enqueue with a delay, or by the
+//	         queue's Debounce or Pace. That time makes it queued. A change or an overflow ends all delays but
+//	         those two.
 //	running  a worker reconciles it. A change makes it queued afterwards, and a resync is ignored.
 //	         Otherwise the result decides: a success makes it idle or delayed, a failure delayed or
 //	         parked, and an interruption queued. If a layer has no work for it, it is idle.
-//	parked   it has failed for good. It is like idle, but a resync leaves it alone. Of the parked keys
-//	         without an object, all but the newest 1,000 become idle.
-//	held     dirty while its term is listing or suspended: see Term.held. It is queued when the term opens.
+//	parked   it has failed for good. It is like idle, but a resync leaves it alone, as it does a key that waits for
+//	         its retry. Of the parked keys without an object, all but the newest 1,000 become idle.
+//	held     due while the gate of its term is closed: see Term.held. It is queued if the term opens again.
 //
-// The end of a term makes all its keys idle, because the next term queues every key. A layer can do the
-// same for one key by Forget, or end its backoff by ResetTries.
+// A key without a term is idle, because the next term queues every key. So the end of a term makes its keys idle.
+// Only at a stop do they keep their states, for the last status. A layer can make one key idle by Forget, or end its
+// backoff by ResetTries.
 //
 // # The states of a term
 //
@@ -31,25 +34,27 @@
 // them, a term begins with a grant: a Lease that is held without a gap, which package replicas also calls
 // a term. A late renewal is a new grant for the same Term.
 //
-//	listing    The process has the Lease, and makes its caches current. Then the term is open. It ends
-//	           if the grant ends first.
+//	listing    The process makes its caches current if it has taken a Lease, and queues every key. Then
+//	           the term is open. It ends if the grant ends first.
 //	open       Reconciles start. A lost Lease suspends the term. A stop or a hand-over closes it.
 //	suspended  The Lease was not renewed in time. A late renewal opens the term again. It ends at a stop,
 //	           or if another process takes the Lease.
 //	closing    The term waits for its running reconciles, and ends. See also Term.Finish.
 //
+// A term does not wait for ever for a reconcile that ignores the end of its context: see stuckLimit and Run.
+//
 // # Why no change is lost
 //
 //   - Every state of a store reaches Source.Map. If a handler overflows or a mapping fails, all keys
 //     are queued: see overflow.go.
-//   - A term begins with a consistent list of every source, and queues every key.
+//   - A term queues every key. With a Lease it begins with a consistent list of every source.
 //
 // # Files
 //
 // controller.go has the life cycle, source.go and overflow.go make keys dirty, term.go and finish.go open and
 // close the gate, and reconcile.go runs one key. readiness.go tells the Elector whether this process should
-// have Leases. observers.go, secrets.go and status.go only report: nothing in them decides anything.
+// have Leases. observers.go, loops.go, secrets.go and status.go only report. The controller decides nothing by them.
 //
 // Controller.mu guards the terms. Under it the controller takes only the locks of its queue, its pool, its
-// notes for observers and overflows, and the Elector. None of them calls back.
+// notes for observers, loops and overflows, and the Elector. None of them calls back.
 package controller

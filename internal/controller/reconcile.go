@@ -108,8 +108,16 @@ func (c *Controller) ResetTries(r *Reconcile) {
 	r.Tries = 1
 }
 
+// IsParked reports whether a key is parked.
+func (c *Controller) IsParked(k Key) bool { return c.pool.IsParked(k) }
+
 // Forget makes a key idle: it is neither dirty nor failing any more.
 func (c *Controller) Forget(k Key) {
+	c.mu.Lock()
+	if t := c.termOf(k); t != nil {
+		delete(t.held, k)
+	}
+	c.mu.Unlock()
 	c.queue.Remove(k)
 	c.observers.forget(k)
 	c.loops.take(k)

@@ -153,8 +153,12 @@ func ListedOptions(object *watch.Object) workqueue.AddOptions {
 }
 
 // CompareNewestFirst orders listed objects by their last change. So an object that has changed while no process
-// worked comes early. Objects with equal versions, or versions that are no numbers, are ordered by key.
+// worked comes early. Objects that are being deleted come first. Objects with equal versions, or versions that are
+// no numbers, are ordered by key.
 func CompareNewestFirst(a, b *watch.Object) int {
+	if a.Deleting() != b.Deleting() {
+		return cmp.Compare(ListedOptions(b).Class, ListedOptions(a).Class)
+	}
 	x := (*wire.Object)(a).Version().Number()
 	y := (*wire.Object)(b).Version().Number()
 	return cmp.Or(cmp.Compare(y, x), a.Key().Compare(b.Key()))

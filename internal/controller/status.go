@@ -86,9 +86,6 @@ func (c *Controller) Parked() []workqueue.Attempt[watch.Key] {
 	return attempts
 }
 
-// IsParked reports whether a key is parked.
-func (c *Controller) IsParked(k Key) bool { return c.pool.IsParked(k) }
-
 // Keys returns the keys of a resource that are not idle, as observe.Controller.Keys does.
 func (c *Controller) Keys(resource string) []observe.KeyStatus {
 	var keys []observe.KeyStatus

@@ -21,8 +21,8 @@ type Term struct {
 	// Controller.mu guards these fields.
 	state termState
 	grant *grant // under which the term was last opened
-	// held has the keys that have become due while the term was listing or suspended. heldOrder has them too,
-	// the first one first.
+	// held has the keys that have become due while the gate was closed. heldOrder has them too, the first one
+	// first. It may also have keys that Forget has removed from held.
 	held      map[Key]workqueue.AddOptions
 	heldOrder []Key
 	// finishing has the keys that may still run while the term is closing: see Finish.
@@ -227,7 +227,10 @@ func (t *Term) open(g *grant) {
 	t.state = open
 	t.grant = g
 	for _, k := range t.heldOrder {
-		c.queue.AddWith(k, t.held[k])
+		if o, isHeld := t.held[k]; isHeld {
+			c.queue.AddWith(k, o)
+			delete(t.held, k)
+		}
 	}
 	t.held = map[Key]workqueue.AddOptions{}
 	t.heldOrder = nil

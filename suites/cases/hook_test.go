@@ -72,7 +72,7 @@ func TestCase45_FailingHookDoesNotBlockOthers(t *testing.T) {
 			t.Errorf("the failing key ran %d times in an hour; want 1 to 30", n)
 		}
 		s := h.controller.Status()
-		if seen := s.Parked + s.Queue.Delayed; seen != 1 {
+		if seen := s.Queue.Parked + s.Queue.Delayed; seen != 1 {
 			t.Errorf("%d keys are delayed or parked; want only the failing one", seen)
 		}
 	})

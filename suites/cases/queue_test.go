@@ -188,6 +188,9 @@ func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 	})
 }
 
+// isJittered reports whether a pause is at most 10 % longer than the exact one.
+func isJittered(got, exact time.Duration) bool { return got >= exact && got <= exact+exact/10 }
+
 func TestCase36_SuccessResetsTheBackoff(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		w.create("o=bad")
@@ -208,7 +211,7 @@ func TestCase36_SuccessResetsTheBackoff(t *testing.T) {
 		w.set("o=bad")
 		settle(time.Minute)
 		failed := failures.get()
-		if len(failed) < 3 || failed[1].Sub(failed[0]) != 10*time.Millisecond || failed[2].Sub(failed[1]) != 20*time.Millisecond {
+		if len(failed) < 3 || !isJittered(failed[1].Sub(failed[0]), 10*time.Millisecond) || !isJittered(failed[2].Sub(failed[1]), 20*time.Millisecond) {
 			t.Errorf("failed at %v; want the pauses to begin anew with 10 ms", failed)
 		}
 	})
@@ -241,7 +244,7 @@ func TestCase46_ChangesDuringAPauseDoNotProlongIt(t *testing.T) {
 		for _, at := range runs.get()[11:] {
 			later = append(later, at.Sub(first))
 		}
-		if want := []time.Duration{time.Minute, 3 * time.Minute, 7 * time.Minute}; !slices.Equal(later, want) {
+		if want := []time.Duration{time.Minute, 3 * time.Minute, 7 * time.Minute}; !slices.EqualFunc(later, want, isJittered) {
 			t.Errorf("retries %v after the first failure; want %v", later, want)
 		}
 	})
@@ -281,21 +284,21 @@ func TestCase38_EveryGetReturnsAtShutdown(t *testing.T) {
 	}
 }
 
-func TestCase39_PriorityRisesAndNeverFalls(t *testing.T) {
+func TestCase39_AClassRisesAndNeverFalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := workqueue.New(workqueue.Options[string]{})
-		add := func(item string, priority int, after time.Duration) {
-			q.AddWith(item, workqueue.AddOptions{Priority: priority, After: after})
+		q := workqueue.New(workqueue.Options[string]{Fair: true})
+		add := func(item string, class workqueue.Class, after time.Duration) {
+			q.AddWith(item, workqueue.AddOptions{Class: class, After: after})
 		}
-		add("a", 0, 0)
-		add("b", 1, 0)
-		add("c", 0, time.Second)
-		add("d", 2, 2*time.Second)
-		add("e", 0, 0)
-		add("a", 5, 0)           // raised while queued
-		add("b", -3, 0)          // not lowered
-		add("c", 4, time.Second) // raised while delayed
-		add("d", 0, time.Second) // earlier, not lowered
+		add("e", workqueue.Routine, 0)
+		add("a", workqueue.Routine, 0)
+		add("b", workqueue.Change, 0)
+		add("c", workqueue.Routine, time.Second)
+		add("d", workqueue.Urgent, 2*time.Second)
+		add("a", workqueue.Change, 0)            // raised while queued
+		add("b", workqueue.Routine, 0)           // not lowered
+		add("c", workqueue.Urgent, time.Second)  // raised while delayed
+		add("d", workqueue.Routine, time.Second) // earlier, not lowered
 		time.Sleep(time.Second)
 		var got []string
 		for range 5 {
@@ -303,32 +306,32 @@ func TestCase39_PriorityRisesAndNeverFalls(t *testing.T) {
 			got = append(got, item)
 			q.Done(item)
 		}
-		expect(t, "order", got, "a, c, d, b, e")
+		expect(t, "order", got, "c, d, b, a, e")
 	})
 }
 
-// Items of high priority keep the only worker busy.
+// Changes keep the only worker busy.
 func TestCase41_ManyUnimportantItemsAreAllRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := workqueue.New(workqueue.Options[string]{})
-		low := map[string]bool{}
-		for n := range 20 {
-			low[fmt.Sprint(n)] = true
-			q.AddWith(fmt.Sprint(n), workqueue.AddOptions{Priority: -n})
+		q := workqueue.New(workqueue.Options[string]{Fair: true})
+		routine := map[string]bool{}
+		for n := range 101 {
+			routine[fmt.Sprint(n)] = true
+			q.AddWith(fmt.Sprint(n), workqueue.AddOptions{Class: workqueue.Routine})
 		}
 		start := time.Now()
-		for n := 0; len(low) > 0; n++ {
-			q.AddWith(fmt.Sprintf("high %d", n), workqueue.AddOptions{Priority: 100})
+		for n := 0; len(routine) > 0; n++ {
+			q.Add(fmt.Sprintf("change %d", n))
 			item, _ := q.Get()
-			delete(low, item)
+			delete(routine, item)
 			time.Sleep(100 * time.Millisecond)
 			q.Done(item)
 			if time.Since(start) > time.Minute {
-				t.Fatalf("%d items have not run after a minute", len(low))
+				t.Fatalf("%d items have not run after a minute", len(routine))
 			}
 		}
-		if took := time.Since(start); took != 20*time.Second {
-			t.Errorf("the last one was run after %v; want 20 s: every tenth turn", took)
+		if took := time.Since(start).Round(time.Second); took != 50*time.Second {
+			t.Errorf("the last one was run after %v; want 50 s: 10 s for changes, and then a quarter of the time", took)
 		}
 	})
 }

@@ -34,17 +34,18 @@ var bugs = []bug{
 	// The core.
 	{"deletion-ignored", core + "source.go", "e.Cause == watch.CauseInitial", "RIGHT || BUG && s.Primary && e.New == nil"},
 	{"relist-ignored", core + "source.go", "keys, err := c.mapEvent(s, kind, e)\n\tif s.Primary", "if BUG && e.Cause == watch.CauseRelist { return }\nRIGHT"},
-	{"change-in-backoff-dropped", core + "source.go", "e.Cause == watch.CauseResync", always},
+	{"change-in-backoff-dropped", core + "source.go", "e.Cause != watch.CauseResync", never},
 	{"delayed-enqueue-dropped", core + "source.go", "c.queue.AddWith(k, o)", "if !BUG || o.After <= 0 { RIGHT }"},
 	{"handler-left-behind", core + "controller.go", "c.closeHandlers()", omit},
 
 	// Terms.
 	{"term-without-list", core + "term.go", "if g.lease != nil {\n\t\tselect {", "if !BUG && g.lease != nil {\nselect {"},
 	{"takeover-queues-nothing", core + "term.go", "c.enqueueObjects(t.Has, t.Reason())", "if !BUG || g.lease == nil { RIGHT }"},
-	{"held-keys-dropped", core + "term.go", "t.held[k] = true", "if !BUG || t.state != suspended { RIGHT }"},
+	{"held-keys-dropped", core + "term.go", "if earlier, isHeld := t.held[k]; isHeld {", "if BUG && t.state == suspended { return }\nRIGHT"},
 	{"late-renewal-ends-term", core + "term.go", "!g.lease.Resumed", always},
 	{"hand-over-does-not-wait", core + "term.go", "\t\t\tt.close(g)", "if !BUG || g.lease == nil { RIGHT }"},
-	{"gate-not-asked-again", core + "term.go", "if !t.admits(k) {", "if !BUG && !t.admits(k) {"},
+	{"gate-not-asked-again", core + "term.go", "if !t.admits(r) {", "if !BUG && !t.admits(r) {"},
+	{"stuck-releases-lease", core + "term.go", "g.lease.LetExpire()", omit},
 	{"lost-lease-cancels-nothing", core + "reconcile.go", "cancel(replicas.ErrLeaseLost)", omit},
 
 	// Overflows.
@@ -75,10 +76,20 @@ var bugs = []bug{
 	{"index-left-behind", factory + "informer.go", "i.RemoveIndex(name)", omit},
 
 	// The work queue.
-	{"timer-not-moved", "workqueue/queue.go", "q.timerDue <= q.delayed[0].at", always},
-	{"add-while-running-lost", "workqueue/queue.go", "if e.pending == ready {\n\t\tq.enqueue(", "if BUG && e.pending == ready { e.pending = none }\nRIGHT"},
-	{"requeue-after-lost", "workqueue/attempt.go", "p.queue.AddAfter(r.Item, r.Next)", omit},
-	{"interrupted-not-retried", "workqueue/attempt.go", "again || r.Outcome == Interrupted", "again || !BUG && r.Outcome == Interrupted"},
+	{"timer-not-moved", "workqueue/schedule.go", "q.timerDue <= due", always},
+	{"add-while-running-lost", "workqueue/queue.go", "case afterDone:\n\t\tq.makeDue(e, now)", "case afterDone:\nif BUG { q.cancel(e) } else { q.makeDue(e, now) }"},
+	{"requeue-after-lost", "workqueue/failure.go", "next = &request{due: now + a.Next}", omit},
+	{"interrupted-not-retried", "workqueue/failure.go", "next = &request{class: a.Class}", omit},
+	{"retry-after-is-no-retry", "workqueue/failure.go", "if a.Outcome == Retried {", "if a.Outcome == Retried && (!BUG || v.retryAfter == 0) {"},
+	{"debounce-drops-change", "workqueue/schedule.go", "q.delay(e, min(now+debounce, latest), latest)", "RIGHT\nif BUG && e.processing { q.cancel(e) }"},
+	{"limit-has-no-timer", "workqueue/schedule.go", "due = min(due, max(q.token.due, 1))", omit},
+	{"pace-drops-change", "workqueue/schedule.go", "q.delay(e, restEnd, restEnd)", "if BUG { q.cancel(e) } else { RIGHT }"},
+	{"pace-forgets-idle-key", "workqueue/queue.go", "q.options.Pace.Burst > 0 && !q.closed", never},
+	{"lane-with-work-dropped", "workqueue/order.go", "if l.running == 0 {\n\t\t\tdelete(c.lanes, l.name)", "if BUG && len(c.byUsage) > 0 { heap.Pop(&c.byUsage) }\nRIGHT"},
+	{"routine-work-starves", "workqueue/order.go", "routine > 0 && changeLead >= changeBurst", never},
+	{"lanes-count-turns", "workqueue/order.go", "duration = max(duration, minCharge)", "RIGHT\nif BUG { duration = minCharge }"},
+	{"jitter-shortens-pause", "workqueue/schedule.go", "return delay + rand.N(", "if BUG { delay -= delay / 20 }\nRIGHT"},
+	{"first-list-is-a-change", core + "source.go", "if object.Deleting() {", "if BUG || object.Deleting() {"},
 
 	// Leases.
 	{"valid-ignores-clock", "replicas/term.go", "s.term == t && !s.mayWork(now)", never},

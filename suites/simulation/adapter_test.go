@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -41,6 +42,7 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 		Namespaces: r.Namespaces, MaxPending: r.MaxPending,
 		LabelSelector: selector(r, parents), Watches: watches(r), Resync: r.Resync,
 		Workers: r.Workers, DrainTimeout: r.DrainTimeout, Backoff: workqueue.Backoff{Base: maxBackoff / 8, Max: maxBackoff},
+		Debounce: r.Debounce, Pace: workqueue.Pace{Burst: r.PaceBurst, Rest: paceRest},
 		ReadOnly: r.ReadOnly, Logger: slog.New(logHandler{replica: r}),
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
 			if object == nil {
@@ -53,6 +55,18 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 		o.Finalizer = finalizer
 		o.Cleanup = func(ctx context.Context, c *hark.Cache, _ hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
 			return r.reconcile(ctx, cache{c}, callFor(object, cleanup))
+		}
+	}
+	if r.RetryLimit > 0 {
+		o.RetryLimit = rate.NewLimiter(rate.Limit(r.RetryLimit), 1)
+	}
+	if r.Lanes {
+		o.Lane = func(c *hark.Cache, k hark.Key) string {
+			parent, err := hark.Get[corev1.ConfigMap](c, k)
+			if err != nil {
+				return ""
+			}
+			return parent.Labels["value"]
 		}
 	}
 	if r.FormerName {
@@ -177,6 +191,8 @@ type result = hark.Result
 
 func permanent(err error) error { return hark.Permanent(err) }
 
+func retryAfter(err error, pause time.Duration) error { return hark.RetryAfter(err, pause) }
+
 func isUnfinished(err error) bool { return errors.Is(err, hark.ErrUnfinished) }
 
 func (c *controller) enqueue(i id, after time.Duration) bool {
@@ -205,7 +221,7 @@ func (c *controller) cache() cache { return cache{c.Cache()} }
 func (c *controller) status() figures {
 	s := c.Status()
 	f := figures{succeeded: int(s.Counts.Succeeded), failed: int(s.Counts.Failures), panicked: int(s.Counts.Panics),
-		parked: s.Parked, running: len(s.Running), queued: s.Queue.Queued}
+		parked: s.Queue.Parked, running: len(s.Running), queued: s.Queue.Queued}
 	for _, informer := range s.Informers {
 		f.objects += informer.Objects
 	}

@@ -27,10 +27,31 @@ func (h *history) checkStart(r *reconcile, since time.Duration) {
 			h.violations.add("two reconciles at once", "%v; and %v", earlier, r)
 		}
 	}
+	h.checkPace(r)
 	if r.presence != absent {
 		h.checkStored(r, r.parent)
 	} else if h.isSelectedSince(r.parent.id, since) {
 		h.violations.add("live object given as removed", "%v", r)
+	}
+}
+
+// paceRest is the rest of a key after combination.PaceBurst quick reconciles.
+const paceRest = time.Second
+
+// checkPace checks that a reconcile that begins is not one too many without a rest. A stop does not let
+// clean-ups rest.
+func (h *history) checkPace(r *reconcile) {
+	quick, next := 0, r
+	for _, earlier := range slices.Backward(h.reconciles[r.parent.id]) {
+		sameTerm := earlier.replica == r.replica && earlier.term == r.term
+		if !sameTerm || next.at-earlier.ended >= paceRest {
+			break
+		}
+		quick++
+		next = earlier
+	}
+	if quick >= h.PaceBurst && r.presence != cleanup {
+		h.violations.add("hot loop", "%v follows %d reconciles without a rest", r, quick)
 	}
 }
 

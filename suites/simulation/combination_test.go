@@ -50,6 +50,11 @@ type combination struct {
 	Failures      bool          // reconciles fail, panic, park their keys and return RequeueAfter
 	DrainTimeout  time.Duration
 
+	Debounce   time.Duration
+	RetryLimit float64 // a second; 0 means none
+	PaceBurst  int
+	Lanes      bool // by the value of the parent, which changes
+
 	Replicas    int // at the start
 	Shards      int // 0 means no Leases, and one process at a time
 	ByNamespace bool
@@ -107,6 +112,10 @@ func drawCombination(r random) combination {
 	c.Finalizer = r.IntN(5) < 2
 	c.FormerName = c.Finalizer && r.oneIn(3)
 	c.Shared = r.oneIn(4)
+	c.Debounce = pick(r, 0, 0, 0, 150*time.Millisecond)
+	c.RetryLimit = pick(r, 0.0, 0.0, 2)
+	c.PaceBurst = pick(r, 2, 10, 10)
+	c.Lanes = r.oneIn(3)
 	return c
 }
 

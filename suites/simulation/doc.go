@@ -12,7 +12,8 @@
 //
 //   - At rest, the last reconcile of each key has seen the final state of all that is mapped to it.
 //   - A reconcile follows each failure, RequeueAfter and Enqueue, while the term lasts.
-//   - No key is reconciled twice at once.
+//   - No key is reconciled twice at once, also beside a stuck reconcile of a process that has stopped.
+//   - No key runs more often without a rest than its pace allows.
 //   - A reconcile begins only under a Lease that was renewed in time. Its context ends with that right
 //     (term_test.go).
 //   - No reconcile reads an older state than an earlier one has handled, on any replica.

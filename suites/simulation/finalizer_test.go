@@ -381,5 +381,6 @@ func (h *history) checkCleanup(v violations, s state) {
 
 // endedCleanly reports whether a term that has ended had the chance to run a clean-up, or to report it.
 func (h *history) endedCleanly(t term, e *exposure) bool {
-	return e.witness == t && !h.happened(e.at-recoveryTime, forever, watchFault, linkFault, killed)
+	stoppedAtOnce := h.happened(e.at, e.at, stopped) // before the watch could deliver the event
+	return e.witness == t && !stoppedAtOnce && !h.happened(e.at-recoveryTime, forever, watchFault, linkFault, killed)
 }

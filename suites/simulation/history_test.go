@@ -105,6 +105,10 @@ type reconcile struct {
 	finalizers []string // of the parent
 	related    []state  // children and inputs
 	outcome    string
+	ended      time.Duration // 0 while it runs
+
+	hang       time.Duration // after the end of its context
+	retryAfter time.Duration // for a failure; 0 means the backoff
 }
 
 // handled reports whether the key needs no further reconcile.

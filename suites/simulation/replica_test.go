@@ -25,6 +25,7 @@ type replica struct {
 	random      random
 	calls       int
 	delay       time.Duration // is added to the next reconcile
+	hang        time.Duration // is how long the next reconcile ignores the end of its context
 	pausedUntil time.Duration
 	stopping    *incident
 	givenUp     []time.Duration // when it has logged that a clean-up is lost
@@ -48,6 +49,9 @@ func (r *replica) run(ctx context.Context) {
 		if r.calls > 0 { // a stop before the sync is an error
 			r.checkStop(err)
 		}
+		if r.Shards == 0 { // the process exits with its stuck reconciles before the next one starts
+			r.die()
+		}
 	}
 }
 
@@ -58,18 +62,23 @@ func (r *replica) stop() {
 
 func (r *replica) kill() {
 	r.locked(func() {
-		r.dead = true
 		r.addIncident(killed, 0, r.name)
-		for _, all := range r.reconciles {
-			for _, call := range all {
-				if call.replica == r.name && call.outcome == running {
-					call.outcome = interrupted
-				}
-			}
-		}
+		r.die()
 	})
 	r.link.inject(refused, "", forever)
 	r.cancel()
+}
+
+// die ends all reconciles of the replica. The caller holds mu.
+func (r *replica) die() {
+	r.dead = true
+	for _, all := range r.reconciles {
+		for _, call := range all {
+			if call.replica == r.name && call.outcome == running {
+				call.outcome = interrupted
+			}
+		}
+	}
 }
 
 // spend takes some time, and then waits while the process is paused.
@@ -102,12 +111,14 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 	}
 	if err = sleep(ctx, after); err != nil {
 		outcome = interrupted
+		time.Sleep(call.hang)
 	}
 	r.locked(func() {
 		if r.dead {
 			return
 		}
 		call.related, call.outcome, r.lastCall = related, outcome, r.now()
+		call.ended = r.now()
 		if readErr != nil {
 			r.violations.add("read failed", "%v: %v", call, readErr)
 		}
@@ -122,7 +133,7 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 	case postponed:
 		return result{RequeueAfter: forever}, nil
 	case failed:
-		return result{}, errDrawn
+		return result{}, retryAfter(errDrawn, call.retryAfter)
 	case parked:
 		return result{}, permanent(errDrawn)
 	case panicked:
@@ -161,6 +172,9 @@ func (r *replica) begin(call *reconcile) (outcome string, before, after time.Dur
 		after += r.delay
 	}
 	r.delay = 0
+	call.hang = r.hang
+	r.hang = 0
+	call.retryAfter = pick(r.random, 0, 0, time.Millisecond, maxBackoff)
 	return outcome, before, after
 }
 

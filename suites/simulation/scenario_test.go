@@ -29,7 +29,7 @@ var (
 	changes = []action{
 		(*scenario).change, (*scenario).burst, (*scenario).changeAndRevert, (*scenario).createAndDelete,
 		(*scenario).recreate, (*scenario).leaveSelection, (*scenario).deleteParents, (*scenario).enqueue,
-		(*scenario).flicker, (*scenario).enqueueLater,
+		(*scenario).flicker, (*scenario).enqueueLater, (*scenario).flap,
 	}
 	finalizerChanges = []action{
 		(*scenario).addOtherFinalizer, (*scenario).createWithOtherFinalizer, (*scenario).raceDeletion,
@@ -40,7 +40,7 @@ var (
 	faults       = []action{
 		(*scenario).cutWatches, (*scenario).expireWatches, (*scenario).skipObservedWrite, (*scenario).disturbKind,
 		(*scenario).slowServer, (*scenario).cutOffOne, (*scenario).handOverToStale, (*scenario).killOne,
-		(*scenario).cutOffBusy, (*scenario).pauseOne,
+		(*scenario).cutOffBusy, (*scenario).pauseOne, (*scenario).stopStuck,
 	}
 )
 
@@ -171,6 +171,9 @@ func (s *scenario) recreate()        { s.edit(s.drawID(), remove, touch) }
 func (s *scenario) leaveSelection() {
 	s.edit(s.drawID(), exclude, pick(s.random, exclude, flip, remove))
 }
+
+// flap changes one object more often than the pace allows.
+func (s *scenario) flap() { s.edit(s.drawID(), slices.Repeat([]func(*state){flip}, 13)...) }
 
 // flicker shows a short-lived state to a reconcile while the handler is busy with another object.
 func (s *scenario) flicker() {
@@ -389,6 +392,18 @@ func (s *scenario) cutOffBusy() {
 	time.Sleep(500 * time.Millisecond)
 	s.inject(r, pick(s.random, refused, silent), "", pick[time.Duration](s.random, 12, 25)*time.Second)
 	s.burst()
+}
+
+// stopStuck stops a replica during a reconcile that ignores the end of its context for 5 s, as G15 allows.
+func (s *scenario) stopStuck() {
+	r := pick(s.random, s.live...)
+	s.locked(func() {
+		r.delay = s.DrainTimeout + 5*time.Second
+		r.hang = 5*time.Second - time.Millisecond
+	})
+	s.editAll(func(o state) bool { return o.kind == parents }, flip)
+	time.Sleep(500 * time.Millisecond)
+	s.end(r, (*replica).stop)
 }
 
 // pauseOne pauses a replica that has work. Its connection and the user's functions stand still. Its timers
