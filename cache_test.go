@@ -287,7 +287,7 @@ func TestFilter_doesNotStopAResync(t *testing.T) {
 			}}))
 		settle(time.Second)
 		seen.want(t, "run")
-		settle(time.Minute)
+		settle(90 * time.Second)
 		seen.want(t, "run")
 		must(t, w.Change(t.Context(), m, func() { m.Data = map[string]string{"panic": "yes"} }))
 		synctest.Wait()

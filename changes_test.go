@@ -232,7 +232,7 @@ func TestEnqueue_withADelayLeavesResyncOn(t *testing.T) {
 		start(t, c)
 		settle(time.Second)
 		must(t, c.Enqueue(keyA, 24*time.Hour))
-		if settle(time.Hour); calls.Load() != 61 {
+		if settle(time.Hour + 30*time.Second); calls.Load() != 61 {
 			t.Errorf("%d reconciles; want 61", calls.Load())
 		}
 	})
