@@ -27,6 +27,7 @@ var layers = [][]string{
 	{"internal/factory", "internal/view", "informer/compact", "replicas"},
 	{"informer"},
 	{"observe"},
+	{"internal/keystatus"},
 	{"internal/controller"},
 	{"internal/finalizer"},
 	{"."},
