@@ -145,7 +145,11 @@ func testDashboard(t *testing.T, priority bool) {
 	for n := range 10 {
 		must(server.Change(ctx, child, func() { child.Labels["color"] = fmt.Sprint(n) }))
 	}
-	expect(key+"owner", `"state":"queued"`, `"merged":2`)
+	expect(key+"owner", `"state":"queued"`, `"merged":2`, `"class":"change"`)
+	time.Sleep(2 * time.Minute) // the retries are due, and the only worker is blocked
+	expect(key+"failing", `"state":"queued"`, `"failing":true`, `"class":"routine"`)
+	must(server.Change(ctx, child, func() { child.Labels["color"] = "red" }))
+	expect("state", `"code":"retrying"`, `"failing":2`, `"name":"default","waiting":`, `"changes":`)
 	stop()
 	expect("state", `"state":"stopped"`)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
 )
 
 func TestRecentSums_keepTheLargestOf10000Names(t *testing.T) {
@@ -61,4 +62,34 @@ func TestWriterCounts_estimateAFloodFromASample(t *testing.T) {
 			t.Errorf("%.0f of 100,000 changes are decoded; want at most 500", decodings)
 		}
 	})
+}
+
+// newTenants returns a dashboard with ten queued keys in each of 10,000 namespaces, and more in the namespace busy.
+func newTenants() *Dashboard {
+	m := &many{}
+	for i := range 100_500 {
+		k := watch.Key{Namespace: fmt.Sprint("ns-", i%10_000), Name: fmt.Sprint("object-", i)}
+		if i >= 100_000 {
+			k.Namespace = "busy"
+		}
+		m.keys = append(m.keys, observe.KeyStatus{Key: k, State: observe.Queued})
+	}
+	d := New(Options{})
+	d.addController("a", m)
+	return d
+}
+
+func TestLoad_namesFiveOf10000Namespaces(t *testing.T) {
+	load := newTenants().loadDocument()
+	if len(load.Namespaces) != 5 || load.Namespaces[0].Name != "busy" || load.Others.Waiting != 100_000-4*10 {
+		t.Errorf("load %+v; want busy, four more, and the sum of the others", load)
+	}
+}
+
+func BenchmarkLoad_of10000Namespaces(b *testing.B) {
+	d := newTenants()
+	d.loadDocument()
+	for b.Loop() {
+		d.loadByNamespace(time.Now()).heaviest()
+	}
 }
