@@ -175,7 +175,9 @@ func (r *recorder) addHistory(k *keyEntry, d *dashapi.KeyDetails) {
 		shown.Key = ""
 		d.Runs = append(d.Runs, shown)
 	}
-	d.Steps = stepTimes(k, m.runs)
+	if k.Kind != "" { // the steps are those of an object
+		d.Steps = stepTimes(k, m.runs)
+	}
 }
 
 // stepTimes returns when the newest change of a key reached each step.

@@ -179,6 +179,9 @@ func TestPool_worksWithoutAnInformer(t *testing.T) {
 		if len(keys) != 2 || keys[0].ID != "mine/shop/a" || !strings.Contains(keys[0].Error, "panicked") || keys[1].State != "done" {
 			t.Fatalf("keys %+v; want one that has panicked, and one that is done", keys)
 		}
+		if k := get[dashapi.KeyDetails](w, "/api/keys/mine/shop/a"); k.Steps != nil || len(k.Runs) != 1 {
+			t.Errorf("key %+v; want a run, and no steps of an informer", k)
+		}
 		for i, want := range []string{"shop/a", "/tmp/100%"} {
 			w.request(http.MethodPost, "/api/requeue", `{"keys":["`+keys[i].ID+`"]}`)
 			if item := <-ended; item != want {

@@ -46,7 +46,10 @@ func formatLoad(env *cmdutil.Env, load *dashapi.Load) []string {
 
 // formatBytes writes a size as the page does: 12 KiB, 14.1 MiB.
 func formatBytes(bytes int) string {
-	if bytes < 1<<20 {
+	switch {
+	case bytes == 0: // also if the program does not show its informers
+		return "-"
+	case bytes < 1<<20:
 		return fmt.Sprintf("%d KiB", (bytes+1023)>>10)
 	}
 	return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20))
