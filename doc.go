@@ -24,7 +24,7 @@
 //	watch             keys, objects, errors, and the status of a list and watch
 //	kube              connects to a server, finds kinds and decodes objects
 //	replicas          leader election and shards
-//	observe           the interface of observers; dash, metrics and tracing are below it
+//	observe           the interface of observers; below it are dash, metrics, tracing, and standalone for a Pool
 //	harktest          an in-process API server for tests
 //
 // ARCHITECTURE.md describes the internal ones.
