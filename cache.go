@@ -8,8 +8,6 @@ import (
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/informer"
@@ -25,7 +23,8 @@ import (
 var (
 	// ErrNotWatched: the controller does not watch the type.
 	ErrNotWatched = errors.New("the controller does not watch this type")
-	// ErrNotSynced: the first list of the type is not complete. It does not occur in Reconcile.
+	// ErrNotSynced: the first list of the type is not complete. In Reconcile it occurs only while the type is
+	// listed again, because the result of a write could not be read.
 	ErrNotSynced = factory.ErrNotSynced
 	// ErrStopped: Run has returned, so the cache would be out of date.
 	ErrStopped = informer.ErrStopped
@@ -194,7 +193,17 @@ func (c *Cache) findSyncedKind(t reflect.Type) (*cachedKind, error) {
 	if !isClosed(c.connected) || slices.ContainsFunc(k.informers, isListing) {
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
 	}
-	return k, nil
+	return k, k.checkOwnWrites()
+}
+
+// checkOwnWrites returns an error while an informer may lack a write of this process.
+func (k *cachedKind) checkOwnWrites() error {
+	for _, i := range k.informers {
+		if i.HasMissedWrite() {
+			return i.CheckReadable()
+		}
+	}
+	return nil
 }
 
 func isClosed(c <-chan struct{}) bool {
@@ -266,92 +275,4 @@ func decode[T any](c *Cache, k *cachedKind, raw *watch.Object) (*T, error) {
 		return nil, err
 	}
 	return object, nil
-}
-
-// Observe adds the server's response to a create, update, patch or apply to the cache, so that reads see
-// the write before the watch delivers it. It ignores a response that is older than the last event, or
-// outside of the selection.
-//
-// object is a pointer to a watched type, or to another type with the apiVersion and kind of one.
-// Otherwise the error wraps ErrNotWatched. Observe also fails for an object without a name or a
-// resourceVersion. A kind that is watched as metav1.PartialObjectMetadata takes any type, and keeps
-// only the metadata. A kind that is watched as Unstructured takes only Unstructured, because other
-// types might lack fields.
-func (c *Cache) Observe(object any) error {
-	encoded, err := kube.Encode(object)
-	if err != nil {
-		return fmt.Errorf("hark: observe: %w", err)
-	}
-	if encoded.ResourceVersion() == "" {
-		return fmt.Errorf("hark: observe %s: it has no resourceVersion; pass the server's response", encoded.Key())
-	}
-	if !isClosed(c.connected) {
-		return nil // the first list will have the object
-	}
-	metadata, err := kube.As[metav1.PartialObjectMetadata](encoded)
-	if err != nil {
-		return fmt.Errorf("hark: observe: %w", err)
-	}
-	goType, gvk := reflect.Indirect(reflect.ValueOf(object)).Type(), metadata.GroupVersionKind()
-	if gvk.Empty() || gvk.Group == metav1.GroupName { // typed and metadata clients do not name the kind
-		gvk, err = c.gvkOf(goType)
-		if err != nil {
-			return err
-		}
-	}
-	isWhole := gvk == metadata.GroupVersionKind() && !kube.SourceOptions{}.For(goType).MetadataOnly
-	watched := false
-	for _, k := range c.kinds {
-		if k.gvk != gvk || !k.accepts(goType, isWhole) {
-			continue
-		}
-		watched = true
-		if err := k.observe(encoded, metadata); err != nil {
-			return fmt.Errorf("hark: observe: %w", err)
-		}
-	}
-	if !watched {
-		return fmt.Errorf("hark: observe %T: %w", object, ErrNotWatched)
-	}
-	return nil
-}
-
-func (k *cachedKind) isMetadataOnly() bool { return k.informers[0].Source.Options().MetadataOnly }
-
-// accepts reports whether a response of a Go type has all that the kind's own type reads.
-func (k *cachedKind) accepts(t reflect.Type, isWhole bool) bool {
-	if k.goType == t || k.isMetadataOnly() {
-		return true
-	}
-	return isWhole && k.goType != reflect.TypeFor[unstructured.Unstructured]()
-}
-
-// observe passes a response to the informers that select it.
-func (k *cachedKind) observe(response *watch.Object, metadata *metav1.PartialObjectMetadata) error {
-	kept := response
-	if k.isMetadataOnly() {
-		var err error
-		kept, err = kube.Encode(metadata)
-		if err != nil {
-			return err
-		}
-	}
-	for _, i := range k.informers {
-		if selected, certain := i.Source.Selects(response); selected && certain {
-			i.Observe(kept)
-		}
-	}
-	return nil
-}
-
-// gvkOf returns the kind of a Go type that is watched, or in the client's scheme.
-func (c *Cache) gvkOf(t reflect.Type) (schema.GroupVersionKind, error) {
-	k, err := c.findKind(t)
-	if err == nil {
-		return k.gvk, nil
-	}
-	if gvk, unknown := c.kinds[0].informers[0].Source.Client().GVKFor(reflect.New(t).Interface()); unknown == nil && errors.Is(err, ErrNotWatched) {
-		return gvk, nil
-	}
-	return schema.GroupVersionKind{}, err
 }

@@ -21,5 +21,10 @@
 // A handler gets an older state only after a complete list: when the server was restored from a
 // backup, or when the watch missed a change.
 //
+// # Own writes
+//
+// Make your clients from kube.Client.Config. After a successful write, no read then shows an older state, however
+// late the watch is. Handlers get the change from the watch. See docs/reads.md.
+//
 // The counterpart in client-go is https://pkg.go.dev/k8s.io/client-go/informers.
 package informer

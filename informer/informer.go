@@ -21,7 +21,8 @@ import (
 
 // These errors say that a store does not know an answer.
 var (
-	// ErrNotSynced: the first list is not complete, or Factory.Run was not called.
+	// ErrNotSynced: the first list is not complete, or Factory.Run was not called. It also occurs while the
+	// informer lists again, because it could not read the result of a write.
 	ErrNotSynced = factory.ErrNotSynced
 	// ErrStopped: the context of Factory.Run has ended, so the store would be out of date.
 	ErrStopped = untyped.ErrStopped
@@ -152,23 +153,6 @@ func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selecto
 		return nil, err
 	}
 	return objects, failure
-}
-
-// Observe adds the server's response to a create, update or patch to the store. Reads then see the write
-// before the watch delivers it. Observe ignores a response that is older than the last event, or outside
-// of the selection. It fails for an object without a name or a resourceVersion.
-func (i *Informer[T]) Observe(response *T) error {
-	encoded, err := kube.Encode(response)
-	if err != nil {
-		return fmt.Errorf("informer: observe: %w", err)
-	}
-	if encoded.ResourceVersion() == "" {
-		return fmt.Errorf("informer: observe %s: it has no resourceVersion; pass the server's response", encoded.Key())
-	}
-	if selected, certain := i.shared.Source.Selects(encoded); selected && certain {
-		i.shared.Observe(encoded)
-	}
-	return nil
 }
 
 // Index finds objects by a value.

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/gocampus/hark/internal/connection"
+	"github.com/gocampus/hark/internal/writes"
 )
 
 // Options of a Client. The zero value is ready to use.
@@ -68,6 +69,9 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kube: server address %q: %w", config.Host, err)
 	}
+	prefix := strings.TrimRight(base.Path, "/")
+	hub := writes.NewHub(base.Host, prefix)
+	config.Wrap(hub.Wrap)
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return nil, fmt.Errorf("kube: connection to %s: %w", base.Host, err)
@@ -80,19 +84,23 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 	owned := connection.Own(&connection.Connection{
 		Config:          config,
 		HTTP:            client,
-		Base:            &url.URL{Scheme: base.Scheme, Host: base.Host, Path: strings.TrimRight(base.Path, "/")},
+		Base:            &url.URL{Scheme: base.Scheme, Host: base.Host, Path: prefix},
 		Limiter:         limiterOf(config),
 		ResponseTimeout: timeout,
 		Discovery:       kinds,
+		Writes:          hub,
 	})
 	return &Client{owner: owned, scheme: cmp.Or(o.Scheme, scheme.Scheme), discovery: kinds}, nil
 }
 
-// Config returns a copy of the configuration, for other clients of the same server.
+// Config returns a copy of the configuration, for other clients of the same server. Make your clients from it:
+// the informers of this Client then show their writes at once. See docs/reads.md. Add to its WrapTransport only
+// by Wrap, and do not change its Host.
 func (c *Client) Config() *rest.Config { return rest.CopyConfig(connection.Of(c).Config) }
 
 // HTTP returns the http.Client, so that a typed clientset can share its connections: see
-// NewForConfigAndClient of client-go. It follows no redirect to another host.
+// NewForConfigAndClient of client-go. It follows no redirect to another host. Informers show its writes, as
+// for Config.
 func (c *Client) HTTP() *http.Client { return connection.Of(c).HTTP }
 
 // CloseIdle closes idle connections. Other clients with the same configuration may share

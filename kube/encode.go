@@ -8,8 +8,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Encode returns a decoded object as a watch.Object, such as the response of a typed client for
-// informer.Informer.Observe. object is a pointer to an API type or to an
+// Encode returns a decoded object as a watch.Object, such as for an observer. object is a pointer to an API type or to an
 // unstructured.Unstructured. Encode returns an error if the object has no name or cannot be
 // marshaled to JSON.
 func Encode(object any) (*watch.Object, error) {

@@ -14,7 +14,7 @@ type InformerStatus struct {
 	Objects int
 	// Bytes is the size of the objects as the server sent them. The store usually takes less memory.
 	Bytes int
-	// Observed is the number of responses to writes that the watch has not delivered yet.
+	// Observed is the number of objects that this process has written, and whose versions the watch has not reached.
 	Observed int
 	// IndexFailures counts the calls of index functions that failed or panicked.
 	IndexFailures uint64

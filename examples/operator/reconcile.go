@@ -98,5 +98,5 @@ func (r reconciler) setReady(ctx context.Context, c *hark.Cache, site *Site, sta
 		return err
 	}
 	r.events.Event(site, corev1.EventTypeNormal, reason, message)
-	return c.Observe(written) // the next reconcile reads this write
+	return nil
 }

@@ -11,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/flowcontrol"
+
+	"github.com/gocampus/hark/internal/writes"
 )
 
 // Connection leads to one API server as one user. Its fields do not change.
@@ -24,6 +26,8 @@ type Connection struct {
 	// ResponseTimeout limits the time until a response begins.
 	ResponseTimeout time.Duration
 	Discovery       Discovery
+	// Writes gets the writes of HTTP, and of all clients that are made from Config.
+	Writes *writes.Hub
 }
 
 // Discovery explains why a server does not find a resource.

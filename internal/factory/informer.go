@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -34,6 +35,10 @@ type Informer struct {
 	statusChanged chan struct{} // has a value after a change of the status
 	goroutines    sync.WaitGroup
 
+	// missedWrites counts the writes that the store may lack. missedWrite has a value after it has grown.
+	missedWrites atomic.Int64
+	missedWrite  chan struct{}
+
 	// Factory.mu guards these fields.
 	users int                // calls of Acquire without a Release
 	stop  context.CancelFunc // nil before Start
@@ -48,6 +53,7 @@ func newInformer(f *Factory, id identity) *Informer {
 		factory:       f,
 		id:            id,
 		statusChanged: make(chan struct{}, 1),
+		missedWrite:   make(chan struct{}, 1),
 		indexUsers:    map[string]int{},
 	}
 	i.Informer = untyped.New(i.Source, untyped.Options{
@@ -55,12 +61,7 @@ func newInformer(f *Factory, id identity) *Informer {
 		OnPanic: func(p *untyped.PanicError) {
 			f.log.Error("handler panicked", "error", p, "stack", string(p.Stack))
 		},
-		Reflector: reflector.Options{OnStatus: func(watch.Status) {
-			select {
-			case i.statusChanged <- struct{}{}:
-			default:
-			}
-		}},
+		Reflector: reflector.Options{OnStatus: func(watch.Status) { trySignal(i.statusChanged) }},
 	})
 	return i
 }
@@ -77,9 +78,14 @@ func (i *Informer) Start() {
 		return
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	i.stop = stop
+	unsubscribe := i.Source.Writes().Subscribe(i.id.kind.GVR.GroupResource(), subscriber{i})
+	i.stop = func() {
+		unsubscribe()
+		stop()
+	}
 	i.goroutines.Go(func() { _ = i.Run(ctx) }) // it ends only with ctx
 	i.goroutines.Go(func() { i.logProblems(ctx) })
+	i.goroutines.Go(func() { i.listAfterMissedWrites(ctx) })
 }
 
 // Release counts one user less. For the last user it stops the informer, and waits for its goroutines.
@@ -135,6 +141,9 @@ func (i *Informer) CheckReadable() error {
 	case <-i.Stopped():
 		return fmt.Errorf("%s: %w", i.Source.Name(), untyped.ErrStopped)
 	default:
+	}
+	if i.HasMissedWrite() {
+		return fmt.Errorf("%s: %w: it may lack a write of this process, and lists again", i.Source.Name(), ErrNotSynced)
 	}
 	select {
 	case <-i.Synced():

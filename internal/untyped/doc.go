@@ -22,8 +22,8 @@
 //
 // Handlers and the Store return a watch.Object, which is not decoded. Use kube.As to decode it.
 //
-// After a write, pass the server's response to Informer.Observe. Reads of the Store then see the
-// write before the watch delivers it.
+// Informer.Observe shows a write to the readers of the Store before the watch delivers it. Package factory calls
+// it for the writes of the process.
 //
 // The counterpart in client-go is https://pkg.go.dev/k8s.io/client-go/tools/cache#SharedInformer.
 package untyped

@@ -69,14 +69,25 @@ func New(source protocol.Source, o Options) *Informer {
 // Store returns the local copy of the objects.
 func (i *Informer) Store() *Store { return &i.store }
 
-// Observe adds the server's response to a create, update or patch to the Store, so
-// that reads see the write before the watch delivers it. It ignores a response that
-// is older than the last event, and returns false. Handlers get the write from the
-// watch. kube.Encode makes object from the response of a typed client.
+// Observe adds a state that the server has sent, such as the response to a write, to the Store. So reads see it
+// before the watch delivers it. Observe ignores a state that is not newer than the Store, and returns false.
+// Handlers get the change from the watch.
 func (i *Informer) Observe(object *watch.Object) bool {
 	i.writing.RLock()
 	defer i.writing.RUnlock()
 	return i.sink.writer.Observe((*wire.Object)(object))
+}
+
+// ObserveAbsence is like Observe for a key that has no object in the selection at a resourceVersion.
+func (i *Informer) ObserveAbsence(k watch.Key, version uint64) bool {
+	i.writing.RLock()
+	defer i.writing.RUnlock()
+	return i.sink.writer.ObserveAbsence(k, version)
+}
+
+// ObserveRemoval hides an object that the server has removed from the readers of the Store. last is any state of it.
+func (i *Informer) ObserveRemoval(last *watch.Object) {
+	i.sink.writer.ObserveRemoval((*wire.Object)(last))
 }
 
 // AddIndex adds an index to the Store, before or during Run. Changes wait until the existing objects are

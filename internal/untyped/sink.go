@@ -109,7 +109,7 @@ func (s *storeSink) Commit(version wire.Version, keep bool) {
 		s.storeAndNotify(s.writer.Prepare(object, true), cause)
 	}
 	s.writer.AnnounceVersion(version)
-	observed := s.informer.store.store.Stats().Observed > 0 // no event may follow for these
+	observed := s.writer.ShowsUndelivered() // no event may follow for these
 	for _, k := range s.writer.EndList(version) {
 		if !keep {
 			s.deleteUnlisted(k, cause)

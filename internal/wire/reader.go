@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"math"
@@ -276,3 +277,21 @@ func internEventType(t string) string {
 }
 
 var eventTypes = [...]string{"MODIFIED", "ADDED", "DELETED", "BOOKMARK", "ERROR"}
+
+// WithoutManagedFields returns a copy of o without metadata.managedFields, as a reader returns it. It returns o
+// if that fails.
+func (o *Object) WithoutManagedFields() *Object {
+	var cut *Object
+	var err error
+	if o.encoding == Protobuf {
+		r := reader{encoding: Protobuf, frame: frame{object: o.AppendBytes(nil)}}
+		cut, err = r.readObject()
+	} else { // the scanner of lists finds the field
+		list := append(o.AppendBytes([]byte(`{"items":[`)), "]}"...)
+		cut, err = NewListReader(bytes.NewReader(list), JSON, Options{MaxObject: len(list)}).Next()
+	}
+	if err != nil {
+		return o
+	}
+	return cut.Clone()
+}

@@ -39,9 +39,11 @@ func (w *Writer) AddIndex(name string, values IndexFunc) error {
 			r.addTo(x, value)
 		}
 	}
-	observed := map[*observedWrite][]string{}
+	observed := map[*observation][]string{}
 	for _, e := range s.overlay.entries {
-		observed[e] = compute(e.object)
+		if e.object != nil {
+			observed[e] = compute(e.object)
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,7 +68,9 @@ func (w *Writer) RemoveIndex(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.overlay.entries {
-		e.indexed = slices.Delete(e.indexed, position, position+1)
+		if e.object != nil {
+			e.indexed = slices.Delete(e.indexed, position, position+1)
+		}
 	}
 	s.indexes = slices.Delete(s.indexes, position, position+1)
 	w.scratch = slices.Delete(w.scratch, position, position+1)

@@ -1,65 +1,169 @@
 package store
 
 import (
-	"maps"
+	"cmp"
+	"slices"
+	"strings"
 
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
 
-// overlay has the server's responses to writes that the watch has not delivered yet. Readers see
-// them instead of the records. An entry is dropped when the records reach its version: they
-// then have the write, and any later change or deletion.
+// overlay has what the server has said about objects before the watch has delivered it. Readers see it instead of
+// the records.
 //
 // Guarded by Store.mu.
 type overlay struct {
 	reached uint64 // the records have, or are getting, every change up to it; 0: unknown
+	listed  bool   // Advance was called; if reached is 0 then, the server's versions are no integers
 	lists   uint64 // number of consistent lists that have begun
-	entries map[watch.Key]*observedWrite
+
+	// entries has the newest observation of each key. An entry is dropped when the records reach its version:
+	// they then have that state, or a later one.
+	entries map[watch.Key]*observation
+	// byVersion has the entries, the oldest version first. It also has entries that newer ones have replaced.
+	byVersion []*observation
+
+	// tombstones has the newest removal of each key, and byAge has them too, the oldest first. The response to a
+	// deletion has no version, so nothing says when the records have reached it. But a UID never returns, so
+	// a tombstone may stay. Beyond maxTombstones, those that the records have passed are dropped.
+	tombstones map[watch.Key]*tombstone
+	byAge      []*tombstone
 }
 
-type observedWrite struct {
-	object  *wire.Object
+// observation is the state of a key at a version.
+type observation struct {
+	key     watch.Key
+	object  *wire.Object // nil if the key has no object in the selection
 	version uint64
 	lists   uint64     // overlay.lists at that time
-	indexed [][]string // the values by index
+	indexed [][]string // the values of object, by index
+	// shown is set if this entry, or one that it has replaced, has an object.
+	shown bool
 }
 
-// Observe adds the server's response to a write, so that reads see it before the watch delivers
-// it. The response is dropped when the store reaches its version. Observe returns false if it
-// ignores the response: before the first complete list, if the store is as new, or if the version
+// tombstone hides an object that is gone, and all earlier objects of its key.
+type tombstone struct {
+	key     watch.Key
+	uid     string
+	version uint64 // of a state of the object
+	lists   uint64 // overlay.lists at that time
+}
+
+// maxTombstones is enough for an object that leaves a selector and returns, while a watch is late.
+const maxTombstones = 1024
+
+func (t *tombstone) hides(object *wire.Object) bool {
+	return object != nil && (object.UID() == t.uid || versionOf(object) <= t.version)
+}
+
+// Observe adds a state that the server has sent, such as the response to a write. Reads see it until the store
+// reaches its version. Observe returns false if it ignores the state: if the store is as new, or if the version
 // is not an integer. It calls the index functions without a lock.
 func (w *Writer) Observe(object *wire.Object) bool {
-	version := object.Version().Number()
-	if version == 0 {
+	s := w.store
+	if !s.isNews(object.Key(), versionOf(object)) {
 		return false
 	}
 	object = object.Clone()
-	s := w.store
-	e := &observedWrite{object: object, version: version, indexed: make([][]string, len(s.indexes))}
+	e := &observation{key: object.Key(), object: object, version: versionOf(object), shown: true}
 	var failures []error
-	for i, x := range s.indexes {
+	for _, x := range s.indexes {
 		values, err := x.computeValues(nil, object)
 		if err != nil {
 			failures = append(failures, err)
 		}
-		e.indexed[i] = values
+		e.indexed = append(e.indexed, values)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.overlay.reached == 0 || version <= s.overlay.reached || version <= versionOf(s.visibleObject(object.Key())) {
+	return s.addObservation(e, failures)
+}
+
+// ObserveAbsence is like Observe for a key that has no object in the selection at a version.
+func (w *Writer) ObserveAbsence(k watch.Key, version uint64) bool {
+	return w.store.addObservation(&observation{key: k.Clone(), version: version}, nil)
+}
+
+func (s *Store) isNews(k watch.Key, version uint64) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.isNewsLocked(k, version)
+}
+
+// isNewsLocked reports whether a state is newer than all that the store knows of its key.
+func (s *Store) isNewsLocked(k watch.Key, version uint64) bool {
+	o := &s.overlay
+	canCompare := o.reached > 0 || !o.listed
+	if !canCompare || version <= o.reached {
 		return false
 	}
-	if s.overlay.entries == nil {
-		s.overlay.entries = map[watch.Key]*observedWrite{}
+	if e := o.entries[k]; e != nil && version <= e.version {
+		return false
 	}
-	e.lists = s.overlay.lists
-	s.overlay.entries[object.Key()] = e
-	s.countIndexFailures(failures)
+	return version > versionOf(s.recordedObject(k))
+}
+
+func (s *Store) addObservation(e *observation, indexFailures []error) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.isNewsLocked(e.key, e.version) {
+		return false
+	}
+	o := &s.overlay
+	if o.entries == nil {
+		o.entries = map[watch.Key]*observation{}
+	}
+	if replaced := o.entries[e.key]; replaced != nil {
+		e.shown = e.shown || replaced.shown
+		replaced.object = nil // byVersion must not keep it in memory
+	}
+	e.lists = o.lists
+	o.entries[e.key] = e
+	at, _ := slices.BinarySearchFunc(o.byVersion, e.version+1, func(e *observation, version uint64) int { return cmp.Compare(e.version, version) })
+	o.byVersion = slices.Insert(o.byVersion, at, e)
+	s.countIndexFailures(indexFailures)
 	return true
 }
 
-// AnnounceVersion announces a change at a version. From now on Observe ignores responses up to it. Advance
+// ObserveRemoval hides an object that the server has removed. last is any state of it. ObserveRemoval does nothing
+// if its version is not an integer, or if it has no UID.
+func (w *Writer) ObserveRemoval(last *wire.Object) {
+	t := &tombstone{key: last.Key().Clone(), uid: strings.Clone(last.UID()), version: versionOf(last)}
+	s := w.store
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	o := &s.overlay
+	if t.version == 0 || t.uid == "" {
+		return
+	}
+	if later := o.tombstones[t.key]; later != nil && later.version >= t.version {
+		return
+	}
+	if o.tombstones == nil {
+		o.tombstones = map[watch.Key]*tombstone{}
+	}
+	t.lists = o.lists
+	o.tombstones[t.key] = t
+	o.byAge = append(o.byAge, t)
+	s.pruneTombstones()
+}
+
+// pruneTombstones drops the oldest tombstones beyond maxTombstones, if they are no longer needed. The caller holds mu.
+func (s *Store) pruneTombstones() {
+	o := &s.overlay
+	for len(o.byAge) > maxTombstones {
+		t := o.byAge[0]
+		if o.tombstones[t.key] == t {
+			if s.version.Number() < t.version || t.hides(s.newestObject(t.key)) {
+				return
+			}
+			delete(o.tombstones, t.key)
+		}
+		o.byAge[0] = nil
+		o.byAge = o.byAge[1:]
+	}
+}
+
+// AnnounceVersion announces a change at a version. From now on Observe ignores states up to it. Advance
 // follows when the store has the change.
 func (w *Writer) AnnounceVersion(version wire.Version) {
 	s := w.store
@@ -68,52 +172,103 @@ func (w *Writer) AnnounceVersion(version wire.Version) {
 	s.overlay.reached = max(s.overlay.reached, version.Number())
 }
 
-// pruneOverlayAfterList handles the end of a list. A consistent list that began after a response includes that
-// write. If its version is lower, the server was restored from a backup, and the response is
-// dropped.
-func (s *Store) pruneOverlayAfterList(version uint64, consistent bool) {
+// ShowsUndelivered reports whether readers may have seen a state that the watch has not delivered.
+func (w *Writer) ShowsUndelivered() bool {
+	s := w.store
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, e := range s.overlay.entries {
+		if e.shown {
+			return true
+		}
+	}
+	return false
+}
+
+// pruneOverlayAfterList handles the end of a list. A consistent list includes all that was observed before it began.
+// If it contradicts that, the server was restored from a backup, and the list is right.
+func (w *Writer) pruneOverlayAfterList(version uint64) {
+	s := w.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o := &s.overlay
 	o.reached = max(o.reached, version)
-	maps.DeleteFunc(o.entries, func(_ watch.Key, e *observedWrite) bool {
-		return consistent && e.lists < o.lists && e.version > version
-	})
+	if !w.consistent {
+		return
+	}
+	for k, e := range o.entries {
+		if e.lists < o.lists && e.version > version {
+			delete(o.entries, k)
+		}
+	}
+	for k, t := range o.tombstones {
+		r := s.records[k]
+		isListed := r != nil && r.round == w.round
+		if t.lists < o.lists && (isListed || t.version > version) {
+			delete(o.tombstones, k)
+		}
+	}
 }
 
-// pruneOverlay drops the responses up to a version. The caller holds mu.
+// pruneOverlay drops what the records have at a version. The caller holds mu.
 func (s *Store) pruneOverlay(version uint64) {
 	o := &s.overlay
-	if version < o.reached {
-		clear(o.entries) // the server was restored from a backup
+	if version < o.reached || version == 0 { // the server was restored from a backup, or has no usable versions
+		*o = overlay{lists: o.lists}
 	}
-	maps.DeleteFunc(o.entries, func(_ watch.Key, e *observedWrite) bool { return e.version <= version })
-	if len(o.entries) == 0 {
-		o.entries = nil // a Go map never becomes smaller
+	o.listed = true
+	o.reached = version
+	for len(o.byVersion) > 0 && o.byVersion[0].version <= version {
+		if e := o.byVersion[0]; o.entries[e.key] == e {
+			delete(o.entries, e.key)
+		}
+		o.byVersion[0] = nil
+		o.byVersion = o.byVersion[1:]
 	}
+	if len(o.entries) == 0 { // a Go map never becomes smaller
+		o.entries = nil
+		o.byVersion = nil
+	}
+	s.pruneTombstones()
+}
+
+func (s *Store) recordedObject(k watch.Key) *wire.Object {
+	if r := s.records[k]; r != nil {
+		return r.object
+	}
+	return nil
+}
+
+// newestObject returns the newer one of the record and the observation of a key, or nil.
+func (s *Store) newestObject(k watch.Key) *wire.Object {
+	recorded := s.recordedObject(k)
+	if e := s.overlay.entries[k]; e != nil && e.version > versionOf(recorded) {
+		return e.object
+	}
+	return recorded
 }
 
 // visibleObject returns the version that readers see, or nil.
 func (s *Store) visibleObject(k watch.Key) *wire.Object {
-	var known *wire.Object
-	if r := s.records[k]; r != nil {
-		known = r.object
+	object := s.newestObject(k)
+	if t := s.overlay.tombstones[k]; t != nil && t.hides(object) {
+		return nil
 	}
-	if e := s.overlay.entries[k]; e != nil && e.version > versionOf(known) {
-		return e.object
-	}
-	return known
+	return object
 }
 
-// isOverlaid reports whether readers see a response instead of the record.
+// isOverlaid reports whether readers see something else than the record.
 func (s *Store) isOverlaid(r *record) bool {
-	return len(s.overlay.entries) > 0 && s.visibleObject(r.object.Key()) != r.object
+	k := r.object.Key()
+	mayDiffer := s.overlay.entries[k] != nil || s.overlay.tombstones[k] != nil
+	return mayDiffer && s.visibleObject(k) != r.object
 }
 
-// visibleWrites iterates over the responses that readers see.
-func (s *Store) visibleWrites(yield func(*observedWrite) bool) {
+// visibleObservations iterates over the observed objects that readers see.
+func (s *Store) visibleObservations(yield func(*observation) bool) {
 	for k, e := range s.overlay.entries {
-		if s.visibleObject(k) == e.object && !yield(e) {
+		isVisible := e.object != nil && s.visibleObject(k) == e.object
+		if isVisible && !yield(e) {
 			return
 		}
 	}
@@ -122,9 +277,20 @@ func (s *Store) visibleWrites(yield func(*observedWrite) bool) {
 // visibleCount returns the number of objects that readers see.
 func (s *Store) visibleCount() int {
 	n := len(s.records)
-	for k := range s.overlay.entries {
-		if s.records[k] == nil {
+	count := func(k watch.Key) {
+		if s.records[k] != nil {
+			n--
+		}
+		if s.visibleObject(k) != nil {
 			n++
+		}
+	}
+	for k := range s.overlay.entries {
+		count(k)
+	}
+	for k := range s.overlay.tombstones {
+		if s.overlay.entries[k] == nil {
+			count(k)
 		}
 	}
 	return n

@@ -72,13 +72,13 @@ func (s *Store) All() iter.Seq[*wire.Object] {
 func (s *Store) snapshot() []*wire.Object {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	objects := make([]*wire.Object, 0, s.visibleCount())
+	objects := make([]*wire.Object, 0, len(s.records)+len(s.overlay.entries))
 	for _, r := range s.records {
 		if !s.isOverlaid(r) {
 			objects = append(objects, r.object)
 		}
 	}
-	for e := range s.visibleWrites {
+	for e := range s.visibleObservations {
 		objects = append(objects, e.object)
 	}
 	return objects
@@ -109,7 +109,7 @@ func (s *Store) indexedObjects(name, value string) []*wire.Object {
 			objects = append(objects, r.object)
 		}
 	}
-	for e := range s.visibleWrites {
+	for e := range s.visibleObservations {
 		if slices.Contains(e.indexed[i], value) {
 			objects = append(objects, e.object)
 		}
@@ -127,7 +127,7 @@ type Stats struct {
 	Objects int
 	// Bytes is the size of the objects as the server sent them.
 	Bytes int
-	// Observed is the number of responses to writes that the watch has not delivered yet.
+	// Observed is the number of observed states that the watch has not reached yet.
 	Observed int
 	// IndexFailures counts calls of index functions that failed or panicked.
 	IndexFailures uint64

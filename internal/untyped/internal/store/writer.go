@@ -10,8 +10,8 @@ import (
 // shrinkFrom is the size from which shrink copies the maps.
 const shrinkFrom = 1024
 
-// Writer has the writing methods. It is for one goroutine, except for Observe, GetStored and
-// AllStored.
+// Writer has the writing methods. It is for one goroutine, except for the methods that observe, GetStored
+// and AllStored.
 type Writer struct {
 	store      *Store
 	compactor  wire.Compactor
@@ -241,7 +241,7 @@ func (w *Writer) BeginList(consistent bool) {
 // EndList ends a list at a version. It returns the keys that were not in the list. The caller
 // deletes them and calls Advance.
 func (w *Writer) EndList(version wire.Version) []watch.Key {
-	w.store.pruneOverlayAfterList(version.Number(), w.consistent)
+	w.pruneOverlayAfterList(version.Number())
 	var keys []watch.Key
 	for k, r := range w.store.records {
 		if r.round != w.round {
@@ -258,10 +258,7 @@ func (w *Writer) Advance(version wire.Version) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.version = version
-	if len(s.overlay.entries) > 0 {
-		s.pruneOverlay(version.Number())
-	}
-	s.overlay.reached = version.Number()
+	s.pruneOverlay(version.Number())
 	for waiting := range s.waiting {
 		if waiting.number <= version.Number() {
 			close(waiting.done)

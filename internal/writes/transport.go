@@ -1,0 +1,126 @@
+// Package writes tells informers of the writes of their process. It wraps the HTTP transport of a kube.Client, so it
+// sees the requests of every client that is made from that. It sends nothing, and changes neither requests nor
+// responses. See docs/decisions/0007-responses-to-writes.md.
+package writes
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/watch"
+)
+
+// Subscriber is a cache of one resource.
+type Subscriber interface {
+	// Current returns the state that readers get now, or nil.
+	Current(watch.Key) *watch.Object
+	// Apply is called after a successful write, before the writer gets its response. before is the result of
+	// Current from before the request was sent. It is nil if the request names no object.
+	Apply(ctx context.Context, w *Write, before *watch.Object)
+}
+
+// Recorder gets the writes that are made with a context: see WithRecorder. It gets only those for resources that
+// have a Subscriber.
+type Recorder interface {
+	// Begin is called before a request is sent. end is called after the subscribers have the write. It gets nil
+	// if the request has failed, or if its result is unknown.
+	Begin(*Request) (end func(*Write))
+}
+
+type recorderKey struct{}
+
+// WithRecorder returns a context whose writes are passed to r.
+func WithRecorder(ctx context.Context, r Recorder) context.Context {
+	return context.WithValue(ctx, recorderKey{}, r)
+}
+
+// Hub passes the writes to one server on to its subscribers. It is safe for concurrent use.
+type Hub struct {
+	host, prefix string
+
+	mu sync.Mutex
+	// subscribers has no empty slices. A slice is replaced, never modified.
+	subscribers map[schema.GroupResource][]Subscriber
+}
+
+// NewHub returns the hub of a server. prefix is the path before /api and /apis, without a slash at its end.
+func NewHub(host, prefix string) *Hub {
+	return &Hub{host: host, prefix: prefix, subscribers: map[schema.GroupResource][]Subscriber{}}
+}
+
+// Subscribe passes the writes of a resource to s, in any version of the API, until cancel is called. s must be
+// comparable.
+func (h *Hub) Subscribe(resource schema.GroupResource, s Subscriber) (cancel func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.subscribers[resource] = append(slices.Clone(h.subscribers[resource]), s)
+	return func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		others := slices.DeleteFunc(slices.Clone(h.subscribers[resource]), func(other Subscriber) bool { return other == s })
+		h.subscribers[resource] = others
+		if len(others) == 0 {
+			delete(h.subscribers, resource)
+		}
+	}
+}
+
+func (h *Hub) subscribersOf(r *Request) []Subscriber {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.subscribers[r.Resource.GroupResource()]
+}
+
+// Wrap returns a transport that reports to the hub. It is for rest.Config.Wrap.
+func (h *Hub) Wrap(next http.RoundTripper) http.RoundTripper { return &transport{h, next} }
+
+type transport struct {
+	hub  *Hub
+	next http.RoundTripper
+}
+
+// WrappedRoundTripper lets client-go find the connections.
+func (t *transport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
+// RoundTrip implements http.RoundTripper.
+func (t *transport) RoundTrip(sent *http.Request) (*http.Response, error) {
+	request := t.hub.parseRequest(sent)
+	if request == nil {
+		return t.next.RoundTrip(sent)
+	}
+	ctx := sent.Context()
+	subscribers := t.hub.subscribersOf(request)
+	before := make(map[Subscriber]*watch.Object, len(subscribers))
+	for _, s := range subscribers {
+		before[s] = s.Current(request.Key)
+	}
+	var write *Write
+	if recorder, ok := ctx.Value(recorderKey{}).(Recorder); ok && len(subscribers) > 0 {
+		end := recorder.Begin(request)
+		defer func() { end(write) }()
+	}
+
+	response, err := t.next.RoundTrip(sent)
+	if err != nil || !isSuccess(response.StatusCode) {
+		return response, err
+	}
+	subscribers = t.hub.subscribersOf(request) // an informer may have started meanwhile
+	if len(subscribers) == 0 {
+		return response, nil
+	}
+	write = newWrite(request, sent, response)
+	if write == nil {
+		return response, nil
+	}
+	for _, s := range subscribers {
+		write.noteEarlierState(before[s])
+		s.Apply(ctx, write, before[s])
+	}
+	return response, nil
+}
+
+func isSuccess(code int) bool { return code >= http.StatusOK && code < http.StatusMultipleChoices }
