@@ -19,7 +19,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -355,30 +354,10 @@ func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 			{errorOf(hark.List[widget](c, hark.MatchingField("size", "1"))), "decode default/a"},
 			{errorOf(hark.List[widget](c, hark.MatchingField("color", "red"))), "no index"},
 			{controller.Enqueue(hark.Key{Namespace: "other", Name: "a"}, 0), "outside"},
-			{c.Observe(configMap("a")), "no resourceVersion"},
-			{c.Observe(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "a", ResourceVersion: "9"}}), "does not watch"},
 		} {
 			if !strings.Contains(fmt.Sprint(tc.err), tc.want) || apierrors.IsNotFound(tc.err) {
 				t.Errorf("case %d: %v; want %s", i, tc.err, tc.want)
 			}
-		}
-	})
-}
-
-func TestObserve_takesOnlySelectedObjects(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		secrets := hark.Watches[corev1.Secret](nil)
-		secrets.LabelSelector, secrets.FieldSelector = "team=red", "type=Opaque"
-		c := hark.New(newWorld(t).client, hark.Options[corev1.ConfigMap]{
-			Logger: quiet, Reconcile: nothing, Namespaces: []string{"default"}, Watches: []hark.Watch{secrets}})
-		start(t, c)
-		<-c.Synced()
-		for _, s := range [][4]string{{"a", "default", "red", "Opaque"}, {"b", "other", "red", "Opaque"}, {"c", "default", "blue", "Opaque"}, {"d", "default", "red", "x"}} {
-			must(t, c.Cache().Observe(applycorev1.Secret(s[0], s[1]).WithResourceVersion("1000000").
-				WithLabels(map[string]string{"team": s[2]}).WithType(corev1.SecretType(s[3]))))
-		}
-		if found := list[corev1.Secret](t, c.Cache()); len(found) != 1 || found[0].Name != "a" {
-			t.Errorf("List = %v; want only a", found)
 		}
 	})
 }

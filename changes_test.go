@@ -13,6 +13,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -121,8 +122,8 @@ func TestWatches_reconcilesAllKeysIfAMappingFails(t *testing.T) {
 	})
 }
 
-// No event follows for the observed Secret: it is deleted before the next list.
-func TestObserve_isUndoneByAReconcileAfterARelist(t *testing.T) {
+// No event follows for the written Secret: it is deleted before the next list.
+func TestOwnWrite_isUndoneByAReconcileAfterARelist(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
@@ -130,17 +131,19 @@ func TestObserve_isUndoneByAReconcileAfterARelist(t *testing.T) {
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: countSecrets(&counts), Watches: []hark.Watch{watches(toTeam)}})
 		start(t, c)
 		settle(time.Minute)
-		lift := w.Inject(harktest.Fault{Resource: "secrets", Code: 410})
+		lift := w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Code: 410})
+		liftLists := w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: 410})
 		w.CloseWatches()
 		settle(time.Second)
 		s := secret("default", "s", "a")
-		must(t, w.Create(t.Context(), s))
-		must(t, c.Cache().Observe(s))
+		_, err := w.clientset().CoreV1().Secrets("default").Create(t.Context(), s, metav1.CreateOptions{})
+		must(t, err)
 		must(t, c.Enqueue(keyA, 0))
 		settle(time.Second)
 		wantCount(t, &counts, "a", 1)
 		must(t, w.Delete(t.Context(), s))
 		lift()
+		liftLists()
 		settle(time.Minute)
 		wantCount(t, &counts, "a", 0)
 	})

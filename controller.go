@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/authorship"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/finalizer"
@@ -31,7 +32,7 @@ type Key = watch.Key
 type Result = workqueue.Result
 
 // Permanent marks an error that a retry cannot cure. The key is parked: it is reconciled again when
-// its object or a related one changes, or when Unpark is called.
+// another writer changes its object or a related one, or when Unpark is called.
 func Permanent(err error) error { return workqueue.Permanent(err) }
 
 // RetryAfter marks an error with the pause before its retry, in the place of Options.Backoff. A change of the
@@ -173,11 +174,13 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 			return r.finalizer.Reconcile(ctx, call)
 		}
 	}
+	r.authorship = authorship.New(r.wake)
 	fieldManager, _, _ := strings.Cut(client.Config().UserAgent, "/")
 	r.core = controller.New(controller.Options{
 		Name:         r.name,
 		FieldManager: fieldManager,
-		Reconcile:    reconcile,
+		Reconcile:    r.authorship.Wrap(reconcile),
+		IsOwn:        r.isOwnChange,
 		AfterEnd:     r.logReconcile,
 		OnProblem:    func(what string, err error) { r.log.Warn(what, "error", err) },
 		OnLoop:       r.logLoop,
@@ -237,6 +240,9 @@ func (c *Controller[T]) callCleanup(ctx context.Context, r *controller.Reconcile
 // call decodes an object, which may be nil, and passes it to a function of the user.
 func (c *Controller[T]) call(ctx context.Context, f Reconcile[T], r *controller.Reconcile, raw *watch.Object) (Result, error) {
 	cache := &Cache{stores: c.runner.cache.stores, secrets: &r.Secrets, key: &r.Item}
+	if err := cache.kinds[0].checkOwnWrites(); err != nil {
+		return Result{}, err
+	}
 	if raw == nil {
 		return f(ctx, cache, r.Item, nil)
 	}

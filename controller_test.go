@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -39,6 +40,17 @@ func newWorld(t *testing.T) world {
 	}
 	t.Cleanup(client.CloseIdle)
 	return world{server, client}
+}
+
+// clientset returns a client whose writes the controller sees.
+func (w world) clientset() *kubernetes.Clientset {
+	config := w.client.Config()
+	config.QPS = -1
+	clientset, err := kubernetes.NewForConfigAndClient(config, w.client.HTTP())
+	if err != nil {
+		panic(err)
+	}
+	return clientset
 }
 
 func configMap(name string, data ...string) *corev1.ConfigMap {

@@ -23,7 +23,7 @@ func atLeastThree(ctx context.Context, cfg *rest.Config, namespace string) error
 	if err != nil {
 		return err
 	}
-	api := kubernetes.NewForConfigOrDie(cfg).AppsV1()
+	api := kubernetes.NewForConfigOrDie(client.Config()).AppsV1()
 	controller := hark.New(client, hark.Options[appsv1.Deployment]{
 		Namespaces: []string{namespace},
 		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {

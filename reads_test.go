@@ -131,13 +131,8 @@ func TestGet_hasFieldsThatClientGoDoesNotKnow(t *testing.T) {
 		})
 		want, err := dynamic.NewForConfigOrDie(config).Resource(configMapGVR).Namespace("default").Get(t.Context(), "a", metav1.GetOptions{})
 		must(t, err)
-		r, typed := startReader[unstructured.Unstructured](t, config, untyped.Options{}), configMap("a")
+		r := startReader[unstructured.Unstructured](t, config, untyped.Options{})
 		tree, _ := r.read(t)
-		typed.SetGroupVersionKind(configMapGVK)
-		typed.ResourceVersion = "1000000"
-		if err := r.cache.Observe(typed); !errors.Is(err, hark.ErrNotWatched) {
-			t.Errorf("Observe of a type with fewer fields: %v", err)
-		}
 		wantEqual(t, tree, want)
 		small, _ := startReader[withMetadata](t, config, untyped.Options{}).read(t)
 		large, _ := startReader[withAPIType](t, config, untyped.Options{}).read(t)
@@ -216,16 +211,11 @@ func TestCache_OfKindReadsOneTypeAsSeveralKinds(t *testing.T) {
 			}
 		}
 		_, err := hark.Get[partial](c.Cache(), defaultA)
-		for _, err := range []error{err, c.Cache().Observe(&partial{ObjectMeta: s.ObjectMeta})} {
-			if err == nil || !strings.Contains(err.Error(), "OfKind") {
-				t.Errorf("without a kind: %v", err)
-			}
+		if err == nil || !strings.Contains(err.Error(), "OfKind") {
+			t.Errorf("without a kind: %v", err)
 		}
 		if _, err := hark.Get[corev1.ConfigMap](c.Cache().OfKind(widgetGVK), defaultA); !errors.Is(err, hark.ErrNotWatched) {
 			t.Errorf("with another kind: %v", err)
 		}
-		s.TypeMeta, s.ResourceVersion = metav1.TypeMeta{}, fmt.Sprint(w.Version()+1)
-		must(t, c.Cache().Observe(s))
-		wantEqual(t, list[partial](t, c.Cache().OfKind(kinds[0]))[0].ResourceVersion, s.ResourceVersion)
 	})
 }

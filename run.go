@@ -11,9 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gocampus/hark/internal/authorship"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/finalizer"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -31,16 +33,17 @@ type Runnable interface {
 
 // untypedController is the part of a Controller that does not depend on its type.
 type untypedController struct {
-	name    string
-	client  *kube.Client
-	elector *replicas.Elector // may be nil
-	factory *factory.Factory  // nil before Run, unless the user has given one
-	logger  *slog.Logger      // the user's
-	log     *slog.Logger      // with the name
-	cache   *Cache
-	core    *controller.Controller
-	resync  time.Duration
-	started atomic.Bool
+	name       string
+	client     *kube.Client
+	elector    *replicas.Elector // may be nil
+	factory    *factory.Factory  // nil before Run, unless the user has given one
+	logger     *slog.Logger      // the user's
+	log        *slog.Logger      // with the name
+	cache      *Cache
+	core       *controller.Controller
+	authorship *authorship.Tracker
+	resync     time.Duration
+	started    atomic.Bool
 
 	finalizer      *finalizer.Finalizer // nil without Options.Finalizer
 	finalizerNames []string             // with the former ones
@@ -246,6 +249,23 @@ func (r *untypedController) enqueue(k Key, o workqueue.AddOptions) error {
 		return ErrOutsideSelection
 	}
 	return r.core.Enqueue(key, controller.CauseWithoutObject(observe.ReasonProgram), o)
+}
+
+// isOwnChange reports whether an event must not wake a key that has failed. The finalizer's work never waits.
+func (r *untypedController) isOwnChange(k controller.Key, kind *kube.Kind, e untyped.Event) bool {
+	if !r.authorship.IsOwn(k, kind, e) {
+		return false
+	}
+	isOfTheKey := e.Key == k.Key && kind.String() == k.Resource
+	if isOfTheKey && r.finalizer != nil {
+		return !r.finalizer.Needs(e)
+	}
+	return true
+}
+
+// wake queues a key for a change that observers know already.
+func (r *untypedController) wake(k controller.Key) {
+	_ = r.core.Enqueue(k, observe.Cause{}, workqueue.AddOptions{}) // the next term queues every key
 }
 
 // protectLane returns Options.Lane for the core, or nil. A key whose function panics keeps its namespace as lane.

@@ -19,6 +19,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"k8s.io/client-go/kubernetes"
+
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
@@ -172,21 +174,18 @@ func TestGet_isNotFoundForADeletionUnderASelector(t *testing.T) {
 	})
 }
 
-func TestObserve_showsAWriteBeforeTheWatchDoes(t *testing.T) {
-	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
+func TestList_showsOwnWritesBeforeTheWatchDoes(t *testing.T) {
+	withFactory(t, func(t *testing.T, server *harktest.Server, client *kube.Client, f *informer.Factory) {
 		server.Inject(harktest.Fault{Verb: "watch", AfterEvents: 1, DropEvents: 100})
 		maps := must(informer.For[corev1.ConfigMap](t.Context(), f))
 		start(t, f.Run)
-		created := configMap("default", "b", "blue")
-		if maps.Observe(created) == nil {
-			t.Error("Observe accepts an object that is no response")
-		}
-		must(0, server.Create(t.Context(), created))
 		synctest.Wait()
-		before := len(must(maps.List("", nil)))
-		must(0, maps.Observe(created))
-		if after := len(must(maps.List("", nil))); before != 1 || after != 2 {
-			t.Errorf("%d objects, and %d after Observe; want 1 and 2", before, after)
+		old := must(maps.List("", nil))[0]
+		api := must(kubernetes.NewForConfigAndClient(client.Config(), client.HTTP())).CoreV1().ConfigMaps("default")
+		must(api.Create(t.Context(), configMap("default", "new", "blue"), metav1.CreateOptions{}))
+		must(0, api.Delete(t.Context(), old.Name, metav1.DeleteOptions{}))
+		if found := must(maps.List("", nil)); len(found) != 1 || found[0].Name != "new" {
+			t.Errorf("List = %v; want only the new object", found)
 		}
 	})
 }

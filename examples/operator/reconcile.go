@@ -34,7 +34,7 @@ type reconciler struct {
 func (r reconciler) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, site *Site) (hark.Result, error) {
 	secret, err := hark.Get[corev1.Secret](c, hark.Key{Namespace: k.Namespace, Name: site.Spec.Secret})
 	if apierrors.IsNotFound(err) { // its creation leads to the next reconcile
-		return hark.Result{}, r.setReady(ctx, c, site, metav1.ConditionFalse, "SecretMissing", err.Error())
+		return hark.Result{}, r.setReady(ctx, site, metav1.ConditionFalse, "SecretMissing", err.Error())
 	} else if err != nil {
 		return hark.Result{}, err
 	}
@@ -49,7 +49,7 @@ func (r reconciler) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, si
 	if s := d.Status; s.ObservedGeneration == d.Generation && s.Replicas == want && s.UpdatedReplicas == want && s.ReadyReplicas == want {
 		status, reason = metav1.ConditionTrue, "Available"
 	}
-	return hark.Result{}, r.setReady(ctx, c, site, status, reason, fmt.Sprintf("%d of %d pods are ready", d.Status.ReadyReplicas, want))
+	return hark.Result{}, r.setReady(ctx, site, status, reason, fmt.Sprintf("%d of %d pods are ready", d.Status.ReadyReplicas, want))
 }
 
 // cleanup removes the record, if it exists. Kubernetes deletes the owned objects.
@@ -83,7 +83,7 @@ func (r reconciler) apply(ctx context.Context, site *Site, secret *corev1.Secret
 }
 
 // setReady writes the condition and an Event, if the condition has changed.
-func (r reconciler) setReady(ctx context.Context, c *hark.Cache, site *Site, status metav1.ConditionStatus, reason, message string) error {
+func (r reconciler) setReady(ctx context.Context, site *Site, status metav1.ConditionStatus, reason, message string) error {
 	ready := metav1.Condition{Type: "Ready", Status: status, Reason: reason, Message: message, ObservedGeneration: site.Generation}
 	if !meta.SetStatusCondition(&site.Status.Conditions, ready) {
 		return nil
@@ -92,7 +92,7 @@ func (r reconciler) setReady(ctx context.Context, c *hark.Cache, site *Site, sta
 	if err != nil {
 		return err
 	}
-	written, err := r.dynamic.Resource(groupVersion.WithResource("sites")).Namespace(site.Namespace).
+	_, err = r.dynamic.Resource(groupVersion.WithResource("sites")).Namespace(site.Namespace).
 		UpdateStatus(ctx, &unstructured.Unstructured{Object: fields}, metav1.UpdateOptions{})
 	if err != nil {
 		return err

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -31,6 +33,8 @@ type Options struct {
 	FieldManager string
 	// Reconcile does the work for one key.
 	Reconcile Func
+	// IsOwn reports whether the reconciles of a key have caused an event: see workqueue.AddOptions.Own. It may be nil.
+	IsOwn func(Key, *kube.Kind, untyped.Event) bool
 	// OnEnd is called after each call of Reconcile, before the key can run again and its term can end.
 	OnEnd func(*Reconcile)
 	// AfterEnd follows OnEnd. The term does not wait for it, so a blocked log delays no release of a Lease.

@@ -24,6 +24,8 @@
 //	         its retry. Of the parked keys without an object, all but the newest 1,000 become idle.
 //	held     due while the gate of its term is closed: see Term.held. It is queued if the term opens again.
 //
+// A change that the key's own reconcile has made ends no backoff, and wakes no parked key: see Options.IsOwn.
+//
 // A key without a term is idle, because the next term queues every key. So the end of a term makes its keys idle.
 // Only at a stop do they keep their states, for the last status. A layer can make one key idle by Forget, or end its
 // backoff by ResetTries.

@@ -29,8 +29,8 @@ func (s *Source) ReadThrough(ctx context.Context, i *untyped.Informer, part watc
 	if part.Namespace != "" {
 		o.Namespace = part.Namespace
 	}
-	if part.Name != "" {
-		byName := fields.OneTermEqualSelector(nameField, part.Name).String()
+	byName := fields.OneTermEqualSelector(nameField, part.Name).String()
+	if part.Name != "" && o.FieldSelector != byName {
 		o.FieldSelector = strings.TrimPrefix(o.FieldSelector+","+byName, ",")
 	}
 	list, err := NewUnlimited(s.client, s.Kind(), o).List(ctx, protocol.ListOptions{})

@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"k8s.io/client-go/kubernetes"
+
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/untyped"
@@ -113,20 +115,19 @@ func TestCase25_ResponseOutsideTheSelectionIsDropped(t *testing.T) {
 // write again.
 func TestCase25_ControllerReadsItsOwnWrites(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
-		maps := w.clientset().CoreV1().ConfigMaps("default")
+		api, err := kubernetes.NewForConfigAndClient(w.client.Config(), w.client.HTTP())
+		must(t, err)
+		maps := api.CoreV1().ConfigMaps("default")
 		var writes cell[int]
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Workers: 1, Logger: quiet,
-			Reconcile: func(ctx context.Context, cache *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				if m == nil || m.Data["done"] != "" {
 					return hark.Result{}, nil
 				}
 				writes.change(func(n *int) { *n++ }) // also counts a write that fails with a conflict
 				m.Data["done"] = "yes"
-				m, err := maps.Update(ctx, m, metav1.UpdateOptions{})
-				if err != nil {
-					return hark.Result{}, err
-				}
-				return hark.Result{RequeueAfter: time.Second}, cache.Observe(m)
+				_, err := maps.Update(ctx, m, metav1.UpdateOptions{})
+				return hark.Result{RequeueAfter: time.Second}, err
 			}})
 		control(t, c)
 		settle(time.Second)

@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -33,7 +34,8 @@ func visible(s *Store) string {
 func TestCase25_ResponseToAWriteIsVisibleUntilTheWatchCatchesUp(t *testing.T) {
 	for _, tc := range []struct {
 		name string
-		do   string // "o@7": a response; "+o@9", "-o@9": events of the watch; "=9": a bookmark
+		do   string // "o@7": a response; "+o@9", "-o@9": events of the watch; "=9": a bookmark;
+		// "!o@7": absent at that version; "~o@5": removed
 		want string // the version that reads see after each step
 	}{
 		{"response first", "o@7 +o@7", "o@7 o@7"},
@@ -51,6 +53,16 @@ func TestCase25_ResponseToAWriteIsVisibleUntilTheWatchCatchesUp(t *testing.T) {
 		{"not selected by the watch", "-o@6 o/U2@7 =8", "- o/U2@7 -"},
 		{"a bookmark with an older version", "o@7 =6", "o@7 o@7"},
 		{"the server has lower versions", "o@7 =3", "o@7 o@5"},
+		{"left the selection", "!o@7 +o@6 -o@7 +o@8", "- - - o@8"},
+		{"left the selection, and returned", "!o@7 o@8 -o@7", "- o@8 o@8"},
+		{"left the selection, the responses swapped", "o@8 !o@7", "o@8 o@8"},
+		{"removed", "~o@5 +o@6 -o@7", "- - -"},
+		{"removed after it has left and returned", "~o@5 -o@6 +o@7 -o@8", "- - - -"},
+		{"removed, and created again by another", "~o@5 -o@6 +o/U2@7", "- - o/U2@7"},
+		{"removed, and created again", "~o@5 o/U2@7", "- o/U2@7"},
+		{"created again and removed", "o/U2@8 ~o/U2@8 -o@6 +o/U2@8 -o/U2@9", "o/U2@8 - - - -"},
+		{"removed, then a late response", "~o@5 o@6", "- -"},
+		{"removed, and the server has lower versions", "~o@5 =3", "- o@5"},
 		{"no version", "o@x", "o@5"},
 	} {
 		s, w := reachedStore()
@@ -76,6 +88,10 @@ func do(w *Writer, word string) {
 		w.AnnounceVersion(final.Version())
 		w.Delete(final.Key())
 		w.Advance(final.Version())
+	case '!':
+		w.ObserveAbsence(watchtest.Object(text).Key(), versionOf(watchtest.Object(text)))
+	case '~':
+		w.ObserveRemoval(watchtest.Object(text))
 	case '=':
 		w.Advance(wire.ParseVersion(text))
 	default:
@@ -83,14 +99,36 @@ func do(w *Writer, word string) {
 	}
 }
 
-func TestCase25_NothingIsObservedBeforeTheFirstList(t *testing.T) {
-	s, w := New(Options{})
-	if w.Observe(watchtest.Object("o@5")) || s.Len() != 0 {
-		t.Error("a response was stored before the first list")
+func TestCase25_AResponseOutlivesAnOlderFirstList(t *testing.T) {
+	for version, want := range map[string]string{"5": "o@6", "opaque": "o@5"} {
+		s, w := New(Options{})
+		w.Observe(watchtest.Object("o@6"))
+		w.Put(watchtest.Object("o@5"), false)
+		w.Advance(wire.ParseVersion(version))
+		w.Observe(watchtest.Object("o@6"))
+		if got := visible(s); got != want {
+			t.Errorf("after a list at the version %s, reads see %s; want %s", version, got, want)
+		}
 	}
-	w.Put(watchtest.Object("o@5"), false)
-	if w.Advance(wire.ParseVersion("opaque")); w.Observe(watchtest.Object("o@6")) {
-		t.Error("a response was stored although its version cannot be compared")
+}
+
+func TestObserveRemoval_keepsABoundedNumberOfTombstones(t *testing.T) {
+	const objects = 3 * maxTombstones
+	s, w := New(Options{})
+	for i := range objects {
+		object := watchtest.Object(fmt.Sprintf("o%d@%d", i, i+1))
+		w.Put(object, false)
+		w.Advance(object.Version())
+		w.ObserveRemoval(object)
+	}
+	if s.Len() != 0 {
+		t.Errorf("%d removed objects are visible while the watch is late", s.Len())
+	}
+	for i := range objects {
+		do(w, fmt.Sprintf("-o%d@%d", i, objects+1+i))
+	}
+	if n := len(s.overlay.tombstones); n != maxTombstones {
+		t.Errorf("%d tombstones after the watch has caught up; want %d", n, maxTombstones)
 	}
 }
 
@@ -266,20 +304,28 @@ func (m *observing) relist() {
 // observe calls Observe with the response to a random write.
 func (m *observing) observe() {
 	p := m.history[m.rng.IntN(len(m.history))]
-	if p.object != nil && m.watched > 0 {
-		m.handed = append(m.handed, p)
+	switch {
+	case m.watched == 0:
+		return
+	case p.object != nil:
 		m.writer.Observe(p.object)
+	case m.rng.IntN(2) == 0:
+		m.writer.ObserveAbsence(p.key, uint64(p.version))
+	default:
+		m.writer.ObserveRemoval(state(m.history[:p.version-1])[p.key])
 	}
+	m.handed = append(m.handed, p)
 }
 
 // diff compares every read with the model.
 func (m *observing) diff() string {
 	want := state(m.history[:m.watched])
-	for _, p := range m.handed {
-		if p.version > m.watched && p.version > int(versionOf(want[p.key])) {
+	for _, p := range slices.SortedFunc(slices.Values(m.handed), func(a, b write) int { return a.version - b.version }) {
+		if p.version > m.watched {
 			want[p.key] = p.object
 		}
 	}
+	maps.DeleteFunc(want, func(_ watch.Key, o *wire.Object) bool { return o == nil })
 	got, byIndex := map[string]string{}, map[string]string{}
 	for k := range want {
 		o, _ := m.store.Get(k)

@@ -140,7 +140,9 @@ func values(s *Store, index string) []string {
 	i := s.indexPosition(index)
 	all := slices.Collect(maps.Keys(s.indexes[i].sets))
 	for _, e := range s.overlay.entries {
-		all = append(all, e.indexed[i]...)
+		if e.object != nil {
+			all = append(all, e.indexed[i]...)
+		}
 	}
 	slices.Sort(all)
 	return slices.DeleteFunc(slices.Compact(all), func(value string) bool { return names(s, index, value) == nil })
