@@ -65,6 +65,7 @@ func TestInject_panicsOnAnInvalidFault(t *testing.T) {
 		"BytesPerSecond": {BytesPerSecond: -1},
 		"CutAfterBytes":  {CutAfterBytes: -1},
 		"RemovalDelay":   {RemovalDelay: -1},
+		"EventDelay":     {EventDelay: -1},
 		"AfterEvents":    {AfterEvents: -1},
 		"DropEvents":     {DropEvents: -1},
 		"DoubleEvents":   {DoubleEvents: -1},

@@ -2,6 +2,7 @@ package harktest
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -63,6 +64,12 @@ type Fault struct {
 	// not affected, because the server marks them first.
 	RemovalDelay time.Duration
 
+	// EventDelay makes watches late: each event and bookmark arrives this long after its change, in
+	// order. Initial events are not delayed. Unlike other faults, it also applies to watches that are
+	// open already, so it cannot be combined with Skip, Times or AfterEvents. The longest of several
+	// delays applies. Lifting the fault sends the events that wait.
+	EventDelay time.Duration
+
 	// AfterEvents is the number of events that a watch delivers before the fault
 	// begins. Bookmarks do not count. The following fields are faults of watches.
 	AfterEvents int
@@ -103,6 +110,9 @@ func (s *Server) Inject(f Fault) (lift func()) {
 }
 
 func (f Fault) validate() error {
+	if f.EventDelay > 0 && max(f.Skip, f.Times, f.AfterEvents) > 0 {
+		return errors.New("EventDelay cannot be combined with Skip, Times or AfterEvents")
+	}
 	status := 0
 	if f.Status != nil {
 		status = int(f.Status.Code)
@@ -112,7 +122,7 @@ func (f Fault) validate() error {
 		validateNonNegative("Skip", f.Skip), validateNonNegative("Times", f.Times),
 		validateNonNegative("RetryAfter", f.RetryAfter), validateNonNegative("Delay", f.Delay),
 		validateNonNegative("BytesPerSecond", f.BytesPerSecond), validateNonNegative("CutAfterBytes", f.CutAfterBytes),
-		validateNonNegative("RemovalDelay", f.RemovalDelay),
+		validateNonNegative("RemovalDelay", f.RemovalDelay), validateNonNegative("EventDelay", f.EventDelay),
 		validateNonNegative("AfterEvents", f.AfterEvents), validateNonNegative("DropEvents", f.DropEvents),
 		validateNonNegative("DoubleEvents", f.DoubleEvents), validateNonNegative("ReplayEvents", f.ReplayEvents),
 	)

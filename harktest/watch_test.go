@@ -266,3 +266,43 @@ func TestStreamingListsCanBeRefused(t *testing.T) {
 		t.Errorf("streaming list = %v; want Invalid", err)
 	}
 }
+
+func TestEventDelay_delaysEachEventOfAnOpenWatchByTheSameTime(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, contentType string) {
+		s := harktest.StartWith(t, harktest.Options{InMemory: true})
+		w := startWatch(t, s, contentType, metav1.ListOptions{})
+		s.Inject(harktest.Fault{Resource: "secrets", EventDelay: time.Hour})
+		lift := s.Inject(harktest.Fault{Resource: "configmaps", EventDelay: 5 * time.Second})
+		start := time.Now()
+		for _, name := range []string{"a", "b", "c", "d"} {
+			create(t, s, configMap("default", name, nil))
+			time.Sleep(time.Second)
+		}
+		var got []string
+		for i := range 4 {
+			event := <-w.ResultChan()
+			got = append(got, fmt.Sprint(event.Object.(metav1.Object).GetName(), " ", time.Since(start)))
+			if i == 2 {
+				lift()
+			}
+		}
+		diff(t, "events", got, []string{"a 5s", "b 6s", "c 7s", "d 7s"})
+	})
+}
+
+func TestEventDelay_sparesInitialEventsAndKeepsBookmarksInOrder(t *testing.T) {
+	streaming := metav1.ListOptions{SendInitialEvents: new(true), ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan, AllowWatchBookmarks: true}
+	inVirtualTime(t, func(t *testing.T, contentType string) {
+		s := harktest.StartWith(t, harktest.Options{InMemory: true})
+		create(t, s, configMap("default", "a", nil))
+		s.Inject(harktest.Fault{EventDelay: 10 * time.Second})
+		w := startWatch(t, s, contentType, streaming)
+		diff(t, "at once", terse(received(w)), "+a end")
+		time.Sleep(55 * time.Second)
+		create(t, s, configMap("default", "b", nil))
+		time.Sleep(9 * time.Second)
+		diff(t, "after 64 s", terse(received(w)), "")
+		time.Sleep(7 * time.Second)
+		diff(t, "after 71 s", terse(received(w)), "+b mark")
+	})
+}

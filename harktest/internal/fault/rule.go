@@ -30,6 +30,7 @@ type Rule struct {
 	CutAfterBytes  int
 
 	RemovalDelay time.Duration
+	EventDelay   time.Duration
 
 	AfterEvents     int
 	CutEvent        bool

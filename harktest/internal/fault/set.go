@@ -3,6 +3,7 @@ package fault
 import (
 	"slices"
 	"sync"
+	"time"
 )
 
 // Set holds the active rules. It is safe for concurrent use.
@@ -72,4 +73,18 @@ func (s *Set) AppliedCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.applied
+}
+
+// EventDelay returns the longest delay of events that the active rules give a watch. lifted is closed when that rule
+// is lifted. Without such a rule, both results are zero.
+func (s *Set) EventDelay(q Request) (delay time.Duration, lifted <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, in := range s.rules {
+		if in.EventDelay > delay && in.matches(q) {
+			delay = in.EventDelay
+			lifted = in.lifted
+		}
+	}
+	return delay, lifted
 }

@@ -55,14 +55,17 @@ func (h *Handler) matchFaults(r *http.Request, info RequestInfo) []appliedFault 
 	if h.options.Faults == nil {
 		return nil
 	}
-	matched := h.options.Faults.Match(fault.Request{
-		Verb: info.Verb, Group: info.Group, Resource: info.Resource, Namespace: info.Namespace, Name: info.Name, Subresource: info.Subresource,
-	})
+	matched := h.options.Faults.Match(info.faultRequest())
 	effects := make([]appliedFault, len(matched))
 	for i, m := range matched {
 		effects[i] = appliedFault{m, info}
 	}
 	return effects
+}
+
+// faultRequest returns the properties of the request that a fault can select.
+func (i RequestInfo) faultRequest() fault.Request {
+	return fault.Request{Verb: i.Verb, Group: i.Group, Resource: i.Resource, Namespace: i.Namespace, Name: i.Name, Subresource: i.Subresource}
 }
 
 // delaysResponse reports whether the fault delays the response.

@@ -201,7 +201,7 @@ func (h *Handler) serveMainResource(w http.ResponseWriter, r *http.Request, info
 	case "list":
 		return h.serveList(w, r, t)
 	case "watch":
-		return h.serveWatch(w, r, t, effects)
+		return h.serveWatch(w, r, info, t, effects)
 	case "create":
 		return h.serveCreate(w, r, t)
 	case "update":

@@ -16,7 +16,7 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, t service.Target, effects []appliedFault) error {
+func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target, effects []appliedFault) error {
 	o, err := parseListOptions(r)
 	if err == nil {
 		err = h.refuseStreamingList(o)
@@ -45,6 +45,7 @@ func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, t service.T
 	}
 	s := &watchWriter{
 		frameEncoder: frameEncoder{request: r, kind: t.Kind, media: m}, w: w, control: http.NewResponseController(w), effects: faults,
+		outbox: outbox{faults: h.options.Faults, request: info.faultRequest()},
 	}
 	s.writeHeader()
 	if err != nil {
@@ -78,32 +79,43 @@ func (h *Handler) streamEvents(r *http.Request, k *kind.Kind, changes *service.W
 	if !s.applyInterruptFault() || !s.writeInitialEvents(changes) {
 		return
 	}
-	bookmark, last := false, false
+	wantsBookmark := false
+	isRemoved := false
+	removed := k.Removed()
 	for {
 		batch, err := changes.Poll()
-		if err != nil || isClosed(ends) || !s.writeEvents(batch.Events) {
+		if err != nil || isClosed(ends) {
 			return
 		}
-		if batch.Wake == nil {
+		hasReadAll := batch.Wake != nil
+		var bookmark uint64
+		if hasReadAll && wantsBookmark {
+			bookmark = batch.Version // 0 while the watch is at a future version
+		}
+		s.outbox.add(batch.Events, bookmark)
+		due, lifted, ok := s.outbox.sendDue(s)
+		if !ok {
+			return
+		}
+		if !hasReadAll {
 			continue
 		}
-		// A watch that starts at a future version is silent until the server reaches
-		// it.
-		if bookmark && o.AllowWatchBookmarks && batch.Version > 0 && !s.writeBookmark(batch.Version) {
+		isComplete := isRemoved && due == nil
+		if !s.flush() || isComplete {
 			return
 		}
-		if !s.flush() || last {
-			return
-		}
-		bookmark = false
+		wantsBookmark = false
 		select {
 		case <-batch.Wake:
+		case <-due:
+		case <-lifted:
 		case <-clock.bookmarks.C:
-			bookmark = true
+			wantsBookmark = o.AllowWatchBookmarks
 		case <-clock.finalBookmark.C:
-			bookmark = true
-		case <-k.Removed():
-			last = true // send the earlier events first
+			wantsBookmark = o.AllowWatchBookmarks
+		case <-removed: // send the earlier events first
+			isRemoved = true
+			removed = nil
 		case <-ends:
 			return
 		case <-clock.deadline.C:
@@ -162,6 +174,7 @@ type watchWriter struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
 	effects watchFaults
+	outbox  outbox
 	buffer  []byte
 	seen    int // number of events so far, for Fault.AfterEvents
 }

@@ -1,0 +1,53 @@
+package httpapi
+
+import (
+	"time"
+
+	"github.com/gocampus/hark/harktest/internal/fault"
+	"github.com/gocampus/hark/harktest/internal/service"
+)
+
+// outbox has what a watch has read from the store and not yet sent. It is empty between two polls, unless a fault
+// delays events. The length of the delay bounds it.
+type outbox struct {
+	faults  *fault.Set // may be nil
+	request fault.Request
+	batches []outgoingBatch // the oldest first
+}
+
+// outgoingBatch has the events of one poll, and the bookmark that follows them.
+type outgoingBatch struct {
+	read     time.Time
+	events   []service.Event
+	bookmark uint64 // 0 for none
+}
+
+func (o *outbox) add(events []service.Event, bookmark uint64) {
+	if len(events) > 0 || bookmark > 0 {
+		o.batches = append(o.batches, outgoingBatch{read: time.Now(), events: events, bookmark: bookmark})
+	}
+}
+
+// sendDue writes the batches that have waited long enough. ok is false when the watch is over. If batches are left,
+// due or lifted fires when the next one may be due. Otherwise both are nil.
+func (o *outbox) sendDue(s *watchWriter) (due <-chan time.Time, lifted <-chan struct{}, ok bool) {
+	var delay time.Duration
+	if o.faults != nil {
+		delay, lifted = o.faults.EventDelay(o.request)
+	}
+	for len(o.batches) > 0 {
+		batch := o.batches[0]
+		if left := delay - time.Since(batch.read); left > 0 {
+			return time.After(left), lifted, true
+		}
+		o.batches[0] = outgoingBatch{}
+		o.batches = o.batches[1:]
+		if !s.writeEvents(batch.events) {
+			return nil, nil, false
+		}
+		if batch.bookmark > 0 && !s.writeBookmark(batch.bookmark) {
+			return nil, nil, false
+		}
+	}
+	return nil, nil, true
+}
