@@ -13,6 +13,7 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/reads"
 	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
@@ -41,6 +42,7 @@ type Cache struct {
 	// Set only in a reconcile.
 	secrets *controller.Secrets
 	key     *Key
+	run     reads.Run
 }
 
 // stores is the part that all Caches of a controller share.
@@ -60,12 +62,12 @@ type cachedKind struct {
 	gvk     schema.GroupVersionKind
 	watches []Watch
 	owned   bool // one of the watches was made by Owns
-	indexes []Index
-	views   *view.Cache // of the Cache
+	indexes []cachedIndex
 
 	// Set before Cache.connected is closed.
 	kind      kube.Kind
 	informers []*factory.Informer // their selections may overlap
+	reads     *reads.Kind         // nil unless the kind is tracked
 }
 
 func newCache[T any](o *Options[T], log *slog.Logger) *Cache {
@@ -100,7 +102,7 @@ func newCache[T any](o *Options[T], log *slog.Logger) *Cache {
 // addWatch adds a watch to its kind. It panics for an invalid one.
 func (c *Cache) addWatch(w Watch) {
 	if w.goType == nil {
-		panic("hark: make a Watch with Owns or Watches")
+		panic("hark: make a Watch with Owns, Reads or Watches")
 	}
 	var kind *cachedKind
 	for _, k := range c.kinds {
@@ -113,7 +115,7 @@ func (c *Cache) addWatch(w Watch) {
 		}
 	}
 	if kind == nil {
-		kind = &cachedKind{views: c.views, goType: w.goType, gvk: w.GVK}
+		kind = &cachedKind{goType: w.goType, gvk: w.GVK}
 		c.kinds = append(c.kinds, kind)
 	}
 	kind.watches = append(kind.watches, w)
@@ -127,15 +129,16 @@ func (c *Cache) addIndex(index Index) {
 	if _, err := c.findKind(index.goType); errors.Is(err, ErrNotWatched) {
 		panic(err)
 	}
-	index.id = fmt.Sprintf("%s of %s (%p)", index.name, index.goType, c.stores)
+	id := fmt.Sprintf("%s of %s (%p)", index.name, index.goType, c.stores)
 	for _, k := range c.kinds {
 		if k.goType != index.goType {
 			continue
 		}
-		if slices.ContainsFunc(k.indexes, func(other Index) bool { return other.name == index.name }) {
+		if slices.ContainsFunc(k.indexes, func(other cachedIndex) bool { return other.Name == index.name }) {
 			panic(fmt.Sprintf("hark: %s has two indexes named %q", index.goType, index.name))
 		}
-		k.indexes = append(k.indexes, index)
+		values := func(raw *watch.Object) ([]string, error) { return index.values(c.views, &k.kind, raw) }
+		k.indexes = append(k.indexes, cachedIndex{&reads.Index{Name: index.name, Values: values}, id})
 	}
 }
 
@@ -175,9 +178,9 @@ func (c *Cache) findKind(t reflect.Type) (found *cachedKind, err error) {
 	case found != nil:
 		return found, nil
 	case !c.only.Empty():
-		return nil, fmt.Errorf("hark: %w: add hark.Watches[%s](nil) with the GVK %q to Options.Watches", ErrNotWatched, t, c.only)
+		return nil, fmt.Errorf("hark: %w: add hark.Reads[%s]() with the GVK %q to Options.Watches", ErrNotWatched, t, c.only)
 	}
-	return nil, fmt.Errorf("hark: %w: add hark.Watches[%s](nil) to Options.Watches", ErrNotWatched, t)
+	return nil, fmt.Errorf("hark: %w: add hark.Reads[%s]() to Options.Watches", ErrNotWatched, t)
 }
 
 // findSyncedKind is like findKind, for a kind that can be read.
@@ -258,6 +261,7 @@ func Get[T any](c *Cache, k Key) (*T, error) {
 	if err != nil {
 		return nil, err
 	}
+	kind.reads.RecordGet(c.run, kind.normalizeKey(k))
 	raw, err := kind.newestObject(k)
 	if err != nil {
 		return nil, err

@@ -30,7 +30,7 @@ func secret(namespace, name, team string) *corev1.Secret {
 }
 
 func TestList_selects(t *testing.T) {
-	for _, watch := range []hark.Watch{hark.Watches[corev1.Secret](nil), hark.Owns[corev1.Secret]()} {
+	for _, watch := range []hark.Watch{hark.Reads[corev1.Secret](), hark.Owns[corev1.Secret]()} {
 		synctest.Test(t, func(t *testing.T) { selects(t, watch) })
 	}
 }
@@ -302,10 +302,10 @@ func panicsWith(text string) bool { panic(errors.New(text)) }
 // Each message must say what to do.
 func TestNew_panicsAtMistakes(t *testing.T) {
 	inputs := map[string]hark.Options[corev1.ConfigMap]{
-		"Reconcile is missing":                 {},
-		"Owns or Watches":                      {Reconcile: nothing, Watches: []hark.Watch{{}}},
-		"with and without a GVK":               {Reconcile: nothing, GVK: widgetGVK, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
-		"add hark.Watches[v1.Pod](nil) to Opt": {Reconcile: nothing, Indexes: []hark.Index{hark.IndexField("node", func(*corev1.Pod) []string { return nil })}},
+		"Reconcile is missing":            {},
+		"Owns, Reads or Watches":          {Reconcile: nothing, Watches: []hark.Watch{{}}},
+		"with and without a GVK":          {Reconcile: nothing, GVK: widgetGVK, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
+		"add hark.Reads[v1.Pod]() to Opt": {Reconcile: nothing, Indexes: []hark.Index{hark.IndexField("node", func(*corev1.Pod) []string { return nil })}},
 	}
 	for want, o := range inputs {
 		func() {
@@ -325,7 +325,7 @@ func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
 		must(t, w.Create(t.Context(), newWidget("one", int64(1))))
 		must(t, w.Create(t.Context(), newWidget("a", "big")))
-		widgets, secrets := hark.Watches[widget](nil), hark.Watches[corev1.Secret](nil)
+		widgets, secrets := hark.Reads[widget](), hark.Reads[corev1.Secret]()
 		widgets.GVK, secrets.LabelSelector = widgetGVK, "team=red"
 		controller := hark.New(w.client, hark.Options[corev1.ConfigMap]{
 			Logger: quiet, Reconcile: nothing, Namespaces: []string{"default"}, Watches: []hark.Watch{widgets, secrets},
@@ -343,8 +343,8 @@ func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 			want string
 		}{
 			{early, "not synced"},
-			{errorOf(hark.Get[corev1.Pod](c, keyA)), "add hark.Watches[v1.Pod]"},
-			{errorOf(hark.List[corev1.Pod](c)), "add hark.Watches[v1.Pod]"},
+			{errorOf(hark.Get[corev1.Pod](c, keyA)), "add hark.Reads[v1.Pod]"},
+			{errorOf(hark.List[corev1.Pod](c)), "add hark.Reads[v1.Pod]"},
 			{errorOf(hark.Get[corev1.ConfigMap](c, hark.Key{Namespace: "other", Name: "a"})), "outside"},
 			{errorOf(hark.Get[corev1.ConfigMap](c, hark.Key{Name: "a"})), "no namespace"},
 			{errorOf(hark.List[corev1.ConfigMap](c, hark.InNamespace("other"))), "outside"},
@@ -370,7 +370,7 @@ func TestNamespaces_needNoRequestForAllOfThem(t *testing.T) {
 			must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
 			must(t, w.Create(t.Context(), secret(namespace, "s", "red")))
 		}
-		shared := hark.Watches[corev1.Secret](nil)
+		shared := hark.Reads[corev1.Secret]()
 		shared.Namespaces, shared.LabelSelector = []string{"b", "c"}, "team=red"
 		var seen lines
 		start(t, hark.New(w.client, hark.Options[corev1.Secret]{Logger: quiet, Namespaces: []string{"a", "b", "a"}, Watches: []hark.Watch{shared},

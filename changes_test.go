@@ -291,7 +291,7 @@ func TestController_hidesSecretsOnlyFromObservers(t *testing.T) {
 		var log strings.Builder
 		var observed lines
 		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)), MaxTries: 1,
-			Watches:   []hark.Watch{hark.Watches[corev1.Secret](nil)},
+			Watches:   []hark.Watch{hark.Reads[corev1.Secret]()},
 			Observers: []observe.Observer{hooks{Ended: func(_ context.Context, r *observe.Reconcile) { observed.add(r.Err.Error()) }}},
 			Reconcile: func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, leak(c)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/finalizer"
+	"github.com/gocampus/hark/internal/reads"
 	"github.com/gocampus/hark/internal/redact"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -80,7 +82,7 @@ type Options[T any] struct {
 	// must not modify the objects. Creation and deletion always lead to one, and so does the
 	// update that sets deletionTimestamp. See GenerationChanged.
 	Filter func(old, new *T) bool
-	// Watches are further kinds to watch and to read: see Owns and Watches.
+	// Watches are further kinds to watch and to read: see Owns, Reads and Watches.
 	Watches []Watch
 	// Indexes find objects of any watched kind by a value: see IndexField.
 	Indexes []Index
@@ -181,6 +183,7 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 		FieldManager: fieldManager,
 		Reconcile:    r.authorship.Wrap(reconcile),
 		IsOwn:        r.isOwnChange,
+		OnEnd:        r.endReconcile,
 		AfterEnd:     r.logReconcile,
 		OnProblem:    func(what string, err error) { r.log.Warn(what, "error", err) },
 		OnLoop:       r.logLoop,
@@ -204,6 +207,10 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 			Validate:  checkDecodable[T],
 			OnLost:    r.reportLostCleanups,
 		})
+	}
+	if slices.ContainsFunc(r.cache.kinds, (*cachedKind).isTracked) {
+		r.tracker = reads.New()
+		r.core.Listen(r.tracker)
 	}
 	for _, observer := range o.Observers {
 		r.core.Observe(observer.Attach(observedController{r}))
@@ -242,6 +249,9 @@ func (c *Controller[T]) call(ctx context.Context, f Reconcile[T], r *controller.
 	cache := &Cache{stores: c.runner.cache.stores, secrets: &r.Secrets, key: &r.Item}
 	if err := cache.kinds[0].checkOwnWrites(); err != nil {
 		return Result{}, err
+	}
+	if tracker := c.runner.tracker; tracker != nil {
+		cache.run = tracker.Begin(r.Key)
 	}
 	if raw == nil {
 		return f(ctx, cache, r.Item, nil)

@@ -518,7 +518,7 @@ func TestKindThatTheServerLacksIsAnErrorAtOnce(t *testing.T) {
 func TestRun_rejectsInvalidSelections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		pods := hark.Watches[corev1.Pod](nil)
+		pods := hark.Reads[corev1.Pod]()
 		pods.FieldSelector = "spec.nodeName"
 		for want, o := range map[string]hark.Options[corev1.ConfigMap]{
 			`v1.ConfigMap: label selector "a in (b"`:       {LabelSelector: "a in (b"},

@@ -12,9 +12,9 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/reads"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/view"
-	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -37,6 +37,7 @@ func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
 	if q.err != nil {
 		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, q.err)
 	}
+	kind.reads.RecordList(c.run, &q.Query)
 	found := q.run()
 	if isClosed(c.stopped) { // the end of Run may have removed an index meanwhile
 		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, ErrStopped)
@@ -58,16 +59,18 @@ type ListOption func(*listQuery)
 
 // listQuery is one call of List.
 type listQuery struct {
-	kind             *cachedKind
-	conditions       []func(*watch.Object) bool // they decode nothing
-	fields           []fieldValue
-	owner, namespace string // for the choice of an index
-	err              error
+	reads.Query
+	kind       *cachedKind
+	firstIndex string // the name that the informers have for the index of Fields[0]
+	err        error
 }
 
-type fieldValue struct {
-	index *Index
-	value string
+// require sets a term that has one value. No object has two values.
+func (q *listQuery) require(term *string, value string) {
+	if *term != "" && *term != value {
+		q.Selectors = append(q.Selectors, labels.Nothing())
+	}
+	*term = value
 }
 
 // InNamespace selects the objects of a namespace. "" selects all. For a cluster-scoped kind the
@@ -80,8 +83,7 @@ func InNamespace(namespace string) ListOption {
 		if !slices.ContainsFunc(q.kind.informers, func(i *factory.Informer) bool { return i.Source.CoversNamespace(namespace) }) {
 			q.err = fmt.Errorf("namespace %q: %w", namespace, ErrOutsideSelection)
 		}
-		q.namespace = namespace
-		q.conditions = append(q.conditions, func(o *watch.Object) bool { return o.Key().Namespace == namespace })
+		q.require(&q.Namespace, namespace)
 	}
 }
 
@@ -94,7 +96,7 @@ func MatchingLabels(set map[string]string) ListOption {
 // metav1.LabelSelectorAsSelector.
 func MatchingLabelsSelector(selector labels.Selector) ListOption {
 	return func(q *listQuery) {
-		q.conditions = append(q.conditions, func(o *watch.Object) bool { return selector.Matches((*wire.Object)(o).Labels()) })
+		q.Selectors = append(q.Selectors, selector)
 	}
 }
 
@@ -103,31 +105,37 @@ func MatchingLabelsSelector(selector labels.Selector) ListOption {
 func ControlledBy(owner metav1.Object) ListOption {
 	return func(q *listQuery) {
 		InNamespace(owner.GetNamespace())(q) // owners in other namespaces are invalid
-		uid := string(owner.GetUID())
-		q.owner = uid
-		q.conditions = append(q.conditions, func(o *watch.Object) bool { return uid != "" && o.OwnerUID() == uid })
+		if owner.GetUID() == "" {            // it was never created
+			q.Selectors = append(q.Selectors, labels.Nothing())
+		}
+		q.require(&q.Owner, string(owner.GetUID()))
 	}
 }
 
 // MatchingField selects the objects that have a value in an index of Options.Indexes.
 func MatchingField(index, value string) ListOption {
 	return func(q *listQuery) {
-		i := slices.IndexFunc(q.kind.indexes, func(i Index) bool { return i.name == index })
+		i := slices.IndexFunc(q.kind.indexes, func(i cachedIndex) bool { return i.Name == index })
 		if i < 0 {
 			q.err = fmt.Errorf("there is no index %q: add hark.IndexField to Options.Indexes", index)
 			return
 		}
-		q.fields = append(q.fields, fieldValue{&q.kind.indexes[i], value})
+		if len(q.Fields) == 0 {
+			q.firstIndex = q.kind.indexes[i].id
+		}
+		q.Fields = append(q.Fields, reads.Field{Index: q.kind.indexes[i].Index, Value: value})
 	}
 }
 
 // run returns the objects that match, each once.
 func (q *listQuery) run() (found []*watch.Object) {
 	places := map[Key]int{} // in found
+	rest := q.Query         // without the field that the candidates have
+	rest.Fields = q.Fields[min(1, len(q.Fields)):]
 	for _, i := range q.kind.informers {
 		for raw := range q.candidates(i.Store()) {
 			switch at, known := places[raw.Key()]; {
-			case !q.matches(raw, q.fields[min(1, len(q.fields)):]):
+			case !q.matches(&rest, raw):
 			case !known:
 				if len(q.kind.informers) > 1 {
 					places[raw.Key()] = len(found)
@@ -137,9 +145,9 @@ func (q *listQuery) run() (found []*watch.Object) {
 				found[at] = raw
 			}
 		}
-		if len(q.fields) > 0 {
-			for raw := range i.Store().Unindexed(q.fields[0].index.id) {
-				if q.matches(raw, q.fields) { // it sets the error if the function fails again
+		if len(q.Fields) > 0 {
+			for raw := range i.Store().Unindexed(q.firstIndex) {
+				if q.matches(&q.Query, raw) { // it sets the error if the function fails again
 					found = append(found, raw)
 				}
 			}
@@ -151,37 +159,32 @@ func (q *listQuery) run() (found []*watch.Object) {
 // candidates returns the objects that the best index finds. They have the value of the first field.
 func (q *listQuery) candidates(store *untyped.Store) iter.Seq[*watch.Object] {
 	switch {
-	case len(q.fields) > 0:
-		return store.Indexed(q.fields[0].index.id, q.fields[0].value)
-	case q.owner != "" && q.kind.owned:
-		return store.Indexed(ownerIndex, q.owner)
-	case q.namespace != "":
-		return store.Indexed(factory.NamespaceIndex, q.namespace)
+	case len(q.Fields) > 0:
+		return store.Indexed(q.firstIndex, q.Fields[0].Value)
+	case q.Owner != "" && q.kind.owned:
+		return store.Indexed(ownerIndex, q.Owner)
+	case q.Namespace != "":
+		return store.Indexed(factory.NamespaceIndex, q.Namespace)
 	}
 	return store.All()
 }
 
-// matches checks the conditions and some fields.
-func (q *listQuery) matches(raw *watch.Object, fields []fieldValue) bool {
-	for _, holds := range q.conditions {
-		if !holds(raw) {
-			return false
-		}
-	}
-	for _, f := range fields {
-		values, err := f.index.values(q.kind.views, &q.kind.kind, raw)
-		q.err = cmp.Or(q.err, err)
-		if !slices.Contains(values, f.value) {
-			return false
-		}
-	}
-	return true
+// matches checks a query, and keeps the first error of an index.
+func (q *listQuery) matches(terms *reads.Query, raw *watch.Object) bool {
+	matches, err := terms.Matches(raw)
+	q.err = cmp.Or(q.err, err)
+	return matches
+}
+
+// cachedIndex is an Index of one kind.
+type cachedIndex struct {
+	*reads.Index
+	id string // its name in an informer, which controllers may share
 }
 
 // Index finds the objects of one kind by a value: see IndexField and MatchingField.
 type Index struct {
 	name   string
-	id     string // its name in an informer, which controllers may share
 	goType reflect.Type
 	values func(*view.Cache, *kube.Kind, *watch.Object) ([]string, error)
 }
@@ -213,7 +216,7 @@ func (c *Cache) addIndexes(k *cachedKind, to *factory.Informer) error {
 	}
 	for _, i := range k.indexes {
 		indexes[i.id] = func(dst []string, raw *watch.Object) ([]string, error) {
-			values, err := i.values(k.views, &k.kind, raw)
+			values, err := i.Values(raw)
 			return append(dst, values...), err
 		}
 	}

@@ -198,7 +198,7 @@ func TestCache_OfKindReadsOneTypeAsSeveralKinds(t *testing.T) {
 			hark.IndexField("x", func(m *corev1.ConfigMap) []string { wantEqual(t, m.Data["x"], "1"); return nil }),
 		}}
 		for _, gvk := range kinds {
-			watch := hark.Watches[partial](nil)
+			watch := hark.Reads[partial]()
 			watch.GVK = gvk
 			o.Watches = append(o.Watches, watch)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/finalizer"
+	"github.com/gocampus/hark/internal/reads"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -45,6 +46,7 @@ type untypedController struct {
 	resync     time.Duration
 	started    atomic.Bool
 
+	tracker        *reads.Tracker       // nil if no kind is tracked
 	finalizer      *finalizer.Finalizer // nil without Options.Finalizer
 	finalizerNames []string             // with the former ones
 

@@ -68,7 +68,7 @@ func asWatchError(err error) *watch.Error {
 	return converted
 }
 
-// observedController implements observe.Controller.
+// observedController implements observe.Controller and observe.ReadTracker.
 type observedController struct{ *untypedController }
 
 func (c observedController) Status() observe.Status { return c.status() }
@@ -94,6 +94,13 @@ func (c observedController) Object(k watch.Key) (*watch.Object, bool) {
 	}
 	object := c.core.Object(c.cache.queueKey(k))
 	return object, object != nil
+}
+
+func (c observedController) Reads(k watch.Key) []observe.Read {
+	if c.tracker == nil {
+		return nil
+	}
+	return c.tracker.Of(k)
 }
 
 func (c observedController) Requeue(k watch.Key) error {

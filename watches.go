@@ -22,7 +22,7 @@ import (
 )
 
 // Watch is another kind that a controller watches. Reconcile reads its objects with List and
-// Get. Make a Watch with Owns or Watches. Several Watches of one type may select different
+// Get. Make a Watch with Owns, Reads or Watches. Several Watches of one type may select different
 // objects: the cache has them all.
 type Watch struct {
 	// Namespaces to watch. None means Options.Namespaces, and metav1.NamespaceAll means all.
@@ -39,6 +39,7 @@ type Watch struct {
 	keys    mapFunc    // may be nil
 	filter  filterFunc // may be nil
 	owns    bool
+	reads   bool
 	primary bool // it stands for the controller's own objects
 
 	dropManagedFields bool
@@ -120,6 +121,9 @@ func (r *untypedController) connectKind(k *cachedKind) error {
 				}
 			}
 		}
+	}
+	if k.isTracked() {
+		r.connectReads(k, own)
 	}
 	return nil
 }
@@ -231,23 +235,24 @@ func Owns[T any](filters ...func(old, new *T) bool) Watch {
 
 // Watches watches another kind, or the controller's own kind if its objects refer to
 // each other. A change calls keys for the old object and for the new one. keys returns
-// the keys to reconcile, and must not modify the object. If keys is nil, changes lead to no
-// reconciles. An update leads to reconciles only if all filters return true: see Options.Filter.
+// the keys to reconcile, and must not modify the object. Watches panics if keys is nil: use
+// Reads then. An update leads to reconciles only if all filters return true: see Options.Filter.
 //
 // keys must be safe for concurrent use. If it fails or panics, or the object cannot be decoded, the
 // controller logs that and reconciles all keys. If that happens again, it pauses between these rounds: for 5 s
 // at first, and for 2 minutes at most.
 func Watches[T any](keys func(c *Cache, object *T) ([]Key, error), filters ...func(old, new *T) bool) Watch {
+	if keys == nil {
+		panic(fmt.Sprintf("hark: Watches needs a mapping: use hark.Reads[%s]() for a kind that Reconcile reads", reflect.TypeFor[T]()))
+	}
 	w := newWatch[T]()
 	w.filter = combineFilters(filters...)
-	if keys != nil {
-		w.keys = func(c *Cache, kind kube.Kind, raw *watch.Object) ([]Key, error) {
-			object, err := view.Get[T](c.views, kind, raw)
-			if err != nil {
-				return nil, err
-			}
-			return keys(c, object)
+	w.keys = func(c *Cache, kind kube.Kind, raw *watch.Object) ([]Key, error) {
+		object, err := view.Get[T](c.views, kind, raw)
+		if err != nil {
+			return nil, err
 		}
+		return keys(c, object)
 	}
 	return w
 }
@@ -272,7 +277,7 @@ func ownerKey(c *Cache, _ kube.Kind, raw *watch.Object) ([]Key, error) {
 	return []Key{k}, nil
 }
 
-// GenerationChanged is a filter for Options, Owns and Watches. It ignores updates of the status
+// GenerationChanged is a filter for Options, Owns, Reads and Watches. It ignores updates of the status
 // and the metadata, which do not change metadata.generation. It does not ignore updates of
 // objects without a generation, such as ConfigMaps. It panics if *T is not a metav1.Object.
 func GenerationChanged[T any](old, new *T) bool {

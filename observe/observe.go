@@ -57,6 +57,22 @@ type Controller interface {
 	Requeue(watch.Key) error
 }
 
+// ReadTracker is an optional interface of Controller.
+type ReadTracker interface {
+	// Reads returns the reads that a key depends on, sorted: see hark.Reads.
+	Reads(watch.Key) []Read
+}
+
+// Read is a Get or a List that a reconcile has made.
+type Read struct {
+	Kind *kube.Kind
+	// Key is that of a Get. Of a List it has only the namespace, which is "" for all.
+	Key  watch.Key
+	List bool
+	// Selector has the other terms of a List: "app=web, owner=UID". It hides the values in indexes of Secrets.
+	Selector string
+}
+
 // Reconcile is one call of the user's function. Observers must not modify it.
 type Reconcile struct {
 	// Attempt has the key as Item. Before the end it has what workqueue.AttemptOf returns. The
@@ -118,6 +134,8 @@ type Cause struct {
 	Merged int
 	// Tried is set if an earlier, failed reconcile had this cause too.
 	Tried bool
+	// Read is set if the key runs because it has read the changed object: see hark.Reads.
+	Read bool
 
 	// Kind, Key and Type describe the changed object. They are zero without one.
 	Kind *kube.Kind

@@ -84,8 +84,7 @@ func run(ctx context.Context, config *rest.Config, namespaces []string, zone str
 	controller := hark.New(client, hark.Options[Site]{
 		GVK: groupVersion.WithKind("Site"), Namespaces: namespaces, Replicas: elector, Observers: []observe.Observer{collector, board},
 		Reconcile: r.reconcile, Finalizer: "example.com/dns", Cleanup: r.cleanup,
-		Watches: []hark.Watch{hark.Owns[appsv1.Deployment](), hark.Owns[corev1.Service](), hark.Watches(sitesOfSecret)},
-		Indexes: []hark.Index{hark.IndexField("secret", func(s *Site) []string { return []string{s.Spec.Secret} })},
+		Watches: []hark.Watch{hark.Owns[appsv1.Deployment](), hark.Owns[corev1.Service](), hark.Reads[corev1.Secret]()},
 	})
 
 	public.Handle("/", hark.Probes(controller))
@@ -97,12 +96,4 @@ func run(ctx context.Context, config *rest.Config, namespaces []string, zone str
 		}
 	})
 	return controller.Run(ctx)
-}
-
-func sitesOfSecret(c *hark.Cache, secret *corev1.Secret) (keys []hark.Key, err error) {
-	sites, err := hark.List[Site](c, hark.InNamespace(secret.Namespace), hark.MatchingField("secret", secret.Name))
-	for _, site := range sites {
-		keys = append(keys, hark.Key{Namespace: site.Namespace, Name: site.Name})
-	}
-	return keys, err
 }

@@ -28,9 +28,13 @@ type Source struct {
 	Map MapFunc
 	// Resync is that of untyped.HandlerOptions.
 	Resync time.Duration
+	// Read is a note for observers: see observe.Cause.
+	Read bool
 
 	resource string                // of the keys of its objects
 	handler  *untyped.Registration // nil without Map, and before the sync; set before any goroutine reads it
+	// reportsChanges is set by AddSource for the first source of an informer that has a Map. So observers get each change once.
+	reportsChanges bool
 }
 
 // MapFunc returns the keys for an event. After an error or a panic, all keys are queued. It must be safe
@@ -43,6 +47,7 @@ type MapFunc func(*kube.Kind, untyped.Event) ([]Key, error)
 func (c *Controller) AddSource(s *Source) {
 	s.resource = s.Selection.Kind().String()
 	c.mu.Lock()
+	s.reportsChanges = !slices.ContainsFunc(c.sources, func(other *Source) bool { return other.Informer == s.Informer && other.Map != nil })
 	c.sources = append(c.sources, s)
 	c.mu.Unlock()
 	c.observers.connected(s.Selection.Client())
@@ -196,7 +201,10 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e untyped.Event) {
 		c.observers.filtered(e.Key)
 	}
 	cause := CauseOf(kind, e)
-	c.ReportChange(cause)
+	if s.reportsChanges {
+		c.ReportChange(cause)
+	}
+	cause.Read = s.Read
 	for _, k := range keys {
 		switch {
 		case e.Cause != watch.CauseResync:

@@ -26,6 +26,9 @@ func (l *Labels) Get(name string) string {
 	return value
 }
 
+// All iterates over the names and values. Unlike Map it keeps nothing.
+func (l *Labels) All(yield func(name, value string) bool) { l.entries.all(yield) }
+
 // Map returns the labels as a shared map, or nil if there are none. Do not modify it.
 func (l *Labels) Map() map[string]string {
 	if l.entries == "" {

@@ -543,7 +543,7 @@ func TestDashboard_namesOnlyTheMissingKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{})
 		lift := w.server.Inject(harktest.Fault{Code: 500}) // the server is down at first
-		widgets := hark.Watches[unstructured.Unstructured](nil)
+		widgets := hark.Reads[unstructured.Unstructured]()
 		widgets.GVK = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}
 		o := w.settings()
 		o.Watches = append(o.Watches, widgets)
@@ -644,7 +644,7 @@ func TestDashboard_hidesValuesOfSecretsThatAreRead(t *testing.T) {
 			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "login"}, Data: map[string][]byte{"password": []byte("hunter22")},
 		})
 		o := w.settings()
-		o.Watches = []hark.Watch{hark.Watches[corev1.Secret](nil)}
+		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
 		o.Reconcile = func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			login, _ := hark.Get[corev1.Secret](c, hark.Key{Namespace: k.Namespace, Name: "login"})
 			return hark.Result{}, hark.Permanent(errors.New("login with " + string(login.Data["password"]) + " failed"))
@@ -765,7 +765,7 @@ func TestDashboard_countsDifferentPanicsAndHidesTheirSecrets(t *testing.T) {
 			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "login"}, Data: map[string][]byte{"password": []byte("hunter22")},
 		})
 		o := w.settings()
-		o.Watches = []hark.Watch{hark.Watches[corev1.Secret](nil)}
+		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
 		o.Reconcile = func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			login, _ := hark.Get[corev1.Secret](c, hark.Key{Namespace: "shop", Name: "login"})
 			panic(k.Name + " rejects " + string(login.Data["password"]))

@@ -30,7 +30,7 @@ var layers = [][]string{
 	{"observe"},
 	{"internal/keystatus"},
 	{"internal/controller"},
-	{"internal/authorship", "internal/finalizer"},
+	{"internal/authorship", "internal/finalizer", "internal/reads"},
 	{"."},
 	{"harktest/...", "observe/dash/...", "observe/metrics", "observe/standalone", "observe/tracing"},
 	{"internal/testing/..."},

@@ -109,7 +109,7 @@ func newGuestController(g *guest) *hark.Controller[corev1.ConfigMap] {
 	return hark.New(host.controller.client, hark.Options[corev1.ConfigMap]{
 		Name: g.name, Factory: host.controller.factory, Logger: slog.New(slog.DiscardHandler),
 		Namespaces: host.Namespaces, LabelSelector: selector(host, parents),
-		Watches: []hark.Watch{hark.Watches[corev1.Pod](nil)},
+		Watches: []hark.Watch{hark.Reads[corev1.Pod]()},
 		Indexes: []hark.Index{hark.IndexField("target", func(object *corev1.ConfigMap) []string {
 			g.noteIndexCall()
 			return []string{stateOf(parents, object).target}

@@ -1,0 +1,163 @@
+package reads
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// KindOptions describe a Kind.
+type KindOptions struct {
+	Kind *kube.Kind
+}
+
+// Kind records the reads of one kind. A nil *Kind records nothing.
+type Kind struct {
+	tracker *Tracker
+	options KindOptions
+	id      hash
+
+	// Tracker.mu guards these fields.
+	anchored   map[hash][]*read // the lists, by anchor; no slice is empty
+	indexUsers map[*Index]int   // the number of fields in these lists, if it is positive
+}
+
+func (k *Kind) objectID(name watch.Key) hash { return k.id.with(name.Namespace, name.Name) }
+
+// RecordGet makes the key of a reconcile depend on an object, which may be missing. Call it before the read.
+func (k *Kind) RecordGet(run Run, name watch.Key) {
+	if k == nil || run.reader == nil {
+		return
+	}
+	id := k.objectID(name)
+	t := k.tracker
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !run.isOpen() {
+		return
+	}
+	r := t.reads[id]
+	if r == nil {
+		r = &read{id: id, kind: k, name: name.Namespace + "/" + name.Name}
+		t.reads[id] = r
+	}
+	run.reader.depend(r)
+}
+
+// RecordList makes the key of a reconcile depend on the objects that match a query, now or later. Call it
+// before the read.
+func (k *Kind) RecordList(run Run, q *Query) {
+	if k == nil || run.reader == nil {
+		return
+	}
+	id := q.id(k.id)
+	t := k.tracker
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !run.isOpen() {
+		return
+	}
+	r := t.reads[id]
+	if r == nil {
+		r = k.addList(id, q.clone())
+		t.reads[id] = r
+	}
+	run.reader.depend(r)
+}
+
+// addList returns the read for a new query. It takes the anchors that have the fewest lists. So a label that
+// all queries share, such as app=web, does not make each event ask all of them.
+func (k *Kind) addList(id hash, q *Query) *read {
+	load := func(anchors []hash) (lists int) {
+		for _, anchor := range anchors {
+			lists += len(k.anchored[anchor])
+		}
+		return lists
+	}
+	anchors := slices.MinFunc(q.anchorChoices(k.id), func(a, b []hash) int { return cmp.Compare(load(a), load(b)) })
+	r := &read{id: id, kind: k, list: &list{q, anchors}}
+	for _, anchor := range anchors {
+		k.anchored[anchor] = append(k.anchored[anchor], r)
+	}
+	for _, f := range q.Fields {
+		k.indexUsers[f.Index]++
+	}
+	return r
+}
+
+// removeRead forgets a read that has lost its last dependency. The caller holds Tracker.mu.
+func (k *Kind) removeRead(r *read) {
+	if r.list == nil {
+		return
+	}
+	for _, anchor := range r.list.anchors {
+		k.anchored[anchor] = slices.DeleteFunc(k.anchored[anchor], func(other *read) bool { return other == r })
+		if len(k.anchored[anchor]) == 0 {
+			delete(k.anchored, anchor)
+		}
+	}
+	for _, f := range r.list.Fields {
+		k.indexUsers[f.Index]--
+		if k.indexUsers[f.Index] == 0 {
+			delete(k.indexUsers, f.Index)
+		}
+	}
+}
+
+// Readers returns the keys that depend on the object of an event, sorted. After the error of an index they
+// may be incomplete.
+func (k *Kind) Readers(e untyped.Event) ([]controller.Key, error) {
+	oldLists, oldErr := k.listsWith(e.Old)
+	newLists, newErr := k.listsWith(e.New)
+	reads := slices.Concat(oldLists, newLists)
+
+	var keys []controller.Key
+	t := k.tracker
+	t.mu.Lock()
+	if r := t.reads[k.objectID(e.Key)]; r != nil {
+		reads = append(reads, r)
+	}
+	for _, r := range reads {
+		for d := r.first; d != nil; d = d.next {
+			keys = append(keys, controller.Key{Resource: t.resource, Key: d.reader.key})
+		}
+	}
+	t.mu.Unlock()
+	slices.SortFunc(keys, controller.CompareKeys)
+	return slices.Compact(keys), cmp.Or(oldErr, newErr)
+}
+
+// listsWith returns the lists that an object matches. The object may be nil.
+func (k *Kind) listsWith(o *watch.Object) ([]*read, error) {
+	t := k.tracker
+	t.mu.Lock()
+	if o == nil || len(k.anchored) == 0 {
+		t.mu.Unlock()
+		return nil, nil
+	}
+	indexes := slices.Collect(maps.Keys(k.indexUsers))
+	t.mu.Unlock()
+
+	anchors, failure := anchorsOf(k.id, o, indexes)
+	var candidates []*read
+	t.mu.Lock()
+	for _, anchor := range anchors {
+		candidates = append(candidates, k.anchored[anchor]...)
+	}
+	t.mu.Unlock()
+
+	var lists []*read
+	for _, r := range candidates {
+		matches, err := r.list.Matches(o)
+		failure = cmp.Or(failure, err)
+		if matches {
+			lists = append(lists, r)
+		}
+	}
+	return lists, failure
+}

@@ -1,0 +1,258 @@
+// Package reads records what each key of a controller has read, and finds the keys that a change concerns. It is
+// a layer above package controller: see docs/decisions/0025-reads-are-tracked.md.
+//
+//	reader (a key) ── dependency ── read (one object, or one query) ── anchor (only of a query)
+//
+// Keys that read the same share the read. An event finds the read of its object by the name. It finds queries by
+// the anchors of its old and its new state, and then asks each of them. So it visits no key that it does not concern.
+//
+// No change is lost, because a reconcile records a read before it looks into a store. A later change finds the
+// record, and an earlier one is in the store.
+package reads
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// Tracker has the reads of one controller. It is safe for concurrent use.
+type Tracker struct {
+	kinds int // the number of calls of AddKind
+
+	// mu also guards the readers, dependencies and reads, and the changing fields of each Kind.
+	mu       sync.Mutex
+	resource string                // of the keys
+	readers  map[watch.Key]*reader // each is running, or has a dependency
+	reads    map[hash]*read        // by id; each has a dependency
+	spare    []map[*read]bool      // empty maps for reader.seen; at most one for each worker
+}
+
+// reader is a key of the controller.
+type reader struct {
+	key          watch.Key
+	dependencies []*dependency // each on another read
+	// seen is nil unless a reconcile runs. Then it has the read of each dependency, and says whether that
+	// reconcile has made the read.
+	seen map[*read]bool
+	runs uint64 // the number of reconciles that have begun
+}
+
+// dependency says that a key has made a read. It is an element of the list that begins at read.first.
+type dependency struct {
+	reader         *reader
+	read           *read
+	previous, next *dependency
+}
+
+// read is a Get or a List.
+type read struct {
+	id    hash
+	kind  *Kind
+	name  string // of a Get: the namespace, a slash and the name
+	list  *list  // nil for a Get
+	first *dependency
+}
+
+// list is the part of a read that only a List has. It does not change.
+type list struct {
+	*Query
+	anchors []hash // under which Kind.anchored has the read
+}
+
+// New returns a tracker. The controller must call End after each reconcile, and have the tracker as a listener.
+func New() *Tracker {
+	return &Tracker{readers: map[watch.Key]*reader{}, reads: map[hash]*read{}}
+}
+
+// AddKind adds a kind whose reads are recorded. Call it before the first reconcile, from one goroutine.
+func (t *Tracker) AddKind(o KindOptions) *Kind {
+	t.kinds++
+	return &Kind{
+		tracker:    t,
+		options:    o,
+		id:         hash(0).with(strconv.Itoa(t.kinds)),
+		anchored:   map[hash][]*read{},
+		indexUsers: map[*Index]int{},
+	}
+}
+
+// Run records the reads of one reconcile. After its end it records nothing, and so does the zero Run.
+type Run struct {
+	reader *reader
+	number uint64 // reader.runs at its start
+}
+
+// isOpen reports whether the reconcile still runs. The caller holds Tracker.mu.
+func (r Run) isOpen() bool {
+	if r.reader == nil {
+		return false
+	}
+	return r.reader.seen != nil && r.reader.runs == r.number
+}
+
+// Begin starts to record for a key. Its earlier records stay until End.
+func (t *Tracker) Begin(k controller.Key) Run {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.resource = k.Resource
+	r := t.readers[k.Key]
+	if r == nil {
+		r = &reader{key: k.Key.Clone()}
+		t.readers[r.key] = r
+	}
+	r.runs++
+	if last := len(t.spare) - 1; last >= 0 {
+		r.seen = t.spare[last]
+		t.spare = t.spare[:last]
+	} else {
+		r.seen = map[*read]bool{}
+	}
+	for _, d := range r.dependencies {
+		r.seen[d.read] = false
+	}
+	return Run{r, r.runs}
+}
+
+// depend notes that the running reconcile of a key has made a read. The caller holds Tracker.mu.
+func (r *reader) depend(on *read) {
+	_, known := r.seen[on]
+	r.seen[on] = true
+	if known {
+		return
+	}
+	d := &dependency{reader: r, read: on, next: on.first}
+	if d.next != nil {
+		d.next.previous = d
+	}
+	on.first = d
+	r.dependencies = append(r.dependencies, d)
+}
+
+// End ends the records of a reconcile, also if Begin was not called for it. Those of a success replace the
+// earlier ones. A failure may have come before some reads, so the earlier ones stay.
+func (t *Tracker) End(ended *controller.Reconcile) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.readers[ended.Key.Key]
+	if r == nil {
+		return
+	}
+	if r.seen != nil {
+		t.endRun(r, ended.Err == nil)
+	}
+	if len(r.dependencies) == 0 || isLast(ended) {
+		t.removeReader(r)
+	}
+}
+
+// isLast reports whether no further reconcile of a key may ever follow, so that none could remove its records.
+func isLast(r *controller.Reconcile) bool {
+	switch {
+	case r.Object != nil: // its deletion causes one
+		return false
+	case r.Outcome == workqueue.Skipped:
+		return true
+	case r.Outcome == workqueue.Parked:
+		return r.Last == nil // a parked clean-up still has its object
+	}
+	return r.Err == nil && r.Result.RequeueAfter <= 0
+}
+
+// endRun closes the Run of a key. With replace it removes the dependencies that the run has not renewed.
+func (t *Tracker) endRun(r *reader, replace bool) {
+	r.dependencies = slices.DeleteFunc(r.dependencies, func(d *dependency) bool {
+		outdated := replace && !r.seen[d.read]
+		delete(r.seen, d.read) // clear would take as long as the largest run that has used the map
+		if outdated {
+			t.unlink(d)
+		}
+		return outdated
+	})
+	t.spare = append(t.spare, r.seen)
+	r.seen = nil
+}
+
+func (t *Tracker) removeReader(r *reader) {
+	for _, d := range r.dependencies {
+		t.unlink(d)
+	}
+	r.dependencies = nil
+	r.seen = nil
+	delete(t.readers, r.key)
+}
+
+// unlink removes a dependency from its read, and the read with its last one.
+func (t *Tracker) unlink(d *dependency) {
+	if d.next != nil {
+		d.next.previous = d.previous
+	}
+	if d.previous != nil {
+		d.previous.next = d.next
+	} else {
+		d.read.first = d.next
+	}
+	if d.read.first == nil {
+		delete(t.reads, d.read.id)
+		d.read.kind.removeRead(d.read)
+	}
+}
+
+// TermBegins implements controller.TermListener.
+func (t *Tracker) TermBegins(context.Context, *controller.Term) {}
+
+// TermCloses implements controller.TermListener.
+func (t *Tracker) TermCloses(context.Context, *controller.Term) {}
+
+// TermEnded implements controller.TermListener. It removes the records of the term's keys.
+func (t *Tracker) TermEnded(term *controller.Term) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for k, r := range t.readers {
+		if term.Has(controller.Key{Resource: t.resource, Key: k}) {
+			t.removeReader(r)
+		}
+	}
+}
+
+// Of returns what a key reads, sorted.
+func (t *Tracker) Of(k watch.Key) []observe.Read {
+	var reads []*read
+	t.mu.Lock()
+	if r := t.readers[k]; r != nil {
+		for _, d := range r.dependencies {
+			reads = append(reads, d.read)
+		}
+	}
+	t.mu.Unlock()
+
+	var shown []observe.Read
+	for _, r := range reads {
+		shown = append(shown, r.describe())
+	}
+	slices.SortFunc(shown, func(a, b observe.Read) int {
+		return cmp.Or(cmp.Compare(a.Kind.GVK.Kind, b.Kind.GVK.Kind), a.Key.Compare(b.Key), cmp.Compare(a.Selector, b.Selector))
+	})
+	return shown
+}
+
+func (r *read) describe() observe.Read {
+	shown := observe.Read{Kind: r.kind.options.Kind}
+	if r.list != nil {
+		shown.List = true
+		shown.Key.Namespace = r.list.Namespace
+		shown.Selector = r.list.terms(shown.Kind)
+		return shown
+	}
+	namespace, name, _ := strings.Cut(r.name, "/")
+	shown.Key = watch.Key{Namespace: namespace, Name: name}
+	return shown
+}
