@@ -1,6 +1,7 @@
 package hark
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -34,7 +35,7 @@ var (
 )
 
 // Cache has the objects of all kinds that a controller watches. Get and List read it
-// without a request. It is safe for concurrent use.
+// without a request, except for kinds on demand. It is safe for concurrent use.
 type Cache struct {
 	*stores
 	only schema.GroupVersionKind // set by OfKind
@@ -43,26 +44,29 @@ type Cache struct {
 	secrets *controller.Secrets
 	key     *Key
 	run     reads.Run
+	ctx     context.Context // for requests on demand
 }
 
 // stores is the part that all Caches of a controller share.
 type stores struct {
-	kinds     []*cachedKind // the controller's own kind is the first
-	connected chan struct{} // closed when the kinds have their informers
-	stopped   chan struct{} // closed when the controller has stopped using them
-	undo      []func()      // releases the informers and indexes; only Run uses it
-	views     *view.Cache   // the decoded objects that readers share
+	kinds     []*cachedKind   // the controller's own kind is the first
+	connected chan struct{}   // closed when the kinds have their informers
+	stopped   chan struct{}   // closed when the controller has stopped using them
+	undo      []func()        // releases the informers and indexes; only Run uses it
+	views     *view.Cache     // the decoded objects that readers share
+	running   context.Context // of Run, for requests outside of a reconcile; set before connected is closed
 	readOnly  bool
 	log       *slog.Logger
 }
 
 // cachedKind is one kind that a controller watches with one Go type.
 type cachedKind struct {
-	goType  reflect.Type
-	gvk     schema.GroupVersionKind
-	watches []Watch
-	owned   bool // one of the watches was made by Owns
-	indexes []cachedIndex
+	goType   reflect.Type
+	gvk      schema.GroupVersionKind
+	watches  []Watch
+	owned    bool // one of the watches was made by Owns
+	onDemand bool // one of the watches is on demand
+	indexes  []cachedIndex
 
 	// Set before Cache.connected is closed.
 	kind      kube.Kind
@@ -96,6 +100,9 @@ func newCache[T any](o *Options[T], log *slog.Logger) *Cache {
 	for _, index := range o.Indexes {
 		c.addIndex(index)
 	}
+	for _, k := range c.kinds {
+		k.checkOnDemand()
+	}
 	return c
 }
 
@@ -121,6 +128,9 @@ func (c *Cache) addWatch(w Watch) {
 	kind.watches = append(kind.watches, w)
 	if w.owns {
 		kind.owned = true
+	}
+	if w.onDemand {
+		kind.onDemand = true
 	}
 }
 
@@ -255,14 +265,18 @@ func isNewer(o, than *watch.Object) bool {
 //
 // If the object does not exist, apierrors.IsNotFound reports true for the error. Under a selector the
 // cache cannot know that, and the error wraps ErrOutsideSelection. Other errors wrap ErrNotWatched,
-// ErrNotSynced or ErrStopped, or say that the object cannot be decoded.
+// ErrNotSynced or ErrStopped, or say that the object cannot be decoded, or that a request of Watch.OnDemand has failed.
 func Get[T any](c *Cache, k Key) (*T, error) {
 	kind, err := c.findSyncedKind(reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err
 	}
-	kind.reads.RecordGet(c.run, kind.normalizeKey(k))
+	k = kind.normalizeKey(k)
+	record := kind.reads.RecordGet(c.run, k)
 	raw, err := kind.newestObject(k)
+	if err == nil && kind.onDemand {
+		raw, err = c.getOnDemand(kind, record, k)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -146,7 +146,7 @@ type Controller[T any] struct {
 
 // New returns a controller. It does nothing before Run. New panics if Reconcile is missing, if only one of
 // Finalizer and Cleanup is set, if an index is given twice or for a type that is not watched, if one Go
-// type is watched both with and without a GVK, or if RetryLimit has a burst of 0.
+// type is watched both with and without a GVK, if RetryLimit has a burst of 0, or in the cases of Watch.OnDemand.
 func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	if o.Reconcile == nil {
 		panic("hark: Options.Reconcile is missing")
@@ -246,7 +246,7 @@ func (c *Controller[T]) callCleanup(ctx context.Context, r *controller.Reconcile
 
 // call decodes an object, which may be nil, and passes it to a function of the user.
 func (c *Controller[T]) call(ctx context.Context, f Reconcile[T], r *controller.Reconcile, raw *watch.Object) (Result, error) {
-	cache := &Cache{stores: c.runner.cache.stores, secrets: &r.Secrets, key: &r.Item}
+	cache := &Cache{stores: c.runner.cache.stores, secrets: &r.Secrets, key: &r.Item, ctx: ctx}
 	if err := cache.kinds[0].checkOwnWrites(); err != nil {
 		return Result{}, err
 	}

@@ -54,7 +54,8 @@ func startReplica(t *testing.T, w world, shards int, cut string, o hark.Options[
 	})
 	client, err := kube.New(config, kube.Options{})
 	must(t, err)
-	o.Logger, o.Watches = cmp.Or(o.Logger, quiet), append(o.Watches, hark.Reads[corev1.Secret]())
+	o.Logger = cmp.Or(o.Logger, quiet)
+	o.Watches = append(o.Watches, hark.Reads(func(_, _ *corev1.Secret) bool { return false })) // a late event would cause a further reconcile
 	o.Replicas, err = replicas.New(client, replicas.Options{Name: "x", Shards: shards, Logger: o.Logger})
 	must(t, err)
 	work := o.Reconcile

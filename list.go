@@ -24,7 +24,7 @@ import (
 //
 // The error wraps ErrNotWatched, ErrNotSynced, ErrStopped, or ErrOutsideSelection for a namespace that is not
 // watched. It may name an unknown index. If an object that may match cannot be decoded or indexed,
-// List returns the others and an error.
+// List returns the others and an error. If a request of Watch.OnDemand fails, it returns only the error.
 func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
 	kind, err := c.findSyncedKind(reflect.TypeFor[T]())
 	if err != nil {
@@ -37,10 +37,16 @@ func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
 	if q.err != nil {
 		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, q.err)
 	}
-	kind.reads.RecordList(c.run, &q.Query)
+	record := kind.reads.RecordList(c.run, &q.Query)
 	found := q.run()
 	if isClosed(c.stopped) { // the end of Run may have removed an index meanwhile
 		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, ErrStopped)
+	}
+	if kind.onDemand {
+		found, err = c.listOnDemand(&q, record, found)
+		if err != nil {
+			return nil, err
+		}
 	}
 	var objects []*T
 	for _, raw := range found {

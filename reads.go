@@ -1,7 +1,11 @@
 package hark
 
 import (
+	"context"
+	"fmt"
 	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
@@ -25,7 +29,7 @@ func Reads[T any](filters ...func(old, new *T) bool) Watch {
 }
 
 func (k *cachedKind) isTracked() bool {
-	return slices.ContainsFunc(k.watches, func(w Watch) bool { return w.reads })
+	return k.onDemand || slices.ContainsFunc(k.watches, func(w Watch) bool { return w.reads })
 }
 
 // endReconcile tells the layers that a reconcile has ended.
@@ -37,7 +41,9 @@ func (r *untypedController) endReconcile(ended *controller.Reconcile) {
 
 // connectReads lets the changes in all informers of a kind reconcile their readers. own has the informers of each Watch.
 func (r *untypedController) connectReads(k *cachedKind, own [][]*factory.Informer) {
-	k.reads = r.tracker.AddKind(reads.KindOptions{Kind: &k.kind})
+	k.reads = r.tracker.AddKind(reads.KindOptions{
+		Kind: &k.kind, Informers: k.informers, MetadataOnly: kube.SourceOptions{}.For(k.goType).MetadataOnly,
+	})
 	for _, shared := range k.informers {
 		var all, selecting []Watch
 		for i, w := range k.watches {
@@ -56,12 +62,14 @@ func (r *untypedController) connectReads(k *cachedKind, own [][]*factory.Informe
 	}
 }
 
-// mapReaders returns the mapping of an object to the keys that have read it. An event must pass the filters of one Watch.
+// mapReaders returns the mapping of an object to the keys that have read it. An event must pass the filters of one
+// Watch. A kind that is only owned on demand has none.
 func (r *untypedController) mapReaders(k *cachedKind, watches []Watch) controller.MapFunc {
 	return func(kind *kube.Kind, e untyped.Event) ([]controller.Key, error) {
 		if e.Cause == watch.CauseInitial { // it is no change
 			return nil, nil
 		}
+		k.reads.DropOutdated(e.Key)
 		keys, err := k.reads.Readers(e)
 		passes := func(w Watch) bool { return r.passesFilter(w, kind, e) }
 		if len(keys) == 0 || !slices.ContainsFunc(watches, passes) {
@@ -69,4 +77,73 @@ func (r *untypedController) mapReaders(k *cachedKind, watches []Watch) controlle
 		}
 		return keys, err
 	}
+}
+
+// OnDemand returns a Watch that keeps only the objects that are read. It is for Reads, and for Owns. The watch gets
+// only metadata. Get and List fetch the objects that they lack, so they may block and return the error of a request. An
+// object is kept while a key depends on it and it has not changed. See docs/reads.md.
+//
+// New panics if the type has an index, or a Watch with a filter or a mapping: they need every object.
+func (w Watch) OnDemand() Watch {
+	w.onDemand = true
+	return w
+}
+
+// checkOnDemand panics if a kind on demand has a function that needs whole objects.
+func (k *cachedKind) checkOnDemand() {
+	if !k.onDemand {
+		return
+	}
+	refuse := func(what, instead string) {
+		panic(fmt.Sprintf("hark: %s is watched on demand, but %s needs whole objects: remove OnDemand, or %s", k.goType, what, instead))
+	}
+	if len(k.indexes) > 0 {
+		refuse(fmt.Sprintf("the index %q", k.indexes[0].Name), "list by labels or by the owner")
+	}
+	for _, w := range k.watches {
+		switch {
+		case w.primary:
+		case w.filter != nil:
+			refuse("a filter", "remove the filter")
+		case w.keys != nil && !w.owns:
+			refuse("the mapping of Watches", "use Reads, or map metav1.PartialObjectMetadata")
+		}
+	}
+}
+
+// fetchContext returns the context for the requests of a read.
+func (c *Cache) fetchContext(record reads.Record) context.Context {
+	if record.InReconcile() {
+		return c.ctx
+	}
+	return c.running
+}
+
+// getOnDemand returns the content of an object that an informer has. The errors are those of Get.
+func (c *Cache) getOnDemand(k *cachedKind, record reads.Record, name Key) (*watch.Object, error) {
+	whole, err := k.reads.Complete(c.fetchContext(record), record, []Key{name}, nil)
+	if err != nil {
+		return nil, fmt.Errorf("hark: get %s %s: %w", k.kind, name, err)
+	}
+	if len(whole) > 0 {
+		return whole[0], nil
+	}
+	provesAbsence := func(i *factory.Informer) bool { return i.Source.Covers(name) && !i.Source.SelectsByContent() }
+	if !slices.ContainsFunc(k.informers, provesAbsence) {
+		return nil, fmt.Errorf("get %s %s: %w", k.kind, name, ErrOutsideSelection)
+	}
+	return nil, apierrors.NewNotFound(k.kind.GVR.GroupResource(), name.Name)
+}
+
+// listOnDemand returns the content of the objects that a query has found, if that still matches.
+func (c *Cache) listOnDemand(q *listQuery, record reads.Record, found []*watch.Object) ([]*watch.Object, error) {
+	names := make([]Key, len(found))
+	for i, raw := range found {
+		names[i] = raw.Key()
+	}
+	whole, err := q.kind.reads.Complete(c.fetchContext(record), record, names, &q.Query)
+	if err != nil {
+		return nil, fmt.Errorf("hark: list %s: %w", q.kind.kind, err)
+	}
+	return slices.DeleteFunc(whole, func(raw *watch.Object) bool { return !q.MatchesMetadata(raw) }), nil
 }

@@ -200,6 +200,7 @@ func (r *untypedController) run(ctx context.Context) error {
 	defer logging.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	r.cache.running = ctx
 	logging.Go(func() {
 		select {
 		case <-r.core.Synced():

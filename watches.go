@@ -42,6 +42,7 @@ type Watch struct {
 	reads   bool
 	primary bool // it stands for the controller's own objects
 
+	onDemand          bool
 	dropManagedFields bool
 }
 
@@ -80,6 +81,7 @@ func (w *Watch) sourceOptions() (all []kube.SourceOptions) {
 	for _, namespace := range namespaces {
 		all = append(all, kube.SourceOptions{
 			Namespace: namespace, LabelSelector: w.LabelSelector, FieldSelector: w.FieldSelector, DropManagedFields: w.dropManagedFields,
+			IdentityOnly: w.onDemand,
 		}.For(w.goType))
 	}
 	return all

@@ -34,6 +34,9 @@ type SourceOptions struct {
 	// MetadataOnly asks for objects as metav1.PartialObjectMetadata. A server that cannot
 	// do that sends whole objects.
 	MetadataOnly bool
+	// IdentityOnly is like MetadataOnly, but keeps only the namespace, name, UID, resourceVersion, labels,
+	// controlling owner and deletionTimestamp. Annotations can be as large as the object.
+	IdentityOnly bool
 }
 
 // For returns o with the wire format for objects that are decoded into t, which is not a pointer
@@ -41,7 +44,7 @@ type SourceOptions struct {
 // other types, such as unstructured.Unstructured, get JSON, which has all fields of the server.
 func (o SourceOptions) For(t reflect.Type) SourceOptions {
 	o.JSON = o.JSON || !hasOwnUnmarshal(t)
-	o.MetadataOnly = o.MetadataOnly || t == reflect.TypeFor[metav1.PartialObjectMetadata]()
+	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly || t == reflect.TypeFor[metav1.PartialObjectMetadata]()
 	return o
 }
 

@@ -4,9 +4,6 @@ import (
 	"context"
 	"io"
 	"slices"
-	"strings"
-
-	"k8s.io/apimachinery/pkg/fields"
 
 	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/untyped"
@@ -25,14 +22,7 @@ func (s *Source) Writes() *writes.Hub { return s.connection.Writes }
 // that the store does not have yet stay hidden only if they are in alsoKeys. ReadThrough takes one consistent list,
 // which does not wait for the rate limit. Errors: a *watch.Error, or the cause of ctx.
 func (s *Source) ReadThrough(ctx context.Context, i *untyped.Informer, part watch.Key, alsoKeys ...watch.Key) error {
-	o := s.options
-	if part.Namespace != "" {
-		o.Namespace = part.Namespace
-	}
-	byName := fields.OneTermEqualSelector(nameField, part.Name).String()
-	if part.Name != "" && o.FieldSelector != byName {
-		o.FieldSelector = strings.TrimPrefix(o.FieldSelector+","+byName, ",")
-	}
+	o := Narrow(s.options, part, "")
 	list, err := NewUnlimited(s.client, s.Kind(), o).List(ctx, protocol.ListOptions{})
 	if err != nil {
 		return err

@@ -67,7 +67,9 @@ func (s *Source) Name() string {
 			details += ", " + selector
 		}
 	}
-	if s.options.MetadataOnly {
+	if s.options.IdentityOnly {
+		details += ", identity only"
+	} else if s.options.MetadataOnly {
 		details += ", metadata only"
 	}
 	return fmt.Sprintf("%s (%s)", s, details)

@@ -39,6 +39,7 @@ var _ protocol.Source = (*Source)(nil)
 
 // New returns the Source of a kind. It sends nothing.
 func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
+	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly
 	s := &Source{
 		client:     c,
 		connection: *connection.Of(c),

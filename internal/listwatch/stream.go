@@ -35,7 +35,10 @@ func (s *watchStream) Next() (protocol.Event, error) {
 	}
 	s.endRead()
 	if frame.Object != nil {
-		s.source.acceptObject(frame.Object)
+		frame.Object, err = s.source.acceptObject(frame.Object)
+		if err != nil {
+			return protocol.Event{}, err
+		}
 	}
 	event := protocol.Event{
 		Type:             watch.EventType(frame.Type),
@@ -70,8 +73,8 @@ func (l *listStream) Next() (*watch.Object, error) {
 		return nil, l.failRead(err)
 	}
 	l.endRead()
-	l.source.acceptObject(object)
-	return (*watch.Object)(object), nil
+	object, err = l.source.acceptObject(object)
+	return (*watch.Object)(object), err
 }
 
 // Meta implements protocol.ListStream.
@@ -80,12 +83,20 @@ func (l *listStream) Meta() (resourceVersion, continueToken string) {
 	return meta.ResourceVersion, meta.Continue
 }
 
-// acceptObject notes that an object was read, and marks a Secret.
-func (s *Source) acceptObject(object *wire.Object) {
+// acceptObject notes that an object was read, and returns what is kept of it. It marks a Secret.
+func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 	s.readable.Store(true)
+	if s.options.IdentityOnly {
+		identity, err := IdentityOf((*watch.Object)(object))
+		if err != nil {
+			return nil, err
+		}
+		object = (*wire.Object)(identity)
+	}
 	if s.secrets {
 		object.MarkSecret()
 	}
+	return object, nil
 }
 
 // responseBody is the body of a successful response. One goroutine reads it. Close may be called from

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -13,7 +14,10 @@ import (
 
 // KindOptions describe a Kind.
 type KindOptions struct {
-	Kind *kube.Kind
+	Kind      *kube.Kind
+	Informers []*factory.Informer
+	// MetadataOnly says that Complete needs to fetch no more than that.
+	MetadataOnly bool
 }
 
 // Kind records the reads of one kind. A nil *Kind records nothing.
@@ -23,23 +27,26 @@ type Kind struct {
 	id      hash
 
 	// Tracker.mu guards these fields.
-	anchored   map[hash][]*read // the lists, by anchor; no slice is empty
-	indexUsers map[*Index]int   // the number of fields in these lists, if it is positive
+	anchored   map[hash][]*read    // the lists, by anchor; no slice is empty
+	indexUsers map[*Index]int      // the number of fields in these lists, if it is positive
+	kept       map[watch.Key]*kept // the content of objects on demand
+	held       map[*read]map[*kept]bool
+	requests   map[requestID]*request
 }
 
 func (k *Kind) objectID(name watch.Key) hash { return k.id.with(name.Namespace, name.Name) }
 
 // RecordGet makes the key of a reconcile depend on an object, which may be missing. Call it before the read.
-func (k *Kind) RecordGet(run Run, name watch.Key) {
+func (k *Kind) RecordGet(run Run, name watch.Key) Record {
 	if k == nil || run.reader == nil {
-		return
+		return Record{}
 	}
 	id := k.objectID(name)
 	t := k.tracker
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !run.isOpen() {
-		return
+		return Record{}
 	}
 	r := t.reads[id]
 	if r == nil {
@@ -47,20 +54,21 @@ func (k *Kind) RecordGet(run Run, name watch.Key) {
 		t.reads[id] = r
 	}
 	run.reader.depend(r)
+	return Record{run, r}
 }
 
 // RecordList makes the key of a reconcile depend on the objects that match a query, now or later. Call it
 // before the read.
-func (k *Kind) RecordList(run Run, q *Query) {
+func (k *Kind) RecordList(run Run, q *Query) Record {
 	if k == nil || run.reader == nil {
-		return
+		return Record{}
 	}
 	id := q.id(k.id)
 	t := k.tracker
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !run.isOpen() {
-		return
+		return Record{}
 	}
 	r := t.reads[id]
 	if r == nil {
@@ -68,6 +76,7 @@ func (k *Kind) RecordList(run Run, q *Query) {
 		t.reads[id] = r
 	}
 	run.reader.depend(r)
+	return Record{run, r}
 }
 
 // addList returns the read for a new query. It takes the anchors that have the fewest lists. So a label that
@@ -92,6 +101,7 @@ func (k *Kind) addList(id hash, q *Query) *read {
 
 // removeRead forgets a read that has lost its last dependency. The caller holds Tracker.mu.
 func (k *Kind) removeRead(r *read) {
+	k.release(r)
 	if r.list == nil {
 		return
 	}

@@ -8,6 +8,8 @@
 //
 // No change is lost, because a reconcile records a read before it looks into a store. A later change finds the
 // record, and an earlier one is in the store.
+//
+// demand.go and fetch.go get the objects of a kind on demand, and keep each while a read holds it.
 package reads
 
 import (
@@ -82,6 +84,9 @@ func (t *Tracker) AddKind(o KindOptions) *Kind {
 		id:         hash(0).with(strconv.Itoa(t.kinds)),
 		anchored:   map[hash][]*read{},
 		indexUsers: map[*Index]int{},
+		kept:       map[watch.Key]*kept{},
+		held:       map[*read]map[*kept]bool{},
+		requests:   map[requestID]*request{},
 	}
 }
 
@@ -98,6 +103,15 @@ func (r Run) isOpen() bool {
 	}
 	return r.reader.seen != nil && r.reader.runs == r.number
 }
+
+// Record is one read of a Run. It is zero if nothing was recorded.
+type Record struct {
+	run  Run
+	read *read // the tracker has it while the run is open
+}
+
+// InReconcile reports whether a reconcile was running at the time of the read.
+func (r Record) InReconcile() bool { return r.read != nil }
 
 // Begin starts to record for a key. Its earlier records stay until End.
 func (t *Tracker) Begin(k controller.Key) Run {
