@@ -331,7 +331,6 @@ func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 			Logger: quiet, Reconcile: nothing, Namespaces: []string{"default"}, Watches: []hark.Watch{widgets, secrets},
 			Indexes: []hark.Index{hark.IndexField("size", func(o *widget) []string { return []string{fmt.Sprint(o.Spec.Size)} })}})
 		c := controller.Cache()
-		errorOf := func(_ any, err error) error { return err }
 		early := errorOf(hark.Get[corev1.ConfigMap](c, keyA))
 		start(t, controller)
 		<-controller.Synced()
