@@ -75,6 +75,18 @@ var bugs = []bug{
 	{"informer-never-stopped", factory + "informer.go", "i.users--", omit},
 	{"index-left-behind", factory + "informer.go", "i.RemoveIndex(name)", omit},
 
+	// Own writes.
+	{"write-not-shown", factory + "writes.go", "s.Observe(w.Object)", omit},
+	{"deletion-not-shown", factory + "writes.go", "s.ObserveRemoval(before)", omit},
+	{"unselecting-write-not-shown", factory + "writes.go", "s.ObserveAbsence(w.Key, w.Version)", omit},
+	{"unclear-write-not-read", factory + "writes.go", "s.applyResponse(w, before)", always},
+	{"missed-write-ignored", factory + "writes.go", "s.missedWrites.Add(1)", omit},
+	{"dry-run-deletes", "internal/writes/write.go", "if dryRun {", "if !BUG && dryRun {"},
+	{"overlay-dropped-early", "internal/untyped/internal/store/overlay.go", "o.byVersion[0].version <= version", always},
+	{"any-write-is-own", "internal/authorship/write.go", "w.version == (*wire.Object)(object).Version().Number()", always},
+	{"overtaking-change-lost", "internal/authorship/authorship.go", "t.wake(r.key)", omit},
+	{"own-write-wakes", "internal/authorship/authorship.go", "e.Merged > 0", always},
+
 	// The work queue.
 	{"timer-not-moved", "workqueue/schedule.go", "q.timerDue <= due", always},
 	{"add-while-running-lost", "workqueue/queue.go", "case afterDone:\n\t\tq.makeDue(e, now)", "case afterDone:\nif BUG { q.cancel(e) } else { q.makeDue(e, now) }"},

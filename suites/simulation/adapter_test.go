@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
@@ -28,6 +29,7 @@ import (
 type controller struct {
 	*hark.Controller[corev1.ConfigMap]
 	client   *kube.Client
+	writer   dynamic.Interface
 	factory  *informer.Factory // nil without combination.Shared
 	elector  *replicas.Elector // nil without shards
 	registry *prometheus.Registry
@@ -100,7 +102,13 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 		registry.MustRegister(m)
 		o.Observers = append(o.Observers, m)
 	}
-	return &controller{hark.New(client, o), client, o.Factory, o.Replicas, registry}, nil
+	unlimited := client.Config()
+	unlimited.QPS = -1
+	writer, err := dynamic.NewForConfigAndClient(unlimited, client.HTTP())
+	if err != nil {
+		return nil, err
+	}
+	return &controller{hark.New(client, o), client, writer, o.Factory, o.Replicas, registry}, nil
 }
 
 // newGuestController returns a controller that shares the informers of its host. Only guests watch Pods.
@@ -192,6 +200,8 @@ type result = hark.Result
 func permanent(err error) error { return hark.Permanent(err) }
 
 func retryAfter(err error, pause time.Duration) error { return hark.RetryAfter(err, pause) }
+
+func isNotSynced(err error) bool { return errors.Is(err, hark.ErrNotSynced) }
 
 func isUnfinished(err error) bool { return errors.Is(err, hark.ErrUnfinished) }
 

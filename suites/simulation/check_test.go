@@ -72,7 +72,7 @@ func (h *history) checkStored(r *reconcile, s state) {
 
 // checkEnd checks that a reconcile has read nothing older than the earlier ones of its key handled.
 func (h *history) checkEnd(r *reconcile) {
-	if r.presence == cleanup { // checkFinalizer has checked its order
+	if r.presence == cleanup || r.readNothing { // checkFinalizer has checked the order of clean-ups
 		return
 	}
 	read := map[id]int{}

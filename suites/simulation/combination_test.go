@@ -31,7 +31,8 @@ type combination struct {
 	Finalizer      bool
 	FormerName     bool // some parents are created with a former name of the finalizer
 	Shared         bool // further controllers use the informers of a replica
-	Owns, Observe  bool
+	Owns           bool
+	Writes         bool   // reconciles create children, and write what they read
 	Mapping        string // "", byTarget or byLookup
 	SplitWatch     bool   // inputs have one Watch for each namespace
 	FailingMapping bool
@@ -98,7 +99,7 @@ func drawCombination(r random) combination {
 		Replicas:      1,
 		Shards:        pick(r, 0, 0, 0, 1, 1, 1, 2, 4),
 	}
-	c.Observe = c.Owns && r.oneIn(2)
+	c.Writes = r.oneIn(3)
 	c.SplitWatch = c.Mapping != "" && len(c.Namespaces) > 1 && r.oneIn(2)
 	c.FailingMapping = c.Mapping != "" && r.oneIn(4)
 	if r.oneIn(20) {

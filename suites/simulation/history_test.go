@@ -107,6 +107,8 @@ type reconcile struct {
 	outcome    string
 	ended      time.Duration // 0 while it runs
 
+	readNothing bool // its reads have failed
+
 	hang       time.Duration // after the end of its context
 	retryAfter time.Duration // for a failure; 0 means the backoff
 }
@@ -161,10 +163,12 @@ type history struct {
 	reconciles     map[id][]*reconcile // in the order of their starts
 	floors         map[[2]id]int       // by parent and object: the newest serial that was handled
 	requests       []request
+	children       int         // that reconciles have tried to create
+	unconfirmed    map[id]bool // objects of writes whose responses were lost
 	lives          map[types.UID]*life
 	incidents      []*incident
 	lastCall       time.Duration  // of any function of the user
-	failedRequests map[string]int // of the finalizer, by replica
+	failedRequests map[string]int // by replica: failures before or after the user's function
 	calm           bool           // the user's functions do not fail any more
 	log            []func() string
 	violations     violations

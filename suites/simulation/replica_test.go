@@ -24,6 +24,7 @@ type replica struct {
 	// history.mu guards these fields.
 	random      random
 	calls       int
+	written     map[id]int    // the serial of its last successful write of each object
 	delay       time.Duration // is added to the next reconcile
 	hang        time.Duration // is how long the next reconcile ignores the end of its context
 	pausedUntil time.Duration
@@ -99,15 +100,19 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 	outcome, before, after := r.begin(call)
 	_ = sleep(ctx, before) // the second sleep returns the error
 	var related []state
-	var readErr error
+	var readErr, err error
 	if presence == present {
 		related, readErr = r.readRelated(c, parent)
 	}
-	var err error
-	if r.Observe && presence == present && !slices.ContainsFunc(related, isManaged) {
-		if related, err = r.createChild(ctx, c, parent, related); err != nil {
+	if r.Writes && presence == present && readErr == nil {
+		if parent, err = r.writeAsDrawn(ctx, parent, related); err != nil {
 			outcome = failed
 		}
+		related, readErr = r.readRelated(c, parent)
+	}
+	if isNotSynced(readErr) && r.Writes { // the result of a write could not be read
+		outcome, related, readErr = failed, nil, nil
+		call.readNothing = true
 	}
 	if err = sleep(ctx, after); err != nil {
 		outcome = interrupted
@@ -119,6 +124,7 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 		}
 		call.related, call.outcome, r.lastCall = related, outcome, r.now()
 		call.ended = r.now()
+		call.parent = parent
 		if readErr != nil {
 			r.violations.add("read failed", "%v: %v", call, readErr)
 		}
@@ -156,6 +162,9 @@ func (r *replica) begin(call *reconcile) (outcome string, before, after time.Dur
 	call.outcome = running
 	r.logf("    %v", call)
 	r.checkStart(call, r.started)
+	if call.presence == present {
+		r.checkOwnWrites(call.parent, []state{call.parent}, r.written, parents)
+	}
 	r.reconciles[call.parent.id] = append(r.reconciles[call.parent.id], call)
 	r.lastCall = r.now()
 	if r.Failures && !r.calm && r.random.oneIn(4) {
@@ -179,6 +188,7 @@ func (r *replica) begin(call *reconcile) (outcome string, before, after time.Dur
 }
 
 func (r *replica) readRelated(c cache, parent state) ([]state, error) {
+	written := r.confirmedWrites()
 	var owned, mapped []state
 	var ownedErr, mappedErr error
 	if r.Owns {
@@ -190,31 +200,11 @@ func (r *replica) readRelated(c cache, parent state) ([]state, error) {
 	case byLookup:
 		mapped, mappedErr = c.input(parent.namespace, parent.target)
 	}
-	return append(owned, mapped...), errors.Join(ownedErr, mappedErr)
-}
-
-// isManaged reports whether a reconcile has created the object.
-func isManaged(s state) bool { return strings.HasPrefix(s.name, "managed-") }
-
-// createChild creates a child with a new name, observes it, and appends it to related.
-func (r *replica) createChild(ctx context.Context, c cache, parent state, related []state) ([]state, error) {
-	var response any
-	r.locked(func() {
-		if r.dead || ctx.Err() != nil || r.link.isCutOff() {
-			return
-		}
-		if others := r.current(func(s state) bool { return isManaged(s) && s.owner == parent.uid }); others != nil {
-			r.violations.add("child created twice", "%s at %v does not see %v", r.name, r.now(), others)
-		}
-		response = r.store(state{
-			id:      id{children, parent.namespace, fmt.Sprint("managed-", r.serial+1)},
-			content: content{target: parent.name, owner: parent.uid},
-		})
-	})
-	if response == nil {
-		return related, errCutOff
+	related, err := append(owned, mapped...), errors.Join(ownedErr, mappedErr)
+	if err == nil {
+		r.locked(func() { r.checkOwnWrites(parent, related, written, children, inputs) })
 	}
-	return append(related, stateOf(children, response)), c.Observe(response)
+	return related, err
 }
 
 func (r *replica) passesFilter(old, new state) bool {
@@ -270,7 +260,7 @@ func (l logHandler) Handle(_ context.Context, record slog.Record) error {
 	l.logf("%s logs: %s %v", l.name, record.Message, attrs)
 	switch record.Message {
 	case "reconcile failed":
-		if l.Finalizer && !strings.Contains(fmt.Sprint(attrs), errDrawn.Error()) {
+		if (l.Finalizer || l.Writes) && !strings.Contains(fmt.Sprint(attrs), errDrawn.Error()) {
 			l.failedRequests[l.name]++
 		}
 	case "object is gone, and its clean-up is given up":

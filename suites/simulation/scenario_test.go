@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -38,9 +39,9 @@ var (
 	guestChanges = []action{(*scenario).addGuest, (*scenario).addGuest, (*scenario).removeGuest, (*scenario).removeGuest}
 	rollouts     = []action{(*scenario).scaleUp, (*scenario).stopOne, (*scenario).replaceOne}
 	faults       = []action{
-		(*scenario).cutWatches, (*scenario).expireWatches, (*scenario).skipObservedWrite, (*scenario).disturbKind,
+		(*scenario).cutWatches, (*scenario).expireWatches, (*scenario).skipOwnWrite, (*scenario).disturbKind,
 		(*scenario).slowServer, (*scenario).cutOffOne, (*scenario).handOverToStale, (*scenario).killOne,
-		(*scenario).cutOffBusy, (*scenario).pauseOne, (*scenario).stopStuck,
+		(*scenario).cutOffBusy, (*scenario).pauseOne, (*scenario).delayEvents, (*scenario).delayEvents, (*scenario).stopStuck,
 	}
 )
 
@@ -52,7 +53,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 		combination: c, t: t, start: time.Now(),
 		server: harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: c.NoStreaming, RequestLimit: 1}),
 		writes: map[id][]write{}, reconciles: map[id][]*reconcile{}, floors: map[[2]id]int{}, violations: violations{},
-		failedRequests: map[string]int{}, lives: map[types.UID]*life{},
+		failedRequests: map[string]int{}, unconfirmed: map[id]bool{}, lives: map[types.UID]*life{},
 	}}
 	for range 4 * c.Names {
 		s.edit(s.drawID(), flip)
@@ -240,8 +241,9 @@ func (s *scenario) enqueueAt(r *replica, i id, after time.Duration) {
 func (s *scenario) startReplica(l *link) *replica {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &replica{history: s.history, name: fmt.Sprint("r", len(s.all)+1), link: l,
-		started: s.now(), cancel: cancel, done: make(chan struct{}), random: newRandom(s.random.Uint64(), 1)}
+		started: s.now(), cancel: cancel, done: make(chan struct{}), written: map[id]int{}, random: newRandom(s.random.Uint64(), 1)}
 	config := s.server.Config()
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return recordingTransport{r, next} })
 	config.Wrap(l.wrap)
 	var err error
 	if r.controller, err = newController(r, config); err != nil {
@@ -354,8 +356,8 @@ func (s *scenario) inGap(kind string, change func()) {
 
 func (s *scenario) expireWatches() { s.inGap(pick(s.random, s.kinds()...), s.burst) }
 
-// skipObservedWrite deletes a child that the controller knows only from Observe.
-func (s *scenario) skipObservedWrite() {
+// skipOwnWrite deletes a child that the controller knows only from the response to its creation.
+func (s *scenario) skipOwnWrite() {
 	s.inGap(children, func() {
 		parent := id{parents, namespaces[0], s.drawName()}
 		s.edit(parent, remove, touch)
@@ -371,6 +373,17 @@ func (s *scenario) disturbKind() {
 	} else {
 		s.inject(r, pick(s.random, lagging, forbidden), kind, s.drawLength())
 	}
+}
+
+// delayEvents makes the watches of one kind late while the reconciles have work.
+func (s *scenario) delayEvents() {
+	const length = 6 * time.Second
+	kind := pick(s.random, s.kinds()...)
+	delay := pick(s.random, 100*time.Millisecond, 5*time.Second)
+	s.recordFault(watchFault, length+delay, "the events of %s are %v late", kind, delay)
+	time.AfterFunc(length, s.server.Inject(harktest.Fault{Verb: "watch", Resource: kind, EventDelay: delay}))
+	s.burst()
+	s.enqueue()
 }
 
 func (s *scenario) slowServer() {

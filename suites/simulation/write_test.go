@@ -1,0 +1,252 @@
+package simulation
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+)
+
+// With combination.Writes, reconciles write by a client of their process. Its requests pass the faults of the link.
+// At the server's end a recordingTransport enters them into the history.
+
+// The sorts of writes.
+const (
+	creation           = "create"
+	update             = "update"
+	mergePatch         = "patch"
+	apply              = "apply"
+	deletion           = "delete"
+	collectionDeletion = "delete a collection"
+)
+
+// ownWrite is a write of a reconcile. The context of its request carries it to the recordingTransport.
+type ownWrite struct {
+	sort   string
+	dryRun bool
+	// from is the state that the reconcile has read. The write fails unless the server has that. It has no
+	// serial for a creation.
+	from state
+	to   state // without its serial
+	// stored is set by the transport. It is zero if the server has stored nothing.
+	stored state
+	// losesResponse makes the request fail although the server has stored the write.
+	losesResponse bool
+}
+
+type ownWriteKey struct{}
+
+// anySerial stands for the serial in the body of a request. Only the recordingTransport knows that.
+const anySerial = 987654321
+
+var errConflict = errors.New("the server has another state")
+
+// isManaged reports whether a reconcile has created the object.
+func isManaged(s state) bool { return strings.HasPrefix(s.name, "managed-") }
+
+// writeAsDrawn creates a child for a parent without one, and may write one of the objects that it has read. It returns
+// the newest state of the parent that it knows.
+func (r *replica) writeAsDrawn(ctx context.Context, parent state, related []state) (state, error) {
+	var writes []*ownWrite
+	r.locked(func() {
+		if r.Owns && !slices.ContainsFunc(related, isManaged) {
+			r.children++
+			child := state{id: id{children, parent.namespace, fmt.Sprint("managed-", r.children)}, content: content{target: parent.name, owner: parent.uid}}
+			writes = append(writes, &ownWrite{sort: pick(r.random, creation, apply), from: state{id: child.id}, to: child})
+		}
+		if !r.calm && r.random.oneIn(4) {
+			writes = append(writes, r.drawWrite(pick(r.random, append(related, parent)...)))
+		}
+		for _, w := range writes {
+			w.losesResponse = !r.calm && r.random.oneIn(20)
+		}
+	})
+	for _, w := range writes {
+		err := w.send(context.WithValue(ctx, ownWriteKey{}, w), r.controller.writer)
+		r.locked(func() { r.noteResult(w, err) })
+		if err != nil {
+			return parent, err
+		}
+		if w.stored.id == parent.id {
+			parent = w.stored
+		}
+	}
+	return parent, nil
+}
+
+// drawWrite draws a write of an object. A parent stays in the selection, and keeps its finalizer. The caller holds mu.
+func (r *replica) drawWrite(object state) *ownWrite {
+	w := &ownWrite{sort: mergePatch, dryRun: r.random.oneIn(8), from: object, to: object}
+	flip(&w.to)
+	if object.kind == parents {
+		return w
+	}
+	w.sort = pick(r.random, update, mergePatch, apply, deletion, deletion, collectionDeletion)
+	w.to.deleted = w.sort == deletion || w.sort == collectionDeletion
+	w.to.excluded = !isManaged(object) && r.random.oneIn(4)
+	return w
+}
+
+// noteResult notes what the process may expect of its reads from now on. The caller holds mu.
+func (r *replica) noteResult(w *ownWrite, err error) {
+	switch {
+	case w.stored.serial == 0:
+	case err == nil:
+		r.written[w.stored.id] = max(r.written[w.stored.id], w.stored.serial)
+	default:
+		r.unconfirmed[w.stored.id] = true
+	}
+}
+
+func (w *ownWrite) send(ctx context.Context, client dynamic.Interface) error {
+	to := w.to
+	to.serial = anySerial
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(to.object())
+	if err != nil {
+		return err
+	}
+	object := &unstructured.Unstructured{Object: fields}
+	object.SetAPIVersion("v1")
+	object.SetKind(map[string]string{parents: "ConfigMap", children: "ServiceAccount", inputs: "Secret"}[to.kind])
+	var dryRun []string
+	if w.dryRun {
+		dryRun = []string{metav1.DryRunAll}
+	}
+
+	api := client.Resource(schema.GroupVersionResource{Version: "v1", Resource: to.kind}).Namespace(to.namespace)
+	switch w.sort {
+	case creation:
+		_, err = api.Create(ctx, object, metav1.CreateOptions{DryRun: dryRun})
+	case update:
+		_, err = api.Update(ctx, object, metav1.UpdateOptions{DryRun: dryRun})
+	case apply:
+		_, err = api.Apply(ctx, to.name, object, metav1.ApplyOptions{DryRun: dryRun, FieldManager: "simulation", Force: true})
+	case mergePatch:
+		patch := fmt.Sprintf(`{"metadata":{"labels":{"serial":"%d","value":"%t","excluded":"%t"}}}`, anySerial, to.value, to.excluded)
+		_, err = api.Patch(ctx, to.name, types.MergePatchType, []byte(patch), metav1.PatchOptions{DryRun: dryRun})
+	case deletion:
+		err = api.Delete(ctx, to.name, metav1.DeleteOptions{DryRun: dryRun})
+	case collectionDeletion:
+		err = api.DeleteCollection(ctx, metav1.DeleteOptions{DryRun: dryRun}, metav1.ListOptions{LabelSelector: fmt.Sprint("serial=", w.from.serial)})
+	}
+	return err
+}
+
+// recordingTransport stores the writes of reconciles and records them in one step. Other requests only pass it.
+type recordingTransport struct {
+	*replica
+	next http.RoundTripper
+}
+
+// WrappedRoundTripper lets the client close its idle connections.
+func (t recordingTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
+func (t recordingTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	w, _ := request.Context().Value(ownWriteKey{}).(*ownWrite)
+	if w == nil || request.Method == http.MethodGet {
+		return t.next.RoundTrip(request)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.dead || request.Context().Err() != nil {
+		return nil, errCutOff
+	}
+	if t.newest(w.from.id) != w.from {
+		return nil, errConflict
+	}
+	if w.from.serial == 0 {
+		t.checkFirstChild(w.to)
+	}
+	response, err := t.sendWithSerial(request)
+	if err != nil || response.StatusCode >= http.StatusMultipleChoices {
+		t.t.Errorf("%s %v: %v, %v", w.sort, w.to, response, err)
+		return nil, errCutOff
+	}
+	if !w.dryRun {
+		t.record(w)
+	}
+	if w.losesResponse {
+		return nil, errCutOff
+	}
+	return response, nil
+}
+
+// sendWithSerial sends a request with the next serial, and reads the whole response. The caller holds mu.
+func (t recordingTransport) sendWithSerial(request *http.Request) (*http.Response, error) {
+	body, err := io.ReadAll(request.Body)
+	if err != nil {
+		return nil, err
+	}
+	body = bytes.ReplaceAll(body, []byte(strconv.Itoa(anySerial)), []byte(strconv.Itoa(t.serial+1)))
+	request = request.Clone(context.Background())
+	request.Body = io.NopCloser(bytes.NewReader(body))
+	request.ContentLength = int64(len(body))
+	response, err := t.next.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	body, err = io.ReadAll(response.Body)
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	return response, err
+}
+
+// record enters a write that the server has stored into the history. The caller holds mu.
+func (t recordingTransport) record(w *ownWrite) {
+	stored := w.to
+	if w.from.serial == 0 {
+		object := stored.object()
+		if err := t.server.Get(context.Background(), object); err != nil {
+			t.t.Error(err)
+		}
+		stored.uid = object.GetUID()
+		t.lives[stored.uid] = &life{}
+	}
+	t.recordWrite(t.name+": "+w.sort, stored)
+	w.stored = t.newest(stored.id)
+}
+
+// checkFirstChild checks the creation of a child. Only a creation whose response was lost excuses a second one.
+func (h *history) checkFirstChild(child state) {
+	others := h.current(func(s state) bool { return isManaged(s) && s.owner == child.owner && !h.unconfirmed[s.id] })
+	if others != nil {
+		h.violations.add("child created twice", "%v at %v, beside %v", child.id, h.now(), others)
+	}
+}
+
+// confirmedWrites returns the serials of the successful writes of the process, by object.
+func (r *replica) confirmedWrites() map[id]int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.written)
+}
+
+// checkOwnWrites checks that what a reconcile has read is not older than the writes that its process had made before.
+// kinds are those that it has read. The caller holds mu.
+func (h *history) checkOwnWrites(parent state, read []state, written map[id]int, kinds ...string) {
+	for i, floor := range written {
+		if !slices.Contains(kinds, i.kind) || i.kind == parents && i != parent.id {
+			continue
+		}
+		serial := h.firstAbsence(parent, i, floor)
+		if at := slices.IndexFunc(read, func(s state) bool { return s.id == i }); at >= 0 {
+			serial = read[at].serial
+		}
+		if serial < floor {
+			h.violations.add("own write not read", "the reconcile of %v has read %v at %v, after the write of %v#%d", parent, read, h.now(), i, floor)
+		}
+	}
+}
