@@ -49,6 +49,9 @@ func RetryAfter(err error, pause time.Duration) error { return workqueue.RetryAf
 //
 // c has the objects of all kinds that the controller watches. Reconciles of one key never overlap. After an
 // error or a panic the key is retried with a growing pause.
+//
+// Write with clients that are made from kube.Client.Config, and pass ctx to them. Reads then show these writes at
+// once, and they do not end the pause after a failure. See docs/reads.md.
 type Reconcile[T any] func(ctx context.Context, c *Cache, k Key, object *T) (Result, error)
 
 // Options of a Controller for objects of the Go type T, such as appsv1.Deployment.
