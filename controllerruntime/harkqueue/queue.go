@@ -21,6 +21,7 @@
 package harkqueue
 
 import (
+	"cmp"
 	"math"
 	"sync"
 	"time"
@@ -80,9 +81,8 @@ func (o Options[T]) queueOptions() workqueue.Options[T] {
 	if o.Lane == nil {
 		options.Lane, _ = any(namespaceOf).(func(T) string) // nil for other types
 	}
-	if o.Pace != (workqueue.Pace{}) {
-		options.Pace = o.Pace
-	}
+	options.Pace.Burst = cmp.Or(o.Pace.Burst, options.Pace.Burst)
+	options.Pace.Rest = cmp.Or(o.Pace.Rest, options.Pace.Rest)
 	options.Debounce = o.Debounce
 	options.RetryLimit = o.RetryLimit
 	// A retry takes the shorter of the backoff and AddOptions.After. So the controller's limiter always decides.

@@ -97,7 +97,9 @@ func startManager(t *testing.T, server *harktest.Server, o controller.Options, d
 		Controller: config.Controller{SkipNameValidation: new(true)},
 	})
 	must(err)
-	reconciler := func(_ context.Context, r reconcile.Request) (reconcile.Result, error) { return reconcile.Result{}, do(r) }
+	reconciler := func(_ context.Context, r reconcile.Request) (reconcile.Result, error) {
+		return reconcile.Result{}, do(r)
+	}
 	must(builder.ControllerManagedBy(mgr).For(&corev1.ConfigMap{}).WithOptions(o).Complete(reconcile.Func(reconciler)))
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -259,6 +261,8 @@ func TestQueue_delaysAsTheOptionsSay(t *testing.T) {
 	}{
 		"default pace":  {want: 2 * time.Second},
 		"own pace":      {options: options{Pace: workqueue.Pace{Burst: 11, Rest: time.Hour}}, want: time.Hour},
+		"only a burst":  {options: options{Pace: workqueue.Pace{Burst: 5}}, want: 7 * time.Second},
+		"only a rest":   {options: options{Pace: workqueue.Pace{Rest: time.Hour}}, want: 2 * time.Hour},
 		"no pace":       {options: options{Pace: workqueue.Pace{Burst: -1}}},
 		"debounce":      {options: options{Debounce: time.Minute}, want: 12 * time.Minute},
 		"retry limit":   {options: options{RetryLimit: rate.NewLimiter(0.5, 1)}, add: retry, want: 22 * time.Second},
