@@ -86,7 +86,7 @@ func (p *Pool[T]) runAttempt(runs context.Context, item T, worker string) {
 	if p.options.Timeout > 0 {
 		ctx, cancel = context.WithTimeoutCause(runs, p.options.Timeout, p.timeout)
 	}
-	watchdog := time.AfterFunc(p.stuckAfter(), func() { p.reportStuck(run) })
+	watchdog := time.AfterFunc(p.stuckAfter(), func() { p.reportStuck(run, goroutineProfile()) })
 	defer func() {
 		if value := recover(); value != nil {
 			r.Err = &PanicError{Value: value, Stack: debug.Stack()}

@@ -124,8 +124,9 @@ func (p *Pool[T]) reportAllAsStuck() {
 	p.mu.Lock()
 	runs := slices.Collect(maps.Values(p.running))
 	p.mu.Unlock()
+	profile := goroutineProfile() // one for each run would delay the return of Run by seconds
 	for _, run := range runs {
-		p.reportStuck(run)
+		p.reportStuck(run, profile)
 	}
 }
 

@@ -38,9 +38,9 @@ func (p *Pool[T]) stuckAfter() time.Duration {
 	return stuckWithoutTimeout
 }
 
-// reportStuck marks and reports a run, unless that has ended or is marked already.
-func (p *Pool[T]) reportStuck(run *activeRun[T]) {
-	stack := workerStack(run.worker)
+// reportStuck marks and reports a run, unless that has ended or is marked already. profile is from goroutineProfile.
+func (p *Pool[T]) reportStuck(run *activeRun[T], profile []string) {
+	stack := workerStack(profile, run.worker)
 	p.mu.Lock()
 	isNews := p.running[run.Item] == run && !run.Stuck
 	if isNews {
@@ -76,13 +76,18 @@ func labelWorker(ctx context.Context, worker string) context.Context {
 	return ctx
 }
 
-// workerStack returns the calls of the run on a worker, by the profile of all goroutines.
-func workerStack(worker string) string {
+// goroutineProfile returns the records of the profile of all goroutines. It takes milliseconds.
+func goroutineProfile() []string {
 	var profile strings.Builder
 	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder never fails
+	return strings.Split(profile.String(), "\n\n")
+}
+
+// workerStack returns the calls of the run on a worker.
+func workerStack(profile []string, worker string) string {
 	label := fmt.Sprintf("%q:%q", workerLabel, worker)
 	var stack string
-	for record := range strings.SplitSeq(profile.String(), "\n\n") {
+	for _, record := range profile {
 		// Goroutines that a run has started have the label too.
 		if strings.Contains(record, label) && (stack == "" || strings.Contains(record, ").runAttempt")) {
 			stack = formatCalls(record)
