@@ -232,8 +232,10 @@ func (q *Queue[T]) conclude(a *Attempt[T], v verdict, maxTries int) {
 // recordFailedAttempt counts a run that has failed. It returns the request for the retry, or nil.
 func (q *Queue[T]) recordFailedAttempt(e *entry[T], a *Attempt[T], v verdict, maxTries int, now instant) *request {
 	f := q.nextFailure(e, now, v.isFailure)
+	due := f.pauseEnd
 	if v.retryAfter > 0 {
-		f.pauseEnd = now + q.addJitter(v.retryAfter)
+		due = now + q.addJitter(v.retryAfter)
+		f.pauseEnd = min(f.pauseEnd, due) // a later failure must not inherit a long pause
 	}
 	a.Failures = f.count
 	exhausted := maxTries > 0 && f.count >= maxTries
@@ -242,8 +244,8 @@ func (q *Queue[T]) recordFailedAttempt(e *entry[T], a *Attempt[T], v verdict, ma
 	}
 	var retry *request
 	if a.Outcome == Retried {
-		a.Next = f.pauseEnd - now
-		retry = &request{due: f.pauseEnd, isRetry: true}
+		a.Next = due - now
+		retry = &request{due: due, isRetry: true}
 	}
 	f.last = *a
 	q.setFailure(e, &f)

@@ -196,3 +196,22 @@ func TestPoolRun_returnsDespiteAStuckRun(t *testing.T) {
 		}
 	})
 }
+
+func TestRetryAfter_doesNotDelayTheRetryOfALaterFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		errNo := errors.New("no")
+		errs := []error{workqueue.RetryAfter(errNo, time.Hour), errNo, nil}
+		b := newBench(t, func(ctx context.Context, _ string) (workqueue.Result, error) {
+			attempt, _ := workqueue.AttemptOf[string](ctx)
+			return workqueue.Result{}, errs[attempt.Tries-1]
+		}, workqueue.PoolOptions[string]{})
+		b.queue.Add("a")
+		time.Sleep(time.Minute)
+		b.queue.Add("a")
+		time.Sleep(time.Minute)
+		b.mustEnd(t)
+		if runs := b.all(); len(runs) != 3 || runs[1].Next != 20*time.Millisecond {
+			t.Errorf("%d runs, and a pause of %v after the second; want 3, and 20 ms", len(runs), runs[1].Next)
+		}
+	})
+}
