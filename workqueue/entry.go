@@ -66,13 +66,17 @@ type history[T comparable] struct {
 	inLane link[entry[T]]
 	// charged is the worker time that Get has charged to lane in advance.
 	charged time.Duration
+	// leadResets is readyQueue.leadResets at that time.
+	leadResets uint64
 
 	// started is when the item was last handed out, waited how long it had been queued, and class why.
 	started instant
 	waited  time.Duration
 	class   Class
-	// ended is when Done was last called, and changed when a change was last added.
+	// ended is when Done was last called. changed is when a change was last added, or when its run has ended.
 	ended, changed instant
+	// runsChange is set from Get to Done if a change has asked for the run, and not only a retry or a delay.
+	runsChange bool
 
 	// nextIsQuick is set if the pending delivery was asked for before the item had rested: see Pace.
 	nextIsQuick bool

@@ -106,7 +106,7 @@ func (c Class) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 // AddOptions are the options of AddWith. With the zero value AddWith is the same as Add.
 type AddOptions struct {
 	// Class of the delivery. A retry or a delayed delivery is of the class Change only if it is due within 10 s
-	// of the item's last change. Otherwise it is polling, and so Routine.
+	// of the run for the item's last change. Otherwise it is polling, and so Routine.
 	Class Class
 	// Lane takes the place of Options.Lane, unless it is "". It counts from the next time the item is queued.
 	Lane string

@@ -29,6 +29,9 @@ type readyQueue[T comparable] struct {
 	// changeLead is the worker time that changes have taken beyond their share. Routine work is next once it has
 	// reached changeBurst. It is at least 0 when a change comes to an empty class, and at most 0 for routine work.
 	changeLead time.Duration
+	// leadResets counts the times that changeLead was set to 0 for that reason. A run that has begun before a
+	// reset changes it no more: the reset has dropped the run's guess, or what the other class has got meanwhile.
+	leadResets uint64
 	// meanDuration is the moving average of all runs. Only estimates use it.
 	meanDuration time.Duration
 }
@@ -108,13 +111,9 @@ func (r *readyQueue[T]) setClass(e *entry[T], class Class) {
 func (r *readyQueue[T]) joinLane(e *entry[T]) {
 	class := e.next.class
 	c := r.classQueue(class)
-	if c.len == 0 { // the class earns nothing while it is empty
-		switch class {
-		case Change:
-			r.changeLead = max(r.changeLead, 0)
-		case Routine:
-			r.changeLead = min(r.changeLead, 0)
-		}
+	if c.len == 0 && r.hasCredit(class) { // the class earns nothing while it is empty
+		r.changeLead = 0
+		r.leadResets++
 	}
 	l := c.lanes[e.history.laneName]
 	if l == nil {
@@ -132,6 +131,17 @@ func (r *readyQueue[T]) joinLane(e *entry[T]) {
 	l.entries.push(&e.history.inLane, e)
 	e.history.lane = l
 	c.len++
+}
+
+// hasCredit reports whether a class has had less than its share of the worker time.
+func (r *readyQueue[T]) hasCredit(class Class) bool {
+	switch class {
+	case Change:
+		return r.changeLead < 0
+	case Routine:
+		return r.changeLead > 0
+	}
+	return false
 }
 
 func (r *readyQueue[T]) leaveLane(e *entry[T]) {
@@ -168,6 +178,7 @@ func (r *readyQueue[T]) pop(now instant) *entry[T] {
 
 	e := l.entries.first.value
 	e.history.charged = guess
+	e.history.leadResets = r.leadResets
 	e.link.remove()
 	r.leaveLane(e)
 	return e
@@ -209,11 +220,16 @@ func (r *readyQueue[T]) settle(h *history[T], duration time.Duration, now instan
 	l.meanDuration = movingAverage(l.meanDuration, duration)
 
 	correction := duration - h.charged
-	r.changeLead += leadOf(l.class, correction)
+	if h.leadResets == r.leadResets {
+		r.changeLead += leadOf(l.class, correction)
+	}
 	c := r.classQueue(l.class)
 	if correction != 0 || l.index < 0 {
 		leastUsage := min(l.used, c.virtualTime) // a refund earns no credit
 		c.setUsage(l, max(l.used+correction, leastUsage))
+	}
+	if c.len == 0 { // nothing competes, so the lane keeps no debt
+		c.virtualTime = max(c.virtualTime, l.used)
 	}
 	if isNewLane { // a stream of new lanes must not keep virtualTime still, and starve the lanes with a debt
 		c.virtualTime += duration / time.Duration(c.waitingLanes+1)

@@ -222,6 +222,7 @@ func (q *Queue[T]) GetContext(ctx context.Context) (item T, err error) {
 		h.started = now
 		h.waited = now - e.next.at
 		h.class = e.next.class
+		h.runsChange = e.next.wantedNow && e.next.class != Routine
 		h.countRun(now)
 	}
 	e.next = delivery{}
@@ -265,6 +266,8 @@ func (q *Queue[T]) Done(item T) {
 	if h := e.history; h != nil {
 		q.queued.settle(h, now-h.started, now)
 		h.ended = now
+		h.changed = h.followUpStart(now)
+		h.runsChange = false
 	}
 	q.requestOwnChange(e, now)
 	e.processing = false

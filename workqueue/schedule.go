@@ -15,8 +15,8 @@ import (
 const (
 	// maxDebounces is the longest delay of a change, in multiples of Options.Debounce.
 	maxDebounces = 10
-	// followUpWindow is how long after a change the retries and requeues of its item count as changes too. So
-	// an item that polls does not stay ahead of others because it has changed once.
+	// followUpWindow is how long after the run of a change the retries and requeues of its item count as changes
+	// too. So an item that polls does not stay ahead of others because it has changed once.
 	followUpWindow = 10 * time.Second
 	maxJitter      = time.Minute
 )
@@ -102,10 +102,21 @@ func (q *Queue[T]) classify(e *entry[T], r request, now instant) Class {
 		if e.processing || q.isResting(h, now) {
 			h.nextIsQuick = true // also if Debounce delays it beyond the rest
 		}
-	case r.class == Change && (h.changed == 0 || r.due >= h.changed+followUpWindow):
-		return Routine
+	case r.class == Change:
+		if start := h.followUpStart(now); start == 0 || r.due >= start+followUpWindow {
+			return Routine
+		}
 	}
 	return r.class
+}
+
+// followUpStart returns the start of an item's followUpWindow, or 0. The time in which a change waits and
+// runs does not count.
+func (h *history[T]) followUpStart(now instant) instant {
+	if h.runsChange {
+		return now
+	}
+	return h.changed
 }
 
 // lift raises the class of a pending delivery.
