@@ -370,3 +370,53 @@ func TestStuckReconcile_doesNotStopTheOtherKeysAfterALateRenewal(t *testing.T) {
 		}
 	})
 }
+
+func TestHotLoop_namesTheChangeForAKeyWithoutObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var s starts
+		toAbsent := hark.Watches(func(*hark.Cache, *corev1.ConfigMap) ([]hark.Key, error) {
+			return []hark.Key{{Namespace: "default", Name: "absent"}}, nil
+		})
+		start(t, hark.New(w.client, hark.Options[corev1.Secret]{Logger: s.logger(), Watches: []hark.Watch{toAbsent},
+			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.Secret) (hark.Result, error) {
+				time.Sleep(time.Millisecond)
+				return hark.Result{}, w.Update(ctx, configMap("a", "n", time.Now().String()))
+			}}))
+		settle(time.Minute)
+		if lines := s.logged("hot loop"); len(lines) != 1 || !strings.Contains(lines[0], "object=configmaps/default/a event=MODIFIED fields=data.n") {
+			t.Errorf("the log has %q; want one line with the change", lines)
+		}
+	})
+}
+
+func TestStuckReconcile_doesNotStopItsShardAtAHandOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		createMany(t, w, "default", "o", 10)
+		release := make(chan struct{})
+		defer close(release)
+		var s, second starts
+		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Workers: 20, DrainTimeout: 5 * time.Second,
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				s.add(k)
+				if strings.HasPrefix(k.Name, "o") { // both shards have such keys
+					<-release
+				}
+				return hark.Result{}, nil
+			}})
+		settle(10 * time.Second)
+		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Reconcile: second.taking(0, nil)})
+		settle(time.Minute)
+		s.take()
+		second.take()
+		createMany(t, w, "default", "new", 10)
+		settle(time.Second)
+		here, _ := s.take()
+		there, _ := second.take()
+		if len(here)+len(there) != 10 || len(there) == 0 {
+			t.Errorf("the first process has reconciled %v, and the second %v; want 10 keys, and some on each", here, there)
+		}
+	})
+}

@@ -19,18 +19,28 @@ func (c *Controller) followLoop(r *Reconcile) {
 	cause := c.loops.take(r.Key)
 	switch {
 	case r.Loop.Runs == 0:
-	case r.Loop.Runs == burst && r.Object != nil: // the object's deletion removes the key again
+	case r.Loop.Runs == burst:
 		c.loops.expect(r.Key)
 	case r.Loop.Runs == burst+1:
 		c.options.OnLoop(r.Key, r.Loop, cause)
 	}
 }
 
+// maxExpected bounds loops.causes. A key stays there if it is never reconciled again.
+const maxExpected = 10_000
+
+// expect adds a key. At the bound it drops an arbitrary other one.
 func (l *loops) expect(k Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.causes == nil {
 		l.causes = map[Key]observe.Cause{}
+	}
+	if len(l.causes) >= maxExpected {
+		for other := range l.causes {
+			delete(l.causes, other)
+			break
+		}
 	}
 	l.causes[k] = observe.Cause{}
 }

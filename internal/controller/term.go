@@ -88,11 +88,18 @@ func (c *Controller) termOf(k Key) *Term { return c.terms[c.shardOf(k)] }
 // Options.Replicas there is one grant, which is never lost.
 type grant struct {
 	lease *replicas.Term  // nil without Options.Replicas
-	ctx   context.Context // ends when the Lease is lost
+	ctx   context.Context // ends when the Lease is lost, or by giveUp
 	done  chan struct{}   // closed when nothing runs under the grant any more
+	// giveUp ends the right to work as if the Lease were lost. It is nil without a lease.
+	giveUp context.CancelFunc
 }
 
-func (g *grant) valid() bool { return g.lease == nil || g.lease.Valid() }
+func (g *grant) valid() bool {
+	if g.lease == nil {
+		return true
+	}
+	return g.lease.Valid() && g.ctx.Err() == nil
+}
 
 // ending is closed when the Elector wants to release the Lease.
 func (g *grant) ending() <-chan struct{} {
@@ -104,7 +111,9 @@ func (g *grant) ending() <-chan struct{} {
 
 // lead passes a Lease from the Elector to runShard. The Elector releases the Lease when lead returns.
 func (c *Controller) lead(ctx context.Context, lease *replicas.Term) {
-	g := &grant{lease: lease, ctx: ctx, done: make(chan struct{})}
+	ctx, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	g := &grant{lease: lease, ctx: ctx, giveUp: giveUp, done: make(chan struct{})}
 	select {
 	case c.grants[lease.Shard] <- g:
 		<-g.done
@@ -281,12 +290,19 @@ func (c *Controller) awaitNextGrant(shard int) *grant {
 	}
 }
 
-// close lets no further reconcile start, and waits for the running ones.
+// close lets no further reconcile start, and waits for the running ones. At a hand-over it interrupts them
+// after DrainTimeout, because the other keys of the shard wait too. At a stop, work does that.
 func (t *Term) close(g *grant) {
 	c := t.controller
 	t.setState(closing)
 	ctx, cancel := context.WithTimeout(g.ctx, c.options.DrainTimeout)
 	defer cancel()
+	stopLimit := context.AfterFunc(ctx, func() {
+		if !isClosed(c.stopping) {
+			g.giveUp()
+		}
+	})
+	defer stopLimit()
 	for range 2 { // the layers may get work while the term waits
 		for _, l := range c.listeners {
 			l.TermCloses(ctx, t)
