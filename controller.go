@@ -112,7 +112,7 @@ type Options[T any] struct {
 	MaxTries int
 	// DrainTimeout limits the work after the context of Run has ended. 0 means 30 s, and a negative
 	// value interrupts it at once. Run returns at most 1 s later, also if a reconcile ignores its context.
-	// It also limits the work on a shard that is handed over.
+	// Without a Timeout it also limits the work on a shard that is handed over.
 	DrainTimeout time.Duration
 	// DropManagedFields removes metadata.managedFields from the objects of all watched kinds, which
 	// saves memory. client-go's Extract functions need them, and so does the dashboard to name writers.

@@ -420,3 +420,26 @@ func TestStuckReconcile_doesNotStopItsShardAtAHandOver(t *testing.T) {
 		}
 	})
 }
+
+func TestHandOver_waitsForAReconcileWithinItsTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		createMany(t, w, "default", "o", 10)
+		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Workers: 10, DrainTimeout: 5 * time.Second, Timeout: 2 * time.Minute,
+			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				select {
+				case <-ctx.Done():
+					t.Errorf("%s is interrupted: %v", k, context.Cause(ctx))
+				case <-time.After(time.Minute):
+				}
+				return hark.Result{}, nil
+			}})
+		settle(10 * time.Second)
+		var second starts
+		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Reconcile: second.taking(0, nil)})
+		settle(2 * time.Minute)
+		if names, _ := second.take(); len(names) == 0 {
+			t.Error("no shard was handed over")
+		}
+	})
+}

@@ -290,15 +290,15 @@ func (c *Controller) awaitNextGrant(shard int) *grant {
 	}
 }
 
-// close lets no further reconcile start, and waits for the running ones. At a hand-over it interrupts them
-// after DrainTimeout, because the other keys of the shard wait too. At a stop, work does that.
+// close lets no further reconcile start, and waits for the running ones. The other keys of the shard wait
+// too. So without a Timeout, a hand-over interrupts the reconciles after DrainTimeout. At a stop, work does that.
 func (t *Term) close(g *grant) {
 	c := t.controller
 	t.setState(closing)
 	ctx, cancel := context.WithTimeout(g.ctx, c.options.DrainTimeout)
 	defer cancel()
 	stopLimit := context.AfterFunc(ctx, func() {
-		if !isClosed(c.stopping) {
+		if c.options.Timeout <= 0 && !isClosed(c.stopping) {
 			g.giveUp()
 		}
 	})
