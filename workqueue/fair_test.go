@@ -443,3 +443,23 @@ func TestNew_panicsForALimitThatAllowsNoRetry(t *testing.T) {
 	}()
 	workqueue.New(workqueue.Options[int]{RetryLimit: rate.NewLimiter(10, 0)})
 }
+
+func TestQueue_runsThePollOfANewItemDuringTheFirstList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLoad()
+		defer l.queue.ShutDown()
+		for range 10_000 {
+			l.add("a", workqueue.Routine, 100*time.Millisecond)
+		}
+		item := l.add("a", workqueue.Change, 100*time.Millisecond)
+		for range 3 {
+			l.queue.AddAfter(item, 30*time.Second) // merged into the first delivery; later as after a run
+			start := time.Now()
+			for l.next(1) != item {
+			}
+			if waited := time.Since(start); waited > 34*time.Second {
+				t.Fatalf("a poll after 30 s has run after %v", waited)
+			}
+		}
+	})
+}

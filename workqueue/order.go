@@ -41,7 +41,7 @@ type classQueue[T comparable] struct {
 	// len is the number of entries in its lanes, and waitingLanes the number of lanes that have some.
 	len, waitingLanes int
 	// lanes has each lane that is in byUsage, or has running items.
-	lanes map[string]*lane[T]
+	lanes map[laneID]*lane[T]
 	// byUsage has each lane with entries. A lane that has become empty stays until it would be next, because
 	// it must not escape its debt.
 	byUsage laneHeap[T]
@@ -52,9 +52,22 @@ type classQueue[T comparable] struct {
 	turns uint64
 }
 
-// lane is a first-in, first-out list of the entries that have one class and one history.laneName.
+// laneID identifies a lane within its class.
+type laneID struct {
+	name string // history.laneName
+	// followUps is set for the later retries and requeues of items that have changed. They are routine work, but a
+	// new object that polls must not wait for a whole first list.
+	followUps bool
+}
+
+func (e *entry[T]) laneID() laneID {
+	isFollowUp := e.history.changed > 0 && !e.next.wantedNow
+	return laneID{name: e.history.laneName, followUps: isFollowUp && e.next.class == Routine}
+}
+
+// lane is a first-in, first-out list of the entries that have one class and one laneID.
 type lane[T comparable] struct {
-	name    string
+	id      laneID
 	class   Class
 	entries list[entry[T]]
 	// index is the position in classQueue.byUsage, or -1.
@@ -115,9 +128,9 @@ func (r *readyQueue[T]) joinLane(e *entry[T]) {
 		r.changeLead = 0
 		r.leadResets++
 	}
-	l := c.lanes[e.history.laneName]
+	l := c.lanes[e.laneID()]
 	if l == nil {
-		l = c.newLane(e.history.laneName, class)
+		l = c.newLane(e.laneID(), class)
 	}
 	switch {
 	case l.entries.len == 0 && l.used <= c.virtualTime:
@@ -244,15 +257,15 @@ func movingAverage(average, newest time.Duration) time.Duration {
 	return average + (newest-average)/4
 }
 
-func (c *classQueue[T]) newLane(name string, class Class) *lane[T] {
+func (c *classQueue[T]) newLane(id laneID, class Class) *lane[T] {
 	if len(c.lanes) == 0 {
 		c.virtualTime = 0 // so it cannot overflow
 	}
 	if c.lanes == nil {
-		c.lanes = map[string]*lane[T]{}
+		c.lanes = map[laneID]*lane[T]{}
 	}
-	l := &lane[T]{name: name, class: class, index: -1}
-	c.lanes[name] = l
+	l := &lane[T]{id: id, class: class, index: -1}
+	c.lanes[id] = l
 	return l
 }
 
@@ -273,7 +286,7 @@ func (c *classQueue[T]) dropEmptyLanes() {
 	for len(c.byUsage) > 0 && c.byUsage[0].entries.len == 0 {
 		l := heap.Pop(&c.byUsage).(*lane[T])
 		if l.running == 0 {
-			delete(c.lanes, l.name)
+			delete(c.lanes, l.id)
 		}
 	}
 }

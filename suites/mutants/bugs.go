@@ -97,7 +97,7 @@ var bugs = []bug{
 	{"limit-has-no-timer", "workqueue/schedule.go", "due = min(due, max(q.token.due, 1))", omit},
 	{"pace-drops-change", "workqueue/schedule.go", "q.delay(e, restEnd, restEnd)", "if BUG { q.cancel(e) } else { RIGHT }"},
 	{"pace-forgets-idle-key", "workqueue/queue.go", "q.options.Pace.Burst > 0 && !q.closed", never},
-	{"lane-with-work-dropped", "workqueue/order.go", "if l.running == 0 {\n\t\t\tdelete(c.lanes, l.name)", "if BUG && len(c.byUsage) > 0 { heap.Pop(&c.byUsage) }\nRIGHT"},
+	{"lane-with-work-dropped", "workqueue/order.go", "if l.running == 0 {\n\t\t\tdelete(c.lanes, l.id)", "if BUG && len(c.byUsage) > 0 { heap.Pop(&c.byUsage) }\nRIGHT"},
 	{"routine-work-starves", "workqueue/order.go", "routine > 0 && changeLead >= changeBurst", never},
 	{"lanes-count-turns", "workqueue/order.go", "duration = max(duration, minCharge)", "RIGHT\nif BUG { duration = minCharge }"},
 	{"jitter-shortens-pause", "workqueue/schedule.go", "return delay + rand.N(", "if BUG { delay -= delay / 20 }\nRIGHT"},
