@@ -318,10 +318,22 @@ type KeyDetails struct {
 	Stale   []Stale  `json:"stale,omitempty"`
 	Dropped *Dropped `json:"dropped,omitempty"`
 	Loop    *Loop    `json:"loop,omitempty"`
+	// Reads are the first 100 reads that the key depends on. MoreReads counts the others.
+	Reads     []Read `json:"reads,omitempty"`
+	MoreReads int    `json:"moreReads,omitempty"`
 	// Runs are the last ones, the newest first.
 	Runs []Run `json:"runs"`
 	// Object is absent if it does not exist any more.
 	Object *Object `json:"object,omitempty"`
+}
+
+// Read is an object that a key has read or, with List, a list: see observe.Read.
+type Read struct {
+	Kind      string `json:"kind"`
+	Namespace string `json:"namespace,omitempty"`
+	Name      string `json:"name,omitempty"`
+	List      bool   `json:"list,omitempty"`
+	Selector  string `json:"selector,omitempty"`
 }
 
 // Steps has the time of each step of the newest change, in seconds after it was
@@ -397,6 +409,8 @@ type Cause struct {
 	Kind      string `json:"kind,omitempty"`
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name,omitempty"`
+	// Read is set if the key runs because it has read the object.
+	Read bool `json:"read,omitempty"`
 	// By is the field manager that wrote last.
 	By   string    `json:"by,omitempty"`
 	Time time.Time `json:"time,omitzero"`

@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/internal/redact"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -84,10 +85,29 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 		}
 	}
 	r.addHistory(&found, details)
+	r.addReads(k, details)
 	if exists {
 		details.Object = d.redactedObject(v.kind, object)
 	}
 	return details, nil
+}
+
+// maxReads limits the reads on the page of a key.
+const maxReads = 100
+
+// addReads adds what a key depends on, if its controller tracks that.
+func (r *recorder) addReads(k watch.Key, details *dashapi.KeyDetails) {
+	tracker, ok := r.controller.(observe.ReadTracker)
+	if !ok {
+		return
+	}
+	reads := tracker.Reads(k)
+	details.MoreReads = max(0, len(reads)-maxReads)
+	for _, read := range reads[:len(reads)-details.MoreReads] {
+		details.Reads = append(details.Reads, dashapi.Read{
+			Kind: read.Kind.GVK.Kind, Namespace: read.Key.Namespace, Name: read.Key.Name, List: read.List, Selector: read.Selector,
+		})
+	}
 }
 
 // unknownKeyError is the error of a key that a controller does not have.

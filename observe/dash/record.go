@@ -157,6 +157,7 @@ func (m *keyHistory) newRunCause(cause observe.Cause, at time.Time) *runCause {
 	case cause.Kind != nil && (cause.IsChange() || cause.Type == watch.EventDeleted):
 		k := cause.Key.Clone()
 		c.Event, c.Kind, c.Namespace, c.Name = strings.ToLower(string(cause.Type)), cause.Kind.GVK.Kind, k.Namespace, k.Name
+		c.Read = cause.Read
 		if cause.New != nil {
 			c.versions, c.bytes = new(cause), (*wire.Object)(cause.New).Size()
 			if cause.Old != nil {

@@ -23,6 +23,8 @@ export function keyView(k, mayRequeue) {
       <pre class="yaml" tabindex="0" aria-label="${t('stack')}">${k.stack}</pre></section>`}
     ${k.steps?.received && html`<ol class="steps">${steps(k).map(s => html`<li class="${s.icon === 'toCome' && 'to-come'}">
       <span class="${tone(s.icon)}">${icon(s.icon)}</span><b>${s.title}</b> <span class="soft">${s.detail}</span></li>`)}</ol>`}
+    ${k.reads && html`<section class="reads"><h2>${t('reads')} <span class="soft">${t('readsHint')}</span></h2>
+      <ul>${k.reads.map(readView)}${k.moreReads && html`<li class="soft">${t('moreReads', { n: k.moreReads })}</li>`}</ul></section>`}
     <div class="halves">
       <section><h2>${t('runs')} <span class="soft">${k.runs?.length > 1 && t('newestFirst')}</span></h2>
         ${k.runs?.length ? runs(k) : html`<p class="soft">${t('noRuns')}</p>`}</section>
@@ -109,6 +111,11 @@ const causeView = cause => html`<li>${cause.kind ? change(cause) : because(cause
   ${cause.merged > 1 && html`<span class="soft">${t('merged', { n: cause.merged })}</span>`}
   ${cause.diff?.length > 0 && html`<table class="diff"><tbody>${cause.diff.map(d => html`<tr>
     <td>${d.path}</td><td><del>${value(d.old)}</del></td><td>→</td><td>${value(d.new)}</td></tr>`)}</tbody></table>`}</li>`;
+
+function readView({ kind, namespace, name, list, selector }) {
+  if (!list) return html`<li>${kind} <b>${namespace ? `${namespace}/${name}` : name}</b></li>`;
+  return html`<li>${t(namespace ? 'listIn' : 'listOfAll', { kind, namespace })} ${selector && html`<code>${selector}</code>`}</li>`;
+}
 
 const object = k => html`${k.kind === 'Secret' && html`<p class="soft">${t('redacted')}</p>`}
   <pre class="yaml" tabindex="0" aria-label="YAML">${yaml(k.object.yaml)}</pre>`;

@@ -118,7 +118,7 @@ export function cut(text) {
 // because tells a cause of a run in one line.
 export function because(cause) {
   if (!cause) return '';
-  if (cause.diff?.length) {
+  if (cause.diff?.length && !cause.read) {
     const [{ path, old, new: now }] = cause.diff, values = `${value(old)} → ${value(now)}`;
     return html`${cause.kind} ${path} ${values.length < 80 && values} <span class="soft">${cause.by}</span>`;
   }
@@ -128,9 +128,10 @@ export function because(cause) {
 }
 
 // change says what happened to an object, and who changed it if that is known.
-export function change({ event, kind, name, by }) {
+export function change({ event, kind, name, by, read }) {
   const text = event === 'added' ? 'created' : event === 'deleted' || event === 'unselected' ? event : by ? 'changedBy' : 'changed';
-  return t(text, { object: html`${kind} <b>${name}</b>`, who: html`<b>${by}</b>` });
+  const what = t(text, { object: html`${kind} <b>${name}</b>`, who: html`<b>${by}</b>` });
+  return read ? t('whichItReads', { change: what }) : what;
 }
 
 // loopFacts says how often a key in a loop runs, and what has changed last.

@@ -80,6 +80,41 @@ func TestInspect_showsFailingKeysAndTheirErrors(t *testing.T) {
 	}
 }
 
+// readingKeys is a controller whose keys read a Secret and a list.
+type readingKeys struct{ shownKeys }
+
+var secretKind = &kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Secret")}
+
+func (readingKeys) Reads(watch.Key) []observe.Read {
+	return []observe.Read{
+		{Kind: secretKind, Key: watch.Key{Namespace: "shop", Name: "login"}},
+		{Kind: secretKind, Key: watch.Key{Namespace: "shop"}, List: true, Selector: "app=web"},
+	}
+}
+
+func TestInspect_showsWhatAKeyReads(t *testing.T) {
+	board := dash.New(dash.Options{})
+	hooks := board.Attach(readingKeys{})
+	ended := &observe.Reconcile{Causes: []observe.Cause{
+		{Reason: observe.ReasonWatch, Read: true, Kind: secretKind, Key: watch.Key{Namespace: "shop", Name: "login"}, Type: watch.EventModified},
+	}}
+	ended.Item = watch.Key{Namespace: "shop", Name: "cart"}
+	ended.Started = time.Now()
+	ended.Outcome = workqueue.Succeeded
+	hooks.Ended(t.Context(), ended)
+	server := httptest.NewServer(board)
+	defer server.Close()
+	for lang, want := range map[string][]string{
+		"en": {`READS +Secret shop/login`, `READS +list of Secret in shop: app=web`, `Secret login \w+, which it reads`},
+		"zh": {`读取 +Secret shop/login`, `shop 中的 Secret 列表`, `此 key 读取了它`},
+	} {
+		got := run(t.Context(), nil, "hark", "inspect", "--lang", lang, server.URL, "rollout/shop/cart")
+		if missing := inOrder(got.out, want); got.code != cmdutil.ExitDone || missing != "" {
+			t.Errorf("%s: no %s in\n%s", lang, missing, got)
+		}
+	}
+}
+
 func TestInspect_staysTrueUnderABacklog(t *testing.T) {
 	board := dash.New(dash.Options{})
 	since := time.Now().Add(-time.Hour)

@@ -12,6 +12,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/dashapi"
+	"github.com/gocampus/hark/watch"
 )
 
 // alignColumns aligns the cells of rows, two blanks apart. The last one is not padded.
@@ -235,6 +236,12 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 	if k.Loop != nil {
 		fact(text.HeadLoop, describeLoop(env, k.Loop.Runs, k.Loop.Field, k.Loop.By))
 	}
+	for _, read := range k.Reads {
+		fact(text.HeadReads, describeRead(env, &read))
+	}
+	if k.MoreReads > 0 {
+		fact(text.HeadReads, env.Say(text.DashMoreReads, "count", fmt.Sprint(k.MoreReads)))
+	}
 	lines = append(lines, alignColumns(facts)...)
 	if k.Stack != "" {
 		lines = append(lines, "", env.Say(text.HeadStack))
@@ -268,6 +275,21 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 	return lines
 }
 
+func describeRead(env *cmdutil.Env, r *dashapi.Read) string {
+	if !r.List {
+		return r.Kind + " " + watch.Key{Namespace: r.Namespace, Name: r.Name}.String()
+	}
+	m := text.DashListIn
+	if r.Namespace == "" {
+		m = text.DashListOfAll
+	}
+	list := env.Say(m, "kind", r.Kind, "namespace", r.Namespace)
+	if r.Selector == "" {
+		return list
+	}
+	return list + env.Lang.Colon() + r.Selector
+}
+
 // Limits of a line: the number of changed fields, and the bytes of the values of one.
 const (
 	maxDiff   = 3
@@ -286,6 +308,9 @@ func describeCause(env *cmdutil.Env, c *dashapi.Cause) string {
 		return why
 	}
 	parts := []string{c.Kind + " " + c.Name, translateState(env, c.Event)}
+	if c.Read {
+		parts = []string{env.Say(text.DashRead, "change", strings.Join(parts, " "))}
+	}
 	if c.By != "" {
 		parts = append(parts, "("+c.By+")")
 	}
