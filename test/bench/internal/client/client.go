@@ -51,6 +51,8 @@ type Job struct {
 	// Queue, if set, is a number of keys that go through a work queue. The job then
 	// does nothing else.
 	Queue int
+	// Reads, if set, is the number of Secrets that LoadReads has stored. The job then does nothing else.
+	Reads int
 	// Order plays the cases of the package order. The job then does nothing else.
 	Order bool
 	// Profile is the prefix of the file names for CPU profiles; "" writes none.
@@ -145,6 +147,9 @@ func (j *Job) do() (Result, error) {
 	config, err := j.config()
 	if err != nil {
 		return nil, err
+	}
+	if j.Reads > 0 {
+		return j.measureReads(config)
 	}
 	if j.Idle > 0 {
 		return j.measureIdleCPU(config)

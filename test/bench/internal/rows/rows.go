@@ -108,6 +108,7 @@ func Groups(s Scale) []Group {
 		}},
 		queueGroup(s),
 		orderGroup(s),
+		readsGroup(s),
 		{Name: "real", sides: []string{stock, hark, manager, managerWithHark}, rounds: min(s.Rounds, 2), measure: (*Runner).measureRealServer,
 			job: client.Job{Sets: operator(n), Runs: []client.Run{{Name: "real", Updates: n / 10}}}, rows: []row{
 				{name: "real-heap", work: "real API server: live heap a pod", measure: client.Heap, goal: 10},
@@ -193,7 +194,7 @@ func unitOf(measure string) report.Unit {
 	if measure == client.PeakRSS || strings.HasSuffix(measure, client.Heap) {
 		return report.Bytes
 	}
-	if measure == order.HerdCalls || measure == order.LoopCalls {
+	if slices.Contains([]string{order.HerdCalls, order.LoopCalls, client.ReadRequests}, measure) {
 		return report.Count
 	}
 	return report.Seconds
