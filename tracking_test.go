@@ -24,6 +24,7 @@ type reading struct {
 	t       *testing.T
 	runs    lines // the names of the keys
 	tracker observe.ReadTracker
+	stop    func() error
 }
 
 func (r *reading) Attach(c observe.Controller) observe.Hooks {
@@ -45,7 +46,7 @@ func startReading(t *testing.T, w world, o hark.Options[corev1.ConfigMap], read 
 	}
 	must(t, w.Create(t.Context(), configMap("a")))
 	r.Controller = hark.New(w.client, o)
-	start(t, r.Controller)
+	r.stop = start(t, r.Controller)
 	r.after(nil, "a")
 	return r
 }
@@ -227,6 +228,29 @@ func TestReads_ofTheOwnKindWithAFilter(t *testing.T) {
 		r.after(r.Update(t.Context(), configMap("b", "y", "1")))
 		r.after(r.Update(t.Context(), configMap("b", "x", "1")), "a")
 		changes.want(t, "b, b, b")
+	})
+}
+
+func TestReads_hideTheValuesInAnIndexOfSecrets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		index := hark.IndexField("token", func(s *corev1.Secret) []string { return []string{string(s.Data["for"])} })
+		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}, func(c *hark.Cache, _ *corev1.ConfigMap) error {
+			_, err := hark.List[corev1.Secret](c, hark.InNamespace("default"), hark.MatchingLabels(map[string]string{"a": "b"}), hark.MatchingField("token", "swordfish"))
+			return err
+		})
+		r.wantReads("Secret default/ a=b, token=REDACTED")
+	})
+}
+
+func TestReads_goWithTheTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{}, func(c *hark.Cache, _ *corev1.ConfigMap) error {
+			_, _ = getSecret(c, "x")
+			return nil
+		})
+		r.wantReads("Secret default/x")
+		must(t, r.stop())
+		r.wantReads("")
 	})
 }
 

@@ -2,6 +2,7 @@ package reads
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/gocampus/hark/internal/factory"
@@ -90,7 +91,7 @@ func (k *Kind) completeFrom(ctx context.Context, informers []*factory.Informer, 
 		for _, p := range planFetches(i, lacking[i], q) {
 			objects, err := k.fetchShared(ctx, record, p)
 			if err != nil {
-				return whole, err
+				return whole, fmt.Errorf("fetch on demand: %w", err)
 			}
 			for _, identity := range p.wanted {
 				if object := objects[identity.Key()]; object != nil {

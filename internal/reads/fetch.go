@@ -3,7 +3,6 @@ package reads
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -175,7 +174,7 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, 
 		err = errors.New(err.Error())
 	}
 	if err != nil {
-		return nil, fmt.Errorf("fetch on demand: %w", err)
+		return nil, err
 	}
 
 	for _, asked := range p.wanted {

@@ -2,6 +2,7 @@ package reads
 
 import (
 	"cmp"
+	"hash/maphash"
 	"maps"
 	"slices"
 
@@ -34,7 +35,7 @@ type Kind struct {
 	requests   map[requestID]*request
 }
 
-func (k *Kind) objectID(name watch.Key) hash { return k.id.with(name.Namespace, name.Name) }
+func (k *Kind) objectID(name watch.Key) hash { return k.id + hash(maphash.Comparable(seed, name)) }
 
 // RecordGet makes the key of a reconcile depend on an object, which may be missing. Call it before the read.
 func (k *Kind) RecordGet(run Run, name watch.Key) Record {
@@ -42,19 +43,7 @@ func (k *Kind) RecordGet(run Run, name watch.Key) Record {
 		return Record{}
 	}
 	id := k.objectID(name)
-	t := k.tracker
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !run.isOpen() {
-		return Record{}
-	}
-	r := t.reads[id]
-	if r == nil {
-		r = &read{id: id, kind: k, name: name.Namespace + "/" + name.Name}
-		t.reads[id] = r
-	}
-	run.reader.depend(r)
-	return Record{run, r}
+	return k.tracker.record(run, id, func() *read { return &read{id: id, kind: k, name: name.Namespace + "/" + name.Name} })
 }
 
 // RecordList makes the key of a reconcile depend on the objects that match a query, now or later. Call it
@@ -64,19 +53,7 @@ func (k *Kind) RecordList(run Run, q *Query) Record {
 		return Record{}
 	}
 	id := q.id(k.id)
-	t := k.tracker
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !run.isOpen() {
-		return Record{}
-	}
-	r := t.reads[id]
-	if r == nil {
-		r = k.addList(id, q.clone())
-		t.reads[id] = r
-	}
-	run.reader.depend(r)
-	return Record{run, r}
+	return k.tracker.record(run, id, func() *read { return k.addList(id, q.clone()) })
 }
 
 // addList returns the read for a new query. It takes the anchors that have the fewest lists. So a label that

@@ -35,17 +35,22 @@ type Tracker struct {
 	resource string                // of the keys
 	readers  map[watch.Key]*reader // each is running, or has a dependency
 	reads    map[hash]*read        // by id; each has a dependency
-	spare    []map[*read]bool      // empty maps for reader.seen; at most one for each worker
+	spare    []map[hash]seenRead   // empty maps for reader.seen; at most one for each worker
 }
 
 // reader is a key of the controller.
 type reader struct {
 	key          watch.Key
 	dependencies []*dependency // each on another read
-	// seen is nil unless a reconcile runs. Then it has the read of each dependency, and says whether that
-	// reconcile has made the read.
-	seen map[*read]bool
+	// seen is nil unless a reconcile runs. Then it has the read of each dependency, by its id.
+	seen map[hash]seenRead
 	runs uint64 // the number of reconciles that have begun
+}
+
+// seenRead is a read of a key whose reconcile runs.
+type seenRead struct {
+	*read
+	renewed bool // this reconcile has made it
 }
 
 // dependency says that a key has made a read. It is an element of the list that begins at read.first.
@@ -128,21 +133,35 @@ func (t *Tracker) Begin(k controller.Key) Run {
 		r.seen = t.spare[last]
 		t.spare = t.spare[:last]
 	} else {
-		r.seen = map[*read]bool{}
+		r.seen = map[hash]seenRead{}
 	}
 	for _, d := range r.dependencies {
-		r.seen[d.read] = false
+		r.seen[d.read.id] = seenRead{read: d.read}
 	}
 	return Run{r, r.runs}
 }
 
-// depend notes that the running reconcile of a key has made a read. The caller holds Tracker.mu.
-func (r *reader) depend(on *read) {
-	_, known := r.seen[on]
-	r.seen[on] = true
-	if known {
-		return
+// record notes that a reconcile makes a read. It calls newRead, under the lock, if no key depends on the read yet.
+func (t *Tracker) record(run Run, id hash, newRead func() *read) Record {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !run.isOpen() {
+		return Record{}
 	}
+	r := run.reader
+	made := r.seen[id].read
+	if made == nil {
+		if t.reads[id] == nil {
+			t.reads[id] = newRead()
+		}
+		made = t.reads[id]
+		r.addDependency(made)
+	}
+	r.seen[id] = seenRead{read: made, renewed: true}
+	return Record{run, made}
+}
+
+func (r *reader) addDependency(on *read) {
 	d := &dependency{reader: r, read: on, next: on.first}
 	if d.next != nil {
 		d.next.previous = d
@@ -184,8 +203,8 @@ func isLast(r *controller.Reconcile) bool {
 // endRun closes the Run of a key. With replace it removes the dependencies that the run has not renewed.
 func (t *Tracker) endRun(r *reader, replace bool) {
 	r.dependencies = slices.DeleteFunc(r.dependencies, func(d *dependency) bool {
-		outdated := replace && !r.seen[d.read]
-		delete(r.seen, d.read) // clear would take as long as the largest run that has used the map
+		outdated := replace && !r.seen[d.read.id].renewed
+		delete(r.seen, d.read.id) // clear would take as long as the largest run that has used the map
 		if outdated {
 			t.unlink(d)
 		}

@@ -26,6 +26,7 @@ const (
 const (
 	core      = "internal/controller/"
 	finalizer = "internal/finalizer/"
+	reads     = "internal/reads/"
 	factory   = "internal/factory/"
 	engine    = "cmd/hark/internal/cli/engine/"
 )
@@ -69,6 +70,24 @@ var bugs = []bug{
 	{"selected-object-released", finalizer + "source.go", "isOutdated || selected", "isOutdated || !BUG && selected"},
 	{"stop-skips-cleanups", finalizer + "term.go", "t.Finish(ctx, keys, f.isUnprotected)", omit},
 	{"lost-cleanup-not-reported", finalizer + "term.go", "len(lost) > 0", never},
+
+	// Tracked reads.
+	{"missing-object-not-tracked", "cache.go", "record := kind.reads.RecordGet(c.run, k)", "if _, err := kind.newestObject(k); BUG && err != nil { return nil, err }\nRIGHT"},
+	{"list-left-unnoticed", reads + "kind.go", "reads := slices.Concat(oldLists, newLists)", "if BUG { oldLists = nil }\nRIGHT"},
+	{"list-entered-unnoticed", reads + "kind.go", "var keys []controller.Key", "if BUG && len(oldLists) == 0 { reads = nil }\nRIGHT"},
+	{"running-reader-not-woken", reads + "kind.go", "keys = append(keys, controller.Key{Resource: t.resource, Key: d.reader.key})", "if !BUG || d.reader.seen == nil { RIGHT }"},
+	{"repeated-read-dropped", reads + "tracker.go", "r.seen[id] = seenRead{read: made, renewed: true}", "if !BUG || r.seen[id].read == nil { RIGHT }"},
+	{"failure-replaces-reads", reads + "tracker.go", "t.endRun(r, ended.Err == nil)", "t.endRun(r, BUG || ended.Err == nil)"},
+	{"reads-outlive-key", reads + "tracker.go", "isLast(ended)", never},
+	{"reads-outlive-term", "controller.go", "r.core.Listen(r.tracker)", omit},
+
+	// Objects on demand.
+	{"outdated-content-kept", reads + "demand.go", "versionOf(stored) == f.asked", always},
+	{"identity-taken-for-content", reads + "demand.go", "if !s.needsFetch() {", "if BUG || !s.needsFetch() {"},
+	{"failed-fetch-is-absence", reads + "fetch.go", "r.err != nil {\n\t\treturn", "!BUG && RIGHT"},
+	{"fetch-ahead-not-shown", reads + "fetch.go", "p.informer.Observe(identity)", omit},
+	{"first-reader-ends-fetch", reads + "fetch.go", "r.readers == 0", always},
+	{"content-never-freed", reads + "kind.go", "k.release(r)", omit},
 
 	// Shared informers.
 	{"first-user-stops-informer", factory + "informer.go", "i.users > 0", never},
