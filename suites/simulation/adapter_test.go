@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -165,6 +166,12 @@ func watches(r *replica) (all []hark.Watch) {
 		}
 		return keys, err
 	}, filters[corev1.Secret](r, inputs)...)
+	if r.Tracked {
+		w = hark.Reads(filters[corev1.Secret](r, inputs)...)
+	}
+	if r.OnDemand {
+		w = w.OnDemand()
+	}
 	w.LabelSelector = selector(r, inputs)
 	if r.SplitWatch {
 		w.Namespaces = r.Namespaces[:1]
@@ -204,6 +211,11 @@ func retryAfter(err error, pause time.Duration) error { return hark.RetryAfter(e
 func isNotSynced(err error) bool { return errors.Is(err, hark.ErrNotSynced) }
 
 func isUnfinished(err error) bool { return errors.Is(err, hark.ErrUnfinished) }
+
+// isFetchError reports whether a request of a read on demand has failed.
+func isFetchError(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "fetch on demand")
+}
 
 func (c *controller) enqueue(i id, after time.Duration) bool {
 	return c.Enqueue(keyOf(i), after) == nil

@@ -35,6 +35,8 @@ type combination struct {
 	Writes         bool   // reconciles create children, and write what they read
 	Mapping        string // "", byTarget or byLookup
 	SplitWatch     bool   // inputs have one Watch for each namespace
+	Tracked        bool   // Reads takes the place of the mapping: byTarget reads by List, byLookup by Get
+	OnDemand       bool   // of these inputs, which then have no filter and no index
 	FailingMapping bool
 	MappingTime    time.Duration // of each call of a mapping or filter
 	Indexes        bool
@@ -117,6 +119,12 @@ func drawCombination(r random) combination {
 	c.RetryLimit = pick(r, 0.0, 0.0, 2)
 	c.PaceBurst = pick(r, 2, 10, 10)
 	c.Lanes = r.oneIn(3)
+	c.Tracked = c.Mapping != "" && r.oneIn(2)
+	c.OnDemand = c.Tracked && r.oneIn(2)
+	if c.OnDemand {
+		c.Filters = slices.DeleteFunc(c.Filters, func(kind string) bool { return kind == inputs })
+		c.Indexes = false
+	}
 	return c
 }
 

@@ -10,7 +10,8 @@
 // API. The checker (check_test.go) compares what the reconciles have read with what the server has
 // stored (history_test.go). It demands:
 //
-//   - At rest, the last reconcile of each key has seen the final state of all that is mapped to it.
+//   - At rest, the last reconcile of each key has seen the final state of all that is mapped to it, or that
+//     it reads under Reads, also on demand.
 //   - A reconcile follows each failure, RequeueAfter and Enqueue, while the term lasts.
 //   - No key is reconciled twice at once, also beside a stuck reconcile of a process that has stopped.
 //   - No key runs more often without a rest than its pace allows.

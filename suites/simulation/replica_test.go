@@ -110,7 +110,8 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 		}
 		related, readErr = r.readRelated(c, parent)
 	}
-	if isNotSynced(readErr) && r.Writes { // the result of a write could not be read
+	missedWrite := isNotSynced(readErr) && r.Writes // the result of a write could not be read
+	if missedWrite || isFetchError(readErr) {
 		outcome, related, readErr = failed, nil, nil
 		call.readNothing = true
 	}
