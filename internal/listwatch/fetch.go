@@ -44,8 +44,8 @@ func Narrow(o kube.SourceOptions, part watch.Key, labelSelector string) kube.Sou
 	if part.Namespace != "" {
 		o.Namespace = part.Namespace
 	}
-	if part.Name != "" {
-		byName := fields.OneTermEqualSelector(nameField, part.Name).String()
+	byName := fields.OneTermEqualSelector(nameField, part.Name).String()
+	if part.Name != "" && o.FieldSelector != byName {
 		o.FieldSelector = strings.TrimPrefix(o.FieldSelector+","+byName, ",")
 	}
 	o.LabelSelector = strings.Trim(o.LabelSelector+","+labelSelector, ",")
