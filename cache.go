@@ -26,8 +26,10 @@ var (
 	// ErrNotWatched: the controller does not watch the type.
 	ErrNotWatched = errors.New("the controller does not watch this type")
 	// ErrNotSynced: the first list of the type is not complete. In Reconcile it occurs only while the type is
-	// listed again, because the result of a write could not be read.
+	// listed again, because the result of a write could not be read, and for an optional kind that is refused.
 	ErrNotSynced = factory.ErrNotSynced
+	// ErrKindMissing: the server does not have the kind of a Watch.Optional.
+	ErrKindMissing = factory.ErrKindMissing
 	// ErrStopped: Run has returned, so the cache would be out of date.
 	ErrStopped = informer.ErrStopped
 	// ErrOutsideSelection: the namespaces or selectors leave the object out, if it exists.
@@ -69,7 +71,7 @@ type cachedKind struct {
 	indexes  []cachedIndex
 
 	// Set before Cache.connected is closed.
-	kind      kube.Kind
+	kind      kube.Kind           // only its GVK is certain if the kind is optional
 	informers []*factory.Informer // their selections may overlap
 	reads     *reads.Kind         // nil unless the kind is tracked
 }
@@ -206,13 +208,13 @@ func (c *Cache) findSyncedKind(t reflect.Type) (*cachedKind, error) {
 	if !isClosed(c.connected) || slices.ContainsFunc(k.informers, isListing) {
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
 	}
-	return k, k.checkOwnWrites()
+	return k, k.checkCurrent()
 }
 
-// checkOwnWrites returns an error while an informer may lack a write of this process.
-func (k *cachedKind) checkOwnWrites() error {
+// checkCurrent returns an error while an informer may lack a write of this process, or lacks its optional kind.
+func (k *cachedKind) checkCurrent() error {
 	for _, i := range k.informers {
-		if i.HasMissedWrite() {
+		if i.HasMissedWrite() || i.Unavailable() != nil {
 			return i.CheckReadable()
 		}
 	}
@@ -228,9 +230,16 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
+func (k *cachedKind) isOptional() bool {
+	return !slices.ContainsFunc(k.watches, func(w Watch) bool { return !w.optional })
+}
+
+// isNamespaced asks an informer, because the kind of an optional Watch is a guess.
+func (k *cachedKind) isNamespaced() bool { return k.informers[0].Source.Kind().Namespaced }
+
 // normalizeKey removes the namespace from a key of a cluster-scoped kind, as controller-runtime does.
 func (k *cachedKind) normalizeKey(name Key) Key {
-	if !k.kind.Namespaced {
+	if !k.isNamespaced() {
 		name.Namespace = ""
 	}
 	return name
@@ -265,7 +274,7 @@ func isNewer(o, than *watch.Object) bool {
 //
 // If the object does not exist, apierrors.IsNotFound reports true for the error. Under a selector the
 // cache cannot know that, and the error wraps ErrOutsideSelection. Other errors wrap ErrNotWatched,
-// ErrNotSynced or ErrStopped, or say that the object cannot be decoded, or that a request of Watch.OnDemand has failed.
+// ErrNotSynced, ErrKindMissing or ErrStopped, or say that the object cannot be decoded, or that a request of Watch.OnDemand has failed.
 func Get[T any](c *Cache, k Key) (*T, error) {
 	kind, err := c.findSyncedKind(reflect.TypeFor[T]())
 	if err != nil {

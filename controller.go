@@ -251,7 +251,7 @@ func (c *Controller[T]) callCleanup(ctx context.Context, r *controller.Reconcile
 // call decodes an object, which may be nil, and passes it to a function of the user.
 func (c *Controller[T]) call(ctx context.Context, f Reconcile[T], r *controller.Reconcile, raw *watch.Object) (Result, error) {
 	cache := &Cache{stores: c.runner.cache.stores, secrets: &r.Secrets, key: &r.Item, ctx: ctx}
-	if err := cache.kinds[0].checkOwnWrites(); err != nil {
+	if err := cache.kinds[0].checkCurrent(); err != nil {
 		return Result{}, err
 	}
 	if tracker := c.runner.tracker; tracker != nil {

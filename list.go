@@ -22,7 +22,7 @@ import (
 // List returns the watched objects that match all options, in no particular order. The caller may
 // modify them unless Options.ReadOnly is set.
 //
-// The error wraps ErrNotWatched, ErrNotSynced, ErrStopped, or ErrOutsideSelection for a namespace that is not
+// The error wraps ErrNotWatched, ErrNotSynced, ErrKindMissing, ErrStopped, or ErrOutsideSelection for a namespace that is not
 // watched. It may name an unknown index. If an object that may match cannot be decoded or indexed,
 // List returns the others and an error. If a request of Watch.OnDemand fails, it returns only the error.
 func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
@@ -83,7 +83,7 @@ func (q *listQuery) require(term *string, value string) {
 // namespace is ignored.
 func InNamespace(namespace string) ListOption {
 	return func(q *listQuery) {
-		if namespace == "" || !q.kind.kind.Namespaced {
+		if namespace == "" || !q.kind.isNamespaced() {
 			return
 		}
 		if !slices.ContainsFunc(q.kind.informers, func(i *factory.Informer) bool { return i.Source.CoversNamespace(namespace) }) {

@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/finalizer"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/reads"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
@@ -60,7 +61,7 @@ var ErrUnfinished = controller.ErrUnfinished
 
 // Run runs controllers until ctx ends. Controllers with the same client share lists and watches.
 // The workers of a controller start when all of its kinds are listed. If the server does not
-// answer, or a kind or a permission is missing, Run logs the reason and waits.
+// answer, or a kind or a permission is missing that is not optional, Run logs the reason and waits.
 //
 // When ctx ends, no further reconcile starts. The running ones may finish within
 // Options.DrainTimeout. Then their contexts end, and Run waits for one more second. If a reconcile is still
@@ -223,6 +224,10 @@ func (r *untypedController) connect(ctx context.Context) error {
 	errs := make([]error, len(r.cache.kinds))
 	var finding sync.WaitGroup
 	for i, k := range r.cache.kinds {
+		if k.isOptional() {
+			k.kind = listwatch.GuessKind(k.gvk)
+			continue
+		}
 		finding.Go(func() {
 			k.kind, errs[i] = r.factory.WaitKind(ctx, k.gvk, func(reason error) { r.reportMissingKind(k, reason) })
 			if errs[i] == nil {

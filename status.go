@@ -5,9 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
-
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -38,10 +37,9 @@ func (r *untypedController) reportMissingKind(k *cachedKind, reason error) {
 	defer r.mu.Unlock()
 	at := slices.Index(r.cache.kinds, k)
 	if at == len(r.missing) {
-		resource, _ := meta.UnsafeGuessKindToResource(k.gvk)
 		r.missing = append(r.missing, observe.Informer{
 			Name:    k.gvk.GroupKind().String(),
-			Kind:    kube.Kind{GVK: k.gvk, GVR: resource, Namespaced: true},
+			Kind:    listwatch.GuessKind(k.gvk),
 			Options: k.watches[0].sourceOptions()[0],
 		})
 	}

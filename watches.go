@@ -43,7 +43,16 @@ type Watch struct {
 	primary bool // it stands for the controller's own objects
 
 	onDemand          bool
+	optional          bool
 	dropManagedFields bool
+}
+
+// Optional returns a Watch whose kind the server may lack, such as a PodMonitor. The controller works without
+// it, and Get and List return ErrKindMissing. If the kind is forbidden, they return ErrNotSynced with the reason. All
+// keys are reconciled when the kind appears, and when it goes. See docs/scope.md.
+func (w Watch) Optional() Watch {
+	w.optional = true
+	return w
 }
 
 // mapFunc returns the keys to reconcile for an object.
@@ -81,7 +90,7 @@ func (w *Watch) sourceOptions() (all []kube.SourceOptions) {
 	for _, namespace := range namespaces {
 		all = append(all, kube.SourceOptions{
 			Namespace: namespace, LabelSelector: w.LabelSelector, FieldSelector: w.FieldSelector, DropManagedFields: w.dropManagedFields,
-			IdentityOnly: w.onDemand,
+			IdentityOnly: w.onDemand, Optional: w.optional,
 		}.For(w.goType))
 	}
 	return all

@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
@@ -25,6 +26,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
 )
 
 func must[T any](value T, err error) T {
@@ -210,6 +212,45 @@ func TestIndex_outlivesTheIndexesOfAController(t *testing.T) {
 		synctest.Wait()
 		if red, blue := len(must(byColor.List("red"))), len(must(byColor.List("blue"))); before != 1 || red != 0 || blue != 1 {
 			t.Errorf("%d red, then %d red and %d blue; want 1, 0 and 1", before, red, blue)
+		}
+	})
+}
+
+func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
+	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
+		gvk := schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Gizmo"}
+		gizmos := must(informer.Select[unstructured.Unstructured](t.Context(), f, gvk, kube.SourceOptions{Optional: true}))
+		var added, overflows atomic.Int32
+		must(gizmos.AddHandler(informer.Handler[unstructured.Unstructured]{
+			OnAdd:      func(*unstructured.Unstructured) { added.Add(1) },
+			OnDelete:   func(*unstructured.Unstructured) { t.Error("a kind that goes has caused a deletion") },
+			OnOverflow: func() { overflows.Add(1) },
+		}))
+		start(t, f.Run)
+		must(0, f.WaitSync(t.Context()))
+		wantMissing := func() {
+			t.Helper()
+			if _, err := gizmos.Get(watch.Key{Namespace: "default", Name: "a"}); !errors.Is(err, informer.ErrKindMissing) || apierrors.IsNotFound(err) {
+				t.Errorf("Get = %v; want ErrKindMissing", err)
+			}
+		}
+		wantMissing()
+
+		must(0, server.Register(harktest.Kind{GroupVersionKind: gvk}))
+		gizmo := &unstructured.Unstructured{Object: map[string]any{"metadata": map[string]any{"namespace": "default", "name": "a"}}}
+		gizmo.SetGroupVersionKind(gvk)
+		must(0, server.Create(t.Context(), gizmo))
+		time.Sleep(time.Minute)
+		if found := must(gizmos.List("", nil)); len(found) != 1 || added.Load() != 1 || overflows.Load() != 1 {
+			t.Errorf("%d objects, %d additions, %d overflows; want one of each", len(found), added.Load(), overflows.Load())
+		}
+
+		server.Inject(harktest.Fault{Resource: "gizmos", Code: 404})
+		server.CloseWatches()
+		time.Sleep(time.Minute)
+		wantMissing()
+		if overflows.Load() != 2 {
+			t.Errorf("%d overflows; want a second one", overflows.Load())
 		}
 	})
 }

@@ -32,7 +32,8 @@ type Handler[T any] struct {
 	// object completely if its creation and its deletion are merged.
 	MaxPending int
 	// OnOverflow is called when readers of the store may have seen states that the handler has missed: after
-	// a merge, and when a list has replaced an object that this process has written. It must not panic.
+	// a merge, when a list has replaced an object that this process has written, and when an optional kind
+	// comes or goes. It must not panic.
 	OnOverflow func()
 }
 

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
@@ -24,6 +25,8 @@ var (
 	// ErrNotSynced: the first list is not complete, or Factory.Run was not called. It also occurs while the
 	// informer lists again, because it could not read the result of a write.
 	ErrNotSynced = factory.ErrNotSynced
+	// ErrKindMissing: the server does not have a kind that is watched with SourceOptions.Optional.
+	ErrKindMissing = factory.ErrKindMissing
 	// ErrStopped: the context of Factory.Run has ended, so the store would be out of date.
 	ErrStopped = untyped.ErrStopped
 	// ErrOutsideSelection: the namespace or the selectors leave the object out, if it exists.
@@ -50,7 +53,7 @@ func For[T any](ctx context.Context, f *Factory) (*Informer[T], error) {
 // Select returns the informer of the objects that o selects. An empty o.Namespace means
 // Options.Namespace. gvk may be empty for a type of the client's scheme.
 //
-// Select waits until the server has the kind, and logs why it waits. It fails if ctx ends first, if the
+// Without o.Optional, Select waits until the server has the kind, and logs why it waits. It fails if ctx ends first, if the
 // kind of T is unknown, or if the selection is invalid. After Factory.Run it returns ErrStopped.
 func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o kube.SourceOptions) (*Informer[T], error) {
 	o.Namespace = cmp.Or(o.Namespace, f.options.Namespace)
@@ -64,9 +67,13 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 			return nil, err
 		}
 	}
-	kind, err := factory.Of(f).WaitKind(ctx, gvk, nil)
-	if err != nil {
-		return nil, err
+	kind := listwatch.GuessKind(gvk)
+	if !o.Optional {
+		var err error
+		kind, err = factory.Of(f).WaitKind(ctx, gvk, nil)
+		if err != nil {
+			return nil, err
+		}
 	}
 	shared, err := f.acquire(kind, o.For(reflect.TypeFor[T]()))
 	if err != nil {
@@ -99,7 +106,7 @@ func (i *Informer[T]) checkReadable() error {
 // If the store has no such object, apierrors.IsNotFound reports true for the error, as for client-go's
 // listers. Under a selector the object may exist all the same, so that error also wraps
 // ErrOutsideSelection. For a namespace or name that is not watched, the error wraps only
-// ErrOutsideSelection. Other errors wrap ErrNotSynced or ErrStopped, or say that the object cannot be decoded.
+// ErrOutsideSelection. Other errors wrap ErrNotSynced, ErrKindMissing or ErrStopped, or say that the object cannot be decoded.
 func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 	if err := i.checkReadable(); err != nil {
 		return nil, err
@@ -119,7 +126,7 @@ func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 }
 
 // List returns the objects of a namespace that match a selector, in no particular order. "" and nil
-// select all. The error wraps ErrNotSynced, ErrStopped, or ErrOutsideSelection for a namespace that is not
+// select all. The error wraps ErrNotSynced, ErrKindMissing, ErrStopped, or ErrOutsideSelection for a namespace that is not
 // watched. If an object cannot be decoded, List returns the others and an error.
 func (i *Informer[T]) List(namespace string, selector labels.Selector) ([]*T, error) {
 	source, store := i.shared.Source, i.shared.Store()

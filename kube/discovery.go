@@ -81,22 +81,34 @@ func (c *discoveryCache) discoverKindInGroup(ctx context.Context, gvk schema.Gro
 	if gvk.Version == "" || c.current.Load() != nil {
 		return Kind{}, false
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	kind, err := c.discoverKind(ctx, gvk)
+	return kind, err == nil // the whole discovery gives the reason
+}
+
+// discoverKind asks for the kinds of one group and version, and keeps nothing.
+func (c *discoveryCache) discoverKind(ctx context.Context, gvk schema.GroupVersionKind) (Kind, error) {
+	limited, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	client, err := c.newDiscoveryClient(ctx)
+	client, err := c.newDiscoveryClient(limited)
 	if err != nil {
-		return Kind{}, false
+		return Kind{}, err
 	}
 	list, err := client.ServerResourcesForGroupVersion(gvk.GroupVersion().String())
-	if err != nil {
-		return Kind{}, false // the whole discovery gives the reason
+	missing := &NoKindError{Resource: gvk.Kind, Group: gvk.Group, Version: gvk.Version}
+	switch {
+	case ctx.Err() != nil:
+		return Kind{}, context.Cause(ctx)
+	case apierrors.IsNotFound(err):
+		return Kind{}, missing
+	case err != nil:
+		return Kind{}, discoveryError(err)
 	}
 	for _, resource := range list.APIResources {
 		if resource.Kind == gvk.Kind && !strings.Contains(resource.Name, "/") {
-			return newKind(gvk.GroupVersion(), &resource), true
+			return newKind(gvk.GroupVersion(), &resource), nil
 		}
 	}
-	return Kind{}, false
+	return Kind{}, missing
 }
 
 // refresh returns a result newer than known. Concurrent callers share one discovery.

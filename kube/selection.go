@@ -28,6 +28,10 @@ type SourceOptions struct {
 	// this one. Objects that do not change keep the form of the old version. So only JSON can
 	// be decoded, and a kind in an alpha or beta version is read in JSON.
 	AnyVersion bool
+	// Optional says that the server may lack the kind, or refuse it. The informer then counts as synced, and its
+	// reads return an error. It begins to watch when the kind appears, and calls each handler's OnOverflow at both
+	// changes. See docs/scope.md.
+	Optional bool
 	// JSON asks for JSON instead of protobuf. Go types without generated code need it for
 	// built-in kinds. Custom resources are always in JSON.
 	JSON bool

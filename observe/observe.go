@@ -120,7 +120,7 @@ const (
 	ReasonRelist   Reason = "relist"
 	ReasonResync   Reason = "resync"
 	ReasonTakeover Reason = "takeover" // this process has taken a Lease; another may have handled the change
-	ReasonOverflow Reason = "overflow" // a change could not be mapped to its keys, so all are reconciled
+	ReasonOverflow Reason = "overflow" // a change could not be mapped to its keys, or an optional kind has come or gone, so all are reconciled
 	ReasonRequeue  Reason = "requeue"  // the last reconcile has returned RequeueAfter
 	ReasonProgram  Reason = "program"  // Enqueue, Unpark or Requeue was called
 )

@@ -50,6 +50,12 @@ type Informer struct {
 	All iter.Seq[*watch.Object] `json:"-"`
 }
 
+// IsMissingOptional reports whether the server lacks the informer's optional kind. That is no failure.
+func (i *Informer) IsMissingOptional() bool {
+	reason := i.Reflector.Reason
+	return i.Options.Optional && reason != nil && reason.Type == watch.ErrorNotFound
+}
+
 // State is the state of a key.
 type State string
 

@@ -148,6 +148,9 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 		status := s.Informer.Status().Reflector
 		// An unreadable object is no reason: the other processes cannot read it either.
 		fails := status.Reason != nil && status.Reason.Type != watch.ErrorBadObject
+		if s.Informer.Unavailable() != nil { // the other keys of an optional kind can go on
+			fails = false
+		}
 		if fails && time.Since(status.Failing) >= tolerance {
 			failing = append(failing, s)
 			problem = fmt.Errorf("%s: %w", s.Selection, status.Reason)

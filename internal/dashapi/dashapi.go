@@ -127,7 +127,7 @@ type Informer struct {
 	Scope   string `json:"scope"`
 	Version string `json:"version"`
 	// State is watching, listing or stopped, or a problem: forbidden, unauthorized,
-	// missing, throttled, unreachable or silent. Silent means that the server does
+	// missing, optional, throttled, unreachable or silent. Optional is a missing kind that may be missing. Silent means that the server does
 	// not answer in time.
 	State string `json:"state"`
 	Phase string `json:"phase"`

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/workqueue"
@@ -63,7 +64,7 @@ func identityOf(kind kube.Kind, o kube.SourceOptions) identity {
 	if !kind.Namespaced {
 		o.Namespace = ""
 	}
-	if !kind.Protobuf {
+	if !kind.Protobuf && !o.Optional {
 		o.JSON = false // the kind has only JSON
 	}
 	if selector, err := labels.Parse(o.LabelSelector); err == nil {
@@ -91,6 +92,14 @@ func (f *Factory) WaitKind(ctx context.Context, gvk schema.GroupVersionKind, fai
 			}
 			log.failed(err)
 		}
+		if missing, ok := errors.AsType[*kube.NoKindError](err); ok && missing.Version != "" {
+			kind, ended := listwatch.AwaitKind(ctx, f.client, gvk)
+			if ended != nil {
+				return kind, errors.Join(ended, reason)
+			}
+			log.recovered()
+			return kind, nil
+		}
 		if ended := sleep.For(ctx, pauses.Delay(failures)); ended != nil {
 			return kind, errors.Join(ended, reason)
 		}
@@ -108,6 +117,14 @@ func (l *failureLog) failed(err error) {
 	if err.Error() != l.reason {
 		l.reason = err.Error()
 		l.log.Warn("watch failed, retrying", "watch", l.watch, "reason", l.reason)
+	}
+}
+
+// missing logs that the server lacks an optional kind, which is no failure.
+func (l *failureLog) missing() {
+	if l.reason != ErrKindMissing.Error() {
+		l.reason = ErrKindMissing.Error()
+		l.log.Info("optional kind is missing, going on without it", "watch", l.watch)
 	}
 }
 

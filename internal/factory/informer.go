@@ -19,6 +19,7 @@ import (
 // These errors say that a store does not know an answer. Package informer documents them.
 var (
 	ErrNotSynced        = errors.New("the cache is not synced yet")
+	ErrKindMissing      = errors.New("the server does not have this optional kind")
 	ErrOutsideSelection = errors.New("outside of the watched selection")
 )
 
@@ -57,7 +58,8 @@ func newInformer(f *Factory, id identity) *Informer {
 		indexUsers:    map[string]int{},
 	}
 	i.Informer = untyped.New(i.Source, untyped.Options{
-		Indexes: map[string]untyped.IndexFunc{NamespaceIndex: indexByNamespace},
+		Optional: id.options.Optional,
+		Indexes:  map[string]untyped.IndexFunc{NamespaceIndex: indexByNamespace},
 		OnPanic: func(p *untyped.PanicError) {
 			f.log.Error("handler panicked", "error", p, "stack", string(p.Stack))
 		},
@@ -78,7 +80,7 @@ func (i *Informer) Start() {
 		return
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	unsubscribe := i.Source.Writes().Subscribe(i.id.kind.GVR.GroupResource(), subscriber{i})
+	unsubscribe := i.Source.Writes().Subscribe(i.id.kind.GVR.Group, subscriber{i})
 	i.stop = func() {
 		unsubscribe()
 		stop()
@@ -134,13 +136,16 @@ func (i *Informer) releaseIndex(name string) {
 	}
 }
 
-// CheckReadable returns an error that wraps ErrNotSynced or untyped.ErrStopped, unless the store
+// CheckReadable returns an error that wraps ErrNotSynced, ErrKindMissing or untyped.ErrStopped, unless the store
 // follows the server.
 func (i *Informer) CheckReadable() error {
 	select {
 	case <-i.Stopped():
 		return fmt.Errorf("%s: %w", i.Source.Name(), untyped.ErrStopped)
 	default:
+	}
+	if reason := i.Unavailable(); reason != nil {
+		return i.unavailableError(reason)
 	}
 	if i.HasMissedWrite() {
 		return fmt.Errorf("%s: %w: it may lack a write of this process, and lists again", i.Source.Name(), ErrNotSynced)
@@ -153,10 +158,19 @@ func (i *Informer) CheckReadable() error {
 	}
 }
 
+// unavailableError returns the error of a read of an optional kind. It does not wrap the reason, because
+// apierrors.IsNotFound must not report true for it.
+func (i *Informer) unavailableError(reason *watch.Error) error {
+	if reason.Type == watch.ErrorNotFound {
+		return fmt.Errorf("%s: %w", i.id.kind.GVK.GroupKind(), ErrKindMissing)
+	}
+	return fmt.Errorf("%s: %w: %s", i.Source.Name(), ErrNotSynced, reason.Message)
+}
+
 // Get returns an object. If the object does not exist, apierrors.IsNotFound reports true for the error.
 // If the selection may leave it out, the error wraps ErrOutsideSelection. See also CheckReadable.
 func (i *Informer) Get(k watch.Key) (*watch.Object, error) {
-	kind := i.id.kind
+	kind := i.Source.Kind()
 	if !kind.Namespaced {
 		k.Namespace = ""
 	}
@@ -186,6 +200,8 @@ func (i *Informer) logProblems(ctx context.Context) {
 		status := i.Status().Reflector
 		if status.Reason == nil {
 			log.recovered()
+		} else if i.id.options.Optional && status.Reason.Type == watch.ErrorNotFound {
+			log.missing()
 		} else if !isExpectedFailure(status) {
 			log.failed(status.Reason)
 		}

@@ -16,6 +16,9 @@ type subscriber struct{ *Informer }
 // readThroughTimeout limits the request that follows a write whose response does not show the new state.
 const readThroughTimeout = 10 * time.Second
 
+// Resource implements writes.Subscriber.
+func (s subscriber) Resource() string { return s.Source.Kind().GVR.Resource }
+
 // Current implements writes.Subscriber.
 func (s subscriber) Current(k watch.Key) *watch.Object {
 	object, _ := s.Store().Get(k)

@@ -27,6 +27,10 @@ var errServed = errors.New("listwatch: the kind is served")
 // cannot be watched.
 func (s *Source) Await(ctx context.Context) error {
 	kind := s.Kind()
+	if s.options.Optional {
+		_, err := AwaitKind(ctx, s.client, kind.GVK)
+		return err
+	}
 	if !strings.Contains(kind.GVR.Group, ".") {
 		return errNotCustom
 	}
@@ -36,10 +40,15 @@ func (s *Source) Await(ctx context.Context) error {
 
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	w := &crdAwaitSink{version: kind.GVR.Version, end: end}
+	version := kind.GVR.Version
 	if s.options.AnyVersion {
-		w.version = ""
+		version = ""
 	}
+	w := &definitionSink{end: end, found: func(o *wire.Object) {
+		if servesVersion(o, version) {
+			end(errServed)
+		}
+	}}
 	err := reflector.New(definitions, w, reflector.Options{NoStreaming: true, OnStatus: w.stopOnPermanentFailure}).Run(ctx)
 	if err == errServed {
 		return nil
@@ -53,28 +62,26 @@ var definitionKind = kube.Kind{
 	Singular: "customresourcedefinition", Watchable: true,
 }
 
-// crdAwaitSink is a reflector.Sink that ends Await when a definition serves the version.
-type crdAwaitSink struct {
-	version string // "" is any
-	end     context.CancelCauseFunc
+// definitionSink is a reflector.Sink for definitions. It keeps none.
+type definitionSink struct {
+	found func(*wire.Object) // gets each new state
+	end   context.CancelCauseFunc
 }
 
 // Begin implements reflector.Sink.
-func (w *crdAwaitSink) Begin(bool) {}
+func (w *definitionSink) Begin(bool) {}
 
 // Put implements reflector.Sink.
-func (w *crdAwaitSink) Put(o *wire.Object) (stale bool) {
-	if servesVersion(o, w.version) {
-		w.end(errServed)
-	}
+func (w *definitionSink) Put(o *wire.Object) (stale bool) {
+	w.found(o)
 	return false
 }
 
 // Commit implements reflector.Sink.
-func (w *crdAwaitSink) Commit(wire.Version, bool) {}
+func (w *definitionSink) Commit(wire.Version, bool) {}
 
 // Apply implements reflector.Sink.
-func (w *crdAwaitSink) Apply(t watch.EventType, o *wire.Object) (follows bool) {
+func (w *definitionSink) Apply(t watch.EventType, o *wire.Object) (follows bool) {
 	if t != watch.EventDeleted {
 		w.Put(o)
 	}
@@ -82,13 +89,13 @@ func (w *crdAwaitSink) Apply(t watch.EventType, o *wire.Object) (follows bool) {
 }
 
 // Advance implements reflector.Sink.
-func (w *crdAwaitSink) Advance(wire.Version) {}
+func (w *definitionSink) Advance(wire.Version) {}
 
 // Flush implements reflector.Sink.
-func (*crdAwaitSink) Flush() {}
+func (*definitionSink) Flush() {}
 
 // stopOnPermanentFailure ends Await after a failure that a retry does not cure.
-func (w *crdAwaitSink) stopOnPermanentFailure(s watch.Status) {
+func (w *definitionSink) stopOnPermanentFailure(s watch.Status) {
 	if s.Phase != watch.PhaseWaiting || s.Reason == nil {
 		return
 	}

@@ -41,6 +41,7 @@ func IdentityOf(object *watch.Object) (*watch.Object, error) {
 // Narrow returns options that select a part of what o selects: the object of a key, or the namespace of a key without
 // a name. labelSelector may be "".
 func Narrow(o kube.SourceOptions, part watch.Key, labelSelector string) kube.SourceOptions {
+	o.Optional = false // the caller knows the kind
 	if part.Namespace != "" {
 		o.Namespace = part.Namespace
 	}

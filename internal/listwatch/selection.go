@@ -92,7 +92,7 @@ func (s *Source) CoversNamespace(namespace string) bool {
 			return false
 		}
 	}
-	return s.namespace == "" || s.namespace == namespace
+	return s.namespace() == "" || s.namespace() == namespace
 }
 
 // SelectsByContent reports whether the selectors may leave out an object whose key the Source covers.

@@ -23,8 +23,8 @@ import (
 type Source struct {
 	client         *kube.Client
 	connection     connection.Connection     // of client; see NewUnlimited
-	kind           atomic.Pointer[kube.Kind] // its version changes with AnyVersion
-	namespace      string
+	kind           atomic.Pointer[kube.Kind] // it changes with AnyVersion and Optional
+	confirmed      atomic.Bool               // with Optional: the server has named kind, and has not refused a request since
 	options        kube.SourceOptions
 	reading        wire.Options
 	secrets        bool // the objects are Secrets
@@ -51,9 +51,6 @@ func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
 	if kind.Protobuf && !o.MetadataOnly {
 		s.reading.Kind = kind.GVK.Kind
 	}
-	if kind.Namespaced {
-		s.namespace = o.Namespace
-	}
 	s.kind.Store(&kind)
 	s.jsonOnly.Store(o.AnyVersion && (strings.Contains(kind.GVR.Version, "alpha") || strings.Contains(kind.GVR.Version, "beta")))
 	return s
@@ -68,6 +65,14 @@ func NewUnlimited(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source 
 
 // Kind returns the kind that is read.
 func (s *Source) Kind() kube.Kind { return *s.kind.Load() }
+
+// namespace returns the namespace that is read, or "" for all.
+func (s *Source) namespace() string {
+	if !s.kind.Load().Namespaced {
+		return ""
+	}
+	return s.options.Namespace
+}
 
 // resourcePath is the path of a kind's collection.
 func resourcePath(kind kube.Kind, namespace string) string {
@@ -85,8 +90,8 @@ func resourcePath(kind kube.Kind, namespace string) string {
 func (s *Source) String() string {
 	kind := s.Kind()
 	switch {
-	case s.namespace != "":
-		return kind.String() + " in namespace " + strconv.Quote(s.namespace)
+	case s.namespace() != "":
+		return kind.String() + " in namespace " + strconv.Quote(s.namespace())
 	case kind.Namespaced:
 		return kind.String() + " in all namespaces"
 	}
@@ -121,6 +126,9 @@ const (
 // looks for another version.
 func (s *Source) openWithVersionFallback(ctx context.Context, verb string, parameters url.Values) (*responseBody, error) {
 	r := connection.Request{Verb: verb, What: s.String()}
+	if s.options.Optional {
+		return s.openOptional(ctx, r, parameters)
+	}
 	kind := s.Kind()
 	b, err := s.openWithPlainFallback(ctx, r, kind, parameters)
 	missing, ok := err.(*watch.Error)
@@ -152,7 +160,7 @@ func (s *Source) findOtherVersion(ctx context.Context, gone kube.Kind) (kube.Kin
 
 // openWithPlainFallback opens a request with its optional parts, or without them if only that works.
 func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request, kind kube.Kind, parameters url.Values) (*responseBody, error) {
-	if wrong := content.IsPathSegmentName(s.namespace); len(wrong) > 0 {
+	if wrong := content.IsPathSegmentName(s.namespace()); len(wrong) > 0 {
 		return nil, &watch.Error{
 			Type:    watch.ErrorInvalid,
 			Message: r.String() + ": the namespace " + strings.Join(wrong, ", "),
@@ -160,7 +168,7 @@ func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request
 	}
 	send := func(parameters url.Values, accept string) (*responseBody, error) {
 		target := *s.connection.Base
-		target.Path += resourcePath(kind, s.namespace)
+		target.Path += resourcePath(kind, s.namespace())
 		target.RawQuery = parameters.Encode()
 		b, err := s.getResponseBody(ctx, r, &target, accept)
 		if code := statusCode(err); accept != acceptJSON && (code == 406 || code == 415) {

@@ -21,6 +21,7 @@
 //   - 401, 403 and broken connections: retry with a growing pause. The status has the reason.
 //   - 404: the server does not have the kind. Ask rarely, or when the source reports that the
 //     kind exists (Awaiter).
+//   - An optional kind counts as synced while it is missing or forbidden: see Options.OnUnavailable.
 //
 // Reflector runs the machine. One goroutine reads, and one timer ends a silent
 // request. When no further event has arrived, the reflector flushes the sink,

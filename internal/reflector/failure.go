@@ -26,12 +26,25 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 		m.consistent = true
 		m.openNextRequest(now, out)
 	case err.Type == watch.ErrorNotFound:
+		m.suspendIfOptional(err, out)
 		m.waitForKind(out)
 	default:
+		if err.Type == watch.ErrorForbidden || err.Code == 503 {
+			m.suspendIfOptional(err, out)
+		}
 		m.list.unpaged = m.list.unpaged || m.list.token != ""
 		m.list.cached = m.phase == watch.PhaseListing && !m.synced && m.list.read == "" && err.Code >= 500
 		m.list.fallback = m.list.cached || (m.phase == watch.PhaseStreaming || allowsEarlyRetry(err)) && !errors.Is(err, syscall.ECONNREFUSED)
 		m.retryAfterFailure(err, out)
+	}
+}
+
+// suspendIfOptional lets the users of an optional kind go on without it.
+func (m *machine) suspendIfOptional(err *watch.Error, out *effects) {
+	if m.tuning.optional {
+		m.synced = true
+		m.consistent = true
+		out.add(effect{kind: suspend, err: err})
 	}
 }
 
@@ -86,6 +99,10 @@ func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effec
 		m.consistent = m.consistent || err.Type != watch.ErrorExpired
 		m.scheduleRelist(now, m.tuning.backoff)
 		m.openAfter(max(m.due.Sub(now), capRetryAfter(err.RetryAfter)), now, out)
+	case m.tuning.optional && (err.Type == watch.ErrorNotFound || err.Type == watch.ErrorForbidden): // its readers must soon know
+		m.consistent = true
+		m.scheduleRelist(now, m.tuning.backoff)
+		m.openAfter(m.due.Sub(now), now, out)
 	case err.Type == watch.ErrorNotFound: // a list shows whether the kind is gone
 		m.consistent = true
 		m.scheduleRelist(now, m.tuning.backoff)

@@ -21,7 +21,7 @@ type machine struct {
 	// noStream is set when a streaming list has failed in a way that will repeat. From then
 	// on the machine uses LIST and WATCH.
 	noStream bool
-	// synced is set once the sink has held one complete state.
+	// synced is set once the sink has held one complete state, or an optional kind was unavailable.
 	synced bool
 
 	// due is the time of the next list, or zero if none is needed. Until then a watch may
@@ -86,6 +86,7 @@ type settings struct {
 	reread       func(times int) time.Duration    // between lists while the watch continues
 	missing      func(failures int) time.Duration // between requests for a missing kind
 	dropMissing  bool
+	optional     bool
 	streaming    bool
 }
 
@@ -128,6 +129,7 @@ const (
 	advance                           // Sink.Advance
 	pause                             // for effect.delay, or see effect.parked
 	reportError                       // report effect.err
+	suspend                           // an optional kind is unavailable for effect.err
 )
 
 type effect struct {

@@ -29,6 +29,10 @@ type Options struct {
 	// DropMissing empties the store when a list finds that the server no longer has the kind.
 	// By default the store keeps its objects: "not found" may be a temporary fault.
 	DropMissing bool
+	// OnUnavailable makes the kind optional. It is called whenever a list finds that the server lacks the kind, forbids
+	// it, or cannot reach the aggregated server that has it. Such a list counts for WaitSync and Refresh, and leaves the
+	// sink as it is. It must return soon.
+	OnUnavailable func(*watch.Error)
 	// OnStatus is called when Phase, Reason or Synced has changed. It must return soon.
 	OnStatus func(watch.Status)
 	// OnBadObject is called for each object or event that cannot be read and is skipped.
@@ -57,6 +61,7 @@ func settingsOf(o Options) settings {
 		reread:       func(times int) time.Duration { return exponentialBackoff(30*time.Second, 10*time.Minute, times) },
 		missing:      func(failures int) time.Duration { return jitter(exponentialBackoff(least, 5*time.Minute, failures)) },
 		dropMissing:  o.DropMissing,
+		optional:     o.OnUnavailable != nil,
 		streaming:    !o.NoStreaming,
 	}
 }

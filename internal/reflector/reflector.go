@@ -235,6 +235,9 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 		}
 		l.r.sink.Commit(e.version, e.keep)
 		l.r.releaseRefreshWaiters()
+	case suspend:
+		l.r.options.OnUnavailable(e.err)
+		l.r.releaseRefreshWaiters()
 	case pause:
 		l.flushAndCloseRequest()
 		l.pausing, l.parking, l.waiting = e.delay, e.parked, true

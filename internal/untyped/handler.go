@@ -25,8 +25,8 @@ type HandlerOptions struct {
 	// its creation and its deletion are merged.
 	MaxPending int
 	// OnOverflow is called in the handler's goroutine when readers of the Store may have seen
-	// states that the handler has missed: after a merge, and when a list has replaced an object from
-	// Informer.Observe. It may be nil, and must not panic.
+	// states that the handler has missed: after a merge, when a list has replaced an object from
+	// Informer.Observe, and when an optional kind comes or goes. It may be nil, and must not panic.
 	OnOverflow func()
 	// Resync is the interval at which the handler gets all objects again, as Modified events
 	// with CauseResync. It causes no requests. 0 means never.

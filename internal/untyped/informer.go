@@ -20,6 +20,8 @@ var ErrStopped = errors.New("informer: the informer is stopped")
 type Options struct {
 	// Reflector says how to list and watch.
 	Reflector reflector.Options
+	// Optional is that of kube.SourceOptions: see Informer.Unavailable.
+	Optional bool
 	// Indexes of the store, by name.
 	Indexes map[string]IndexFunc
 	// OnPanic is called for each panic of a handler, in its goroutine. The handler gets the
@@ -62,12 +64,19 @@ func New(source protocol.Source, o Options) *Informer {
 	s, writer := store.New(storeOptions(o))
 	i.store.store = s
 	i.sink = &storeSink{informer: i, writer: writer}
+	if o.Optional {
+		o.Reflector.OnUnavailable = i.sink.suspend
+	}
 	i.reflector = reflector.New(source, i.sink, o.Reflector)
 	return i
 }
 
 // Store returns the local copy of the objects.
 func (i *Informer) Store() *Store { return &i.store }
+
+// Unavailable returns why the Store does not follow an optional kind, or nil. The Store then keeps its objects,
+// because that is no deletion. Readers must not use it.
+func (i *Informer) Unavailable() *watch.Error { return i.sink.unavailable.Load() }
 
 // Observe adds a state that the server has sent, such as the response to a write, to the Store. So reads see it
 // before the watch delivers it. Observe ignores a state that is not newer than the Store, and returns false.

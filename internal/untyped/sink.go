@@ -1,6 +1,7 @@
 package untyped
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/gocampus/hark/internal/untyped/internal/delta"
@@ -16,6 +17,8 @@ type storeSink struct {
 	writer   *store.Writer
 	stale    staleItems
 	synced   bool // guarded by informer.mu
+	// unavailable is set from a call of suspend until the end of the next list.
+	unavailable atomic.Pointer[watch.Error]
 }
 
 // Begin implements reflector.Sink.
@@ -38,7 +41,7 @@ func (s *storeSink) Put(object *wire.Object) (stale bool) {
 
 // listCause returns the cause of changes in a list.
 func (s *storeSink) listCause() watch.Cause {
-	if s.synced {
+	if s.synced && s.unavailable.Load() == nil {
 		return watch.CauseRelist
 	}
 	return watch.CauseInitial
@@ -116,11 +119,24 @@ func (s *storeSink) Commit(version wire.Version, keep bool) {
 		}
 	}
 	s.writer.Advance(version)
+	wasUnavailable := s.unavailable.Swap(nil) != nil
+	s.markSynced(observed || wasUnavailable)
+}
+
+// suspend handles a list that has found an optional kind unavailable.
+func (s *storeSink) suspend(reason *watch.Error) {
+	before := s.unavailable.Swap(reason)
+	isNews := before == nil || before.Type != reason.Type
+	s.markSynced(isNews && s.synced)
+}
+
+// markSynced tells the handlers of the end of a list. overflow says that reads have changed without an event.
+func (s *storeSink) markSynced(overflow bool) {
 	i := s.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, r := range i.handlers {
-		if observed && r.options.OnOverflow != nil {
+		if overflow && r.options.OnOverflow != nil {
 			r.queue.MarkOverflow()
 		}
 		if !s.synced {

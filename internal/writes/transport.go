@@ -9,13 +9,13 @@ import (
 	"slices"
 	"sync"
 
-	"k8s.io/apimachinery/pkg/runtime/schema"
-
 	"github.com/gocampus/hark/watch"
 )
 
 // Subscriber is a cache of one resource.
 type Subscriber interface {
+	// Resource returns the plural name of the resource. It may change.
+	Resource() string
 	// Current returns the state that readers get now, or nil.
 	Current(watch.Key) *watch.Object
 	// Apply is called after a successful write, before the writer gets its response. before is the result of
@@ -43,36 +43,43 @@ type Hub struct {
 	host, prefix string
 
 	mu sync.Mutex
-	// subscribers has no empty slices. A slice is replaced, never modified.
-	subscribers map[schema.GroupResource][]Subscriber
+	// subscribers are by API group. It has no empty slices. A slice is replaced, never modified.
+	subscribers map[string][]Subscriber
 }
 
 // NewHub returns the hub of a server. prefix is the path before /api and /apis, without a slash at its end.
 func NewHub(host, prefix string) *Hub {
-	return &Hub{host: host, prefix: prefix, subscribers: map[schema.GroupResource][]Subscriber{}}
+	return &Hub{host: host, prefix: prefix, subscribers: map[string][]Subscriber{}}
 }
 
-// Subscribe passes the writes of a resource to s, in any version of the API, until cancel is called. s must be
+// Subscribe passes the writes of a resource in an API group to s, in any version, until cancel is called. s must be
 // comparable.
-func (h *Hub) Subscribe(resource schema.GroupResource, s Subscriber) (cancel func()) {
+func (h *Hub) Subscribe(group string, s Subscriber) (cancel func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.subscribers[resource] = append(slices.Clone(h.subscribers[resource]), s)
+	h.subscribers[group] = append(slices.Clone(h.subscribers[group]), s)
 	return func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		others := slices.DeleteFunc(slices.Clone(h.subscribers[resource]), func(other Subscriber) bool { return other == s })
-		h.subscribers[resource] = others
+		others := slices.DeleteFunc(slices.Clone(h.subscribers[group]), func(other Subscriber) bool { return other == s })
+		h.subscribers[group] = others
 		if len(others) == 0 {
-			delete(h.subscribers, resource)
+			delete(h.subscribers, group)
 		}
 	}
 }
 
 func (h *Hub) subscribersOf(r *Request) []Subscriber {
 	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.subscribers[r.Resource.GroupResource()]
+	inGroup := h.subscribers[r.Resource.Group]
+	h.mu.Unlock()
+	var subscribers []Subscriber
+	for _, s := range inGroup {
+		if s.Resource() == r.Resource.Resource {
+			subscribers = append(subscribers, s)
+		}
+	}
+	return subscribers
 }
 
 // Wrap returns a transport that reports to the hub. It is for rest.Config.Wrap.

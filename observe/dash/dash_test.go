@@ -558,6 +558,25 @@ func TestDashboard_namesOnlyTheMissingKind(t *testing.T) {
 	})
 }
 
+func TestDashboard_missingOptionalKindIsNoProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, dash.Options{})
+		widgets := hark.Reads[unstructured.Unstructured]().Optional()
+		widgets.GVK = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}
+		o := w.settings()
+		o.Watches = append(o.Watches, widgets)
+		run(w, o)
+		settle(10 * time.Minute)
+		state := get[dashapi.Status](w, "/api/state")
+		if len(state.Attention) != 0 {
+			t.Errorf("attention %+v; want none", state.Attention)
+		}
+		if !slices.ContainsFunc(state.Informers, func(i dashapi.Informer) bool { return i.State == "optional" }) {
+			t.Errorf("informers %+v; want one in the state optional", state.Informers)
+		}
+	})
+}
+
 func TestDashboard_findsTheKeyThatRunsInALoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := configMap("a", "")

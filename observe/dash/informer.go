@@ -72,6 +72,9 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 			}
 		}
 	}
+	if status.IsMissingOptional() && i.State == "missing" {
+		i.State = "optional"
+	}
 	for _, h := range s.Handlers {
 		i.Handlers = append(i.Handlers, dashapi.Handler{Controller: h.Name, Synced: h.Synced, Pending: h.Pending, Delivered: h.Delivered, Panics: h.Panics})
 	}
@@ -117,10 +120,10 @@ func failureState(reason *watch.Error) string {
 	return ""
 }
 
-// isFailing reports whether an informer does not receive changes now.
+// isFailing reports whether an informer does not receive changes now, though it should.
 func isFailing(i *dashapi.Informer) bool {
 	switch i.State {
-	case "watching", "listing", "stopped":
+	case "watching", "listing", "stopped", "optional":
 		return false
 	}
 	return true

@@ -137,6 +137,9 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 		}
 		for _, i := range status.Informers {
 			name := sanitizeLabel(i.Name) // informers may share a name: report the last one, but hide no failures
+			if i.IsMissingOptional() {
+				i.Reflector.Failures = 0
+			}
 			i.Reflector.Failures = max(i.Reflector.Failures, informers[name].Reflector.Failures)
 			informers[name] = i.InformerStatus
 		}

@@ -94,6 +94,10 @@ var bugs = []bug{
 	{"informer-never-stopped", factory + "informer.go", "i.users--", omit},
 	{"index-left-behind", factory + "informer.go", "i.RemoveIndex(name)", omit},
 
+	// Optional kinds.
+	{"returning-kind-wakes-nothing", "internal/untyped/sink.go", "observed || wasUnavailable", "observed || !BUG && wasUnavailable"},
+	{"missing-kind-stays-missing", "internal/untyped/sink.go", "s.unavailable.Swap(nil) != nil", "s.unavailable.Load() != nil && (BUG || RIGHT)"},
+
 	// Own writes.
 	{"write-not-shown", factory + "writes.go", "s.Observe(w.Object)", omit},
 	{"deletion-not-shown", factory + "writes.go", "s.ObserveRemoval(before)", omit},

@@ -172,6 +172,9 @@ func watches(r *replica) (all []hark.Watch) {
 	if r.OnDemand {
 		w = w.OnDemand()
 	}
+	if r.Optional {
+		w = w.Optional()
+	}
 	w.LabelSelector = selector(r, inputs)
 	if r.SplitWatch {
 		w.Namespaces = r.Namespaces[:1]
@@ -209,6 +212,8 @@ func permanent(err error) error { return hark.Permanent(err) }
 func retryAfter(err error, pause time.Duration) error { return hark.RetryAfter(err, pause) }
 
 func isNotSynced(err error) bool { return errors.Is(err, hark.ErrNotSynced) }
+
+func isKindMissing(err error) bool { return errors.Is(err, hark.ErrKindMissing) }
 
 func isUnfinished(err error) bool { return errors.Is(err, hark.ErrUnfinished) }
 

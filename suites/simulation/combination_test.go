@@ -37,6 +37,7 @@ type combination struct {
 	SplitWatch     bool   // inputs have one Watch for each namespace
 	Tracked        bool   // Reads takes the place of the mapping: byTarget reads by List, byLookup by Get
 	OnDemand       bool   // of these inputs, which then have no filter and no index
+	Optional       bool   // the kind of the inputs, which may be missing for a while
 	FailingMapping bool
 	MappingTime    time.Duration // of each call of a mapping or filter
 	Indexes        bool
@@ -121,6 +122,7 @@ func drawCombination(r random) combination {
 	c.Lanes = r.oneIn(3)
 	c.Tracked = c.Mapping != "" && r.oneIn(2)
 	c.OnDemand = c.Tracked && r.oneIn(2)
+	c.Optional = c.Mapping != "" && r.oneIn(3)
 	if c.OnDemand {
 		c.Filters = slices.DeleteFunc(c.Filters, func(kind string) bool { return kind == inputs })
 		c.Indexes = false

@@ -19,6 +19,7 @@
 //     (term_test.go).
 //   - No reconcile reads an older state than an earlier one has handled, on any replica.
 //   - No read goes back behind a successful write of its process, of any sort (write_test.go).
+//   - An optional kind that is missing or forbidden stops no key, and its objects are never read as gone.
 //   - Reconcile gets nil only if the object was deleted, unselected or not created yet.
 //   - A term that has reconciled an object also reconciles its removal, unless it ends first.
 //   - With a finalizer, each reconciled object gets its clean-up, whatever happens. No living object gets

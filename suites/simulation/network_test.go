@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"path"
@@ -11,13 +12,14 @@ import (
 	"time"
 )
 
-// The faults of a link. The last two affect one kind.
+// The faults of a link. The last three affect one kind.
 const (
 	refused   = "refused"   // requests fail at once
 	silent    = "silent"    // requests get no response
 	slow      = "slow"      // requests take slowDelay
 	lagging   = "lagging"   // each read of a response takes lagDelay
 	forbidden = "forbidden" // requests get 403
+	missing   = "missing"   // requests get 404
 
 	slowDelay = 2500 * time.Millisecond
 	lagDelay  = 700 * time.Millisecond
@@ -39,7 +41,7 @@ func (l *link) inject(fault, kind string, length time.Duration) {
 	l.faults[[2]string{fault, kind}] = time.Now().Add(length)
 	l.mu.Unlock()
 	switch fault {
-	case refused, forbidden:
+	case refused, forbidden, missing:
 		l.cut(kind)
 	case silent:
 		l.freeze(kind, length)
@@ -109,9 +111,9 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	case t.isCutOff():
 		return nil, errCutOff
 	case t.remaining(forbidden, kind) > 0:
-		const status = `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Forbidden","message":"forbidden","code":403}`
-		return &http.Response{StatusCode: http.StatusForbidden, Request: r,
-			Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(status))}, nil
+		return refusal(r, http.StatusForbidden, "Forbidden"), nil
+	case t.remaining(missing, kind) > 0:
+		return refusal(r, http.StatusNotFound, "NotFound"), nil
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	b := &body{link: t.link, kind: kind, selector: r.URL.Query().Get("labelSelector"),
@@ -131,6 +133,12 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	b.source, response.Body = response.Body, b
 	return response, nil
+}
+
+func refusal(r *http.Request, code int, reason string) *http.Response {
+	status := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","status":"Failure","reason":%q,"message":"refused","code":%d}`, reason, code)
+	return &http.Response{StatusCode: code, Request: r,
+		Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(status))}
 }
 
 // body is the body of a response.

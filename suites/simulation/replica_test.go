@@ -110,6 +110,10 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 		}
 		related, readErr = r.readRelated(c, parent)
 	}
+	if r.Optional && (isKindMissing(readErr) || isNotSynced(readErr) && !r.Writes) { // the key must run when it is back
+		related, readErr = nil, nil
+		call.readNothing = true
+	}
 	missedWrite := isNotSynced(readErr) && r.Writes // the result of a write could not be read
 	if missedWrite || isFetchError(readErr) {
 		outcome, related, readErr = failed, nil, nil

@@ -75,6 +75,9 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	if c.Finalizer && r.oneIn(3) {
 		incidents = append(incidents, (*scenario).stopAfterVanishing)
 	}
+	if c.Optional {
+		incidents = append(incidents, (*scenario).removeOptionalKind)
+	}
 	if !r.oneIn(3) {
 		incidents = append(incidents, subset(r, 3, faults...)...)
 	}
@@ -386,6 +389,16 @@ func (s *scenario) delayEvents() {
 	s.enqueue()
 }
 
+// removeOptionalKind takes the inputs away from all replicas while the parents change. It deletes none.
+func (s *scenario) removeOptionalKind() {
+	fault, length := pick(s.random, missing, forbidden), s.drawLength()
+	for _, r := range s.live {
+		s.inject(r, fault, inputs, length)
+	}
+	time.Sleep(pick(s.random, 0, 2*time.Second))
+	s.burst()
+}
+
 func (s *scenario) slowServer() {
 	length := s.drawLength()
 	for _, r := range s.live {
@@ -556,6 +569,9 @@ func (s *scenario) checkReplicas(v violations) {
 func (s *scenario) outage() {
 	const neverSynced = "never synced"
 	fault, kind := pick(s.random, refused, silent, forbidden, killed, neverSynced, slow), pick(s.random, s.kinds()...)
+	if s.Optional && kind == inputs { // a replica works without that kind, and keeps its Leases
+		kind = parents
+	}
 	if fault == neverSynced {
 		s.stopAll()
 		l := newLink()

@@ -45,6 +45,7 @@ const shapes = {
   scheduled: `${circle}M8 5v3.2l2 1.2`,
   done: check,
   skipped: `${circle}M4.2 4.2l7.6 7.6`,
+  optional: dot,
   failed: cross,
   failing: cross,
   toCome: dot,

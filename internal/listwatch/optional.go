@@ -1,0 +1,97 @@
+package listwatch
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/internal/connection"
+	"github.com/gocampus/hark/internal/reflector"
+	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// GuessKind returns a kind that the server has not confirmed. A Source with SourceOptions.Optional replaces it.
+func GuessKind(gvk schema.GroupVersionKind) kube.Kind {
+	resource, singular := meta.UnsafeGuessKindToResource(gvk)
+	return kube.Kind{GVK: gvk, GVR: resource, Singular: singular.Resource, Namespaced: true, Watchable: true}
+}
+
+// openOptional opens a request for a kind that may come and go. It asks for the kind first, unless the last request
+// has found that. A server answers 403 for a missing kind too, if the user has no rights for it.
+func (s *Source) openOptional(ctx context.Context, r connection.Request, parameters url.Values) (*responseBody, error) {
+	if !s.confirmed.Load() {
+		kind, err := s.client.DiscoverKind(ctx, s.Kind().GVK)
+		if missing, ok := errors.AsType[*kube.NoKindError](err); ok {
+			return nil, &watch.Error{Type: watch.ErrorNotFound, Message: r.String() + ": " + missing.Error(), Err: missing}
+		}
+		if err != nil {
+			return nil, err
+		}
+		s.kind.Store(&kind)
+		s.confirmed.Store(true)
+	}
+	b, err := s.openWithPlainFallback(ctx, r, s.Kind(), parameters)
+	if code := statusCode(err); code == 403 || code == 404 {
+		s.confirmed.Store(false)
+	}
+	return b, err
+}
+
+// The pauses of AwaitKind. The server may serve a kind a moment after the change of its definition.
+const (
+	firstKindPause = 100 * time.Millisecond
+	// maxKindPause applies if the definitions cannot be watched, and to kinds without one.
+	maxKindPause = 15 * time.Second
+)
+
+// AwaitKind asks the server for a missing kind until it has it. It asks at once when a definition of the kind's
+// group changes, if it may watch these. It returns only the cause of ctx as an error.
+func AwaitKind(ctx context.Context, client *kube.Client, gvk schema.GroupVersionKind) (kube.Kind, error) {
+	changed := make(chan struct{}, 1)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	if strings.Contains(gvk.Group, ".") {
+		watching.Go(func() { watchDefinitions(ctx, client, gvk.Group, changed) })
+	}
+	pause := time.Second
+	for {
+		select {
+		case <-changed:
+			pause = firstKindPause
+		case <-time.After(pause):
+			pause = min(2*pause, maxKindPause)
+		case <-ctx.Done():
+			return kube.Kind{}, context.Cause(ctx)
+		}
+		if kind, err := client.DiscoverKind(ctx, gvk); err == nil {
+			return kind, nil
+		}
+	}
+}
+
+// watchDefinitions signals each definition of a group and each change of one, until ctx ends or the server refuses.
+// The name of a definition is not known before the kind is, so it watches the metadata of all.
+func watchDefinitions(ctx context.Context, client *kube.Client, group string, changed chan<- struct{}) {
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	sink := &definitionSink{end: end, found: func(o *wire.Object) {
+		if _, of, _ := strings.Cut(o.Key().Name, "."); of == group {
+			select {
+			case changed <- struct{}{}:
+			default:
+			}
+		}
+	}}
+	definitions := New(client, definitionKind, kube.SourceOptions{MetadataOnly: true, DropManagedFields: true})
+	_ = reflector.New(definitions, sink, reflector.Options{OnStatus: sink.stopOnPermanentFailure}).Run(ctx) // AwaitKind also polls
+}
