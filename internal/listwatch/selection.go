@@ -128,13 +128,18 @@ func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bo
 		return "", false, nil
 	}
 	uid, exists, err = s.lookupOnce(ctx, k, s.jsonOnly.Load())
-	switch code := statusCode(err); {
-	case code == 404 && s.connection.Discovery.IsGone(ctx, s.Kind().GVR, s.Kind().GVK): // its objects were deleted with its definition
+	switch {
+	case s.IsKindGone(ctx, err):
 		return "", false, nil
-	case err != nil && code != 429:
+	case err != nil && statusCode(err) != 429:
 		return s.lookupOnce(ctx, k, true)
 	}
 	return uid, exists, err
+}
+
+// IsKindGone reports whether a request has failed because the kind was removed, and with it all its objects.
+func (s *Source) IsKindGone(ctx context.Context, err error) bool {
+	return statusCode(err) == 404 && s.connection.Discovery.IsGone(ctx, s.Kind().GVR, s.Kind().GVK)
 }
 
 // lookupOnce asks for the metadata of an object, or for the whole object in JSON.

@@ -132,4 +132,8 @@ var bugs = []bug{
 	{"removal-wakes-nothing", engine + "post.go", "e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(l.object)})", omit},
 	{"failed-removal-dropped", engine + "mailbox.go", "l.removal == awaited || l.removal == tried", "l.removal == awaited || !BUG && l.removal == tried"},
 	{"new-object-drops-removal", engine + "post.go", "b.present = &life{}", "RIGHT\nif BUG { b.removed = nil }"},
+	{"failed-run-needs-no-barrier", engine + "run.go", "e.logRun(r.Key)", "if !BUG || err == nil { RIGHT }"},
+	{"old-snapshot-serves", engine + "snapshot.go", "snap.after >= b.previous", "(BUG || RIGHT)"},
+	{"unlisted-object-confirmed", engine + "snapshot.go", `listed != "" && listed == o.ResourceVersion()`, `BUG && listed == "" || RIGHT`},
+	{"cleanup-gets-old-object", engine + "barrier.go", "r.Last = last", omit},
 }

@@ -23,7 +23,7 @@ type suite struct {
 func (b bug) suites(seeds int) []suite {
 	own := suite{dir: path.Dir(b.file)}
 	if b.area() == "engine" {
-		return []suite{{dir: own.dir, flag: "-test.run=^TestEngine_agreesWithAModel$", simulation: true}, own}
+		return []suite{{dir: own.dir, flag: "-test.run=^TestEngine_agreesWithAModel", simulation: true}, own}
 	}
 	return []suite{{dir: "suites/simulation", flag: fmt.Sprint("-seeds=", seeds), simulation: true}, own, {dir: "."}}
 }

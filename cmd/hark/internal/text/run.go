@@ -12,7 +12,8 @@ namespaces share the workers equally.
 The program gets the newest state as JSON on stdin ({schema, key, type, object, last,
 causes, merged, attempt, deadline}). The main fields are also in HARK_KEY, HARK_TYPE,
 HARK_KIND, HARK_NAMESPACE, HARK_NAME, HARK_CAUSE, HARK_ATTEMPT and so on. {namespace},
-{name} and {kind} in ARGS are replaced. No shell is involved.
+{name} and {kind} in ARGS are replaced. No shell is involved. The input always has what the
+previous run for the object wrote: hark checks its cache with the server.
 
 Exit codes of the program: 0 done; 75 try again later; 100 park the object; any other
 failed, try again. For more, it writes an answer to the path in HARK_RESULT:
@@ -37,7 +38,8 @@ are done, otherwise 1.`,
 程序从 stdin 得到 JSON 格式的最新状态（{schema, key, type, object, last, causes,
 merged, attempt, deadline}），主要字段也在环境变量 HARK_KEY、HARK_TYPE、HARK_KIND、
 HARK_NAMESPACE、HARK_NAME、HARK_CAUSE、HARK_ATTEMPT 等中。ARGS 里的 {namespace}、
-{name}、{kind} 会被替换。全程不经过 shell。
+{name}、{kind} 会被替换。全程不经过 shell。输入一定包含该对象上一次运行写入的内容：
+hark 会先向服务器核对缓存。
 
 程序的退出码：0 完成；75 稍后再试；100 搁置；其他表示失败，会重试。
 程序还可以把应答写入 HARK_RESULT 所指的路径：{"requeueAfter":"30s"}、{"park":"原因"}、

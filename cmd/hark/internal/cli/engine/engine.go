@@ -3,7 +3,8 @@
 // The controller knows only that a key is dirty, but a program wants to know what has happened. So each key
 // has a mailbox. Events pass --on and --when into the mailbox, and make the key dirty: see post.go. A
 // reconcile takes the next work from the mailbox, and runs the program: see run.go. The queue alone
-// decides when: order, debounce, pace and retries are its options.
+// decides when: order, debounce, pace and retries are its options. Between two runs of a key stands a
+// barrier: see barrier.go.
 package engine
 
 import (
@@ -109,6 +110,7 @@ type Engine struct {
 	provisional map[controller.Key]provisionalCount
 	// pendingLookups is the number of look-ups that are requested and have not ended.
 	pendingLookups int
+	runLog         runLog
 }
 
 // source is an informer with the engine's handler.
@@ -117,6 +119,9 @@ type source struct {
 	informer  *untyped.Informer
 	handler   *untyped.Registration // nil for a related source
 	sorter    *listSorter           // nil for a related source
+	// groupOf has one value for the objects that a run gets together. It reads only metadata.
+	groupOf   func(*watch.Object) string
+	snapshots snapshots
 }
 
 // errPanicked is wrapped by the error of Run after a panic, which is a bug of the tool.
@@ -132,6 +137,7 @@ func New(o Options) *Engine {
 		mailboxes:   map[controller.Key]*mailbox{},
 		lookups:     make(chan lookup, maxAbandoned),
 		provisional: map[controller.Key]provisionalCount{},
+		runLog:      runLog{byKey: map[controller.Key]runNumber{}},
 		restored:    o.State.failures(),
 	}
 	e.manager.confirmed.Store(o.ManagerNamed)
@@ -256,6 +262,7 @@ func (e *Engine) AddPrimary(selection *listwatch.Source, i *untyped.Informer) er
 		return err
 	}
 	s := &source{selection: selection, informer: i, handler: handler, sorter: sorter}
+	s.groupOf = func(o *watch.Object) string { return o.Key().String() }
 	e.watches.Go(func() { _ = s.waitSync(e.following) }) // it does not wait for other sources; Sync reports the error
 	e.adding.Lock()
 	defer e.adding.Unlock()

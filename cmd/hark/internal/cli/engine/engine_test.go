@@ -625,7 +625,7 @@ func TestBuildRequest_failsOnlyACleanupForAMalformedLastState(t *testing.T) {
 	for _, finalizer := range []string{"", "example.com/x"} {
 		o := settings{}.options()
 		o.Finalizer = finalizer
-		if _, err := New(o).buildRequest(t.Context(), r); (err != nil) != (finalizer != "") {
+		if _, err := New(o).buildRequest(t.Context(), r, nil); (err != nil) != (finalizer != "") {
 			t.Errorf("finalizer %q: error %v", finalizer, err)
 		}
 	}

@@ -45,6 +45,17 @@ func (r Relation) relatedValue(o *watch.Object) string {
 	return r.primaryValue(o)
 }
 
+// namespaceOf returns the namespace of the objects that belong to a primary object, or "" if any can have them.
+func (r Relation) namespaceOf(primary *watch.Object) string {
+	switch r {
+	case Owned:
+		return primary.Key().Namespace
+	case Namespace:
+		return r.primaryValue(primary)
+	}
+	return ""
+}
+
 // allows rejects an owner in another namespace, as the garbage collector does.
 func (r Relation) allows(primary, related *watch.Object) bool {
 	return r != Owned || primary.Key().Namespace == "" || primary.Key().Namespace == related.Key().Namespace
@@ -62,7 +73,7 @@ func (e *Engine) AddRelated(r Relation, selection *listwatch.Source, i *untyped.
 	e.core.AddSource(&controller.Source{Informer: i, Selection: selection})
 	e.adding.Lock()
 	defer e.adding.Unlock()
-	e.related[r] = append(e.related[r], &source{selection: selection, informer: i})
+	e.related[r] = append(e.related[r], &source{selection: selection, informer: i, groupOf: r.relatedValue})
 	slices.SortFunc(e.related[r], func(a, b *source) int {
 		x, y := a.selection.Options(), b.selection.Options()
 		return cmp.Or(cmp.Compare(a.selection.Kind().String(), b.selection.Kind().String()),
@@ -149,26 +160,21 @@ func (e *Engine) presentObject(k controller.Key) (*kube.Kind, *watch.Object) {
 	return box.kind, box.object()
 }
 
-// relatedObjects returns the objects of each relation in a fixed order. It fails if one cannot be
-// decoded, because the program would take it as absent.
-func (e *Engine) relatedObjects(primary *watch.Object) (map[string][]map[string]any, error) {
+// decodeRelated returns the objects of each relation. It fails if one cannot be decoded, because the program
+// would take it as absent.
+func (e *Engine) decodeRelated(groups []relatedGroup) (map[string][]map[string]any, error) {
 	all := map[string][]map[string]any{}
 	for _, r := range e.options.Relations {
-		objects := []map[string]any{}
-		for _, s := range e.related[r] {
-			found := s.informer.Store().Indexed(string(r), r.primaryValue(primary))
-			for _, o := range slices.SortedFunc(found, func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) }) {
-				if !r.allows(primary, o) {
-					continue
-				}
-				object, err := e.decode(s.selection.Kind(), o)
-				if err != nil {
-					return nil, fmt.Errorf("related %s %s: %w", s.selection.Kind(), o.Key(), err)
-				}
-				objects = append(objects, object)
+		all[string(r)] = []map[string]any{}
+	}
+	for _, g := range groups {
+		for _, o := range g.objects {
+			object, err := e.decode(g.kind, o)
+			if err != nil {
+				return nil, fmt.Errorf("related %s %s: %w", g.kind, o.Key(), err)
 			}
+			all[string(g.relation)] = append(all[string(g.relation)], object)
 		}
-		all[string(r)] = objects
 	}
 	return all, nil
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // buildRequest makes the program's input.
-func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile) (*hook.Request, error) {
+func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile, groups []relatedGroup) (*hook.Request, error) {
 	object, err := e.decode(*r.Kind, r.Object)
 	if err != nil {
 		return nil, err
@@ -24,7 +24,7 @@ func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile) (*ho
 	if err != nil && e.isCleanup(r) { // without a finalizer nobody can repair it, and the deletion still counts
 		return nil, err
 	}
-	related, err := e.relatedObjects(cmp.Or(r.Object, r.Last))
+	related, err := e.decodeRelated(groups)
 	if err != nil {
 		return nil, err
 	}

@@ -196,12 +196,17 @@ func (b *mailbox) newObjectWaited() (waited time.Duration, ok bool) {
 
 // runProgram runs the program, and gives its errors the meanings of package workqueue.
 func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
-	request, err := e.buildRequest(ctx, r)
+	related, err := e.passBarrier(ctx, r)
+	if err != nil {
+		return e.stopAtBarrier(r, err)
+	}
+	request, err := e.buildRequest(ctx, r, related)
 	if err != nil {
 		return workqueue.Result{}, workqueue.Permanent(err)
 	}
 	request.TraceParent = tracing.Parent(ctx)
 	answer, err := e.options.Program.Run(ctx, request)
+	e.logRun(r.Key)
 	switch _, parks := errors.AsType[*hook.ParkError](err); {
 	case err == nil:
 		if e.options.Once && !e.isCleanup(r) {

@@ -35,9 +35,6 @@ type Flags struct {
 // FiniteTries is the default of --max-tries for a command that ends by itself.
 const FiniteTries = 5
 
-// defaultFieldManager is the default name under which a program should write.
-const defaultFieldManager = "hark-run"
-
 // The values of --on, and their event types.
 var (
 	onWords = []string{"add", "update", "delete", "unselect"}
@@ -77,13 +74,18 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 	flags.BoolVar(&f.stream, "stream", false, env.Pick("Keep one program per worker running, and send it one request per line",
 		"每个 worker 保持一个常驻程序，每行发送一个请求"))
 	flags.DurationVar(&f.Grace, "grace", 30*time.Second, env.Pick("Maximum time of current runs after Ctrl+C", "按 Ctrl+C 后，正在进行的运行还可持续多久"))
-	flags.StringVar(&f.fieldManager, "field-manager", defaultFieldManager, env.Pick("Field `manager` for the program's writes; the program gets it as HARK_FIELD_MANAGER",
-		"程序写入时使用的`名字`；通过 HARK_FIELD_MANAGER 传给它"))
+	flags.StringVar(&f.fieldManager, "field-manager", "", env.Pick("Field `manager` for the program's writes, in HARK_FIELD_MANAGER; each job needs its own; by default it depends on types, selectors and CMD",
+		"程序写入时使用的`名字`；通过 HARK_FIELD_MANAGER 传给它；各任务不能同名；默认由资源类型、选择器和 CMD 得出"))
 	flags.StringVar(&f.hotLoop, "hot-loop", "10/1s", env.Pick("After `RUNS/TIME`, that many runs less than TIME apart, an object rests for TIME between runs; 0 means never",
 		"同一对象的连续运行达到此`次数/时间`（间隔都短于该时间）后，每次运行之间等待该时间；0 表示从不"))
 	cmdutil.CompleteWords(cmd, "on", onWords...)
 	cmdutil.CompleteWords(cmd, "fair-by", "namespace", "label:", "none")
 	cmdutil.CompletePaths(cmd, "state")
+}
+
+// Filters returns the values of --on and --when as one text.
+func (f *Flags) Filters() string {
+	return strings.Join(slices.Sorted(slices.Values(f.on)), ",") + " " + f.when
 }
 
 // EngineOptions returns the engine's options that depend only on the flags.
@@ -108,6 +110,9 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 		return o, err
 	}
 	o.ManagerNamed = cmd.Flags().Changed("field-manager")
+	if o.ManagerNamed && f.fieldManager == "" {
+		return o, errors.New("--field-manager must not be empty")
+	}
 	o.EdgeTriggered = !o.On[watch.EventAdded]
 	if f.Once && !o.On[watch.EventAdded] && f.State == "" {
 		return o, errors.New("--once sees existing objects as added, so nothing would run: put add into --on, or leave out --once")
@@ -159,8 +164,6 @@ func (f *Flags) checkRanges() error {
 		return fmt.Errorf("--workers must be from 1 to 1000, not %d", f.workers)
 	case f.maxTries < 0:
 		return fmt.Errorf("--max-tries must not be negative: %d", f.maxTries)
-	case f.fieldManager == "":
-		return errors.New("--field-manager must not be empty")
 	case f.retryParked && f.State == "":
 		return errors.New("--retry-parked needs --state FILE, which knows what is parked")
 	}

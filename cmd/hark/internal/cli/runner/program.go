@@ -57,7 +57,7 @@ func IsExecutable(word string) bool {
 
 // checkProgram finds the program to run, and rejects one that cannot be started.
 func checkProgram(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []string) (hook.Command, error) {
-	command := hook.Command{Path: program[0], Args: program[1:], Env: append(os.Environ(), "HARK_FIELD_MANAGER="+f.fieldManager)}
+	command := hook.Command{Path: program[0], Args: program[1:], Env: os.Environ()}
 	if err := CheckPlaceholders(env, cmd, f, command); err != nil {
 		return command, err
 	}

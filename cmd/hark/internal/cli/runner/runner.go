@@ -65,6 +65,7 @@ const endAfterKill = 5 * time.Second
 func (r *Runner) Run(ctx context.Context, source Source) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	r.Command.Env = append(r.Command.Env, "HARK_FIELD_MANAGER="+r.Options.FieldManager)
 	r.output = &reporter{env: r.env, abort: cancel, hasTimeout: r.Options.Timeout > 0, printed: map[string]bool{}, reported: map[string]bool{}}
 	program, closeProgram := r.newProgram()
 	traces, endTraces := tracing.Observer(r.env.Getenv, func(err error) {

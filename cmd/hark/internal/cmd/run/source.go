@@ -60,6 +60,7 @@ func (c *clusterSource) run(ctx context.Context) error {
 	if err := cmp.Or(c.checkFinalizerRights(ctx), c.createElector()); err != nil {
 		return err
 	}
+	c.runner.Options.FieldManager = cmp.Or(c.runner.Options.FieldManager, c.defaultFieldManager())
 	c.health.recordConnectionNotice(c.env.Say(text.ListingObjects))
 	c.printBanner()
 	c.board.Announce(ctx, c.env, c.cluster.Client)

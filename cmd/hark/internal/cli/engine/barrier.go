@@ -1,0 +1,200 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// The engine does not see the requests of a program. So a barrier stands between two runs of a key: the second run
+// gets only objects that are as new as the server was when the first run ended. snapshot.go compares the cache with
+// the server. Neither the stores nor the mailboxes change by that, so events still come from the watch alone.
+
+// runNumber counts the runs of the program in the order of their ends. 0 stands for no run.
+type runNumber uint64
+
+// runLog knows the last run of each key. Engine.mu guards it.
+type runLog struct {
+	newest runNumber
+	byKey  map[controller.Key]runNumber // also of deleted objects, because their names may return
+	// forgotten is the newest run when byKey was last emptied. It stands for the last run of all other keys.
+	forgotten runNumber
+}
+
+// maxDeletedKeys bounds the keys in runLog.byKey beyond the number of mailboxes.
+const maxDeletedKeys = 4096
+
+// logRun records that the program has ended for a key.
+func (e *Engine) logRun(k controller.Key) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	log := &e.runLog
+	if len(log.byKey) > len(e.mailboxes)+maxDeletedKeys {
+		clear(log.byKey)
+		log.forgotten = log.newest
+	}
+	log.newest++
+	log.byKey[k] = log.newest
+}
+
+// barrier is what a run must wait for.
+type barrier struct {
+	previous runNumber // the last run of the key; the input must have its writes
+	newest   runNumber // the last run of any key; a request that is sent now sees its writes
+}
+
+func (e *Engine) barrierOf(k controller.Key) barrier {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return barrier{previous: max(e.runLog.byKey[k], e.runLog.forgotten), newest: e.runLog.newest}
+}
+
+// errOutdated says that the object of a run is gone, unselected or left to the finalizer. Its event is on the way.
+var errOutdated = errors.New("the mailbox lacks the removal of the object")
+
+// relatedGroup has the related objects of one source, in a fixed order.
+type relatedGroup struct {
+	relation Relation
+	kind     kube.Kind
+	objects  []*watch.Object
+}
+
+// passBarrier brings the object of a reconcile up to date, and returns its related objects. It may return errOutdated.
+func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]relatedGroup, error) {
+	b := e.barrierOf(r.Key)
+	if err := e.updateObject(ctx, b, r); err != nil {
+		return nil, err
+	}
+	primary := cmp.Or(r.Object, r.Last)
+	var groups []relatedGroup
+	for _, relation := range e.options.Relations {
+		for _, s := range e.related[relation] {
+			objects, err := relation.currentObjects(ctx, b, s, primary)
+			if err != nil {
+				return nil, err
+			}
+			groups = append(groups, relatedGroup{relation, s.selection.Kind(), objects})
+		}
+	}
+	return groups, nil
+}
+
+// updateObject replaces Object, or Last of a clean-up, if the server has a newer state.
+func (e *Engine) updateObject(ctx context.Context, b barrier, r *controller.Reconcile) error {
+	s := e.sourceOf(r.Key)
+	switch {
+	case s == nil || b.previous == 0:
+		return nil
+	case r.Object != nil:
+		object, err := s.currentObject(ctx, b, r.Object)
+		if err != nil {
+			return err
+		}
+		if object == nil {
+			return errOutdated
+		}
+		if e.finalizer != nil && object.Deleting() {
+			return errOutdated
+		}
+		r.Object = object
+	case e.isCleanup(r):
+		last, err := s.currentObject(ctx, b, r.Last)
+		if err == nil && last == nil && s.selection.SelectsByContent() {
+			last, err = s.fetchUnselected(ctx, r.Last)
+		}
+		if last != nil { // otherwise it is gone despite its finalizer
+			r.Last = last
+		}
+		return err
+	}
+	return nil
+}
+
+// sourceOf returns the primary source that has delivered a key, or nil if only the finalizer knows the key.
+func (e *Engine) sourceOf(k controller.Key) *source {
+	e.mu.Lock()
+	selection := e.mailboxOf(k).selection
+	e.mu.Unlock()
+	for _, s := range e.primarySources() {
+		if s.selection == selection {
+			return s
+		}
+	}
+	return nil
+}
+
+// currentObject returns a state of a primary object that has passed the barrier, or nil if the source has lost it.
+func (s *source) currentObject(ctx context.Context, b barrier, cached *watch.Object) (*watch.Object, error) {
+	k := cached.Key()
+	objects, err := s.currentGroup(ctx, b, k, s.groupOf(cached), func() []*watch.Object { return []*watch.Object{cached} })
+	return sameObject(objects[k], cached), err
+}
+
+// fetchUnselected returns the newest state of an object whatever the selectors say, or nil.
+func (s *source) fetchUnselected(ctx context.Context, known *watch.Object) (*watch.Object, error) {
+	k := known.Key()
+	o := s.selection.Options()
+	o.LabelSelector = ""
+	o.FieldSelector = ""
+	objects := map[watch.Key]*watch.Object{}
+	err := s.fetch(ctx, listwatch.Narrow(o, k, ""), s.groupOf(known), objects)
+	return sameObject(objects[k], known), err
+}
+
+// sameObject returns object if it is a state of known, and otherwise nil.
+func sameObject(object, known *watch.Object) *watch.Object {
+	if object == nil || object.UID() != known.UID() {
+		return nil
+	}
+	return object
+}
+
+// currentObjects returns the objects of a source that belong to a primary object, sorted by key.
+func (r Relation) currentObjects(ctx context.Context, b barrier, s *source, primary *watch.Object) ([]*watch.Object, error) {
+	part := watch.Key{Namespace: r.namespaceOf(primary)}
+	if part.Namespace != "" && !s.selection.CoversNamespace(part.Namespace) {
+		return nil, nil
+	}
+	group := r.primaryValue(primary)
+	isForeign := func(o *watch.Object) bool { return !r.allows(primary, o) }
+	objects, err := s.currentGroup(ctx, b, part, group, func() []*watch.Object {
+		return slices.DeleteFunc(slices.Collect(s.informer.Store().Indexed(string(r), group)), isForeign)
+	})
+	sorted := slices.SortedFunc(maps.Values(objects), func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) })
+	return slices.DeleteFunc(sorted, isForeign), err
+}
+
+// recheckPause is the time until the next look at an outdated object, unless its event comes first.
+const recheckPause = 10 * time.Second
+
+// stopAtBarrier ends a reconcile whose program cannot run. The causes return to the mailbox.
+func (e *Engine) stopAtBarrier(r *controller.Reconcile, err error) (workqueue.Result, error) {
+	if !errors.Is(err, errOutdated) {
+		return workqueue.Result{}, fmt.Errorf("not started: cannot check that the input has the writes of the previous run: %w", err)
+	}
+	if e.options.Once { // it runs for no later event
+		return skip()
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	box := e.mailboxOf(r.Key)
+	l := box.running.life
+	if l == box.present || l.awaitsRemovalRun() {
+		l.causes = controller.AppendCauses(box.running.causes, l.causes...)
+		l.requeue = len(l.causes) == 0
+		l.news = max(l.news, unknownNews)
+		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: recheckPause}) // the object may return unnoticed
+	}
+	return skip()
+}

@@ -1,0 +1,22 @@
+package run
+
+import (
+	"cmp"
+	"path/filepath"
+)
+
+// defaultFieldManager returns a name that the processes of one job share, and other jobs do not.
+//
+// Two jobs with one name would take each other's writes for their own. So the name depends on more than that of the
+// Lease: on all arguments of the program, and on the filters. A named Lease identifies a job also when these change.
+func (c *clusterSource) defaultFieldManager() string {
+	if lease := c.flags.Replicas.Options; lease.Name != "" {
+		namespace := cmp.Or(lease.Namespace, c.cluster.DefaultNamespace)
+		return "hark-" + Slug(lease.Name) + "-" + hashWords([]string{namespace, lease.Name})
+	}
+	scope := c.stateScope()
+	command := c.runner.Command
+	words := []string{scope.Types, scope.Namespace, scope.Selector, scope.FieldSelector, c.flags.Program.Filters(), filepath.Base(command.Path)}
+	job, _ := command.ProgramName()
+	return "hark-" + cmp.Or(Slug(job), "run") + "-" + hashWords(append(words, command.Args...))
+}
