@@ -1,0 +1,90 @@
+// Command podset keeps a number of pods for each ConfigMap with the label "podset".
+//
+//	kubectl create configmap web --from-literal image=nginx --from-literal replicas=3
+//	kubectl label configmap web podset=
+//
+// It counts the pods in the cache, and creates or deletes the difference. That is safe without "expectations",
+// however late the watch is: the cache shows each write of a client that is made from client.Config().
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os/signal"
+	"slices"
+	"strconv"
+	"syscall"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/kube"
+)
+
+func main() {
+	config, _, err := kube.LoadConfig(kube.ConfigOptions{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, config); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context, config *rest.Config) error {
+	client, err := kube.New(config, kube.Options{})
+	if err != nil {
+		return err
+	}
+	r := reconciler{api: kubernetes.NewForConfigOrDie(client.Config())}
+	return hark.New(client, hark.Options[corev1.ConfigMap]{
+		LabelSelector: "podset",
+		Watches:       []hark.Watch{hark.Owns[corev1.Pod]()},
+		Reconcile:     r.reconcile,
+	}).Run(ctx)
+}
+
+type reconciler struct{ api kubernetes.Interface }
+
+func (r reconciler) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, owner *corev1.ConfigMap) (hark.Result, error) {
+	if owner == nil || owner.DeletionTimestamp != nil { // Kubernetes deletes the pods
+		return hark.Result{}, nil
+	}
+	replicas, err := strconv.ParseUint(owner.Data["replicas"], 10, 16)
+	if err != nil {
+		return hark.Result{}, hark.Permanent(fmt.Errorf("replicas: %w", err))
+	}
+	want := int(replicas)
+	pods, err := hark.List[corev1.Pod](c, hark.ControlledBy(owner))
+	if err != nil {
+		return hark.Result{}, err
+	}
+	pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil })
+
+	api := r.api.CoreV1().Pods(k.Namespace)
+	for range want - len(pods) {
+		if _, err := api.Create(ctx, newPod(owner), metav1.CreateOptions{}); err != nil {
+			return hark.Result{}, err
+		}
+	}
+	for _, pod := range pods[min(want, len(pods)):] {
+		if err := api.Delete(ctx, pod.Name, metav1.DeleteOptions{}); err != nil {
+			return hark.Result{}, err
+		}
+	}
+	return hark.Result{}, nil
+}
+
+func newPod(owner *corev1.ConfigMap) *corev1.Pod {
+	controller := metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{GenerateName: owner.Name + "-", OwnerReferences: []metav1.OwnerReference{*controller}},
+		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: owner.Data["image"]}}},
+	}
+}
