@@ -53,6 +53,9 @@ type Job struct {
 	Queue int
 	// Reads, if set, is the number of Secrets that LoadReads has stored. The job then does nothing else.
 	Reads int
+	// WriteThenRead, if set, is a number of updates that are each followed by a read. The job then
+	// does nothing else.
+	WriteThenRead int
 	// Order plays the cases of the package order. The job then does nothing else.
 	Order bool
 	// Profile is the prefix of the file names for CPU profiles; "" writes none.
@@ -150,6 +153,9 @@ func (j *Job) do() (Result, error) {
 	}
 	if j.Reads > 0 {
 		return j.measureReads(config)
+	}
+	if j.WriteThenRead > 0 {
+		return j.measureWriteThenRead(config)
 	}
 	if j.Idle > 0 {
 		return j.measureIdleCPU(config)

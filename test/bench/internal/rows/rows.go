@@ -109,6 +109,7 @@ func Groups(s Scale) []Group {
 		queueGroup(s),
 		orderGroup(s),
 		readsGroup(s),
+		writeThenReadGroup(s),
 		{Name: "real", sides: []string{stock, hark, manager, managerWithHark}, rounds: min(s.Rounds, 2), measure: (*Runner).measureRealServer,
 			job: client.Job{Sets: operator(n), Runs: []client.Run{{Name: "real", Updates: n / 10}}}, rows: []row{
 				{name: "real-heap", work: "real API server: live heap a pod", measure: client.Heap, goal: 10},
