@@ -22,8 +22,8 @@ import (
 // WriteThenRead is the median time of an update, and of a read from the cache that shows it.
 const WriteThenRead = "write then read"
 
-// readFunc reads a ConfigMap from a cache.
-type readFunc func(watch.Key) (*corev1.ConfigMap, error)
+// configMapGetter reads a ConfigMap from a cache.
+type configMapGetter func(watch.Key) (*corev1.ConfigMap, error)
 
 // measureWriteThenRead updates and reads one ConfigMap again and again. Both sides write with controller-runtime's client.
 func (j *Job) measureWriteThenRead(config *rest.Config) (Result, error) {
@@ -60,7 +60,7 @@ func (j *Job) measureWriteThenRead(config *rest.Config) (Result, error) {
 	return Result{WriteThenRead: report.Median(times)}, api.Delete(ctx, object)
 }
 
-func startHarkReader(ctx context.Context, config *rest.Config) (client.Writer, readFunc, error) {
+func startHarkReader(ctx context.Context, config *rest.Config) (client.Writer, configMapGetter, error) {
 	c, err := kube.New(config, kube.Options{})
 	if err != nil {
 		return nil, nil, err
@@ -78,7 +78,7 @@ func startHarkReader(ctx context.Context, config *rest.Config) (client.Writer, r
 	return api, configMaps.Get, err
 }
 
-func startConsistentManager(ctx context.Context, config *rest.Config) (client.Writer, readFunc, error) {
+func startConsistentManager(ctx context.Context, config *rest.Config) (client.Writer, configMapGetter, error) {
 	var o ctrl.Options
 	o.Metrics.BindAddress = "0"
 	o.Client.Cache = &client.CacheOptions{EnableReadYourWritesConsistency: new(true)}
