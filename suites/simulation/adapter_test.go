@@ -304,7 +304,15 @@ func (c cache) input(namespace, name string) ([]state, error) {
 	case err != nil:
 		return nil, err
 	}
-	return []state{stateOf(inputs, object)}, nil
+	return []state{stateOf(inputs, object)}, checkWhole(object)
+}
+
+// checkWhole returns an error for the identity of an object. That has the labels, and so all of a state.
+func checkWhole(object any) error {
+	if m := object.(metav1.Object); m.GetCreationTimestamp().Time.IsZero() {
+		return errors.New(m.GetName() + " lacks its content")
+	}
+	return nil
 }
 
 func (c cache) list(kind string, options ...hark.ListOption) ([]state, error) {
@@ -321,6 +329,7 @@ func listAs[T any](c cache, kind string, options []hark.ListOption) (states []st
 	objects, err := hark.List[T](c.Cache, options...)
 	for _, object := range objects {
 		states = append(states, stateOf(kind, object))
+		err = errors.Join(err, checkWhole(object))
 	}
 	return states, err
 }
