@@ -41,15 +41,21 @@ type Tracker struct {
 // reader is a key of the controller.
 type reader struct {
 	key          watch.Key
-	dependencies []*dependency // each on another read
+	dependencies []entry // each on another read
 	// seen is nil unless a reconcile runs. Then it has the read of each dependency, by its id.
 	seen map[hash]seenRead
 	runs uint64 // the number of reconciles that have begun
 }
 
+// entry is a dependency with the id of its read. So a repeated reconcile visits neither.
+type entry struct {
+	id hash
+	*dependency
+}
+
 // seenRead is a read of a key whose reconcile runs.
 type seenRead struct {
-	*read
+	*dependency
 	renewed bool // this reconcile has made it
 }
 
@@ -111,12 +117,12 @@ func (r Run) isOpen() bool {
 
 // Record is one read of a Run. It is zero if nothing was recorded.
 type Record struct {
-	run  Run
-	read *read // the tracker has it while the run is open
+	run         Run
+	*dependency // the tracker has it while the run is open
 }
 
 // InReconcile reports whether a reconcile was running at the time of the read.
-func (r Record) InReconcile() bool { return r.read != nil }
+func (r Record) InReconcile() bool { return r.dependency != nil }
 
 // Begin starts to record for a key. Its earlier records stay until End.
 func (t *Tracker) Begin(k controller.Key) Run {
@@ -136,7 +142,7 @@ func (t *Tracker) Begin(k controller.Key) Run {
 		r.seen = map[hash]seenRead{}
 	}
 	for _, d := range r.dependencies {
-		r.seen[d.read.id] = seenRead{read: d.read}
+		r.seen[d.id] = seenRead{dependency: d.dependency}
 	}
 	return Run{r, r.runs}
 }
@@ -149,25 +155,25 @@ func (t *Tracker) record(run Run, id hash, newRead func() *read) Record {
 		return Record{}
 	}
 	r := run.reader
-	made := r.seen[id].read
+	made := r.seen[id].dependency
 	if made == nil {
 		if t.reads[id] == nil {
 			t.reads[id] = newRead()
 		}
-		made = t.reads[id]
-		r.addDependency(made)
+		made = r.addDependency(t.reads[id])
 	}
-	r.seen[id] = seenRead{read: made, renewed: true}
+	r.seen[id] = seenRead{dependency: made, renewed: true}
 	return Record{run, made}
 }
 
-func (r *reader) addDependency(on *read) {
+func (r *reader) addDependency(on *read) *dependency {
 	d := &dependency{reader: r, read: on, next: on.first}
 	if d.next != nil {
 		d.next.previous = d
 	}
 	on.first = d
-	r.dependencies = append(r.dependencies, d)
+	r.dependencies = append(r.dependencies, entry{on.id, d})
+	return d
 }
 
 // End ends the records of a reconcile, also if Begin was not called for it. Those of a success replace the
@@ -202,21 +208,24 @@ func isLast(r *controller.Reconcile) bool {
 
 // endRun closes the Run of a key. With replace it removes the dependencies that the run has not renewed.
 func (t *Tracker) endRun(r *reader, replace bool) {
-	r.dependencies = slices.DeleteFunc(r.dependencies, func(d *dependency) bool {
-		outdated := replace && !r.seen[d.read.id].renewed
-		delete(r.seen, d.read.id) // clear would take as long as the largest run that has used the map
+	r.dependencies = slices.DeleteFunc(r.dependencies, func(d entry) bool {
+		outdated := replace && !r.seen[d.id].renewed
+		delete(r.seen, d.id) // clear would take as long as the largest run that has used the map
 		if outdated {
-			t.unlink(d)
+			t.unlink(d.dependency)
 		}
 		return outdated
 	})
+	if used := len(r.dependencies); cap(r.dependencies) > used+used/4 {
+		r.dependencies = slices.Clone(r.dependencies)
+	}
 	t.spare = append(t.spare, r.seen)
 	r.seen = nil
 }
 
 func (t *Tracker) removeReader(r *reader) {
 	for _, d := range r.dependencies {
-		t.unlink(d)
+		t.unlink(d.dependency)
 	}
 	r.dependencies = nil
 	r.seen = nil
