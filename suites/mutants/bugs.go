@@ -76,7 +76,7 @@ var bugs = []bug{
 	{"list-left-unnoticed", reads + "kind.go", "reads := slices.Concat(oldLists, newLists)", "if BUG { oldLists = nil }\nRIGHT"},
 	{"list-entered-unnoticed", reads + "kind.go", "var keys []controller.Key", "if BUG && len(oldLists) == 0 { reads = nil }\nRIGHT"},
 	{"running-reader-not-woken", reads + "kind.go", "keys = append(keys, controller.Key{Resource: t.resource, Key: d.reader.key})", "if !BUG || d.reader.seen == nil { RIGHT }"},
-	{"repeated-read-dropped", reads + "tracker.go", "r.seen[id] = seenRead{read: made, renewed: true}", "if !BUG || r.seen[id].read == nil { RIGHT }"},
+	{"repeated-read-dropped", reads + "tracker.go", "r.seen[id] = seenRead{dependency: made, renewed: true}", "if !BUG || r.seen[id].dependency == nil { RIGHT }"},
 	{"failure-replaces-reads", reads + "tracker.go", "t.endRun(r, ended.Err == nil)", "t.endRun(r, BUG || ended.Err == nil)"},
 	{"reads-outlive-key", reads + "tracker.go", "isLast(ended)", never},
 	{"reads-outlive-term", "controller.go", "r.core.Listen(r.tracker)", omit},
@@ -136,4 +136,8 @@ var bugs = []bug{
 	{"removal-wakes-nothing", engine + "post.go", "e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(l.object)})", omit},
 	{"failed-removal-dropped", engine + "mailbox.go", "l.removal == awaited || l.removal == tried", "l.removal == awaited || !BUG && l.removal == tried"},
 	{"new-object-drops-removal", engine + "post.go", "b.present = &life{}", "RIGHT\nif BUG { b.removed = nil }"},
+	{"failed-run-needs-no-barrier", engine + "run.go", "e.logRun(r.Key)", "if !BUG || err == nil { RIGHT }"},
+	{"old-snapshot-serves", engine + "snapshot.go", "snap.after >= b.previous", "(BUG || RIGHT)"},
+	{"unlisted-object-confirmed", engine + "snapshot.go", `listed != "" && listed == o.ResourceVersion()`, `BUG && listed == "" || RIGHT`},
+	{"cleanup-gets-old-object", engine + "barrier.go", "r.Last = last", omit},
 }
