@@ -148,8 +148,10 @@ func TestOnDemand_doesNotGoBackToALateWatch(t *testing.T) {
 		must(t, w.Delete(t.Context(), secret("default", "y", "")))
 		r.after(w.Update(t.Context(), configMap("a", "read", "x y x y")), "a")
 		values.want(t, "green, green, not found, not found")
-		if old := list[corev1.Secret](t, r.Cache(), hark.MatchingLabels(map[string]string{"team": "red"})); len(old) > 0 {
-			t.Errorf("the list still has %s", old[0].Name)
+		for team, want := range map[string]int{"red": 0, "green": 1} {
+			if got := list[corev1.Secret](t, r.Cache(), hark.MatchingLabels(map[string]string{"team": team})); len(got) != want {
+				t.Errorf("got %d %s Secrets, want %d", len(got), team, want)
+			}
 		}
 		lift()
 		settle(time.Minute)
