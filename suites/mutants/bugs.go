@@ -53,7 +53,7 @@ var bugs = []bug{
 	{"overflow-ignored", core + "source.go", "OnOverflow: c.EnqueueAll,", "OnOverflow: func() { if !BUG { c.EnqueueAll() } },"},
 	{"failed-mapping-ignored", core + "source.go", "\t\tc.EnqueueAll()\n", omit + "\n"},
 	{"overflow-in-pause-dropped", core + "overflow.go", "if len(c.overflows.requested) == 0 {", "if BUG && rounds > 0 && len(c.overflows.requested) > 0 { <-c.overflows.requested }\nRIGHT"},
-	{"observed-write-replaced", "internal/untyped/sink.go", "observed && r.options.OnOverflow != nil", never},
+	{"observed-write-replaced", "internal/untyped/sink.go", "s.writer.ShowsUndelivered()", never},
 
 	// The finalizer.
 	{"patch-without-version", finalizer + "source.go", `body, err := json.Marshal(`, "if BUG { delete(metadata, \"resourceVersion\") }\nRIGHT"},
