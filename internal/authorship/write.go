@@ -2,12 +2,14 @@ package authorship
 
 import (
 	"iter"
+	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"sigs.k8s.io/yaml"
+	"k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
@@ -23,8 +25,48 @@ type write struct {
 	version  uint64 // 0 if the response does not have it
 	// deletes is set for a deletion or eviction, and removes if the object is certainly gone.
 	deletes, removes bool
-	// patch is the body of a PATCH whose fields are those of the object, or nil.
+	// patch has the fields that the request can change. It is nil if the version alone proves a change.
 	patch []byte
+	// keepsStatus is set for an update without a resourceVersion. It can change all other fields.
+	keepsStatus bool
+}
+
+// These patches name the fields that other requests can change. Their values have no meaning but for mayHaveChanged.
+const (
+	statusFields   = `{"status":true}`
+	scaleFields    = `{"spec":{"replicas":true}}`
+	deletionFields = `{"metadata":{"deletionTimestamp":null}}`
+)
+
+// newWrite returns what a request has done. The server answers a request that changes nothing with the newest
+// version, which another writer has made. So newWrite also notes how to tell that case.
+func newWrite(w *writes.Write) write {
+	own := write{resource: w.Resource.GroupResource(), uid: w.UID, deletes: w.Deletes(), removes: w.Effect == writes.Removed}
+	if !w.IsNoOp {
+		own.version = w.Version
+	}
+	var sentVersion uint64
+	if w.Method == http.MethodPut {
+		sentVersion = w.SentVersion()
+	}
+	switch {
+	case own.deletes:
+		own.patch = []byte(deletionFields)
+	case w.Method == http.MethodPost:
+	case sentVersion != 0:
+		if sentVersion == w.Version {
+			own.version = 0
+		}
+	case w.Subresource == "scale":
+		own.patch = []byte(scaleFields)
+	case w.Method == http.MethodPatch:
+		own.patch = w.Body
+	case w.Subresource == "status":
+		own.patch = []byte(statusFields)
+	case w.Subresource == "":
+		own.keepsStatus = true
+	}
+	return own
 }
 
 // writesOf iterates over the objects that a write has changed. w may be nil.
@@ -33,13 +75,7 @@ func writesOf(w *writes.Write) iter.Seq2[watch.Key, write] {
 		if w == nil {
 			return
 		}
-		own := write{resource: w.Resource.GroupResource(), uid: w.UID, deletes: w.Deletes(), removes: w.Effect == writes.Removed}
-		if !w.IsNoOp {
-			own.version = w.Version
-		}
-		if w.Subresource != "scale" {
-			own.patch = w.Patch
-		}
+		own := newWrite(w)
 		if w.Key.Name != "" && !yield(w.Key, own) {
 			return
 		}
@@ -71,18 +107,22 @@ func (w write) matches(e event) bool {
 	return w.deletes && beginsDeletion
 }
 
-// changedItsFields reports false for a patch whose fields are the same before and after an event. A patch that
-// changes nothing is answered with the newest version, which another writer has made.
+// changedItsFields reports false if an event shows that the write, whose version it has, has changed nothing.
 func (w write) changedItsFields(kind *kube.Kind, e untyped.Event) bool {
-	if w.patch == nil || e.Type != watch.EventModified {
+	isProved := w.patch == nil && !w.keepsStatus
+	if isProved || e.Type != watch.EventModified {
 		return true
 	}
-	var patch any
 	var before, after unstructured.Unstructured
-	if yaml.Unmarshal(w.patch, &patch) != nil {
+	if kind.Decode(e.Old, &before) != nil || kind.Decode(e.New, &after) != nil {
 		return true
 	}
-	if kind.Decode(e.Old, &before) != nil || kind.Decode(e.New, &after) != nil {
+	if w.keepsStatus {
+		return reflect.DeepEqual(before.Object["status"], after.Object["status"])
+	}
+	before.SetResourceVersion(after.GetResourceVersion()) // in a patch it is a condition, and not a change
+	var patch any
+	if yaml.Unmarshal(w.patch, &patch) != nil {
 		return true
 	}
 	operations, isJSONPatch := patch.([]any)
@@ -97,8 +137,13 @@ func (w write) changedItsFields(kind *kube.Kind, e untyped.Event) bool {
 	return false
 }
 
-// mayHaveChanged compares the fields of a merge patch or an applied object in two states. A list is one field.
+// mayHaveChanged compares the fields of a merge patch or an applied object in two states.
 func mayHaveChanged(patch, before, after any) bool {
+	elements, _ := patch.([]any)
+	isMerged := len(elements) > 0 && !contains(patch, after)
+	if isMerged && contains(before, patch) { // the other elements may be those of other writers
+		return false
+	}
 	fields, isObject := patch.(map[string]any)
 	if !isObject {
 		isSet := patch != nil && !reflect.ValueOf(patch).IsZero()
@@ -108,6 +153,9 @@ func mayHaveChanged(patch, before, after any) bool {
 	beforeFields, _ := before.(map[string]any)
 	afterFields, _ := after.(map[string]any)
 	for name, value := range fields {
+		if strings.HasPrefix(name, "$setElementOrder/") { // it comes with each list of a computed patch
+			continue
+		}
 		isDirective := strings.HasPrefix(name, "$") // of a strategic merge patch; it concerns the whole object
 		if isDirective && !reflect.DeepEqual(before, after) {
 			return true
@@ -117,6 +165,29 @@ func mayHaveChanged(patch, before, after any) bool {
 		}
 	}
 	return false
+}
+
+// contains reports whether a value has all fields and list elements of a patch. A missing field counts as zero.
+func contains(value, patch any) bool {
+	switch patch := patch.(type) {
+	case map[string]any:
+		fields, _ := value.(map[string]any)
+		for name, wanted := range patch {
+			if !contains(fields[name], wanted) {
+				return false
+			}
+		}
+		return true
+	case []any:
+		elements, _ := value.([]any)
+		for _, wanted := range patch {
+			if !slices.ContainsFunc(elements, func(element any) bool { return contains(element, wanted) }) {
+				return false
+			}
+		}
+		return true
+	}
+	return value == patch || value == nil && reflect.ValueOf(patch).IsZero()
 }
 
 // asMergePatch returns a merge patch for the field that an operation of a JSON patch (RFC 6902) concerns. A path

@@ -28,8 +28,8 @@ type Write struct {
 	MetadataOnly bool
 	// Items are the objects for which the deletion of a collection has begun.
 	Items []Item
-	// Patch is the body of a PATCH, or nil.
-	Patch []byte
+	// Body is that of a PUT or PATCH, or nil.
+	Body []byte
 	// IsNoOp is set if a cache had this Version, or a newer one, before the request was sent.
 	IsNoOp bool
 }
@@ -67,8 +67,8 @@ func newWrite(r *Request, sent *http.Request, response *http.Response) *Write {
 			return nil
 		}
 	}
-	if r.Method == http.MethodPatch {
-		w.Patch, _ = requestBody(sent)
+	if r.Method == http.MethodPut || r.Method == http.MethodPatch {
+		w.Body, _ = requestBody(sent)
 	}
 	encoding, err := wire.EncodingOf(response.Header.Get("Content-Type"))
 	if err != nil {
@@ -86,6 +86,21 @@ func newWrite(r *Request, sent *http.Request, response *http.Response) *Write {
 		w.Effect = Unclear
 	}
 	return w
+}
+
+// SentVersion returns the resourceVersion in the body of a PUT. It is 0 if there is none, or if it cannot be read.
+func (w *Write) SentVersion() uint64 {
+	encoding := wire.JSON
+	raw := w.Body
+	if envelope, isProtobuf := openEnvelope(raw); isProtobuf {
+		encoding = wire.Protobuf
+		raw = envelope.Raw
+	}
+	object, err := wire.NewObject(encoding, raw)
+	if err != nil {
+		return 0
+	}
+	return object.Version().Number()
 }
 
 // peekBody returns the body of a response, and puts it back. ok is false if it is too long, or has failed.

@@ -1,0 +1,129 @@
+package hark_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	autoscalingv1 "k8s.io/api/autoscaling/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	appsv1client "k8s.io/client-go/kubernetes/typed/apps/v1"
+
+	"github.com/gocampus/hark"
+)
+
+// deploymentWrite writes a Deployment that has come from the cache. It changes nothing if n is 1.
+type deploymentWrite func(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error
+
+func patchDeployment(patchType types.PatchType, format string, subresources ...string) deploymentWrite {
+	return func(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+		return errorOf(api.Patch(ctx, d.Name, patchType, fmt.Appendf(nil, format, n), metav1.PatchOptions{FieldManager: "test"}, subresources...))
+	}
+}
+
+// afterGet makes a write with the server's state, as retry.RetryOnConflict does.
+func afterGet(write deploymentWrite) deploymentWrite {
+	return func(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+		d, err := api.Get(ctx, d.Name, metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		return write(ctx, api, d, n)
+	}
+}
+
+func unconditionally(write deploymentWrite) deploymentWrite {
+	return func(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+		d.ResourceVersion = ""
+		return write(ctx, api, d, n)
+	}
+}
+
+func updateSpec(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+	d.Spec.Replicas = &n
+	return errorOf(api.Update(ctx, d, metav1.UpdateOptions{}))
+}
+
+func updateStatus(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+	d.Status.Replicas = n
+	return errorOf(api.UpdateStatus(ctx, d, metav1.UpdateOptions{}))
+}
+
+func updateScale(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+	scale := &autoscalingv1.Scale{ObjectMeta: metav1.ObjectMeta{Name: d.Name}, Spec: autoscalingv1.ScaleSpec{Replicas: n}}
+	return errorOf(api.UpdateScale(ctx, d.Name, scale, metav1.UpdateOptions{}))
+}
+
+func patchWithLock(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+	return patchDeployment(types.MergePatchType, `{"metadata":{"resourceVersion":"`+d.ResourceVersion+`"},"spec":{"replicas":%d}}`)(ctx, api, d, n)
+}
+
+func deleteDeployment(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, _ int32) error {
+	return api.Delete(ctx, d.Name, metav1.DeleteOptions{})
+}
+
+// The server answers a write that changes nothing with the newest version, which another writer has made.
+func TestOwnChanges_areToldFromWritesThatChangeNothing(t *testing.T) {
+	otherSpec := patchDeployment(types.MergePatchType, `{"spec":{"minReadySeconds":%d}}`)
+	otherCondition := patchDeployment(types.StrategicMergePatchType, `{"status":{"conditions":[{"type":"Other","status":"True","message":"%d"}]}}`, "status")
+	const conditions = `"conditions":[{"type":"Own","status":"True","message":"%d","lastUpdateTime":null}]`
+	for name, c := range map[string]struct{ own, other deploymentWrite }{
+		"update":                         {afterGet(updateSpec), otherSpec},
+		"update of the status":           {afterGet(updateStatus), otherCondition},
+		"unconditional update":           {unconditionally(updateSpec), otherCondition},
+		"unconditional update of status": {unconditionally(updateStatus), otherSpec},
+		"update of the scale":            {updateScale, otherSpec},
+		"patch of the scale":             {patchDeployment(types.MergePatchType, `{"spec":{"replicas":%d}}`, "scale"), otherSpec},
+		"patch with a lock":              {afterGet(patchWithLock), otherSpec},
+		"patch of a list element":        {patchDeployment(types.StrategicMergePatchType, `{"status":{`+conditions+`}}`, "status"), otherCondition},
+		"patch with an order": {
+			patchDeployment(types.StrategicMergePatchType, `{"status":{"$setElementOrder/conditions":[{"type":"Own"}],`+conditions+`}}`, "status"),
+			patchDeployment(types.MergePatchType, `{"status":{"replicas":%d}}`, "status"),
+		},
+		"deletion": {deleteDeployment, otherCondition},
+	} {
+		for _, lateEvents := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s, late events %t", name, lateEvents), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { testWriteThatChangesNothing(t, newSlowWorld(t, lateEvents), c.own, c.other) })
+			})
+		}
+	}
+}
+
+// The first reconcile changes nothing, after a change of another writer. The second one makes a change of its own.
+func testWriteThatChangesNothing(t *testing.T, w world, own, other deploymentWrite) {
+	api := w.clientset().AppsV1().Deployments("default")
+	foreign := appsv1client.NewForConfigOrDie(w.Config()).Deployments("default")
+	labels := map[string]string{"app": "a"}
+	d, err := api.Create(t.Context(), &appsv1.Deployment{
+		ObjectMeta: metav1.ObjectMeta{Name: "a", Finalizers: []string{"example.com/x"}},
+		Spec: appsv1.DeploymentSpec{
+			Selector: &metav1.LabelSelector{MatchLabels: labels},
+			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: onePodContainer},
+		},
+	}, metav1.CreateOptions{})
+	must(t, err)
+	must(t, own(t.Context(), api, d, 1))
+	var seen lines
+	var n int32
+	start(t, hark.New(w.client, hark.Options[appsv1.Deployment]{Logger: quiet,
+		Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, d *appsv1.Deployment) (hark.Result, error) {
+			n++
+			seen.add(fmt.Sprint(n))
+			if n == 1 {
+				must(t, other(ctx, foreign, d, 7))
+			}
+			must(t, own(ctx, api, d, n))
+			return hark.Result{}, hark.Permanent(errors.New("no"))
+		}}))
+	settle(time.Minute)
+	seen.want(t, "1, 2")
+}
+
+var onePodContainer = corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "image"}}}
