@@ -128,7 +128,7 @@ type Options[T any] struct {
 	ReadOnly bool
 	// Replicas divides the keys among several processes, or lets one of them work while the
 	// others stand by. Nil means that this process works alone. Run also runs the Elector.
-	// Controllers that share one must be passed to the same Run.
+	// Controllers may share one, and start and stop at any time: see docs/scale.md.
 	Replicas *replicas.Elector
 	// Factory shares the controller's informers with its other users. It must have the same client. Run
 	// starts only the informers that the controller needs, and they run while they have a user. Nil means

@@ -63,6 +63,10 @@ var ErrUnfinished = controller.ErrUnfinished
 // The workers of a controller start when all of its kinds are listed. If the server does not
 // answer, or a kind or a permission is missing that is not optional, Run logs the reason and waits.
 //
+// Run may be called at any time, also while other calls use the same Factory or Elector. A call starts and ends only
+// its own controllers. The last call that uses an Elector releases its Leases, so it also waits for the
+// reconciles of calls that are still ending. Controllers of different calls may have the same name and kind.
+//
 // When ctx ends, no further reconcile starts. The running ones may finish within
 // Options.DrainTimeout. Then their contexts end, and Run waits for one more second. If a reconcile is still
 // running, the program should exit: its Lease is left to expire. Run returns nil after a clean end.
@@ -70,22 +74,16 @@ var ErrUnfinished = controller.ErrUnfinished
 //
 //   - A Go type is not in the client's scheme.
 //   - A selector, a namespace or the name of a finalizer is invalid.
-//   - Two controllers have the same name, or the same client, kind and finalizer.
+//   - Two of the controllers have the same name, or the same client, kind and finalizer.
+//   - A controller of another call has the same client, kind and finalizer, and may get the same objects. If that
+//     one is stopping, the new one waits for it instead.
 //   - A controller has run before.
 //   - ctx ended before the caches were complete. The error has the reason.
 //   - Reconciles were interrupted or stuck, or the clean-up of an object that is gone was given up: ErrUnfinished.
 //   - A Lease of Options.Replicas could not be released.
 func Run(ctx context.Context, controllers ...Runnable) error {
-	for i, c := range controllers {
-		if slices.ContainsFunc(controllers[:i], func(other Runnable) bool { return other.Name() == c.Name() }) {
-			return fmt.Errorf("hark: two controllers are named %q: give each its own Options.Name", c.Name())
-		}
-		if err := c.untyped().checkOptions(); err != nil {
-			return prefixControllerName(c, err)
-		}
-		if slices.ContainsFunc(controllers[:i], c.untyped().sharesFinalizer) {
-			return fmt.Errorf("hark: two controllers use one of the finalizers %q: give each its own", c.untyped().finalizerNames)
-		}
+	if err := checkControllers(controllers); err != nil {
+		return err
 	}
 	assignFactories(ctx, controllers)
 
@@ -110,6 +108,46 @@ func Run(ctx context.Context, controllers ...Runnable) error {
 	}
 	running.Wait()
 	return errors.Join(errs...)
+}
+
+// checkControllers marks the controllers as started, and makes the checks that need no server. After an error
+// none of them can run, so it tells their observers that they have ended.
+func checkControllers(controllers []Runnable) (err error) {
+	var fresh []*untypedController
+	for _, c := range controllers {
+		if c.untyped().started.Swap(true) {
+			err = prefixControllerName(c, errors.New("Run was called twice; create a new controller"))
+			continue
+		}
+		fresh = append(fresh, c.untyped())
+	}
+	for i := range controllers {
+		if err == nil {
+			err = checkController(controllers[i], controllers[:i])
+		}
+	}
+	if err != nil {
+		for _, r := range fresh {
+			r.core.Discard()
+		}
+	}
+	return err
+}
+
+func checkController(c Runnable, others []Runnable) error {
+	r := c.untyped()
+	if err := r.checkOptions(); err != nil {
+		return prefixControllerName(c, err)
+	}
+	for _, other := range others {
+		if other.Name() == c.Name() {
+			return fmt.Errorf("hark: two controllers are named %q: give each its own Options.Name", c.Name())
+		}
+		if r.sharesFinalizer(other.untyped()) {
+			return fmt.Errorf("hark: two controllers use one of the finalizers %q: give each its own", r.finalizerNames)
+		}
+	}
+	return nil
 }
 
 // electorsOf returns each Elector of the controllers once.
@@ -153,20 +191,8 @@ func prefixControllerName(c Runnable, err error) error {
 	return fmt.Errorf("hark: controller %s: %w", c.Name(), err)
 }
 
-func (r *untypedController) sharesFinalizer(with Runnable) bool {
-	other := with.untyped()
-	sameKind := r.cache.kinds[0].gvk.GroupKind() == other.cache.kinds[0].gvk.GroupKind()
-	if !sameKind || r.client != other.client {
-		return false
-	}
-	return slices.ContainsFunc(r.finalizerNames, func(name string) bool { return slices.Contains(other.finalizerNames, name) })
-}
-
 // checkOptions makes the checks that need no server.
 func (r *untypedController) checkOptions() error {
-	if r.started.Swap(true) {
-		return errors.New("Run was called twice; create a new controller")
-	}
 	if r.factory != nil && r.factory.Client() != r.client {
 		return errors.New("Options.Factory has another client than the controller")
 	}
@@ -197,6 +223,7 @@ func (r *untypedController) checkOptions() error {
 
 func (r *untypedController) run(ctx context.Context) error {
 	defer r.cache.disconnect()
+	defer r.releaseFinalizer()
 	var logging sync.WaitGroup
 	defer logging.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -237,6 +264,9 @@ func (r *untypedController) connect(ctx context.Context) error {
 	}
 	finding.Wait()
 	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	if err := r.claimFinalizer(ctx); err != nil {
 		return err
 	}
 	for _, k := range r.cache.kinds {

@@ -15,7 +15,6 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/replicas"
 )
 
 // counting returns a Reconcile that counts its calls.
@@ -112,15 +111,15 @@ func TestRun_leavesNothingInAFactory(t *testing.T) {
 func TestRun_endsAllControllersIfOneCannotWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		elector, err := replicas.New(w.client, replicas.Options{Name: "x", Logger: quiet})
-		must(t, err)
+		options := hark.Options[corev1.ConfigMap]{Finalizer: "example.com/x", Reconcile: nothing, Cleanup: nothing, Logger: quiet}
+		start(t, hark.New(w.client, options))
+		settle(time.Second)
 		healthy := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "healthy", Reconcile: nothing, Logger: quiet})
-		broken := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "broken", Reconcile: nothing, Logger: quiet, Replicas: elector})
-		must(t, startFunc(t, elector.Run)()) // an Elector runs once
+		broken := hark.New(w.client, options)
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		if err := hark.Run(ctx, healthy, broken); ctx.Err() != nil || err == nil || !strings.Contains(err.Error(), "twice") {
+		if err := hark.Run(ctx, healthy, broken); ctx.Err() != nil || err == nil || !strings.Contains(err.Error(), "finalizers") {
 			t.Errorf("Run = %v, and its context has %v", err, ctx.Err())
 		}
 	})

@@ -2,7 +2,6 @@ package replicas
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/gocampus/hark/kube"
 
-	coordinationv1 "k8s.io/api/coordination/v1"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/rand"
 
@@ -62,8 +60,8 @@ var ErrLeaseLost = errors.New("replicas: the lease was not renewed in time")
 
 // Elector divides the keys of a program among its processes, or lets one of them work
 // and the others stand by. The processes agree by Leases, which client-go's leader
-// election understands too. Several controllers of a process may share one Elector. It
-// is safe for concurrent use.
+// election understands too. Several controllers of a process may share one Elector, and
+// come and go at any time. It is safe for concurrent use.
 //
 // A process that cannot renew a Lease stops working on its keys before another one may
 // start. It resumes when it has the Lease again.
@@ -74,12 +72,13 @@ type Elector struct {
 	shards  []*shard // at least one; the Lease of the first has the layout
 
 	mu sync.Mutex // guards the fields below, and the state of the shards
-	// logs has the lines that wait for the Logger. It is nil after Run, so later lines are dropped.
+	// logs has the lines that wait for the Logger. It is nil between elections, so those lines are dropped.
 	logs chan slog.Record
-	// started is set by the first Run. members does not change after that.
-	started bool
+	// election is the current or the last one, and nil before the first Run.
+	election *election
+	// members has those that have not left, the oldest first.
 	members []*Member
-	// stopping is set when the context of Run has ended. From then on all machines drain.
+	// stopping is set from the end of the last context of Run until the next election. All machines drain then.
 	stopping bool
 	// active is the number of shards whose run has not returned.
 	active int
@@ -152,7 +151,6 @@ func New(client *kube.Client, o Options) (*Elector, error) {
 		client:  leases,
 		options: o,
 		times:   o.times(),
-		logs:    make(chan slog.Record, maxWaitingLogs),
 		changed: make(chan struct{}),
 	}
 	for i := range o.Shards {
@@ -179,75 +177,6 @@ func podNamespace() string {
 	return cmp.Or(strings.TrimSpace(string(raw)), "default")
 }
 
-// Run acquires and renews Leases until ctx ends. Then it hands over all terms,
-// and releases each Lease when its lead calls have returned: see Join. It returns
-// an error if a Lease could not be released. Other processes must then wait until
-// the Lease expires. A second call returns an error.
-//
-// hark.Run calls it for controllers with hark.Options.Replicas.
-func (e *Elector) Run(ctx context.Context) error {
-	if !e.markStarted() {
-		return errors.New("replicas: Elector.Run was called twice")
-	}
-	stopLogging := e.startLogging()
-	defer stopLogging()
-	defer e.client.client.CloseIdle()
-
-	// Requests outlive ctx, because the Leases are renewed during the hand-over, and then released.
-	requestCtx, cancelRequests := context.WithCancel(context.WithoutCancel(ctx))
-	var requests, running sync.WaitGroup
-	defer requests.Wait()
-	defer cancelRequests()
-
-	errs := make([]error, len(e.shards))
-	for i, s := range e.shards {
-		send := func(request lease.Request, base *coordinationv1.Lease) {
-			requests.Go(func() { s.sendRequest(requestCtx, request, base) })
-		}
-		requests.Go(func() { s.watchLease(requestCtx) })
-		running.Go(func() {
-			errs[i] = s.run(send)
-			e.markShardEnded()
-		})
-	}
-	stopWaiting := context.AfterFunc(ctx, e.drain)
-	defer stopWaiting()
-	running.Wait()
-	return errors.Join(errs...)
-}
-
-// markStarted reports whether this is the first call of Run.
-func (e *Elector) markStarted() bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.started {
-		return false
-	}
-	e.started = true
-	e.active = len(e.shards)
-	return true
-}
-
-// markShardEnded wakes the first shard, which ends last.
-func (e *Elector) markShardEnded() {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.active--
-	e.shards[0].wakeUp()
-}
-
-// drain begins the hand-over of all shards.
-func (e *Elector) drain() {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.stopping = true
-	for _, s := range e.shards {
-		s.machine.Drain()
-		s.updateTerm(time.Now())
-		s.wakeUp()
-	}
-}
-
 // balance asks other processes for Leases, and gives some away, so that all
 // processes have the same number. A process that is not ready gives all away when
 // one is wanted. The caller holds mu.
@@ -267,7 +196,8 @@ func (e *Elector) balance(now time.Time) {
 			wanted = true
 		}
 	}
-	giveAll := wanted && e.notReadyReason() != nil
+	ready := e.notReadyReason() == nil
+	giveAll := wanted && !ready
 	give, ask := lease.Balance(e.options.Identity, claims)
 	delay := min(time.Duration(held)*delayPerLease, maxDelay)
 	differs := e.layoutDiffers()
@@ -277,6 +207,9 @@ func (e *Elector) balance(now time.Time) {
 		if !e.shards[0].machine.Record().Acquired.IsZero() {
 			delay = e.times.Retry // processes that need no change come first
 		}
+	}
+	if !ready {
+		delay += unreadyDelay
 	}
 	for i, s := range e.shards {
 		before := s.machine
@@ -311,3 +244,6 @@ const (
 	delayPerLease = 10 * time.Millisecond
 	maxDelay      = 50 * time.Millisecond
 )
+
+// unreadyDelay is how long a process leaves a free Lease to others if only some of its members are ready.
+const unreadyDelay = 5 * time.Second

@@ -128,11 +128,16 @@ func (f *fleet) start(name string, run time.Duration, o flaky.Options) *replica 
 	return r
 }
 
-// lead runs all keys of the shard again and again, until the term ends.
+// lead notes a term, and works in it.
 func (f *fleet) lead(ctx context.Context, term *replicas.Term, r *replica, lasts time.Duration) {
 	f.mu.Lock()
 	f.terms[r.name] = append(f.terms[r.name], term)
 	f.mu.Unlock()
+	f.work(ctx, term, r, lasts)
+}
+
+// work runs all keys of the shard again and again, until the term ends.
+func (f *fleet) work(ctx context.Context, term *replicas.Term, r *replica, lasts time.Duration) {
 	for term.Valid() {
 		select {
 		case <-term.Ending():
@@ -572,6 +577,7 @@ func testReasonOf(t *testing.T, fault harktest.Fault, shards int, reason string)
 		if err != nil {
 			t.Fatal(err)
 		}
+		r.Join(func(context.Context, *replicas.Term) {}).SetReady(nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- r.Run(ctx) }()

@@ -31,12 +31,12 @@ type shard struct {
 	// object is the Lease of the machine's newest record, or nil before the first one. A write
 	// sends a changed copy, so the fields of other clients are kept.
 	object *coordinationv1.Lease
-	// term is set while this process may work on the shard. Only updateTerm changes it.
-	term *Term
+	// term is set while this process may work on the shard. Only updateTerm and reset change it.
+	term *sharedTerm
 	// previous is the last term that has ended, or nil.
-	previous *Term
-	// expires is set by Term.LetExpire, and stays set.
-	expires bool
+	previous *sharedTerm
+	// unfinished counts the calls of Term.LetExpire whose work still runs. It outlasts an election.
+	unfinished int
 	// answered is when the last successful request was sent. The failure of an earlier read is ignored.
 	answered time.Time
 	// err is the failure of the last request that counts. Each success clears it.
@@ -47,21 +47,31 @@ type shard struct {
 	logged string
 }
 
-// newShard returns the shard with an index. Only the Lease of the first one has the layout.
+// newShard returns the shard with an index.
 func newShard(e *Elector, index int) *shard {
-	name := e.options.Name
-	layout := e.options.shardLayout()
+	s := &shard{Elector: e, index: index, name: e.options.Name, wake: make(chan struct{}, 1)}
 	if index > 0 {
-		name = fmt.Sprintf("%s-%d", name, index)
-		layout = ""
+		s.name = fmt.Sprintf("%s-%d", s.name, index)
 	}
-	return &shard{
-		Elector: e,
-		index:   index,
-		name:    name,
-		wake:    make(chan struct{}, 1),
-		machine: lease.New(e.options.Identity, layout, e.times),
+	s.reset()
+	return s
+}
+
+// reset forgets the Lease. No request and no lead call may be running. Only the first Lease has the layout.
+func (s *shard) reset() {
+	layout := ""
+	if s.index == 0 {
+		layout = s.options.shardLayout()
 	}
+	s.machine = lease.New(s.options.Identity, layout, s.times)
+	if s.term != nil { // its Lease was not released
+		s.term.cancel(ErrLeaseLost)
+	}
+	s.term = nil
+	s.previous = nil
+	s.object = nil
+	s.err = nil
+	s.logged = ""
 }
 
 // ShardOf returns the shard of a key, as an index into Status.Leases. It is the
@@ -131,7 +141,8 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 		now := time.Now()
 		s.updateTerm(now)
 		workHasEnded := s.stopping && s.machine.ActiveWork() == 0
-		if workHasEnded && s.expires {
+		expires := s.unfinished > 0 && s.machine.IsRecordedHolder()
+		if workHasEnded && expires {
 			s.mu.Unlock()
 			return fmt.Errorf("replicas: the lease %s is not released, because work is still running: others can take it when it expires after %v", s, s.times.Duration)
 		}

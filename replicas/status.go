@@ -91,7 +91,7 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 		record.Holder = ""
 	}
 	switch {
-	case !s.started:
+	case s.election == nil:
 		return "NotStarted", "Elector.Run has not been called"
 	case apierrors.IsForbidden(s.err), apierrors.IsUnauthorized(s.err):
 		return "Forbidden", s.err.Error()
@@ -106,6 +106,8 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 			cmp.Or(first.Layout, "1"), cmp.Or(s.options.shardLayout(), "1"))
 	case s.machine.Draining() && record.Wanted != "":
 		return "Moving", "the lease is given to " + record.Wanted + " when the last run has ended"
+	case len(s.members) == 0:
+		return "NotStarted", errNoMember.Error()
 	case s.notReadyReason() != nil:
 		return "NotSynced", notSynced
 	case s.term != nil:
@@ -165,7 +167,7 @@ func (s *shard) logStatusChange(status LeaseStatus) {
 const maxWaitingLogs = 1000
 
 // startLogging passes queued lines to the Logger. stop waits for the last line, but
-// for a second at most.
+// for a second at most. The caller holds mu, but not for stop.
 func (e *Elector) startLogging() (stop func()) {
 	lines := e.logs
 	done := make(chan struct{})

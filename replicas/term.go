@@ -2,96 +2,44 @@ package replicas
 
 import (
 	"context"
-	"errors"
+	"sync"
 	"time"
 )
 
-// Member is a part of a process that works under its Leases, such as a controller.
-type Member struct {
-	elector *Elector
-	lead    func(context.Context, *Term)
-	problem error // nil while the member is ready; guarded by Elector.mu
-}
-
-var errStarting = errors.New("still starting")
-
-// Join adds a Member, which is not ready at first. It panics if Run has been called.
-//
-// lead is called for each Term, in a goroutine of its own. Its context ends with the cause
-// ErrLeaseLost when the right to work ends. After Term.Ending, the Lease is renewed until
-// the lead calls of all members have returned. Then it is released. The next term of a
-// shard also waits for these calls.
-func (e *Elector) Join(lead func(ctx context.Context, t *Term)) *Member {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.started {
-		panic("replicas: Elector.Join was called after Run")
-	}
-	m := &Member{elector: e, lead: lead, problem: errStarting}
-	e.members = append(e.members, m)
-	e.updateReadiness()
-	return m
-}
-
-// SetReady sets why the member cannot work. nil means that its caches are synced and follow
-// the server. The status shows a problem with the reason NotSynced. SetReady does not block.
-//
-// A process takes Leases only while all members are ready. Otherwise it keeps its Leases
-// and terms until a ready process asks for them.
-func (m *Member) SetReady(problem error) {
-	e := m.elector
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	changed := (problem == nil) != (m.problem == nil)
-	m.problem = problem
-	if changed {
-		e.updateReadiness()
-	}
-}
-
-// notReadyReason returns why this process is not ready, or nil. The caller holds mu.
-func (e *Elector) notReadyReason() error {
-	for _, m := range e.members {
-		if m.problem != nil {
-			return m.problem
-		}
-	}
-	return nil
-}
-
-// updateReadiness passes the readiness of the members to the shards. The caller holds mu.
-func (e *Elector) updateReadiness() {
-	now := time.Now()
-	for _, s := range e.shards {
-		s.machine.SetReady(e.notReadyReason() == nil)
-		s.updateTerm(now)
-		s.wakeUp()
-	}
-	e.balance(now)
-}
-
-// Term is one uninterrupted right to work on one shard. All members share it: do not
-// modify it. Its methods do not block.
-type Term struct {
-	// Shard is the result of Elector.ShardOf for the keys of the term.
-	Shard int
-	// Resumed is set if this process had the previous term and has kept the Lease, but
-	// renewed it late. No other process can have worked on the shard since.
-	Resumed bool
-
-	shard    *shard
-	ending   chan struct{}
+// sharedTerm is one uninterrupted right of the process to work on one shard. Elector.mu guards it.
+type sharedTerm struct {
+	ctx      context.Context // of the lead calls
 	cancel   context.CancelCauseFunc
 	acquired time.Time // of the Lease when the term began; it changes with each new holder
+	resumed  bool      // it continues shard.previous
 
-	// Guarded by Elector.mu.
-	handsOver   bool  // ending is closed
+	handsOver   bool  // no further member gets the term
 	transitions int32 // of the first Lease, when the term was last valid
 }
 
-// Ending is closed when a clean hand-over begins: the context of Run has ended, or the
-// shard moves. A hand-over always ends the term. The loss of the Lease does not close Ending.
+// Term is one uninterrupted right of a Member to work on one shard. Do not modify it. Its methods do not block.
+type Term struct {
+	// Shard is the result of Elector.ShardOf for the keys of the term.
+	Shard int
+	// Resumed is set if this member had the previous term, and the process has kept the Lease but
+	// renewed it late. No other process can have worked on the shard since.
+	Resumed bool
+
+	shard  *shard
+	shared *sharedTerm
+	ending chan struct{}
+}
+
+// Ending is closed when a clean hand-over begins: the Elector stops, the shard moves, or the member
+// leaves. A hand-over always ends the term. The loss of the Lease does not close Ending.
 func (t *Term) Ending() <-chan struct{} { return t.ending }
+
+// end closes Ending. The caller holds Elector.mu.
+func (t *Term) end() {
+	if !isClosed(t.ending) {
+		close(t.ending)
+	}
+}
 
 // Valid reports whether the right to work still exists, as it does during a hand-over. It
 // reads the clock, so it is correct just after the process was paused. If it returns
@@ -100,22 +48,26 @@ func (t *Term) Valid() bool {
 	s := t.shard
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now := time.Now(); s.term == t && !s.mayWork(now) {
+	if now := time.Now(); s.term == t.shared && !s.mayWork(now) {
 		s.updateTerm(now)
 	}
-	return s.term == t
+	return s.term == t.shared
 }
 
-// LetExpire says that work of the term still runs although its lead call is about to return. If the Elector is
-// stopping, it then neither renews nor releases the Lease. So other processes wait until the Lease has expired,
-// and this process has that time to exit. LetExpire has no effect on a shard that moves while the Elector runs.
-func (t *Term) LetExpire() {
+// LetExpire says that work of the term still runs although its lead call is about to return. Call finished when
+// that work has ended. If the Elector stops before that, it neither renews nor releases the Lease. So other
+// processes wait until the Lease has expired, and this process has that time to exit. This also holds if the
+// member has left long before. LetExpire has no effect on a shard that moves while the Elector runs.
+func (t *Term) LetExpire() (finished func()) {
 	s := t.shard
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stopping {
-		s.expires = true
-	}
+	s.unfinished++
+	return sync.OnceFunc(func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.unfinished--
+	})
 }
 
 func (s *shard) mayWork(now time.Time) bool {
@@ -123,7 +75,7 @@ func (s *shard) mayWork(now time.Time) bool {
 }
 
 // mayBeginTerm reports whether a term may begin. The lead calls of the previous one must have returned.
-// A process that is not ready may only continue its previous term.
+// A process without a ready member may only continue its previous term.
 func (s *shard) mayBeginTerm(now time.Time) bool {
 	if !s.mayWork(now) {
 		return false
@@ -131,7 +83,7 @@ func (s *shard) mayBeginTerm(now time.Time) bool {
 	if s.machine.Draining() || s.machine.ActiveWork() > 0 {
 		return false
 	}
-	return s.notReadyReason() == nil || s.continuesPreviousTerm()
+	return s.hasReadyMember() || s.continuesPreviousTerm()
 }
 
 // updateTerm begins, hands over or ends the term, and updates the status. The caller holds mu.
@@ -148,7 +100,11 @@ func (s *shard) updateTerm(now time.Time) {
 		s.previous = t
 	case s.machine.Draining() && !t.handsOver:
 		t.handsOver = true
-		close(t.ending)
+		for _, m := range s.members {
+			if s.gave(t, m) {
+				m.terms[s.index].end()
+			}
+		}
 	}
 	if s.term != nil {
 		s.term.transitions = s.shards[0].machine.Record().Transitions
@@ -177,24 +133,40 @@ func (s *shard) continuesPreviousTerm() bool {
 	return holders == 0 || holders == 1
 }
 
-// beginTerm calls lead of each member. The machine counts each call as active work.
 func (s *shard) beginTerm(now time.Time) {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	t := &Term{
-		Shard:    s.index,
-		Resumed:  s.continuesPreviousTerm(),
-		shard:    s,
-		ending:   make(chan struct{}),
-		cancel:   cancel,
-		acquired: s.machine.Record().Acquired,
-	}
-	s.term = t
-	for _, m := range s.members {
-		s.machine.BeginWork(now)
-		go func() {
-			defer s.updateMachine(func(time.Time) { s.machine.EndWork() })
-			m.lead(ctx, t)
-		}()
-	}
+	s.term = &sharedTerm{ctx: ctx, cancel: cancel, acquired: s.machine.Record().Acquired, resumed: s.continuesPreviousTerm()}
+	s.shareTerm(now)
 	s.wakeUp() // run ends the term at its deadline
+}
+
+// shareTerm calls lead of the ready members that do not have the term yet. A member that is not ready may only
+// continue its previous term. The machine counts each call as active work. The caller holds mu.
+func (s *shard) shareTerm(now time.Time) {
+	shared := s.term
+	if shared == nil {
+		return
+	}
+	for _, m := range s.members {
+		resumed := shared.resumed && s.gave(s.previous, m)
+		mayLead := m.problem == nil || resumed
+		if !mayLead || s.gave(shared, m) {
+			continue
+		}
+		if allowed := s.machine.BeginWork(now); !allowed { // the hand-over has begun
+			return
+		}
+		t := &Term{Shard: s.index, Resumed: resumed, shard: s, shared: shared, ending: make(chan struct{})}
+		m.terms[s.index] = t
+		m.leads.Go(func() {
+			defer s.updateMachine(func(time.Time) { s.machine.EndWork() })
+			m.lead(shared.ctx, t)
+		})
+	}
+}
+
+// gave reports whether a term is the last one that a member got from the shard.
+func (s *shard) gave(t *sharedTerm, m *Member) bool {
+	last := m.terms[s.index]
+	return last != nil && last.shared == t
 }

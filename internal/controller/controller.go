@@ -75,9 +75,8 @@ type Controller struct {
 	options   Options
 	queue     *workqueue.Queue[Key]
 	pool      *workqueue.Pool[Key]
-	member    *replicas.Member // nil without Options.Replicas
-	grants    []chan *grant    // by shard; they pass Leases to runShard
-	listeners []TermListener   // does not change during Run
+	grants    []chan *grant  // by shard; they pass Leases to runShard
+	listeners []TermListener // does not change during Run
 	observers observers
 	overflows overflows
 	loops     loops
@@ -121,7 +120,6 @@ func New(o Options) *Controller {
 	shards := 1
 	if o.Replicas != nil {
 		shards = len(o.Replicas.Status().Leases)
-		c.member = o.Replicas.Join(c.lead)
 	}
 	c.terms = make([]*Term, shards)
 	for range shards {
@@ -142,7 +140,8 @@ func Unfinished(what string, keys []Key) error {
 }
 
 // Run works until ctx ends, and then for at most DrainTimeout and StuckGrace. Call it once. The caller runs
-// Options.Replicas with the same ctx, and the informers until Run has returned.
+// Options.Replicas with the same ctx, and the informers until Run has returned. The controller is a member
+// of the Elector until ctx ends.
 //
 // connect adds the sources. Work begins when it has returned, and all of these sources are synced.
 // Run returns the error of connect, or says that ctx ended before the sync. If it has interrupted
@@ -158,18 +157,37 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 		c.queue.ShutDown()
 	}()
 
+	var member *replicas.Member
+	if c.options.Replicas != nil {
+		member = c.options.Replicas.Join(c.lead)
+		c.background.Go(func() {
+			select {
+			case <-c.stopping:
+			case <-background.Done(): // connect has panicked
+			}
+			member.Leave()
+		})
+	}
 	if err := c.start(ctx, connect); err != nil {
 		close(c.stopping)
 		return err
 	}
 	c.background.Go(func() { c.enqueueAfterOverflows(background) })
 	c.background.Go(func() { c.forgetRecentKeys(background) })
-	if c.member != nil {
+	if c.options.Replicas != nil {
 		close(c.synced)
 		c.background.Go(func() { c.enqueueMappedKeysOfNewTerms(background) })
-		c.background.Go(func() { c.reportReadiness(background) })
+		c.background.Go(func() { c.reportReadiness(background, member) })
 	}
 	return c.work(ctx, background)
+}
+
+// Discard tells the observers that the controller has ended. Call it instead of Run.
+func (c *Controller) Discard() {
+	ended, end := context.WithCancel(context.Background())
+	end()
+	c.observers.start(ended)
+	c.observers.wait()
 }
 
 // start waits for the sources and their first lists. Then it adds the handlers, because a mapping may read

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -86,7 +87,7 @@ func (c *Controller) distinctSources() []*Source {
 }
 
 // reportReadiness tells the Elector each second whether the caches follow the server, until ctx ends.
-func (c *Controller) reportReadiness(ctx context.Context) {
+func (c *Controller) reportReadiness(ctx context.Context, member *replicas.Member) {
 	var (
 		wasBlocked bool
 		vacantFor  time.Duration
@@ -97,7 +98,7 @@ func (c *Controller) reportReadiness(ctx context.Context) {
 		if len(failing) > 0 && isClosed(listed) {
 			problem = nil // a cache that follows by lists alone is better than no work
 		}
-		c.member.SetReady(problem)
+		member.SetReady(problem)
 
 		var blocked, vacant bool
 		if len(failing) > 0 {
@@ -122,10 +123,16 @@ func (c *Controller) reportReadiness(ctx context.Context) {
 	}
 }
 
-// leasesNeedingReadiness reports whether only its caches keep this process from a Lease, and whether a Lease
-// has no working holder.
+// leasesNeedingReadiness reports whether only its caches keep this controller from a Lease, and whether no
+// process does its work for a Lease.
 func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
-	for _, l := range c.options.Replicas.Status().Leases {
+	leases := c.options.Replicas.Status().Leases
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for shard, l := range leases {
+		if l.Working && c.terms[shard] == nil { // only other members work
+			return true, true
+		}
 		if l.Reason == "NotSynced" && !l.Working {
 			blocked = true
 		}

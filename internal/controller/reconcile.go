@@ -27,9 +27,12 @@ type Reconcile struct {
 	source *Source // that has or would have the object
 	// term is set when the gate has let the reconcile pass. The term waits for it until leaveTerm is called.
 	// Both are set under Controller.mu. leaveTerm may be called several times.
-	term        *Term
-	leaveTerm   func()
-	observation observation
+	term      *Term
+	leaveTerm func()
+	// allowRelease is the result of replicas.Term.LetExpire. It is set under Controller.mu if the reconcile is
+	// still in Controller.running when its term has stopped waiting.
+	allowRelease func()
+	observation  observation
 }
 
 // reconcile is the function of the pool. endReconcile follows each call.
@@ -135,6 +138,9 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	c.mu.Unlock()
 	if r == nil {
 		return
+	}
+	if r.allowRelease != nil {
+		r.allowRelease()
 	}
 	r.Attempt = withPlainKey(attempt)
 	if attempt.Outcome == workqueue.Parked && c.Object(k) == nil {

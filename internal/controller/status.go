@@ -56,7 +56,7 @@ func WaitingFor(informers []observe.Informer) string {
 
 // replicasStatus returns the state of the Leases. A Lease whose term is not open yet is not working.
 func (c *Controller) replicasStatus() replicas.Status {
-	if c.member == nil {
+	if c.options.Replicas == nil {
 		return replicas.Status{}
 	}
 	status := c.options.Replicas.Status()
@@ -102,7 +102,7 @@ func (c *Controller) Keys(resource string) []observe.KeyStatus {
 	for k, s := range keystatus.All(c.pool) {
 		add(k, s)
 	}
-	if c.member == nil {
+	if c.options.Replicas == nil {
 		return keys
 	}
 	status := c.options.Replicas.Status()

@@ -61,7 +61,7 @@ func (t *Term) Has(k Key) bool { return t.controller.shardOf(k) == t.shard }
 
 // Reason returns the cause that the first reconciles of the term have.
 func (t *Term) Reason() observe.Reason {
-	if t.controller.member == nil {
+	if t.controller.options.Replicas == nil {
 		return observe.ReasonInitial
 	}
 	return observe.ReasonTakeover
@@ -75,7 +75,7 @@ func (t *Term) Closed() bool {
 }
 
 func (c *Controller) shardOf(k Key) int {
-	if c.member == nil {
+	if c.options.Replicas == nil {
 		return 0
 	}
 	return c.options.Replicas.ShardOf(k.Key)
@@ -123,7 +123,7 @@ func (c *Controller) lead(ctx context.Context, lease *replicas.Term) {
 
 // runShard runs the terms of a shard, one after the other, until the controller stops.
 func (c *Controller) runShard(ctx context.Context, shard int) {
-	if c.member == nil {
+	if c.options.Replicas == nil {
 		c.runTerm(ctx, shard, &grant{ctx: ctx, done: make(chan struct{})})
 		return
 	}
@@ -164,6 +164,7 @@ func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *gr
 		}
 		t.setState(suspended)
 		t.reconciles.Wait()
+		t.reportStuckReconciles(g)
 		close(g.done)
 
 		g = c.awaitNextGrant(shard)
@@ -309,14 +310,22 @@ func (t *Term) close(g *grant) {
 		}
 		t.reconciles.Wait()
 	}
-	if g.lease != nil && t.hasStuckReconciles() {
-		g.lease.LetExpire()
-	}
+	t.reportStuckReconciles(g)
 }
 
-// hasStuckReconciles reports whether reconciles of the shard are running although the term has waited for them.
-func (t *Term) hasStuckReconciles() bool {
-	return slices.ContainsFunc(t.controller.pool.Stats().Running, func(r workqueue.Running[Key]) bool { return r.Stuck && t.Has(r.Item) })
+// reportStuckReconciles tells the Elector of the reconciles that still run although the term has waited for them.
+func (t *Term) reportStuckReconciles(g *grant) {
+	if g.lease == nil {
+		return
+	}
+	c := t.controller
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range c.running {
+		if r.term == t && r.allowRelease == nil {
+			r.allowRelease = g.lease.LetExpire()
+		}
+	}
 }
 
 // end makes this process a standby for the shard, and drops the states of its keys. At a stop they stay,

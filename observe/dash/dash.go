@@ -45,7 +45,7 @@ type Dashboard struct {
 	mux     http.ServeMux
 	origins http.CrossOriginProtection
 	marker  *redact.Marker
-	size    atomic.Int32 // of controllers
+	size    atomic.Int32 // of controllers; at least 1 after the first
 	server  atomic.Value // its version as a string, once it is known
 
 	workerTime recentSums // seconds by namespace
@@ -54,6 +54,7 @@ type Dashboard struct {
 
 	mu          sync.Mutex // guards the fields below
 	controllers []*recorder
+	stopped     bool // the only controller has stopped
 	informers   []*standaloneInformer
 }
 
@@ -85,7 +86,8 @@ func (d *Dashboard) AskServer(ctx context.Context, client *kube.Client) {
 // from its own address: "http://HOST/#token=TOKEN".
 func (d *Dashboard) Token() string { return d.token }
 
-// Attach implements observe.Observer. A second controller of one name is shown as NAME-2.
+// Attach implements observe.Observer. A second controller of one name is shown as NAME-2. A controller is
+// removed when it stops. The last one is shown as stopped until another one is attached.
 func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 	if d == nil {
 		return observe.Hooks{}
@@ -103,7 +105,10 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 		hooks.Started = r.runStarted
 		hooks.Ended = r.runEnded
 		hooks.Filtered = r.recordFiltered
-		samplers = append(samplers, r.takeSamples)
+		samplers = append(samplers, func(ctx context.Context) {
+			r.takeSamples(ctx)
+			d.removeController(r)
+		})
 	}
 	clients := make(chan *kube.Client, 1)
 	hooks.Connected = func(client *kube.Client) {
@@ -130,6 +135,10 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 func (d *Dashboard) addController(name string, c observe.Controller) *recorder {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.stopped {
+		d.controllers = nil
+		d.stopped = false
+	}
 	taken := func(name string) bool {
 		return slices.ContainsFunc(d.controllers, func(r *recorder) bool { return r.name == name })
 	}
@@ -139,6 +148,17 @@ func (d *Dashboard) addController(name string, c observe.Controller) *recorder {
 	}
 	r := &recorder{board: d, name: unique, controller: c, keys: map[watch.Key]*keyHistory{}}
 	d.controllers = append(d.controllers, r)
-	d.size.Add(1)
+	d.size.Store(int32(len(d.controllers)))
 	return r
+}
+
+func (d *Dashboard) removeController(r *recorder) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.controllers) == 1 {
+		d.stopped = true
+		return
+	}
+	d.controllers = slices.DeleteFunc(d.controllers, func(other *recorder) bool { return other == r })
+	d.size.Store(int32(len(d.controllers)))
 }

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -22,33 +21,47 @@ import (
 type Collector struct {
 	mu          sync.Mutex
 	controllers []*controller
+	stopped     bool // the only controller has stopped
 }
 
 type controller struct {
 	observe.Controller
-	name    string
-	stopped atomic.Bool
+	name string
 }
 
 // New returns a collector without controllers. Add it to their Observers, and register it once.
 func New() *Collector { return &Collector{} }
 
-// Attach implements observe.Observer. A controller replaces a stopped one of its name. Otherwise
-// the second controller of one name has the label NAME-2.
+// Attach implements observe.Observer. The second controller of one name has the label NAME-2. The metrics of a
+// controller end when it stops. Those of the last controller stay until another one is attached.
 func (c *Collector) Attach(to observe.Controller) observe.Hooks {
 	name := sanitizeLabel(to.Status().Name)
 	added := &controller{Controller: to, name: name}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.stopped {
+		c.controllers = nil
+		c.stopped = false
+	}
 	sameName := func(other *controller) bool { return other.name == added.name }
-	for n := 2; slices.ContainsFunc(c.controllers, func(other *controller) bool { return sameName(other) && !other.stopped.Load() }); n++ {
+	for n := 2; slices.ContainsFunc(c.controllers, sameName); n++ {
 		added.name = name + "-" + strconv.Itoa(n)
 	}
-	c.controllers = append(slices.DeleteFunc(c.controllers, sameName), added)
+	c.controllers = append(c.controllers, added)
 	return observe.Hooks{Run: func(ctx context.Context) {
 		<-ctx.Done()
-		added.stopped.Store(true)
+		c.remove(added)
 	}}
+}
+
+func (c *Collector) remove(stopped *controller) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.controllers) == 1 {
+		c.stopped = true
+		return
+	}
+	c.controllers = slices.DeleteFunc(c.controllers, func(other *controller) bool { return other == stopped })
 }
 
 // sanitizeLabel returns a text as Prometheus accepts it.

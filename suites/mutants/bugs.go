@@ -46,7 +46,9 @@ var bugs = []bug{
 	{"late-renewal-ends-term", core + "term.go", "!g.lease.Resumed", always},
 	{"hand-over-does-not-wait", core + "term.go", "\t\t\tt.close(g)", "if !BUG || g.lease == nil { RIGHT }"},
 	{"gate-not-asked-again", core + "term.go", "if !t.admits(r) {", "if !BUG && !t.admits(r) {"},
-	{"stuck-releases-lease", core + "term.go", "g.lease.LetExpire()", omit},
+	{"stuck-releases-lease", core + "term.go", "r.allowRelease = g.lease.LetExpire()", omit},
+	{"ended-reconcile-keeps-lease", core + "reconcile.go", "r.allowRelease()", omit},
+	{"stopped-controller-stays-member", core + "controller.go", "member.Leave()", omit},
 	{"lost-lease-cancels-nothing", core + "reconcile.go", "cancel(replicas.ErrLeaseLost)", omit},
 
 	// Overflows.
@@ -127,9 +129,14 @@ var bugs = []bug{
 	{"first-list-is-a-change", core + "source.go", "if object.Deleting() {", "if BUG || object.Deleting() {"},
 
 	// Leases.
-	{"valid-ignores-clock", "replicas/term.go", "s.term == t && !s.mayWork(now)", never},
+	{"valid-ignores-clock", "replicas/term.go", "s.term == t.shared && !s.mayWork(now)", never},
 	{"foreign-lease-resumed", "replicas/term.go", "t.acquired.Equal(s.machine.Record().Acquired)", always},
 	{"lost-term-keeps-context", "replicas/term.go", "t.cancel(ErrLeaseLost)", omit},
+	{"late-member-gets-no-term", "replicas/member.go", "s.shareTerm(now)", omit},
+	{"newcomer-makes-unready", "replicas/member.go", "!m.newcomer", always},
+	{"one-member-blocks-all", "replicas/member.go", "s.machine.SetPartlyReady(partlyReady)", omit},
+	{"first-user-stops-elector", "replicas/run.go", "!isClosed(user)", never},
+	{"resumed-after-missed-term", "replicas/term.go", "s.gave(s.previous, m)", "(BUG && m.terms[s.index] != nil || RIGHT)"},
 
 	// The mailboxes of "hark run".
 	{"change-replaces-causes", engine + "post.go", "l.selected = true", "RIGHT\nif BUG { l.causes = nil }"},

@@ -112,24 +112,23 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 	return &controller{hark.New(client, o), client, writer, o.Factory, o.Replicas, registry}, nil
 }
 
-// newGuestController returns a controller that shares the informers of its host. Only guests watch Pods.
+// newGuestController returns a controller that shares the informers and the Elector of its host. Only guests watch Pods.
 func newGuestController(g *guest) *hark.Controller[corev1.ConfigMap] {
 	host := g.host
 	return hark.New(host.controller.client, hark.Options[corev1.ConfigMap]{
-		Name: g.name, Factory: host.controller.factory, Logger: slog.New(slog.DiscardHandler),
+		Name: g.name, Factory: host.controller.factory, Replicas: host.controller.elector, Logger: slog.New(slog.DiscardHandler),
 		Namespaces: host.Namespaces, LabelSelector: selector(host, parents),
 		Watches: []hark.Watch{hark.Reads[corev1.Pod]()},
 		Indexes: []hark.Index{hark.IndexField("target", func(object *corev1.ConfigMap) []string {
 			g.noteIndexCall()
 			return []string{stateOf(parents, object).target}
 		})},
-		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
+		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
 			parent := state{id: id{parents, k.Namespace, k.Name}}
 			if object != nil && object.DeletionTimestamp == nil {
 				parent = stateOf(parents, object)
 			}
-			g.reconcile(parent)
-			return hark.Result{}, nil
+			return hark.Result{}, g.reconcile(ctx, parent)
 		},
 	})
 }

@@ -30,7 +30,7 @@ type combination struct {
 
 	Finalizer      bool
 	FormerName     bool // some parents are created with a former name of the finalizer
-	Shared         bool // further controllers use the informers of a replica
+	Shared         bool // further controllers use the informers and the Elector of a replica
 	Owns           bool
 	Writes         bool   // reconciles create children, and write what they read
 	Mapping        string // "", byTarget or byLookup

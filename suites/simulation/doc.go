@@ -6,7 +6,7 @@
 //
 // A seed draws a combination of features (combination_test.go), and a history of changes and faults
 // (scenario_test.go). Each replica (replica_test.go) has its own connection (network_test.go). Further
-// controllers come and go on its informers (guest_test.go). Only adapter_test.go uses the controller's
+// controllers come and go on its informers and its Elector (guest_test.go). Only adapter_test.go uses the controller's
 // API. The checker (check_test.go) compares what the reconciles have read with what the server has
 // stored (history_test.go). It demands:
 //

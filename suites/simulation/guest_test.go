@@ -10,8 +10,8 @@ import (
 // guestKind is a kind that only guests watch.
 const guestKind = "pods"
 
-// guest is a further controller on the informers of a replica. It comes and goes on its own, and may outlive
-// the controller of its host.
+// guest is a further controller on the informers and the Elector of a replica. It comes and goes on its own.
+// Without an Elector it may outlive the controller of its host. With one it would keep Leases, so both stop together.
 type guest struct {
 	*history
 	name   string
@@ -20,16 +20,19 @@ type guest struct {
 	done   chan struct{} // closed when Run has returned
 
 	// history.mu guards these fields.
-	seen    map[id]state // by the last reconciles; only the id without a living object
+	seen    map[id]*reconcile // the last ones that have succeeded; they have only the id without a living object
+	running map[id]bool
 	leaving bool
 }
 
 func (s *scenario) addGuest() {
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &guest{history: s.history, name: fmt.Sprint("guest", len(s.guests)+1), host: pick(s.random, s.live...),
-		cancel: cancel, done: make(chan struct{}), seen: map[id]state{}}
-	s.guests = append(s.guests, g)
-	s.locked(func() { s.logf("%s comes to %s", g.name, g.host.name) })
+		cancel: cancel, done: make(chan struct{}), seen: map[id]*reconcile{}, running: map[id]bool{}}
+	s.locked(func() {
+		s.guests = append(s.guests, g)
+		s.logf("%s comes to %s", g.name, g.host.name)
+	})
 	go func() {
 		defer close(g.done)
 		err := newGuestController(g).Run(ctx)
@@ -50,6 +53,18 @@ func (s *scenario) removeGuest() {
 		time.Sleep(pick(s.random, 0, time.Second))
 	}
 	pick(s.random, staying...).leave()
+}
+
+// stopGuests begins the end of the guests that share the Elector of the replica.
+func (r *replica) stopGuests() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, g := range r.guests {
+		if g.host == r && r.Shards > 0 {
+			g.leaving = true
+			g.cancel()
+		}
+	}
 }
 
 func (g *guest) leave() {
@@ -74,7 +89,41 @@ func (g *guest) hasLeft() bool {
 	}
 }
 
-func (g *guest) reconcile(parent state) { g.locked(func() { g.seen[parent.id] = parent }) }
+// guestReconcileTime is how long a reconcile of a guest takes.
+const guestReconcileTime = 50 * time.Millisecond
+
+func (g *guest) reconcile(ctx context.Context, parent state) error {
+	call := &reconcile{replica: g.host.name, parent: parent, presence: "for " + g.name}
+	g.locked(func() {
+		call.at = g.now()
+		call.term = g.termOf(parent.id)
+		g.running[parent.id] = true
+		g.checkRightToWork(call)
+	})
+	err := sleep(ctx, guestReconcileTime)
+	g.locked(func() {
+		delete(g.running, parent.id)
+		if err == nil {
+			g.checkRightToWork(call)
+			g.seen[parent.id] = call
+		}
+	})
+	return err
+}
+
+// checkRightToWork checks that the host has the Lease, and that no guest of another replica works on the key.
+func (g *guest) checkRightToWork(call *reconcile) {
+	if g.Shards == 0 || g.host.dead {
+		return
+	}
+	g.checkLease(call)
+	for _, other := range g.guests {
+		elsewhere := other.host != g.host && !other.host.dead
+		if elsewhere && other.running[call.parent.id] {
+			g.violations.add("two reconciles at once", "%v; and %s", call, other.name)
+		}
+	}
+}
 
 // noteIndexCall runs inside a write to a store. It must not wait for history.mu there.
 func (g *guest) noteIndexCall() {
@@ -106,10 +155,19 @@ func (g *guest) checkSeen(v violations) {
 		return
 	}
 	for _, i := range g.ids {
-		want, got := g.newest(i), g.seen[i]
-		switch {
-		case i.kind != parents:
-		case g.selects(want) && got != want, !g.selects(want) && got.exists():
+		holder := g.termOf(i).holder
+		elsewhere := g.Shards > 0 && holder != g.host.name
+		if i.kind != parents || elsewhere {
+			continue
+		}
+		var got state
+		sameTerm := true // a new term passes no deletion on
+		if last := g.seen[i]; last != nil {
+			got = last.parent
+			sameTerm = g.Shards == 0 || g.lasts(last.term)
+		}
+		switch want := g.newest(i); {
+		case g.selects(want) && got != want, !g.selects(want) && got.exists() && sameTerm:
 			v.add("guest misses a change", "%s has seen %v; the server has %v", g.name, got, want)
 		}
 	}

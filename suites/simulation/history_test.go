@@ -158,7 +158,8 @@ type history struct {
 	mu             sync.Mutex
 	serial         int
 	newestReplica  *replica
-	ids            []id // in the order of their first writes
+	guests         []*guest // also those that have left; only the scenario adds to it
+	ids            []id     // in the order of their first writes
 	writes         map[id][]write
 	reconciles     map[id][]*reconcile // in the order of their starts
 	floors         map[[2]id]int       // by parent and object: the newest serial that was handled

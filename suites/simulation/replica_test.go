@@ -59,6 +59,7 @@ func (r *replica) run(ctx context.Context) {
 func (r *replica) stop() {
 	r.locked(func() { r.stopping = r.addIncident(stopped, forever, r.name) })
 	r.cancel()
+	r.stopGuests()
 }
 
 func (r *replica) kill() {
@@ -68,6 +69,7 @@ func (r *replica) kill() {
 	})
 	r.link.inject(refused, "", forever)
 	r.cancel()
+	r.stopGuests()
 }
 
 // die ends all reconciles of the replica. The caller holds mu.

@@ -21,7 +21,6 @@ type scenario struct {
 	*history
 	random    random
 	all, live []*replica
-	guests    []*guest // also those that have left
 }
 
 type action func(*scenario)

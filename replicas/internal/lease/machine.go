@@ -61,6 +61,7 @@ type Machine struct {
 	latency  time.Duration // see SetLatency
 	asking   bool          // see SetWanted
 	notReady bool          // see SetReady
+	partly   bool          // see SetPartlyReady
 	draining bool          // see Drain
 	runs     int
 }
@@ -293,8 +294,9 @@ func (m *Machine) nextWriteDue(now time.Time) (Action, time.Time) {
 		return Acquire, m.holdsFrom.Add(min(m.times.Retry+m.latency, m.times.Deadline/2))
 	case m.IsRecordedHolder():
 		return Acquire, m.renewed.Add(m.times.Retry)
-	case m.draining, m.notReady:
+	case m.draining, m.notReady && !m.partly:
 		return None, time.Time{}
+	case m.notReady: // it asks for nothing
 	case m.record.Wanted != "", m.record.Missing, m.Expired(now):
 	case marked:
 		return Ask, m.observed.Add(min(m.delay, m.times.Retry/2)) // before the next renewal
@@ -394,6 +396,10 @@ func (m *Machine) SetAcquireDelay(d time.Duration) { m.delay = d }
 // ready neither takes a Lease nor asks for one. It renews its own with the State NotReady.
 // A ready process asks for such a Lease.
 func (m *Machine) SetReady(ready bool) { m.notReady = !ready }
+
+// SetPartlyReady sets whether a process that is not ready can do a part of its work. Then it takes a free
+// Lease, with the State NotReady.
+func (m *Machine) SetPartlyReady(partly bool) { m.partly = partly }
 
 // SetWanted sets whether to ask another process for its Lease. The holder sees the
 // request in Record.Wanted. If the holder releases the Lease, other processes

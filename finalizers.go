@@ -1,0 +1,90 @@
+package hark
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// finalizerUsers has the running controllers with a finalizer, of all calls of Run. Two controllers with one
+// finalizer on one object would each remove it before the clean-up of the other.
+var finalizerUsers struct {
+	mu      sync.Mutex
+	running []*untypedController // each from claimFinalizer until releaseFinalizer
+}
+
+// claimFinalizer returns an error if another controller uses the finalizer on the same objects. If that one is
+// stopping, claimFinalizer waits for its end. The kinds of the controller must be known.
+func (r *untypedController) claimFinalizer(ctx context.Context) error {
+	for r.finalizer != nil {
+		other := r.tryClaimFinalizer()
+		if other == nil {
+			return nil
+		}
+		if other.cache.running.Err() == nil {
+			return fmt.Errorf("the running controller %s uses one of the finalizers %q: give each its own, or other namespaces", other.name, r.finalizerNames)
+		}
+		select {
+		case <-other.cache.stopped:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// tryClaimFinalizer returns the controller that is in the way, or nil after a success.
+func (r *untypedController) tryClaimFinalizer() *untypedController {
+	finalizerUsers.mu.Lock()
+	defer finalizerUsers.mu.Unlock()
+	for _, other := range finalizerUsers.running {
+		if r.sharesFinalizer(other) && r.sharesObjects(other) {
+			return other
+		}
+	}
+	finalizerUsers.running = append(finalizerUsers.running, r)
+	return nil
+}
+
+func (r *untypedController) releaseFinalizer() {
+	finalizerUsers.mu.Lock()
+	defer finalizerUsers.mu.Unlock()
+	finalizerUsers.running = slices.DeleteFunc(finalizerUsers.running, func(other *untypedController) bool { return other == r })
+}
+
+func (r *untypedController) sharesFinalizer(other *untypedController) bool {
+	if r.client != other.client {
+		return false
+	}
+	sameKind := r.cache.kinds[0].gvk.GroupKind() == other.cache.kinds[0].gvk.GroupKind()
+	return sameKind && overlap(r.finalizerNames, other.finalizerNames)
+}
+
+// sharesObjects reports whether two controllers of one kind may work on the same object. Selectors do not
+// separate them, because a clean-up also runs for an object that has left its selectors.
+func (r *untypedController) sharesObjects(other *untypedController) bool {
+	bothElect := r.elector != nil && other.elector != nil
+	if bothElect && r.elector != other.elector { // they are replicas of each other
+		return false
+	}
+	if r.watchesAllNamespaces() || other.watchesAllNamespaces() {
+		return true
+	}
+	return overlap(r.cache.kinds[0].watches[0].Namespaces, other.cache.kinds[0].watches[0].Namespaces)
+}
+
+func (r *untypedController) watchesAllNamespaces() bool {
+	own := r.cache.kinds[0]
+	namespaces := own.watches[0].Namespaces
+	if len(namespaces) == 0 || !own.kind.Namespaced {
+		return true
+	}
+	return slices.Contains(namespaces, metav1.NamespaceAll)
+}
+
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(name string) bool { return slices.Contains(b, name) })
+}
