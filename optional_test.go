@@ -87,6 +87,28 @@ func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
 	}
 }
 
+// The pauses between overflows do not apply.
+func TestOptional_followsAKindThatReturnsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var seen lines
+		start(t, hark.New(w.client, readingWidgets(&seen)))
+		settle(time.Second)
+		seen.want(t, "missing")
+		for range 4 {
+			definition := widgetDefinition("Namespaced")
+			must(t, w.Create(t.Context(), definition))
+			settle(2 * time.Second)
+			seen.want(t, "not found")
+			settle(4 * time.Second) // the end of a shorter watch is a failure, with a backoff
+			must(t, w.Delete(t.Context(), definition))
+			settle(2 * time.Second)
+			seen.want(t, "missing")
+		}
+	})
+}
+
 func TestOptional_tellsAForbiddenKindFromAMissingOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -22,6 +23,7 @@ var overflowPauses = workqueue.Backoff{Base: 5 * time.Second, Max: 2 * time.Minu
 // overflows is the state of these rounds.
 type overflows struct {
 	requested chan struct{} // has a value if a round is due
+	skipPause chan struct{} // has a value if that round must not wait for the pause after the previous one
 	hasRecent chan struct{} // has a value if recent may have keys
 
 	mu sync.Mutex
@@ -32,6 +34,7 @@ type overflows struct {
 
 func (o *overflows) init() {
 	o.requested = make(chan struct{}, 1)
+	o.skipPause = make(chan struct{}, 1)
 	o.hasRecent = make(chan struct{}, 1)
 	o.recent = map[Key]time.Time{}
 }
@@ -61,6 +64,20 @@ func (c *Controller) EnqueueAll() {
 	trySignal(c.overflows.requested)
 }
 
+// overflowHandler returns the OnOverflow of an informer's handler. If an optional kind has come or gone, the round
+// begins at once. The informer's own pauses bound these rounds.
+func (c *Controller) overflowHandler(i *untyped.Informer) func() {
+	wasAvailable := i.Unavailable() == nil
+	return func() {
+		isAvailable := i.Unavailable() == nil
+		c.EnqueueAll()
+		if isAvailable != wasAvailable {
+			trySignal(c.overflows.skipPause)
+		}
+		wasAvailable = isAvailable
+	}
+}
+
 // enqueueAfterOverflows runs the rounds until ctx ends.
 func (c *Controller) enqueueAfterOverflows(ctx context.Context) {
 	all := func(Key) bool { return true }
@@ -77,7 +94,10 @@ func (c *Controller) enqueueAfterOverflows(ctx context.Context) {
 		rounds++
 		c.enqueueObjects(all, observe.ReasonOverflow)
 		c.enqueueMappedKeys(ctx, all, observe.ReasonOverflow)
-		if sleep.For(ctx, overflowPauses.Delay(rounds)) != nil {
+		select {
+		case <-time.After(overflowPauses.Delay(rounds)):
+		case <-c.overflows.skipPause:
+		case <-ctx.Done():
 			return
 		}
 	}

@@ -186,7 +186,7 @@ func (c *Controller) addHandler(s *Source) error {
 		Name:       c.options.Name,
 		MaxPending: c.options.MaxPending,
 		Resync:     s.Resync,
-		OnOverflow: c.EnqueueAll,
+		OnOverflow: c.overflowHandler(s.Informer),
 	})
 	return err
 }

@@ -52,7 +52,7 @@ var bugs = []bug{
 	{"lost-lease-cancels-nothing", core + "reconcile.go", "cancel(replicas.ErrLeaseLost)", omit},
 
 	// Overflows.
-	{"overflow-ignored", core + "source.go", "OnOverflow: c.EnqueueAll,", "OnOverflow: func() { if !BUG { c.EnqueueAll() } },"},
+	{"overflow-ignored", core + "overflow.go", "\t\tc.EnqueueAll()\n", omit + "\n"},
 	{"failed-mapping-ignored", core + "source.go", "\t\tc.EnqueueAll()\n", omit + "\n"},
 	{"overflow-in-pause-dropped", core + "overflow.go", "if len(c.overflows.requested) == 0 {", "if BUG && rounds > 0 && len(c.overflows.requested) > 0 { <-c.overflows.requested }\nRIGHT"},
 	{"observed-write-replaced", "internal/untyped/sink.go", "s.writer.ShowsUndelivered()", never},
