@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	appsv1client "k8s.io/client-go/kubernetes/typed/apps/v1"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/gocampus/hark"
 )
@@ -124,6 +125,30 @@ func testWriteThatChangesNothing(t *testing.T, w world, own, other deploymentWri
 		}}))
 	settle(time.Minute)
 	seen.want(t, "1, 2")
+}
+
+// The server removes such a Pod in two steps, and the response to the deletion of a collection does not say so.
+func TestOwnChanges_includeTheRemovalOfAPodWithoutANode(t *testing.T) {
+	write := func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) error {
+		pods := api.Pods("default")
+		pod := &corev1.Pod{ObjectMeta: childOf(m, "child").ObjectMeta, Spec: onePodContainer}
+		return errors.Join(errorOf(pods.Create(ctx, pod, metav1.CreateOptions{})), pods.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{}))
+	}
+	for _, lateEvents := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newSlowWorld(t, lateEvents)
+			must(t, w.Create(t.Context(), configMap("a")))
+			api := w.clientset().CoreV1()
+			var seen lines
+			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
+				Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+					seen.add(fmt.Sprint(write(ctx, api, m)))
+					return hark.Result{}, hark.Permanent(errors.New("no"))
+				}}))
+			settle(time.Minute)
+			seen.want(t, "<nil>")
+		})
+	}
 }
 
 var onePodContainer = corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "image"}}}

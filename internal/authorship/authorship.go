@@ -153,9 +153,13 @@ func (t *Tracker) findWrites(k controller.Key, e event) (candidates []write, isU
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, r := range t.reconciles[k] {
-		for _, w := range r.written[e.Key] {
-			if w.matches(e) {
-				candidates = append(candidates, w)
+		for i, w := range r.written[e.Key] {
+			if !w.matches(e) {
+				continue
+			}
+			candidates = append(candidates, w)
+			if w.deletes && e.announcesRemoval() {
+				r.written[e.Key][i].removes = true
 			}
 		}
 	}

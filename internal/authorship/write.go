@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/yaml"
@@ -105,6 +106,18 @@ func (w write) matches(e event) bool {
 	}
 	beginsDeletion := e.Old != nil && !e.Old.Deleting() && e.New.Deleting()
 	return w.deletes && beginsDeletion
+}
+
+// announcesRemoval reports whether the request behind the event goes on to remove the object. The server marks a
+// Pod as terminating first, also if nothing holds it.
+func (e event) announcesRemoval() bool {
+	var metadata metav1.PartialObjectMetadata
+	if e.New == nil || e.kind.Decode(e.New, &metadata) != nil {
+		return false
+	}
+	grace := metadata.DeletionGracePeriodSeconds
+	hasNoGrace := grace != nil && *grace == 0
+	return hasNoGrace && len(metadata.Finalizers) == 0
 }
 
 // changedItsFields reports false if an event shows that the write, whose version it has, has changed nothing.
