@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 	appsv1client "k8s.io/client-go/kubernetes/typed/apps/v1"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
@@ -97,10 +98,7 @@ func TestOwnChanges_areToldFromWritesThatChangeNothing(t *testing.T) {
 	}
 }
 
-// The first reconcile changes nothing, after a change of another writer. The second one makes a change of its own.
-func testWriteThatChangesNothing(t *testing.T, w world, own, other deploymentWrite) {
-	api := w.clientset().AppsV1().Deployments("default")
-	foreign := appsv1client.NewForConfigOrDie(w.Config()).Deployments("default")
+func createDeployment(t *testing.T, api appsv1client.DeploymentInterface) *appsv1.Deployment {
 	labels := map[string]string{"app": "a"}
 	d, err := api.Create(t.Context(), &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Name: "a", Finalizers: []string{"example.com/x"}},
@@ -110,6 +108,14 @@ func testWriteThatChangesNothing(t *testing.T, w world, own, other deploymentWri
 		},
 	}, metav1.CreateOptions{})
 	must(t, err)
+	return d
+}
+
+// The first reconcile changes nothing, after a change of another writer. The second one makes a change of its own.
+func testWriteThatChangesNothing(t *testing.T, w world, own, other deploymentWrite) {
+	api := w.clientset().AppsV1().Deployments("default")
+	foreign := appsv1client.NewForConfigOrDie(w.Config()).Deployments("default")
+	d := createDeployment(t, api)
 	must(t, own(t.Context(), api, d, 1))
 	var seen lines
 	var n int32
@@ -125,6 +131,42 @@ func testWriteThatChangesNothing(t *testing.T, w world, own, other deploymentWri
 		}}))
 	settle(time.Minute)
 	seen.want(t, "1, 2")
+}
+
+func TestOwnChanges_includeThoseThatTheWatchDoesNotShow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		api := w.clientset().AppsV1().Deployments("default")
+		d := createDeployment(t, api)
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[metav1.PartialObjectMetadata]{Logger: quiet, GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"),
+			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *metav1.PartialObjectMetadata) (hark.Result, error) {
+				seen.add(fmt.Sprint(unconditionally(updateStatus)(ctx, api, d, d.Status.Replicas+1)))
+				return hark.Result{}, hark.Permanent(errors.New("no"))
+			}}))
+		settle(time.Minute)
+		seen.want(t, "<nil>")
+	})
+}
+
+// Real servers also make such versions for some applies and scales that change nothing.
+func TestOwnChanges_includeThoseOfManagedFieldsAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		api := w.clientset().CoreV1()
+		must(t, applyA(t.Context(), api, nil, "constant"))
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				applied := applycorev1.ConfigMap("a", "default").WithData(m.Data)
+				changed, err := api.ConfigMaps("default").Apply(ctx, applied, metav1.ApplyOptions{FieldManager: "after-" + m.ResourceVersion})
+				must(t, err)
+				seen.add(fmt.Sprint("new version ", changed.ResourceVersion != m.ResourceVersion))
+				return hark.Result{}, hark.Permanent(errors.New("no"))
+			}}))
+		settle(time.Minute)
+		seen.want(t, "new version true")
+	})
 }
 
 // The server removes such a Pod in two steps, and the response to the deletion of a collection does not say so.

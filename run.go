@@ -290,8 +290,8 @@ func (r *untypedController) enqueue(k Key, o workqueue.AddOptions) error {
 }
 
 // isOwnChange reports whether an event must not wake a key that has failed. The finalizer's work never waits.
-func (r *untypedController) isOwnChange(k controller.Key, kind *kube.Kind, e untyped.Event) bool {
-	if !r.authorship.IsOwn(k, kind, e) {
+func (r *untypedController) isOwnChange(k controller.Key, from *controller.Source, kind *kube.Kind, e untyped.Event) bool {
+	if !r.authorship.IsOwn(k, from, kind, e) {
 		return false
 	}
 	isOfTheKey := e.Key == k.Key && kind.String() == k.Resource

@@ -55,7 +55,8 @@ type reconcile struct {
 
 // event is an event with its kind.
 type event struct {
-	kind *kube.Kind
+	kind         *kube.Kind
+	metadataOnly bool // its objects lack all other fields
 	untyped.Event
 }
 
@@ -132,7 +133,7 @@ func (r *reconcile) handleResponse(request *writes.Request, w *writes.Write) {
 	t.mu.Unlock()
 
 	for _, e := range undecided {
-		if !t.IsOwn(r.key, e.kind, e.Event) {
+		if !t.isOwn(r.key, e) {
 			t.wake(r.key)
 		}
 	}
@@ -140,12 +141,16 @@ func (r *reconcile) handleResponse(request *writes.Request, w *writes.Write) {
 
 // IsOwn reports whether a reconcile of a key has caused an event. If that depends on a response that has not come
 // yet, IsOwn reports true. If the response then shows otherwise, the tracker calls wake.
-func (t *Tracker) IsOwn(k controller.Key, kind *kube.Kind, e untyped.Event) bool {
+func (t *Tracker) IsOwn(k controller.Key, from *controller.Source, kind *kube.Kind, e untyped.Event) bool {
+	return t.isOwn(k, event{kind, from.Selection.Options().MetadataOnly, e})
+}
+
+func (t *Tracker) isOwn(k controller.Key, e event) bool {
 	if e.Cause != watch.CauseWatch || e.Merged > 0 { // such an event may also stand for changes of others
 		return false
 	}
-	candidates, isUndecided := t.findWrites(k, event{kind, e})
-	return isUndecided || slices.ContainsFunc(candidates, func(w write) bool { return w.changedItsFields(kind, e) })
+	candidates, isUndecided := t.findWrites(k, e)
+	return isUndecided || slices.ContainsFunc(candidates, func(w write) bool { return w.changedItsFields(e) })
 }
 
 // findWrites returns the writes that match an event. If there is none but one may still come, it keeps the event.

@@ -12,10 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/yaml"
 
-	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/internal/writes"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -121,33 +119,51 @@ func (e event) announcesRemoval() bool {
 }
 
 // changedItsFields reports false if an event shows that the write, whose version it has, has changed nothing.
-func (w write) changedItsFields(kind *kube.Kind, e untyped.Event) bool {
+func (w write) changedItsFields(e event) bool {
 	isProved := w.patch == nil && !w.keepsStatus
 	if isProved || e.Type != watch.EventModified {
 		return true
 	}
-	var before, after unstructured.Unstructured
-	if kind.Decode(e.Old, &before) != nil || kind.Decode(e.New, &after) != nil {
+	before, errBefore := e.contentOf(e.Old)
+	after, errAfter := e.contentOf(e.New)
+	if errBefore != nil || errAfter != nil {
+		return true
+	}
+	if !e.metadataOnly && reflect.DeepEqual(before, after) { // a server may change only managedFields, again and again
 		return true
 	}
 	if w.keepsStatus {
-		return reflect.DeepEqual(before.Object["status"], after.Object["status"])
+		return reflect.DeepEqual(before["status"], after["status"])
 	}
-	before.SetResourceVersion(after.GetResourceVersion()) // in a patch it is a condition, and not a change
 	var patch any
 	if yaml.Unmarshal(w.patch, &patch) != nil {
 		return true
 	}
 	operations, isJSONPatch := patch.([]any)
 	if !isJSONPatch {
-		return mayHaveChanged(patch, before.Object, after.Object)
+		return mayHaveChanged(patch, before, after)
 	}
 	for _, operation := range operations {
-		if mayHaveChanged(asMergePatch(operation, after.Object), before.Object, after.Object) {
+		if mayHaveChanged(asMergePatch(operation, after), before, after) {
 			return true
 		}
 	}
 	return false
+}
+
+// contentOf returns the fields of a state of the event, without those that the server changes in any write.
+func (e event) contentOf(state *watch.Object) (map[string]any, error) {
+	var object unstructured.Unstructured
+	if err := e.kind.Decode(state, &object); err != nil {
+		return nil, err
+	}
+	object.SetResourceVersion("0") // a patch may name it as a condition, so it must not look hidden
+	object.SetManagedFields(nil)
+	if e.metadataOnly { // the other fields of protobuf would read as zero
+		delete(object.Object, "spec")
+		delete(object.Object, "status")
+	}
+	return object.Object, nil
 }
 
 // mayHaveChanged compares the fields of a merge patch or an applied object in two states.

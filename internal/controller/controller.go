@@ -34,7 +34,7 @@ type Options struct {
 	// Reconcile does the work for one key.
 	Reconcile Func
 	// IsOwn reports whether the reconciles of a key have caused an event: see workqueue.AddOptions.Own. It may be nil.
-	IsOwn func(Key, *kube.Kind, untyped.Event) bool
+	IsOwn func(Key, *Source, *kube.Kind, untyped.Event) bool
 	// OnEnd is called after each call of Reconcile, before the key can run again and its term can end.
 	OnEnd func(*Reconcile)
 	// AfterEnd follows OnEnd. The term does not wait for it, so a blocked log delays no release of a Lease.

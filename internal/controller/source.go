@@ -208,7 +208,7 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e untyped.Event) {
 	for _, k := range keys {
 		switch {
 		case e.Cause != watch.CauseResync:
-			isOwn := c.options.IsOwn != nil && c.options.IsOwn(k, kind, e)
+			isOwn := c.options.IsOwn != nil && c.options.IsOwn(k, s, kind, e)
 			c.enqueue(k, cause, workqueue.AddOptions{Own: isOwn})
 		case !c.mayBeFailing(k): // a resync ends no backoff, and wakes no parked key
 			c.enqueue(k, cause, ResyncOptions(s.Resync))
