@@ -280,3 +280,22 @@ func TestOwnChanges_doNotKeepACleanupWaiting(t *testing.T) {
 }
 
 func errorOf[T any](_ T, err error) error { return err }
+
+// The server selects by source.component.
+func TestOwnWrites_areReadUnderASelectorThatNamesAnObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
+		c := hark.New(w.client, hark.Options[corev1.Event]{Logger: quiet, FieldSelector: "source=kubelet",
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Event) (hark.Result, error) {
+				return hark.Result{}, nil
+			}})
+		start(t, c)
+		settle(time.Minute)
+		event := &corev1.Event{
+			ObjectMeta: metav1.ObjectMeta{Name: "a"}, InvolvedObject: corev1.ObjectReference{Namespace: "default"}, Source: corev1.EventSource{Component: "kubelet"},
+		}
+		must(t, errorOf(w.clientset().CoreV1().Events("default").Create(t.Context(), event, metav1.CreateOptions{})))
+		must(t, errorOf(hark.Get[corev1.Event](c.Cache(), keyA)))
+	})
+}

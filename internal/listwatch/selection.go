@@ -113,6 +113,10 @@ func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
 	certain = len(s.selection.byContent) == 0 || s.Kind().Decode(object, &decoded) == nil
 	for _, term := range s.selection.byContent {
 		value, found, _ := unstructured.NestedFieldNoCopy(decoded.Object, strings.Split(term.Field, ".")...)
+		switch value.(type) {
+		case map[string]any, []any: // the server selects by a part of it, as for the source of an Event
+			found = false
+		}
 		if found && !matchesRequirement(term, fmt.Sprint(value)) {
 			return false, true
 		}
