@@ -164,17 +164,18 @@ func TestTerm_goesToAControllerThatCanOnlyList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
-		leader := startReplica(t, w, 1, "", idle)
 		var calls atomic.Int32
 		o := sharedOptions(t, w.client, nothing)
 		start(t, hark.New(w.client, o))
 		w.Inject(harktest.Fault{Resource: "pods", Verb: "watch", Code: 403})
+		_, err := informer.For[corev1.Pod](t.Context(), o.Factory)
+		must(t, err)
+		startFunc(t, o.Factory.Run)
+		settle(time.Minute) // so the watch fails already when the controller starts
 		o.Reconcile = counting(&calls)
 		o.Watches = []hark.Watch{hark.Owns[corev1.Pod]()}
 		start(t, hark.New(w.client, o))
-		settle(time.Minute)
-		must(t, leader.stop())
-		settle(15 * time.Second)
+		settle(10 * time.Second)
 		if calls.Load() != 1 {
 			t.Errorf("%d reconciles; want 1", calls.Load())
 		}
