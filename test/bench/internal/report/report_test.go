@@ -139,7 +139,9 @@ func TestADocumentWithoutMarkersIsNotChanged(t *testing.T) {
 }
 
 func TestMergeFile_keepsTheOtherRows(t *testing.T) {
-	document := func(lines ...Line) string { return "head\n" + Begin + "\nmachine\n\n" + Table(lines) + End + "\ntail\n" }
+	document := func(lines ...Line) string {
+		return "head\n" + Begin + "\nmachine\n\n" + Table(lines) + End + "\ntail\n"
+	}
 	name := filepath.Join(t.TempDir(), "perf.md")
 	if err := os.WriteFile(name, []byte(document(Line{Name: "a-b"}, Line{Name: "a"}, Line{Name: "z"})), 0o600); err != nil {
 		t.Fatal(err)
