@@ -27,7 +27,7 @@ type election struct {
 // The last call hands over all terms, and releases each Lease when its lead calls have returned: see Join. It
 // returns an error if a Lease could not be released. Other processes must then wait until the Lease expires.
 // The other calls return nil when their contexts end. A call that comes during the hand-over waits for its
-// end, and then starts anew.
+// end, and then starts again.
 //
 // hark.Run calls it for controllers with hark.Options.Replicas.
 func (e *Elector) Run(ctx context.Context) error {

@@ -18,7 +18,7 @@
 // has deleted objects whose runs are remembered.
 //
 // The states of keys may be some seconds old if there are many. With the parameter fresh=true, api/keys and
-// api/keys/ID read them anew.
+// api/keys/ID read them again.
 //
 // api/requeue runs keys before all others. It needs dash.Options.Actions,
 // the header "Authorization: Bearer TOKEN" with
