@@ -92,7 +92,14 @@ func TestOwnChanges_areToldFromWritesThatChangeNothing(t *testing.T) {
 	} {
 		for _, lateEvents := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, late events %t", name, lateEvents), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { testWriteThatChangesNothing(t, newSlowWorld(t, lateEvents), c.own, c.other) })
+				synctest.Test(t, func(t *testing.T) {
+					testWriteThatChangesNothing[appsv1.Deployment](t, newSlowWorld(t, lateEvents), c.own, c.other)
+				})
+			})
+			t.Run(fmt.Sprintf("%s, late events %t, metadata only", name, lateEvents), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					testWriteThatChangesNothing[metav1.PartialObjectMetadata](t, newSlowWorld(t, lateEvents), c.own, c.other)
+				})
 			})
 		}
 	}
@@ -112,15 +119,17 @@ func createDeployment(t *testing.T, api appsv1client.DeploymentInterface) *appsv
 }
 
 // The first reconcile changes nothing, after a change of another writer. The second one makes a change of its own.
-func testWriteThatChangesNothing(t *testing.T, w world, own, other deploymentWrite) {
+func testWriteThatChangesNothing[T any](t *testing.T, w world, own, other deploymentWrite) {
 	api := w.clientset().AppsV1().Deployments("default")
 	foreign := appsv1client.NewForConfigOrDie(w.Config()).Deployments("default")
 	d := createDeployment(t, api)
 	must(t, own(t.Context(), api, d, 1))
 	var seen lines
 	var n int32
-	start(t, hark.New(w.client, hark.Options[appsv1.Deployment]{Logger: quiet,
-		Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, d *appsv1.Deployment) (hark.Result, error) {
+	start(t, hark.New(w.client, hark.Options[T]{Logger: quiet, GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"),
+		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *T) (hark.Result, error) {
+			d, err := foreign.Get(ctx, k.Name, metav1.GetOptions{})
+			must(t, err)
 			n++
 			seen.add(fmt.Sprint(n))
 			if n == 1 {
@@ -131,6 +140,45 @@ func testWriteThatChangesNothing(t *testing.T, w world, own, other deploymentWri
 		}}))
 	settle(time.Minute)
 	seen.want(t, "1, 2")
+}
+
+// The event of an object that enters a selection does not show what has changed.
+func TestOwnChanges_areToldFromOthersAtTheEdgeOfASelection(t *testing.T) {
+	const selecting, unrelated = `{"metadata":{"labels":{"watched":"yes"}}}`, `{"metadata":{"annotations":{"a":"b"}}}`
+	for name, c := range map[string]struct{ own, other, want string }{
+		"own change":     {selecting, `{}`, "1"},
+		"another writer": {unrelated, selecting, "1, 2"},
+	} {
+		for _, lateEvents := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s, late events %t", name, lateEvents), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := newSlowWorld(t, lateEvents)
+					owner := configMap("a")
+					must(t, w.Create(t.Context(), owner))
+					child := &corev1.Secret{ObjectMeta: childOf(owner, "child").ObjectMeta}
+					child.Annotations = map[string]string{"a": "b"}
+					must(t, w.Create(t.Context(), child))
+					patch := func(ctx context.Context, api corev1client.CoreV1Interface, body string) {
+						must(t, errorOf(api.Secrets("default").Patch(ctx, "child", types.MergePatchType, []byte(body), metav1.PatchOptions{})))
+					}
+					children := hark.Owns[corev1.Secret]()
+					children.LabelSelector = "watched"
+					var seen lines
+					n := 0
+					start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{children},
+						Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+							n++
+							seen.add(fmt.Sprint(n))
+							patch(ctx, corev1client.NewForConfigOrDie(w.Config()), c.other)
+							patch(ctx, w.clientset().CoreV1(), c.own)
+							return hark.Result{}, hark.Permanent(errors.New("no"))
+						}}))
+					settle(time.Minute)
+					seen.want(t, c.want)
+				})
+			})
+		}
+	}
 }
 
 func TestOwnChanges_includeThoseThatTheWatchDoesNotShow(t *testing.T) {
@@ -176,20 +224,22 @@ func TestOwnChanges_includeTheRemovalOfAPodWithoutANode(t *testing.T) {
 		pod := &corev1.Pod{ObjectMeta: childOf(m, "child").ObjectMeta, Spec: onePodContainer}
 		return errors.Join(errorOf(pods.Create(ctx, pod, metav1.CreateOptions{})), pods.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{}))
 	}
-	for _, lateEvents := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newSlowWorld(t, lateEvents)
-			must(t, w.Create(t.Context(), configMap("a")))
-			api := w.clientset().CoreV1()
-			var seen lines
-			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
-				Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-					seen.add(fmt.Sprint(write(ctx, api, m)))
-					return hark.Result{}, hark.Permanent(errors.New("no"))
-				}}))
-			settle(time.Minute)
-			seen.want(t, "<nil>")
-		})
+	for _, pods := range []hark.Watch{hark.Owns[corev1.Pod](), hark.Owns[corev1.Pod]().OnDemand()} {
+		for _, lateEvents := range []bool{true, false} {
+			synctest.Test(t, func(t *testing.T) {
+				w := newSlowWorld(t, lateEvents)
+				must(t, w.Create(t.Context(), configMap("a")))
+				api := w.clientset().CoreV1()
+				var seen lines
+				start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{pods},
+					Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+						seen.add(fmt.Sprint(write(ctx, api, m)))
+						return hark.Result{}, hark.Permanent(errors.New("no"))
+					}}))
+				settle(time.Minute)
+				seen.want(t, "<nil>")
+			})
+		}
 	}
 }
 

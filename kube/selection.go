@@ -39,7 +39,7 @@ type SourceOptions struct {
 	// do that sends whole objects.
 	MetadataOnly bool
 	// IdentityOnly is like MetadataOnly, but keeps only the namespace, name, UID, resourceVersion, labels,
-	// controlling owner and deletionTimestamp. Annotations can be as large as the object.
+	// controlling owner, and the state of a deletion. Annotations can be as large as the object.
 	IdentityOnly bool
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/writes"
@@ -51,12 +52,14 @@ type reconcile struct {
 	sending []*writes.Request
 	// undecided has the events that one of these requests may have caused. An event can overtake the response.
 	undecided []event
+	// doubts has the events of a running reconcile that only the server can decide. They matter only after a failure.
+	doubts []doubt
 }
 
-// event is an event with its kind.
+// event is an event with its kind and its source.
 type event struct {
-	kind         *kube.Kind
-	metadataOnly bool // its objects lack all other fields
+	kind   *kube.Kind
+	source *listwatch.Source
 	untyped.Event
 }
 
@@ -87,11 +90,20 @@ func (r *reconcile) end(succeeded bool) {
 	case succeeded:
 		t.forget(r)
 	default:
+		t.startVerify(r)
 		time.AfterFunc(maxLag, func() {
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			t.forget(r)
 		})
+	}
+}
+
+// startVerify passes the doubts of a failed reconcile to verify. The caller holds mu.
+func (t *Tracker) startVerify(r *reconcile) {
+	if len(r.doubts) > 0 {
+		go t.verify(r, r.doubts)
+		r.doubts = nil
 	}
 }
 
@@ -140,9 +152,9 @@ func (r *reconcile) handleResponse(request *writes.Request, w *writes.Write) {
 }
 
 // IsOwn reports whether a reconcile of a key has caused an event. If that depends on a response that has not come
-// yet, IsOwn reports true. If the response then shows otherwise, the tracker calls wake.
+// yet, or on a request, IsOwn reports true. If the answer then shows otherwise, the tracker calls wake.
 func (t *Tracker) IsOwn(k controller.Key, from *controller.Source, kind *kube.Kind, e untyped.Event) bool {
-	return t.isOwn(k, event{kind, from.Selection.Options().MetadataOnly, e})
+	return t.isOwn(k, event{kind, from.Selection, e})
 }
 
 func (t *Tracker) isOwn(k controller.Key, e event) bool {
@@ -150,10 +162,13 @@ func (t *Tracker) isOwn(k controller.Key, e event) bool {
 		return false
 	}
 	candidates, isUndecided := t.findWrites(k, e)
-	return isUndecided || slices.ContainsFunc(candidates, func(w write) bool { return w.changedItsFields(e) })
+	return isUndecided || slices.ContainsFunc(candidates, func(w write) bool {
+		return w.isProved() || e.Type != watch.EventModified || w.changedItsFields(e.kind, e.Old, e.New)
+	})
 }
 
-// findWrites returns the writes that match an event. If there is none but one may still come, it keeps the event.
+// findWrites returns the writes that match an event. It keeps the event if there is none but one may still come, or if
+// only the server can decide.
 func (t *Tracker) findWrites(k controller.Key, e event) (candidates []write, isUndecided bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -161,6 +176,13 @@ func (t *Tracker) findWrites(k controller.Key, e event) (candidates []write, isU
 		for i, w := range r.written[e.Key] {
 			if !w.matches(e) {
 				continue
+			}
+			if w.needsStates() && e.hidesStates() {
+				r.doubts = append(r.doubts, doubt{w, e})
+				if r.ended {
+					t.startVerify(r)
+				}
+				return nil, true
 			}
 			candidates = append(candidates, w)
 			if w.deletes && e.announcesRemoval() {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/internal/writes"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -118,18 +119,26 @@ func (e event) announcesRemoval() bool {
 	return hasNoGrace && len(metadata.Finalizers) == 0
 }
 
-// changedItsFields reports false if an event shows that the write, whose version it has, has changed nothing.
-func (w write) changedItsFields(e event) bool {
-	isProved := w.patch == nil && !w.keepsStatus
-	if isProved || e.Type != watch.EventModified {
-		return true
+// isProved reports whether the version alone shows that the write has made a change.
+func (w write) isProved() bool { return w.patch == nil && !w.keepsStatus }
+
+// needsStates reports whether only whole states show that the write has made a change. Metadata shows a deletion.
+func (w write) needsStates() bool {
+	if w.deletes || w.removes {
+		return false
 	}
-	before, errBefore := e.contentOf(e.Old)
-	after, errAfter := e.contentOf(e.New)
+	return !w.isProved()
+}
+
+// changedItsFields compares the state that has the write's version with the one before. It reports false if they
+// show that the write has changed nothing.
+func (w write) changedItsFields(kind *kube.Kind, old, new *watch.Object) bool {
+	before, errBefore := contentOf(kind, old)
+	after, errAfter := contentOf(kind, new)
 	if errBefore != nil || errAfter != nil {
 		return true
 	}
-	if !e.metadataOnly && reflect.DeepEqual(before, after) { // a server may change only managedFields, again and again
+	if !w.deletes && reflect.DeepEqual(before, after) { // a server may change only managedFields, again and again
 		return true
 	}
 	if w.keepsStatus {
@@ -151,18 +160,14 @@ func (w write) changedItsFields(e event) bool {
 	return false
 }
 
-// contentOf returns the fields of a state of the event, without those that the server changes in any write.
-func (e event) contentOf(state *watch.Object) (map[string]any, error) {
+// contentOf returns the fields of a state, without those that the server changes in any write.
+func contentOf(kind *kube.Kind, state *watch.Object) (map[string]any, error) {
 	var object unstructured.Unstructured
-	if err := e.kind.Decode(state, &object); err != nil {
+	if err := kind.Decode(state, &object); err != nil {
 		return nil, err
 	}
-	object.SetResourceVersion("0") // a patch may name it as a condition, so it must not look hidden
+	object.SetResourceVersion("")
 	object.SetManagedFields(nil)
-	if e.metadataOnly { // the other fields of protobuf would read as zero
-		delete(object.Object, "spec")
-		delete(object.Object, "status")
-	}
 	return object.Object, nil
 }
 
@@ -175,9 +180,7 @@ func mayHaveChanged(patch, before, after any) bool {
 	}
 	fields, isObject := patch.(map[string]any)
 	if !isObject {
-		isSet := patch != nil && !reflect.ValueOf(patch).IsZero()
-		isHidden := isSet && after == nil // the cache has only the metadata
-		return isHidden || !reflect.DeepEqual(before, after)
+		return !reflect.DeepEqual(before, after)
 	}
 	beforeFields, _ := before.(map[string]any)
 	afterFields, _ := after.(map[string]any)

@@ -27,7 +27,11 @@ func IdentityOf(object *watch.Object) (*watch.Object, error) {
 	kept.UID = whole.UID
 	kept.ResourceVersion = whole.ResourceVersion
 	kept.Labels = whole.Labels
-	kept.DeletionTimestamp = whole.DeletionTimestamp
+	if whole.DeletionTimestamp != nil {
+		kept.DeletionTimestamp = whole.DeletionTimestamp
+		kept.DeletionGracePeriodSeconds = whole.DeletionGracePeriodSeconds
+		kept.Finalizers = whole.Finalizers
+	}
 	if owner := metav1.GetControllerOfNoCopy(whole); owner != nil {
 		kept.OwnerReferences = []metav1.OwnerReference{*owner}
 	}

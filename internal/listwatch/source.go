@@ -185,6 +185,9 @@ func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request
 		f = &s.watches
 	}
 	partial := parameters.Has("sendInitialEvents") || parameters.Has("continue") // the reflector falls back
+	if parameters.Get("resourceVersionMatch") == "Exact" {                       // a plain request would get another state
+		partial = true
+	}
 	last, plainAccept := s.fallback.Load(), accept
 	if last != nil && last.json {
 		plainAccept = acceptJSON
@@ -248,6 +251,9 @@ func (s *Source) listParameters(o protocol.ListOptions) url.Values {
 	switch {
 	case o.Continue != "":
 		q.Set("continue", o.Continue)
+	case o.Exact:
+		q.Set("resourceVersion", o.ResourceVersion)
+		q.Set("resourceVersionMatch", "Exact")
 	case o.ResourceVersion != "":
 		q.Set("resourceVersion", o.ResourceVersion)
 		if o.Limit > 0 { // without a limit it is the default

@@ -26,6 +26,8 @@ type ListOptions struct {
 	// ResourceVersion is the oldest version that is wanted. "" asks for the newest state,
 	// "0" for any.
 	ResourceVersion string
+	// Exact asks for the state at ResourceVersion, and no newer one.
+	Exact bool
 	// Limit is the number of objects in one page; 0 asks for all.
 	Limit int64
 	// Continue is the continue token of the previous page.

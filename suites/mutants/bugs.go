@@ -110,6 +110,7 @@ var bugs = []bug{
 	{"overlay-dropped-early", "internal/untyped/internal/store/overlay.go", "o.byVersion[0].version <= version", always},
 	{"any-write-is-own", "internal/authorship/write.go", "w.version == (*wire.Object)(object).Version().Number()", always},
 	{"overtaking-change-lost", "internal/authorship/authorship.go", "t.wake(r.key)", omit},
+	{"doubt-never-wakes", "internal/authorship/verify.go", "t.wake(r.key)", omit},
 	{"own-write-wakes", "internal/authorship/authorship.go", "e.Merged > 0", always},
 
 	// The work queue.
