@@ -26,13 +26,14 @@ var (
 	// ErrNotWatched: the controller does not watch the type.
 	ErrNotWatched = errors.New("the controller does not watch this type")
 	// ErrNotSynced: the first list of the type is not complete. In Reconcile it occurs only while the type is
-	// listed again, because the result of a write could not be read, and for an optional kind that is refused.
+	// listed again, because the result of a write could not be read, for an optional kind that is refused, and for
+	// another namespace that has just entered the scope.
 	ErrNotSynced = factory.ErrNotSynced
 	// ErrKindMissing: the server does not have the kind of a Watch.Optional.
 	ErrKindMissing = factory.ErrKindMissing
 	// ErrStopped: Run has returned, so the cache would be out of date.
 	ErrStopped = informer.ErrStopped
-	// ErrOutsideSelection: the namespaces or selectors leave the object out, if it exists.
+	// ErrOutsideSelection: the namespaces, shards or selectors leave the object out, if it exists.
 	ErrOutsideSelection = factory.ErrOutsideSelection
 )
 
@@ -57,6 +58,8 @@ type stores struct {
 	undo      []func()        // releases the informers and indexes; only Run uses it
 	views     *view.Cache     // the decoded objects that readers share
 	running   context.Context // of Run, for requests outside of a reconcile; set before connected is closed
+	rule      factory.Rule    // for the namespaces of the Watches that name none
+	hasNames  bool            // Options.Namespaces is set
 	readOnly  bool
 	log       *slog.Logger
 }
@@ -89,12 +92,15 @@ func newCache[T any](o *Options[T], log *slog.Logger) *Cache {
 		connected: make(chan struct{}),
 		stopped:   make(chan struct{}),
 		views:     new(view.Cache),
+		rule:      ruleOf(o),
+		hasNames:  len(o.Namespaces) > 0,
 		readOnly:  o.ReadOnly,
 		log:       log,
 	}}
 	for _, w := range append([]Watch{own}, o.Watches...) {
 		if len(w.Namespaces) == 0 {
 			w.Namespaces = o.Namespaces
+			w.followsScope = true
 		}
 		w.dropManagedFields = o.DropManagedFields
 		c.addWatch(w)
@@ -211,10 +217,12 @@ func (c *Cache) findSyncedKind(t reflect.Type) (*cachedKind, error) {
 	return k, k.checkCurrent()
 }
 
-// checkCurrent returns an error while an informer may lack a write of this process, or lacks its optional kind.
+// checkCurrent returns an error while an informer may lack a write of this process, or lacks its optional kind. Under a
+// scope that depends on the namespace, so the read checks it.
 func (k *cachedKind) checkCurrent() error {
 	for _, i := range k.informers {
-		if i.HasMissedWrite() || i.Unavailable() != nil {
+		isUnavailable := !i.Scoped() && i.Unavailable("") != nil
+		if i.HasMissedWrite() || isUnavailable {
 			return i.CheckReadable()
 		}
 	}
@@ -256,8 +264,9 @@ func (k *cachedKind) newestObject(name Key) (newest *watch.Object, failure error
 		switch o, err := i.Get(name); {
 		case err == nil && isNewer(o, newest):
 			newest = o
-		case !apierrors.IsNotFound(failure):
-			failure = err
+		case err == nil:
+		case failure == nil, errors.Is(failure, ErrOutsideSelection), apierrors.IsNotFound(err):
+			failure = err // the error that says most: absent, then unknown, then outside
 		}
 	}
 	if newest != nil {

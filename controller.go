@@ -61,6 +61,12 @@ type Options[T any] struct {
 	Name string
 	// Namespaces to watch; none means all. Each has its own watch, so Roles in them are enough.
 	Namespaces []string
+	// NamespaceSelector is a label selector for Namespaces. The controller works in those that match it at each
+	// moment. A namespace that leaves causes no deletion. It needs the rights to list and watch Namespaces, and
+	// a Role in each namespace or a ClusterRole. See docs/scope.md.
+	NamespaceSelector string
+	// NamespaceSet is like NamespaceSelector, but the program sets the namespaces. Use at most one of these three options.
+	NamespaceSet *informer.NamespaceSet
 	// LabelSelector and FieldSelector in the API's text form; "" selects all. An object that leaves
 	// the selection is reconciled once more, as nil.
 	LabelSelector string
@@ -204,17 +210,19 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	if o.Finalizer != "" {
 		r.finalizerNames = append([]string{o.Finalizer}, o.FormerFinalizers...)
 		r.finalizer = finalizer.New(r.core, finalizer.Options{
-			Name:      o.Finalizer,
-			Former:    o.FormerFinalizers,
-			Reconcile: c.callReconcile,
-			Cleanup:   c.callCleanup,
-			Validate:  checkDecodable[T],
-			OnLost:    r.reportLostCleanups,
+			Name:        o.Finalizer,
+			Former:      o.FormerFinalizers,
+			Reconcile:   c.callReconcile,
+			Cleanup:     c.callCleanup,
+			Validate:    checkDecodable[T],
+			OnLeftScope: r.reportLeftFinalizers,
+			OnLost:      r.reportLostCleanups,
 		})
 	}
 	if slices.ContainsFunc(r.cache.kinds, (*cachedKind).isTracked) {
-		r.tracker = reads.New()
+		r.tracker = reads.New(r.core.Covers)
 		r.core.Listen(r.tracker)
+		r.core.ListenToScope(r.tracker)
 	}
 	for _, observer := range o.Observers {
 		r.core.Observe(observer.Attach(observedController{r}))
@@ -294,7 +302,7 @@ var ErrNotWorking = controller.ErrNotWorking
 // place of a delayed one. Enqueue does not pass the key to another process. Reconcile gets nil for an object
 // that does not match the selectors. With a Finalizer it is not called then.
 //
-// The error wraps ErrNotWorking, ErrOutsideSelection, or before Synced ErrNotSynced.
+// The error wraps ErrNotWorking, ErrOutsideSelection, or ErrNotSynced before the namespace of the key is listed.
 func (c *Controller[T]) Enqueue(k Key, after time.Duration) error {
 	if err := c.runner.enqueue(k, workqueue.AddOptions{After: after}); err != nil {
 		return fmt.Errorf("hark: enqueue %s: %w", k, err)

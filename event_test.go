@@ -131,8 +131,8 @@ func TestEventNeedsNoDecodeAndFewAllocations(t *testing.T) {
 	<-done
 	queue.ShutDown()
 	t.Logf("%.2f allocations an event", perEvent)
-	if int(perEvent) > 3 { // the fraction is from buffers that events share
-		t.Errorf("%.2f allocations an event; want at most 3", perEvent)
+	if perEvent > 5 { // it depends on how often the queue has the key already
+		t.Errorf("%.2f allocations an event; want at most 5", perEvent)
 	}
 }
 

@@ -23,7 +23,8 @@ import (
 // modify them unless Options.ReadOnly is set.
 //
 // The error wraps ErrNotWatched, ErrNotSynced, ErrKindMissing, ErrStopped, or ErrOutsideSelection for a namespace that is not
-// watched. It may name an unknown index. If an object that may match cannot be decoded or indexed,
+// watched. In a reconcile, a List of all namespaces fails while one of them is not listed, and always under
+// replicas.Options.DivideCache. The error may name an unknown index. If an object that may match cannot be decoded or indexed,
 // List returns the others and an error. If a request of Watch.OnDemand fails, it returns only the error.
 func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
 	kind, err := c.findSyncedKind(reflect.TypeFor[T]())
@@ -38,6 +39,11 @@ func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
 		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, q.err)
 	}
 	record := kind.reads.RecordList(c.run, &q.Query)
+	end, err := c.beginRead(kind, q.Namespace)
+	if err != nil {
+		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, err)
+	}
+	defer end()
 	found := q.run()
 	if isClosed(c.stopped) { // the end of Run may have removed an index meanwhile
 		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, ErrStopped)

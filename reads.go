@@ -121,6 +121,11 @@ func (c *Cache) fetchContext(record reads.Record) context.Context {
 
 // getOnDemand returns the content of an object that an informer has. The errors are those of Get.
 func (c *Cache) getOnDemand(k *cachedKind, record reads.Record, name Key) (*watch.Object, error) {
+	end, err := c.beginRead(k, name.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
 	whole, err := k.reads.Complete(c.fetchContext(record), record, []Key{name}, nil)
 	if err != nil {
 		return nil, fmt.Errorf("hark: get %s %s: %w", k.kind, name, err)

@@ -73,7 +73,7 @@ var ErrUnfinished = controller.ErrUnfinished
 // If one controller cannot start or go on, Run stops the others too. Errors:
 //
 //   - A Go type is not in the client's scheme.
-//   - A selector, a namespace or the name of a finalizer is invalid.
+//   - A selector, a namespace or the name of a finalizer is invalid, or the namespaces are chosen in two ways.
 //   - Two of the controllers have the same name, or the same client, kind and finalizer.
 //   - A controller of another call has the same client, kind and finalizer, and may get the same objects. If that
 //     one is stopping, the new one waits for it instead.
@@ -196,6 +196,9 @@ func (r *untypedController) checkOptions() error {
 	if r.factory != nil && r.factory.Client() != r.client {
 		return errors.New("Options.Factory has another client than the controller")
 	}
+	if err := r.cache.rule.Validate(r.cache.hasNames); err != nil {
+		return err
+	}
 	for _, name := range r.finalizerNames {
 		if err := finalizer.ValidateName(name); err != nil {
 			return err
@@ -274,6 +277,7 @@ func (r *untypedController) connect(ctx context.Context) error {
 			return err
 		}
 	}
+	r.connectNamespaces()
 	close(r.cache.connected)
 	return nil
 }
@@ -283,8 +287,14 @@ func (r *untypedController) enqueue(k Key, o workqueue.AddOptions) error {
 		return ErrNotSynced
 	}
 	key := r.cache.queueKey(k)
-	if !r.core.Covers(key) {
+	isCovered := r.core.Covers(key)
+	switch {
+	case r.cache.rule.Shards != nil && !isCovered && !r.core.WorksOn(key):
+		return ErrNotWorking
+	case !isCovered:
 		return ErrOutsideSelection
+	case !r.core.HasNamespace(key):
+		return ErrNotSynced
 	}
 	return r.core.Enqueue(key, controller.CauseWithoutObject(observe.ReasonProgram), o)
 }

@@ -25,7 +25,8 @@ import (
 // Get. Make a Watch with Owns, Reads or Watches. Several Watches of one type may select different
 // objects: the cache has them all.
 type Watch struct {
-	// Namespaces to watch. None means Options.Namespaces, and metav1.NamespaceAll means all.
+	// Namespaces to watch. None means those of Options, and metav1.NamespaceAll means all. With any, each replica
+	// has them all: see replicas.Options.DivideCache.
 	Namespaces []string
 	// LabelSelector and FieldSelector in the API's text form; "" selects all.
 	LabelSelector string
@@ -42,6 +43,7 @@ type Watch struct {
 	reads   bool
 	primary bool // it stands for the controller's own objects
 
+	followsScope      bool // it names no namespaces of its own
 	onDemand          bool
 	optional          bool
 	dropManagedFields bool
@@ -101,7 +103,7 @@ func (r *untypedController) connectKind(k *cachedKind) error {
 	own := make([][]*factory.Informer, len(k.watches)) // the informers of each Watch
 	for i, w := range k.watches {
 		for _, o := range w.sourceOptions() {
-			shared := r.cache.acquire(r.factory, k.kind, o)
+			shared := r.cache.acquire(r.factory, k.kind, o, r.ruleFor(w))
 			own[i] = append(own[i], shared)
 			if slices.Contains(k.informers, shared) {
 				continue
@@ -127,7 +129,7 @@ func (r *untypedController) connectKind(k *cachedKind) error {
 			}
 			r.core.AddSource(source)
 			if source.Primary && r.finalizer != nil {
-				if err := r.connectFinalizer(k.kind, shared.Source); err != nil {
+				if err := r.connectFinalizer(k.kind, shared); err != nil {
 					return err
 				}
 			}
@@ -139,16 +141,16 @@ func (r *untypedController) connectKind(k *cachedKind) error {
 	return nil
 }
 
-func (r *untypedController) connectFinalizer(kind kube.Kind, primary *listwatch.Source) error {
-	return r.finalizer.AddSource(primary, func(o kube.SourceOptions) (*listwatch.Source, *untyped.Informer) {
-		shared := r.cache.acquire(r.factory, kind, o)
+func (r *untypedController) connectFinalizer(kind kube.Kind, primary *factory.Informer) error {
+	return r.finalizer.AddSource(primary.Source, func(o kube.SourceOptions) (*listwatch.Source, *untyped.Informer) {
+		shared := r.cache.acquire(r.factory, kind, o, primary.Rule())
 		return shared.Source, shared.Informer
 	})
 }
 
 // acquire returns a running informer, which the controller uses until disconnect.
-func (c *Cache) acquire(f *factory.Factory, kind kube.Kind, o kube.SourceOptions) *factory.Informer {
-	i := f.Acquire(kind, o)
+func (c *Cache) acquire(f *factory.Factory, kind kube.Kind, o kube.SourceOptions, rule factory.Rule) *factory.Informer {
+	i := f.AcquireScoped(kind, o, rule)
 	c.undo = append(c.undo, i.Release)
 	i.Start()
 	return i
@@ -223,7 +225,7 @@ func (r *untypedController) mapRelated(k *cachedKind, w Watch, only []*factory.I
 func isSelected(object *watch.Object, informers []*factory.Informer) bool {
 	return informers == nil || slices.ContainsFunc(informers, func(i *factory.Informer) bool {
 		selected, _ := i.Source.Selects(object)
-		return selected
+		return selected && i.InScope(object.Key().Namespace)
 	})
 }
 

@@ -19,6 +19,11 @@ import (
 type Options struct {
 	// Namespace of the informers that For and Select return; "" means all.
 	Namespace string
+	// NamespaceSelector is a label selector for Namespaces. The informers have those that match it at each moment.
+	// It needs the rights to list and watch Namespaces. See docs/scope.md.
+	NamespaceSelector string
+	// NamespaceSet is like NamespaceSelector, but the program sets the namespaces. Use at most one of these three options.
+	NamespaceSet *NamespaceSet
 	// Resync is the interval at which a Handler gets all objects again, as updates. It causes no
 	// requests. 0 means never.
 	Resync time.Duration
@@ -116,14 +121,23 @@ func (f *Factory) isStopped() bool {
 	}
 }
 
+// rule returns the rule for the namespaces of informers that name none.
+func (f *Factory) rule() (factory.Rule, error) {
+	rule := factory.Rule{Selector: f.options.NamespaceSelector}
+	if f.options.NamespaceSet != nil {
+		rule.Set = factory.SetOf(f.options.NamespaceSet)
+	}
+	return rule, rule.Validate(f.options.Namespace != "")
+}
+
 // acquire returns a shared informer, which the factory uses until the end of Run.
-func (f *Factory) acquire(kind kube.Kind, o kube.SourceOptions) (*factory.Informer, error) {
+func (f *Factory) acquire(kind kube.Kind, o kube.SourceOptions, rule factory.Rule) (*factory.Informer, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.isStopped() {
 		return nil, ErrStopped
 	}
-	i := factory.Of(f).Acquire(kind, o)
+	i := factory.Of(f).AcquireScoped(kind, o, rule)
 	if slices.Contains(f.informers, i) {
 		i.Release() // the factory counts once
 		return i, nil
@@ -154,6 +168,9 @@ func (f *Factory) WaitSync(ctx context.Context) error {
 	f.mu.Unlock()
 	var errs []error
 	for _, i := range informers {
+		if namespaces := i.Namespaces(); namespaces != nil && namespaces.WaitSync(ctx) != nil {
+			i = namespaces // it has the reason
+		}
 		if err := i.WaitSync(ctx); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", i.Source.Name(), err))
 		}

@@ -17,7 +17,10 @@ type Handler[T any] struct {
 	// OnDelete gets the last known state, also of an object that has left the selectors. That state may be
 	// out of date: see Event.FinalStateUnknown.
 	OnDelete func(last *T)
-	// OnKey is called for each of these events, and decodes nothing. Set it to the Add of a work queue.
+	// OnLeave gets each object of a namespace that is no longer watched: see Options.NamespaceSelector. That is no
+	// deletion, and no other function is called for it. If the namespace returns, its objects are added again.
+	OnLeave func(last *T)
+	// OnKey is called for each addition, update and deletion, and decodes nothing. Set it to the Add of a work queue.
 	OnKey func(watch.Key)
 	// OnEvent is like OnKey, and also says what has happened.
 	OnEvent func(Event)
@@ -74,14 +77,17 @@ func (i *Informer[T]) AddHandler(h Handler[T]) (*Registration, error) {
 
 // dispatch calls the functions of a handler for an event.
 func (i *Informer[T]) dispatch(h *Handler[T], e untyped.Event) {
-	if h.OnKey != nil {
+	hasLeft := e.Type == watch.EventDeleted && e.Cause == watch.CauseScope
+	if h.OnKey != nil && !hasLeft {
 		h.OnKey(e.Key)
 	}
-	if h.OnEvent != nil {
+	if h.OnEvent != nil && !hasLeft {
 		h.OnEvent(Event{Type: e.Type, Key: e.Key, Cause: e.Cause, FinalStateUnknown: e.FinalStateUnknown})
 	}
 	var call func(*T)
 	switch {
+	case hasLeft:
+		call = h.OnLeave
 	case e.Type == watch.EventAdded:
 		call = h.OnAdd
 	case e.Type == watch.EventDeleted:

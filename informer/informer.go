@@ -44,24 +44,30 @@ type Informer[T any] struct {
 // holder makes the embedded field of Informer private.
 type holder = factory.Holder
 
-// For returns the informer of all objects of a type, such as corev1.Pod, in Options.Namespace. It
+// For returns the informer of all objects of a type, such as corev1.Pod, in the namespaces of Options. It
 // waits and fails as Select does.
 func For[T any](ctx context.Context, f *Factory) (*Informer[T], error) {
 	return Select[T](ctx, f, schema.GroupVersionKind{}, kube.SourceOptions{})
 }
 
-// Select returns the informer of the objects that o selects. An empty o.Namespace means
-// Options.Namespace. gvk may be empty for a type of the client's scheme.
+// Select returns the informer of the objects that o selects. An empty o.Namespace means the
+// namespaces of Options. gvk may be empty for a type of the client's scheme.
 //
 // Without o.Optional, Select waits until the server has the kind, and logs why it waits. It fails if ctx ends first, if the
 // kind of T is unknown, or if the selection is invalid. After Factory.Run it returns ErrStopped.
 func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o kube.SourceOptions) (*Informer[T], error) {
+	rule, err := f.rule()
+	if err != nil {
+		return nil, err
+	}
+	if o.Namespace != "" {
+		rule = factory.Rule{}
+	}
 	o.Namespace = cmp.Or(o.Namespace, f.options.Namespace)
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
 	if gvk.Empty() {
-		var err error
 		gvk, err = factory.Of(f).Client().GVKFor(new(T))
 		if err != nil {
 			return nil, err
@@ -69,13 +75,12 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 	}
 	kind := listwatch.GuessKind(gvk)
 	if !o.Optional {
-		var err error
 		kind, err = factory.Of(f).WaitKind(ctx, gvk, nil)
 		if err != nil {
 			return nil, err
 		}
 	}
-	shared, err := f.acquire(kind, o.For(reflect.TypeFor[T]()))
+	shared, err := f.acquire(kind, o.For(reflect.TypeFor[T]()), rule)
 	if err != nil {
 		return nil, err
 	}
@@ -93,12 +98,12 @@ func (i *Informer[T]) decode(raw *watch.Object) (*T, error) {
 	return object, nil
 }
 
-// checkReadable returns an error unless the store follows the server for this factory.
-func (i *Informer[T]) checkReadable() error {
+// checkRunning returns an error after the end of the factory's Run. The shared informer may go on for others.
+func (i *Informer[T]) checkRunning() error {
 	if i.factory.isStopped() {
 		return fmt.Errorf("%s: %w", i.shared.Source.Name(), ErrStopped)
 	}
-	return i.shared.CheckReadable()
+	return nil
 }
 
 // Get returns one object from the store.
@@ -108,7 +113,7 @@ func (i *Informer[T]) checkReadable() error {
 // ErrOutsideSelection. For a namespace or name that is not watched, the error wraps only
 // ErrOutsideSelection. Other errors wrap ErrNotSynced, ErrKindMissing or ErrStopped, or say that the object cannot be decoded.
 func (i *Informer[T]) Get(k watch.Key) (*T, error) {
-	if err := i.checkReadable(); err != nil {
+	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
 	source := i.shared.Source
@@ -116,7 +121,7 @@ func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 		k.Namespace = ""
 	}
 	raw, err := i.shared.Get(k)
-	if errors.Is(err, ErrOutsideSelection) && source.Covers(k) {
+	if errors.Is(err, ErrOutsideSelection) && source.Covers(k) && !factory.IsOutsideScope(err) {
 		return nil, fmt.Errorf("%w, or %w", apierrors.NewNotFound(source.Kind().GVR.GroupResource(), k.Name), ErrOutsideSelection)
 	}
 	if err != nil {
@@ -127,22 +132,38 @@ func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 
 // List returns the objects of a namespace that match a selector, in no particular order. "" and nil
 // select all. The error wraps ErrNotSynced, ErrKindMissing, ErrStopped, or ErrOutsideSelection for a namespace that is not
-// watched. If an object cannot be decoded, List returns the others and an error.
+// watched. If an object cannot be decoded, or one of several namespaces is not listed yet, List returns the others
+// and an error.
 func (i *Informer[T]) List(namespace string, selector labels.Selector) ([]*T, error) {
 	source, store := i.shared.Source, i.shared.Store()
 	switch {
 	case namespace == "" || !source.Kind().Namespaced:
-		return i.decodeMatching(store.All(), selector)
+		return i.listAll(store.All(), selector)
 	case !source.CoversNamespace(namespace):
 		return nil, fmt.Errorf("list %s in namespace %q: %w", source.Kind(), namespace, ErrOutsideSelection)
 	}
+	if err := i.checkRunning(); err != nil {
+		return nil, err
+	}
+	end, err := i.shared.BeginRead(namespace)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
 	return i.decodeMatching(store.Indexed(factory.NamespaceIndex, namespace), selector)
 }
 
-func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selector labels.Selector) ([]*T, error) {
-	if err := i.checkReadable(); err != nil {
+// listAll is like decodeMatching for candidates of all namespaces.
+func (i *Informer[T]) listAll(candidates iter.Seq[*watch.Object], selector labels.Selector) ([]*T, error) {
+	if err := cmp.Or(i.checkRunning(), i.shared.CheckReadable()); err != nil {
 		return nil, err
 	}
+	incomplete := i.shared.CheckAllReadable()
+	objects, err := i.decodeMatching(candidates, selector)
+	return objects, cmp.Or(err, incomplete)
+}
+
+func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selector labels.Selector) ([]*T, error) {
 	var objects []*T
 	var failure error
 	for raw := range candidates {
@@ -156,7 +177,7 @@ func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selecto
 		}
 		objects = append(objects, object)
 	}
-	if err := i.checkReadable(); err != nil { // the end of Run may have removed the index meanwhile
+	if err := i.checkRunning(); err != nil { // the end of Run may have removed the index meanwhile
 		return nil, err
 	}
 	return objects, failure
@@ -194,7 +215,7 @@ func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T]
 // panicked.
 func (x *Index[T]) List(value string) ([]*T, error) {
 	shared := x.informer.shared
-	objects, err := x.informer.decodeMatching(shared.Store().Indexed(x.name, value), nil)
+	objects, err := x.informer.listAll(shared.Store().Indexed(x.name, value), nil)
 	for raw := range shared.Store().Unindexed(x.name) {
 		return objects, fmt.Errorf("index %q lacks %s; the last failure was: %w", x.name, raw.Key(), shared.Status().LastIndexError)
 	}

@@ -113,12 +113,13 @@ func (a Absence) String() string {
 // Reason is the type of a Cause.
 type Reason string
 
-// The first four reasons are those of watch.Cause.
+// The first five reasons are those of watch.Cause.
 const (
 	ReasonInitial  Reason = "initial"
 	ReasonWatch    Reason = "watch"
 	ReasonRelist   Reason = "relist"
 	ReasonResync   Reason = "resync"
+	ReasonScope    Reason = "scope"    // a namespace has entered or left the cache
 	ReasonTakeover Reason = "takeover" // this process has taken a Lease; another may have handled the change
 	ReasonOverflow Reason = "overflow" // a change could not be mapped to its keys, or an optional kind has come or gone, so all are reconciled
 	ReasonRequeue  Reason = "requeue"  // the last reconcile has returned RequeueAfter

@@ -39,6 +39,10 @@ type Options struct {
 	Shards int
 	// ByNamespace keeps the keys of a namespace in one shard.
 	ByNamespace bool
+	// DivideCache makes a controller keep only the namespaced objects of the shards of its process. So N replicas
+	// need about 1/N of the memory each. It needs ByNamespace. A reconcile can then read only the namespace of its key,
+	// cluster-scoped kinds, and Watches with their own Namespaces: see docs/scale.md.
+	DivideCache bool
 	// LeaseDuration is how long a Lease must stay unchanged before another process may
 	// take it: 15 s by default.
 	LeaseDuration time.Duration
@@ -119,6 +123,9 @@ func (o Options) Validate() error {
 	if o.Shards < 1 || o.Shards > maxShards {
 		return fmt.Errorf("replicas: Options.Shards is %d, it must be from 1 to %d", o.Shards, maxShards)
 	}
+	if o.DivideCache && !o.ByNamespace {
+		return errors.New("replicas: Options.DivideCache needs Options.ByNamespace, so that an object and its children are in one shard")
+	}
 	if err := o.times().Check(); err != nil {
 		return fmt.Errorf("replicas: Options: %w", err)
 	}
@@ -158,6 +165,9 @@ func New(client *kube.Client, o Options) (*Elector, error) {
 	}
 	return e, nil
 }
+
+// DividesCache returns Options.DivideCache.
+func (e *Elector) DividesCache() bool { return e.options.DivideCache }
 
 // shardLayout says how the keys are divided. Processes with different layouts do not work at the
 // same time.

@@ -22,11 +22,13 @@ const (
 	CauseRelist
 	// CauseResync: nothing changed; handlers get all objects again.
 	CauseResync
+	// CauseScope: nothing changed; the object's namespace has entered or left the scope of the informer.
+	CauseScope
 )
 
-var causeNames = [...]string{"unknown", "initial", "watch", "relist", "resync"}
+var causeNames = [...]string{"unknown", "initial", "watch", "relist", "resync", "scope"}
 
-// String returns initial, watch, relist or resync.
+// String returns initial, watch, relist, resync or scope.
 func (c Cause) String() string {
 	if int(c) >= len(causeNames) {
 		c = 0

@@ -7,8 +7,12 @@ import (
 
 // InformerStatus is the state of an informer.
 type InformerStatus struct {
+	// Reflector is the state of its watch. If it has several, it is that of the one with the worst problem, and
+	// the counts of all.
 	Reflector Status
-	Handlers  []HandlerStatus
+	// Watches has each watch of an informer whose namespaces can change. It is nil for other informers.
+	Watches  []PartStatus
+	Handlers []HandlerStatus
 
 	// Objects is the number of objects in the store.
 	Objects int
@@ -20,6 +24,15 @@ type InformerStatus struct {
 	IndexFailures uint64
 	// LastIndexError is the newest failure, or nil.
 	LastIndexError error
+}
+
+// PartStatus is the state of the watch for a part of an informer.
+type PartStatus struct {
+	// Namespace is "" for a watch of all namespaces.
+	Namespace string
+	// Unavailable is set if the informer goes on without the part: its list is forbidden, or its optional kind is missing.
+	Unavailable bool
+	Status
 }
 
 // HandlerStatus is the state of an event handler.

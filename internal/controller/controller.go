@@ -72,19 +72,21 @@ func QueueOptions() workqueue.Options[Key] {
 
 // Controller reconciles the keys of its sources. It is safe for concurrent use.
 type Controller struct {
-	options   Options
-	queue     *workqueue.Queue[Key]
-	pool      *workqueue.Pool[Key]
-	grants    []chan *grant  // by shard; they pass Leases to runShard
-	listeners []TermListener // does not change during Run
-	observers observers
-	overflows overflows
-	loops     loops
+	options        Options
+	queue          *workqueue.Queue[Key]
+	pool           *workqueue.Pool[Key]
+	grants         []chan *grant   // by shard; they pass Leases to runShard
+	listeners      []TermListener  // does not change during Run
+	scopeListeners []ScopeListener // does not change during Run
+	observers      observers
+	overflows      overflows
+	loops          loops
 
-	synced     chan struct{} // closed when the caches are complete, and Enqueue works
-	stopping   chan struct{} // closed when Run begins to end
-	newTerms   chan struct{} // has a value if a term may be unmapped
-	background sync.WaitGroup
+	synced       chan struct{} // closed when the caches are complete, and Enqueue works
+	stopping     chan struct{} // closed when Run begins to end
+	newTerms     chan struct{} // has a value if a term may be unmapped
+	partsChanged chan struct{} // has a value if followScope has work
+	background   sync.WaitGroup
 
 	mu      sync.Mutex
 	sources []*Source          // only appended to
@@ -98,11 +100,12 @@ type Controller struct {
 // New returns a controller. It does nothing before Run.
 func New(o Options) *Controller {
 	c := &Controller{
-		options:  o,
-		synced:   make(chan struct{}),
-		stopping: make(chan struct{}),
-		newTerms: make(chan struct{}, 1),
-		running:  map[Key]*Reconcile{},
+		options:      o,
+		synced:       make(chan struct{}),
+		stopping:     make(chan struct{}),
+		newTerms:     make(chan struct{}, 1),
+		partsChanged: make(chan struct{}, 1),
+		running:      map[Key]*Reconcile{},
 	}
 	c.observers.init()
 	c.overflows.init()
@@ -172,6 +175,8 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 		close(c.stopping)
 		return err
 	}
+	parts := c.serialsOfParts()
+	c.background.Go(func() { c.followScope(background, parts) })
 	c.background.Go(func() { c.enqueueAfterOverflows(background) })
 	c.background.Go(func() { c.forgetRecentKeys(background) })
 	if c.options.Replicas != nil {

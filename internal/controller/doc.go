@@ -27,7 +27,8 @@
 // A change that the key's own reconcile has made ends no backoff, and wakes no parked key: see Options.IsOwn.
 //
 // A key without a term is idle, because the next term queues every key. So the end of a term makes its keys idle.
-// Only at a stop do they keep their states, for the last status. A layer can make one key idle by Forget, or end its
+// Only at a stop do they keep their states, for the last status. A key whose namespace is not in the stores becomes idle
+// too, and is queued when it is: see scope.go. A layer can make one key idle by Forget, or end its
 // backoff by ResetTries.
 //
 // # The states of a term
@@ -49,14 +50,15 @@
 //
 //   - Every state of a store reaches Source.Map. If a handler overflows or a mapping fails, all keys
 //     are queued: see overflow.go.
+//   - A part of a scope queues every key when the informers have it.
 //   - A term queues every key. With a Lease it begins with a consistent list of every source.
 //
 // # Files
 //
-// controller.go has the life cycle, source.go and overflow.go make keys dirty, term.go and finish.go open and
+// controller.go has the life cycle, source.go, overflow.go and scope.go make keys dirty, term.go and finish.go open and
 // close the gate, and reconcile.go runs one key. readiness.go tells the Elector whether this process should
 // have Leases. observers.go, loops.go, secrets.go and status.go only report. The controller decides nothing by them.
 //
 // Controller.mu guards the terms. Under it the controller takes only the locks of its queue, its pool, its
-// notes for observers, loops and overflows, and the Elector. None of them calls back.
+// notes for observers, loops and overflows, a scope, and the Elector. None of them calls back.
 package controller

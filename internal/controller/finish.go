@@ -35,7 +35,10 @@ func (t *Term) Finish(ctx context.Context, keys []Key, pending func(Key) bool) {
 	c.mu.Unlock()
 
 	for len(keys) > 0 && sleep.For(ctx, finishInterval) == nil {
-		keys = slices.DeleteFunc(keys, func(k Key) bool { return !pending(k) || t.isGivenUp(k) })
+		keys = slices.DeleteFunc(keys, func(k Key) bool {
+			canRun := c.HasNamespace(k) && !t.isGivenUp(k)
+			return !canRun || !pending(k)
+		})
 	}
 
 	c.mu.Lock()

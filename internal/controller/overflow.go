@@ -67,9 +67,9 @@ func (c *Controller) EnqueueAll() {
 // overflowHandler returns the OnOverflow of an informer's handler. If an optional kind has come or gone, the round
 // begins at once. The informer's own pauses bound these rounds.
 func (c *Controller) overflowHandler(i *untyped.Informer) func() {
-	wasAvailable := i.Unavailable() == nil
+	wasAvailable := i.Unavailable("") == nil
 	return func() {
-		isAvailable := i.Unavailable() == nil
+		isAvailable := i.Unavailable("") == nil
 		c.EnqueueAll()
 		if isAvailable != wasAvailable {
 			trySignal(c.overflows.skipPause)

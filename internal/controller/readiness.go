@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
@@ -37,7 +38,11 @@ func (c *Controller) listAll(ctx context.Context) <-chan struct{} {
 	c.mu.Unlock()
 	listed := make(chan struct{})
 	c.background.Go(func() {
-		err := refresh(ctx, c.distinctSources())
+		list := (*untyped.Informer).Refresh
+		if len(c.terms) > 1 {
+			list = (*untyped.Informer).RefreshTogether
+		}
+		err := refresh(ctx, c.distinctSources(), list)
 		if err == nil { // so that the changes in these lists cause no second reconcile
 			err = flushHandlers(ctx, c.primarySources())
 		}
@@ -54,11 +59,11 @@ func (c *Controller) listAll(ctx context.Context) <-chan struct{} {
 }
 
 // refresh makes the informers of some sources list, and waits for all.
-func refresh(ctx context.Context, sources []*Source) error {
+func refresh(ctx context.Context, sources []*Source, list func(*untyped.Informer, context.Context) error) error {
 	errs := make([]error, len(sources))
 	var lists sync.WaitGroup
 	for i, s := range sources {
-		lists.Go(func() { errs[i] = s.Informer.Refresh(ctx) })
+		lists.Go(func() { errs[i] = list(s.Informer, ctx) })
 	}
 	lists.Wait()
 	return errors.Join(errs...)
@@ -68,7 +73,7 @@ func refresh(ctx context.Context, sources []*Source) error {
 func (c *Controller) startRefresh(ctx context.Context, sources []*Source) <-chan struct{} {
 	listed := make(chan struct{})
 	c.background.Go(func() {
-		if refresh(ctx, sources) == nil {
+		if refresh(ctx, sources, (*untyped.Informer).Refresh) == nil {
 			close(listed)
 		}
 	})
@@ -152,18 +157,12 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 	}
 	stalled := c.listsAreOverdue()
 	for _, s := range c.distinctSources() {
-		status := s.Informer.Status().Reflector
-		// An unreadable object is no reason: the other processes cannot read it either.
-		fails := status.Reason != nil && status.Reason.Type != watch.ErrorBadObject
-		if s.Informer.Unavailable() != nil { // the other keys of an optional kind can go on
-			fails = false
-		}
-		if fails && time.Since(status.Failing) >= tolerance {
+		watches := s.Informer.Watches()
+		if at := slices.IndexFunc(watches, func(w watch.PartStatus) bool { return failsFor(w, tolerance) }); at >= 0 {
 			failing = append(failing, s)
-			problem = fmt.Errorf("%s: %w", s.Selection, status.Reason)
+			problem = fmt.Errorf("%s: %w", s.Selection, watches[at].Reason)
 		}
-		lists := status.Phase == watch.PhaseStreaming || status.Phase == watch.PhaseListing
-		if lists && time.Since(status.LastEvent) < failingLimit {
+		if slices.ContainsFunc(watches, isMakingProgress) {
 			stalled = false
 		}
 	}
@@ -171,6 +170,22 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 		problem = errors.New("the lists for a new term make no progress")
 	}
 	return failing, problem
+}
+
+// failsFor reports whether a watch has failed for some time in a way that keeps this process from working. An
+// unreadable object is no such reason: the other processes cannot read it either. Nor is a part that the other keys
+// can do without.
+func failsFor(w watch.PartStatus, tolerance time.Duration) bool {
+	if w.Reason == nil || w.Unavailable {
+		return false
+	}
+	return w.Reason.Type != watch.ErrorBadObject && time.Since(w.Failing) >= tolerance
+}
+
+// isMakingProgress reports whether a list is running, and has delivered objects lately.
+func isMakingProgress(w watch.PartStatus) bool {
+	lists := w.Phase == watch.PhaseStreaming || w.Phase == watch.PhaseListing
+	return lists && time.Since(w.LastEvent) < failingLimit
 }
 
 func (c *Controller) holdsLease() bool {

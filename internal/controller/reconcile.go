@@ -25,6 +25,8 @@ type Reconcile struct {
 	Secrets Secrets
 
 	source *Source // that has or would have the object
+	// releaseNamespace lets the namespace of the key leave the stores. endReconcile calls it.
+	releaseNamespace func()
 	// term is set when the gate has let the reconcile pass. The term waits for it until leaveTerm is called.
 	// Both are set under Controller.mu. leaveTerm may be called several times.
 	term      *Term
@@ -80,22 +82,28 @@ func (c *Controller) stopWaitingForReconciles() {
 	}
 }
 
-// newReconcile prepares the reconcile of a key. It returns nil if the gate is closed.
+// newReconcile prepares the reconcile of a key. It returns nil if the gate is closed, or the stores lack its namespace.
 func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *Term) {
 	k := attempt.Item
 	r := &Reconcile{Key: k}
 	r.Attempt = withPlainKey(attempt)
+	r.source = c.primarySourceOf(k)
+	release, ok := c.holdNamespace(r.source, k)
+	if !ok {
+		return nil, nil
+	}
+	r.releaseNamespace = release
 	c.mu.Lock()
 	t := c.termOf(k)
 	if t == nil || !t.admits(r) {
 		c.mu.Unlock()
+		release()
 		return nil, nil
 	}
 	c.running[k] = r
 	c.mu.Unlock()
 
-	if s := c.primarySourceOf(k); s != nil {
-		r.source = s
+	if s := r.source; s != nil {
 		r.Kind = new(s.Selection.Kind())
 		r.Object, _ = s.Informer.Store().Get(k.Key)
 	}
@@ -114,13 +122,37 @@ func (c *Controller) ResetTries(r *Reconcile) {
 // IsParked reports whether a key is parked.
 func (c *Controller) IsParked(k Key) bool { return c.pool.IsParked(k) }
 
+// IsRunning reports whether a key is being reconciled.
+func (c *Controller) IsRunning(k Key) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.running[k] != nil
+}
+
+// keysWithState returns the keys that the queue or the pool knows.
+func (c *Controller) keysWithState() []Key {
+	var keys []Key
+	waiting := c.queue.Snapshot()
+	for _, entry := range slices.Concat(waiting.Queued, waiting.Delayed, waiting.Processing) {
+		keys = append(keys, entry.Item)
+	}
+	for _, attempt := range c.pool.Parked() {
+		keys = append(keys, attempt.Item)
+	}
+	return keys
+}
+
 // Forget makes a key idle: it is neither dirty nor failing any more.
 func (c *Controller) Forget(k Key) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.forgetLocked(k)
+}
+
+func (c *Controller) forgetLocked(k Key) {
 	if t := c.termOf(k); t != nil {
 		delete(t.held, k)
 	}
-	c.mu.Unlock()
 	c.queue.Remove(k)
 	c.observers.forget(k)
 	c.loops.take(k)
@@ -139,6 +171,7 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	if r == nil {
 		return
 	}
+	defer r.releaseNamespace()
 	if r.allowRelease != nil {
 		r.allowRelease()
 	}

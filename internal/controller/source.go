@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"runtime/debug"
 	"slices"
 	"time"
@@ -33,6 +34,8 @@ type Source struct {
 
 	resource string                // of the keys of its objects
 	handler  *untyped.Registration // nil without Map, and before the sync; set before any goroutine reads it
+	// stopNotifying ends the signals to Controller.partsChanged. It is nil unless the informer has a scope.
+	stopNotifying func()
 	// reportsChanges is set by AddSource for the first source of an informer that has a Map. So observers get each change once.
 	reportsChanges bool
 }
@@ -46,6 +49,9 @@ type MapFunc func(*kube.Kind, untyped.Event) ([]Key, error)
 // connect of Run.
 func (c *Controller) AddSource(s *Source) {
 	s.resource = s.Selection.Kind().String()
+	if s.Informer.Scoped() {
+		s.stopNotifying = s.Informer.NotifyParts(c.partsChanged)
+	}
 	c.mu.Lock()
 	s.reportsChanges = !slices.ContainsFunc(c.sources, func(other *Source) bool { return other.Informer == s.Informer && other.Map != nil })
 	c.sources = append(c.sources, s)
@@ -64,8 +70,10 @@ func (c *Controller) primarySources() []*Source {
 }
 
 // primarySourceOf returns the source that would have the object of a key, or nil.
-func (c *Controller) primarySourceOf(k Key) *Source {
-	for _, s := range c.allSources() {
+func (c *Controller) primarySourceOf(k Key) *Source { return primaryAmong(c.allSources(), k) }
+
+func primaryAmong(sources []*Source, k Key) *Source {
+	for _, s := range sources {
 		if s.Primary && s.resource == k.Resource && s.Selection.Covers(k.Key) {
 			return s
 		}
@@ -75,7 +83,16 @@ func (c *Controller) primarySourceOf(k Key) *Source {
 
 // Covers reports whether a primary source would have the object of a key. Other keys must not be queued:
 // their objects would seem to be absent.
-func (c *Controller) Covers(k Key) bool { return c.primarySourceOf(k) != nil }
+func (c *Controller) Covers(k Key) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.coversLocked(k)
+}
+
+func (c *Controller) coversLocked(k Key) bool {
+	s := primaryAmong(c.sources, k)
+	return s != nil && s.Informer.InScope(k.Namespace)
+}
 
 // Object returns the newest object of a key, or nil.
 func (c *Controller) Object(k Key) *watch.Object {
@@ -196,6 +213,10 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e untyped.Event) {
 	if e.Cause == watch.CauseInitial {
 		return // each term begins with all objects
 	}
+	if e.Cause == watch.CauseScope {
+		c.handleScopeEvent(s, CauseOf(kind, e), e)
+		return
+	}
 	keys, err := c.mapEvent(s, kind, e)
 	if s.Primary && len(keys) == 0 {
 		c.observers.filtered(e.Key)
@@ -214,10 +235,7 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e untyped.Event) {
 			c.enqueue(k, cause, ResyncOptions(s.Resync))
 		}
 	}
-	if err != nil {
-		c.EnqueueAll()
-		c.options.OnProblem("mapping failed, reconciling all keys", err)
-	}
+	c.handleMappingError(e, err)
 }
 
 // mayBeFailing reports whether the last reconcile of a key has failed, or the running one still may.
@@ -288,23 +306,29 @@ func (c *Controller) enqueueMappedKeys(ctx context.Context, wanted func(Key) boo
 		if s.Primary || s.Map == nil {
 			continue
 		}
-		kind := new(s.Selection.Kind())
 		for object := range s.Informer.Store().All() {
 			if ctx.Err() != nil || isClosed(c.stopping) {
 				return
 			}
-			e := InitialEvent(object)
-			keys, err := c.mapEvent(s, kind, e)
-			if err != nil && reason != observe.ReasonOverflow { // handleEvent has reported that one
-				c.options.OnProblem("mapping failed", err)
-			}
-			cause := CauseOf(kind, e)
-			cause.Reason = reason
-			for _, k := range keys {
-				if wanted(k) && c.Object(k) == nil {
-					c.enqueue(k, cause, routine)
-				}
-			}
+			c.enqueueKeysOf(s, object, reason, func(k Key) bool { return wanted(k) && c.Object(k) == nil })
+		}
+	}
+}
+
+// enqueueKeysOf maps an existing object, and queues the keys that wanted selects as routine work.
+func (c *Controller) enqueueKeysOf(s *Source, object *watch.Object, reason observe.Reason, wanted func(Key) bool) {
+	kind := new(s.Selection.Kind())
+	e := InitialEvent(object)
+	keys, err := c.mapEvent(s, kind, e)
+	isReported := reason == observe.ReasonOverflow // by handleEvent
+	if err != nil && !isReported && !isIncompleteNamespace(e.Key.Namespace, err) {
+		c.options.OnProblem("mapping failed", err)
+	}
+	cause := CauseOf(kind, e)
+	cause.Reason = reason
+	for _, k := range keys {
+		if wanted(k) {
+			c.enqueue(k, cause, routine)
 		}
 	}
 }
@@ -325,9 +349,29 @@ func flushHandlers(ctx context.Context, sources []*Source) error {
 // closeHandlers removes the handlers, and waits for their last calls.
 func (c *Controller) closeHandlers() {
 	for _, s := range c.allSources() {
+		if s.stopNotifying != nil {
+			s.stopNotifying()
+		}
 		if s.handler != nil {
 			s.handler.Close()
 			<-s.handler.Done()
+		}
+	}
+}
+
+// NamesByNamespace iterates over the namespaces of sorted keys, each with the names of its keys.
+func NamesByNamespace(keys []Key) iter.Seq2[string, []string] {
+	return func(yield func(string, []string) bool) {
+		var names []string
+		for at, k := range keys {
+			names = append(names, k.Name)
+			if at+1 < len(keys) && keys[at+1].Namespace == k.Namespace {
+				continue
+			}
+			if !yield(k.Namespace, names) {
+				return
+			}
+			names = nil
 		}
 	}
 }

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"slices"
 	"sync"
 
 	"github.com/gocampus/hark/observe"
@@ -83,6 +82,14 @@ func (c *Controller) shardOf(k Key) int {
 
 // termOf returns the term of a key, or nil. The caller holds mu.
 func (c *Controller) termOf(k Key) *Term { return c.terms[c.shardOf(k)] }
+
+// WorksOn reports whether a key has a term that has opened, and has not lost its Lease.
+func (c *Controller) WorksOn(k Key) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t := c.termOf(k)
+	return t != nil && (t.state == open || t.state == closing)
+}
 
 // grant is the Lease of a shard, from its taking or late renewal until its loss or release. Without
 // Options.Replicas there is one grant, which is never lost.
@@ -341,15 +348,9 @@ func (t *Term) end() {
 	if isClosed(c.stopping) {
 		return
 	}
-	waiting := c.queue.Snapshot()
-	for _, entry := range slices.Concat(waiting.Queued, waiting.Delayed, waiting.Processing) {
-		if t.Has(entry.Item) {
-			c.Forget(entry.Item)
-		}
-	}
-	for _, attempt := range c.pool.Parked() {
-		if t.Has(attempt.Item) {
-			c.Forget(attempt.Item)
+	for _, k := range c.keysWithState() {
+		if t.Has(k) {
+			c.Forget(k)
 		}
 	}
 	c.observers.forgetAll(t.Has)

@@ -28,17 +28,19 @@ type Factory struct {
 
 	mu        sync.Mutex
 	informers map[identity]*Informer // each has at least one user
+	scopes    map[Rule]*sharedScope  // each has at least one user
 }
 
 // identity is equal for users that can share an informer.
 type identity struct {
 	kind    kube.Kind
 	options kube.SourceOptions
+	rule    Rule
 }
 
 // New returns a factory. It logs the failures of watches and handlers.
 func New(client *kube.Client, log *slog.Logger) *Factory {
-	return &Factory{client: client, log: log, informers: map[identity]*Informer{}}
+	return &Factory{client: client, log: log, informers: map[identity]*Informer{}, scopes: map[Rule]*sharedScope{}}
 }
 
 // Client returns the client of all informers.
@@ -47,9 +49,18 @@ func (f *Factory) Client() *kube.Client { return f.client }
 // Acquire returns the informer of a kind and selection, and counts one more user. The user must call
 // Release once.
 func (f *Factory) Acquire(kind kube.Kind, o kube.SourceOptions) *Informer {
-	id := identityOf(kind, o)
+	return f.AcquireScoped(kind, o, Rule{})
+}
+
+// AcquireScoped is like Acquire for an informer whose namespaces follow a rule. A cluster-scoped kind ignores it.
+func (f *Factory) AcquireScoped(kind kube.Kind, o kube.SourceOptions, r Rule) *Informer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	return f.acquire(identityOf(kind, o, r))
+}
+
+// acquire counts one more user of an informer. The caller holds mu.
+func (f *Factory) acquire(id identity) *Informer {
 	i := f.informers[id]
 	if i == nil {
 		i = newInformer(f, id)
@@ -60,9 +71,10 @@ func (f *Factory) Acquire(kind kube.Kind, o kube.SourceOptions) *Informer {
 }
 
 // identityOf writes equal selections in one way.
-func identityOf(kind kube.Kind, o kube.SourceOptions) identity {
+func identityOf(kind kube.Kind, o kube.SourceOptions, r Rule) identity {
 	if !kind.Namespaced {
 		o.Namespace = ""
+		r = Rule{}
 	}
 	if !kind.Protobuf && !o.Optional {
 		o.JSON = false // the kind has only JSON
@@ -70,7 +82,10 @@ func identityOf(kind kube.Kind, o kube.SourceOptions) identity {
 	if selector, err := labels.Parse(o.LabelSelector); err == nil {
 		o.LabelSelector = selector.String()
 	}
-	return identity{kind, o}
+	if selector, err := labels.Parse(r.Selector); err == nil && !selector.Empty() {
+		r.Selector = selector.String()
+	}
+	return identity{kind, o, r}
 }
 
 // WaitKind asks the server for a kind until it has it. It logs each new reason, and passes it to failed

@@ -1,6 +1,7 @@
 package factory
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,7 @@ type Informer struct {
 
 	factory       *Factory
 	id            identity
+	scope         *sharedScope  // nil without a Rule
 	statusChanged chan struct{} // has a value after a change of the status
 	goroutines    sync.WaitGroup
 
@@ -48,6 +50,7 @@ type Informer struct {
 	indexUsers map[string]int // by the name of the index; see UseIndex
 }
 
+// newInformer returns an informer without users. The caller holds Factory.mu.
 func newInformer(f *Factory, id identity) *Informer {
 	i := &Informer{
 		Source:        listwatch.New(f.client, id.kind, id.options),
@@ -57,7 +60,12 @@ func newInformer(f *Factory, id identity) *Informer {
 		missedWrite:   make(chan struct{}, 1),
 		indexUsers:    map[string]int{},
 	}
-	i.Informer = untyped.New(i.Source, untyped.Options{
+	var scope *untyped.Scope
+	if id.rule != (Rule{}) {
+		i.scope = f.acquireScope(id.rule)
+		scope = i.scope.Scope
+	}
+	i.Informer = untyped.NewScoped(i.Source, scope, untyped.Options{
 		Optional: id.options.Optional,
 		Indexes:  map[string]untyped.IndexFunc{NamespaceIndex: indexByNamespace},
 		OnPanic: func(p *untyped.PanicError) {
@@ -76,8 +84,16 @@ func indexByNamespace(dst []string, o *watch.Object) ([]string, error) {
 func (i *Informer) Start() {
 	i.factory.mu.Lock()
 	defer i.factory.mu.Unlock()
+	i.start()
+}
+
+// start is Start for a caller that holds Factory.mu.
+func (i *Informer) start() {
 	if i.stop != nil {
 		return
+	}
+	if i.scope != nil {
+		i.scope.start()
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	unsubscribe := i.Source.Writes().Subscribe(i.id.kind.GVR.Group, subscriber{i})
@@ -93,23 +109,28 @@ func (i *Informer) Start() {
 // Release counts one user less. For the last user it stops the informer, and waits for its goroutines.
 // A user closes its handlers and removes its indexes first.
 func (i *Informer) Release() {
-	if stop := i.removeUser(); stop != nil {
-		stop()
+	if isLast := i.removeUser(); !isLast {
+		return
+	}
+	if i.stop != nil {
+		i.stop()
 		i.goroutines.Wait()
+	}
+	if i.scope != nil {
+		i.factory.releaseScope(i.id.rule)
 	}
 }
 
-// removeUser returns the function that stops the informer if that runs without a user now.
-func (i *Informer) removeUser() context.CancelFunc {
+func (i *Informer) removeUser() (isLast bool) {
 	f := i.factory
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	i.users--
 	if i.users > 0 {
-		return nil
+		return false
 	}
 	delete(f.informers, i.id)
-	return i.stop
+	return true
 }
 
 // UseIndex adds an index until remove is called. Users of one name share the index, so they must pass
@@ -137,14 +158,70 @@ func (i *Informer) releaseIndex(name string) {
 }
 
 // CheckReadable returns an error that wraps ErrNotSynced, ErrKindMissing or untyped.ErrStopped, unless the store
-// follows the server.
-func (i *Informer) CheckReadable() error {
+// follows the server. Under a scope it does not check that all parts are readable.
+func (i *Informer) CheckReadable() error { return i.checkReadableIn("") }
+
+// CheckAllReadable is like CheckReadable, and also checks all parts.
+func (i *Informer) CheckAllReadable() error {
+	if err := i.CheckReadable(); err != nil {
+		return err
+	}
+	if err := i.CheckComplete(); err != nil {
+		return i.scopeError(err)
+	}
+	return nil
+}
+
+// BeginRead is like CheckReadable for one namespace, which then stays in the store until end is called. The error
+// wraps ErrOutsideSelection for a namespace outside of the scope.
+func (i *Informer) BeginRead(namespace string) (end func(), err error) {
+	if !i.Source.Namespaced() {
+		namespace = ""
+	}
+	end, unreadable := i.Informer.BeginRead(namespace)
+	if unreadable != nil {
+		return nil, cmp.Or(i.checkRunning(), i.scopeError(unreadable))
+	}
+	if err := i.checkReadableIn(namespace); err != nil {
+		end()
+		return nil, err
+	}
+	return end, nil
+}
+
+func (i *Informer) scopeError(err *untyped.UnreadableError) error {
+	if err.IsOutside {
+		return fmt.Errorf("%s: %w: %w", i.Source.Kind(), ErrOutsideSelection, err)
+	}
+	return fmt.Errorf("%s: %w: %w", i.Source.Kind(), ErrNotSynced, err)
+}
+
+// IsOutsideScope reports whether an error is about a namespace outside of an informer's scope.
+func IsOutsideScope(err error) bool {
+	unreadable, ok := errors.AsType[*untyped.UnreadableError](err)
+	return ok && unreadable.IsOutside
+}
+
+// IsSharded reports whether the informer has only the namespaces of some shards.
+func (i *Informer) IsSharded() bool { return i.id.rule.Shards != nil }
+
+// Rule returns the rule for the informer's namespaces.
+func (i *Informer) Rule() Rule { return i.id.rule }
+
+func (i *Informer) checkRunning() error {
 	select {
 	case <-i.Stopped():
 		return fmt.Errorf("%s: %w", i.Source.Name(), untyped.ErrStopped)
 	default:
+		return nil
 	}
-	if reason := i.Unavailable(); reason != nil {
+}
+
+func (i *Informer) checkReadableIn(namespace string) error {
+	if err := i.checkRunning(); err != nil {
+		return err
+	}
+	if reason := i.Unavailable(namespace); reason != nil {
 		return i.unavailableError(reason)
 	}
 	if i.HasMissedWrite() {
@@ -174,16 +251,18 @@ func (i *Informer) Get(k watch.Key) (*watch.Object, error) {
 	if !kind.Namespaced {
 		k.Namespace = ""
 	}
-	if err := i.CheckReadable(); err != nil {
+	if kind.Namespaced && k.Namespace == "" {
+		return nil, cmp.Or(i.CheckReadable(), fmt.Errorf("get %s %s: the key has no namespace", kind, k))
+	}
+	end, err := i.BeginRead(k.Namespace)
+	if err != nil {
 		return nil, err
 	}
+	defer end()
 	if object, exists := i.Store().Get(k); exists {
 		return object, nil
 	}
-	switch {
-	case kind.Namespaced && k.Namespace == "":
-		return nil, fmt.Errorf("get %s %s: the key has no namespace", kind, k)
-	case !i.Source.Covers(k) || i.Source.SelectsByContent():
+	if !i.Source.Covers(k) || i.Source.SelectsByContent() {
 		return nil, fmt.Errorf("get %s %s: %w", kind, k, ErrOutsideSelection)
 	}
 	return nil, apierrors.NewNotFound(kind.GVR.GroupResource(), k.Name)
@@ -194,26 +273,43 @@ const slowFirstList = 10 * time.Second
 
 // logProblems logs the failures of the informer until ctx ends.
 func (i *Informer) logProblems(ctx context.Context) {
-	log := failureLog{log: i.factory.log, watch: i.Source.Name()}
+	logs := map[string]*failureLog{} // by the namespace of the watch
 	slow := time.After(slowFirstList)
 	for ctx.Err() == nil {
-		status := i.Status().Reflector
-		if status.Reason == nil {
-			log.recovered()
-		} else if i.id.options.Optional && status.Reason.Type == watch.ErrorNotFound {
-			log.missing()
-		} else if !isExpectedFailure(status) {
-			log.failed(status.Reason)
-		}
+		logs = i.logWatches(logs)
 		select {
 		case <-i.statusChanged:
 		case <-ctx.Done():
 		case <-slow:
-			if !status.Synced && status.Reason == nil {
+			if status := i.Status().Reflector; !status.Synced && status.Reason == nil {
 				i.factory.log.Info("still waiting for the first list", "watch", i.Source.Name(), "phase", status.Phase)
 			}
 		}
 	}
+}
+
+// logWatches logs what is new about each watch. It returns the logs of the watches that have a problem.
+func (i *Informer) logWatches(before map[string]*failureLog) map[string]*failureLog {
+	logs := map[string]*failureLog{}
+	for _, w := range i.Watches() {
+		log := before[w.Namespace]
+		if w.Reason == nil {
+			if log != nil {
+				log.recovered()
+			}
+			continue
+		}
+		if log == nil {
+			log = &failureLog{log: i.factory.log, watch: i.Source.NameIn(w.Namespace)}
+		}
+		logs[w.Namespace] = log
+		if i.id.options.Optional && w.Reason.Type == watch.ErrorNotFound {
+			log.missing()
+		} else if !isExpectedFailure(w.Status) {
+			log.failed(w.Reason)
+		}
+	}
+	return logs
 }
 
 // isExpectedFailure reports whether healthy servers fail in this way too: versions expire, and a watch

@@ -45,6 +45,9 @@ func (s subscriber) Apply(ctx context.Context, w *writes.Write, before *watch.Ob
 
 // covers reports whether the informer can have an object of a key. A key without a name stands for its namespace.
 func (s subscriber) covers(k watch.Key) bool {
+	if !s.Observes(k.Namespace) {
+		return false
+	}
 	if k.Name != "" {
 		return s.Source.Covers(k)
 	}

@@ -40,6 +40,9 @@ type Options struct {
 	// OnLost is called with the keys of objects that are gone, and whose clean-ups are given up. The reason
 	// may be nil.
 	OnLost func(keys []controller.Key, reason error)
+	// OnLeftScope is called with the sorted keys of objects that keep the finalizer, although their namespace is no
+	// longer watched. It is required if the sources have a scope.
+	OnLeftScope func([]controller.Key)
 	// OnReleased is called for an unselected object whose finalizer somebody has removed. It gets no clean-up.
 	OnReleased func(controller.Key)
 }
@@ -77,6 +80,7 @@ const (
 func New(core *controller.Controller, o Options) *Finalizer {
 	f := &Finalizer{options: o, core: core, records: map[controller.Key]record{}}
 	core.Listen(f)
+	core.ListenToScope(f)
 	return f
 }
 

@@ -86,6 +86,9 @@ func (f *Finalizer) sourceOf(k controller.Key) *source {
 // mapUnselected returns the key of an unselected object that is being deleted, or is gone.
 func (f *Finalizer) mapUnselected(kind *kube.Kind, e untyped.Event) ([]controller.Key, error) {
 	k := controller.Key{Resource: kind.String(), Key: e.Key}
+	if e.Cause == watch.CauseScope { // the keys of a new part come as initial events
+		return nil, nil
+	}
 	object := e.Object()
 	if object != nil && isSameObject(object, f.core.Object(k)) {
 		return nil, nil // the primary source gets an event too

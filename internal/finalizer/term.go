@@ -22,14 +22,14 @@ func (f *Finalizer) TermBegins(_ context.Context, t *controller.Term) {
 
 // TermCloses implements controller.TermListener. It runs the clean-ups that no other process could find.
 func (f *Finalizer) TermCloses(ctx context.Context, t *controller.Term) {
-	keys := slices.DeleteFunc(f.keysOf(t), func(k controller.Key) bool { return !f.isUnprotected(k) })
+	keys := slices.DeleteFunc(f.keysWhere(t.Has), func(k controller.Key) bool { return !f.isUnprotected(k) })
 	t.Finish(ctx, keys, f.isUnprotected)
 }
 
 // TermEnded implements controller.TermListener. It drops the records, and reports the lost clean-ups.
 func (f *Finalizer) TermEnded(t *controller.Term) {
 	var lost []controller.Key
-	for _, k := range f.keysOf(t) {
+	for _, k := range f.keysWhere(t.Has) {
 		rec, _ := f.recordOf(k)
 		// After the loss of a Lease, the caches also show the clean-ups of the next holder.
 		certain := t.Closed() || !rec.unprotected.IsZero()
@@ -43,27 +43,16 @@ func (f *Finalizer) TermEnded(t *controller.Term) {
 	}
 }
 
-// keysOf returns the keys of a term that have records, sorted.
-func (f *Finalizer) keysOf(t *controller.Term) []controller.Key {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	var keys []controller.Key
-	for k := range f.records {
-		if t.Has(k) {
-			keys = append(keys, k)
-		}
-	}
-	slices.SortFunc(keys, controller.CompareKeys)
-	return keys
-}
-
 // isUnprotected reports whether the object of a record needs a clean-up that no finalizer guarantees.
 func (f *Finalizer) isUnprotected(k controller.Key) bool {
 	rec, exists := f.recordOf(k)
 	if !exists || rec.cleanup == done {
 		return false
 	}
-	current := f.newestObject(k)
+	var current *watch.Object
+	if isKnown := f.core.WithNamespace(k, func() { current = f.newestObject(k) }); !isKnown {
+		return !rec.unprotected.IsZero()
+	}
 	if !isSameObject(rec.object, current) {
 		return true
 	}

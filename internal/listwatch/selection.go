@@ -75,6 +75,14 @@ func (s *Source) Name() string {
 	return fmt.Sprintf("%s (%s)", s, details)
 }
 
+// NameIn is like Name for one namespace of the Source. "" stands for all.
+func (s *Source) NameIn(namespace string) string {
+	if namespace == "" {
+		return s.Name()
+	}
+	return s.inNamespace(namespace).Name()
+}
+
 // Covers reports whether the Source can select an object with this key.
 func (s *Source) Covers(k watch.Key) bool {
 	for _, term := range s.selection.byKey {

@@ -22,9 +22,9 @@ import (
 // Source lists and watches the objects of one kind. It implements protocol.Source.
 type Source struct {
 	client         *kube.Client
-	connection     connection.Connection     // of client; see NewUnlimited
-	kind           atomic.Pointer[kube.Kind] // it changes with AnyVersion and Optional
-	confirmed      atomic.Bool               // with Optional: the server has named kind, and has not refused a request since
+	connection     connection.Connection      // of client; see NewUnlimited
+	kind           *atomic.Pointer[kube.Kind] // it changes with AnyVersion and Optional
+	confirmed      atomic.Bool                // with Optional: the server has named kind, and has not refused a request since
 	options        kube.SourceOptions
 	reading        wire.Options
 	secrets        bool // the objects are Secrets
@@ -42,6 +42,7 @@ func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
 	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly
 	s := &Source{
 		client:     c,
+		kind:       new(atomic.Pointer[kube.Kind]),
 		connection: *connection.Of(c),
 		options:    o,
 		selection:  parseSelection(o),
@@ -65,6 +66,32 @@ func NewUnlimited(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source 
 
 // Kind returns the kind that is read.
 func (s *Source) Kind() kube.Kind { return *s.kind.Load() }
+
+// Namespaced implements untyped.DivisibleSource.
+func (s *Source) Namespaced() bool { return s.kind.Load().Namespaced }
+
+// InNamespace implements untyped.DivisibleSource.
+func (s *Source) InNamespace(namespace string) protocol.Source { return s.inNamespace(namespace) }
+
+// Empty implements untyped.DivisibleSource.
+func (s *Source) Empty() protocol.Source {
+	o := Narrow(s.options, watch.Key{Name: "hark-checks-its-rights"}, "")
+	o.Optional = s.options.Optional
+	return s.withOptions(o)
+}
+
+func (s *Source) inNamespace(namespace string) *Source {
+	o := s.options
+	o.Namespace = namespace
+	return s.withOptions(o)
+}
+
+// withOptions returns a source that sees the same changes of the kind.
+func (s *Source) withOptions(o kube.SourceOptions) *Source {
+	part := New(s.client, s.Kind(), o)
+	part.kind = s.kind
+	return part
+}
 
 // namespace returns the namespace that is read, or "" for all.
 func (s *Source) namespace() string {

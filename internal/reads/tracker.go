@@ -28,7 +28,8 @@ import (
 
 // Tracker has the reads of one controller. It is safe for concurrent use.
 type Tracker struct {
-	kinds int // the number of calls of AddKind
+	covers func(controller.Key) bool
+	kinds  int // the number of calls of AddKind
 
 	// mu also guards the readers, dependencies and reads, and the changing fields of each Kind.
 	mu       sync.Mutex
@@ -81,9 +82,10 @@ type list struct {
 	anchors []hash // under which Kind.anchored has the read
 }
 
-// New returns a tracker. The controller must call End after each reconcile, and have the tracker as a listener.
-func New() *Tracker {
-	return &Tracker{readers: map[watch.Key]*reader{}, reads: map[hash]*read{}}
+// New returns a tracker. The controller must call End after each reconcile, and have the tracker as a listener
+// of its terms and its scope. covers is its method Covers.
+func New(covers func(controller.Key) bool) *Tracker {
+	return &Tracker{covers: covers, readers: map[watch.Key]*reader{}, reads: map[hash]*read{}}
 }
 
 // AddKind adds a kind whose reads are recorded. Call it before the first reconcile, from one goroutine.
@@ -255,11 +257,20 @@ func (t *Tracker) TermBegins(context.Context, *controller.Term) {}
 func (t *Tracker) TermCloses(context.Context, *controller.Term) {}
 
 // TermEnded implements controller.TermListener. It removes the records of the term's keys.
-func (t *Tracker) TermEnded(term *controller.Term) {
+func (t *Tracker) TermEnded(term *controller.Term) { t.forget(term.Has) }
+
+// PartsOpened implements controller.ScopeListener.
+func (t *Tracker) PartsOpened(func(controller.Key) bool) {}
+
+// PartsLeft implements controller.ScopeListener. It removes the records of the keys that have left.
+func (t *Tracker) PartsLeft() { t.forget(func(k controller.Key) bool { return !t.covers(k) }) }
+
+// forget removes the records of the keys that match. It calls matches under its lock.
+func (t *Tracker) forget(matches func(controller.Key) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for k, r := range t.readers {
-		if term.Has(controller.Key{Resource: t.resource, Key: k}) {
+		if matches(controller.Key{Resource: t.resource, Key: k}) {
 			t.removeReader(r)
 		}
 	}

@@ -21,7 +21,7 @@ func successOf(name string) *controller.Reconcile {
 }
 
 func TestTracker_allocatesNothingForRepeatedReads(t *testing.T) {
-	tracker := New()
+	tracker := New(nil)
 	kind := tracker.AddKind(KindOptions{})
 	query := &Query{Namespace: "shop", Owner: "uid", Selectors: []labels.Selector{labels.SelectorFromSet(labels.Set{"app": "web"})}}
 	var names []watch.Key
@@ -61,7 +61,7 @@ func TestReaders_asksFewOfManyLists(t *testing.T) {
 		"app=web,site in (sN,tN)": 1,
 		"app!=web":                0, // all keys have the same list
 	} {
-		tracker := New()
+		tracker := New(nil)
 		kind := tracker.AddKind(KindOptions{})
 		calls := 0
 		for n := range 1000 {

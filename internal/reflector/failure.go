@@ -41,11 +41,19 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 
 // suspendIfOptional lets the users of an optional kind go on without it.
 func (m *machine) suspendIfOptional(err *watch.Error, out *effects) {
-	if m.tuning.optional {
+	if m.isOptionalFor(err) {
 		m.synced = true
 		m.consistent = true
 		out.add(effect{kind: suspend, err: err})
 	}
+}
+
+// isOptionalFor reports whether the users of the kind go on if it is unavailable for this reason.
+func (m *machine) isOptionalFor(err *watch.Error) bool {
+	if m.tuning.onlyForbidden && err.Type != watch.ErrorForbidden {
+		return false
+	}
+	return m.tuning.optional
 }
 
 // hasFallbackRequest reports whether another request takes the place of the failed one. Only the failure of
@@ -99,7 +107,7 @@ func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effec
 		m.consistent = m.consistent || err.Type != watch.ErrorExpired
 		m.scheduleRelist(now, m.tuning.backoff)
 		m.openAfter(max(m.due.Sub(now), capRetryAfter(err.RetryAfter)), now, out)
-	case m.tuning.optional && (err.Type == watch.ErrorNotFound || err.Type == watch.ErrorForbidden): // its readers must soon know
+	case m.isOptionalFor(err) && (err.Type == watch.ErrorNotFound || err.Type == watch.ErrorForbidden): // its readers must soon know
 		m.consistent = true
 		m.scheduleRelist(now, m.tuning.backoff)
 		m.openAfter(m.due.Sub(now), now, out)

@@ -74,20 +74,21 @@ type machine struct {
 
 // settings has the options and times of the protocol: see Options.
 type settings struct {
-	pageSize     int64
-	pageGrowth   int64 // the factor from one page to the next
-	watchTimeout func() time.Duration
-	grace        time.Duration // after a watch's timeout, until the request is closed
-	idle         time.Duration
-	initialIdle  time.Duration // the idle time of a streaming list
-	initialLimit time.Duration // the longest time of a list
-	backoff      func(failures int) time.Duration
-	retry        func(retries int) time.Duration  // the pause after a transient failure
-	reread       func(times int) time.Duration    // between lists while the watch continues
-	missing      func(failures int) time.Duration // between requests for a missing kind
-	dropMissing  bool
-	optional     bool
-	streaming    bool
+	pageSize      int64
+	pageGrowth    int64 // the factor from one page to the next
+	watchTimeout  func() time.Duration
+	grace         time.Duration // after a watch's timeout, until the request is closed
+	idle          time.Duration
+	initialIdle   time.Duration // the idle time of a streaming list
+	initialLimit  time.Duration // the longest time of a list
+	backoff       func(failures int) time.Duration
+	retry         func(retries int) time.Duration  // the pause after a transient failure
+	reread        func(times int) time.Duration    // between lists while the watch continues
+	missing       func(failures int) time.Duration // between requests for a missing kind
+	dropMissing   bool
+	optional      bool
+	onlyForbidden bool
+	streaming     bool
 }
 
 // inputKind is the type of an input.

@@ -33,6 +33,8 @@ type Options struct {
 	// it, or cannot reach the aggregated server that has it. Such a list counts for WaitSync and Refresh, and leaves the
 	// sink as it is. It must return soon.
 	OnUnavailable func(*watch.Error)
+	// OnlyForbidden limits OnUnavailable to lists that are forbidden.
+	OnlyForbidden bool
 	// OnStatus is called when Phase, Reason or Synced has changed. It must return soon.
 	OnStatus func(watch.Status)
 	// OnBadObject is called for each object or event that cannot be read and is skipped.
@@ -49,20 +51,21 @@ func settingsOf(o Options) settings {
 		pageSize, pageGrowth = 500, 8
 	}
 	return settings{
-		pageSize:     max(pageSize, 0),
-		pageGrowth:   pageGrowth,
-		watchTimeout: func() time.Duration { return timeout + rand.N(timeout) },
-		grace:        30 * time.Second,
-		idle:         positiveOr(o.IdleTimeout, 150*time.Second),
-		initialIdle:  15 * time.Second,
-		initialLimit: 10 * time.Minute,
-		backoff:      func(failures int) time.Duration { return jitter(exponentialBackoff(least, most, failures)) },
-		retry:        func(retries int) time.Duration { return jitter(gradualBackoff(least, most, retries)) },
-		reread:       func(times int) time.Duration { return exponentialBackoff(30*time.Second, 10*time.Minute, times) },
-		missing:      func(failures int) time.Duration { return jitter(exponentialBackoff(least, 5*time.Minute, failures)) },
-		dropMissing:  o.DropMissing,
-		optional:     o.OnUnavailable != nil,
-		streaming:    !o.NoStreaming,
+		pageSize:      max(pageSize, 0),
+		pageGrowth:    pageGrowth,
+		watchTimeout:  func() time.Duration { return timeout + rand.N(timeout) },
+		grace:         30 * time.Second,
+		idle:          positiveOr(o.IdleTimeout, 150*time.Second),
+		initialIdle:   15 * time.Second,
+		initialLimit:  10 * time.Minute,
+		backoff:       func(failures int) time.Duration { return jitter(exponentialBackoff(least, most, failures)) },
+		retry:         func(retries int) time.Duration { return jitter(gradualBackoff(least, most, retries)) },
+		reread:        func(times int) time.Duration { return exponentialBackoff(30*time.Second, 10*time.Minute, times) },
+		missing:       func(failures int) time.Duration { return jitter(exponentialBackoff(least, 5*time.Minute, failures)) },
+		dropMissing:   o.DropMissing,
+		optional:      o.OnUnavailable != nil,
+		onlyForbidden: o.OnlyForbidden,
+		streaming:     !o.NoStreaming,
 	}
 }
 

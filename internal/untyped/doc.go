@@ -18,6 +18,11 @@
 // A handler gets an older state only after a complete list: when the server was restored from a
 // backup, or when the watch missed a change.
 //
+// # Scopes
+//
+// An informer of NewScoped has only some namespaces, and these may change. parts.go has its parts and how they are read,
+// placement.go gives each part a watcher, and watcher.go lists and stores it. See docs/decisions/0027-a-scope-of-parts.md.
+//
 // # Objects
 //
 // Handlers and the Store return a watch.Object, which is not decoded. Use kube.As to decode it.

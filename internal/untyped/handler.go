@@ -86,7 +86,7 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Registration, 
 		return nil, ErrStopped
 	}
 	i.handlers = append(i.handlers, r)
-	objects, synced := i.sink.writer.AllStored(), i.sink.synced
+	objects, synced := i.store.allStored(), i.handlersSynced
 	r.queue = delta.New(cmp.Or(o.MaxPending, defaultMaxPending))
 	now := time.Now()
 	for _, object := range objects {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 
 	"github.com/gocampus/hark/internal/protocol"
@@ -31,22 +32,28 @@ type Options struct {
 
 // Informer keeps a Store up to date and calls handlers. It is safe for concurrent use.
 type Informer struct {
-	options   Options
-	store     Store
-	reflector *reflector.Reflector
-	sink      *storeSink
+	options Options
+	store   Store
+	// Exactly one of only and parts is set: parts if the informer has a scope.
+	only   *watcher
+	parts  *partSet
+	synced chan struct{} // the result of Synced if the informer has a scope
 
-	// writing is shared by all that change the store. AddIndex holds it alone. It is taken before mu.
+	// writing is shared by all that change a store. AddIndex holds it alone. It is taken before mu.
 	writing sync.RWMutex
+	indexes map[string]IndexFunc // changes only while writing is held alone
 
 	// mu is held while a change is stored and passed to the handlers. So a new handler gets
 	// each change exactly once: with the store's objects, or as an event.
 	mu       sync.Mutex
 	handlers []*Registration // copied before a removal, so that it can be read without mu
-	state    lifeCycle
-	ended    chan struct{}   // closed when state becomes stopped
-	run      context.Context // of Run, while it runs
-	running  sync.WaitGroup  // handler goroutines
+	// handlersSynced is set when the handlers have got the first list.
+	handlersSynced bool
+	gathering      *gathering // nil unless a call of RefreshTogether waits for further ones
+	state          lifeCycle
+	ended          chan struct{}   // closed when state becomes stopped
+	run            context.Context // of Run, while it runs
+	running        sync.WaitGroup  // handler goroutines
 }
 
 type lifeCycle uint8
@@ -60,43 +67,111 @@ const (
 // New returns an informer for the objects of a source. kube.Client.Source returns one. The informer
 // does nothing before Run.
 func New(source protocol.Source, o Options) *Informer {
-	i := &Informer{options: o, ended: make(chan struct{})}
-	s, writer := store.New(storeOptions(o))
-	i.store.store = s
-	i.sink = &storeSink{informer: i, writer: writer}
+	i := newInformer(o)
+	i.only = newWatcher(i)
 	if o.Optional {
-		o.Reflector.OnUnavailable = i.sink.suspend
+		o.Reflector.OnUnavailable = i.only.sink.suspend
 	}
-	i.reflector = reflector.New(source, i.sink, o.Reflector)
+	i.only.reflector = reflector.New(source, i.only.sink, o.Reflector)
 	return i
 }
+
+func newInformer(o Options) *Informer {
+	i := &Informer{options: o, indexes: map[string]IndexFunc{}, synced: make(chan struct{}), ended: make(chan struct{})}
+	i.store.informer = i
+	maps.Copy(i.indexes, o.Indexes)
+	return i
+}
+
+// watchers returns all watchers.
+func (i *Informer) watchers() []*watcher {
+	if i.parts == nil {
+		return []*watcher{i.only}
+	}
+	i.parts.mu.RLock()
+	defer i.parts.mu.RUnlock()
+	all := make([]*watcher, len(i.parts.watchers))
+	for at, w := range i.parts.watchers {
+		all[at] = w.watcher
+	}
+	return all
+}
+
+// watchersFor returns the watchers that get the events of a namespace. The shared one may store them later.
+func (i *Informer) watchersFor(namespace string) []*watcher {
+	s := i.parts
+	if s == nil {
+		return []*watcher{i.only}
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	var found []*watcher
+	if p := s.parts[s.partOf(namespace)]; p != nil && p.watcher != s.shared {
+		found = append(found, p.watcher.watcher)
+	}
+	if s.shared != nil && !s.shared.isForbidden.Load() {
+		found = append(found, s.shared.watcher)
+	}
+	return found
+}
+
+// Observes reports whether Observe can have an effect in a namespace.
+func (i *Informer) Observes(namespace string) bool { return len(i.watchersFor(namespace)) > 0 }
 
 // Store returns the local copy of the objects.
 func (i *Informer) Store() *Store { return &i.store }
 
-// Unavailable returns why the Store does not follow an optional kind, or nil. The Store then keeps its objects,
-// because that is no deletion. Readers must not use it.
-func (i *Informer) Unavailable() *watch.Error { return i.sink.unavailable.Load() }
+// Unavailable returns why the Store does not follow an optional kind in a namespace, or nil. "" stands for any
+// namespace. The Store then keeps its objects, because that is no deletion. Readers must not use it.
+func (i *Informer) Unavailable(namespace string) *watch.Error {
+	s := i.parts
+	if s == nil {
+		return i.only.sink.unavailable.Load()
+	}
+	if !i.options.Optional {
+		return nil
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if p := s.readablePart(namespace); p != nil {
+		return p.watcher.sink.unavailable.Load()
+	}
+	for _, w := range s.watchers {
+		if reason := w.sink.unavailable.Load(); reason != nil && namespace == "" {
+			return reason
+		}
+	}
+	return nil
+}
 
 // Observe adds a state that the server has sent, such as the response to a write, to the Store. So reads see it
 // before the watch delivers it. Observe ignores a state that is not newer than the Store, and returns false.
 // Handlers get the change from the watch.
 func (i *Informer) Observe(object *watch.Object) bool {
-	i.writing.RLock()
-	defer i.writing.RUnlock()
-	return i.sink.writer.Observe((*wire.Object)(object))
+	return i.observe(object.Key(), func(w *store.Writer) bool { return w.Observe((*wire.Object)(object)) })
 }
 
 // ObserveAbsence is like Observe for a key that has no object in the selection at a resourceVersion.
 func (i *Informer) ObserveAbsence(k watch.Key, version uint64) bool {
-	i.writing.RLock()
-	defer i.writing.RUnlock()
-	return i.sink.writer.ObserveAbsence(k, version)
+	return i.observe(k, func(w *store.Writer) bool { return w.ObserveAbsence(k, version) })
 }
 
 // ObserveRemoval hides an object that the server has removed from the readers of the Store. last is any state of it.
 func (i *Informer) ObserveRemoval(last *watch.Object) {
-	i.sink.writer.ObserveRemoval((*wire.Object)(last))
+	for _, w := range i.watchersFor(last.Key().Namespace) {
+		w.sink.writer.ObserveRemoval((*wire.Object)(last))
+	}
+}
+
+func (i *Informer) observe(k watch.Key, add func(*store.Writer) bool) (isNews bool) {
+	i.writing.RLock()
+	defer i.writing.RUnlock()
+	for _, w := range i.watchersFor(k.Namespace) {
+		if add(w.sink.writer) {
+			isNews = true
+		}
+	}
+	return isNews
 }
 
 // AddIndex adds an index to the Store, before or during Run. Changes wait until the existing objects are
@@ -104,14 +179,26 @@ func (i *Informer) ObserveRemoval(last *watch.Object) {
 func (i *Informer) AddIndex(name string, values IndexFunc) error {
 	i.writing.Lock()
 	defer i.writing.Unlock()
-	return i.sink.writer.AddIndex(name, values.indexWireObject)
+	if i.indexes[name] != nil {
+		return fmt.Errorf("there is an index %q already", name)
+	}
+	for _, w := range i.watchers() {
+		if err := w.sink.writer.AddIndex(name, values.indexWireObject); err != nil {
+			return err
+		}
+	}
+	i.indexes[name] = values
+	return nil
 }
 
 // RemoveIndex removes an index from the Store. It ignores an unknown name.
 func (i *Informer) RemoveIndex(name string) {
 	i.writing.Lock()
 	defer i.writing.Unlock()
-	i.sink.writer.RemoveIndex(name)
+	delete(i.indexes, name)
+	for _, w := range i.watchers() {
+		w.sink.writer.RemoveIndex(name)
+	}
 }
 
 // Run lists and watches until ctx ends. It returns nil after the last call of a handler has returned. A
@@ -120,7 +207,11 @@ func (i *Informer) Run(ctx context.Context) error {
 	if err := i.start(ctx); err != nil {
 		return err
 	}
-	_ = i.reflector.Run(ctx) // it returns only the cause of ctx
+	if i.parts == nil {
+		_ = i.only.reflector.Run(ctx) // it returns only the cause of ctx
+	} else {
+		i.parts.run(ctx)
+	}
 	i.stop()
 	i.running.Wait()
 	return nil
@@ -162,19 +253,48 @@ func (i *Informer) startHandler(r *Registration) {
 	}
 }
 
+// isStopping reports whether the context of Run has ended.
+func (i *Informer) isStopping() bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.state == started {
+		return i.run.Err() != nil
+	}
+	return i.state == stopped
+}
+
 // Synced is closed when the Store has all objects. For handlers see Registration.Synced.
-func (i *Informer) Synced() <-chan struct{} { return i.reflector.Synced() }
+func (i *Informer) Synced() <-chan struct{} {
+	if i.parts == nil {
+		return i.only.reflector.Synced()
+	}
+	return i.synced
+}
 
 // WaitSync waits until Synced. If ctx ends first, the error has the reason, such as a missing
 // permission. It returns ErrStopped if the informer stops first.
 func (i *Informer) WaitSync(ctx context.Context) error {
-	return waitError(i.reflector.WaitSync(ctx))
+	if i.parts == nil {
+		return waitError(i.only.reflector.WaitSync(ctx))
+	}
+	select {
+	case <-i.synced:
+	case <-i.ended:
+	case <-ctx.Done():
+	}
+	status, _ := i.parts.status()
+	switch {
+	case status.Synced:
+		return nil
+	case ctx.Err() == nil:
+		return ErrStopped
+	case i.parts.wanted() == nil:
+		return fmt.Errorf("informer: not synced (%w): the namespaces are not known yet", context.Cause(ctx))
+	case status.Reason != nil:
+		return fmt.Errorf("informer: not synced (%w): %s: %w", context.Cause(ctx), status.Phase, status.Reason)
+	}
+	return fmt.Errorf("informer: not synced (%w): %s", context.Cause(ctx), status.Phase)
 }
-
-// Refresh waits until the Store is at least as new as the server was at the call. It takes a
-// consistent list, which it retries. Concurrent calls share lists. The error wraps the cause of
-// ctx, or is ErrStopped.
-func (i *Informer) Refresh(ctx context.Context) error { return waitError(i.reflector.Refresh(ctx)) }
 
 func waitError(err error) error {
 	switch {
@@ -184,20 +304,4 @@ func waitError(err error) error {
 		return ErrStopped
 	}
 	return fmt.Errorf("informer: %w", err)
-}
-
-// Status returns the current state.
-func (i *Informer) Status() watch.InformerStatus {
-	i.mu.Lock()
-	handlers := append([]*Registration(nil), i.handlers...)
-	i.mu.Unlock()
-	stored := i.store.store.Stats()
-	s := watch.InformerStatus{
-		Reflector: i.reflector.Status(), Objects: stored.Objects, Bytes: stored.Bytes, Observed: stored.Observed,
-		IndexFailures: stored.IndexFailures, LastIndexError: stored.LastIndexError,
-	}
-	for _, r := range handlers {
-		s.Handlers = append(s.Handlers, r.Status())
-	}
-	return s
 }

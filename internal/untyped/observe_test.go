@@ -60,33 +60,33 @@ func TestCase25_ReadsSeeAWriteBeforeTheWatchDeliversIt(t *testing.T) {
 // see the write.
 func TestCase25_ListThatIsOlderThanAWriteIsNotStale(t *testing.T) {
 	i := New(watchtest.New(), Options{})
-	i.sink.Begin(true)
-	i.sink.Put(watchtest.Object("o@5"))
-	i.sink.Commit(wire.ParseVersion("5"), false)
+	i.only.sink.Begin(true)
+	i.only.sink.Put(watchtest.Object("o@5"))
+	i.only.sink.Commit(wire.ParseVersion("5"), false)
 	i.Observe((*watch.Object)(watchtest.Object("o@8")))
-	i.sink.Begin(false)
-	if stale := i.sink.Put(watchtest.Object("o@6")); stale {
+	i.only.sink.Begin(false)
+	if stale := i.only.sink.Put(watchtest.Object("o@6")); stale {
 		t.Error("a list newer than the watch is stale")
 	}
-	i.sink.Commit(wire.ParseVersion("7"), false)
+	i.only.sink.Commit(wire.ParseVersion("7"), false)
 	expect(t, "store", content(i.Store()), []string{"o@8"})
-	i.sink.Apply(watch.EventDeleted, watchtest.Object("o@9"))
-	i.sink.Advance(wire.ParseVersion("9"))
+	i.only.sink.Apply(watch.EventDeleted, watchtest.Object("o@9"))
+	i.only.sink.Advance(wire.ParseVersion("9"))
 	expect(t, "store", content(i.Store()), nil)
 }
 
 // TestCase25_NoResponseIsStoredWhileADeletionIsApplied calls Observe between Reach and Advance.
 func TestCase25_NoResponseIsStoredWhileADeletionIsApplied(t *testing.T) {
 	i := New(watchtest.New(), Options{})
-	i.sink.Begin(true)
+	i.only.sink.Begin(true)
 	for _, text := range []string{"o@5", "p@4"} {
-		i.sink.Put(watchtest.Object(text))
+		i.only.sink.Put(watchtest.Object(text))
 	}
-	i.sink.Commit(wire.ParseVersion("5"), false)
-	i.sink.Apply(watch.EventDeleted, watchtest.Object("o@9"))
+	i.only.sink.Commit(wire.ParseVersion("5"), false)
+	i.only.sink.Apply(watch.EventDeleted, watchtest.Object("o@9"))
 	if i.Observe((*watch.Object)(watchtest.Object("o@7"))) {
 		t.Error("a response from before the deletion was stored")
 	}
-	i.sink.Advance(wire.ParseVersion("9"))
+	i.only.sink.Advance(wire.ParseVersion("9"))
 	expect(t, "store", content(i.Store()), []string{"p@4"})
 }

@@ -31,7 +31,7 @@ const resyncBatch = 256
 // never adds an outdated version.
 func (r *Registration) resync() {
 	var keys []watch.Key
-	for _, object := range r.informer.sink.writer.AllStored() {
+	for _, object := range r.informer.store.allStored() {
 		keys = append(keys, object.Key())
 	}
 	for len(keys) > 0 {
@@ -46,7 +46,7 @@ func (r *Registration) resyncKeys(keys []watch.Key) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, k := range keys {
-		if object := i.sink.writer.GetStored(k); object != nil {
+		if object := i.store.getStored(k); object != nil {
 			r.queue.Push(delta.Change{Key: k, Old: object, New: object, Cause: watch.CauseResync, Received: time.Now()})
 		}
 	}

@@ -16,7 +16,7 @@ type storeSink struct {
 	informer *Informer
 	writer   *store.Writer
 	stale    staleItems
-	synced   bool // guarded by informer.mu
+	synced   bool // it has had one list
 	// unavailable is set from a call of suspend until the end of the next list.
 	unavailable atomic.Pointer[watch.Error]
 }
@@ -133,17 +133,37 @@ func (s *storeSink) suspend(reason *watch.Error) {
 // markSynced tells the handlers of the end of a list. overflow says that reads have changed without an event.
 func (s *storeSink) markSynced(overflow bool) {
 	i := s.informer
+	s.synced = true
+	if overflow {
+		i.markOverflow()
+	}
+	if i.parts == nil {
+		i.markSynced()
+	}
+}
+
+func (i *Informer) markOverflow() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, r := range i.handlers {
-		if overflow && r.options.OnOverflow != nil {
+		if r.options.OnOverflow != nil {
 			r.queue.MarkOverflow()
 		}
-		if !s.synced {
-			r.queue.Mark(r.synced)
-		}
 	}
-	s.synced = true
+}
+
+// markSynced tells the handlers of the end of the first list. Further calls do nothing.
+func (i *Informer) markSynced() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.handlersSynced {
+		return
+	}
+	i.handlersSynced = true
+	for _, r := range i.handlers {
+		r.queue.Mark(r.synced)
+	}
+	i.wakeHandlers()
 }
 
 func (s *storeSink) deleteUnlisted(k watch.Key, cause watch.Cause) {
@@ -165,13 +185,25 @@ func (s *storeSink) Advance(version wire.Version) {
 func (s *storeSink) Flush() {
 	s.informer.mu.Lock()
 	defer s.informer.mu.Unlock()
-	for _, r := range s.informer.handlers {
+	s.informer.wakeHandlers()
+}
+
+// wakeHandlers delivers the changes that wait. The caller holds mu, as for the functions below.
+func (i *Informer) wakeHandlers() {
+	for _, r := range i.handlers {
 		r.queue.Wake()
 	}
 }
 
-// notifyHandlers adds a change for each handler. Flush delivers it. The caller holds mu.
+// notifyHandlers is like pushChange, but ignores a part that is not readable yet.
 func (i *Informer) notifyHandlers(change delta.Change) {
+	if i.parts == nil || i.parts.isReadable(change.Key.Namespace) {
+		i.pushChange(change)
+	}
+}
+
+// pushChange adds a change for each handler.
+func (i *Informer) pushChange(change delta.Change) {
 	change.Received = time.Now()
 	for _, r := range i.handlers {
 		r.queue.Push(change)

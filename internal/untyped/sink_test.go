@@ -32,10 +32,10 @@ func TestApply_reportsEventsThatContradictTheStore(t *testing.T) {
 	} {
 		t.Run(string(test.event)+" "+test.object, func(t *testing.T) {
 			i := New(watchtest.New(), Options{})
-			i.sink.Begin(true)
-			i.sink.Put(watchtest.Object("o/U2@9"))
-			i.sink.Commit(wire.ParseVersion("20"), false)
-			if follows := i.sink.Apply(test.event, watchtest.Object(test.object)); follows != test.follows {
+			i.only.sink.Begin(true)
+			i.only.sink.Put(watchtest.Object("o/U2@9"))
+			i.only.sink.Commit(wire.ParseVersion("20"), false)
+			if follows := i.only.sink.Apply(test.event, watchtest.Object(test.object)); follows != test.follows {
 				t.Errorf("follows = %v; want %v", follows, test.follows)
 			}
 			expect(t, "store", content(i.Store()), test.store)

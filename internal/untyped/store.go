@@ -10,8 +10,8 @@ import (
 )
 
 // Store is an informer's local copy of the objects. Reads never wait for the network or for
-// handlers. It is safe for concurrent use.
-type Store struct{ store *store.Store }
+// handlers. It is safe for concurrent use. Under a scope it has only the readable parts: see Informer.BeginRead.
+type Store struct{ informer *Informer }
 
 // IndexFunc appends to dst the values under which an index keeps the object, and returns the
 // result. It is called once for each version, and must be safe for concurrent use. When it
@@ -22,9 +22,9 @@ func (f IndexFunc) indexWireObject(dst []string, object *wire.Object) ([]string,
 	return f(dst, (*watch.Object)(object))
 }
 
-func storeOptions(o Options) store.Options {
-	indexes := make(map[string]store.IndexFunc, len(o.Indexes))
-	for name, values := range o.Indexes {
+func storeOptions(functions map[string]IndexFunc) store.Options {
+	indexes := make(map[string]store.IndexFunc, len(functions))
+	for name, values := range functions {
 		indexes[name] = values.indexWireObject
 	}
 	return store.Options{Indexes: indexes}
@@ -32,20 +32,37 @@ func storeOptions(o Options) store.Options {
 
 // Get returns the newest version of an object, and whether it exists.
 func (s *Store) Get(k watch.Key) (*watch.Object, bool) {
-	object, ok := s.store.Get(k)
+	w := s.informer.only
+	if parts := s.informer.parts; parts != nil {
+		parts.mu.RLock()
+		defer parts.mu.RUnlock()
+		p := parts.readablePart(k.Namespace)
+		if p == nil {
+			return nil, false
+		}
+		w = p.watcher.watcher
+	}
+	object, ok := w.store.Get(k)
 	return (*watch.Object)(object), ok
 }
 
 // Len returns the number of objects.
-func (s *Store) Len() int { return s.store.Len() }
+func (s *Store) Len() int {
+	if s.informer.parts == nil {
+		return s.informer.only.store.Len()
+	}
+	return len(s.collect(func(w *watcher) []*wire.Object { return w.store.Snapshot() }))
+}
 
 // All iterates over a snapshot of all objects, in no particular order.
-func (s *Store) All() iter.Seq[*watch.Object] { return toWatchObjects(s.store.All()) }
+func (s *Store) All() iter.Seq[*watch.Object] {
+	return s.iterate(func(w *watcher) []*wire.Object { return w.store.Snapshot() })
+}
 
 // Indexed iterates over a snapshot of the objects that an index keeps
 // under value, in no particular order. It yields nothing if there is no such index.
 func (s *Store) Indexed(index, value string) iter.Seq[*watch.Object] {
-	return toWatchObjects(s.store.Indexed(index, value))
+	return s.iterate(func(w *watcher) []*wire.Object { return w.store.IndexedSnapshot(index, value) })
 }
 
 // Unindexed is like Indexed, for the objects for which the function of the index has failed.
@@ -53,18 +70,49 @@ func (s *Store) Unindexed(index string) iter.Seq[*watch.Object] {
 	return s.Indexed(index, store.Unindexed)
 }
 
-func toWatchObjects(all iter.Seq[*wire.Object]) iter.Seq[*watch.Object] {
+// collect returns the objects that read returns for each watcher.
+func (s *Store) collect(read func(*watcher) []*wire.Object) []*wire.Object {
+	if s.informer.parts == nil {
+		return read(s.informer.only)
+	}
+	return s.informer.parts.collect(read)
+}
+
+func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*watch.Object] {
 	return func(yield func(*watch.Object) bool) {
-		all(func(object *wire.Object) bool { return yield((*watch.Object)(object)) })
+		for _, object := range s.collect(read) {
+			if !yield((*watch.Object)(object)) {
+				return
+			}
+		}
 	}
 }
 
+// allStored returns the objects that handlers know: those from the watch, without the states of Observe.
+func (s *Store) allStored() []*wire.Object {
+	return s.collect(func(w *watcher) []*wire.Object { return w.sink.writer.AllStored() })
+}
+
+// getStored returns one of allStored, or nil.
+func (s *Store) getStored(k watch.Key) *wire.Object {
+	i := s.informer
+	if i.parts == nil {
+		return i.only.sink.writer.GetStored(k)
+	}
+	i.parts.mu.RLock()
+	defer i.parts.mu.RUnlock()
+	if p := i.parts.readablePart(k.Namespace); p != nil {
+		return p.watcher.sink.writer.GetStored(k)
+	}
+	return nil
+}
+
 // Version returns the resourceVersion up to which the store has every change. It is ""
-// before the first complete list.
-func (s *Store) Version() string { return s.store.Version() }
+// before the first complete list. The informer must have no scope.
+func (s *Store) Version() string { return s.informer.only.store.Version() }
 
 // WaitVersion waits until the store has every change up to resourceVersion, or ctx ends. It returns
-// the cause of ctx, or an error if resourceVersion is not an integer.
+// the cause of ctx, or an error if resourceVersion is not an integer. The informer must have no scope.
 func (s *Store) WaitVersion(ctx context.Context, resourceVersion string) error {
-	return s.store.WaitVersion(ctx, resourceVersion)
+	return s.informer.only.store.WaitVersion(ctx, resourceVersion)
 }

@@ -53,7 +53,7 @@ var bugs = []bug{
 
 	// Overflows.
 	{"overflow-ignored", core + "overflow.go", "\t\tc.EnqueueAll()\n", omit + "\n"},
-	{"failed-mapping-ignored", core + "source.go", "\t\tc.EnqueueAll()\n", omit + "\n"},
+	{"failed-mapping-ignored", core + "scope.go", "\tc.EnqueueAll()\n", omit + "\n"},
 	{"overflow-in-pause-dropped", core + "overflow.go", "if len(c.overflows.requested) == 0 {", "if BUG && rounds > 0 && len(c.overflows.requested) > 0 { <-c.overflows.requested }\nRIGHT"},
 	{"observed-write-replaced", "internal/untyped/sink.go", "s.writer.ShowsUndelivered()", never},
 

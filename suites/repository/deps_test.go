@@ -24,7 +24,7 @@ var layers = [][]string{
 	{"internal/untyped/internal/delta", "internal/untyped/internal/store", "internal/reflector"},
 	{"internal/untyped"},
 	{"kube"},
-	{"internal/listwatch"},
+	{"internal/listwatch", "internal/scope"},
 	{"internal/factory", "internal/view", "informer/compact", "replicas"},
 	{"informer"},
 	{"observe"},

@@ -151,6 +151,7 @@ const texts = {
   listOfAll: ['List of {kind}', '{kind} 列表'],
   moreReads: ['and {n} more', '另有 {n} 项'],
   interrupted: ['Interrupted', '被中断'],
+  scope: ['The watched namespaces changed', '监听的命名空间有变化'],
   takeover: ['This process took over', '本进程接手'],
   overflow: ['A change could not be mapped, or an optional kind came or went, so all keys run', '有变化无法映射到 key，或可选类型出现、消失，因此全部运行'],
   merged: ['{n} changes as one', '{n} 次变化合并处理'],

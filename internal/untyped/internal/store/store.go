@@ -65,11 +65,12 @@ func (s *Store) Len() int {
 // All iterates over a snapshot of all objects, in no particular order.
 func (s *Store) All() iter.Seq[*wire.Object] {
 	return func(yield func(*wire.Object) bool) {
-		slices.Values(s.snapshot())(yield)
+		slices.Values(s.Snapshot())(yield)
 	}
 }
 
-func (s *Store) snapshot() []*wire.Object {
+// Snapshot returns the objects of All.
+func (s *Store) Snapshot() []*wire.Object {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	objects := make([]*wire.Object, 0, len(s.records)+len(s.overlay.entries))
@@ -88,11 +89,12 @@ func (s *Store) snapshot() []*wire.Object {
 // particular order. It yields nothing if there is no such index.
 func (s *Store) Indexed(name, value string) iter.Seq[*wire.Object] {
 	return func(yield func(*wire.Object) bool) {
-		slices.Values(s.indexedObjects(name, value))(yield)
+		slices.Values(s.IndexedSnapshot(name, value))(yield)
 	}
 }
 
-func (s *Store) indexedObjects(name, value string) []*wire.Object {
+// IndexedSnapshot returns the objects of Indexed.
+func (s *Store) IndexedSnapshot(name, value string) []*wire.Object {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	i := s.indexPosition(name)

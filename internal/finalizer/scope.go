@@ -1,0 +1,74 @@
+package finalizer
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/gocampus/hark/internal/controller"
+)
+
+// PartsOpened implements controller.ScopeListener. As at the beginning of a term, it records the objects that may have
+// been reconciled. It also queues the keys with records, because their objects may have gone meanwhile.
+func (f *Finalizer) PartsOpened(has func(controller.Key) bool) {
+	for _, k := range f.keysWhere(has) {
+		if f.core.Object(k) == nil {
+			f.enqueue(k, 0)
+		}
+	}
+	for _, k := range f.core.ObjectKeys() {
+		if !has(k) || !f.core.WorksOn(k) {
+			continue
+		}
+		if object := f.core.Object(k); object != nil && f.Holds(object) {
+			f.addRecord(k, record{object: object})
+		}
+	}
+}
+
+// addRecord is like setRecord, but keeps an earlier record.
+func (f *Finalizer) addRecord(k controller.Key, rec record) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if _, exists := f.records[k]; !exists {
+		f.records[k] = rec
+	}
+}
+
+// PartsLeft implements controller.ScopeListener. The objects keep the finalizer, as those that leave a selector do. But
+// nothing watches them any more, so it reports them.
+func (f *Finalizer) PartsLeft() {
+	var left, lost []controller.Key
+	for _, k := range f.keysWhere(func(controller.Key) bool { return true }) {
+		if f.core.Covers(k) || f.core.IsRunning(k) { // the end of that reconcile lets its part leave
+			continue
+		}
+		rec, exists := f.recordOf(k)
+		f.dropRecord(k)
+		switch {
+		case !exists, rec.cleanup == done && !f.Holds(rec.object):
+		case rec.cleanup != done && !rec.unprotected.IsZero():
+			lost = append(lost, k)
+		case f.core.WorksOn(k): // else another process has the shard
+			left = append(left, k)
+		}
+	}
+	if len(lost) > 0 {
+		f.options.OnLost(lost, errLeftScope)
+	}
+	if len(left) > 0 {
+		f.options.OnLeftScope(left)
+	}
+}
+
+// keysWhere returns the keys with records that match, sorted.
+func (f *Finalizer) keysWhere(matches func(controller.Key) bool) []controller.Key {
+	f.mu.Lock()
+	keys := slices.Collect(maps.Keys(f.records))
+	f.mu.Unlock()
+	keys = slices.DeleteFunc(keys, func(k controller.Key) bool { return !matches(k) })
+	slices.SortFunc(keys, controller.CompareKeys)
+	return keys
+}
+
+var errLeftScope = errors.New("its namespace is no longer watched")

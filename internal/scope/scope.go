@@ -1,0 +1,133 @@
+// Package scope keeps an untyped.Scope equal to a rule: the namespaces with some labels, those that the program has
+// set, those of the shards that the process holds, or a combination.
+package scope
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/kube"
+)
+
+// Shards divides the namespaces among processes.
+type Shards interface {
+	// ShardOf returns the shard of a namespace.
+	ShardOf(namespace string) int
+	// Held returns the shards of this process, and a channel that is closed when they may have changed.
+	Held() (shards []int, changed <-chan struct{})
+}
+
+// Options of a Follower. At least one is set, and at most one of Selected and Set.
+type Options struct {
+	// Selected is an informer of Namespaces: see NamespaceKind. The caller runs it.
+	Selected *untyped.Informer
+	// Set has namespaces as its parts.
+	Set *untyped.Scope
+	// Shards limits the namespaces to those of the held shards.
+	Shards Shards
+}
+
+// NamespaceKind is the kind of Options.Selected. Every server has it.
+var NamespaceKind = kube.Kind{
+	GVK:      schema.GroupVersionKind{Version: "v1", Kind: "Namespace"},
+	GVR:      schema.GroupVersionResource{Version: "v1", Resource: "namespaces"},
+	Singular: "namespace", Protobuf: true, Watchable: true,
+}
+
+// NamespaceOptions returns the options of Options.Selected for a label selector.
+func NamespaceOptions(selector string) kube.SourceOptions {
+	return kube.SourceOptions{LabelSelector: selector, MetadataOnly: true, DropManagedFields: true}
+}
+
+// Follower sets the parts of a scope.
+type Follower struct {
+	Scope   *untyped.Scope
+	options Options
+}
+
+// New returns a follower. Its scope is not known before Run.
+func New(o Options) *Follower {
+	if o.Selected != nil || o.Set != nil {
+		return &Follower{untyped.NewScope(nil), o}
+	}
+	partOf := func(namespace string) string { return strconv.Itoa(o.Shards.ShardOf(namespace)) }
+	return &Follower{untyped.NewScope(partOf), o}
+}
+
+// Run follows the rule until ctx ends, or Options.Selected stops.
+func (f *Follower) Run(ctx context.Context) {
+	o := f.options
+	namesChanged := make(chan struct{}, 1)
+	if o.Set != nil {
+		defer o.Set.Notify(namesChanged)()
+	}
+	if o.Selected != nil {
+		stop, err := notifyOfChanges(o.Selected, namesChanged)
+		if err != nil {
+			return
+		}
+		defer stop()
+		if o.Selected.WaitSync(ctx) != nil {
+			return
+		}
+	}
+	for {
+		var held []int
+		var shardsChanged <-chan struct{}
+		if o.Shards != nil {
+			held, shardsChanged = o.Shards.Held()
+		}
+		f.Scope.Set(f.parts(held))
+		select {
+		case <-namesChanged:
+		case <-shardsChanged:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// parts returns the parts that the rule gives now.
+func (f *Follower) parts(held []int) (parts []string) {
+	o := f.options
+	switch {
+	case o.Selected != nil:
+		for namespace := range o.Selected.Store().All() {
+			parts = append(parts, namespace.Key().Clone().Name)
+		}
+	case o.Set != nil:
+		parts = slices.Collect(maps.Keys(o.Set.Parts()))
+	default:
+		for _, shard := range held {
+			parts = append(parts, strconv.Itoa(shard))
+		}
+		return parts
+	}
+	if o.Shards == nil {
+		return parts
+	}
+	return slices.DeleteFunc(parts, func(namespace string) bool { return !slices.Contains(held, o.Shards.ShardOf(namespace)) })
+}
+
+// notifyOfChanges signals each change of an informer's store, until stop is called.
+func notifyOfChanges(i *untyped.Informer, changed chan<- struct{}) (stop func(), err error) {
+	signal := func() {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	}
+	handler, err := i.Handle(func(untyped.Event) { signal() }, untyped.HandlerOptions{Name: "scope", OnOverflow: signal})
+	if err != nil {
+		return nil, err
+	}
+	return func() {
+		handler.Close()
+		<-handler.Done()
+	}, nil
+}

@@ -1,0 +1,106 @@
+package untyped
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/internal/reflector"
+	"github.com/gocampus/hark/internal/sleep"
+)
+
+// Refresh waits until the Store is at least as new as the server was at the call. It takes a
+// consistent list, which it retries. Concurrent calls share lists. The error wraps the cause of
+// ctx, or is ErrStopped.
+func (i *Informer) Refresh(ctx context.Context) error {
+	if i.parts == nil {
+		return waitError(i.only.reflector.Refresh(ctx))
+	}
+	if err := i.WaitSync(ctx); err != nil {
+		return err
+	}
+	watchers := i.watchers() // later ones begin with a list
+	errs := make([]error, len(watchers))
+	var lists sync.WaitGroup
+	for at, w := range watchers {
+		lists.Go(func() {
+			if err := w.reflector.Refresh(ctx); !errors.Is(err, reflector.ErrStopped) { // else its parts have left
+				errs[at] = err
+			}
+		})
+	}
+	lists.Wait()
+	if i.isStopping() {
+		return ErrStopped
+	}
+	return waitError(errors.Join(errs...))
+}
+
+// RefreshTogether waits until no further call has come for gatherPause, but no longer than gatherLimit.
+const (
+	gatherPause = 300 * time.Millisecond
+	gatherLimit = 5 * time.Second
+)
+
+// gathering has the calls of RefreshTogether that share a list.
+type gathering struct {
+	last time.Time     // of the newest call; Informer.mu guards it
+	done chan struct{} // closed when err is set
+	err  error
+}
+
+// RefreshTogether is like Refresh, but it first waits a moment for further calls. Shards move one after the other,
+// and would otherwise take a list each.
+func (i *Informer) RefreshTogether(ctx context.Context) error {
+	g := i.joinGathering()
+	if g == nil {
+		return i.Refresh(ctx)
+	}
+	select {
+	case <-g.done:
+		return g.err
+	case <-ctx.Done():
+		return waitError(context.Cause(ctx))
+	}
+}
+
+// joinGathering returns nil unless the informer runs.
+func (i *Informer) joinGathering() *gathering {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.state != started {
+		return nil
+	}
+	if i.gathering == nil {
+		g := &gathering{done: make(chan struct{})}
+		i.gathering = g
+		ctx := i.run
+		i.running.Go(func() {
+			defer close(g.done)
+			i.awaitGathering(ctx)
+			g.err = i.Refresh(ctx)
+			if ctx.Err() != nil {
+				g.err = ErrStopped
+			}
+		})
+	}
+	i.gathering.last = time.Now()
+	return i.gathering
+}
+
+// awaitGathering returns when no further call can join the gathering.
+func (i *Informer) awaitGathering(ctx context.Context) {
+	limit := time.Now().Add(gatherLimit)
+	for {
+		i.mu.Lock()
+		left := min(time.Until(i.gathering.last.Add(gatherPause)), time.Until(limit))
+		if left <= 0 || ctx.Err() != nil {
+			i.gathering = nil
+			i.mu.Unlock()
+			return
+		}
+		i.mu.Unlock()
+		_ = sleep.For(ctx, left)
+	}
+}

@@ -1,0 +1,500 @@
+package hark_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
+)
+
+const teamWeb = "team=web"
+
+// tenant creates a namespace with the ConfigMap a.
+func (w world) tenant(t *testing.T, name string, labelled bool) {
+	t.Helper()
+	must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+	must(t, w.Create(t.Context(), mapIn(name)))
+	w.label(t, name, labelled)
+}
+
+func mapIn(namespace string) *corev1.ConfigMap {
+	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "a"}}
+}
+
+func (w world) label(t *testing.T, name string, labelled bool) {
+	t.Helper()
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	must(t, w.Change(t.Context(), namespace, func() {
+		namespace.Labels = nil
+		if labelled {
+			namespace.Labels = map[string]string{"team": "web"}
+		}
+	}))
+}
+
+func (w world) setValue(t *testing.T, namespace, value string) {
+	t.Helper()
+	m := mapIn(namespace)
+	must(t, w.Change(t.Context(), m, func() { m.Data = map[string]string{"v": value} }))
+}
+
+// requests counts the requests for ConfigMaps that match.
+func (w world) requests(matches func(harktest.Request) bool) (n int) {
+	for _, r := range w.Requests() {
+		if r.Resource == "configmaps" && matches(r) {
+			n++
+		}
+	}
+	return n
+}
+
+func isOpenWatch(r harktest.Request) bool { return r.Verb == "watch" && !r.Ended }
+
+func isListOfAll(r harktest.Request) bool {
+	isNarrow := r.Namespace != "" || r.Query.Has("fieldSelector")
+	return !isNarrow && (r.Verb == "list" || r.Query.Has("sendInitialEvents"))
+}
+
+// withRolesOnly returns the world for an account that may read only the Namespaces of the whole cluster.
+func (w world) withRolesOnly(t *testing.T) world {
+	config := w.Config()
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
+			if !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces") {
+				return &http.Response{StatusCode: http.StatusForbidden, Body: http.NoBody, Request: r}, nil
+			}
+			return next.RoundTrip(r)
+		}}
+	})
+	var err error
+	w.client, err = kube.New(config, kube.Options{})
+	must(t, err)
+	t.Cleanup(w.client.CloseIdle)
+	return w
+}
+
+// inTenants returns options for a controller that notes the namespace and the value of each reconcile.
+func inTenants(seen *lines) hark.Options[corev1.ConfigMap] {
+	return hark.Options[corev1.ConfigMap]{Logger: quiet, NamespaceSelector: teamWeb,
+		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			if m == nil {
+				seen.add(k.Namespace + " gone")
+			} else {
+				seen.add(k.Namespace + m.Data["v"])
+			}
+			return hark.Result{}, nil
+		}}
+}
+
+// inEachPlacement runs a test for a namespace with a watch of its own, and for one that shares the watch of 20 others.
+func inEachPlacement(t *testing.T, test func(*testing.T, world)) {
+	for name, others := range map[string]int{"own watch": 0, "shared watch": 20, "roles only": 20} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				for n := range others {
+					namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("other-", n), Labels: map[string]string{"team": "web"}}}
+					must(t, w.Create(t.Context(), namespace))
+				}
+				if name == "roles only" {
+					w = w.withRolesOnly(t)
+				}
+				test(t, w)
+			})
+		})
+	}
+}
+
+// crowd makes the next namespace share a watch, if the test has the 20 others and may: they have not used the own ones.
+func (w world) crowd(t *testing.T, c *hark.Controller[corev1.ConfigMap]) {
+	if watches := c.Status().Informers[0].Watches; len(watches) == 0 || watches[0].Namespace != "" {
+		return
+	}
+	for n := range 16 {
+		must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("own-", n), Labels: map[string]string{"team": "web"}}}))
+		settle(time.Millisecond)
+	}
+}
+
+func objectsOf(c hark.Runnable) int { return c.Status().Informers[0].Objects }
+
+func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
+	inEachPlacement(t, func(t *testing.T, w world) {
+		w.tenant(t, "stays", true)
+		w.tenant(t, "comes", false)
+		var seen lines
+		c := hark.New(w.client, inTenants(&seen))
+		start(t, c)
+		settle(time.Second)
+		seen.want(t, "stays")
+		w.crowd(t, c)
+		watches, lists := w.requests(isOpenWatch), w.requests(isListOfAll)
+		for range 2 {
+			w.label(t, "comes", true)
+			settle(time.Second)
+			seen.want(t, "comes")
+			w.setValue(t, "comes", "1")
+			settle(time.Second)
+			seen.want(t, "comes1")
+
+			w.label(t, "comes", false)
+			settle(time.Second)
+			w.setValue(t, "comes", "")
+			settle(time.Minute)
+			seen.want(t, "")
+			_, err := hark.Get[corev1.ConfigMap](c.Cache(), hark.Key{Namespace: "comes", Name: "a"})
+			_, listErr := hark.List[corev1.ConfigMap](c.Cache(), hark.InNamespace("comes"))
+			for _, err := range []error{err, listErr, c.Enqueue(hark.Key{Namespace: "comes", Name: "a"}, 0)} {
+				if !errors.Is(err, hark.ErrOutsideSelection) || apierrors.IsNotFound(err) {
+					t.Errorf("outside of the scope: %v; want only ErrOutsideSelection", err)
+				}
+			}
+			if objectsOf(c) != 1 || w.requests(isOpenWatch) != watches || w.requests(isListOfAll) != lists {
+				t.Errorf("%d objects, %d watches, %d lists of all; want 1, %d and %d",
+					objectsOf(c), w.requests(isOpenWatch), w.requests(isListOfAll), watches, lists)
+			}
+		}
+	})
+}
+
+func TestScope_keepsANamespaceForItsRunningReconcile(t *testing.T) {
+	inEachPlacement(t, func(t *testing.T, w world) {
+		w.tenant(t, "goes", true)
+		var seen lines
+		o := inTenants(&seen)
+		o.Reconcile = func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			time.Sleep(time.Minute)
+			_, err := hark.Get[corev1.ConfigMap](c, k)
+			seen.add(fmt.Sprint(err, " ", len(list[corev1.ConfigMap](t, c, hark.InNamespace(k.Namespace)))))
+			return hark.Result{}, hark.Permanent(errors.New("no"))
+		}
+		c := hark.New(w.client, o)
+		start(t, c)
+		settle(time.Second)
+		w.label(t, "goes", false)
+		settle(time.Hour)
+		seen.want(t, "<nil> 1")
+		if objectsOf(c) != 0 || len(c.Parked()) != 0 {
+			t.Errorf("%d objects and %d parked keys are left", objectsOf(c), len(c.Parked()))
+		}
+	})
+}
+
+func TestScope_losesNoChangeOfANamespaceThatLeavesAndReturnsDuringAReconcile(t *testing.T) {
+	inEachPlacement(t, func(t *testing.T, w world) {
+		w.tenant(t, "flaps", true)
+		var seen lines
+		o := inTenants(&seen)
+		note := o.Reconcile
+		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			time.Sleep(time.Minute)
+			return note(ctx, c, k, m)
+		}
+		start(t, hark.New(w.client, o))
+		settle(time.Second)
+		w.label(t, "flaps", false)
+		settle(time.Second)
+		w.setValue(t, "flaps", "1")
+		settle(time.Second)
+		w.label(t, "flaps", true)
+		settle(time.Hour)
+		seen.want(t, "flaps, flaps1")
+	})
+}
+
+func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.tenant(t, "allowed", true)
+		w.tenant(t, "late", true)
+		forbid := func() func() {
+			return w.Inject(harktest.Fault{Resource: "secrets", Namespace: "late", Code: http.StatusForbidden})
+		}
+		grant := forbid()
+		var seen lines
+		o := inTenants(&seen)
+		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
+		var err error
+		o.Replicas, err = replicas.New(w.client, replicas.Options{Name: "test", Logger: quiet})
+		must(t, err)
+		c := hark.New(w.client, o)
+		start(t, c)
+		for round, want := range []string{"allowed", ""} {
+			settle(time.Minute)
+			seen.want(t, want)
+			w.setValue(t, "late", fmt.Sprint(round))
+			w.setValue(t, "allowed", fmt.Sprint(round))
+			settle(time.Minute)
+			seen.want(t, fmt.Sprint("allowed", round))
+			if reason := c.Status().Informers[1].Reflector.Reason; reason == nil || !strings.Contains(reason.Message, `"late"`) {
+				t.Errorf("the status has the reason %v; want the namespace", reason)
+			}
+			if _, err := hark.Get[corev1.Secret](c.Cache(), hark.Key{Namespace: "late", Name: "s"}); !errors.Is(err, hark.ErrNotSynced) {
+				t.Errorf("Get: %v; want ErrNotSynced", err)
+			}
+			grant()
+			settle(13 * time.Second)
+			seen.want(t, fmt.Sprint("late", round))
+
+			grant = forbid() // the Role goes first
+			w.CloseWatches()
+		}
+	})
+}
+
+func TestScope_aThousandNamespacesShareAWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		var reconciles atomic.Int32
+		set := informer.NewNamespaceSet()
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, NamespaceSet: set,
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+				reconciles.Add(1)
+				return hark.Result{}, nil
+			}}))
+		settle(time.Second)
+		for n := range 1000 {
+			name := fmt.Sprint("ns-", n)
+			w.tenant(t, name, false)
+			synctest.Wait()
+			must(t, set.Set(append(set.Names(), name)...))
+			settle(time.Second)
+		}
+		if watches, lists := w.requests(isOpenWatch), w.requests(isListOfAll); reconciles.Load() != 1000 || watches > 17 || lists > 1 {
+			t.Errorf("%d reconciles, %d watches, %d lists of all; want 1000, 17 and 1", reconciles.Load(), watches, lists)
+		}
+		must(t, set.Set())
+		settle(time.Second)
+		if watches := w.requests(isOpenWatch); watches > 0 {
+			t.Errorf("%d watches are left", watches)
+		}
+	})
+}
+
+// A namespace joins the shared watch by a list of its own, which takes time or fails.
+func TestScope_losesNoChangeDuringTheListOfANamespace(t *testing.T) {
+	for name, fault := range map[string]harktest.Fault{"slow": {Delay: 5 * time.Second}, "expired": {Code: http.StatusGone, Delay: 5 * time.Second}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				set := informer.NewNamespaceSet()
+				var seen lines
+				o := inTenants(&seen)
+				o.NamespaceSelector, o.NamespaceSet = "", set
+				start(t, hark.New(w.client, o))
+				for _, name := range []string{"changed", "deleted", "others"} {
+					w.tenant(t, name, false)
+				}
+				for n := range 17 {
+					must(t, set.Set(append(set.Names(), fmt.Sprint("ns-", n))...))
+					settle(time.Second)
+				}
+				must(t, set.Set(append(set.Names(), "others")...))
+				settle(time.Second)
+				seen.want(t, "others")
+
+				fault.Verb, fault.Resource, fault.Times = "list", "configmaps", 2
+				w.Inject(fault)
+				must(t, set.Set(append(set.Names(), "changed", "deleted")...))
+				settle(time.Second)
+				w.setValue(t, "changed", "1")
+				w.setValue(t, "others", "1")
+				must(t, w.Delete(t.Context(), mapIn("deleted")))
+				settle(time.Second)
+				seen.want(t, "others1")
+				settle(time.Minute)
+				seen.want(t, "changed1")
+			})
+		})
+	}
+}
+
+func TestScope_runsTheReadersInOtherNamespaces(t *testing.T) {
+	inEachPlacement(t, func(t *testing.T, w world) {
+		w.tenant(t, "reader", true)
+		must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "read"}}))
+		must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "read", Name: "s"}}))
+		var seen lines
+		o := inTenants(&seen)
+		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
+		o.Reconcile = func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			secrets, err := hark.List[corev1.Secret](c)
+			if err == nil {
+				seen.add(fmt.Sprint(len(secrets)))
+			}
+			return hark.Result{}, err
+		}
+		start(t, hark.New(w.client, o))
+		for _, want := range []string{"0", "1", "0"} {
+			w.label(t, "read", want == "1")
+			settle(time.Minute)
+			seen.want(t, want)
+		}
+	})
+}
+
+func TestScope_worksWithAnOptionalKind(t *testing.T) {
+	for scope, namespace := range map[string]string{"Namespaced": "a", "Cluster": ""} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			w.tenant(t, "a", true)
+			var seen lines
+			o := readingWidgets(&seen)
+			o.Namespaces, o.NamespaceSelector = nil, teamWeb
+			c := hark.New(w.client, o)
+			start(t, c)
+			settle(time.Second)
+			seen.want(t, "missing")
+			must(t, w.Create(t.Context(), widgetDefinition(scope)))
+			settle(time.Minute)
+			if _, err := hark.Get[widget](c.Cache(), hark.Key{Namespace: namespace, Name: "a"}); !apierrors.IsNotFound(err) {
+				t.Errorf("%s: %v; want not found", scope, err)
+			}
+			seen.mu.Lock()
+			defer seen.mu.Unlock()
+			if len(seen.all) == 0 || seen.all[len(seen.all)-1] != "not found" {
+				t.Errorf("%s: the key has read %q; want not found at the end", scope, seen.all)
+			}
+		})
+	}
+}
+
+// warnings adds the warnings of a log to lines.
+type warnings struct {
+	slog.Handler
+	*lines
+}
+
+func (w warnings) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelWarn }
+func (w warnings) WithAttrs([]slog.Attr) slog.Handler               { return w }
+func (w warnings) Handle(_ context.Context, r slog.Record) error {
+	line, _, _ := strings.Cut(r.Message, ",")
+	r.Attrs(func(a slog.Attr) bool {
+		line += " " + a.String()
+		return true
+	})
+	w.add(line)
+	return nil
+}
+
+func TestScope_namesTheFinalizersThatItLeavesAndCleansUpAtTheReturn(t *testing.T) {
+	inEachPlacement(t, func(t *testing.T, w world) {
+		w.tenant(t, "goes", true)
+		var seen, logged lines
+		o := inTenants(&seen)
+		o.Logger = slog.New(warnings{slog.DiscardHandler, &logged})
+		o.Finalizer = "example.com/dns"
+		o.Cleanup = func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+			seen.add("clean-up")
+			return hark.Result{}, nil
+		}
+		stop := start(t, hark.New(w.client, o))
+		settle(time.Second)
+		seen.want(t, "goes")
+		w.label(t, "goes", false)
+		settle(time.Second)
+		must(t, w.Delete(t.Context(), mapIn("goes")))
+		settle(time.Hour)
+		seen.want(t, "")
+		logged.want(t, "namespace is no longer watched namespace=goes finalizer=example.com/dns count=1 names=a")
+
+		w.label(t, "goes", true)
+		settle(time.Second)
+		seen.want(t, "clean-up")
+		if err := w.Get(t.Context(), mapIn("goes")); !apierrors.IsNotFound(err) {
+			t.Errorf("Get: %v; want that the object is gone", err)
+		}
+		must(t, stop())
+	})
+}
+
+func TestScope_refusesTwoWaysToChooseNamespaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for want, change := range map[string]func(*hark.Options[corev1.ConfigMap]){
+			"in one way":         func(o *hark.Options[corev1.ConfigMap]) { o.Namespaces = []string{"a"} },
+			"namespace selector": func(o *hark.Options[corev1.ConfigMap]) { o.NamespaceSelector = "a b" },
+		} {
+			o := inTenants(nil)
+			change(&o)
+			if err := hark.New(w.client, o).Run(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("Run: %v; want %q", err, want)
+			}
+		}
+	})
+}
+
+// startShardedReplica starts a process that divides the cache.
+func startShardedReplica(t *testing.T, w world, shards int, o hark.Options[corev1.ConfigMap]) (*hark.Controller[corev1.ConfigMap], func() error) {
+	client, err := kube.New(w.Config(), kube.Options{})
+	must(t, err)
+	t.Cleanup(client.CloseIdle)
+	o.Replicas, err = replicas.New(client, replicas.Options{Name: "test", Shards: shards, ByNamespace: true, DivideCache: true, Logger: quiet})
+	must(t, err)
+	c := hark.New(client, o)
+	return c, start(t, c)
+}
+
+func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
+	const tenants = 120
+	for _, selector := range []string{"", teamWeb} {
+		for _, shards := range []int{3, 32} {
+			t.Run(fmt.Sprintf("%d shards, selector %q", shards, selector), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := world{Server: harktest.StartWith(t, harktest.Options{InMemory: true, RequestLimit: 100_000})}
+					for n := range tenants {
+						w.tenant(t, fmt.Sprint("ns-", n), true)
+					}
+					o := hark.Options[corev1.ConfigMap]{Logger: quiet, NamespaceSelector: selector,
+						Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+							if _, err := hark.List[corev1.ConfigMap](c); m == nil || !errors.Is(err, hark.ErrOutsideSelection) {
+								t.Errorf("%s: got %v, and a List of all %v; want the object and ErrOutsideSelection", k, m, err)
+							}
+							return hark.Result{}, nil
+						}}
+					var live []*hark.Controller[corev1.ConfigMap]
+					var stops []func() error
+					for n := range 6 {
+						if n == 3 {
+							w.ForgetRequests()
+						}
+						c, stop := startShardedReplica(t, w, shards, o)
+						live, stops = append(live, c), append(stops, stop)
+						settle(10 * time.Second)
+						if n >= 3 {
+							must(t, stops[n-3]())
+							live = live[1:]
+							settle(10 * time.Second)
+						}
+						total := 0
+						for _, c := range live {
+							total += objectsOf(c)
+						}
+						if total != tenants {
+							t.Errorf("%d processes have %d objects; want %d", len(live), total, tenants)
+						}
+					}
+					if lists := w.requests(isListOfAll); lists > 15 {
+						t.Errorf("the rollout took %d lists; want at most 15", lists)
+					}
+				})
+			})
+		}
+	}
+}
