@@ -121,11 +121,8 @@ func inEachPlacement(t *testing.T, test func(*testing.T, world)) {
 	}
 }
 
-// crowd makes the next namespace share a watch, if the test has the 20 others and may: they have not used the own ones.
-func (w world) crowd(t *testing.T, c *hark.Controller[corev1.ConfigMap]) {
-	if watches := c.Status().Informers[0].Watches; len(watches) == 0 || watches[0].Namespace != "" {
-		return
-	}
+// useUpOwnWatches makes the next namespace join the shared watch.
+func (w world) useUpOwnWatches(t *testing.T) {
 	for n := range 16 {
 		must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("own-", n), Labels: map[string]string{"team": "web"}}}))
 		settle(time.Millisecond)
@@ -143,7 +140,9 @@ func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
 		start(t, c)
 		settle(time.Second)
 		seen.want(t, "stays")
-		w.crowd(t, c)
+		if watches := c.Status().Informers[0].Watches; watches[0].Namespace == "" {
+			w.useUpOwnWatches(t)
+		}
 		watches, lists := w.requests(isOpenWatch), w.requests(isListOfAll)
 		for range 2 {
 			w.label(t, "comes", true)

@@ -10,7 +10,9 @@ type InformerStatus struct {
 	// Reflector is the state of its watch. If it has several, it is that of the one with the worst problem, and
 	// the counts of all.
 	Reflector Status
-	// Watches has each watch of an informer whose namespaces can change. It is nil for other informers.
+	// Scope describes the namespaces of an informer if they can change: "namespaces with team=web". It is "" otherwise.
+	Scope string
+	// Watches has each watch of an informer with a Scope.
 	Watches  []PartStatus
 	Handlers []HandlerStatus
 

@@ -25,8 +25,9 @@ func (c *Controller) Status() observe.Status {
 		if source.Primary && s.Kind.GVK.Empty() {
 			s.Kind = selection.Kind()
 		}
+		status := source.Informer.Status()
 		s.Informers = append(s.Informers, observe.Informer{
-			Name: selection.Name(), Kind: selection.Kind(), Options: selection.Options(), InformerStatus: source.Informer.Status(),
+			Name: selection.NameUnder(status.Scope), Kind: selection.Kind(), Options: selection.Options(), InformerStatus: status,
 			All: source.Informer.Store().All(),
 		})
 	}

@@ -56,7 +56,7 @@ func (f *Factory) acquireScope(r Rule) *sharedScope {
 	s := f.scopes[r]
 	if s == nil {
 		s = &sharedScope{}
-		o := scope.Options{Set: r.Set, Shards: r.Shards}
+		o := scope.Options{Selector: r.Selector, Set: r.Set, Shards: r.Shards}
 		if r.Selector != "" {
 			s.namespaces = f.acquire(identityOf(scope.NamespaceKind, scope.NamespaceOptions(r.Selector), Rule{}))
 			o.Selected = s.namespaces.Informer

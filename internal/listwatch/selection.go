@@ -75,6 +75,16 @@ func (s *Source) Name() string {
 	return fmt.Sprintf("%s (%s)", s, details)
 }
 
+// NameUnder is like Name for an informer with a watch.InformerStatus.Scope, which may be "".
+func (s *Source) NameUnder(scope string) string {
+	if scope == "" {
+		return s.Name()
+	}
+	return strings.Replace(s.Name(), allNamespaces, scope, 1)
+}
+
+const allNamespaces = "all namespaces"
+
 // NameIn is like Name for one namespace of the Source. "" stands for all.
 func (s *Source) NameIn(namespace string) string {
 	if namespace == "" {

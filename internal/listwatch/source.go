@@ -120,7 +120,7 @@ func (s *Source) String() string {
 	case s.namespace() != "":
 		return kind.String() + " in namespace " + strconv.Quote(s.namespace())
 	case kind.Namespaced:
-		return kind.String() + " in all namespaces"
+		return kind.String() + " in " + allNamespaces
 	}
 	return kind.String()
 }

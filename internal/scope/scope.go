@@ -26,10 +26,26 @@ type Shards interface {
 type Options struct {
 	// Selected is an informer of Namespaces: see NamespaceKind. The caller runs it.
 	Selected *untyped.Informer
+	// Selector is the label selector of Selected, for the status.
+	Selector string
 	// Set has namespaces as its parts.
 	Set *untyped.Scope
 	// Shards limits the namespaces to those of the held shards.
 	Shards Shards
+}
+
+func (o Options) describe() string {
+	text := "namespaces"
+	if o.Selected != nil {
+		text += " with " + o.Selector
+	}
+	if o.Set != nil {
+		text += " set by the program"
+	}
+	if o.Shards != nil {
+		text += " in own shards"
+	}
+	return text
 }
 
 // NamespaceKind is the kind of Options.Selected. Every server has it.
@@ -53,10 +69,10 @@ type Follower struct {
 // New returns a follower. Its scope is not known before Run.
 func New(o Options) *Follower {
 	if o.Selected != nil || o.Set != nil {
-		return &Follower{untyped.NewScope(nil), o}
+		return &Follower{untyped.NewScope(o.describe(), nil), o}
 	}
 	partOf := func(namespace string) string { return strconv.Itoa(o.Shards.ShardOf(namespace)) }
-	return &Follower{untyped.NewScope(partOf), o}
+	return &Follower{untyped.NewScope(o.describe(), partOf), o}
 }
 
 // Run follows the rule until ctx ends, or Options.Selected stops.

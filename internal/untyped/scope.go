@@ -8,6 +8,7 @@ import (
 // Scope says which namespaces its informers have: see NewScoped. It consists of parts. A part is a namespace, or a
 // group of them such as a shard. A Scope is safe for concurrent use.
 type Scope struct {
+	name   string
 	partOf func(namespace string) string // nil if each namespace is a part
 
 	mu sync.RWMutex
@@ -18,9 +19,11 @@ type Scope struct {
 	listeners signals
 }
 
-// NewScope returns a scope whose parts are not known before Set. partOf returns the part of a namespace, which must
-// not be "". With a nil partOf, each namespace is a part of its name.
-func NewScope(partOf func(namespace string) string) *Scope { return &Scope{partOf: partOf} }
+// NewScope returns a scope whose parts are not known before Set. name is for watch.InformerStatus.Scope. partOf returns
+// the part of a namespace, which must not be "". With a nil partOf, each namespace is a part of its name.
+func NewScope(name string, partOf func(namespace string) string) *Scope {
+	return &Scope{name: name, partOf: partOf}
+}
 
 // Set replaces the parts. It does not wait for the informers.
 func (s *Scope) Set(parts []string) {

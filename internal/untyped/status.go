@@ -16,6 +16,7 @@ func (i *Informer) Status() watch.InformerStatus {
 	if i.parts == nil {
 		s.Reflector = i.only.reflector.Status()
 	} else {
+		s.Scope = i.parts.scope.name
 		s.Reflector, s.Watches = i.parts.status()
 	}
 	for _, w := range i.watchers() {

@@ -3,6 +3,7 @@ package dash
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -48,7 +49,7 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 	kind, s := status.Kind, status.InformerStatus
 	r := s.Reflector
 	i := dashapi.Informer{
-		ID: kind.String(), Resource: kind.String(), Scope: describeSelection(kind, status.Options), Version: kind.GVR.GroupVersion().String(),
+		ID: kind.String(), Resource: kind.String(), Scope: describeSelection(kind, status.Options, s.Scope), Version: kind.GVR.GroupVersion().String(),
 		State: r.Phase.String(), Phase: r.Phase.String(), Since: r.Since, Synced: r.Synced,
 		Failures: r.Failures, Retry: r.Retry, LastEvent: r.LastEvent, ResourceVersion: r.ResourceVersion, Objects: s.Objects, Bytes: s.Bytes,
 		Counts: dashapi.InformerCounts{
@@ -72,6 +73,9 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 			}
 		}
 	}
+	if others := failingNamespaces(s.Watches); i.Reason != nil && len(others) > 1 {
+		i.Reason.Message += fmt.Sprintf(" (%d namespaces fail: %s)", len(others), strings.Join(others[:min(len(others), maxNamespaces)], ", "))
+	}
 	if status.IsMissingOptional() && i.State == "missing" {
 		i.State = "optional"
 	}
@@ -81,14 +85,29 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 	return i
 }
 
-// describeSelection says which objects are selected.
-func describeSelection(kind kube.Kind, o kube.SourceOptions) string {
+// maxNamespaces limits the failing namespaces that a reason names.
+const maxNamespaces = 10
+
+// failingNamespaces returns the namespaces whose own watches fail.
+func failingNamespaces(watches []watch.PartStatus) (namespaces []string) {
+	for _, w := range watches {
+		if w.Reason != nil && w.Namespace != "" {
+			namespaces = append(namespaces, w.Namespace)
+		}
+	}
+	return namespaces
+}
+
+// describeSelection says which objects are selected. scope is that of watch.InformerStatus.
+func describeSelection(kind kube.Kind, o kube.SourceOptions, scope string) string {
 	parts := []string{"all namespaces"}
 	switch {
 	case !kind.Namespaced:
 		parts[0] = "cluster"
 	case o.Namespace != "":
 		parts[0] = "namespace " + o.Namespace
+	case scope != "":
+		parts[0] = scope
 	}
 	for _, selector := range []string{o.LabelSelector, o.FieldSelector} {
 		if selector != "" {

@@ -24,7 +24,8 @@ var urgent = []string{
 func (d *Dashboard) findProblems(s *dashapi.Status, controllers []*recorder) []dashapi.Attention {
 	list := []dashapi.Attention{}
 	for _, i := range s.Informers {
-		if heals := i.State == "throttled" || i.State == "unreachable" || i.State == "silent"; isFailing(&i) && (!heals || s.Time.Sub(i.Since) >= settled) {
+		mayHeal := slices.Contains([]string{"throttled", "unreachable", "silent"}, i.State) && s.Time.Sub(i.Since) < settled
+		if isFailing(&i) && !mayHeal {
 			a := dashapi.Attention{Code: i.State, Informer: i.ID, Error: i.Reason.Message, Since: i.Since}
 			for _, c := range s.Controllers {
 				if usesInformer(&c, i.ID) {

@@ -78,7 +78,7 @@ func (i *informers) Status() observe.Status {
 	for _, informer := range i.all {
 		source, status := informer.Source, informer.Status()
 		s.Informers = append(s.Informers, observe.Informer{
-			Name: source.Name(), Kind: source.Kind(), Options: source.Options(), InformerStatus: status, All: informer.Store().All(),
+			Name: source.NameUnder(status.Scope), Kind: source.Kind(), Options: source.Options(), InformerStatus: status, All: informer.Store().All(),
 		})
 		s.Synced = s.Synced && status.Reflector.Synced
 	}

@@ -212,7 +212,7 @@ func TestCase36_SuccessResetsTheBackoff(t *testing.T) {
 		settle(time.Minute)
 		failed := failures.get()
 		if len(failed) < 3 || !isJittered(failed[1].Sub(failed[0]), 10*time.Millisecond) || !isJittered(failed[2].Sub(failed[1]), 20*time.Millisecond) {
-			t.Errorf("failed at %v; want the pauses to begin anew with 10 ms", failed)
+			t.Errorf("failed at %v; want the pauses to begin again with 10 ms", failed)
 		}
 	})
 }

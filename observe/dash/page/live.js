@@ -34,7 +34,7 @@ function start() {
   changed(false);
 }
 
-// connect opens the stream anew. The browser does that too, but not after every error.
+// connect opens the stream again. The browser does that too, but not after every error.
 export function connect() {
   events?.close();
   opened = Date.now();
