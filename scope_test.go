@@ -121,14 +121,6 @@ func inEachPlacement(t *testing.T, test func(*testing.T, world)) {
 	}
 }
 
-// useUpOwnWatches makes the next namespace join the shared watch.
-func (w world) useUpOwnWatches(t *testing.T) {
-	for n := range 16 {
-		must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("own-", n), Labels: map[string]string{"team": "web"}}}))
-		settle(time.Millisecond)
-	}
-}
-
 func objectsOf(c hark.Runnable) int { return c.Status().Informers[0].Objects }
 
 func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
@@ -140,9 +132,6 @@ func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
 		start(t, c)
 		settle(time.Second)
 		seen.want(t, "stays")
-		if watches := c.Status().Informers[0].Watches; watches[0].Namespace == "" {
-			w.useUpOwnWatches(t)
-		}
 		watches, lists := w.requests(isOpenWatch), w.requests(isListOfAll)
 		for range 2 {
 			w.label(t, "comes", true)
@@ -496,4 +485,23 @@ func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A further controller begins its first list while its process has no shard, and gets one before the list ends.
+func TestDivideCache_syncsIfAShardComesDuringTheFirstList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.tenant(t, "a", false)
+		w.Inject(harktest.Fault{Resource: "configmaps", Times: 1, Delay: 10 * time.Second})
+		var seen lines
+		o := inTenants(&seen)
+		o.NamespaceSelector = ""
+		var err error
+		o.Replicas, err = replicas.New(w.client, replicas.Options{Name: "test", Shards: 2, ByNamespace: true, DivideCache: true, Logger: quiet})
+		must(t, err)
+		start(t, hark.New(w.client, o))
+		o.Replicas.Join(func(_ context.Context, term *replicas.Term) { <-term.Ending() }).SetReady(nil)
+		settle(time.Minute)
+		seen.want(t, "a")
+	})
 }

@@ -19,7 +19,7 @@ type setHolder = factory.SetHolder
 
 // NewNamespaceSet returns an empty set.
 func NewNamespaceSet() *NamespaceSet {
-	s := untyped.NewScope("", nil)
+	s := untyped.NewScope(untyped.ScopeOptions{})
 	s.Set(nil)
 	return &NamespaceSet{factory.HoldSet(s)}
 }

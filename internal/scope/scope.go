@@ -68,11 +68,11 @@ type Follower struct {
 
 // New returns a follower. Its scope is not known before Run.
 func New(o Options) *Follower {
-	if o.Selected != nil || o.Set != nil {
-		return &Follower{untyped.NewScope(o.describe(), nil), o}
+	options := untyped.ScopeOptions{Name: o.describe(), IsRefreshed: o.Shards != nil} // a term begins with a list
+	if o.Selected == nil && o.Set == nil {
+		options.PartOf = func(namespace string) string { return strconv.Itoa(o.Shards.ShardOf(namespace)) }
 	}
-	partOf := func(namespace string) string { return strconv.Itoa(o.Shards.ShardOf(namespace)) }
-	return &Follower{untyped.NewScope(o.describe(), partOf), o}
+	return &Follower{untyped.NewScope(options), o}
 }
 
 // Run follows the rule until ctx ends, or Options.Selected stops.

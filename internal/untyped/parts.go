@@ -97,10 +97,10 @@ func (s *partSet) partOf(namespace string) string {
 	switch {
 	case namespace == "" || !s.source.Namespaced():
 		return wholeKind
-	case s.scope.partOf == nil:
+	case s.scope.options.PartOf == nil:
 		return namespace
 	}
-	return s.scope.partOf(namespace)
+	return s.scope.options.PartOf(namespace)
 }
 
 var wholeKindEpochs = map[string]uint64{wholeKind: 1}
@@ -165,7 +165,7 @@ func (s *partSet) makeReadable(w *scopedWatcher, parts []*part) {
 	s.mu.Lock()
 	for _, p := range parts {
 		p.state = readable
-		p.backlog = nil
+		p.endJoin()
 		p.serial = s.nextSerial()
 	}
 	s.mu.Unlock()
@@ -191,7 +191,7 @@ func (s *partSet) detach(w *scopedWatcher, parts []*part) []*wire.Object {
 	wasReadable := map[string]bool{}
 	for _, p := range parts {
 		wasReadable[p.name] = p.state == readable
-		p.backlog = nil
+		p.endJoin()
 		delete(s.parts, p.name)
 	}
 	s.mu.Unlock()

@@ -73,12 +73,14 @@ func (s *partSet) addParts(ctx context.Context, wanted map[string]uint64) {
 			own[w.namespace] = w
 		}
 	}
-	mustShare := s.scope.partOf != nil || !s.source.Namespaced()
+	mustShare := s.scope.options.PartOf != nil || !s.source.Namespaced()
 	mayShare := time.Since(s.sharedRefused) >= sharedRetry
-	shares := mustShare || mayShare && len(own)+len(added) > maxOwnWatches
+	paysToShare := s.shared != nil || len(own)+len(added) > maxOwnWatches
+	shares := mustShare || mayShare && paysToShare
 
 	var started []*scopedWatcher
-	if s.shared == nil && shares && (mustShare || len(added) > 0) {
+	needsShared := mustShare || shares && len(added) > 0
+	if s.shared == nil && needsShared {
 		started = append(started, s.addWatcher("", mustShare))
 	}
 	for _, name := range added {

@@ -17,9 +17,6 @@ func (i *Informer) Refresh(ctx context.Context) error {
 	if i.parts == nil {
 		return waitError(i.only.reflector.Refresh(ctx))
 	}
-	if err := i.WaitSync(ctx); err != nil {
-		return err
-	}
 	watchers := i.watchers() // later ones begin with a list
 	errs := make([]error, len(watchers))
 	var lists sync.WaitGroup
@@ -34,7 +31,10 @@ func (i *Informer) Refresh(ctx context.Context) error {
 	if i.isStopping() {
 		return ErrStopped
 	}
-	return waitError(errors.Join(errs...))
+	if err := errors.Join(errs...); err != nil {
+		return waitError(err)
+	}
+	return i.WaitSync(ctx) // not before the lists: a part may need them
 }
 
 // RefreshTogether waits until no further call has come for gatherPause, but no longer than gatherLimit.

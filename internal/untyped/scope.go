@@ -8,8 +8,7 @@ import (
 // Scope says which namespaces its informers have: see NewScoped. It consists of parts. A part is a namespace, or a
 // group of them such as a shard. A Scope is safe for concurrent use.
 type Scope struct {
-	name   string
-	partOf func(namespace string) string // nil if each namespace is a part
+	options ScopeOptions
 
 	mu sync.RWMutex
 	// epochs has the parts in the scope. It is nil before the first Set, and is replaced, never modified. A part
@@ -19,11 +18,18 @@ type Scope struct {
 	listeners signals
 }
 
-// NewScope returns a scope whose parts are not known before Set. name is for watch.InformerStatus.Scope. partOf returns
-// the part of a namespace, which must not be "". With a nil partOf, each namespace is a part of its name.
-func NewScope(name string, partOf func(namespace string) string) *Scope {
-	return &Scope{name: name, partOf: partOf}
+// ScopeOptions describe a Scope. The zero value is ready to use.
+type ScopeOptions struct {
+	// Name is for watch.InformerStatus.Scope.
+	Name string
+	// PartOf returns the part of a namespace, which must not be "". If it is nil, each namespace is a part of its name.
+	PartOf func(namespace string) string
+	// IsRefreshed says that a call of Informer.RefreshTogether follows new parts. They then share its list.
+	IsRefreshed bool
 }
+
+// NewScope returns a scope whose parts are not known before Set.
+func NewScope(o ScopeOptions) *Scope { return &Scope{options: o} }
 
 // Set replaces the parts. It does not wait for the informers.
 func (s *Scope) Set(parts []string) {

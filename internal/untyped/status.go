@@ -16,7 +16,7 @@ func (i *Informer) Status() watch.InformerStatus {
 	if i.parts == nil {
 		s.Reflector = i.only.reflector.Status()
 	} else {
-		s.Scope = i.parts.scope.name
+		s.Scope = i.parts.scope.options.Name
 		s.Reflector, s.Watches = i.parts.status()
 	}
 	for _, w := range i.watchers() {

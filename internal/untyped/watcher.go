@@ -159,7 +159,7 @@ func (w *scopedWatcher) setState(state partState, parts ...*part) {
 	defer w.set.mu.Unlock()
 	for _, p := range parts {
 		p.state = state
-		p.backlog = nil
+		p.endJoin()
 	}
 }
 
@@ -280,7 +280,18 @@ func (w *scopedWatcher) remove(parts []*part) {
 }
 
 // backlog has the events of a joining part.
-type backlog struct{ events []backlogEvent }
+type backlog struct {
+	events     []backlogEvent
+	cancelList context.CancelFunc
+}
+
+// endJoin drops the backlog, and ends the list for it. The caller holds the watcher's mu.
+func (p *part) endJoin() {
+	if p.backlog != nil {
+		p.backlog.cancelList()
+		p.backlog = nil
+	}
+}
 
 type backlogEvent struct {
 	eventType watch.EventType
@@ -297,7 +308,7 @@ func (w *scopedWatcher) list(ctx context.Context) {
 	isUnavailable := w.sink.unavailable.Load() != nil
 	switch {
 	case len(parts) == 0, w.isForbidden.Load(): // the reflector tries again
-	case w.isRequired, isUnavailable:
+	case w.isRequired, w.set.scope.options.IsRefreshed, isUnavailable:
 		w.requestList(ctx, parts...)
 	case w.listing: // Commit leads back here
 	case len(parts) > maxJoins, version == 0, version < w.floor.Load():
@@ -305,9 +316,14 @@ func (w *scopedWatcher) list(ctx context.Context) {
 	default:
 		w.setState(joining, parts...)
 		for _, p := range parts {
-			b := &backlog{}
+			listing, cancel := context.WithTimeout(ctx, joinTimeout)
+			b := &backlog{cancelList: cancel}
 			p.backlog = b
-			w.set.goroutines.Go(func() { w.join(ctx, p, b, version) })
+			source := w.set.source.InNamespace(p.name)
+			w.set.goroutines.Go(func() {
+				objects, err := listAt(listing, source, version)
+				w.join(ctx, p, b, objects, err)
+			})
 		}
 	}
 }
@@ -316,7 +332,7 @@ func (w *scopedWatcher) list(ctx context.Context) {
 func (w *scopedWatcher) requestList(ctx context.Context, parts ...*part) {
 	w.setState(requested, parts...)
 	refresh := w.reflector.Refresh
-	if w.isRequired {
+	if w.set.scope.options.IsRefreshed {
 		refresh = w.set.informer.RefreshTogether
 	}
 	w.set.goroutines.Go(func() { _ = refresh(ctx) }) // it fails only at a stop
@@ -325,9 +341,8 @@ func (w *scopedWatcher) requestList(ctx context.Context, parts ...*part) {
 // joinTimeout limits the list of one namespace, and so the length of its backlog.
 const joinTimeout = 30 * time.Second
 
-// join lists the namespace of a part at a version, applies the backlog, and makes the part readable.
-func (w *scopedWatcher) join(ctx context.Context, p *part, b *backlog, version uint64) {
-	objects, err := listAt(ctx, w.set.source.InNamespace(p.name), version)
+// join handles the result of the list for a backlog. It stores both, and makes the part readable.
+func (w *scopedWatcher) join(ctx context.Context, p *part, b *backlog, objects []*wire.Object, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if p.backlog != b { // the part has left, or the watcher lists
@@ -356,8 +371,6 @@ func (w *scopedWatcher) join(ctx context.Context, p *part, b *backlog, version u
 
 // listAt returns the objects of a source as they were at a version.
 func listAt(ctx context.Context, source protocol.Source, version uint64) ([]*wire.Object, error) {
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
-	defer cancel()
 	exact := strconv.FormatUint(version, 10)
 	list, err := source.List(ctx, protocol.ListOptions{ResourceVersion: exact, Exact: true})
 	if err != nil {
