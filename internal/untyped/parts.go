@@ -260,6 +260,14 @@ func doNothing() {}
 // Scoped reports whether the informer has a scope.
 func (i *Informer) Scoped() bool { return i.parts != nil }
 
+// Scope returns the scope of the informer, or nil.
+func (i *Informer) Scope() *Scope {
+	if i.parts == nil {
+		return nil
+	}
+	return i.parts.scope
+}
+
 // InScope reports whether the informer has a namespace, or is about to. It is true without a scope, and for "".
 func (i *Informer) InScope(namespace string) bool {
 	if i.parts == nil || namespace == "" {

@@ -74,6 +74,7 @@ DELETED 为止。对象不再匹配选择器不算删除。
 
 	RunningNamespace = message("Running {command} for changes of {kinds} in namespace={namespace}, Ctrl+C to end", "namespace={namespace} 的 {kinds} 每次变化都运行 {command}，Ctrl+C 结束")
 	RunningAll       = message("Running {command} for changes of {kinds} in all namespaces, Ctrl+C to end", "所有命名空间的 {kinds} 每次变化都运行 {command}，Ctrl+C 结束")
+	RunningSelected  = message("Running {command} for changes of {kinds} in the namespaces with {selector}, Ctrl+C to end", "匹配 {selector} 的命名空间中的 {kinds} 每次变化都运行 {command}，Ctrl+C 结束")
 	RunningCluster   = message("Running {command} for changes of {kinds}, Ctrl+C to end", "{kinds} 每次变化都运行 {command}，Ctrl+C 结束")
 
 	RunEnding = message("Ending: current runs and waiting deletions may take up to {grace}; Ctrl+C again kills them", "正在结束：进行中的运行和待处理的删除最多再持续 {grace}；再按 Ctrl+C 立即终止它们")
@@ -118,17 +119,20 @@ DELETED 为止。对象不再匹配选择器不算删除。
 	SummaryCleanup = message("not run: {key}: the clean-up has not finished, so the finalizer stays", "未运行：{key}：清理尚未完成，finalizer 仍然保留")
 	SummaryMore    = message("  and {number} more", "  还有 {number} 个")
 
-	NotAllDone     = message("{left} of {objects} {objects:object|objects} {left:is|are} not done", "{objects} 个对象中有 {left} 个没有完成")
-	ChangesLeft    = message("Not run, and the next process may not see the change: {keys} ({number} in all)", "以下对象的变化没有处理，下一个进程可能看不到：{keys}（共 {number} 个）")
-	NoWorker       = message("no process was known to work under Lease {lease}", "没有发现任何进程持有 Lease {lease} 并工作")
-	TryLease       = message("see the lines about the Lease above; hark needs get, list, watch, create and update on leases", "查看上面关于 Lease 的输出；hark 需要 leases 的 get、list、watch、create 和 update 权限")
-	HandOverFailed = message("some changes were not run before the hand-over", "交接之前有些变化没有处理")
-	TryLongerGrace = message("fix failing runs, or give a longer --grace; only a finalizer guarantees a clean-up", "修好失败的运行，或加大 --grace；只有 finalizer 能保证完成清理")
-	RunIncomplete  = message("hark ended before it had listed all objects: some were not run", "hark 还没有列出全部对象就结束了：有些对象没有运行")
-	TryMoreGrace   = message("run it again, and give a longer --grace", "重新运行，并加大 --grace")
-	TryMoreTime    = message("let it run longer, or give it more --workers", "让它运行更久，或加大 --workers")
-	TryMend        = message("fix the program, then run it again", "修好程序，再重新运行")
-	TryRetryParked = message("fix the program, then run it again with --retry-parked", "修好程序，再加上 --retry-parked 重新运行")
+	NotAllDone         = message("{left} of {objects} {objects:object|objects} {left:is|are} not done", "{objects} 个对象中有 {left} 个没有完成")
+	ChangesLeft        = message("Not run, and the next process may not see the change: {keys} ({number} in all)", "以下对象的变化没有处理，下一个进程可能看不到：{keys}（共 {number} 个）")
+	NoWorker           = message("no process was known to work under Lease {lease}", "没有发现任何进程持有 Lease {lease} 并工作")
+	TryLease           = message("see the lines about the Lease above; hark needs get, list, watch, create and update on leases", "查看上面关于 Lease 的输出；hark 需要 leases 的 get、list、watch、create 和 update 权限")
+	HandOverFailed     = message("some changes were not run before the hand-over", "交接之前有些变化没有处理")
+	TryLongerGrace     = message("fix failing runs, or give a longer --grace; only a finalizer guarantees a clean-up", "修好失败的运行，或加大 --grace；只有 finalizer 能保证完成清理")
+	RunIncomplete      = message("hark ended before it had listed all objects: some were not run", "hark 还没有列出全部对象就结束了：有些对象没有运行")
+	NamespacesUnlisted = message("the objects of {number} {number:namespace|namespaces} were not run, because a type is not listed there: {namespaces}",
+		"有 {number} 个命名空间的对象没有运行，因为其中有类型未能列出：{namespaces}")
+	TryNamespaceRights = message("see the lines about these namespaces above; hark needs list and watch in each", "查看上面关于这些命名空间的输出；hark 在每个命名空间都需要 list 和 watch 权限")
+	TryMoreGrace       = message("run it again, and give a longer --grace", "重新运行，并加大 --grace")
+	TryMoreTime        = message("let it run longer, or give it more --workers", "让它运行更久，或加大 --workers")
+	TryMend            = message("fix the program, then run it again", "修好程序，再重新运行")
+	TryRetryParked     = message("fix the program, then run it again with --retry-parked", "修好程序，再加上 --retry-parked 重新运行")
 
 	NoneSelected = message("no {kind} matches {selector}: the selector is for all types", "没有符合 {selector} 的 {kind}：选择器对所有类型都有效")
 	TryOneType   = message("give each type its own selector: TYPE:l=SELECTOR", "给每种类型单独指定选择器：TYPE:l=SELECTOR")
@@ -182,5 +186,7 @@ var (
 	BadFormerFinalizer = message(`--former-finalizer "{value}" needs --finalizer, and must be a valid name`, `--former-finalizer "{value}" 必须与 --finalizer 一起使用，并且是合法的名字`)
 	LookupFailed       = message("cannot tell whether a failed object was deleted, so it counts as parked: {reason}", "无法确认失败的对象是否已删除，按已搁置统计：{reason}")
 	FinalizerFailed    = message("a request for --finalizer failed, retrying: {reason}", "--finalizer 的请求失败，稍后重试：{reason}")
+	FinalizersLeft     = message("warning: the namespace {namespace} is no longer watched, and its objects keep the finalizer: {names} ({number} in all). Their deletion waits until it is watched again",
+		"警告：已停止监听命名空间 {namespace}，其中的对象仍带有 finalizer：{names}（共 {number} 个）。重新监听之前，它们的删除会一直等待")
 	FinalizerForbidden = message("--finalizer needs the permission to {right}; nothing was changed", "--finalizer 缺少权限：{right}；尚未修改任何对象")
 )

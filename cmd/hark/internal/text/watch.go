@@ -4,6 +4,7 @@ package text
 var (
 	WatchingNamespace = message("Watching {kinds} events in namespace={namespace}, Ctrl+C to quit", "监听 namespace={namespace} 的 {kinds} 事件，Ctrl+C 退出")
 	WatchingAll       = message("Watching {kinds} events in all namespaces, Ctrl+C to quit", "监听所有命名空间的 {kinds} 事件，Ctrl+C 退出")
+	WatchingSelected  = message("Watching {kinds} events in the namespaces with {selector}, Ctrl+C to quit", "监听匹配 {selector} 的命名空间中的 {kinds} 事件，Ctrl+C 退出")
 	WatchingCluster   = message("Watching {kinds} events, Ctrl+C to quit", "监听 {kinds} 事件，Ctrl+C 退出")
 
 	ReasonCut     = message("the response ended too early", "响应意外中断")
@@ -40,4 +41,18 @@ var (
 	BadObject      = message("{kind}: skipped an object that cannot be read: {reason}", "{kind}：有一个对象无法读取，已跳过：{reason}")
 	Undecodable    = message("{kind} {key} cannot be decoded: {reason}", "{kind} {key} 无法解码：{reason}")
 	Merged         = message("output is slower than the cluster: some changes of one object are shown as one", "输出比集群的变化慢：同一对象的若干变化会合并显示")
+)
+
+// Messages of --namespace-selector.
+var (
+	KindInNamespace     = message("{kind} in namespace={namespace}", "namespace={namespace} 的 {kind}")
+	NoNamespaceSelected = message("no namespace matches {selector} now", "目前没有命名空间匹配 {selector}")
+	NamespaceEntered    = message("the namespace {namespace} matches {selector} now, and is watched", "命名空间 {namespace} 现在匹配 {selector}，开始监听")
+	NamespaceLeft       = message("the namespace {namespace} no longer matches {selector}, and is not watched; its objects do not count as deleted",
+		"命名空间 {namespace} 不再匹配 {selector}，停止监听；其中的对象不算被删除")
+
+	SelectorAndNamespaces   = message("--namespace-selector and {flag} exclude each other: choose the namespaces in one way", "--namespace-selector 不能与 {flag} 合用：只能用一种方式选择命名空间")
+	EmptyNamespaceSelector  = message("--namespace-selector must not be empty: -A selects all namespaces", "--namespace-selector 不能为空：选择所有命名空间请用 -A")
+	UnusedNamespaceSelector = message("--namespace-selector applies to no type: each is cluster-scoped or has its own :n=", "--namespace-selector 对所有类型都无效：它们不属于命名空间，或者自带 :n=")
+	TryLabelSelector        = message("-l selects objects, also Namespaces, by their own labels", "用 -l 按对象自身的标签选择，Namespace 也一样")
 )

@@ -63,6 +63,9 @@ func (e *Engine) barrierOf(k controller.Key) barrier {
 // errOutdated says that the object of a run is gone, unselected or left to the finalizer. Its event is on the way.
 var errOutdated = errors.New("the mailbox lacks the removal of the object")
 
+// errUnknownRelated says that a source cannot list the related objects of a run. The program would take them as absent.
+var errUnknownRelated = errors.New("the related objects are not known")
+
 // relatedGroup has the related objects of one source, in a fixed order.
 type relatedGroup struct {
 	relation Relation
@@ -162,17 +165,29 @@ func sameObject(object, known *watch.Object) *watch.Object {
 
 // currentObjects returns the objects of a source that belong to a primary object, sorted by key.
 func (r Relation) currentObjects(ctx context.Context, b barrier, s *source, primary *watch.Object) ([]*watch.Object, error) {
-	part := watch.Key{Namespace: r.namespaceOf(primary)}
-	if part.Namespace != "" && !s.selection.CoversNamespace(part.Namespace) {
+	namespace := r.namespaceOf(primary)
+	if namespace != "" && !s.selection.CoversNamespace(namespace) {
 		return nil, nil
 	}
+	end, err := s.beginRead(ctx, namespace)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", errUnknownRelated, s.selection.Kind(), err)
+	}
+	defer end()
 	group := r.primaryValue(primary)
-	isForeign := func(o *watch.Object) bool { return !r.allows(primary, o) }
-	objects, err := s.currentGroup(ctx, b, part, group, func() []*watch.Object {
-		return slices.DeleteFunc(slices.Collect(s.informer.Store().Indexed(string(r), group)), isForeign)
-	})
-	sorted := slices.SortedFunc(maps.Values(objects), func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) })
-	return slices.DeleteFunc(sorted, isForeign), err
+	var all []*watch.Object
+	for _, part := range s.listableParts(namespace) {
+		isForeign := func(o *watch.Object) bool { return !r.allows(primary, o) || !s.isInPart(part, o.Key().Namespace) }
+		objects, err := s.currentGroup(ctx, b, part, group, func() []*watch.Object {
+			return slices.DeleteFunc(slices.Collect(s.informer.Store().Indexed(string(r), group)), isForeign)
+		})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, slices.DeleteFunc(slices.Collect(maps.Values(objects)), isForeign)...)
+	}
+	slices.SortFunc(all, func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) })
+	return all, nil
 }
 
 // recheckPause is the time until the next look at an outdated object, unless its event comes first.
@@ -180,6 +195,9 @@ const recheckPause = 10 * time.Second
 
 // stopAtBarrier ends a reconcile whose program cannot run. The causes return to the mailbox.
 func (e *Engine) stopAtBarrier(r *controller.Reconcile, err error) (workqueue.Result, error) {
+	if errors.Is(err, errUnknownRelated) {
+		return workqueue.Result{}, fmt.Errorf("not started: %w", err)
+	}
 	if !errors.Is(err, errOutdated) {
 		return workqueue.Result{}, fmt.Errorf("not started: cannot check that the input has the writes of the previous run: %w", err)
 	}

@@ -4,13 +4,14 @@
 // has a mailbox. Events pass --on and --when into the mailbox, and make the key dirty: see post.go. A
 // reconcile takes the next work from the mailbox, and runs the program: see run.go. The queue alone
 // decides when: order, debounce, pace and retries are its options. Between two runs of a key stands a
-// barrier: see barrier.go.
+// barrier: see barrier.go. Namespaces may enter and leave the sources: see scope.go.
 package engine
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -60,6 +61,8 @@ type Options struct {
 	// Once ends Run when the objects of the first lists are done or parked. RequeueAfter is then ignored, or
 	// fails a clean-up. Every try counts for MaxTries, so that no program can keep the engine running.
 	Once bool
+	// WaitsForNamespaces makes Once wait for the namespaces whose lists are forbidden.
+	WaitsForNamespaces bool
 	// ManagedFields keeps metadata.managedFields in requests.
 	ManagedFields bool
 	// State is the state that an earlier engine saved, or nil.
@@ -70,9 +73,11 @@ type Options struct {
 	// OnHotLoop is like controller.Options.OnLoop, and also gets the author of the cause.
 	OnHotLoop func(controller.Key, workqueue.Loop, observe.Cause, Author)
 	// OnLeft is called with keys whose changes were not run, and which no other process may see.
-	OnLeft      func([]controller.Key)
-	OnWhenError func(controller.Key, error)
-	OnSaveError func(error)
+	OnLeft func([]controller.Key)
+	// OnFinalizersLeft is finalizer.Options.OnLeftScope.
+	OnFinalizersLeft func([]controller.Key)
+	OnWhenError      func(controller.Key, error)
+	OnSaveError      func(error)
 }
 
 // Engine runs a program for the changes of its sources.
@@ -93,6 +98,7 @@ type Engine struct {
 	adding   sync.Mutex // guards the fields below
 	primary  []*source
 	related  map[Relation][]*source
+	scoped   []*untyped.Informer    // all that have a scope, also those of the finalizer
 	filtered []func(controller.Key) // hooks of observers
 
 	// mu guards the fields below, and all mailboxes. Under it the engine calls the controller, but
@@ -111,6 +117,8 @@ type Engine struct {
 	// pendingLookups is the number of look-ups that are requested and have not ended.
 	pendingLookups int
 	runLog         runLog
+	// unlisted has the namespaces that were not listed when the work ended.
+	unlisted []string
 }
 
 // source is an informer with the engine's handler.
@@ -154,15 +162,17 @@ func New(o Options) *Engine {
 	e.core = controller.New(core)
 	if o.Finalizer != "" { // it listens first: the mailboxes must not be older than its records
 		e.finalizer = finalizer.New(e.core, finalizer.Options{
-			Name:       o.Finalizer,
-			Former:     o.FormerFinalizers,
-			Reconcile:  e.runChanges,
-			Cleanup:    e.runCleanup,
-			OnReleased: e.keepCount,
-			OnLost:     func(keys []controller.Key, _ error) { e.reportLostCleanups(keys) },
+			Name:        o.Finalizer,
+			Former:      o.FormerFinalizers,
+			Reconcile:   e.runChanges,
+			Cleanup:     e.runCleanup,
+			OnReleased:  e.keepCount,
+			OnLeftScope: o.OnFinalizersLeft,
+			OnLost:      func(keys []controller.Key, _ error) { e.reportLostCleanups(keys) },
 		})
 	}
 	e.core.Listen(e)
+	e.core.ListenToScope(e)
 	return e
 }
 
@@ -206,6 +216,7 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 		<-ctx.Done() // the feed has stopped an informer, and is about to say why
 	}
 	e.fail(nil)
+	e.recordUnlisted(e.unlistedNamespaces())
 	stopFollowing()
 	goroutines.Wait()
 	e.watches.Wait()
@@ -246,11 +257,12 @@ func (e *Engine) AddPrimary(selection *listwatch.Source, i *untyped.Informer) er
 		}
 	}
 	e.core.AddSource(&controller.Source{Informer: i, Selection: selection, Primary: true})
+	e.addIfScoped(i)
 	options := untyped.HandlerOptions{Name: e.options.Name, Resync: e.options.Resync}
 	if e.finalizer != nil {
 		options.OnOverflow = e.core.EnqueueAll
 		err := e.finalizer.AddSource(selection, func(o kube.SourceOptions) (*listwatch.Source, *untyped.Informer) {
-			return e.watch(listwatch.New(selection.Client(), selection.Kind(), o))
+			return e.watch(listwatch.New(selection.Client(), selection.Kind(), o), i.Scope())
 		})
 		if err != nil {
 			return err
@@ -282,19 +294,23 @@ func (s *source) waitSync(ctx context.Context) error {
 // FinalizerFailed is the first argument of Options.OnProblem if the finalizer's own watch fails.
 const FinalizerFailed = "a request for the finalizer failed, retrying"
 
-// watch runs an informer for the finalizer until the last run has ended.
-func (e *Engine) watch(selection *listwatch.Source) (*listwatch.Source, *untyped.Informer) {
+// watch runs an informer for the finalizer until the last run has ended. The scope may be nil.
+func (e *Engine) watch(selection *listwatch.Source, scope *untyped.Scope) (*listwatch.Source, *untyped.Informer) {
 	onStatus := func(status watch.Status) {
 		if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {
 			return
 		}
 		e.options.OnProblem(FinalizerFailed, status.Reason)
+		if scope != nil && status.Reason.Type == watch.ErrorForbidden { // the other namespaces go on
+			return
+		}
 		hasUsedAllTries := e.options.MaxTries > 0 && status.Failures >= e.options.MaxTries
 		if e.options.Once && hasUsedAllTries {
 			e.fail(nil) // the summary is incomplete
 		}
 	}
-	i := untyped.New(selection, untyped.Options{Reflector: reflector.Options{OnStatus: onStatus}})
+	i := untyped.NewScoped(selection, scope, untyped.Options{Reflector: reflector.Options{OnStatus: onStatus}})
+	e.addIfScoped(i)
 	e.watches.Go(func() { _ = i.Run(e.following) }) // it ends only with its context
 	return selection, i
 }
@@ -344,7 +360,15 @@ const doneInterval = 10 * time.Millisecond
 // stopWhenDone ends Run when all objects are known, and each is done or parked.
 func (e *Engine) stopWhenDone(ctx context.Context) {
 	for sleep.For(ctx, doneInterval) == nil {
-		if e.Synced() && e.isIdle() {
+		if !e.Synced() {
+			continue
+		}
+		unlisted := e.unlistedNamespaces() // first: the objects of a list that ends later may not be in the mailboxes
+		if slices.ContainsFunc(unlisted, e.isAwaited) || e.flushScoped(ctx) != nil {
+			continue
+		}
+		if e.isIdle() {
+			e.recordUnlisted(unlisted)
 			e.fail(nil)
 		}
 	}
@@ -357,8 +381,8 @@ func (e *Engine) isIdle() bool {
 	if queue.Queued+queue.Delayed+queue.Processing > 0 || e.pendingLookups > 0 {
 		return false
 	}
-	for _, box := range e.mailboxes {
-		if box.hasWork() { // it waits for the event of the finalizer's patch
+	for k, box := range e.mailboxes {
+		if box.hasWork() && e.core.HasNamespace(k) { // it waits for the event of the finalizer's patch
 			return false
 		}
 	}

@@ -21,8 +21,15 @@ import (
 // deliver handles an event of a primary source. The events of one key come in order.
 func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event untyped.Event) {
 	k := controller.Key{Resource: kind.String(), Key: event.Key}
+	isOfScope := event.Cause == watch.CauseScope
+	if isOfScope && event.New == nil {
+		e.dropLeavingObject(k)
+		return
+	}
 	cause := controller.CauseOf(kind, event)
-	e.core.ReportChange(cause)
+	if !isOfScope {
+		e.core.ReportChange(cause)
+	}
 	forFinalizer := e.finalizer != nil && e.finalizer.Needs(event)
 	isPatch := forFinalizer && changesOnlyFinalizers(kind, event)
 	passes := !isPatch && e.causesRun(kind, event)
@@ -33,14 +40,18 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event unt
 	box.kind = kind
 	box.selection = selection
 	works := e.worksOn(k)
-	isLate := e.options.Once && isClosed(e.synced)
+	isFirstList := isOfScope || event.Cause == watch.CauseInitial
+	isLate := e.options.Once && isClosed(e.synced) && !isOfScope
 	wanted := passes && works && !isLate
 	overflows := false
 	if event.New == nil {
 		overflows = e.postRemoval(k, box, cause, wanted)
 	} else {
 		box.setObject(event.New)
-		if works && event.Cause == watch.CauseInitial {
+		if isOfScope { // its result in this stay counts
+			e.dropAbandoned(k, event.New.UID())
+		}
+		if works && isFirstList {
 			wanted = e.restore(k, box, wanted)
 		}
 		if wanted {
@@ -182,6 +193,11 @@ func (e *Engine) addOptionsFor(cause *observe.Cause) workqueue.AddOptions {
 	switch cause.Reason {
 	case observe.ReasonInitial, observe.ReasonTakeover:
 		return controller.ListedOptions(cause.New)
+	case observe.ReasonScope:
+		if cause.New != nil {
+			return controller.ListedOptions(cause.New)
+		}
+		return workqueue.AddOptions{Class: workqueue.Routine}
 	case observe.ReasonOverflow:
 		return workqueue.AddOptions{Class: workqueue.Routine}
 	case observe.ReasonResync:

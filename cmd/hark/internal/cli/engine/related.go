@@ -71,6 +71,7 @@ func (e *Engine) AddRelated(r Relation, selection *listwatch.Source, i *untyped.
 		return err
 	}
 	e.core.AddSource(&controller.Source{Informer: i, Selection: selection})
+	e.addIfScoped(i)
 	e.adding.Lock()
 	defer e.adding.Unlock()
 	e.related[r] = append(e.related[r], &source{selection: selection, informer: i, groupOf: r.relatedValue})
@@ -91,7 +92,13 @@ func (e *Engine) followRelated(ctx context.Context) error {
 			}
 			onOverflow := func() { e.postRelated(e.core.ObjectKeys(), controller.CauseWithoutObject(observe.ReasonOverflow)) }
 			handle := func(event untyped.Event) {
-				if event.Cause != watch.CauseInitial { // no work has begun
+				switch event.Cause {
+				case watch.CauseInitial: // no work has begun
+				case watch.CauseScope: // the object was neither created nor deleted
+					cause := controller.CauseWithoutObject(observe.ReasonScope)
+					cause.Received = event.Received
+					e.postRelated(e.keysRelatedTo(r, event), cause)
+				default:
 					cause := controller.CauseOf(new(s.selection.Kind()), event)
 					e.core.ReportChange(cause)
 					e.postRelated(e.keysRelatedTo(r, event), cause)
@@ -142,11 +149,20 @@ func (e *Engine) postRelated(keys []controller.Key, cause observe.Cause) {
 		e.mu.Lock()
 		box := e.mailboxes[k]
 		exists := box != nil && box.present.is(object)
-		if exists && e.worksOn(k) {
+		if exists && e.worksOn(k) && box.mayHaveMissed(&cause) {
 			e.post(k, box, cause, author)
 		}
 		e.mu.Unlock()
 	}
+}
+
+// mayHaveMissed reports whether a related change needs a run. The objects of a namespace that enters need none
+// if the key's last run has begun later, or its first run is still to come.
+func (b *mailbox) mayHaveMissed(cause *observe.Cause) bool {
+	if cause.Reason != observe.ReasonScope {
+		return true
+	}
+	return !b.lastRun.started.IsZero() && !b.lastRun.started.After(cause.Received)
 }
 
 // presentObject returns the object of a key as of its last event, or nil.

@@ -21,6 +21,9 @@ func skip() (workqueue.Result, error) { return workqueue.Result{}, outcome.ErrSk
 
 // reconcile is the function of the controller. It does the oldest work in the mailbox of a key.
 func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
+	if err := e.flushScoped(ctx); err != nil {
+		return workqueue.Result{}, err
+	}
 	cleanupIsDue := e.finalizer != nil && e.finalizer.IsDue(r.Key)
 	e.mu.Lock()
 	box := e.mailboxOf(r.Key)

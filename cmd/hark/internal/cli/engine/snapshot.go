@@ -2,10 +2,12 @@ package engine
 
 import (
 	"context"
+	"maps"
 	"strings"
 	"sync"
 
 	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -60,7 +62,9 @@ func (s *source) currentGroup(ctx context.Context, b barrier, part watch.Key, gr
 	}
 	doubtful := map[watch.Key]string{} // with the listed version
 	for _, listed := range snap.groups[group] {
-		doubtful[listed.key] = listed.version
+		if s.isInPart(part, listed.key.Namespace) {
+			doubtful[listed.key] = listed.version
+		}
 	}
 	for _, o := range cached() {
 		if snap.confirms(o, doubtful[o.Key()]) {
@@ -117,7 +121,7 @@ func (s *source) list(ctx context.Context, o kube.SourceOptions, visit func(*wat
 // snapshotFor returns a snapshot that contains a part, and has begun after the previous run.
 func (s *source) snapshotFor(ctx context.Context, b barrier, part watch.Key) (*snapshot, error) {
 	for {
-		snap, toList, isNew := s.snapshots.findOrAdd(b, part, s.informer.Store().Len())
+		snap, toList, isNew := s.snapshots.findOrAdd(b, part, s.informer)
 		if isNew {
 			s.fillSnapshot(ctx, snap, toList)
 			return snap, snap.err
@@ -133,8 +137,8 @@ func (s *source) snapshotFor(ctx context.Context, b barrier, part watch.Key) (*s
 	}
 }
 
-// findOrAdd returns a snapshot for a part of a source with so many objects. The caller must fill a new one with toList.
-func (all *snapshots) findOrAdd(b barrier, part watch.Key, objects int) (snap *snapshot, toList watch.Key, isNew bool) {
+// findOrAdd returns a snapshot for a part of an informer. The caller must fill a new one with toList.
+func (all *snapshots) findOrAdd(b barrier, part watch.Key, i *untyped.Informer) (snap *snapshot, toList watch.Key, isNew bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, namespace := range []string{"", part.Namespace} {
@@ -144,7 +148,14 @@ func (all *snapshots) findOrAdd(b barrier, part watch.Key, objects int) (snap *s
 	}
 	snap = &snapshot{after: b.newest, done: make(chan struct{}), groups: map[string][]objectVersion{}}
 	all.partLists++
-	if part == (watch.Key{}) || all.partLists*objectsPerList >= objects {
+	needsLargerList := all.partLists*objectsPerList >= i.Store().Len()
+	if needsLargerList && i.Scoped() { // a list of all namespaces may be forbidden, or much larger than the scope
+		needsLargerList = false
+		all.partLists = 0
+		part.Name = ""
+		maps.DeleteFunc(all.byNamespace, func(namespace string, _ *snapshot) bool { return !i.InScope(namespace) })
+	}
+	if part == (watch.Key{}) || needsLargerList {
 		all.partLists = 0
 		all.byNamespace = map[string]*snapshot{"": snap}
 		return snap, watch.Key{}, true

@@ -20,18 +20,29 @@ type State struct {
 // Scope describes the objects that a state covers. Keys outside it would look
 // deleted.
 type Scope struct {
-	Cluster       string `json:"cluster"`
-	Types         string `json:"types"`
-	Namespace     string `json:"namespace"`
-	Selector      string `json:"selector"`
-	FieldSelector string `json:"fieldSelector"`
+	Cluster           string `json:"cluster"`
+	Types             string `json:"types"`
+	Namespace         string `json:"namespace"`
+	Selector          string `json:"selector"`
+	FieldSelector     string `json:"fieldSelector"`
+	NamespaceSelector string `json:"namespaceSelector,omitempty"`
+}
+
+// Words returns the values that tell one job from another in a cluster. Names of Leases and field managers depend on them.
+func (s Scope) Words() []string {
+	words := []string{s.Types, s.Namespace, s.Selector, s.FieldSelector}
+	if s.NamespaceSelector != "" {
+		words = append(words, s.NamespaceSelector)
+	}
+	return words
 }
 
 // Difference returns the name of the first field that differs, with both values,
 // or "" if the scopes are equal.
 func (s Scope) Difference(other Scope) (what, value, otherValue string) {
 	for _, c := range [...]struct{ what, a, b string }{
-		{"cluster", s.Cluster, other.Cluster}, {"types", s.Types, other.Types}, {"namespace", s.Namespace, other.Namespace},
+		{"cluster", s.Cluster, other.Cluster}, {"types", s.Types, other.Types},
+		{"namespaceSelector", s.NamespaceSelector, other.NamespaceSelector}, {"namespace", s.Namespace, other.Namespace},
 		{"selector", s.Selector, other.Selector}, {"fieldSelector", s.FieldSelector, other.FieldSelector},
 	} {
 		if c.a != c.b {

@@ -37,8 +37,10 @@ func (e *Engine) Failures() []Failure {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	var all []Failure
-	if !e.Synced() { // their objects may still arrive
-		all = slices.Collect(maps.Values(e.restored))
+	for k, saved := range e.restored {
+		if !e.Synced() || e.awaitsNamespace(k) { // its object may still arrive
+			all = append(all, saved)
+		}
 	}
 	for k, box := range e.mailboxes {
 		l := box.present
@@ -110,6 +112,8 @@ type Summary struct {
 	WaitingCleanups []controller.Key
 	// ParkedRemovals is the number of ParkedKeys that have no object.
 	ParkedRemovals int
+	// UnlistedNamespaces has the namespaces of the scope whose objects could not run at the end, sorted.
+	UnlistedNamespaces []string
 	// Complete is set if the engine has seen all objects.
 	Complete bool
 }
@@ -136,7 +140,9 @@ func (e *Engine) Summary() Summary {
 		Done:           e.finished,
 		ParkedKeys:     slices.Clone(e.abandoned),
 		ParkedRemovals: len(e.abandoned),
-		Complete:       e.Synced(),
+		Complete:       e.Synced() && len(e.unlisted) == 0,
+
+		UnlistedNamespaces: slices.Clone(e.unlisted),
 	}
 	waiting := maps.Clone(e.waitingCleanups)
 	for k, box := range e.mailboxes {

@@ -162,6 +162,7 @@ func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (
 	}
 	o.OnWhenError = func(_ controller.Key, err error) { w.mu.Lock(); defer w.mu.Unlock(); w.when = append(w.when, err) }
 	o.OnLeft = func(keys []controller.Key) { w.mu.Lock(); defer w.mu.Unlock(); w.left = append(w.left, keys...) }
+	o.OnFinalizersLeft = func([]controller.Key) {}
 	o.OnProblem = func(what string, _ error) { w.mu.Lock(); defer w.mu.Unlock(); w.problems = append(w.problems, what) }
 	w.engine = New(o)
 	ctx, cancel := context.WithCancelCause(t.Context())

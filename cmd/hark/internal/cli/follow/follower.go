@@ -3,7 +3,6 @@ package follow
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"sync"
 	"sync/atomic"
@@ -14,7 +13,6 @@ import (
 	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/watch"
 )
@@ -58,6 +56,10 @@ type Options struct {
 	// or resource, or for new credentials. Lost connections are still
 	// re-established.
 	NoWait bool
+	// SkipForbiddenNamespaces goes on without a forbidden namespace of a scope, despite NoWait and Tries.
+	SkipForbiddenNamespaces bool
+	// Scopes is required for targets with a ScopeRule. The caller runs it.
+	Scopes *Scopes
 	// OptionalNames accepts silently that a named object does not exist, also with NoWait.
 	OptionalNames bool
 	// Tries is how often a target's first list may fail before Run returns a
@@ -115,7 +117,7 @@ func (f *Follower) Run(ctx context.Context, targets []Target) error {
 	return context.Cause(ctx)
 }
 
-// Synced returns, after Run, the number of targets whose first list was complete.
+// Synced returns, after Run, the number of targets whose first list was complete, in all namespaces of their scope.
 func (f *Follower) Synced() int { return int(f.synced.Load()) }
 
 // RefusedError is returned when the server refuses a request and a retry would not
@@ -150,20 +152,12 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 	}
 	choice := target.SourceOptions()
 	choice.JSON, choice.DropManagedFields = f.options.JSON, f.options.HideManagedFields && f.options.Dash == nil
-	read := choice
-	read.AnyVersion = target.AnyVersion
-	source := listwatch.New(f.options.Client, kind, read)
-	stream := &stream{
-		follower: f, kind: kind, source: source, name: target.Name, cancel: cancel,
-		link: connectionReporter{kind: kind, namespace: source.Options().Namespace, lang: f.options.Lang},
-	}
-	tuning := f.options.Reflector
-	tuning.OnStatus = stream.handleStatus
-	tuning.OnBadObject = stream.reportBadObject
-	i := untyped.New(source, untyped.Options{
-		Reflector: tuning,
-		OnPanic:   func(p *untyped.PanicError) { cancel(fmt.Errorf("%w\n%s", p, p.Stack)) },
-	})
+	choice.AnyVersion = target.AnyVersion
+	source := listwatch.New(f.options.Client, kind, choice)
+	stream := f.newStream(source, f.options.Scopes.scopeOf(kind, target.Scope))
+	stream.name = target.Name
+	stream.cancel = cancel
+	i := stream.informer
 	registration, err := i.Handle(stream.handleEvent, untyped.HandlerOptions{
 		Name: kind.String(), MaxPending: f.options.Waiting,
 	})
@@ -175,14 +169,9 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 	}
 	var waiting sync.WaitGroup
 	waiting.Go(func() { stream.waitInitialPrinted(ctx, i, registration) })
-	waiting.Go(func() {
-		f.options.Dash.ShowInformer(ctx, func() observe.Informer {
-			return observe.Informer{Kind: kind, Options: choice, InformerStatus: i.Status(), All: i.Store().All()}
-		})
-	})
-	err = i.Run(ctx)
+	err = stream.run(ctx)
 	waiting.Wait()
-	if i.Status().Reflector.Synced {
+	if i.Status().Reflector.Synced && i.CheckComplete() == nil {
 		f.synced.Add(1)
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 type connectionReporter struct {
 	kind      kube.Kind
 	namespace string
+	isPart    bool // the namespace is one of a scope
 	lang      text.Lang
 
 	troubles map[string]bool // the kinds of reason that were printed since the first failure; nil while connected
@@ -26,7 +27,7 @@ func (l *connectionReporter) nextNotice(status watch.Status) []string {
 			return nil
 		}
 		l.troubles = nil
-		return []string{l.lang.Say(text.Connected, "kind", l.kind.GVK.Kind)}
+		return []string{l.lang.Say(text.Connected, "kind", l.name())}
 	case !interruptsEvents(status), status.Reason.Type == watch.ErrorBadObject: // see stream.reportBadObject
 		return nil
 	case status.Reason.Type == watch.ErrorExpired && l.kind.GVK.Kind == "Event": // without bookmarks each quiet watch expires
@@ -40,7 +41,7 @@ func (l *connectionReporter) nextNotice(status watch.Status) []string {
 		l.troubles = map[string]bool{}
 	}
 	l.troubles[why.kind] = true
-	lines := []string{l.lang.Say(troubles[status.Reason.Type], "kind", l.kind.GVK.Kind, "reason", why.message)}
+	lines := []string{l.lang.Say(troubles[status.Reason.Type], "kind", l.name(), "reason", why.message)}
 	switch {
 	case status.Reason.Type == watch.ErrorForbidden:
 		lines = append(lines, l.lang.Say(text.Try, "command", l.permissionCheckCommand(status.Reason)))
@@ -48,6 +49,15 @@ func (l *connectionReporter) nextNotice(status watch.Status) []string {
 		lines = append(lines, l.lang.Say(text.TryClusterInfo))
 	}
 	return lines
+}
+
+// name returns the name of the watch in a line.
+func (l *connectionReporter) name() string {
+	name := l.kind.GVK.Kind
+	if l.isPart {
+		return l.lang.Say(text.KindInNamespace, "kind", name, "namespace", l.namespace)
+	}
+	return name
 }
 
 // interruptsEvents reports whether a failure interrupts events or makes everything be

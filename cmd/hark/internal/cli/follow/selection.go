@@ -20,6 +20,8 @@ type Selection struct {
 	Namespace, Name string
 	// LabelSelector and FieldSelector in the server's syntax.
 	LabelSelector, FieldSelector string
+	// Scope limits the namespaces further. It is ignored for cluster-scoped kinds.
+	Scope ScopeRule
 }
 
 // SourceOptions returns the selection for a listwatch.Source.
@@ -36,6 +38,7 @@ type Selections map[string][]Selection
 func (all Selections) Add(kind kube.Kind, s Selection, byKey bool) (added bool, err error) {
 	if !kind.Namespaced {
 		s.Namespace = ""
+		s.Scope = ScopeRule{}
 	}
 	overlap := func(a, b string) bool { return a == b || a == "" || b == "" }
 	for _, other := range all[kind.String()] {

@@ -1,9 +1,11 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -13,6 +15,7 @@ import (
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -21,9 +24,39 @@ type stream struct {
 	follower *Follower
 	kind     kube.Kind // in the version that was found first
 	source   *listwatch.Source
+	informer *untyped.Informer
 	name     string
-	cancel   context.CancelCauseFunc // ends the whole Follower
-	link     connectionReporter
+	cancel   context.CancelCauseFunc // ends the whole Follower; set before run
+
+	mu sync.Mutex // under a scope, several watches report their states
+	// links has a reporter for each watch, by its watch.PartStatus.Namespace.
+	links map[string]*connectionReporter
+}
+
+// newStream returns the stream of a source. The scope may be nil.
+func (f *Follower) newStream(source *listwatch.Source, scope *untyped.Scope) *stream {
+	s := &stream{follower: f, kind: source.Kind(), source: source}
+	tuning := f.options.Reflector
+	tuning.OnStatus = s.handleStatus
+	tuning.OnBadObject = s.reportBadObject
+	s.informer = untyped.NewScoped(source, scope, untyped.Options{
+		Reflector: tuning,
+		OnPanic:   func(p *untyped.PanicError) { s.cancel(fmt.Errorf("%w\n%s", p, p.Stack)) },
+	})
+	return s
+}
+
+// run runs the informer and shows it on the dashboard, until ctx ends.
+func (s *stream) run(ctx context.Context) error {
+	i := s.informer
+	var showing sync.WaitGroup
+	defer showing.Wait()
+	showing.Go(func() {
+		s.follower.options.Dash.ShowInformer(ctx, func() observe.Informer {
+			return observe.Informer{Kind: s.kind, Options: s.source.Options(), InformerStatus: i.Status(), All: i.Store().All()}
+		})
+	})
+	return i.Run(ctx)
 }
 
 // handleEvent handles one event. Calls do not overlap.
@@ -32,6 +65,9 @@ func (s *stream) handleEvent(e untyped.Event) {
 	if f.options.Handle != nil {
 		f.options.Handle(s.source.Kind(), e)
 		return
+	}
+	if e.Type == watch.EventDeleted && e.Cause == watch.CauseScope {
+		return // the object exists; a notice has said why its namespace is not watched
 	}
 	event := toPrinterEvent(f.options.Printer, s.kind, e, time.Now())
 	if f.options.HideManagedFields {
@@ -64,21 +100,46 @@ func (f *Follower) print(event printer.Event) error {
 	return err
 }
 
-// handleStatus reports the state of the connection, and ends the Follower if the server
-// refuses a request and a retry cannot help.
+// handleStatus handles a new state of any watch. Under a scope it does not say which one has changed.
 func (s *stream) handleStatus(status watch.Status) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	watches := []watch.PartStatus{{Status: status}}
+	if s.informer.Scoped() {
+		watches = s.informer.Watches()
+	}
+	links := make(map[string]*connectionReporter, len(watches))
+	for _, w := range watches {
+		link := s.links[w.Namespace]
+		if link == nil {
+			link = &connectionReporter{
+				kind: s.kind, namespace: cmp.Or(w.Namespace, s.source.Options().Namespace), isPart: w.Namespace != "", lang: s.follower.options.Lang,
+			}
+		}
+		links[w.Namespace] = link
+		s.reportWatch(link, w.Status)
+	}
+	s.links = links
+}
+
+// reportWatch reports the state of one watch, and ends the Follower if the server
+// refuses a request and a retry cannot help.
+func (s *stream) reportWatch(link *connectionReporter, status watch.Status) {
 	if status.Synced && !s.kind.Watchable {
 		return // the list is all that this kind offers
 	}
-	if isPermanent(status, s.follower.options.NoWait) || s.shouldGiveUp(status) {
+	isForbidden := status.Reason != nil && status.Reason.Type == watch.ErrorForbidden
+	isSkipped := isForbidden && link.isPart && s.follower.options.SkipForbiddenNamespaces
+	isFinal := isPermanent(status, s.follower.options.NoWait) || s.shouldGiveUp(status)
+	if isFinal && !isSkipped {
 		refused := &RefusedError{Err: status.Reason}
-		if status.Reason.Type == watch.ErrorForbidden {
-			refused.Check = s.link.permissionCheckCommand(status.Reason)
+		if isForbidden {
+			refused.Check = link.permissionCheckCommand(status.Reason)
 		}
 		s.cancel(refused)
 		return
 	}
-	for _, line := range s.link.nextNotice(status) {
+	for _, line := range link.nextNotice(status) {
 		s.follower.options.Say(text.Printable(line))
 	}
 }

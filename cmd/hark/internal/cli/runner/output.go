@@ -260,6 +260,15 @@ func (o *reporter) printLeft(left []controller.Key) {
 	o.env.Log(text.Printable(cmdutil.OneLine(line)))
 }
 
+// printLeftFinalizers names the objects that keep the finalizer, one line for each namespace.
+func (o *reporter) printLeftFinalizers(keys []controller.Key) {
+	for namespace, names := range controller.NamesByNamespace(keys) {
+		listed := o.env.Lang.List(names[:min(len(names), maxListed)])
+		line := o.env.Say(text.FinalizersLeft, "namespace", namespace, "names", listed, "number", strconv.Itoa(len(names)))
+		o.env.Log(text.Printable(cmdutil.OneLine(line)))
+	}
+}
+
 // printSaveError prints an error of the state file once.
 func (o *reporter) printSaveError(err error) {
 	if o.isNewProblem("state: " + err.Error()) {

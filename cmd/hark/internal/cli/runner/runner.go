@@ -79,6 +79,7 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	r.Options.StuckGrace = cmp.Or(r.KillAfter, process.DefaultKillAfter) + endAfterKill
 	r.Options.OnProblem = r.output.printProblem
 	r.Options.OnLeft = r.output.printLeft
+	r.Options.OnFinalizersLeft = r.output.printLeftFinalizers
 	r.Options.OnWhenError, r.Options.OnSaveError = r.output.printWhenError, r.output.printSaveError
 	awaitNotice := r.logShutdown(ctx)
 	runs := engine.New(r.Options)

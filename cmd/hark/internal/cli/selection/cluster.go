@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -29,6 +30,8 @@ type Cluster struct {
 	Client           *kube.Client
 	Namespaces       string // those of the flags, joined by commas; "" for all
 	DefaultNamespace string // the first namespace, without --all-namespaces
+	// Scope limits Namespaces further. Neither applies to a target with namespaces of its own.
+	Scope follow.ScopeRule
 }
 
 // Connect reads the kubeconfig and sends no request. The caller calls Client.CloseIdle.
@@ -38,7 +41,8 @@ func Connect(env *cmdutil.Env, flags *Flags, targets []Target) (*Cluster, error)
 		return nil, err
 	}
 	c := &Cluster{env: env, flags: flags, Targets: targets, Client: client, DefaultNamespace: home}
-	if !flags.allNamespaces {
+	c.Scope.BySelector = flags.NamespaceSelector() != ""
+	if !flags.allNamespaces && !c.Scope.BySelector {
 		c.Namespaces = cmp.Or(strings.Join(flags.Connection.Namespaces, ","), home)
 	}
 	return c, nil
@@ -46,8 +50,15 @@ func Connect(env *cmdutil.Env, flags *Flags, targets []Target) (*Cluster, error)
 
 // Follow watches until ctx ends. It fails if the time of --for ends before all targets are listed.
 func (c *Cluster) Follow(ctx context.Context, o follow.Options, targets []follow.Target) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	o.Scopes = follow.NewScopes(o, follow.ScopeOptions{Selector: c.flags.NamespaceSelector()})
+	var scoping sync.WaitGroup
+	scoping.Go(func() { cancel(o.Scopes.Run(ctx)) })
 	follower := follow.New(o)
 	err := follower.Run(ctx, targets)
+	cancel(err)
+	scoping.Wait()
 	if follower.Synced() < len(targets) {
 		return c.FailIfTimeUp(err)
 	}
@@ -60,6 +71,16 @@ func (c *Cluster) FailIfTimeUp(err error) error {
 		return cmdutil.NewFailure(c.env.Say(text.NeverSynced), c.env.Say(text.TryLonger), nil)
 	}
 	return err
+}
+
+// CheckSelectorIsUsed returns a usage error if --namespace-selector applies to no target. The command would
+// work on more objects than the user expects.
+func (c *Cluster) CheckSelectorIsUsed(found []ResolvedTarget) error {
+	isUsed := slices.ContainsFunc(found, func(f ResolvedTarget) bool { return f.Scope.BySelector })
+	if c.Scope.BySelector && !isUsed {
+		return cmdutil.UsageError(c.env.Say(text.UnusedNamespaceSelector), c.env.Say(text.TryLabelSelector))
+	}
+	return nil
 }
 
 // MissingFunc is called in a goroutine of its own for a type that the server does not have. ctx
@@ -173,6 +194,9 @@ func (c *Cluster) selections(t Target, namespaced bool) (all []follow.Selection)
 	}
 	if !namespaced || t.namespaces == everyNamespace {
 		return []follow.Selection{s}
+	}
+	if t.namespaces == "" {
+		s.Scope = c.Scope
 	}
 	for s.Namespace = range strings.SplitSeq(cmp.Or(t.namespaces, c.Namespaces), ",") {
 		all = append(all, s)

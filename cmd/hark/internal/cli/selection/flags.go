@@ -7,15 +7,18 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
 // Flags select objects of a cluster.
 type Flags struct {
+	env           *cmdutil.Env
 	Connection    *connect.Flags
 	allNamespaces bool
 	Selector      string
@@ -24,17 +27,24 @@ type Flags struct {
 	Limit         *time.Duration
 	ManagedFields bool
 
+	namespaceSelector *pflag.Flag
+
 	// The command sets these.
-	ByKey    bool // see follow.Selections.Add
-	ListOnly bool // accept kinds that cannot be watched
+	// NamespaceIsHome allows one --namespace beside --namespace-selector. It then selects nothing.
+	NamespaceIsHome bool
+	ByKey           bool // see follow.Selections.Add
+	ListOnly        bool // accept kinds that cannot be watched
 }
 
 // AddFlags adds the flags of all commands that watch a cluster.
 func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Flags {
-	f := &Flags{Connection: connect.AddFlags(env, cmd), Limit: cmdutil.AddForFlag(env, cmd)}
+	f := &Flags{env: env, Connection: connect.AddFlags(env, cmd), Limit: cmdutil.AddForFlag(env, cmd)}
 	flags := cmd.Flags()
 	flags.BoolVarP(&f.allNamespaces, "all-namespaces", "A", false, env.Pick("Objects of all namespaces; overrides --namespace",
 		"所有命名空间的对象；优先于 --namespace"))
+	flags.String("namespace-selector", "", env.Pick("Objects of the namespaces that match this label `selector` at each moment, such as team=web",
+		"匹配此标签`选择器`的命名空间中的对象，如 team=web；随标签的变化增减"))
+	f.namespaceSelector = flags.Lookup("namespace-selector")
 	flags.StringVarP(&f.Selector, "selector", "l", "", env.Pick("Label `selector`, such as app=web,tier!=cache",
 		"标签`选择器`，如 app=web,tier!=cache"))
 	flags.StringVar(&f.FieldSelector, "field-selector", "", env.Pick("Field `selector`, such as status.phase=Running",
@@ -60,6 +70,9 @@ func (f *Flags) ParseArgs(args []string) ([]Target, error) {
 	if _, err := fields.ParseSelector(f.FieldSelector); err != nil {
 		return nil, fmt.Errorf("--field-selector: %w", err)
 	}
+	if err := f.checkNamespaceSelector(); err != nil {
+		return nil, err
+	}
 	switch {
 	case f.allNamespaces && slices.ContainsFunc(targets, func(t Target) bool { return t.Name != "" && t.namespaces == "" }):
 		return nil, errors.New("a resource cannot be retrieved by name across all namespaces")
@@ -69,4 +82,29 @@ func (f *Flags) ParseArgs(args []string) ([]Target, error) {
 		return nil, errors.New("name cannot be provided when a selector is specified")
 	}
 	return targets, nil
+}
+
+// NamespaceSelector returns the value of --namespace-selector, or "".
+func (f *Flags) NamespaceSelector() string { return f.namespaceSelector.Value.String() }
+
+func (f *Flags) checkNamespaceSelector() error {
+	if !f.namespaceSelector.Changed {
+		return nil
+	}
+	allowedNames := 0
+	if f.NamespaceIsHome {
+		allowedNames = 1
+	}
+	selector, err := labels.Parse(f.NamespaceSelector())
+	switch {
+	case err != nil:
+		return fmt.Errorf("--namespace-selector %q: %w", f.NamespaceSelector(), err)
+	case selector.Empty():
+		return errors.New(f.env.Say(text.EmptyNamespaceSelector))
+	case f.allNamespaces:
+		return errors.New(f.env.Say(text.SelectorAndNamespaces, "flag", "--all-namespaces"))
+	case len(f.Connection.Namespaces) > allowedNames:
+		return errors.New(f.env.Say(text.SelectorAndNamespaces, "flag", "--namespace"))
+	}
+	return nil
 }

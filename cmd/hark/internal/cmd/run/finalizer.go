@@ -39,6 +39,9 @@ func (c *clusterSource) checkFinalizerRights(ctx context.Context) error {
 		return err
 	}
 	for _, f := range c.found {
+		if f.Scope.BySelector { // each namespace may have other rights, and a failed request names the missing one
+			continue
+		}
 		for _, verb := range []string{"list", "watch", "patch"} {
 			question := &authorizationv1.SelfSubjectAccessReview{}
 			question.Spec.ResourceAttributes = &authorizationv1.ResourceAttributes{

@@ -22,7 +22,7 @@ import (
 func (c *clusterSource) defaultLease() (name, identity string) {
 	scope := c.stateScope()
 	job, named := c.runner.Command.ProgramName()
-	words := []string{scope.Types, scope.Namespace, scope.Selector, scope.FieldSelector, job}
+	words := append(scope.Words(), job)
 	if !named {
 		words = append(words, c.runner.Command.Args...)
 		c.env.LogMessage(text.LeaseByArguments, "command", job)

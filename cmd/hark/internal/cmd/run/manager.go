@@ -16,7 +16,7 @@ func (c *clusterSource) defaultFieldManager() string {
 	}
 	scope := c.stateScope()
 	command := c.runner.Command
-	words := []string{scope.Types, scope.Namespace, scope.Selector, scope.FieldSelector, c.flags.Program.Filters(), filepath.Base(command.Path)}
+	words := append(scope.Words(), c.flags.Program.Filters(), filepath.Base(command.Path))
 	job, _ := command.ProgramName()
 	return "hark-" + cmp.Or(Slug(job), "run") + "-" + hashWords(append(words, command.Args...))
 }

@@ -50,6 +50,7 @@ func (f *Options) RelatedCluster(c *selection.Cluster, r engine.Relation, primar
 		namespaces := map[string]bool{}
 		for _, p := range primary {
 			namespaces[p.Namespace] = true
+			related.Scope.BySelector = related.Scope.BySelector && p.Scope.BySelector
 		}
 		if related.Namespaces = strings.Join(slices.Sorted(maps.Keys(namespaces)), ","); namespaces[""] {
 			related.Namespaces = ""

@@ -90,16 +90,17 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	if err != nil {
 		return err
 	}
+	c := &clusterSource{env: env, flags: f, skipsForbiddenNamespaces: !f.Selection.NoWait}
 	if f.Program.Once && !f.Selection.Wait {
 		f.Selection.NoWait = true
 	}
 	f.Selection.ListOnly = f.Program.Once
-	c := &clusterSource{env: env, flags: f}
 	if c.runner, err = runner.New(env, cmd, f.Program, program); err != nil {
 		return err
 	}
 	defer c.runner.Unlock()
 	c.runner.Options.ManagedFields, c.runner.Options.Relations = f.Selection.ManagedFields, f.Relations()
+	c.runner.Options.WaitsForNamespaces = f.Selection.Wait
 	if !f.Program.DryRun {
 		c.runner.Options.Finalizer = f.Finalizer
 		c.runner.Options.FormerFinalizers = f.formerFinalizers

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -36,6 +38,8 @@ type clusterSource struct {
 	board   *dashserver.Server
 	health  *health           // nil without --health
 	elector *replicas.Elector // nil without --leader-elect
+	// skipsForbiddenNamespaces is unset if the user has given --no-wait, which --once also implies.
+	skipsForbiddenNamespaces bool
 	// unworked has the Leases under which no process was seen to work, each with its last reason.
 	// logLeases owns it until the election ends.
 	unworked map[string]string
@@ -55,6 +59,10 @@ func (c *clusterSource) run(ctx context.Context) error {
 		if c.flags.Program.Once && cmdutil.IgnoreEnd(ctx, err) == nil {
 			return c.runner.UndoneError(c.env.Say(text.RunIncomplete))
 		}
+		return err
+	}
+	watched := slices.Concat(c.found, slices.Concat(slices.Collect(maps.Values(c.related))...))
+	if err := c.cluster.CheckSelectorIsUsed(watched); err != nil {
 		return err
 	}
 	if err := cmp.Or(c.checkFinalizerRights(ctx), c.createElector()); err != nil {
@@ -77,6 +85,8 @@ func (c *clusterSource) Start(ctx context.Context, runs *engine.Engine) (stop fu
 func (c *clusterSource) CheckSummary(s *engine.Summary) error {
 	try := ""
 	switch {
+	case len(s.UnlistedNamespaces) > 0:
+		return c.unlistedError(s.UnlistedNamespaces)
 	case !s.Complete:
 		return c.runner.UndoneError(c.env.Say(text.RunIncomplete))
 	case c.elector != nil && (c.runner.LeftChanges() || s.ParkedRemovals > 0):
@@ -97,6 +107,16 @@ func (c *clusterSource) CheckSummary(s *engine.Summary) error {
 	return c.runner.RequireAllDone(s, try)
 }
 
+// maxNamed bounds the namespaces that an error names.
+const maxNamed = 20
+
+func (c *clusterSource) unlistedError(namespaces []string) error {
+	names := c.env.Lang.List(namespaces[:min(len(namespaces), maxNamed)])
+	failure := c.runner.UndoneError(c.env.Say(text.NamespacesUnlisted, "number", strconv.Itoa(len(namespaces)), "namespaces", names))
+	failure.Try = c.env.Say(text.TryNamespaceRights)
+	return failure
+}
+
 func (c *clusterSource) reportMissing(ctx context.Context, resource, namespace string, reason error) {
 	c.health.recordConnectionNotice(c.env.Say(text.WaitingForKind, "kind", resource, "reason", reason.Error()))
 	c.board.ShowMissing(ctx, resource, namespace, reason)
@@ -109,6 +129,8 @@ func (c *clusterSource) printBanner() {
 	switch {
 	case !namespaced:
 		c.env.LogMessage(text.RunningCluster, "command", command, "kinds", kinds)
+	case c.cluster.Scope.BySelector:
+		c.env.LogMessage(text.RunningSelected, "command", command, "kinds", kinds, "selector", c.flags.Selection.NamespaceSelector())
 	case c.cluster.Namespaces == "":
 		c.env.LogMessage(text.RunningAll, "command", command, "kinds", kinds)
 	default:
@@ -130,6 +152,11 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 	options.Say = func(line string) { c.health.recordConnectionNotice(line); c.env.Log(line) }
 	if c.flags.Program.Once {
 		options.Tries = runner.FiniteTries
+	}
+	options.SkipForbiddenNamespaces = c.skipsForbiddenNamespaces
+	options.Scopes = follow.NewScopes(options, follow.ScopeOptions{Selector: c.flags.Selection.NamespaceSelector(), Once: c.flags.Program.Once})
+	if source, i, ok := options.Scopes.Namespaces(); ok {
+		runs.AddNamespaces(source, i)
 	}
 	// JSON, as the server writes it. Protobuf would lose fields that this program's
 	// client-go does not know, and a program may write back its input.
@@ -155,6 +182,7 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 		return runs.AddPrimary(source, i)
 	}
 	var following sync.WaitGroup
+	following.Go(func() { cancel(options.Scopes.Run(ctx)) })
 	for r := range c.related {
 		following.Go(func() { cancel(c.followRelated(ctx, runs, r, options)) })
 	}
@@ -194,6 +222,7 @@ func (c *clusterSource) stateScope() engine.Scope {
 	slices.Sort(types)
 	return engine.Scope{
 		Cluster: c.cluster.Client.Config().Host, Types: strings.Join(types, ","), Namespace: c.cluster.Namespaces,
-		Selector: c.flags.Selection.Selector, FieldSelector: c.flags.Selection.FieldSelector,
+		NamespaceSelector: c.flags.Selection.NamespaceSelector(),
+		Selector:          c.flags.Selection.Selector, FieldSelector: c.flags.Selection.FieldSelector,
 	}
 }

@@ -61,7 +61,10 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	if err != nil {
 		return cmdutil.IgnoreEnd(ctx, cluster.FailIfTimeUp(err))
 	}
-	printBanner(env, cluster, found)
+	if err := cluster.CheckSelectorIsUsed(found); err != nil {
+		return err
+	}
+	printBanner(env, cluster, found, o.selection.NamespaceSelector())
 	board.Announce(ctx, env, cluster.Client)
 	following := cluster.FollowOptions()
 	following.Printer, following.Out, following.HideManagedFields = newPrinter(printing, found), env.Stdout, !o.selection.ManagedFields
@@ -82,11 +85,13 @@ func newPrinter(o printer.Options, found []selection.ResolvedTarget) *printer.Pr
 }
 
 // printBanner prints what is watched, in the chapter's wording.
-func printBanner(env *cmdutil.Env, cluster *selection.Cluster, found []selection.ResolvedTarget) {
+func printBanner(env *cmdutil.Env, cluster *selection.Cluster, found []selection.ResolvedTarget, namespaceSelector string) {
 	list, namespaced := cluster.Describe(found)
 	switch {
 	case !namespaced:
 		env.LogMessage(text.WatchingCluster, "kinds", list)
+	case namespaceSelector != "":
+		env.LogMessage(text.WatchingSelected, "kinds", list, "selector", namespaceSelector)
 	case cluster.Namespaces == "":
 		env.LogMessage(text.WatchingAll, "kinds", list)
 	default:
