@@ -36,15 +36,25 @@ func TestTheBashExampleKeepsALabelOnEveryNamespace(t *testing.T) {
 			return c.Get(t.Context(), ns) == nil && ns.Labels["team"] == "unknown"
 		}
 	}
-	for _, name := range []string{"default", "kube-system"} {
+	// Each label causes one more run, which prints nothing. A change during a run could be in its input and
+	// still wait for a run of its own. So the test goes on only when the key is idle.
+	awaitIdle := func(name string, labels int) {
+		t.Helper()
+		line := "namespaces/" + name + " MODIFIED: done in "
+		hark.until(hark.err, "run for the label of "+name, func(said string) bool { return strings.Count(said, line) == labels })
+	}
+	for _, name := range []string{"default", "kube-node-lease", "kube-public", "kube-system"} {
 		hark.prints("namespaces/" + name + " ADDED | namespace/" + name + " labeled\n")
 		hark.until(hark.out, "label on "+name, labelled(name))
+		awaitIdle(name, 1)
 	}
 	shop := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
 	c.do(c.Create(t.Context(), shop))
 	hark.prints("namespaces/shop ADDED | namespace/shop labeled\n")
+	awaitIdle("shop", 1)
 	c.do(c.Change(t.Context(), shop, func() { delete(shop.Labels, "team") }))
 	hark.until(hark.out, "the label again", func(out string) bool { return strings.Count(out, "| namespace/shop labeled\n") == 2 })
+	awaitIdle("shop", 2)
 	if code := hark.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
 	}
