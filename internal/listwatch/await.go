@@ -28,7 +28,7 @@ var errServed = errors.New("listwatch: the kind is served")
 func (s *Source) Await(ctx context.Context) error {
 	kind := s.Kind()
 	if s.options.Optional {
-		_, err := AwaitKind(ctx, s.client, kind.GVK)
+		_, err := awaitKind(ctx, s.client, kind.GVK.Group, s.discoverKind)
 		return err
 	}
 	if !strings.Contains(kind.GVR.Group, ".") {
