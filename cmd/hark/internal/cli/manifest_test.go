@@ -1,8 +1,14 @@
 package cli
 
 import (
+	"fmt"
+	"path"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"sigs.k8s.io/yaml"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/harktest"
@@ -121,5 +127,44 @@ func TestManifest_grantsSubresources(t *testing.T) {
 	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "cm", "--allow", "patch=deploy/web:sub=scale", "--image", "i", "--", "./x")
 	if want := "  - web\n  resources:\n  - deployments/scale\n  verbs:\n  - patch\n"; !strings.Contains(got.out, want) {
 		t.Errorf("no %s in\n%s%s", want, got.out, got.err)
+	}
+}
+
+func TestManifest_writesTheRightsForAScope(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "-n", "ops", "configmaps", "--image", "i:1", "--name", "job", selectWeb,
+		"--related-optional", "owned=gadgetry.example.com", "--related", "all=secrets:n=infra", "--finalizer", "example.com/f", "--allow", "get=pods",
+		"--shards", "2", "--divide-cache", "--", "./sync.sh")
+	if got.code != cmdutil.ExitDone {
+		t.Fatalf("exit %d; want 0\n%s", got.code, got.err)
+	}
+	var rights []string
+	for document := range strings.SplitSeq(got.out, "---\n") {
+		var role rbacv1.Role
+		c.do(yaml.Unmarshal([]byte(document), &role))
+		for _, rule := range role.Rules {
+			rights = append(rights, fmt.Sprint(role.Kind, " ", path.Join(role.Namespace, role.Name), " ", rule.Verbs, rule.Resources, rule.APIGroups))
+		}
+	}
+	want := []string{
+		"Role infra/hark:ops:job [list watch] [secrets] []",
+		"Role ops/job [get list watch update] [leases] [coordination.k8s.io]",
+		"ClusterRole hark:ops:job [list watch] [namespaces] []",
+		"ClusterRole hark:ops:job [list watch] [customresourcedefinitions] [apiextensions.k8s.io]",
+		"ClusterRole hark:ops:job:selected [list watch] [configmaps] []",
+		"ClusterRole hark:ops:job:selected [list watch] [gadgetry] [example.com]",
+		"ClusterRole hark:ops:job:selected [get] [pods] []",
+		"ClusterRole hark:ops:job:selected [patch] [configmaps] []",
+	}
+	if d := cmp.Diff(want, rights); d != "" {
+		t.Errorf("-want +got:\n%s", d)
+	}
+	for text, times := range map[string]int{
+		"- --namespace-selector=team=web\n": 1, "- --divide-cache=true\n": 1, "- --related-optional=owned=gadgetry.example.com\n": 1, "- --namespace=": 0,
+		"kind: ClusterRoleBinding\n": 2, "--clusterrole=hark:ops:job:selected --serviceaccount=ops:job -n NAMESPACE\n": 1,
+	} {
+		if strings.Count(got.out, text) != times {
+			t.Errorf("want %d times %q in\n%s", times, text, got.out)
+		}
 	}
 }

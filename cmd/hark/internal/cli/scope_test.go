@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -246,4 +248,93 @@ func TestNamespaceSelector_rejectsWhatCannotWork(t *testing.T) {
 			hark.wantExit(hark.exit(), cmdutil.ExitUsage, want)
 		}
 	}
+}
+
+func TestDivideCache_keepsOnlyTheNamespacesOfItsShards(t *testing.T) {
+	for _, selection := range []string{"-A", selectWeb} {
+		t.Run(selection, func(t *testing.T) {
+			c := newCluster(t, harktest.Options{})
+			const tenants = 12
+			for n := range tenants {
+				c.createTenant(fmt.Sprint("n", n), "web")
+				c.createSecret(fmt.Sprint("n", n), "local")
+			}
+			args := "configmaps --shards 4 --divide-cache --leader-elect-resource-name x --leader-elect-retry-period 50ms --dash 127.0.0.1:0 " +
+				"--related namespace=secrets --related all=secret/local " + selection
+			first := c.runRelated(args)
+			first.printsTimes(tenants, "/a ADDED")
+			second := c.runRelated(args)
+			waitUntil(t, "divided caches", func() bool {
+				a, b := first.cachedObjects(), second.cachedObjects()
+				isDivided := func(name string) bool { return a[name] > 0 && b[name] > 0 && a[name]+b[name] == tenants }
+				const whole = "secrets metadata.name=local"
+				return isDivided("configmaps") && isDivided("secrets") && a[whole] == tenants && b[whole] == tenants
+			})
+			first.wantExit(first.interrupt(), cmdutil.ExitDone)
+			for n := range tenants {
+				second.prints(fmt.Sprint("n", n, "/a ADDED"))
+			}
+			want := "| map[all:[local" + strings.Repeat(" local", tenants-1) + "] namespace:[local]]"
+			for line := range strings.Lines(first.lines() + second.lines()) {
+				if !strings.Contains(line, want) || strings.Contains(line, "DELETED") {
+					t.Errorf("%s; want no deletion, and %s", line, want)
+				}
+			}
+		})
+	}
+}
+
+// cachedObjects asks the dashboard for the sizes of the informers, by resource and selectors.
+func (l *live) cachedObjects() map[string]int {
+	l.t.Helper()
+	address := regexp.MustCompile(`http://127.0.0.1:\d+`)
+	l.until(l.err, "dashboard", address.MatchString)
+	got := run(l.t.Context(), nil, "hark", "inspect", address.FindString(l.err.String()), "-o", "json")
+	var overview struct {
+		Informers []struct {
+			Resource, Scope string
+			Objects         int
+		}
+	}
+	if err := json.Unmarshal([]byte(got.out), &overview); err != nil {
+		l.t.Fatalf("%v\n%s", err, got)
+	}
+	sizes := map[string]int{}
+	for _, i := range overview.Informers {
+		_, selectors, _ := strings.Cut(i.Scope, ",")
+		sizes[i.Resource+selectors] = i.Objects
+	}
+	return sizes
+}
+
+func TestDivideCache_givesClusterScopedObjectsTheirRelatedOnes(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	const tenants = 8
+	for n := range tenants {
+		c.createTenant(fmt.Sprint("n", n), "web")
+		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("n", n)}}
+		c.do(c.Get(t.Context(), namespace))
+		c.createSecret("default", "of-"+namespace.Name, *metav1.NewControllerRef(namespace, corev1.SchemeGroupVersion.WithKind("Namespace")))
+	}
+	args := "namespaces -l team --shards 4 --divide-cache --leader-elect-retry-period 50ms --related namespace=configmaps --related owned=secrets"
+	first := c.runRelated(args)
+	first.printsTimes(tenants, "ADDED |")
+	second := c.runRelated(args)
+	first.says("works on 2 of 4 shards")
+	second.prints("ADDED |")
+	for n := range tenants {
+		c.changeMap(fmt.Sprint("n", n), "1")
+		want := fmt.Sprintf("| map[namespace:[a] owned:[of-n%d]]", n)
+		waitUntil(t, want, func() bool { return strings.Count(first.lines()+second.lines(), want) >= 2 })
+	}
+	for line := range strings.Lines(first.lines() + second.lines()) {
+		if !strings.Contains(line, "namespace:[a] owned:[of-n") {
+			t.Errorf("incomplete input: %s", line)
+		}
+	}
+}
+
+func TestDivideCache_needsShards(t *testing.T) {
+	hark := newCluster(t, harktest.Options{}).runRelated("pods --divide-cache --leader-elect")
+	hark.wantExit(hark.exit(), cmdutil.ExitUsage, "--divide-cache needs --shards")
 }

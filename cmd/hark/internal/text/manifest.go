@@ -26,9 +26,15 @@ service account 和 hark 处理这些类型所需的权限、选主用的 Lease�
 # 三个副本同时工作，分担所有命名空间的 ConfigMap
 {command} manifest configmaps -A --replicas 3 --shards 8 --image example.com/sync:1 -- ./sync.sh`)
 
-	ManifestRights = message("The roles have what hark needs, and the rights of --allow for the program.", "这些角色包含 hark 需要的权限，以及 --allow 授予程序的权限。")
-	NoName         = message("--name NAME is missing: {program} does not tell this job from others", "缺少 --name NAME：仅凭 {program} 无法区分不同的任务")
-	BadAllow       = message("--allow must be VERBS=TYPE[/NAME][:n=NAMESPACES][:sub=SUBRESOURCE], not {value}; the verbs are {verbs}",
+	ManifestRights   = message("The roles have what hark needs, and the rights of --allow for the program.", "这些角色包含 hark 需要的权限，以及 --allow 授予程序的权限。")
+	ManifestSelected = message(`The ClusterRoleBinding {role} gives the rights for the selected namespaces in ALL namespaces.
+To limit them, leave it out, and bind the role in each selected namespace:
+  kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE`,
+		`ClusterRoleBinding {role} 把所选命名空间需要的权限授予了所有命名空间。
+如需收紧，请去掉它，改为在每个所选的命名空间中绑定该角色：
+  kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE`)
+	NoName   = message("--name NAME is missing: {program} does not tell this job from others", "缺少 --name NAME：仅凭 {program} 无法区分不同的任务")
+	BadAllow = message("--allow must be VERBS=TYPE[/NAME][:n=NAMESPACES][:sub=SUBRESOURCE], not {value}; the verbs are {verbs}",
 		"--allow 应写成 VERBS=TYPE[/NAME][:n=NAMESPACES][:sub=SUBRESOURCE]，而不是 {value}；可用的动词：{verbs}")
 	BadScriptName    = message("--script {file}: file names must differ, and have only ASCII letters, digits and -_.", "--script {file}：文件名不能重复，且只能包含英文字母、数字和 -_.")
 	BadScriptContent = message("--script {file}: scripts must be UTF-8 text, at most 128 KiB together; put other files into the image",

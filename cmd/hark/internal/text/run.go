@@ -161,10 +161,11 @@ DELETED 为止。对象不再匹配选择器不算删除。
 	ShardsWorking = message("Lease {lease}: this process works on {count} of {all} shards, as {identity}", "Lease {lease}：本进程处理 {all} 个分片中的 {count} 个，标识为 {identity}")
 	ShardsFailing = message("Lease {lease}: {reason}; this process works on {count} of {all} shards", "Lease {lease}：{reason}；本进程处理 {all} 个分片中的 {count} 个")
 
-	NotElectedOnce   = message("--once cannot be used with --leader-elect, whose processes do not end by themselves: leave out one of them", "--once 用于单个进程，--leader-elect 用于多个持续运行的进程：请去掉其中一个")
-	NotElectedState  = message("--state cannot be used with --leader-elect, because the next leader does not have the file: leave out --state. The next leader tries parked objects once more", "--state 不能与 --leader-elect 合用，因为接替的进程没有这个文件：请去掉 --state；接替的进程会再次运行已搁置的对象")
-	NotElectedDryRun = message("--dry-run runs nothing, and with --leader-elect it would keep others from working: leave out --leader-elect", "--dry-run 不运行任何程序，加上 --leader-elect 还会妨碍其他进程工作：请去掉 --leader-elect")
-	OnlyElected      = message("--{flag} needs --leader-elect", "--{flag} 需要与 --leader-elect 一起使用")
+	NotElectedOnce    = message("--once cannot be used with --leader-elect, whose processes do not end by themselves: leave out one of them", "--once 用于单个进程，--leader-elect 用于多个持续运行的进程：请去掉其中一个")
+	NotElectedState   = message("--state cannot be used with --leader-elect, because the next leader does not have the file: leave out --state. The next leader tries parked objects once more", "--state 不能与 --leader-elect 合用，因为接替的进程没有这个文件：请去掉 --state；接替的进程会再次运行已搁置的对象")
+	NotElectedDryRun  = message("--dry-run runs nothing, and with --leader-elect it would keep others from working: leave out --leader-elect", "--dry-run 不运行任何程序，加上 --leader-elect 还会妨碍其他进程工作：请去掉 --leader-elect")
+	DivideNeedsShards = message("--divide-cache needs --shards 2 or more", "--divide-cache 需要与 --shards 一起使用，且分片数至少为 2")
+	OnlyElected       = message("--{flag} needs --leader-elect", "--{flag} 需要与 --leader-elect 一起使用")
 
 	BadHealth      = message("--health cannot be served: {reason}", "无法提供 --health：{reason}")
 	TryHealth      = message("--health :8080, or another free port", "--health :8080，或换一个空闲端口")
@@ -174,9 +175,11 @@ DELETED 为止。对象不再匹配选择器不算删除。
 
 // Messages of --related.
 var (
-	BadRelated      = message("--related must be owned=TYPE, namespace=TYPE or all=TYPE, not {value}", "--related 应写成 owned=TYPE、namespace=TYPE 或 all=TYPE，而不是 {value}")
+	BadRelated      = message("--{flag} must be owned=TYPE, namespace=TYPE or all=TYPE, not {value}", "--{flag} 应写成 owned=TYPE、namespace=TYPE 或 all=TYPE，而不是 {value}")
 	RelatedNeedsAdd = message("--related needs add in --on: a related change runs the objects that a start would run",
 		"使用 --related 时 --on 必须包含 add：关联对象变化后，只处理启动时会处理的对象")
+	OptionalNeedsGroup = message("--related-optional needs the plural and the group of a type, such as podmonitors.monitoring.coreos.com, not {type}",
+		"--related-optional 需要资源类型的复数名和 API 组，如 podmonitors.monitoring.coreos.com，而不是 {type}")
 	RelatedScope = message("--related {relation} cannot join {kind} and {other}: a type is cluster-scoped", "--related {relation} 无法关联 {kind} 和 {other}：其中有不属于命名空间的类型")
 )
 

@@ -26,6 +26,7 @@ var (
 	WaitingForKind      = message("waiting for the resource type {kind}: {reason}", "等待资源类型 {kind} 出现：{reason}")
 	WaitingForNamespace = message("waiting for the namespace {namespace}: it does not exist yet", "等待命名空间 {namespace} 出现：它还不存在")
 	WaitingForName      = message("waiting for {name}: it does not exist yet", "等待 {name} 出现：它还不存在")
+	OptionalMissing     = message("the server lacks the optional resource type {kind}; going on without it", "API server 没有可选的资源类型 {kind}；不等待它，继续运行")
 	KindAppeared        = message("the server has the resource type {kind} now", "资源类型 {kind} 已出现")
 	NamespaceAppeared   = message("the namespace {namespace} exists now", "命名空间 {namespace} 已出现")
 

@@ -66,11 +66,26 @@ var errOutdated = errors.New("the mailbox lacks the removal of the object")
 // errUnknownRelated says that a source cannot list the related objects of a run. The program would take them as absent.
 var errUnknownRelated = errors.New("the related objects are not known")
 
+// errKindMissing says that the server lacks an optional kind.
+var errKindMissing = errors.New("the server lacks the optional type")
+
 // relatedGroup has the related objects of one source, in a fixed order.
 type relatedGroup struct {
-	relation Relation
-	kind     kube.Kind
-	objects  []*watch.Object
+	relation  Relation
+	kind      kube.Kind
+	objects   []*watch.Object
+	optional  string // that of the source
+	isMissing bool   // the server lacks the optional kind
+}
+
+// repeats reports whether two groups have the same objects. A missing kind gets a source for each namespace, and may
+// then turn out to have no namespaces.
+func (g relatedGroup) repeats(other relatedGroup) bool {
+	if g.optional == "" || len(g.objects) == 0 {
+		return false
+	}
+	isSameList := g.relation == other.relation && g.optional == other.optional
+	return isSameList && slices.EqualFunc(g.objects, other.objects, func(a, b *watch.Object) bool { return a.Key() == b.Key() })
 }
 
 // passBarrier brings the object of a reconcile up to date, and returns its related objects. It may return errOutdated.
@@ -84,10 +99,14 @@ func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]re
 	for _, relation := range e.options.Relations {
 		for _, s := range e.related[relation] {
 			objects, err := relation.currentObjects(ctx, b, s, primary)
-			if err != nil {
+			isMissing := errors.Is(err, errKindMissing)
+			if err != nil && !isMissing {
 				return nil, err
 			}
-			groups = append(groups, relatedGroup{relation, s.selection.Kind(), objects})
+			group := relatedGroup{relation: relation, kind: s.selection.Kind(), objects: objects, optional: s.optional, isMissing: isMissing}
+			if !slices.ContainsFunc(groups, group.repeats) {
+				groups = append(groups, group)
+			}
 		}
 	}
 	return groups, nil
@@ -163,7 +182,8 @@ func sameObject(object, known *watch.Object) *watch.Object {
 	return object
 }
 
-// currentObjects returns the objects of a source that belong to a primary object, sorted by key.
+// currentObjects returns the objects of a source that belong to a primary object, sorted by key. It may
+// return errKindMissing.
 func (r Relation) currentObjects(ctx context.Context, b barrier, s *source, primary *watch.Object) ([]*watch.Object, error) {
 	namespace := r.namespaceOf(primary)
 	if namespace != "" && !s.selection.CoversNamespace(namespace) {
@@ -174,6 +194,13 @@ func (r Relation) currentObjects(ctx context.Context, b barrier, s *source, prim
 		return nil, fmt.Errorf("%w: %s: %w", errUnknownRelated, s.selection.Kind(), err)
 	}
 	defer end()
+	switch reason := s.informer.Unavailable(namespace); {
+	case reason == nil:
+	case reason.Type == watch.ErrorNotFound:
+		return nil, errKindMissing
+	default:
+		return nil, fmt.Errorf("%w: %w", errUnknownRelated, reason)
+	}
 	group := r.primaryValue(primary)
 	var all []*watch.Object
 	for _, part := range s.listableParts(namespace) {

@@ -47,7 +47,7 @@ type Options struct {
 	When func(object, old map[string]any) (bool, error)
 	// EdgeTriggered says that On and When select changes which a list of the objects does not show.
 	EdgeTriggered bool
-	// Relations has the relations of all calls of AddRelated.
+	// Relations has the relations of all calls of AddRelated and AddOptional.
 	Relations []Relation
 	// Finalizer and FormerFinalizers are the names of finalizer.Options; "" means none.
 	Finalizer        string
@@ -127,6 +127,8 @@ type source struct {
 	informer  *untyped.Informer
 	handler   *untyped.Registration // nil for a related source
 	sorter    *listSorter           // nil for a related source
+	// optional is the name of an optional type in a request, or "".
+	optional string
 	// groupOf has one value for the objects that a run gets together. It reads only metadata.
 	groupOf   func(*watch.Object) string
 	snapshots snapshots

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
+	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
@@ -67,14 +68,23 @@ func (r Relation) addIndex(i *untyped.Informer, value func(*watch.Object) string
 
 // AddRelated adds an informer for one of Options.Relations. Call it before Sync.
 func (e *Engine) AddRelated(r Relation, selection *listwatch.Source, i *untyped.Informer) error {
-	if err := r.addIndex(i, r.relatedValue); err != nil {
+	return e.addRelated(r, &source{selection: selection, informer: i, groupOf: r.relatedValue})
+}
+
+// AddOptional is like AddRelated for an informer with untyped.Options.Optional. The program gets its objects under a name.
+func (e *Engine) AddOptional(r Relation, name string, selection *listwatch.Source, i *untyped.Informer) error {
+	return e.addRelated(r, &source{selection: selection, informer: i, groupOf: r.relatedValue, optional: name})
+}
+
+func (e *Engine) addRelated(r Relation, s *source) error {
+	if err := r.addIndex(s.informer, r.relatedValue); err != nil {
 		return err
 	}
-	e.core.AddSource(&controller.Source{Informer: i, Selection: selection})
-	e.addIfScoped(i)
+	e.core.AddSource(&controller.Source{Informer: s.informer, Selection: s.selection})
+	e.addIfScoped(s.informer)
 	e.adding.Lock()
 	defer e.adding.Unlock()
-	e.related[r] = append(e.related[r], &source{selection: selection, informer: i, groupOf: r.relatedValue})
+	e.related[r] = append(e.related[r], s)
 	slices.SortFunc(e.related[r], func(a, b *source) int {
 		x, y := a.selection.Options(), b.selection.Options()
 		return cmp.Or(cmp.Compare(a.selection.Kind().String(), b.selection.Kind().String()),
@@ -93,7 +103,7 @@ func (e *Engine) followRelated(ctx context.Context) error {
 			onOverflow := func() { e.postRelated(e.core.ObjectKeys(), controller.CauseWithoutObject(observe.ReasonOverflow)) }
 			handle := func(event untyped.Event) {
 				switch event.Cause {
-				case watch.CauseInitial: // no work has begun
+				case watch.CauseInitial: // no work has begun, or an optional kind has appeared and onOverflow follows
 				case watch.CauseScope: // the object was neither created nor deleted
 					cause := controller.CauseWithoutObject(observe.ReasonScope)
 					cause.Received = event.Received
@@ -176,23 +186,39 @@ func (e *Engine) presentObject(k controller.Key) (*kube.Kind, *watch.Object) {
 	return box.kind, box.object()
 }
 
-// decodeRelated returns the objects of each relation. It fails if one cannot be decoded, because the program
+// addRelatedTo adds the related objects to a request. It fails if one cannot be decoded, because the program
 // would take it as absent.
-func (e *Engine) decodeRelated(groups []relatedGroup) (map[string][]map[string]any, error) {
-	all := map[string][]map[string]any{}
-	for _, r := range e.options.Relations {
-		all[string(r)] = []map[string]any{}
-	}
+func (e *Engine) addRelatedTo(request *hook.Request, groups []relatedGroup) error {
+	request.Related = map[string][]map[string]any{}
+	request.Optional = map[string]map[string][]map[string]any{}
 	for _, g := range groups {
+		lists := request.Related
+		name := string(g.relation)
+		if g.optional != "" {
+			if request.Optional[name] == nil {
+				request.Optional[name] = map[string][]map[string]any{}
+			}
+			lists = request.Optional[name]
+			name = g.optional
+		}
+		list, exists := lists[name]
+		if g.isMissing || exists && list == nil { // one source of the type is enough to know that
+			lists[name] = nil
+			continue
+		}
+		if !exists {
+			list = []map[string]any{}
+		}
 		for _, o := range g.objects {
 			object, err := e.decode(g.kind, o)
 			if err != nil {
-				return nil, fmt.Errorf("related %s %s: %w", g.kind, o.Key(), err)
+				return fmt.Errorf("related %s %s: %w", g.kind, o.Key(), err)
 			}
-			all[string(g.relation)] = append(all[string(g.relation)], object)
+			list = append(list, object)
 		}
+		lists[name] = list
 	}
-	return all, nil
+	return nil
 }
 
 // decode returns an object as the program gets it.

@@ -24,13 +24,12 @@ func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile, grou
 	if err != nil && e.isCleanup(r) { // without a finalizer nobody can repair it, and the deletion still counts
 		return nil, err
 	}
-	related, err := e.decodeRelated(groups)
-	if err != nil {
-		return nil, err
-	}
 	request := &hook.Request{
 		Schema: hook.Schema, Type: TypeOf(r), Object: object, Last: last, Attempt: r.Tries, Merged: -1,
-		Key: requestKey(r.Kind, r.Item), Related: related,
+		Key: requestKey(r.Kind, r.Item),
+	}
+	if err := e.addRelatedTo(request, groups); err != nil {
+		return nil, err
 	}
 	for _, c := range r.Causes {
 		if c.Kind == nil { // nothing has changed

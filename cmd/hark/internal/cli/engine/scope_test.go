@@ -36,7 +36,7 @@ type scoping struct {
 // beginScoping starts with all tenants in the scope.
 func beginScoping(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error)) scoping {
 	s.Relations = []Relation{Namespace}
-	f := scoping{scope: untyped.NewScope(nil)}
+	f := scoping{scope: untyped.NewScope(untyped.ScopeOptions{})}
 	f.server = harktest.StartWith(t, harktest.Options{InMemory: true})
 	f.world = begin(t, s, work)
 	f.scope.Set(tenants)

@@ -109,13 +109,17 @@ func (s *source) optionsFor(part watch.Key) kube.SourceOptions {
 	return listwatch.Narrow(s.selection.Options(), part, "")
 }
 
-// list takes a consistent list. The workers limit its rate. A kind that was removed has no objects.
+// list takes a consistent list. The workers limit its rate. A kind that was removed has no objects, unless
+// it is optional: the error is then errKindMissing.
 func (s *source) list(ctx context.Context, o kube.SourceOptions, visit func(*watch.Object)) (version string, err error) {
 	version, err = listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o).Fetch(ctx, visit)
-	if s.selection.IsKindGone(ctx, err) {
-		return "", nil
+	switch {
+	case !s.selection.IsKindGone(ctx, err):
+		return version, err
+	case s.optional != "":
+		return "", errKindMissing
 	}
-	return version, err
+	return "", nil
 }
 
 // snapshotFor returns a snapshot that contains a part, and has begun after the previous run.

@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -53,7 +54,7 @@ func (l *connectionReporter) nextNotice(status watch.Status) []string {
 
 // name returns the name of the watch in a line.
 func (l *connectionReporter) name() string {
-	name := l.kind.GVK.Kind
+	name := cmp.Or(l.kind.GVK.Kind, l.kind.String()) // an optional kind may have only its resource
 	if l.isPart {
 		return l.lang.Say(text.KindInNamespace, "kind", name, "namespace", l.namespace)
 	}

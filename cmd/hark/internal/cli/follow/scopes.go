@@ -46,9 +46,9 @@ func NewScopes(o Options, rules ScopeOptions) *Scopes {
 	source := listwatch.New(o.Client, scope.NamespaceKind, scope.NamespaceOptions(rules.Selector))
 	s.namespaces = New(o).newStream(source, nil)
 	selected := s.namespaces.informer
-	s.byRule[ScopeRule{BySelector: true}] = scope.New(scope.Options{Selected: selected})
+	s.byRule[ScopeRule{BySelector: true}] = scope.New(scope.Options{Selected: selected, Selector: rules.Selector})
 	if rules.Shards != nil {
-		s.byRule[ScopeRule{BySelector: true, ByShards: true}] = scope.New(scope.Options{Selected: selected, Shards: rules.Shards})
+		s.byRule[ScopeRule{BySelector: true, ByShards: true}] = scope.New(scope.Options{Selected: selected, Selector: rules.Selector, Shards: rules.Shards})
 	}
 	return s
 }

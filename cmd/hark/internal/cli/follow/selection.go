@@ -22,11 +22,13 @@ type Selection struct {
 	LabelSelector, FieldSelector string
 	// Scope limits the namespaces further. It is ignored for cluster-scoped kinds.
 	Scope ScopeRule
+	// Optional is that of kube.SourceOptions.
+	Optional bool
 }
 
 // SourceOptions returns the selection for a listwatch.Source.
 func (s Selection) SourceOptions() kube.SourceOptions {
-	return kube.SourceOptions{Namespace: s.Namespace, LabelSelector: s.LabelSelector, FieldSelector: fieldSelector(s.FieldSelector, s.Name)}
+	return kube.SourceOptions{Namespace: s.Namespace, LabelSelector: s.LabelSelector, FieldSelector: fieldSelector(s.FieldSelector, s.Name), Optional: s.Optional}
 }
 
 // Selections has selections of which no two match an object at the same time.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,6 +32,8 @@ type stream struct {
 	mu sync.Mutex // under a scope, several watches report their states
 	// links has a reporter for each watch, by its watch.PartStatus.Namespace.
 	links map[string]*connectionReporter
+	// isMissing is set from the line that an optional kind is missing until the one that it has appeared.
+	isMissing bool
 }
 
 // newStream returns the stream of a source. The scope may be nil.
@@ -41,6 +44,7 @@ func (f *Follower) newStream(source *listwatch.Source, scope *untyped.Scope) *st
 	tuning.OnBadObject = s.reportBadObject
 	s.informer = untyped.NewScoped(source, scope, untyped.Options{
 		Reflector: tuning,
+		Optional:  source.Options().Optional,
 		OnPanic:   func(p *untyped.PanicError) { s.cancel(fmt.Errorf("%w\n%s", p, p.Stack)) },
 	})
 	return s
@@ -108,18 +112,38 @@ func (s *stream) handleStatus(status watch.Status) {
 	if s.informer.Scoped() {
 		watches = s.informer.Watches()
 	}
+	if s.source.Options().Optional {
+		watches = s.reportPresence(watches)
+	}
 	links := make(map[string]*connectionReporter, len(watches))
 	for _, w := range watches {
 		link := s.links[w.Namespace]
 		if link == nil {
 			link = &connectionReporter{
-				kind: s.kind, namespace: cmp.Or(w.Namespace, s.source.Options().Namespace), isPart: w.Namespace != "", lang: s.follower.options.Lang,
+				kind: s.source.Kind(), namespace: cmp.Or(w.Namespace, s.source.Options().Namespace), isPart: w.Namespace != "", lang: s.follower.options.Lang,
 			}
 		}
 		links[w.Namespace] = link
 		s.reportWatch(link, w.Status)
 	}
 	s.links = links
+}
+
+// reportPresence says once for all watches that an optional kind is missing or has appeared, which is no failure. It
+// returns the watches that do not miss the kind.
+func (s *stream) reportPresence(watches []watch.PartStatus) []watch.PartStatus {
+	missesKind := func(w watch.PartStatus) bool { return w.Reason != nil && w.Reason.Type == watch.ErrorNotFound }
+	isWatching := func(w watch.PartStatus) bool { return w.Phase == watch.PhaseWatching && w.Reason == nil }
+	isMissing := slices.ContainsFunc(watches, missesKind)
+	switch {
+	case isMissing && !s.isMissing:
+		s.isMissing = true
+		s.follower.printNotice(text.OptionalMissing, "kind", s.kind.String())
+	case !isMissing && s.isMissing && slices.ContainsFunc(watches, isWatching):
+		s.isMissing = false
+		s.follower.printNotice(text.KindAppeared, "kind", s.kind.String())
+	}
+	return slices.DeleteFunc(watches, missesKind)
 }
 
 // reportWatch reports the state of one watch, and ends the Follower if the server

@@ -40,7 +40,7 @@ func (k Key) String() string {
 type Cause struct {
 	Type watch.EventType `json:"type"`
 	// Cause is initial, watch, relist or resync for a change, takeover if another process may
-	// have handled it, and requeue if the program or a person asked for the run.
+	// have handled it, scope if a namespace has entered or left, and requeue if the program or a person asked for the run.
 	Cause           string    `json:"cause"`
 	ResourceVersion string    `json:"resourceVersion"`
 	Time            time.Time `json:"time"` // when it arrived, in UTC
@@ -68,6 +68,8 @@ type Request struct {
 	Last map[string]any `json:"last"`
 	// Related has the objects of each relation of --related. No list is null.
 	Related map[string][]map[string]any `json:"related,omitempty"`
+	// Optional has the objects of --related-optional, by relation and type. A list is null while the server lacks its type.
+	Optional map[string]map[string][]map[string]any `json:"optional,omitempty"`
 	// Causes are the changes since the last successful run, in order. If there are
 	// many, the last entry stands for all newer changes, and its diff covers them.
 	Causes []Cause `json:"causes"`

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -153,6 +154,16 @@ func groupOf(kind string) string {
 		return rest
 	}
 	return group
+}
+
+// Resource returns the parts of a type that is written as PLURAL[.VERSION].GROUP. ok is false for other forms.
+func (t Target) Resource() (gvr schema.GroupVersionResource, ok bool) {
+	parts := strings.Split(t.Kind, ".")
+	gvr = schema.GroupVersionResource{Resource: parts[0], Group: groupOf(t.Kind)}
+	if hasVersion(t.Kind) {
+		gvr.Version = parts[1]
+	}
+	return gvr, gvr.Group != "" && len(validation.IsDNS1123Subdomain(t.Kind)) == 0
 }
 
 // hasVersion reports whether a type's name contains a version:

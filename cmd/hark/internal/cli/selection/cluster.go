@@ -18,6 +18,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
 )
@@ -32,6 +33,8 @@ type Cluster struct {
 	DefaultNamespace string // the first namespace, without --all-namespaces
 	// Scope limits Namespaces further. Neither applies to a target with namespaces of its own.
 	Scope follow.ScopeRule
+	// Optional says that the server may lack the targets. Each must have a Target.Resource.
+	Optional bool
 }
 
 // Connect reads the kubeconfig and sends no request. The caller calls Client.CloseIdle.
@@ -160,6 +163,9 @@ func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) 
 		kind, err := c.resolveKind(ctx, t.Kind)
 		missing, isMissing := errors.AsType[*kube.NoKindError](err)
 		switch {
+		case isMissing && c.Optional:
+			resource, _ := t.Resource()
+			kind = listwatch.GuessResource(resource)
 		case isMissing && t.Kind == "all": // kubectl get has this word for several types
 			return nil, cmdutil.NewFailure(missing.Error(), c.env.Say(text.TryTypes, "command", c.env.ProgramName), err)
 		case isMissing && c.shouldWaitForKind(t.Kind, missing):
@@ -188,7 +194,7 @@ func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) 
 
 // selections applies the flags to a target, and returns one selection for each namespace.
 func (c *Cluster) selections(t Target, namespaced bool) (all []follow.Selection) {
-	s := follow.Selection{Name: t.Name, LabelSelector: t.selector, FieldSelector: cmp.Or(t.fieldSelector, c.flags.FieldSelector)}
+	s := follow.Selection{Name: t.Name, LabelSelector: t.selector, FieldSelector: cmp.Or(t.fieldSelector, c.flags.FieldSelector), Optional: c.Optional}
 	if t.Name == "" {
 		s.LabelSelector = cmp.Or(t.selector, c.flags.Selector)
 	}

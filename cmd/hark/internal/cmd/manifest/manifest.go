@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
@@ -33,6 +34,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/cmd/run"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/scope"
+	"github.com/gocampus/hark/kube"
 )
 
 // options are the flags of "hark manifest" in addition to those of "hark
@@ -87,6 +90,7 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 // printManifest prints the objects that run a program in the cluster.
 func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []string) error {
 	f.run.Replicas.Elect, f.run.Selection.NoWait = true, true
+	f.run.Selection.NamespaceIsHome = true
 	targets, program, err := f.run.ParseArgs(env, cmd, args)
 	if err != nil {
 		return err
@@ -197,15 +201,27 @@ type manifestBuilder struct {
 	scripts   map[string]string // contents by file name
 }
 
+// definitionKind is watched while an optional type is missing.
+var definitionKind = kube.Kind{GVR: schema.GroupVersionResource{Group: "apiextensions.k8s.io", Resource: "customresourcedefinitions"}}
+
 // resolveGrants looks up the targets of --allow, and adds a grant for all that hark watches.
 func (d *manifestBuilder) resolveGrants(ctx context.Context, env *cmdutil.Env, cluster *selection.Cluster, primary []selection.ResolvedTarget) (err error) {
 	watched := slices.Clone(primary)
-	for _, r := range d.run.Relations() {
+	for _, r := range d.run.Related() {
 		related, err := d.run.RelatedCluster(cluster, r, primary).ResolveTargets(ctx)
-		if err = cmp.Or(err, run.CheckScopes(env, r, primary, related)); err != nil {
+		if err = cmp.Or(err, run.CheckScopes(env, r.Relation, primary, related)); err != nil {
 			return err
 		}
 		watched = append(watched, related...)
+	}
+	if err := cluster.CheckSelectorIsUsed(watched); err != nil {
+		return err
+	}
+	if cluster.Scope.BySelector {
+		watched = append(watched, selection.ResolvedTarget{Kind: scope.NamespaceKind})
+	}
+	if slices.ContainsFunc(watched, func(t selection.ResolvedTarget) bool { return t.Optional }) {
+		watched = append(watched, selection.ResolvedTarget{Kind: definitionKind})
 	}
 	d.run.Selection.ListOnly = true // the program may use kinds that cannot be watched
 	for i, g := range d.grants {
@@ -230,6 +246,8 @@ func (d *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte
 	rights := d.rbacRules()
 	everywhere := rights[metav1.NamespaceAll]
 	delete(rights, metav1.NamespaceAll)
+	selected := rights[selectedNamespaces]
+	delete(rights, selectedNamespaces)
 	objects := []runtime.Object{&corev1.ServiceAccount{TypeMeta: typeMeta("v1", "ServiceAccount"), ObjectMeta: d.objectMeta()}}
 	for _, name := range d.leaseNames() {
 		lease := &coordinationv1.Lease{TypeMeta: typeMeta("coordination.k8s.io/v1", "Lease"), ObjectMeta: d.objectMeta()}
@@ -251,14 +269,23 @@ func (d *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte
 				RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: meta.Name},
 			})
 	}
-	if len(everywhere) > 0 {
-		meta := metav1.ObjectMeta{Name: fullName, Labels: d.labels}
+	addClusterRole := func(name string, rules []rbacv1.PolicyRule) {
+		meta := metav1.ObjectMeta{Name: name, Labels: d.labels}
 		objects = append(objects,
-			&rbacv1.ClusterRole{TypeMeta: typeMeta(rbac, "ClusterRole"), ObjectMeta: meta, Rules: everywhere},
+			&rbacv1.ClusterRole{TypeMeta: typeMeta(rbac, "ClusterRole"), ObjectMeta: meta, Rules: rules},
 			&rbacv1.ClusterRoleBinding{
 				TypeMeta: typeMeta(rbac, "ClusterRoleBinding"), ObjectMeta: meta, Subjects: account,
 				RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: meta.Name},
 			})
+	}
+	if len(everywhere) > 0 {
+		addClusterRole(fullName, everywhere)
+	}
+	comment := env.Say(text.ManifestRights)
+	if len(selected) > 0 {
+		role := fullName + ":selected"
+		addClusterRole(role, selected)
+		comment += "\n" + env.Say(text.ManifestSelected, "role", role, "account", d.namespace+":"+d.name)
 	}
 	deployment := d.deploymentObject(args)
 	if len(d.scripts) > 0 {
@@ -266,7 +293,7 @@ func (d *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte
 	}
 	objects = append(objects, d.disruptionBudget(), deployment)
 
-	out := []byte("# " + env.Say(text.ManifestRights) + "\n")
+	out := []byte("# " + strings.ReplaceAll(comment, "\n", "\n# ") + "\n")
 	for _, object := range objects {
 		content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
 		if err != nil {
@@ -316,6 +343,9 @@ func (d *manifestBuilder) leaseNames() []string {
 	return names
 }
 
+// selectedNamespaces stands for the namespaces of --namespace-selector in the result of rbacRules. It is no valid name.
+const selectedNamespaces = "*"
+
 // rbacRules returns the smallest set of RBAC rules by namespace; "" is the cluster.
 func (d *manifestBuilder) rbacRules() map[string][]rbacv1.PolicyRule {
 	rules := map[string][]rbacv1.PolicyRule{}
@@ -331,7 +361,11 @@ func (d *manifestBuilder) rbacRules() map[string][]rbacv1.PolicyRule {
 			if f.Target.Name != "" {
 				rule.ResourceNames = []string{f.Target.Name}
 			}
-			rules[f.Namespace] = append(rules[f.Namespace], rule)
+			namespace := f.Namespace
+			if f.Scope.BySelector {
+				namespace = selectedNamespaces
+			}
+			rules[namespace] = append(rules[namespace], rule)
 		}
 	}
 	return rules

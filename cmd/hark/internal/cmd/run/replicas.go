@@ -36,6 +36,8 @@ func (f *ReplicaFlags) add(env *cmdutil.Env, cmd *cobra.Command) {
 		"运行此命令的多个进程中只有一个工作，其余待命"))
 	flags.IntVar(&f.Options.Shards, "shards", 0, env.Pick("Divide the objects into `N` parts for all processes with this command; use at least twice their number",
 		"把对象分成 `N` 份，由运行此命令的所有进程分担；N 至少取进程数的两倍"))
+	flags.BoolVar(&f.Options.DivideCache, "divide-cache", false, env.Pick("Divide whole namespaces among the --shards; a process keeps only the objects of its own in memory",
+		"按命名空间划分 --shards；每个进程只在内存中保留自己分片的对象"))
 	flags.DurationVar(&f.Options.LeaseDuration, "leader-elect-lease-duration", 15*time.Second, env.Pick("Time without a renewal after which another process may take the Lease",
 		"Lease 多久没有续期后，其他进程才可接管"))
 	flags.DurationVar(&f.Options.RenewDeadline, "leader-elect-renew-deadline", 10*time.Second, env.Pick("Time after the last renewal at which a process ends its runs",
@@ -61,6 +63,10 @@ const maxShards = 100
 // check rejects flags that cannot be combined.
 func (f *ReplicaFlags) check(env *cmdutil.Env, cmd *cobra.Command) error {
 	f.Elect = f.Elect || f.Options.Shards != 0
+	if f.Options.DivideCache && f.Options.Shards < 2 {
+		return cmdutil.UsageError(env.Say(text.DivideNeedsShards), env.TryHelp(cmd))
+	}
+	f.Options.ByNamespace = f.Options.DivideCache
 	var refused error
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		if why, ok := conflictsWithElection[flag.Name]; ok && f.Elect && flag.Value.String() != "false" {

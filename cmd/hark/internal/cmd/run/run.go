@@ -10,7 +10,6 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/dashserver"
-	"github.com/gocampus/hark/cmd/hark/internal/cli/engine"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/runner"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -27,8 +26,9 @@ type Options struct {
 
 	formerFinalizers []string
 
-	relatedArgs []string
-	related     map[engine.Relation][]selection.Target // set by ParseArgs
+	relatedArgs  []string
+	optionalArgs []string
+	related      map[Related][]selection.Target // set by ParseArgs
 }
 
 // NewCommand is "hark run".
@@ -52,7 +52,11 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Options {
 		"在此`地址`（如 :8080）提供 /healthz、/readyz 和 /metrics；列出全部对象后即为就绪"))
 	cmd.Flags().StringArrayVar(&f.relatedArgs, "related", nil, env.Pick("Give CMD further objects, and run it when they change: `RELATION=TYPE`; RELATION is owned, namespace or all; can be repeated",
 		"把关联对象一并传给 CMD，它们变化时也会运行：`RELATION=TYPE`；RELATION 为 owned、namespace 或 all；可重复指定"))
-	cmdutil.CompleteFlag(cmd, "related", cobra.FixedCompletions([]string{"owned=", "namespace=", "all="}, cobra.ShellCompDirectiveNoSpace|cobra.ShellCompDirectiveNoFileComp))
+	cmd.Flags().StringArrayVar(&f.optionalArgs, "related-optional", nil, env.Pick("Like --related for a type that the server may lack: `RELATION=PLURAL.GROUP`; its list is then null; can be repeated",
+		"同 --related，但 API server 可以没有该类型：`RELATION=PLURAL.GROUP`；没有时其列表为 null；可重复指定"))
+	relations := cobra.FixedCompletions([]string{"owned=", "namespace=", "all="}, cobra.ShellCompDirectiveNoSpace|cobra.ShellCompDirectiveNoFileComp)
+	cmdutil.CompleteFlag(cmd, "related", relations)
+	cmdutil.CompleteFlag(cmd, "related-optional", relations)
 	cmd.Flags().StringVar(&f.Finalizer, "finalizer", "", env.Pick("Keep each object until CMD has handled its deletion, with a finalizer of this `name`",
 		"给对象加上此`名字`的 finalizer，CMD 清理成功后对象才会被删除"))
 	cmd.Flags().StringArrayVar(&f.formerFinalizers, "former-finalizer", nil, env.Pick("Earlier `name` of --finalizer: hark replaces it, and cleans up its objects too; can be repeated",
@@ -99,7 +103,7 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 		return err
 	}
 	defer c.runner.Unlock()
-	c.runner.Options.ManagedFields, c.runner.Options.Relations = f.Selection.ManagedFields, f.Relations()
+	c.runner.Options.ManagedFields, c.runner.Options.Relations = f.Selection.ManagedFields, f.relations()
 	c.runner.Options.WaitsForNamespaces = f.Selection.Wait
 	if !f.Program.DryRun {
 		c.runner.Options.Finalizer = f.Finalizer
@@ -124,5 +128,6 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 		return err
 	}
 	defer c.cluster.Client.CloseIdle()
+	c.cluster.Scope.ByShards = f.Replicas.Options.DivideCache
 	return cmdutil.IgnoreEnd(ctx, c.run(ctx))
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/runner"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
@@ -34,7 +35,7 @@ type clusterSource struct {
 	runner  *runner.Runner
 	cluster *selection.Cluster
 	found   []selection.ResolvedTarget
-	related map[engine.Relation][]selection.ResolvedTarget
+	related map[Related][]selection.ResolvedTarget
 	board   *dashserver.Server
 	health  *health           // nil without --health
 	elector *replicas.Elector // nil without --leader-elect
@@ -154,7 +155,9 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 		options.Tries = runner.FiniteTries
 	}
 	options.SkipForbiddenNamespaces = c.skipsForbiddenNamespaces
-	options.Scopes = follow.NewScopes(options, follow.ScopeOptions{Selector: c.flags.Selection.NamespaceSelector(), Once: c.flags.Program.Once})
+	options.Scopes = follow.NewScopes(options, follow.ScopeOptions{
+		Selector: c.flags.Selection.NamespaceSelector(), Once: c.flags.Program.Once, Shards: controller.ShardsOf(c.elector),
+	})
 	if source, i, ok := options.Scopes.Namespaces(); ok {
 		runs.AddNamespaces(source, i)
 	}
