@@ -104,6 +104,7 @@ func modelOfScope(t *testing.T, seed uint64) {
 	ctx := t.Context()
 	random := rand.New(rand.NewPCG(seed, 5))
 	secrets := map[string]int{}
+	unreported := map[watch.Key]int{} // deletions
 	lift := func() {}
 	for step := range 80 {
 		namespace := tenants[random.IntN(len(tenants))]
@@ -124,6 +125,7 @@ func modelOfScope(t *testing.T, seed uint64) {
 			mu.Lock()
 			deleted[string(m.UID)] = true
 			mu.Unlock()
+			unreported[watch.Key{Namespace: namespace, Name: m.Name}]++
 			f.do(ignoreNotFound(f.server.Delete(ctx, m)))
 		default:
 			f.do(ignoreNotFound(f.server.Change(ctx, m, func() { m.Labels = map[string]string{"step": strconv.Itoa(step)} })))
@@ -139,6 +141,12 @@ func modelOfScope(t *testing.T, seed uint64) {
 		t.Errorf("work is left: %+v", summary)
 	}
 	f.end()
+	for _, k := range f.left {
+		unreported[k.Key]--
+		if unreported[k.Key] < 0 {
+			t.Errorf("%s: more deletions were given up than made", k)
+		}
+	}
 	for _, namespace := range tenants {
 		for _, name := range []string{"k0", "k1"} {
 			m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}

@@ -168,7 +168,8 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 	options.Ready = func() {
 		if left.Add(-1) == 0 {
 			c.warnOfEmptySelections(&kinds)
-			if err := runs.Sync(ctx); err != nil {
+			err := runs.Sync(ctx)
+			if err != nil && !errors.Is(err, untyped.ErrStopped) { // the Follower of a stopped informer says why
 				cancel(err)
 			}
 		}
