@@ -223,3 +223,19 @@ func TestScope_countsAFailureUntilItsObjectReturns(t *testing.T) {
 		}
 	})
 }
+
+func TestScope_runsForARelatedChangeWhileItsKindWasForbidden(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginScoping(t, settings{}, nil)
+		f.do(f.server.Create(t.Context(), selectedMap("a")))
+		time.Sleep(time.Minute)
+		lift := f.forbid("secrets", "default")
+		time.Sleep(time.Minute)
+		f.do(f.server.Create(t.Context(), &corev1.Secret{ObjectMeta: selectedMap("s").ObjectMeta}))
+		lift()
+		time.Sleep(time.Minute)
+		if got := f.expectRuns(2)[1].Related["namespace"]; len(got) != 1 {
+			t.Errorf("related objects %v; want the Secret", got)
+		}
+	})
+}
