@@ -54,6 +54,7 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 			return r.reconcile(ctx, cache{c}, callFor(object, present))
 		},
 	}
+	setScope(&o, r)
 	if r.Finalizer {
 		o.Finalizer = finalizer
 		o.Cleanup = func(ctx context.Context, c *hark.Cache, _ hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
@@ -87,7 +88,7 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 	registry := prometheus.NewRegistry()
 	if r.Shards > 0 {
 		o.Replicas, err = replicas.New(client, replicas.Options{Namespace: "default", Name: leaseName, RenewDeadline: renewDeadline,
-			Identity: r.name, Shards: r.Shards, ByNamespace: r.ByNamespace, RetryPeriod: r.RetryPeriod, Logger: o.Logger})
+			Identity: r.name, Shards: r.Shards, ByNamespace: r.ByNamespace, DivideCache: r.DivideCache, RetryPeriod: r.RetryPeriod, Logger: o.Logger})
 		if err != nil {
 			return nil, err
 		}
@@ -115,7 +116,7 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 // newGuestController returns a controller that shares the informers and the Elector of its host. Only guests watch Pods.
 func newGuestController(g *guest) *hark.Controller[corev1.ConfigMap] {
 	host := g.host
-	return hark.New(host.controller.client, hark.Options[corev1.ConfigMap]{
+	o := hark.Options[corev1.ConfigMap]{
 		Name: g.name, Factory: host.controller.factory, Replicas: host.controller.elector, Logger: slog.New(slog.DiscardHandler),
 		Namespaces: host.Namespaces, LabelSelector: selector(host, parents),
 		Watches: []hark.Watch{hark.Reads[corev1.Pod]()},
@@ -130,7 +131,22 @@ func newGuestController(g *guest) *hark.Controller[corev1.ConfigMap] {
 			}
 			return hark.Result{}, g.reconcile(ctx, parent)
 		},
-	})
+	}
+	setScope(&o, host)
+	return hark.New(host.controller.client, o)
+}
+
+type namespaceSet = informer.NamespaceSet
+
+func newNamespaceSet() *namespaceSet { return informer.NewNamespaceSet() }
+
+func setScope(o *hark.Options[corev1.ConfigMap], r *replica) {
+	switch r.Scope {
+	case bySelector:
+		o.NamespaceSelector = scopeLabel + "=true"
+	case bySet:
+		o.NamespaceSet = r.set
+	}
 }
 
 // slowObserver takes HookTime in each hook, and stands still while its process is paused.
@@ -213,6 +229,8 @@ func retryAfter(err error, pause time.Duration) error { return hark.RetryAfter(e
 func isNotSynced(err error) bool { return errors.Is(err, hark.ErrNotSynced) }
 
 func isKindMissing(err error) bool { return errors.Is(err, hark.ErrKindMissing) }
+
+func isOutsideSelection(err error) bool { return errors.Is(err, hark.ErrOutsideSelection) }
 
 func isUnfinished(err error) bool { return errors.Is(err, hark.ErrUnfinished) }
 
@@ -309,6 +327,16 @@ func (c cache) input(namespace, name string) ([]state, error) {
 		return nil, err
 	}
 	return []state{stateOf(inputs, object)}, checkWhole(object)
+}
+
+// isNotFound reports whether the cache says that a parent does not exist.
+func (c cache) isNotFound(parent id) bool {
+	_, err := hark.Get[corev1.ConfigMap](c.Cache, keyOf(parent))
+	return apierrors.IsNotFound(err)
+}
+
+func (c cache) listIn(kind, namespace string) ([]state, error) {
+	return c.list(kind, hark.InNamespace(namespace))
 }
 
 // checkWhole returns an error for the identity of an object. That has the labels, and so all of a state.

@@ -19,6 +19,7 @@ func (v violations) add(kind, format string, args ...any) {
 // checkStart checks a reconcile that begins. since is the start of its replica.
 func (h *history) checkStart(r *reconcile, since time.Duration) {
 	h.checkLease(r)
+	h.checkInScope(r)
 	if h.Finalizer {
 		h.checkFinalizer(r)
 	}
@@ -57,11 +58,16 @@ func (h *history) checkPace(r *reconcile) {
 
 // isSelectedSince reports whether an object has been in the selection without a gap, from before a time on.
 func (h *history) isSelectedSince(i id, since time.Duration) bool {
-	selected := false
+	return h.matchesSince(i, since, h.selects)
+}
+
+// matchesSince reports whether all states of an object match, from before a time on.
+func (h *history) matchesSince(i id, since time.Duration, matches func(state) bool) bool {
+	always := false
 	for _, w := range h.writes[i] {
-		selected = h.selects(w.state) && (selected || w.at < since)
+		always = matches(w.state) && (always || w.at < since)
 	}
-	return selected
+	return always
 }
 
 func (h *history) checkStored(r *reconcile, s state) {
@@ -70,8 +76,9 @@ func (h *history) checkStored(r *reconcile, s state) {
 	}
 }
 
-// checkEnd checks that a reconcile has read nothing older than the earlier ones of its key handled.
-func (h *history) checkEnd(r *reconcile) {
+// checkEnd checks that a reconcile has read nothing older than the earlier ones of its key handled. since is the
+// start of its replica.
+func (h *history) checkEnd(r *reconcile, since time.Duration) {
 	if r.presence == cleanup || r.readNothing { // checkFinalizer has checked the order of clean-ups
 		return
 	}
@@ -91,6 +98,9 @@ func (h *history) checkEnd(r *reconcile) {
 		}
 		pair := [2]id{r.parent.id, i}
 		floor, serial := h.floors[pair], read[i]
+		if serial == 0 && r.presence == present && h.matchesSince(i, since, func(s state) bool { return h.reads(r.parent, s) }) {
+			h.violations.add("live object missing in a read", "%v lacks %v", r, i)
+		}
 		if serial == 0 && floor > 0 {
 			serial = h.firstAbsence(r.parent, i, floor)
 		}
@@ -115,9 +125,14 @@ func (h *history) firstAbsence(parent state, i id, floor int) int {
 	return 0
 }
 
-// checkFinalStates checks the last reconcile of each existing parent.
-func (h *history) checkFinalStates(v violations) {
+// checkFinalStates checks the last reconcile of each existing parent in the scope.
+func (h *history) checkFinalStates(v violations) { h.checkFinalStatesExcept(v, "") }
+
+func (h *history) checkFinalStatesExcept(v violations, namespace string) {
 	for _, p := range h.selectedParents() {
+		if p.namespace == namespace || !h.inScope(p.namespace) {
+			continue
+		}
 		want := h.current(func(s state) bool { return h.reads(p, s) })
 		switch r := h.lastReconcile(p.id); {
 		case r == nil:
@@ -159,7 +174,7 @@ func (h *history) checkRemovals(v violations) {
 	for i := range h.reconciles {
 		r := h.lastReconcile(i)
 		switch {
-		case h.selects(h.newest(i)), !h.lasts(r.term):
+		case h.selects(h.newest(i)), !h.lasts(r.term), h.mayHaveLeft(i.namespace, r.at):
 		case r.presence == present:
 			v.add("removal lost", "%v, after %v", h.newest(i), r)
 		case !r.handled():
@@ -173,6 +188,9 @@ func (h *history) checkRequests(v violations) {
 	for _, request := range h.requests {
 		if h.Finalizer && !h.selects(h.newest(request.id)) {
 			continue // Reconcile gets only living objects
+		}
+		if h.mayHaveLeft(request.namespace, request.at) && !(h.inScope(request.namespace) && h.selects(h.newest(request.id))) {
+			continue // a namespace that returns queues only the keys of its objects
 		}
 		r := h.lastReconcile(request.id)
 		followed := r != nil && r.at >= request.at
@@ -191,10 +209,15 @@ const (
 
 // checkCache checks the cache of a replica at rest.
 func (h *history) checkCache(v violations, replica string, got []state) {
-	want := h.current(h.selects)
+	want := h.currentOf(replica, h.selects)
 	if len(got) != len(want) || slices.ContainsFunc(want, func(s state) bool { return !slices.Contains(got, s) }) {
 		v.add("wrong cache", "%s has %v; the server has %v", replica, got, want)
 	}
+}
+
+// currentOf returns the existing objects that match, in the parts of a replica.
+func (h *history) currentOf(replica string, matches func(state) bool) []state {
+	return h.current(func(s state) bool { return matches(s) && h.isPartOf(replica, s.namespace) })
 }
 
 // figures is what the status or the metrics say about a replica.
@@ -203,13 +226,18 @@ type figures struct{ succeeded, failed, panicked, parked, running, queued, objec
 // checkFigures checks the figures of a replica at rest. leases counts its Leases on the server.
 func (h *history) checkFigures(v violations, source, replica string, got figures, leases int) {
 	count, stillParked := map[string]int{}, 0
+	parkedOutside := 0
 	for i, all := range h.reconciles {
+		isPart := h.isPartOf(replica, i.namespace)
 		for _, r := range all {
 			if r.replica == replica {
 				count[r.outcome]++
 			}
+			if r.replica == replica && r.outcome == parked && !isPart {
+				parkedOutside++
+			}
 		}
-		if r := h.lastReconcile(i); r.replica == replica && r.outcome == parked && h.selects(h.newest(i)) {
+		if r := h.lastReconcile(i); isPart && r.replica == replica && r.outcome == parked && h.selects(h.newest(i)) {
 			stillParked++
 		}
 	}
@@ -218,9 +246,12 @@ func (h *history) checkFigures(v violations, source, replica string, got figures
 		succeeded: min(max(got.succeeded, count[succeeded]-h.failedRequests[replica]), count[succeeded]),
 		failed:    min(max(got.failed, failures), failures+count[interrupted]+h.failedRequests[replica]),
 		panicked:  count[panicked],
-		parked:    min(max(got.parked, stillParked), count[parked]), // removals may stay parked too
-		objects:   len(h.current(h.selects)) + len(h.current(h.isWatchedForFinalizer)),
+		parked:    min(max(got.parked, stillParked), count[parked]-parkedOutside), // removals may stay parked too
+		objects:   len(h.currentOf(replica, h.selects)) + len(h.currentOf(replica, h.isWatchedForFinalizer)),
 		leases:    leases,
+	}
+	if h.Scope == bySelector {
+		want.objects += len(h.entered)
 	}
 	if got != want {
 		v.add("wrong "+source, "%s says %+v, want %+v", replica, got, want)

@@ -28,6 +28,11 @@ type combination struct {
 	Selectors  []string // kinds with a label selector
 	Filters    []string // kinds with a filter
 
+	Scope       string // "", bySelector or bySet; Namespaces is nil then
+	Fillers     int    // further namespaces in the scope
+	RolesOnly   bool   // the server forbids watches of all namespaces
+	DivideCache bool
+
 	Finalizer      bool
 	FormerName     bool // some parents are created with a former name of the finalizer
 	Shared         bool // further controllers use the informers and the Elector of a replica
@@ -130,6 +135,31 @@ func drawCombination(r random) combination {
 	return c
 }
 
+// drawScope adds namespaces or shards that come and go to some combinations.
+func (c *combination) drawScope(r random) {
+	if !*allScoped && !r.oneIn(4) {
+		return
+	}
+	c.DivideCache = c.Shards > 0 && r.oneIn(2)
+	if c.DivideCache {
+		c.Shards = pick(r, 2, 3, 4)
+		c.ByNamespace = true
+	}
+	c.Namespaces = nil
+	c.SplitWatch = false
+	if c.DivideCache && r.oneIn(2) {
+		return
+	}
+	c.Scope = pick(r, bySelector, bySet)
+	c.RolesOnly = r.oneIn(3)
+	if r.oneIn(2) && (!c.RolesOnly || r.oneIn(3)) { // their watches take much of the CPU
+		c.Fillers = pick(r, ownWatches-1, ownWatches-1, ownWatches, ownWatches+4)
+		c.Replicas = min(c.Replicas, 2)
+	}
+}
+
+func (c *combination) isScoped() bool { return c.Scope != "" || c.DivideCache }
+
 // kinds returns the kinds that the controller watches.
 func (c *combination) kinds() []string {
 	kinds := []string{parents}
@@ -142,12 +172,20 @@ func (c *combination) kinds() []string {
 	return kinds
 }
 
-// watchesNamespace reports whether the controller has informers for a namespace.
+// disturbedKinds returns the kinds whose watches can have faults.
+func (c *combination) disturbedKinds() []string {
+	if c.Scope == bySelector {
+		return append(c.kinds(), namespaceKind)
+	}
+	return c.kinds()
+}
+
+// watchesNamespace reports whether the controller has informers for a namespace, at least while that is in the scope.
 func (c *combination) watchesNamespace(namespace string) bool {
 	return c.Namespaces == nil || slices.Contains(c.Namespaces, namespace)
 }
 
-// selects reports whether a state belongs into the controller's cache.
+// selects reports whether a state belongs into the controller's cache, while that has its namespace.
 func (c *combination) selects(s state) bool {
 	excluded := s.excluded && slices.Contains(c.Selectors, s.kind)
 	return s.exists() && c.watchesNamespace(s.namespace) && !excluded

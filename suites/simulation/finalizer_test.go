@@ -185,7 +185,7 @@ func (s *scenario) unselectUnseen() {
 	time.Sleep(2 * time.Second)
 	s.recordFault(watchFault, length, "the watches of all %s are frozen", parents)
 	for _, r := range s.live {
-		r.link.freezeUnselective(parents, length)
+		r.link.freezeIf(parents, length, func(b *body) bool { return b.selector == "" })
 	}
 	s.edit(i, touch)
 	time.Sleep(2 * time.Second)
@@ -322,11 +322,11 @@ func (h *history) checkCleanups(v violations) {
 		if i.kind != parents {
 			continue
 		}
-		if h.isTerminating(i) {
+		if h.isTerminating(i) && h.inScope(i.namespace) {
 			v.add("object stays terminating", "%v", i)
 		}
 		for _, w := range h.writes[i] {
-			if w.deleted {
+			if w.deleted && h.inScope(i.namespace) {
 				h.checkCleanup(v, w.state)
 			}
 		}
@@ -339,7 +339,7 @@ func (h *history) checkCleanups(v violations) {
 func (h *history) checkLivingFinalizers(v violations, s state) {
 	own, l := ownFinalizers(h.finalizersOf(s)), h.lives[s.uid]
 	switch {
-	case h.selects(s):
+	case h.selects(s) && h.inScope(s.namespace):
 		if !slices.Equal(own, []string{finalizer}) {
 			v.add("wrong finalizers", "%v has %v", s, own)
 		}
@@ -373,7 +373,7 @@ func (h *history) checkCleanup(v violations, s state) {
 			v.add("clean-up lost", "%v, after %v", s, last)
 		}
 	case last == nil, e.givenUp:
-	case last.parent.serial < l.released:
+	case last.parent.serial < l.released, h.mayHaveLeft(s.namespace, last.at):
 	case h.lasts(last.term), h.endedCleanly(last.term, e):
 		v.add("clean-up of a vanished object lost", "%v at %v, after %v", s, e.at, last)
 	}

@@ -99,6 +99,9 @@ func (g *guest) reconcile(ctx context.Context, parent state) error {
 		call.term = g.termOf(parent.id)
 		g.running[parent.id] = true
 		g.checkRightToWork(call)
+		if !g.host.dead {
+			g.checkInScope(call)
+		}
 	})
 	err := sleep(ctx, guestReconcileTime)
 	g.locked(func() {
@@ -157,14 +160,14 @@ func (g *guest) checkSeen(v violations) {
 	for _, i := range g.ids {
 		holder := g.termOf(i).holder
 		elsewhere := g.Shards > 0 && holder != g.host.name
-		if i.kind != parents || elsewhere {
+		if i.kind != parents || elsewhere || !g.inScope(i.namespace) {
 			continue
 		}
 		var got state
 		sameTerm := true // a new term passes no deletion on
 		if last := g.seen[i]; last != nil {
 			got = last.parent
-			sameTerm = g.Shards == 0 || g.lasts(last.term)
+			sameTerm = (g.Shards == 0 || g.lasts(last.term)) && !g.mayHaveLeft(i.namespace, last.at)
 		}
 		switch want := g.newest(i); {
 		case g.selects(want) && got != want, !g.selects(want) && got.exists() && sameTerm:

@@ -135,7 +135,8 @@ const (
 	stopped    = "stopped"
 	killed     = "killed"
 	watchFault = "watch fault"
-	linkFault  = "link fault" // requests for Leases suffer too
+	linkFault  = "link fault"  // requests for Leases suffer too
+	rightsLost = "rights lost" // it comes with a watchFault
 )
 
 // incident is something that has happened to the replicas.
@@ -152,6 +153,8 @@ type history struct {
 	combination
 	t       *testing.T
 	server  *harktest.Server
+	gate    *gate
+	set     *namespaceSet // of all replicas; it has the namespaces of entered
 	start   time.Time
 	shardOf func(id) int // set before the first replica runs
 
@@ -167,6 +170,8 @@ type history struct {
 	children       int         // that reconciles have tried to create
 	unconfirmed    map[id]bool // objects of writes whose responses were lost
 	lives          map[types.UID]*life
+	entered        map[string]bool      // the namespaces in the scope; only the scenario changes it
+	absences       map[string]*incident // of the namespaces that are outside now
 	incidents      []*incident
 	lastCall       time.Duration  // of any function of the user
 	failedRequests map[string]int // by replica: failures before or after the user's function

@@ -65,10 +65,10 @@ func (l *link) freeze(kind string, length time.Duration) {
 	l.eachOpen(kind, func(b *body) { l.open[b] = time.Now().Add(length) })
 }
 
-// freezeUnselective is like freeze, but spares the responses to requests with a label selector.
-func (l *link) freezeUnselective(kind string, length time.Duration) {
+// freezeIf is like freeze for some responses.
+func (l *link) freezeIf(kind string, length time.Duration, matches func(*body) bool) {
 	l.eachOpen(kind, func(b *body) {
-		if b.selector == "" {
+		if matches(b) {
 			l.open[b] = time.Now().Add(length)
 		}
 	})
@@ -116,7 +116,8 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return refusal(r, http.StatusNotFound, "NotFound"), nil
 	}
 	ctx, cancel := context.WithCancel(r.Context())
-	b := &body{link: t.link, kind: kind, selector: r.URL.Query().Get("labelSelector"),
+	_, namespace := targetOf(r)
+	b := &body{link: t.link, kind: kind, namespace: namespace, selector: r.URL.Query().Get("labelSelector"),
 		cancel: cancel, sleep: func(d time.Duration) error { return sleep(ctx, d) }}
 	t.mu.Lock()
 	t.open[b] = time.Time{}
@@ -143,12 +144,13 @@ func refusal(r *http.Request, code int, reason string) *http.Response {
 
 // body is the body of a response.
 type body struct {
-	link     *link
-	kind     string
-	selector string
-	source   io.ReadCloser
-	cancel   func()
-	sleep    func(time.Duration) error // fails after cancel
+	link      *link
+	kind      string
+	namespace string
+	selector  string
+	source    io.ReadCloser
+	cancel    func()
+	sleep     func(time.Duration) error // fails after cancel
 }
 
 func (b *body) Read(p []byte) (int, error) {

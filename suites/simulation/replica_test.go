@@ -101,6 +101,9 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 	parent, presence := call.parent, call.presence
 	outcome, before, after := r.begin(call)
 	_ = sleep(ctx, before) // the second sleep returns the error
+	if r.isScoped() {
+		r.readOtherNamespaces(c)
+	}
 	var related []state
 	var readErr, err error
 	if presence == present {
@@ -138,7 +141,7 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 		if outcome != interrupted {
 			r.checkLease(call)
 		}
-		r.checkEnd(call)
+		r.checkEnd(call, r.started)
 	})
 	switch outcome {
 	case requeued:

@@ -36,8 +36,14 @@ var (
 		(*scenario).removeFinalizerByHand, (*scenario).deleteUnselected, (*scenario).unselectUnseen,
 	}
 	guestChanges = []action{(*scenario).addGuest, (*scenario).addGuest, (*scenario).removeGuest, (*scenario).removeGuest}
-	rollouts     = []action{(*scenario).scaleUp, (*scenario).stopOne, (*scenario).replaceOne}
-	faults       = []action{
+	scopeChanges = []action{
+		(*scenario).toggleNamespace, (*scenario).toggleNamespace, (*scenario).leaveAndReturn, (*scenario).leaveAndReturn,
+		(*scenario).leaveBusy, (*scenario).toggleFillers,
+	}
+	sharedWatchFaults = []action{(*scenario).enterSlowly, (*scenario).moveToLateWatch}
+	roleFaults        = []action{(*scenario).roleComesLate, (*scenario).roleGoesFirst, (*scenario).forbidOneNamespace}
+	rollouts          = []action{(*scenario).scaleUp, (*scenario).stopOne, (*scenario).replaceOne}
+	faults            = []action{
 		(*scenario).cutWatches, (*scenario).expireWatches, (*scenario).skipOwnWrite, (*scenario).disturbKind,
 		(*scenario).slowServer, (*scenario).cutOffOne, (*scenario).handOverToStale, (*scenario).killOne,
 		(*scenario).cutOffBusy, (*scenario).pauseOne, (*scenario).delayEvents, (*scenario).delayEvents, (*scenario).stopStuck,
@@ -48,12 +54,16 @@ var (
 func simulate(t *testing.T, seed uint64, report func(*history)) {
 	r := newRandom(seed, 0)
 	c := drawCombination(r)
+	c.drawScope(newRandom(seed, 2))
 	s := &scenario{random: r, history: &history{
 		combination: c, t: t, start: time.Now(),
 		server: harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: c.NoStreaming, RequestLimit: 1}),
 		writes: map[id][]write{}, reconciles: map[id][]*reconcile{}, floors: map[[2]id]int{}, violations: violations{},
 		failedRequests: map[string]int{}, unconfirmed: map[id]bool{}, lives: map[types.UID]*life{},
+		gate: &gate{rolesOnly: c.RolesOnly, faults: map[[3]string]time.Time{}},
+		set:  newNamespaceSet(), entered: map[string]bool{}, absences: map[string]*incident{},
 	}}
+	s.createScope()
 	for range 4 * c.Names {
 		s.edit(s.drawID(), flip)
 	}
@@ -61,6 +71,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 		s.startReplica(newLink())
 	}
 	time.Sleep(pick(r, 0, time.Second, 5*time.Second))
+	s.completeScope()
 
 	changes := changes
 	if c.Finalizer {
@@ -69,6 +80,9 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	if c.Shared {
 		changes = slices.Concat(changes, guestChanges)
 	}
+	if c.Scope != "" {
+		changes = slices.Concat(changes, scopeChanges, scopeChanges)
+	}
 	// A seed has only some kinds of incidents, because one can repair or excuse the damage of another.
 	incidents := subset(r, 3, rollouts...)
 	if c.Finalizer && r.oneIn(3) {
@@ -76,6 +90,17 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	}
 	if c.Optional {
 		incidents = append(incidents, (*scenario).removeOptionalKind)
+	}
+	switch {
+	case c.RolesOnly:
+		incidents = append(incidents, roleFaults...)
+	case c.Fillers > 0:
+		incidents = slices.Concat(incidents, sharedWatchFaults, sharedWatchFaults)
+	case c.Scope != "":
+		incidents = append(incidents, subset[action](r, 2, (*scenario).enterSlowly)...)
+	}
+	if c.DivideCache {
+		incidents = append(incidents, rollouts...)
 	}
 	if !r.oneIn(3) {
 		incidents = append(incidents, subset(r, 3, faults...)...)
@@ -92,6 +117,10 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 		if s.rest(); s.hasFailed() {
 			break
 		}
+	}
+	if c.Scope != "" && !s.hasFailed() { // the clean-ups of a namespace wait for its return
+		s.setInScope(true, namespaces...)
+		s.rest()
 	}
 	if c.Finalizer && !s.hasFailed() { // the parents that have left the selection still have the finalizer
 		s.editAll(func(o state) bool { return o.kind == parents && !s.selects(o) }, remove)
@@ -127,7 +156,7 @@ func touch(*state)     {} // filters ignore it
 func (s *scenario) drawName() string { return fmt.Sprint("n", s.random.IntN(s.Names)) }
 
 func (s *scenario) drawID() id {
-	return id{pick(s.random, s.kinds()...), namespaces[pick(s.random, 0, 0, 0, 0, 1, 1, 2)], s.drawName()}
+	return id{pick(s.random, s.kinds()...), s.drawNamespace(), s.drawName()}
 }
 
 // edit writes an object once for each change, with short pauses. It creates a missing object.
@@ -246,6 +275,7 @@ func (s *scenario) startReplica(l *link) *replica {
 		started: s.now(), cancel: cancel, done: make(chan struct{}), written: map[id]int{}, random: newRandom(s.random.Uint64(), 1)}
 	config := s.server.Config()
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return recordingTransport{r, next} })
+	config.Wrap(s.gate.wrap)
 	config.Wrap(l.wrap)
 	var err error
 	if r.controller, err = newController(r, config); err != nil {
@@ -330,6 +360,9 @@ func (s *scenario) inject(r *replica, fault, kind string, length time.Duration) 
 	} else {
 		s.recordFault(watchFault, length, "%s of %s are %s", kind, r.name, fault)
 	}
+	if fault == forbidden {
+		s.recordFault(rightsLost, length, "%s of %s", kind, r.name)
+	}
 	r.link.inject(fault, kind, length)
 }
 
@@ -356,7 +389,7 @@ func (s *scenario) inGap(kind string, change func()) {
 	}
 }
 
-func (s *scenario) expireWatches() { s.inGap(pick(s.random, s.kinds()...), s.burst) }
+func (s *scenario) expireWatches() { s.inGap(pick(s.random, s.disturbedKinds()...), s.burst) }
 
 // skipOwnWrite deletes a child that the controller knows only from the response to its creation.
 func (s *scenario) skipOwnWrite() {
@@ -369,7 +402,7 @@ func (s *scenario) skipOwnWrite() {
 }
 
 func (s *scenario) disturbKind() {
-	r, kind := pick(s.random, s.live...), pick(s.random, s.kinds()...)
+	r, kind := pick(s.random, s.live...), pick(s.random, s.disturbedKinds()...)
 	if s.random.oneIn(3) {
 		s.freeze(r, kind, s.drawLength())
 	} else {
@@ -380,7 +413,7 @@ func (s *scenario) disturbKind() {
 // delayEvents makes the watches of one kind late while the reconciles have work.
 func (s *scenario) delayEvents() {
 	const length = 6 * time.Second
-	kind := pick(s.random, s.kinds()...)
+	kind := pick(s.random, s.disturbedKinds()...)
 	delay := pick(s.random, 100*time.Millisecond, 5*time.Second)
 	s.recordFault(watchFault, length+delay, "the events of %s are %v late", kind, delay)
 	time.AfterFunc(length, s.server.Inject(harktest.Fault{Verb: "watch", Resource: kind, EventDelay: delay}))
@@ -453,7 +486,7 @@ func (s *scenario) handOverToStale() {
 	if s.random.oneIn(2) {
 		s.inject(r, refused, "", length)
 	} else {
-		s.freeze(r, pick(s.random, s.kinds()...), length+5*time.Second)
+		s.freeze(r, pick(s.random, s.disturbedKinds()...), length+5*time.Second)
 	}
 	s.burst()
 	time.Sleep(length)
@@ -543,6 +576,7 @@ func (s *scenario) checkReplicas(v violations) {
 			}
 			cached = append(cached, states...)
 		}
+		s.checkParts(v, r)
 		status := r.controller.status()
 		s.locked(func() {
 			s.checkCache(v, r.name, cached)

@@ -19,8 +19,9 @@ import (
 )
 
 var (
-	seeds   = flag.Uint64("seeds", 300, "run the seeds from 1 to this number")
-	oneSeed = flag.Uint64("seed", 0, "run only this seed, up to 20 times")
+	seeds     = flag.Uint64("seeds", 300, "run the seeds from 1 to this number")
+	oneSeed   = flag.Uint64("seed", 0, "run only this seed, up to 20 times")
+	allScoped = flag.Bool("scoped", false, "give each seed namespaces or shards that come and go")
 )
 
 // maxHistories is the number of failed seeds that print their history.
@@ -85,6 +86,9 @@ func report(t *testing.T, seed uint64, h *history) {
 	results.Lock()
 	defer results.Unlock()
 	lines := []string{fmt.Sprintf("make simulate SEED=%d", seed), fmt.Sprintf("%+v", h.combination)}
+	if *allScoped {
+		lines[0] = fmt.Sprintf("go test ./suites/simulation -scoped -seed %d", seed)
+	}
 	for _, kind := range slices.Sorted(maps.Keys(h.violations)) {
 		results.seeds[kind] = append(results.seeds[kind], seed)
 		lines = append(lines, "VIOLATION "+kind+": "+h.violations[kind])
