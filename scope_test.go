@@ -73,10 +73,15 @@ func isListOfAll(r harktest.Request) bool {
 
 // withRolesOnly returns the world for an account that may read only the Namespaces of the whole cluster.
 func (w world) withRolesOnly(t *testing.T) world {
+	return w.forbidding(t, func(r *http.Request) bool { return !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces") })
+}
+
+// forbidding returns the world for an account that may not make some requests.
+func (w world) forbidding(t *testing.T, isForbidden func(*http.Request) bool) world {
 	config := w.Config()
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
-			if !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces") {
+			if isForbidden(r) {
 				return &http.Response{StatusCode: http.StatusForbidden, Body: http.NoBody, Request: r}, nil
 			}
 			return next.RoundTrip(r)
@@ -498,3 +503,22 @@ func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
 		}
 	}
 }
+
+func TestScope_aReplicaWithoutAnyRoleLeavesTheLeaseToAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.tenant(t, "a", true)
+		var seen lines
+		for _, account := range []world{w.forbidding(t, isForConfigMaps), w} {
+			o := inTenants(&seen)
+			var err error
+			o.Replicas, err = replicas.New(account.client, replicas.Options{Name: "test", Logger: quiet})
+			must(t, err)
+			start(t, hark.New(account.client, o))
+			settle(time.Minute)
+		}
+		seen.want(t, "a")
+	})
+}
+
+func isForConfigMaps(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, "/configmaps") }

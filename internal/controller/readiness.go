@@ -149,7 +149,7 @@ func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
 }
 
 // failingSources returns the sources that keep this process from working, and a reason. Lists that stall
-// are a reason too.
+// are a reason too. A watch that the other keys can do without is none, unless all namespaces are forbidden.
 func (c *Controller) failingSources() (failing []*Source, problem error) {
 	tolerance := time.Duration(0)
 	if c.holdsLease() {
@@ -158,7 +158,9 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 	stalled := c.listsAreOverdue()
 	for _, s := range c.distinctSources() {
 		watches := s.Informer.Watches()
-		if at := slices.IndexFunc(watches, func(w watch.PartStatus) bool { return failsFor(w, tolerance) }); at >= 0 {
+		isShutOut := s.Informer.IsForbiddenEverywhere()
+		blocks := func(w watch.PartStatus) bool { return failsFor(w, tolerance) && (isShutOut || !w.Unavailable) }
+		if at := slices.IndexFunc(watches, blocks); at >= 0 {
 			failing = append(failing, s)
 			problem = fmt.Errorf("%s: %w", s.Selection, watches[at].Reason)
 		}
@@ -173,10 +175,9 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 }
 
 // failsFor reports whether a watch has failed for some time in a way that keeps this process from working. An
-// unreadable object is no such reason: the other processes cannot read it either. Nor is a part that the other keys
-// can do without.
+// unreadable object is no such reason: the other processes cannot read it either.
 func failsFor(w watch.PartStatus, tolerance time.Duration) bool {
-	if w.Reason == nil || w.Unavailable {
+	if w.Reason == nil {
 		return false
 	}
 	return w.Reason.Type != watch.ErrorBadObject && time.Since(w.Failing) >= tolerance

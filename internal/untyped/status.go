@@ -41,6 +41,19 @@ func (i *Informer) Watches() []watch.PartStatus {
 	return watches
 }
 
+// IsForbiddenEverywhere reports whether the informer has namespaces in its scope, and may list none of them. It is
+// false for an optional kind.
+func (i *Informer) IsForbiddenEverywhere() bool {
+	s := i.parts
+	if s == nil || i.options.Optional {
+		return false
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	isAllowed := func(w *scopedWatcher) bool { return !w.isForbidden.Load() }
+	return len(s.watchers) > 0 && !slices.ContainsFunc(s.watchers, isAllowed)
+}
+
 // status returns the state of each watch, and one for all: that of the watch with the worst problem.
 func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
 	s.mu.RLock()
