@@ -40,12 +40,12 @@ func (h *history) checkStart(r *reconcile, since time.Duration) {
 const paceRest = time.Second
 
 // checkPace checks that a reconcile that begins is not one too many without a rest. A stop does not let
-// clean-ups rest.
+// clean-ups rest, and a namespace that leaves forgets the pace of its keys.
 func (h *history) checkPace(r *reconcile) {
 	quick, next := 0, r
 	for _, earlier := range slices.Backward(h.reconciles[r.parent.id]) {
 		sameTerm := earlier.replica == r.replica && earlier.term == r.term
-		if !sameTerm || next.at-earlier.ended >= paceRest {
+		if !sameTerm || next.at-earlier.ended >= paceRest || h.mayHaveLeft(r.parent.namespace, earlier.at) {
 			break
 		}
 		quick++
