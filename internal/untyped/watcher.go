@@ -316,7 +316,7 @@ func (w *scopedWatcher) list(ctx context.Context) {
 func (w *scopedWatcher) requestList(ctx context.Context, parts ...*part) {
 	w.setState(requested, parts...)
 	refresh := w.reflector.Refresh
-	if w.isRequired {
+	if w.isRequired && isClosed(w.set.informer.synced) { // it waits for the sync, which waits for these parts
 		refresh = w.set.informer.RefreshTogether
 	}
 	w.set.goroutines.Go(func() { _ = refresh(ctx) }) // it fails only at a stop

@@ -1,0 +1,38 @@
+package untyped
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gocampus/hark/internal/protocol"
+	"github.com/gocampus/hark/internal/testing/watchtest"
+)
+
+// slowSource answers each watch after a second. It follows one script for all namespaces.
+type slowSource struct{ protocol.Source }
+
+func (s slowSource) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
+	time.Sleep(time.Second)
+	return s.Source.Watch(ctx, o)
+}
+
+func (s slowSource) InNamespace(string) protocol.Source { return s }
+func (s slowSource) Empty() protocol.Source             { return s }
+func (s slowSource) Namespaced() bool                   { return true }
+
+func TestScope_listsAShardThatEntersDuringTheFirstList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		scope := NewScope("", func(namespace string) string { return "shard of " + namespace })
+		scope.Set([]string{"shard of a"})
+		i := NewScoped(slowSource{watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil))}, scope, Options{})
+		run(t, i)
+		synctest.Wait()
+		scope.Set([]string{"shard of a", "shard of b"})
+		time.Sleep(time.Minute)
+		if _, err := i.BeginRead("b"); err != nil || !isClosed(i.Synced()) {
+			t.Errorf("BeginRead: %v, synced: %t; want a synced informer with the shard", err, isClosed(i.Synced()))
+		}
+	})
+}
