@@ -521,3 +521,20 @@ func TestScope_aReplicaWithoutAnyRoleLeavesTheLeaseToAnother(t *testing.T) {
 }
 
 func isForConfigMaps(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, "/configmaps") }
+
+// The server's cache may be behind the state that this process, or the last holder of a Lease, has handled.
+func TestScope_listsALateNamespaceConsistentlyAfterAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		var seen lines
+		start(t, hark.New(w.client, inTenants(&seen)))
+		settle(time.Second)
+		w.Inject(harktest.Fault{Resource: "configmaps", Code: http.StatusInternalServerError, Times: 2})
+		w.tenant(t, "late", true)
+		settle(time.Minute)
+		seen.want(t, "late")
+		if n := w.requests(func(r harktest.Request) bool { return r.Query.Get("resourceVersion") == "0" }); n > 0 {
+			t.Errorf("%d requests accept any version", n)
+		}
+	})
+}

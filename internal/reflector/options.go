@@ -35,6 +35,8 @@ type Options struct {
 	OnUnavailable func(*watch.Error)
 	// OnlyForbidden limits OnUnavailable to lists that are forbidden.
 	OnlyForbidden bool
+	// Consistent keeps the first list from the server's cache, also after a failure.
+	Consistent bool
 	// OnStatus is called when Phase, Reason or Synced has changed. It must return soon.
 	OnStatus func(watch.Status)
 	// OnBadObject is called for each object or event that cannot be read and is skipped.

@@ -39,7 +39,7 @@ var ErrStopped = errors.New("reflector: stopped")
 
 // Run lists and watches until ctx ends, and returns its cause. A second Run panics.
 func (r *Reflector) Run(ctx context.Context) error {
-	l := &loop{r: r, m: machine{tuning: settingsOf(r.options)}}
+	l := &loop{r: r, m: machine{tuning: settingsOf(r.options), consistent: r.options.Consistent}}
 	r.markStarted()
 	defer func() {
 		l.flushAndCloseRequest()

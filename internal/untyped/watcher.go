@@ -77,6 +77,7 @@ func newScopedWatcher(s *partSet, namespace string, isRequired bool) *scopedWatc
 		o.OnUnavailable = w.suspend
 		o.OnlyForbidden = !s.informer.options.Optional
 	}
+	o.Consistent = isClosed(s.informer.synced) // its namespaces may have been read before, also by another process
 	w.whole = s.source
 	if namespace != "" {
 		w.whole = s.source.InNamespace(namespace)
