@@ -522,6 +522,26 @@ func TestScope_aReplicaWithoutAnyRoleLeavesTheLeaseToAnother(t *testing.T) {
 
 func isForConfigMaps(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, "/configmaps") }
 
+func TestScope_aFailingNamespaceDoesNotKeepAReplicaFromWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.tenant(t, "broken", true)
+		w.tenant(t, "sound", true)
+		repair := w.Inject(harktest.Fault{Resource: "configmaps", Namespace: "broken", Code: http.StatusInternalServerError})
+		var seen lines
+		o := inTenants(&seen)
+		var err error
+		o.Replicas, err = replicas.New(w.client, replicas.Options{Name: "test", Logger: quiet})
+		must(t, err)
+		start(t, hark.New(w.client, o))
+		settle(time.Minute)
+		seen.want(t, "sound")
+		repair()
+		settle(time.Minute)
+		seen.want(t, "broken")
+	})
+}
+
 // The server's cache may be behind the state that this process, or the last holder of a Lease, has handled.
 func TestScope_listsALateNamespaceConsistentlyAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

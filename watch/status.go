@@ -32,7 +32,8 @@ type InformerStatus struct {
 type PartStatus struct {
 	// Namespace is "" for a watch of all namespaces.
 	Namespace string
-	// Unavailable is set if the informer goes on without the part: its list is forbidden, or its optional kind is missing.
+	// Unavailable is set if the informer goes on without the part: its list is forbidden, its first list fails, or its
+	// optional kind is missing.
 	Unavailable bool
 	Status
 }

@@ -149,7 +149,7 @@ func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
 }
 
 // failingSources returns the sources that keep this process from working, and a reason. Lists that stall
-// are a reason too. A watch that the other keys can do without is none, unless all namespaces are forbidden.
+// are a reason too. A watch that the other keys can do without is none, unless no namespace can be listed.
 func (c *Controller) failingSources() (failing []*Source, problem error) {
 	tolerance := time.Duration(0)
 	if c.holdsLease() {
@@ -158,7 +158,7 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 	stalled := c.listsAreOverdue()
 	for _, s := range c.distinctSources() {
 		watches := s.Informer.Watches()
-		isShutOut := s.Informer.IsForbiddenEverywhere()
+		isShutOut := s.Informer.CannotListAnyPart()
 		blocks := func(w watch.PartStatus) bool { return failsFor(w, tolerance) && (isShutOut || !w.Unavailable) }
 		if at := slices.IndexFunc(watches, blocks); at >= 0 {
 			failing = append(failing, s)

@@ -29,7 +29,7 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 		m.suspendIfOptional(err, out)
 		m.waitForKind(out)
 	default:
-		if err.Type == watch.ErrorForbidden || err.Code == 503 {
+		if err.Type == watch.ErrorForbidden || err.Code == 503 || m.isFirstListBroken(err) {
 			m.suspendIfOptional(err, out)
 		}
 		m.list.unpaged = m.list.unpaged || m.list.token != ""
@@ -51,9 +51,17 @@ func (m *machine) suspendIfOptional(err *watch.Error, out *effects) {
 // isOptionalFor reports whether the users of the kind go on if it is unavailable for this reason.
 func (m *machine) isOptionalFor(err *watch.Error) bool {
 	if m.tuning.onlyForbidden && err.Type != watch.ErrorForbidden {
-		return false
+		return m.isFirstListBroken(err)
 	}
 	return m.tuning.optional
+}
+
+// isFirstListBroken reports whether the server has failed to make a dispensable first list, and its cache is no way out.
+func (m *machine) isFirstListBroken(err *watch.Error) bool {
+	if !m.tuning.dispensable || !m.listed.IsZero() {
+		return false
+	}
+	return err.Code >= 500 && (m.consistent || m.list.read == "0")
 }
 
 // hasFallbackRequest reports whether another request takes the place of the failed one. Only the failure of

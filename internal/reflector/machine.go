@@ -88,6 +88,7 @@ type settings struct {
 	dropMissing   bool
 	optional      bool
 	onlyForbidden bool
+	dispensable   bool
 	streaming     bool
 }
 

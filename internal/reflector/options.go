@@ -35,6 +35,8 @@ type Options struct {
 	OnUnavailable func(*watch.Error)
 	// OnlyForbidden limits OnUnavailable to lists that are forbidden.
 	OnlyForbidden bool
+	// Dispensable also calls OnUnavailable while the server fails to make the first list, even from its cache.
+	Dispensable bool
 	// Consistent keeps the first list from the server's cache, also after a failure.
 	Consistent bool
 	// OnStatus is called when Phase, Reason or Synced has changed. It must return soon.
@@ -67,6 +69,7 @@ func settingsOf(o Options) settings {
 		dropMissing:   o.DropMissing,
 		optional:      o.OnUnavailable != nil,
 		onlyForbidden: o.OnlyForbidden,
+		dispensable:   o.Dispensable,
 		streaming:     !o.NoStreaming,
 	}
 }

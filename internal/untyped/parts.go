@@ -32,8 +32,8 @@ type DivisibleSource interface {
 // as Deleted events with that cause. These are no deletions.
 //
 // A few namespaces have a watch each. Further ones share a watch of all namespaces, unless the server forbids that.
-// A part whose list is forbidden is not readable, and delays neither Synced nor Refresh. Options.Reflector.OnStatus
-// is called for all watches, also concurrently.
+// A part whose list is forbidden, or whose own first list fails, is not readable. It delays neither Synced nor Refresh.
+// Options.Reflector.OnStatus is called for all watches, also concurrently.
 func NewScoped(source DivisibleSource, scope *Scope, o Options) *Informer {
 	if scope == nil {
 		return New(source, o)

@@ -42,17 +42,17 @@ func (i *Informer) Watches() []watch.PartStatus {
 	return watches
 }
 
-// IsForbiddenEverywhere reports whether the informer has namespaces in its scope, and may list none of them. It is
+// CannotListAnyPart reports whether the informer has namespaces in its scope, and can list none of them. It is
 // false for an optional kind.
-func (i *Informer) IsForbiddenEverywhere() bool {
+func (i *Informer) CannotListAnyPart() bool {
 	s := i.parts
 	if s == nil || i.options.Optional {
 		return false
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	isAllowed := func(w *scopedWatcher) bool { return !w.isForbidden.Load() }
-	return len(s.watchers) > 0 && !slices.ContainsFunc(s.watchers, isAllowed)
+	canList := func(w *scopedWatcher) bool { return !w.cannotList() }
+	return len(s.watchers) > 0 && !slices.ContainsFunc(s.watchers, canList)
 }
 
 // status returns the state of each watch, and one for all: that of the watch with the worst problem.
@@ -66,7 +66,7 @@ func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
 		if w.isReplaced(status) {
 			continue
 		}
-		isUnavailable := w.isForbidden.Load() || w.sink.unavailable.Load() != nil
+		isUnavailable := w.cannotList() || w.sink.unavailable.Load() != nil
 		watches = append(watches, watch.PartStatus{Namespace: w.namespace, Unavailable: isUnavailable, Status: status})
 	}
 	slices.SortFunc(watches, func(a, b watch.PartStatus) int { return cmp.Compare(a.Namespace, b.Namespace) })

@@ -48,6 +48,8 @@ type scopedWatcher struct {
 	// isForbidden is set from a forbidden list until the end of the next one. It stays unset if isRequired is set,
 	// and for a namespace of an optional kind: see Informer.Unavailable.
 	isForbidden atomic.Bool
+	// isBroken is set from a first list of a namespace that the server has failed to make, until the end of the next one.
+	isBroken atomic.Bool
 	// reached is the version up to which the watcher has got every change, or 0. It changes under mu.
 	reached atomic.Uint64
 	// floor is the highest version that a stopped watcher had reached. Its namespace may return to this one, and
@@ -81,6 +83,7 @@ func newScopedWatcher(s *partSet, namespace string, isRequired bool) *scopedWatc
 	w.whole = s.source
 	if namespace != "" {
 		w.whole = s.source.InNamespace(namespace)
+		o.Dispensable = true
 		o.MaxBackoff = cmp.Or(o.MaxBackoff, maxPartBackoff)
 	}
 	if isRequired {
@@ -134,6 +137,9 @@ func (w *scopedWatcher) isExpectedToList() bool {
 	status := w.reflector.Status()
 	return w.namespace == "" || status.Reason == nil && !w.isForbidden.Load()
 }
+
+// cannotList reports whether the informer goes on without the parts of the watcher.
+func (w *scopedWatcher) cannotList() bool { return w.isForbidden.Load() || w.isBroken.Load() }
 
 func (w *scopedWatcher) raiseFloor(version uint64) { w.floor.Store(max(w.floor.Load(), version)) }
 
@@ -215,6 +221,7 @@ func (w *scopedWatcher) Commit(version wire.Version, keep bool) {
 	w.reached.Store(version.Number())
 	w.sink.Commit(version, keep)
 	w.isForbidden.Store(false)
+	w.isBroken.Store(false)
 	w.set.makeReadable(w, w.partsIn(listing))
 	trySignal(w.set.wake)
 }
@@ -230,7 +237,7 @@ func (w *scopedWatcher) Advance(version wire.Version) {
 // Flush implements reflector.Sink.
 func (w *scopedWatcher) Flush() { w.sink.Flush() }
 
-// suspend handles a list that is forbidden, or has found an optional kind unavailable.
+// suspend handles a list that is forbidden, a failed first list of a namespace, and an optional kind that is unavailable.
 func (w *scopedWatcher) suspend(reason *watch.Error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -238,6 +245,10 @@ func (w *scopedWatcher) suspend(reason *watch.Error) {
 	if w.set.informer.options.Optional && !w.isProbeFailure(reason) {
 		w.sink.suspend(reason)
 		w.set.makeReadable(w, w.partsIn(listing))
+		return
+	}
+	if reason.Type != watch.ErrorForbidden {
+		w.isBroken.Store(true)
 		return
 	}
 	w.isForbidden.Store(true)
