@@ -88,7 +88,7 @@ func (c *Cache) beginReadOf(i *factory.Informer, namespace string) (end func(), 
 	case c.key != nil && i.IsSharded():
 		return nil, fmt.Errorf("%w: this process has only the namespaces of its shards; add hark.InNamespace, or set Watch.Namespaces", ErrOutsideSelection)
 	case c.key != nil:
-		return func() {}, i.CheckAllReadable()
+		return i.BeginReadAll()
 	}
 	return func() {}, i.CheckReadable()
 }

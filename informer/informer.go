@@ -158,7 +158,10 @@ func (i *Informer[T]) listAll(candidates iter.Seq[*watch.Object], selector label
 	if err := cmp.Or(i.checkRunning(), i.shared.CheckReadable()); err != nil {
 		return nil, err
 	}
-	incomplete := i.shared.CheckAllReadable()
+	end, incomplete := i.shared.BeginReadAll()
+	if incomplete == nil {
+		defer end()
+	}
 	objects, err := i.decodeMatching(candidates, selector)
 	return objects, cmp.Or(err, incomplete)
 }

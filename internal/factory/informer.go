@@ -161,15 +161,16 @@ func (i *Informer) releaseIndex(name string) {
 // follows the server. Under a scope it does not check that all parts are readable.
 func (i *Informer) CheckReadable() error { return i.checkReadableIn("") }
 
-// CheckAllReadable is like CheckReadable, and also checks all parts.
-func (i *Informer) CheckAllReadable() error {
+// BeginReadAll is like CheckReadable, and also checks all parts. They then stay in the store until end is called.
+func (i *Informer) BeginReadAll() (end func(), err error) {
 	if err := i.CheckReadable(); err != nil {
-		return err
+		return nil, err
 	}
-	if err := i.CheckComplete(); err != nil {
-		return i.scopeError(err)
+	end, unreadable := i.Informer.BeginReadAll()
+	if unreadable != nil {
+		return nil, i.scopeError(unreadable)
 	}
-	return nil
+	return end, nil
 }
 
 // BeginRead is like CheckReadable for one namespace, which then stays in the store until end is called. The error

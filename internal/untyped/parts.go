@@ -212,15 +212,19 @@ func (s *partSet) nextSerial() uint64 {
 	return s.lastSerial
 }
 
-// hold counts one more holder of a part. The caller holds mu.
-func (s *partSet) hold(p *part) (release func()) {
-	p.holds++
+// hold counts one more holder of some parts. The caller holds mu.
+func (s *partSet) hold(parts ...*part) (release func()) {
+	for _, p := range parts {
+		p.holds++
+	}
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		p.holds--
-		if p.holds == 0 && !s.isCurrent(p) {
-			trySignal(s.wake)
+		for _, p := range parts {
+			p.holds--
+			if p.holds == 0 && !s.isCurrent(p) {
+				trySignal(s.wake)
+			}
 		}
 	}
 }
@@ -300,20 +304,23 @@ func (i *Informer) BeginRead(namespace string) (end func(), err *UnreadableError
 	return s.hold(p), nil
 }
 
-// CheckComplete returns an error unless all parts of the scope are readable. Its Namespace is the name of a part.
-func (i *Informer) CheckComplete() *UnreadableError {
+// BeginReadAll is like BeginRead for all parts of the scope. The Namespace of the error is the name of a part.
+func (i *Informer) BeginReadAll() (end func(), err *UnreadableError) {
 	s := i.parts
 	if s == nil {
-		return nil
+		return doNothing, nil
 	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var parts []*part
 	for name := range s.wanted() {
-		if p := s.parts[name]; p == nil || p.state != readable {
-			return s.unreadableError(name, name)
+		p := s.parts[name]
+		if p == nil || p.state != readable {
+			return nil, s.unreadableError(name, name)
 		}
+		parts = append(parts, p)
 	}
-	return nil
+	return s.hold(parts...), nil
 }
 
 // PartOf returns the name of the part that has a namespace. The informer must have a scope.

@@ -36,3 +36,23 @@ func TestScope_listsAShardThatEntersDuringTheFirstList(t *testing.T) {
 		}
 	})
 }
+
+func TestBeginReadAll_keepsThePartsUntilItsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		scope := NewScope("", nil)
+		scope.Set([]string{"a"})
+		i := NewScoped(slowSource{watchtest.New(watchtest.Stream("5", nil))}, scope, Options{})
+		run(t, i)
+		time.Sleep(time.Minute)
+		end, err := i.BeginReadAll()
+		if err != nil {
+			t.Fatal(err)
+		}
+		scope.Set(nil)
+		synctest.Wait()
+		expect(t, "parts during the read", i.Parts(), []string{"a"})
+		end()
+		synctest.Wait()
+		expect(t, "parts after it", i.Parts(), nil)
+	})
+}
