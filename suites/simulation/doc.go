@@ -6,8 +6,11 @@
 //
 // A seed draws a combination of features (combination_test.go), and a history of changes and faults
 // (scenario_test.go). Each replica (replica_test.go) has its own connection (network_test.go). Further
-// controllers come and go on its informers and its Elector (guest_test.go). Only adapter_test.go uses the controller's
-// API. The checker (check_test.go) compares what the reconciles have read with what the server has
+// controllers come and go on its informers and its Elector (guest_test.go). In a quarter of the seeds, namespaces
+// or the shards of a divided cache come and go too (scope_test.go). The flag -scoped adds them to each seed.
+// Only adapter_test.go uses the controller's API.
+//
+// The checker (check_test.go) compares what the reconciles have read with what the server has
 // stored (history_test.go). It demands:
 //
 //   - At rest, the last reconcile of each key has seen the final state of all that is mapped to it, or that
@@ -21,9 +24,15 @@
 //   - No read goes back behind a successful write of its process, of any sort (write_test.go).
 //   - An optional kind that is missing or forbidden stops no key, and its objects are never read as gone.
 //   - Reconcile gets nil only if the object was deleted, unselected or not created yet.
-//   - A term that has reconciled an object also reconciles its removal, unless it ends first.
+//   - A term that has reconciled an object also reconciles its removal, unless it ends or the namespace leaves first.
+//   - No read gives an existing object as gone, also in a namespace that enters, leaves or is another shard's.
+//   - No reconcile begins in a namespace that has left two seconds ago, unless a fault delays that news.
+//   - At rest, a process has exactly the objects of its namespaces and shards, and no watch for others. Reads of
+//     others are errors.
+//   - A forbidden namespace stops no other one.
 //   - With a finalizer, each reconciled object gets its clean-up, whatever happens. No living object gets
-//     one, none stays terminating, and the finalizers of others stay (finalizer_test.go).
+//     one, none stays terminating, and the finalizers of others stay (finalizer_test.go). The clean-ups of a
+//     namespace that has left wait for its return.
 //   - An object that vanishes despite its finalizer gets its clean-up from the term that has reconciled it.
 //     A clean stop runs it too, or reports it in the log and with ErrUnfinished.
 //   - A controller that stops blinds no other one. It leaves no handler, index or watch behind.

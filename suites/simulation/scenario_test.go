@@ -96,8 +96,12 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 		incidents = append(incidents, roleFaults...)
 	case c.Fillers > 0:
 		incidents = slices.Concat(incidents, sharedWatchFaults, sharedWatchFaults)
-	case c.Scope != "":
-		incidents = append(incidents, subset[action](r, 2, (*scenario).enterSlowly)...)
+	}
+	if c.Scope != "" {
+		incidents = append(incidents, subset[action](r, 3, (*scenario).enterSlowly, (*scenario).breakNamespace)...)
+	}
+	if c.DivideCache && c.Shared {
+		incidents = append(incidents, (*scenario).handOverToNewGuest)
 	}
 	if c.DivideCache {
 		incidents = append(incidents, rollouts...)

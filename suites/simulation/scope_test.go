@@ -193,6 +193,29 @@ func (s *scenario) enterSlowly() {
 	s.edit(id{kind, name, s.drawName()}, flip)
 }
 
+// breakNamespace makes the server fail for one kind in a namespace, which may be entering.
+func (s *scenario) breakNamespace() {
+	name, kind, length := s.drawNamespace(), pick(s.random, s.kinds()...), s.drawLength()
+	s.setInScope(s.random.oneIn(3), name)
+	time.Sleep(time.Second)
+	s.recordFault(watchFault, length, "the requests for %s in %s fail", kind, name)
+	s.gate.set(broken, kind, name, length)
+	s.setInScope(true, name)
+	s.changeIn(name)
+}
+
+// handOverToNewGuest moves shards while a guest takes its first list.
+func (s *scenario) handOverToNewGuest() {
+	const length = 8 * time.Second
+	s.scaleUp()
+	time.Sleep(5 * time.Second)
+	s.recordFault(watchFault, length, "the requests for %s are slow", guestKind)
+	s.gate.set(slow, guestKind, "", length)
+	s.addGuest()
+	time.Sleep(time.Second)
+	s.stopOne()
+}
+
 // toggleFillers lets fillers enter or leave together.
 func (s *scenario) toggleFillers() {
 	names := append([]string{spare}, s.fillers()...)
@@ -221,7 +244,10 @@ func (s *scenario) moveToLateWatch() {
 
 // Faults.
 
-// gate is a part of the server. It checks Roles, and delays the requests for single namespaces.
+// broken is a fault of the gate: requests get 500.
+const broken = "broken"
+
+// gate is a part of the server. It checks Roles, and disturbs the requests for single namespaces.
 type gate struct {
 	rolesOnly bool
 
@@ -256,6 +282,9 @@ func (t gateTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	needsClusterRole := namespace == "" && slices.Contains([]string{parents, children, inputs, guestKind}, kind)
 	if t.rolesOnly && needsClusterRole || t.remaining(forbidden, kind, namespace) > 0 {
 		return refusal(r, http.StatusForbidden, "Forbidden"), nil
+	}
+	if t.remaining(broken, kind, namespace) > 0 {
+		return refusal(r, http.StatusInternalServerError, "InternalError"), nil
 	}
 	if err := sleep(r.Context(), t.remaining(slow, kind, namespace)); err != nil {
 		return nil, err
