@@ -558,3 +558,23 @@ func TestScope_listsALateNamespaceConsistentlyAfterAFailure(t *testing.T) {
 		}
 	})
 }
+
+func TestDivideCache_replicasWithoutARoleDoNotPassAShardBackAndForth(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.tenant(t, "a", true)
+		var seen lines
+		for n, account := range []world{w.forbidding(t, isForConfigMaps), w.forbidding(t, isForConfigMaps), w} {
+			o := inTenants(&seen)
+			var err error
+			o.Replicas, err = replicas.New(account.client, replicas.Options{
+				Name: "test", Identity: fmt.Sprint("r", n), ByNamespace: true, DivideCache: true, Logger: quiet,
+			})
+			must(t, err)
+			start(t, hark.New(account.client, o))
+			settle(time.Second)
+		}
+		settle(time.Minute)
+		seen.want(t, "a")
+	})
+}

@@ -20,6 +20,8 @@ const (
 	failingLimit = 15 * time.Second
 	// vacancyLimit is how long a process that can list but not watch leaves a free Lease to others.
 	vacancyLimit = 5 * time.Second
+	// shutOutMemory is how long a process stays unready after it has given up the namespaces that it cannot list.
+	shutOutMemory = time.Minute
 )
 
 // listTimes has the times of the calls of listAll. Controller.mu guards it.
@@ -97,9 +99,13 @@ func (c *Controller) reportReadiness(ctx context.Context, member *replicas.Membe
 		wasBlocked bool
 		vacantFor  time.Duration
 		listed     <-chan struct{} // closed if lists have succeeded since vacantFor reached vacancyLimit
+		shutOut    shutOut
 	)
 	for {
 		failing, problem := c.failingSources()
+		if c.options.Replicas.DividesCache() {
+			failing, problem = shutOut.prolong(failing, problem)
+		}
 		if len(failing) > 0 && isClosed(listed) {
 			problem = nil // a cache that follows by lists alone is better than no work
 		}
@@ -126,6 +132,26 @@ func (c *Controller) reportReadiness(ctx context.Context, member *replicas.Membe
 			return
 		}
 	}
+}
+
+// shutOut is the last time at which a source could list none of its namespaces. With a divided cache, these leave
+// with their shards. The process would be ready at once, and two such processes would pass a shard back and forth.
+type shutOut struct {
+	source  *Source // nil if there was none
+	problem error
+	at      time.Time
+}
+
+// prolong returns the result of failingSources, or the last one while its source has nothing to list.
+func (s *shutOut) prolong(failing []*Source, problem error) ([]*Source, error) {
+	if at := slices.IndexFunc(failing, func(s *Source) bool { return s.Informer.CannotListAnyPart() }); at >= 0 {
+		*s = shutOut{failing[at], problem, time.Now()}
+	}
+	isRecent := s.source != nil && time.Since(s.at) < shutOutMemory
+	if problem == nil && isRecent && len(s.source.Informer.Watches()) == 0 {
+		return []*Source{s.source}, s.problem
+	}
+	return failing, problem
 }
 
 // leasesNeedingReadiness reports whether only its caches keep this controller from a Lease, and whether no
