@@ -32,6 +32,24 @@ const (
 
 // planFetches returns the requests for some objects of an informer. q is the query that has found them, or nil for one.
 func planFetches(i *factory.Informer, wanted []*watch.Object, q *Query) (plans []plan) {
+	if len(wanted) <= fewObjects || q.Namespace != "" || !i.Scoped() {
+		return planFetchesIn(i, wanted, q)
+	}
+	byNamespace := map[string][]*watch.Object{} // the process may have no rights for the others
+	for _, object := range wanted {
+		namespace := object.Key().Namespace
+		byNamespace[namespace] = append(byNamespace[namespace], object)
+	}
+	for namespace, objects := range byNamespace {
+		narrow := *q
+		narrow.Namespace = namespace
+		plans = append(plans, planFetchesIn(i, objects, &narrow)...)
+	}
+	return plans
+}
+
+// planFetchesIn is like planFetches, but may list all namespaces of the query at once.
+func planFetchesIn(i *factory.Informer, wanted []*watch.Object, q *Query) (plans []plan) {
 	if len(wanted) > fewObjects && countListed(i, q) <= maxListedPerWanted*len(wanted) {
 		var selectors []string
 		for _, selector := range q.Selectors {
