@@ -24,7 +24,7 @@ func (s slowSource) Namespaced() bool                   { return true }
 
 func TestScope_listsAShardThatEntersDuringTheFirstList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		scope := NewScope("", func(namespace string) string { return "shard of " + namespace })
+		scope := NewScope(ScopeOptions{PartOf: func(namespace string) string { return "shard of " + namespace }, IsRefreshed: true})
 		scope.Set([]string{"shard of a"})
 		i := NewScoped(slowSource{watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil))}, scope, Options{})
 		run(t, i)
@@ -39,7 +39,7 @@ func TestScope_listsAShardThatEntersDuringTheFirstList(t *testing.T) {
 
 func TestBeginReadAll_keepsThePartsUntilItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		scope := NewScope("", nil)
+		scope := NewScope(ScopeOptions{})
 		scope.Set([]string{"a"})
 		i := NewScoped(slowSource{watchtest.New(watchtest.Stream("5", nil))}, scope, Options{})
 		run(t, i)
