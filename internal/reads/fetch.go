@@ -3,6 +3,7 @@ package reads
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -32,7 +33,7 @@ const (
 
 // planFetches returns the requests for some objects of an informer. q is the query that has found them, or nil for one.
 func planFetches(i *factory.Informer, wanted []*watch.Object, q *Query) (plans []plan) {
-	if len(wanted) <= fewObjects || q.Namespace != "" || !i.Scoped() {
+	if len(wanted) <= fewObjects || q.Namespace != "" || watchesAllNamespaces(i) {
 		return planFetchesIn(i, wanted, q)
 	}
 	byNamespace := map[string][]*watch.Object{} // the process may have no rights for the others
@@ -46,6 +47,10 @@ func planFetches(i *factory.Informer, wanted []*watch.Object, q *Query) (plans [
 		plans = append(plans, planFetchesIn(i, objects, &narrow)...)
 	}
 	return plans
+}
+
+func watchesAllNamespaces(i *factory.Informer) bool {
+	return slices.ContainsFunc(i.Watches(), func(w watch.PartStatus) bool { return w.Namespace == "" })
 }
 
 // planFetchesIn is like planFetches, but may list all namespaces of the query at once.
