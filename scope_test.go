@@ -569,21 +569,25 @@ func TestScope_listsALateNamespaceConsistentlyAfterAFailure(t *testing.T) {
 
 func TestDivideCache_replicasWithoutARoleDoNotPassAShardBackAndForth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		const tenants = 8 // enough for both shards
 		w := newWorld(t)
-		w.tenant(t, "a", true)
-		var seen lines
-		for n, account := range []world{w.forbidding(t, isForConfigMaps), w.forbidding(t, isForConfigMaps), w} {
-			o := inTenants(&seen)
+		var controllers []*hark.Controller[corev1.ConfigMap]
+		for _, account := range []world{w, w.forbidding(t, isForConfigMaps), w.forbidding(t, isForConfigMaps)} {
+			o := inTenants(new(lines))
 			var err error
-			o.Replicas, err = replicas.New(account.client, replicas.Options{
-				Name: "test", Identity: fmt.Sprint("r", n), ByNamespace: true, DivideCache: true, Logger: quiet,
-			})
+			o.Replicas, err = replicas.New(account.client, replicas.Options{Name: "test", Shards: 2, ByNamespace: true, DivideCache: true, Logger: quiet})
 			must(t, err)
-			start(t, hark.New(account.client, o))
-			settle(time.Second)
+			controllers = append(controllers, hark.New(account.client, o))
+			start(t, controllers[len(controllers)-1])
+			settle(10 * time.Second)
+		}
+		for n := range tenants {
+			w.tenant(t, fmt.Sprint("ns-", n), true)
 		}
 		settle(time.Minute)
-		seen.want(t, "a")
+		if got := objectsOf(controllers[0]); got != tenants {
+			t.Errorf("the replica with the rights has %d objects; want %d", got, tenants)
+		}
 	})
 }
 
