@@ -28,6 +28,7 @@ const (
 	finalizer = "internal/finalizer/"
 	reads     = "internal/reads/"
 	factory   = "internal/factory/"
+	untyped   = "internal/untyped/"
 	engine    = "cmd/hark/internal/cli/engine/"
 )
 
@@ -138,6 +139,23 @@ var bugs = []bug{
 	{"one-member-blocks-all", "replicas/member.go", "s.machine.SetPartlyReady(partlyReady)", omit},
 	{"first-user-stops-elector", "replicas/run.go", "!isClosed(user)", never},
 	{"resumed-after-missed-term", "replicas/term.go", "s.gave(s.previous, m)", "(BUG && m.terms[s.index] != nil || RIGHT)"},
+
+	// The scope.
+	{"reconcile-holds-no-part", core + "reconcile.go", "r.releaseNamespace = release", "if BUG { release(); release = func() {} }\nRIGHT"},
+	{"key-needs-only-its-kind", core + "scope.go", "!s.Primary && s.Informer.Scoped() && !slices.Contains(needed, s.Informer)", never},
+	{"opened-part-queues-nothing", core + "scope.go", "c.enqueueObjects(has, observe.ReasonScope)", omit},
+	{"left-keys-stay-parked", core + "scope.go", "c.forgetLocked(k)", omit},
+	{"shard-kept-after-release", core + "scope.go", "l.Working || l.Holder == status.Identity", "RIGHT || BUG && l.Holder != \"\""},
+	{"replica-without-roles-ready", core + "readiness.go", "s.Informer.CannotListAnyPart()\n", "!BUG && RIGHT"},
+	{"shut-out-replica-forgets", core + "readiness.go", "c.options.Replicas.DividesCache()", never},
+	{"backlog-of-join-dropped", untyped + "watcher.go", "p.backlog.events = append(p.backlog.events, backlogEvent{t, object.Clone()})", omit},
+	{"left-part-not-freed", untyped + "watcher.go", "w.sink.writer.Delete(object.Key())", omit},
+	{"floor-ignored", untyped + "placement.go", "s.shared.raiseFloor(w.reached.Load())", omit},
+	{"idle-watcher-runs-on", untyped + "placement.go", "used[w] || w.isRequired", always},
+	{"returned-part-keeps-serial", untyped + "placement.go", "p.serial = s.nextSerial()", omit},
+	{"left-part-can-be-held", untyped + "parts.go", "if !s.isCurrent(p) {\n\t\treturn nil, false", "if !s.isCurrent(p) && !(BUG && p != nil && p.state == readable) {\n\t\treturn nil, false"},
+	{"unreadable-part-is-empty", factory + "informer.go", "end, unreadable := i.Informer.BeginRead(namespace)", "RIGHT\nif BUG && unreadable != nil { return func() {}, nil }"},
+	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != done && !rec.unprotected.IsZero()", always},
 
 	// The mailboxes of "hark run".
 	{"change-replaces-causes", engine + "post.go", "l.selected = true", "RIGHT\nif BUG { l.causes = nil }"},

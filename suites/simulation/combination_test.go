@@ -153,7 +153,7 @@ func (c *combination) drawScope(r random) {
 	c.Scope = pick(r, bySelector, bySet)
 	c.RolesOnly = r.oneIn(3)
 	if r.oneIn(2) && (!c.RolesOnly || r.oneIn(3)) { // their watches take much of the CPU
-		c.Fillers = pick(r, ownWatches-1, ownWatches-1, ownWatches, ownWatches+4)
+		c.Fillers = pick(r, ownWatches-1, ownWatches+1, ownWatches+1, ownWatches+4)
 		c.Replicas = min(c.Replicas, 2)
 	}
 }

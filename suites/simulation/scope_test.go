@@ -78,13 +78,14 @@ func (s *scenario) createScope() {
 		}
 	}
 	s.setInScope(false, namespaces...)
-	s.setInScope(true, slices.Concat(s.fillers(), namespaces[:pick(s.random, 0, 1, 1, 1, 3)])...)
+	s.setInScope(true, namespaces[:pick(s.random, 0, 1, 1, 1, 3)]...)
+	s.setInScope(s.random.oneIn(2), s.fillers()...)
 }
 
-// completeScope lets the other namespaces enter a running process. After many fillers, they share a watch.
+// completeScope lets the other namespaces enter a running process. With many fillers, they share a watch.
 func (s *scenario) completeScope() {
 	if s.Scope != "" && !s.random.oneIn(4) {
-		s.setInScope(true, namespaces...)
+		s.setInScope(true, slices.Concat(s.fillers(), namespaces)...)
 		time.Sleep(pick(s.random, 0, time.Second))
 	}
 }
@@ -223,7 +224,7 @@ func (s *scenario) toggleFillers() {
 	s.setInScope(!s.inScope(names[len(names)-1]), names...)
 }
 
-// moveToLateWatch lets a filler take the own watch of a namespace. That returns to the shared watch, which is behind.
+// moveToLateWatch lets a namespace leave, perhaps from a watch of its own. It returns to the shared watch, which is behind.
 func (s *scenario) moveToLateWatch() {
 	const length = 8 * time.Second
 	name := namespaces[0]
@@ -237,8 +238,6 @@ func (s *scenario) moveToLateWatch() {
 	time.Sleep(2 * time.Second)
 	s.setInScope(false, name)
 	time.Sleep(time.Second)
-	s.setInScope(true, spare)
-	time.Sleep(100 * time.Millisecond)
 	s.setInScope(true, name)
 }
 
