@@ -274,6 +274,9 @@ func (h *history) noteGivenUp(key string) {
 		if i.String() != parents+"/"+key {
 			continue
 		}
+		if !slices.ContainsFunc(h.writes[i], func(w write) bool { return w.deleted }) {
+			h.violations.add("live object given as removed", "the clean-up of %v is given up at %v", i, h.now())
+		}
 		for _, w := range h.writes[i] {
 			if e := h.lives[w.uid].exposed; e != nil {
 				e.givenUp = true
