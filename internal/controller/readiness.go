@@ -20,6 +20,8 @@ const (
 	failingLimit = 15 * time.Second
 	// vacancyLimit is how long a process that can list but not watch leaves a free Lease to others.
 	vacancyLimit = 5 * time.Second
+	// shutOutMemory is how long a process stays unready after it has given up the namespaces that it cannot list.
+	shutOutMemory = time.Minute
 )
 
 // listTimes has the times of the calls of listAll. Controller.mu guards it.
@@ -97,9 +99,13 @@ func (c *Controller) reportReadiness(ctx context.Context, member *replicas.Membe
 		wasBlocked bool
 		vacantFor  time.Duration
 		listed     <-chan struct{} // closed if lists have succeeded since vacantFor reached vacancyLimit
+		shutOut    shutOut
 	)
 	for {
 		failing, problem := c.failingSources()
+		if c.options.Replicas.DividesCache() {
+			failing, problem = shutOut.prolong(failing, problem)
+		}
 		if len(failing) > 0 && isClosed(listed) {
 			problem = nil // a cache that follows by lists alone is better than no work
 		}
@@ -128,6 +134,26 @@ func (c *Controller) reportReadiness(ctx context.Context, member *replicas.Membe
 	}
 }
 
+// shutOut is the last time at which a source could list none of its namespaces. With a divided cache, these leave
+// with their shards. The process would be ready at once, and two such processes would pass a shard back and forth.
+type shutOut struct {
+	source  *Source // nil if there was none
+	problem error
+	at      time.Time
+}
+
+// prolong returns the result of failingSources, or the last one while its source has nothing to list.
+func (s *shutOut) prolong(failing []*Source, problem error) ([]*Source, error) {
+	if at := slices.IndexFunc(failing, func(s *Source) bool { return s.Informer.CannotListAnyPart() }); at >= 0 {
+		*s = shutOut{failing[at], problem, time.Now()}
+	}
+	isRecent := s.source != nil && time.Since(s.at) < shutOutMemory
+	if problem == nil && isRecent && len(s.source.Informer.Watches()) == 0 {
+		return []*Source{s.source}, s.problem
+	}
+	return failing, problem
+}
+
 // leasesNeedingReadiness reports whether only its caches keep this controller from a Lease, and whether no
 // process does its work for a Lease.
 func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
@@ -149,7 +175,7 @@ func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
 }
 
 // failingSources returns the sources that keep this process from working, and a reason. Lists that stall
-// are a reason too.
+// are a reason too. A watch that the other keys can do without is none, unless no namespace can be listed.
 func (c *Controller) failingSources() (failing []*Source, problem error) {
 	tolerance := time.Duration(0)
 	if c.holdsLease() {
@@ -158,7 +184,9 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 	stalled := c.listsAreOverdue()
 	for _, s := range c.distinctSources() {
 		watches := s.Informer.Watches()
-		if at := slices.IndexFunc(watches, func(w watch.PartStatus) bool { return failsFor(w, tolerance) }); at >= 0 {
+		isShutOut := s.Informer.CannotListAnyPart()
+		blocks := func(w watch.PartStatus) bool { return failsFor(w, tolerance) && (isShutOut || !w.Unavailable) }
+		if at := slices.IndexFunc(watches, blocks); at >= 0 {
 			failing = append(failing, s)
 			problem = fmt.Errorf("%s: %w", s.Selection, watches[at].Reason)
 		}
@@ -173,10 +201,9 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 }
 
 // failsFor reports whether a watch has failed for some time in a way that keeps this process from working. An
-// unreadable object is no such reason: the other processes cannot read it either. Nor is a part that the other keys
-// can do without.
+// unreadable object is no such reason: the other processes cannot read it either.
 func failsFor(w watch.PartStatus, tolerance time.Duration) bool {
-	if w.Reason == nil || w.Unavailable {
+	if w.Reason == nil {
 		return false
 	}
 	return w.Reason.Type != watch.ErrorBadObject && time.Since(w.Failing) >= tolerance

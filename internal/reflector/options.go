@@ -35,6 +35,10 @@ type Options struct {
 	OnUnavailable func(*watch.Error)
 	// OnlyForbidden limits OnUnavailable to lists that are forbidden.
 	OnlyForbidden bool
+	// Dispensable also calls OnUnavailable while the server fails to make the first list, even from its cache.
+	Dispensable bool
+	// Consistent keeps the first list from the server's cache, also after a failure.
+	Consistent bool
 	// OnStatus is called when Phase, Reason or Synced has changed. It must return soon.
 	OnStatus func(watch.Status)
 	// OnBadObject is called for each object or event that cannot be read and is skipped.
@@ -65,6 +69,7 @@ func settingsOf(o Options) settings {
 		dropMissing:   o.DropMissing,
 		optional:      o.OnUnavailable != nil,
 		onlyForbidden: o.OnlyForbidden,
+		dispensable:   o.Dispensable,
 		streaming:     !o.NoStreaming,
 	}
 }
