@@ -382,6 +382,13 @@ func (l *lines) add(line string) {
 	l.all = append(l.all, line)
 }
 
+func (l *lines) dropRepeats() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	slices.Sort(l.all)
+	l.all = slices.Compact(l.all)
+}
+
 // want takes the lines and compares them, sorted and joined by ", ".
 func (l *lines) want(t *testing.T, want string) {
 	t.Helper()

@@ -95,6 +95,7 @@ func TestTerm_beginsWithCurrentCaches(t *testing.T) {
 		}
 		must(t, leader.stop())
 		settle(time.Second)
+		standby.seen.dropRepeats() // the term does not wait for the mapping of the second Secret
 		standby.seen.want(t, "again present new, changed present new, gone absent")
 		wantCount(t, &counts, "changed", 2)
 	})

@@ -331,6 +331,15 @@ func (i *Informer) BeginReadAll() (end func(), err *UnreadableError) {
 	return s.hold(parts...), nil
 }
 
+// CheckComplete returns the error of BeginReadAll.
+func (i *Informer) CheckComplete() *UnreadableError {
+	end, err := i.BeginReadAll()
+	if err == nil {
+		end()
+	}
+	return err
+}
+
 // PartOf returns the name of the part that has a namespace. The informer must have a scope.
 func (i *Informer) PartOf(namespace string) string { return i.parts.partOf(namespace) }
 
