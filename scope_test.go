@@ -611,3 +611,46 @@ func TestScope_fetchesOnDemandWithRolesOnly(t *testing.T) {
 		w.wantFetches(t, 2)
 	})
 }
+
+// Each namespace has its own watch of the optional kind, and they notice the change one after the other.
+func TestScope_followsAnOptionalKindInEachNamespaceAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for _, name := range []string{"quick", "slow", "forbidden"} {
+			w.tenant(t, name, true)
+		}
+		w = w.forbidding(t, func(r *http.Request) bool {
+			if strings.HasSuffix(r.URL.Path, "/slow/widgetry") {
+				time.Sleep(200 * time.Millisecond)
+			}
+			return strings.HasSuffix(r.URL.Path, "/forbidden/widgetry")
+		})
+		var seen lines
+		o := readingWidgets(&seen)
+		o.Namespaces, o.NamespaceSelector = nil, teamWeb
+		o.FieldSelector = "metadata.namespace=slow"
+		start(t, hark.New(w.client, o))
+		settle(time.Second)
+		seen.want(t, "missing")
+
+		definition := widgetDefinition("Namespaced")
+		must(t, w.Create(t.Context(), definition))
+		settle(2 * time.Second)
+		seen.wantLast(t, "not found")
+		settle(time.Hour)
+		must(t, w.Delete(t.Context(), definition))
+		settle(2 * time.Second)
+		seen.wantLast(t, "missing")
+	})
+}
+
+// wantLast takes the lines, and compares the newest one.
+func (l *lines) wantLast(t *testing.T, want string) {
+	t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.all) == 0 || l.all[len(l.all)-1] != want {
+		t.Errorf("got %q; want %q at the end", l.all, want)
+	}
+	l.all = nil
+}

@@ -65,16 +65,17 @@ func (c *Controller) EnqueueAll() {
 }
 
 // overflowHandler returns the OnOverflow of an informer's handler. If an optional kind has come or gone, the round
-// begins at once. The informer's own pauses bound these rounds.
+// begins at once: after the first of its watches has noticed that, and after the last. The informer's own pauses bound
+// these rounds.
 func (c *Controller) overflowHandler(i *untyped.Informer) func() {
-	wasAvailable := i.Unavailable("") == nil
+	before := i.Availability()
 	return func() {
-		isAvailable := i.Unavailable("") == nil
+		now := i.Availability()
 		c.EnqueueAll()
-		if isAvailable != wasAvailable {
+		if now != before {
 			trySignal(c.overflows.skipPause)
 		}
-		wasAvailable = isAvailable
+		before = now
 	}
 }
 

@@ -144,6 +144,27 @@ func (i *Informer) Unavailable(namespace string) *watch.Error {
 	return nil
 }
 
+// Availability says which answers the watches of an optional kind have got. Under a scope there may be several.
+type Availability struct{ Listed, Missing, Refused bool }
+
+// Availability returns the zero value unless the kind is optional.
+func (i *Informer) Availability() (a Availability) {
+	if !i.options.Optional {
+		return a
+	}
+	for _, w := range i.watchers() {
+		switch reason := w.sink.unavailable.Load(); {
+		case reason == nil:
+			a.Listed = true
+		case reason.Type == watch.ErrorNotFound:
+			a.Missing = true
+		default:
+			a.Refused = true
+		}
+	}
+	return a
+}
+
 // Observe adds a state that the server has sent, such as the response to a write, to the Store. So reads see it
 // before the watch delivers it. Observe ignores a state that is not newer than the Store, and returns false.
 // Handlers get the change from the watch.
