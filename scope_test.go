@@ -654,3 +654,27 @@ func (l *lines) wantLast(t *testing.T, want string) {
 	}
 	l.all = nil
 }
+
+func TestDivideCache_listsOnlyTheNamespaceThatGetsTheLabel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for n := range 20 {
+			w.tenant(t, fmt.Sprint("early-", n), true)
+		}
+		var seen lines
+		startShardedReplica(t, w, 4, inTenants(&seen))
+		settle(time.Minute)
+		seen = lines{}
+		w.ForgetRequests()
+		for n := range 3 {
+			name := fmt.Sprint("late-", n)
+			w.tenant(t, name, true)
+			settle(100 * time.Millisecond)
+			seen.want(t, name)
+		}
+		settle(time.Minute)
+		if lists := w.requests(isListOfAll); lists > 0 {
+			t.Errorf("the labels took %d lists of all namespaces; want none", lists)
+		}
+	})
+}

@@ -68,7 +68,7 @@ type Follower struct {
 
 // New returns a follower. Its scope is not known before Run.
 func New(o Options) *Follower {
-	options := untyped.ScopeOptions{Name: o.describe(), IsRefreshed: o.Shards != nil} // a term begins with a list
+	options := untyped.ScopeOptions{Name: o.describe()}
 	if o.Selected == nil && o.Set == nil {
 		options.PartOf = func(namespace string) string { return strconv.Itoa(o.Shards.ShardOf(namespace)) }
 	}
@@ -92,13 +92,20 @@ func (f *Follower) Run(ctx context.Context) {
 			return
 		}
 	}
+	var heldBefore []int
 	for {
 		var held []int
 		var shardsChanged <-chan struct{}
 		if o.Shards != nil {
 			held, shardsChanged = o.Shards.Held()
 		}
-		f.Scope.Set(f.parts(held))
+		isNew := func(shard int) bool { return !slices.Contains(heldBefore, shard) }
+		if slices.ContainsFunc(held, isNew) { // its term begins with a list
+			f.Scope.SetBeforeRefresh(f.parts(held))
+		} else {
+			f.Scope.Set(f.parts(held))
+		}
+		heldBefore = held
 		select {
 		case <-namesChanged:
 		case <-shardsChanged:

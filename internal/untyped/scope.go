@@ -15,7 +15,9 @@ type Scope struct {
 	// gets a new epoch whenever it enters. So an informer notices that a part has left and returned.
 	epochs    map[string]uint64
 	lastEpoch uint64
-	listeners signals
+	// refreshedEpoch is lastEpoch at the end of the newest SetBeforeRefresh.
+	refreshedEpoch uint64
+	listeners      signals
 }
 
 // ScopeOptions describe a Scope. The zero value is ready to use.
@@ -24,8 +26,6 @@ type ScopeOptions struct {
 	Name string
 	// PartOf returns the part of a namespace, which must not be "". If it is nil, each namespace is a part of its name.
 	PartOf func(namespace string) string
-	// IsRefreshed says that a call of Informer.RefreshTogether follows new parts. They then share its list.
-	IsRefreshed bool
 }
 
 // NewScope returns a scope whose parts are not known before Set.
@@ -35,6 +35,26 @@ func NewScope(o ScopeOptions) *Scope { return &Scope{options: o} }
 func (s *Scope) Set(parts []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.setLocked(parts)
+}
+
+// SetBeforeRefresh is like Set, if a call of Informer.RefreshTogether follows. The new parts then share its list.
+func (s *Scope) SetBeforeRefresh(parts []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.setLocked(parts)
+	s.refreshedEpoch = s.lastEpoch
+}
+
+// awaitsRefresh reports whether a part has entered with a call of SetBeforeRefresh, or before one.
+func (s *Scope) awaitsRefresh(p *part) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	epoch := s.epochs[p.name]
+	return epoch != 0 && epoch <= s.refreshedEpoch
+}
+
+func (s *Scope) setLocked(parts []string) {
 	epochs := make(map[string]uint64, len(parts))
 	for _, name := range parts {
 		epochs[name] = s.epochs[name]

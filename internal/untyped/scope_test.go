@@ -24,12 +24,12 @@ func (s slowSource) Namespaced() bool                   { return true }
 
 func TestScope_listsAShardThatEntersDuringTheFirstList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		scope := NewScope(ScopeOptions{PartOf: func(namespace string) string { return "shard of " + namespace }, IsRefreshed: true})
+		scope := NewScope(ScopeOptions{PartOf: func(namespace string) string { return "shard of " + namespace }})
 		scope.Set([]string{"shard of a"})
 		i := NewScoped(slowSource{watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil))}, scope, Options{})
 		run(t, i)
 		synctest.Wait()
-		scope.Set([]string{"shard of a", "shard of b"})
+		scope.SetBeforeRefresh([]string{"shard of a", "shard of b"})
 		time.Sleep(time.Minute)
 		if _, err := i.BeginRead("b"); err != nil || !isClosed(i.Synced()) {
 			t.Errorf("BeginRead: %v, synced: %t; want a synced informer with the shard", err, isClosed(i.Synced()))

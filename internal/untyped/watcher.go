@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -320,7 +321,7 @@ func (w *scopedWatcher) list(ctx context.Context) {
 	isUnavailable := w.sink.unavailable.Load() != nil
 	switch {
 	case len(parts) == 0, w.isForbidden.Load(): // the reflector tries again
-	case w.isRequired, w.set.scope.options.IsRefreshed, isUnavailable:
+	case w.isRequired, slices.ContainsFunc(parts, w.set.scope.awaitsRefresh), isUnavailable:
 		w.requestList(ctx, parts...)
 	case w.listing: // Commit leads back here
 	case len(parts) > maxJoins, version == 0, version < w.floor.Load():
@@ -344,7 +345,7 @@ func (w *scopedWatcher) list(ctx context.Context) {
 func (w *scopedWatcher) requestList(ctx context.Context, parts ...*part) {
 	w.setState(requested, parts...)
 	refresh := w.reflector.Refresh
-	if w.set.scope.options.IsRefreshed {
+	if slices.ContainsFunc(parts, w.set.scope.awaitsRefresh) {
 		refresh = w.set.informer.RefreshTogether
 	}
 	w.set.goroutines.Go(func() { _ = refresh(ctx) }) // it fails only at a stop
