@@ -678,3 +678,26 @@ func TestDivideCache_listsOnlyTheNamespaceThatGetsTheLabel(t *testing.T) {
 		}
 	})
 }
+
+// A kube-apiserver that starts forbids all requests until it has read the roles.
+func TestScope_keepsItsNamespacesAndWatchesIfTheServerForbidsAllForAMoment(t *testing.T) {
+	inEachPlacement(t, func(t *testing.T, w world) {
+		w.tenant(t, "a", true)
+		var seen lines
+		start(t, hark.New(w.client, inTenants(&seen)))
+		settle(time.Minute)
+		seen.want(t, "a")
+		before := w.requests(isOpenWatch)
+		for range 2 {
+			lift := w.Inject(harktest.Fault{Code: http.StatusForbidden})
+			w.CloseWatches()
+			settle(3 * time.Second)
+			lift()
+			settle(time.Hour)
+			seen.want(t, "")
+			if after := w.requests(isOpenWatch); after != before {
+				t.Errorf("%d watches are open; want %d as before", after, before)
+			}
+		}
+	})
+}

@@ -26,10 +26,13 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 		m.consistent = true
 		m.openNextRequest(now, out)
 	case err.Type == watch.ErrorNotFound:
+		m.graceEnd = time.Time{}
 		m.suspendIfOptional(err, out)
 		m.waitForKind(out)
 	default:
-		if err.Type == watch.ErrorForbidden || err.Code == 503 || m.isFirstListBroken(err) {
+		if err.Type == watch.ErrorForbidden {
+			m.suspendAfterGrace(err, now, out)
+		} else if err.Code == 503 || m.isFirstListBroken(err) {
 			m.suspendIfOptional(err, out)
 		}
 		m.list.unpaged = m.list.unpaged || m.list.token != ""
@@ -45,6 +48,19 @@ func (m *machine) suspendIfOptional(err *watch.Error, out *effects) {
 		m.synced = true
 		m.consistent = true
 		out.add(effect{kind: suspend, err: err})
+	}
+}
+
+// suspendAfterGrace is suspendIfOptional for a forbidden list: see Options.ForbiddenGrace.
+func (m *machine) suspendAfterGrace(err *watch.Error, now time.Time, out *effects) {
+	if m.graceEnd.IsZero() {
+		m.graceEnd = now
+		if m.synced {
+			m.graceEnd = now.Add(m.tuning.forbiddenGrace)
+		}
+	}
+	if !now.Before(m.graceEnd) {
+		m.suspendIfOptional(err, out)
 	}
 }
 

@@ -34,6 +34,9 @@ type machine struct {
 	relists int
 	// listed is when the last list was complete.
 	listed time.Time
+	// graceEnd is the time from which a forbidden list makes an optional kind unavailable. It is set from the first
+	// such list until a list is complete, or finds the kind missing.
+	graceEnd time.Time
 	// list is the running list, or the last one if it was not completed.
 	list listState
 
@@ -74,22 +77,23 @@ type machine struct {
 
 // settings has the options and times of the protocol: see Options.
 type settings struct {
-	pageSize      int64
-	pageGrowth    int64 // the factor from one page to the next
-	watchTimeout  func() time.Duration
-	grace         time.Duration // after a watch's timeout, until the request is closed
-	idle          time.Duration
-	initialIdle   time.Duration // the idle time of a streaming list
-	initialLimit  time.Duration // the longest time of a list
-	backoff       func(failures int) time.Duration
-	retry         func(retries int) time.Duration  // the pause after a transient failure
-	reread        func(times int) time.Duration    // between lists while the watch continues
-	missing       func(failures int) time.Duration // between requests for a missing kind
-	dropMissing   bool
-	optional      bool
-	onlyForbidden bool
-	dispensable   bool
-	streaming     bool
+	pageSize       int64
+	pageGrowth     int64 // the factor from one page to the next
+	watchTimeout   func() time.Duration
+	grace          time.Duration // after a watch's timeout, until the request is closed
+	idle           time.Duration
+	initialIdle    time.Duration // the idle time of a streaming list
+	initialLimit   time.Duration // the longest time of a list
+	backoff        func(failures int) time.Duration
+	retry          func(retries int) time.Duration  // the pause after a transient failure
+	reread         func(times int) time.Duration    // between lists while the watch continues
+	missing        func(failures int) time.Duration // between requests for a missing kind
+	dropMissing    bool
+	optional       bool
+	onlyForbidden  bool
+	forbiddenGrace time.Duration
+	dispensable    bool
+	streaming      bool
 }
 
 // inputKind is the type of an input.

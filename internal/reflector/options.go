@@ -35,6 +35,8 @@ type Options struct {
 	OnUnavailable func(*watch.Error)
 	// OnlyForbidden limits OnUnavailable to lists that are forbidden.
 	OnlyForbidden bool
+	// ForbiddenGrace delays OnUnavailable until lists have been forbidden for this time, except for the first list.
+	ForbiddenGrace time.Duration
 	// Dispensable also calls OnUnavailable while the server fails to make the first list, even from its cache.
 	Dispensable bool
 	// Consistent keeps the first list from the server's cache, also after a failure.
@@ -55,22 +57,23 @@ func settingsOf(o Options) settings {
 		pageSize, pageGrowth = 500, 8
 	}
 	return settings{
-		pageSize:      max(pageSize, 0),
-		pageGrowth:    pageGrowth,
-		watchTimeout:  func() time.Duration { return timeout + rand.N(timeout) },
-		grace:         30 * time.Second,
-		idle:          positiveOr(o.IdleTimeout, 150*time.Second),
-		initialIdle:   15 * time.Second,
-		initialLimit:  10 * time.Minute,
-		backoff:       func(failures int) time.Duration { return jitter(exponentialBackoff(least, most, failures)) },
-		retry:         func(retries int) time.Duration { return jitter(gradualBackoff(least, most, retries)) },
-		reread:        func(times int) time.Duration { return exponentialBackoff(30*time.Second, 10*time.Minute, times) },
-		missing:       func(failures int) time.Duration { return jitter(exponentialBackoff(least, 5*time.Minute, failures)) },
-		dropMissing:   o.DropMissing,
-		optional:      o.OnUnavailable != nil,
-		onlyForbidden: o.OnlyForbidden,
-		dispensable:   o.Dispensable,
-		streaming:     !o.NoStreaming,
+		pageSize:       max(pageSize, 0),
+		pageGrowth:     pageGrowth,
+		watchTimeout:   func() time.Duration { return timeout + rand.N(timeout) },
+		grace:          30 * time.Second,
+		idle:           positiveOr(o.IdleTimeout, 150*time.Second),
+		initialIdle:    15 * time.Second,
+		initialLimit:   10 * time.Minute,
+		backoff:        func(failures int) time.Duration { return jitter(exponentialBackoff(least, most, failures)) },
+		retry:          func(retries int) time.Duration { return jitter(gradualBackoff(least, most, retries)) },
+		reread:         func(times int) time.Duration { return exponentialBackoff(30*time.Second, 10*time.Minute, times) },
+		missing:        func(failures int) time.Duration { return jitter(exponentialBackoff(least, 5*time.Minute, failures)) },
+		dropMissing:    o.DropMissing,
+		optional:       o.OnUnavailable != nil,
+		onlyForbidden:  o.OnlyForbidden,
+		forbiddenGrace: o.ForbiddenGrace,
+		dispensable:    o.Dispensable,
+		streaming:      !o.NoStreaming,
 	}
 }
 

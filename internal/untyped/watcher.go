@@ -64,6 +64,10 @@ type scopedWatcher struct {
 // maxPartBackoff limits the pause after a failure, so that a Role that comes late is noticed soon.
 const maxPartBackoff = 10 * time.Second
 
+// forbiddenGrace is how long a watcher keeps its parts while its lists are forbidden. A kube-apiserver that starts
+// forbids all requests until it has read the roles. The parts of a shared watch would then get a watch each, for good.
+const forbiddenGrace = 4 * time.Second
+
 func newScopedWatcher(s *partSet, namespace string, isRequired bool) *scopedWatcher {
 	w := &scopedWatcher{watcher: newWatcher(s.informer), set: s, namespace: namespace, isRequired: isRequired}
 	o := s.informer.options.Reflector
@@ -78,6 +82,7 @@ func newScopedWatcher(s *partSet, namespace string, isRequired bool) *scopedWatc
 	}
 	if s.informer.options.Optional || !isRequired {
 		o.OnUnavailable = w.suspend
+		o.ForbiddenGrace = forbiddenGrace
 		o.OnlyForbidden = !s.informer.options.Optional
 	}
 	o.Consistent = isClosed(s.informer.synced) // its namespaces may have been read before, also by another process
