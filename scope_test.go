@@ -701,3 +701,30 @@ func TestScope_keepsItsNamespacesAndWatchesIfTheServerForbidsAllForAMoment(t *te
 		}
 	})
 }
+
+func TestScope_waitsForAMissingKindWithOneWatchOfDefinitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for _, name := range []string{"a", "b", "c"} {
+			w.tenant(t, name, true)
+		}
+		var seen lines
+		o := readingWidgets(&seen)
+		o.Namespaces, o.NamespaceSelector = nil, teamWeb
+		start(t, hark.New(w.client, o))
+		settle(time.Hour)
+		seen.want(t, "missing, missing, missing")
+		watches := 0
+		for _, r := range w.Requests() {
+			if r.Resource == "customresourcedefinitions" && isOpenWatch(r) {
+				watches++
+			}
+		}
+		if watches != 1 {
+			t.Errorf("%d watches of definitions are open; want 1", watches)
+		}
+		must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		settle(2 * time.Second)
+		seen.wantLast(t, "not found")
+	})
+}

@@ -40,6 +40,7 @@ func NewScoped(source DivisibleSource, scope *Scope, o Options) *Informer {
 	}
 	i := newInformer(o)
 	i.parts = &partSet{informer: i, source: source, scope: scope, wake: make(chan struct{}, 1), parts: map[string]*part{}}
+	i.parts.missingKind = newSharedAwait()
 	return i
 }
 
@@ -47,12 +48,13 @@ func NewScoped(source DivisibleSource, scope *Scope, o Options) *Informer {
 //
 // The order of the locks is scopedWatcher.mu, Informer.writing, Informer.mu, partSet.mu.
 type partSet struct {
-	informer  *Informer
-	source    DivisibleSource
-	scope     *Scope
-	wake      chan struct{} // has a value if run should look at the parts
-	listeners signals
-	placement // only run uses it
+	informer    *Informer
+	source      DivisibleSource
+	scope       *Scope
+	wake        chan struct{} // has a value if run should look at the parts
+	listeners   signals
+	missingKind *sharedAwait
+	placement   // only run uses it
 
 	mu sync.RWMutex
 	// parts has those in the scope, and those that have left but are held. Only run adds and removes them.

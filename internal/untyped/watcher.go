@@ -116,7 +116,7 @@ func (w *scopedWatcher) Await(ctx context.Context) error {
 	if !ok {
 		return errors.ErrUnsupported
 	}
-	return awaiter.Await(ctx)
+	return w.set.missingKind.await(ctx, awaiter)
 }
 
 func (w *scopedWatcher) start(ctx context.Context) {
