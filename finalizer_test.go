@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,6 +20,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
 )
 
 const ours, theirs = "example.com/ours", "example.com/theirs"
@@ -422,5 +425,46 @@ func TestFinalizer_wakesTheParkedCleanupOfAnUnselectedObject(t *testing.T) {
 		m := configMap("a")
 		must(t, f.Change(t.Context(), m, func() { m.Data = map[string]string{"repaired": "yes"} }))
 		f.want("a deleted", "gone")
+	})
+}
+
+// The metadata of the whole kind has the object only from the response to a patch. So no event tells of its end.
+func TestFinalizer_cleansUpAVanishedObjectThatTheSecondWatchNeverHad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		var isCut atomic.Bool
+		config := w.Config()
+		config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+			return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
+				if isCut.Load() && r.Method == http.MethodGet && !r.URL.Query().Has("labelSelector") {
+					return nil, syscall.ECONNREFUSED
+				}
+				return next.RoundTrip(r)
+			}}
+		})
+		client, err := kube.New(config, kube.Options{})
+		must(t, err)
+		t.Cleanup(client.CloseIdle)
+		var seen lines
+		start(t, hark.New(client, hark.Options[corev1.ConfigMap]{
+			Logger: quiet, LabelSelector: "!other", Finalizer: "example.com/dns", Reconcile: nothing,
+			Cleanup: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(k.Name)
+				return hark.Result{}, nil
+			},
+		}))
+		settle(time.Minute)
+		isCut.Store(true)
+		w.CloseWatches()
+		m := configMap("a")
+		must(t, w.Create(t.Context(), m))
+		settle(time.Minute)
+		must(t, w.Drop(m))
+		settle(time.Minute)
+		must(t, w.Create(t.Context(), secret("default", "later", "")))
+		w.Compact()
+		isCut.Store(false)
+		settle(time.Minute)
+		seen.want(t, "a")
 	})
 }

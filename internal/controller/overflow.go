@@ -26,6 +26,8 @@ type overflows struct {
 	skipPause chan struct{} // has a value if that round must not wait for the pause after the previous one
 	hasRecent chan struct{} // has a value if recent may have keys
 
+	listeners []func() // does not change during Run
+
 	mu sync.Mutex
 	// recent has the keys whose reconciles may have read a state that the handlers have not got yet, with
 	// the end of the reconcile. A round would not find those among them that have no object.
@@ -37,6 +39,11 @@ func (o *overflows) init() {
 	o.skipPause = make(chan struct{}, 1)
 	o.hasRecent = make(chan struct{}, 1)
 	o.recent = map[Key]time.Time{}
+}
+
+// ListenToOverflows makes each round call f, which queues the keys that only a layer knows. Call it before Run.
+func (c *Controller) ListenToOverflows(f func()) {
+	c.overflows.listeners = append(c.overflows.listeners, f)
 }
 
 // addRecent notes that a reconcile has ended.
@@ -93,6 +100,9 @@ func (c *Controller) enqueueAfterOverflows(ctx context.Context) {
 		}
 		rounds++
 		c.enqueueObjects(all, observe.ReasonOverflow)
+		for _, enqueueOwnKeys := range c.overflows.listeners {
+			enqueueOwnKeys()
+		}
 		c.enqueueMappedKeys(ctx, all, observe.ReasonOverflow)
 		select {
 		case <-time.After(overflowPauses.Delay(rounds)):

@@ -43,6 +43,13 @@ func (f *Finalizer) TermEnded(t *controller.Term) {
 	}
 }
 
+// enqueueUnprotected queues the keys whose objects may have gone without an event.
+func (f *Finalizer) enqueueUnprotected() {
+	for _, k := range f.keysWhere(f.isUnprotected) {
+		f.enqueue(k, 0)
+	}
+}
+
 // isUnprotected reports whether the object of a record needs a clean-up that no finalizer guarantees.
 func (f *Finalizer) isUnprotected(k controller.Key) bool {
 	rec, exists := f.recordOf(k)

@@ -71,6 +71,7 @@ var bugs = []bug{
 	{"successor-forgotten", finalizer + "finalizer.go", "if successor != nil {", "if !BUG && successor != nil {"},
 	{"unselected-deletion-missed", finalizer + "source.go", "!concerned", always},
 	{"selected-object-released", finalizer + "source.go", "isOutdated || selected", "isOutdated || !BUG && selected"},
+	{"overflow-skips-records", finalizer + "finalizer.go", "core.ListenToOverflows(f.enqueueUnprotected)", omit},
 	{"stop-skips-cleanups", finalizer + "term.go", "t.Finish(ctx, keys, f.isUnprotected)", omit},
 	{"lost-cleanup-not-reported", finalizer + "term.go", "len(lost) > 0", never},
 
