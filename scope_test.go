@@ -505,3 +505,19 @@ func TestDivideCache_syncsIfAShardComesDuringTheFirstList(t *testing.T) {
 		seen.want(t, "a")
 	})
 }
+
+func TestDivideCache_takesOneListForTheOnlyShard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := world{Server: harktest.StartWith(t, harktest.Options{InMemory: true})}
+		w.tenant(t, "shop", true)
+		c, stop := startShardedReplica(t, w, 1, hark.Options[corev1.ConfigMap]{Logger: quiet,
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+				return hark.Result{}, nil
+			}})
+		settle(10 * time.Second)
+		if lists, objects := w.requests(isListOfAll), objectsOf(c); lists != 1 || objects != 1 {
+			t.Errorf("%d lists and %d objects; want one of each", lists, objects)
+		}
+		must(t, stop())
+	})
+}

@@ -39,7 +39,7 @@ func (c *Controller) listAll(ctx context.Context) <-chan struct{} {
 	listed := make(chan struct{})
 	c.background.Go(func() {
 		list := (*untyped.Informer).Refresh
-		if len(c.terms) > 1 {
+		if len(c.terms) > 1 || c.options.Replicas.DividesCache() { // a divided cache asks for a list too
 			list = (*untyped.Informer).RefreshTogether
 		}
 		err := refresh(ctx, c.distinctSources(), list)
