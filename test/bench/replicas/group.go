@@ -1,0 +1,215 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// group has the replicas that share one set of Leases.
+type group struct {
+	job       job
+	pods      int        // on the server
+	processes []*process // those that run, the oldest first
+	started   int
+
+	mu   sync.Mutex // guards runs
+	runs []run
+}
+
+// process is a replica as the benchmark sees it.
+type process struct {
+	number int
+	cmd    *exec.Cmd
+	in     *json.Encoder
+	states chan state // closed when the output ends
+}
+
+// start adds n replicas.
+func (g *group) start(ctx context.Context, n int) error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	for range n {
+		cmd := exec.CommandContext(ctx, program, "work")
+		cmd.Stderr = os.Stderr
+		in, err := cmd.StdinPipe()
+		if err != nil {
+			return err
+		}
+		out, err := cmd.StdoutPipe()
+		if err != nil {
+			return err
+		}
+		if err := cmd.Start(); err != nil {
+			return err
+		}
+		g.started++
+		p := &process{number: g.started, cmd: cmd, in: json.NewEncoder(in), states: make(chan state, 1)}
+		g.processes = append(g.processes, p)
+		go g.read(p, out)
+		if err := p.in.Encode(g.job); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (g *group) read(p *process, out io.Reader) {
+	defer close(p.states)
+	for messages := json.NewDecoder(out); ; {
+		var m message
+		if messages.Decode(&m) != nil {
+			return
+		}
+		if m.State != nil {
+			p.states <- *m.State
+			continue
+		}
+		m.Run.process = p.number
+		g.mu.Lock()
+		g.runs = append(g.runs, *m.Run)
+		g.mu.Unlock()
+	}
+}
+
+// stopOldest sends a signal to the oldest replica, and waits for its end.
+func (g *group) stopOldest(signal syscall.Signal) error {
+	p := g.processes[0]
+	g.processes = g.processes[1:]
+	_ = p.cmd.Process.Signal(signal) // Wait reports an earlier end
+	<-p.states
+	if err := p.cmd.Wait(); signal != syscall.SIGKILL {
+		return err
+	}
+	return nil
+}
+
+func (g *group) killAll() {
+	for len(g.processes) > 0 {
+		_ = g.stopOldest(syscall.SIGKILL)
+	}
+}
+
+// ask returns the state of each replica.
+func (g *group) ask(q question) ([]state, error) {
+	var states []state
+	for _, p := range g.processes {
+		if err := p.in.Encode(q); err != nil {
+			return nil, err
+		}
+		s, ok := <-p.states
+		if !ok {
+			return nil, fmt.Errorf("replica %d has ended", p.number)
+		}
+		states = append(states, s)
+	}
+	return states, nil
+}
+
+// await asks the replicas until done returns true.
+func (g *group) await(ctx context.Context, what string, done func([]state) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+	defer cancel()
+	for {
+		states, err := g.ask(question{})
+		if err != nil || done(states) {
+			return err
+		}
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-ctx.Done():
+			return fmt.Errorf("waiting for %s: %w: %+v", what, ctx.Err(), states)
+		}
+	}
+}
+
+// settle waits until the shards are spread evenly, and all pods are reconciled.
+func (g *group) settle(ctx context.Context) error {
+	const timesInARow = 3 // the keys of a shard are queued just after it has begun to work
+	times := 0
+	return g.await(ctx, "the shards to settle", func(states []state) bool {
+		times++
+		if !g.isSettled(states) {
+			times = 0
+		}
+		return times == timesInARow
+	})
+}
+
+func (g *group) isSettled(states []state) bool {
+	var shares []int
+	shards, pods := 0, 0
+	for _, s := range states {
+		if !s.Synced || s.Queued > probes {
+			return false
+		}
+		shares = append(shares, s.Shards)
+		shards += s.Shards
+		pods += s.Pods
+	}
+	isEven := slices.Max(shares)-slices.Min(shares) <= 1
+	return isEven && shards == g.job.Shards && pods >= g.pods
+}
+
+// join starts n replicas, and waits until the group has settled.
+func (g *group) join(ctx context.Context, n int) error {
+	if err := g.start(ctx, n); err != nil {
+		return err
+	}
+	return g.settle(ctx)
+}
+
+// leave stops the oldest replica, and waits until the group has settled. It returns the longest time for which a
+// probe was not reconciled.
+func (g *group) leave(ctx context.Context, signal syscall.Signal) (pause time.Duration, err error) {
+	begin := time.Now()
+	if err := g.stopOldest(signal); err != nil {
+		return 0, err
+	}
+	if err := g.settle(ctx); err != nil {
+		return 0, err
+	}
+	return longestPause(g.sortedRuns(), begin), nil
+}
+
+func (g *group) sortedRuns() []run {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.SortedFunc(slices.Values(g.runs), func(a, b run) int { return a.Start.Compare(b.Start) })
+}
+
+// longestPause returns the longest time between two runs of a key, if the second starts after since. runs are sorted.
+func longestPause(runs []run, since time.Time) (longest time.Duration) {
+	ends := map[string]time.Time{}
+	for _, r := range runs {
+		if end, ok := ends[r.Key]; ok && r.Start.After(since) {
+			longest = max(longest, r.Start.Sub(end))
+		}
+		ends[r.Key] = r.End
+	}
+	return longest
+}
+
+// countOverlaps counts the runs that began before another process had ended its run of the key. runs are sorted.
+func countOverlaps(runs []run) (overlaps int) {
+	last := map[string]run{}
+	for _, r := range runs {
+		before := last[r.Key]
+		if before.process != r.process && r.Start.Before(before.End) {
+			overlaps++
+		}
+		if r.End.After(before.End) {
+			last[r.Key] = r
+		}
+	}
+	return overlaps
+}
