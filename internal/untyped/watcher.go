@@ -273,6 +273,7 @@ func (w *scopedWatcher) remove(parts []*part) {
 	for _, object := range s.detach(w, parts) {
 		w.sink.writer.Delete(object.Key())
 	}
+	w.sink.writer.Shrink()
 	maps.DeleteFunc(w.sink.stale.objects, func(_ watch.Key, object *wire.Object) bool {
 		p, _ := w.partFor(object)
 		return p == nil

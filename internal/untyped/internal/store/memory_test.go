@@ -36,6 +36,24 @@ func TestRemovingMostObjectsFreesTheirMemory(t *testing.T) {
 	runtime.KeepAlive(w)
 }
 
+func TestShrink_freesTheMapsAfterHalfOfTheObjectsHaveGone(t *testing.T) {
+	const n = 20_000
+	s, w := New(Options{})
+	for i := range n {
+		w.Put(watchtest.Object(fmt.Sprintf("k%d@1", i)), false)
+	}
+	for i := range n / 2 {
+		w.Delete(watchtest.Key(fmt.Sprintf("k%d", i)))
+	}
+	before := heap()
+	w.Shrink()
+	const keySize = 32
+	if freed := before - heap(); s.Len() != n/2 || freed < n/2*keySize {
+		t.Errorf("%d objects are left, and %d bytes are freed; want %d, and the room of the other keys", s.Len(), freed, n/2)
+	}
+	runtime.KeepAlive(w)
+}
+
 func heap() int64 {
 	runtime.GC()
 	runtime.GC()

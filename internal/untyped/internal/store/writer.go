@@ -207,13 +207,21 @@ func (w *Writer) Delete(k watch.Key) *wire.Object {
 	for under := range r.buckets.all {
 		under.remove(r)
 	}
-	s.shrink()
+	s.shrink(s.peak / 4)
 	return r.object
 }
 
-// shrink frees memory after most objects were deleted.
-func (s *Store) shrink() {
-	if s.peak < shrinkFrom || len(s.records) > s.peak/4 {
+// Shrink frees memory sooner than Delete does. It is for objects that are not expected to return.
+func (w *Writer) Shrink() {
+	s := w.store
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.shrink(s.peak * 7 / 8)
+}
+
+// shrink copies the maps if at most limit objects are left. The caller holds mu.
+func (s *Store) shrink(limit int) {
+	if s.peak < shrinkFrom || len(s.records) > limit {
 		return
 	}
 	records := make(map[watch.Key]*record, len(s.records))
