@@ -521,3 +521,47 @@ func TestDivideCache_takesOneListForTheOnlyShard(t *testing.T) {
 		must(t, stop())
 	})
 }
+
+func TestTerm_keepsItsLeaseWhileHandlersFinishALongList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.tenant(t, "shop", true)
+		for n := range 20 {
+			m := mapIn("shop")
+			m.Name = fmt.Sprint("large-", n)
+			m.Data = map[string]string{"v": strings.Repeat("x", 10_000)}
+			must(t, w.Create(t.Context(), m))
+		}
+		startReplica := func(handlerTime time.Duration) (*hark.Controller[corev1.ConfigMap], func() error) {
+			elector, err := replicas.New(w.client, replicas.Options{Name: "test", Logger: quiet})
+			must(t, err)
+			c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Replicas: elector,
+				Filter: func(_, m *corev1.ConfigMap) bool {
+					if m.Data["v"] == "slow" {
+						time.Sleep(handlerTime)
+					}
+					return true
+				},
+				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+					return hark.Result{}, nil
+				}})
+			stop := start(t, c)
+			settle(5 * time.Second)
+			return c, stop
+		}
+		_, stopHolder := startReplica(0)
+		next, stopNext := startReplica(28 * time.Second)
+		w.Inject(harktest.Fault{Resource: "configmaps", BytesPerSecond: 10_000}) // a list takes 20 s
+		w.setValue(t, "shop", "slow")
+		settle(time.Millisecond)
+		must(t, stopHolder())
+		for second := range 30 {
+			settle(time.Second)
+			l := next.Status().Replicas.Leases[0]
+			if l.Reason == "NotSynced" || l.Working != (second >= 27) {
+				t.Errorf("after %d s: %+v; want a ready process that works after 28 s", second+1, l)
+			}
+		}
+		must(t, stopNext())
+	})
+}

@@ -26,6 +26,8 @@ const (
 type listTimes struct {
 	starts []time.Time   // of the running calls, the oldest first
 	last   time.Duration // of the last one that has ended
+	// completed is when a call last had all its lists. It then still waits for the handlers.
+	completed time.Time
 }
 
 // listAll makes all stores at least as new as this call, and then closes the channel. The version of a quiet
@@ -43,6 +45,9 @@ func (c *Controller) listAll(ctx context.Context) <-chan struct{} {
 			list = (*untyped.Informer).RefreshTogether
 		}
 		err := refresh(ctx, c.distinctSources(), list)
+		c.mu.Lock()
+		c.lists.completed = time.Now()
+		c.mu.Unlock()
 		if err == nil { // so that the changes in these lists cause no second reconcile
 			err = flushHandlers(ctx, c.primarySources())
 		}
@@ -199,6 +204,9 @@ func (c *Controller) holdsLease() bool {
 func (c *Controller) listsAreOverdue() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if time.Since(c.lists.completed) < failingLimit { // the handlers need time too after a long list
+		return false
+	}
 	limit := max(failingLimit, 2*c.lists.last)
 	return len(c.lists.starts) > 0 && time.Since(c.lists.starts[0]) >= limit
 }
