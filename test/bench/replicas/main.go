@@ -1,7 +1,7 @@
 // Command replicas measures how several processes share the cache and the work of one controller: see
 // docs/scale.md. The processes are real, and the API server is harktest. It fails if a goal is missed.
 //
-// It runs from the directory of its module. With 100,000 pods it needs 8 GiB of memory.
+// It runs from the directory of its module. With 100,000 pods it needs 10 GiB of memory.
 package main
 
 import (
