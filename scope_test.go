@@ -73,10 +73,15 @@ func isListOfAll(r harktest.Request) bool {
 
 // withRolesOnly returns the world for an account that may read only the Namespaces of the whole cluster.
 func (w world) withRolesOnly(t *testing.T) world {
+	return w.forbidding(t, func(r *http.Request) bool { return !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces") })
+}
+
+// forbidding returns the world for an account that may not make some requests.
+func (w world) forbidding(t *testing.T, isForbidden func(*http.Request) bool) world {
 	config := w.Config()
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
-			if !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces") {
+			if isForbidden(r) {
 				return &http.Response{StatusCode: http.StatusForbidden, Body: http.NoBody, Request: r}, nil
 			}
 			return next.RoundTrip(r)
@@ -503,6 +508,107 @@ func TestDivideCache_syncsIfAShardComesDuringTheFirstList(t *testing.T) {
 		o.Replicas.Join(func(_ context.Context, term *replicas.Term) { <-term.Ending() }).SetReady(nil)
 		settle(time.Minute)
 		seen.want(t, "a")
+	})
+}
+
+func TestScope_aReplicaWithoutAnyRoleLeavesTheLeaseToAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.tenant(t, "a", true)
+		var seen lines
+		for _, account := range []world{w.forbidding(t, isForConfigMaps), w} {
+			o := inTenants(&seen)
+			var err error
+			o.Replicas, err = replicas.New(account.client, replicas.Options{Name: "test", Logger: quiet})
+			must(t, err)
+			start(t, hark.New(account.client, o))
+			settle(time.Minute)
+		}
+		seen.want(t, "a")
+	})
+}
+
+func isForConfigMaps(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, "/configmaps") }
+
+func TestScope_aFailingNamespaceDoesNotKeepAReplicaFromWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.tenant(t, "broken", true)
+		w.tenant(t, "sound", true)
+		repair := w.Inject(harktest.Fault{Resource: "configmaps", Namespace: "broken", Code: http.StatusInternalServerError})
+		var seen lines
+		o := inTenants(&seen)
+		var err error
+		o.Replicas, err = replicas.New(w.client, replicas.Options{Name: "test", Logger: quiet})
+		must(t, err)
+		start(t, hark.New(w.client, o))
+		settle(time.Minute)
+		seen.want(t, "sound")
+		repair()
+		settle(time.Minute)
+		seen.want(t, "broken")
+	})
+}
+
+// The server's cache may be behind the state that this process, or the last holder of a Lease, has handled.
+func TestScope_listsALateNamespaceConsistentlyAfterAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		var seen lines
+		start(t, hark.New(w.client, inTenants(&seen)))
+		settle(time.Second)
+		w.Inject(harktest.Fault{Resource: "configmaps", Code: http.StatusInternalServerError, Times: 2})
+		w.tenant(t, "late", true)
+		settle(time.Minute)
+		seen.want(t, "late")
+		if n := w.requests(func(r harktest.Request) bool { return r.Query.Get("resourceVersion") == "0" }); n > 0 {
+			t.Errorf("%d requests accept any version", n)
+		}
+	})
+}
+
+func TestDivideCache_replicasWithoutARoleDoNotPassAShardBackAndForth(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const tenants = 8 // enough for both shards
+		w := newWorld(t)
+		var controllers []*hark.Controller[corev1.ConfigMap]
+		for _, account := range []world{w, w.forbidding(t, isForConfigMaps), w.forbidding(t, isForConfigMaps)} {
+			o := inTenants(new(lines))
+			var err error
+			o.Replicas, err = replicas.New(account.client, replicas.Options{Name: "test", Shards: 2, ByNamespace: true, DivideCache: true, Logger: quiet})
+			must(t, err)
+			controllers = append(controllers, hark.New(account.client, o))
+			start(t, controllers[len(controllers)-1])
+			settle(10 * time.Second)
+		}
+		for n := range tenants {
+			w.tenant(t, fmt.Sprint("ns-", n), true)
+		}
+		settle(time.Minute)
+		if got := objectsOf(controllers[0]); got != tenants {
+			t.Errorf("the replica with the rights has %d objects; want %d", got, tenants)
+		}
+	})
+}
+
+func TestScope_fetchesOnDemandWithRolesOnly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t).withRolesOnly(t)
+		for _, namespace := range []string{"a", "b"} {
+			w.tenant(t, namespace, true)
+			for n := range 10 {
+				must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint("s", n)}}))
+			}
+		}
+		o := inTenants(new(lines))
+		o.Watches = secretsOnDemand().Watches
+		c := hark.New(w.client, o)
+		start(t, c)
+		settle(time.Second)
+		if secrets, err := hark.List[corev1.Secret](c.Cache()); err != nil || len(secrets) != 20 {
+			t.Errorf("List: %d Secrets, %v; want 20", len(secrets), err)
+		}
+		w.wantFetches(t, 2)
 	})
 }
 

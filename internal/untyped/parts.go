@@ -32,8 +32,8 @@ type DivisibleSource interface {
 // as Deleted events with that cause. These are no deletions.
 //
 // A few namespaces have a watch each. Further ones share a watch of all namespaces, unless the server forbids that.
-// A part whose list is forbidden is not readable, and delays neither Synced nor Refresh. Options.Reflector.OnStatus
-// is called for all watches, also concurrently.
+// A part whose list is forbidden, or whose own first list fails, is not readable. It delays neither Synced nor Refresh.
+// Options.Reflector.OnStatus is called for all watches, also concurrently.
 func NewScoped(source DivisibleSource, scope *Scope, o Options) *Informer {
 	if scope == nil {
 		return New(source, o)
@@ -212,15 +212,19 @@ func (s *partSet) nextSerial() uint64 {
 	return s.lastSerial
 }
 
-// hold counts one more holder of a part. The caller holds mu.
-func (s *partSet) hold(p *part) (release func()) {
-	p.holds++
+// hold counts one more holder of some parts. The caller holds mu.
+func (s *partSet) hold(parts ...*part) (release func()) {
+	for _, p := range parts {
+		p.holds++
+	}
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		p.holds--
-		if p.holds == 0 && !s.isCurrent(p) {
-			trySignal(s.wake)
+		for _, p := range parts {
+			p.holds--
+			if p.holds == 0 && !s.isCurrent(p) {
+				trySignal(s.wake)
+			}
 		}
 	}
 }
@@ -259,6 +263,14 @@ func doNothing() {}
 
 // Scoped reports whether the informer has a scope.
 func (i *Informer) Scoped() bool { return i.parts != nil }
+
+// Scope returns the scope of the informer, or nil.
+func (i *Informer) Scope() *Scope {
+	if i.parts == nil {
+		return nil
+	}
+	return i.parts.scope
+}
 
 // InScope reports whether the informer has a namespace, or is about to. It is true without a scope, and for "".
 func (i *Informer) InScope(namespace string) bool {
@@ -300,20 +312,32 @@ func (i *Informer) BeginRead(namespace string) (end func(), err *UnreadableError
 	return s.hold(p), nil
 }
 
-// CheckComplete returns an error unless all parts of the scope are readable. Its Namespace is the name of a part.
-func (i *Informer) CheckComplete() *UnreadableError {
+// BeginReadAll is like BeginRead for all parts of the scope. The Namespace of the error is the name of a part.
+func (i *Informer) BeginReadAll() (end func(), err *UnreadableError) {
 	s := i.parts
 	if s == nil {
-		return nil
+		return doNothing, nil
 	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var parts []*part
 	for name := range s.wanted() {
-		if p := s.parts[name]; p == nil || p.state != readable {
-			return s.unreadableError(name, name)
+		p := s.parts[name]
+		if p == nil || p.state != readable {
+			return nil, s.unreadableError(name, name)
 		}
+		parts = append(parts, p)
 	}
-	return nil
+	return s.hold(parts...), nil
+}
+
+// CheckComplete returns the error of BeginReadAll.
+func (i *Informer) CheckComplete() *UnreadableError {
+	end, err := i.BeginReadAll()
+	if err == nil {
+		end()
+	}
+	return err
 }
 
 // PartOf returns the name of the part that has a namespace. The informer must have a scope.

@@ -28,6 +28,7 @@ const (
 	finalizer = "internal/finalizer/"
 	reads     = "internal/reads/"
 	factory   = "internal/factory/"
+	untyped   = "internal/untyped/"
 	engine    = "cmd/hark/internal/cli/engine/"
 )
 
@@ -139,11 +140,31 @@ var bugs = []bug{
 	{"first-user-stops-elector", "replicas/run.go", "!isClosed(user)", never},
 	{"resumed-after-missed-term", "replicas/term.go", "s.gave(s.previous, m)", "(BUG && m.terms[s.index] != nil || RIGHT)"},
 
+	// The scope.
+	{"reconcile-holds-no-part", core + "reconcile.go", "r.releaseNamespace = release", "if BUG { release(); release = func() {} }\nRIGHT"},
+	{"key-needs-only-its-kind", core + "scope.go", "!s.Primary && s.Informer.Scoped() && !slices.Contains(needed, s.Informer)", never},
+	{"opened-part-queues-nothing", core + "scope.go", "c.enqueueObjects(has, observe.ReasonScope)", omit},
+	{"left-keys-stay-parked", core + "scope.go", "c.forgetLocked(k)", omit},
+	{"shard-kept-after-release", core + "scope.go", "l.Working || l.Holder == status.Identity", "RIGHT || BUG && l.Holder != \"\""},
+	{"replica-without-roles-ready", core + "readiness.go", "s.Informer.CannotListAnyPart()\n", "!BUG && RIGHT"},
+	{"shut-out-replica-forgets", core + "readiness.go", "c.options.Replicas.DividesCache()", never},
+	{"backlog-of-join-dropped", untyped + "watcher.go", "p.backlog.events = append(p.backlog.events, backlogEvent{t, object.Clone()})", omit},
+	{"left-part-not-freed", untyped + "watcher.go", "w.sink.writer.Delete(object.Key())", omit},
+	{"floor-ignored", untyped + "placement.go", "s.shared.raiseFloor(w.reached.Load())", omit},
+	{"idle-watcher-runs-on", untyped + "placement.go", "used[w] || w.isRequired", always},
+	{"returned-part-keeps-serial", untyped + "placement.go", "p.serial = s.nextSerial()", omit},
+	{"left-part-can-be-held", untyped + "parts.go", "if !s.isCurrent(p) {\n\t\treturn nil, false", "if !s.isCurrent(p) && !(BUG && p != nil && p.state == readable) {\n\t\treturn nil, false"},
+	{"unreadable-part-is-empty", factory + "informer.go", "end, unreadable := i.Informer.BeginRead(namespace)", "RIGHT\nif BUG && unreadable != nil { return func() {}, nil }"},
+	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != done && !rec.unprotected.IsZero()", always},
+
 	// The mailboxes of "hark run".
 	{"change-replaces-causes", engine + "post.go", "l.selected = true", "RIGHT\nif BUG { l.causes = nil }"},
 	{"removal-wakes-nothing", engine + "post.go", "e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(l.object)})", omit},
 	{"failed-removal-dropped", engine + "mailbox.go", "l.removal == awaited || l.removal == tried", "l.removal == awaited || !BUG && l.removal == tried"},
 	{"new-object-drops-removal", engine + "post.go", "b.present = &life{}", "RIGHT\nif BUG { b.removed = nil }"},
+	{"leaving-runs-as-deletion", engine + "post.go", "isOfScope && event.New == nil", never},
+	{"opened-part-wakes-no-removal", engine + "scope.go", "len(box.removed) > 0 && has(k)", never},
+	{"related-gap-runs-nothing", engine + "related.go", "!b.lastRun.started.IsZero()", never},
 	{"failed-run-needs-no-barrier", engine + "run.go", "e.logRun(r.Key)", "if !BUG || err == nil { RIGHT }"},
 	{"old-snapshot-serves", engine + "snapshot.go", "snap.after >= b.previous", "(BUG || RIGHT)"},
 	{"unlisted-object-confirmed", engine + "snapshot.go", `listed != "" && listed == o.ResourceVersion()`, `BUG && listed == "" || RIGHT`},

@@ -20,11 +20,15 @@ type Selection struct {
 	Namespace, Name string
 	// LabelSelector and FieldSelector in the server's syntax.
 	LabelSelector, FieldSelector string
+	// Scope limits the namespaces further. It is ignored for cluster-scoped kinds.
+	Scope ScopeRule
+	// Optional is that of kube.SourceOptions.
+	Optional bool
 }
 
 // SourceOptions returns the selection for a listwatch.Source.
 func (s Selection) SourceOptions() kube.SourceOptions {
-	return kube.SourceOptions{Namespace: s.Namespace, LabelSelector: s.LabelSelector, FieldSelector: fieldSelector(s.FieldSelector, s.Name)}
+	return kube.SourceOptions{Namespace: s.Namespace, LabelSelector: s.LabelSelector, FieldSelector: fieldSelector(s.FieldSelector, s.Name), Optional: s.Optional}
 }
 
 // Selections has selections of which no two match an object at the same time.
@@ -36,6 +40,7 @@ type Selections map[string][]Selection
 func (all Selections) Add(kind kube.Kind, s Selection, byKey bool) (added bool, err error) {
 	if !kind.Namespaced {
 		s.Namespace = ""
+		s.Scope = ScopeRule{}
 	}
 	overlap := func(a, b string) bool { return a == b || a == "" || b == "" }
 	for _, other := range all[kind.String()] {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,6 +18,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
 )
@@ -29,6 +31,10 @@ type Cluster struct {
 	Client           *kube.Client
 	Namespaces       string // those of the flags, joined by commas; "" for all
 	DefaultNamespace string // the first namespace, without --all-namespaces
+	// Scope limits Namespaces further. Neither applies to a target with namespaces of its own.
+	Scope follow.ScopeRule
+	// Optional says that the server may lack the targets. Each must have a Target.Resource.
+	Optional bool
 }
 
 // Connect reads the kubeconfig and sends no request. The caller calls Client.CloseIdle.
@@ -38,7 +44,8 @@ func Connect(env *cmdutil.Env, flags *Flags, targets []Target) (*Cluster, error)
 		return nil, err
 	}
 	c := &Cluster{env: env, flags: flags, Targets: targets, Client: client, DefaultNamespace: home}
-	if !flags.allNamespaces {
+	c.Scope.BySelector = flags.NamespaceSelector() != ""
+	if !flags.allNamespaces && !c.Scope.BySelector {
 		c.Namespaces = cmp.Or(strings.Join(flags.Connection.Namespaces, ","), home)
 	}
 	return c, nil
@@ -46,8 +53,15 @@ func Connect(env *cmdutil.Env, flags *Flags, targets []Target) (*Cluster, error)
 
 // Follow watches until ctx ends. It fails if the time of --for ends before all targets are listed.
 func (c *Cluster) Follow(ctx context.Context, o follow.Options, targets []follow.Target) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	o.Scopes = follow.NewScopes(o, follow.ScopeOptions{Selector: c.flags.NamespaceSelector()})
+	var scoping sync.WaitGroup
+	scoping.Go(func() { cancel(o.Scopes.Run(ctx)) })
 	follower := follow.New(o)
 	err := follower.Run(ctx, targets)
+	cancel(err)
+	scoping.Wait()
 	if follower.Synced() < len(targets) {
 		return c.FailIfTimeUp(err)
 	}
@@ -60,6 +74,16 @@ func (c *Cluster) FailIfTimeUp(err error) error {
 		return cmdutil.NewFailure(c.env.Say(text.NeverSynced), c.env.Say(text.TryLonger), nil)
 	}
 	return err
+}
+
+// CheckSelectorIsUsed returns a usage error if --namespace-selector applies to no target. The command would
+// work on more objects than the user expects.
+func (c *Cluster) CheckSelectorIsUsed(found []ResolvedTarget) error {
+	isUsed := slices.ContainsFunc(found, func(f ResolvedTarget) bool { return f.Scope.BySelector })
+	if c.Scope.BySelector && !isUsed {
+		return cmdutil.UsageError(c.env.Say(text.UnusedNamespaceSelector), c.env.Say(text.TryLabelSelector))
+	}
+	return nil
 }
 
 // MissingFunc is called in a goroutine of its own for a type that the server does not have. ctx
@@ -139,6 +163,9 @@ func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) 
 		kind, err := c.resolveKind(ctx, t.Kind)
 		missing, isMissing := errors.AsType[*kube.NoKindError](err)
 		switch {
+		case isMissing && c.Optional:
+			resource, _ := t.Resource()
+			kind = listwatch.GuessResource(resource)
 		case isMissing && t.Kind == "all": // kubectl get has this word for several types
 			return nil, cmdutil.NewFailure(missing.Error(), c.env.Say(text.TryTypes, "command", c.env.ProgramName), err)
 		case isMissing && c.shouldWaitForKind(t.Kind, missing):
@@ -167,12 +194,15 @@ func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) 
 
 // selections applies the flags to a target, and returns one selection for each namespace.
 func (c *Cluster) selections(t Target, namespaced bool) (all []follow.Selection) {
-	s := follow.Selection{Name: t.Name, LabelSelector: t.selector, FieldSelector: cmp.Or(t.fieldSelector, c.flags.FieldSelector)}
+	s := follow.Selection{Name: t.Name, LabelSelector: t.selector, FieldSelector: cmp.Or(t.fieldSelector, c.flags.FieldSelector), Optional: c.Optional}
 	if t.Name == "" {
 		s.LabelSelector = cmp.Or(t.selector, c.flags.Selector)
 	}
 	if !namespaced || t.namespaces == everyNamespace {
 		return []follow.Selection{s}
+	}
+	if t.namespaces == "" {
+		s.Scope = c.Scope
 	}
 	for s.Namespace = range strings.SplitSeq(cmp.Or(t.namespaces, c.Namespaces), ",") {
 		all = append(all, s)
