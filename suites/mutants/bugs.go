@@ -147,7 +147,7 @@ var bugs = []bug{
 	{"left-keys-stay-parked", core + "scope.go", "c.forgetLocked(k)", omit},
 	{"shard-kept-after-release", core + "scope.go", "l.Working || l.Holder == status.Identity", "RIGHT || BUG && l.Holder != \"\""},
 	{"replica-without-roles-ready", core + "readiness.go", "s.Informer.CannotListAnyPart()\n", "!BUG && RIGHT"},
-	{"shut-out-replica-forgets", core + "readiness.go", "c.options.Replicas.DividesCache()", never},
+	{"shut-out-replica-forgets", core + "readiness.go", "if c.options.Replicas.DividesCache() {", "if !BUG && c.options.Replicas.DividesCache() {"},
 	{"backlog-of-join-dropped", untyped + "watcher.go", "p.backlog.events = append(p.backlog.events, backlogEvent{t, object.Clone()})", omit},
 	{"left-part-not-freed", untyped + "watcher.go", "w.sink.writer.Delete(object.Key())", omit},
 	{"floor-ignored", untyped + "placement.go", "s.shared.raiseFloor(w.reached.Load())", omit},
