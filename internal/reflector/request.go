@@ -34,6 +34,7 @@ func (l *loop) nextItem() input {
 			}
 			if l.counts.Items%listBatch == 0 {
 				l.r.sink.Flush()
+				l.publishCounts() // a long page makes progress too
 			}
 		case err == nil:
 			return input{kind: unreadable, err: errNoObject}

@@ -37,17 +37,21 @@ func (i *Informer) Refresh(ctx context.Context) error {
 	return i.WaitSync(ctx) // not before the lists: a part may need them
 }
 
-// RefreshTogether waits until no further call has come for gatherPause, but no longer than gatherLimit.
+// RefreshTogether waits until no further call has come for a pause, but no longer than gatherLimit. The pause is
+// minGatherPause, or gatherGaps times the longest time between two calls: on a slow server, shards move slowly.
 const (
-	gatherPause = 300 * time.Millisecond
-	gatherLimit = 5 * time.Second
+	minGatherPause = 300 * time.Millisecond
+	gatherGaps     = 4
+	gatherLimit    = 10 * time.Second
 )
 
 // gathering has the calls of RefreshTogether that share a list.
 type gathering struct {
-	last time.Time     // of the newest call; Informer.mu guards it
-	done chan struct{} // closed when err is set
-	err  error
+	// Informer.mu guards last, the time of the newest call, and pause.
+	last  time.Time
+	pause time.Duration
+	done  chan struct{} // closed when err is set
+	err   error
 }
 
 // RefreshTogether is like Refresh, but it first waits a moment for further calls. Shards move one after the other,
@@ -73,7 +77,7 @@ func (i *Informer) joinGathering() *gathering {
 		return nil
 	}
 	if i.gathering == nil {
-		g := &gathering{done: make(chan struct{})}
+		g := &gathering{last: time.Now(), pause: minGatherPause, done: make(chan struct{})}
 		i.gathering = g
 		ctx := i.run
 		i.running.Go(func() {
@@ -85,8 +89,10 @@ func (i *Informer) joinGathering() *gathering {
 			}
 		})
 	}
-	i.gathering.last = time.Now()
-	return i.gathering
+	g := i.gathering
+	g.pause = max(g.pause, gatherGaps*time.Since(g.last))
+	g.last = time.Now()
+	return g
 }
 
 // awaitGathering returns when no further call can join the gathering.
@@ -94,7 +100,7 @@ func (i *Informer) awaitGathering(ctx context.Context) {
 	limit := time.Now().Add(gatherLimit)
 	for {
 		i.mu.Lock()
-		left := min(time.Until(i.gathering.last.Add(gatherPause)), time.Until(limit))
+		left := min(time.Until(i.gathering.last.Add(i.gathering.pause)), time.Until(limit))
 		if left <= 0 || ctx.Err() != nil {
 			i.gathering = nil
 			i.mu.Unlock()

@@ -56,3 +56,19 @@ func TestBeginReadAll_keepsThePartsUntilItsEnd(t *testing.T) {
 		expect(t, "parts after it", i.Parts(), nil)
 	})
 }
+
+func TestRefreshTogether_waitsLongerIfTheCallsComeSlowly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		i := New(watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil), watchtest.Stream("7", nil)), Options{})
+		run(t, i)
+		synctest.Wait()
+		for _, gap := range []time.Duration{200, 500, 1000, 0} {
+			go func() { _ = i.RefreshTogether(t.Context()) }()
+			time.Sleep(gap * time.Millisecond)
+		}
+		time.Sleep(gatherLimit)
+		if relists := i.Status().Reflector.Counts.Relists; relists != 1 {
+			t.Errorf("%d lists; want 1", relists)
+		}
+	})
+}
