@@ -428,34 +428,41 @@ func TestFinalizer_wakesTheParkedCleanupOfAnUnselectedObject(t *testing.T) {
 	})
 }
 
+// cutSecondWatch starts a controller with a finalizer and a selector, and then cuts off its watch of the whole kind.
+func cutSecondWatch(t *testing.T, w world, cleanups *lines) (restore func()) {
+	var isCut atomic.Bool
+	config := w.Config()
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
+			isOfWholeKind := r.Method == http.MethodGet && !strings.Contains(r.URL.RawQuery, "Selector")
+			if isCut.Load() && isOfWholeKind {
+				return nil, syscall.ECONNREFUSED
+			}
+			return next.RoundTrip(r)
+		}}
+	})
+	client, err := kube.New(config, kube.Options{})
+	must(t, err)
+	t.Cleanup(client.CloseIdle)
+	start(t, hark.New(client, hark.Options[corev1.ConfigMap]{
+		Logger: quiet, LabelSelector: "!other", Finalizer: "example.com/dns", Reconcile: nothing,
+		Cleanup: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			cleanups.add(k.Name)
+			return hark.Result{}, nil
+		},
+	}))
+	settle(time.Minute)
+	isCut.Store(true)
+	w.CloseWatches()
+	return func() { isCut.Store(false) }
+}
+
 // The metadata of the whole kind has the object only from the response to a patch. So no event tells of its end.
 func TestFinalizer_cleansUpAVanishedObjectThatTheSecondWatchNeverHad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		var isCut atomic.Bool
-		config := w.Config()
-		config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-			return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
-				if isCut.Load() && r.Method == http.MethodGet && !r.URL.Query().Has("labelSelector") {
-					return nil, syscall.ECONNREFUSED
-				}
-				return next.RoundTrip(r)
-			}}
-		})
-		client, err := kube.New(config, kube.Options{})
-		must(t, err)
-		t.Cleanup(client.CloseIdle)
-		var seen lines
-		start(t, hark.New(client, hark.Options[corev1.ConfigMap]{
-			Logger: quiet, LabelSelector: "!other", Finalizer: "example.com/dns", Reconcile: nothing,
-			Cleanup: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				seen.add(k.Name)
-				return hark.Result{}, nil
-			},
-		}))
-		settle(time.Minute)
-		isCut.Store(true)
-		w.CloseWatches()
+		var cleanups lines
+		restore := cutSecondWatch(t, w, &cleanups)
 		m := configMap("a")
 		must(t, w.Create(t.Context(), m))
 		settle(time.Minute)
@@ -463,8 +470,23 @@ func TestFinalizer_cleansUpAVanishedObjectThatTheSecondWatchNeverHad(t *testing.
 		settle(time.Minute)
 		must(t, w.Create(t.Context(), secret("default", "later", "")))
 		w.Compact()
-		isCut.Store(false)
+		restore()
 		settle(time.Minute)
-		seen.want(t, "a")
+		cleanups.want(t, "a")
+	})
+}
+
+func TestFinalizer_sparesAnUnselectedObjectThatTheSecondWatchLacks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		var cleanups lines
+		cutSecondWatch(t, w, &cleanups)
+		m := configMap("a")
+		m.Finalizers = []string{"example.com/dns"}
+		must(t, w.Create(t.Context(), m))
+		settle(time.Minute)
+		must(t, w.Change(t.Context(), m, func() { m.Labels = map[string]string{"other": "yes"} }))
+		settle(time.Minute)
+		cleanups.want(t, "")
 	})
 }
