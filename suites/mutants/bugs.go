@@ -71,6 +71,7 @@ var bugs = []bug{
 	{"successor-forgotten", finalizer + "finalizer.go", "if successor != nil {", "if !BUG && successor != nil {"},
 	{"unselected-deletion-missed", finalizer + "source.go", "!concerned", always},
 	{"selected-object-released", finalizer + "source.go", "isOutdated || selected", "isOutdated || !BUG && selected"},
+	{"overflow-skips-records", finalizer + "finalizer.go", "core.ListenToOverflows(f.enqueueUnprotected)", omit},
 	{"stop-skips-cleanups", finalizer + "term.go", "t.Finish(ctx, keys, f.isUnprotected)", omit},
 	{"lost-cleanup-not-reported", finalizer + "term.go", "len(lost) > 0", never},
 
@@ -147,7 +148,7 @@ var bugs = []bug{
 	{"left-keys-stay-parked", core + "scope.go", "c.forgetLocked(k)", omit},
 	{"shard-kept-after-release", core + "scope.go", "l.Working || l.Holder == status.Identity", "RIGHT || BUG && l.Holder != \"\""},
 	{"replica-without-roles-ready", core + "readiness.go", "s.Informer.CannotListAnyPart()\n", "!BUG && RIGHT"},
-	{"shut-out-replica-forgets", core + "readiness.go", "c.options.Replicas.DividesCache()", never},
+	{"shut-out-replica-forgets", core + "readiness.go", "if c.options.Replicas.DividesCache() {", "if !BUG && c.options.Replicas.DividesCache() {"},
 	{"backlog-of-join-dropped", untyped + "watcher.go", "p.backlog.events = append(p.backlog.events, backlogEvent{t, object.Clone()})", omit},
 	{"left-part-not-freed", untyped + "watcher.go", "w.sink.writer.Delete(object.Key())", omit},
 	{"floor-ignored", untyped + "placement.go", "s.shared.raiseFloor(w.reached.Load())", omit},
