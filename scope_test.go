@@ -788,3 +788,33 @@ func TestScope_waitsForAMissingKindWithOneWatchOfDefinitions(t *testing.T) {
 		seen.wantLast(t, "not found")
 	})
 }
+
+func TestScope_tellsAStartingServerFromAnOptionalKindWithRolesOnly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for n := range 20 {
+			w.tenant(t, fmt.Sprint("ns-", n), true)
+		}
+		var isStarting atomic.Bool
+		w = w.forbidding(t, func(r *http.Request) bool {
+			return isStarting.Load() || r.URL.Path == "/apis/example.com/v1/widgetry"
+		})
+		var seen lines
+		o := readingWidgets(&seen)
+		o.Namespaces, o.NamespaceSelector = nil, teamWeb
+		o.FieldSelector = "metadata.namespace=ns-0"
+		start(t, hark.New(w.client, o))
+		settle(100 * time.Millisecond)
+		seen.want(t, "missing")
+
+		isStarting.Store(true)
+		settle(2 * time.Second)
+		isStarting.Store(false)
+		settle(time.Hour)
+		seen.want(t, "")
+
+		must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		settle(2 * time.Second)
+		seen.wantLast(t, "not found")
+	})
+}

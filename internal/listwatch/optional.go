@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/discovery"
 
 	"github.com/gocampus/hark/internal/connection"
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
@@ -72,6 +73,11 @@ func (s *Source) openOptional(ctx context.Context, r connection.Request, paramet
 		kind, err := s.discoverKind(ctx)
 		if missing, ok := errors.AsType[*kube.NoKindError](err); ok {
 			return nil, &watch.Error{Type: watch.ErrorNotFound, Message: r.String() + ": " + missing.Error(), Err: missing}
+		}
+		if failure, ok := errors.AsType[*watch.Error](err); ok && failure.Type == watch.ErrorForbidden {
+			marked := *failure
+			marked.Err = errors.Join(protocol.ErrDiscovery, failure.Err)
+			return nil, &marked
 		}
 		if err != nil {
 			return nil, err

@@ -3,6 +3,7 @@ package protocol
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/gocampus/hark/internal/wire"
@@ -97,3 +98,6 @@ type Event struct {
 	// be woken once for several events. It may always be false.
 	More bool
 }
+
+// ErrDiscovery is wrapped by the error of a Source if the server has forbidden it to ask for an optional kind.
+var ErrDiscovery = errors.New("discovery is forbidden")

@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -27,6 +28,7 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 		m.openNextRequest(now, out)
 	case err.Type == watch.ErrorNotFound:
 		m.graceEnd = time.Time{}
+		m.wasMissing = true
 		m.suspendIfOptional(err, out)
 		m.waitForKind(out)
 	default:
@@ -59,7 +61,8 @@ func (m *machine) suspendAfterGrace(err *watch.Error, now time.Time, out *effect
 			m.graceEnd = now.Add(m.tuning.forbiddenGrace)
 		}
 	}
-	if !now.Before(m.graceEnd) {
+	hasAppeared := m.wasMissing && !errors.Is(err, protocol.ErrDiscovery) // so the server has allowed a request
+	if hasAppeared || !now.Before(m.graceEnd) {
 		m.suspendIfOptional(err, out)
 	}
 }

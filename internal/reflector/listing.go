@@ -213,6 +213,7 @@ func (m *machine) finishList(version wire.Version, now time.Time, out *effects) 
 	m.list, m.synced, m.consistent = listState{}, true, false
 	m.due, m.listed, m.failures, m.retries, m.silence = time.Time{}, now, 0, 0, 0
 	m.graceEnd = time.Time{}
+	m.wasMissing = false
 	if incomplete {
 		m.scheduleRelist(now, m.tuning.reread)
 	}

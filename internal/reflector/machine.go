@@ -37,6 +37,8 @@ type machine struct {
 	// graceEnd is the time from which a forbidden list makes an optional kind unavailable. It is set from the first
 	// such list until a list is complete, or finds the kind missing.
 	graceEnd time.Time
+	// wasMissing is set from a list that finds the kind missing until a list is complete.
+	wasMissing bool
 	// list is the running list, or the last one if it was not completed.
 	list listState
 

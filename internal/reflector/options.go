@@ -35,7 +35,8 @@ type Options struct {
 	OnUnavailable func(*watch.Error)
 	// OnlyForbidden limits OnUnavailable to lists that are forbidden.
 	OnlyForbidden bool
-	// ForbiddenGrace delays OnUnavailable until lists have been forbidden for this time, except for the first list.
+	// ForbiddenGrace delays OnUnavailable until lists have been forbidden for this time. It does not apply to the
+	// first list, or to a kind that has just appeared.
 	ForbiddenGrace time.Duration
 	// Dispensable also calls OnUnavailable while the server fails to make the first list, even from its cache.
 	Dispensable bool
