@@ -69,7 +69,6 @@ type cachedKind struct {
 	goType   reflect.Type
 	gvk      schema.GroupVersionKind
 	watches  []Watch
-	owned    bool // one of the watches was made by Owns
 	onDemand bool // one of the watches is on demand
 	indexes  []cachedIndex
 
@@ -134,9 +133,6 @@ func (c *Cache) addWatch(w Watch) {
 		c.kinds = append(c.kinds, kind)
 	}
 	kind.watches = append(kind.watches, w)
-	if w.owns {
-		kind.owned = true
-	}
 	if w.onDemand {
 		kind.onDemand = true
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/reads"
-	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -21,6 +20,8 @@ import (
 
 // List returns the watched objects that match all options, in no particular order. The caller may
 // modify them unless Options.ReadOnly is set.
+//
+// Namespaces, owners, and labels with = or in need no look at other objects: the cache indexes them at their first use.
 //
 // The error wraps ErrNotWatched, ErrNotSynced, ErrKindMissing, ErrStopped, or ErrOutsideSelection for a namespace that is not
 // watched. In a reconcile, a List of all namespaces fails while one of them is not listed, and always under
@@ -112,8 +113,7 @@ func MatchingLabelsSelector(selector labels.Selector) ListOption {
 	}
 }
 
-// ControlledBy selects the objects whose controlling owner is this one. It is fast for kinds
-// that the controller Owns.
+// ControlledBy selects the objects whose controlling owner is this one.
 func ControlledBy(owner metav1.Object) ListOption {
 	return func(q *listQuery) {
 		InNamespace(owner.GetNamespace())(q) // owners in other namespaces are invalid
@@ -145,7 +145,7 @@ func (q *listQuery) run() (found []*watch.Object) {
 	rest := q.Query         // without the field that the candidates have
 	rest.Fields = q.Fields[min(1, len(q.Fields)):]
 	for _, i := range q.kind.informers {
-		for raw := range q.candidates(i.Store()) {
+		for raw := range q.candidates(i) {
 			switch at, known := places[raw.Key()]; {
 			case !q.matches(&rest, raw):
 			case !known:
@@ -169,16 +169,11 @@ func (q *listQuery) run() (found []*watch.Object) {
 }
 
 // candidates returns the objects that the best index finds. They have the value of the first field.
-func (q *listQuery) candidates(store *untyped.Store) iter.Seq[*watch.Object] {
-	switch {
-	case len(q.Fields) > 0:
-		return store.Indexed(q.firstIndex, q.Fields[0].Value)
-	case q.Owner != "" && q.kind.owned:
-		return store.Indexed(ownerIndex, q.Owner)
-	case q.Namespace != "":
-		return store.Indexed(factory.NamespaceIndex, q.Namespace)
+func (q *listQuery) candidates(i *factory.Informer) iter.Seq[*watch.Object] {
+	if len(q.Fields) > 0 {
+		return i.Store().Indexed(q.firstIndex, q.Fields[0].Value)
 	}
-	return store.All()
+	return i.Candidates(q.Namespace, q.Owner, q.Selectors...)
 }
 
 // matches checks a query, and keeps the first error of an index.
@@ -222,32 +217,15 @@ func IndexField[T any](name string, values func(object *T) []string) Index {
 
 // addIndexes adds the indexes of a kind to one of its informers, until disconnect.
 func (c *Cache) addIndexes(k *cachedKind, to *factory.Informer) error {
-	indexes := map[string]untyped.IndexFunc{}
-	if k.owned {
-		indexes[ownerIndex] = indexByOwner
-	}
 	for _, i := range k.indexes {
-		indexes[i.id] = func(dst []string, raw *watch.Object) ([]string, error) {
+		remove, err := to.UseIndex(i.id, func(dst []string, raw *watch.Object) ([]string, error) {
 			values, err := i.Values(raw)
 			return append(dst, values...), err
-		}
-	}
-	for name, values := range indexes {
-		remove, err := to.UseIndex(name, values)
+		})
 		if err != nil {
 			return err
 		}
 		c.undo = append(c.undo, remove)
 	}
 	return nil
-}
-
-// ownerIndex is the name of the index of kinds that a controller Owns.
-const ownerIndex = "hark owner"
-
-func indexByOwner(dst []string, raw *watch.Object) ([]string, error) {
-	if uid := raw.OwnerUID(); uid != "" {
-		dst = append(dst, uid)
-	}
-	return dst, nil
 }

@@ -131,14 +131,19 @@ func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 }
 
 // List returns the objects of a namespace that match a selector, in no particular order. "" and nil
-// select all. The error wraps ErrNotSynced, ErrKindMissing, ErrStopped, or ErrOutsideSelection for a namespace that is not
+// select all. The informer indexes a label at its first use with = or in.
+//
+// The error wraps ErrNotSynced, ErrKindMissing, ErrStopped, or ErrOutsideSelection for a namespace that is not
 // watched. If an object cannot be decoded, or one of several namespaces is not listed yet, List returns the others
 // and an error.
 func (i *Informer[T]) List(namespace string, selector labels.Selector) ([]*T, error) {
-	source, store := i.shared.Source, i.shared.Store()
+	source := i.shared.Source
+	if selector == nil {
+		selector = labels.Everything()
+	}
 	switch {
 	case namespace == "" || !source.Kind().Namespaced:
-		return i.listAll(store.All(), selector)
+		return i.listAll(i.shared.Candidates("", "", selector), selector)
 	case !source.CoversNamespace(namespace):
 		return nil, fmt.Errorf("list %s in namespace %q: %w", source.Kind(), namespace, ErrOutsideSelection)
 	}
@@ -150,7 +155,14 @@ func (i *Informer[T]) List(namespace string, selector labels.Selector) ([]*T, er
 		return nil, err
 	}
 	defer end()
-	return i.decodeMatching(store.Indexed(factory.NamespaceIndex, namespace), selector)
+	inNamespace := func(yield func(*watch.Object) bool) {
+		for raw := range i.shared.Candidates(namespace, "", selector) {
+			if raw.Key().Namespace == namespace && !yield(raw) {
+				return
+			}
+		}
+	}
+	return i.decodeMatching(inNamespace, selector)
 }
 
 // listAll is like decodeMatching for candidates of all namespaces.

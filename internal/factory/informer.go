@@ -46,6 +46,8 @@ type Informer struct {
 	users int                // calls of Acquire without a Release
 	stop  context.CancelFunc // nil before Start
 
+	selectorIndexes selectorIndexes
+
 	indexing   sync.Mutex
 	indexUsers map[string]int // by the name of the index; see UseIndex
 }

@@ -137,12 +137,23 @@ func (s *partSet) isCurrent(p *part) bool {
 	return p.epoch != 0 && p.epoch == s.wanted()[p.name]
 }
 
-// collect returns the readable objects among those that read returns for each watcher.
-func (s *partSet) collect(read func(*watcher) []*wire.Object) []*wire.Object {
+// watchersNear returns the watchers that may have readable objects of a namespace. "" stands for all. The caller holds mu.
+func (s *partSet) watchersNear(namespace string) []*scopedWatcher {
+	if namespace == "" {
+		return s.watchers
+	}
+	if p := s.readablePart(namespace); p != nil {
+		return []*scopedWatcher{p.watcher}
+	}
+	return nil
+}
+
+// collect returns the readable objects among those that read returns for each of watchersNear.
+func (s *partSet) collect(near string, read func(*watcher) []*wire.Object) []*wire.Object {
 	s.mu.RLock() // so that each part is complete, or left out
 	defer s.mu.RUnlock()
 	var all []*wire.Object
-	for _, w := range s.watchers {
+	for _, w := range s.watchersNear(near) {
 		for _, object := range read(w.watcher) {
 			if p := s.readablePart(object.Key().Namespace); p != nil && p.watcher == w {
 				all = append(all, object)

@@ -11,7 +11,28 @@ import (
 
 // Store is an informer's local copy of the objects. Reads never wait for the network or for
 // handlers. It is safe for concurrent use. Under a scope it has only the readable parts: see Informer.BeginRead.
-type Store struct{ informer *Informer }
+type Store struct {
+	informer *Informer
+	near     string // the argument of Near
+}
+
+// Near returns a Store that may lack the objects of other namespaces. It is faster if each has its own watch. ""
+// stands for all.
+func (s *Store) Near(namespace string) Store { return Store{s.informer, namespace} }
+
+// Count returns about as many as Indexed yields, without a look at the objects. The index "" stands for All.
+func (s *Store) Count(index string, values ...string) (count int) {
+	if s.informer.parts == nil {
+		return s.informer.only.store.Count(index, values...)
+	}
+	parts := s.informer.parts
+	parts.mu.RLock()
+	defer parts.mu.RUnlock()
+	for _, w := range parts.watchersNear(s.near) {
+		count += w.store.Count(index, values...)
+	}
+	return count
+}
 
 // IndexFunc appends to dst the values under which an index keeps the object, and returns the
 // result. It is called once for each version, and must be safe for concurrent use. When it
@@ -60,9 +81,10 @@ func (s *Store) All() iter.Seq[*watch.Object] {
 }
 
 // Indexed iterates over a snapshot of the objects that an index keeps
-// under value, in no particular order. It yields nothing if there is no such index.
-func (s *Store) Indexed(index, value string) iter.Seq[*watch.Object] {
-	return s.iterate(func(w *watcher) []*wire.Object { return w.store.IndexedSnapshot(index, value) })
+// under some values, in no particular order. It yields an object once for each of its values, and nothing if there is no
+// such index.
+func (s *Store) Indexed(index string, values ...string) iter.Seq[*watch.Object] {
+	return s.iterate(func(w *watcher) []*wire.Object { return w.store.IndexedSnapshot(index, values...) })
 }
 
 // Unindexed is like Indexed, for the objects for which the function of the index has failed.
@@ -75,7 +97,7 @@ func (s *Store) collect(read func(*watcher) []*wire.Object) []*wire.Object {
 	if s.informer.parts == nil {
 		return read(s.informer.only)
 	}
-	return s.informer.parts.collect(read)
+	return s.informer.parts.collect(s.near, read)
 }
 
 func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*watch.Object] {

@@ -83,6 +83,21 @@ type index struct {
 	sets   map[string]*indexBucket
 }
 
+// members returns the records under a value, or nil.
+func (x *index) members(value string) map[*record]struct{} {
+	if bucket := x.sets[value]; bucket != nil {
+		return bucket.members
+	}
+	return nil
+}
+
+func (x *index) count(values []string) (records int) {
+	for _, value := range values {
+		records += len(x.members(value))
+	}
+	return records
+}
+
 // indexBucket has the records under one value of an index.
 type indexBucket struct {
 	index   *index

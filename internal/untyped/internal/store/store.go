@@ -93,30 +93,42 @@ func (s *Store) Indexed(name, value string) iter.Seq[*wire.Object] {
 	}
 }
 
-// IndexedSnapshot returns the objects of Indexed.
-func (s *Store) IndexedSnapshot(name, value string) []*wire.Object {
+// IndexedSnapshot returns the objects of Indexed for each of some values, all of one moment.
+func (s *Store) IndexedSnapshot(name string, values ...string) []*wire.Object {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	i := s.indexPosition(name)
 	if i < 0 {
 		return nil
 	}
-	var members map[*record]struct{}
-	if set := s.indexes[i].sets[value]; set != nil {
-		members = set.members
-	}
-	objects := make([]*wire.Object, 0, len(members))
-	for r := range members {
-		if !s.isOverlaid(r) {
-			objects = append(objects, r.object)
+	objects := make([]*wire.Object, 0, s.indexes[i].count(values))
+	for _, value := range values {
+		for r := range s.indexes[i].members(value) {
+			if !s.isOverlaid(r) {
+				objects = append(objects, r.object)
+			}
 		}
-	}
-	for e := range s.visibleObservations {
-		if slices.Contains(e.indexed[i], value) {
-			objects = append(objects, e.object)
+		for e := range s.visibleObservations {
+			if slices.Contains(e.indexed[i], value) {
+				objects = append(objects, e.object)
+			}
 		}
 	}
 	return objects
+}
+
+// Count returns the number of stored objects that an index has under some values, without observed ones. The name ""
+// stands for all objects.
+func (s *Store) Count(name string, values ...string) int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if name == "" {
+		return len(s.records)
+	}
+	if i := s.indexPosition(name); i >= 0 {
+		return s.indexes[i].count(values)
+	}
+	return 0
 }
 
 // indexPosition returns the number of an index, or -1.
