@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"reflect"
 	goruntime "runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -90,8 +91,13 @@ func disablesDeepCopy(o cache.Options, kind cache.ByObject) bool {
 // instead of client-go's NewSharedIndexInformer, and returns the result. It may change lw, so each object is
 // encoded again. If it wraps the result, a List decodes all objects before it matches their labels.
 func NewInformer(lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
+	return NewInformerWithOptions(lw, example, toolscache.SharedIndexInformerOptions{ResyncPeriod: resync, Indexers: indexers})
+}
+
+// NewInformerWithOptions is like NewInformer, in the place of client-go's NewSharedIndexInformerWithOptions.
+func NewInformerWithOptions(lw toolscache.ListerWatcher, example runtime.Object, o toolscache.SharedIndexInformerOptions) toolscache.SharedIndexInformer {
 	k := &kindState{name: fmt.Sprintf("%T", example)}
-	return k.newInformer(lw, example, compact.Options{ResyncPeriod: resync, Indexers: indexers})
+	return k.newInformer(lw, example, compact.Options{SharedIndexInformerOptions: o})
 }
 
 // newInformer returns a compact informer where it can, and otherwise client-go's.
@@ -104,7 +110,7 @@ func (k *kindState) newInformer(lw toolscache.ListerWatcher, example runtime.Obj
 	}
 	if err != nil {
 		k.logOnce(err.Error())
-		return toolscache.NewSharedIndexInformer(lw, example, o.ResyncPeriod, o.Indexers)
+		return toolscache.NewSharedIndexInformerWithOptions(lw, example, o.SharedIndexInformerOptions)
 	}
 	return informer
 }
@@ -169,29 +175,36 @@ func (c *compactCache) newInformer(lw toolscache.ListerWatcher, example runtime.
 	if c.userInformer != nil {
 		informer = c.userInformer(lw, example, resync, indexers)
 	} else {
-		informer = k.newInformer(lw, example, compact.Options{ResyncPeriod: resync, Indexers: indexers, ReadResponses: true})
+		o := toolscache.SharedIndexInformerOptions{ResyncPeriod: resync, Indexers: indexers}
+		informer = k.newInformer(lw, example, compact.Options{SharedIndexInformerOptions: o, ReadResponses: true})
 	}
-	if i, ok := informer.(*compact.Informer); ok {
+	if _, isCompact := informer.(*compact.Informer); isCompact {
 		if k.noCopy.Load() {
 			k.logOnce(reasonNoCopy)
 		}
-		return readerInformer{i, k}
+	} else {
+		k.logOnce("Options.NewInformer has returned no compact informer; see harkcache.NewInformer")
 	}
-	k.logOnce("Options.NewInformer has returned no compact informer; see harkcache.NewInformer")
-	return informer
+	return readerInformer{informer, k}
 }
 
-// readerInformer gives handles to controller-runtime's reader. Users get the informer inside.
+// readerInformer gives handles and indexes of labels to controller-runtime's reader. Users get the informer inside.
 type readerInformer struct {
-	*compact.Informer
+	toolscache.SharedIndexInformer
 	kind *kindState
 }
 
-func (r readerInformer) GetIndexer() toolscache.Indexer { return r.LazyIndexer(r.kind.noCopy.Load) }
+func (r readerInformer) GetIndexer() toolscache.Indexer {
+	informer, isCompact := r.SharedIndexInformer.(*compact.Informer)
+	if !isCompact {
+		return labelIndexer{Indexer: r.SharedIndexInformer.GetIndexer()}
+	}
+	return labelIndexer{informer.LazyIndexer(r.kind.noCopy.Load), informer, r.kind}
+}
 
 func unwrapInformer(informer cache.Informer, err error) (cache.Informer, error) {
 	if r, ok := informer.(readerInformer); ok {
-		informer = r.Informer
+		informer = r.SharedIndexInformer
 	}
 	return informer, err
 }
@@ -210,7 +223,11 @@ func (c *compactCache) Get(ctx context.Context, key client.ObjectKey, obj client
 }
 
 func (c *compactCache) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
-	c.prepareRead(list, true, (&client.ListOptions{}).ApplyOptions(opts).UnsafeDisableDeepCopy)
+	options := (&client.ListOptions{}).ApplyOptions(opts)
+	c.prepareRead(list, true, options.UnsafeDisableDeepCopy)
+	if byLabels := labelsAsField(options); byLabels != nil {
+		opts = append(slices.Clip(opts), byLabels)
+	}
 	return c.Cache.List(ctx, list, opts...)
 }
 

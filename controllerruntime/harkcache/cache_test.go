@@ -102,6 +102,17 @@ var steps = []struct {
 	{"change of a copy", func(w *world, pod string) { obj := w.get(pod); clear(obj.GetLabels()); obj.SetGeneration(7) }},
 	{"Get without a copy", func(w *world, pod string) { w.get(pod, client.UnsafeDisableDeepCopy) }},
 	{"List without a copy", func(w *world, _ string) { w.list(client.UnsafeDisableDeepCopy) }},
+	{"List by labels", func(w *world, _ string) {
+		for _, text := range []string{"color=1", "color=0,size in (1,2)", "size!=1", "color,size=0", "other="} {
+			selector := client.MatchingLabelsSelector{Selector: must(labels.Parse(text))}
+			w.list(selector)
+			w.list(selector, client.InNamespace("n"))
+			w.list(selector, client.InNamespace("m"))
+		}
+		w.list(client.MatchingLabels{"color": "not valid"})
+		w.list(client.MatchingLabelsSelector{Selector: labels.Nothing()})
+		w.list(client.MatchingLabels{"size": "1"}, client.MatchingFields{"color": "1"})
+	}},
 	{"write to the store", func(w *world, pod string) { w.see(w.informer.GetStore().Update(w.get(pod))) }},
 	{"read of the store", func(w *world, pod string) {
 		store, obj := w.informer.GetIndexer(), w.get(pod)
@@ -265,6 +276,65 @@ func TestNew_logsOnceWhyAKindStaysDecoded(t *testing.T) {
 			t.Error("the pod is decoded again after a read without a copy")
 		}
 	})
+}
+
+// Marshal writes into a Quantity that has no text yet. Parsing leaves 512Mi so.
+func TestNew_freesTransformedObjectsWithAnyQuantity(t *testing.T) {
+	run(t, harkcache.New, modes[0], noAnnotations, func(w *world) {
+		w.send("MODIFIED", w.put("a", func(p *corev1.Pod) {
+			p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: new(resource.MustParse("512Mi"))}}}}
+		}))
+		w.settle()
+		if keepsDecoded(w) {
+			t.Error("the pod stays decoded")
+		}
+	})
+}
+
+// countingSelector counts the objects that it is asked about.
+type countingSelector struct {
+	labels.Selector
+	asked *int
+}
+
+func (s countingSelector) Matches(l labels.Labels) bool {
+	*s.asked++
+	return s.Selector.Matches(l)
+}
+
+func TestList_looksOnlyAtTheObjectsWithALabel(t *testing.T) {
+	run(t, harkcache.New, modes[0], cache.Options{}, func(w *world) {
+		for n := range 200 {
+			w.send("ADDED", w.put(fmt.Sprint("p", n), func(p *corev1.Pod) { p.Labels = map[string]string{"app": "web", "group": fmt.Sprint(n / 2)} }))
+		}
+		w.settle()
+		for _, namespace := range []string{"", "n"} {
+			var asked int
+			selector := client.MatchingLabelsSelector{Selector: countingSelector{must(labels.Parse("app=web,group=7")), &asked}}
+			w.list(selector, client.InNamespace(namespace)) // it finds out that app is no good index
+			asked = 0
+			w.list(selector, client.InNamespace(namespace))
+			if asked != 2 {
+				t.Errorf("in %q: looked at %d objects; want 2", namespace, asked)
+			}
+		}
+	})
+}
+
+func TestNewInformerWithOptions_passesThemToClientGo(t *testing.T) {
+	options := cache.Options{NewInformer: func(lw toolscache.ListerWatcher, example runtime.Object, _ time.Duration, x toolscache.Indexers) toolscache.SharedIndexInformer {
+		return harkcache.NewInformerWithOptions(lw, example, toolscache.SharedIndexInformerOptions{Indexers: x, ObjectDescription: "my pods"})
+	}}
+	seen := run(t, harkcache.New, modes[0], options, func(w *world) {
+		if keepsDecoded(w) {
+			t.Error("the pod stays decoded")
+		}
+		w.put("b", makeUndecodable)
+		w.expire()
+	})
+	if !strings.Contains(fmt.Sprint(seen...), "error of my pods") {
+		t.Error("no error has the description")
+	}
 }
 
 func TestNewInformer_leavesCustomTypesToClientGo(t *testing.T) {

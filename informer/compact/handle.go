@@ -57,6 +57,9 @@ func (c *codec) isSecret() bool {
 
 func (c *codec) newObject() object { return reflect.New(c.pointer.Elem()).Interface().(object) }
 
+// message is a type with generated code for protobuf.
+type message interface{ Marshal() ([]byte, error) }
+
 // encode returns a handle that decodes to exactly obj, or nil if there is none.
 func (c *codec) encode(obj any) *handle {
 	if reflect.TypeOf(obj) != c.pointer || reflect.ValueOf(obj).IsNil() {
@@ -64,8 +67,9 @@ func (c *codec) encode(obj any) *handle {
 	}
 	h := &handle{codec: c}
 	encoding, marshal := wire.JSON, func() ([]byte, error) { return json.Marshal(obj) }
-	if message, ok := obj.(interface{ Marshal() ([]byte, error) }); ok {
-		encoding, marshal = wire.Protobuf, message.Marshal
+	if _, ok := obj.(message); ok {
+		encoding = wire.Protobuf
+		marshal = obj.(object).DeepCopyObject().(message).Marshal // it writes into each Quantity
 		isEmpty := func(m map[string]string) bool { return m != nil && len(m) == 0 }
 		h.empty.labels, h.empty.annotations = isEmpty(obj.(object).GetLabels()), isEmpty(obj.(object).GetAnnotations())
 	}

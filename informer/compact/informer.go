@@ -25,9 +25,8 @@ import (
 
 // Options of an Informer. The zero value is ready to use.
 type Options struct {
-	// ResyncPeriod and Indexers are those of cache.NewSharedIndexInformer.
-	ResyncPeriod time.Duration
-	Indexers     cache.Indexers
+	// SharedIndexInformerOptions are passed to client-go.
+	cache.SharedIndexInformerOptions
 	// ReadResponses lets the informer read the responses that pass through Transport. Set it only
 	// if the ListerWatcher returns the result of one request unchanged. Without it, each object
 	// is encoded again.
@@ -50,6 +49,8 @@ type Informer struct {
 	// It is only a shortcut: an object without an entry is encoded again.
 	arrived sync.Map
 
+	labelIndexes labelIndexes
+
 	mu         sync.Mutex // guards the fields below
 	compactor  wire.Compactor
 	transform  cache.TransformFunc
@@ -70,11 +71,14 @@ func New(lw cache.ListerWatcher, example runtime.Object, o Options) (*Informer, 
 		return nil, err
 	}
 	i := &Informer{options: o, codec: c}
+	i.labelIndexes.found = map[labelIndex]int{}
 	if o.ReadResponses {
 		r := responseReader{i, cache.ToListerWatcherWithContext(lw)}
 		lw = cache.ToListWatcherWithWatchListSemantics(&cache.ListWatch{ListWithContextFunc: r.list, WatchFuncWithContext: r.watch}, lw)
 	}
-	i.SharedIndexInformer = cache.NewSharedIndexInformer(lw, example, o.ResyncPeriod, cache.Indexers{})
+	inner := o.SharedIndexInformerOptions
+	inner.Indexers = cache.Indexers{} // AddIndexers wraps them
+	i.SharedIndexInformer = cache.NewSharedIndexInformerWithOptions(lw, example, inner)
 	return i, errors.Join(i.SetTransform(nil), i.AddIndexers(o.Indexers))
 }
 

@@ -1,0 +1,131 @@
+package compact
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/selection"
+	"k8s.io/client-go/tools/cache"
+)
+
+// maxLabelIndexes bounds the indexes that reads add. See docs/decisions/0028-selectors-use-indexes.md.
+const maxLabelIndexes = 8
+
+// labelIndex identifies an index of one label: by its value, or by the namespace and its value.
+type labelIndex struct {
+	label       string
+	inNamespace bool
+}
+
+func (x labelIndex) name() string {
+	if x.inNamespace {
+		return "hark label in namespace " + x.label
+	}
+	return "hark label " + x.label
+}
+
+func (x labelIndex) entry(namespace, value string) string {
+	if x.inNamespace {
+		return namespace + "/" + value
+	}
+	return value
+}
+
+// values is the index function. It decodes no handle.
+func (x labelIndex) values(obj any) ([]string, error) {
+	if probe, isProbe := obj.(indexProbe); isProbe {
+		var entries []string
+		for _, value := range probe.values {
+			entries = append(entries, x.entry(probe.namespace, value))
+		}
+		return entries, nil
+	}
+	object, hasMetadata := obj.(metav1.Object)
+	if !hasMetadata { // the reader cannot list it either
+		return nil, nil
+	}
+	var value string
+	var exists bool
+	if h, isHandle := obj.(*handle); isHandle {
+		value, exists = h.bytes.Label(x.label)
+	} else {
+		value, exists = object.GetLabels()[x.label]
+	}
+	if !exists {
+		return nil, nil
+	}
+	return []string{strings.Clone(x.entry(object.GetNamespace(), value))}, nil // else it would keep the bytes in memory
+}
+
+// labelIndexes has the indexes that reads have added.
+type labelIndexes struct {
+	mu sync.Mutex // held while an index is added
+	// found has the number of objects that the last read has got from each. client-go cannot count without a copy.
+	found map[labelIndex]int
+}
+
+// ByLabels returns items as LazyIndexer does. Among them are all that have a
+// namespace and match a selector. "" selects all namespaces.
+// The caller must check their labels. The informer indexes a label at its first use with = or in.
+// ok is false if no index helps.
+func (i *Informer) ByLabels(namespace string, selector labels.Selector, keepDecoded func() bool) (items []any, ok bool) {
+	x, values, ok := i.chooseLabelIndex(namespace != "", selector)
+	if !ok {
+		return nil, false
+	}
+	items, err := i.LazyIndexer(keepDecoded).Index(x.name(), indexProbe{namespace, values})
+	if err != nil {
+		return nil, false
+	}
+	i.labelIndexes.mu.Lock()
+	defer i.labelIndexes.mu.Unlock()
+	i.labelIndexes.found[x] = len(items)
+	return items, true
+}
+
+// indexProbe asks an index for several values at one moment.
+type indexProbe struct {
+	namespace string
+	values    []string
+}
+
+// chooseLabelIndex returns the index that has given the fewest objects last time. A new one counts as the best.
+func (i *Informer) chooseLabelIndex(inNamespace bool, selector labels.Selector) (best labelIndex, values []string, ok bool) {
+	s := &i.labelIndexes
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	requirements, _ := selector.Requirements()
+	for _, r := range requirements {
+		x := labelIndex{r.Key(), inNamespace}
+		isIndexable := slices.Contains([]selection.Operator{selection.Equals, selection.DoubleEquals, selection.In}, r.Operator())
+		isGoodEnough := ok && s.found[best] <= fewItems
+		if !isIndexable || isGoodEnough || !i.addLabelIndex(x) {
+			continue
+		}
+		if !ok || s.found[x] < s.found[best] {
+			best = x
+			values = r.ValuesUnsorted()
+			ok = true
+		}
+	}
+	return best, values, ok
+}
+
+// fewItems are not worth a further index.
+const fewItems = 64
+
+// addLabelIndex reports whether the store has an index, and adds it within the bound. The caller holds labelIndexes.mu.
+func (i *Informer) addLabelIndex(x labelIndex) bool {
+	s := &i.labelIndexes
+	if _, exists := s.found[x]; exists {
+		return true
+	}
+	if len(s.found) == maxLabelIndexes || i.SharedIndexInformer.AddIndexers(cache.Indexers{x.name(): x.values}) != nil {
+		return false
+	}
+	s.found[x] = 0
+	return true
+}
