@@ -90,11 +90,11 @@ func Groups(s Scale) []Group {
 			{name: "manager-start", work: "CPU to start, a pod", measure: client.SyncCPU, goal: 1},
 			{name: "manager-update", work: "CPU an update, 1,000 a second", measure: "1000 cpu", goal: 1 / 1.3},
 			{name: "manager-get", work: "CPU to get a random pod", measure: client.GetCPU, goal: 1 / 1.5},
-			{name: "manager-label", work: "CPU to list a few pods by label", measure: client.LabelCPU, goal: 1 / 1.3},
+			{name: "manager-label", work: "CPU to list a few pods by label", measure: client.LabelCPU, goal: 20},
 			{name: "manager-list", work: "CPU to list all pods", measure: client.ListCPU},
 		}},
 		{Name: "label", sides: []string{manager, hark}, rounds: 1, job: client.Job{Sets: operator(n), ReadFor: readFor / 2}, rows: []row{
-			{name: "list-label", work: "CPU to list a few pods by label: controller-runtime, and Hark's own informer", measure: client.LabelCPU, goal: 1},
+			{name: "list-label", work: "CPU to list a few pods by label: controller-runtime, and Hark's own informer", measure: client.LabelCPU, goal: 20},
 		}},
 		{Name: "large", sides: []string{hark}, rounds: 1, job: client.Job{Sets: set(input.Pods, n*15/2), Runs: []client.Run{flood, relist}}, rows: []row{
 			{name: "large-rss", work: fmt.Sprintf("peak RSS with %d pods, updates and a relist; the peer is the limit", n*15/2), measure: client.PeakRSS, ours: hark, limit: 400 << 20, goal: 1},
