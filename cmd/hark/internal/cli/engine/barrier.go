@@ -143,13 +143,11 @@ func (e *Engine) updateObject(ctx context.Context, b barrier, r *controller.Reco
 	return nil
 }
 
-// sourceOf returns the primary source that has delivered a key, or nil if only the finalizer knows the key.
+// sourceOf returns the primary source that covers a key, or nil. It does not ask the mailbox, which may have
+// been dropped since the reconcile has taken its object.
 func (e *Engine) sourceOf(k controller.Key) *source {
-	e.mu.Lock()
-	selection := e.mailboxOf(k).selection
-	e.mu.Unlock()
 	for _, s := range e.primarySources() {
-		if s.selection == selection {
+		if s.selection.Kind().String() == k.Resource && s.selection.Covers(k.Key) {
 			return s
 		}
 	}
