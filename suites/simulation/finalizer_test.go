@@ -98,7 +98,9 @@ func (s *scenario) raceDeletion() {
 	i := s.drawParent()
 	s.edit(i, remove)
 	time.Sleep(2 * time.Second)
-	lift := s.server.Inject(harktest.Fault{Verb: "delete", RemovalDelay: pick[time.Duration](s.random, 1, 300, 2000) * time.Millisecond})
+	// A replica deletes children under the history's lock. Virtual time would stand still if that took time.
+	delay := pick[time.Duration](s.random, 1, 300, 2000) * time.Millisecond
+	lift := s.server.Inject(harktest.Fault{Verb: "delete", Resource: parents, RemovalDelay: delay})
 	defer lift()
 	s.edit(i, touch)
 	var parent state
