@@ -142,7 +142,7 @@ func testWriteThatChangesNothing[T any](t *testing.T, w world, own, other deploy
 	seen.want(t, "1, 2")
 }
 
-// The event of an object that enters a selection does not show what has changed.
+// The event of an object that enters a selection lacks its earlier state.
 func TestOwnChanges_areToldFromOthersAtTheEdgeOfASelection(t *testing.T) {
 	const selecting, unrelated = `{"metadata":{"labels":{"watched":"yes"}}}`, `{"metadata":{"annotations":{"a":"b"}}}`
 	for name, c := range map[string]struct{ own, other, want string }{
