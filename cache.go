@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/reads"
@@ -175,7 +176,7 @@ func (c *Cache) Logger() *slog.Logger {
 
 // findKind returns the kind with a Go type.
 func (c *Cache) findKind(t reflect.Type) (found *cachedKind, err error) {
-	if !c.only.Empty() && !isClosed(c.connected) { // Run still sets the GVKs
+	if !c.only.Empty() && !chans.IsClosed(c.connected) { // Run still sets the GVKs
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
 	}
 	for _, k := range c.kinds {
@@ -199,15 +200,15 @@ func (c *Cache) findKind(t reflect.Type) (found *cachedKind, err error) {
 
 // findSyncedKind is like findKind, for a kind that can be read.
 func (c *Cache) findSyncedKind(t reflect.Type) (*cachedKind, error) {
-	if isClosed(c.stopped) {
+	if chans.IsClosed(c.stopped) {
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrStopped)
 	}
 	k, err := c.findKind(t)
 	if err != nil {
 		return nil, err
 	}
-	isListing := func(i *factory.Informer) bool { return !isClosed(i.Synced()) }
-	if !isClosed(c.connected) || slices.ContainsFunc(k.informers, isListing) {
+	isListing := func(i *factory.Informer) bool { return !chans.IsClosed(i.Synced()) }
+	if !chans.IsClosed(c.connected) || slices.ContainsFunc(k.informers, isListing) {
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
 	}
 	return k, k.checkCurrent()
@@ -223,15 +224,6 @@ func (k *cachedKind) checkCurrent() error {
 		}
 	}
 	return nil
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }
 
 func (k *cachedKind) isOptional() bool {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/authorship"
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/finalizer"
@@ -317,7 +318,7 @@ func (c *Controller[T]) Parked() []workqueue.Attempt[Key] { return c.runner.core
 // Unpark reconciles a parked key again, and reports whether it was parked.
 func (c *Controller[T]) Unpark(k Key) bool {
 	r := &c.runner
-	if !isClosed(r.core.Synced()) {
+	if !chans.IsClosed(r.core.Synced()) {
 		return false
 	}
 	return r.core.IsParked(r.cache.queueKey(k)) && r.enqueue(k, workqueue.AddOptions{}) == nil

@@ -33,7 +33,12 @@ type world struct {
 
 func newWorld(t *testing.T) world {
 	t.Helper()
-	server := harktest.StartWith(t, harktest.Options{InMemory: true})
+	return newWorldWith(t, harktest.Options{InMemory: true})
+}
+
+func newWorldWith(t *testing.T, o harktest.Options) world {
+	t.Helper()
+	server := harktest.StartWith(t, o)
 	client, err := kube.New(server.Config(), kube.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/reads"
@@ -46,7 +47,7 @@ func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
 	}
 	defer end()
 	found := q.run()
-	if isClosed(c.stopped) { // the end of Run may have removed an index meanwhile
+	if chans.IsClosed(c.stopped) { // the end of Run may have removed an index meanwhile
 		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, ErrStopped)
 	}
 	if kind.onDemand {

@@ -3,6 +3,7 @@ package hark
 import (
 	"net/http"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/probes"
 )
 
@@ -12,7 +13,7 @@ import (
 func Probes(controllers ...Runnable) http.Handler {
 	return probes.Handler(func() string {
 		for _, c := range controllers {
-			if isClosed(c.untyped().cache.stopped) {
+			if chans.IsClosed(c.untyped().cache.stopped) {
 				return c.Name() + ": the controller has stopped"
 			}
 			if status := c.Status(); !status.Synced {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/authorship"
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/finalizer"
@@ -184,7 +185,7 @@ type stoppableLogHandler struct {
 }
 
 func (l stoppableLogHandler) Enabled(ctx context.Context, level slog.Level) bool {
-	return !isClosed(l.end) && l.Handler.Enabled(ctx, level)
+	return !chans.IsClosed(l.end) && l.Handler.Enabled(ctx, level)
 }
 
 func prefixControllerName(c Runnable, err error) error {
@@ -241,7 +242,7 @@ func (r *untypedController) run(ctx context.Context) error {
 	})
 
 	err := r.core.Run(ctx, r.connect)
-	if ctx.Err() != nil && !isClosed(r.cache.connected) {
+	if ctx.Err() != nil && !chans.IsClosed(r.cache.connected) {
 		return fmt.Errorf("%w while %s", context.Cause(ctx), r.status().Waiting)
 	}
 	r.mu.Lock()
@@ -283,7 +284,7 @@ func (r *untypedController) connect(ctx context.Context) error {
 }
 
 func (r *untypedController) enqueue(k Key, o workqueue.AddOptions) error {
-	if !isClosed(r.core.Synced()) {
+	if !chans.IsClosed(r.core.Synced()) {
 		return ErrNotSynced
 	}
 	key := r.cache.queueKey(k)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -735,6 +736,117 @@ func TestDivideCache_listsOnlyTheNamespaceThatGetsTheLabel(t *testing.T) {
 		settle(time.Minute)
 		if lists := w.requests(isListOfAll); lists > 0 {
 			t.Errorf("the labels took %d lists of all namespaces; want none", lists)
+		}
+	})
+}
+
+// shardedWorld has some tenants and two replicas that divide them. It notes the reconciles of both.
+type shardedWorld struct {
+	world
+	tenants []string
+	seen    lines
+	first   *hark.Controller[corev1.ConfigMap]
+	stop    func() error // of the second replica
+}
+
+func startShardedWorld(t *testing.T, w world, selector string) *shardedWorld {
+	s := &shardedWorld{world: w}
+	for n := range 60 {
+		s.tenants = append(s.tenants, fmt.Sprint("ns-", n))
+		w.tenant(t, s.tenants[n], true)
+	}
+	o := inTenants(&s.seen)
+	o.NamespaceSelector = selector
+	start := func() (*hark.Controller[corev1.ConfigMap], func() error) {
+		var err error
+		o.Replicas, err = replicas.New(w.client, replicas.Options{Name: "test", Shards: 8, ByNamespace: true, DivideCache: true, Logger: quiet})
+		must(t, err)
+		c := hark.New(w.client, o)
+		return c, start(t, c)
+	}
+	s.first, _ = start()
+	_, s.stop = start()
+	settle(time.Minute)
+	for round := range 5 { // so that the watches have wasted enough
+		s.changeAll(t, fmt.Sprint("warm", round))
+	}
+	return s
+}
+
+// changeAll changes the object of each tenant. It returns the number of events that the first replica has received.
+func (s *shardedWorld) changeAll(t *testing.T, value string) int {
+	t.Helper()
+	events := func() int { return int(s.first.Status().Informers[0].Reflector.Counts.Events) }
+	before := events()
+	s.seen = lines{}
+	var want []string
+	for _, namespace := range s.tenants {
+		s.setValue(t, namespace, value)
+		want = append(want, namespace+value)
+	}
+	settle(time.Minute)
+	slices.Sort(want)
+	slices.Sort(s.seen.all)
+	if !slices.Equal(s.seen.all, want) {
+		t.Errorf("reconciled %v; want %v", s.seen.all, want)
+	}
+	return events() - before
+}
+
+func hasShardRanges(r harktest.Request) bool {
+	return strings.Contains(r.Query.Get("shardSelector"), "||")
+}
+
+func TestDivideCache_dividesTheTrafficOfAServerWithShardedWatches(t *testing.T) {
+	for _, selector := range []string{"", teamWeb} {
+		for _, noStreaming := range []bool{false, true} {
+			t.Run(fmt.Sprintf("selector %q, LIST %t", selector, noStreaming), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := newWorldWith(t, harktest.Options{InMemory: true, ShardSelectors: true, NoStreamingLists: noStreaming})
+					s := startShardedWorld(t, w, selector)
+					twice := len(s.first.Status().Informers[0].Watches) - 1 // in a watch of their own, and in the shared one
+					if events, own := s.changeAll(t, "a"), objectsOf(s.first); events != own+twice || own == len(s.tenants) {
+						t.Errorf("a replica with %d objects has received %d events; want %d", own, events, own+twice)
+					}
+
+					for n := range 10 { // the ranges know none of these
+						s.tenants = append(s.tenants, fmt.Sprint("late-", n))
+						w.tenant(t, fmt.Sprint("late-", n), true)
+					}
+					settle(time.Second)
+					s.changeAll(t, "b")
+
+					must(t, s.stop())
+					settle(time.Minute)
+					s.changeAll(t, "c")
+				})
+			})
+		}
+	}
+}
+
+func TestDivideCache_sendsNoRangesToAServerWithoutShardedWatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startShardedWorld(t, newWorld(t), "")
+		if events := s.changeAll(t, "a"); events != len(s.tenants) {
+			t.Errorf("a replica has received %d events; want all %d", events, len(s.tenants))
+		}
+		isQuestion := func(r harktest.Request) bool { return r.Query.Has("shardSelector") }
+		if ranges, questions := s.requests(hasShardRanges), s.requests(isQuestion); ranges > 0 || questions != 2 {
+			t.Errorf("%d requests have ranges, and %d ask for the feature; want none, and one of each replica", ranges, questions)
+		}
+	})
+}
+
+func TestDivideCache_worksBehindAProxyThatRefusesLongURLs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var refused atomic.Int32
+		isTooLong := func(r *http.Request) bool { return len(r.URL.RawQuery) > 1000 && refused.Add(1) > 0 }
+		w := newWorldWith(t, harktest.Options{InMemory: true, ShardSelectors: true}).forbidding(t, isTooLong)
+		s := startShardedWorld(t, w, "")
+		s.changeAll(t, "a")
+		if status := s.first.Status().Informers[0].Reflector; refused.Load() != 2 || status.Reason != nil {
+			t.Errorf("%d requests were refused, and the status has %v; want one of each replica, and no failure", refused.Load(), status.Reason)
 		}
 	})
 }

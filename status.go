@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/kube"
@@ -15,7 +16,7 @@ import (
 
 // status returns the status of the core, with the kinds that have no informer yet.
 func (r *untypedController) status() observe.Status {
-	connected := isClosed(r.cache.connected)
+	connected := chans.IsClosed(r.cache.connected)
 	s := r.core.Status()
 	if connected {
 		return s
@@ -72,7 +73,7 @@ type observedController struct{ *untypedController }
 func (c observedController) Status() observe.Status { return c.status() }
 
 func (c observedController) Keys() []observe.KeyStatus {
-	if !isClosed(c.cache.connected) {
+	if !chans.IsClosed(c.cache.connected) {
 		return nil
 	}
 	return c.core.Keys(c.cache.kinds[0].kind.String())
@@ -87,7 +88,7 @@ func (c observedController) Objects(yield func(watch.Key) bool) {
 }
 
 func (c observedController) Object(k watch.Key) (*watch.Object, bool) {
-	if !isClosed(c.cache.connected) {
+	if !chans.IsClosed(c.cache.connected) {
 		return nil, false
 	}
 	object := c.core.Object(c.cache.queueKey(k))

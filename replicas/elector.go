@@ -40,8 +40,9 @@ type Options struct {
 	// ByNamespace keeps the keys of a namespace in one shard.
 	ByNamespace bool
 	// DivideCache makes a controller keep only the namespaced objects of the shards of its process. So N replicas
-	// need about 1/N of the memory each. It needs ByNamespace. A reconcile can then read only the namespace of its key,
-	// cluster-scoped kinds, and Watches with their own Namespaces: see docs/scale.md.
+	// need about 1/N of the memory each, and of the traffic if the server has sharded watches. It needs ByNamespace.
+	// A reconcile can then read only the namespace of its key, cluster-scoped kinds, and Watches with their own
+	// Namespaces: see docs/scale.md.
 	DivideCache bool
 	// LeaseDuration is how long a Lease must stay unchanged before another process may
 	// take it: 15 s by default.

@@ -10,6 +10,7 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/replicas/internal/lease"
 )
 
@@ -54,7 +55,7 @@ func (e *Elector) addUser(ctx context.Context) (current *election, added bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch {
-	case e.election == nil, isClosed(e.election.done):
+	case e.election == nil, chans.IsClosed(e.election.done):
 		e.startElection(context.WithoutCancel(ctx))
 	case e.stopping:
 		return e.election, false
@@ -79,7 +80,7 @@ func (e *Elector) stopIfUnused() {
 		return
 	}
 	for _, user := range e.election.users {
-		if !isClosed(user) {
+		if !chans.IsClosed(user) {
 			return
 		}
 	}
@@ -140,13 +141,4 @@ func (e *Elector) markShardEnded() {
 	defer e.mu.Unlock()
 	e.active--
 	e.shards[0].wakeUp()
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/gocampus/hark/internal/chans"
 )
 
 // sharedTerm is one uninterrupted right of the process to work on one shard. Elector.mu guards it.
@@ -36,7 +38,7 @@ func (t *Term) Ending() <-chan struct{} { return t.ending }
 
 // end closes Ending. The caller holds Elector.mu.
 func (t *Term) end() {
-	if !isClosed(t.ending) {
+	if !chans.IsClosed(t.ending) {
 		close(t.ending)
 	}
 }

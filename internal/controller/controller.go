@@ -248,20 +248,3 @@ func (c *Controller) work(ctx, background context.Context) error {
 
 // Synced is closed when the caches are complete.
 func (c *Controller) Synced() <-chan struct{} { return c.synced }
-
-// trySignal puts a value into a channel that has room for one.
-func trySignal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}

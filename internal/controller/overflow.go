@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/observe"
@@ -51,7 +52,7 @@ func (o *overflows) addRecent(k Key) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.recent[k] = time.Now()
-	trySignal(o.hasRecent)
+	chans.TrySignal(o.hasRecent)
 }
 
 // EnqueueAll queues all keys after an overflow: at once, or after the pause that follows the previous round.
@@ -68,7 +69,7 @@ func (c *Controller) EnqueueAll() {
 			c.enqueue(k, CauseWithoutObject(observe.ReasonOverflow), routine)
 		}
 	}
-	trySignal(c.overflows.requested)
+	chans.TrySignal(c.overflows.requested)
 }
 
 // overflowHandler returns the OnOverflow of an informer's handler. If an optional kind has come or gone, the round
@@ -80,7 +81,7 @@ func (c *Controller) overflowHandler(i *untyped.Informer) func() {
 		now := i.Availability()
 		c.EnqueueAll()
 		if now != before {
-			trySignal(c.overflows.skipPause)
+			chans.TrySignal(c.overflows.skipPause)
 		}
 		before = now
 	}
@@ -135,7 +136,7 @@ func (c *Controller) forgetRecentKeys(ctx context.Context) {
 		for k, ended := range o.recent {
 			if !ended.Before(caughtUp) {
 				later[k] = ended
-				trySignal(o.hasRecent)
+				chans.TrySignal(o.hasRecent)
 			}
 		}
 		o.recent = later

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/replicas"
@@ -42,11 +43,7 @@ func (c *Controller) listAll(ctx context.Context) <-chan struct{} {
 	c.mu.Unlock()
 	listed := make(chan struct{})
 	c.background.Go(func() {
-		list := (*untyped.Informer).Refresh
-		if len(c.terms) > 1 || c.options.Replicas.DividesCache() { // a divided cache asks for a list too
-			list = (*untyped.Informer).RefreshTogether
-		}
-		err := refresh(ctx, c.distinctSources(), list)
+		err := refresh(ctx, c.distinctSources(), c.listForTerm)
 		c.mu.Lock()
 		c.lists.completed = time.Now()
 		c.mu.Unlock()
@@ -65,12 +62,20 @@ func (c *Controller) listAll(ctx context.Context) <-chan struct{} {
 	return listed
 }
 
+// listForTerm makes one informer list. If further requests for a list may follow, they share it.
+func (c *Controller) listForTerm(ctx context.Context, i *untyped.Informer) error {
+	if len(c.terms) > 1 || i.FollowsShards() {
+		return i.RefreshTogether(ctx)
+	}
+	return i.Refresh(ctx)
+}
+
 // refresh makes the informers of some sources list, and waits for all.
-func refresh(ctx context.Context, sources []*Source, list func(*untyped.Informer, context.Context) error) error {
+func refresh(ctx context.Context, sources []*Source, list func(context.Context, *untyped.Informer) error) error {
 	errs := make([]error, len(sources))
 	var lists sync.WaitGroup
 	for i, s := range sources {
-		lists.Go(func() { errs[i] = list(s.Informer, ctx) })
+		lists.Go(func() { errs[i] = list(ctx, s.Informer) })
 	}
 	lists.Wait()
 	return errors.Join(errs...)
@@ -80,7 +85,8 @@ func refresh(ctx context.Context, sources []*Source, list func(*untyped.Informer
 func (c *Controller) startRefresh(ctx context.Context, sources []*Source) <-chan struct{} {
 	listed := make(chan struct{})
 	c.background.Go(func() {
-		if refresh(ctx, sources, (*untyped.Informer).Refresh) == nil {
+		listNow := func(ctx context.Context, i *untyped.Informer) error { return i.Refresh(ctx) }
+		if refresh(ctx, sources, listNow) == nil {
 			close(listed)
 		}
 	})
@@ -107,11 +113,8 @@ func (c *Controller) reportReadiness(ctx context.Context, member *replicas.Membe
 		shutOut    shutOut
 	)
 	for {
-		failing, problem := c.failingSources()
-		if c.options.Replicas.DividesCache() {
-			failing, problem = shutOut.prolong(failing, problem)
-		}
-		if len(failing) > 0 && isClosed(listed) {
+		failing, problem := shutOut.prolong(c.failingSources())
+		if len(failing) > 0 && chans.IsClosed(listed) {
 			problem = nil // a cache that follows by lists alone is better than no work
 		}
 		member.SetReady(problem)
@@ -149,7 +152,8 @@ type shutOut struct {
 
 // prolong returns the result of failingSources, or the last one while its source has nothing to list.
 func (s *shutOut) prolong(failing []*Source, problem error) ([]*Source, error) {
-	if at := slices.IndexFunc(failing, func(s *Source) bool { return s.Informer.CannotListAnyPart() }); at >= 0 {
+	isShutOut := func(s *Source) bool { return s.Informer.FollowsShards() && s.Informer.CannotListAnyPart() }
+	if at := slices.IndexFunc(failing, isShutOut); at >= 0 {
 		*s = shutOut{failing[at], problem, time.Now()}
 	}
 	isRecent := s.source != nil && time.Since(s.at) < shutOutMemory

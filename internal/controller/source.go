@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
@@ -307,7 +308,7 @@ func (c *Controller) enqueueMappedKeys(ctx context.Context, wanted func(Key) boo
 			continue
 		}
 		for object := range s.Informer.Store().All() {
-			if ctx.Err() != nil || isClosed(c.stopping) {
+			if ctx.Err() != nil || chans.IsClosed(c.stopping) {
 				return
 			}
 			c.enqueueKeysOf(s, object, reason, func(k Key) bool { return wanted(k) && c.Object(k) == nil })

@@ -3,6 +3,7 @@ package controller
 import (
 	"fmt"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/keystatus"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -15,7 +16,7 @@ func (c *Controller) Status() observe.Status {
 	s := observe.Status{
 		Name:         c.options.Name,
 		FieldManager: c.options.FieldManager,
-		Synced:       isClosed(c.synced),
+		Synced:       chans.IsClosed(c.synced),
 		Replicas:     c.replicasStatus(),
 		Queue:        c.queue.Stats(),
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/workqueue"
@@ -210,7 +211,7 @@ func (t *Term) begin(ctx context.Context, g *grant) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t.unmapped = true
-	trySignal(c.newTerms)
+	chans.TrySignal(c.newTerms)
 	return true
 }
 
@@ -306,7 +307,7 @@ func (t *Term) close(g *grant) {
 	ctx, cancel := context.WithTimeout(g.ctx, c.options.DrainTimeout)
 	defer cancel()
 	stopLimit := context.AfterFunc(ctx, func() {
-		if c.options.Timeout <= 0 && !isClosed(c.stopping) {
+		if c.options.Timeout <= 0 && !chans.IsClosed(c.stopping) {
 			g.giveUp()
 		}
 	})
@@ -345,7 +346,7 @@ func (t *Term) end() {
 	for _, l := range c.listeners {
 		l.TermEnded(t)
 	}
-	if isClosed(c.stopping) {
+	if chans.IsClosed(c.stopping) {
 		return
 	}
 	for _, k := range c.keysWithState() {

@@ -11,6 +11,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/untyped"
@@ -73,7 +74,7 @@ func newInformer(f *Factory, id identity) *Informer {
 		OnPanic: func(p *untyped.PanicError) {
 			f.log.Error("handler panicked", "error", p, "stack", string(p.Stack))
 		},
-		Reflector: reflector.Options{OnStatus: func(watch.Status) { trySignal(i.statusChanged) }},
+		Reflector: reflector.Options{OnStatus: func(watch.Status) { chans.TrySignal(i.statusChanged) }},
 	})
 	return i
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/watch"
@@ -39,7 +40,7 @@ func (s subscriber) Apply(ctx context.Context, w *writes.Write, before *watch.Ob
 	if err := s.Source.ReadThrough(ctx, s.Informer.Informer, w.Key, deleted...); err != nil {
 		s.factory.log.Warn("cannot read the result of a write, listing again", "watch", s.Source.Name(), "key", w.Key, "reason", err)
 		s.missedWrites.Add(1)
-		trySignal(s.missedWrite)
+		chans.TrySignal(s.missedWrite)
 	}
 }
 
@@ -122,13 +123,5 @@ func (i *Informer) listAfterMissedWrites(ctx context.Context) {
 			return
 		}
 		i.missedWrites.Add(-missed)
-	}
-}
-
-// trySignal puts a value into a channel that has room for one.
-func trySignal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

@@ -74,7 +74,9 @@ func (s *Source) Namespaced() bool { return s.kind.Load().Namespaced }
 func (s *Source) InNamespace(namespace string) protocol.Source { return s.inNamespace(namespace) }
 
 // Empty implements untyped.DivisibleSource.
-func (s *Source) Empty() protocol.Source {
+func (s *Source) Empty() protocol.Source { return s.empty() }
+
+func (s *Source) empty() *Source {
 	o := Narrow(s.options, watch.Key{Name: "hark-checks-its-rights"}, "")
 	o.Optional = s.options.Optional
 	return s.withOptions(o)
@@ -271,7 +273,7 @@ const metadataKind = "PartialObjectMetadata"
 // listParameters are the query parameters of a list. The server refuses a resourceVersion
 // beside a continue token.
 func (s *Source) listParameters(o protocol.ListOptions) url.Values {
-	q := s.selectorParameters()
+	q := s.selectorParameters(o.Omit)
 	if o.Limit > 0 {
 		q.Set("limit", strconv.FormatInt(o.Limit, 10))
 	}
@@ -292,7 +294,7 @@ func (s *Source) listParameters(o protocol.ListOptions) url.Values {
 
 // watchParameters are the query parameters of a watch.
 func (s *Source) watchParameters(o protocol.WatchOptions) url.Values {
-	q := s.selectorParameters()
+	q := s.selectorParameters(o.Omit)
 	q.Set("watch", "1")
 	q.Set("allowWatchBookmarks", "true")
 	if o.ResourceVersion != "" {
@@ -309,8 +311,11 @@ func (s *Source) watchParameters(o protocol.WatchOptions) url.Values {
 	return q
 }
 
-func (s *Source) selectorParameters() url.Values {
+func (s *Source) selectorParameters(omit []string) url.Values {
 	q := url.Values{}
+	if len(omit) > 0 {
+		q.Set(shardSelectorParameter, shardSelectorWithout(omit))
+	}
 	if s.options.LabelSelector != "" {
 		q.Set("labelSelector", s.options.LabelSelector)
 	}

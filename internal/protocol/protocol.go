@@ -33,7 +33,12 @@ type ListOptions struct {
 	Limit int64
 	// Continue is the continue token of the previous page.
 	Continue string
+	// Omit has at most MaxOmitted namespaces whose objects the server may leave out.
+	Omit []string
 }
+
+// MaxOmitted is the most namespaces that a request can omit. A server reads 100,000 characters of a shard selector.
+const MaxOmitted = 1200
 
 // WatchOptions are the parameters of a watch.
 type WatchOptions struct {
@@ -46,6 +51,8 @@ type WatchOptions struct {
 	// Timeout after which the server ends the watch, in whole seconds; 0 leaves it to the
 	// server.
 	Timeout time.Duration
+	// Omit is as in ListOptions.
+	Omit []string
 }
 
 // ListStream reads a list object by object. It is for one goroutine. Only Close may be

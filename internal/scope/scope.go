@@ -7,9 +7,11 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 )
@@ -64,15 +66,26 @@ func NamespaceOptions(selector string) kube.SourceOptions {
 type Follower struct {
 	Scope   *untyped.Scope
 	options Options
+	held    atomic.Pointer[[]int] // the shards of the process; nil before they are known
 }
 
 // New returns a follower. Its scope is not known before Run.
 func New(o Options) *Follower {
+	f := &Follower{options: o}
 	options := untyped.ScopeOptions{Name: o.describe()}
+	if o.Shards != nil {
+		options.IsElsewhere = f.isInOtherShard
+	}
 	if o.Selected == nil && o.Set == nil {
 		options.PartOf = func(namespace string) string { return strconv.Itoa(o.Shards.ShardOf(namespace)) }
 	}
-	return &Follower{untyped.NewScope(options), o}
+	f.Scope = untyped.NewScope(options)
+	return f
+}
+
+func (f *Follower) isInOtherShard(namespace string) bool {
+	held := f.held.Load()
+	return held != nil && !slices.Contains(*held, f.options.Shards.ShardOf(namespace))
 }
 
 // Run follows the rule until ctx ends, or Options.Selected stops.
@@ -98,6 +111,7 @@ func (f *Follower) Run(ctx context.Context) {
 		var shardsChanged <-chan struct{}
 		if o.Shards != nil {
 			held, shardsChanged = o.Shards.Held()
+			f.held.Store(&held)
 		}
 		isNew := func(shard int) bool { return !slices.Contains(heldBefore, shard) }
 		if slices.ContainsFunc(held, isNew) { // its term begins with a list
@@ -139,12 +153,7 @@ func (f *Follower) parts(held []int) (parts []string) {
 
 // notifyOfChanges signals each change of an informer's store, until stop is called.
 func notifyOfChanges(i *untyped.Informer, changed chan<- struct{}) (stop func(), err error) {
-	signal := func() {
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
-	}
+	signal := func() { chans.TrySignal(changed) }
 	handler, err := i.Handle(func(untyped.Event) { signal() }, untyped.HandlerOptions{Name: "scope", OnOverflow: signal})
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/reflector"
 )
 
@@ -32,7 +33,7 @@ func (a *sharedAwait) await(ctx context.Context, source reflector.Awaiter) error
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	if isClosed(found) {
+	if chans.IsClosed(found) {
 		return nil
 	}
 	if err := source.Await(ctx); err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/untyped/internal/delta"
 	"github.com/gocampus/hark/internal/wire"
@@ -21,6 +22,8 @@ type DivisibleSource interface {
 	InNamespace(namespace string) protocol.Source
 	// Empty returns a source that needs the same rights, but selects next to nothing.
 	Empty() protocol.Source
+	// CanOmit asks the server whether it leaves out the namespaces of protocol.ListOptions.Omit.
+	CanOmit(context.Context) (bool, error)
 	// Namespaced may change once, when the server confirms an optional kind.
 	Namespaced() bool
 }
@@ -236,7 +239,7 @@ func (s *partSet) hold(parts ...*part) (release func()) {
 		for _, p := range parts {
 			p.holds--
 			if p.holds == 0 && !s.isCurrent(p) {
-				trySignal(s.wake)
+				chans.TrySignal(s.wake)
 			}
 		}
 	}
@@ -276,6 +279,11 @@ func doNothing() {}
 
 // Scoped reports whether the informer has a scope.
 func (i *Informer) Scoped() bool { return i.parts != nil }
+
+// FollowsShards reports whether namespaces enter and leave the scope with the shards of the process.
+func (i *Informer) FollowsShards() bool {
+	return i.parts != nil && i.parts.scope.options.IsElsewhere != nil
+}
 
 // Scope returns the scope of the informer, or nil.
 func (i *Informer) Scope() *Scope {
@@ -407,14 +415,14 @@ func (s *partSet) run(ctx context.Context) {
 
 // markSyncedIfSettled ends the wait for the first lists when each part is readable, or has a reason why not.
 func (s *partSet) markSyncedIfSettled() {
-	if isClosed(s.informer.synced) {
+	if chans.IsClosed(s.informer.synced) {
 		return
 	}
 	isPending := func(p *part) bool { return p.state != readable && p.watcher.isExpectedToList() }
 	if len(s.selectParts(isPending)) > 0 {
 		return
 	}
-	if s.shared != nil && s.shared.isRequired && !isClosed(s.shared.reflector.Synced()) {
+	if s.shared != nil && s.shared.isRequired && !chans.IsClosed(s.shared.reflector.Synced()) {
 		return
 	}
 	s.informer.markSynced()
@@ -432,13 +440,4 @@ func (s *partSet) selectParts(matches func(*part) bool) []*part {
 		}
 	}
 	return selected
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

@@ -3,6 +3,8 @@ package untyped
 import (
 	"maps"
 	"sync"
+
+	"github.com/gocampus/hark/internal/chans"
 )
 
 // Scope says which namespaces its informers have: see NewScoped. It consists of parts. A part is a namespace, or a
@@ -26,6 +28,9 @@ type ScopeOptions struct {
 	Name string
 	// PartOf returns the part of a namespace, which must not be "". If it is nil, each namespace is a part of its name.
 	PartOf func(namespace string) string
+	// IsElsewhere reports whether a namespace belongs to another process. It may be nil, and must not block. A server
+	// with sharded watches is asked to omit such namespaces, so each of them takes a list of all when it enters.
+	IsElsewhere func(namespace string) bool
 }
 
 // NewScope returns a scope whose parts are not known before Set.
@@ -106,13 +111,6 @@ func (s *signals) notify() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.channels {
-		trySignal(c)
-	}
-}
-
-func trySignal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		chans.TrySignal(c)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 )
@@ -31,8 +32,8 @@ func TestScope_listsAShardThatEntersDuringTheFirstList(t *testing.T) {
 		synctest.Wait()
 		scope.SetBeforeRefresh([]string{"shard of a", "shard of b"})
 		time.Sleep(time.Minute)
-		if _, err := i.BeginRead("b"); err != nil || !isClosed(i.Synced()) {
-			t.Errorf("BeginRead: %v, synced: %t; want a synced informer with the shard", err, isClosed(i.Synced()))
+		if _, err := i.BeginRead("b"); err != nil || !chans.IsClosed(i.Synced()) {
+			t.Errorf("BeginRead: %v, synced: %t; want a synced informer with the shard", err, chans.IsClosed(i.Synced()))
 		}
 	})
 }
@@ -72,3 +73,5 @@ func TestRefreshTogether_waitsLongerIfTheCallsComeSlowly(t *testing.T) {
 		}
 	})
 }
+
+func (slowSource) CanOmit(context.Context) (bool, error) { return false, nil }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -71,11 +72,11 @@ func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
 	}
 	slices.SortFunc(watches, func(a, b watch.PartStatus) int { return cmp.Compare(a.Namespace, b.Namespace) })
 
-	isSynced := isClosed(s.informer.synced)
+	isSynced := chans.IsClosed(s.informer.synced)
 	switch {
 	case len(watches) > 0:
 		all = slices.MaxFunc(watches, func(a, b watch.PartStatus) int { return cmp.Compare(severity(a), severity(b)) }).Status
-	case isClosed(s.informer.ended):
+	case chans.IsClosed(s.informer.ended):
 		all.Phase = watch.PhaseStopped
 	case isSynced:
 		all.Phase = watch.PhaseWatching

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/untyped/internal/store"
@@ -57,8 +58,9 @@ type scopedWatcher struct {
 	// must not go back then.
 	floor atomic.Uint64
 
-	mu      sync.Mutex // held while the store changes
-	listing bool       // from Begin until Commit
+	mu        sync.Mutex // held while the store changes
+	listing   bool       // from Begin until Commit
+	omissions omissions
 }
 
 // maxPartBackoff limits the pause after a failure, so that a Role that comes late is noticed soon.
@@ -73,8 +75,8 @@ func newScopedWatcher(s *partSet, namespace string, isRequired bool) *scopedWatc
 	o := s.informer.options.Reflector
 	onStatus := o.OnStatus
 	o.OnStatus = func(status watch.Status) {
-		if !isClosed(s.informer.synced) {
-			trySignal(s.wake)
+		if !chans.IsClosed(s.informer.synced) {
+			chans.TrySignal(s.wake)
 		}
 		if onStatus != nil && !w.isReplaced(status) {
 			onStatus(status)
@@ -85,7 +87,7 @@ func newScopedWatcher(s *partSet, namespace string, isRequired bool) *scopedWatc
 		o.ForbiddenGrace = forbiddenGrace
 		o.OnlyForbidden = !s.informer.options.Optional
 	}
-	o.Consistent = isClosed(s.informer.synced) // its namespaces may have been read before, also by another process
+	o.Consistent = chans.IsClosed(s.informer.synced) // its namespaces may have been read before, also by another process
 	w.whole = s.source
 	if namespace != "" {
 		w.whole = s.source.InNamespace(namespace)
@@ -102,12 +104,22 @@ func newScopedWatcher(s *partSet, namespace string, isRequired bool) *scopedWatc
 
 // List implements protocol.Source.
 func (w *scopedWatcher) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
-	return w.source.List(ctx, o)
+	return openOmitting(ctx, w, func(omit []string) (protocol.ListStream, error) {
+		o.Omit = omit
+		return w.source.List(ctx, o)
+	})
 }
 
 // Watch implements protocol.Source.
 func (w *scopedWatcher) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
-	return w.source.Watch(ctx, o)
+	stream, err := openOmitting(ctx, w, func(omit []string) (protocol.Stream, error) {
+		o.Omit = omit
+		return w.source.Watch(ctx, o)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return w.endIfWasteful(ctx, stream), nil
 }
 
 // Await implements reflector.Awaiter.
@@ -198,6 +210,7 @@ func (w *scopedWatcher) Put(object *wire.Object) (stale bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if _, state := w.partFor(object); state != listing && state != readable {
+		w.noteDropped(object.Key().Namespace)
 		return false
 	}
 	return w.sink.Put(object)
@@ -215,6 +228,8 @@ func (w *scopedWatcher) Apply(t watch.EventType, object *wire.Object) (follows b
 		return w.sink.Apply(t, object)
 	case joining:
 		p.backlog.events = append(p.backlog.events, backlogEvent{t, object.Clone()})
+	default:
+		w.noteDropped(object.Key().Namespace)
 	}
 	return true
 }
@@ -229,7 +244,7 @@ func (w *scopedWatcher) Commit(version wire.Version, keep bool) {
 	w.isForbidden.Store(false)
 	w.isBroken.Store(false)
 	w.set.makeReadable(w, w.partsIn(listing))
-	trySignal(w.set.wake)
+	chans.TrySignal(w.set.wake)
 }
 
 // Advance implements reflector.Sink.
@@ -247,7 +262,7 @@ func (w *scopedWatcher) Flush() { w.sink.Flush() }
 func (w *scopedWatcher) suspend(reason *watch.Error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	defer trySignal(w.set.wake)
+	defer chans.TrySignal(w.set.wake)
 	if w.set.informer.options.Optional && !w.isProbeFailure(reason) {
 		w.sink.suspend(reason)
 		w.set.makeReadable(w, w.partsIn(listing))
@@ -290,6 +305,7 @@ func (w *scopedWatcher) remove(parts []*part) {
 	defer s.informer.writing.RUnlock()
 	for _, object := range s.detach(w, parts) {
 		w.sink.writer.Delete(object.Key())
+		w.noteDropped(object.Key().Namespace)
 	}
 	w.sink.writer.Shrink()
 	maps.DeleteFunc(w.sink.stale.objects, func(_ watch.Key, object *wire.Object) bool {
@@ -330,7 +346,7 @@ func (w *scopedWatcher) list(ctx context.Context) {
 	case w.isRequired, slices.ContainsFunc(parts, w.set.scope.awaitsRefresh), isUnavailable:
 		w.requestList(ctx, parts...)
 	case w.listing: // Commit leads back here
-	case len(parts) > maxJoins, version == 0, version < w.floor.Load():
+	case len(parts) > maxJoins, version == 0, version < w.floor.Load(), slices.ContainsFunc(parts, w.isOmitted):
 		w.requestList(ctx, parts...)
 	default:
 		w.setState(joining, parts...)
@@ -385,7 +401,7 @@ func (w *scopedWatcher) join(ctx context.Context, p *part, b *backlog, objects [
 		}
 	}
 	w.set.makeReadable(w, []*part{p})
-	trySignal(w.set.wake)
+	chans.TrySignal(w.set.wake)
 }
 
 // listAt returns the objects of a source as they were at a version.

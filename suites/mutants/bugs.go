@@ -138,7 +138,7 @@ var bugs = []bug{
 	{"late-member-gets-no-term", "replicas/member.go", "s.shareTerm(now)", omit},
 	{"newcomer-makes-unready", "replicas/member.go", "!m.newcomer", always},
 	{"one-member-blocks-all", "replicas/member.go", "s.machine.SetPartlyReady(partlyReady)", omit},
-	{"first-user-stops-elector", "replicas/run.go", "!isClosed(user)", never},
+	{"first-user-stops-elector", "replicas/run.go", "!chans.IsClosed(user)", never},
 	{"resumed-after-missed-term", "replicas/term.go", "s.gave(s.previous, m)", "(BUG && m.terms[s.index] != nil || RIGHT)"},
 
 	// The scope.
@@ -148,9 +148,11 @@ var bugs = []bug{
 	{"left-keys-stay-parked", core + "scope.go", "c.forgetLocked(k)", omit},
 	{"shard-kept-after-release", core + "scope.go", "l.Working || l.Holder == status.Identity", "RIGHT || BUG && l.Holder != \"\""},
 	{"replica-without-roles-ready", core + "readiness.go", "s.Informer.CannotListAnyPart()\n", "!BUG && RIGHT"},
-	{"shut-out-replica-forgets", core + "readiness.go", "if c.options.Replicas.DividesCache() {", "if !BUG && c.options.Replicas.DividesCache() {"},
+	{"shut-out-replica-forgets", core + "readiness.go", "s.Informer.FollowsShards()", never},
 	{"backlog-of-join-dropped", untyped + "watcher.go", "p.backlog.events = append(p.backlog.events, backlogEvent{t, object.Clone()})", omit},
 	{"left-part-not-freed", untyped + "watcher.go", "w.sink.writer.Delete(object.Key())", omit},
+	{"own-namespace-stays-omitted", untyped + "omit.go", "if w.set.isElsewhere(namespace) {\n\t\t\treturn false", "if BUG || w.set.isElsewhere(namespace) {\n\t\t\treturn false"},
+	{"omitted-namespace-joins", untyped + "omit.go", "slices.Contains(w.omissions.running, p.name)", never},
 	{"floor-ignored", untyped + "placement.go", "s.shared.raiseFloor(w.reached.Load())", omit},
 	{"idle-watcher-runs-on", untyped + "placement.go", "used[w] || w.isRequired", always},
 	{"returned-part-keeps-serial", untyped + "placement.go", "p.serial = s.nextSerial()", omit},

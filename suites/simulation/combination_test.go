@@ -28,10 +28,11 @@ type combination struct {
 	Selectors  []string // kinds with a label selector
 	Filters    []string // kinds with a filter
 
-	Scope       string // "", bySelector or bySet; Namespaces is nil then
-	Fillers     int    // further namespaces in the scope
-	RolesOnly   bool   // the server forbids watches of all namespaces
-	DivideCache bool
+	Scope          string // "", bySelector or bySet; Namespaces is nil then
+	Fillers        int    // further namespaces in the scope
+	RolesOnly      bool   // the server forbids watches of all namespaces
+	DivideCache    bool
+	ShardedWatches bool // the server has them
 
 	Finalizer      bool
 	FormerName     bool // some parents are created with a former name of the finalizer
@@ -144,6 +145,7 @@ func (c *combination) drawScope(r random) {
 	if c.DivideCache {
 		c.Shards = pick(r, 2, 3, 4)
 		c.ByNamespace = true
+		c.ShardedWatches = !r.oneIn(3)
 	}
 	c.Namespaces = nil
 	c.SplitWatch = false

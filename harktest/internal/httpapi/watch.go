@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/service"
+	"github.com/gocampus/hark/internal/chans"
 )
 
 func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target, effects []appliedFault) error {
@@ -84,7 +85,7 @@ func (h *Handler) streamEvents(r *http.Request, k *kind.Kind, changes *service.W
 	removed := k.Removed()
 	for {
 		batch, err := changes.Poll()
-		if err != nil || isClosed(ends) {
+		if err != nil || chans.IsClosed(ends) {
 			return
 		}
 		hasReadAll := batch.Wake != nil
@@ -123,15 +124,6 @@ func (h *Handler) streamEvents(r *http.Request, k *kind.Kind, changes *service.W
 		case <-r.Context().Done():
 			return
 		}
-	}
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
 	}
 }
 

@@ -51,16 +51,21 @@ func formatTime(d time.Duration) string { return report.Format(d.Seconds(), repo
 // cluster is a server with pods. The server runs in this process, which does little else.
 type cluster struct {
 	*harktest.Server
-	pods int
-	some []metav1.ObjectMeta // the names of the first pods
+	pods    int
+	some    []metav1.ObjectMeta // the names of the first pods
+	changes int
 }
 
 // maxEvents is small, because a changed pod takes more memory in the later measurements.
 const maxEvents = 200
 
 // newCluster spreads pods evenly over the namespaces.
-func newCluster(pods int) (*cluster, error) {
-	server, err := harktest.New(harktest.Options{TLS: true, RequestLimit: 1_000_000})
+func newCluster(pods int) (*cluster, error) { return newClusterWith(pods, harktest.Options{}) }
+
+func newClusterWith(pods int, o harktest.Options) (*cluster, error) {
+	o.TLS = true
+	o.RequestLimit = 1_000_000
+	server, err := harktest.New(o)
 	if err != nil {
 		return nil, err
 	}
@@ -185,17 +190,64 @@ func (b *bench) measureOneProcess(ctx context.Context, c *cluster) (whole cache,
 	return whole, err
 }
 
+// changeSome changes each pod of some once.
+func (c *cluster) changeSome(ctx context.Context) error {
+	for _, name := range c.some {
+		c.changes++
+		pod := &corev1.Pod{ObjectMeta: name}
+		if err := c.ChangeStatus(ctx, pod, func() { input.Change(pod, c.changes) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measureTraffic changes pods on a server with sharded watches, and counts the events that some replicas receive.
+func (b *bench) measureTraffic(ctx context.Context, pods int) error {
+	const size = 4
+	c, err := newClusterWith(pods, harktest.Options{ShardSelectors: true})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return b.withGroup(ctx, c, size, job{Shards: size * shardsPerReplica, Divide: true}, func(g *group) error {
+		var events uint64
+		for _, pause := range []time.Duration{65 * time.Second, 2 * time.Second} { // the first round ends wasteful watches
+			time.Sleep(pause)
+			before, err := g.ask(question{})
+			if err != nil {
+				return err
+			}
+			if err := c.changeSome(ctx); err != nil {
+				return err
+			}
+			time.Sleep(2 * time.Second)
+			after, err := g.ask(question{})
+			if err != nil {
+				return err
+			}
+			events = 0
+			for i := range after {
+				events += after[i].Events - before[i].Events
+			}
+		}
+		receivers := float64(events) / float64(len(c.some))
+		if receivers < 1 || receivers > maxShare {
+			b.miss("with sharded watches, %.2f replicas receive a change; want one", receivers)
+		}
+		b.row(fmt.Sprintf("of %d replicas, those that receive a change on a server with sharded watches", size), "%.2f", receivers)
+		return nil
+	})
+}
+
 // measureEvent changes pods, and returns the bytes that the only replica receives for each.
 func measureEvent(ctx context.Context, c *cluster, g *group) (bytes float64, err error) {
 	before, err := g.ask(question{})
 	if err != nil {
 		return 0, err
 	}
-	for i, name := range c.some {
-		pod := &corev1.Pod{ObjectMeta: name}
-		if err := c.ChangeStatus(ctx, pod, func() { input.Change(pod, i) }); err != nil {
-			return 0, err
-		}
+	if err := c.changeSome(ctx); err != nil {
+		return 0, err
 	}
 	err = g.await(ctx, "the events", func(now []state) bool {
 		bytes = float64(now[0].Received-before[0].Received) / float64(len(c.some))

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/finalizer"
 	"github.com/gocampus/hark/internal/listwatch"
@@ -344,7 +345,7 @@ func (e *Engine) Sync(ctx context.Context) error {
 }
 
 // Synced reports whether the engine has seen all objects.
-func (e *Engine) Synced() bool { return isClosed(e.synced) && isClosed(e.core.Synced()) }
+func (e *Engine) Synced() bool { return chans.IsClosed(e.synced) && chans.IsClosed(e.core.Synced()) }
 
 // flush waits until the mailboxes have the changes that are in the stores.
 func (e *Engine) flush(ctx context.Context) error {
@@ -395,14 +396,5 @@ func (e *Engine) isIdle() bool {
 func (e *Engine) failAfterPanic(err error) {
 	if p, ok := errors.AsType[*workqueue.PanicError](err); ok {
 		e.fail(fmt.Errorf("%w: %v\n%s", errPanicked, err, p.Stack))
-	}
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
 	}
 }

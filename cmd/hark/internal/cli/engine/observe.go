@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -94,7 +95,7 @@ func (v view) Status() observe.Status {
 		}
 		isListing := slices.ContainsFunc(s.Informers, func(i observe.Informer) bool { return !i.Reflector.Synced })
 		hasListed := len(s.Informers) > 0 && !isListing
-		if hasListed && isClosed(v.engine.core.Synced()) {
+		if hasListed && chans.IsClosed(v.engine.core.Synced()) {
 			s.Synced = true // it does not wait for the other kinds
 		}
 	}

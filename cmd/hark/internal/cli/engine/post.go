@@ -8,6 +8,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/diff"
 	"github.com/gocampus/hark/internal/listwatch"
@@ -41,7 +42,7 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event unt
 	box.selection = selection
 	works := e.worksOn(k)
 	isFirstList := isOfScope || event.Cause == watch.CauseInitial
-	isLate := e.options.Once && isClosed(e.synced) && !isOfScope
+	isLate := e.options.Once && chans.IsClosed(e.synced) && !isOfScope
 	wanted := passes && works && !isLate
 	overflows := false
 	if event.New == nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
@@ -175,7 +176,7 @@ func (all *snapshots) findOrAdd(b barrier, part watch.Key, i *untyped.Informer) 
 
 // serves reports whether a snapshot is new enough for a barrier, and has not failed.
 func (snap *snapshot) serves(b barrier) bool {
-	hasFailed := isClosed(snap.done) && snap.err != nil
+	hasFailed := chans.IsClosed(snap.done) && snap.err != nil
 	return snap.after >= b.previous && !hasFailed
 }
 

@@ -1,0 +1,20 @@
+// Package chans has the operations on signal channels that never block.
+package chans
+
+// IsClosed reports whether a channel is closed. Nobody may send on it. It is false for nil.
+func IsClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// TrySignal sends a value, unless the channel is full.
+func TrySignal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
