@@ -14,9 +14,9 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/decoded"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/reads"
-	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -57,7 +57,7 @@ type stores struct {
 	connected chan struct{}   // closed when the kinds have their informers
 	stopped   chan struct{}   // closed when the controller has stopped using them
 	undo      []func()        // releases the informers and indexes; only Run uses it
-	views     *view.Cache     // the decoded objects that readers share
+	decodes   *decoded.Cache  // the decoded objects that readers share
 	running   context.Context // of Run, for requests outside of a reconcile; set before connected is closed
 	rule      factory.Rule    // for the namespaces of the Watches that name none
 	hasNames  bool            // Options.Namespaces is set
@@ -91,7 +91,7 @@ func newCache[T any](o *Options[T], log *slog.Logger) *Cache {
 	c := &Cache{stores: &stores{
 		connected: make(chan struct{}),
 		stopped:   make(chan struct{}),
-		views:     new(view.Cache),
+		decodes:   new(decoded.Cache),
 		rule:      ruleOf(o),
 		hasNames:  len(o.Namespaces) > 0,
 		readOnly:  o.ReadOnly,
@@ -152,7 +152,7 @@ func (c *Cache) addIndex(index Index) {
 		if slices.ContainsFunc(k.indexes, func(other cachedIndex) bool { return other.Name == index.name }) {
 			panic(fmt.Sprintf("hark: %s has two indexes named %q", index.goType, index.name))
 		}
-		values := func(raw *watch.Object) ([]string, error) { return index.values(c.views, &k.kind, raw) }
+		values := func(raw *watch.Object) ([]string, error) { return index.values(c.decodes, &k.kind, raw) }
 		k.indexes = append(k.indexes, cachedIndex{&reads.Index{Name: index.name, Values: values}, id})
 	}
 }
@@ -292,7 +292,7 @@ func Get[T any](c *Cache, k Key) (*T, error) {
 func decode[T any](c *Cache, k *cachedKind, raw *watch.Object) (*T, error) {
 	c.secrets.Add(&k.kind, raw)
 	if c.readOnly {
-		return view.Get[T](c.views, k.kind, raw)
+		return decoded.Get[T](c.decodes, k.kind, raw)
 	}
 	object := new(T)
 	if err := k.kind.Decode(raw, object); err != nil {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/decoded"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/reads"
-	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -194,16 +194,16 @@ type cachedIndex struct {
 type Index struct {
 	name   string
 	goType reflect.Type
-	values func(*view.Cache, *kube.Kind, *watch.Object) ([]string, error)
+	values func(*decoded.Cache, *kube.Kind, *watch.Object) ([]string, error)
 }
 
 // IndexField makes an index of the objects of type T, which the controller must watch. values returns
 // the values of an object for MatchingField. They must depend on the object alone. values must not
 // modify the object. If it panics, a List that uses the index returns an error.
 func IndexField[T any](name string, values func(object *T) []string) Index {
-	return Index{name: name, goType: reflect.TypeFor[T](), values: func(views *view.Cache, kind *kube.Kind, raw *watch.Object) (result []string, err error) {
+	return Index{name: name, goType: reflect.TypeFor[T](), values: func(decodes *decoded.Cache, kind *kube.Kind, raw *watch.Object) (result []string, err error) {
 		err = controller.Protect(kind, raw.Key(), func() error {
-			object, err := view.Get[T](views, *kind, raw)
+			object, err := decoded.Get[T](decodes, *kind, raw)
 			if err == nil {
 				result = values(object)
 			}

@@ -12,10 +12,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/decoded"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -61,7 +61,7 @@ func (w Watch) Optional() Watch {
 type mapFunc func(*Cache, kube.Kind, *watch.Object) ([]Key, error)
 
 // filterFunc reports whether an event leads to reconciles.
-type filterFunc func(*view.Cache, *kube.Kind, untyped.Event) bool
+type filterFunc func(*decoded.Cache, *kube.Kind, untyped.Event) bool
 
 // combineFilters returns a filter that passes an update if all functions do, or nil if there are
 // none. Objects that cannot be decoded pass.
@@ -69,13 +69,13 @@ func combineFilters[T any](filters ...func(old, new *T) bool) filterFunc {
 	if len(filters) == 0 {
 		return nil
 	}
-	return func(views *view.Cache, kind *kube.Kind, e untyped.Event) bool {
+	return func(decodes *decoded.Cache, kind *kube.Kind, e untyped.Event) bool {
 		isUpdate := e.Type == watch.EventModified && e.Cause != watch.CauseResync
 		if !isUpdate || e.New.Deleting() != e.Old.Deleting() {
 			return true
 		}
-		before, oldErr := view.Get[T](views, *kind, e.Old)
-		after, newErr := view.Get[T](views, *kind, e.New)
+		before, oldErr := decoded.Get[T](decodes, *kind, e.Old)
+		after, newErr := decoded.Get[T](decodes, *kind, e.New)
 		if oldErr != nil || newErr != nil {
 			return true
 		}
@@ -171,7 +171,7 @@ func (r *untypedController) passesFilter(w Watch, kind *kube.Kind, e untyped.Eve
 	}
 	passes := true
 	err := controller.Protect(kind, e.Key, func() error {
-		passes = w.filter(r.cache.views, kind, e)
+		passes = w.filter(r.cache.decodes, kind, e)
 		return nil
 	})
 	if err != nil {
@@ -261,7 +261,7 @@ func Watches[T any](keys func(c *Cache, object *T) ([]Key, error), filters ...fu
 	w := newWatch[T]()
 	w.filter = combineFilters(filters...)
 	w.keys = func(c *Cache, kind kube.Kind, raw *watch.Object) ([]Key, error) {
-		object, err := view.Get[T](c.views, kind, raw)
+		object, err := decoded.Get[T](c.decodes, kind, raw)
 		if err != nil {
 			return nil, err
 		}

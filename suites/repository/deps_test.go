@@ -25,7 +25,7 @@ var layers = [][]string{
 	{"internal/untyped"},
 	{"kube"},
 	{"internal/listwatch", "internal/scope"},
-	{"internal/factory", "internal/view", "informer/compact", "replicas"},
+	{"internal/factory", "internal/decoded", "informer/compact", "replicas"},
 	{"informer"},
 	{"observe"},
 	{"internal/keystatus"},

@@ -1,5 +1,5 @@
 // Package view shares decoded objects among readers: see docs/decisions/0010-shared-decode.md.
-package view
+package decoded
 
 import (
 	"errors"

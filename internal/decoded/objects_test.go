@@ -1,4 +1,4 @@
-package view
+package decoded
 
 import (
 	"encoding/json"
