@@ -267,7 +267,7 @@ func isNewer(o, than *watch.Object) bool {
 	return than == nil || (*wire.Object)(than).Version().Older((*wire.Object)(o).Version())
 }
 
-// Get returns one object. The caller may modify it unless Options.ReadOnly is set.
+// Get returns one object. The caller may modify it, unless it is a kube.View or Options.ReadOnly is set.
 //
 // If the object does not exist, apierrors.IsNotFound reports true for the error. Under a selector the
 // cache cannot know that, and the error wraps ErrOutsideSelection. Other errors wrap ErrNotWatched,
@@ -294,9 +294,5 @@ func decode[T any](c *Cache, k *cachedKind, raw *watch.Object) (*T, error) {
 	if c.readOnly {
 		return decoded.Get[T](c.decodes, k.kind, raw)
 	}
-	object := new(T)
-	if err := k.kind.Decode(raw, object); err != nil {
-		return nil, err
-	}
-	return object, nil
+	return decoded.Take[T](c.decodes, k.kind, raw)
 }

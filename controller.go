@@ -44,7 +44,7 @@ func RetryAfter(err error, pause time.Duration) error { return workqueue.RetryAf
 
 // Reconcile brings the cluster to the state that an object describes.
 //
-// object is the newest version. Reconcile may modify it unless Options.ReadOnly is set. It is nil if the
+// object is the newest version. Reconcile may modify it, unless it is a kube.View or Options.ReadOnly is set. It is nil if the
 // cache has no such object: the object is deleted, does not match the selectors, or never existed. Work that
 // must follow a deletion needs Options.Finalizer.
 //
@@ -89,7 +89,7 @@ type Options[T any] struct {
 	// removes the finalizer when Cleanup returns no error and no RequeueAfter.
 	Cleanup Reconcile[T]
 	// Filter reports whether an update leads to a reconcile. Nil means that every update does. It
-	// must not modify the objects. Creation and deletion always lead to one, and so does the
+	// must neither modify nor keep the objects: Reconcile may get the new one. Creation and deletion always lead to one, and so does the
 	// update that sets deletionTimestamp. See GenerationChanged.
 	Filter func(old, new *T) bool
 	// Watches are further kinds to watch and to read: see Owns, Reads and Watches.

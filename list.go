@@ -20,7 +20,7 @@ import (
 )
 
 // List returns the watched objects that match all options, in no particular order. The caller may
-// modify them unless Options.ReadOnly is set.
+// modify them, unless they are a kube.View or Options.ReadOnly is set.
 //
 // Namespaces, owners, and labels with = or in need no look at other objects: the cache indexes them at their first use.
 //
@@ -56,7 +56,7 @@ func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
 			return nil, err
 		}
 	}
-	var objects []*T
+	objects := slices.Grow([]*T(nil), len(found))
 	for _, raw := range found {
 		object, err := decode[T](c, kind, raw)
 		if err != nil {
@@ -198,16 +198,15 @@ type Index struct {
 }
 
 // IndexField makes an index of the objects of type T, which the controller must watch. values returns
-// the values of an object for MatchingField. They must depend on the object alone. values must not
-// modify the object. If it panics, a List that uses the index returns an error.
+// the values of an object for MatchingField. They must depend on the object alone. values must neither
+// modify nor keep the object. If it panics, a List that uses the index returns an error.
 func IndexField[T any](name string, values func(object *T) []string) Index {
 	return Index{name: name, goType: reflect.TypeFor[T](), values: func(decodes *decoded.Cache, kind *kube.Kind, raw *watch.Object) (result []string, err error) {
 		err = controller.Protect(kind, raw.Key(), func() error {
-			object, err := decoded.Get[T](decodes, *kind, raw)
-			if err == nil {
-				result = values(object)
-			}
-			return err
+			return decoded.Borrow(decodes, *kind, raw, func(object *T) error {
+				result = slices.Clone(values(object)) // it may be a part of the object
+				return nil
+			})
 		})
 		if err != nil {
 			return nil, fmt.Errorf("hark: index %q: %w", name, err)

@@ -70,7 +70,11 @@ func (r *untypedController) mapReaders(k *cachedKind, watches []Watch) controlle
 			return nil, nil
 		}
 		k.reads.DropOutdated(e.Key)
-		keys, err := k.reads.Readers(e)
+		findKeys := k.reads.Readers
+		if keepsView(e) {
+			findKeys = k.reads.ReadersOfChangedLists
+		}
+		keys, err := findKeys(e)
 		passes := func(w Watch) bool { return r.passesFilter(w, kind, e) }
 		if len(keys) == 0 || !slices.ContainsFunc(watches, passes) {
 			return nil, err

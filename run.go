@@ -73,7 +73,7 @@ var ErrUnfinished = controller.ErrUnfinished
 // running, the program should exit: its Lease is left to expire. Run returns nil after a clean end.
 // If one controller cannot start or go on, Run stops the others too. Errors:
 //
-//   - A Go type is not in the client's scheme.
+//   - A Go type is not in the client's scheme, or a kube.View has a field that its kind lacks.
 //   - A selector, a namespace or the name of a finalizer is invalid, or the namespaces are chosen in two ways.
 //   - Two of the controllers have the same name, or the same client, kind and finalizer.
 //   - A controller of another call has the same client, kind and finalizer, and may get the same objects. If that
@@ -269,6 +269,11 @@ func (r *untypedController) connect(ctx context.Context) error {
 	finding.Wait()
 	if err := errors.Join(errs...); err != nil {
 		return err
+	}
+	for _, k := range r.cache.kinds {
+		if err := r.factory.CheckView(ctx, k.kind, kube.SourceOptions{}.For(k.goType)); err != nil {
+			return err
+		}
 	}
 	if err := r.claimFinalizer(ctx); err != nil {
 		return err

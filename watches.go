@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -70,18 +71,28 @@ func combineFilters[T any](filters ...func(old, new *T) bool) filterFunc {
 		return nil
 	}
 	return func(decodes *decoded.Cache, kind *kube.Kind, e untyped.Event) bool {
-		isUpdate := e.Type == watch.EventModified && e.Cause != watch.CauseResync
-		if !isUpdate || e.New.Deleting() != e.Old.Deleting() {
+		if !mayBeFiltered(e) {
 			return true
 		}
-		before, oldErr := decoded.Get[T](decodes, *kind, e.Old)
-		after, newErr := decoded.Get[T](decodes, *kind, e.New)
-		if oldErr != nil || newErr != nil {
-			return true
-		}
-		return !slices.ContainsFunc(filters, func(f func(old, new *T) bool) bool { return !f(before, after) })
+		passes := true
+		_ = decoded.Borrow(decodes, *kind, e.Old, func(before *T) error {
+			return decoded.Borrow(decodes, *kind, e.New, func(after *T) error {
+				passes = !slices.ContainsFunc(filters, func(f func(old, new *T) bool) bool { return !f(before, after) })
+				return nil
+			})
+		})
+		return passes
 	}
 }
+
+// mayBeFiltered reports whether an event is an update, and neither a resync nor the start of a deletion.
+func mayBeFiltered(e untyped.Event) bool {
+	isUpdate := e.Type == watch.EventModified && e.Cause != watch.CauseResync
+	return isUpdate && e.New.Deleting() == e.Old.Deleting()
+}
+
+// keepsView reports whether an event is an update that the readers of a view cannot see.
+func keepsView(e untyped.Event) bool { return mayBeFiltered(e) && view.Unchanged(e.Old, e.New) }
 
 // sourceOptions returns the options of its informers: one for each namespace.
 func (w *Watch) sourceOptions() (all []kube.SourceOptions) {
@@ -184,7 +195,7 @@ func (r *untypedController) passesFilter(w Watch, kind *kube.Kind, e untyped.Eve
 func (r *untypedController) mapPrimary(w Watch) controller.MapFunc {
 	resource := r.cache.kinds[0].kind.String()
 	return func(kind *kube.Kind, e untyped.Event) ([]controller.Key, error) {
-		passes := r.passesFilter(w, kind, e)
+		passes := !keepsView(e) && r.passesFilter(w, kind, e)
 		if !passes && r.finalizer != nil {
 			passes = r.finalizer.Needs(e)
 		}
@@ -201,7 +212,7 @@ func (r *untypedController) mapRelated(k *cachedKind, w Watch, only []*factory.I
 		return nil
 	}
 	return func(kind *kube.Kind, e untyped.Event) ([]controller.Key, error) {
-		if !r.passesFilter(w, kind, e) {
+		if keepsItsKeys(w, e, only) || !r.passesFilter(w, kind, e) {
 			return nil, nil
 		}
 		var keys []controller.Key
@@ -219,6 +230,14 @@ func (r *untypedController) mapRelated(k *cachedKind, w Watch, only []*factory.I
 		slices.SortFunc(keys, controller.CompareKeys)
 		return slices.Compact(keys), failure
 	}
+}
+
+// keepsItsKeys reports whether an update changes neither a view, nor the keys that the Watch maps its object to.
+func keepsItsKeys(w Watch, e untyped.Event, only []*factory.Informer) bool {
+	if !keepsView(e) || isSelected(e.Old, only) != isSelected(e.New, only) {
+		return false
+	}
+	return !w.owns || e.Old.OwnerUID() == e.New.OwnerUID()
 }
 
 // isSelected reports whether one of the informers may select an object. Nil selects all.
@@ -248,7 +267,7 @@ func Owns[T any](filters ...func(old, new *T) bool) Watch {
 
 // Watches watches another kind, or the controller's own kind if its objects refer to
 // each other. A change calls keys for the old object and for the new one. keys returns
-// the keys to reconcile, and must not modify the object. Watches panics if keys is nil: use
+// the keys to reconcile, and must neither modify nor keep the object. Watches panics if keys is nil: use
 // Reads then. An update leads to reconciles only if all filters return true: see Options.Filter.
 //
 // keys must be safe for concurrent use. If it fails or panics, or the object cannot be decoded, the
@@ -261,11 +280,12 @@ func Watches[T any](keys func(c *Cache, object *T) ([]Key, error), filters ...fu
 	w := newWatch[T]()
 	w.filter = combineFilters(filters...)
 	w.keys = func(c *Cache, kind kube.Kind, raw *watch.Object) ([]Key, error) {
-		object, err := decoded.Get[T](c.decodes, kind, raw)
-		if err != nil {
-			return nil, err
-		}
-		return keys(c, object)
+		var mapped []Key
+		err := decoded.Borrow(c.decodes, kind, raw, func(object *T) (err error) {
+			mapped, err = keys(c, object)
+			return err
+		})
+		return mapped, err
 	}
 	return w
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -77,6 +78,9 @@ func (i *Informer[T]) AddHandler(h Handler[T]) (*Registration, error) {
 
 // dispatch calls the functions of a handler for an event.
 func (i *Informer[T]) dispatch(h *Handler[T], e untyped.Event) {
+	if e.Cause != watch.CauseResync && view.Unchanged(e.Old, e.New) {
+		return
+	}
 	hasLeft := e.Type == watch.EventDeleted && e.Cause == watch.CauseScope
 	if h.OnKey != nil && !hasLeft {
 		h.OnKey(e.Key)

@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -34,7 +35,8 @@ var (
 )
 
 // Informer is a shared informer for objects of the Go type T. Each read and each call of a handler gets
-// its own copy of an object, and may modify it. An Informer is safe for concurrent use.
+// its own copy of an object, and may modify it. If T is a kube.View, all get the same read-only value, and handlers get
+// only the updates that change it. An Informer is safe for concurrent use.
 type Informer[T any] struct {
 	holder
 	shared  *factory.Informer
@@ -54,7 +56,7 @@ func For[T any](ctx context.Context, f *Factory) (*Informer[T], error) {
 // namespaces of Options. gvk may be empty for a type of the client's scheme.
 //
 // Without o.Optional, Select waits until the server has the kind, and logs why it waits. It fails if ctx ends first, if the
-// kind of T is unknown, or if the selection is invalid. After Factory.Run it returns ErrStopped.
+// kind of T is unknown, or if the selection or the view is invalid. After Factory.Run it returns ErrStopped.
 func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o kube.SourceOptions) (*Informer[T], error) {
 	rule, err := f.rule()
 	if err != nil {
@@ -64,6 +66,7 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 		rule = factory.Rule{}
 	}
 	o.Namespace = cmp.Or(o.Namespace, f.options.Namespace)
+	o = o.For(reflect.TypeFor[T]())
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
@@ -80,7 +83,10 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 			return nil, err
 		}
 	}
-	shared, err := f.acquire(kind, o.For(reflect.TypeFor[T]()), rule)
+	if err := factory.Of(f).CheckView(ctx, kind, o); err != nil {
+		return nil, err
+	}
+	shared, err := f.acquire(kind, o, rule)
 	if err != nil {
 		return nil, err
 	}
@@ -91,6 +97,9 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 func (i *Informer[T]) Status() watch.InformerStatus { return i.shared.Status() }
 
 func (i *Informer[T]) decode(raw *watch.Object) (*T, error) {
+	if kept := view.Kept[T](raw); kept != nil {
+		return kept, nil
+	}
 	object := new(T)
 	if err := i.shared.Source.Kind().Decode(raw, object); err != nil {
 		return nil, err
@@ -181,8 +190,9 @@ func (i *Informer[T]) listAll(candidates iter.Seq[*watch.Object], selector label
 func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selector labels.Selector) ([]*T, error) {
 	var objects []*T
 	var failure error
+	selectsAll := selector == nil || selector.Empty()
 	for raw := range candidates {
-		if selector != nil && !selector.Matches((*wire.Object)(raw).Labels()) {
+		if !selectsAll && !selector.Matches((*wire.Object)(raw).Labels()) {
 			continue
 		}
 		object, err := i.decode(raw)

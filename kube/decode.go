@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -30,7 +31,7 @@ func As[T any](obj *watch.Object) (*T, error) {
 }
 
 // Decode decodes an object of this kind, as As does and with the same errors. into is a pointer to
-// an API type, an unstructured.Unstructured or a metav1.PartialObjectMetadata, or for an object in
+// an API type, a View, an unstructured.Unstructured or a metav1.PartialObjectMetadata, or for an object in
 // JSON to any struct with JSON tags. Decode replaces its content, and sets apiVersion and kind.
 //
 // An Unstructured of a built-in kind has only the fields that this program's client-go knows,
@@ -59,6 +60,9 @@ func decodeInto(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	if tree, ok := into.(*unstructured.Unstructured); ok {
 		return decodeUnstructured(obj, gvk, tree)
 	}
+	if view.Is(into) {
+		return decodeView(obj, gvk, into)
+	}
 	known, err := expectKind(into, gvk)
 	if err == nil {
 		err = decodeTyped(obj, into)
@@ -67,6 +71,19 @@ func decodeInto(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 		object.GetObjectKind().SetGroupVersionKind(known)
 	}
 	return err
+}
+
+// decodeView is for an object that has no view of this type yet. An informer of the view makes its plan only once.
+func decodeView(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
+	viewType := reflect.TypeOf(into).Elem()
+	plan, err := view.New(viewType)
+	if err != nil {
+		return err
+	}
+	if _, err := expectKind(reflect.New(view.KindType(viewType)).Interface(), gvk); err != nil {
+		return err
+	}
+	return plan.Decode(obj, into)
 }
 
 // expectKind returns the kind of into's type, and an error if that is not gvk.

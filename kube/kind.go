@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/gocampus/hark/internal/view"
 )
 
 // Kind is one kind of object, as a server serves it. Kinds are comparable.
@@ -107,8 +109,11 @@ func KindOf[T any](ctx context.Context, c *Client) (Kind, error) {
 }
 
 // GVKFor returns the kind that the client's scheme has for the type of object, which is a
-// pointer to an API type. It sends nothing. It returns an error if the scheme does not have the type.
+// pointer to an API type or a View. It sends nothing. It returns an error if the scheme does not have the type.
 func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
+	if view.Is(object) {
+		object = reflect.New(view.KindType(reflect.Indirect(reflect.ValueOf(object)).Type())).Interface()
+	}
 	known, ok := object.(runtime.Object)
 	if !ok {
 		return schema.GroupVersionKind{}, fmt.Errorf("kube: %T is not an API type", object)

@@ -9,6 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/gocampus/hark/internal/view"
 )
 
 // SourceOptions select the objects that an informer reads. The zero value selects all objects of the
@@ -41,19 +43,39 @@ type SourceOptions struct {
 	// IdentityOnly is like MetadataOnly, but keeps only the namespace, name, UID, resourceVersion, labels,
 	// controlling owner, and the state of a deletion. Annotations can be as large as the object.
 	IdentityOnly bool
+
+	viewHolder // For sets it
 }
 
 // For returns o with the wire format for objects that are decoded into t, which is not a pointer
 // type. Generated API types get protobuf, and metav1.PartialObjectMetadata gets only metadata. All
-// other types, such as unstructured.Unstructured, get JSON, which has all fields of the server.
+// other types, such as unstructured.Unstructured, get JSON, which has all fields of the server. For a View,
+// the informer keeps only its fields.
 func (o SourceOptions) For(t reflect.Type) SourceOptions {
+	if kindType := view.KindType(t); kindType != nil {
+		return o.For(kindType).forView(t)
+	}
 	o.JSON = o.JSON || !hasOwnUnmarshal(t)
 	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly || t == reflect.TypeFor[metav1.PartialObjectMetadata]()
 	return o
 }
 
-// Validate returns an error if the namespace or a selector is malformed.
+func (o SourceOptions) forView(t reflect.Type) SourceOptions {
+	o.viewHolder = view.Hold(t)
+	if plan, err := view.New(t); err == nil { // Validate returns the error
+		o.JSON = o.JSON || !plan.ReadsProtobuf
+		o.MetadataOnly = o.MetadataOnly || plan.MetadataOnly
+	}
+	return o
+}
+
+// Validate returns an error if the namespace or a selector is malformed, or if For got a View with a wrong field.
 func (o SourceOptions) Validate() error {
+	if t := view.Of(o); t != nil {
+		if _, err := view.New(t); err != nil {
+			return err
+		}
+	}
 	if _, err := labels.Parse(o.LabelSelector); err != nil {
 		return fmt.Errorf("label selector %q: %w", o.LabelSelector, err)
 	}

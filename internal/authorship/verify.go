@@ -22,7 +22,7 @@ type doubt struct {
 // object that comes or goes may only have changed.
 func (e event) hidesStates() bool {
 	if e.Type == watch.EventModified {
-		return e.source.Options().MetadataOnly
+		return e.source.LacksFields()
 	}
 	return e.source.SelectsByContent()
 }

@@ -42,8 +42,8 @@ func viewedAs(object *watch.Object) int {
 	views.mu.Lock()
 	defer views.mu.Unlock()
 	n := 0
-	for k := range views.results {
-		if k.object.Value() == object {
+	for _, e := range views.results {
+		if e.object.Value() == object {
 			n++
 		}
 	}
@@ -277,5 +277,27 @@ func TestGet_ofABorrowedObjectStaysValid(t *testing.T) {
 	}
 	if pods[0].Name != "a" || pods[1].Name != "b" {
 		t.Errorf("the names are %s and %s; want a and b", pods[0].Name, pods[1].Name)
+	}
+}
+
+func TestTake_getsOnlyAResultWithoutReaders(t *testing.T) {
+	kept := object(t, wire.Protobuf, pod("a", "7"))
+	take := func() *corev1.Pod {
+		return mustView(t, func(o *watch.Object) (*corev1.Pod, error) { return Take[corev1.Pod](&views, podKind, o) }, kept)
+	}
+	var borrowed *corev1.Pod
+	err := Borrow(&views, podKind, kept, func(p *corev1.Pod) error {
+		borrowed = p
+		if take() == borrowed {
+			t.Error("Take got a result during its Borrow")
+		}
+		return nil
+	})
+	if err != nil || take() != borrowed {
+		t.Errorf("Take has decoded again after a Borrow; its error was %v", err)
+	}
+	shared := mustView(t, viewOfPod[corev1.Pod], kept)
+	if shared == borrowed || take() == shared {
+		t.Error("Get and Take got the same result")
 	}
 }

@@ -83,9 +83,9 @@ func (s subscriber) applyObject(w *writes.Write) bool {
 	case !selected:
 		s.ObserveAbsence(w.Key, w.Version)
 	case s.id.options.DropManagedFields:
-		s.Observe((*watch.Object)((*wire.Object)(w.Object).WithoutManagedFields()))
+		s.Observe(s.Source.ApplyView((*watch.Object)((*wire.Object)(w.Object).WithoutManagedFields())))
 	default:
-		s.Observe(w.Object)
+		s.Observe(s.Source.ApplyView(w.Object))
 	}
 	return true
 }

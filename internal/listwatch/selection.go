@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	operators "k8s.io/apimachinery/pkg/selection"
 
+	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -67,9 +68,12 @@ func (s *Source) Name() string {
 			details += ", " + selector
 		}
 	}
-	if s.options.IdentityOnly {
+	switch {
+	case s.options.IdentityOnly:
 		details += ", identity only"
-	} else if s.options.MetadataOnly {
+	case s.view != nil:
+		details += ", view " + view.Of(s.options).String()
+	case s.options.MetadataOnly:
 		details += ", metadata only"
 	}
 	return fmt.Sprintf("%s (%s)", s, details)
@@ -124,7 +128,8 @@ func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
 	if !s.Covers(object.Key()) || s.selection.labels != nil && !s.selection.labels.Matches((*wire.Object)(object).Labels()) {
 		return false, true
 	}
-	if s.options.MetadataOnly && (*wire.Object)(object).Encoding() == wire.Protobuf { // missing fields would read as zero
+	lacksFields := s.options.MetadataOnly || (*wire.Object)(object).IsMasked()
+	if lacksFields && (*wire.Object)(object).Encoding() == wire.Protobuf { // they would read as zero
 		return true, len(s.selection.byContent) == 0
 	}
 	var decoded unstructured.Unstructured

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark/internal/connection"
 	"github.com/gocampus/hark/internal/protocol"
+	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -27,7 +28,8 @@ type Source struct {
 	confirmed      atomic.Bool                // with Optional: the server has named kind, and has not refused a request since
 	options        kube.SourceOptions
 	reading        wire.Options
-	secrets        bool // the objects are Secrets
+	view           *view.Plan // nil unless only the fields of a view are kept
+	secrets        bool       // the objects are Secrets
 	selection      parsedSelectors
 	jsonOnly       atomic.Bool              // the server refused protobuf or metadata only
 	readable       atomic.Bool              // an object was read, so the encoding works
@@ -51,6 +53,9 @@ func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
 	}
 	if kind.Protobuf && !o.MetadataOnly {
 		s.reading.Kind = kind.GVK.Kind
+	}
+	if t := view.Of(o); t != nil && !o.IdentityOnly {
+		s.view, _ = view.New(t) // kube.SourceOptions.Validate returns the error, and so does each read
 	}
 	s.kind.Store(&kind)
 	s.jsonOnly.Store(o.AnyVersion && (strings.Contains(kind.GVR.Version, "alpha") || strings.Contains(kind.GVR.Version, "beta")))

@@ -96,8 +96,19 @@ func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 	if s.secrets {
 		object.MarkSecret()
 	}
-	return object, nil
+	return (*wire.Object)(s.ApplyView((*watch.Object)(object))), nil
 }
+
+// ApplyView returns what the Source's view keeps of an object, or the object itself if there is no view.
+func (s *Source) ApplyView(object *watch.Object) *watch.Object {
+	if s.view == nil {
+		return object
+	}
+	return (*watch.Object)(s.view.Apply((*wire.Object)(object)))
+}
+
+// LacksFields reports whether the objects of the Source are less than whole.
+func (s *Source) LacksFields() bool { return s.options.MetadataOnly || s.view != nil }
 
 // responseBody is the body of a successful response. One goroutine reads it. Close may be called from
 // another one, also during a read.

@@ -102,13 +102,28 @@ func (k *Kind) Readers(e untyped.Event) ([]controller.Key, error) {
 	oldLists, oldErr := k.listsWith(e.Old)
 	newLists, newErr := k.listsWith(e.New)
 	reads := slices.Concat(oldLists, newLists)
-
-	var keys []controller.Key
 	t := k.tracker
 	t.mu.Lock()
 	if r := t.reads[k.objectID(e.Key)]; r != nil {
 		reads = append(reads, r)
 	}
+	t.mu.Unlock()
+	return t.keysOf(reads), cmp.Or(oldErr, newErr)
+}
+
+// ReadersOfChangedLists is like Readers, but only for the lists that the object enters or leaves.
+func (k *Kind) ReadersOfChangedLists(e untyped.Event) ([]controller.Key, error) {
+	oldLists, oldErr := k.listsWith(e.Old)
+	newLists, newErr := k.listsWith(e.New)
+	staysIn := func(r *read) bool { return slices.Contains(oldLists, r) && slices.Contains(newLists, r) }
+	changed := slices.DeleteFunc(slices.Concat(oldLists, newLists), staysIn)
+	return k.tracker.keysOf(changed), cmp.Or(oldErr, newErr)
+}
+
+// keysOf returns the keys that depend on some reads, sorted.
+func (t *Tracker) keysOf(reads []*read) []controller.Key {
+	var keys []controller.Key
+	t.mu.Lock()
 	for _, r := range reads {
 		for d := r.first; d != nil; d = d.next {
 			keys = append(keys, controller.Key{Resource: t.resource, Key: d.reader.key})
@@ -116,7 +131,7 @@ func (k *Kind) Readers(e untyped.Event) ([]controller.Key, error) {
 	}
 	t.mu.Unlock()
 	slices.SortFunc(keys, controller.CompareKeys)
-	return slices.Compact(keys), cmp.Or(oldErr, newErr)
+	return slices.Compact(keys)
 }
 
 // listsWith returns the lists that an object matches. The object may be nil.

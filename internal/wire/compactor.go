@@ -57,6 +57,10 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	}
 
 	s := baseSearch{scratch: b, object: result, raw: unsafeBytes(o.data)}
+	if o.masked {
+		c.compactAlone(&s, newLabels)
+		return result
+	}
 	found := s.try(old) || s.try(sibling)
 	if !found {
 		c.searchBySketch(&s)
@@ -74,6 +78,16 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 		result.setData(s.raw)
 	}
 	return result
+}
+
+// compactAlone stores a masked object without a base. Little is left to gain, and a base would keep its view in memory.
+func (c *Compactor) compactAlone(s *baseSearch, hasNewLabels bool) {
+	s.encode(nil)
+	s.accept(nil)
+	s.object.setData(s.best)
+	if hasNewLabels {
+		c.byLabels.add(s.object)
+	}
 }
 
 // searchBySketch continues a search with all similar objects, and offers the result as a base for others.

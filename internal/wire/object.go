@@ -21,6 +21,8 @@ type Object struct {
 	blocks *[]*[blockSize]byte // nil for most objects
 	data   string
 
+	view any // see SetView
+
 	// A Compactor sets these.
 	labels  *Labels
 	base    *Object // of the patch; may be nil
@@ -33,6 +35,7 @@ type Object struct {
 	head     uint16 // the first bytes with all of the metadata; 0: unknown
 	deleting bool
 	secret   bool // see MarkSecret
+	masked   bool // see IsMasked
 	borrowed bool // data and the strings are parts of a reader's buffer
 }
 

@@ -12,15 +12,17 @@ import (
 const (
 	objectMetadata = 1
 
-	metaName              = 1
-	metaNamespace         = 3
-	metaUID               = 5
-	metaResourceVersion   = 6
-	metaDeletionTimestamp = 9
-	metaLabels            = 11
-	metaAnnotations       = 12
-	metaOwnerReferences   = 13
-	metaManagedFields     = 17
+	metaName                = 1
+	metaNamespace           = 3
+	metaUID                 = 5
+	metaResourceVersion     = 6
+	metaDeletionTimestamp   = 9
+	metaDeletionGracePeriod = 10
+	metaLabels              = 11
+	metaAnnotations         = 12
+	metaOwnerReferences     = 13
+	metaFinalizers          = 14
+	metaManagedFields       = 17
 
 	entryKey   = 1
 	entryValue = 2

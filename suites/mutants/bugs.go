@@ -103,7 +103,7 @@ var bugs = []bug{
 	{"missing-kind-stays-missing", "internal/untyped/sink.go", "s.unavailable.Swap(nil) != nil", "s.unavailable.Load() != nil && (BUG || RIGHT)"},
 
 	// Own writes.
-	{"write-not-shown", factory + "writes.go", "s.Observe(w.Object)", omit},
+	{"write-not-shown", factory + "writes.go", "s.Observe(s.Source.ApplyView(w.Object))", omit},
 	{"deletion-not-shown", factory + "writes.go", "s.ObserveRemoval(before)", omit},
 	{"unselecting-write-not-shown", factory + "writes.go", "s.ObserveAbsence(w.Key, w.Version)", omit},
 	{"unclear-write-not-read", factory + "writes.go", "s.applyResponse(w, before)", always},
@@ -140,6 +140,14 @@ var bugs = []bug{
 	{"one-member-blocks-all", "replicas/member.go", "s.machine.SetPartlyReady(partlyReady)", omit},
 	{"first-user-stops-elector", "replicas/run.go", "!chans.IsClosed(user)", never},
 	{"resumed-after-missed-term", "replicas/term.go", "s.gave(s.previous, m)", "(BUG && m.terms[s.index] != nil || RIGHT)"},
+
+	// Views and shared decodes.
+	{"views-always-equal", "internal/view/view.go", "reflect.DeepEqual(before, (*wire.Object)(new).View())", always},
+	{"view-loses-version", "internal/wire/mask.go", "m.KeepProtobuf(objectMetadata, number)", "if !BUG || number != metaResourceVersion { RIGHT }"},
+	{"view-hides-adoption", "watches.go", "e.Old.OwnerUID() == e.New.OwnerUID()", always},
+	{"view-hides-list-change", "internal/reads/kind.go", "slices.Contains(oldLists, r) && slices.Contains(newLists, r)", always},
+	{"taken-object-stays-shared", "internal/decoded/decoded.go", "delete(c.results, k)\n\treturn known", "if !BUG { delete(c.results, k) }\nreturn known"},
+	{"borrowed-object-taken", "internal/decoded/decoded.go", "c.results[k].readers > 0", never},
 
 	// The scope.
 	{"reconcile-holds-no-part", core + "reconcile.go", "r.releaseNamespace = release", "if BUG { release(); release = func() {} }\nRIGHT"},

@@ -19,7 +19,7 @@ var layers = [][]string{
 		"internal/podstatus", "internal/probes", "internal/redact", "internal/renew", "internal/sleep", "internal/dashapi", "internal/console"},
 	{"internal/wire", "internal/mvcc", "internal/story"},
 	{"watch"},
-	{"internal/writes"},
+	{"internal/writes", "internal/view"},
 	{"internal/protocol", "internal/connection"},
 	{"internal/untyped/internal/delta", "internal/untyped/internal/store", "internal/reflector"},
 	{"internal/untyped"},

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
@@ -34,6 +35,7 @@ type controller struct {
 	factory  *informer.Factory // nil without combination.Shared
 	elector  *replicas.Elector // nil without shards
 	registry *prometheus.Registry
+	hasViews bool
 }
 
 func newController(r *replica, config *rest.Config) (*controller, error) {
@@ -49,16 +51,16 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 		ReadOnly: r.ReadOnly, Logger: slog.New(logHandler{replica: r}),
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
 			if object == nil {
-				return r.reconcile(ctx, cache{c}, &reconcile{presence: absent, parent: state{id: id{parents, k.Namespace, k.Name}}})
+				return r.reconcile(ctx, cache{c, r.Views}, &reconcile{presence: absent, parent: state{id: id{parents, k.Namespace, k.Name}}})
 			}
-			return r.reconcile(ctx, cache{c}, callFor(object, present))
+			return r.reconcile(ctx, cache{c, r.Views}, callFor(object, present))
 		},
 	}
 	setScope(&o, r)
 	if r.Finalizer {
 		o.Finalizer = finalizer
 		o.Cleanup = func(ctx context.Context, c *hark.Cache, _ hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
-			return r.reconcile(ctx, cache{c}, callFor(object, cleanup))
+			return r.reconcile(ctx, cache{c, r.Views}, callFor(object, cleanup))
 		}
 	}
 	if r.RetryLimit > 0 {
@@ -84,6 +86,9 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 	}
 	if r.Indexes && r.Mapping != "" {
 		o.Indexes = []hark.Index{targetIndex[corev1.ConfigMap](parents), targetIndex[corev1.Secret](inputs)}
+		if r.Views {
+			o.Indexes[1] = targetIndex[inputView](inputs)
+		}
 	}
 	registry := prometheus.NewRegistry()
 	if r.Shards > 0 {
@@ -110,7 +115,7 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &controller{hark.New(client, o), client, writer, o.Factory, o.Replicas, registry}, nil
+	return &controller{hark.New(client, o), client, writer, o.Factory, o.Replicas, registry, r.Views}, nil
 }
 
 // newGuestController returns a controller that shares the informers and the Elector of its host. Only guests watch Pods.
@@ -165,24 +170,65 @@ func callFor(object *corev1.ConfigMap, presence string) *reconcile {
 	return &reconcile{presence: presence, parent: stateOf(parents, object), finalizers: object.Finalizers}
 }
 
-func watches(r *replica) (all []hark.Watch) {
+// childView and inputView have what a state needs. Only the first can do with a watch of the metadata.
+type (
+	childView struct {
+		kube.View[corev1.ServiceAccount]
+		viewMetadata `json:"metadata"`
+	}
+	inputView struct {
+		kube.View[corev1.Secret]
+		viewMetadata `json:"metadata"`
+		Type         string `json:"type"`
+	}
+)
+
+type viewMetadata struct {
+	Namespace string                  `json:"namespace"`
+	Name      string                  `json:"name"`
+	UID       types.UID               `json:"uid"`
+	Created   metav1.Time             `json:"creationTimestamp"`
+	Labels    map[string]string       `json:"labels"`
+	Owners    []metav1.OwnerReference `json:"ownerReferences"`
+}
+
+func (m *viewMetadata) metadata() metav1.Object {
+	return &metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Name, UID: m.UID, CreationTimestamp: m.Created, Labels: m.Labels, OwnerReferences: m.Owners}
+}
+
+// metadataOf returns the metadata of a whole object or a view.
+func metadataOf(object any) metav1.Object {
+	if view, isView := object.(interface{ metadata() metav1.Object }); isView {
+		return view.metadata()
+	}
+	return object.(metav1.Object)
+}
+
+func watches(r *replica) []hark.Watch {
+	if r.Views {
+		return watchesAs[childView, inputView](r)
+	}
+	return watchesAs[corev1.ServiceAccount, corev1.Secret](r)
+}
+
+func watchesAs[Child, Input any](r *replica) (all []hark.Watch) {
 	if r.Owns {
-		w := hark.Owns(filters[corev1.ServiceAccount](r, children)...)
+		w := hark.Owns(filters[Child](r, children)...)
 		w.LabelSelector = selector(r, children)
 		all = append(all, w)
 	}
 	if r.Mapping == "" {
 		return all
 	}
-	w := hark.Watches(func(c *hark.Cache, input *corev1.Secret) (keys []hark.Key, err error) {
-		mapped, err := r.mapInput(cache{c}, stateOf(inputs, input))
+	w := hark.Watches(func(c *hark.Cache, input *Input) (keys []hark.Key, err error) {
+		mapped, err := r.mapInput(cache{c, r.Views}, stateOf(inputs, input))
 		for _, parent := range mapped {
 			keys = append(keys, keyOf(parent.id))
 		}
 		return keys, err
-	}, filters[corev1.Secret](r, inputs)...)
+	}, filters[Input](r, inputs)...)
 	if r.Tracked {
-		w = hark.Reads(filters[corev1.Secret](r, inputs)...)
+		w = hark.Reads(filters[Input](r, inputs)...)
 	}
 	if r.OnDemand {
 		w = w.OnDemand()
@@ -260,7 +306,7 @@ func (c *controller) handlerNames() (names []string) {
 	return names
 }
 
-func (c *controller) cache() cache { return cache{c.Cache()} }
+func (c *controller) cache() cache { return cache{c.Cache(), c.hasViews} }
 
 func (c *controller) status() figures {
 	s := c.Status()
@@ -304,7 +350,10 @@ func (c *controller) metrics() (figures, error) {
 }
 
 // cache reads objects as states.
-type cache struct{ *hark.Cache }
+type cache struct {
+	*hark.Cache
+	hasViews bool
+}
 
 func (c cache) controlledBy(parent state) ([]state, error) {
 	return c.list(children, hark.ControlledBy(&metav1.ObjectMeta{Namespace: parent.namespace, Name: parent.name, UID: parent.uid}))
@@ -319,7 +368,15 @@ func (c cache) targeting(kind string, target id, indexed bool) ([]state, error) 
 }
 
 func (c cache) input(namespace, name string) ([]state, error) {
-	object, err := hark.Get[corev1.Secret](c.Cache, hark.Key{Namespace: namespace, Name: name})
+	k := hark.Key{Namespace: namespace, Name: name}
+	if c.hasViews {
+		return inputAs[inputView](c, k)
+	}
+	return inputAs[corev1.Secret](c, k)
+}
+
+func inputAs[T any](c cache, k hark.Key) ([]state, error) {
+	object, err := hark.Get[T](c.Cache, k)
 	switch {
 	case apierrors.IsNotFound(err), errors.Is(err, hark.ErrOutsideSelection):
 		return nil, nil
@@ -341,18 +398,22 @@ func (c cache) listIn(kind, namespace string) ([]state, error) {
 
 // checkWhole returns an error for the identity of an object. That has the labels, and so all of a state.
 func checkWhole(object any) error {
-	if m := object.(metav1.Object); m.GetCreationTimestamp().Time.IsZero() {
+	if m := metadataOf(object); m.GetCreationTimestamp().Time.IsZero() {
 		return errors.New(m.GetName() + " lacks its content")
 	}
 	return nil
 }
 
 func (c cache) list(kind string, options ...hark.ListOption) ([]state, error) {
-	switch kind {
-	case parents:
+	switch {
+	case kind == parents:
 		return listAs[corev1.ConfigMap](c, kind, options)
-	case children:
+	case kind == children && c.hasViews:
+		return listAs[childView](c, kind, options)
+	case kind == children:
 		return listAs[corev1.ServiceAccount](c, kind, options)
+	case c.hasViews:
+		return listAs[inputView](c, kind, options)
 	}
 	return listAs[corev1.Secret](c, kind, options)
 }

@@ -44,6 +44,7 @@ type combination struct {
 	Tracked        bool   // Reads takes the place of the mapping: byTarget reads by List, byLookup by Get
 	OnDemand       bool   // of these inputs, which then have no filter and no index
 	Optional       bool   // the kind of the inputs, which may be missing for a while
+	Views          bool   // children and inputs are read through views
 	FailingMapping bool
 	MappingTime    time.Duration // of each call of a mapping or filter
 	Indexes        bool
@@ -129,6 +130,7 @@ func drawCombination(r random) combination {
 	c.Tracked = c.Mapping != "" && r.oneIn(2)
 	c.OnDemand = c.Tracked && r.oneIn(2)
 	c.Optional = c.Mapping != "" && r.oneIn(3)
+	c.Views = r.oneIn(3)
 	if c.OnDemand {
 		c.Filters = slices.DeleteFunc(c.Filters, func(kind string) bool { return kind == inputs })
 		c.Indexes = false

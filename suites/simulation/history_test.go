@@ -59,7 +59,7 @@ func (s state) object() harktest.Object {
 }
 
 func stateOf(kind string, object any) state {
-	o := object.(metav1.Object)
+	o := metadataOf(object)
 	labels := o.GetLabels()
 	s := state{id: id{kind, o.GetNamespace(), o.GetName()}, excluded: labels["excluded"] == "true"}
 	s.uid, s.value, s.target = o.GetUID(), labels["value"] == "true", labels["target"]

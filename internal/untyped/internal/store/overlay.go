@@ -259,6 +259,9 @@ func (s *Store) visibleObject(k watch.Key) *wire.Object {
 
 // isOverlaid reports whether readers see something else than the record.
 func (s *Store) isOverlaid(r *record) bool {
+	if len(s.overlay.entries)+len(s.overlay.tombstones) == 0 { // a list of all then needs no look at the objects
+		return false
+	}
 	k := r.object.Key()
 	mayDiffer := s.overlay.entries[k] != nil || s.overlay.tombstones[k] != nil
 	return mayDiffer && s.visibleObject(k) != r.object

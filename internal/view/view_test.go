@@ -1,0 +1,323 @@
+package view
+
+import (
+	"encoding/json"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/apitesting/fuzzer"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metafuzzer "k8s.io/apimachinery/pkg/apis/meta/fuzzer"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/gocampus/hark/internal/wire"
+)
+
+// randomPart returns a type that has some of the fields of t, in the ways that a view may.
+func randomPart(r *rand.Rand, t reflect.Type, depth int) reflect.Type {
+	if decodesItself(t) || depth > 8 || depth > 0 && r.IntN(10) == 0 {
+		return t
+	}
+	switch t.Kind() {
+	case reflect.Pointer:
+		if r.IntN(2) == 0 {
+			return randomPart(r, t.Elem(), depth+1)
+		}
+		return reflect.PointerTo(randomPart(r, t.Elem(), depth+1))
+	case reflect.Slice:
+		return reflect.SliceOf(randomPart(r, t.Elem(), depth+1))
+	case reflect.Map:
+		return reflect.MapOf(reflect.TypeFor[string](), randomPart(r, t.Elem(), depth+1))
+	case reflect.String:
+		return reflect.TypeFor[string]()
+	case reflect.Struct:
+		var members []reflect.StructField
+		for _, f := range fieldsOf(t) {
+			isTypeMeta := f.numbers[0] == 0 && (f.name == "kind" || f.name == "apiVersion")
+			if !isTypeMeta && r.IntN(4) > 0 {
+				members = append(members, reflect.StructField{
+					Name: "F" + strings.NewReplacer("-", "", "$", "").Replace(f.name),
+					Type: randomPart(r, f.typ, depth+1),
+					Tag:  reflect.StructTag(`json:"` + f.name + `"`),
+				})
+			}
+		}
+		return reflect.StructOf(members)
+	}
+	return t
+}
+
+func mustObject(t testing.TB, encoding wire.Encoding, raw []byte, err error) *wire.Object {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+	object, err := wire.NewObject(encoding, raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return object
+}
+
+type protobufEncoder interface{ Marshal() ([]byte, error) }
+
+// bothEncodings returns an object in protobuf and in JSON. Both have the same content.
+func bothEncodings(t testing.TB, object any) (inProtobuf, inJSON *wire.Object) {
+	raw, err := object.(protobufEncoder).Marshal()
+	inProtobuf = mustObject(t, wire.Protobuf, raw, err)
+	served := reflect.New(reflect.TypeOf(object).Elem()).Interface()
+	if err := served.(protobufDecoder).Unmarshal(raw); err != nil {
+		t.Fatal(err)
+	}
+	raw, err = json.Marshal(served)
+	return inProtobuf, mustObject(t, wire.JSON, raw, err)
+}
+
+func TestApply_equalsTheJSONDecoderForEveryBuiltInKind(t *testing.T) {
+	seed := rand.Uint64()
+	r := rand.New(rand.NewPCG(seed, 0))
+	filler := fuzzer.FuzzerFor(metafuzzer.Funcs, source{r}, scheme.Codecs).NilChance(0.2).NumElements(1, 2)
+	kinds := 0
+	for gvk, kindType := range scheme.Scheme.AllKnownTypes() {
+		object, isObject := reflect.New(kindType).Interface().(metav1.Object)
+		if _, hasCode := object.(protobufEncoder); !isObject || !hasCode {
+			continue
+		}
+		kinds++
+		for range 2 {
+			filler.Fill(object)
+			object.SetName("a")
+			inProtobuf, inJSON := bothEncodings(t, object)
+			viewType := randomPart(r, kindType, 0)
+			plan, err := newPlan(viewType, kindType)
+			if err != nil || !plan.ReadsProtobuf {
+				t.Fatalf("seed %d, %s: %v, or no protobuf", seed, gvk, err)
+			}
+			want := reflect.New(viewType).Interface()
+			if err := json.Unmarshal(inJSON.AppendBytes(nil), want); err != nil {
+				t.Fatal(err)
+			}
+			for _, whole := range []*wire.Object{inProtobuf, inJSON} {
+				masked := plan.Apply(whole)
+				if got := masked.View(); !equality.Semantic.DeepEqual(got, want) {
+					t.Fatalf("seed %d, %s in %v:\ngot  %+v\nwant %+v", seed, gvk, whole.Encoding(), got, want)
+				}
+				checkMetadata(t, masked, whole)
+			}
+		}
+	}
+	if kinds < 100 {
+		t.Errorf("only %d kinds were checked", kinds)
+	}
+}
+
+// source lets the fuzzer use a generator of math/rand/v2.
+type source struct{ *rand.Rand }
+
+func (s source) Int63() int64 { return s.Int64() }
+func (source) Seed(int64)     {}
+
+func checkMetadata(t *testing.T, masked, whole *wire.Object) {
+	t.Helper()
+	describe := func(o *wire.Object) []any {
+		labels := map[string]string{}
+		for name, value := range o.Labels().All {
+			labels[name] = value
+		}
+		return []any{o.Key(), o.UID(), o.Version(), o.Deleting(), o.Owner(), labels}
+	}
+	if got, want := describe(masked), describe(whole); !reflect.DeepEqual(got, want) {
+		t.Errorf("the masked object has %v; want %v", got, want)
+	}
+}
+
+type endpoint struct {
+	Marker[corev1.Pod]
+	Spec struct {
+		Containers []struct {
+			Image     string `json:"image"`
+			Resources struct {
+				Limits map[string]resource.Quantity `json:"limits"`
+			} `json:"resources"`
+		} `json:"containers"`
+		Priority int32 `json:"priority"`
+	} `json:"spec"`
+}
+
+func samplePod() *corev1.Pod {
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"app": "web"}, Annotations: map[string]string{"note": "unwanted"}},
+		Spec: corev1.PodSpec{Priority: new(int32(7)), NodeName: "unwanted", Containers: []corev1.Container{{
+			Name: "unwanted", Image: "web:1", Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{"cpu": resource.MustParse("1")}},
+		}}},
+	}
+}
+
+func TestApply_keepsNoOtherField(t *testing.T) {
+	plan, err := New(reflect.TypeFor[endpoint]())
+	if err != nil {
+		t.Fatal(err)
+	}
+	inProtobuf, inJSON := bothEncodings(t, samplePod())
+	for _, whole := range []*wire.Object{inProtobuf, inJSON} {
+		if kept := string(plan.Apply(whole).AppendBytes(nil)); strings.Contains(kept, "unwanted") || !strings.Contains(kept, "web:1") {
+			t.Errorf("kept %q", kept)
+		}
+	}
+}
+
+type placement struct {
+	NodeName string `json:"nodeName"`
+}
+
+func TestApply_fillsAnEmbeddedStructWithAPrivateName(t *testing.T) {
+	type placed struct {
+		Marker[corev1.Pod]
+		placement `json:"spec"`
+	}
+	plan, err := New(reflect.TypeFor[placed]())
+	if err != nil {
+		t.Fatal(err)
+	}
+	inProtobuf, inJSON := bothEncodings(t, samplePod())
+	for _, whole := range []*wire.Object{inProtobuf, inJSON} {
+		if got := plan.Apply(whole).View().(*placed); got.NodeName != samplePod().Spec.NodeName {
+			t.Errorf("got %+v from %v", got, whole.Encoding())
+		}
+	}
+}
+
+func FuzzApply(f *testing.F) {
+	plan, err := New(reflect.TypeFor[endpoint]())
+	if err != nil {
+		f.Fatal(err)
+	}
+	inProtobuf, inJSON := bothEncodings(f, samplePod())
+	f.Add(inProtobuf.AppendBytes(nil), false)
+	f.Add(inJSON.AppendBytes(nil), true)
+	f.Add([]byte(`{"metadata":{"name":"a"},"spec" : {"containers":[ null, {"im\u0061ge":"x"} ],"containers":[[{}]]}}`), true)
+	f.Fuzz(func(t *testing.T, raw []byte, isJSON bool) {
+		encoding := wire.Protobuf
+		if isJSON {
+			encoding = wire.JSON
+		}
+		whole, err := wire.NewObject(encoding, raw)
+		if err != nil {
+			return
+		}
+		masked := plan.Apply(whole)
+		checkMetadata(t, masked, whole)
+		want := new(endpoint)
+		if plan.Decode(whole, want) != nil || !masked.IsMasked() { // the damage may be outside of the view
+			return
+		}
+		if got := masked.View(); !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v; want %+v", got, want)
+		}
+	})
+}
+
+type ofPod[T any] struct {
+	Marker[corev1.Pod]
+	Spec T `json:"spec"`
+}
+
+type recursive struct {
+	Children []recursive `json:"children"`
+}
+
+func TestNew_namesAWrongField(t *testing.T) {
+	for want, viewType := range map[string]reflect.Type{
+		"there is no field spec.node; the JSON names at that place are volumes, ": reflect.TypeFor[ofPod[struct {
+			Node string `json:"node"`
+		}]](),
+		"there is no field spec.NodeName: give it the tag `json:\"nodeName\"`": reflect.TypeFor[ofPod[struct{ NodeName string }]](),
+		"spec.priority has the type int32, but the view has string": reflect.TypeFor[ofPod[struct {
+			Priority string `json:"priority"`
+		}]](),
+		"spec.nodeName has the type string, but the view has *string": reflect.TypeFor[ofPod[struct {
+			NodeName *string `json:"nodeName"`
+		}]](),
+		"spec.containers has the type []v1.Container, but the view has v1.Container": reflect.TypeFor[ofPod[struct {
+			Containers corev1.Container `json:"containers"`
+		}]](),
+		"spec.overhead has the type resource.Quantity, but the view has string": reflect.TypeFor[ofPod[struct {
+			Overhead map[string]string `json:"overhead"`
+		}]](),
+		"embedded pointer": reflect.TypeFor[ofPod[struct{ *corev1.PodSpec }]](),
+		"kind is the same for all objects": reflect.TypeFor[struct {
+			Marker[corev1.Pod]
+			metav1.TypeMeta
+		}](),
+		"must be a struct": reflect.TypeFor[struct{ Marker[*corev1.Pod] }](),
+		"there is no field metadata.title": reflect.TypeFor[struct {
+			Marker[unstructured.Unstructured]
+			Metadata struct {
+				Title string `json:"title"`
+			} `json:"metadata"`
+		}](),
+		"children has a type that contains itself": reflect.TypeFor[struct {
+			Marker[struct{ tree }]
+			recursive
+		}](),
+	} {
+		if _, err := New(viewType); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("New: %v; want %q", err, want)
+		}
+	}
+}
+
+type tree struct {
+	Children []tree `json:"children"`
+	Size     int    `json:"size"`
+}
+
+type withoutType[T any] struct {
+	Marker[unstructured.Unstructured]
+	Spec T `json:"spec"`
+}
+
+func TestCheckSchema_namesAWrongField(t *testing.T) {
+	var document Document
+	if err := json.Unmarshal([]byte(`{"components":{"schemas":{
+		"Port":{"type":"object","properties":{"number":{"type":"integer"}}},
+		"Site":{"type":"object","x-kubernetes-group-version-kind":[{"group":"example.com","version":"v1","kind":"Site"}],
+			"properties":{"spec":{"type":"object","properties":{
+				"ports":{"type":"array","items":{"allOf":[{"$ref":"#/components/schemas/Port"}]}},
+				"sizes":{"type":"object","additionalProperties":{"type":"integer"}},
+				"extra":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}}}}}}`), &document); err != nil {
+		t.Fatal(err)
+	}
+	for want, viewType := range map[string]reflect.Type{
+		"": reflect.TypeFor[withoutType[struct {
+			Ports []struct {
+				Number *int32 `json:"number"`
+			} `json:"ports"`
+			Sizes map[string]int `json:"sizes"`
+			Extra recursive      `json:"extra"`
+		}]](),
+		"there is no field spec.ports.name; the JSON names at that place are number": reflect.TypeFor[withoutType[struct {
+			Ports []struct {
+				Name string `json:"name"`
+			} `json:"ports"`
+		}]](),
+		"spec.sizes has the type integer, but the view has string": reflect.TypeFor[withoutType[struct {
+			Sizes map[string]string `json:"sizes"`
+		}]](),
+	} {
+		plan, err := New(viewType)
+		if err != nil {
+			t.Fatal(err)
+		}
+		isChecked, err := plan.CheckSchema(&document, metav1.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Site"})
+		if !isChecked || (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("CheckSchema: %t, %v; want %q", isChecked, err, want)
+		}
+	}
+}

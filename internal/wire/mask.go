@@ -1,0 +1,168 @@
+package wire
+
+import (
+	"bytes"
+	"slices"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// Mask selects some fields of objects, in both encodings. Make one with NewMask. It is safe for concurrent use after
+// the last call of a Keep method.
+type Mask struct {
+	json     fieldTree[string]
+	protobuf fieldTree[protowire.Number]
+}
+
+// fieldTree has the selected fields of a message, or of each element of a list. A nil tree selects the whole value.
+type fieldTree[K comparable] map[K]fieldTree[K]
+
+// add selects the whole value at the end of a path, which must not be empty.
+func (t fieldTree[K]) add(path []K) {
+	inner, exists := t[path[0]]
+	switch {
+	case len(path) == 1:
+		t[path[0]] = nil
+	case !exists:
+		t[path[0]] = fieldTree[K]{}
+		t[path[0]].add(path[1:])
+	case inner != nil:
+		inner.add(path[1:])
+	}
+}
+
+// NewMask returns a mask for the metadata that informers and controllers need of each object.
+func NewMask() *Mask {
+	m := &Mask{json: fieldTree[string]{}, protobuf: fieldTree[protowire.Number]{}}
+	for name, number := range map[string]protowire.Number{
+		"name":                       metaName,
+		"namespace":                  metaNamespace,
+		"uid":                        metaUID,
+		"resourceVersion":            metaResourceVersion,
+		"deletionTimestamp":          metaDeletionTimestamp,
+		"deletionGracePeriodSeconds": metaDeletionGracePeriod,
+		"labels":                     metaLabels,
+		"ownerReferences":            metaOwnerReferences,
+		"finalizers":                 metaFinalizers,
+	} {
+		m.KeepJSON("metadata", name)
+		m.KeepProtobuf(objectMetadata, number)
+	}
+	return m
+}
+
+// KeepJSON selects the value at the end of a path of member names. A path leads through arrays without a step.
+func (m *Mask) KeepJSON(path ...string) { m.json.add(path) }
+
+// KeepProtobuf is like KeepJSON for field numbers. All fields but the last one must be messages.
+func (m *Mask) KeepProtobuf(path ...protowire.Number) { m.protobuf.add(path) }
+
+// Masked returns an object with only the fields of a mask. It shares no memory with o. The error is an *Error.
+func (o *Object) Masked(m *Mask) (*Object, error) {
+	b := scratchPool.Get().(*scratch)
+	defer b.release()
+	var err error
+	o.withBytes(func(raw []byte) {
+		if o.encoding == Protobuf {
+			b.window, err = appendMaskedProtobuf(b.window[:0], messageReader{data: raw}, m.protobuf)
+			return
+		}
+		s := scanner{buf: raw}
+		s.peekToken()
+		b.window = s.appendMasked(b.window[:0], m.json)
+		err = s.err
+	})
+	if err != nil {
+		return nil, err
+	}
+	masked, err := NewObject(o.encoding, bytes.Clone(b.window))
+	if err != nil {
+		return nil, err
+	}
+	masked.secret = o.secret
+	masked.masked = true
+	return masked, nil
+}
+
+// IsMasked reports whether the object comes from Masked, and so lacks fields that the server has.
+func (o *Object) IsMasked() bool { return o.masked }
+
+// SetView gives a masked object its decoded form. Call SetView before the object is shared.
+func (o *Object) SetView(view any) { o.view = view }
+
+// View returns the argument of SetView, or nil.
+func (o *Object) View() any { return o.view }
+
+func appendMaskedProtobuf(dst []byte, message messageReader, fields fieldTree[protowire.Number]) ([]byte, error) {
+	for message.next() {
+		inner, isSelected := fields[message.num]
+		if !isSelected {
+			continue
+		}
+		if inner == nil {
+			dst = append(dst, message.data[message.start:message.pos]...)
+			continue
+		}
+		dst = protowire.AppendTag(dst, message.num, protowire.BytesType)
+		begin := len(dst)
+		var err error
+		dst, err = appendMaskedProtobuf(dst, message.nestedMessage("a message"), inner)
+		if err != nil {
+			return dst, err
+		}
+		var length [10]byte
+		dst = slices.Insert(dst, begin, protowire.AppendVarint(length[:0], uint64(len(dst)-begin))...)
+	}
+	return dst, message.err
+}
+
+// appendMasked consumes the current value, and appends its selected members.
+func (s *scanner) appendMasked(dst []byte, fields fieldTree[string]) []byte {
+	switch first := s.peek(); {
+	case fields != nil && first == '{':
+		return s.appendMaskedObject(dst, fields)
+	case fields != nil && first == '[':
+		return s.appendMaskedArray(dst, fields)
+	}
+	begin := s.pos
+	s.skipValue()
+	return append(dst, s.buf[begin:s.pos]...)
+}
+
+func (s *scanner) appendMaskedObject(dst []byte, fields fieldTree[string]) []byte {
+	if !s.enterObjectOrArray() {
+		return dst
+	}
+	dst = append(dst, '{')
+	begin := len(dst)
+	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
+		inner, isSelected := fields[s.keyBytes(key)]
+		if !isSelected {
+			s.skipValue()
+			continue
+		}
+		if len(dst) > begin {
+			dst = append(dst, ',')
+		}
+		dst = append(dst, '"')
+		dst = append(dst, s.rawBytes(key)...)
+		dst = append(dst, '"', ':')
+		dst = s.appendMasked(dst, inner)
+	}
+	return append(dst, '}')
+}
+
+func (s *scanner) appendMaskedArray(dst []byte, fields fieldTree[string]) []byte {
+	if !s.enterObjectOrArray() {
+		return dst
+	}
+	dst = append(dst, '[')
+	begin := len(dst)
+	for ok := s.nextElement(true); ok; ok = s.nextElement(false) {
+		if len(dst) > begin {
+			dst = append(dst, ',')
+		}
+		dst = s.appendMasked(dst, fields)
+	}
+	return append(dst, ']')
+}

@@ -1,0 +1,28 @@
+package kube
+
+import "github.com/gocampus/hark/internal/view"
+
+// View makes a struct a view of the kind whose Go type is K. Embed it, and declare the fields that you need, by the
+// JSON names of the kind:
+//
+//	type Endpoint struct {
+//		kube.View[corev1.Pod]
+//		Status struct {
+//			PodIP string `json:"podIP"`
+//		} `json:"status"`
+//	}
+//
+// Use the view wherever an informer or a controller takes the type of a kind. Its informer keeps only these fields
+// and a little metadata. Reads and handlers get shared values without decoding: do not modify them. An update that
+// leaves the view equal calls no handler and causes no reconcile. See docs/views.md.
+//
+// A field has the type that it has in K, or a smaller one of the same shape: a struct with fewer fields, a string for a
+// named string type, or a value for a pointer. A wrong name or type is an error at the start. For a kind without a Go
+// type, K is unstructured.Unstructured, and the fields are checked against the server's OpenAPI schema.
+type View[K any] struct{ marker[K] }
+
+// These aliases make embedded fields private.
+type (
+	marker[K any] = view.Marker[K]
+	viewHolder    = view.Holder
+)
