@@ -35,6 +35,8 @@ type PartStatus struct {
 	// Unavailable is set if the informer goes on without the part: its list is forbidden, its first list fails, or its
 	// optional kind is missing.
 	Unavailable bool
+	// Omitted is the number of namespaces of other shards that a server with sharded watches leaves out.
+	Omitted int
 	Status
 }
 

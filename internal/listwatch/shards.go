@@ -2,7 +2,7 @@ package listwatch
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"io"
@@ -10,38 +10,50 @@ import (
 	"slices"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/gocampus/hark/internal/protocol"
+	"github.com/gocampus/hark/watch"
 )
 
 // shardSelectorParameter selects objects by ranges of a hash: see KEP-5866. A server without the feature
 // ShardedListAndWatch ignores it.
 const shardSelectorParameter = "shardSelector"
 
-// CanOmit implements untyped.DivisibleSource. It asks for one name in one namespace, with a shard selector for all.
-// A server that has applied the selector says so in its answer.
-func (s *Source) CanOmit(ctx context.Context) (bool, error) {
-	probe := s.empty().inNamespace(metav1.NamespaceDefault)
-	probe.jsonOnly.Store(true)
-	parameters := probe.listParameters(protocol.ListOptions{ResourceVersion: "0"})
-	parameters.Set(shardSelectorParameter, shardSelectorWithout(nil))
-	body, err := probe.openWithVersionFallback(ctx, "list", parameters)
+// CanOmit implements untyped.DivisibleSource. It lists one object and omits its namespace. A server names the selector
+// that it has applied only for built-in kinds, so only the absence of the object shows it.
+func (s *Source) CanOmit(ctx context.Context, example watch.Key) (bool, error) {
+	one := s.withOptions(Narrow(s.options, example, ""))
+	isListed, err := one.hasListed(ctx, example, []string{example.Namespace})
+	if isListed || err != nil {
+		return false, err
+	}
+	exists, err := one.hasListed(ctx, example, nil)
+	if !exists && err == nil {
+		err = errExampleGone
+	}
+	return exists, err
+}
+
+var errExampleGone = errors.New("the object for the test of sharded watches is gone")
+
+// hasListed reports whether a list from the server's cache has an object.
+func (s *Source) hasListed(ctx context.Context, k watch.Key, omit []string) (bool, error) {
+	list, err := s.List(ctx, protocol.ListOptions{ResourceVersion: "0", Omit: omit})
 	if err != nil {
 		return false, err
 	}
-	defer body.Close()
-	if err := body.beginRead(); err != nil {
-		return false, err
+	defer list.Close()
+	found := false
+	for {
+		object, err := list.Next()
+		if err == io.EOF {
+			return found, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		found = found || object.Key() == k
 	}
-	defer body.endRead()
-	var list metav1.List
-	err = json.NewDecoder(io.LimitReader(body.stream, maxProbeAnswer)).Decode(&list)
-	return list.ShardInfo != nil, err
 }
-
-// maxProbeAnswer limits the bytes that CanOmit reads from a server that ignores field selectors.
-const maxProbeAnswer = 1 << 20
 
 // shardSelectorWithout returns a shard selector for all namespaces but some. Its ranges are the gaps between their
 // hashes, so it also selects the namespaces that do not exist yet.

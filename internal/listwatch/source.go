@@ -79,9 +79,7 @@ func (s *Source) Namespaced() bool { return s.kind.Load().Namespaced }
 func (s *Source) InNamespace(namespace string) protocol.Source { return s.inNamespace(namespace) }
 
 // Empty implements untyped.DivisibleSource.
-func (s *Source) Empty() protocol.Source { return s.empty() }
-
-func (s *Source) empty() *Source {
+func (s *Source) Empty() protocol.Source {
 	o := Narrow(s.options, watch.Key{Name: "hark-checks-its-rights"}, "")
 	o.Optional = s.options.Optional
 	return s.withOptions(o)

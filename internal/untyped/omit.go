@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/gocampus/hark/internal/protocol"
@@ -18,7 +20,7 @@ const (
 	minWholeWatch    = 10 * time.Second
 	minOmittingWatch = time.Minute
 	// A server that cannot omit namespaces is asked again after refusalMemory, and one that has not answered after
-	// failureMemory.
+	// failureMemory. The pause after a request that has worked only without omissions doubles from the one to the other.
 	refusalMemory = time.Hour
 	failureMemory = time.Minute
 )
@@ -33,11 +35,15 @@ type omissions struct {
 	// running has the namespaces that the newest request may lack. None of them has a part that is or becomes readable
 	// before the next request.
 	running []string
-	wasted  int // objects of other processes since that request
+	wasted  int       // objects of other processes since that request
+	example watch.Key // of the newest such object
+	// omitted is the number of namespaces that the newest request has omitted. mu does not guard it.
+	omitted atomic.Int64
 
 	// Only the reflector's goroutine uses these.
-	isSupported bool
-	askAgain    time.Time // while isSupported is false
+	isSupported  bool
+	askAgain     time.Time     // while isSupported is false
+	refusalPause time.Duration // after the last request that has worked only without omissions
 }
 
 // add notes a namespace. If there are too many, the oldest one goes: it may no longer exist.
@@ -68,9 +74,10 @@ func (s *partSet) isElsewhere(namespace string) bool {
 }
 
 // noteDropped notes an object that the watcher does not store. The caller holds mu.
-func (w *scopedWatcher) noteDropped(namespace string) {
-	if w.namespace == "" && w.set.isElsewhere(namespace) {
-		w.omissions.add(namespace)
+func (w *scopedWatcher) noteDropped(k watch.Key) {
+	if w.namespace == "" && w.set.isElsewhere(k.Namespace) {
+		w.omissions.add(k.Namespace)
+		w.omissions.example = k.Clone()
 		w.omissions.wasted++
 	}
 }
@@ -106,11 +113,15 @@ func (w *scopedWatcher) checkSupport(ctx context.Context) {
 	}
 	w.mu.Lock()
 	isOfUse := len(o.known) > 0 && w.source == w.whole
+	example := o.example
 	w.mu.Unlock()
 	if !isOfUse {
 		return
 	}
-	isSupported, err := w.set.source.CanOmit(ctx)
+	isSupported, err := w.set.source.CanOmit(ctx, example)
+	if ctx.Err() != nil { // a list has taken the place of the request
+		return
+	}
 	o.isSupported = isSupported
 	o.askAgain = time.Now().Add(refusalMemory)
 	if err != nil {
@@ -122,14 +133,18 @@ func (w *scopedWatcher) checkSupport(ctx context.Context) {
 func openOmitting[S any](ctx context.Context, w *scopedWatcher, open func(omit []string) (S, error)) (S, error) {
 	w.checkSupport(ctx)
 	omit := w.beginRequest()
+	o := &w.omissions
+	o.omitted.Store(int64(len(omit)))
 	stream, err := open(omit)
 	if len(omit) == 0 || !mayComeFromLongURL(err) {
 		return stream, err
 	}
+	o.omitted.Store(0)
 	stream, err = open(nil)
 	if err == nil {
-		w.omissions.isSupported = false
-		w.omissions.askAgain = time.Now().Add(refusalMemory)
+		o.isSupported = false
+		o.refusalPause = min(max(2*o.refusalPause, failureMemory), refusalMemory)
+		o.askAgain = time.Now().Add(o.refusalPause)
 	}
 	return stream, err
 }
@@ -137,7 +152,7 @@ func openOmitting[S any](ctx context.Context, w *scopedWatcher, open func(omit [
 // mayComeFromLongURL reports whether the failure of a request may be the answer of a proxy to its length.
 func mayComeFromLongURL(err error) bool {
 	failure, ok := errors.AsType[*watch.Error](err)
-	if !ok {
+	if !ok || errors.Is(err, syscall.ECONNREFUSED) {
 		return false
 	}
 	switch failure.Type {

@@ -90,6 +90,9 @@ func TestScope_omitsNoMoreNamespacesThanAServerReads(t *testing.T) {
 		if events := d.Status().Reflector.Counts.Events - before; events != ownNamespaces+surplus {
 			t.Errorf("%d events; want %d", events, ownNamespaces+surplus)
 		}
+		if omitted := d.Watches()[0].Omitted; omitted != protocol.MaxOmitted {
+			t.Errorf("the status has %d omitted namespaces; want %d", omitted, protocol.MaxOmitted)
+		}
 		for _, r := range d.server.Requests() {
 			if length := len(r.Query.Get("shardSelector")); length > 100_000 {
 				t.Fatalf("a shard selector has %d characters", length)

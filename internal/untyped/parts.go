@@ -22,8 +22,9 @@ type DivisibleSource interface {
 	InNamespace(namespace string) protocol.Source
 	// Empty returns a source that needs the same rights, but selects next to nothing.
 	Empty() protocol.Source
-	// CanOmit asks the server whether it leaves out the namespaces of protocol.ListOptions.Omit.
-	CanOmit(context.Context) (bool, error)
+	// CanOmit asks the server whether it leaves out the namespaces of protocol.ListOptions.Omit. It needs an object
+	// that exists, and fails if that is gone.
+	CanOmit(ctx context.Context, example watch.Key) (bool, error)
 	// Namespaced may change once, when the server confirms an optional kind.
 	Namespaced() bool
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/testing/watchtest"
+	"github.com/gocampus/hark/watch"
 )
 
 // slowSource answers each watch after a second. It follows one script for all namespaces.
@@ -74,4 +75,4 @@ func TestRefreshTogether_waitsLongerIfTheCallsComeSlowly(t *testing.T) {
 	})
 }
 
-func (slowSource) CanOmit(context.Context) (bool, error) { return false, nil }
+func (slowSource) CanOmit(context.Context, watch.Key) (bool, error) { return false, nil }

@@ -68,7 +68,8 @@ func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
 			continue
 		}
 		isUnavailable := w.cannotList() || w.sink.unavailable.Load() != nil
-		watches = append(watches, watch.PartStatus{Namespace: w.namespace, Unavailable: isUnavailable, Status: status})
+		omitted := int(w.omissions.omitted.Load())
+		watches = append(watches, watch.PartStatus{Namespace: w.namespace, Unavailable: isUnavailable, Omitted: omitted, Status: status})
 	}
 	slices.SortFunc(watches, func(a, b watch.PartStatus) int { return cmp.Compare(a.Namespace, b.Namespace) })
 

@@ -210,7 +210,7 @@ func (w *scopedWatcher) Put(object *wire.Object) (stale bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if _, state := w.partFor(object); state != listing && state != readable {
-		w.noteDropped(object.Key().Namespace)
+		w.noteDropped(object.Key())
 		return false
 	}
 	return w.sink.Put(object)
@@ -229,7 +229,7 @@ func (w *scopedWatcher) Apply(t watch.EventType, object *wire.Object) (follows b
 	case joining:
 		p.backlog.events = append(p.backlog.events, backlogEvent{t, object.Clone()})
 	default:
-		w.noteDropped(object.Key().Namespace)
+		w.noteDropped(object.Key())
 	}
 	return true
 }
@@ -305,7 +305,7 @@ func (w *scopedWatcher) remove(parts []*part) {
 	defer s.informer.writing.RUnlock()
 	for _, object := range s.detach(w, parts) {
 		w.sink.writer.Delete(object.Key())
-		w.noteDropped(object.Key().Namespace)
+		w.noteDropped(object.Key())
 	}
 	w.sink.writer.Shrink()
 	maps.DeleteFunc(w.sink.stale.objects, func(_ watch.Key, object *wire.Object) bool {

@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
@@ -36,6 +37,7 @@ func TestShardedWatches_divideTheTrafficOfARealServer(t *testing.T) {
 		tenants{t, api}.create(names[n])
 	}
 	t.Run("the longest selector", func(t *testing.T) { checkLongestSelector(tenants{t, api}, client, names) })
+	t.Run("a custom resource", func(t *testing.T) { checkCustomResource(tenants{t, api}, client) })
 	t.Run("two replicas", func(t *testing.T) { checkTwoReplicas(tenants{t, api}, client, names) })
 }
 
@@ -44,7 +46,7 @@ func checkLongestSelector(s tenants, client *kube.Client, names []string) {
 	kind, err := kube.KindOf[corev1.ConfigMap](ctx, client)
 	s.check(nil, err)
 	source := listwatch.New(client, kind, kube.SourceOptions{FieldSelector: "metadata.name=a"})
-	if canOmit, err := source.CanOmit(ctx); !canOmit {
+	if canOmit, err := source.CanOmit(ctx, hark.Key{Namespace: names[0], Name: "a"}); !canOmit {
 		s.t.Fatalf("CanOmit is false: %v", err)
 	}
 	omit := slices.Clone(names[1:])
@@ -64,6 +66,34 @@ func checkLongestSelector(s tenants, client *kube.Client, names []string) {
 	if !slices.Equal(listed, names[:1]) {
 		s.t.Errorf("listed %v; want %v", listed, names[:1])
 	}
+}
+
+// A list of custom resources does not say that the server has applied its shard selector.
+func checkCustomResource(s tenants, client *kube.Client) {
+	ctx := s.t.Context()
+	gvk := schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Shard"}
+	definition := []byte(`{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"shards.example.com"},
+		"spec":{"group":"example.com","scope":"Namespaced","names":{"kind":"Shard","plural":"shards"},
+		"versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object"}}}]}}`)
+	post := func(path string, body []byte) error {
+		return s.api.RESTClient().Post().AbsPath(path).SetHeader("Content-Type", "application/json").Body(body).Do(ctx).Error()
+	}
+	s.check(nil, post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition))
+	var reason error
+	for start := time.Now(); time.Since(start) < time.Minute; time.Sleep(100 * time.Millisecond) {
+		_ = post("/apis/example.com/v1/namespaces/default/shards", []byte(`{"apiVersion":"example.com/v1","kind":"Shard","metadata":{"name":"a"}}`))
+		kind, err := client.DiscoverKind(ctx, gvk)
+		reason = err
+		if err != nil {
+			continue
+		}
+		canOmit, err := listwatch.New(client, kind, kube.SourceOptions{}).CanOmit(ctx, hark.Key{Namespace: "default", Name: "a"})
+		if canOmit {
+			return
+		}
+		reason = err
+	}
+	s.t.Errorf("CanOmit stays false: %v", reason)
 }
 
 func checkTwoReplicas(s tenants, client *kube.Client, names []string) {
