@@ -16,9 +16,10 @@ import "github.com/gocampus/hark/internal/view"
 // and a little metadata. Reads and handlers get shared values without decoding: do not modify them. An update that
 // leaves the view equal calls no handler and causes no reconcile. See docs/views.md.
 //
-// A field has the type that it has in K, or a smaller one of the same shape: a struct with fewer fields, a string for a
-// named string type, or a value for a pointer. A wrong name or type is an error at the start. For a kind without a Go
-// type, K is unstructured.Unstructured, and the fields are checked against the server's OpenAPI schema.
+// A field has the type that it has in K, or a smaller one of the same shape: a struct with fewer fields or with some
+// keys of a map, a string for a named string type, or a value for a pointer. A wrong name or type is an error at the
+// start. For a kind without a Go type, K is unstructured.Unstructured, and the fields are checked against the
+// server's OpenAPI schema.
 type View[K any] struct{ marker[K] }
 
 // These aliases make embedded fields private.

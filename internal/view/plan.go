@@ -149,7 +149,11 @@ func (p *Plan) planValue(view, kind reflect.Type, at place) (copyFunc, error) {
 		return reflect.Value.Set, nil
 	case kind.Kind() == reflect.Pointer:
 		return p.planPointer(view, kind, at)
-	case view.Kind() != kind.Kind(), decodesItself(view), decodesItself(kind):
+	case decodesItself(view), decodesItself(kind):
+		return nil, wrongTypeError(view, kind, at)
+	case view.Kind() == reflect.Struct && kind.Kind() == reflect.Map:
+		return p.planEntries(view, kind, at)
+	case view.Kind() != kind.Kind():
 		return nil, wrongTypeError(view, kind, at)
 	case kind.Kind() == reflect.Struct:
 		return p.planStruct(view, kind, at)
@@ -217,6 +221,41 @@ func (p *Plan) planMap(view, kind reflect.Type, at place) (copyFunc, error) {
 	}, err
 }
 
+// planEntries is for a struct with some entries of a map, such as two labels.
+func (p *Plan) planEntries(view, kind reflect.Type, at place) (copyFunc, error) {
+	if kind.Key().Kind() != reflect.String {
+		return nil, wrongTypeError(view, kind, at)
+	}
+	fields, err := viewFieldsOf(view)
+	if err != nil {
+		return nil, err
+	}
+	p.keep(at)
+	at.isKept = true
+	var copies []copyFunc
+	for _, f := range fields {
+		copyValue, err := p.planValue(f.typ, kind.Elem(), at.inside(f))
+		if err != nil {
+			return nil, err
+		}
+		key := reflect.ValueOf(f.name).Convert(kind.Key())
+		copies = append(copies, func(v, object reflect.Value) {
+			if value := object.MapIndex(key); value.IsValid() {
+				copyValue(v.FieldByIndex(f.index), value)
+			}
+		})
+	}
+	return copyAll(copies), nil
+}
+
+func copyAll(copies []copyFunc) copyFunc {
+	return func(v, object reflect.Value) {
+		for _, copyField := range copies {
+			copyField(v, object)
+		}
+	}
+}
+
 func (p *Plan) planStruct(view, kind reflect.Type, at place) (copyFunc, error) {
 	if slices.Contains(at.types, view) {
 		return nil, fmt.Errorf("%s has a type that contains itself: use %s for it", at, kind)
@@ -252,11 +291,7 @@ func (p *Plan) planStruct(view, kind reflect.Type, at place) (copyFunc, error) {
 			}
 		})
 	}
-	return func(v, object reflect.Value) {
-		for _, copyField := range copies {
-			copyField(v, object)
-		}
-	}, nil
+	return copyAll(copies), nil
 }
 
 // unknownNameError says that an object has no field of a name, and which it has.

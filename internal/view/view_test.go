@@ -139,6 +139,12 @@ func checkMetadata(t *testing.T, masked, whole *wire.Object) {
 
 type endpoint struct {
 	Marker[corev1.Pod]
+	Metadata struct {
+		Labels struct {
+			App     string `json:"app"`
+			Missing string `json:"example.com/missing"`
+		} `json:"labels"`
+	} `json:"metadata"`
 	Spec struct {
 		Containers []struct {
 			Image     string `json:"image"`
@@ -168,6 +174,9 @@ func TestApply_keepsNoOtherField(t *testing.T) {
 	for _, whole := range []*wire.Object{inProtobuf, inJSON} {
 		if kept := string(plan.Apply(whole).AppendBytes(nil)); strings.Contains(kept, "unwanted") || !strings.Contains(kept, "web:1") {
 			t.Errorf("kept %q", kept)
+		}
+		if got := plan.Apply(whole).View().(*endpoint); got.Metadata.Labels.App != "web" || got.Spec.Priority != 7 {
+			t.Errorf("got %+v from %v", got, whole.Encoding())
 		}
 	}
 }

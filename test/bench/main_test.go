@@ -42,8 +42,10 @@ func measure(t *testing.T, groups []rows.Group, want int, sides ...string) []rep
 }
 
 func TestAll_measuresEveryRow(t *testing.T) {
-	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Rounds: 1, Pods: 300}), func(g rows.Group) bool { return slices.Contains([]string{"real", "idle", "order"}, g.Name) })
-	measure(t, groups, 40)
+	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Rounds: 1, Pods: 300}), func(g rows.Group) bool {
+		return g.NeedsRealServer() || slices.Contains([]string{"idle", "order"}, g.Name)
+	})
+	measure(t, groups, 54)
 	measure(t, groups[:1], 0, "hark+dash+http1+plain")
 }
 
@@ -97,7 +99,7 @@ func TestParse_rejectsInvalidArguments(t *testing.T) {
 	}
 	for want, args := range map[string][]string{
 		"-rows: error parsing":          {"-rows", "("},
-		"none of pods, replicasets":     {"-rows", "nosuch"},
+		"none of pods, view":            {"-rows", "nosuch"},
 		"kubectl get pods":              {"-objects", plain},
 		"is repeated":                   {"-objects", writeFile(t, `{"kind":"List","items":[`+node+","+node+"]}")},
 		`"nosuch+http1" does not match`: {"-sides", "hark,nosuch+http1"},

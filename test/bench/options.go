@@ -63,7 +63,7 @@ func parse(args []string) (*options, error) {
 	o := &options{profiles: *profiles, doc: *doc, someRows: *match != ""}
 	var names []string
 	for _, g := range groups {
-		if names = append(names, g.Name); pattern.MatchString(g.Name) && (g.Name != "real" || *real || *match != "") {
+		if names = append(names, g.Name); pattern.MatchString(g.Name) && (!g.NeedsRealServer() || *real || *match != "") {
 			o.groups = append(o.groups, g)
 		}
 	}

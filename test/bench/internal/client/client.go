@@ -1,12 +1,15 @@
 // Package client runs one side of the comparison in its own process: an informer
 // with a handler that enqueues keys, and a worker that reads each object.
 //
-//	client-go  its informer factory and work queue; "+strip" drops managedFields
-//	hark       those of this project; "+controller" is a whole hark.Controller, "+dash" one with a dashboard
+//	client-go  its informer factory and work queue; "+strip" drops managedFields, "+slim" all but a view's fields
+//	hark       those of this project; "+controller" is a whole hark.Controller, "+dash" one with a dashboard, "+view" reads a view
 //	floor      reads the same stream and drops it
 //	manager    a whole operator on controller-runtime; "+hark" has Hark's cache, "+strip" drops managedFields
 //
-// All sides use a streaming list, HTTP/2 and gzip. "+http1" and "+plain" (no gzip) after a name change that.
+// With "+siblings", a side is a controller of pods whose reconciles list the pods of their application.
+//
+// All sides use a streaming list, HTTP/2 and gzip. "+http1" and "+plain" (no gzip) after a name change that. Updates come
+// by the plain watch that follows the first one.
 package client
 
 import (
@@ -160,6 +163,8 @@ func (j *Job) do() (Result, error) {
 	if j.Idle > 0 {
 		return j.measureIdleCPU(config)
 	}
+	var watches firstWatches
+	watches.addTo(config)
 	count := j.Sets[0].Count
 	f := &callRecorder{job: j, synced: make(chan struct{}), last: make(chan struct{}, 1), initial: count}
 	side, _, _ := strings.Cut(j.Side, "+")
@@ -179,6 +184,9 @@ func (j *Job) do() (Result, error) {
 	}
 	result[ProcessHeap] = liveHeap()
 	result[Heap] = (result[ProcessHeap] - empty) / float64(count)
+	if len(j.Runs) > 0 {
+		watches.end()
+	}
 	for _, run := range j.Runs {
 		if err := j.profiled(run.Name, func() error { return f.measureRun(run, result) }); err != nil {
 			return nil, fmt.Errorf("%s: %w", run.Name, err)
@@ -205,7 +213,7 @@ var starts = map[string]func(*callRecorder, *rest.Config) error{
 
 // CheckSide returns an error for an unknown side or suffix.
 func CheckSide(side string) error {
-	const form = `(client-go(\+strip)?|hark(\+controller|\+dash)?|floor|manager(\+hark)?(\+strip)?)(\+http1)?(\+plain)?`
+	const form = `(client-go(\+strip|\+slim)?|hark(\+controller|\+dash|\+view)?|floor|manager(\+hark)?(\+strip)?)(\+siblings)?(\+http1)?(\+plain)?`
 	if !regexp.MustCompile("^" + form + "$").MatchString(side) {
 		return fmt.Errorf("%q does not match %s", side, form)
 	}

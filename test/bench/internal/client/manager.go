@@ -56,6 +56,9 @@ func (l *WidgetList) DeepCopyObject() runtime.Object {
 // startManager starts an operator for Widgets. It owns Deployments, and watches pods, Secrets and
 // unstructured Gadgets. Pods have a field index, and a predicate that reads both versions.
 func startManager(f *callRecorder, config *rest.Config) error {
+	if f.job.has("+siblings") {
+		return startSiblingsManager(f, config)
+	}
 	scheme.Scheme.AddKnownTypes(input.Widgets.GVK.GroupVersion(), &Widget{}, &WidgetList{})
 	metav1.AddToGroupVersion(scheme.Scheme, input.Widgets.GVK.GroupVersion())
 	var o ctrl.Options

@@ -12,11 +12,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/dynamic/dynamicinformer"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
+	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	clientqueue "k8s.io/client-go/util/workqueue"
@@ -41,6 +43,9 @@ func startClientGoPipeline(f *callRecorder, config *rest.Config) error {
 	if err == nil && f.job.has("+strip") {
 		err = objects.SetTransform(runtimecache.TransformStripManagedFields())
 	}
+	if err == nil && f.job.has("+slim") {
+		err = objects.SetTransform(slimPod)
+	}
 	if err != nil {
 		return err
 	}
@@ -56,11 +61,23 @@ func startClientGoPipeline(f *callRecorder, config *rest.Config) error {
 	}); err != nil {
 		return err
 	}
-	f.reads = map[string]func() error{ListCPU: func() error { return expectSome(objects.GetIndexer().List(), nil) }}
-	go work(f, q, f.job.Server.Last.String(), func(k string) error {
-		_, _, err := objects.GetIndexer().GetByKey(k)
-		return err
-	})
+	pods := corelisters.NewPodLister(objects.GetIndexer())
+	f.reads = map[string]func() error{ListCPU: func() error { return expectSome(pods.List(labels.Everything())) }}
+	listsSiblings := f.job.has("+siblings")
+	read := func(k string) error {
+		object, _, err := objects.GetIndexer().GetByKey(k)
+		if err != nil || !listsSiblings {
+			return err
+		}
+		pod := object.(*corev1.Pod)
+		return expectSome(pods.Pods(pod.Namespace).List(labels.SelectorFromValidatedSet(labels.Set{"app": pod.Labels["app"]})))
+	}
+	go func() {
+		if listsSiblings { // the list must be complete
+			cache.WaitForCacheSync(context.Background().Done(), objects.HasSynced)
+		}
+		work(f, q, f.job.Server.Last.String(), read)
+	}()
 	go objects.RunWithContext(context.Background())
 	return nil
 }
@@ -108,10 +125,23 @@ func startHarkPipeline(f *callRecorder, config *rest.Config) error {
 	if err != nil {
 		return err
 	}
-	if f.job.has("+controller") || f.job.has("+dash") {
+	switch {
+	case f.job.has("+view+siblings"):
+		startSiblingsController(f, client, func(pod *podView) string { return pod.Metadata.Labels.App })
+	case f.job.has("+siblings"):
+		startSiblingsController(f, client, func(pod *corev1.Pod) string { return pod.Labels["app"] })
+	case f.job.has("+view"):
+		startViewPipeline(f, client)
+	case f.job.has("+controller"), f.job.has("+dash"):
 		startController(f, client)
-		return nil
+	default:
+		startWholePipeline(f, client)
 	}
+	return nil
+}
+
+// startWholePipeline starts an informer of any kind, a queue, and a worker that decodes each object.
+func startWholePipeline(f *callRecorder, client *kube.Client) {
 	ctx, shared := context.Background(), informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
 	kind := input.Must(client.KindFor(ctx, f.job.Sets[0].Kind.GVK))
 	objects, q := factory.Of(shared).Acquire(kind, kube.SourceOptions{}), workqueue.New(workqueue.Options[watch.Key]{})
@@ -132,7 +162,6 @@ func startHarkPipeline(f *callRecorder, config *rest.Config) error {
 	})
 	objects.Start()
 	go func() { panic(shared.Run(ctx)) }() // it ends with the process
-	return nil
 }
 
 func expectSome[T any](found []T, err error) error {
@@ -193,53 +222,52 @@ func work[K comparable](f *callRecorder, q queue[K], last K, read func(K) error)
 	}
 }
 
-// startRawWatch reads the frames of a watch and drops them.
+// startRawWatch reads the frames of the watches and drops them.
 func startRawWatch(f *callRecorder, config *rest.Config) error {
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return err
 	}
-	url := config.Host + apiserver.Path(f.job.Sets[0].Kind) + "?watch=1&allowWatchBookmarks=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan"
+	url := config.Host + apiserver.Path(f.job.Sets[0].Kind) + "?watch=1&allowWatchBookmarks=true"
+	go func() {
+		first := input.Must(openRawWatch(client, url+"&sendInitialEvents=true&resourceVersionMatch=NotOlderThan"))
+		for range f.job.Sets[0].Count {
+			discardFrame(first)
+			f.recordWorkerCall(false)
+		}
+		input.Must(io.Copy(io.Discard, first)) // a bookmark, and the end
+		second := input.Must(openRawWatch(client, url))
+		for _, run := range f.job.Runs {
+			for range run.Updates {
+				discardFrame(second)
+				f.recordHandlerCall()
+			}
+			f.recordWorkerCall(true)
+		}
+	}()
+	return nil
+}
+
+// openRawWatch returns the frames of a watch, which ends with the process.
+func openRawWatch(client *http.Client, url string) (*bufio.Reader, error) {
 	request, err := http.NewRequestWithContext(context.Background(), http.MethodGet, url, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	request.Header.Set("Accept", runtime.ContentTypeProtobuf)
 	response, err := client.Do(request)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if response.StatusCode != http.StatusOK {
 		response.Body.Close()
-		return fmt.Errorf("watch: %s", response.Status)
+		return nil, fmt.Errorf("watch: %s", response.Status)
 	}
-	go f.countAndDiscardFrames(response.Body)
-	return nil
+	return bufio.NewReaderSize(response.Body, 64<<10), nil
 }
 
-// countAndDiscardFrames counts the frames: the initial events, a bookmark, and those of each run.
-func (f *callRecorder) countAndDiscardFrames(body io.ReadCloser) {
-	defer body.Close()
-	frames := bufio.NewReaderSize(body, 64<<10)
-	next := func() {
-		var size [4]byte
-		if _, err := io.ReadFull(frames, size[:]); err != nil {
-			panic("client: the watch ended: " + err.Error())
-		}
-		if _, err := frames.Discard(int(binary.BigEndian.Uint32(size[:]))); err != nil {
-			panic("client: the watch ended: " + err.Error())
-		}
-	}
-	for range f.job.Sets[0].Count {
-		next()
-		f.recordWorkerCall(false)
-	}
-	next()
-	for _, run := range f.job.Runs {
-		for range run.Updates {
-			next()
-			f.recordHandlerCall()
-		}
-		f.recordWorkerCall(true)
-	}
+func discardFrame(frames *bufio.Reader) {
+	var size [4]byte
+	input.Must(io.ReadFull(frames, size[:]))
+	input.Must(frames.Discard(int(binary.BigEndian.Uint32(size[:]))))
 }

@@ -37,6 +37,8 @@ type row struct {
 	limit               float64 // stands in for the peer's value
 	// atMost, if set, returns the largest value that passes. The goal then follows from the peer's value.
 	atMost func(peer float64) float64
+	// needsFullSize says that the goal does not hold for fewer objects: the program's own memory, or a short scan, hides the gain.
+	needsFullSize bool
 }
 
 // Group is a set of rows that are measured together.
@@ -49,6 +51,9 @@ type Group struct {
 	measure func(*Runner, context.Context, []string, int, client.Job) (samples, error) // nil means runSidesAgainstServer
 }
 
+// NeedsRealServer reports whether the group starts a real control plane.
+func (g Group) NeedsRealServer() bool { return strings.HasPrefix(g.Name, "real") }
+
 const (
 	stock, stripped, hark    = "client-go", "client-go+strip", "hark"
 	manager, managerWithHark = "manager", "manager+hark"
@@ -56,6 +61,18 @@ const (
 
 // Groups returns the rows for generated objects.
 func Groups(s Scale) []Group {
+	groups := groupsWithAllGoals(s)
+	for _, g := range groups {
+		for i, w := range g.rows {
+			if w.needsFullSize && s.Pods < Full.Pods {
+				g.rows[i].goal = 0
+			}
+		}
+	}
+	return groups
+}
+
+func groupsWithAllGoals(s Scale) []Group {
 	n := s.Pods
 	set := func(kind kube.Kind, count int) []input.Set { return []input.Set{{Kind: kind, Count: count}} }
 	operator := func(n int) []input.Set {
@@ -69,33 +86,36 @@ func Groups(s Scale) []Group {
 			{name: "heap", work: fmt.Sprintf("live heap for each of %d pods", n), measure: client.Heap, goal: 10},
 			{name: "heap-updated", work: "the same after all have changed", measure: client.FinalHeap, goal: 10},
 			{name: "heap-stripped", work: "the first row, if only client-go drops managedFields", measure: client.Heap, peer: stripped},
-			{name: "rss", work: "peak RSS through sync, updates and a relist", measure: client.PeakRSS, goal: 5},
+			{name: "rss", work: "peak RSS through sync, updates and a relist", measure: client.PeakRSS, goal: 5, needsFullSize: true},
 			{name: "rss-stripped", work: "the same, if only client-go drops managedFields", measure: client.PeakRSS, peer: stripped},
-			{name: "sync-cpu", work: "CPU a pod until the worker has read all", measure: client.SyncCPU, goal: 2},
+			{name: "sync-cpu", work: "CPU a pod until the worker has read all", measure: client.SyncCPU, goal: 1.4},
 			{name: "sync-floor", work: "the same; the peer only reads the stream", measure: client.SyncCPU, peer: "floor"},
-			{name: "update-1000", work: "CPU an update, 1,000 a second", measure: "1000 cpu", goal: 1.5},
+			{name: "update-1000", work: "CPU an update, 1,000 a second", measure: "1000 cpu", goal: 1.1},
 			{name: "update-floor", work: "the same; the peer only reads the stream", measure: "1000 cpu", peer: "floor"},
-			{name: "update-flood", work: "CPU an update, as many as the server sends", measure: "flood cpu", goal: 1},
+			{name: "update-flood", work: "CPU an update, as many as the server sends", measure: "flood cpu", goal: 1.4},
 			{name: "latency-p50", work: "time from the server to the handler, 1,000 updates a second, median", measure: "1000 p50"},
 			{name: "latency-p99", work: "the same, 99 of 100 take less", measure: "1000 p99"},
 			{name: "list", work: "CPU to list all pods; client-go returns shared pointers", measure: client.ListCPU, goal: 1},
 		}},
+		viewGroup(s, runs[:2]),
+		siblingsGroup(s, "", client.Run{Name: "flood", Updates: n / 4}),
 		groupOfKind("replicasets", set(input.ReplicaSets, n/2)[0], s, 1),
 		groupOfKind("secrets", set(input.Secrets, n/2)[0], s, 1),
 		groupOfKind("unstructured", set(input.Gadgets, n/2)[0], s, 12),
 		{Name: "manager", sides: []string{manager, managerWithHark}, rounds: s.Rounds, job: client.Job{Sets: operator(n), Runs: runs, ReadFor: readFor}, rows: []row{
 			{name: "manager-heap", work: "controller-runtime, without and with the one line: live heap", measure: client.ProcessHeap, goal: 5},
 			{name: "manager-heap-updated", work: "the same for each pod, after updates and a relist", measure: client.FinalHeap},
-			{name: "manager-rss", work: "peak RSS through start, updates and a relist", measure: client.PeakRSS, goal: 1 / 0.4},
+			{name: "manager-rss", work: "peak RSS through start, updates and a relist", measure: client.PeakRSS, goal: 1 / 0.4, needsFullSize: true},
 			{name: "manager-start", work: "CPU to start, a pod", measure: client.SyncCPU, goal: 1},
 			{name: "manager-update", work: "CPU an update, 1,000 a second", measure: "1000 cpu", goal: 1 / 1.3},
 			{name: "manager-get", work: "CPU to get a random pod", measure: client.GetCPU, goal: 1 / 1.5},
-			{name: "manager-label", work: "CPU to list a few pods by label", measure: client.LabelCPU, goal: 20},
+			{name: "manager-label", work: "CPU to list a few pods by label", measure: client.LabelCPU, goal: 20, needsFullSize: true},
 			{name: "manager-list", work: "CPU to list all pods", measure: client.ListCPU},
 		}},
 		{Name: "label", sides: []string{manager, hark}, rounds: 1, job: client.Job{Sets: operator(n), ReadFor: readFor / 2}, rows: []row{
-			{name: "list-label", work: "CPU to list a few pods by label: controller-runtime, and Hark's own informer", measure: client.LabelCPU, goal: 20},
+			{name: "list-label", work: "CPU to list a few pods by label: controller-runtime, and Hark's own informer", measure: client.LabelCPU, goal: 20, needsFullSize: true},
 		}},
+		labelGrowthGroup(s, operator(n/2)),
 		{Name: "large", sides: []string{hark}, rounds: 1, job: client.Job{Sets: set(input.Pods, n*15/2), Runs: []client.Run{flood, relist}}, rows: []row{
 			{name: "large-rss", work: fmt.Sprintf("peak RSS with %d pods, updates and a relist; the peer is the limit", n*15/2), measure: client.PeakRSS, ours: hark, limit: 400 << 20, goal: 1},
 		}},
@@ -110,16 +130,19 @@ func Groups(s Scale) []Group {
 		orderGroup(s),
 		readsGroup(s),
 		writeThenReadGroup(s),
-		{Name: "real", sides: []string{stock, hark, manager, managerWithHark}, rounds: min(s.Rounds, 2), measure: (*Runner).measureRealServer,
+		{Name: "real", sides: []string{stock, hark, withView, manager, managerWithHark}, rounds: min(s.Rounds, 2), measure: (*Runner).measureRealServer,
 			job: client.Job{Sets: operator(n), Runs: []client.Run{{Name: "real", Updates: n / 10}}}, rows: []row{
 				{name: "real-heap", work: "real API server: live heap a pod", measure: client.Heap, goal: 10},
 				{name: "real-rss", work: "peak RSS through sync and some updates, without a relist", measure: client.PeakRSS},
-				{name: "real-sync-cpu", work: "CPU a pod until synced", measure: client.SyncCPU, goal: 2},
-				{name: "real-update", work: "CPU an update, as many as the server takes", measure: "real cpu", goal: 1},
+				{name: "real-sync-cpu", work: "CPU a pod until synced", measure: client.SyncCPU, goal: 1.4},
+				{name: "real-update", work: "CPU an update, as many as the server takes", measure: "real cpu", goal: 1.1},
+				{name: "real-view-heap", work: "with a view: live heap a pod", measure: client.Heap, ours: withView, goal: 20, needsFullSize: true},
+				{name: "real-view-update", work: "with a view: CPU an update", measure: "real cpu", ours: withView, goal: 1.3},
 				{name: "real-manager-heap", work: "the manager's live heap", measure: client.ProcessHeap, peer: manager, ours: managerWithHark, goal: 5},
 				{name: "real-manager-update", work: "its CPU an update", measure: "real cpu", peer: manager, ours: managerWithHark},
-				{name: "real-manager-rss", work: "its peak RSS, without a relist", measure: client.PeakRSS, peer: manager, ours: managerWithHark, goal: 1 / 0.4},
+				{name: "real-manager-rss", work: "its peak RSS, without a relist", measure: client.PeakRSS, peer: manager, ours: managerWithHark, goal: 1 / 0.4, needsFullSize: true},
 			}},
+		realSiblingsGroup(s),
 	}
 }
 

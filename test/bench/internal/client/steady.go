@@ -1,0 +1,103 @@
+package client
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/rest"
+)
+
+// firstWatches ends the watches that have begun with a streaming list. A server compresses these, and ends them after 5
+// to 10 minutes. The plain watches that follow are the steady state of a program.
+type firstWatches struct {
+	mu      sync.Mutex
+	running []context.CancelCauseFunc
+	plain   int // watches that have been opened since endRunning
+}
+
+// minWatchAge is the time after its list from which no side takes the end of a watch for a failure.
+const minWatchAge = 1100 * time.Millisecond
+
+// addTo makes the watches of a configuration known.
+func (w *firstWatches) addTo(config *rest.Config) {
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return watchTransport{next, w} })
+}
+
+// end ends the first watches as a server would, and waits for the next ones. A side may answer with another list.
+func (w *firstWatches) end() {
+	for first, _ := w.count(); first > 0; first, _ = w.count() {
+		time.Sleep(minWatchAge)
+		ended := w.endRunning()
+		for first, plain := w.count(); first+plain < ended; first, plain = w.count() {
+			time.Sleep(10 * time.Millisecond)
+		}
+		waitUntilIdle()
+	}
+}
+
+func (w *firstWatches) endRunning() (ended int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, cancel := range w.running {
+		cancel(io.EOF)
+	}
+	ended = len(w.running)
+	w.running = nil
+	w.plain = 0
+	return ended
+}
+
+func (w *firstWatches) count() (first, plain int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.running), w.plain
+}
+
+type watchTransport struct {
+	next    http.RoundTripper
+	watches *firstWatches
+}
+
+func (t watchTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
+func (t watchTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	query := request.URL.Query()
+	if !query.Has("watch") {
+		return t.next.RoundTrip(request)
+	}
+	w := t.watches
+	if !query.Has("sendInitialEvents") {
+		w.mu.Lock()
+		w.plain++
+		w.mu.Unlock()
+		return t.next.RoundTrip(request)
+	}
+	ctx, cancel := context.WithCancelCause(request.Context())
+	response, err := t.next.RoundTrip(request.WithContext(ctx))
+	if err != nil {
+		cancel(err)
+		return nil, err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.running = append(w.running, cancel)
+	response.Body = endingBody{response.Body, func() bool { return context.Cause(ctx) == io.EOF }}
+	return response, nil
+}
+
+// endingBody ends regularly when its request is ended by firstWatches.
+type endingBody struct {
+	io.ReadCloser
+	hasEnded func() bool
+}
+
+func (b endingBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err != nil && b.hasEnded() {
+		err = io.EOF
+	}
+	return n, err
+}
