@@ -28,6 +28,7 @@ type Source struct {
 	options        kube.SourceOptions
 	reading        wire.Options
 	secrets        bool // the objects are Secrets
+	configMaps     bool // the objects are ConfigMaps
 	selection      parsedSelectors
 	jsonOnly       atomic.Bool              // the server refused protobuf or metadata only
 	readable       atomic.Bool              // an object was read, so the encoding works
@@ -47,6 +48,7 @@ func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
 		options:    o,
 		selection:  parseSelection(o),
 		secrets:    kind.GVK.Group == "" && kind.GVK.Kind == "Secret",
+		configMaps: kind.GVK.Group == "" && kind.GVK.Kind == "ConfigMap",
 		reading:    wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},
 	}
 	if kind.Protobuf && !o.MetadataOnly {

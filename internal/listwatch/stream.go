@@ -83,7 +83,7 @@ func (l *listStream) Meta() (resourceVersion, continueToken string) {
 	return meta.ResourceVersion, meta.Continue
 }
 
-// acceptObject notes that an object was read, and returns what is kept of it. It marks a Secret.
+// acceptObject notes that an object was read, and returns what is kept of it. It marks Secrets and ConfigMaps.
 func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 	s.readable.Store(true)
 	if s.options.IdentityOnly {
@@ -95,6 +95,9 @@ func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 	}
 	if s.secrets {
 		object.MarkSecret()
+	}
+	if s.configMaps {
+		object.MarkText()
 	}
 	return object, nil
 }

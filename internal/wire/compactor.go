@@ -68,11 +68,14 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	for base := result.base; base != nil; base = base.base {
 		base.shared = base.shared || base.Key() != result.Key()
 	}
+	data := s.raw
 	if result.patched {
-		result.setData(b.best)
-	} else {
-		result.setData(s.raw)
+		data = b.best
 	}
+	if result.text {
+		data, result.deflated = deflate(data)
+	}
+	result.setData(data)
 	return result
 }
 
@@ -91,7 +94,7 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 	default: // further roots fit better, and the first one may be unusual
 		c.roots.add(sketch, o)
 		c.templateBytes, o.base, o.patched = 0, nil, false
-		if depth == 0 {
+		if depth == 0 && !o.text { // deflate does more for text
 			if s.encode(nil); len(s.patch) <= o.Size()/3 { // it repeats itself
 				s.accept(nil)
 			}
@@ -230,6 +233,14 @@ func (o *Object) setData(data []byte) {
 
 // appendData appends the object's bytes or patch.
 func (o *Object) appendData(dst []byte) []byte {
+	if o.deflated {
+		return appendInflated(dst, o.appendStored(nil))
+	}
+	return o.appendStored(dst)
+}
+
+// appendStored appends the blocks and the data.
+func (o *Object) appendStored(dst []byte) []byte {
 	if o.blocks != nil {
 		dst = slices.Grow(dst, o.storedSize())
 		for _, block := range *o.blocks {
@@ -239,7 +250,7 @@ func (o *Object) appendData(dst []byte) []byte {
 	return append(dst, o.data...)
 }
 
-// storedSize returns the length of the object's bytes or patch.
+// storedSize returns the length of the blocks and the data.
 func (o *Object) storedSize() int {
 	if o.blocks == nil {
 		return len(o.data)

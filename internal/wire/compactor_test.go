@@ -214,6 +214,9 @@ func FuzzCompactObject(f *testing.F) {
 		if err != nil {
 			return
 		}
+		if len(raw)%2 == 0 {
+			o.MarkText()
+		}
 		small := c.Compact(o, nil)
 		expectSame(t, small, o)
 		again := c.Compact(small, nil)

@@ -22,17 +22,19 @@ type Object struct {
 	data   string
 
 	// A Compactor sets these.
-	labels  *Labels
-	base    *Object // of the patch; may be nil
-	patched bool
-	indexed bool // it was offered as a base
-	shared  bool // another object has used it as a base; only the Compactor reads this, and sets it later
+	labels   *Labels
+	base     *Object // of the patch; may be nil
+	patched  bool
+	deflated bool // blocks and data are compressed
+	indexed  bool // it was offered as a base
+	shared   bool // another object has used it as a base; only the Compactor reads this, and sets it later
 
 	encoding Encoding
 	size     int32
 	head     uint16 // the first bytes with all of the metadata; 0: unknown
 	deleting bool
 	secret   bool // see MarkSecret
+	text     bool // see MarkText
 	borrowed bool // data and the strings are parts of a reader's buffer
 }
 
@@ -83,6 +85,10 @@ func (o *Object) Clone() *Object {
 // MarkSecret marks the object as a Secret. A Compactor then takes its bases only from its own
 // namespace. Call MarkSecret before the object is shared.
 func (o *Object) MarkSecret() { o.secret = true }
+
+// MarkText marks the object as one that is mostly text, such as a ConfigMap. A Compactor then
+// compresses it, and each read takes longer. Call MarkText before the object is shared.
+func (o *Object) MarkText() { o.text = true }
 
 // Key returns the object's namespace and name.
 func (o *Object) Key() key.Key {
@@ -140,9 +146,12 @@ func (o *Object) AppendBytes(dst []byte) []byte {
 	return dst
 }
 
+// isWhole reports whether blocks and data have the object's bytes as they are.
+func (o *Object) isWhole() bool { return !o.patched && !o.deflated }
+
 // withBytes calls read with the object's bytes. read must neither change nor keep them.
 func (o *Object) withBytes(read func(raw []byte)) {
-	if !o.patched && o.blocks == nil {
+	if o.isWhole() && o.blocks == nil {
 		read(unsafeBytes(o.data))
 		return
 	}
@@ -155,7 +164,8 @@ func (o *Object) withBytes(read func(raw []byte)) {
 
 // withMetadata is like withBytes, but may leave out the bytes after the metadata.
 func (o *Object) withMetadata(read func(raw []byte)) {
-	if !o.patched && o.blocks != nil && 0 < o.head && o.head <= blockSize {
+	isInFirstBlock := o.blocks != nil && 0 < o.head && o.head <= blockSize
+	if o.isWhole() && isInFirstBlock {
 		read((*o.blocks)[0][:])
 	} else {
 		o.withBytes(read)

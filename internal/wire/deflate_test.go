@@ -1,0 +1,67 @@
+package wire
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// settings returns text that compresses, but has few long repetitions.
+func settings(seed uint64, lines int) string {
+	random := rand.New(rand.NewPCG(seed, 0))
+	var b strings.Builder
+	for range lines {
+		fmt.Fprintf(&b, "%s: %d\n", []string{"port", "size", "weight", "limit"}[random.IntN(4)], random.IntN(10_000))
+	}
+	return b.String()
+}
+
+func TestCompactor_compressesOnlyMarkedText(t *testing.T) {
+	bothEncodings(t, func(t *testing.T, encoding Encoding) {
+		for _, lines := range []int{150, 20_000} {
+			for _, isMarked := range []bool{false, true} {
+				m := configMap("a")
+				m.Data = map[string]string{"text": settings(1, lines)}
+				o := objectOf(t, encoding, encoded(t, encoding, m))
+				if isMarked {
+					o.MarkText()
+				}
+				small := new(Compactor).keep(o)
+				expectSame(t, small, o)
+				if isSmaller := small.storedSize() < o.Size()*2/3; isSmaller != isMarked {
+					t.Errorf("marked %v: %d bytes became %d", isMarked, o.Size(), small.storedSize())
+				}
+			}
+		}
+	})
+}
+
+// Compressed objects and compressed patches are bases like any other.
+func TestCompactor_patchesCompressedText(t *testing.T) {
+	bothEncodings(t, func(t *testing.T, encoding Encoding) {
+		c := new(Compactor)
+		var old *Object
+		m := configMap("a")
+		m.Data = map[string]string{"text": settings(0, 3000)}
+		compact := func(m *corev1.ConfigMap, old *Object) *Object {
+			o := objectOf(t, encoding, encoded(t, encoding, m))
+			o.MarkText()
+			small := c.Compact(o, old)
+			expectSame(t, small, o)
+			return small
+		}
+		for version := range 10 {
+			m.Data["text"] += settings(uint64(1+version), 500)
+			old = compact(m, old)
+		}
+		first := compact(m, old)
+		m.Name = "copy"
+		if second := compact(m, nil); second.storedSize() > first.Size()/4 {
+			t.Errorf("a copy of %d bytes takes %d", first.Size(), second.storedSize())
+		}
+		expectSame(t, old, first)
+	})
+}
