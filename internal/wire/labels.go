@@ -1,14 +1,11 @@
 package wire
 
-import (
-	"sync/atomic"
-)
+import "maps"
 
 // Labels is an immutable set of labels. It implements labels.Labels of apimachinery. Compacted objects
 // with equal labels usually share one.
 type Labels struct {
 	entries stringEntries
-	decoded atomic.Pointer[map[string]string]
 }
 
 // Lookup returns the value of a label, and whether it exists.
@@ -26,22 +23,15 @@ func (l *Labels) Get(name string) string {
 	return value
 }
 
-// All iterates over the names and values. Unlike Map it keeps nothing.
+// All iterates over the names and values.
 func (l *Labels) All(yield func(name, value string) bool) { l.entries.all(yield) }
 
-// Map returns the labels as a shared map, or nil if there are none. Do not modify it.
+// Map returns the labels in a new map, or nil if there are none.
 func (l *Labels) Map() map[string]string {
 	if l.entries == "" {
 		return nil
 	}
-	if l.decoded.Load() == nil {
-		decoded := map[string]string{}
-		for name, value := range l.entries.all {
-			decoded[name] = value
-		}
-		l.decoded.CompareAndSwap(nil, &decoded)
-	}
-	return *l.decoded.Load()
+	return maps.Collect(l.All)
 }
 
 // stringEntries is an encoded map: names and values in turn, each after its length. The last entry

@@ -47,6 +47,30 @@ func blocked(t *testing.T, body []byte, encoding Encoding) *WatchReader {
 	return r
 }
 
+func TestWatchReader_readsAllEventsWithFreeIdleBuffer(t *testing.T) {
+	bothEncodings(t, func(t *testing.T, encoding Encoding) {
+		var bursts []io.Reader
+		var want [][]byte
+		for _, size := range []int{0, idleSize, 10, bufferSize, 3 * busySize, 0, 2 * keepBuffer, 100} {
+			m := configMap("a")
+			m.Data = map[string]string{"text": strings.Repeat("x", size)}
+			body := watchStream(t, encoding, sent{"ADDED", m}, sent{"MODIFIED", m})
+			raw := next(t, NewWatchReader(bytes.NewReader(body), encoding, Options{})).Object.AppendBytes(nil)
+			bursts = append(bursts, bytes.NewReader(body))
+			want = append(want, raw, raw)
+		}
+		r := NewWatchReader(io.MultiReader(bursts...), encoding, Options{FreeIdleBuffer: true})
+		for n, raw := range want {
+			if !bytes.Equal(next(t, r).Object.AppendBytes(nil), raw) {
+				t.Fatalf("event %d has other bytes", n)
+			}
+		}
+		if _, err := r.Next(); err != io.EOF {
+			t.Errorf("at the end: %v", err)
+		}
+	})
+}
+
 // A window returns its old buffer to a pool when it gets a larger one. The scanner must then use the
 // new buffer, because other readers write to the old one.
 func TestScanner_followsItsWindowToANewBuffer(t *testing.T) {

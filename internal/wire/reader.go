@@ -20,6 +20,8 @@ type Options struct {
 	KeepManagedFields bool
 	// Kind makes events that name another kind unreadable; "" accepts all.
 	Kind string
+	// FreeIdleBuffer makes a watch wait for events in a small buffer. WatchEvent.More is then false more often.
+	FreeIdleBuffer bool
 }
 
 func (o Options) maxObjectSize() int {
@@ -213,10 +215,14 @@ type WatchReader struct {
 // NewWatchReader returns a reader for the body of a watch. It may read ahead.
 func NewWatchReader(r io.Reader, encoding Encoding, o Options) *WatchReader {
 	w := &WatchReader{kind: o.Kind, reader: reader{encoding: encoding, keepManagedFields: o.KeepManagedFields}}
+	window := streamWindow{r: r}
+	if o.FreeIdleBuffer {
+		window.idle = make([]byte, idleSize)
+	}
 	if encoding == JSON {
-		w.frames = &jsonWatchReader{newStreamScanner(r, o.maxObjectSize())}
+		w.frames = &jsonWatchReader{scanner{src: new(window), limit: o.maxObjectSize()}}
 	} else {
-		w.frames = &protobufWatchReader{streamWindow: streamWindow{r: r}, limit: o.maxObjectSize()}
+		w.frames = &protobufWatchReader{streamWindow: window, limit: o.maxObjectSize()}
 	}
 	return w
 }

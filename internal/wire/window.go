@@ -8,6 +8,8 @@ import (
 )
 
 const (
+	// idleSize is the size of the buffer for Options.FreeIdleBuffer.
+	idleSize = 512
 	// bufferSize is the size of the first buffer.
 	bufferSize = 16 << 10
 	// busySize is the size of the buffer while much data arrives. It saves system calls.
@@ -27,7 +29,8 @@ var (
 // full, so that a wrong length in the stream causes no large allocation.
 type streamWindow struct {
 	r          io.Reader
-	buf        []byte // from a pool, unless it is larger
+	buf        []byte // idle, or from a pool, unless it is larger
+	idle       []byte // takes the place of buf whenever the window is empty; may be nil
 	start, end int    // the window is buf[start:end]
 	busy       bool   // the last read returned much data
 	offset     int64  // of buf[start] in the stream
@@ -113,13 +116,17 @@ func (w *streamWindow) makeRoom(want int) {
 	size := w.size()
 	if size == 0 {
 		w.start, w.end = 0, 0
+		if w.idle != nil {
+			w.replaceBuffer(w.idle)
+			return
+		}
 		if len(w.buf) > keepBuffer || len(w.buf) == busySize && !w.busy {
 			w.returnToPool()
 		}
 	}
 	switch room := len(w.buf) - w.end; {
-	case w.buf == nil:
-		w.buf = buffers.Get().(*[bufferSize]byte)[:]
+	case len(w.buf) < bufferSize:
+		w.replaceBuffer(buffers.Get().(*[bufferSize]byte)[:])
 	case len(w.buf) == bufferSize && w.busy:
 		w.replaceBuffer(busyBuffers.Get().(*[busySize]byte)[:])
 	case w.start > 0 && (room < len(w.buf)/4 || size < len(w.buf)/8):
@@ -130,7 +137,7 @@ func (w *streamWindow) makeRoom(want int) {
 	}
 }
 
-// replaceBuffer replaces buf by a larger buffer.
+// replaceBuffer moves the window into another buffer.
 func (w *streamWindow) replaceBuffer(buf []byte) {
 	n := copy(buf, w.bytes())
 	w.returnToPool()
