@@ -14,7 +14,6 @@ import (
 	"net/http"
 	"reflect"
 	goruntime "runtime"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -38,9 +37,11 @@ import (
 // New is like cache.New, with the same options and errors. These kinds stay decoded, and the logger
 // "harkcache" says so once for each:
 //   - typed objects that are not from k8s.io/api, such as custom resources;
-//   - kinds with UnsafeDisableDeepCopy, in the options or in a read;
+//   - kinds with UnsafeDisableDeepCopy, in the options;
 //   - kinds for which Options.NewInformer does not return the result of NewInformer;
 //   - all kinds while client-go's mutation detector or inconsistency detector is on.
+//
+// A read with UnsafeDisableDeepCopy keeps the objects that it returns decoded, until they change.
 func New(config *rest.Config, options cache.Options) (_ cache.Cache, err error) {
 	if options.HTTPClient == nil {
 		named := rest.CopyConfig(config)
@@ -105,7 +106,7 @@ func (k *kindState) newInformer(lw toolscache.ListerWatcher, example runtime.Obj
 	o.StripsManagedFields = stripsManagedFields
 	o.OnKeptDecoded = func() { k.logOnce("encoding would change some objects, such as results of a transform") }
 	informer, err := compact.New(lw, example, o)
-	if k.noCopy.Load() {
+	if k.noCopy {
 		err = errors.New(reasonNoCopy)
 	}
 	if err != nil {
@@ -130,8 +131,11 @@ const reasonNoCopy = "UnsafeDisableDeepCopy is set"
 // kindState is shared by a kind's informers for several namespaces.
 type kindState struct {
 	name   string
-	noCopy atomic.Bool // the kind is read without a copy; it never becomes false again
-	logged sync.Once
+	noCopy bool // the options say that the kind is read without a copy
+	// noCopyGets counts the running Gets with UnsafeDisableDeepCopy. The store cannot tell its callers
+	// apart, so an ordinary Get at the same moment also keeps its object decoded.
+	noCopyGets atomic.Int32
+	logged     sync.Once
 }
 
 func (k *kindState) logOnce(reason string) {
@@ -147,30 +151,29 @@ type compactCache struct {
 	noCopy        map[schema.GroupVersionKind]bool // for the kinds in Options.ByObject
 	defaultNoCopy bool
 	kinds         sync.Map // *kindState by name
+	lists         runningLists
 }
 
-// kindOf returns the state for an object or a list. Typed, unstructured and metadata-only objects have one each.
-func (c *compactCache) kindOf(obj runtime.Object, isList bool) *kindState {
+// kindOf returns the state for an object. Typed, unstructured and metadata-only objects have one each.
+func (c *compactCache) kindOf(obj runtime.Object) *kindState {
 	gvk, _ := apiutil.GVKForObject(obj, c.scheme) // the wrapped cache returns the error
-	if isList {
-		gvk.Kind = strings.TrimSuffix(gvk.Kind, "List")
-	}
 	k := &kindState{name: gvk.GroupVersion().String() + " " + gvk.Kind}
 	switch obj.(type) {
 	case runtime.Unstructured:
 		k.name += " (unstructured)"
-	case *metav1.PartialObjectMetadata, *metav1.PartialObjectMetadataList:
+	case *metav1.PartialObjectMetadata:
 		k.name += " (metadata)"
 	}
 	// controller-runtime looks up ByObject without this suffix, even if the kind's own name has it.
 	noCopy, configured := c.noCopy[gvk.GroupVersion().WithKind(strings.TrimSuffix(gvk.Kind, "List"))]
-	k.noCopy.Store(noCopy || c.noCopy[gvk] || !configured && c.defaultNoCopy)
+	isNoCopyByDefault := !configured && c.defaultNoCopy
+	k.noCopy = noCopy || c.noCopy[gvk] || isNoCopyByDefault
 	known, _ := c.kinds.LoadOrStore(k.name, k)
 	return known.(*kindState)
 }
 
 func (c *compactCache) newInformer(lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
-	k := c.kindOf(example, false)
+	k := c.kindOf(example)
 	var informer toolscache.SharedIndexInformer
 	if c.userInformer != nil {
 		informer = c.userInformer(lw, example, resync, indexers)
@@ -179,27 +182,28 @@ func (c *compactCache) newInformer(lw toolscache.ListerWatcher, example runtime.
 		informer = k.newInformer(lw, example, compact.Options{SharedIndexInformerOptions: o, ReadResponses: true})
 	}
 	if _, isCompact := informer.(*compact.Informer); isCompact {
-		if k.noCopy.Load() {
+		if k.noCopy {
 			k.logOnce(reasonNoCopy)
 		}
 	} else {
 		k.logOnce("Options.NewInformer has returned no compact informer; see harkcache.NewInformer")
 	}
-	return readerInformer{informer, k}
+	return readerInformer{informer, k, &c.lists}
 }
 
 // readerInformer gives handles and indexes of labels to controller-runtime's reader. Users get the informer inside.
 type readerInformer struct {
 	toolscache.SharedIndexInformer
-	kind *kindState
+	kind  *kindState
+	lists *runningLists
 }
 
 func (r readerInformer) GetIndexer() toolscache.Indexer {
 	informer, isCompact := r.SharedIndexInformer.(*compact.Informer)
 	if !isCompact {
-		return labelIndexer{Indexer: r.SharedIndexInformer.GetIndexer()}
+		return readerIndexer{Indexer: r.SharedIndexInformer.GetIndexer(), kind: r.kind, lists: r.lists}
 	}
-	return labelIndexer{informer.LazyIndexer(r.kind.noCopy.Load), informer, r.kind}
+	return readerIndexer{informer.LazyIndexer(), informer, r.kind, r.lists}
 }
 
 func unwrapInformer(informer cache.Informer, err error) (cache.Informer, error) {
@@ -215,29 +219,6 @@ func (c *compactCache) GetInformer(ctx context.Context, obj client.Object, opts 
 
 func (c *compactCache) GetInformerForKind(ctx context.Context, gvk schema.GroupVersionKind, opts ...cache.InformerGetOption) (cache.Informer, error) {
 	return unwrapInformer(c.Cache.GetInformerForKind(ctx, gvk, opts...))
-}
-
-func (c *compactCache) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
-	c.prepareRead(obj, false, (&client.GetOptions{}).ApplyOptions(opts).UnsafeDisableDeepCopy)
-	return c.Cache.Get(ctx, key, obj, opts...)
-}
-
-func (c *compactCache) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
-	options := (&client.ListOptions{}).ApplyOptions(opts)
-	c.prepareRead(list, true, options.UnsafeDisableDeepCopy)
-	if byLabels := labelsAsField(options); byLabels != nil {
-		opts = append(slices.Clip(opts), byLabels)
-	}
-	return c.Cache.List(ctx, list, opts...)
-}
-
-// prepareRead switches a kind to decoded objects before a read without a copy, which would return handles.
-func (c *compactCache) prepareRead(obj runtime.Object, isList bool, noCopy *bool) {
-	if ptr.Deref(noCopy, false) {
-		k := c.kindOf(obj, isList)
-		k.noCopy.Store(true)
-		k.logOnce(reasonNoCopy + " in a read")
-	}
 }
 
 // NeedLeaderElection makes a manager treat this cache like the wrapped one.

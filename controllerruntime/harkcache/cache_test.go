@@ -13,6 +13,7 @@ import (
 	goruntime "runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,6 +26,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -112,6 +114,17 @@ var steps = []struct {
 		w.list(client.MatchingLabels{"color": "not valid"})
 		w.list(client.MatchingLabelsSelector{Selector: labels.Nothing()})
 		w.list(client.MatchingLabels{"size": "1"}, client.MatchingFields{"color": "1"})
+		w.list(client.MatchingLabels{"size": "1"}, client.MatchingFields{"color": "1"}, client.InNamespace("n"), client.UnsafeDisableDeepCopy)
+	}},
+	{"List with odd options", func(w *world, _ string) {
+		w.list(client.MatchingFieldsSelector{Selector: fields.Everything()})
+		w.list(client.MatchingFieldsSelector{Selector: fields.OneTermNotEqualSelector("color", "1")})
+		w.list(client.MatchingFields{"unknown": "1"})
+		w.list(client.MatchingFieldsSelector{Selector: fields.ParseSelectorOrDie("color=1,color==unstructured")})
+		w.list(client.MatchingFieldsSelector{Selector: fields.ParseSelectorOrDie("color=*v1.Pod,color==1")})
+		w.list(client.Continue("1"))
+		w.list(client.MatchingLabels{"color": "1"}, client.InNamespace("__all_namespaces"))
+		w.list(client.MatchingLabels{"color": "1"}, client.InNamespace("n/1"))
 	}},
 	{"write to the store", func(w *world, pod string) { w.see(w.informer.GetStore().Update(w.get(pod))) }},
 	{"read of the store", func(w *world, pod string) {
@@ -149,6 +162,19 @@ func TestNew_equalsStockInHardHistories(t *testing.T) {
 			DefaultNamespaces: map[string]cache.Config{"n": {}}, DefaultEnableWatchBookmarks: new(false), ReaderFailOnMissingInformer: true,
 			DefaultLabelSelector: must(labels.Parse("color")), DefaultFieldSelector: fields.OneTermEqualSelector("spec.nodeName", ""),
 		}, changeAndRelist},
+		"indexes of labels": {play: func(w *world) {
+			for n := range 70 { // fewer get no index
+				w.send("ADDED", w.put(fmt.Sprint("p", n)))
+			}
+			for _, step := range steps {
+				if step.name == "List by labels" {
+					w.settle()
+					step.play(w, "a")
+					changeAndRelist(w)
+					step.play(w, "a")
+				}
+			}
+		}},
 		"transform, managedFields": {stripping, changeAndRelist},
 		"transform, empty map":     {noAnnotations, changeAndRelist},
 		"transform, empty slice":   {emptyFinalizers, changeAndRelist},
@@ -271,10 +297,44 @@ func TestNew_logsOnceWhyAKindStaysDecoded(t *testing.T) {
 	expect("two namespaces", noCopy, cache.Options{DefaultNamespaces: map[string]cache.Config{"m": {}, "n": {UnsafeDisableDeepCopy: new(true)}}}, changeAndRelist)
 	expect("own informer", "NewInformer", cache.Options{NewInformer: toolscache.NewSharedIndexInformer}, changeAndRelist)
 	expect("transform", "transform", emptyFinalizers, changeAndRelist)
-	expect("read", noCopy, cache.Options{}, func(w *world) {
-		if w.list(client.UnsafeDisableDeepCopy); !keepsDecoded(w) {
+}
+
+func TestList_withoutACopyKeepsAnObjectDecodedUntilItChanges(t *testing.T) {
+	run(t, harkcache.New, modes[0], cache.Options{}, func(w *world) {
+		w.list(client.UnsafeDisableDeepCopy)
+		if !keepsDecoded(w) {
 			t.Error("the pod is decoded again after a read without a copy")
 		}
+		w.send("MODIFIED", w.put("a"))
+		w.settle()
+		if keepsDecoded(w) {
+			t.Error("the next version stays decoded too")
+		}
+	})
+}
+
+// A read without a copy drops the bytes that other reads are using.
+func TestNew_readsWithAndWithoutACopyAtOnce(t *testing.T) {
+	servePods(1).heapAfter(t, harkcache.New, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+		var want corev1.PodList
+		utilruntime.Must(c.List(ctx, &want))
+		var readers sync.WaitGroup
+		for reader := range 4 {
+			noCopy := client.UnsafeDisableDeepCopyOption(reader%2 == 0)
+			readers.Go(func() {
+				for _, pod := range want.Items {
+					var got corev1.Pod
+					var found corev1.PodList
+					utilruntime.Must(c.Get(ctx, client.ObjectKeyFromObject(&pod), &got, noCopy))
+					utilruntime.Must(c.List(ctx, &found, client.MatchingLabels(pod.Labels), noCopy))
+					if len(found.Items) != 1 || got.UID != pod.UID || !reflect.DeepEqual(got, found.Items[0]) {
+						t.Errorf("%s: Get returns %s, and List %d pods", pod.Name, got.Name, len(found.Items))
+						return
+					}
+				}
+			})
+		}
+		readers.Wait()
 	})
 }
 

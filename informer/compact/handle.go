@@ -50,9 +50,17 @@ func newCodec(example runtime.Object) (*codec, error) {
 	return nil, errors.New("the type is not built in, and decoding its JSON would make reads slow")
 }
 
+// isBuiltIn reports whether the objects have a type of k8s.io/api.
+func (c *codec) isBuiltIn() bool { return strings.HasPrefix(c.pointer.Elem().PkgPath(), "k8s.io/api/") }
+
 // isSecret reports whether the objects are Secrets: typed, unstructured or only their metadata.
 func (c *codec) isSecret() bool {
 	return c.pointer == reflect.TypeFor[*corev1.Secret]() || c.gvk.GroupKind() == schema.GroupKind{Kind: "Secret"}
+}
+
+// isConfigMap reports whether the objects are ConfigMaps, in any of these forms.
+func (c *codec) isConfigMap() bool {
+	return c.pointer == reflect.TypeFor[*corev1.ConfigMap]() || c.gvk.GroupKind() == schema.GroupKind{Kind: "ConfigMap"}
 }
 
 func (c *codec) newObject() object { return reflect.New(c.pointer.Elem()).Interface().(object) }
@@ -77,10 +85,12 @@ func (c *codec) encode(obj any) *handle {
 	if err != nil {
 		return nil
 	}
-	if h.bytes, err = wire.NewObject(encoding, raw); err != nil {
+	bytes, err := wire.NewObject(encoding, raw)
+	if err != nil {
 		return nil
 	}
-	decoded, err := h.decode()
+	h.bytes.Store(bytes)
+	decoded, err := h.decode(bytes)
 	if err != nil || !reflect.DeepEqual(decoded, obj) {
 		return nil
 	}
@@ -91,7 +101,8 @@ func (c *codec) encode(obj any) *handle {
 // handle stands for one version of an object in client-go's queue and store. Its bytes have been
 // decoded once without an error.
 type handle struct {
-	bytes *wire.Object
+	// bytes becomes nil after pinned is set, so that an object is not stored twice.
+	bytes atomic.Pointer[wire.Object]
 	codec *codec
 	// untransformed marks an item of a list that waits for the user's transform.
 	untransformed bool
@@ -122,15 +133,15 @@ func (h *handle) indexValues(f *cache.IndexFunc) ([]string, error) {
 		}
 	}
 	values, err := (*f)(h.shared())
-	if err == nil {
+	if err == nil && h.pinned.Load() == nil {
 		h.indexed.CompareAndSwap(first, &indexEntry{f, values, first})
 	}
 	return values, err
 }
 
-func (h *handle) decode() (object, error) {
+func (h *handle) decode(bytes *wire.Object) (object, error) {
 	obj := h.codec.newObject()
-	if err := (kube.Kind{GVK: h.codec.gvk}).Decode((*watch.Object)(h.bytes), obj); err != nil {
+	if err := (kube.Kind{GVK: h.codec.gvk}).Decode((*watch.Object)(bytes), obj); err != nil {
 		return nil, err
 	}
 	if h.codec.gvk.Empty() {
@@ -147,7 +158,11 @@ func (h *handle) decode() (object, error) {
 
 // decodeAgain cannot fail for any input: the same bytes were decoded on arrival.
 func (h *handle) decodeAgain() object {
-	obj, err := h.decode()
+	bytes := h.bytes.Load()
+	if bytes == nil { // it has just been pinned
+		return h.pin().DeepCopyObject().(object)
+	}
+	obj, err := h.decode(bytes)
 	if err != nil {
 		panic("compact: stored bytes have changed: " + err.Error())
 	}
@@ -156,6 +171,9 @@ func (h *handle) decodeAgain() object {
 
 // loadOrCreate returns the shared object. If that has been freed, it shares the result of create.
 func (h *handle) loadOrCreate(create func() object) object {
+	if pinned := h.pinned.Load(); pinned != nil {
+		return *pinned
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if p := h.decoded.Value(); p != nil {
@@ -174,11 +192,18 @@ func (h *handle) shared() object { return h.loadOrCreate(h.decodeAgain) }
 // share offers obj, which may be nil, as the shared object. It returns the one that is shared now.
 func (h *handle) share(obj object) object { return h.loadOrCreate(func() object { return obj }) }
 
-// pin is like shared, but the object lives as long as the handle.
+// pin is like shared, but the object takes the place of the bytes for as long as the handle lives.
 func (h *handle) pin() object {
-	if h.pinned.Load() == nil {
-		h.pinned.Store(new(h.shared()))
+	if pinned := h.pinned.Load(); pinned != nil {
+		return *pinned
 	}
+	obj := h.shared()
+	if h.codec.isBuiltIn() {
+		obj = obj.DeepCopyObject().(object) // its slices have no spare capacity, which pays for the handle
+	}
+	h.pinned.CompareAndSwap(nil, &obj)
+	h.bytes.Store(nil)
+	h.indexed.Store(nil)
 	return *h.pinned.Load()
 }
 
@@ -190,11 +215,40 @@ func (h *handle) DeepCopyObject() runtime.Object {
 	return h.decodeAgain()
 }
 
-func (h *handle) GetNamespace() string         { return h.bytes.Key().Namespace }
-func (h *handle) GetName() string              { return h.bytes.Key().Name }
-func (h *handle) GetUID() types.UID            { return types.UID(h.bytes.UID()) }
-func (h *handle) GetResourceVersion() string   { return h.bytes.ResourceVersion() }
-func (h *handle) GetLabels() map[string]string { return h.bytes.Labels().Map() }
+func (h *handle) GetNamespace() string {
+	if bytes := h.bytes.Load(); bytes != nil {
+		return bytes.Key().Namespace
+	}
+	return h.pin().GetNamespace()
+}
+
+func (h *handle) GetName() string {
+	if bytes := h.bytes.Load(); bytes != nil {
+		return bytes.Key().Name
+	}
+	return h.pin().GetName()
+}
+
+func (h *handle) GetUID() types.UID {
+	if bytes := h.bytes.Load(); bytes != nil {
+		return types.UID(bytes.UID())
+	}
+	return h.pin().GetUID()
+}
+
+func (h *handle) GetResourceVersion() string {
+	if bytes := h.bytes.Load(); bytes != nil {
+		return bytes.ResourceVersion()
+	}
+	return h.pin().GetResourceVersion()
+}
+
+func (h *handle) GetLabels() map[string]string {
+	if bytes := h.bytes.Load(); bytes != nil {
+		return bytes.Labels().Map()
+	}
+	return h.pin().GetLabels()
+}
 
 // client-go and controller-runtime call none of the other methods today. They decode the object.
 

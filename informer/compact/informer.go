@@ -15,6 +15,7 @@ import (
 	"reflect"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
@@ -50,6 +51,9 @@ type Informer struct {
 	arrived sync.Map
 
 	labelIndexes labelIndexes
+	// keepsDecoded is set for good when the first object stays decoded. No label gets an index after
+	// that, because the informer could then be larger than client-go's.
+	keepsDecoded atomic.Bool
 
 	mu         sync.Mutex // guards the fields below
 	compactor  wire.Compactor
@@ -113,6 +117,7 @@ func (i *Informer) toStored(obj any, transform cache.TransformFunc) (_ any, err 
 	if h := i.codec.encode(obj); h != nil {
 		return i.index(i.compact(h), h.shared()), nil
 	}
+	i.keepsDecoded.Store(true)
 	if i.options.OnKeptDecoded != nil {
 		i.options.OnKeptDecoded()
 	}
@@ -121,19 +126,25 @@ func (i *Informer) toStored(obj any, transform cache.TransformFunc) (_ any, err 
 
 // compact compacts the bytes of a new handle. It returns the stored handle instead if that is equal.
 func (i *Informer) compact(h *handle) *handle {
+	bytes := h.bytes.Load()
 	var previous *wire.Object
-	stored, _, _ := i.SharedIndexInformer.GetStore().GetByKey(h.bytes.Key().String())
+	stored, _, _ := i.SharedIndexInformer.GetStore().GetByKey(bytes.Key().String())
 	if old, ok := stored.(*handle); ok {
-		if previous = old.bytes; old.empty == h.empty && previous.Equal(h.bytes) {
+		previous = old.bytes.Load()
+		isUnchanged := previous != nil && old.empty == h.empty && previous.Equal(bytes)
+		if isUnchanged {
 			return old
 		}
 	}
 	if i.codec.isSecret() {
-		h.bytes.MarkSecret()
+		bytes.MarkSecret()
+	}
+	if i.codec.isConfigMap() {
+		bytes.MarkText()
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	h.bytes = i.compactor.Compact(h.bytes, previous)
+	h.bytes.Store(i.compactor.Compact(bytes, previous))
 	return h
 }
 
@@ -218,15 +229,21 @@ func (i *Informer) GetIndexer() cache.Indexer {
 // LazyIndexer returns the store for a reader that filters by metadata and then copies. Its items
 // implement metav1.Object and runtime.Object, and DeepCopyObject returns the decoded object. Name,
 // namespace, UID, resourceVersion and labels need no decoding.
-//
-// While keepDecoded returns true, the items are decoded objects. Each stays in memory until it changes.
-func (i *Informer) LazyIndexer(keepDecoded func() bool) cache.Indexer {
-	return indexer{i.SharedIndexInformer.GetIndexer(), i, func(stored any) any {
-		if h, ok := stored.(*handle); ok && keepDecoded() {
-			return h.pin()
-		}
-		return stored
-	}}
+func (i *Informer) LazyIndexer() cache.Indexer {
+	return indexer{i.SharedIndexInformer.GetIndexer(), i, func(stored any) any { return stored }}
+}
+
+// KeepDecoded returns the shared object of an item of LazyIndexer, for a read without a copy. The
+// informer keeps that object instead of its bytes, until it changes or is listed again.
+func (i *Informer) KeepDecoded(item any) any {
+	h, isHandle := item.(*handle)
+	if !isHandle {
+		return item
+	}
+	if !i.keepsDecoded.Load() { // a write for each item would slow down concurrent reads
+		i.keepsDecoded.Store(true)
+	}
+	return h.pin()
 }
 
 // indexer converts the items that are read. Written objects are stored as they are.

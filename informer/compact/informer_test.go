@@ -43,7 +43,7 @@ func TestInformer_storesHandlesWithAllMetadata(t *testing.T) {
 		<-informer.HasSyncedChecker().Done()
 		runtime.GC()
 
-		item := informer.LazyIndexer(func() bool { return false }).List()[0]
+		item := informer.LazyIndexer().List()[0]
 		if _, decoded := item.(*corev1.Pod); decoded {
 			t.Fatal("the store has a decoded pod")
 		}

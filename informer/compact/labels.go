@@ -47,17 +47,26 @@ func (x labelIndex) values(obj any) ([]string, error) {
 	if !hasMetadata { // the reader cannot list it either
 		return nil, nil
 	}
-	var value string
-	var exists bool
-	if h, isHandle := obj.(*handle); isHandle {
-		value, exists = h.bytes.Label(x.label)
-	} else {
-		value, exists = object.GetLabels()[x.label]
-	}
+	value, exists := labelsOf(object).Lookup(x.label)
 	if !exists {
 		return nil, nil
 	}
 	return []string{strings.Clone(x.entry(object.GetNamespace(), value))}, nil // else it would keep the bytes in memory
+}
+
+// labelsOf returns the labels of an object. For a handle it makes no map.
+func labelsOf(object metav1.Object) labels.Labels {
+	if h, isHandle := object.(*handle); isHandle {
+		if bytes := h.bytes.Load(); bytes != nil {
+			return bytes.Labels()
+		}
+	}
+	return labels.Set(object.GetLabels())
+}
+
+// Matches reports whether the labels of an item of LazyIndexer, or of any object, match a selector. It decodes nothing.
+func Matches(selector labels.Selector, object metav1.Object) bool {
+	return selector.Matches(labelsOf(object))
 }
 
 // labelIndexes has the indexes that reads have added.
@@ -70,13 +79,13 @@ type labelIndexes struct {
 // ByLabels returns items as LazyIndexer does. Among them are all that have a
 // namespace and match a selector. "" selects all namespaces.
 // The caller must check their labels. The informer indexes a label at its first use with = or in.
-// ok is false if no index helps.
-func (i *Informer) ByLabels(namespace string, selector labels.Selector, keepDecoded func() bool) (items []any, ok bool) {
+// ok is false if no index helps. An informer with few objects, or with any that stay decoded, adds no index.
+func (i *Informer) ByLabels(namespace string, selector labels.Selector) (items []any, ok bool) {
 	x, values, ok := i.chooseLabelIndex(namespace != "", selector)
 	if !ok {
 		return nil, false
 	}
-	items, err := i.LazyIndexer(keepDecoded).Index(x.name(), indexProbe{namespace, values})
+	items, err := i.LazyIndexer().Index(x.name(), indexProbe{namespace, values})
 	if err != nil {
 		return nil, false
 	}
@@ -123,7 +132,13 @@ func (i *Informer) addLabelIndex(x labelIndex) bool {
 	if _, exists := s.found[x]; exists {
 		return true
 	}
-	if len(s.found) == maxLabelIndexes || i.SharedIndexInformer.AddIndexers(cache.Indexers{x.name(): x.values}) != nil {
+	if len(s.found) == maxLabelIndexes || i.keepsDecoded.Load() {
+		return false
+	}
+	if len(i.LazyIndexer().ListKeys()) <= fewItems {
+		return false
+	}
+	if i.SharedIndexInformer.AddIndexers(cache.Indexers{x.name(): x.values}) != nil {
 		return false
 	}
 	s.found[x] = 0

@@ -59,16 +59,20 @@ type responseReader struct {
 	lw       cache.ListerWatcherWithContext
 }
 
-// wireOptions also reports whether the user's transform must run on the objects that are read.
-func (i *Informer) wireOptions() (o wire.Options, needsTransform bool) {
+// wireOptions also returns the user's transform, if it must run on the objects that are read.
+func (i *Informer) wireOptions() (o wire.Options, transform cache.TransformFunc) {
 	i.mu.Lock()
-	transform := i.transform
+	transform = i.transform
 	i.mu.Unlock()
-	strips := transform != nil && i.options.StripsManagedFields != nil && i.options.StripsManagedFields(transform)
-	if o.KeepManagedFields = !strips; i.codec.gvk.Empty() {
+	if i.codec.gvk.Empty() {
 		o.Kind = i.codec.pointer.Elem().Name()
 	}
-	return o, transform != nil && !strips
+	strips := transform != nil && i.options.StripsManagedFields != nil && i.options.StripsManagedFields(transform)
+	if strips {
+		return o, nil
+	}
+	o.KeepManagedFields = true
+	return o, transform
 }
 
 func (r responseReader) list(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
@@ -88,7 +92,7 @@ func (r responseReader) list(ctx context.Context, o metav1.ListOptions) (runtime
 
 // readList returns a list of handles. It holds one decoded object at a time.
 func (i *Informer) readList(body io.Reader, encoding wire.Encoding) (runtime.Object, error) {
-	options, needsTransform := i.wireOptions()
+	options, transform := i.wireOptions()
 	options.MaxObject = math.MaxInt32 // client-go limits only the frames of a watch
 	reader, list := wire.NewListReader(body, encoding, options), &internalversion.List{}
 	for {
@@ -99,32 +103,53 @@ func (i *Informer) readList(body io.Reader, encoding wire.Encoding) (runtime.Obj
 		} else if err != nil {
 			return nil, err
 		}
-		h := &handle{bytes: item, codec: i.codec, untransformed: needsTransform}
-		decoded, err := h.decode()
+		h, err := i.listItem(item, transform)
 		if err != nil {
 			return nil, err
-		}
-		if needsTransform {
-			h.bytes = item.Clone() // as a base of patches it would keep what the transform removes
-		} else {
-			h = i.index(i.compact(h), decoded)
 		}
 		list.Items = append(list.Items, h)
 	}
 }
 
+// listItem returns the handle for a borrowed item of a list. transform may be nil.
+func (i *Informer) listItem(item *wire.Object, transform cache.TransformFunc) (*handle, error) {
+	h := &handle{codec: i.codec}
+	h.bytes.Store(item)
+	decoded, err := h.decode(item)
+	if err != nil {
+		return nil, err
+	}
+	if transform == nil {
+		return i.index(i.compact(h), decoded), nil
+	}
+	stored, _ := i.toStored(decoded, transform)
+	if transformed, ok := stored.(*handle); ok {
+		return transformed, nil
+	}
+	// client-go runs the transform again, and gets its error or the result that stays decoded.
+	h.untransformed = true
+	h.bytes.Store(item.Clone())
+	return h, nil
+}
+
 func (r responseReader) watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-	options, needsTransform := r.informer.wireOptions()
-	if needsTransform {
+	options, transform := r.informer.wireOptions()
+	if transform != nil {
 		return r.lw.WatchWithContext(ctx, o) // the server's bytes will not be stored
 	}
-	r.informer.arrived.Clear() // events of the last watch that the reflector has dropped
+	options.FreeIdleBuffer = true // with hundreds of small kinds, the buffers would be larger than the objects
+	r.informer.arrived.Clear()    // events of the last watch that the reflector has dropped
 	var d *watchDecoder
 	var take takeBody = func(ctx context.Context, body io.ReadCloser, encoding wire.Encoding) io.ReadCloser {
+		d = &watchDecoder{informer: r.informer, reader: wire.NewWatchReader(body, encoding, options), body: body, idle: http.NoBody}
+		deadline, hasDeadline := ctx.Deadline()
+		if !hasDeadline {
+			return http.NoBody // client-go's own watcher ends, and frees its buffers
+		}
 		// client-go's body stays open, because an http.Client with a Timeout cancels the request at its end.
 		idle, end := io.Pipe()
-		d = &watchDecoder{informer: r.informer, reader: wire.NewWatchReader(body, encoding, options), body: body, idle: end}
-		d.deadline, _ = ctx.Deadline()
+		d.idle = end
+		d.deadline = deadline
 		return idle
 	}
 	w, err := r.lw.WatchWithContext(context.WithValue(ctx, takeBodyKey{}, take), o)
@@ -162,8 +187,9 @@ func (d *watchDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	c, eventType := d.informer.codec, watch.EventType(event.Type)
 	switch eventType {
 	case watch.Added, watch.Modified, watch.Deleted:
-		h := &handle{bytes: event.Object, codec: c}
-		decoded, err := h.decode()
+		h := &handle{codec: c}
+		h.bytes.Store(event.Object)
+		decoded, err := h.decode(event.Object)
 		if err == nil {
 			d.informer.arrived.Store(decoded, d.informer.compact(h))
 		}

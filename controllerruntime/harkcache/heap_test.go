@@ -1,0 +1,244 @@
+package harkcache_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	goruntime "runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
+	"k8s.io/apimachinery/pkg/types"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/gocampus/hark/controllerruntime/harkcache"
+)
+
+// listServer answers each list with the same body, and sends no events. It has no streaming lists.
+type listServer struct {
+	contentType string
+	body        []byte
+	kinds       []schema.GroupVersionKind
+	onListEnd   func() // is called when the client has read the last byte; may be nil
+}
+
+func serveProtobuf(kind string, list client.ObjectList) *listServer {
+	list.GetObjectKind().SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(kind + "List"))
+	list.SetResourceVersion("1")
+	return &listServer{
+		contentType: runtime.ContentTypeProtobuf,
+		body:        must(runtime.Encode(protobuf.NewSerializer(nil, nil), list)),
+		kinds:       []schema.GroupVersionKind{corev1.SchemeGroupVersion.WithKind(kind)},
+	}
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+func (s *listServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	response := &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {s.contentType}}, Body: http.NoBody}
+	switch query := r.URL.Query(); {
+	case query.Has("sendInitialEvents"):
+		response.StatusCode = http.StatusUnprocessableEntity
+	case query.Has("watch"):
+		silence, end := io.Pipe()
+		context.AfterFunc(r.Context(), func() { end.Close() })
+		response.Body = silence
+	default:
+		response.Body = io.NopCloser(io.MultiReader(bytes.NewReader(s.body), readerFunc(func([]byte) (int, error) {
+			if s.onListEnd != nil {
+				s.onListEnd()
+			}
+			return 0, io.EOF
+		})))
+	}
+	return response, nil
+}
+
+func liveHeap() float64 {
+	goruntime.GC()
+	goruntime.GC() // pools keep their items during the first collection
+	var stats goruntime.MemStats
+	goruntime.ReadMemStats(&stats)
+	return float64(stats.HeapAlloc)
+}
+
+// heapAfter returns the live heap of a cache after some reads. These start its informers.
+func (s *listServer) heapAfter(t *testing.T, newCache cache.NewCacheFunc, o cache.Options, read func(context.Context, cache.Cache)) (heap float64) {
+	mapper := meta.NewDefaultRESTMapper(nil)
+	for _, kind := range s.kinds {
+		mapper.Add(kind, meta.RESTScopeNamespace)
+	}
+	o.Mapper = mapper
+	synctest.Test(t, func(t *testing.T) {
+		before := liveHeap()
+		c := must(newCache(&rest.Config{Host: "http://server", Transport: s, QPS: -1}, o))
+		go func() { utilruntime.Must(c.Start(t.Context())) }()
+		c.WaitForCacheSync(t.Context())
+		read(t.Context(), c)
+		synctest.Wait()
+		heap = liveHeap() - before
+	})
+	return heap
+}
+
+// expectHeap fails the test if harkcache has more than a share of the stock cache's heap.
+func (s *listServer) expectHeap(t *testing.T, share float64, o cache.Options, read func(context.Context, cache.Cache)) {
+	t.Helper()
+	s.heapAfter(t, harkcache.New, o, read) // the runtime and the libraries keep some memory after its first use
+	stock := s.heapAfter(t, cache.New, o, read)
+	hark := s.heapAfter(t, harkcache.New, o, read)
+	t.Logf("stock %.0f KiB, harkcache %.0f KiB: %.3f", stock/1024, hark/1024, hark/stock)
+	if hark > share*stock {
+		t.Errorf("want at most %.2f", share)
+	}
+}
+
+// uniqueMeta has a label that no other object has, as the pods of Jobs and StatefulSets do.
+func uniqueMeta(n, labels int) metav1.ObjectMeta {
+	name := fmt.Sprint("object-", n)
+	m := metav1.ObjectMeta{Namespace: "n", Name: name, UID: types.UID(fmt.Sprintf("%036d", n)), ResourceVersion: "1", Labels: map[string]string{"name": name}}
+	for label := 1; label < labels; label++ {
+		m.Labels[fmt.Sprint("example.com/label-", label)] = fmt.Sprint("owner-", n/4)
+	}
+	return m
+}
+
+func servePods(labels int) *listServer {
+	container := corev1.Container{Name: "app", Image: "example.com/app"}
+	container.Resources.Limits = corev1.ResourceList{"memory": resource.MustParse("512Mi")}
+	for n := range 20 {
+		container.Env = append(container.Env, corev1.EnvVar{Name: fmt.Sprint("SETTING_", n), Value: "the same value in all pods"})
+	}
+	list := &corev1.PodList{}
+	for n := range 1000 {
+		pod := corev1.Pod{ObjectMeta: uniqueMeta(n, labels), Spec: corev1.PodSpec{Containers: []corev1.Container{container}}}
+		pod.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: strings.Repeat("fields", 400)}}
+		list.Items = append(list.Items, pod)
+	}
+	return serveProtobuf("Pod", list)
+}
+
+func listPods(opts ...client.ListOption) func(context.Context, cache.Cache) {
+	return func(ctx context.Context, c cache.Cache) { utilruntime.Must(c.List(ctx, &corev1.PodList{}, opts...)) }
+}
+
+func TestHeap_readsWithoutACopyCostOnlyWhatTheyReturn(t *testing.T) {
+	servePods(1).expectHeap(t, 0.2, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+		listPods()(ctx, c)
+		utilruntime.Must(c.Get(ctx, client.ObjectKey{Namespace: "n", Name: "object-0"}, &corev1.Pod{}, client.UnsafeDisableDeepCopy))
+		listPods(client.MatchingLabels{"name": "object-1"}, client.UnsafeDisableDeepCopy)(ctx, c)
+		listPods()(ctx, c)
+	})
+}
+
+func TestHeap_isNoMoreThanStockIfAllIsReadWithoutACopy(t *testing.T) {
+	server := servePods(17)
+	t.Run("in a read", func(t *testing.T) {
+		server.expectHeap(t, 1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+			listPods()(ctx, c)
+			listPods(client.UnsafeDisableDeepCopy)(ctx, c)
+			listPods(client.MatchingLabels{"name": "object-1"})(ctx, c)
+		})
+	})
+	t.Run("in the options", func(t *testing.T) {
+		// This is client-go's informer on both sides. The rest is noise.
+		server.expectHeap(t, 1.01, cache.Options{DefaultUnsafeDisableDeepCopy: new(true)}, listPods())
+	})
+	t.Run("in the options, with NewInformer", func(t *testing.T) {
+		o := cache.Options{DefaultUnsafeDisableDeepCopy: new(true)}
+		stock := server.heapAfter(t, cache.New, o, listPods())
+		o.NewInformer = harkcache.NewInformer
+		if hark := server.heapAfter(t, harkcache.New, o, listPods()); hark > stock {
+			t.Errorf("%.0f bytes; the stock cache has %.0f", hark, stock)
+		}
+	})
+}
+
+func TestHeap_keepsNoMapsOfUniqueLabels(t *testing.T) {
+	servePods(17).expectHeap(t, 0.18, cache.Options{}, listPods(client.HasLabels{"name"}))
+}
+
+func TestHeap_staysSmallDuringAListWithATransform(t *testing.T) {
+	server := servePods(1)
+	var atListEnd []float64
+	for _, newCache := range []cache.NewCacheFunc{cache.New, harkcache.New} {
+		before := liveHeap()
+		server.onListEnd = func() { atListEnd = append(atListEnd, liveHeap()-before) }
+		server.heapAfter(t, newCache, transforming(func(o client.Object) { o.SetManagedFields(nil) }), listPods(client.Limit(1)))
+	}
+	if stock, hark := atListEnd[0], atListEnd[len(atListEnd)-1]; hark > stock/3 {
+		t.Errorf("%.0f bytes at the end of the list; the stock cache has %.0f", hark, stock)
+	}
+}
+
+func TestHeap_isNoMoreThanStockIfATransformKeepsObjectsDecoded(t *testing.T) {
+	// Both sides store the same objects. The rest is noise.
+	servePods(1).expectHeap(t, 1.01, emptyFinalizers, listPods(client.MatchingLabels{"name": "object-1"}))
+}
+
+func TestHeap_isNoMoreThanStockForManySmallKinds(t *testing.T) {
+	list := &unstructured.UnstructuredList{Object: map[string]any{"apiVersion": "example.com/v1", "kind": "List"}}
+	list.SetResourceVersion("1")
+	for n := range 5 {
+		item := &corev1.ConfigMap{ObjectMeta: uniqueMeta(n, 3), Data: map[string]string{"size": "3"}}
+		item.APIVersion, item.Kind = "example.com/v1", "Small"
+		list.Items = append(list.Items, unstructured.Unstructured{Object: must(runtime.DefaultUnstructuredConverter.ToUnstructured(item))})
+	}
+	server := &listServer{contentType: runtime.ContentTypeJSON, body: must(json.Marshal(list))}
+	for n := range 200 {
+		server.kinds = append(server.kinds, schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: fmt.Sprint("Small", n)})
+	}
+	server.expectHeap(t, 1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+		for _, kind := range server.kinds {
+			found := &unstructured.UnstructuredList{}
+			found.SetGroupVersionKind(kind)
+			utilruntime.Must(c.List(ctx, found, client.MatchingLabels{"name": "object-1"}))
+		}
+	})
+}
+
+func TestHeap_isNoMoreThanStockForRandomSecrets(t *testing.T) {
+	random := rand.NewChaCha8([32]byte{})
+	list := &corev1.SecretList{}
+	for n := range 1000 {
+		data := make([]byte, 1+random.Uint64()%8000)
+		must(random.Read(data))
+		list.Items = append(list.Items, corev1.Secret{ObjectMeta: uniqueMeta(n, 1), Data: map[string][]byte{"key": data}})
+	}
+	serveProtobuf("Secret", list).expectHeap(t, 1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+		utilruntime.Must(c.List(ctx, &corev1.SecretList{}, client.MatchingLabels{"name": "object-1"}))
+	})
+}
+
+func TestHeap_isSmallerForTextInConfigMaps(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	list := &corev1.ConfigMapList{}
+	for n := range 200 {
+		var text strings.Builder
+		for range 1000 {
+			fmt.Fprintf(&text, "%s: %d\n", []string{"port", "size", "weight", "limit"}[random.IntN(4)], random.IntN(10_000))
+		}
+		list.Items = append(list.Items, corev1.ConfigMap{ObjectMeta: uniqueMeta(n, 1), Data: map[string]string{"text": text.String()}})
+	}
+	serveProtobuf("ConfigMap", list).expectHeap(t, 0.55, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+		utilruntime.Must(c.List(ctx, &corev1.ConfigMapList{}))
+	})
+}
