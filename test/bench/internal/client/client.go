@@ -78,8 +78,8 @@ type Result map[string]float64
 const (
 	SyncCPU     = "sync cpu"     // an object of the first set
 	PeakRSS     = "peak rss"     // of the process, until the last run has ended
-	ProcessHeap = "process heap" // live, when synced
-	Heap        = "heap"         // an object: the same without that of the empty process
+	ProcessHeap = "process heap" // live, after all runs and reads
+	Heap        = "heap"         // an object, when synced, without the heap of the empty process
 	FinalHeap   = "final heap"   // the same after the last run
 	GetCPU      = "get cpu"      // of reading a random pod from the cache
 	LabelCPU    = "label cpu"    // of reading the pods of one application, in all namespaces
@@ -177,8 +177,7 @@ func (j *Job) do() (Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	result[ProcessHeap] = liveHeap()
-	result[Heap] = (result[ProcessHeap] - empty) / float64(count)
+	result[Heap] = (liveHeap() - empty) / float64(count)
 	for _, run := range j.Runs {
 		if err := j.profiled(run.Name, func() error { return f.measureRun(run, result) }); err != nil {
 			return nil, fmt.Errorf("%s: %w", run.Name, err)
@@ -196,6 +195,7 @@ func (j *Job) do() (Result, error) {
 			}))
 		}
 	}
+	result[ProcessHeap] = liveHeap()
 	return result, err
 }
 
