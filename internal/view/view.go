@@ -1,87 +1,106 @@
-// Package view shares decoded objects among readers: see docs/decisions/0010-shared-decode.md.
+// Package view decodes a few fields of an object into a small struct of the user: see kube.View, and
+// docs/decisions/0030-views.md.
+//
+//	bytes of the server ── wire.Mask ──▶ a few bytes ── generated decoder ──▶ the kind's type ── copy ──▶ the view
+//
+// JSON is decoded into the view itself.
 package view
 
 import (
-	"errors"
 	"reflect"
-	"runtime"
-	"sync"
-	"weak"
 
-	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/json"
 
-	"github.com/gocampus/hark/internal/protocol"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
 
-// Cache has the decoded objects that are in use. It keeps neither them nor their bytes alive.
-// The zero value is ready to use. It is safe for concurrent use, and must not be copied.
-type Cache struct {
-	mu sync.Mutex
-	// results has a weak.Pointer[T] for each result. The result's cleanup removes it.
-	results map[key]any
+// Marker is embedded by kube.View. It adds no method that users can call.
+type Marker[K any] struct{}
+
+func (Marker[K]) kindType() reflect.Type { return reflect.TypeFor[K]() }
+
+type marked interface{ kindType() reflect.Type }
+
+// Is reports whether a value points to a view.
+func Is(pointer any) bool {
+	_, is := pointer.(marked)
+	return is
 }
 
-type key struct {
-	object weak.Pointer[watch.Object]
-	gvk    schema.GroupVersionKind
-	result reflect.Type
+// KindType returns the type of the whole objects of a view type, or nil if t is no view.
+func KindType(t reflect.Type) reflect.Type {
+	if t.Kind() != reflect.Struct {
+		return nil
+	}
+	for f := range t.Fields() {
+		embedded := withoutPointer(f.Type)
+		if f.Anonymous && Is(reflect.New(embedded).Interface()) {
+			return KindType(embedded) // it ends at the Marker, and calls no method through a nil pointer
+		}
+	}
+	if marker, is := reflect.New(t).Interface().(marked); is {
+		return marker.kindType()
+	}
+	return nil
 }
 
-// Get decodes an object into a shared, read-only T. Do not modify it. All callers that hold the
-// result of one version get the same pointer. The result is freed when no caller holds it. Get
-// returns the errors of kube.Kind.Decode.
-func Get[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
+// Holder is embedded by kube.SourceOptions. It is comparable, and its zero value stands for whole objects.
+type Holder struct{ viewType reflect.Type }
+
+// Hold returns the Holder of a view type.
+func Hold(t reflect.Type) Holder { return Holder{t} }
+
+func (h Holder) heldView() reflect.Type { return h.viewType }
+
+// Of returns the view type of a value that embeds Holder, or nil.
+func Of(holder interface{ heldView() reflect.Type }) reflect.Type { return holder.heldView() }
+
+// Apply returns the part of an object that the view needs, with the decoded view: see Kept. The result shares no
+// memory with the object. If the bytes are malformed or have wrong types, it has no view, and Decode tells why.
+func (p *Plan) Apply(object *wire.Object) *wire.Object {
+	masked, err := object.Masked(p.mask)
+	if err != nil {
+		return object.Clone()
+	}
+	value := reflect.New(p.viewType).Interface()
+	if p.Decode(masked, value) == nil {
+		masked.SetView(value)
+	}
+	return masked
+}
+
+// Decode decodes a whole or masked object into a pointer to a zero view.
+func (p *Plan) Decode(object *wire.Object, into any) error {
+	raw := object.AppendBytes(nil)
+	if object.Encoding() == wire.JSON {
+		return json.Unmarshal(raw, into)
+	}
+	if !p.ReadsProtobuf {
+		return errNoProtobuf
+	}
+	whole := reflect.New(p.kindType)
+	if err := whole.Interface().(protobufDecoder).Unmarshal(raw); err != nil {
+		return err
+	}
+	p.copy(reflect.ValueOf(into).Elem(), whole.Elem())
+	return nil
+}
+
+// Kept returns the shared view that Apply has given an object, or nil. object may be nil.
+func Kept[T any](object *watch.Object) *T {
 	if object == nil {
-		return nil, errors.New("view: there is no object")
+		return nil
 	}
-	object = protocol.Clone(object) // a reader reuses the address of a borrowed object
-	k := key{weak.Make(object), kind.GVK, reflect.TypeFor[T]()}
-	if known := lookup[T](c, k); known != nil {
-		return known, nil
-	}
-	result := new(T)
-	if err := kind.Decode(object, result); err != nil {
-		return nil, err
-	}
-	if k.result.Size() == 0 {
-		return result, nil // the runtime runs no cleanup for values without size
-	}
-	return add(c, k, result), nil
+	kept, _ := (*wire.Object)(object).View().(*T)
+	return kept
 }
 
-// lookup returns the result for a key, or nil.
-func lookup[T any](c *Cache, k key) *T {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	known, _ := c.results[k].(weak.Pointer[T])
-	return known.Value()
-}
-
-// add keeps a result until it is garbage collected. If another goroutine has added one
-// meanwhile, add returns that one.
-func add[T any](c *Cache, k key, result *T) *T {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	known, _ := c.results[k].(weak.Pointer[T])
-	if first := known.Value(); first != nil {
-		return first
+// Unchanged reports whether two states of an object have equal views. It is false if one is nil or has no view.
+func Unchanged(old, new *watch.Object) bool {
+	if old == nil || new == nil {
+		return false
 	}
-	if c.results == nil {
-		c.results = map[key]any{}
-	}
-	added := weak.Make(result)
-	c.results[k] = added
-	runtime.AddCleanup(result, func(k key) { c.remove(k, added) }, k)
-	return result
-}
-
-// remove forgets a collected result, unless a newer one has taken its place.
-func (c *Cache) remove(k key, collected any) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.results[k] == collected {
-		delete(c.results, k)
-	}
+	before := (*wire.Object)(old).View()
+	return before != nil && reflect.DeepEqual(before, (*wire.Object)(new).View())
 }

@@ -1,281 +1,323 @@
 package view
 
 import (
-	"fmt"
-	"runtime"
+	"encoding/json"
+	"math/rand/v2"
+	"reflect"
 	"strings"
-	"sync"
 	"testing"
-	"time"
-	"unsafe"
-	"weak"
 
-	"github.com/gocampus/hark/kube"
-
-	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/apitesting/fuzzer"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metafuzzer "k8s.io/apimachinery/pkg/apis/meta/fuzzer"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/gocampus/hark/internal/wire"
-	"github.com/gocampus/hark/watch"
 )
 
-// views is the cache of the tests.
-var views Cache
+// randomPart returns a type that has some of the fields of t, in the ways that a view may.
+func randomPart(r *rand.Rand, t reflect.Type, depth int) reflect.Type {
+	if decodesItself(t) || depth > 8 || depth > 0 && r.IntN(10) == 0 {
+		return t
+	}
+	switch t.Kind() {
+	case reflect.Pointer:
+		if r.IntN(2) == 0 {
+			return randomPart(r, t.Elem(), depth+1)
+		}
+		return reflect.PointerTo(randomPart(r, t.Elem(), depth+1))
+	case reflect.Slice:
+		return reflect.SliceOf(randomPart(r, t.Elem(), depth+1))
+	case reflect.Map:
+		return reflect.MapOf(reflect.TypeFor[string](), randomPart(r, t.Elem(), depth+1))
+	case reflect.String:
+		return reflect.TypeFor[string]()
+	case reflect.Struct:
+		var members []reflect.StructField
+		for _, f := range fieldsOf(t) {
+			isTypeMeta := f.numbers[0] == 0 && (f.name == "kind" || f.name == "apiVersion")
+			if !isTypeMeta && r.IntN(4) > 0 {
+				members = append(members, reflect.StructField{
+					Name: "F" + strings.NewReplacer("-", "", "$", "").Replace(f.name),
+					Type: randomPart(r, f.typ, depth+1),
+					Tag:  reflect.StructTag(`json:"` + f.name + `"`),
+				})
+			}
+		}
+		return reflect.StructOf(members)
+	}
+	return t
+}
 
-// mustView fails the test if view returns an error.
-func mustView[T any](t testing.TB, view func(*watch.Object) (*T, error), object *watch.Object) *T {
+func mustObject(t testing.TB, encoding wire.Encoding, raw []byte, err error) *wire.Object {
 	t.Helper()
-	result, err := view(object)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return result
-}
-
-// viewOfPod is Get with the kind of pods.
-func viewOfPod[T any](object *watch.Object) (*T, error) { return Get[T](&views, podKind, object) }
-
-// viewedAs returns the number of cached results for an object.
-func viewedAs(object *watch.Object) int {
-	views.mu.Lock()
-	defer views.mu.Unlock()
-	n := 0
-	for k := range views.results {
-		if k.object.Value() == object {
-			n++
-		}
+	object, err := wire.NewObject(encoding, raw)
+	if err != nil {
+		t.Fatal(err)
 	}
-	return n
+	return object
 }
 
-// collected runs the garbage collector until done returns true.
-func collected(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not after a minute of collecting garbage", what)
-		}
-		runtime.GC()
-		runtime.Gosched()
+type protobufEncoder interface{ Marshal() ([]byte, error) }
+
+// bothEncodings returns an object in protobuf and in JSON. Both have the same content.
+func bothEncodings(t testing.TB, object any) (inProtobuf, inJSON *wire.Object) {
+	raw, err := object.(protobufEncoder).Marshal()
+	inProtobuf = mustObject(t, wire.Protobuf, raw, err)
+	served := reflect.New(reflect.TypeOf(object).Elem()).Interface()
+	if err := served.(protobufDecoder).Unmarshal(raw); err != nil {
+		t.Fatal(err)
 	}
+	raw, err = json.Marshal(served)
+	return inProtobuf, mustObject(t, wire.JSON, raw, err)
 }
 
-func TestGet_returnsOneSharedResultEqualToAs(t *testing.T) {
-	inBoth(t, func(t *testing.T, kept *watch.Object) {
-		first := mustView(t, viewOfPod[corev1.Pod], kept)
-		if diff := cmp.Diff(first, wantPod()); diff != "" {
-			t.Errorf("Get (-got +want):\n%s", diff)
+func TestApply_equalsTheJSONDecoderForEveryBuiltInKind(t *testing.T) {
+	seed := rand.Uint64()
+	r := rand.New(rand.NewPCG(seed, 0))
+	filler := fuzzer.FuzzerFor(metafuzzer.Funcs, source{r}, scheme.Codecs).NilChance(0.2).NumElements(1, 2)
+	kinds := 0
+	for gvk, kindType := range scheme.Scheme.AllKnownTypes() {
+		object, isObject := reflect.New(kindType).Interface().(metav1.Object)
+		if _, hasCode := object.(protobufEncoder); !isObject || !hasCode {
+			continue
 		}
-		if second := mustView(t, viewOfPod[corev1.Pod], kept); second != first {
-			t.Error("a second Get decoded again while the first result was held")
-		}
-		owned, err := kube.As[corev1.Pod](kept)
-		if err != nil || owned == first {
-			t.Errorf("As = the shared result, %v; want one of its own", err)
-		}
-		runtime.KeepAlive(first)
-	})
-}
-
-func TestEachTypeHasItsOwnViewOfOneObject(t *testing.T) {
-	inBoth(t, func(t *testing.T, kept *watch.Object) {
-		for range 2 { // the second time the shared results exist
-			pod := mustView(t, viewOfPod[corev1.Pod], kept)
-			tree := mustView(t, viewOfPod[unstructured.Unstructured], kept)
-			meta := mustView(t, viewOfPod[metav1.PartialObjectMetadata], kept)
-			if diff := cmp.Diff(pod, wantPod()); diff != "" {
-				t.Errorf("Pod (-got +want):\n%s", diff)
+		kinds++
+		for range 2 {
+			filler.Fill(object)
+			object.SetName("a")
+			inProtobuf, inJSON := bothEncodings(t, object)
+			viewType := randomPart(r, kindType, 0)
+			plan, err := newPlan(viewType, kindType)
+			if err != nil || !plan.ReadsProtobuf {
+				t.Fatalf("seed %d, %s: %v, or no protobuf", seed, gvk, err)
 			}
-			node, _, _ := unstructured.NestedString(tree.Object, "spec", "nodeName")
-			if tree.GetKind() != "Pod" || tree.GetName() != "a" || node != "node-1" {
-				t.Errorf("Unstructured = %v", tree.Object)
+			want := reflect.New(viewType).Interface()
+			if err := json.Unmarshal(inJSON.AppendBytes(nil), want); err != nil {
+				t.Fatal(err)
 			}
-			want := &metav1.PartialObjectMetadata{TypeMeta: wantPod().TypeMeta, ObjectMeta: wantPod().ObjectMeta}
-			if diff := cmp.Diff(meta, want); diff != "" {
-				t.Errorf("PartialObjectMetadata (-got +want):\n%s", diff)
-			}
-			if again := mustView(t, viewOfPod[corev1.Pod], kept); again != pod {
-				t.Error("other types took the place of the Pod")
-			}
-			if n := viewedAs(kept); n != 3 {
-				t.Errorf("%d results are remembered; want 3", n)
-			}
-			runtime.KeepAlive(tree)
-			runtime.KeepAlive(meta)
-		}
-	})
-}
-
-func TestAViewIsOfItsOwnVersionAndKind(t *testing.T) {
-	seven, eight := object(t, wire.Protobuf, pod("a", "7")), object(t, wire.Protobuf, pod("a", "8"))
-	first, second := mustView(t, viewOfPod[corev1.Pod], seven), mustView(t, viewOfPod[corev1.Pod], eight)
-	if first.ResourceVersion != "7" || second.ResourceVersion != "8" {
-		t.Errorf("versions %s and %s; want 7 and 8", first.ResourceVersion, second.ResourceVersion)
-	}
-	unnamed := keep(t, wire.JSON, []byte(`{"metadata":{"name":"w"}}`))
-	widget, err := Get[unstructured.Unstructured](&views, widgetKind, unnamed)
-	if err != nil || widget.GetKind() != "Widget" {
-		t.Fatalf("Get = %v, %v; want a Widget", widget, err)
-	}
-	asPod := mustView(t, viewOfPod[unstructured.Unstructured], unnamed)
-	if asPod.GetKind() != "Pod" || widget.GetKind() != "Widget" {
-		t.Errorf("kinds %s and %s; want Pod and Widget", asPod.GetKind(), widget.GetKind())
-	}
-}
-
-func TestAnErrorOfAViewIsNotRemembered(t *testing.T) {
-	kept := object(t, wire.Protobuf, pod("a", "7"))
-	for range 2 {
-		if got, err := Get[corev1.Pod](&views, deploymentKind, kept); err == nil || got != nil {
-			t.Errorf("Get = %v, %v; want an error", got, err)
-		}
-	}
-	if n := viewedAs(kept); n != 0 {
-		t.Errorf("%d results are remembered after errors; want none", n)
-	}
-	if got := mustView(t, viewOfPod[corev1.Pod], kept); got.Name != "a" {
-		t.Errorf("Get after errors = %v", got)
-	}
-	if _, err := viewOfPod[corev1.Pod](nil); err == nil {
-		t.Error("no object at all was decoded")
-	}
-}
-
-func TestGet_isFreedWhenItIsNotUsed(t *testing.T) {
-	kept := object(t, wire.Protobuf, pod("a", "7"))
-	pods := weak.Make(mustView(t, viewOfPod[corev1.Pod], kept))
-	meta := mustView(t, viewOfPod[metav1.PartialObjectMetadata], kept)
-	collected(t, "the Pod", func() bool { return pods.Value() == nil && viewedAs(kept) == 1 })
-	if again := mustView(t, viewOfPod[metav1.PartialObjectMetadata], kept); again != meta {
-		t.Error("what is held was decoded again because something else was collected")
-	}
-	runtime.KeepAlive(meta)
-	collected(t, "all", func() bool { return viewedAs(kept) == 0 })
-	if again := mustView(t, viewOfPod[corev1.Pod], kept); again.Name != "a" {
-		t.Errorf("Get after that = %v", again)
-	}
-}
-
-func TestAViewDoesNotKeepItsObjectAlive(t *testing.T) {
-	kept := object(t, wire.Protobuf, pod("a", "7"))
-	watched := weak.Make(kept)
-	held := mustView(t, viewOfPod[corev1.Pod], kept)
-	collected(t, "the object", func() bool { return watched.Value() == nil })
-	if diff := cmp.Diff(held, wantPod()); diff != "" {
-		t.Errorf("the result outlives the object (-got +want):\n%s", diff)
-	}
-}
-
-// The test keeps results and drops their objects, so that new objects get the same addresses.
-func TestGet_isNotReusedForAnObjectAtTheSameAddress(t *testing.T) {
-	var held []*corev1.Pod
-	addresses, again := map[uintptr]bool{}, 0
-	for i := 0; again < 20 && i < 20_000; i++ {
-		kept := object(t, wire.Protobuf, pod("a", fmt.Sprint(i)))
-		address := uintptr(unsafe.Pointer(kept))
-		if addresses[address] {
-			again++
-		}
-		addresses[address] = true
-		got := mustView(t, viewOfPod[corev1.Pod], kept)
-		if got.ResourceVersion != fmt.Sprint(i) || mustView(t, viewOfPod[corev1.Pod], kept) != got {
-			t.Fatalf("version %s for %d, which is at a used address: %v", got.ResourceVersion, i, again > 0)
-		}
-		held = append(held, got)
-		if i%200 == 0 {
-			runtime.GC()
-		}
-	}
-	if again == 0 {
-		t.Error("no address was used again")
-	}
-	runtime.KeepAlive(held)
-}
-
-// The runtime runs no cleanup for a type without size, so Get must not cache its result.
-func TestGet_doesNotCacheATypeWithoutSize(t *testing.T) {
-	kept := keep(t, wire.JSON, []byte(`{"metadata":{"name":"w"}}`))
-	if got := mustView(t, viewOfPod[struct{}], kept); got == nil || viewedAs(kept) != 0 {
-		t.Errorf("Get = %v, and %d results are remembered; want none", got, viewedAs(kept))
-	}
-}
-
-// TestAViewOfATypeWithoutPointers has small values, which share an allocation.
-func TestAViewOfATypeWithoutPointers(t *testing.T) {
-	kept := keep(t, wire.JSON, []byte(`{"metadata":{"name":"w"},"Size":3}`))
-	for range 100 {
-		small := mustView(t, viewOfPod[struct{ Size int8 }], kept)
-		none := mustView(t, viewOfPod[struct{}], kept)
-		if small.Size != 3 || none == nil {
-			t.Fatalf("Get = %v; want size 3", small)
-		}
-		runtime.GC()
-	}
-}
-
-func TestGet_isSharedByConcurrentCallers(t *testing.T) {
-	for round := range 50 {
-		kept := object(t, wire.Protobuf, pod("a", fmt.Sprint(round)))
-		var asking sync.WaitGroup
-		pods := make([]*corev1.Pod, 8)
-		metas := make([]*metav1.PartialObjectMetadata, len(pods))
-		for i := range pods {
-			asking.Go(func() {
-				pods[i], _ = viewOfPod[corev1.Pod](kept)
-				metas[i], _ = viewOfPod[metav1.PartialObjectMetadata](kept)
-				if i == 0 && round%10 == 0 {
-					runtime.GC()
+			for _, whole := range []*wire.Object{inProtobuf, inJSON} {
+				masked := plan.Apply(whole)
+				if got := masked.View(); !equality.Semantic.DeepEqual(got, want) {
+					t.Fatalf("seed %d, %s in %v:\ngot  %+v\nwant %+v", seed, gvk, whole.Encoding(), got, want)
 				}
-			})
-		}
-		asking.Wait()
-		for i := range pods {
-			if pods[i] == nil || pods[i] != pods[0] || metas[i] == nil || metas[i] != metas[0] {
-				t.Fatalf("round %d: %v and %v; want one Pod and one metadata for all", round, pods, metas)
+				checkMetadata(t, masked, whole)
 			}
 		}
-		if got := pods[0].ResourceVersion; got != fmt.Sprint(round) {
-			t.Fatalf("round %d: version %s", round, got)
+	}
+	if kinds < 100 {
+		t.Errorf("only %d kinds were checked", kinds)
+	}
+}
+
+// source lets the fuzzer use a generator of math/rand/v2.
+type source struct{ *rand.Rand }
+
+func (s source) Int63() int64 { return s.Int64() }
+func (source) Seed(int64)     {}
+
+func checkMetadata(t *testing.T, masked, whole *wire.Object) {
+	t.Helper()
+	describe := func(o *wire.Object) []any {
+		labels := map[string]string{}
+		for name, value := range o.Labels().All {
+			labels[name] = value
+		}
+		return []any{o.Key(), o.UID(), o.Version(), o.Deleting(), o.Owner(), labels}
+	}
+	if got, want := describe(masked), describe(whole); !reflect.DeepEqual(got, want) {
+		t.Errorf("the masked object has %v; want %v", got, want)
+	}
+}
+
+type endpoint struct {
+	Marker[corev1.Pod]
+	Spec struct {
+		Containers []struct {
+			Image     string `json:"image"`
+			Resources struct {
+				Limits map[string]resource.Quantity `json:"limits"`
+			} `json:"resources"`
+		} `json:"containers"`
+		Priority int32 `json:"priority"`
+	} `json:"spec"`
+}
+
+func samplePod() *corev1.Pod {
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"app": "web"}, Annotations: map[string]string{"note": "unwanted"}},
+		Spec: corev1.PodSpec{Priority: new(int32(7)), NodeName: "unwanted", Containers: []corev1.Container{{
+			Name: "unwanted", Image: "web:1", Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{"cpu": resource.MustParse("1")}},
+		}}},
+	}
+}
+
+func TestApply_keepsNoOtherField(t *testing.T) {
+	plan, err := New(reflect.TypeFor[endpoint]())
+	if err != nil {
+		t.Fatal(err)
+	}
+	inProtobuf, inJSON := bothEncodings(t, samplePod())
+	for _, whole := range []*wire.Object{inProtobuf, inJSON} {
+		if kept := string(plan.Apply(whole).AppendBytes(nil)); strings.Contains(kept, "unwanted") || !strings.Contains(kept, "web:1") {
+			t.Errorf("kept %q", kept)
 		}
 	}
 }
 
-func TestGet_allocatesNothingForACachedResult(t *testing.T) {
-	kept := object(t, wire.Protobuf, pod("a", "7"))
-	held, tree := mustView(t, viewOfPod[corev1.Pod], kept), mustView(t, viewOfPod[unstructured.Unstructured], kept)
-	if got := testing.AllocsPerRun(100, func() {
-		if again, err := Get[corev1.Pod](&views, podKind, kept); err != nil || again != held {
-			t.Fatalf("Get = %p, %v; want %p", again, err, held)
+type placement struct {
+	NodeName string `json:"nodeName"`
+}
+
+func TestApply_fillsAnEmbeddedStructWithAPrivateName(t *testing.T) {
+	type placed struct {
+		Marker[corev1.Pod]
+		placement `json:"spec"`
+	}
+	plan, err := New(reflect.TypeFor[placed]())
+	if err != nil {
+		t.Fatal(err)
+	}
+	inProtobuf, inJSON := bothEncodings(t, samplePod())
+	for _, whole := range []*wire.Object{inProtobuf, inJSON} {
+		if got := plan.Apply(whole).View().(*placed); got.NodeName != samplePod().Spec.NodeName {
+			t.Errorf("got %+v from %v", got, whole.Encoding())
 		}
-	}); got != 0 {
-		t.Errorf("%v allocations; want none", got)
-	}
-	runtime.KeepAlive(tree)
-}
-
-func TestGet_sharesNothingBetweenCaches(t *testing.T) {
-	kept := object(t, wire.Protobuf, pod("a", "7"))
-	held := mustView(t, viewOfPod[corev1.Pod], kept)
-	if other, err := Get[corev1.Pod](new(Cache), podKind, kept); err != nil || other == held {
-		t.Errorf("Get = %p, %v; want another result than %p", other, err, held)
 	}
 }
 
-// A reader gives each object the address of the one before.
-func TestGet_ofABorrowedObjectStaysValid(t *testing.T) {
-	const list = `{"metadata":{},"items":[{"metadata":{"name":"a"}},{"metadata":{"name":"b"}}]}`
-	reader := wire.NewListReader(strings.NewReader(list), wire.JSON, wire.Options{})
-	var pods []*corev1.Pod
-	for range 2 {
-		next, err := reader.Next()
+func FuzzApply(f *testing.F) {
+	plan, err := New(reflect.TypeFor[endpoint]())
+	if err != nil {
+		f.Fatal(err)
+	}
+	inProtobuf, inJSON := bothEncodings(f, samplePod())
+	f.Add(inProtobuf.AppendBytes(nil), false)
+	f.Add(inJSON.AppendBytes(nil), true)
+	f.Add([]byte(`{"metadata":{"name":"a"},"spec" : {"containers":[ null, {"im\u0061ge":"x"} ],"containers":[[{}]]}}`), true)
+	f.Fuzz(func(t *testing.T, raw []byte, isJSON bool) {
+		encoding := wire.Protobuf
+		if isJSON {
+			encoding = wire.JSON
+		}
+		whole, err := wire.NewObject(encoding, raw)
+		if err != nil {
+			return
+		}
+		masked := plan.Apply(whole)
+		checkMetadata(t, masked, whole)
+		want := new(endpoint)
+		if plan.Decode(whole, want) != nil || !masked.IsMasked() { // the damage may be outside of the view
+			return
+		}
+		if got := masked.View(); !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v; want %+v", got, want)
+		}
+	})
+}
+
+type ofPod[T any] struct {
+	Marker[corev1.Pod]
+	Spec T `json:"spec"`
+}
+
+type recursive struct {
+	Children []recursive `json:"children"`
+}
+
+func TestNew_namesAWrongField(t *testing.T) {
+	for want, viewType := range map[string]reflect.Type{
+		"there is no field spec.node; the JSON names at that place are volumes, ": reflect.TypeFor[ofPod[struct {
+			Node string `json:"node"`
+		}]](),
+		"there is no field spec.NodeName: give it the tag `json:\"nodeName\"`": reflect.TypeFor[ofPod[struct{ NodeName string }]](),
+		"spec.priority has the type int32, but the view has string": reflect.TypeFor[ofPod[struct {
+			Priority string `json:"priority"`
+		}]](),
+		"spec.nodeName has the type string, but the view has *string": reflect.TypeFor[ofPod[struct {
+			NodeName *string `json:"nodeName"`
+		}]](),
+		"spec.containers has the type []v1.Container, but the view has v1.Container": reflect.TypeFor[ofPod[struct {
+			Containers corev1.Container `json:"containers"`
+		}]](),
+		"spec.overhead has the type resource.Quantity, but the view has string": reflect.TypeFor[ofPod[struct {
+			Overhead map[string]string `json:"overhead"`
+		}]](),
+		"embedded pointer": reflect.TypeFor[ofPod[struct{ *corev1.PodSpec }]](),
+		"kind is the same for all objects": reflect.TypeFor[struct {
+			Marker[corev1.Pod]
+			metav1.TypeMeta
+		}](),
+		"must be a struct": reflect.TypeFor[struct{ Marker[*corev1.Pod] }](),
+		"there is no field metadata.title": reflect.TypeFor[struct {
+			Marker[unstructured.Unstructured]
+			Metadata struct {
+				Title string `json:"title"`
+			} `json:"metadata"`
+		}](),
+		"children has a type that contains itself": reflect.TypeFor[struct {
+			Marker[struct{ tree }]
+			recursive
+		}](),
+	} {
+		if _, err := New(viewType); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("New: %v; want %q", err, want)
+		}
+	}
+}
+
+type tree struct {
+	Children []tree `json:"children"`
+	Size     int    `json:"size"`
+}
+
+type withoutType[T any] struct {
+	Marker[unstructured.Unstructured]
+	Spec T `json:"spec"`
+}
+
+func TestCheckSchema_namesAWrongField(t *testing.T) {
+	var document Document
+	if err := json.Unmarshal([]byte(`{"components":{"schemas":{
+		"Port":{"type":"object","properties":{"number":{"type":"integer"}}},
+		"Site":{"type":"object","x-kubernetes-group-version-kind":[{"group":"example.com","version":"v1","kind":"Site"}],
+			"properties":{"spec":{"type":"object","properties":{
+				"ports":{"type":"array","items":{"allOf":[{"$ref":"#/components/schemas/Port"}]}},
+				"sizes":{"type":"object","additionalProperties":{"type":"integer"}},
+				"extra":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}}}}}}`), &document); err != nil {
+		t.Fatal(err)
+	}
+	for want, viewType := range map[string]reflect.Type{
+		"": reflect.TypeFor[withoutType[struct {
+			Ports []struct {
+				Number *int32 `json:"number"`
+			} `json:"ports"`
+			Sizes map[string]int `json:"sizes"`
+			Extra recursive      `json:"extra"`
+		}]](),
+		"there is no field spec.ports.name; the JSON names at that place are number": reflect.TypeFor[withoutType[struct {
+			Ports []struct {
+				Name string `json:"name"`
+			} `json:"ports"`
+		}]](),
+		"spec.sizes has the type integer, but the view has string": reflect.TypeFor[withoutType[struct {
+			Sizes map[string]string `json:"sizes"`
+		}]](),
+	} {
+		plan, err := New(viewType)
 		if err != nil {
 			t.Fatal(err)
 		}
-		pods = append(pods, mustView(t, viewOfPod[corev1.Pod], (*watch.Object)(next)))
-	}
-	if pods[0].Name != "a" || pods[1].Name != "b" {
-		t.Errorf("the names are %s and %s; want a and b", pods[0].Name, pods[1].Name)
+		isChecked, err := plan.CheckSchema(&document, metav1.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Site"})
+		if !isChecked || (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("CheckSchema: %t, %v; want %q", isChecked, err, want)
+		}
 	}
 }

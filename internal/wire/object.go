@@ -21,6 +21,8 @@ type Object struct {
 	blocks *[]*[blockSize]byte // nil for most objects
 	data   string
 
+	view any // see SetView
+
 	// A Compactor sets these.
 	labels   *Labels
 	base     *Object // of the patch; may be nil
@@ -35,6 +37,7 @@ type Object struct {
 	deleting bool
 	secret   bool // see MarkSecret
 	text     bool // see MarkText
+	masked   bool // see IsMasked
 	borrowed bool // data and the strings are parts of a reader's buffer
 }
 
