@@ -37,7 +37,7 @@ import (
 
 // New is like cache.New, with the same options and errors. These kinds stay decoded, and the logger
 // "harkcache" says so once for each:
-//   - typed objects that are not from k8s.io/api, such as custom resources;
+//   - objects of custom types that cannot be copied exactly, such as those with private pointers;
 //   - kinds with UnsafeDisableDeepCopy, in the options or in a read;
 //   - kinds for which Options.NewInformer does not return the result of NewInformer;
 //   - all kinds while client-go's mutation detector or inconsistency detector is on.

@@ -41,7 +41,7 @@ func compareWithStock(t *testing.T, m mode, o cache.Options, history func(*world
 func expectEqual(t *testing.T, stock, hark []any) {
 	t.Helper()
 	if !reflect.DeepEqual(stock, hark) {
-		t.Fatalf("-stock +harkcache:\n%.3000s", cmp.Diff(stock, hark))
+		t.Fatalf("-stock +harkcache:\n%.3000s", cmp.Diff(stock, hark, cmp.Exporter(func(reflect.Type) bool { return true })))
 	}
 }
 
@@ -334,14 +334,6 @@ func TestNewInformerWithOptions_passesThemToClientGo(t *testing.T) {
 	})
 	if !strings.Contains(fmt.Sprint(seen...), "error of my pods") {
 		t.Error("no error has the description")
-	}
-}
-
-func TestNewInformer_leavesCustomTypesToClientGo(t *testing.T) {
-	type custom struct{ corev1.Pod }
-	got, want := harkcache.NewInformer(nil, &custom{}, 0, nil), toolscache.NewSharedIndexInformer(nil, &custom{}, 0, nil)
-	if reflect.TypeOf(got) != reflect.TypeOf(want) {
-		t.Errorf("got a %T", got)
 	}
 }
 

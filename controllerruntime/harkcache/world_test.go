@@ -62,14 +62,14 @@ func must[T any](v T, err error) T {
 
 // mode is how pods are sent and read.
 type mode struct {
-	form                string // typed, unstructured or metadata
+	form                string // typed, custom, unstructured or metadata
 	protobuf, streaming bool
 }
 
 var modes = []mode{
 	{"typed", true, true}, {"typed", true, false}, {"typed", false, true}, {"typed", false, false},
 	{"metadata", true, true}, {"metadata", true, false}, {"metadata", false, true}, {"metadata", false, false},
-	{"unstructured", false, true}, {"unstructured", false, false},
+	{"unstructured", false, true}, {"unstructured", false, false}, {"custom", false, true}, {"custom", false, false},
 }
 
 var podKind = corev1.SchemeGroupVersion.WithKind("Pod")
@@ -78,6 +78,8 @@ func (m mode) empty() (obj client.Object, list client.ObjectList) {
 	switch m.form {
 	case "typed":
 		return &corev1.Pod{}, &corev1.PodList{}
+	case "custom":
+		return &customPod{}, &customPodList{}
 	case "metadata":
 		obj, list = &metav1.PartialObjectMetadata{}, &metav1.PartialObjectMetadataList{}
 	default:
@@ -104,6 +106,11 @@ func (m mode) encode(obj runtime.Object) []byte {
 			obj = &metav1.PartialObjectMetadata{TypeMeta: partial(""), ObjectMeta: o.ObjectMeta}
 		}
 	case *corev1.PodList:
+		for n := range o.Items {
+			if m.form == "custom" { // the items of built-in kinds lack it
+				o.Items[n].TypeMeta = kind("Pod")
+			}
+		}
 		if o.TypeMeta, obj = kind("PodList"), o; m.form == "metadata" {
 			list := &metav1.PartialObjectMetadataList{TypeMeta: partial("List"), ListMeta: o.ListMeta}
 			for _, pod := range o.Items {
@@ -159,6 +166,9 @@ func run(t *testing.T, newCache cache.NewCacheFunc, m mode, o cache.Options, his
 		mapper.Add(podKind, meta.RESTScopeNamespace)
 		mapper.Add(corev1.SchemeGroupVersion.WithKind("Secret"), meta.RESTScopeNamespace)
 		o.Mapper = mapper
+		if m.form == "custom" {
+			o.Scheme = customScheme
+		}
 		o.DefaultWatchErrorHandler = func(_ context.Context, r *toolscache.Reflector, err error) {
 			w.locked(func() { w.facts[fmt.Sprint("error of ", r.TypeDescription(), apierrors.ReasonForError(err))] = true })
 		}

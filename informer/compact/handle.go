@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/gocampus/hark/internal/flat"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -32,6 +33,7 @@ type object interface {
 type codec struct {
 	pointer reflect.Type
 	gvk     schema.GroupVersionKind // of decoded objects; client-go leaves it empty in typed ones
+	flat    *flat.Codec             // nil unless the type is a custom one
 }
 
 func newCodec(example runtime.Object) (*codec, error) {
@@ -46,8 +48,9 @@ func newCodec(example runtime.Object) (*codec, error) {
 		if c.pointer.Kind() == reflect.Pointer && strings.HasPrefix(c.pointer.Elem().PkgPath(), "k8s.io/api/") {
 			return c, nil
 		}
+		return newCustomCodec(c.pointer)
 	}
-	return nil, errors.New("the type is not built in, and decoding its JSON would make reads slow")
+	return nil, errors.New("the type does not implement metav1.Object")
 }
 
 // isSecret reports whether the objects are Secrets: typed, unstructured or only their metadata.
@@ -64,6 +67,9 @@ type message interface{ Marshal() ([]byte, error) }
 func (c *codec) encode(obj any) *handle {
 	if reflect.TypeOf(obj) != c.pointer || reflect.ValueOf(obj).IsNil() {
 		return nil
+	}
+	if c.isCustom() {
+		return c.encodeCustom(obj.(object))
 	}
 	h := &handle{codec: c}
 	encoding, marshal := wire.JSON, func() ([]byte, error) { return json.Marshal(obj) }
@@ -96,7 +102,10 @@ type handle struct {
 	// untransformed marks an item of a list that waits for the user's transform.
 	untransformed bool
 	// empty has the maps that are empty but not nil. Transforms often leave them, and protobuf loses them.
-	empty   struct{ labels, annotations bool }
+	empty struct{ labels, annotations bool }
+	// copiesExactly is set by copyCustom. DeepCopyObject of a custom type has then returned an equal object.
+	copiesExactly atomic.Bool
+
 	indexed atomic.Pointer[indexEntry]
 	pinned  atomic.Pointer[object]
 
@@ -129,6 +138,9 @@ func (h *handle) indexValues(f *cache.IndexFunc) ([]string, error) {
 }
 
 func (h *handle) decode() (object, error) {
+	if h.codec.isCustom() {
+		return h.codec.flat.Decode(h.bytes).(object), nil
+	}
 	obj := h.codec.newObject()
 	if err := (kube.Kind{GVK: h.codec.gvk}).Decode((*watch.Object)(h.bytes), obj); err != nil {
 		return nil, err
@@ -186,6 +198,9 @@ func (h *handle) pin() object {
 func (h *handle) DeepCopyObject() runtime.Object {
 	if obj := h.share(nil); obj != nil {
 		return obj.DeepCopyObject()
+	}
+	if h.codec.isCustom() {
+		return h.copyCustom()
 	}
 	return h.decodeAgain()
 }

@@ -59,7 +59,7 @@ type Informer struct {
 
 // New returns an informer for objects of the type of example. An unstructured or metadata-only
 // example must name its kind. The error says why the caller should use client-go's informer: the
-// type is not built in, or one of client-go's detectors is on.
+// type has no metadata, or one of client-go's detectors is on.
 func New(lw cache.ListerWatcher, example runtime.Object, o Options) (*Informer, error) {
 	for _, name := range []string{"KUBE_CACHE_MUTATION_DETECTOR", "KUBE_WATCHLIST_INCONSISTENCY_DETECTOR"} {
 		if on, _ := strconv.ParseBool(os.Getenv(name)); on {

@@ -61,6 +61,9 @@ type responseReader struct {
 
 // wireOptions also reports whether the user's transform must run on the objects that are read.
 func (i *Informer) wireOptions() (o wire.Options, needsTransform bool) {
+	if i.codec.isCustom() { // toStored gets the decoded object, and transforms it
+		return wire.Options{KeepManagedFields: true}, false
+	}
 	i.mu.Lock()
 	transform := i.transform
 	i.mu.Unlock()
@@ -72,6 +75,9 @@ func (i *Informer) wireOptions() (o wire.Options, needsTransform bool) {
 }
 
 func (r responseReader) list(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+	if r.informer.codec.isCustom() { // only the list's own Go type knows how its items are decoded
+		return r.lw.ListWithContext(ctx, o)
+	}
 	var list runtime.Object
 	var readErr error
 	var take takeBody = func(_ context.Context, body io.ReadCloser, encoding wire.Encoding) io.ReadCloser {
@@ -121,6 +127,9 @@ func (r responseReader) watch(ctx context.Context, o metav1.ListOptions) (watch.
 	r.informer.arrived.Clear() // events of the last watch that the reflector has dropped
 	var d *watchDecoder
 	var take takeBody = func(ctx context.Context, body io.ReadCloser, encoding wire.Encoding) io.ReadCloser {
+		if r.informer.codec.isCustom() && encoding != wire.JSON {
+			return body
+		}
 		// client-go's body stays open, because an http.Client with a Timeout cancels the request at its end.
 		idle, end := io.Pipe()
 		d = &watchDecoder{informer: r.informer, reader: wire.NewWatchReader(body, encoding, options), body: body, idle: end}
@@ -162,6 +171,10 @@ func (d *watchDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	c, eventType := d.informer.codec, watch.EventType(event.Type)
 	switch eventType {
 	case watch.Added, watch.Modified, watch.Deleted:
+		if c.isCustom() {
+			decoded, err := c.decodeCustomEvent(event.Object)
+			return eventType, decoded, err
+		}
 		h := &handle{bytes: event.Object, codec: c}
 		decoded, err := h.decode()
 		if err == nil {

@@ -18,7 +18,7 @@ var layers = [][]string{
 	{"workqueue", "internal/key", "replicas/internal/lease", "internal/atomicfile", "kube/internal/bounded", "internal/diff",
 		"internal/podstatus", "internal/probes", "internal/redact", "internal/renew", "internal/sleep", "internal/dashapi", "internal/console"},
 	{"internal/wire", "internal/mvcc", "internal/story"},
-	{"watch"},
+	{"watch", "internal/flat"},
 	{"internal/writes"},
 	{"internal/protocol", "internal/connection"},
 	{"internal/untyped/internal/delta", "internal/untyped/internal/store", "internal/reflector"},

@@ -1,0 +1,163 @@
+package flat
+
+import (
+	"encoding"
+	"encoding/json"
+	"reflect"
+	"strings"
+	"time"
+	"unsafe"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+)
+
+// form is the way in which a value is written. Numbers are varints.
+type form int
+
+const (
+	formZero      form = iota // nothing; only the zero value is accepted
+	formScalar                // its memory, which has no pointer
+	formString                // the length and the bytes
+	formStruct                // 1 + the index and the value of each field that is not zero, and then 0
+	formArray                 // the elements
+	formPointer               // 0 for nil, or 1 and the value
+	formSlice                 // 0 for nil, or 1 + the length and the elements
+	formBytes                 // the same for bytes
+	formMap                   // 0 for nil, or 1 + the length and the entries in the order of their keys
+	formStringMap             // the same for map[string]string
+	formAny                   // 0 for nil, or 1 + the index of the type in jsonTypes and the value
+	formTime                  // seconds, nanoseconds and the zone
+)
+
+// plan says how the values of a type are written. It does not change after NewCodec.
+type plan struct {
+	form   form
+	goType reflect.Type
+	size   uintptr
+	elem   *plan   // of an array, pointer, slice or map
+	fields []field // of a struct; a struct inside is replaced by its fields
+	// dynamic has a plan for each of jsonTypes, if the form is formAny.
+	dynamic []*plan
+}
+
+type field struct {
+	offset uintptr
+	plan   *plan
+}
+
+// jsonTypes are the types that the JSON decoder stores in an interface.
+var jsonTypes = []reflect.Type{
+	reflect.TypeFor[string](), reflect.TypeFor[bool](), reflect.TypeFor[int64](), reflect.TypeFor[float64](),
+	reflect.TypeFor[map[string]any](), reflect.TypeFor[[]any](),
+}
+
+// planner has the plans that are made or begun. So a type may refer to itself.
+type planner map[planKey]*plan
+
+type planKey struct {
+	goType reflect.Type
+	opaque bool
+}
+
+// planFor returns the plan of a type. Pointers in an opaque value must be nil.
+func (known planner) planFor(t reflect.Type, opaque bool) *plan {
+	if p, ok := known[planKey{t, opaque}]; ok {
+		return p
+	}
+	p := &plan{form: formOf(t, opaque), goType: t, size: t.Size()}
+	known[planKey{t, opaque}] = p
+	switch p.form {
+	case formArray, formPointer, formSlice, formMap:
+		p.elem = known.planFor(t.Elem(), opaque)
+	case formStruct:
+		p.fields = known.appendFields(nil, t, 0, opaque)
+	case formAny:
+		for _, dynamic := range jsonTypes {
+			p.dynamic = append(p.dynamic, known.planFor(dynamic, opaque))
+		}
+	}
+	return p
+}
+
+func formOf(t reflect.Type, opaque bool) form {
+	switch kind := t.Kind(); {
+	case reflect.Bool <= kind && kind <= reflect.Complex128:
+		return formScalar
+	case kind == reflect.String:
+		return formString
+	case kind == reflect.Struct && t.ConvertibleTo(reflect.TypeFor[time.Time]()):
+		return formTime
+	case kind == reflect.Struct:
+		return formStruct
+	case kind == reflect.Array:
+		return formArray
+	case kind == reflect.Pointer && !opaque:
+		return formPointer
+	case kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
+		return formBytes
+	case kind == reflect.Slice:
+		return formSlice
+	case kind == reflect.Map && t.ConvertibleTo(reflect.TypeFor[map[string]string]()):
+		return formStringMap
+	case kind == reflect.Map && t.Key().Kind() == reflect.String:
+		return formMap
+	case kind == reflect.Interface && t.NumMethod() == 0:
+		return formAny
+	}
+	return formZero
+}
+
+// appendFields appends the fields of the struct t, which begins at an offset.
+func (known planner) appendFields(fields []field, t reflect.Type, offset uintptr, opaque bool) []field {
+	for f := range t.Fields() {
+		fieldIsOpaque := opaque || isOpaque(t, f)
+		switch {
+		case f.Type.Size() == 0:
+		case formOf(f.Type, fieldIsOpaque) == formStruct:
+			fields = known.appendFields(fields, f.Type, offset+f.Offset, fieldIsOpaque)
+		default:
+			fields = append(fields, field{offset + f.Offset, known.planFor(f.Type, fieldIsOpaque)})
+		}
+	}
+	return fields
+}
+
+// isOpaque reports whether other code than the JSON decoder fills a field. That code may depend on addresses.
+func isOpaque(parent reflect.Type, f reflect.StructField) bool {
+	if parent == reflect.TypeFor[resource.Quantity]() { // its pointer leads to a plain number
+		return false
+	}
+	isInline := f.Anonymous && f.Type.Kind() == reflect.Struct
+	if isPrivate := !f.IsExported() && !isInline; isPrivate || f.Tag.Get("json") == "-" {
+		return true
+	}
+	pointsToStruct := f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.Struct
+	isKubernetes := strings.HasPrefix(parent.PkgPath(), "k8s.io/") // their unions only choose a field
+	return pointsToStruct && !isKubernetes && decodesItself(parent)
+}
+
+func decodesItself(t reflect.Type) bool {
+	pointer := reflect.PointerTo(t)
+	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+}
+
+// sliceHeader is the memory of any slice.
+type sliceHeader struct {
+	data             unsafe.Pointer
+	length, capacity int
+}
+
+// memory returns the bytes of the value at an address.
+func (p *plan) memory(at unsafe.Pointer) []byte { return unsafe.Slice((*byte)(at), p.size) }
+
+// index returns the address of an element in an array of p's type.
+func (p *plan) index(first unsafe.Pointer, i int) unsafe.Pointer {
+	return unsafe.Add(first, uintptr(i)*p.size)
+}
+
+// The zones of formTime. The name and the offset follow zoneFixed.
+const (
+	zoneUTC = iota
+	zoneLocal
+	zoneFixed
+)

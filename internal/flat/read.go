@@ -1,0 +1,177 @@
+package flat
+
+import (
+	"bytes"
+	"encoding/binary"
+	"reflect"
+	"strings"
+	"time"
+	"unsafe"
+)
+
+// chunkSize is the size of the allocations that short strings share. DeepCopy allocates no strings, so
+// one allocation for each would make a read much slower. A string that is kept holds its chunk in memory.
+const chunkSize = 512
+
+// reader reads what a writer has written with the same plan. Its results do not refer to data.
+type reader struct {
+	data  []byte
+	next  int // in data
+	chunk strings.Builder
+}
+
+func (r *reader) readNumber() int {
+	if first := r.data[r.next]; first < 0x80 {
+		r.next++
+		return int(first)
+	}
+	n, size := binary.Uvarint(r.data[r.next:])
+	r.next += size
+	return int(n)
+}
+
+func (r *reader) readSigned() int64 {
+	n, size := binary.Varint(r.data[r.next:])
+	r.next += size
+	return n
+}
+
+// readLength reads the beginning of a slice or map.
+func (r *reader) readLength() (length int, isNil bool) {
+	n := r.readNumber()
+	return n - 1, n == 0
+}
+
+func (r *reader) take(size int) []byte {
+	r.next += size
+	return r.data[r.next-size : r.next]
+}
+
+func (r *reader) readString() string {
+	text := r.take(r.readNumber())
+	if len(text) == 0 || len(text) > chunkSize/4 {
+		return string(text)
+	}
+	if len(text) > r.chunk.Cap()-r.chunk.Len() {
+		r.chunk.Reset()
+		r.chunk.Grow(chunkSize)
+	}
+	begin := r.chunk.Len()
+	r.chunk.Write(text)
+	return r.chunk.String()[begin:]
+}
+
+// read fills the zero value of p's type at an address.
+func (r *reader) read(p *plan, at unsafe.Pointer) {
+	switch p.form {
+	case formZero:
+	case formScalar:
+		copy(p.memory(at), r.take(int(p.size)))
+	case formString:
+		*(*string)(at) = r.readString()
+	case formStruct:
+		for n := r.readNumber(); n > 0; n = r.readNumber() {
+			f := p.fields[n-1]
+			r.read(f.plan, unsafe.Add(at, f.offset))
+		}
+	case formArray:
+		r.readElements(p.elem, at, p.goType.Len())
+	case formPointer:
+		if _, isNil := r.readLength(); !isNil {
+			target := reflect.New(p.elem.goType).UnsafePointer()
+			r.read(p.elem, target)
+			*(*unsafe.Pointer)(at) = target
+		}
+	case formSlice:
+		r.readSlice(p, at)
+	case formBytes:
+		if length, isNil := r.readLength(); !isNil {
+			*(*[]byte)(at) = bytes.Clone(r.take(length))[:length:length]
+		}
+	case formMap:
+		r.readMap(p, at)
+	case formStringMap:
+		*(*map[string]string)(at) = r.readStringMap()
+	case formAny:
+		*(*any)(at) = r.readAny(p)
+	case formTime:
+		*(*time.Time)(at) = r.readTime()
+	}
+}
+
+func (r *reader) readElements(elem *plan, first unsafe.Pointer, length int) {
+	for i := range length {
+		r.read(elem, elem.index(first, i))
+	}
+}
+
+// readSlice leaves no spare capacity, like DeepCopy. So two appends to the result do not overwrite each other.
+func (r *reader) readSlice(p *plan, at unsafe.Pointer) {
+	length, isNil := r.readLength()
+	if isNil {
+		return
+	}
+	value := reflect.NewAt(p.goType, at).Elem()
+	if length == 0 {
+		value.Set(reflect.MakeSlice(p.goType, 0, 0))
+		return
+	}
+	value.Grow(length) // MakeSlice would also allocate a header
+	slice := (*sliceHeader)(at)
+	slice.length = length
+	slice.capacity = length
+	r.readElements(p.elem, slice.data, length)
+}
+
+func (r *reader) readMap(p *plan, at unsafe.Pointer) {
+	length, isNil := r.readLength()
+	if isNil {
+		return
+	}
+	entries := reflect.MakeMapWithSize(p.goType, length)
+	key, value := reflect.New(p.goType.Key()).Elem(), reflect.New(p.elem.goType)
+	for range length {
+		key.SetString(r.readString())
+		value.Elem().SetZero()
+		r.read(p.elem, value.UnsafePointer())
+		entries.SetMapIndex(key, value.Elem())
+	}
+	reflect.NewAt(p.goType, at).Elem().Set(entries)
+}
+
+func (r *reader) readStringMap() map[string]string {
+	length, isNil := r.readLength()
+	if isNil {
+		return nil
+	}
+	entries := make(map[string]string, length)
+	for range length {
+		key := r.readString()
+		entries[key] = r.readString()
+	}
+	return entries
+}
+
+func (r *reader) readAny(p *plan) any {
+	n := r.readNumber()
+	if n == 0 {
+		return nil
+	}
+	dynamic := p.dynamic[n-1]
+	value := reflect.New(dynamic.goType)
+	r.read(dynamic, value.UnsafePointer())
+	return value.Elem().Interface()
+}
+
+func (r *reader) readTime() time.Time {
+	seconds := r.readSigned()
+	instant := time.Unix(seconds, int64(r.readNumber()))
+	switch r.readNumber() {
+	case zoneUTC:
+		return instant.UTC()
+	case zoneLocal:
+		return instant.Local()
+	}
+	name := r.readString()
+	return instant.In(time.FixedZone(name, int(r.readSigned())))
+}

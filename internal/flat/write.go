@@ -1,0 +1,176 @@
+package flat
+
+import (
+	"encoding/binary"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+	"unsafe"
+)
+
+// These limits end cycles, and values that refer to the same parts again and again.
+const (
+	maxDepth = 1000
+	maxSize  = 16 << 20
+)
+
+// writer appends values to data. Its methods return false if they refuse a value.
+type writer struct {
+	data  []byte
+	depth int
+}
+
+func (w *writer) writeNumber(n int) { w.data = binary.AppendUvarint(w.data, uint64(n)) }
+
+func (w *writer) writeString(s string) {
+	w.writeNumber(len(s))
+	w.data = append(w.data, s...)
+}
+
+// writeLength begins a slice or map.
+func (w *writer) writeLength(length int, isNil bool) {
+	if isNil {
+		w.writeNumber(0)
+	} else {
+		w.writeNumber(1 + length)
+	}
+}
+
+// write appends the value of p's type at an address.
+func (w *writer) write(p *plan, at unsafe.Pointer) bool {
+	if w.depth == maxDepth || len(w.data) > maxSize {
+		return false
+	}
+	w.depth++
+	ok := true
+	switch p.form {
+	case formZero:
+		ok = isZero(p, at)
+	case formScalar:
+		w.data = append(w.data, p.memory(at)...)
+	case formString:
+		w.writeString(*(*string)(at))
+	case formStruct:
+		ok = w.writeStruct(p, at)
+	case formArray:
+		ok = w.writeElements(p.elem, at, p.goType.Len())
+	case formPointer:
+		target := *(*unsafe.Pointer)(at)
+		w.writeLength(0, target == nil)
+		ok = target == nil || w.write(p.elem, target)
+	case formSlice:
+		slice := (*sliceHeader)(at)
+		w.writeLength(slice.length, slice.data == nil)
+		ok = w.writeElements(p.elem, slice.data, slice.length)
+	case formBytes:
+		slice := *(*[]byte)(at)
+		w.writeLength(len(slice), slice == nil)
+		w.data = append(w.data, slice...)
+	case formMap:
+		ok = w.writeMap(p, reflect.NewAt(p.goType, at).Elem())
+	case formStringMap:
+		w.writeStringMap(*(*map[string]string)(at))
+	case formAny:
+		ok = w.writeAny(p, *(*any)(at))
+	case formTime:
+		ok = w.writeTime(*(*time.Time)(at))
+	}
+	w.depth--
+	return ok
+}
+
+func isZero(p *plan, at unsafe.Pointer) bool {
+	switch p.form {
+	case formString:
+		return *(*string)(at) == ""
+	case formPointer, formSlice, formBytes, formMap, formStringMap:
+		return *(*unsafe.Pointer)(at) == nil
+	}
+	return !slices.ContainsFunc(p.memory(at), func(b byte) bool { return b != 0 })
+}
+
+func (w *writer) writeStruct(p *plan, at unsafe.Pointer) bool {
+	for i, f := range p.fields {
+		value := unsafe.Add(at, f.offset)
+		if isZero(f.plan, value) {
+			continue
+		}
+		w.writeNumber(1 + i)
+		if !w.write(f.plan, value) {
+			return false
+		}
+	}
+	w.writeNumber(0)
+	return true
+}
+
+func (w *writer) writeElements(elem *plan, first unsafe.Pointer, length int) bool {
+	for i := range length {
+		if !w.write(elem, elem.index(first, i)) {
+			return false
+		}
+	}
+	return true
+}
+
+func (w *writer) writeMap(p *plan, entries reflect.Value) bool {
+	w.writeLength(entries.Len(), entries.IsNil())
+	keys := entries.MapKeys()
+	slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) })
+	value := reflect.New(p.elem.goType)
+	for _, key := range keys {
+		w.writeString(key.String())
+		value.Elem().Set(entries.MapIndex(key))
+		if !w.write(p.elem, value.UnsafePointer()) {
+			return false
+		}
+	}
+	return true
+}
+
+func (w *writer) writeStringMap(entries map[string]string) {
+	w.writeLength(len(entries), entries == nil)
+	keys := slices.AppendSeq(make([]string, 0, 16), maps.Keys(entries))
+	slices.Sort(keys)
+	for _, key := range keys {
+		w.writeString(key)
+		w.writeString(entries[key])
+	}
+}
+
+func (w *writer) writeAny(p *plan, value any) bool {
+	if value == nil {
+		w.writeNumber(0)
+		return true
+	}
+	i := slices.Index(jsonTypes, reflect.TypeOf(value))
+	if i < 0 {
+		return false
+	}
+	w.writeNumber(1 + i)
+	addressable := reflect.New(jsonTypes[i])
+	addressable.Elem().Set(reflect.ValueOf(value))
+	return w.write(p.dynamic[i], addressable.UnsafePointer())
+}
+
+// writeTime keeps the identity of time.UTC and time.Local, which a copy of the pointer's target would lose.
+func (w *writer) writeTime(t time.Time) bool {
+	w.data = binary.AppendVarint(w.data, t.Unix())
+	w.writeNumber(t.Nanosecond())
+	instant := time.Unix(t.Unix(), int64(t.Nanosecond()))
+	switch t {
+	case instant.UTC():
+		w.writeNumber(zoneUTC)
+		return true
+	case instant.Local():
+		w.writeNumber(zoneLocal)
+		return true
+	}
+	name, offset := t.Zone()
+	w.writeNumber(zoneFixed)
+	w.writeString(name)
+	w.data = binary.AppendVarint(w.data, int64(offset))
+	return reflect.DeepEqual(t, instant.In(time.FixedZone(name, offset)))
+}
