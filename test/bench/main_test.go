@@ -43,7 +43,7 @@ func measure(t *testing.T, groups []rows.Group, want int, sides ...string) []rep
 
 func TestAll_measuresEveryRow(t *testing.T) {
 	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Rounds: 1, Pods: 300}), func(g rows.Group) bool { return slices.Contains([]string{"real", "idle", "order"}, g.Name) })
-	measure(t, groups, 40)
+	measure(t, groups, 45)
 	measure(t, groups[:1], 0, "hark+dash+http1+plain")
 }
 

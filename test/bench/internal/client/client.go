@@ -163,10 +163,14 @@ func (j *Job) do() (Result, error) {
 	count := j.Sets[0].Count
 	f := &callRecorder{job: j, synced: make(chan struct{}), last: make(chan struct{}, 1), initial: count}
 	side, _, _ := strings.Cut(j.Side, "+")
+	start := starts[side]
+	if j.Sets[0].Kind == input.Apps {
+		start = startAppOperator
+	}
 	result, empty := Result{}, liveHeap()
 	err = j.profiled("sync", func() error {
 		began := processCPUTime()
-		if err := starts[side](f, config); err != nil {
+		if err := start(f, config); err != nil {
 			return err
 		}
 		<-f.synced

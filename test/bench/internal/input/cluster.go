@@ -107,8 +107,12 @@ func (w workload) objects(s Set) []client.Object {
 		o = secret
 	default:
 		ready := metav1.Condition{Type: "Ready", Status: "True", Reason: "Reconciled", Message: "applied revision " + w.hex(40), LastTransitionTime: w.time()}
+		spec := toMap(&w.template.Spec.Containers[0])
+		if s.Kind == Apps {
+			spec = map[string]any{"template": toMap(&w.template)}
+		}
 		o = &unstructured.Unstructured{Object: map[string]any{
-			"metadata": toMap(new(w.metadata(w.name, "Deployment"))), "spec": toMap(&w.template.Spec.Containers[0]),
+			"metadata": toMap(new(w.metadata(w.name, "Deployment"))), "spec": spec,
 			"status": map[string]any{"observedGeneration": int64(1), "conditions": []any{toMap(&ready)}},
 		}}
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// The generated kinds. Widgets and Gadgets are custom resources.
+// The generated kinds. Widgets, Gadgets and Apps are custom resources.
 var (
 	Pods        = kindOf(corev1.SchemeGroupVersion.WithKind("Pod"))
 	Secrets     = kindOf(corev1.SchemeGroupVersion.WithKind("Secret"))
@@ -31,6 +31,7 @@ var (
 	Deployments = kindOf(appsv1.SchemeGroupVersion.WithKind("Deployment"))
 	Widgets     = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "Widget"))
 	Gadgets     = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "Gadget"))
+	Apps        = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "App"))
 )
 
 func kindOf(gvk schema.GroupVersionKind) kube.Kind {

@@ -106,6 +106,7 @@ func Groups(s Scale) []Group {
 		{Name: "idle", sides: []string{stock, hark}, rounds: 1, job: client.Job{Sets: set(input.Pods, 1), Idle: 30}, rows: []row{
 			{name: "idle", work: "CPU a second of 30 informers that get nothing but a bookmark a second each", measure: client.IdleCPU},
 		}},
+		customGroup(s),
 		queueGroup(s),
 		orderGroup(s),
 		readsGroup(s),
