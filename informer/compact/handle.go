@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/gocampus/hark/internal/flat"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -32,6 +33,7 @@ type object interface {
 type codec struct {
 	pointer reflect.Type
 	gvk     schema.GroupVersionKind // of decoded objects; client-go leaves it empty in typed ones
+	flat    *flat.Codec             // nil unless the type is a custom one
 }
 
 func newCodec(example runtime.Object) (*codec, error) {
@@ -43,11 +45,12 @@ func newCodec(example runtime.Object) (*codec, error) {
 		}
 		return c, nil
 	case object:
-		if c.pointer.Kind() == reflect.Pointer && strings.HasPrefix(c.pointer.Elem().PkgPath(), "k8s.io/api/") {
+		if c.pointer.Kind() == reflect.Pointer && c.isBuiltIn() {
 			return c, nil
 		}
+		return newCustomCodec(c.pointer)
 	}
-	return nil, errors.New("the type is not built in, and decoding its JSON would make reads slow")
+	return nil, errors.New("the type does not implement metav1.Object")
 }
 
 // isBuiltIn reports whether the objects have a type of k8s.io/api.
@@ -72,6 +75,9 @@ type message interface{ Marshal() ([]byte, error) }
 func (c *codec) encode(obj any) *handle {
 	if reflect.TypeOf(obj) != c.pointer || reflect.ValueOf(obj).IsNil() {
 		return nil
+	}
+	if c.isCustom() {
+		return c.encodeCustom(obj.(object))
 	}
 	h := &handle{codec: c}
 	encoding, marshal := wire.JSON, func() ([]byte, error) { return json.Marshal(obj) }
@@ -107,7 +113,10 @@ type handle struct {
 	// untransformed marks an item of a list that waits for the user's transform.
 	untransformed bool
 	// empty has the maps that are empty but not nil. Transforms often leave them, and protobuf loses them.
-	empty   struct{ labels, annotations bool }
+	empty struct{ labels, annotations bool }
+	// copiesExactly is set by copyCustom. DeepCopyObject of a custom type has then returned an equal object.
+	copiesExactly atomic.Bool
+
 	indexed atomic.Pointer[indexEntry]
 	pinned  atomic.Pointer[object]
 
@@ -140,6 +149,9 @@ func (h *handle) indexValues(f *cache.IndexFunc) ([]string, error) {
 }
 
 func (h *handle) decode(bytes *wire.Object) (object, error) {
+	if h.codec.isCustom() {
+		return h.codec.flat.Decode(bytes).(object), nil
+	}
 	obj := h.codec.newObject()
 	if err := (kube.Kind{GVK: h.codec.gvk}).Decode((*watch.Object)(bytes), obj); err != nil {
 		return nil, err
@@ -157,11 +169,7 @@ func (h *handle) decode(bytes *wire.Object) (object, error) {
 }
 
 // decodeAgain cannot fail for any input: the same bytes were decoded on arrival.
-func (h *handle) decodeAgain() object {
-	bytes := h.bytes.Load()
-	if bytes == nil { // it has just been pinned
-		return h.pin().DeepCopyObject().(object)
-	}
+func (h *handle) decodeAgain(bytes *wire.Object) object {
 	obj, err := h.decode(bytes)
 	if err != nil {
 		panic("compact: stored bytes have changed: " + err.Error())
@@ -187,7 +195,10 @@ func (h *handle) loadOrCreate(create func() object) object {
 }
 
 // shared returns the read-only object of all users.
-func (h *handle) shared() object { return h.loadOrCreate(h.decodeAgain) }
+func (h *handle) shared() object {
+	bytes := h.bytes.Load() // if it is nil, the pinned object is shared
+	return h.loadOrCreate(func() object { return h.decodeAgain(bytes) })
+}
 
 // share offers obj, which may be nil, as the shared object. It returns the one that is shared now.
 func (h *handle) share(obj object) object { return h.loadOrCreate(func() object { return obj }) }
@@ -209,10 +220,14 @@ func (h *handle) pin() object {
 
 // DeepCopyObject returns a decoded object that the caller owns.
 func (h *handle) DeepCopyObject() runtime.Object {
+	bytes := h.bytes.Load() // if it is nil, the pinned object is shared
 	if obj := h.share(nil); obj != nil {
 		return obj.DeepCopyObject()
 	}
-	return h.decodeAgain()
+	if h.codec.isCustom() {
+		return h.copyCustom(bytes)
+	}
+	return h.decodeAgain(bytes)
 }
 
 func (h *handle) GetNamespace() string {

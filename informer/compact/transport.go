@@ -61,6 +61,9 @@ type responseReader struct {
 
 // wireOptions also returns the user's transform, if it must run on the objects that are read.
 func (i *Informer) wireOptions() (o wire.Options, transform cache.TransformFunc) {
+	if i.codec.isCustom() { // toStored gets the decoded object, and transforms it
+		return wire.Options{KeepManagedFields: true}, nil
+	}
 	i.mu.Lock()
 	transform = i.transform
 	i.mu.Unlock()
@@ -76,6 +79,9 @@ func (i *Informer) wireOptions() (o wire.Options, transform cache.TransformFunc)
 }
 
 func (r responseReader) list(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+	if r.informer.codec.isCustom() { // only the list's own Go type knows how its items are decoded
+		return r.lw.ListWithContext(ctx, o)
+	}
 	var list runtime.Object
 	var readErr error
 	var take takeBody = func(_ context.Context, body io.ReadCloser, encoding wire.Encoding) io.ReadCloser {
@@ -141,6 +147,9 @@ func (r responseReader) watch(ctx context.Context, o metav1.ListOptions) (watch.
 	r.informer.arrived.Clear()    // events of the last watch that the reflector has dropped
 	var d *watchDecoder
 	var take takeBody = func(ctx context.Context, body io.ReadCloser, encoding wire.Encoding) io.ReadCloser {
+		if r.informer.codec.isCustom() && encoding != wire.JSON {
+			return body
+		}
 		d = &watchDecoder{informer: r.informer, reader: wire.NewWatchReader(body, encoding, options), body: body, idle: http.NoBody}
 		deadline, hasDeadline := ctx.Deadline()
 		if !hasDeadline {
@@ -187,6 +196,10 @@ func (d *watchDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	c, eventType := d.informer.codec, watch.EventType(event.Type)
 	switch eventType {
 	case watch.Added, watch.Modified, watch.Deleted:
+		if c.isCustom() {
+			decoded, err := c.decodeCustomEvent(event.Object)
+			return eventType, decoded, err
+		}
 		h := &handle{codec: c}
 		h.bytes.Store(event.Object)
 		decoded, err := h.decode(event.Object)
