@@ -81,8 +81,8 @@ type Result map[string]float64
 const (
 	SyncCPU     = "sync cpu"     // an object of the first set
 	PeakRSS     = "peak rss"     // of the process, until the last run has ended
-	ProcessHeap = "process heap" // live, when synced
-	Heap        = "heap"         // an object: the same without that of the empty process
+	ProcessHeap = "process heap" // live, after all runs and reads
+	Heap        = "heap"         // an object, when synced, without the heap of the empty process
 	FinalHeap   = "final heap"   // the same after the last run
 	GetCPU      = "get cpu"      // of reading a random pod from the cache
 	LabelCPU    = "label cpu"    // of reading the pods of one application, in all namespaces
@@ -168,10 +168,14 @@ func (j *Job) do() (Result, error) {
 	count := j.Sets[0].Count
 	f := &callRecorder{job: j, synced: make(chan struct{}), last: make(chan struct{}, 1), initial: count}
 	side, _, _ := strings.Cut(j.Side, "+")
+	start := starts[side]
+	if j.Sets[0].Kind == input.Apps {
+		start = startAppOperator
+	}
 	result, empty := Result{}, liveHeap()
 	err = j.profiled("sync", func() error {
 		began := processCPUTime()
-		if err := starts[side](f, config); err != nil {
+		if err := start(f, config); err != nil {
 			return err
 		}
 		<-f.synced
@@ -182,8 +186,7 @@ func (j *Job) do() (Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	result[ProcessHeap] = liveHeap()
-	result[Heap] = (result[ProcessHeap] - empty) / float64(count)
+	result[Heap] = (liveHeap() - empty) / float64(count)
 	if len(j.Runs) > 0 {
 		watches.end()
 	}
@@ -204,6 +207,7 @@ func (j *Job) do() (Result, error) {
 			}))
 		}
 	}
+	result[ProcessHeap] = liveHeap()
 	return result, err
 }
 
