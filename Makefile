@@ -106,8 +106,13 @@ controller-runtime-tests: ## controller-runtime's own quick tests on hark-apiser
 cache-suite: ## controller-runtime's cache tests with harkcache.New, on a real control plane
 	GO="$(GO)" KUBEBUILDER_ASSETS="$$(cd test/cluster && $(GO) run ./cmd/hark-cluster build)" controllerruntime/upstream.sh
 
-bench: ## Hark and client-go side by side, in 20 minutes; writes docs/perf.md; ROWS='queue|order' for some groups
+bench: ## Hark and client-go side by side, in 45 minutes; writes docs/perf.md and the READMEs; ROWS='queue|order' for some groups
 	cd test/bench && $(GO) run . -real -rows '$(ROWS)' -doc ../../docs/perf.md
+	$(MAKE) bench-readme
+
+.PHONY: bench-readme
+bench-readme: ## the table and the picture of the READMEs, from the rows in docs/perf.md
+	cd test/bench && $(GO) run . readme ../..
 
 bench-quick: ## the same in a few minutes, printed alone
 	cd test/bench && $(GO) run . -quick
@@ -123,7 +128,7 @@ bench-go: ## benchmarks of speed and memory, package by package
 	$(GO) test -run '^$$' -bench . -benchmem $(PACKAGES)
 
 images: ## the images in the README, from the real program; needs kubectl and Chromium
-	cd test/browser && $(GO) test -count=1 -run Demo -pictures ../../docs/images
+	cd test/browser && $(GO) test -count=1 -run UnderLoad -pictures ../../docs/images
 	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark ./cmd/hark-apiserver && PATH=$$bin:$$PATH $(GO) run ./test/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
 
 build: ## bin/hark, bin/kubectl-hark and bin/hark-apiserver

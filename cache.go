@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"reflect"
 	"slices"
+	"sync/atomic"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -62,7 +62,7 @@ type stores struct {
 	rule      factory.Rule    // for the namespaces of the Watches that name none
 	hasNames  bool            // Options.Namespaces is set
 	readOnly  bool
-	log       *slog.Logger
+	loggers   atomic.Pointer[loggers]
 }
 
 // cachedKind is one kind that a controller watches with one Go type.
@@ -79,7 +79,7 @@ type cachedKind struct {
 	reads     *reads.Kind         // nil unless the kind is tracked
 }
 
-func newCache[T any](o *Options[T], log *slog.Logger) *Cache {
+func newCache[T any](o *Options[T]) *Cache {
 	own := newWatch[T]()
 	own.primary = true
 	own.LabelSelector = o.LabelSelector
@@ -95,7 +95,6 @@ func newCache[T any](o *Options[T], log *slog.Logger) *Cache {
 		rule:      ruleOf(o),
 		hasNames:  len(o.Namespaces) > 0,
 		readOnly:  o.ReadOnly,
-		log:       log,
 	}}
 	for _, w := range append([]Watch{own}, o.Watches...) {
 		if len(w.Namespaces) == 0 {
@@ -163,15 +162,6 @@ func (c *Cache) OfKind(gvk schema.GroupVersionKind) *Cache {
 	part := *c
 	part.only = gvk
 	return &part
-}
-
-// Logger returns Options.Logger with the attribute "controller", and in Reconcile and Cleanup also
-// with "key".
-func (c *Cache) Logger() *slog.Logger {
-	if c.key == nil {
-		return c.log
-	}
-	return c.log.With("key", *c.key)
 }
 
 // findKind returns the kind with a Go type.

@@ -143,7 +143,9 @@ type Options[T any] struct {
 	Factory *informer.Factory
 	// Observers, such as a dashboard, metrics or traces. Controllers may share them.
 	Observers []observe.Observer
-	// Logger for changes of state and failures; nil means slog.Default().
+	// Logger for changes of state and failures. Nil means the logr logger in the context of Run, or else slog.Default().
+	// In Reconcile, klog.FromContext and logr.FromContext return it with the key. If there is no such logger, they
+	// return klog's own with the key.
 	Logger *slog.Logger
 }
 
@@ -174,9 +176,8 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	r.client = client
 	r.elector = o.Replicas
 	r.resync = o.Resync
-	r.logger = cmp.Or(o.Logger, slog.Default())
-	r.log = r.logger.With("controller", r.name)
-	r.cache = newCache(&o, r.log)
+	r.cache = newCache(&o)
+	r.setLogger(o.Logger)
 	if o.Factory != nil {
 		r.factory = factory.Of(o.Factory)
 	}
@@ -196,7 +197,7 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 		IsOwn:        r.isOwnChange,
 		OnEnd:        r.endReconcile,
 		AfterEnd:     r.logReconcile,
-		OnProblem:    func(what string, err error) { r.log.Warn(what, "error", err) },
+		OnProblem:    func(what string, err error) { r.log().Warn(what, "error", err) },
 		OnLoop:       r.logLoop,
 		OnStuck:      r.logStuck,
 		Queue:        queueOptions(&o),
@@ -259,6 +260,7 @@ func (c *Controller[T]) callCleanup(ctx context.Context, r *controller.Reconcile
 
 // call decodes an object, which may be nil, and passes it to a function of the user.
 func (c *Controller[T]) call(ctx context.Context, f Reconcile[T], r *controller.Reconcile, raw *watch.Object) (Result, error) {
+	ctx = c.runner.withKeyLogger(ctx, r.Item)
 	cache := &Cache{stores: c.runner.cache.stores, secrets: &r.Secrets, key: &r.Item, ctx: ctx}
 	if err := cache.kinds[0].checkCurrent(); err != nil {
 		return Result{}, err

@@ -24,18 +24,20 @@ func atLeastThree(ctx context.Context, cfg *rest.Config, namespace string) error
 		return err
 	}
 	api := kubernetes.NewForConfigOrDie(client.Config()).AppsV1()
-	controller := hark.New(client, hark.Options[appsv1.Deployment]{
+	reconcile := func(
+		ctx context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment,
+	) (hark.Result, error) {
+		if d == nil || *d.Spec.Replicas >= 3 { // d is nil after a deletion
+			return hark.Result{}, nil
+		}
+		d.Spec.Replicas = ptr.To[int32](3)
+		_, err := api.Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{})
+		return hark.Result{}, err // an error is retried
+	}
+	return hark.New(client, hark.Options[appsv1.Deployment]{
 		Namespaces: []string{namespace},
-		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
-			if d == nil || *d.Spec.Replicas >= 3 { // d is nil after a deletion
-				return hark.Result{}, nil
-			}
-			d.Spec.Replicas = ptr.To[int32](3)
-			_, err := api.Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{})
-			return hark.Result{}, err // an error is retried
-		},
-	})
-	return controller.Run(ctx)
+		Reconcile:  reconcile,
+	}).Run(ctx)
 }
 
 // The controller scales a Deployment from one replica to three. With a real cluster, get the

@@ -40,8 +40,6 @@ type untypedController struct {
 	client     *kube.Client
 	elector    *replicas.Elector // may be nil
 	factory    *factory.Factory  // nil before Run, unless the user has given one
-	logger     *slog.Logger      // the user's
-	log        *slog.Logger      // with the name
 	cache      *Cache
 	core       *controller.Controller
 	authorship *authorship.Tracker
@@ -85,6 +83,9 @@ var ErrUnfinished = controller.ErrUnfinished
 func Run(ctx context.Context, controllers ...Runnable) error {
 	if err := checkControllers(controllers); err != nil {
 		return err
+	}
+	for _, c := range controllers {
+		c.untyped().adoptLogger(ctx)
 	}
 	assignFactories(ctx, controllers)
 
@@ -171,7 +172,7 @@ func assignFactories(ctx context.Context, controllers []Runnable) {
 			continue
 		}
 		if byClient[r.client] == nil {
-			log := slog.New(stoppableLogHandler{r.logger.Handler(), ctx.Done()})
+			log := slog.New(stoppableLogHandler{r.cache.loggers.Load().base.Handler(), ctx.Done()})
 			byClient[r.client] = factory.New(r.client, log)
 		}
 		r.factory = byClient[r.client]
@@ -236,7 +237,7 @@ func (r *untypedController) run(ctx context.Context) error {
 	logging.Go(func() {
 		select {
 		case <-r.core.Synced():
-			r.log.Info("controller started")
+			r.log().Info("controller started")
 		case <-ctx.Done():
 		}
 	})
@@ -333,7 +334,7 @@ func (r *untypedController) protectLane(lane func(*Cache, Key) string) func(cont
 			return nil
 		})
 		if err != nil {
-			r.log.Warn("lane failed", "error", err)
+			r.log().Warn("lane failed", "error", err)
 		}
 		return name
 	}
@@ -348,7 +349,7 @@ func (r *untypedController) reportLostCleanups(keys []controller.Key, reason err
 		reason = errors.New("this process has stopped working on the key")
 	}
 	for _, k := range keys {
-		r.log.Error("object is gone, and its clean-up is given up", "key", k.Key, "reason", reason)
+		r.log().Error("object is gone, and its clean-up is given up", "key", k.Key, "reason", reason)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -361,12 +362,13 @@ func (r *untypedController) logReconcile(ended *controller.Reconcile) {
 	if ended.Err == nil || ended.Outcome == workqueue.Skipped {
 		return
 	}
-	log := r.log.With("key", ended.Item, "tries", ended.Tries, "outcome", ended.Outcome, "error", ended.Err)
+	log := r.log().With("key", ended.Item)
+	details := []any{"tries", ended.Tries, "outcome", ended.Outcome, "error", ended.Err}
 	if p, ok := errors.AsType[*workqueue.PanicError](ended.Err); ok {
-		log.Error("reconcile panicked", "stack", string(p.Stack))
+		log.Error("reconcile panicked", append(details, "stack", string(p.Stack))...)
 		return
 	}
-	log.Warn("reconcile failed")
+	log.Error("reconcile failed", details...)
 }
 
 // maxLoggedFields bounds the fields in the line for a hot loop.
@@ -374,7 +376,7 @@ const maxLoggedFields = 5
 
 // logLoop logs a hot loop with the change that keeps it going.
 func (r *untypedController) logLoop(k controller.Key, loop workqueue.Loop, cause observe.Cause) {
-	log := r.log.With("key", k.Key, "reconciles", loop.Runs, "rest", loop.Rest, "cause", cause.Reason)
+	log := r.log().With("key", k.Key, "reconciles", loop.Runs, "rest", loop.Rest, "cause", cause.Reason)
 	if cause.Kind != nil {
 		log = log.With("object", cause.Kind.String()+"/"+cause.Key.String(), "event", cause.Type)
 	}
@@ -388,5 +390,5 @@ func (r *untypedController) logLoop(k controller.Key, loop workqueue.Loop, cause
 }
 
 func (r *untypedController) logStuck(stuck workqueue.Running[controller.Key]) {
-	r.log.Error("reconcile is stuck", "key", stuck.Item.Key, "running", time.Since(stuck.Started).Round(time.Second), "stack", stuck.Stack)
+	r.log().Error("reconcile is stuck", "key", stuck.Item.Key, "running", time.Since(stuck.Started).Round(time.Second), "stack", stuck.Stack)
 }

@@ -100,7 +100,7 @@ const maxLoggedKeys = 10
 // are sorted.
 func (r *untypedController) reportLeftFinalizers(keys []controller.Key) {
 	for namespace, names := range controller.NamesByNamespace(keys) {
-		r.log.Warn("namespace is no longer watched, and its objects keep the finalizer: their deletion waits until it is watched again",
+		r.log().Warn("namespace is no longer watched, and its objects keep the finalizer: their deletion waits until it is watched again",
 			"namespace", namespace, "finalizer", r.finalizerNames[0], "count", len(names), "names", strings.Join(names[:min(len(names), maxLoggedKeys)], ", "))
 	}
 }

@@ -186,7 +186,7 @@ func (r *untypedController) passesFilter(w Watch, kind *kube.Kind, e untyped.Eve
 		return nil
 	})
 	if err != nil {
-		r.log.Warn("filter failed", "error", err)
+		r.log().Warn("filter failed", "error", err)
 	}
 	return passes
 }

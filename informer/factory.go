@@ -1,7 +1,6 @@
 package informer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/logs"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 )
@@ -57,7 +57,7 @@ type addedIndex struct {
 
 // NewFactory returns a factory. Its informers do nothing before Run.
 func NewFactory(client *kube.Client, o Options) *Factory {
-	o.Logger = cmp.Or(o.Logger, slog.Default())
+	o.Logger = logs.Adapt(o.Logger)
 	return &Factory{
 		owner:    factory.Own(factory.New(client, o.Logger)),
 		options:  o,

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/logs"
 	"github.com/gocampus/hark/kube"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
@@ -98,7 +99,7 @@ func (o Options) withDefaults() Options {
 	o.LeaseDuration = cmp.Or(o.LeaseDuration, 15*time.Second)
 	o.RenewDeadline = cmp.Or(o.RenewDeadline, 10*time.Second)
 	o.RetryPeriod = cmp.Or(o.RetryPeriod, 2*time.Second)
-	o.Logger = cmp.Or(o.Logger, slog.Default())
+	o.Logger = logs.Adapt(o.Logger)
 	return o
 }
 

@@ -7,7 +7,6 @@ import (
 	"log"
 	"os"
 	"os/signal"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -35,13 +34,13 @@ func main() {
 }
 
 func run(ctx context.Context, client *kube.Client) error {
-	f := informer.NewFactory(client, informer.Options{Namespace: "default", Resync: 30 * time.Second})
+	f := informer.NewFactory(client, informer.Options{Namespace: "default"})
 	pods, err := informer.For[corev1.Pod](ctx, f)
 	if err != nil {
 		return err
 	}
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
-	pods.AddHandler(informer.Handler[corev1.Pod]{OnKey: queue.Add}) // or OnAdd, OnUpdate, OnDelete
+	pods.AddHandler(informer.Handler[corev1.Pod]{OnKey: queue.Add})
 	go f.Run(ctx)
 	if err := f.WaitSync(ctx); err != nil {
 		return err
@@ -51,11 +50,12 @@ func run(ctx context.Context, client *kube.Client) error {
 		case apierrors.IsNotFound(err):
 			fmt.Println(key, "is gone")
 		case err != nil:
-			return workqueue.Result{}, err // retried after 10 ms, 20 ms, 40 ms …
+			return workqueue.Result{}, err // retried after 10, 20, 40 ms …
 		default:
 			fmt.Println(key, "is", pod.Status.Phase)
 		}
 		return workqueue.Result{}, nil
 	}
-	return workqueue.NewPool(queue, work, workqueue.PoolOptions[watch.Key]{Workers: 2}).Run(ctx)
+	options := workqueue.PoolOptions[watch.Key]{Workers: 2}
+	return workqueue.NewPool(queue, work, options).Run(ctx)
 }

@@ -14,7 +14,7 @@ const module = "github.com/gocampus/hark"
 // layers is the order of all packages. Each may import packages of earlier lines only. A name with
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
-	{"internal/outcome", "internal/chans"},
+	{"internal/outcome", "internal/chans", "internal/logs"},
 	{"workqueue", "internal/key", "replicas/internal/lease", "internal/atomicfile", "kube/internal/bounded", "internal/diff",
 		"internal/podstatus", "internal/probes", "internal/redact", "internal/renew", "internal/sleep", "internal/dashapi", "internal/console"},
 	{"internal/wire", "internal/mvcc", "internal/story"},
@@ -72,6 +72,7 @@ func TestImports_followTheLayers(t *testing.T) {
 			case isOwn && (other >= line && otherEntry != entry || slices.Contains(plain, dir) && otherEntry == "workqueue"):
 				t.Errorf("%s imports %s, which is not below it", dir, imported)
 			case isOwn, strings.HasSuffix(imported, "/protowire"):
+			case dir == "internal/logs" && imported == "github.com/go-logr/logr": // client-go links it anyway
 			case slices.Contains(plain, dir) && (strings.Contains(first, ".") || first == "net" || first == "log" || first == "os"):
 				t.Errorf("%s imports %s, but must stay plain", dir, imported)
 			case line <= library && strings.Contains(first, ".") && !strings.HasSuffix(first, "k8s.io") && first != "golang.org":

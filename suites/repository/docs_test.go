@@ -22,16 +22,108 @@ func TestEveryGuaranteeNamesTestsThatExist(t *testing.T) {
 	}
 }
 
-func TestREADMEs_showOnlyCodeThatIsCompiled(t *testing.T) {
-	read := func(file string) string {
-		text, err := os.ReadFile(file)
-		must(t, err)
-		return strings.ReplaceAll(string(text), "\t", "")
+var (
+	goBlock     = regexp.MustCompile("(?s)```go\n(.*?)```")
+	goComment   = regexp.MustCompile(`(?m)(^|\s)// .*$`)
+	goImport    = regexp.MustCompile(`(?s)import (\(.*?\)|"[^"]*")`)
+	omittedCode = regexp.MustCompile(`(?m)^\s*…$|\n\n`)
+)
+
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	must(t, err)
+	return string(text)
+}
+
+// pages returns the READMEs and the pages of docs.
+func pages(t *testing.T) []string {
+	t.Helper()
+	all, err := fs.Glob(os.DirFS("."), "docs/*.md")
+	must(t, err)
+	return append(all, "README.md", "README.zh.md")
+}
+
+// withoutLayout returns code without its comments, which may be translated, and without white space.
+func withoutLayout(code string) string {
+	return strings.Join(strings.Fields(goComment.ReplaceAllString(code, "")), "")
+}
+
+// A snippet may leave code out, at an empty line or at a line "…".
+func TestDocs_showOnlyCodeThatIsCompiled(t *testing.T) {
+	var compiled string
+	for _, file := range []string{
+		"example_test.go", "example_view_test.go", "docs_test.go", "examples/pods/main.go", "examples/fleet/controller.go",
+		"controllerruntime/harkdash/docs_test.go",
+	} {
+		compiled += withoutLayout(readFile(t, file))
 	}
-	compiled := read("examples/pods/main.go") + read("example_test.go") + read("observe/standalone/example_test.go")
-	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read("README.md")+read("README.zh.md"), -1) {
-		if !strings.Contains(compiled, block[1]) {
-			t.Errorf("no example has:\n%s", block[1])
+	for _, page := range pages(t) {
+		for _, block := range goBlock.FindAllStringSubmatch(readFile(t, page), -1) {
+			pieces := omittedCode.Split(goImport.ReplaceAllString(block[1], ""), -1)
+			for _, imports := range goImport.FindAllStringSubmatch(block[1], -1) {
+				pieces = append(pieces, strings.Fields(strings.Trim(imports[1], "()"))...)
+			}
+			for _, piece := range pieces {
+				if !strings.Contains(compiled, withoutLayout(piece)) {
+					t.Errorf("%s: no example has:\n%s", page, piece)
+				}
+			}
+		}
+	}
+}
+
+func TestREADMEs_fitTheirColumn(t *testing.T) {
+	const maxLines, maxColumns = 150, 88
+	for _, page := range []string{"README.md", "README.zh.md"} {
+		lines := strings.Split(readFile(t, page), "\n")
+		if len(lines) > maxLines {
+			t.Errorf("%s has %d lines; want at most %d", page, len(lines), maxLines)
+		}
+		isFenced := false
+		for _, line := range lines {
+			isFenced = isFenced != strings.HasPrefix(line, "```")
+			isCode := isFenced || strings.HasPrefix(line, "    ")
+			if isCode && columnsOf(line) > maxColumns {
+				t.Errorf("%s: %d columns, want at most %d: %s", page, columnsOf(line), maxColumns, line)
+			}
+		}
+	}
+}
+
+func columnsOf(line string) (columns int) {
+	for _, r := range line {
+		switch {
+		case r == '\t':
+			columns += 8
+		case r >= 0x2e80: // Chinese
+			columns += 2
+		default:
+			columns++
+		}
+	}
+	return columns
+}
+
+func TestIndex_namesEveryPage(t *testing.T) {
+	index := readFile(t, "docs/README.md")
+	for _, page := range pages(t) {
+		if name := path.Base(page); !strings.HasPrefix(name, "README") && !strings.Contains(index, "("+name+")") {
+			t.Errorf("docs/README.md does not link %s", name)
+		}
+	}
+}
+
+var anyCode = regexp.MustCompile("(?s)```.*?```|`[^`\n]*`")
+
+var localLink = regexp.MustCompile(`(?:\]\(|src="|srcset=")([\w./-]+)[#)" ]`)
+
+func TestDocs_linkOnlyFilesThatExist(t *testing.T) {
+	for _, page := range pages(t) {
+		for _, link := range localLink.FindAllStringSubmatch(anyCode.ReplaceAllString(readFile(t, page), ""), -1) {
+			if _, err := os.Stat(path.Join(path.Dir(page), link[1])); err != nil {
+				t.Errorf("%s: %v", page, err)
+			}
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/test/bench/internal/apiserver"
 	"github.com/gocampus/hark/test/bench/internal/client"
 	"github.com/gocampus/hark/test/bench/internal/input"
+	"github.com/gocampus/hark/test/bench/internal/readme"
 	"github.com/gocampus/hark/test/bench/internal/report"
 	"github.com/gocampus/hark/test/bench/internal/rows"
 )
@@ -32,7 +33,7 @@ func main() {
 }
 
 // run does the job named by the first argument: the API server, one side of a
-// comparison, or the whole benchmark.
+// comparison, the figures of the READMEs, or the whole benchmark.
 func run(args []string) error {
 	log.SetLogger(logr.Discard())
 	switch {
@@ -43,6 +44,8 @@ func run(args []string) error {
 			return err
 		}
 		return apiserver.Main(os.Stdin, os.Stdout, sets)
+	case len(args) == 2 && args[0] == "readme":
+		return readme.Write(args[1])
 	case len(args) == 2 && args[0] == "side":
 		signal.Ignore(os.Interrupt)
 		return client.Main(args[1], os.Stdin, os.Stdout)

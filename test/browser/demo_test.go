@@ -89,12 +89,6 @@ func TestDemo_answersQuestions(t *testing.T) {
 	if alerts := eval[int](p, "document.querySelectorAll('.alerts li').length"); alerts != 2 {
 		t.Errorf("%d alerts, want 2", alerts)
 	}
-	p.picture("dash")
-	p.look(view{1280, 640, "en", "dark"})
-	p.picture("dash-dark")
-	p.look(view{1280, 640, "zh", "light"})
-	p.picture("dash.zh")
-	p.look(view{1280, 640, "en", "light"})
 
 	// A hanging program does not look like an idle one.
 	process.Signal(syscall.SIGSTOP)

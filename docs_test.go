@@ -1,0 +1,96 @@
+package hark_test
+
+// These functions are the snippets of the pages in docs. A test of suites/repository compares them.
+
+import (
+	"context"
+	"errors"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
+)
+
+// Site and PodMonitor stand for custom resources.
+type (
+	Site struct {
+		metav1.ObjectMeta `json:"metadata"`
+		Spec              struct {
+			Secret string `json:"secret"`
+		} `json:"spec"`
+	}
+	PodMonitor struct {
+		metav1.ObjectMeta `json:"metadata"`
+	}
+)
+
+var _ = []any{connect, withFinalizer, withSecret, withSecretOnDemand, inNamespaces, withOptionalKind, withShards}
+
+func connect(config *rest.Config) (kubernetes.Interface, error) {
+	client, err := kube.New(config, kube.Options{})
+	if err != nil {
+		return nil, err
+	}
+	api := kubernetes.NewForConfigOrDie(client.Config()) // not from config
+	return api, nil
+}
+
+func withFinalizer(publish, unpublish hark.Reconcile[Site]) hark.Options[Site] {
+	return hark.Options[Site]{Reconcile: publish, Finalizer: "example.com/dns", Cleanup: unpublish}
+}
+
+func withSecret(use func(*corev1.Secret, error) error) hark.Options[Site] {
+	return hark.Options[Site]{
+		Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
+		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, site *Site) (hark.Result, error) {
+			if site == nil {
+				return hark.Result{}, nil
+			}
+			secret, err := hark.Get[corev1.Secret](c, hark.Key{Namespace: k.Namespace, Name: site.Spec.Secret})
+			return hark.Result{}, use(secret, err)
+		},
+	}
+}
+
+func withSecretOnDemand() hark.Options[Site] {
+	return hark.Options[Site]{
+		Watches: []hark.Watch{hark.Reads[corev1.Secret]().OnDemand()},
+	}
+}
+
+func inNamespaces() ([]hark.Options[Site], error) {
+	byLabel := hark.Options[Site]{NamespaceSelector: "team=web"} // those with these labels, at each moment
+
+	tenants := informer.NewNamespaceSet() // or those that the program sets
+	byProgram := hark.Options[Site]{NamespaceSet: tenants}
+	err := tenants.Set("shop", "blog")
+	return []hark.Options[Site]{byLabel, byProgram}, err
+}
+
+func withOptionalKind(use func(*PodMonitor, error) error) hark.Options[Site] {
+	return hark.Options[Site]{
+		Watches: []hark.Watch{hark.Owns[PodMonitor]().Optional()},
+		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, site *Site) (hark.Result, error) {
+			monitor, err := hark.Get[PodMonitor](c, k)
+			if errors.Is(err, hark.ErrKindMissing) {
+				return hark.Result{}, nil // the key runs again when the definition is installed
+			}
+			return hark.Result{}, use(monitor, err)
+		},
+	}
+}
+
+func withShards(ctx context.Context, client *kube.Client, reconcile hark.Reconcile[appsv1.Deployment]) error {
+	elector, err := replicas.New(client, replicas.Options{Name: "my-operator", Shards: 32, ByNamespace: true, DivideCache: true})
+	if err != nil {
+		return err
+	}
+	return hark.New(client, hark.Options[appsv1.Deployment]{Reconcile: reconcile, Replicas: elector}).Run(ctx)
+}

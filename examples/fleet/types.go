@@ -1,0 +1,33 @@
+package main
+
+import (
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+)
+
+var (
+	fleetKind = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Fleet"}
+	limitKind = fleetKind.GroupVersion().WithKind("Limit")
+)
+
+// Fleet wants a number of pods. It needs no generated code.
+type Fleet struct {
+	metav1.ObjectMeta `json:"metadata"`
+	Spec              struct {
+		Replicas int `json:"replicas"`
+	} `json:"spec"`
+}
+
+// Limit caps the Fleet of the same name. A cluster may lack its definition.
+type Limit Fleet
+
+func newPod(f *Fleet) *corev1.Pod {
+	owner := metav1.NewControllerRef(f, fleetKind)
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{GenerateName: f.Name + "-", OwnerReferences: []metav1.OwnerReference{*owner}},
+		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "nginx"}}},
+	}
+}
+
+func isTerminating(pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil }

@@ -1,0 +1,111 @@
+// Package logs joins Hark's slog loggers to logr, which client-go and controller-runtime use.
+package logs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+
+	"github.com/go-logr/logr"
+)
+
+// Adapt returns the logger for an option of the user, which may be nil. If that comes from logr.ToSlogHandler, failures
+// reach its sink as errors. logr has no warnings, so it would show them as information.
+func Adapt(logger *slog.Logger) *slog.Logger {
+	logger = cmp.Or(logger, slog.Default())
+	if _, isAdapted := logger.Handler().(handler); isAdapted {
+		return logger
+	}
+	converted := logr.FromSlogHandler(logger.Handler())
+	if _, wrapsHandler := converted.GetSink().(logr.Underlier); wrapsHandler {
+		return logger
+	}
+	return slog.New(handler{logger: converted})
+}
+
+// FromContext returns the logr logger of a context as Adapt would, or nil if there is none.
+func FromContext(ctx context.Context) *slog.Logger {
+	logger, err := logr.FromContext(ctx)
+	if err != nil {
+		return nil
+	}
+	if _, wrapsHandler := logger.GetSink().(logr.Underlier); wrapsHandler {
+		return slog.New(logr.ToSlogHandler(logger))
+	}
+	return slog.New(handler{logger: logger})
+}
+
+// NewContext returns a context in which logr.FromContext and klog.FromContext find a logger.
+func NewContext(ctx context.Context, logger *slog.Logger) context.Context {
+	if h, isLogr := logger.Handler().(handler); isLogr {
+		return logr.NewContext(ctx, h.logger)
+	}
+	return logr.NewContextWithSlogLogger(ctx, logger)
+}
+
+// handler passes records to a logr logger.
+type handler struct {
+	logger logr.Logger
+	group  string // the names of the open groups, each with a dot
+}
+
+// Enabled implements slog.Handler. The verbosity of logr is the negative level.
+func (h handler) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn || h.logger.V(-int(level)).Enabled()
+}
+
+// callDepth is the number of calls from the line that logs to Handle.
+const callDepth = 3
+
+// Handle implements slog.Handler. A warning is an error if it has the attribute "error" or "reason".
+func (h handler) Handle(_ context.Context, r slog.Record) error {
+	attrs := slices.Collect(r.Attrs)
+	at := slices.IndexFunc(attrs, func(a slog.Attr) bool { return a.Key == "error" || a.Key == "reason" })
+	logger := h.logger.WithCallDepth(callDepth)
+	switch {
+	case r.Level >= slog.LevelWarn && at >= 0:
+		err := errorOf(attrs[at].Value)
+		logger.Error(err, r.Message, h.keysAndValues(slices.Delete(attrs, at, at+1))...)
+	case r.Level >= slog.LevelError:
+		logger.Error(nil, r.Message, h.keysAndValues(attrs)...)
+	default:
+		logger.V(-int(r.Level)).Info(r.Message, h.keysAndValues(attrs)...)
+	}
+	return nil
+}
+
+func errorOf(value slog.Value) error {
+	if err, isError := value.Any().(error); isError {
+		return err
+	}
+	return errors.New(value.String())
+}
+
+// WithAttrs implements slog.Handler.
+func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	h.logger = h.logger.WithValues(h.keysAndValues(attrs)...)
+	return h
+}
+
+// WithGroup implements slog.Handler.
+func (h handler) WithGroup(name string) slog.Handler {
+	if name != "" {
+		h.group += name + "."
+	}
+	return h
+}
+
+func (h handler) keysAndValues(attrs []slog.Attr) []any {
+	var all []any
+	for _, a := range attrs {
+		value := a.Value.Resolve()
+		if value.Kind() == slog.KindGroup {
+			all = append(all, h.WithGroup(a.Key).(handler).keysAndValues(value.Group())...)
+			continue
+		}
+		all = append(all, h.group+a.Key, value.Any())
+	}
+	return all
+}
