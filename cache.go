@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/copies"
 	"github.com/gocampus/hark/internal/decoded"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/reads"
@@ -72,6 +73,7 @@ type cachedKind struct {
 	watches  []Watch
 	onDemand bool // one of the watches is on demand
 	indexes  []cachedIndex
+	copies   copies.Cache
 
 	// Set before Cache.connected is closed.
 	kind      kube.Kind           // only its GVK is certain if the kind is optional
@@ -294,9 +296,5 @@ func decode[T any](c *Cache, k *cachedKind, raw *watch.Object) (*T, error) {
 	if c.readOnly {
 		return decoded.Get[T](c.decodes, k.kind, raw)
 	}
-	object := new(T)
-	if err := k.kind.Decode(raw, object); err != nil {
-		return nil, err
-	}
-	return object, nil
+	return copies.Decode[T](&k.copies, k.kind, raw)
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/internal/copies"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
@@ -39,6 +40,7 @@ type Informer[T any] struct {
 	holder
 	shared  *factory.Informer
 	factory *Factory
+	copies  copies.Cache // for Get and List, which may read a version again and again
 }
 
 // holder makes the embedded field of Informer private.
@@ -127,7 +129,7 @@ func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 	if err != nil {
 		return nil, err
 	}
-	return i.decode(raw)
+	return copies.Decode[T](&i.copies, source.Kind(), raw)
 }
 
 // List returns the objects of a namespace that match a selector, in no particular order. "" and nil
@@ -185,7 +187,7 @@ func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selecto
 		if selector != nil && !selector.Matches((*wire.Object)(raw).Labels()) {
 			continue
 		}
-		object, err := i.decode(raw)
+		object, err := copies.Decode[T](&i.copies, i.shared.Source.Kind(), raw)
 		if err != nil {
 			failure = cmp.Or(failure, err)
 			continue

@@ -24,7 +24,7 @@ var layers = [][]string{
 	{"internal/untyped/internal/delta", "internal/untyped/internal/store", "internal/reflector"},
 	{"internal/untyped"},
 	{"kube"},
-	{"internal/listwatch", "internal/scope"},
+	{"internal/listwatch", "internal/scope", "internal/copies"},
 	{"internal/factory", "internal/decoded", "informer/compact", "replicas"},
 	{"informer"},
 	{"observe"},
