@@ -9,9 +9,14 @@ import (
 	"unsafe"
 )
 
-// chunkSize is the size of the allocations that short strings share. DeepCopy allocates no strings, so
-// one allocation for each would make a read much slower. A string that is kept holds its chunk in memory.
-const chunkSize = 512
+// Short strings share allocations, the chunks. DeepCopy allocates no strings, so one allocation for each would make
+// a read much slower. A string that is kept holds its chunk in memory. Programs often keep
+// the name of an object. It comes early, so the first chunks are small.
+const (
+	minChunk       = 64
+	maxChunk       = 512
+	maxShortString = maxChunk / 4
+)
 
 // reader reads what a writer has written with the same plan. Its results do not refer to data.
 type reader struct {
@@ -49,12 +54,13 @@ func (r *reader) take(size int) []byte {
 
 func (r *reader) readString() string {
 	text := r.take(r.readNumber())
-	if len(text) == 0 || len(text) > chunkSize/4 {
+	if len(text) == 0 || len(text) > maxShortString {
 		return string(text)
 	}
 	if len(text) > r.chunk.Cap()-r.chunk.Len() {
+		size := max(minChunk, len(text), min(2*r.chunk.Cap(), maxChunk))
 		r.chunk.Reset()
-		r.chunk.Grow(chunkSize)
+		r.chunk.Grow(size)
 	}
 	begin := r.chunk.Len()
 	r.chunk.Write(text)
