@@ -1,6 +1,7 @@
 package harkcache_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -8,14 +9,17 @@ import (
 	goruntime "runtime"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
+	"k8s.io/apimachinery/pkg/watch"
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -151,6 +155,33 @@ func TestNew_equalsStockForAwkwardTypes(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The schema has each union of the type, which decode themselves.
+const definition = `{"metadata": {"name": "sites.example.com"}, "spec": {"versions": [{"schema": {"openAPIV3Schema": {"properties": {
+	"a": {"items": {"default": {"x": 1}, "enum": [1, "b"], "maximum": 1.5}, "additionalProperties": true, "required": []},
+	"b": {"items": [{}], "additionalProperties": {"example": []}, "dependencies": {"c": ["d"], "e": {}}}}}}}]}}`
+
+func TestNewInformer_freesCustomResourceDefinitions(t *testing.T) {
+	decode := func() *apiextensionsv1.CustomResourceDefinition {
+		crd := &apiextensionsv1.CustomResourceDefinition{}
+		return must(crd, utiljson.Unmarshal([]byte(definition), crd))
+	}
+	synctest.Test(t, func(t *testing.T) {
+		events := watch.NewFake()
+		informer := harkcache.NewInformer(&toolscache.ListWatch{
+			WatchFuncWithContext: func(context.Context, metav1.ListOptions) (watch.Interface, error) { return events, nil },
+		}, decode(), 0, nil)
+		go informer.RunWithContext(t.Context())
+		events.Add(decode())
+		end := metav1.ObjectMeta{ResourceVersion: "1", Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"}}
+		events.Action(watch.Bookmark, &apiextensionsv1.CustomResourceDefinition{ObjectMeta: end})
+		synctest.Wait()
+
+		informer.GetStore().List()[0].(client.Object).SetGeneration(7) // it is lost when the object is freed
+		goruntime.GC()
+		expectEqual(t, []any{decode()}, informer.GetStore().List())
+	})
 }
 
 func TestNewInformer_leavesTypesWithoutObjectMetaToClientGo(t *testing.T) {
