@@ -14,7 +14,6 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/copies"
 	"github.com/gocampus/hark/internal/decoded"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/reads"
@@ -73,7 +72,6 @@ type cachedKind struct {
 	watches  []Watch
 	onDemand bool // one of the watches is on demand
 	indexes  []cachedIndex
-	copies   copies.Cache
 
 	// Set before Cache.connected is closed.
 	kind      kube.Kind           // only its GVK is certain if the kind is optional
@@ -269,7 +267,7 @@ func isNewer(o, than *watch.Object) bool {
 	return than == nil || (*wire.Object)(than).Version().Older((*wire.Object)(o).Version())
 }
 
-// Get returns one object. The caller may modify it unless Options.ReadOnly is set.
+// Get returns one object. The caller may modify it, unless it is a kube.View or Options.ReadOnly is set.
 //
 // If the object does not exist, apierrors.IsNotFound reports true for the error. Under a selector the
 // cache cannot know that, and the error wraps ErrOutsideSelection. Other errors wrap ErrNotWatched,
@@ -296,5 +294,5 @@ func decode[T any](c *Cache, k *cachedKind, raw *watch.Object) (*T, error) {
 	if c.readOnly {
 		return decoded.Get[T](c.decodes, k.kind, raw)
 	}
-	return copies.Decode[T](&k.copies, k.kind, raw)
+	return decoded.Take[T](c.decodes, k.kind, raw)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -35,12 +36,13 @@ var (
 )
 
 // Informer is a shared informer for objects of the Go type T. Each read and each call of a handler gets
-// its own copy of an object, and may modify it. An Informer is safe for concurrent use.
+// its own copy of an object, and may modify it. If T is a kube.View, all get the same read-only value, and handlers get
+// only the updates that change it. An Informer is safe for concurrent use.
 type Informer[T any] struct {
 	holder
 	shared  *factory.Informer
 	factory *Factory
-	copies  copies.Cache // for Get and List, which may read a version again and again
+	copies  copies.Cache
 }
 
 // holder makes the embedded field of Informer private.
@@ -56,7 +58,7 @@ func For[T any](ctx context.Context, f *Factory) (*Informer[T], error) {
 // namespaces of Options. gvk may be empty for a type of the client's scheme.
 //
 // Without o.Optional, Select waits until the server has the kind, and logs why it waits. It fails if ctx ends first, if the
-// kind of T is unknown, or if the selection is invalid. After Factory.Run it returns ErrStopped.
+// kind of T is unknown, or if the selection or the view is invalid. After Factory.Run it returns ErrStopped.
 func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o kube.SourceOptions) (*Informer[T], error) {
 	rule, err := f.rule()
 	if err != nil {
@@ -66,6 +68,7 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 		rule = factory.Rule{}
 	}
 	o.Namespace = cmp.Or(o.Namespace, f.options.Namespace)
+	o = o.For(reflect.TypeFor[T]())
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
@@ -82,7 +85,10 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 			return nil, err
 		}
 	}
-	shared, err := f.acquire(kind, o.For(reflect.TypeFor[T]()), rule)
+	if err := factory.Of(f).CheckView(ctx, kind, o); err != nil {
+		return nil, err
+	}
+	shared, err := f.acquire(kind, o, rule)
 	if err != nil {
 		return nil, err
 	}
@@ -93,11 +99,22 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 func (i *Informer[T]) Status() watch.InformerStatus { return i.shared.Status() }
 
 func (i *Informer[T]) decode(raw *watch.Object) (*T, error) {
+	if kept := view.Kept[T](raw); kept != nil {
+		return kept, nil
+	}
 	object := new(T)
 	if err := i.shared.Source.Kind().Decode(raw, object); err != nil {
 		return nil, err
 	}
 	return object, nil
+}
+
+// decodeStored is decode for Get and List, which may read a version again and again.
+func (i *Informer[T]) decodeStored(raw *watch.Object) (*T, error) {
+	if kept := view.Kept[T](raw); kept != nil {
+		return kept, nil
+	}
+	return copies.Decode[T](&i.copies, i.shared.Source.Kind(), raw)
 }
 
 // checkRunning returns an error after the end of the factory's Run. The shared informer may go on for others.
@@ -129,7 +146,7 @@ func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 	if err != nil {
 		return nil, err
 	}
-	return copies.Decode[T](&i.copies, source.Kind(), raw)
+	return i.decodeStored(raw)
 }
 
 // List returns the objects of a namespace that match a selector, in no particular order. "" and nil
@@ -183,11 +200,12 @@ func (i *Informer[T]) listAll(candidates iter.Seq[*watch.Object], selector label
 func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selector labels.Selector) ([]*T, error) {
 	var objects []*T
 	var failure error
+	selectsAll := selector == nil || selector.Empty()
 	for raw := range candidates {
-		if selector != nil && !selector.Matches((*wire.Object)(raw).Labels()) {
+		if !selectsAll && !selector.Matches((*wire.Object)(raw).Labels()) {
 			continue
 		}
-		object, err := copies.Decode[T](&i.copies, i.shared.Source.Kind(), raw)
+		object, err := i.decodeStored(raw)
 		if err != nil {
 			failure = cmp.Or(failure, err)
 			continue

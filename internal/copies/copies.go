@@ -18,7 +18,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Cache has the flat forms of the objects of one kind. It has at most one for each object in memory and each Go
+// Cache has the flat forms of objects. It has at most one for each object in memory and each Go
 // type, and keeps no object alive. The zero value is ready to use. It is safe for concurrent use, and must not be copied.
 type Cache struct {
 	mu      sync.Mutex
@@ -42,7 +42,8 @@ type entry struct {
 
 // Decode returns a new T, which the caller may modify. The result and the errors are those of kind.Decode.
 func Decode[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
-	if kind.Protobuf || object == nil || !isTyped[T]() {
+	isCustom := object != nil && !kind.Protobuf && (*wire.Object)(object).Encoding() == wire.JSON
+	if !isCustom || !isTyped[T]() {
 		return decode[T](kind, object)
 	}
 	object = protocol.Clone(object) // a reader reuses the address of a borrowed object
