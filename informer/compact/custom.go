@@ -45,7 +45,8 @@ func (c *codec) encodeCustom(obj object) *handle {
 	if bytes == nil {
 		return nil
 	}
-	h := &handle{codec: c, bytes: bytes}
+	h := &handle{codec: c}
+	h.bytes.Store(bytes)
 	h.share(obj)
 	return h
 }
@@ -63,15 +64,15 @@ func (c *codec) decodeCustomEvent(event *wire.Object) (object, error) {
 
 // copyCustom returns what the object's own DeepCopyObject returns. A hand-written one may change or omit
 // fields. So copyCustom calls it, until it has returned an exact copy of this version.
-func (h *handle) copyCustom() runtime.Object {
-	decoded := h.decodeAgain()
+func (h *handle) copyCustom(bytes *wire.Object) runtime.Object {
+	decoded := h.decodeAgain(bytes)
 	if h.copiesExactly.Load() {
 		return decoded
 	}
 	result := decoded.DeepCopyObject()
 	if reflect.TypeOf(result) == h.codec.pointer && !reflect.ValueOf(result).IsNil() {
 		encoded := h.codec.flat.Encode(result.(object))
-		h.copiesExactly.Store(encoded != nil && encoded.Equal(h.bytes))
+		h.copiesExactly.Store(encoded != nil && encoded.Equal(bytes))
 	}
 	return result
 }

@@ -45,7 +45,7 @@ func newCodec(example runtime.Object) (*codec, error) {
 		}
 		return c, nil
 	case object:
-		if c.pointer.Kind() == reflect.Pointer && strings.HasPrefix(c.pointer.Elem().PkgPath(), "k8s.io/api/") {
+		if c.pointer.Kind() == reflect.Pointer && c.isBuiltIn() {
 			return c, nil
 		}
 		return newCustomCodec(c.pointer)
@@ -53,9 +53,17 @@ func newCodec(example runtime.Object) (*codec, error) {
 	return nil, errors.New("the type does not implement metav1.Object")
 }
 
+// isBuiltIn reports whether the objects have a type of k8s.io/api.
+func (c *codec) isBuiltIn() bool { return strings.HasPrefix(c.pointer.Elem().PkgPath(), "k8s.io/api/") }
+
 // isSecret reports whether the objects are Secrets: typed, unstructured or only their metadata.
 func (c *codec) isSecret() bool {
 	return c.pointer == reflect.TypeFor[*corev1.Secret]() || c.gvk.GroupKind() == schema.GroupKind{Kind: "Secret"}
+}
+
+// isConfigMap reports whether the objects are ConfigMaps, in any of these forms.
+func (c *codec) isConfigMap() bool {
+	return c.pointer == reflect.TypeFor[*corev1.ConfigMap]() || c.gvk.GroupKind() == schema.GroupKind{Kind: "ConfigMap"}
 }
 
 func (c *codec) newObject() object { return reflect.New(c.pointer.Elem()).Interface().(object) }
@@ -83,10 +91,12 @@ func (c *codec) encode(obj any) *handle {
 	if err != nil {
 		return nil
 	}
-	if h.bytes, err = wire.NewObject(encoding, raw); err != nil {
+	bytes, err := wire.NewObject(encoding, raw)
+	if err != nil {
 		return nil
 	}
-	decoded, err := h.decode()
+	h.bytes.Store(bytes)
+	decoded, err := h.decode(bytes)
 	if err != nil || !reflect.DeepEqual(decoded, obj) {
 		return nil
 	}
@@ -97,7 +107,8 @@ func (c *codec) encode(obj any) *handle {
 // handle stands for one version of an object in client-go's queue and store. Its bytes have been
 // decoded once without an error.
 type handle struct {
-	bytes *wire.Object
+	// bytes becomes nil after pinned is set, so that an object is not stored twice.
+	bytes atomic.Pointer[wire.Object]
 	codec *codec
 	// untransformed marks an item of a list that waits for the user's transform.
 	untransformed bool
@@ -131,18 +142,18 @@ func (h *handle) indexValues(f *cache.IndexFunc) ([]string, error) {
 		}
 	}
 	values, err := (*f)(h.shared())
-	if err == nil {
+	if err == nil && h.pinned.Load() == nil {
 		h.indexed.CompareAndSwap(first, &indexEntry{f, values, first})
 	}
 	return values, err
 }
 
-func (h *handle) decode() (object, error) {
+func (h *handle) decode(bytes *wire.Object) (object, error) {
 	if h.codec.isCustom() {
-		return h.codec.flat.Decode(h.bytes).(object), nil
+		return h.codec.flat.Decode(bytes).(object), nil
 	}
 	obj := h.codec.newObject()
-	if err := (kube.Kind{GVK: h.codec.gvk}).Decode((*watch.Object)(h.bytes), obj); err != nil {
+	if err := (kube.Kind{GVK: h.codec.gvk}).Decode((*watch.Object)(bytes), obj); err != nil {
 		return nil, err
 	}
 	if h.codec.gvk.Empty() {
@@ -158,8 +169,8 @@ func (h *handle) decode() (object, error) {
 }
 
 // decodeAgain cannot fail for any input: the same bytes were decoded on arrival.
-func (h *handle) decodeAgain() object {
-	obj, err := h.decode()
+func (h *handle) decodeAgain(bytes *wire.Object) object {
+	obj, err := h.decode(bytes)
 	if err != nil {
 		panic("compact: stored bytes have changed: " + err.Error())
 	}
@@ -168,6 +179,9 @@ func (h *handle) decodeAgain() object {
 
 // loadOrCreate returns the shared object. If that has been freed, it shares the result of create.
 func (h *handle) loadOrCreate(create func() object) object {
+	if pinned := h.pinned.Load(); pinned != nil {
+		return *pinned
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if p := h.decoded.Value(); p != nil {
@@ -181,35 +195,75 @@ func (h *handle) loadOrCreate(create func() object) object {
 }
 
 // shared returns the read-only object of all users.
-func (h *handle) shared() object { return h.loadOrCreate(h.decodeAgain) }
+func (h *handle) shared() object {
+	bytes := h.bytes.Load() // if it is nil, the pinned object is shared
+	return h.loadOrCreate(func() object { return h.decodeAgain(bytes) })
+}
 
 // share offers obj, which may be nil, as the shared object. It returns the one that is shared now.
 func (h *handle) share(obj object) object { return h.loadOrCreate(func() object { return obj }) }
 
-// pin is like shared, but the object lives as long as the handle.
+// pin is like shared, but the object takes the place of the bytes for as long as the handle lives.
 func (h *handle) pin() object {
-	if h.pinned.Load() == nil {
-		h.pinned.Store(new(h.shared()))
+	if pinned := h.pinned.Load(); pinned != nil {
+		return *pinned
 	}
+	obj := h.shared()
+	if h.codec.isBuiltIn() {
+		obj = obj.DeepCopyObject().(object) // its slices have no spare capacity, which pays for the handle
+	}
+	h.pinned.CompareAndSwap(nil, &obj)
+	h.bytes.Store(nil)
+	h.indexed.Store(nil)
 	return *h.pinned.Load()
 }
 
 // DeepCopyObject returns a decoded object that the caller owns.
 func (h *handle) DeepCopyObject() runtime.Object {
+	bytes := h.bytes.Load() // if it is nil, the pinned object is shared
 	if obj := h.share(nil); obj != nil {
 		return obj.DeepCopyObject()
 	}
 	if h.codec.isCustom() {
-		return h.copyCustom()
+		return h.copyCustom(bytes)
 	}
-	return h.decodeAgain()
+	return h.decodeAgain(bytes)
 }
 
-func (h *handle) GetNamespace() string         { return h.bytes.Key().Namespace }
-func (h *handle) GetName() string              { return h.bytes.Key().Name }
-func (h *handle) GetUID() types.UID            { return types.UID(h.bytes.UID()) }
-func (h *handle) GetResourceVersion() string   { return h.bytes.ResourceVersion() }
-func (h *handle) GetLabels() map[string]string { return h.bytes.Labels().Map() }
+func (h *handle) GetNamespace() string {
+	if bytes := h.bytes.Load(); bytes != nil {
+		return bytes.Key().Namespace
+	}
+	return h.pin().GetNamespace()
+}
+
+func (h *handle) GetName() string {
+	if bytes := h.bytes.Load(); bytes != nil {
+		return bytes.Key().Name
+	}
+	return h.pin().GetName()
+}
+
+func (h *handle) GetUID() types.UID {
+	if bytes := h.bytes.Load(); bytes != nil {
+		return types.UID(bytes.UID())
+	}
+	return h.pin().GetUID()
+}
+
+func (h *handle) GetResourceVersion() string {
+	if bytes := h.bytes.Load(); bytes != nil {
+		return bytes.ResourceVersion()
+	}
+	return h.pin().GetResourceVersion()
+}
+
+func (h *handle) GetLabels() map[string]string {
+	if bytes := h.bytes.Load(); bytes != nil {
+		return bytes.Labels().Map()
+	}
+	return h.pin().GetLabels()
+}
 
 // client-go and controller-runtime call none of the other methods today. They decode the object.
 
