@@ -127,7 +127,7 @@ func TestNew_equalsStockForAwkwardTypes(t *testing.T) {
 			for range 3 { // the first read of a version checks its copy
 				goruntime.GC()
 				status := w.get("a").(*customPod).Status
-				w.see(status.Message.Fields.Address.Is4())
+				w.see(status, status.Message.Fields.Address.Is4()) // see would copy a whole object again
 				w.list()
 			}
 			stored := *w.stored("a").(*customPod)
