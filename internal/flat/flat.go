@@ -1,6 +1,6 @@
 // Package flat writes a Go value as bytes, and reads an equal value back at about the price of a deep copy.
-// Equal means reflect.DeepEqual: nil and empty stay apart, and private fields are kept. No method of the
-// value's type takes part. The bytes are valid only for the Codec that wrote them.
+// Equal means reflect.DeepEqual: nil and empty stay apart, and private fields are kept. A Codec calls no method
+// of the type but the getters of metadata. The bytes are valid only for the Codec that wrote them.
 // See docs/decisions/0029-custom-resources-are-stored-flat.md.
 //
 // A Codec refuses a value if a copy might not work like it. Such a value has:
