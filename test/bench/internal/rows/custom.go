@@ -25,7 +25,7 @@ func customGroup(s Scale) Group {
 			{name: "custom-start", work: "CPU to start, a resource", measure: client.SyncCPU, goal: 1},
 			{name: "custom-flood", work: "CPU an update, as many as the server sends", measure: "flood cpu", goal: 1.2},
 			{name: "custom-get", work: "CPU to get a random resource", measure: client.GetCPU, goal: 0.9},
-			{name: "custom-get-informer", work: "the same; controller-runtime, and Hark's own informer", measure: client.GetCPU, ours: hark},
+			{name: "custom-get-informer", work: "the same; controller-runtime, and Hark's own informer, whose first two reads decode JSON", measure: client.GetCPU, ours: hark},
 		},
 	}
 }
