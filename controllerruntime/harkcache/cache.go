@@ -104,7 +104,9 @@ func NewInformerWithOptions(lw toolscache.ListerWatcher, example runtime.Object,
 // newInformer returns a compact informer where it can, and otherwise client-go's.
 func (k *kindState) newInformer(lw toolscache.ListerWatcher, example runtime.Object, o compact.Options) toolscache.SharedIndexInformer {
 	o.StripsManagedFields = stripsManagedFields
-	o.OnKeptDecoded = func() { k.logOnce("encoding would change some objects, such as results of a transform or custom types with private pointers") }
+	o.OnKeptDecoded = func() {
+		k.logOnce("encoding would change some objects, such as results of a transform or custom types with private pointers")
+	}
 	informer, err := compact.New(lw, example, o)
 	if k.noCopy {
 		err = errors.New(reasonNoCopy)
