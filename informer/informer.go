@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/internal/copies"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
@@ -41,6 +42,7 @@ type Informer[T any] struct {
 	holder
 	shared  *factory.Informer
 	factory *Factory
+	copies  copies.Cache
 }
 
 // holder makes the embedded field of Informer private.
@@ -107,6 +109,14 @@ func (i *Informer[T]) decode(raw *watch.Object) (*T, error) {
 	return object, nil
 }
 
+// decodeStored is decode for Get and List, which may read a version again and again.
+func (i *Informer[T]) decodeStored(raw *watch.Object) (*T, error) {
+	if kept := view.Kept[T](raw); kept != nil {
+		return kept, nil
+	}
+	return copies.Decode[T](&i.copies, i.shared.Source.Kind(), raw)
+}
+
 // checkRunning returns an error after the end of the factory's Run. The shared informer may go on for others.
 func (i *Informer[T]) checkRunning() error {
 	if i.factory.isStopped() {
@@ -136,7 +146,7 @@ func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 	if err != nil {
 		return nil, err
 	}
-	return i.decode(raw)
+	return i.decodeStored(raw)
 }
 
 // List returns the objects of a namespace that match a selector, in no particular order. "" and nil
@@ -195,7 +205,7 @@ func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selecto
 		if !selectsAll && !selector.Matches((*wire.Object)(raw).Labels()) {
 			continue
 		}
-		object, err := i.decode(raw)
+		object, err := i.decodeStored(raw)
 		if err != nil {
 			failure = cmp.Or(failure, err)
 			continue

@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/internal/copies"
 	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
@@ -21,6 +22,8 @@ import (
 // Cache has the decoded objects that the garbage collector has not freed yet. It keeps neither them nor their bytes
 // alive. The zero value is ready to use. It is safe for concurrent use, and must not be copied.
 type Cache struct {
+	copies copies.Cache // for Take
+
 	mu sync.Mutex
 	// results has an entry for each result. The result's cleanup removes it, or Take does.
 	results map[key]*entry
@@ -78,11 +81,7 @@ func Take[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
 	if unread := removeUnread[T](c, kind, object); unread != nil {
 		return unread, nil
 	}
-	result := new(T)
-	if err := kind.Decode(object, result); err != nil {
-		return nil, err
-	}
-	return result, nil
+	return copies.Decode[T](&c.copies, kind, object)
 }
 
 // acquire returns a shared result, and counts one more reader of its entry. The entry is nil for a view.
