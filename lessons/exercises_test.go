@@ -56,3 +56,20 @@ func testExercises(t *testing.T, contents map[string]string, args ...string) (st
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
+
+func TestExercises_answerTheCommandsOfTheChapter(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compiles the exercises")
+	}
+	for _, c := range []struct{ dir, flags, want string }{
+		{"03_watch", "-v", "go test -v -tags exercise\n"},
+		{"04_workqueue", "-v -run TestWorkersRetryOnError", `go test -v -tags exercise -run "TestWorkersRetryOnError"`},
+	} {
+		cmd := exec.Command("go", strings.Fields("test -vet=off "+c.flags)...)
+		cmd.Dir = filepath.Join("exercises", c.dir)
+		out, err := cmd.CombinedOutput()
+		if err != nil || !strings.Contains(string(out), c.want) {
+			t.Errorf("%s: go test %s: %v; want the hint %s\n%s", c.dir, c.flags, err, c.want, out)
+		}
+	}
+}

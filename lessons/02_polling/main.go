@@ -1,5 +1,7 @@
 // Command 02_polling measures the costs and the missed changes of polling and of a
 // watch. It needs no cluster. See ../README.md.
+//
+// 本程序测量轮询和 Watch 的开销与漏掉的变化，不需要集群。见 ../README.zh.md。
 package main
 
 import (

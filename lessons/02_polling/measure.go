@@ -17,20 +17,24 @@ import (
 
 const (
 	namespace = "default"
-	idlePods  = 300 // pods that never change
+	idlePods  = 300 // pods that never change / 始终不变的 Pod
 	// changeInterval is the time between two changes. It does not divide the period, so
 	// polling sees the pods at different moments of their lives.
+	//
+	// 两次变化的间隔。它不能整除轮询周期，所以每次轮询看到的 Pod 处于不同阶段。
 	changeInterval = 700 * time.Millisecond
 )
 
 // figures holds the measurements of one way of observing.
+// figures 是一种观察方式的测量结果。
 type figures struct {
-	Delay  time.Duration // mean time between a change and its observation
-	Bytes  int64         // received
-	Missed int           // changes that were not observed
+	Delay  time.Duration // mean time between a change and its observation / 从变化到发现的平均时间
+	Bytes  int64         // received / 收到的字节数
+	Missed int           // changes that were not observed / 漏掉的变化
 }
 
 // measure changes pods for a while and observes them in both ways.
+// measure 持续修改 Pod，同时用两种方式观察。
 func measure(ctx context.Context, server *harktest.Server, period, duration time.Duration) (changes int, polled, watched figures, err error) {
 	if err := server.Preload(newIdlePods()...); err != nil {
 		return 0, figures{}, figures{}, err
@@ -49,7 +53,7 @@ func measure(ctx context.Context, server *harktest.Server, period, duration time
 	running.Go(func() { err2 = watcher.watchPods(observing) })
 	changedAt, err := runJobs(ctx, server, duration)
 	if err == nil {
-		err = sleep.For(ctx, period) // the poller lists once more
+		err = sleep.For(ctx, period) // the poller lists once more / 等轮询再 List 一次
 	}
 	stop()
 	running.Wait()
@@ -58,6 +62,8 @@ func measure(ctx context.Context, server *harktest.Server, period, duration time
 
 // runJobs runs jobs one after the other, and returns the time of each change by its
 // name.
+//
+// runJobs 依次运行任务，返回每个变化发生的时间。
 func runJobs(ctx context.Context, server *harktest.Server, duration time.Duration) (map[string]time.Time, error) {
 	changedAt := map[string]time.Time{}
 	for end := time.Now().Add(duration); time.Now().Before(end); {
@@ -70,6 +76,8 @@ func runJobs(ctx context.Context, server *harktest.Server, duration time.Duratio
 
 // runJob creates a pod, which runs, fails for a moment, runs again and is
 // deleted.
+//
+// runJob 创建一个 Pod：运行、短暂失败、恢复，最后删除。
 func runJob(ctx context.Context, server *harktest.Server, job *corev1.Pod, changedAt map[string]time.Time) error {
 	k := watch.Key{Namespace: namespace, Name: job.Name}
 	setPhase := func(phase corev1.PodPhase) error {
@@ -100,6 +108,7 @@ func runJob(ctx context.Context, server *harktest.Server, job *corev1.Pod, chang
 }
 
 // figures compares the observed changes with the real ones.
+// figures 比较观察到的变化和实际的变化。
 func (o *observer) figures(changedAt map[string]time.Time) figures {
 	o.mu.Lock()
 	defer o.mu.Unlock()

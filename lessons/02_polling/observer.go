@@ -18,6 +18,7 @@ import (
 )
 
 // observer observes the pods over its own connection, whose bytes are counted.
+// observer 用独立的连接观察 Pod，并统计流量。
 type observer struct {
 	pods   corev1client.PodInterface
 	client *kube.Client
@@ -44,6 +45,7 @@ func newObserver(cfg *rest.Config) (*observer, error) {
 }
 
 // versionID returns the name of a change to a version, and deletionID the name of a deletion.
+// versionID 和 deletionID 分别为修改和删除命名。
 func versionID(k watch.Key, resourceVersion string) string { return k.String() + "@" + resourceVersion }
 func deletionID(k watch.Key) string                        { return k.String() + " gone" }
 
@@ -54,6 +56,7 @@ func (o *observer) record(change string) {
 }
 
 // poll lists all pods once per period and compares them with the last list.
+// poll 每个周期 List 全部 Pod，与上一次的结果比较。
 func (o *observer) poll(ctx context.Context, period time.Duration) error {
 	tick := time.NewTicker(period)
 	defer tick.Stop()
@@ -83,6 +86,7 @@ func (o *observer) poll(ctx context.Context, period time.Duration) error {
 }
 
 // list returns the version of each pod.
+// list 返回每个 Pod 的版本。
 func (o *observer) list(ctx context.Context) (map[watch.Key]string, error) {
 	list, err := o.pods.List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -96,6 +100,7 @@ func (o *observer) list(ctx context.Context) (map[watch.Key]string, error) {
 }
 
 // watchPods gets changes from an informer.
+// watchPods 从 informer 接收变化。
 func (o *observer) watchPods(ctx context.Context) error {
 	f := informer.NewFactory(o.client, informer.Options{Namespace: namespace})
 	pods, err := informer.For[corev1.Pod](ctx, f)
@@ -114,6 +119,7 @@ func (o *observer) watchPods(ctx context.Context) error {
 }
 
 // ignoreCanceled returns err, or nil if err is the end of ctx.
+// ignoreCanceled 忽略 ctx 结束引起的错误。
 func ignoreCanceled(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil
@@ -123,6 +129,8 @@ func ignoreCanceled(ctx context.Context, err error) error {
 
 // countBytes returns a configuration whose connections add the bytes that they read
 // to n.
+//
+// countBytes 返回一份配置，它的连接把读到的字节数累加到 n。
 func countBytes(cfg *rest.Config, n *atomic.Int64) *rest.Config {
 	cfg = rest.CopyConfig(cfg)
 	dial := cfg.Dial

@@ -10,6 +10,7 @@ import (
 )
 
 // watchWithClientGo does the same as watchWithHark with client-go's informer.
+// watchWithClientGo 用 client-go 的 informer 实现同样的功能。
 func watchWithClientGo(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error {
 	transport, err := rest.HTTPClientFor(cfg)
 	if err != nil {
@@ -29,7 +30,7 @@ func watchWithClientGo(ctx context.Context, cfg *rest.Config, namespace string, 
 		UpdateFunc: func(old, obj any) { print(formatUpdate(old.(*corev1.Pod), obj.(*corev1.Pod))) },
 		DeleteFunc: func(obj any) {
 			if missed, ok := obj.(cache.DeletedFinalStateUnknown); ok {
-				obj = missed.Obj // a tombstone: only a list has shown the deletion
+				obj = missed.Obj // a tombstone: only a list has shown the deletion / 墓碑：重新 List 才发现的删除
 			}
 			print(formatEvent("Deleted", obj.(*corev1.Pod)))
 		},

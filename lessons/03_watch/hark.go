@@ -12,6 +12,8 @@ import (
 
 // watchWithHark prints a line for each event of the pods of a namespace until
 // ctx ends.
+//
+// watchWithHark 用 Hark 监听 Pod，每个事件打印一行，直到 ctx 结束。
 func watchWithHark(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error {
 	client, err := kube.New(cfg, kube.Options{})
 	if err != nil {

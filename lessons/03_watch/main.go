@@ -1,5 +1,7 @@
 // Command 03_watch prints the changes of the pods in a namespace. See
 // ../README.md.
+//
+// 本程序打印一个 namespace 里 Pod 的变化。见 ../README.zh.md。
 package main
 
 import (
@@ -18,10 +20,13 @@ import (
 )
 
 // resyncPeriod is the interval at which the handler gets all objects of the cache again.
+// 每隔 resyncPeriod，回调会再次收到缓存里的全部对象。
 const resyncPeriod = 30 * time.Second
 
 // An engine watches the pods of a namespace until ctx ends, and prints a line for
 // each event.
+//
+// engine 监听 Pod，每个事件打印一行，直到 ctx 结束。
 type engine func(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error
 
 var engines = map[string]engine{

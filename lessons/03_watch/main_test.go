@@ -32,3 +32,17 @@ func TestConfig_explainsAMissingClusterOrNamespace(t *testing.T) {
 		}
 	}
 }
+
+func TestConfig_namesAStoppedCluster(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "kubeconfig")
+	t.Setenv("KUBECONFIG", path)
+	server, err := harktest.New(harktest.Options{})
+	must(t, err)
+	must(t, server.WriteKubeconfig(path))
+	address := server.Config().Host
+	server.Close()
+	_, err = cluster.Config(t.Context(), "default")
+	if !strings.HasPrefix(fmt.Sprint(err), "连不上集群 "+address) {
+		t.Errorf("got %v; want an error that names %s", err, address)
+	}
+}

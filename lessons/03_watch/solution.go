@@ -11,9 +11,11 @@ import (
 )
 
 // EventType is the type of a watch event.
+// EventType 是事件的类型。
 type EventType = watch.EventType
 
 // The types of a change. The informer handles BOOKMARK and ERROR itself.
+// 三种变化。BOOKMARK 和 ERROR 由 informer 自己处理。
 const (
 	EventAdded    = watch.EventAdded
 	EventModified = watch.EventModified
@@ -22,6 +24,8 @@ const (
 
 // ClassifyEvent returns the event type for raw, ignoring case. Unknown names are
 // returned unchanged.
+//
+// ClassifyEvent 把原始事件名归类，不区分大小写；未知的事件名原样返回。
 func ClassifyEvent(raw string) EventType {
 	switch t := EventType(strings.ToUpper(raw)); t {
 	case EventAdded, EventModified, EventDeleted:
@@ -32,6 +36,7 @@ func ClassifyEvent(raw string) EventType {
 }
 
 // DescribeEvent describes an event type in one sentence.
+// DescribeEvent 用一句话说明事件。
 func DescribeEvent(t EventType) string {
 	switch t {
 	case EventAdded:
@@ -46,13 +51,15 @@ func DescribeEvent(t EventType) string {
 }
 
 // PodEvent is an event of a pod with its description.
+// PodEvent 是带说明的事件。
 type PodEvent struct {
 	Type   EventType
-	Pod    string // "" where the raw event named none
+	Pod    string // "" where the raw event named none / 没有 Pod 名时为空
 	Reason string
 }
 
 // Summarize converts raw events such as "ADDED pod-1", in order.
+// Summarize 按顺序转换 "ADDED pod-1" 这样的原始事件。
 func Summarize(events []string) []PodEvent {
 	out := make([]PodEvent, 0, len(events))
 	for _, raw := range events {
@@ -65,6 +72,8 @@ func Summarize(events []string) []PodEvent {
 
 // BuildInformer returns client-go's informer for the pods of a namespace, with a
 // resync every 30 seconds. Run starts it.
+//
+// BuildInformer 返回 client-go 的 Pod informer，每 30 秒 resync 一次。调用 Run 才会启动。
 func BuildInformer(client kubernetes.Interface, namespace string) (cache.SharedIndexInformer, error) {
 	factory := informers.NewSharedInformerFactoryWithOptions(client, resyncPeriod, informers.WithNamespace(namespace))
 	return factory.Core().V1().Pods().Informer(), nil

@@ -1,4 +1,5 @@
 // Command 04_workqueue runs two workers for three keys. See ../README.md.
+// 本程序让两个 worker 处理三个 key。见 ../README.zh.md。
 package main
 
 import (
@@ -37,6 +38,7 @@ func main() {
 }
 
 // newQueue returns the engine's queue, and process with the retries of that queue.
+// newQueue 返回所选的队列，并给 process 加上该队列的重试方式。
 func newQueue(engine string, process ProcessFunc) (Queue, ProcessFunc, error) {
 	switch engine {
 	case "own":
@@ -54,8 +56,10 @@ func newQueue(engine string, process ProcessFunc) (Queue, ProcessFunc, error) {
 
 // failFirst returns a function that prints each key, and fails for one key the
 // given number of times. It prints the pause before each retry.
+//
+// failFirst 返回处理函数：打印每个 key，让其中一个失败若干次，并打印每次重试前的等待时间。
 func failFirst(out io.Writer, bad string, failures int64) ProcessFunc {
-	var lastFailure time.Time // needs no lock: only one worker at a time has the key
+	var lastFailure time.Time // needs no lock: only one worker at a time has the key / 同一个 key 不会并发处理，不用加锁
 	return func(key string) error {
 		if key == bad && !lastFailure.IsZero() {
 			fmt.Fprintf(out, "等待 %v 后重试 %s\n", time.Since(lastFailure).Round(time.Millisecond), key)

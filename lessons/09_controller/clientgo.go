@@ -18,6 +18,8 @@ import (
 
 // clientGoController does the same as controller with client-go's parts. client-go
 // has no worker pool, so its loop is written out below.
+//
+// clientGoController 用 client-go 实现同样的控制器。client-go 没有 worker 池，循环要自己写。
 type clientGoController struct {
 	api         appsclient.DeploymentsGetter
 	deployments cache.SharedIndexInformer
@@ -39,12 +41,14 @@ func newClientGoController(client kubernetes.Interface, namespace string, print 
 
 // Run runs the controller until ctx ends, and returns when everything that it
 // started has ended.
+//
+// Run 运行控制器，直到 ctx 结束；它启动的 goroutine 全部退出后才返回。
 func (c *clientGoController) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
-	defer c.queue.ShutDown() // wakes the workers: Get has no context
+	defer c.queue.ShutDown() // wakes the workers: Get has no context / Get 不接受 context，靠关闭队列唤醒
 	registered, err := c.deployments.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc:    c.enqueue,
 		UpdateFunc: func(_, obj any) { c.enqueue(obj) },
@@ -55,7 +59,7 @@ func (c *clientGoController) Run(ctx context.Context) error {
 	}
 	running.Go(func() { c.deployments.RunWithContext(ctx) })
 	if !cache.WaitFor(ctx, "", registered.HasSyncedChecker()) {
-		return context.Cause(ctx) // client-go has logged the reason
+		return context.Cause(ctx) // client-go has logged the reason / 原因已写入日志
 	}
 	for range workers {
 		running.Go(func() {
@@ -68,7 +72,7 @@ func (c *clientGoController) Run(ctx context.Context) error {
 }
 
 func (c *clientGoController) enqueue(obj any) {
-	key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj) // obj may be a tombstone
+	key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj) // obj may be a tombstone / obj 可能是墓碑
 	if err == nil {
 		c.queue.Add(key)
 	}
@@ -76,6 +80,8 @@ func (c *clientGoController) enqueue(obj any) {
 
 // processNext does the work of Hark's workqueue.Pool. It lacks timeouts, a limit of
 // tries, a list of failed keys, and the handling of panics.
+//
+// processNext 相当于 Hark 的 workqueue.Pool，但没有超时、次数上限、失败列表和 panic 处理。
 func (c *clientGoController) processNext(ctx context.Context) bool {
 	key, shutdown := c.queue.Get()
 	if shutdown {
@@ -102,10 +108,13 @@ func (c *clientGoController) reconcile(ctx context.Context, key string) error {
 	}
 	// The object belongs to the cache: copy it before you change it. scale only
 	// reads it.
+	//
+	// 对象属于缓存，修改前必须复制。scale 只读不写。
 	return scale(ctx, c.api, obj.(*appsv1.Deployment), c.print)
 }
 
 // controlWithClientGo runs the controller until ctx ends.
+// controlWithClientGo 运行控制器，直到 ctx 结束。
 func controlWithClientGo(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error {
 	transport, err := rest.HTTPClientFor(cfg)
 	if err != nil {

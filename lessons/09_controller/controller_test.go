@@ -115,10 +115,18 @@ func TestInvalidLabelIsParkedUntilItChanges(t *testing.T) {
 		web := deployment("web", "three")
 		must(t, f.Create(t.Context(), web))
 		time.Sleep(resyncPeriod / 2)
-		f.wantLines("default/web 搁置，等待变化")
+		f.wantLines("default/web 搁置，等待变化或 resync")
 		must(t, f.Change(t.Context(), web, func() { web.Labels[minReplicas] = "3" }))
 		time.Sleep(time.Second)
 		f.wantReplicas(web, 3)
+	})
+}
+
+func TestResyncRunsAParkedKeyAgain(t *testing.T) {
+	withBothEngines(t, func(t *testing.T, f *fixture) {
+		must(t, f.Create(t.Context(), deployment("web", "three")))
+		time.Sleep(resyncPeriod * 3 / 2)
+		f.wantLines("default/web 搁置，等待变化或 resync", "default/web 搁置，等待变化或 resync")
 	})
 }
 

@@ -22,6 +22,8 @@ const (
 	workers = 2
 	// resyncPeriod is the interval at which every key is queued again. It repairs
 	// mistakes in handling, not missed events.
+	//
+	// 每隔 resyncPeriod，所有 key 重新入队，包括搁置的。它能纠正处理时的失误，但找不回漏掉的事件。
 	resyncPeriod = 30 * time.Second
 )
 
@@ -32,6 +34,8 @@ const (
 //
 // The queue holds keys and no objects, so a worker always reads the newest
 // version.
+//
+// controlWithHark 运行控制器，直到 ctx 结束。队列里只有 key，所以 worker 总是读到最新的对象。
 func controlWithHark(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error {
 	client, err := kube.New(cfg, kube.Options{})
 	if err != nil {
@@ -56,14 +60,16 @@ func controlWithHark(ctx context.Context, cfg *rest.Config, namespace string, pr
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
-	running.Go(func() { _ = f.Run(ctx) }) // ends only with ctx
+	running.Go(func() { _ = f.Run(ctx) }) // ends only with ctx / 随 ctx 结束
 
 	// Workers start when the cache is complete.
+	// 缓存同步完成后才启动 worker。
 	if err := f.WaitSync(ctx); err != nil {
-		return err // it has the reason, such as a missing permission
+		return err // it has the reason, such as a missing permission / 错误里有原因，比如缺少权限
 	}
 	c := &controller{api: api, deployments: deployments, print: print}
 	// printFailure takes the place of the pool's own log.
+	// 失败由 printFailure 打印，所以关闭 Pool 自带的日志。
 	options := workqueue.PoolOptions[watch.Key]{Workers: workers, OnEnd: c.printFailure, Logger: slog.New(slog.DiscardHandler)}
 	return workqueue.NewPool(queue, c.reconcile, options).Run(ctx)
 }
@@ -76,10 +82,12 @@ type controller struct {
 
 // reconcile brings one Deployment to the wanted state. It does not depend on the
 // event that queued the key.
+//
+// reconcile 让一个 Deployment 达到期望状态，不关心是哪个事件触发的。
 func (c *controller) reconcile(ctx context.Context, k watch.Key) (workqueue.Result, error) {
 	d, err := c.deployments.Get(k)
 	if errors.Is(err, informer.ErrOutsideSelection) {
-		return workqueue.Result{}, nil // deleted, or without the label now
+		return workqueue.Result{}, nil // deleted, or without the label now / 已删除，或标签已去掉
 	} else if err != nil {
 		return workqueue.Result{}, err
 	}
@@ -90,6 +98,7 @@ func (c *controller) reconcile(ctx context.Context, k watch.Key) (workqueue.Resu
 }
 
 // printFailure prints a failed reconcile. The pool retries or parks its key.
+// printFailure 打印失败的调谐。Pool 会重试或搁置这个 key。
 func (c *controller) printFailure(r workqueue.Attempt[watch.Key]) {
 	if r.Err != nil {
 		c.print(formatFailure(r.Item.String(), r.Err, r.Outcome == workqueue.Retried))

@@ -1,5 +1,7 @@
 // Command 09_controller scales Deployments up to the number in their label
 // min-replicas. See ../README.md.
+//
+// 本程序把 Deployment 扩容到标签 min-replicas 指定的副本数。见 ../README.zh.md。
 package main
 
 import (
@@ -18,6 +20,8 @@ import (
 
 // An engine runs the controller for a namespace until ctx ends, and prints its
 // changes.
+//
+// engine 运行控制器并打印它做的修改，直到 ctx 结束。
 type engine func(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error
 
 var engines = map[string]engine{

@@ -14,15 +14,20 @@ import (
 
 // minReplicas is the label with the minimum number of replicas. Deployments
 // without it are ignored.
+//
+// 这个标签指定最少的副本数。没有它的 Deployment 不受影响。
 const minReplicas = "min-replicas"
 
 // errLabel is wrapped by errors that need a change of the label.
+// errLabel 表示必须修改标签才能解决的错误。
 var errLabel = errors.New("无效的标签 " + minReplicas)
 
 // replicas returns the current and the wanted number of replicas of a Deployment.
 // It is a pure function.
+//
+// replicas 是纯函数，返回当前的和期望的副本数。
 func replicas(d *appsv1.Deployment) (have, want int32, err error) {
-	have = 1 // the API's default
+	have = 1 // the API's default / API 的默认值
 	if d.Spec.Replicas != nil {
 		have = *d.Spec.Replicas
 	}
@@ -39,6 +44,9 @@ func replicas(d *appsv1.Deployment) (have, want int32, err error) {
 // The update contains the version that was read. If the object has changed since,
 // the server answers 409 Conflict, and the next try reads the newer version. So an
 // old cache never overwrites somebody else's change.
+//
+// scale 设置副本数并打印一行，不修改 d。请求带着读到的版本：如果对象已经变了，服务器返回 409，
+// 重试时会读到新版本。所以旧缓存不会覆盖别人的修改。
 func scale(ctx context.Context, api appsclient.DeploymentsGetter, d *appsv1.Deployment, print func(line string)) error {
 	have, want, err := replicas(d)
 	if err != nil || have >= want {
@@ -55,9 +63,10 @@ func scale(ctx context.Context, api appsclient.DeploymentsGetter, d *appsv1.Depl
 }
 
 // formatFailure formats the line for a failed run.
+// formatFailure 生成失败时打印的那一行。
 func formatFailure(key string, err error, again bool) string {
 	if again {
 		return fmt.Sprintf("%s 失败，退避后重试: %v", key, err)
 	}
-	return fmt.Sprintf("%s 搁置，等待变化: %v", key, err)
+	return fmt.Sprintf("%s 搁置，等待变化或 resync: %v", key, err)
 }

@@ -199,3 +199,18 @@ func allTests(t *testing.T) []string {
 	}
 	return all
 }
+
+// A browser shows a line break as a space, and Chinese has no spaces between its words.
+var brokenChinese = regexp.MustCompile(`(?m)^(?:[^ |#\n]|  \S).*[\p{Han}，、；：]\n(?:  )?[^-\s|#].*`)
+
+func TestChinesePages_breakNoSentence(t *testing.T) {
+	all, err := fs.Glob(os.DirFS("."), "*/*.zh.md")
+	must(t, err)
+	for _, page := range append(all, "README.zh.md") {
+		for _, lines := range brokenChinese.FindAllString(fencedCode.ReplaceAllString(readFile(t, page), ""), -1) {
+			t.Errorf("%s: join these lines:\n%s", page, lines)
+		}
+	}
+}
+
+var fencedCode = regexp.MustCompile("(?s)```.*?```")

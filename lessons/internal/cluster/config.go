@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net/url"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -16,8 +17,13 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Config loads the kubeconfig. Its error says in Chinese what to do. It logs a warning if the
-// namespace does not exist, because the lesson would wait silently.
+// answerTimeout leaves time for a credential plugin.
+const answerTimeout = 10 * time.Second
+
+// Config loads the kubeconfig. It fails if the cluster does not answer, and says in Chinese what to do.
+// It logs a warning if the namespace does not exist. In both cases the lesson would wait silently.
+//
+// Config 读取 kubeconfig。连不上集群时返回错误，namespace 不存在时打印警告，免得程序一声不响地等待。
 func Config(ctx context.Context, namespace string) (*rest.Config, error) {
 	cfg, _, err := kube.LoadConfig(kube.ConfigOptions{})
 	if _, missing := errors.AsType[*kube.NoConfigError](err); missing {
@@ -29,9 +35,13 @@ func Config(ctx context.Context, namespace string) (*rest.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig 无效：%w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	if _, err := client.Namespaces().Get(ctx, namespace, metav1.GetOptions{}); apierrors.IsNotFound(err) {
+	_, err = client.Namespaces().Get(ctx, namespace, metav1.GetOptions{})
+	if _, unanswered := errors.AsType[*url.Error](err); unanswered {
+		return nil, fmt.Errorf("连不上集群 %s：%w\n请启动集群，或在仓库根目录运行 go run ./cmd/hark demo，再按它打印的路径设置 KUBECONFIG", cfg.Host, err)
+	}
+	if apierrors.IsNotFound(err) {
 		log.Printf("namespace %s 不存在，会一直等待它出现。创建它：kubectl create namespace %[1]s", namespace)
 	}
 	return cfg, nil
