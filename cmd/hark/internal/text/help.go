@@ -75,12 +75,12 @@ Secret 的值一律隐去；对象中不含 managedFields，除非加上 --show-
 {command} watch pods,deployments -A -o json`)
 
 	DemoShort = message("Show events, retries and a controller, without a cluster", "无需集群，演示事件、重试和控制器")
-	DemoLong  = message(`Start an API server in this process and show four things live: the events of a pod; a
+	DemoLong  = message(`Start an API server in this process and show five things live: the events of a pod; a
 burst of changes that causes few runs; a key that fails and is retried; a controller
-that scales a Deployment. After that the demo goes on, and reacts to your changes with
-kubectl from another terminal.`,
-		`在本进程内启动一个 API server，实时演示四件事：一个 Pod 的事件；大量变化只引起几次运行；
-一个 key 失败后重试；一个控制器为 Deployment 扩容。演示之后程序继续运行：
+that scales a Deployment; a new object that overtakes a backlog. After that the demo goes
+on, and reacts to your changes with kubectl from another terminal.`,
+		`在本进程内启动一个 API server，实时演示五件事：一个 Pod 的事件；大量变化只引起几次运行；
+一个 key 失败后重试；一个控制器为 Deployment 扩容；新对象越过积压。演示之后程序继续运行：
 在另一个终端用 kubectl 修改对象，这里会显示变化。`)
 	DemoExamples = message(`# Until Ctrl+C
 {command} demo

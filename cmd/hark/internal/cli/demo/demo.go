@@ -135,7 +135,7 @@ func (p *player) playParts(ctx context.Context, tasks *taskGroup) error {
 	if err := p.showPods(ctx, tasks); err != nil {
 		return err
 	}
-	for i, part := range []func(context.Context, *taskGroup) error{p.playPodLifecycle, p.playBurst, p.playRetry, p.playController} {
+	for i, part := range []func(context.Context, *taskGroup) error{p.playPodLifecycle, p.playBurst, p.playRetry, p.playController, p.playBacklog} {
 		p.part = i + 1
 		if err := part(ctx, tasks); err != nil {
 			return err
