@@ -25,6 +25,10 @@ oldest: ## the library's tests with the versions in go.mod, the oldest that it s
 	GOWORK=off $(GO) test -vet=off ./...
 	cd controllerruntime && GOWORK=off $(GO) test -vet=off ./...
 
+.PHONY: recipes
+recipes: ## build modules outside the clone by the commands in the READMEs and docs/adopt.md; asks the module proxy
+	$(GO) test -vet=off -count=1 -timeout 30m ./suites/repository -run TestRecipes -recipes
+
 test-rest: ## the tests of the other modules that need no real server or browser
 	$(GO) test ./controllerruntime/... ./cmd/hark-apiserver/... ./test/bench/... ./test/cast ./test/compare
 	$(GO) test -short ./test/cluster/...
@@ -32,7 +36,7 @@ test-rest: ## the tests of the other modules that need no real server or browser
 race: ## make test and controllerruntime under the race detector
 	$(GO) test -vet=off -race -timeout 30m $(PACKAGES) ./controllerruntime/...
 
-check: fmt lint tidy cross race ## what CI runs besides make test
+check: fmt lint tidy cross race ## the static checks of CI, cross-builds and the race detector
 
 fmt: ## fail if a file is not formatted
 	@files=$$(gofmt -l .); if [ -n "$$files" ]; then echo "not formatted:"; echo "$$files"; exit 1; fi
@@ -137,6 +141,10 @@ build: ## bin/hark, bin/kubectl-hark and bin/hark-apiserver
 
 snapshot: ## the files of a release, in dist; the image needs Docker, and SKIP=ko leaves it out
 	"$$(.ci/tool goreleaser)" release --clean --timeout 90m --snapshot --skip=$(SKIP)
+
+.PHONY: tag
+tag: ## tag all published modules at HEAD with VERSION=v0.1.0; pushes nothing
+	.ci/tag $(VERSION)
 
 release: ## publish the tag at HEAD; the release workflow calls this
 	"$$(.ci/tool goreleaser)" release --clean --timeout 90m
