@@ -9,30 +9,18 @@ concurrency:
   group: ci-${{ github.ref }}
   cancel-in-progress: true
 jobs:
-  make:
+  linux:
+    uses: ./.github/workflows/stages.yaml
+    with: {group: change, minutes: 60}
+  released: # on the other systems of .goreleaser.yaml
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest]
-        make:
-          - test test-rest
-          - oldest
-          - race
-          - fmt lint tidy
-          - cross
-          - vuln VULN=required
-          - browser
-          - compat-quick
-          - conformance cache-suite controller-runtime-tests
-        include:
-          - {os: macos-latest, make: test}
+        os: [macos-latest, windows-latest, windows-11-arm]
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
-      - uses: actions/cache@v4
-        with:
-          path: ~/.cache/hark/cluster
-          key: cluster-${{ runner.os }}-${{ matrix.make }}-${{ hashFiles('test/cluster/recipe/**', 'test/cluster/recipe.go') }}
-      - run: make ${{ matrix.make }}
+      - run: .ci/run demo released
+        shell: bash

@@ -14,7 +14,9 @@ jobs:
         with:
           fetch-depth: 0
       - uses: ./.github/actions/setup
-      - run: make test test-rest vuln VULN=required
+      - run: .ci/run test vuln
+        env:
+          VULN: required
       - run: make release
         env:
           GITHUB_TOKEN: ${{ secrets.GITHUB_TOKEN }}
