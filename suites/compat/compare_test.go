@@ -69,7 +69,19 @@ type world struct {
 	hark, oracle []*client
 	changes      []time.Time // the first one is the clients' start
 	figures      string
+
+	// outage is the time that a real server took to restart, or 0. Where the clients' random pauses stand at its
+	// end is luck, even with many clients. So fixed limits apply to the first change after it, and to the retries.
+	outage            time.Duration
+	changeAfterOutage int // an index of changes; set with outage
 }
+
+const (
+	// recoveryLimit is client-go's longest pause, without its jitter.
+	recoveryLimit = 30 * time.Second
+	// retriesPerSecond is above the rate of Hark's shortest pause, 0.64 s.
+	retriesPerSecond = 2
+)
 
 // row runs a situation and prints its result.
 func row(t *testing.T, s situation, run func(*world)) {
@@ -135,15 +147,20 @@ func (w *world) judge(fresh map[string]string) {
 		if w.random && i > 0 {
 			limit = slices.Max(oracle.delays[1:])
 		}
+		if w.outage > 0 && i == w.changeAfterOutage {
+			limit = recoveryLimit
+		}
 		if hark.delays[i] > limit+max(2*time.Second, limit/5) {
-			w.t.Errorf("change %d (0 is the first list): Hark %s, client-go %s", i, seconds(hark.delays[i]), seconds(limit))
+			w.t.Errorf("change %d (0 is the first list): Hark %s, client-go %s, limit %s and a margin", i,
+				seconds(hark.delays[i]), seconds(oracle.delays[i]), seconds(limit))
 			break
 		}
 	}
 	if oracle.kept && !hark.kept {
 		w.t.Error("only client-go got and kept its Lease")
 	}
-	if hark.requests > 2*oracle.requests {
+	retries := int(retriesPerSecond * w.outage.Seconds())
+	if hark.requests > 2*oracle.requests+retries {
 		w.t.Errorf("Hark sent %d requests, client-go %d", hark.requests, oracle.requests)
 	}
 	if w.healthy && hark.warnings != "" {

@@ -120,11 +120,16 @@ func killedBackend(s, victim *server) situation {
 
 // replacement kills a server and starts that of a folder in its place.
 func replacement(name string, s *server, folder string) situation {
-	return situation{name: name, random: true, play: func(w *world) {
+	return situation{name: name, play: func(w *world) {
 		changes(2, 3*time.Second)(w)
+		killed := time.Now()
 		s.kill()
 		s.start(folder)
+		w.outage = time.Since(killed)
+		w.changeAfterOutage = len(w.changes)
 		w.change()
+		w.await(func(c state) bool { return len(c.seen) == len(w.changes) })
+		w.change() // both sides watch again, so this delay is compared as usual
 	}}
 }
 
