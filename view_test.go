@@ -248,6 +248,44 @@ func checkWrongView[K any](t *testing.T) {
 	})
 }
 
+func TestView_failsAtTheStartIfItsInformerCannotFillIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := informer.NewFactory(newWorld(t).client, informer.Options{})
+		_, otherKind := informer.Select[address](t.Context(), f, configMapGVK, kube.SourceOptions{})
+		_, metadata := informer.Select[address](t.Context(), f, podGVK, kube.SourceOptions{MetadataOnly: true})
+		_, identity := informer.Select[address](t.Context(), f, podGVK, kube.SourceOptions{IdentityOnly: true})
+		for want, err := range map[string]error{"Kind=ConfigMap": otherKind, "MetadataOnly": metadata, "IdentityOnly": identity} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("Select: %v; want an error about %s", err, want)
+			}
+		}
+	})
+}
+
+// The first change may be the work of a reconcile, which must then be repeated.
+func TestView_wakesAKeyIfAListMayHideAChangeAndItsUndoing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, errors.Join(w.Create(t.Context(), podNamed("changed")), w.Create(t.Context(), podNamed("untouched"))))
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[address]{Logger: quiet,
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *address) (hark.Result, error) {
+				seen.add(k.Name)
+				return hark.Result{}, nil
+			}}))
+		settle(time.Minute)
+		seen.want(t, "changed, untouched")
+		lift := w.Inject(harktest.Fault{Resource: "pods", Refuse: true})
+		w.CloseWatches()
+		w.changePod(t, "changed", setIP("10.0.0.1"))
+		w.changePod(t, "changed", setIP(""))
+		w.Compact()
+		lift()
+		settle(time.Minute)
+		seen.want(t, "changed")
+	})
+}
+
 // counted is a custom resource that counts how often each of its versions is decoded.
 type counted struct {
 	metav1.ObjectMeta `json:"metadata"`

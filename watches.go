@@ -16,7 +16,6 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -92,7 +91,7 @@ func mayBeFiltered(e untyped.Event) bool {
 }
 
 // keepsView reports whether an event is an update that the readers of a view cannot see.
-func keepsView(e untyped.Event) bool { return mayBeFiltered(e) && view.Unchanged(e.Old, e.New) }
+func keepsView(e untyped.Event) bool { return mayBeFiltered(e) && factory.KeepsView(e) }
 
 // sourceOptions returns the options of its informers: one for each namespace.
 func (w *Watch) sourceOptions() (all []kube.SourceOptions) {
@@ -312,7 +311,8 @@ func ownerKey(c *Cache, _ kube.Kind, raw *watch.Object) ([]Key, error) {
 
 // GenerationChanged is a filter for Options, Owns, Reads and Watches. It ignores updates of the status
 // and the metadata, which do not change metadata.generation. It does not ignore updates of
-// objects without a generation, such as ConfigMaps. It panics if *T is not a metav1.Object.
+// objects without a generation, such as ConfigMaps. It panics if *T is not a metav1.Object. A kube.View needs no
+// such filter: leave its status out.
 func GenerationChanged[T any](old, new *T) bool {
 	before, ok := any(old).(metav1.Object)
 	if !ok {

@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -78,7 +78,7 @@ func (i *Informer[T]) AddHandler(h Handler[T]) (*Registration, error) {
 
 // dispatch calls the functions of a handler for an event.
 func (i *Informer[T]) dispatch(h *Handler[T], e untyped.Event) {
-	if e.Cause != watch.CauseResync && view.Unchanged(e.Old, e.New) {
+	if factory.KeepsView(e) {
 		return
 	}
 	hasLeft := e.Type == watch.EventDeleted && e.Cause == watch.CauseScope

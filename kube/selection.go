@@ -72,8 +72,12 @@ func (o SourceOptions) forView(t reflect.Type) SourceOptions {
 // Validate returns an error if the namespace or a selector is malformed, or if For got a View with a wrong field.
 func (o SourceOptions) Validate() error {
 	if t := view.Of(o); t != nil {
-		if _, err := view.New(t); err != nil {
+		plan, err := view.New(t)
+		if err != nil {
 			return err
+		}
+		if o.MetadataOnly && !o.IdentityOnly && !plan.MetadataOnly {
+			return fmt.Errorf("the view %s needs more than MetadataOnly gives it", t)
 		}
 	}
 	if _, err := labels.Parse(o.LabelSelector); err != nil {

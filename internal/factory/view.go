@@ -7,27 +7,44 @@ import (
 	"fmt"
 	"net/http"
 	"path"
+	"reflect"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/internal/connection"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
 )
+
+// KeepsView reports whether an event is an update that the readers of a view cannot see. A list or a merged event may
+// skip states, so the view may have changed and changed back. A reconcile may have caused the first of these changes.
+func KeepsView(e untyped.Event) bool {
+	isOneChange := e.Cause == watch.CauseWatch && e.Merged == 0
+	return isOneChange && view.Unchanged(e.Old, e.New)
+}
 
 // schemaTimeout limits the request for an OpenAPI document.
 const schemaTimeout = 10 * time.Second
 
-// CheckView returns an error if the options have a view of a kind without a Go type, and the server's schema of the kind
-// contradicts it. If the server has no schema, CheckView logs that. The options must be valid.
+// CheckView returns an error if the options have a view of another kind. For a kind without a Go type, it
+// checks the fields by the server's schema. If the server has no schema, CheckView logs that. The options must be valid.
 func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o kube.SourceOptions) error {
 	if view.Of(o) == nil {
 		return nil
 	}
 	plan, err := view.New(view.Of(o))
-	if err != nil || !plan.NeedsSchema {
+	if err != nil {
 		return err
+	}
+	if !plan.NeedsSchema {
+		viewed, unknown := f.client.GVKFor(reflect.New(view.Of(o)).Interface())
+		if unknown == nil && viewed != kind.GVK && viewed.Kind != "PartialObjectMetadata" {
+			return fmt.Errorf("%s is a view of %s, but is used for %s", view.Of(o), viewed, kind.GVK)
+		}
+		return nil
 	}
 	document, reason := f.fetchSchemas(ctx, kind)
 	if reason == nil {

@@ -5,7 +5,7 @@
 //
 // A Codec refuses a value if a copy might not work like it. Such a value has:
 //   - a pointer whose address may have a meaning, as in netip.Addr. That is any pointer below a field
-//     that is private or has the tag json:"-". It is also a pointer to a struct in a struct that decodes itself;
+//     that is private or has the tag json:"-". It is also a pointer to a struct in a type that decodes itself;
 //   - an interface with a value that the JSON decoder does not make;
 //   - a time with a monotonic clock, or in a zone other than UTC, Local or a fixed one;
 //   - a function, a channel, an unsafe.Pointer, or a map whose keys are not strings;

@@ -61,13 +61,15 @@ type (
 		at     time.Time
 	}
 	// level decodes itself, and might choose among global values.
-	level struct{ Definition *inline }
+	level  struct{ Definition *inline }
+	levels []*inline
 	// union decodes itself too, but the address of a number is no identity.
 	union struct{ Number *int }
 )
 
-func (*level) UnmarshalText([]byte) error { return nil }
-func (*union) UnmarshalJSON([]byte) error { return nil }
+func (*level) UnmarshalText([]byte) error  { return nil }
+func (*levels) UnmarshalJSON([]byte) error { return nil }
+func (*union) UnmarshalJSON([]byte) error  { return nil }
 
 func TestCodec_returnsEqualValues(t *testing.T) {
 	for _, object := range []metav1.Object{
@@ -115,6 +117,7 @@ func TestCodec_refusesWhatACopyMightBreak(t *testing.T) {
 		"below a private one": hold(struct{ all map[string]inline }{map[string]inline{"a": {new(1)}}}),
 		"pointer without tag": hold(untagged{[]*int{new(1)}}),
 		"own decoder":         hold(level{&inline{}}),
+		"own decoder of list": hold(levels{{}}),
 		"other dynamic type":  hold[any](1),
 		"interface":           hold(kuberuntime.RawExtension{Object: &corev1.Pod{}}),
 		"monotonic clock":     hold(time.Now()),

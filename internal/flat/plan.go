@@ -68,7 +68,7 @@ func (known planner) planFor(t reflect.Type, opaque bool) *plan {
 	known[planKey{t, opaque}] = p
 	switch p.form {
 	case formArray, formPointer, formSlice, formMap:
-		p.elem = known.planFor(t.Elem(), opaque)
+		p.elem = known.planFor(t.Elem(), opaque || choosesAddresses(t, t))
 	case formStruct:
 		p.fields = known.appendFields(nil, t, 0, opaque)
 	case formAny:
@@ -131,9 +131,19 @@ func isOpaque(parent reflect.Type, f reflect.StructField) bool {
 	if isPrivate := !f.IsExported() && !isInline; isPrivate || f.Tag.Get("json") == "-" {
 		return true
 	}
-	pointsToStruct := f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.Struct
-	isKubernetes := strings.HasPrefix(parent.PkgPath(), "k8s.io/") // their unions only choose a field
-	return pointsToStruct && !isKubernetes && decodesItself(parent)
+	return choosesAddresses(parent, f.Type)
+}
+
+// choosesAddresses reports whether the own decoder of a type fills a part that has pointers to structs.
+func choosesAddresses(owner, part reflect.Type) bool {
+	isKubernetes := strings.HasPrefix(owner.PkgPath(), "k8s.io/") // their unions only choose a field
+	if isKubernetes || !decodesItself(owner) {
+		return false
+	}
+	if kind := part.Kind(); kind == reflect.Slice || kind == reflect.Array || kind == reflect.Map {
+		part = part.Elem()
+	}
+	return part.Kind() == reflect.Pointer && part.Elem().Kind() == reflect.Struct
 }
 
 func decodesItself(t reflect.Type) bool {

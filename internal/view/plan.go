@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -29,6 +30,7 @@ type Plan struct {
 
 	viewType, kindType reflect.Type
 	mask               *wire.Mask
+	hasQuantity        bool
 	copy               copyFunc // nil with NeedsSchema
 }
 
@@ -46,6 +48,7 @@ func newPlan(viewType, kindType reflect.Type) (*Plan, error) {
 	p := &Plan{viewType: viewType, kindType: kindType, mask: wire.NewMask(), MetadataOnly: true}
 	_, p.ReadsProtobuf = reflect.New(kindType).Interface().(protobufDecoder)
 	p.NeedsSchema = kindType == reflect.TypeFor[unstructured.Unstructured]()
+	p.hasQuantity = contains(viewType, reflect.TypeFor[resource.Quantity](), map[reflect.Type]bool{})
 	if err := p.planRoot(); err != nil {
 		return nil, fmt.Errorf("view %s of %s: %w", viewType, kindType, err)
 	}
@@ -58,6 +61,9 @@ func (p *Plan) planRoot() error {
 	}
 	if decodesItself(p.viewType) {
 		return errors.New("a view must not have its own UnmarshalJSON")
+	}
+	if decodesItself(p.kindType) && !p.NeedsSchema {
+		return errors.New("a view would skip the UnmarshalJSON of the kind; kube.View[unstructured.Unstructured] reads what the server sends")
 	}
 	fields, err := viewFieldsOf(p.viewType)
 	if err != nil {
@@ -360,6 +366,12 @@ func appendFields(fields []field, t reflect.Type, outer field, around []reflect.
 
 // viewFieldsOf is like fieldsOf. It refuses the fields that JSON and protobuf would fill in different ways.
 func viewFieldsOf(t reflect.Type) ([]field, error) {
+	for member := range t.Fields() {
+		name := member.Tag.Get("json")
+		if hasName := name != "" && name != "-"; hasName && !member.IsExported() && !member.Anonymous {
+			return nil, fmt.Errorf("the field %s is not exported", member.Name)
+		}
+	}
 	fields := fieldsOf(t)
 	for i, f := range fields {
 		switch {
@@ -396,6 +408,21 @@ func numberOf(f reflect.StructField) protowire.Number {
 func decodesItself(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
 	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+}
+
+// contains reports whether a value of t may have a part of the type wanted. seen has the types that were visited.
+func contains(t, wanted reflect.Type, seen map[reflect.Type]bool) bool {
+	if t == wanted || seen[t] {
+		return t == wanted
+	}
+	seen[t] = true
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return contains(t.Elem(), wanted, seen)
+	case reflect.Struct:
+		return slices.ContainsFunc(fieldsOf(t), func(f field) bool { return contains(f.typ, wanted, seen) })
+	}
+	return false
 }
 
 func withoutPointer(t reflect.Type) reflect.Type {

@@ -7,6 +7,7 @@
 package view
 
 import (
+	"hash/maphash"
 	"reflect"
 
 	"k8s.io/apimachinery/pkg/util/json"
@@ -64,11 +65,25 @@ func (p *Plan) Apply(object *wire.Object) *wire.Object {
 		return object.Clone()
 	}
 	value := reflect.New(p.viewType).Interface()
-	if p.Decode(masked, value) == nil {
-		masked.SetView(value)
+	if p.Decode(masked, value) != nil {
+		return masked
+	}
+	masked.SetView(value)
+	if p.hasQuantity {
+		text, _ := json.Marshal(value) // it was decoded from JSON's types
+		masked.SetView(hashed{value, maphash.Bytes(seed, text)})
 	}
 	return masked
 }
+
+// hashed is a view with the hash of its JSON. Methods of a resource.Quantity such as String write to it, so a
+// view that has one cannot be compared after it is shared.
+type hashed struct {
+	value any
+	hash  uint64
+}
+
+var seed = maphash.MakeSeed()
 
 // Decode decodes a whole or masked object into a pointer to a zero view.
 func (p *Plan) Decode(object *wire.Object, into any) error {
@@ -92,7 +107,11 @@ func Kept[T any](object *watch.Object) *T {
 	if object == nil {
 		return nil
 	}
-	kept, _ := (*wire.Object)(object).View().(*T)
+	value := (*wire.Object)(object).View()
+	if h, isHashed := value.(hashed); isHashed {
+		value = h.value
+	}
+	kept, _ := value.(*T)
 	return kept
 }
 
@@ -102,5 +121,10 @@ func Unchanged(old, new *watch.Object) bool {
 		return false
 	}
 	before := (*wire.Object)(old).View()
-	return before != nil && reflect.DeepEqual(before, (*wire.Object)(new).View())
+	after := (*wire.Object)(new).View()
+	if h, isHashed := before.(hashed); isHashed {
+		other, hasView := after.(hashed)
+		return hasView && h.hash == other.hash
+	}
+	return before != nil && reflect.DeepEqual(before, after)
 }

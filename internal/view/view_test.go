@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/watch"
 )
 
 // randomPart returns a type that has some of the fields of t, in the ways that a view may.
@@ -82,7 +83,7 @@ func bothEncodings(t testing.TB, object any) (inProtobuf, inJSON *wire.Object) {
 func TestApply_equalsTheJSONDecoderForEveryBuiltInKind(t *testing.T) {
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 0))
-	filler := fuzzer.FuzzerFor(metafuzzer.Funcs, source{r}, scheme.Codecs).NilChance(0.2).NumElements(1, 2)
+	filler := fuzzer.FuzzerFor(metafuzzer.Funcs, source{r}, scheme.Codecs).NilChance(0.2)
 	kinds := 0
 	for gvk, kindType := range scheme.Scheme.AllKnownTypes() {
 		object, isObject := reflect.New(kindType).Interface().(metav1.Object)
@@ -90,6 +91,10 @@ func TestApply_equalsTheJSONDecoderForEveryBuiltInKind(t *testing.T) {
 			continue
 		}
 		kinds++
+		filler.NumElements(1, 1)
+		if gvk.Kind == "Pod" { // longer lists in all kinds would take seconds
+			filler.NumElements(1, 3)
+		}
 		for range 2 {
 			filler.Fill(object)
 			object.SetName("a")
@@ -105,7 +110,7 @@ func TestApply_equalsTheJSONDecoderForEveryBuiltInKind(t *testing.T) {
 			}
 			for _, whole := range []*wire.Object{inProtobuf, inJSON} {
 				masked := plan.Apply(whole)
-				if got := masked.View(); !equality.Semantic.DeepEqual(got, want) {
+				if got := viewOf(masked); !equality.Semantic.DeepEqual(got, want) {
 					t.Fatalf("seed %d, %s in %v:\ngot  %+v\nwant %+v", seed, gvk, whole.Encoding(), got, want)
 				}
 				checkMetadata(t, masked, whole)
@@ -114,6 +119,36 @@ func TestApply_equalsTheJSONDecoderForEveryBuiltInKind(t *testing.T) {
 	}
 	if kinds < 100 {
 		t.Errorf("only %d kinds were checked", kinds)
+	}
+}
+
+// viewOf is Kept for a type that is known only at run time.
+func viewOf(masked *wire.Object) any {
+	if h, isHashed := masked.View().(hashed); isHashed {
+		return h.value
+	}
+	return masked.View()
+}
+
+func TestUnchanged_ignoresWhatAQuantityWritesToItself(t *testing.T) {
+	type sized struct {
+		Marker[corev1.Pod]
+		Spec struct {
+			Volumes []corev1.Volume `json:"volumes"`
+		} `json:"spec"`
+	}
+	plan, err := New(reflect.TypeFor[sized]())
+	if err != nil {
+		t.Fatal(err)
+	}
+	withLimit := func(limit string) *watch.Object {
+		raw := []byte(`{"metadata":{"name":"a"},"spec":{"volumes":[{"emptyDir":{"sizeLimit":"` + limit + `"}}]}}`)
+		return (*watch.Object)(plan.Apply(mustObject(t, wire.JSON, raw, nil)))
+	}
+	old := withLimit("1.5Gi")
+	t.Log(Kept[sized](old).Spec.Volumes[0].EmptyDir.SizeLimit.String())
+	if !Unchanged(old, withLimit("1.5Gi")) || Unchanged(old, withLimit("2Gi")) {
+		t.Error("Unchanged does not follow the size")
 	}
 }
 
@@ -175,7 +210,7 @@ func TestApply_keepsNoOtherField(t *testing.T) {
 		if kept := string(plan.Apply(whole).AppendBytes(nil)); strings.Contains(kept, "unwanted") || !strings.Contains(kept, "web:1") {
 			t.Errorf("kept %q", kept)
 		}
-		if got := plan.Apply(whole).View().(*endpoint); got.Metadata.Labels.App != "web" || got.Spec.Priority != 7 {
+		if got := viewOf(plan.Apply(whole)).(*endpoint); got.Metadata.Labels.App != "web" || got.Spec.Priority != 7 {
 			t.Errorf("got %+v from %v", got, whole.Encoding())
 		}
 	}
@@ -226,7 +261,7 @@ func FuzzApply(f *testing.F) {
 		if plan.Decode(whole, want) != nil || !masked.IsMasked() { // the damage may be outside of the view
 			return
 		}
-		if got := masked.View(); !reflect.DeepEqual(got, want) {
+		if got := viewOf(masked); !equality.Semantic.DeepEqual(got, want) {
 			t.Errorf("got %+v; want %+v", got, want)
 		}
 	})
@@ -264,7 +299,8 @@ func TestNew_namesAWrongField(t *testing.T) {
 			Marker[corev1.Pod]
 			metav1.TypeMeta
 		}](),
-		"must be a struct": reflect.TypeFor[struct{ Marker[*corev1.Pod] }](),
+		"would skip the UnmarshalJSON of the kind": reflect.TypeFor[struct{ Marker[metav1.Time] }](),
+		"must be a struct":                         reflect.TypeFor[struct{ Marker[*corev1.Pod] }](),
 		"there is no field metadata.title": reflect.TypeFor[struct {
 			Marker[unstructured.Unstructured]
 			Metadata struct {

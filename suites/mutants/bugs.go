@@ -142,7 +142,7 @@ var bugs = []bug{
 	{"resumed-after-missed-term", "replicas/term.go", "s.gave(s.previous, m)", "(BUG && m.terms[s.index] != nil || RIGHT)"},
 
 	// Views and shared decodes.
-	{"views-always-equal", "internal/view/view.go", "reflect.DeepEqual(before, (*wire.Object)(new).View())", always},
+	{"views-always-equal", "internal/view/view.go", "reflect.DeepEqual(before, after)", always},
 	{"view-loses-version", "internal/wire/mask.go", "m.KeepProtobuf(objectMetadata, number)", "if !BUG || number != metaResourceVersion { RIGHT }"},
 	{"view-hides-adoption", "watches.go", "e.Old.OwnerUID() == e.New.OwnerUID()", always},
 	{"view-hides-list-change", "internal/reads/kind.go", "slices.Contains(oldLists, r) && slices.Contains(newLists, r)", always},

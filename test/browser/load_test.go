@@ -56,7 +56,7 @@ func TestKeyPage_explainsAWaitUnderLoad(t *testing.T) {
 	}
 	checkout := named("checkout", map[string]string{"host": "shop.example.com"})
 	check(server.Create(t.Context(), checkout))
-	p := open(t, web.URL, view{1280, 720, "en", "light"})
+	p := open(t, web.URL, view{1280, 590, "en", "light"})
 	p.until(`document.querySelector('a[href$="/checkout"]') !== null`)
 	p.visit("#/keys/sites/default/checkout")
 	p.until("document.querySelectorAll('.run').length === 1")
@@ -72,8 +72,8 @@ func TestKeyPage_explainsAWaitUnderLoad(t *testing.T) {
 		time.Sleep(10 * time.Second) // so that the page knows the rate
 	}
 	for name, look := range map[string]view{
-		"dash": {1280, 720, "en", "light"}, "dash-dark": {1280, 720, "en", "dark"},
-		"dash.zh": {1280, 720, "zh", "light"}, "dash-dark.zh": {1280, 720, "zh", "dark"},
+		"dash": {1280, 590, "en", "light"}, "dash-dark": {1280, 590, "en", "dark"},
+		"dash.zh": {1280, 590, "zh", "light"}, "dash-dark.zh": {1280, 590, "zh", "dark"},
 	} {
 		p.look(look)
 		p.picture(name)

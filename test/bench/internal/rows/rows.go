@@ -115,7 +115,7 @@ func groupsWithAllGoals(s Scale) []Group {
 		{Name: "label", sides: []string{manager, hark}, rounds: 1, job: client.Job{Sets: operator(n), ReadFor: readFor / 2}, rows: []row{
 			{name: "list-label", work: "CPU to list a few pods by label: controller-runtime, and Hark's own informer", measure: client.LabelCPU, goal: 20, needsFullSize: true},
 		}},
-		labelGrowthGroup(s, operator(n/2)),
+		labelGrowthGroup(s, operator(max(n/2, minPodsWithLabel))),
 		{Name: "large", sides: []string{hark}, rounds: 1, job: client.Job{Sets: set(input.Pods, n*15/2), Runs: []client.Run{flood, relist}}, rows: []row{
 			{name: "large-rss", work: fmt.Sprintf("peak RSS with %d pods, updates and a relist; the peer is the limit", n*15/2), measure: client.PeakRSS, ours: hark, limit: 400 << 20, goal: 1},
 		}},
@@ -165,6 +165,9 @@ func groupOfKind(name string, set input.Set, s Scale, goal report.Goal) Group {
 		{name: name + "-sync-cpu", work: "CPU an object until synced", measure: client.SyncCPU},
 	}}
 }
+
+// minPodsWithLabel are enough pods for input.FewPods to select some.
+const minPodsWithLabel = 300
 
 // grown names the results with a hundred times the objects.
 const grown = "grown"
