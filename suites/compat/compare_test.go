@@ -242,6 +242,12 @@ func (w *world) await(reached func(state) bool) {
 	}
 }
 
+// awaitChanges waits until all clients have seen all changes. Call it before you kill a server:
+// otherwise the last event reaches some clients before the outage, and others after it.
+func (w *world) awaitChanges() {
+	w.await(func(s state) bool { return len(s.seen) == len(w.changes) })
+}
+
 func eventually(patience time.Duration, done func() bool) bool {
 	for end := time.Now().Add(patience); !done(); time.Sleep(250 * time.Millisecond) {
 		if time.Now().After(end) {

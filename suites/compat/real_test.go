@@ -112,6 +112,7 @@ func killedBackend(s, victim *server) situation {
 		setup: func(w *world) { w.haproxy("tcp", "", victim.address+checked, s.address+" backup") },
 		play: func(w *world) {
 			changes(2, 15*time.Second)(w)
+			w.awaitChanges()
 			victim.kill()
 			w.change()
 		},
@@ -122,13 +123,14 @@ func killedBackend(s, victim *server) situation {
 func replacement(name string, s *server, folder string) situation {
 	return situation{name: name, play: func(w *world) {
 		changes(2, 3*time.Second)(w)
+		w.awaitChanges()
 		killed := time.Now()
 		s.kill()
 		s.start(folder)
 		w.outage = time.Since(killed)
 		w.changeAfterOutage = len(w.changes)
 		w.change()
-		w.await(func(c state) bool { return len(c.seen) == len(w.changes) })
+		w.awaitChanges()
 		w.change() // both sides watch again, so this delay is compared as usual
 	}}
 }
