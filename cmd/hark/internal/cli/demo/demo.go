@@ -49,7 +49,7 @@ const (
 	// stepTimeout limits the time of each step.
 	stepTimeout = 30 * time.Second
 	// playSeconds is the approximate duration of all parts with the default pauses.
-	playSeconds = "15"
+	playSeconds = "17"
 )
 
 // errFinished is the cause that ends the tasks when the demo is over.
