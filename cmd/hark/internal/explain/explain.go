@@ -80,7 +80,8 @@ func (s *explanation) consumeChanges(path string) []diff.Change {
 	var taken []diff.Change
 	s.changes = slices.DeleteFunc(slices.Clone(s.changes), func(c diff.Change) bool {
 		rest, below := strings.CutPrefix(c.Path, path)
-		if below = below && (rest == "" || rest[0] == '.' || rest[0] == '['); below {
+		below = below && (rest == "" || rest[0] == '.' || rest[0] == '[')
+		if below {
 			taken = append(taken, c)
 		}
 		return below

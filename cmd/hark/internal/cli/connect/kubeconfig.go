@@ -43,7 +43,8 @@ func CopyPipedFiles(env *cmdutil.Env, cmd *cobra.Command) error {
 	settled := slices.Clone(paths)
 	for i, path := range paths {
 		var err error
-		if settled[i], err = copyIfPipe(cmd.Context(), env, path); err != nil {
+		settled[i], err = copyIfPipe(cmd.Context(), env, path)
+		if err != nil {
 			return err
 		}
 	}
@@ -96,7 +97,8 @@ func copyPipedCertificates(env *cmdutil.Env, cmd *cobra.Command) error {
 		if err != nil || path == "" || isTooLargeOrDevice(path) { // connection.config reports the last case
 			continue
 		}
-		if path, err = copyIfPipe(cmd.Context(), env, path); err != nil {
+		path, err = copyIfPipe(cmd.Context(), env, path)
+		if err != nil {
 			return err
 		}
 		if err := cmd.Flags().Set(name, path); err != nil {

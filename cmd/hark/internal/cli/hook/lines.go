@@ -43,7 +43,8 @@ func (l *lineWriter) add(line []byte) {
 		l.inspect(line)
 	}
 	l.block = append(append(l.block, line...), '\n')
-	if line = bytes.TrimSpace(line); len(line) == 0 {
+	line = bytes.TrimSpace(line)
+	if len(line) == 0 {
 		return
 	}
 	if len(l.last) == maxQuotedLines {

@@ -65,7 +65,8 @@ func runGuard() {
 	for more := true; more; {
 		select {
 		case o, ok := <-orders:
-			switch more = ok; o.what {
+			more = ok
+			switch o.what {
 			case begun:
 				running[o.number] = true
 			case over:

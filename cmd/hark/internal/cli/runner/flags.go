@@ -100,13 +100,16 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 		return o, err
 	}
 	var err error
-	if o.Queue, err = f.queueOptions(); err != nil {
+	o.Queue, err = f.queueOptions()
+	if err != nil {
 		return o, err
 	}
-	if o.LaneLabel, err = parseLaneLabel(f.fairBy); err != nil {
+	o.LaneLabel, err = parseLaneLabel(f.fairBy)
+	if err != nil {
 		return o, err
 	}
-	if o.On, err = parseEventTypes(f.on); err != nil {
+	o.On, err = parseEventTypes(f.on)
+	if err != nil {
 		return o, err
 	}
 	o.ManagerNamed = cmd.Flags().Changed("field-manager")
@@ -132,7 +135,8 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 	if err != nil {
 		return o, fmt.Errorf("--when: %w", err)
 	}
-	o.When, o.EdgeTriggered = expression.Match, o.EdgeTriggered || expression.UsesOld()
+	o.When = expression.Match
+	o.EdgeTriggered = o.EdgeTriggered || expression.UsesOld()
 	return o, nil
 }
 
@@ -144,10 +148,12 @@ func (f *Flags) queueOptions() (workqueue.Options[controller.Key], error) {
 		o.Lane = nil
 	}
 	var err error
-	if o.Backoff, err = parseBackoff(f.backoff); err != nil {
+	o.Backoff, err = parseBackoff(f.backoff)
+	if err != nil {
 		return o, err
 	}
-	if o.Pace.Burst, o.Pace.Rest, err = parseRunsAndTime("hot-loop", f.hotLoop); err != nil {
+	o.Pace.Burst, o.Pace.Rest, err = parseRunsAndTime("hot-loop", f.hotLoop)
+	if err != nil {
 		return o, err
 	}
 	retries, interval, err := parseRunsAndTime("retry-limit", f.retryLimit)

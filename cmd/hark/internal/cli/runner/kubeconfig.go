@@ -42,7 +42,8 @@ func (r *Runner) ShareConnection(c *connect.Flags, namespace string) (stop func(
 // writeProgramKubeconfig writes a temporary file, and names it in the program's KUBECONFIG.
 func (r *Runner) writeProgramKubeconfig(content []byte) (path string, err error) {
 	env := r.env
-	if path, err = env.WritePrivate(content); err != nil {
+	path, err = env.WritePrivate(content)
+	if err != nil {
 		return "", err
 	}
 	if strings.ContainsRune(path, filepath.ListSeparator) {
@@ -56,7 +57,8 @@ func (r *Runner) writeProgramKubeconfig(content []byte) (path string, err error)
 // ends. Server, namespace and impersonation never change. It also writes the file once an hour,
 // because systems remove old temporary files.
 func (r *Runner) syncKubeconfigCredentials(ctx context.Context, c *connect.Flags, namespace, path string) {
-	config, seen := c.Resolved, ""
+	config := c.Resolved
+	seen := ""
 	for sleep.For(ctx, r.env.PollInterval()) == nil {
 		version := fmt.Sprint(time.Now().Hour())
 		for _, file := range c.Loader().ConfigAccess().GetLoadingPrecedence() {

@@ -27,7 +27,8 @@ func NoProgramError(env *cmdutil.Env, cmd *cobra.Command) error {
 
 // SuggestDashes returns the typed command with "--" before the program, and whether it has a program.
 func SuggestDashes(env *cmdutil.Env, cmd *cobra.Command) (line string, found bool) {
-	typed, program := env.Arguments, []string{"./script.sh"}
+	typed := env.Arguments
+	program := []string{"./script.sh"}
 	if i := slices.Index(typed, "--"); i >= 0 {
 		typed = typed[:i]
 	}
@@ -38,7 +39,9 @@ func SuggestDashes(env *cmdutil.Env, cmd *cobra.Command) (line string, found boo
 	for i, word := range words {
 		if i > 0 && isProgram(word) {
 			at := slices.Index(typed, word)
-			typed, program, found = typed[:at], typed[at:], true
+			program = typed[at:]
+			typed = typed[:at]
+			found = true
 			break
 		}
 	}

@@ -72,7 +72,8 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 		r.env.LogMessage(text.TracesFailed, "reason", err.Error())
 	})
 	defer endTraces()
-	r.Options.Program, r.Options.Name = program, strings.ToValidUTF8(filepath.Base(r.Command.Path), "\uFFFD")
+	r.Options.Program = program
+	r.Options.Name = strings.ToValidUTF8(filepath.Base(r.Command.Path), "\uFFFD")
 	r.Options.AfterEnd = r.output.printResult
 	r.Options.OnHotLoop = r.output.printHotLoop
 	r.Options.OnStuck = r.output.printStuck
@@ -80,7 +81,8 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	r.Options.OnProblem = r.output.printProblem
 	r.Options.OnLeft = r.output.printLeft
 	r.Options.OnFinalizersLeft = r.output.printLeftFinalizers
-	r.Options.OnWhenError, r.Options.OnSaveError = r.output.printWhenError, r.output.printSaveError
+	r.Options.OnWhenError = r.output.printWhenError
+	r.Options.OnSaveError = r.output.printSaveError
 	awaitNotice := r.logShutdown(ctx)
 	runs := engine.New(r.Options)
 	if traces != nil {

@@ -39,7 +39,8 @@ func (r *Runner) lockAndReadState() error {
 // ClaimState rejects a state file that was saved for other objects. It also writes
 // the file, so that a write error appears before the first run.
 func (r *Runner) ClaimState(scope engine.Scope) error {
-	path, state := r.flags.State, r.Options.State
+	path := r.flags.State
+	state := r.Options.State
 	if state == nil {
 		return nil
 	}

@@ -62,7 +62,8 @@ func ParseTargets(args []string) ([]Target, error) {
 			return nil, err
 		}
 		for _, t := range some {
-			options.Kind, options.Name = t.Kind, t.Name
+			options.Kind = t.Kind
+			options.Name = t.Name
 			out = append(out, options)
 		}
 	}
@@ -95,7 +96,8 @@ func cutOptions(arg string) (head string, t Target, err error) {
 		}
 		t.namespaces = strings.Join(sets.List(sets.New(names...)), ",")
 	}
-	if _, err = labels.Parse(t.selector); err == nil {
+	_, err = labels.Parse(t.selector)
+	if err == nil {
 		_, err = fields.ParseSelector(t.fieldSelector)
 	}
 	return parts[0], t, err

@@ -125,9 +125,12 @@ func (c *Cluster) AwaitKinds(ctx context.Context, forever bool, onMissing Missin
 
 // WithTargets returns the same connection with other targets. The selectors of the flags do not apply to them.
 func (c *Cluster) WithTargets(targets []Target) *Cluster {
-	other, flags := *c, *c.flags
-	flags.Selector, flags.FieldSelector = "", ""
-	other.Targets, other.flags = targets, &flags
+	other := *c
+	flags := *c.flags
+	flags.Selector = ""
+	flags.FieldSelector = ""
+	other.Targets = targets
+	other.flags = &flags
 	return &other
 }
 
@@ -139,7 +142,8 @@ func (c *Cluster) resolveAndCheck(ctx context.Context) ([]ResolvedTarget, error)
 	checked := map[string]bool{"": true, metav1.NamespaceDefault: true}
 	for _, f := range found {
 		if !checked[f.Namespace] && err == nil {
-			checked[f.Namespace], err = true, c.checkNamespace(ctx, f.Namespace)
+			checked[f.Namespace] = true
+			err = c.checkNamespace(ctx, f.Namespace)
 		}
 	}
 	return found, err
@@ -204,7 +208,8 @@ func (c *Cluster) selections(t Target, namespaced bool) (all []follow.Selection)
 	if t.namespaces == "" {
 		s.Scope = c.Scope
 	}
-	for s.Namespace = range strings.SplitSeq(cmp.Or(t.namespaces, c.Namespaces), ",") {
+	for namespace := range strings.SplitSeq(cmp.Or(t.namespaces, c.Namespaces), ",") {
+		s.Namespace = namespace
 		all = append(all, s)
 	}
 	return all

@@ -29,7 +29,8 @@ func formatAge(since, now time.Time) string {
 }
 
 func formatDuration(d time.Duration) string {
-	switch d = max(d, 0); {
+	d = max(d, 0)
+	switch {
 	case d < time.Second:
 		return d.Round(time.Millisecond).String()
 	case d < 10*time.Second:
@@ -132,7 +133,8 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 	var others []string
 	calm := text.DashStandsBy
 	for _, c := range st.Controllers {
-		if others = append(others, c.Others...); c.State != "standby" {
+		others = append(others, c.Others...)
+		if c.State != "standby" {
 			calm = text.DashWellHere
 		}
 	}

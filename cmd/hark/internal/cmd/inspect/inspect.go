@@ -67,7 +67,8 @@ func newDashReader(env *cmdutil.Env, cmd *cobra.Command, args []string) (*dashRe
 	if err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" {
 		return nil, cmdutil.UsageError(env.Say(text.BadDashURL, "addr", args[0]), env.Say(text.TryDashGiven, "command", cmd.CommandPath()))
 	}
-	base.Fragment, base.RawQuery = "", "" // the printed address may have a token
+	base.Fragment = ""
+	base.RawQuery = "" // the printed address may have a token
 	base.Path = strings.TrimSuffix(base.Path, "/") + "/"
 	return &dashReader{env: env, base: base, client: &http.Client{Timeout: connect.DefaultTimeout}}, nil
 }
@@ -168,7 +169,8 @@ func printLines(env *cmdutil.Env, lines []string) error {
 // inspectKey prints the details of a key. The argument is
 // CONTROLLER/NAMESPACE/NAME, or a part of it that matches only one key.
 func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
-	id, query := key, "?fresh=true" // the object may be new
+	id := key
+	query := "?fresh=true" // the object may be new
 	if strings.Count(key, "/") < 2 {
 		var list dashapi.KeyList
 		if _, err := r.fetchJSON(ctx, "api/keys"+query+"&limit=500&sort=key&q="+url.QueryEscape(strings.ToLower(key)), &list); err != nil {

@@ -89,7 +89,8 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 
 // printManifest prints the objects that run a program in the cluster.
 func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []string) error {
-	f.run.Replicas.Elect, f.run.Selection.NoWait = true, true
+	f.run.Replicas.Elect = true
+	f.run.Selection.NoWait = true
 	f.run.Selection.NamespaceIsHome = true
 	targets, program, err := f.run.ParseArgs(env, cmd, args)
 	if err != nil {
@@ -117,11 +118,13 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []stri
 	}
 	m := manifestBuilder{options: f, grants: make([]grant, len(f.allow))}
 	for i, value := range f.allow {
-		if m.grants[i], err = parseGrant(env, value); err != nil {
+		m.grants[i], err = parseGrant(env, value)
+		if err != nil {
 			return cmdutil.AsUsageError(env, cmd, err)
 		}
 	}
-	if m.scripts, err = readScripts(env, f.scriptPaths, program); err != nil {
+	m.scripts, err = readScripts(env, f.scriptPaths, program)
+	if err != nil {
 		return cmdutil.AsUsageError(env, cmd, err)
 	}
 	cluster, err := selection.Connect(env, f.run.Selection, targets)
@@ -140,7 +143,8 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []stri
 		name := job + "-" + primary[0].Kind.GVR.Resource
 		f.name = strings.TrimRight(name[:min(len(name), validation.DNS1123LabelMaxLength)], "-")
 	}
-	m.namespace, m.labels = cluster.DefaultNamespace, map[string]string{"app.kubernetes.io/name": f.name}
+	m.namespace = cluster.DefaultNamespace
+	m.labels = map[string]string{"app.kubernetes.io/name": f.name}
 	documents, err := m.yamlDocuments(env, f.podArguments(cmd, args[:cmd.ArgsLenAtDash()], program))
 	if err != nil {
 		return err
@@ -171,7 +175,8 @@ func (f *options) podArguments(cmd *cobra.Command, types, program []string) []st
 		}
 		values := []string{flag.Value.String()}
 		if list, ok := flag.Value.(pflag.SliceValue); ok {
-			if values = list.GetSlice(); flag.Value.Type() != "stringArray" { // its values may have commas
+			values = list.GetSlice()
+			if flag.Value.Type() != "stringArray" { // its values may have commas
 				values = []string{strings.Join(values, ",")}
 			}
 		}
@@ -205,11 +210,12 @@ type manifestBuilder struct {
 var definitionKind = kube.Kind{GVR: schema.GroupVersionResource{Group: "apiextensions.k8s.io", Resource: "customresourcedefinitions"}}
 
 // resolveGrants looks up the targets of --allow, and adds a grant for all that hark watches.
-func (d *manifestBuilder) resolveGrants(ctx context.Context, env *cmdutil.Env, cluster *selection.Cluster, primary []selection.ResolvedTarget) (err error) {
+func (b *manifestBuilder) resolveGrants(ctx context.Context, env *cmdutil.Env, cluster *selection.Cluster, primary []selection.ResolvedTarget) (err error) {
 	watched := slices.Clone(primary)
-	for _, r := range d.run.Related() {
-		related, err := d.run.RelatedCluster(cluster, r, primary).ResolveTargets(ctx)
-		if err = cmp.Or(err, run.CheckScopes(env, r.Relation, primary, related)); err != nil {
+	for _, r := range b.run.Related() {
+		related, err := b.run.RelatedCluster(cluster, r, primary).ResolveTargets(ctx)
+		err = cmp.Or(err, run.CheckScopes(env, r.Relation, primary, related))
+		if err != nil {
 			return err
 		}
 		watched = append(watched, related...)
@@ -223,44 +229,46 @@ func (d *manifestBuilder) resolveGrants(ctx context.Context, env *cmdutil.Env, c
 	if slices.ContainsFunc(watched, func(t selection.ResolvedTarget) bool { return t.Optional }) {
 		watched = append(watched, selection.ResolvedTarget{Kind: definitionKind})
 	}
-	d.run.Selection.ListOnly = true // the program may use kinds that cannot be watched
-	for i, g := range d.grants {
-		if d.grants[i].found, err = cluster.WithTargets(g.targets).ResolveTargets(ctx); err != nil {
+	b.run.Selection.ListOnly = true // the program may use kinds that cannot be watched
+	for i, g := range b.grants {
+		b.grants[i].found, err = cluster.WithTargets(g.targets).ResolveTargets(ctx)
+		if err != nil {
 			return err
 		}
 	}
-	d.grants = slices.Insert(d.grants, 0, grant{verbs: []string{"list", "watch"}, found: watched})
-	if d.run.Finalizer != "" {
-		d.grants = append(d.grants, grant{verbs: []string{"patch"}, found: primary})
+	b.grants = slices.Insert(b.grants, 0, grant{verbs: []string{"list", "watch"}, found: watched})
+	if b.run.Finalizer != "" {
+		b.grants = append(b.grants, grant{verbs: []string{"patch"}, found: primary})
 	}
 	return nil
 }
 
 // objectMeta returns the metadata of an object with the deployment's name.
-func (d *manifestBuilder) objectMeta() metav1.ObjectMeta {
-	return metav1.ObjectMeta{Namespace: d.namespace, Name: d.name, Labels: d.labels}
+func (b *manifestBuilder) objectMeta() metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: b.namespace, Name: b.name, Labels: b.labels}
 }
 
 // yamlDocuments returns the objects as YAML.
-func (d *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte, error) {
-	rights := d.rbacRules()
+func (b *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte, error) {
+	rights := b.rbacRules()
 	everywhere := rights[metav1.NamespaceAll]
 	delete(rights, metav1.NamespaceAll)
 	selected := rights[selectedNamespaces]
 	delete(rights, selectedNamespaces)
-	objects := []runtime.Object{&corev1.ServiceAccount{TypeMeta: typeMeta("v1", "ServiceAccount"), ObjectMeta: d.objectMeta()}}
-	for _, name := range d.leaseNames() {
-		lease := &coordinationv1.Lease{TypeMeta: typeMeta("coordination.k8s.io/v1", "Lease"), ObjectMeta: d.objectMeta()}
+	objects := []runtime.Object{&corev1.ServiceAccount{TypeMeta: typeMeta("v1", "ServiceAccount"), ObjectMeta: b.objectMeta()}}
+	for _, name := range b.leaseNames() {
+		lease := &coordinationv1.Lease{TypeMeta: typeMeta("coordination.k8s.io/v1", "Lease"), ObjectMeta: b.objectMeta()}
 		lease.Name = name
 		objects = append(objects, lease)
 	}
 	const rbac = "rbac.authorization.k8s.io/v1"
-	account := []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: d.namespace, Name: d.name}}
-	fullName := "hark:" + d.namespace + ":" + d.name // unique outside of its namespace
+	account := []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: b.namespace, Name: b.name}}
+	fullName := "hark:" + b.namespace + ":" + b.name // unique outside of its namespace
 	for _, namespace := range slices.Sorted(maps.Keys(rights)) {
-		meta := d.objectMeta()
-		if namespace != d.namespace {
-			meta.Namespace, meta.Name = namespace, fullName
+		meta := b.objectMeta()
+		if namespace != b.namespace {
+			meta.Namespace = namespace
+			meta.Name = fullName
 		}
 		objects = append(objects,
 			&rbacv1.Role{TypeMeta: typeMeta(rbac, "Role"), ObjectMeta: meta, Rules: rights[namespace]},
@@ -270,7 +278,7 @@ func (d *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte
 			})
 	}
 	addClusterRole := func(name string, rules []rbacv1.PolicyRule) {
-		meta := metav1.ObjectMeta{Name: name, Labels: d.labels}
+		meta := metav1.ObjectMeta{Name: name, Labels: b.labels}
 		objects = append(objects,
 			&rbacv1.ClusterRole{TypeMeta: typeMeta(rbac, "ClusterRole"), ObjectMeta: meta, Rules: rules},
 			&rbacv1.ClusterRoleBinding{
@@ -285,13 +293,13 @@ func (d *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte
 	if len(selected) > 0 {
 		role := fullName + ":selected"
 		addClusterRole(role, selected)
-		comment += "\n" + env.Say(text.ManifestSelected, "role", role, "account", d.namespace+":"+d.name)
+		comment += "\n" + env.Say(text.ManifestSelected, "role", role, "account", b.namespace+":"+b.name)
 	}
-	deployment := d.deploymentObject(args)
-	if len(d.scripts) > 0 {
-		objects = append(objects, d.mountScripts(&deployment.Spec.Template))
+	deployment := b.deploymentObject(args)
+	if len(b.scripts) > 0 {
+		objects = append(objects, b.mountScripts(&deployment.Spec.Template))
 	}
-	objects = append(objects, d.disruptionBudget(), deployment)
+	objects = append(objects, b.disruptionBudget(), deployment)
 
 	out := []byte("# " + strings.ReplaceAll(comment, "\n", "\n# ") + "\n")
 	for _, object := range objects {
@@ -335,10 +343,10 @@ func withoutEmpty(content map[string]any) map[string]any {
 }
 
 // leaseNames returns the names of the Leases, as replicas.Options builds them.
-func (d *manifestBuilder) leaseNames() []string {
-	names := []string{d.name}
-	for i := 1; i < d.run.Replicas.Options.Shards; i++ {
-		names = append(names, fmt.Sprintf("%s-%d", d.name, i))
+func (b *manifestBuilder) leaseNames() []string {
+	names := []string{b.name}
+	for i := 1; i < b.run.Replicas.Options.Shards; i++ {
+		names = append(names, fmt.Sprintf("%s-%d", b.name, i))
 	}
 	return names
 }
@@ -347,13 +355,13 @@ func (d *manifestBuilder) leaseNames() []string {
 const selectedNamespaces = "*"
 
 // rbacRules returns the smallest set of RBAC rules by namespace; "" is the cluster.
-func (d *manifestBuilder) rbacRules() map[string][]rbacv1.PolicyRule {
+func (b *manifestBuilder) rbacRules() map[string][]rbacv1.PolicyRule {
 	rules := map[string][]rbacv1.PolicyRule{}
-	rules[d.namespace] = []rbacv1.PolicyRule{{
-		APIGroups: []string{coordinationv1.GroupName}, Resources: []string{"leases"}, ResourceNames: d.leaseNames(),
+	rules[b.namespace] = []rbacv1.PolicyRule{{
+		APIGroups: []string{coordinationv1.GroupName}, Resources: []string{"leases"}, ResourceNames: b.leaseNames(),
 		Verbs: []string{"get", "list", "watch", "update"},
 	}}
-	for _, g := range d.grants {
+	for _, g := range b.grants {
 		for _, f := range g.found {
 			rule := rbacv1.PolicyRule{
 				APIGroups: []string{f.Kind.GVR.Group}, Resources: []string{path.Join(f.Kind.GVR.Resource, g.subresource)}, Verbs: g.verbs,
@@ -372,12 +380,12 @@ func (d *manifestBuilder) rbacRules() map[string][]rbacv1.PolicyRule {
 }
 
 // disruptionBudget allows the nodes to be drained one pod at a time.
-func (d *manifestBuilder) disruptionBudget() *policyv1.PodDisruptionBudget {
+func (b *manifestBuilder) disruptionBudget() *policyv1.PodDisruptionBudget {
 	return &policyv1.PodDisruptionBudget{
-		TypeMeta: typeMeta("policy/v1", "PodDisruptionBudget"), ObjectMeta: d.objectMeta(),
+		TypeMeta: typeMeta("policy/v1", "PodDisruptionBudget"), ObjectMeta: b.objectMeta(),
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			MaxUnavailable: new(intstr.FromInt32(1)),
-			Selector:       &metav1.LabelSelector{MatchLabels: d.labels},
+			Selector:       &metav1.LabelSelector{MatchLabels: b.labels},
 		},
 	}
 }
@@ -386,13 +394,13 @@ func (d *manifestBuilder) disruptionBudget() *policyv1.PodDisruptionBudget {
 // release its Leases.
 const releaseTime = 15 * time.Second
 
-func (d *manifestBuilder) deploymentObject(args []string) *appsv1.Deployment {
-	selector := &metav1.LabelSelector{MatchLabels: d.labels}
+func (b *manifestBuilder) deploymentObject(args []string) *appsv1.Deployment {
+	selector := &metav1.LabelSelector{MatchLabels: b.labels}
 	probe := func(path string) *corev1.Probe {
 		return &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path, Port: intstr.FromString("health")}}}
 	}
 	container := corev1.Container{
-		Name: "hark", Image: d.image, Command: []string{"hark"}, Args: args,
+		Name: "hark", Image: b.image, Command: []string{"hark"}, Args: args,
 		Env: []corev1.EnvVar{{Name: "POD_NAME", ValueFrom: &corev1.EnvVarSource{
 			FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.name"},
 		}}, {Name: "HOME", Value: "/tmp"}}, // for the cache of kubectl
@@ -404,22 +412,22 @@ func (d *manifestBuilder) deploymentObject(args []string) *appsv1.Deployment {
 			Capabilities:   &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 		},
-		Ports:         []corev1.ContainerPort{{Name: "health", ContainerPort: d.healthPort()}},
+		Ports:         []corev1.ContainerPort{{Name: "health", ContainerPort: b.healthPort()}},
 		LivenessProbe: probe("/healthz"), ReadinessProbe: probe("/readyz"),
 	}
-	grace := (d.run.Program.Grace + releaseTime + time.Second - 1) / time.Second
+	grace := (b.run.Program.Grace + releaseTime + time.Second - 1) / time.Second
 	return &appsv1.Deployment{
-		TypeMeta: typeMeta("apps/v1", "Deployment"), ObjectMeta: d.objectMeta(),
+		TypeMeta: typeMeta("apps/v1", "Deployment"), ObjectMeta: b.objectMeta(),
 		Spec: appsv1.DeploymentSpec{
-			Replicas: &d.replicas, Selector: selector,
+			Replicas: &b.replicas, Selector: selector,
 			Strategy: appsv1.DeploymentStrategy{
 				Type:          appsv1.RollingUpdateDeploymentStrategyType,
 				RollingUpdate: &appsv1.RollingUpdateDeployment{MaxUnavailable: new(intstr.FromInt32(0))},
 			},
 			Template: corev1.PodTemplateSpec{
-				ObjectMeta: metav1.ObjectMeta{Labels: d.labels},
+				ObjectMeta: metav1.ObjectMeta{Labels: b.labels},
 				Spec: corev1.PodSpec{
-					ServiceAccountName:            d.name,
+					ServiceAccountName:            b.name,
 					TerminationGracePeriodSeconds: new(int64(grace)),
 					TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{
 						MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway, LabelSelector: selector,

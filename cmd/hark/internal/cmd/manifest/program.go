@@ -35,11 +35,14 @@ var commonSubresources = strings.Fields("status scale finalizers log exec evicti
 func parseGrant(env *cmdutil.Env, value string) (g grant, err error) {
 	verbs, arg, _ := strings.Cut(value, "=")
 	arg, subresource, hasSubresource := strings.Cut(arg, ":sub=")
-	g.verbs, g.subresource = strings.Split(verbs, ","), subresource
-	if g.targets, err = selection.ParseTargets([]string{arg}); err != nil ||
-		strings.Contains(arg, ":l=") || strings.Contains(arg, ":f=") || // RBAC has no selectors
-		hasSubresource && len(validation.IsDNS1123Label(subresource)) > 0 ||
-		slices.ContainsFunc(g.verbs, func(verb string) bool { return !slices.Contains(knownVerbs, verb) }) {
+	g.verbs = strings.Split(verbs, ",")
+	g.subresource = subresource
+	g.targets, err = selection.ParseTargets([]string{arg})
+	hasSelector := strings.Contains(arg, ":l=") || strings.Contains(arg, ":f=") // RBAC has none
+	hasBadSubresource := hasSubresource && len(validation.IsDNS1123Label(subresource)) > 0
+	hasUnknownVerb := slices.ContainsFunc(g.verbs, func(verb string) bool { return !slices.Contains(knownVerbs, verb) })
+	isInvalid := hasSelector || hasBadSubresource || hasUnknownVerb
+	if err != nil || isInvalid {
 		return g, errors.New(env.Say(text.BadAllow, "value", value, "verbs", strings.Join(knownVerbs, ",")))
 	}
 	for _, t := range g.targets {
@@ -55,7 +58,8 @@ const maxScriptBytes = 128 << 10
 
 // readScripts returns the contents of files by their base names.
 func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, error) {
-	scripts, size := map[string]string{}, 0
+	scripts := map[string]string{}
+	size := 0
 	for _, path := range paths {
 		content, err := os.ReadFile(path)
 		if err != nil {
@@ -63,7 +67,8 @@ func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, 
 		}
 		name := filepath.Base(path)
 		_, taken := scripts[name]
-		switch size += len(content); {
+		size += len(content)
+		switch {
 		case taken || len(validation.IsConfigMapKey(name)) > 0:
 			return nil, errors.New(env.Say(text.BadScriptName, "file", path))
 		case size > maxScriptBytes || !utf8.Valid(content):
@@ -98,14 +103,15 @@ func checkProgram(env *cmdutil.Env, scripts map[string]string, program string) e
 
 // mountScripts makes the scripts the working directory of the pods, and returns their ConfigMap.
 // A change of a script starts a rollout.
-func (d *manifestBuilder) mountScripts(pod *corev1.PodTemplateSpec) *corev1.ConfigMap {
-	scripts := &corev1.ConfigMap{TypeMeta: typeMeta("v1", "ConfigMap"), ObjectMeta: d.objectMeta(), Data: d.scripts}
+func (b *manifestBuilder) mountScripts(pod *corev1.PodTemplateSpec) *corev1.ConfigMap {
+	scripts := &corev1.ConfigMap{TypeMeta: typeMeta("v1", "ConfigMap"), ObjectMeta: b.objectMeta(), Data: b.scripts}
 	scripts.Name += "-scripts"
-	pod.Annotations = map[string]string{"checksum/scripts": fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", d.scripts)))}
+	pod.Annotations = map[string]string{"checksum/scripts": fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", b.scripts)))}
 	pod.Spec.Volumes = []corev1.Volume{{Name: "scripts", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
 		LocalObjectReference: corev1.LocalObjectReference{Name: scripts.Name}, DefaultMode: new(int32(0o555)),
 	}}}}
 	container := &pod.Spec.Containers[0]
-	container.WorkingDir, container.VolumeMounts = "/scripts", []corev1.VolumeMount{{Name: "scripts", MountPath: "/scripts"}}
+	container.WorkingDir = "/scripts"
+	container.VolumeMounts = []corev1.VolumeMount{{Name: "scripts", MountPath: "/scripts"}}
 	return scripts
 }

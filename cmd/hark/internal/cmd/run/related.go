@@ -137,12 +137,14 @@ func (c *clusterSource) resolveTargets(ctx context.Context) (err error) {
 		c.found, err = c.cluster.AwaitTargets(ctx, forever)
 		return err
 	}
-	if c.found, err = c.cluster.AwaitKinds(ctx, forever, c.reportMissing); err != nil {
+	c.found, err = c.cluster.AwaitKinds(ctx, forever, c.reportMissing)
+	if err != nil {
 		return err
 	}
 	c.related = map[Related][]selection.ResolvedTarget{}
 	for _, r := range c.flags.Related() {
-		if c.related[r], err = c.flags.RelatedCluster(c.cluster, r, c.found).AwaitKinds(ctx, forever, c.reportMissing); err != nil {
+		c.related[r], err = c.flags.RelatedCluster(c.cluster, r, c.found).AwaitKinds(ctx, forever, c.reportMissing)
+		if err != nil {
 			return err
 		}
 		if err := CheckScopes(c.env, r.Relation, c.found, c.related[r]); err != nil {
@@ -154,7 +156,8 @@ func (c *clusterSource) resolveTargets(ctx context.Context) (err error) {
 
 // followRelated runs the informers of a list. It takes the options of the primary targets.
 func (c *clusterSource) followRelated(ctx context.Context, runs *engine.Engine, r Related, o follow.Options) error {
-	o.OptionalNames, o.Handle = true, func(kube.Kind, untyped.Event) {}
+	o.OptionalNames = true
+	o.Handle = func(kube.Kind, untyped.Event) {}
 	o.Attach = func(source *listwatch.Source, i *untyped.Informer) error {
 		if r.Optional != "" {
 			return runs.AddOptional(r.Relation, r.Optional, source, i)

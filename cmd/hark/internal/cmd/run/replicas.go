@@ -127,7 +127,8 @@ func (c *clusterSource) createElector() error {
 	if err != nil {
 		return cmdutil.UsageError(err.Error(), "")
 	}
-	c.elector, c.runner.Options.Replicas = elector, elector
+	c.elector = elector
+	c.runner.Options.Replicas = elector
 	return nil
 }
 
@@ -174,14 +175,17 @@ func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 // prints problems only if they last for a second, and the shares of several shards once a
 // second at most.
 func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-chan struct{}) {
-	printed, worked, warned := "", false, false
+	printed := ""
+	worked := false
+	warned := false
 	var pause <-chan time.Time
 	for {
 		late := false
 		select {
 		case <-changed:
 		case <-pause:
-			late, pause = true, nil
+			late = true
+			pause = nil
 		case <-ended:
 			if worked && !c.holdsLease() {
 				c.env.LogMessage(text.LeaseReleased, "lease", c.leaseNames())
@@ -262,7 +266,8 @@ func (c *clusterSource) describeOwnedWork(status replicas.Status) string {
 			failing = &status.Leases[i]
 		}
 	}
-	count, all := strconv.Itoa(working), strconv.Itoa(len(status.Leases))
+	count := strconv.Itoa(working)
+	all := strconv.Itoa(len(status.Leases))
 	if failing != nil {
 		return c.env.Say(text.ShardsFailing, "lease", failing.Lease, "reason", failing.Message, "count", count, "all", all)
 	}
@@ -271,7 +276,8 @@ func (c *clusterSource) describeOwnedWork(status replicas.Status) string {
 
 // leaseLine describes the state of a Lease for this process.
 func (c *clusterSource) leaseLine(identity string, l replicas.LeaseStatus) string {
-	say, since := c.env.Say, l.Since.Local().Format(time.DateTime)
+	say := c.env.Say
+	since := l.Since.Local().Format(time.DateTime)
 	switch {
 	case l.Working && l.Reason == "":
 		return say(text.LeaseWorking, "lease", l.Lease, "identity", identity, "since", since)

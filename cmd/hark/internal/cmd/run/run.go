@@ -82,7 +82,8 @@ func (f *Options) ParseArgs(env *cmdutil.Env, cmd *cobra.Command, args []string)
 	if dash < 0 || dash == len(args) {
 		return nil, nil, runner.NoProgramError(env, cmd)
 	}
-	if targets, err = f.Selection.ParseArgs(args[:dash]); err != nil {
+	targets, err = f.Selection.ParseArgs(args[:dash])
+	if err != nil {
 		return nil, nil, cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	}
 	return targets, args[dash:], cmp.Or(f.checkFinalizer(env, cmd), f.parseRelated(env, cmd), f.Replicas.check(env, cmd))
@@ -99,11 +100,13 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 		f.Selection.NoWait = true
 	}
 	f.Selection.ListOnly = f.Program.Once
-	if c.runner, err = runner.New(env, cmd, f.Program, program); err != nil {
+	c.runner, err = runner.New(env, cmd, f.Program, program)
+	if err != nil {
 		return err
 	}
 	defer c.runner.Unlock()
-	c.runner.Options.ManagedFields, c.runner.Options.Relations = f.Selection.ManagedFields, f.relations()
+	c.runner.Options.ManagedFields = f.Selection.ManagedFields
+	c.runner.Options.Relations = f.relations()
 	c.runner.Options.WaitsForNamespaces = f.Selection.Wait
 	if !f.Program.DryRun {
 		c.runner.Options.Finalizer = f.Finalizer
@@ -115,7 +118,8 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 		return err
 	}
 	defer cancel()
-	if c.board, err = dashserver.Start(env, cmd, f.Dash, "hark run "+filepath.Base(c.runner.Command.Path)); err != nil {
+	c.board, err = dashserver.Start(env, cmd, f.Dash, "hark run "+filepath.Base(c.runner.Command.Path))
+	if err != nil {
 		return err
 	}
 	defer c.board.Close()
@@ -124,7 +128,8 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 		return err
 	}
 	defer stop()
-	if c.cluster, err = selection.Connect(env, f.Selection, targets); err != nil {
+	c.cluster, err = selection.Connect(env, f.Selection, targets)
+	if err != nil {
 		return err
 	}
 	defer c.cluster.Client.CloseIdle()

@@ -67,7 +67,9 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	printBanner(env, cluster, found, o.selection.NamespaceSelector())
 	board.Announce(ctx, env, cluster.Client)
 	following := cluster.FollowOptions()
-	following.Printer, following.Out, following.HideManagedFields = newPrinter(printing, found), env.Stdout, !o.selection.ManagedFields
+	following.Printer = newPrinter(printing, found)
+	following.Out = env.Stdout
+	following.HideManagedFields = !o.selection.ManagedFields
 	following.Dash = board.Dashboard
 	// Protobuf would lose the fields that this program's client-go does not know.
 	following.JSON = printing.Diff || printing.Format == printer.JSON || printing.Format == printer.YAML
