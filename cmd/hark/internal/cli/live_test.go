@@ -73,6 +73,7 @@ type live struct {
 var hurried = cmdutil.Hooks{
 	Reflector: reflector.Options{MinBackoff: 5 * time.Millisecond, MaxBackoff: 50 * time.Millisecond},
 	Poll:      10 * time.Millisecond,
+	Slow:      time.Hour, // a busy machine must not add lines
 	DemoPause: 10 * time.Millisecond,
 }
 

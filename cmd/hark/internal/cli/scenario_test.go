@@ -51,6 +51,7 @@ func run(ctx context.Context, env environment, args ...string) invocation {
 	var out, err bytes.Buffer
 	code := Main(ctx, cmdutil.Process{
 		Args: args, In: strings.NewReader(""), Out: &out, Err: &err, Getenv: env.get,
+		Hooks: cmdutil.Hooks{Slow: hurried.Slow},
 	})
 	return invocation{out.String(), err.String(), code}
 }

@@ -333,19 +333,23 @@ func TestASilentServerIsAnErrorAfter10Seconds(t *testing.T) {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
+		var said strings.Builder
+		s := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Err: &said, Getenv: environment(nil).get})
 		started := time.Now()
-		_, err := connect.WithTimeout(t.Context(), client, connect.DefaultTimeout, func(ctx context.Context) (int, error) {
+		_, err := connect.WithTimeout(t.Context(), s, client, connect.DefaultTimeout, func(ctx context.Context) (int, error) {
 			<-ctx.Done()
 			return 0, context.Cause(ctx)
 		})
 		if took := time.Since(started); took > 10*time.Second {
 			t.Errorf("given up after %s", took)
 		}
+		if want := "waiting for an answer from 127.0.0.1:9\n"; said.String() != want {
+			t.Errorf("stderr %q; want %q", &said, want)
+		}
 		inChinese := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark", "--lang", "zh"}, Getenv: environment(nil).get})
 		if f := connect.Explain(inChinese, err); f.Message != "Unable to connect to the server: 127.0.0.1:9: 8s 内没有响应" {
 			t.Errorf("in Chinese: %q", f.Message)
 		}
-		s := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Getenv: environment(nil).get})
 		f := connect.Explain(s, err)
 		if want := "Unable to connect to the server: 127.0.0.1:9: no answer within 8s"; f.Message != want || f.Code != cmdutil.ExitError || f.Try == "" {
 			t.Errorf("failure %+v; want %q", f, want)

@@ -49,7 +49,8 @@ func TestBriefly_waitsForACredentialPlugin(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.CloseIdle()
-	if _, err := connect.WithTimeout(t.Context(), client, 3*time.Second, func(ctx context.Context) (kube.Kind, error) { return client.Resolve(ctx, "pods") }); err != nil {
+	env := cmdutil.NewEnv(cmdutil.Process{Getenv: environment(nil).get, Hooks: hurried})
+	if _, err := connect.WithTimeout(t.Context(), env, client, 3*time.Second, func(ctx context.Context) (kube.Kind, error) { return client.Resolve(ctx, "pods") }); err != nil {
 		t.Error(err)
 	}
 }

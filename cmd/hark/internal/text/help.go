@@ -21,9 +21,9 @@ Exit codes: 0 success, also after Ctrl+C; 1 error; 2 wrong usage; 130 second Ctr
 	WatchShort = message("Show changes of objects as they happen", "实时显示对象发生的变化")
 	WatchLong  = message(`Print a line for each change of an object.
 
-Existing objects come first, as Added. After a lost connection hark reconnects and
-prints the changes that it missed. No change is printed twice. Events go to stdout,
-messages about the connection to stderr.
+Existing objects come first, as Added; --watch-only leaves them out. After a lost
+connection hark reconnects and prints the changes that it missed. No change is printed
+twice. Events go to stdout, messages about the connection to stderr.
 
 A line ends with the state of the object. For pods it has READY, STATUS and RESTARTS as
 in "kubectl get pods", and why a container ended last: 0/1 CrashLoopBackOff restarts=5
@@ -44,8 +44,8 @@ With --no-wait these are errors. Values of Secrets are redacted. Objects have no
 managedFields, unless --show-managed-fields is given.`,
 		`实时显示对象发生的变化。
 
-已有的对象先以 Added 列出。连接断开后会一直重连，并补上错过的变化；
-同一个变化不会显示两次。连接状态写到 stderr，事件写到 stdout。
+已有的对象先以 Added 列出，加 --watch-only 则不列出。连接断开后会一直重连，并补上
+错过的变化；同一个变化不会显示两次。连接状态写到 stderr，事件写到 stdout。
 
 每行末尾是对象的状态。Pod 显示的与 "kubectl get pods" 的 READY、STATUS、RESTARTS
 相同，并附上容器上次退出的原因：0/1 CrashLoopBackOff restarts=5 (OOMKilled)。其他

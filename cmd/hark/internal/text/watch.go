@@ -30,6 +30,11 @@ var (
 	KindAppeared        = message("the server has the resource type {kind} now", "资源类型 {kind} 已出现")
 	NamespaceAppeared   = message("the namespace {namespace} exists now", "命名空间 {namespace} 已出现")
 
+	WaitingForAnswer = message("waiting for an answer from {server}", "等待 {server} 响应")
+	WaitingForPlugin = message("waiting for the credential plugin {command}; it may need a login", "等待凭据插件 {command} 返回；它可能需要你登录")
+	WaitingForPipe   = message("waiting for the end of the input from {file}", "等待 {file} 的输入结束")
+	WaitingForList   = message("{kind}: waiting for the first list from the server", "{kind}：等待 API server 返回首次 list 的结果")
+
 	ConnectionLost = message("{kind}: connection lost, reconnecting: {reason}", "{kind}：连接断开，正在重连：{reason}")
 	Throttled      = message("{kind}: the server is busy, retrying: {reason}", "{kind}：API server 繁忙，稍后重试：{reason}")
 	Forbidden      = message("{kind}: forbidden, retrying until permission is granted: {reason}", "{kind}：没有权限；会一直重试，直到获得权限：{reason}")

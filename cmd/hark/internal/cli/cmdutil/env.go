@@ -42,6 +42,8 @@ type Hooks struct {
 	// Poll is the first pause between checks for something that does not exist yet;
 	// 0 means a second.
 	Poll time.Duration
+	// Slow is how long a wait lasts before it is named; 0 means 3 seconds.
+	Slow time.Duration
 	// DemoPause is the pause between parts of the demo; 0 means its default.
 	DemoPause time.Duration
 	// KillAfter is the time between asking a program of "hark run" to end and
@@ -75,6 +77,8 @@ type Env struct {
 	TempDir string
 	// Timestamps makes Log begin each line with the time.
 	Timestamps bool
+
+	namedWaits sync.Map // the lines that SayIfSlow has printed
 
 	stderrMu sync.Mutex // keeps the writes to Err apart
 }

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"net/http/httptrace"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -177,21 +179,28 @@ func (c *Flags) Timeout() time.Duration {
 }
 
 // WithTimeout runs one of the first requests to the server, with a time limit. The time of a
-// credential plugin does not count: it may wait for a login in a browser. Errors: a *ServerError,
-// or the cause of ctx.
-func WithTimeout[T any](ctx context.Context, client *kube.Client, limit time.Duration, step func(context.Context) (T, error)) (T, error) {
+// credential plugin does not count: it may wait for a login in a browser. A long wait for either is named.
+// Errors: a *ServerError, or the cause of ctx.
+func WithTimeout[T any](ctx context.Context, env *cmdutil.Env, client *kube.Client, limit time.Duration, step func(context.Context) (T, error)) (T, error) {
 	limited, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timer := time.AfterFunc(limit, func() { cancel(ErrNoAnswer) })
 	defer timer.Stop()
 	var loggingIn atomic.Bool
-	if client.Config().ExecProvider != nil {
+	wait := &namedWait{env: env}
+	defer wait.end()
+	server := hostOf(client.Config().Host)
+	if plugin := client.Config().ExecProvider; plugin == nil {
+		wait.begin(text.WaitingForAnswer, "server", server)
+	} else {
 		timer.Stop()
 		loggingIn.Store(true)
+		wait.begin(text.WaitingForPlugin, "command", filepath.Base(plugin.Command))
 		limited = httptrace.WithClientTrace(limited, &httptrace.ClientTrace{
 			GetConn: func(string) {
 				loggingIn.Store(false)
 				timer.Reset(limit)
+				wait.begin(text.WaitingForAnswer, "server", server)
 			},
 			GotFirstResponseByte: func() { timer.Stop() }, // the plugin may run again
 		})
@@ -209,6 +218,36 @@ func WithTimeout[T any](ctx context.Context, client *kube.Client, limit time.Dur
 		err = ErrNoAnswer
 	}
 	return result, &ServerError{Host: client.Config().Host, limit: limit, Err: err}
+}
+
+// namedWait is the current wait of a step. It is safe for concurrent use, because discovery sends requests in parallel.
+type namedWait struct {
+	env *cmdutil.Env
+
+	mu    sync.Mutex
+	stop  func() // of the current wait; nil before the first
+	ended bool   // a request may outlive its step
+}
+
+// begin replaces the current wait.
+func (w *namedWait) begin(m text.Message, pairs ...string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.ended {
+		return
+	}
+	if w.stop != nil {
+		w.stop()
+	}
+	w.stop = w.env.SayIfSlow(m, pairs...)
+}
+
+// end must follow a call of begin.
+func (w *namedWait) end() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.ended = true
+	w.stop()
 }
 
 // ServerError is an error of a request to a server.

@@ -70,6 +70,7 @@ func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, err
 	case info.Mode().IsRegular():
 		return path, nil
 	}
+	defer env.SayIfSlow(text.WaitingForPipe, "file", path)()
 	file, err := os.Open(path)
 	if err != nil {
 		return path, nil

@@ -90,6 +90,9 @@ func (g relatedGroup) repeats(other relatedGroup) bool {
 
 // passBarrier brings the object of a reconcile up to date, and returns its related objects. It may return errOutdated.
 func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]relatedGroup, error) {
+	if e.options.OnCheck != nil {
+		defer e.options.OnCheck()()
+	}
 	b := e.barrierOf(r.Key)
 	if err := e.updateObject(ctx, b, r); err != nil {
 		return nil, err

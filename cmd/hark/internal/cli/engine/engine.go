@@ -73,6 +73,8 @@ type Options struct {
 
 	// OnHotLoop is like controller.Options.OnLoop, and also gets the author of the cause.
 	OnHotLoop func(controller.Key, workqueue.Loop, observe.Cause, Author)
+	// OnCheck is called before the input of a run is checked with the server, and its result afterwards. It may be nil.
+	OnCheck func() (done func())
 	// OnLeft is called with keys whose changes were not run, and which no other process may see.
 	OnLeft func([]controller.Key)
 	// OnFinalizersLeft is finalizer.Options.OnLeftScope.

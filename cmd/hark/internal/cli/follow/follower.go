@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -40,9 +41,13 @@ type Options struct {
 	// Say is called with each line about a connection. It must be safe for
 	// concurrent use and return quickly. It may be nil.
 	Say func(string)
+	// SlowAfter is how long a first list may take before Say names it; 0 means never.
+	SlowAfter time.Duration
 	// Handle receives the events instead of Printer and Out, one at a time for each
 	// target.
 	Handle func(kube.Kind, untyped.Event)
+	// SkipExisting leaves the objects of the first list out of Out.
+	SkipExisting bool
 	// JSON asks for JSON; see kube.SourceOptions.
 	JSON bool
 	// Printed is called after each written event. It may be nil.
@@ -56,6 +61,8 @@ type Options struct {
 	// or resource, or for new credentials. Lost connections are still
 	// re-established.
 	NoWait bool
+	// ListsSuffice accepts silently that the watch after a complete list is forbidden.
+	ListsSuffice bool
 	// SkipForbiddenNamespaces goes on without a forbidden namespace of a scope, despite NoWait and Tries.
 	SkipForbiddenNamespaces bool
 	// Scopes is required for targets with a ScopeRule. The caller runs it.

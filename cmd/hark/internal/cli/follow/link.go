@@ -86,11 +86,14 @@ var troubles = map[watch.ErrorType]text.Message{
 // one.
 func (l *connectionReporter) permissionCheckCommand(reason *watch.Error) string {
 	verb := "list"
-	if strings.Contains(reason.Message, "cannot watch ") {
+	if isAboutWatch(reason) {
 		verb = "watch"
 	}
 	return l.lang.Say(text.CanI, "verb", verb, "resource", l.kind.String(), "scope", l.namespaceFlags())
 }
+
+// isAboutWatch reports whether the server's refusal names the verb watch.
+func isAboutWatch(reason *watch.Error) bool { return strings.Contains(reason.Message, "cannot watch ") }
 
 // namespaceFlags returns kubectl's flags for the namespace.
 func (l *connectionReporter) namespaceFlags() string {

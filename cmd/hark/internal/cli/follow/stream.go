@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -60,7 +61,20 @@ func (s *stream) run(ctx context.Context) error {
 			return observe.Informer{Kind: s.kind, Options: s.source.Options(), InformerStatus: i.Status(), All: i.Store().All()}
 		})
 	})
+	showing.Go(func() { s.reportSlowList(ctx) })
 	return i.Run(ctx)
+}
+
+// reportSlowList says that the first list takes long. A failure has a line of its own.
+func (s *stream) reportSlowList(ctx context.Context) {
+	limit := s.follower.options.SlowAfter
+	if limit == 0 || sleep.For(ctx, limit) != nil {
+		return
+	}
+	isListing := func(w watch.PartStatus) bool { return !w.Synced && w.Phase != watch.PhaseWaiting }
+	if slices.ContainsFunc(s.informer.Watches(), isListing) {
+		s.follower.printNotice(text.WaitingForList, "kind", cmp.Or(s.kind.GVK.Kind, s.kind.String()))
+	}
 }
 
 // handleEvent handles one event. Calls do not overlap.
@@ -72,6 +86,10 @@ func (s *stream) handleEvent(e untyped.Event) {
 	}
 	if e.Type == watch.EventDeleted && e.Cause == watch.CauseScope {
 		return // the object exists; a notice has said why its namespace is not watched
+	}
+	isUnchanged := e.Cause == watch.CauseInitial && e.Merged == 0
+	if isUnchanged && f.options.SkipExisting {
+		return
 	}
 	event := toPrinterEvent(f.options.Printer, s.kind, e, time.Now())
 	if f.options.HideManagedFields {
@@ -153,6 +171,10 @@ func (s *stream) reportWatch(link *connectionReporter, status watch.Status) {
 		return // the list is all that this kind offers
 	}
 	isForbidden := status.Reason != nil && status.Reason.Type == watch.ErrorForbidden
+	mayOnlyList := isForbidden && status.Synced && isAboutWatch(status.Reason)
+	if mayOnlyList && s.follower.options.ListsSuffice {
+		return
+	}
 	isSkipped := isForbidden && link.isPart && s.follower.options.SkipForbiddenNamespaces
 	isFinal := isPermanent(status, s.follower.options.NoWait) || s.shouldGiveUp(status)
 	if isFinal && !isSkipped {

@@ -71,13 +71,17 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	traces, endTraces := tracing.Observer(r.env.Getenv, func(err error) {
 		r.env.LogMessage(text.TracesFailed, "reason", err.Error())
 	})
-	defer endTraces()
+	defer func() {
+		defer r.env.SayIfSlow(text.WaitingForTraces)()
+		endTraces()
+	}()
 	r.Options.Program = program
 	r.Options.Name = strings.ToValidUTF8(filepath.Base(r.Command.Path), "\uFFFD")
 	r.Options.AfterEnd = r.output.printResult
 	r.Options.OnHotLoop = r.output.printHotLoop
 	r.Options.OnStuck = r.output.printStuck
 	r.Options.StuckGrace = cmp.Or(r.KillAfter, process.DefaultKillAfter) + endAfterKill
+	r.Options.OnCheck = func() func() { return r.env.SayIfSlow(text.WaitingForCheck) }
 	r.Options.OnProblem = r.output.printProblem
 	r.Options.OnLeft = r.output.printLeft
 	r.Options.OnFinalizersLeft = r.output.printLeftFinalizers
@@ -138,7 +142,10 @@ func (r *Runner) newProgram() (engine.Program, func()) {
 		return &dryRun{command: r.Command, output: r.output}, func() {}
 	case r.flags.stream:
 		stream := &hook.Stream{Command: r.Command, Output: r.output, KillAfter: r.KillAfter}
-		return stream, stream.Close
+		return stream, func() {
+			defer r.env.SayIfSlow(text.WaitingForProgram, "command", filepath.Base(r.Command.Path))()
+			stream.Close()
+		}
 	}
 	return &hook.Once{Command: r.Command, Output: r.output, KillAfter: r.KillAfter}, func() {}
 }

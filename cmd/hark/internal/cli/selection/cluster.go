@@ -222,7 +222,7 @@ func (c *Cluster) shouldWaitForKind(kind string, missing *kube.NoKindError) bool
 }
 
 func (c *Cluster) resolveKind(ctx context.Context, kind string) (kube.Kind, error) {
-	return connect.WithTimeout(ctx, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (kube.Kind, error) {
+	return connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (kube.Kind, error) {
 		return c.Client.Resolve(ctx, kind)
 	})
 }
@@ -246,7 +246,7 @@ func (c *Cluster) checkNamespace(ctx context.Context, namespace string) error {
 }
 
 func (c *Cluster) getNamespace(ctx context.Context, namespace string) error {
-	_, err := connect.WithTimeout(ctx, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (any, error) {
+	_, err := connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (any, error) {
 		clients, err := kubernetes.NewForConfigAndClient(c.Client.Config(), c.Client.HTTP())
 		if err != nil {
 			return nil, err
@@ -275,7 +275,7 @@ func (c *Cluster) poll(ctx context.Context, done func() bool) error {
 // FollowOptions returns the options that all commands share.
 func (c *Cluster) FollowOptions() follow.Options {
 	return follow.Options{
-		Client: c.Client, NoWait: c.flags.NoWait, Lang: c.env.Lang, Say: c.env.Log,
+		Client: c.Client, NoWait: c.flags.NoWait, Lang: c.env.Lang, Say: c.env.Log, SlowAfter: c.env.SlowAfter(),
 		Reflector: c.env.Hooks.Reflector, Ready: c.env.Hooks.Ready, ByKey: c.flags.ByKey,
 	}
 }

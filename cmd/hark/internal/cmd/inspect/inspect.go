@@ -79,6 +79,7 @@ func (r *dashReader) fetchJSON(ctx context.Context, path string, document any) (
 	if err != nil {
 		return nil, err
 	}
+	defer r.env.SayIfSlow(text.WaitingForAnswer, "server", r.base.Host)()
 	answer, err := r.client.Do(request)
 	if err != nil {
 		return nil, r.unreachableError(ctx, err)

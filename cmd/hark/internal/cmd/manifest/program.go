@@ -61,7 +61,9 @@ func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, 
 	scripts := map[string]string{}
 	size := 0
 	for _, path := range paths {
+		stop := env.SayIfSlow(text.WaitingForPipe, "file", path)
 		content, err := os.ReadFile(path)
+		stop()
 		if err != nil {
 			return nil, fmt.Errorf("--script: %w", err)
 		}

@@ -47,7 +47,7 @@ func (c *clusterSource) checkFinalizerRights(ctx context.Context) error {
 			question.Spec.ResourceAttributes = &authorizationv1.ResourceAttributes{
 				Verb: verb, Group: f.Kind.GVR.Group, Resource: f.Kind.GVR.Resource, Namespace: f.Namespace, Name: f.Name,
 			}
-			answer, err := connect.WithTimeout(ctx, client, c.flags.Selection.Connection.Timeout(), func(ctx context.Context) (*authorizationv1.SelfSubjectAccessReview, error) {
+			answer, err := connect.WithTimeout(ctx, c.env, client, c.flags.Selection.Connection.Timeout(), func(ctx context.Context) (*authorizationv1.SelfSubjectAccessReview, error) {
 				return clients.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, question, metav1.CreateOptions{})
 			})
 			if err != nil || answer.Status.Allowed { // without an answer, the first request reports a denial

@@ -164,6 +164,7 @@ func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 	working, finish := context.WithCancel(context.WithoutCancel(ctx))
 	running.Go(func() { process.Watchdog(working, c.flags.Replicas.safetyMargin()*4/5) })
 	return func() error {
+		defer c.env.SayIfSlow(text.WaitingForRelease, "lease", c.leaseNames())()
 		finish()
 		leave()
 		running.Wait()

@@ -153,6 +153,7 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 	options.Say = func(line string) { c.health.recordConnectionNotice(line); c.env.Log(line) }
 	if c.flags.Program.Once {
 		options.Tries = runner.FiniteTries
+		options.ListsSuffice = c.runner.Options.Finalizer == "" // the finalizer waits for the events of its patches
 	}
 	options.SkipForbiddenNamespaces = c.skipsForbiddenNamespaces
 	options.Scopes = follow.NewScopes(options, follow.ScopeOptions{

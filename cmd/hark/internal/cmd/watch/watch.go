@@ -15,6 +15,7 @@ type options struct {
 	selection *selection.Flags
 	printing  *cmdutil.PrintFlags
 	dash      *dashserver.Flags
+	watchOnly bool
 }
 
 // NewCommand is "hark watch".
@@ -28,6 +29,8 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		SuggestFor: []string{"get", "events"}, // of kubectl
 	}
 	o := &options{selection: selection.AddFlags(env, cmd), printing: cmdutil.AddPrintFlags(env, cmd), dash: dashserver.AddFlags(env, cmd, "", false)}
+	cmd.Flags().BoolVar(&o.watchOnly, "watch-only", false, env.Pick("Print only changes, without the objects that exist at the start",
+		"只显示变化，不列出启动时已有的对象"))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return o.run(env, cmd, args) }
 	return cmd
 }
@@ -70,6 +73,7 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	following.Printer = newPrinter(printing, found)
 	following.Out = env.Stdout
 	following.HideManagedFields = !o.selection.ManagedFields
+	following.SkipExisting = o.watchOnly
 	following.Dash = board.Dashboard
 	// Protobuf would lose the fields that this program's client-go does not know.
 	following.JSON = printing.Diff || printing.Format == printer.JSON || printing.Format == printer.YAML
