@@ -100,7 +100,8 @@ type Attention struct {
 	// Leases and Reason are set for no-worker: no process is known to work with these Leases.
 	Leases []string `json:"leases,omitempty"`
 	Reason string   `json:"reason,omitempty"`
-	// Error is the most frequent of Different errors. Same is the number of keys that have it.
+	// Error is the most frequent of Different errors. Same is the number of keys that have it. Errors that differ
+	// only in the paths of URLs count as one.
 	Different int       `json:"different,omitempty"`
 	Error     string    `json:"error,omitempty"`
 	Same      int       `json:"same,omitempty"`

@@ -778,6 +778,22 @@ func TestDashboard_findsAControllerThatHangs(t *testing.T) {
 	})
 }
 
+func TestDashboard_countsErrorsOfOneHostAsOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, dash.Options{}, configMap("a", ""), configMap("b", ""), configMap("c", ""))
+		hosts := map[string]string{"a": "db:80", "b": "db:80", "c": "mail:80"}
+		o := w.settings()
+		o.Reconcile = func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			return hark.Result{}, errors.New(`Get "http://` + hosts[k.Name] + "/sites/" + k.Name + `": connection refused`)
+		}
+		run(w, o)
+		settle(time.Minute)
+		if a := get[dashapi.Status](w, "/api/state").Attention; len(a) != 1 || a[0].Different != 2 || a[0].Same != 2 {
+			t.Errorf("attention %+v; want 2 different errors, and 2 keys with the first", a)
+		}
+	})
+}
+
 func TestDashboard_countsDifferentPanicsAndHidesTheirSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("a", ""), configMap("b", ""), &corev1.Secret{

@@ -2,6 +2,7 @@ package dash
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -89,7 +90,8 @@ func groupFailingKeys(controllers []*recorder) []dashapi.Attention {
 				a = &dashapi.Attention{Code: code, Since: k.failingSince}
 				groups[code] = a
 			}
-			if a.Keys++; a.Keys == 1 {
+			a.Keys++
+			if a.Keys == 1 {
 				a.Key = r.keyID(k.name)
 			} else {
 				a.Key = ""
@@ -97,11 +99,14 @@ func groupFailingKeys(controllers []*recorder) []dashapi.Attention {
 			if k.failingSince.Before(a.Since) {
 				a.Since = k.failingSince
 			}
-			if same[[2]string{code, k.Error}]++; same[[2]string{code, k.Error}] == 1 {
+			alike := [2]string{code, withoutURLPaths(k.Error)}
+			same[alike]++
+			if same[alike] == 1 {
 				a.Different++
 			}
-			if n := same[[2]string{code, k.Error}]; n > a.Same {
-				a.Error, a.Same = k.Error, n
+			if same[alike] > a.Same {
+				a.Error = k.Error
+				a.Same = same[alike]
 			}
 		}
 	}
@@ -110,6 +115,15 @@ func groupFailingKeys(controllers []*recorder) []dashapi.Attention {
 		list = append(list, *a)
 	}
 	return list
+}
+
+// urlWithPath matches a URL. Its group has scheme and host.
+var urlWithPath = regexp.MustCompile(`(https?://[^/\s"]+)/[^\s"]*`)
+
+// withoutURLPaths shortens the URLs in an error to their hosts. The path of a request names its object, so one
+// refused connection would be another error for each key.
+func withoutURLPaths(message string) string {
+	return urlWithPath.ReplaceAllString(message, "$1")
 }
 
 // panicked is the beginning of the error of a run that panicked.
