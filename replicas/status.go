@@ -124,6 +124,8 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 		return "NotSynced", "the caches of the holder are not synced"
 	case record.Holder != "":
 		return "", ""
+	case record == lease.Record{}:
+		return "NoHolder", "waiting for the server to return the lease"
 	}
 	return "NoHolder", "nobody holds the lease"
 }

@@ -43,6 +43,8 @@ type Options struct {
 	// OnLeftScope is called with the sorted keys of objects that keep the finalizer, although their namespace is no
 	// longer watched. It is required if the sources have a scope.
 	OnLeftScope func([]controller.Key)
+	// OnPatch is called before each patch, and its result afterwards. It may be nil.
+	OnPatch func() (done func())
 	// OnReleased is called for an unselected object whose finalizer somebody has removed. It gets no clean-up.
 	OnReleased func(controller.Key)
 }
@@ -143,7 +145,7 @@ func (f *Finalizer) add(ctx context.Context, r *controller.Reconcile) (workqueue
 		}
 	}
 	s := f.sourceOf(r.Key)
-	err := s.patch(ctx, r.Object, f.withName)
+	err := f.patch(ctx, s, r.Object, f.withName)
 	if errors.Is(err, errChanged) && s.hasChanged(ctx, r.Object) {
 		return skip()
 	}
@@ -218,13 +220,21 @@ func (f *Finalizer) cleanUp(ctx context.Context, r *controller.Reconcile, rec re
 	return result, err
 }
 
+// patch changes the finalizers of an object, and tells Options.OnPatch.
+func (f *Finalizer) patch(ctx context.Context, s *source, o *watch.Object, change func([]string) []string) error {
+	if f.options.OnPatch != nil {
+		defer f.options.OnPatch()()
+	}
+	return s.patch(ctx, o, change)
+}
+
 // maxConflicts limits the patches of one call of remove.
 const maxConflicts = 10
 
 // remove removes the finalizer. The clean-up or other writers may have changed the object.
 func (f *Finalizer) remove(ctx context.Context, s *source, object *watch.Object) error {
 	for tries := 1; ; tries++ {
-		err := s.patch(ctx, object, f.withoutNames)
+		err := f.patch(ctx, s, object, f.withoutNames)
 		if !errors.Is(err, errChanged) || tries == maxConflicts {
 			return err
 		}

@@ -85,6 +85,21 @@ func TestRun_namesASlowCheckOfItsInput(t *testing.T) {
 	hark.says("waiting for the server: a run begins when its input is checked\n")
 }
 
+func TestRun_namesASlowPatchOfItsFinalizer(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	c.createConfigMap("a", "1")
+	defer c.Inject(harktest.Fault{Verb: "patch", Silent: true})()
+	hark := c.impatient("run", "configmaps", "--finalizer", "example.com/cleanup", "--grace", "10ms", "--", program(t, "quiet"))
+	hark.says("waiting for the server to patch a finalizer")
+}
+
+func TestRun_doesNotCallAnUnreadLeaseFree(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	defer c.Inject(harktest.Fault{Resource: "leases", Silent: true})()
+	hark := c.run("configmaps", "--leader-elect", "--", program(t, "quiet"))
+	hark.says("this process does not work: waiting for the server to return the lease\n")
+}
+
 func TestRun_namesASlowReleaseOfItsLease(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.impatient("run", "configmaps", "--leader-elect", "--", program(t, "quiet"))

@@ -107,6 +107,7 @@ DELETED 为止。对象不再匹配选择器不算删除。
 	WaitingForTraces  = message("waiting for the collector to take the last traces", "等待 collector 接收最后的 trace")
 	WaitingForProgram = message("waiting for {command} to end: its stdin is closed", "已关闭 {command} 的 stdin，等待它退出")
 	WaitingForCheck   = message("waiting for the server: a run begins when its input is checked", "等待 API server 响应：核对输入之后才会开始运行")
+	WaitingForPatch   = message("waiting for the server to patch a finalizer; an admission webhook may be slow", "等待 API server 修改 finalizer；可能是准入 webhook 响应慢")
 	TracesFailed      = message("traces cannot be sent: {reason}", "无法发送 trace：{reason}")
 	StateFailed       = message("the state could not be saved, retrying: {reason}", "无法保存状态，会继续尝试：{reason}")
 

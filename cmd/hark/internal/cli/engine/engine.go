@@ -75,6 +75,8 @@ type Options struct {
 	OnHotLoop func(controller.Key, workqueue.Loop, observe.Cause, Author)
 	// OnCheck is called before the input of a run is checked with the server, and its result afterwards. It may be nil.
 	OnCheck func() (done func())
+	// OnPatch is finalizer.Options.OnPatch.
+	OnPatch func() (done func())
 	// OnLeft is called with keys whose changes were not run, and which no other process may see.
 	OnLeft func([]controller.Key)
 	// OnFinalizersLeft is finalizer.Options.OnLeftScope.
@@ -171,6 +173,7 @@ func New(o Options) *Engine {
 			Former:      o.FormerFinalizers,
 			Reconcile:   e.runChanges,
 			Cleanup:     e.runCleanup,
+			OnPatch:     o.OnPatch,
 			OnReleased:  e.keepCount,
 			OnLeftScope: o.OnFinalizersLeft,
 			OnLost:      func(keys []controller.Key, _ error) { e.reportLostCleanups(keys) },

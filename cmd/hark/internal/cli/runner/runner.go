@@ -82,6 +82,7 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	r.Options.OnStuck = r.output.printStuck
 	r.Options.StuckGrace = cmp.Or(r.KillAfter, process.DefaultKillAfter) + endAfterKill
 	r.Options.OnCheck = func() func() { return r.env.SayIfSlow(text.WaitingForCheck) }
+	r.Options.OnPatch = func() func() { return r.env.SayIfSlow(text.WaitingForPatch) }
 	r.Options.OnProblem = r.output.printProblem
 	r.Options.OnLeft = r.output.printLeft
 	r.Options.OnFinalizersLeft = r.output.printLeftFinalizers
