@@ -43,7 +43,8 @@ func CopyPipedFiles(env *cmdutil.Env, cmd *cobra.Command) error {
 	settled := slices.Clone(paths)
 	for i, path := range paths {
 		var err error
-		if settled[i], err = copyIfPipe(cmd.Context(), env, path); err != nil {
+		settled[i], err = copyIfPipe(cmd.Context(), env, path)
+		if err != nil {
 			return err
 		}
 	}
@@ -69,6 +70,7 @@ func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, err
 	case info.Mode().IsRegular():
 		return path, nil
 	}
+	defer env.SayIfSlow(text.WaitingForPipe, "file", path)()
 	file, err := os.Open(path)
 	if err != nil {
 		return path, nil
@@ -96,7 +98,8 @@ func copyPipedCertificates(env *cmdutil.Env, cmd *cobra.Command) error {
 		if err != nil || path == "" || isTooLargeOrDevice(path) { // connection.config reports the last case
 			continue
 		}
-		if path, err = copyIfPipe(cmd.Context(), env, path); err != nil {
+		path, err = copyIfPipe(cmd.Context(), env, path)
+		if err != nil {
 			return err
 		}
 		if err := cmd.Flags().Set(name, path); err != nil {

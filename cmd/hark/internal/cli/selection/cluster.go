@@ -125,9 +125,12 @@ func (c *Cluster) AwaitKinds(ctx context.Context, forever bool, onMissing Missin
 
 // WithTargets returns the same connection with other targets. The selectors of the flags do not apply to them.
 func (c *Cluster) WithTargets(targets []Target) *Cluster {
-	other, flags := *c, *c.flags
-	flags.Selector, flags.FieldSelector = "", ""
-	other.Targets, other.flags = targets, &flags
+	other := *c
+	flags := *c.flags
+	flags.Selector = ""
+	flags.FieldSelector = ""
+	other.Targets = targets
+	other.flags = &flags
 	return &other
 }
 
@@ -139,7 +142,8 @@ func (c *Cluster) resolveAndCheck(ctx context.Context) ([]ResolvedTarget, error)
 	checked := map[string]bool{"": true, metav1.NamespaceDefault: true}
 	for _, f := range found {
 		if !checked[f.Namespace] && err == nil {
-			checked[f.Namespace], err = true, c.checkNamespace(ctx, f.Namespace)
+			checked[f.Namespace] = true
+			err = c.checkNamespace(ctx, f.Namespace)
 		}
 	}
 	return found, err
@@ -204,7 +208,8 @@ func (c *Cluster) selections(t Target, namespaced bool) (all []follow.Selection)
 	if t.namespaces == "" {
 		s.Scope = c.Scope
 	}
-	for s.Namespace = range strings.SplitSeq(cmp.Or(t.namespaces, c.Namespaces), ",") {
+	for namespace := range strings.SplitSeq(cmp.Or(t.namespaces, c.Namespaces), ",") {
+		s.Namespace = namespace
 		all = append(all, s)
 	}
 	return all
@@ -217,7 +222,7 @@ func (c *Cluster) shouldWaitForKind(kind string, missing *kube.NoKindError) bool
 }
 
 func (c *Cluster) resolveKind(ctx context.Context, kind string) (kube.Kind, error) {
-	return connect.WithTimeout(ctx, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (kube.Kind, error) {
+	return connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (kube.Kind, error) {
 		return c.Client.Resolve(ctx, kind)
 	})
 }
@@ -241,7 +246,7 @@ func (c *Cluster) checkNamespace(ctx context.Context, namespace string) error {
 }
 
 func (c *Cluster) getNamespace(ctx context.Context, namespace string) error {
-	_, err := connect.WithTimeout(ctx, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (any, error) {
+	_, err := connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (any, error) {
 		clients, err := kubernetes.NewForConfigAndClient(c.Client.Config(), c.Client.HTTP())
 		if err != nil {
 			return nil, err
@@ -270,7 +275,7 @@ func (c *Cluster) poll(ctx context.Context, done func() bool) error {
 // FollowOptions returns the options that all commands share.
 func (c *Cluster) FollowOptions() follow.Options {
 	return follow.Options{
-		Client: c.Client, NoWait: c.flags.NoWait, Lang: c.env.Lang, Say: c.env.Log,
+		Client: c.Client, NoWait: c.flags.NoWait, Lang: c.env.Lang, Say: c.env.Log, SlowAfter: c.env.SlowAfter(),
 		Reflector: c.env.Hooks.Reflector, Ready: c.env.Hooks.Ready, ByKey: c.flags.ByKey,
 	}
 }
