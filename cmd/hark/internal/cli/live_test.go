@@ -232,3 +232,12 @@ func (c *cluster) deletePod(name string) {
 	c.t.Helper()
 	c.do(c.Delete(c.t.Context(), pod(name), metav1.DeleteOptions{GracePeriodSeconds: new(int64)}))
 }
+
+func waitUntil(t *testing.T, what string, met func() bool) {
+	t.Helper()
+	for limit := time.Now().Add(patience); !met(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(limit) {
+			t.Fatal("waited in vain for " + what)
+		}
+	}
+}

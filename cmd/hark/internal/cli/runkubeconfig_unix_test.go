@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
@@ -56,15 +55,6 @@ func (c *cluster) editKubeconfig(edit func(*api.Config)) {
 	config.Contexts["prod"] = &api.Context{Cluster: "prod"}
 	edit(config)
 	c.do(clientcmd.WriteToFile(*config, c.kubeconfig))
-}
-
-func waitUntil(t *testing.T, what string, met func() bool) {
-	t.Helper()
-	for limit := time.Now().Add(patience); !met(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(limit) {
-			t.Fatal("waited in vain for " + what)
-		}
-	}
 }
 
 func TestRun_givesTheProgramItsConnection(t *testing.T) {
