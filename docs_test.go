@@ -31,7 +31,7 @@ type (
 	}
 )
 
-var _ = []any{connect, withFinalizer, withSecret, withSecretOnDemand, inNamespaces, withOptionalKind, withShards}
+var _ = []any{connect, withFinalizer, withSecret, withSecretOnDemand, inNamespaces, withOptionalKind, withShards, withNodes}
 
 func connect(config *rest.Config) (kubernetes.Interface, error) {
 	client, err := kube.New(config, kube.Options{})
@@ -93,4 +93,18 @@ func withShards(ctx context.Context, client *kube.Client, reconcile hark.Reconci
 		return err
 	}
 	return hark.New(client, hark.Options[appsv1.Deployment]{Reconcile: reconcile, Replicas: elector}).Run(ctx)
+}
+
+func withNodes() hark.Options[Site] {
+	byNode := hark.IndexField("node", func(pod *corev1.Pod) []string { return []string{pod.Spec.NodeName} })
+	nodes := hark.Watches(func(c *hark.Cache, node *corev1.Node) (keys []hark.Key, err error) {
+		pods, err := hark.List[corev1.Pod](c, hark.MatchingField("node", node.Name))
+		for _, pod := range pods {
+			if owner := metav1.GetControllerOf(pod); owner != nil && owner.Kind == "Site" {
+				keys = append(keys, hark.Key{Namespace: pod.Namespace, Name: owner.Name})
+			}
+		}
+		return keys, err
+	})
+	return hark.Options[Site]{Watches: []hark.Watch{hark.Owns[corev1.Pod](), nodes}, Indexes: []hark.Index{byNode}}
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/gocampus/hark/internal/logs"
 )
 
 // PoolOptions of a pool. The zero value is ready to use.
@@ -64,9 +66,7 @@ func NewPool[T comparable](queue *Queue[T], fn func(context.Context, T) (Result,
 	if o.StuckGrace <= 0 {
 		o.StuckGrace = time.Second
 	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.Logger = logs.Adapt(o.Logger)
 	queue.keepTimes()
 	return &Pool[T]{
 		queue:   queue,

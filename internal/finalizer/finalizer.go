@@ -43,7 +43,7 @@ type Options struct {
 	// OnLeftScope is called with the sorted keys of objects that keep the finalizer, although their namespace is no
 	// longer watched. It is required if the sources have a scope.
 	OnLeftScope func([]controller.Key)
-	// OnPatch is called before each patch, and its result afterwards. It may be nil.
+	// OnPatch is called before each patch. The function that it returns is called after the patch. OnPatch may be nil.
 	OnPatch func() (done func())
 	// OnReleased is called for an unselected object whose finalizer somebody has removed. It gets no clean-up.
 	OnReleased func(controller.Key)

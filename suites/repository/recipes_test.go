@@ -26,10 +26,8 @@ func recipe(t *testing.T, page string) string {
 	return ""
 }
 
-// libraryFiles returns the files of a new program.
-func libraryFiles(t *testing.T, _ string) map[string]string {
-	return map[string]string{"main.go": readFile(t, "examples/pods/main.go")}
-}
+// libraryFiles returns the files of a new program: its recipe begins in an empty folder.
+func libraryFiles(*testing.T, string) map[string]string { return nil }
 
 // operatorFiles returns the files of an existing operator, with the first snippet of the page.
 func operatorFiles(t *testing.T, page string) map[string]string {

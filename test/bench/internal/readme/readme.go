@@ -39,9 +39,9 @@ var (
 		title:    text{"Heap for a pod", "每个 Pod 占用的堆内存"},
 		clientGo: peerOf("heap"), hark: harkOf("heap"), view: harkOf("view-heap"),
 	}
-	missedChange = comparison{
-		title:    text{"Wait of a new object behind 10,000 old ones", "重启后，新对象排在一万个旧对象后的等待"},
-		clientGo: peerOf("order-missed-client-go"), controllerRuntime: peerOf("order-missed"), hark: harkOf("order-missed"),
+	newObject = comparison{
+		title:    text{"Wait of a new object behind 10,000 old ones, p99", "积压一万个旧对象时，新对象的等待（p99）"},
+		clientGo: peerOf("order-change-client-go"), controllerRuntime: peerOf("order-change"), hark: harkOf("order-change"),
 	}
 	listByLabel = comparison{
 		title:             text{"CPU to list by label among 20,000 pods", "在两万个 Pod 中按标签 List 的 CPU"},
@@ -55,35 +55,32 @@ var (
 
 // pictured are the panels of the picture, and tabled the rows of the table.
 var (
-	pictured = []comparison{heap, missedChange, listByLabel, listAll}
+	pictured = []comparison{heap, newObject, listByLabel, listAll}
 	tabled   = []comparison{
 		heap,
 		{
-			title:    text{"CPU for an update", "每次更新的 CPU"},
+			title:    text{"CPU for an update, at 1,000 a second", "每次更新的 CPU（每秒 1,000 次）"},
 			clientGo: peerOf("update-1000"), hark: harkOf("update-1000"), view: harkOf("view-1000"),
 		},
 		{
-			title:    text{"… whose reconcile lists its siblings", "同上，调谐时还要 List 同组的 Pod"},
+			title:    text{"CPU for an update and a list of its siblings, in a flood", "每次更新并 List 同组 Pod 的 CPU（更新不限速）"},
 			clientGo: peerOf("siblings-view"), controllerRuntime: peerOf("siblings-whole"), hark: harkOf("siblings-whole"), view: harkOf("siblings-view"),
 		},
 		{
-			title:    text{"CPU to list all pods", "List 全部 Pod 的 CPU"},
+			title:    text{"CPU to list all 20,000 pods", "List 全部两万个 Pod 的 CPU"},
 			clientGo: peerOf("list"), controllerRuntime: peerOf("manager-list"), hark: harkOf("list"), view: harkOf("view-list"),
 		},
+		newObject,
 		{
-			title:    text{"Wait of a change during a restart's backlog", "重启积压期间发生的变更要等多久"},
-			clientGo: peerOf("order-change-client-go"), controllerRuntime: peerOf("order-change"), hark: harkOf("order-change"),
+			title:    text{"Wait of a change made while the process was down", "停机期间发生的变更，重启后的等待"},
+			clientGo: peerOf("order-missed-client-go"), controllerRuntime: peerOf("order-missed"), hark: harkOf("order-missed"),
 		},
 		{
-			title:    text{"… of one made just before the restart", "重启前刚发生的变更要等多久"},
-			clientGo: missedChange.clientGo, controllerRuntime: missedChange.controllerRuntime, hark: missedChange.hark,
-		},
-		{
-			title:    text{"A quick namespace beside a slow one", "慢命名空间旁边的快命名空间多久做完"},
+			title:    text{"Time for a quick namespace beside a slow one", "与慢命名空间并存时，快命名空间的完成时间"},
 			clientGo: peerOf("order-namespaces-client-go"), controllerRuntime: peerOf("order-namespaces"), hark: harkOf("order-namespaces"),
 		},
 		{
-			title:    text{"Reconciles of a hot loop in a minute", "死循环的 key 一分钟调谐几次"},
+			title:    text{"Reconciles of a hot loop in a minute", "热循环的 key 一分钟调谐几次"},
 			clientGo: peerOf("order-loop-client-go"), controllerRuntime: peerOf("order-loop"), hark: harkOf("order-loop"),
 		},
 	}

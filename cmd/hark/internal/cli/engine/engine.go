@@ -73,7 +73,8 @@ type Options struct {
 
 	// OnHotLoop is like controller.Options.OnLoop, and also gets the author of the cause.
 	OnHotLoop func(controller.Key, workqueue.Loop, observe.Cause, Author)
-	// OnCheck is called before the input of a run is checked with the server, and its result afterwards. It may be nil.
+	// OnCheck is called before the input of a run is checked with the server. The function that it returns is called after
+	// the check. OnCheck may be nil.
 	OnCheck func() (done func())
 	// OnPatch is finalizer.Options.OnPatch.
 	OnPatch func() (done func())
