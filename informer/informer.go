@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"reflect"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/labels"
@@ -184,7 +185,7 @@ func (i *Informer[T]) List(namespace string, selector labels.Selector) ([]*T, er
 			}
 		}
 	}
-	return i.decodeMatching(inNamespace, selector)
+	return i.decodeMatching(nil, inNamespace, selector)
 }
 
 // listAll is like decodeMatching for candidates of all namespaces.
@@ -196,12 +197,16 @@ func (i *Informer[T]) listAll(candidates iter.Seq[*watch.Object], selector label
 	if incomplete == nil {
 		defer end()
 	}
-	objects, err := i.decodeMatching(candidates, selector)
+	var room []*T
+	if selector != nil && selector.Empty() { // the candidates are all objects
+		room = slices.Grow(room, i.shared.Store().Count(""))
+	}
+	objects, err := i.decodeMatching(room, candidates, selector)
 	return objects, cmp.Or(err, incomplete)
 }
 
-func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selector labels.Selector) ([]*T, error) {
-	var objects []*T
+// decodeMatching appends the candidates that match to objects.
+func (i *Informer[T]) decodeMatching(objects []*T, candidates iter.Seq[*watch.Object], selector labels.Selector) ([]*T, error) {
 	var failure error
 	selectsAll := selector == nil || selector.Empty()
 	for raw := range candidates {

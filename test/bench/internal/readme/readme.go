@@ -63,6 +63,10 @@ var (
 			clientGo: peerOf("update-1000"), hark: harkOf("update-1000"), view: harkOf("view-1000"),
 		},
 		{
+			title:    text{"CPU for an update from a real API server", "每次更新的 CPU（真实的 API server）"},
+			clientGo: peerOf("real-update"), hark: harkOf("real-update"), view: harkOf("real-view-update"),
+		},
+		{
 			title:    text{"CPU for an update and a list of its siblings, in a flood", "每次更新并 List 同组 Pod 的 CPU（更新不限速）"},
 			clientGo: peerOf("siblings-view"), controllerRuntime: peerOf("siblings-whole"), hark: harkOf("siblings-whole"), view: harkOf("siblings-view"),
 		},
