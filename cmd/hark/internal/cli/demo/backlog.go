@@ -61,7 +61,7 @@ func (p *player) playBacklog(ctx context.Context, tasks *taskGroup) error {
 // createBacklog creates the namespace and the old objects.
 func (p *player) createBacklog(ctx context.Context) error {
 	object := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: backlogNamespace}}
-	if _, err := p.api.CoreV1().Namespaces().Create(ctx, object, metav1.CreateOptions{}); err != nil {
+	if _, err := p.core.Namespaces().Create(ctx, object, metav1.CreateOptions{}); err != nil {
 		return err
 	}
 	for i := range backlogObjects {
@@ -74,7 +74,7 @@ func (p *player) createBacklog(ctx context.Context) error {
 
 func (p *player) createInBacklog(ctx context.Context, name string) error {
 	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}
-	_, err := p.api.CoreV1().ConfigMaps(backlogNamespace).Create(ctx, object, metav1.CreateOptions{FieldManager: "kubectl-create"})
+	_, err := p.core.ConfigMaps(backlogNamespace).Create(ctx, object, metav1.CreateOptions{FieldManager: "kubectl-create"})
 	return err
 }
 

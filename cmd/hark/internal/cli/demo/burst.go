@@ -72,13 +72,13 @@ func (p *player) startBurst(ctx context.Context, tasks *taskGroup, object watch.
 // writeChangeNumber writes the number of a change into the object, as kubectl patch would.
 func (p *player) writeChangeNumber(ctx context.Context, name string, number int) error {
 	patch := fmt.Appendf(nil, `{"data":{%q:"%d"}}`, burstData, number)
-	_, err := p.api.CoreV1().ConfigMaps(namespace).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-patch"})
+	_, err := p.core.ConfigMaps(namespace).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-patch"})
 	return err
 }
 
 func (p *player) createConfigMap(ctx context.Context, name string, data map[string]string) error {
 	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
-	_, err := p.api.CoreV1().ConfigMaps(namespace).Create(ctx, object, metav1.CreateOptions{FieldManager: "kubectl-create"})
+	_, err := p.core.ConfigMaps(namespace).Create(ctx, object, metav1.CreateOptions{FieldManager: "kubectl-create"})
 	return err
 }
 

@@ -44,7 +44,7 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 	}
 	ready := haveReady(firstReplicas)
 	p.screen.printCommand("kubectl create deployment web --image=nginx:1.27")
-	if _, err := p.api.AppsV1().Deployments(namespace).Create(ctx, newDeployment(web.Name), metav1.CreateOptions{FieldManager: "kubectl-create"}); err != nil {
+	if _, err := p.apps.Deployments(namespace).Create(ctx, newDeployment(web.Name), metav1.CreateOptions{FieldManager: "kubectl-create"}); err != nil {
 		return err
 	}
 	if err := p.await(ctx, ready); err != nil {
@@ -116,7 +116,7 @@ func (s *scaler) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, d *ap
 	}
 	s.player.screen.printExplanationWithTime(text.DemoScaling, "key", k.String(), "replicas", fmt.Sprint(replicas), "wanted", strconv.Itoa(wantedReplicas))
 	d.Spec.Replicas = new(int32(wantedReplicas)) // decoded for this run alone
-	if _, err := s.player.api.AppsV1().Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{}); err != nil {
+	if _, err := s.player.apps.Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{}); err != nil {
 		// Probably a conflict with a status update. The queue retries the key.
 		s.player.screen.printExplanationWithTime(text.DemoRejected, "key", k.String(), "error", err.Error())
 		return hark.Result{}, err

@@ -9,7 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/client-go/kubernetes"
+	appsclient "k8s.io/client-go/kubernetes/typed/apps/v1"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/follow"
@@ -74,7 +75,12 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	defer p.client.CloseIdle()
-	if p.api, err = kubernetes.NewForConfigAndClient(p.client.Config(), p.client.HTTP()); err != nil {
+	p.core, err = coreclient.NewForConfigAndClient(p.client.Config(), p.client.HTTP())
+	if err != nil {
+		return err
+	}
+	p.apps, err = appsclient.NewForConfigAndClient(p.client.Config(), p.client.HTTP())
+	if err != nil {
 		return err
 	}
 	return p.run(ctx)
@@ -87,7 +93,8 @@ type player struct {
 	server  *harktest.Server
 	printed printedVersions
 	client  *kube.Client
-	api     kubernetes.Interface
+	core    coreclient.CoreV1Interface // a whole clientset would make the first build much longer
+	apps    appsclient.AppsV1Interface
 	screen  *screen
 	events  eventWaiter
 

@@ -50,7 +50,7 @@ func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 		ObjectMeta: metav1.ObjectMeta{Name: tmp.Name, Labels: map[string]string{"run": tmp.Name}},
 		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: tmp.Name, Image: image}}},
 	}
-	if _, err := p.api.CoreV1().Pods(namespace).Create(ctx, pod, metav1.CreateOptions{}); err != nil {
+	if _, err := p.core.Pods(namespace).Create(ctx, pod, metav1.CreateOptions{}); err != nil {
 		return err
 	}
 	if err := p.await(ctx, running); err != nil {
@@ -60,7 +60,7 @@ func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 
 	gone := p.events.expect(func(e untyped.Event) bool { return e.Key == tmp && e.Type == watch.EventDeleted })
 	p.screen.printCommand("kubectl delete pod tmp")
-	if err := p.api.CoreV1().Pods(namespace).Delete(ctx, tmp.Name, metav1.DeleteOptions{}); err != nil {
+	if err := p.core.Pods(namespace).Delete(ctx, tmp.Name, metav1.DeleteOptions{}); err != nil {
 		return err
 	}
 	if err := p.await(ctx, gone); err != nil {

@@ -28,7 +28,7 @@ func (p *player) playRetry(ctx context.Context, tasks *taskGroup) error {
 		}
 	}
 	work := func(ctx context.Context, _ watch.Key) error {
-		_, err := p.api.CoreV1().ConfigMaps(namespace).Get(ctx, missing, metav1.GetOptions{})
+		_, err := p.core.ConfigMaps(namespace).Get(ctx, missing, metav1.GetOptions{})
 		return err
 	}
 	err := p.startPipeline(ctx, tasks, &pipeline{}, object.Name, work, workqueue.PoolOptions[watch.Key]{Workers: 1, OnEnd: tries.print})

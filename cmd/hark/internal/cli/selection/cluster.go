@@ -12,7 +12,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
@@ -247,11 +247,11 @@ func (c *Cluster) checkNamespace(ctx context.Context, namespace string) error {
 
 func (c *Cluster) getNamespace(ctx context.Context, namespace string) error {
 	_, err := connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (any, error) {
-		clients, err := kubernetes.NewForConfigAndClient(c.Client.Config(), c.Client.HTTP())
+		core, err := coreclient.NewForConfigAndClient(c.Client.Config(), c.Client.HTTP())
 		if err != nil {
 			return nil, err
 		}
-		return clients.CoreV1().Namespaces().Get(ctx, namespace, metav1.GetOptions{})
+		return core.Namespaces().Get(ctx, namespace, metav1.GetOptions{})
 	})
 	if apierrors.IsForbidden(err) {
 		return nil

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
+	authorizationclient "k8s.io/client-go/kubernetes/typed/authorization/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/cli/connect"
@@ -34,7 +34,7 @@ func (c *clusterSource) checkFinalizerRights(ctx context.Context) error {
 		return nil
 	}
 	client := c.cluster.Client
-	clients, err := kubernetes.NewForConfigAndClient(client.Config(), client.HTTP())
+	authorization, err := authorizationclient.NewForConfigAndClient(client.Config(), client.HTTP())
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (c *clusterSource) checkFinalizerRights(ctx context.Context) error {
 				Verb: verb, Group: f.Kind.GVR.Group, Resource: f.Kind.GVR.Resource, Namespace: f.Namespace, Name: f.Name,
 			}
 			answer, err := connect.WithTimeout(ctx, c.env, client, c.flags.Selection.Connection.Timeout(), func(ctx context.Context) (*authorizationv1.SelfSubjectAccessReview, error) {
-				return clients.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, question, metav1.CreateOptions{})
+				return authorization.SelfSubjectAccessReviews().Create(ctx, question, metav1.CreateOptions{})
 			})
 			if err != nil || answer.Status.Allowed { // without an answer, the first request reports a denial
 				continue
