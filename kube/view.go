@@ -20,10 +20,12 @@ import "github.com/gocampus/hark/internal/view"
 // keys of a map, a string for a named string type, or a value for a pointer. A wrong name or type is an error at the
 // start. For a kind without a Go type, K is unstructured.Unstructured, and the fields are checked against the
 // server's OpenAPI schema.
-type View[K any] struct{ marker[K] }
+type View[K any] struct {
+	marker[K] //nolint:unused // package view finds it by reflection
+}
 
 // These aliases make embedded fields private.
 type (
-	marker[K any] = view.Marker[K]
+	marker[K any] = view.Marker[K] //nolint:unused // View embeds it
 	viewHolder    = view.Holder
 )
