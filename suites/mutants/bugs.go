@@ -78,7 +78,7 @@ var bugs = []bug{
 	// Tracked reads.
 	{"missing-object-not-tracked", "cache.go", "record := kind.reads.RecordGet(c.run, k)", "if _, err := kind.newestObject(k); BUG && err != nil { return nil, err }\nRIGHT"},
 	{"list-left-unnoticed", reads + "kind.go", "reads := slices.Concat(oldLists, newLists)", "if BUG { oldLists = nil }\nRIGHT"},
-	{"list-entered-unnoticed", reads + "kind.go", "var keys []controller.Key", "if BUG && len(oldLists) == 0 { reads = nil }\nRIGHT"},
+	{"list-entered-unnoticed", reads + "kind.go", "if r := t.reads[k.objectID(e.Key)]; r != nil {", "if BUG && len(oldLists) == 0 { reads = nil }\nRIGHT"},
 	{"running-reader-not-woken", reads + "kind.go", "keys = append(keys, controller.Key{Resource: t.resource, Key: d.reader.key})", "if !BUG || d.reader.seen == nil { RIGHT }"},
 	{"repeated-read-dropped", reads + "tracker.go", "r.seen[id] = seenRead{dependency: made, renewed: true}", "if !BUG || r.seen[id].dependency == nil { RIGHT }"},
 	{"failure-replaces-reads", reads + "tracker.go", "t.endRun(r, ended.Err == nil)", "t.endRun(r, BUG || ended.Err == nil)"},
