@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
@@ -100,6 +102,32 @@ func TestCleanup_doesNotWaitForARunForLeavingTheSelection(t *testing.T) {
 			time.Sleep(time.Minute)
 			if got := f.types(); got != "ADDED UNSELECTED DELETED" || f.server.Get(t.Context(), selectedMap("a")) == nil {
 				t.Errorf("runs: %s; want one of each type, and that the object is gone", got)
+			}
+		})
+	}
+}
+
+// yieldingLane lets the workers run each time that a key is about to be queued.
+func yieldingLane(controller.Key) string {
+	for range 10_000 {
+		runtime.Gosched()
+	}
+	return ""
+}
+
+func TestFinalizer_doesNotShortenTheBackoffOfARun(t *testing.T) {
+	held := selectedMap("a")
+	held.Finalizers = []string{"example.com/f"}
+	for _, failing := range []watch.EventType{watch.EventAdded, hook.Unselected} {
+		synctest.Test(t, func(t *testing.T) {
+			s := settings{On: map[watch.EventType]bool{failing: true}, Lane: yieldingLane}
+			s.Backoff.Base = time.Hour
+			f := beginFinalized(t, s, alwaysFails)
+			f.do(f.server.Create(t.Context(), held.DeepCopy()))
+			time.Sleep(time.Second)
+			f.change("a", unselect)
+			if got := f.types(); got != string(failing) {
+				t.Errorf("runs: %s; want one of type %s", got, failing)
 			}
 		})
 	}

@@ -44,9 +44,9 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event unt
 	isFirstList := isOfScope || event.Cause == watch.CauseInitial
 	isLate := e.options.Once && chans.IsClosed(e.synced) && !isOfScope
 	wanted := passes && works && !isLate
-	overflows := false
+	var isQueued, overflows bool
 	if event.New == nil {
-		overflows = e.postRemoval(k, box, cause, wanted)
+		isQueued, overflows = e.postRemoval(k, box, cause, wanted)
 	} else {
 		box.setObject(event.New)
 		if isOfScope { // its result in this stay counts
@@ -56,12 +56,13 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event unt
 			wanted = e.restore(k, box, wanted)
 		}
 		if wanted {
-			e.post(k, box, cause, author)
+			isQueued = e.post(k, box, cause, author)
 		}
 	}
 	isLateObject := isLate && event.Old == nil // it gets no run, so it needs no finalizer
 	wakesFinalizer := forFinalizer && works && !isLateObject
-	if wakesFinalizer {
+	// A worker may have taken a queued key already. Queueing it again would end the backoff of that run.
+	if wakesFinalizer && !isQueued {
 		e.wakeFinalizer(k, box, &cause)
 	}
 	e.tidy(k, box)
@@ -155,9 +156,9 @@ func (b *mailbox) isReturning(object *watch.Object) bool {
 	return l.is(object)
 }
 
-// post adds a cause for the present object, and makes the key dirty. The caller holds mu, as for all
-// functions below.
-func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, author Author) {
+// post adds a cause for the present object, and makes the key dirty. It reports whether it has queued the key, so
+// that the key waits for no earlier failure. The caller holds mu, as for all functions below.
+func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, author Author) (isQueued bool) {
 	l := box.present
 	l.selected = true
 	busy := l.hasFailed() || box.isRunning(l)
@@ -165,14 +166,14 @@ func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, autho
 	isParked := l.result == parked && !box.isRunning(l)
 	switch {
 	case cause.Reason == observe.ReasonResync && !isIdle:
-		return
+		return false
 	case author == Own && isParked:
-		return
+		return false
 	}
 	l.causes = controller.AppendCauses(l.causes, cause)
 	if author == Own && busy {
 		e.enqueue(k, cause, workqueue.AddOptions{Own: true})
-		return
+		return false
 	}
 	if author == Foreign && cause.IsChange() {
 		l.news = foreignNews
@@ -187,6 +188,7 @@ func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, autho
 		o.After = time.Until(l.causes[0].Queued.Add(newObjectPatience))
 	}
 	e.enqueue(k, cause, o)
+	return o.After <= 0
 }
 
 // addOptionsFor returns the class of the run for a cause, and the spread of a resync.
@@ -228,11 +230,11 @@ const maxRemovals = 1024
 var errTooManyRemovals = errors.New("too many earlier objects of this name wait for their run")
 
 // postRemoval handles an object that has left the cache. If the program does not run for that, the object's
-// other work is dropped too. postRemoval reports whether the mailbox was too full.
-func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause, wanted bool) (overflows bool) {
+// other work is dropped too. postRemoval reports whether it has queued the key, and whether the mailbox was too full.
+func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause, wanted bool) (isQueued, overflows bool) {
 	l := box.present
 	if l == nil {
-		return false
+		return false, false
 	}
 	box.present = nil
 	box.removed = append(box.removed, l)
@@ -255,12 +257,12 @@ func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause
 		if !box.hasRemovals() && e.finalizer == nil {
 			e.core.Forget(k)
 		}
-		return overflows
+		return false, overflows
 	}
 	l.removal = awaited
 	l.causes = controller.AppendCauses(l.causes, cause)
 	e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(l.object)})
-	return false
+	return true, false
 }
 
 // wakeFinalizer makes a key dirty for the finalizer's sake.

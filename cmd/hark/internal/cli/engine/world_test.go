@@ -90,6 +90,7 @@ type settings struct {
 	Finalizer, LaneLabel                         string
 	FormerFinalizers                             []string
 	Replicas                                     *replicas.Elector
+	Lane                                         func(controller.Key) string
 }
 
 func (s settings) options() Options {
@@ -104,6 +105,7 @@ func (s settings) options() Options {
 		Once: s.Once, LaneLabel: s.LaneLabel, Relations: s.Relations, Resync: s.Resync, ManagerNamed: s.Named, EdgeTriggered: !s.On[watch.EventAdded],
 		Finalizer: s.Finalizer, FormerFinalizers: s.FormerFinalizers, On: s.On, When: s.When, State: s.State, Save: s.Save, OnSaveError: s.OnSaveError,
 	}
+	o.Lane = s.Lane
 	o.Queue.Backoff = s.Backoff
 	o.Queue.RetryLimit = s.RetryLimit
 	o.Queue.Pace = s.Pace
