@@ -53,8 +53,13 @@ type SourceOptions struct {
 // the informer keeps only its fields.
 func (o SourceOptions) For(t reflect.Type) SourceOptions {
 	if kindType := view.KindType(t); kindType != nil {
-		return o.For(kindType).forView(t)
+		return o.forWhole(kindType).forView(t)
 	}
+	return o.forWhole(t)
+}
+
+func (o SourceOptions) forWhole(t reflect.Type) SourceOptions {
+	o.viewHolder = view.Holder{}
 	o.JSON = o.JSON || !hasOwnUnmarshal(t)
 	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly || t == reflect.TypeFor[metav1.PartialObjectMetadata]()
 	return o

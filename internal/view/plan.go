@@ -42,7 +42,12 @@ type protobufDecoder interface{ Unmarshal([]byte) error }
 var errNoProtobuf = errors.New("this view cannot be decoded from protobuf; use SourceOptions.For")
 
 // New returns the plan of a view type. The error names a field that the kind lacks, or has with another type.
-func New(viewType reflect.Type) (*Plan, error) { return newPlan(viewType, KindType(viewType)) }
+func New(viewType reflect.Type) (*Plan, error) {
+	if !Is(reflect.New(viewType).Interface()) {
+		return nil, fmt.Errorf("view %s: embed kube.View once, without a field name", viewType)
+	}
+	return newPlan(viewType, KindType(viewType))
+}
 
 func newPlan(viewType, kindType reflect.Type) (*Plan, error) {
 	p := &Plan{viewType: viewType, kindType: kindType, mask: wire.NewMask(), MetadataOnly: true}
@@ -58,6 +63,9 @@ func newPlan(viewType, kindType reflect.Type) (*Plan, error) {
 func (p *Plan) planRoot() error {
 	if p.kindType.Kind() != reflect.Struct {
 		return errors.New("the argument of kube.View must be a struct, such as corev1.Pod")
+	}
+	if KindType(p.kindType) != nil {
+		return errors.New("the argument of kube.View is a view itself: use the type of a kind, such as corev1.Pod")
 	}
 	if decodesItself(p.viewType) {
 		return errors.New("a view must not have its own UnmarshalJSON")
@@ -89,7 +97,9 @@ func (p *Plan) planWithoutType(fields []field) error {
 	for _, f := range fields {
 		at := place{}.inside(field{name: f.name})
 		if f.name != "metadata" {
-			p.keepUnchecked(f.typ, at)
+			if err := p.keepUnchecked(f.typ, at); err != nil {
+				return err
+			}
 			continue
 		}
 		if _, err := p.planValue(f.typ, reflect.TypeFor[metav1.ObjectMeta](), at); err != nil {
@@ -99,23 +109,45 @@ func (p *Plan) planWithoutType(fields []field) error {
 	return nil
 }
 
-// keepUnchecked selects the fields that a type of the view has.
-func (p *Plan) keepUnchecked(t reflect.Type, at place) {
-	for (t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice) && !decodesItself(t) {
-		t = t.Elem()
+// keepUnchecked selects the fields that a type of the view has. It can check only their tags.
+func (p *Plan) keepUnchecked(t reflect.Type, at place) error {
+	if decodesItself(t) || slices.Contains(at.types, t) {
+		p.keep(at)
+		return nil
 	}
-	var fields []field
-	if t.Kind() == reflect.Struct && !decodesItself(t) && !slices.Contains(at.types, t) {
-		fields = fieldsOf(t)
+	at.types = append(slices.Clip(at.types), t)
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array:
+		return p.keepUnchecked(t.Elem(), at)
+	case reflect.Map:
+		p.keep(at) // a mask cannot lead through the keys
+		at.isKept = true
+		return p.keepUnchecked(t.Elem(), at)
+	case reflect.Struct:
+		return p.keepUncheckedFields(t, at)
+	}
+	p.keep(at)
+	return nil
+}
+
+func (p *Plan) keepUncheckedFields(t reflect.Type, at place) error {
+	fields, err := checkedFieldsOf(t)
+	if err != nil {
+		return err
 	}
 	if len(fields) == 0 {
 		p.keep(at)
 	}
-	at.types = append(slices.Clip(at.types), t)
 	for _, f := range fields {
-		p.keepUnchecked(f.typ, at.inside(f))
+		if err := p.keepUnchecked(f.typ, at.inside(f)); err != nil {
+			return err
+		}
 	}
+	return nil
 }
+
+// Keeps reports whether masked objects have all of a field, such as "spec.nodeName".
+func (p *Plan) Keeps(path string) bool { return p.mask.KeepsJSON(strings.Split(path, ".")...) }
 
 // place is a value inside an object.
 type place struct {
@@ -277,11 +309,13 @@ func (p *Plan) planStruct(view, kind reflect.Type, at place) (copyFunc, error) {
 	kindFields := fieldsOf(kind)
 	var copies []copyFunc
 	for _, f := range fields {
-		i := slices.IndexFunc(kindFields, func(other field) bool { return other.name == f.name })
-		if i < 0 {
+		source, exists := findField(kindFields, f.name)
+		if !exists {
 			return nil, unknownNameError(at, f.name, namesOf(kindFields))
 		}
-		source := kindFields[i]
+		if slices.Contains(source.options, "string") {
+			return nil, fmt.Errorf("%s has the JSON option string in the kind, which a view does not support", at.inside(source))
+		}
 		planField := p.planValue
 		cannotBeAssigned := f.isUnexported || source.isUnexported
 		if cannotBeAssigned && f.typ == source.typ && f.typ.Kind() == reflect.Struct {
@@ -364,8 +398,19 @@ func appendFields(fields []field, t reflect.Type, outer field, around []reflect.
 	return fields
 }
 
-// viewFieldsOf is like fieldsOf. It refuses the fields that JSON and protobuf would fill in different ways.
+// viewFieldsOf is like checkedFieldsOf. It also refuses the fields that JSON and protobuf would fill in different ways.
 func viewFieldsOf(t reflect.Type) ([]field, error) {
+	fields, err := checkedFieldsOf(t)
+	for _, f := range fields {
+		if f.isBehindPointer {
+			return nil, fmt.Errorf("the field %q is in an embedded pointer: embed the struct itself", f.name)
+		}
+	}
+	return fields, err
+}
+
+// checkedFieldsOf is like fieldsOf. It refuses the fields that JSON would not fill as their names and types say.
+func checkedFieldsOf(t reflect.Type) ([]field, error) {
 	for member := range t.Fields() {
 		name := member.Tag.Get("json")
 		if hasName := name != "" && name != "-"; hasName && !member.IsExported() && !member.Anonymous {
@@ -375,8 +420,6 @@ func viewFieldsOf(t reflect.Type) ([]field, error) {
 	fields := fieldsOf(t)
 	for i, f := range fields {
 		switch {
-		case f.isBehindPointer:
-			return nil, fmt.Errorf("the field %q is in an embedded pointer: embed the struct itself", f.name)
 		case slices.Contains(f.options, "string"):
 			return nil, fmt.Errorf("the field %q has the JSON option string, which a view does not support", f.name)
 		case slices.Contains(namesOf(fields[:i]), f.name):
@@ -384,6 +427,15 @@ func viewFieldsOf(t reflect.Type) ([]field, error) {
 		}
 	}
 	return fields, nil
+}
+
+// findField returns the first field with a JSON name.
+func findField(fields []field, name string) (f field, exists bool) {
+	i := slices.IndexFunc(fields, func(f field) bool { return f.name == name })
+	if i < 0 {
+		return field{}, false
+	}
+	return fields[i], true
 }
 
 func namesOf(fields []field) []string {
@@ -420,7 +472,7 @@ func contains(t, wanted reflect.Type, seen map[reflect.Type]bool) bool {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		return contains(t.Elem(), wanted, seen)
 	case reflect.Struct:
-		return slices.ContainsFunc(fieldsOf(t), func(f field) bool { return contains(f.typ, wanted, seen) })
+		return slices.ContainsFunc(slices.Collect(t.Fields()), func(f reflect.StructField) bool { return contains(f.Type, wanted, seen) })
 	}
 	return false
 }

@@ -7,8 +7,11 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
 // Document is the part of a server's OpenAPI v3 document that says which fields its kinds have.
@@ -19,14 +22,17 @@ type Document struct {
 }
 
 type schema struct {
-	Type       string                    `json:"type"`
-	Ref        string                    `json:"$ref"`
-	AllOf      []*schema                 `json:"allOf"`
-	Properties map[string]*schema        `json:"properties"`
-	Items      *schema                   `json:"items"`
-	Additional json.RawMessage           `json:"additionalProperties"` // a schema or a boolean
-	IsOpen     bool                      `json:"x-kubernetes-preserve-unknown-fields"`
-	Kinds      []metav1.GroupVersionKind `json:"x-kubernetes-group-version-kind"`
+	Type          string                    `json:"type"`
+	Format        string                    `json:"format"`
+	OneOf         []*schema                 `json:"oneOf"`
+	IsIntOrString bool                      `json:"x-kubernetes-int-or-string"`
+	Ref           string                    `json:"$ref"`
+	AllOf         []*schema                 `json:"allOf"`
+	Properties    map[string]*schema        `json:"properties"`
+	Items         *schema                   `json:"items"`
+	Additional    json.RawMessage           `json:"additionalProperties"` // a schema or a boolean
+	IsOpen        bool                      `json:"x-kubernetes-preserve-unknown-fields"`
+	Kinds         []metav1.GroupVersionKind `json:"x-kubernetes-group-version-kind"`
 }
 
 // CheckSchema returns an error if the view has a field that the schema of a kind lacks, or has with another type.
@@ -59,22 +65,36 @@ func (d *Document) resolve(s *schema) *schema {
 func (d *Document) check(t reflect.Type, s *schema, at place) error {
 	t = withoutPointer(t)
 	s = d.resolve(s)
-	takesAnything := decodesItself(t) || t.Kind() == reflect.Interface
-	if takesAnything || s == nil || s.Type == "" {
+	if s == nil {
 		return nil
 	}
-	if !canHold(t, s.Type) {
-		return fmt.Errorf("%s has the type %s, but the view has %s", at, s.Type, t)
+	for _, openAPIType := range s.types() {
+		if !canHold(t, openAPIType, s.Format) {
+			return fmt.Errorf("%s has the type %s, but the view has %s", at, s.describeType(), t)
+		}
+	}
+	if s.Type == "" || decodesItself(t) {
+		return nil
 	}
 	switch t.Kind() {
-	case reflect.Slice:
+	case reflect.Slice, reflect.Array:
 		return d.check(t.Elem(), s.Items, at)
 	case reflect.Map:
-		return d.check(t.Elem(), s.additional(), at)
+		return d.checkEntries(t, s, at)
 	case reflect.Struct:
 		return d.checkFields(t, s, at)
 	}
 	return nil
+}
+
+// checkEntries is for a map, which gets every member of an object.
+func (d *Document) checkEntries(t reflect.Type, s *schema, at place) error {
+	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
+		if err := d.check(t.Elem(), s.Properties[name], at.inside(field{name: name})); err != nil {
+			return err
+		}
+	}
+	return d.check(t.Elem(), s.additional(), at)
 }
 
 func (d *Document) checkFields(t reflect.Type, s *schema, at place) error {
@@ -110,23 +130,86 @@ func (s *schema) additional() *schema {
 	return values
 }
 
-// canHold reports whether JSON of an OpenAPI type can be decoded into t.
-func canHold(t reflect.Type, openAPIType string) bool {
-	zero := reflect.Zero(t)
+// types returns the OpenAPI types that a value may have, or none if the schema does not say that.
+func (s *schema) types() []string {
+	if s.IsIntOrString {
+		return []string{"integer", "string"}
+	}
+	if s.Type != "" {
+		return []string{s.Type}
+	}
+	var types []string
+	for _, choice := range s.OneOf {
+		if choice != nil && choice.Type != "" {
+			types = append(types, choice.Type)
+		}
+	}
+	return types
+}
+
+// describeType returns the types with their format: "integer (int64)".
+func (s *schema) describeType() string {
+	text := strings.Join(s.types(), " or ")
+	if s.Format != "" {
+		text += " (" + s.Format + ")"
+	}
+	return text
+}
+
+// canHold reports whether JSON of an OpenAPI type and format can be decoded into t.
+func canHold(t reflect.Type, openAPIType, format string) bool {
+	if decodesItself(t) {
+		return canDecode(t, openAPIType)
+	}
+	if t.Kind() == reflect.Interface {
+		return t.NumMethod() == 0
+	}
 	switch openAPIType {
 	case "object":
-		return t.Kind() == reflect.Struct || t.Kind() == reflect.Map
+		if t.Kind() == reflect.Map {
+			return isJSONKey(t.Key())
+		}
+		return t.Kind() == reflect.Struct
 	case "array":
 		return t.Kind() == reflect.Slice || t.Kind() == reflect.Array
 	case "string":
-		isBase64 := t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
-		return t.Kind() == reflect.String || isBase64
+		if t.Kind() == reflect.Slice {
+			return t.Elem().Kind() == reflect.Uint8 && format == "byte"
+		}
+		return t.Kind() == reflect.String
 	case "boolean":
 		return t.Kind() == reflect.Bool
 	case "integer":
-		return zero.CanInt() || zero.CanUint() || zero.CanFloat()
+		if isInteger(t) {
+			return t.Kind() == reflect.Int || t.Bits() >= bitsOfFormat[format] // the result must not depend on the platform
+		}
+		return reflect.Zero(t).CanFloat()
 	case "number":
-		return zero.CanFloat()
+		return reflect.Zero(t).CanFloat()
 	}
 	return true
+}
+
+var bitsOfFormat = map[string]int{"int32": 32, "int64": 64}
+
+func isInteger(t reflect.Type) bool { return reflect.Zero(t).CanInt() || reflect.Zero(t).CanUint() }
+
+// isJSONKey reports whether JSON can be decoded into a map with such keys.
+func isJSONKey(t reflect.Type) bool {
+	return t.Kind() == reflect.String || isInteger(t) || decodesItself(t)
+}
+
+// canDecode is canHold for a type with its own decoder. It is true for a decoder that it does not know.
+func canDecode(t reflect.Type, openAPIType string) bool {
+	switch reflect.New(t).Interface().(type) {
+	case *metav1.Time, *metav1.MicroTime, *metav1.Duration, *time.Time:
+		return openAPIType == "string"
+	case *intstr.IntOrString:
+		return slices.Contains([]string{"string", "integer"}, openAPIType)
+	case *resource.Quantity:
+		return slices.Contains([]string{"string", "integer", "number"}, openAPIType)
+	case json.Unmarshaler:
+		return true
+	}
+	return openAPIType == "string" // it has only UnmarshalText
 }

@@ -7,7 +7,6 @@
 package view
 
 import (
-	"hash/maphash"
 	"reflect"
 
 	"k8s.io/apimachinery/pkg/util/json"
@@ -29,15 +28,17 @@ func Is(pointer any) bool {
 	return is
 }
 
-// KindType returns the type of the whole objects of a view type, or nil if t is no view.
+// KindType returns the type of the whole objects of a view type, or nil if t is no view. A struct that has
+// kube.View as a named field, or twice, counts as a view: New refuses it.
 func KindType(t reflect.Type) reflect.Type {
 	if t.Kind() != reflect.Struct {
 		return nil
 	}
 	for f := range t.Fields() {
-		embedded := withoutPointer(f.Type)
-		if f.Anonymous && Is(reflect.New(embedded).Interface()) {
-			return KindType(embedded) // it ends at the Marker, and calls no method through a nil pointer
+		member := withoutPointer(f.Type)
+		mayMark := f.Anonymous || member.Size() == 0
+		if mayMark && Is(reflect.New(member).Interface()) {
+			return KindType(member) // it ends at the Marker, and calls no method through a nil pointer
 		}
 	}
 	if marker, is := reflect.New(t).Interface().(marked); is {
@@ -64,26 +65,32 @@ func (p *Plan) Apply(object *wire.Object) *wire.Object {
 	if err != nil {
 		return object.Clone()
 	}
-	value := reflect.New(p.viewType).Interface()
-	if p.Decode(masked, value) != nil {
+	value := p.decodeNew(masked)
+	if value == nil {
 		return masked
 	}
 	masked.SetView(value)
 	if p.hasQuantity {
-		text, _ := json.Marshal(value) // it was decoded from JSON's types
-		masked.SetView(hashed{value, maphash.Bytes(seed, text)})
+		masked.SetView(withQuantity{value, p})
 	}
 	return masked
 }
 
-// hashed is a view with the hash of its JSON. Methods of a resource.Quantity such as String write to it, so a
-// view that has one cannot be compared after it is shared.
-type hashed struct {
+// withQuantity is a view that cannot be compared after it is shared. Methods of a resource.Quantity such as String
+// write to it.
+type withQuantity struct {
 	value any
-	hash  uint64
+	plan  *Plan
 }
 
-var seed = maphash.MakeSeed()
+// decodeNew returns a pointer to a new view, or nil after an error.
+func (p *Plan) decodeNew(object *wire.Object) any {
+	value := reflect.New(p.viewType).Interface()
+	if p.Decode(object, value) != nil {
+		return nil
+	}
+	return value
+}
 
 // Decode decodes a whole or masked object into a pointer to a zero view.
 func (p *Plan) Decode(object *wire.Object, into any) error {
@@ -108,8 +115,8 @@ func Kept[T any](object *watch.Object) *T {
 		return nil
 	}
 	value := (*wire.Object)(object).View()
-	if h, isHashed := value.(hashed); isHashed {
-		value = h.value
+	if q, hasQuantity := value.(withQuantity); hasQuantity {
+		value = q.value
 	}
 	kept, _ := value.(*T)
 	return kept
@@ -120,11 +127,37 @@ func Unchanged(old, new *watch.Object) bool {
 	if old == nil || new == nil {
 		return false
 	}
-	before := (*wire.Object)(old).View()
-	after := (*wire.Object)(new).View()
-	if h, isHashed := before.(hashed); isHashed {
-		other, hasView := after.(hashed)
-		return hasView && h.hash == other.hash
-	}
+	before := comparableView((*wire.Object)(old))
+	after := comparableView((*wire.Object)(new))
 	return before != nil && reflect.DeepEqual(before, after)
+}
+
+// comparableView returns the view of an object in a form that no reader writes to, or nil.
+func comparableView(object *wire.Object) any {
+	if q, hasQuantity := object.View().(withQuantity); hasQuantity {
+		return q.plan.decodeNew(object)
+	}
+	return object.View()
+}
+
+// Generation returns metadata.generation of the view that pointer points to, and whether the view has that field.
+func Generation(pointer any) (generation int64, exists bool) {
+	if !Is(pointer) {
+		return 0, false
+	}
+	value := reflect.ValueOf(pointer).Elem()
+	for _, name := range []string{"metadata", "generation"} {
+		if value.Kind() != reflect.Struct {
+			return 0, false
+		}
+		f, exists := findField(fieldsOf(value.Type()), name)
+		if !exists {
+			return 0, false
+		}
+		value = value.FieldByIndex(f.index)
+	}
+	if !value.CanInt() {
+		return 0, false
+	}
+	return value.Int(), true
 }

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/apitesting/fuzzer"
@@ -14,6 +15,7 @@ import (
 	metafuzzer "k8s.io/apimachinery/pkg/apis/meta/fuzzer"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/gocampus/hark/internal/wire"
@@ -124,8 +126,8 @@ func TestApply_equalsTheJSONDecoderForEveryBuiltInKind(t *testing.T) {
 
 // viewOf is Kept for a type that is known only at run time.
 func viewOf(masked *wire.Object) any {
-	if h, isHashed := masked.View().(hashed); isHashed {
-		return h.value
+	if q, hasQuantity := masked.View().(withQuantity); hasQuantity {
+		return q.value
 	}
 	return masked.View()
 }
@@ -148,6 +150,48 @@ func TestUnchanged_ignoresWhatAQuantityWritesToItself(t *testing.T) {
 	old := withLimit("1.5Gi")
 	t.Log(Kept[sized](old).Spec.Volumes[0].EmptyDir.SizeLimit.String())
 	if !Unchanged(old, withLimit("1.5Gi")) || Unchanged(old, withLimit("2Gi")) {
+		t.Error("Unchanged does not follow the size")
+	}
+}
+
+// parsed has its own JSON decoder, and no encoder.
+type parsed struct{ text string }
+
+func (p *parsed) UnmarshalText(text []byte) error {
+	p.text = string(text)
+	return nil
+}
+
+// applyToSpec returns an object with a view of its spec.
+func applyToSpec[T any](t *testing.T, spec string) *watch.Object {
+	t.Helper()
+	plan, err := New(reflect.TypeFor[withoutType[T]]())
+	if err != nil {
+		t.Fatal(err)
+	}
+	raw := []byte(`{"metadata":{"name":"a"},"spec":` + spec + `}`)
+	return (*watch.Object)(plan.Apply(mustObject(t, wire.JSON, raw, nil)))
+}
+
+func TestUnchanged_seesAPrivateFieldBesideAQuantity(t *testing.T) {
+	type spec struct {
+		Size    resource.Quantity `json:"size"`
+		Network parsed            `json:"network"`
+	}
+	old := applyToSpec[spec](t, `{"size":"1Gi","network":"a"}`)
+	if Unchanged(old, applyToSpec[spec](t, `{"size":"1Gi","network":"b"}`)) {
+		t.Error("Unchanged has missed the new network")
+	}
+	if !Unchanged(old, applyToSpec[spec](t, `{"size":"1Gi","network":"a","other":1}`)) {
+		t.Error("Unchanged sees a field outside of the view")
+	}
+}
+
+func TestUnchanged_ignoresWhatAnEmbeddedQuantityWritesToItself(t *testing.T) {
+	type size struct{ resource.Quantity }
+	old := applyToSpec[size](t, `"1Gi"`)
+	Kept[withoutType[size]](old).Spec.AsDec()
+	if !Unchanged(old, applyToSpec[size](t, `"1Gi"`)) || Unchanged(old, applyToSpec[size](t, `"2Gi"`)) {
 		t.Error("Unchanged does not follow the size")
 	}
 }
@@ -212,6 +256,20 @@ func TestApply_keepsNoOtherField(t *testing.T) {
 		}
 		if got := viewOf(plan.Apply(whole)).(*endpoint); got.Metadata.Labels.App != "web" || got.Spec.Priority != 7 {
 			t.Errorf("got %+v from %v", got, whole.Encoding())
+		}
+	}
+}
+
+func TestKeeps_isTrueOnlyForAWholeField(t *testing.T) {
+	plan, err := New(reflect.TypeFor[endpoint]())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range map[string]bool{
+		"spec.priority": true, "metadata.labels.tier": true, "spec": false, "spec.nodeName": false, "status.phase": false,
+	} {
+		if got := plan.Keeps(path); got != want {
+			t.Errorf("Keeps(%q) = %t; want %t", path, got, want)
 		}
 	}
 }
@@ -318,6 +376,38 @@ func TestNew_namesAWrongField(t *testing.T) {
 	}
 }
 
+func TestNew_refusesAFieldThatJSONWouldNotFill(t *testing.T) {
+	private := reflect.StructOf([]reflect.StructField{{Name: "size", PkgPath: "view", Type: reflect.TypeFor[int](), Tag: `json:"size"`}})
+	twice := reflect.StructOf([]reflect.StructField{
+		{Name: "A", Type: reflect.TypeFor[int](), Tag: `json:"size"`},
+		{Name: "B", Type: reflect.TypeFor[int](), Tag: `json:"size"`},
+	})
+	type quoted struct {
+		Size int `json:"size,string"`
+	}
+	type plain struct {
+		Size int `json:"size"`
+	}
+	withSpec := func(spec reflect.Type) reflect.Type {
+		return reflect.StructOf([]reflect.StructField{{Name: "Spec", Type: spec, Tag: `json:"spec"`}})
+	}
+	noType := reflect.TypeFor[unstructured.Unstructured]()
+	for _, c := range []struct {
+		view, kind reflect.Type
+		want       string
+	}{
+		{withSpec(private), noType, "size is not exported"},
+		{withSpec(reflect.MapOf(reflect.TypeFor[string](), private)), noType, "size is not exported"},
+		{withSpec(reflect.SliceOf(twice)), noType, "two fields"},
+		{withSpec(reflect.TypeFor[quoted]()), noType, "option string"},
+		{reflect.TypeFor[plain](), reflect.TypeFor[quoted](), "option string"},
+	} {
+		if _, err := newPlan(c.view, c.kind); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s of %s: %v; want %q", c.view, c.kind, err, c.want)
+		}
+	}
+}
+
 type tree struct {
 	Children []tree `json:"children"`
 	Size     int    `json:"size"`
@@ -363,6 +453,66 @@ func TestCheckSchema_namesAWrongField(t *testing.T) {
 		isChecked, err := plan.CheckSchema(&document, metav1.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Site"})
 		if !isChecked || (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("CheckSchema: %t, %v; want %q", isChecked, err, want)
+		}
+	}
+}
+
+func TestCheckSchema_acceptsOnlyATypeThatHoldsEveryValue(t *testing.T) {
+	const (
+		text        = `{"type":"string"}`
+		integer     = `{"type":"integer"}`
+		long        = `{"type":"integer","format":"int64"}`
+		intOrString = `{"x-kubernetes-int-or-string":true}`
+		quantity    = `{"oneOf":[{"type":"string"},{"type":"number"}]}`
+		mixed       = `{"type":"object","properties":{"a":{"type":"string"},"b":{"type":"integer"}}}`
+		texts       = `{"type":"object","additionalProperties":{"type":"string"}}`
+	)
+	for _, c := range []struct {
+		schema string
+		spec   any
+		fits   bool
+	}{
+		{text, withoutType[metav1.Time]{}, true},
+		{integer, withoutType[metav1.Time]{}, false},
+		{integer, withoutType[*metav1.Duration]{}, false},
+		{text, withoutType[time.Time]{}, true},
+		{integer, withoutType[time.Time]{}, false},
+		{text, withoutType[parsed]{}, true},
+		{mixed, withoutType[parsed]{}, false},
+		{mixed, withoutType[json.RawMessage]{}, true},
+		{mixed, withoutType[resource.Quantity]{}, false},
+		{quantity, withoutType[resource.Quantity]{}, true},
+		{quantity, withoutType[int]{}, false},
+		{intOrString, withoutType[resource.Quantity]{}, true},
+		{intOrString, withoutType[intstr.IntOrString]{}, true},
+		{intOrString, withoutType[any]{}, true},
+		{intOrString, withoutType[int]{}, false},
+		{intOrString, withoutType[string]{}, false},
+		{`{"type":"boolean"}`, withoutType[intstr.IntOrString]{}, false},
+		{text, withoutType[error]{}, false},
+		{text, withoutType[[]byte]{}, false},
+		{`{"type":"string","format":"byte"}`, withoutType[[]byte]{}, true},
+		{long, withoutType[int]{}, true},
+		{long, withoutType[int32]{}, false},
+		{`{"type":"integer","format":"int32"}`, withoutType[int8]{}, false},
+		{`{"type":"array","items":` + text + `}`, withoutType[[2]int]{}, false},
+		{mixed, withoutType[map[string]any]{}, true},
+		{mixed, withoutType[map[string]string]{}, false},
+		{texts, withoutType[map[corev1.ResourceName]string]{}, true},
+		{texts, withoutType[map[bool]string]{}, false},
+		{`{"x-kubernetes-preserve-unknown-fields":true}`, withoutType[int]{}, true},
+	} {
+		var document Document
+		if err := json.Unmarshal([]byte(`{"components":{"schemas":{"Site":{"type":"object",
+			"x-kubernetes-group-version-kind":[{"kind":"Site"}],"properties":{"spec":`+c.schema+`}}}}}`), &document); err != nil {
+			t.Fatal(err)
+		}
+		plan, err := New(reflect.TypeOf(c.spec))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := plan.CheckSchema(&document, metav1.GroupVersionKind{Kind: "Site"}); (err == nil) != c.fits {
+			t.Errorf("%T for %s: %v; want it to fit: %t", c.spec, c.schema, err, c.fits)
 		}
 	}
 }

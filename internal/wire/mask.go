@@ -54,6 +54,19 @@ func NewMask() *Mask {
 // KeepJSON selects the value at the end of a path of member names. A path leads through arrays without a step.
 func (m *Mask) KeepJSON(path ...string) { m.json.add(path) }
 
+// KeepsJSON reports whether the mask selects the whole value at the end of a path.
+func (m *Mask) KeepsJSON(path ...string) bool {
+	fields := m.json
+	for _, name := range path {
+		inner, isSelected := fields[name]
+		if inner == nil {
+			return isSelected
+		}
+		fields = inner
+	}
+	return false
+}
+
 // KeepProtobuf is like KeepJSON for field numbers. All fields but the last one must be messages.
 func (m *Mask) KeepProtobuf(path ...protowire.Number) { m.protobuf.add(path) }
 
