@@ -68,15 +68,23 @@ func (s *Source) Name() string {
 			details += ", " + selector
 		}
 	}
-	switch {
-	case s.options.IdentityOnly:
-		details += ", identity only"
-	case s.view != nil:
-		details += ", view " + view.Of(s.options).String()
-	case s.options.MetadataOnly:
-		details += ", metadata only"
+	if kept := DescribeContent(s.options); kept != "" {
+		details += ", " + kept
 	}
 	return fmt.Sprintf("%s (%s)", s, details)
+}
+
+// DescribeContent says which part of each object a Source keeps: "metadata only". It returns "" for whole objects.
+func DescribeContent(o kube.SourceOptions) string {
+	switch {
+	case o.IdentityOnly:
+		return "identity only"
+	case view.Of(o) != nil:
+		return "view " + view.Of(o).String()
+	case o.MetadataOnly:
+		return "metadata only"
+	}
+	return ""
 }
 
 // NameUnder is like Name for an informer with a watch.InformerStatus.Scope, which may be "".
@@ -128,13 +136,13 @@ func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
 	if !s.Covers(object.Key()) || s.selection.labels != nil && !s.selection.labels.Matches((*wire.Object)(object).Labels()) {
 		return false, true
 	}
-	lacksFields := s.options.MetadataOnly || (*wire.Object)(object).IsMasked()
-	if lacksFields && (*wire.Object)(object).Encoding() == wire.Protobuf { // they would read as zero
-		return true, len(s.selection.byContent) == 0
-	}
+	terms := s.termsFor((*wire.Object)(object))
+	certain = len(terms) == len(s.selection.byContent)
 	var decoded unstructured.Unstructured
-	certain = len(s.selection.byContent) == 0 || s.Kind().Decode(object, &decoded) == nil
-	for _, term := range s.selection.byContent {
+	if len(terms) > 0 && s.Kind().Decode(object, &decoded) != nil {
+		certain = false
+	}
+	for _, term := range terms {
 		value, found, _ := unstructured.NestedFieldNoCopy(decoded.Object, strings.Split(term.Field, ".")...)
 		switch value.(type) {
 		case map[string]any, []any: // the server selects by a part of it, as for the source of an Event
@@ -146,6 +154,22 @@ func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
 		certain = certain && found
 	}
 	return true, certain
+}
+
+// termsFor returns the terms about the content that an object can answer. In protobuf, a field that was cut off
+// would read as zero.
+func (s *Source) termsFor(object *wire.Object) fields.Requirements {
+	lacksFields := s.options.MetadataOnly || object.IsMasked()
+	if !lacksFields || object.Encoding() != wire.Protobuf {
+		return s.selection.byContent
+	}
+	var terms fields.Requirements
+	for _, term := range s.selection.byContent {
+		if s.view != nil && s.view.Keeps(term.Field) {
+			terms = append(terms, term)
+		}
+	}
+	return terms
 }
 
 // Lookup asks the server for the UID of an object, whether the selectors match it or not. It needs
