@@ -121,11 +121,13 @@ type Attention struct {
 // Informer is the state of an informer.
 type Informer struct {
 	// ID is the resource as kubectl names it, "deployments.apps". If several
-	// informers have the same resource, the scope follows.
+	// informers have the same resource, the scope follows. The content always does.
 	ID       string `json:"id"`
 	Resource string `json:"resource"`
 	// Scope is "all namespaces", "namespace NAME" or "cluster", and the selectors.
-	Scope   string `json:"scope"`
+	Scope string `json:"scope"`
+	// Content is "view TYPE", "metadata only" or "identity only". It is empty for whole objects.
+	Content string `json:"content,omitempty"`
 	Version string `json:"version"`
 	// State is watching, listing or stopped, or a problem: forbidden, unauthorized,
 	// missing, optional, throttled, unreachable or silent. Optional is a missing kind that may be missing. Silent means that the server does

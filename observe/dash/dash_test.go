@@ -834,6 +834,37 @@ func TestDashboard_namesEachNamespace(t *testing.T) {
 	})
 }
 
+type settingsView struct {
+	kube.View[corev1.ConfigMap]
+	Data map[string]string `json:"data"`
+}
+
+func TestDashboard_namesViewsAndShowsThemBesideTheWholeKind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		type podView struct{ kube.View[corev1.Pod] }
+		w := newWorld(t, dash.Options{})
+		metadata := hark.Reads[metav1.PartialObjectMetadata]()
+		metadata.GVK = corev1.SchemeGroupVersion.WithKind("ConfigMap")
+		o := w.settings()
+		o.Watches = []hark.Watch{hark.Reads[settingsView](), metadata, hark.Reads[podView]()}
+		run(w, o)
+		settle(time.Second)
+		var ids []string
+		for _, i := range get[dashapi.Status](w, "/api/state").Informers {
+			ids = append(ids, i.ID)
+		}
+		want := []string{
+			"configmaps (all namespaces)",
+			"configmaps (all namespaces, view dash_test.settingsView)",
+			"configmaps (all namespaces, metadata only)",
+			"pods (view dash_test.podView)",
+		}
+		if !slices.Equal(ids, want) {
+			t.Errorf("got  %q\nwant %q", ids, want)
+		}
+	})
+}
+
 func TestDashboard_callsNoUnselectedObjectDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := configMap("a", "")

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/gocampus/hark/internal/dashapi"
+	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -50,7 +51,8 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 	r := s.Reflector
 	i := dashapi.Informer{
 		ID: kind.String(), Resource: kind.String(), Scope: describeSelection(kind, status.Options, s.Scope), Version: kind.GVR.GroupVersion().String(),
-		State: r.Phase.String(), Phase: r.Phase.String(), Since: r.Since, Synced: r.Synced,
+		Content: listwatch.DescribeContent(status.Options),
+		State:   r.Phase.String(), Phase: r.Phase.String(), Since: r.Since, Synced: r.Synced,
 		Failures: r.Failures, Retry: r.Retry, LastEvent: r.LastEvent, ResourceVersion: r.ResourceVersion, Objects: s.Objects, Bytes: s.Bytes,
 		Counts: dashapi.InformerCounts{
 			Lists: r.Counts.Lists, Watches: r.Counts.Watches, Relists: r.Counts.Relists, Events: r.Counts.Events,

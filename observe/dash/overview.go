@@ -2,6 +2,7 @@ package dash
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gocampus/hark/internal/dashapi"
@@ -40,7 +41,9 @@ func (d *Dashboard) stateDocument() dashapi.Status {
 }
 
 // informerID returns a text that is different for each informer.
-func informerID(s *dashapi.Informer) string { return s.Resource + " " + s.Version + " " + s.Scope }
+func informerID(s *dashapi.Informer) string {
+	return s.Resource + " " + s.Version + " " + s.Scope + " " + s.Content
+}
 
 // informerList returns each informer once, also if several controllers use it. ids
 // has the IDs by identity.
@@ -72,8 +75,16 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 		add(s, l.samples.all())
 	}
 	for i := range list {
-		if s := &list[i]; ofResource[s.Resource] > 1 {
-			s.ID += " (" + s.Scope + ")"
+		s := &list[i]
+		var details []string
+		if ofResource[s.Resource] > 1 {
+			details = append(details, s.Scope)
+		}
+		if s.Content != "" {
+			details = append(details, s.Content)
+		}
+		if len(details) > 0 {
+			s.ID += " (" + strings.Join(details, ", ") + ")"
 			ids[informerID(s)] = s.ID
 		}
 	}

@@ -41,10 +41,10 @@ function explain(i, data) {
   ];
   return html`<p>${sentences.filter(Boolean).map(sentence => [sentence, t('space')])}</p>
     ${i.reason?.message && html`<code>${i.reason.message}</code>`}
-    ${i.state === 'forbidden' && html`<p>${t('grant', { role: i.scope.startsWith('namespace ') ? 'Role' : 'ClusterRole' })}</p><pre>${rule(i.id)}</pre>`}`;
+    ${i.state === 'forbidden' && html`<p>${t('grant', { role: i.scope.startsWith('namespace ') ? 'Role' : 'ClusterRole' })}</p><pre>${rule(i.resource)}</pre>`}`;
 }
 
-function rule(id) {
-  const [resource, ...group] = id.split('.');
+function rule(name) {
+  const [resource, ...group] = name.split('.');
   return `- apiGroups: ["${group.join('.')}"]\n  resources: ["${resource}"]\n  verbs: ["get", "list", "watch"]`;
 }
