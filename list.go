@@ -114,7 +114,8 @@ func MatchingLabelsSelector(selector labels.Selector) ListOption {
 	}
 }
 
-// ControlledBy selects the objects whose controlling owner is this one.
+// ControlledBy selects the objects whose controlling owner is this one. For an owner that is a kube.View, pass a
+// metav1.ObjectMeta with its namespace and UID.
 func ControlledBy(owner metav1.Object) ListOption {
 	return func(q *listQuery) {
 		InNamespace(owner.GetNamespace())(q) // owners in other namespaces are invalid

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"runtime/debug"
 	"strings"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -283,6 +285,119 @@ func TestView_wakesAKeyIfAListMayHideAChangeAndItsUndoing(t *testing.T) {
 		lift()
 		settle(time.Minute)
 		seen.want(t, "changed")
+	})
+}
+
+// ofItself names itself as its kind.
+type ofItself struct{ kube.View[ofItself] }
+
+func TestView_failsAtTheStartUnlessItEmbedsOneViewOfAKind(t *testing.T) {
+	type named struct{ View kube.View[corev1.Pod] }
+	type bare struct{ kube.View[corev1.Pod] }
+	type twice struct {
+		address
+		bare
+	}
+	t.Run("a named field", failsAtTheStart[named]("embed kube.View"))
+	t.Run("two views", failsAtTheStart[twice]("embed kube.View"))
+	t.Run("a view of itself", failsAtTheStart[ofItself]("is a view itself"))
+}
+
+func failsAtTheStart[T any](want string) func(*testing.T) {
+	return func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			f := informer.NewFactory(newWorld(t).client, informer.Options{})
+			if _, err := informer.Select[T](t.Context(), f, podGVK, kube.SourceOptions{}); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("Select: %v; want %q", err, want)
+			}
+		})
+	}
+}
+
+func TestView_doesNotCutTheObjectsOfAnotherTypeWithItsOptions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), podNamed("a")))
+		f := informer.NewFactory(w.client, informer.Options{Logger: quiet})
+		pods, err := informer.Select[corev1.Pod](t.Context(), f, podGVK, kube.SourceOptions{}.For(reflect.TypeFor[address]()))
+		must(t, err)
+		startFunc(t, f.Run)
+		must(t, f.WaitSync(t.Context()))
+		pod, err := pods.Get(defaultA)
+		must(t, err)
+		if len(pod.Spec.Containers) != 1 {
+			t.Errorf("the pod has %d containers; want one", len(pod.Spec.Containers))
+		}
+	})
+}
+
+func TestGenerationChanged_readsTheGenerationOfAView(t *testing.T) {
+	type progress struct {
+		kube.View[appsv1.Deployment]
+		Meta struct {
+			Number int64 `json:"generation"`
+		} `json:"metadata"`
+	}
+	at := func(generation int64) *progress {
+		p := new(progress)
+		p.Meta.Number = generation
+		return p
+	}
+	if hark.GenerationChanged(at(1), at(1)) || !hark.GenerationChanged(at(1), at(2)) || !hark.GenerationChanged(at(0), at(0)) {
+		t.Error("the filter does not follow the generation")
+	}
+	defer func() {
+		if reason := fmt.Sprint(recover()); !strings.Contains(reason, "metadata.generation") {
+			t.Errorf("for a view without a generation the panic is %q; want the name of the field", reason)
+		}
+	}()
+	hark.GenerationChanged(new(address), new(address))
+}
+
+// scheduled is a view of pods with the field of a selector.
+type scheduled[K any] struct {
+	kube.View[K]
+	Spec struct {
+		NodeName string `json:"nodeName"`
+	} `json:"spec"`
+	Status struct {
+		PodIP string `json:"podIP"`
+	} `json:"status"`
+}
+
+func TestView_wakesNoOwnerOfAnObjectOutsideOfTheFieldSelector(t *testing.T) {
+	t.Run("protobuf", checkOwnsBesideReads[corev1.Pod])
+	t.Run("JSON", checkOwnsBesideReads[unstructured.Unstructured])
+}
+
+func checkOwnsBesideReads[K any](t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		owner := configMap("a")
+		must(t, w.Create(t.Context(), owner))
+		for _, node := range []string{"here", "there"} {
+			pod := podNamed(node)
+			pod.Spec.NodeName = node
+			pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, configMapGVK)}
+			must(t, w.Create(t.Context(), pod))
+		}
+		owns, reads := hark.Owns[scheduled[K]](), hark.Reads[scheduled[K]]()
+		owns.GVK, reads.GVK = podGVK, podGVK
+		owns.FieldSelector = "spec.nodeName=here"
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{owns, reads},
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(k.Name)
+				return hark.Result{}, nil
+			}}))
+		settle(time.Second)
+		seen.dropRepeats()
+		seen.want(t, "a")
+		w.changePod(t, "there", setIP("10.0.0.1"))
+		seen.want(t, "")
+		w.changePod(t, "here", setIP("10.0.0.2"))
+		seen.dropRepeats()
+		seen.want(t, "a")
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/view"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -311,13 +312,20 @@ func ownerKey(c *Cache, _ kube.Kind, raw *watch.Object) ([]Key, error) {
 
 // GenerationChanged is a filter for Options, Owns, Reads and Watches. It ignores updates of the status
 // and the metadata, which do not change metadata.generation. It does not ignore updates of
-// objects without a generation, such as ConfigMaps. It panics if *T is not a metav1.Object. A kube.View needs no
-// such filter: leave its status out.
+// objects without a generation, such as ConfigMaps. It panics unless *T is a metav1.Object, or T is a kube.View
+// with the field metadata.generation.
 func GenerationChanged[T any](old, new *T) bool {
-	before, ok := any(old).(metav1.Object)
-	if !ok {
-		panic(fmt.Sprintf("hark: %T has no metadata", old))
+	generation := generationOf(new)
+	return generation == 0 || generation != generationOf(old)
+}
+
+func generationOf(pointer any) int64 {
+	if object, isObject := pointer.(metav1.Object); isObject {
+		return object.GetGeneration()
 	}
-	after := any(new).(metav1.Object)
-	return after.GetGeneration() == 0 || after.GetGeneration() != before.GetGeneration()
+	generation, exists := view.Generation(pointer)
+	if !exists {
+		panic(fmt.Sprintf("hark: GenerationChanged needs the field metadata.generation, which %T lacks", pointer))
+	}
+	return generation
 }
