@@ -115,10 +115,10 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// TestEveryKeyIsRunAfterItsLastChange changes objects at random, breaks watches, and lets runs fail.
+// TestController_reconcilesEveryKeyAfterItsLastChange changes objects at random, breaks watches, and lets runs fail.
 // In the end each key must have run successfully with its last version. No two runs of a key may
 // overlap.
-func TestEveryKeyIsRunAfterItsLastChange(t *testing.T) {
+func TestController_reconcilesEveryKeyAfterItsLastChange(t *testing.T) {
 	seed := rand.Uint64()
 	t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) { everyKeyIsRun(t, seed) })
 }
@@ -406,7 +406,7 @@ func (l *lines) want(t *testing.T, want string) {
 	l.all = nil
 }
 
-func TestPermanentErrorParksTheKeyUntilItChanges(t *testing.T) {
+func TestPermanent_parksTheKeyUntilItChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		m := configMap("bad", "is", "bad")
@@ -438,7 +438,7 @@ func TestPermanentErrorParksTheKeyUntilItChanges(t *testing.T) {
 	})
 }
 
-func TestUnstructuredObjectsOfAGivenKind(t *testing.T) {
+func TestGVK_setsTheKindOfUnstructuredObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a", "color", "red")))
@@ -459,9 +459,9 @@ func TestUnstructuredObjectsOfAGivenKind(t *testing.T) {
 	})
 }
 
-// TestReadOnlyControllersShareADecodedObject checks that two runs of one version get the same object
+// TestReadOnly_sharesADecodedObject checks that two runs of one version get the same object
 // with Options.ReadOnly, and different ones without.
-func TestReadOnlyControllersShareADecodedObject(t *testing.T) {
+func TestReadOnly_sharesADecodedObject(t *testing.T) {
 	for _, readOnly := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
@@ -513,7 +513,7 @@ func TestRun_returnsTheReasonIfCachesAreNotSynced(t *testing.T) {
 	})
 }
 
-func TestKindThatTheServerLacksIsAnErrorAtOnce(t *testing.T) {
+func TestRun_failsForUnstructuredWithoutAGVK(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		err := hark.New(w.client, hark.Options[unstructured.Unstructured]{Logger: quiet,

@@ -101,9 +101,9 @@ func (s *bytesStream) Next() (protocol.Event, error) {
 
 func (s *bytesStream) Close() error { return nil }
 
-// TestEventNeedsNoDecodeAndFewAllocations counts allocations from the server's bytes to the worker's
+// TestEvent_needsNoDecodeAndFewAllocations counts allocations from the server's bytes to the worker's
 // key. Decoding a pod takes about 300 allocations, so the limit shows that no pod is decoded.
-func TestEventNeedsNoDecodeAndFewAllocations(t *testing.T) {
+func TestEvent_needsNoDecodeAndFewAllocations(t *testing.T) {
 	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		t.Skip("the race detector adds allocations")
 	}

@@ -186,7 +186,7 @@ func TestGet_asksForMetadataOnlyIfTheServerCan(t *testing.T) {
 	}
 }
 
-func TestCache_OfKindReadsOneTypeAsSeveralKinds(t *testing.T) {
+func TestOfKind_readsOneTypeAsSeveralKinds(t *testing.T) {
 	type partial = metav1.PartialObjectMetadata
 	synctest.Test(t, func(t *testing.T) {
 		w, s := newWorld(t), secret("default", "a", "red")

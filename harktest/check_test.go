@@ -85,7 +85,7 @@ func TestInject_panicsOnAnInvalidFault(t *testing.T) {
 	}
 }
 
-func TestFaultStatusWithoutACodeIsAnInternalError(t *testing.T) {
+func TestFault_makesAStatusWithoutACodeAnInternalError(t *testing.T) {
 	s := harktest.Start(t)
 	for _, f := range []harktest.Fault{
 		{Status: &metav1.Status{Reason: "Teapot"}},

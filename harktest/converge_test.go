@@ -103,7 +103,7 @@ func (f *follower) apply(t watch.EventType, m *corev1.ConfigMap) {
 
 // The server gets random changes and faults. In the end each follower must have the state of the
 // server.
-func TestFollowersConvergeUnderRandomFaults(t *testing.T) {
+func TestServer_letsFollowersConvergeUnderRandomFaults(t *testing.T) {
 	for range 4 {
 		seed := rand.Uint64()
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

@@ -60,7 +60,7 @@ func conditions(t *testing.T, s *harktest.Server, name string) []string {
 	return all
 }
 
-func TestDefinitionStaysUntilItsObjectsAreGone(t *testing.T) {
+func TestDefinition_staysUntilItsObjectsAreGone(t *testing.T) {
 	s := harktest.Start(t)
 	mustCode(t, s, 201, http.MethodPost, crdPath, definition("things", "Thing", ""))
 	mustCode(t, s, 201, http.MethodPost, things, thing("v1", "held", `,"finalizers":["x.example/f"]`))
@@ -80,7 +80,7 @@ func TestDefinitionStaysUntilItsObjectsAreGone(t *testing.T) {
 	mustCode(t, s, 404, http.MethodGet, things, "")
 }
 
-func TestNoObjectOutlivesItsDefinition(t *testing.T) {
+func TestDefinition_leavesNoObjectBehind(t *testing.T) {
 	s := harktest.Start(t)
 	for round := range 30 {
 		mustCode(t, s, 201, http.MethodPost, crdPath, definition("things", "Thing", ""))
@@ -113,7 +113,7 @@ func TestNoObjectOutlivesItsDefinition(t *testing.T) {
 	}
 }
 
-func TestDefinitionsThatAreWrongAreRefused(t *testing.T) {
+func TestDefinition_isRefusedForInvalidFieldsOrChanges(t *testing.T) {
 	s := harktest.Start(t)
 	for _, c := range []struct{ body, want string }{
 		{definition("things", "Thing", `[{"name":"","served":true,"storage":true,`+anyType+`}]`), "spec.versions[0].name: Invalid value"},
@@ -147,7 +147,7 @@ func TestDefinitionsThatAreWrongAreRefused(t *testing.T) {
 	mustCode(t, s, 200, http.MethodGet, things, "")
 }
 
-func TestNameIsAcceptedWhenItIsFree(t *testing.T) {
+func TestDefinition_getsItsNameWhenItIsFree(t *testing.T) {
 	s := harktest.Start(t)
 	mustCode(t, s, 201, http.MethodPost, crdPath, definition("things", "Thing", ""))
 	mustCode(t, s, 201, http.MethodPost, crdPath, definition("others", "Thing", ""))
@@ -169,7 +169,7 @@ func TestNameIsAcceptedWhenItIsFree(t *testing.T) {
 	}
 }
 
-func TestObjectsAreServedInEachVersion(t *testing.T) {
+func TestDefinition_servesObjectsInEachVersion(t *testing.T) {
 	s := harktest.Start(t)
 	mustCode(t, s, 201, http.MethodPost, crdPath, definition("things", "Thing", ""))
 	mustCode(t, s, 201, http.MethodPost, things, thing("v1", "old", ""))
@@ -194,7 +194,7 @@ func TestObjectsAreServedInEachVersion(t *testing.T) {
 	}
 }
 
-func TestObjectsAreFoundWhileTheirDefinitionChanges(t *testing.T) {
+func TestDefinition_servesObjectsWhileItChanges(t *testing.T) {
 	s := harktest.Start(t)
 	mustCode(t, s, 201, http.MethodPost, crdPath, definition("things", "Thing", ""))
 	mustCode(t, s, 201, http.MethodPost, things, thing("v1", "a", ""))

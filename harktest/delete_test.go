@@ -14,7 +14,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-func TestDeleteHonoursPreconditionsAndFinalizers(t *testing.T) {
+func TestDelete_honoursPreconditionsAndFinalizers(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, s *harktest.Server, c *kubernetes.Clientset) {
 		maps := c.CoreV1().ConfigMaps("default")
 		held := configMap("default", "a", nil)
@@ -52,7 +52,7 @@ func TestDeleteHonoursPreconditionsAndFinalizers(t *testing.T) {
 	})
 }
 
-func TestPodsOnNodesHaveAGracePeriod(t *testing.T) {
+func TestDelete_givesPodsOnNodesAGracePeriod(t *testing.T) {
 	server := harktest.Start(t)
 	running := pod("default", "a")
 	create(t, server, running, pod("default", "unscheduled"))
@@ -105,7 +105,7 @@ func TestDelete_showsPodsMarkedBeforeTheyGo(t *testing.T) {
 	})
 }
 
-func TestPropagationLeavesFinalizersForTheCollector(t *testing.T) {
+func TestDelete_leavesPropagationFinalizersForTheCollector(t *testing.T) {
 	for policy, want := range map[metav1.DeletionPropagation]string{
 		metav1.DeletePropagationForeground: metav1.FinalizerDeleteDependents, metav1.DeletePropagationOrphan: metav1.FinalizerOrphanDependents,
 		metav1.DeletePropagationBackground: "",
@@ -129,7 +129,7 @@ func TestPropagationLeavesFinalizersForTheCollector(t *testing.T) {
 	}
 }
 
-func TestDeleteCollectionDeletesTheSelectedObjects(t *testing.T) {
+func TestDeleteCollection_deletesTheSelectedObjects(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, s *harktest.Server, c *kubernetes.Clientset) {
 		for _, name := range []string{"a", "b", "c"} {
 			m := configMap("default", name, nil)
@@ -147,7 +147,7 @@ func TestDeleteCollectionDeletesTheSelectedObjects(t *testing.T) {
 	})
 }
 
-func TestNamespaceStaysTerminatingUntilItIsFinalized(t *testing.T) {
+func TestNamespace_staysTerminatingUntilItIsFinalized(t *testing.T) {
 	server := harktest.Start(t)
 	client := clientset(t, server, "application/json")
 	n := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "x"}}

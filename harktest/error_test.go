@@ -13,7 +13,7 @@ import (
 
 const jsonType = "application/json"
 
-func TestBadRequestsGetTheAPIsOwnErrors(t *testing.T) {
+func TestServer_answersBadRequestsWithTheErrorsOfTheAPI(t *testing.T) {
 	s := harktest.Start(t)
 	create(t, s, pod("default", "a"), configMap("default", "m", nil))
 	valid := `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"x"}}`
@@ -81,7 +81,7 @@ func TestBadRequestsGetTheAPIsOwnErrors(t *testing.T) {
 	}
 }
 
-func TestUnknownGroupsAnswerPlainText(t *testing.T) {
+func TestServer_answersUnknownGroupsInPlainText(t *testing.T) {
 	s := harktest.Start(t)
 	for _, path := range []string{"/apis/example.com/v1/things", "/apis/example.com", "/apis/example.com/v1", "/nothing"} {
 		code, body := request(t, s, http.MethodGet, path, "")
@@ -91,7 +91,7 @@ func TestUnknownGroupsAnswerPlainText(t *testing.T) {
 	}
 }
 
-func TestUnknownFieldsCauseAWarning(t *testing.T) {
+func TestServer_warnsOfUnknownFields(t *testing.T) {
 	s := harktest.Start(t)
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.URL()+"/api/v1/namespaces/default/configmaps",
 		strings.NewReader(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"x"},"dota":{}}`))
@@ -108,7 +108,7 @@ func TestUnknownFieldsCauseAWarning(t *testing.T) {
 	}
 }
 
-func TestResponsesHaveTheAcceptedFormat(t *testing.T) {
+func TestServer_answersInTheAcceptedFormat(t *testing.T) {
 	s := harktest.Start(t)
 	create(t, s, configMap("default", "m", nil))
 	path := "/api/v1/namespaces/default/configmaps/m"

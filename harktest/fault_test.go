@@ -61,7 +61,7 @@ func TestFault_matchesItsFields(t *testing.T) {
 	}
 }
 
-func TestFaultStatusesHaveReasonAndRetryAfter(t *testing.T) {
+func TestFault_hasAReasonAndRetryAfter(t *testing.T) {
 	s := harktest.Start(t)
 	for _, tc := range []struct {
 		fault  harktest.Fault
@@ -121,7 +121,7 @@ func TestFault_hasTheMessageOfTheAPI(t *testing.T) {
 	}
 }
 
-func TestRefusedAndCutConnectionsAreErrorsOfTheTransport(t *testing.T) {
+func TestFault_makesRefusedAndCutConnectionsTransportErrors(t *testing.T) {
 	for _, options := range []harktest.Options{{}, {TLS: true}} {
 		s := harktest.StartWith(t, options)
 		create(t, s, configMap("default", "a", map[string]string{"x": strings.Repeat("y", 10_000)}))
@@ -145,7 +145,7 @@ func TestRefusedAndCutConnectionsAreErrorsOfTheTransport(t *testing.T) {
 	}
 }
 
-func TestDownServerRefusesAndComesBack(t *testing.T) {
+func TestGoDown_refusesConnectionsUntilTheServerIsBack(t *testing.T) {
 	s := harktest.Start(t)
 	create(t, s, configMap("default", "a", nil))
 	client := httpClient(t, s)
@@ -164,7 +164,7 @@ func TestDownServerRefusesAndComesBack(t *testing.T) {
 	response.Body.Close()
 }
 
-func TestSilentFaultHoldsRequestsUntilItIsLifted(t *testing.T) {
+func TestFault_holdsRequestsSilentlyUntilItIsLifted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true})
 		lift := s.Inject(harktest.Fault{Verb: "create", Silent: true})
@@ -251,7 +251,7 @@ func TestRemovalDelay_respectsAFinalizerThatTheDeletionHasRead(t *testing.T) {
 	}
 }
 
-func TestHalfOpenWatchOutlivesItsTimeout(t *testing.T) {
+func TestFault_keepsAHalfOpenWatchPastItsTimeout(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, contentType string) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true})
 		lift := s.Inject(harktest.Fault{Verb: "watch", Silent: true, AfterEvents: 1})
@@ -267,7 +267,7 @@ func TestHalfOpenWatchOutlivesItsTimeout(t *testing.T) {
 	})
 }
 
-func TestDelayAndBandwidthTakeTime(t *testing.T) {
+func TestFault_addsDelayAndLimitsBandwidth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true})
 		create(t, s, configMap("default", "a", map[string]string{"x": strings.Repeat("y", 9_000)}))
@@ -290,7 +290,7 @@ func TestDelayAndBandwidthTakeTime(t *testing.T) {
 	})
 }
 
-func TestFaultsOfWatchesChangeTheStream(t *testing.T) {
+func TestFault_changesTheStreamOfAWatch(t *testing.T) {
 	yes := true
 	streaming := metav1.ListOptions{SendInitialEvents: &yes, ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan, AllowWatchBookmarks: true}
 	inVirtualTime(t, func(t *testing.T, contentType string) {
@@ -365,7 +365,7 @@ func terse(lines []string, ended bool) string {
 	return strings.Join(words, " ")
 }
 
-func TestRestartBreaksConnectionsAndMayForget(t *testing.T) {
+func TestRestart_breaksConnectionsAndMayForget(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, contentType string) {
 		for _, tc := range []struct {
 			options harktest.RestartOptions

@@ -15,7 +15,7 @@ import (
 
 // The server sends neither events nor bookmarks until its version is higher, as kube-apiserver 1.37
 // does. Clients see this after the server was restored from a backup.
-func TestWatchFromAFutureVersionIsSilent(t *testing.T) {
+func TestWatch_isSilentFromAFutureVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true, StartVersion: 1000})
 		client := kubernetes.NewForConfigOrDie(s.Config())

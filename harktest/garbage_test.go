@@ -83,7 +83,7 @@ func TestForegroundDeletion_endsForEveryOwnerGraph(t *testing.T) {
 }
 
 // The events are those of the real garbage collector when it breaks a cycle of owners.
-func TestRingIsBrokenByUnblocking(t *testing.T) {
+func TestForegroundDeletion_breaksACycleOfOwnersByUnblocking(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		maps := createOwned(t, s, "a>b b>a")
 		settle()
@@ -111,7 +111,7 @@ func TestRingIsBrokenByUnblocking(t *testing.T) {
 }
 
 // The owner must not wait for a dependent whose owner reference was removed.
-func TestForegroundDeletionGoesOnWhenADependentIsSetFree(t *testing.T) {
+func TestForegroundDeletion_goesOnWhenADependentIsSetFree(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		maps := createOwned(t, s, "a>b")
 		b := maps["b"]
@@ -135,7 +135,7 @@ func TestForegroundDeletionGoesOnWhenADependentIsSetFree(t *testing.T) {
 	})
 }
 
-func TestDeploymentWithALongNameHasPodsAndEvents(t *testing.T) {
+func TestDeployment_hasPodsAndEventsDespiteALongName(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		for _, length := range []int{253, 245, 100} {
 			d := deployment("web", 1)
@@ -186,7 +186,7 @@ func TestDeployment_showsWhyItHasNoReplicaSet(t *testing.T) {
 	})
 }
 
-func TestPodWithALongNameHasEvents(t *testing.T) {
+func TestPod_hasEventsDespiteALongName(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		create(t, s, pod("default", strings.Repeat("p", 253)))
 		settle()

@@ -131,7 +131,7 @@ func everyWait(t *testing.T, test func(t *testing.T, w wait, http2 bool, body, e
 	}
 }
 
-func TestEveryWaitEndsWithItsConnection(t *testing.T) {
+func TestServer_endsEveryWaitWithItsConnection(t *testing.T) {
 	for name, options := range map[string]harktest.Options{"plain": {}, "TLS": {TLS: true}} {
 		t.Run(name, func(t *testing.T) {
 			everyWait(t, func(t *testing.T, w wait, http2 bool, body, end string) {
@@ -145,7 +145,7 @@ func TestEveryWaitEndsWithItsConnection(t *testing.T) {
 	}
 }
 
-func TestEveryWaitInABubbleEndsWithItsConnection(t *testing.T) {
+func TestInMemory_endsEveryWaitWithItsConnection(t *testing.T) {
 	everyWait(t, func(t *testing.T, w wait, http2 bool, body, end string) {
 		synctest.Test(t, func(t *testing.T) {
 			endsWait(t, harktest.Options{InMemory: true}, w, http2, body, end, func(inFlight func() int, want int) {

@@ -20,7 +20,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-func TestClientGoInformersSyncAndFollow(t *testing.T) {
+func TestServer_letsClientGoInformersSyncAndFollow(t *testing.T) {
 	for _, streaming := range []bool{true, false} {
 		clientfeaturestesting.SetFeatureDuringTest(t, clientfeatures.WatchListClient, streaming)
 		t.Run(fmt.Sprintf("streaming=%v", streaming), func(t *testing.T) {
@@ -88,7 +88,7 @@ func checkStreamed(t *testing.T, s *harktest.Server, streaming bool) {
 	}
 }
 
-func TestDynamicAndMetadataInformersSync(t *testing.T) {
+func TestServer_letsDynamicAndMetadataInformersSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true})
 		create(t, s, pod("default", "a"), configMap("default", "b", nil))

@@ -57,7 +57,7 @@ func dynamicClient(t *testing.T, s *harktest.Server) dynamic.Interface {
 	return client
 }
 
-func TestDefinedKindIsServedAndGoesWithItsDefinition(t *testing.T) {
+func TestDefinition_servesItsKindUntilItIsDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true})
 		client := dynamicClient(t, s)
@@ -98,7 +98,7 @@ func TestDefinedKindIsServedAndGoesWithItsDefinition(t *testing.T) {
 	})
 }
 
-func TestDefinedKindBehavesAsDefined(t *testing.T) {
+func TestDefinition_setsTheBehaviourOfItsKind(t *testing.T) {
 	s := harktest.Start(t)
 	client := dynamicClient(t, s)
 	create(t, s, fromYAML(t, colours))
@@ -156,7 +156,7 @@ func TestDefinedKindBehavesAsDefined(t *testing.T) {
 	}
 }
 
-func TestApplyOfACustomResourceMerges(t *testing.T) {
+func TestApply_mergesACustomResource(t *testing.T) {
 	s := harktest.Start(t)
 	create(t, s, fromYAML(t, colours))
 	things := dynamicClient(t, s).Resource(colourResource).Namespace("default")
@@ -174,7 +174,7 @@ func TestApplyOfACustomResourceMerges(t *testing.T) {
 	}
 }
 
-func TestBadDefinitionsAreRefused(t *testing.T) {
+func TestCreate_refusesAnInvalidDefinition(t *testing.T) {
 	s := harktest.Start(t)
 	for _, change := range []struct{ old, new, want string }{
 		{"name: colours.example.com", "name: colors.example.com", `metadata.name: Invalid value`},
@@ -207,7 +207,7 @@ func (l *lamp) DeepCopyObject() runtime.Object {
 	return &out
 }
 
-func TestRegisteredKindsAreServed(t *testing.T) {
+func TestRegister_servesTheKind(t *testing.T) {
 	s := harktest.Start(t)
 	gvk := schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Lamp"}
 	if err := s.Register(harktest.Kind{GroupVersionKind: gvk, Object: &lamp{}, ShortNames: []string{"lp"}}); err != nil {
@@ -245,7 +245,7 @@ func TestRegisteredKindsAreServed(t *testing.T) {
 	}
 }
 
-func TestDiscoveryNamesEveryKindInBothForms(t *testing.T) {
+func TestDiscovery_namesEveryKindInBothForms(t *testing.T) {
 	s := harktest.Start(t)
 	create(t, s, fromYAML(t, colours))
 	client, err := discovery.NewDiscoveryClientForConfigAndClient(s.Config(), httpClient(t, s))
@@ -301,7 +301,7 @@ func TestDiscovery_isNotAggregatedOnRequest(t *testing.T) {
 }
 
 // The test writes and reads an object of each kind in client-go that the server has.
-func TestEveryBuiltInKindIsWrittenAndRead(t *testing.T) {
+func TestServer_writesAndReadsEveryBuiltInKind(t *testing.T) {
 	for name, contentType := range encodings {
 		t.Run(name, func(t *testing.T) {
 			s := harktest.Start(t)

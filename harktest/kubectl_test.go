@@ -30,7 +30,7 @@ func program(t *testing.T, name string) string {
 }
 
 // One kubectl watches, and others create and delete a pod.
-func TestKubectlWatchesAPod(t *testing.T) {
+func TestStory_showsTheLifeOfAPodToKubectl(t *testing.T) {
 	kubectl := program(t, "kubectl")
 	s := harktest.StartWith(t, harktest.Options{Story: &harktest.StoryOptions{}})
 	other := pod("default", "other")

@@ -54,7 +54,7 @@ func describeMaps(list *corev1.ConfigMapList) string {
 	return strings.Join(parts, " ")
 }
 
-func TestListTakesVersionsAsTheAPIDocumentsThem(t *testing.T) {
+func TestList_takesVersionsAsTheAPIDocumentsThem(t *testing.T) {
 	for name, contentType := range encodings {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { listAtVersions(t, contentType) }) // client-go retries after 504
@@ -105,7 +105,7 @@ func listAtVersions(t *testing.T, contentType string) {
 	}
 }
 
-func TestTooLargeVersionHasItsCause(t *testing.T) {
+func TestList_givesTheCauseOfATooLargeVersion(t *testing.T) {
 	s := harktest.Start(t)
 	code, body := request(t, s, http.MethodGet, "/api/v1/pods?resourceVersion=100", "")
 	got := status(t, body)
@@ -118,7 +118,7 @@ func TestTooLargeVersionHasItsCause(t *testing.T) {
 	}
 }
 
-func TestPagesShowOneVersion(t *testing.T) {
+func TestList_showsOneVersionOnAllPages(t *testing.T) {
 	for name, contentType := range encodings {
 		t.Run(name, func(t *testing.T) {
 			s := harktest.Start(t)
@@ -165,7 +165,7 @@ func checkExpiredPage(t *testing.T, list listMaps, token string) {
 	}
 }
 
-func TestBadContinueTokensAreRefused(t *testing.T) {
+func TestList_refusesBadContinueTokens(t *testing.T) {
 	s := harktest.Start(t)
 	maps := clientset(t, s, "application/json").CoreV1().ConfigMaps("default")
 	for i := range 3 {
@@ -187,7 +187,7 @@ func TestBadContinueTokensAreRefused(t *testing.T) {
 	}
 }
 
-func TestSelectorsSelect(t *testing.T) {
+func TestList_appliesSelectors(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, s *harktest.Server, c *kubernetes.Clientset) {
 		for i, name := range []string{"a", "b", "c"} {
 			p := pod("default", name)
@@ -230,7 +230,7 @@ func TestSelectorsSelect(t *testing.T) {
 	})
 }
 
-func TestListsAreCompressedWhenTheyAreLarge(t *testing.T) {
+func TestList_isCompressedWhenItIsLarge(t *testing.T) {
 	for _, o := range []harktest.Options{{}, {NoCompression: true}} {
 		s := harktest.StartWith(t, o)
 		for i := range 3 {
@@ -254,7 +254,7 @@ func TestListsAreCompressedWhenTheyAreLarge(t *testing.T) {
 	}
 }
 
-func TestMetadataAndTablesAreServed(t *testing.T) {
+func TestServer_servesMetadataAndTables(t *testing.T) {
 	s := harktest.Start(t)
 	create(t, s, pod("default", "a"))
 	for _, tc := range []struct{ path, accept, want string }{

@@ -31,7 +31,7 @@ func TestGeneratedName_isReplacedIfItExists(t *testing.T) {
 	}
 }
 
-func TestMalformedMetadataOfCustomResourcesIsRefused(t *testing.T) {
+func TestServer_refusesMalformedMetadataOfCustomResources(t *testing.T) {
 	s := harktest.Start(t)
 	mustCode(t, s, 201, http.MethodPost, crdPath, definition("things", "Thing", ""))
 	mustCode(t, s, 201, http.MethodPost, things, thing("v1", "a", ""))
@@ -56,7 +56,7 @@ func TestMalformedMetadataOfCustomResourcesIsRefused(t *testing.T) {
 	}
 }
 
-func TestObjectsThatCannotBeEncodedAreRejected(t *testing.T) {
+func TestServer_refusesObjectsThatCannotBeEncoded(t *testing.T) {
 	s := harktest.Start(t)
 	service := func(name string, port intstr.IntOrString) *corev1.Service {
 		return &corev1.Service{

@@ -80,7 +80,7 @@ func TestChange_returnsAConflictOfItsCallback(t *testing.T) {
 	}
 }
 
-func TestServerMayBeClosedBeforeItListens(t *testing.T) {
+func TestClose_worksBeforeTheServerListens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, err := harktest.New(harktest.Options{InMemory: true, Story: &harktest.StoryOptions{}, Setup: func(s *harktest.Server) error {
 			s.Close()

@@ -65,7 +65,7 @@ func TestCreate_setsTheFieldsOfTheServer(t *testing.T) {
 	})
 }
 
-func TestGeneratedNamesAreDistinct(t *testing.T) {
+func TestGeneratedName_isDistinct(t *testing.T) {
 	server := harktest.Start(t)
 	seen := map[string]bool{}
 	for range 50 {
@@ -79,7 +79,7 @@ func TestGeneratedNamesAreDistinct(t *testing.T) {
 	}
 }
 
-func TestUpdateFromAnOldVersionIsAConflict(t *testing.T) {
+func TestUpdate_conflictsFromAnOldVersion(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, s *harktest.Server, c *kubernetes.Clientset) {
 		maps := c.CoreV1().ConfigMaps("default")
 		first, err := maps.Create(ctx, configMap("", "a", nil), metav1.CreateOptions{})
@@ -108,7 +108,7 @@ func TestUpdateFromAnOldVersionIsAConflict(t *testing.T) {
 	})
 }
 
-func TestChangeOfNothingMakesNoVersion(t *testing.T) {
+func TestUpdate_makesNoVersionWithoutAChange(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, s *harktest.Server, c *kubernetes.Clientset) {
 		pods := c.CoreV1().Pods("default")
 		created, err := pods.Create(ctx, pod("", "a"), metav1.CreateOptions{})
@@ -130,7 +130,7 @@ func TestChangeOfNothingMakesNoVersion(t *testing.T) {
 	})
 }
 
-func TestGenerationCountsChangesOfTheSpec(t *testing.T) {
+func TestGeneration_countsChangesOfTheSpec(t *testing.T) {
 	server := harktest.Start(t)
 	d := deployment("web", 1)
 	create(t, server, d)
@@ -201,7 +201,7 @@ func TestCreate_dropsNamespaceOfClusterScopedObjects(t *testing.T) {
 	})
 }
 
-func TestDryRunStoresNothing(t *testing.T) {
+func TestDryRun_storesNothing(t *testing.T) {
 	server := harktest.Start(t)
 	client := clientset(t, server, "application/json")
 	create(t, server, configMap("default", "a", nil))
@@ -233,7 +233,7 @@ func TestDryRunStoresNothing(t *testing.T) {
 	}
 }
 
-func TestPreloadKeepsObjectsAsTheyAre(t *testing.T) {
+func TestPreload_keepsObjectsAsTheyAre(t *testing.T) {
 	server := harktest.Start(t)
 	p := pod("elsewhere", "a")
 	p.Status.Phase, p.UID = corev1.PodRunning, "kept"
@@ -256,7 +256,7 @@ func TestPreloadKeepsObjectsAsTheyAre(t *testing.T) {
 	}
 }
 
-func TestAPreloadedPodWithoutAPhaseIsPending(t *testing.T) {
+func TestPreload_makesAPodWithoutAPhasePending(t *testing.T) {
 	server := harktest.Start(t)
 	if err := server.Preload(pod("default", "a")); err != nil {
 		t.Fatal(err)
@@ -268,7 +268,7 @@ func TestAPreloadedPodWithoutAPhaseIsPending(t *testing.T) {
 }
 
 // A dump contains the namespace "default", which every server already has.
-func TestAPreloadedNamespaceReplacesTheOneThatExists(t *testing.T) {
+func TestPreload_replacesAnExistingNamespace(t *testing.T) {
 	server := harktest.Start(t)
 	n := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "default", UID: "of the dump", Labels: map[string]string{"a": "b"}}}
 	if err := server.Preload(pod("other", "a"), n, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "other", UID: "too"}}); err != nil {
@@ -282,7 +282,7 @@ func TestAPreloadedNamespaceReplacesTheOneThatExists(t *testing.T) {
 	}
 }
 
-func TestSetupIsDoneBeforeTheServerListens(t *testing.T) {
+func TestSetup_runsBeforeTheServerListens(t *testing.T) {
 	server := harktest.StartWith(t, harktest.Options{Setup: func(s *harktest.Server) error {
 		if s.URL() != "http://" {
 			t.Errorf("the server listens already, at %s", s.URL())
@@ -298,7 +298,7 @@ func TestSetupIsDoneBeforeTheServerListens(t *testing.T) {
 	}
 }
 
-func TestLoadReadsJSONAndYAML(t *testing.T) {
+func TestLoad_readsJSONAndYAML(t *testing.T) {
 	const documents = `
 apiVersion: v1
 kind: ConfigMap
@@ -329,7 +329,7 @@ items:
 	}
 }
 
-func TestLoadedDefinitionServesTheObjectsBelowIt(t *testing.T) {
+func TestLoad_acceptsObjectsAfterTheirDefinition(t *testing.T) {
 	s := harktest.Start(t)
 	n, err := s.Load(strings.NewReader(colours + "\n---\n{apiVersion: example.com/v1, kind: Colour, metadata: {name: red}}\n"))
 	if err != nil || n != 2 {

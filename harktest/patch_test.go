@@ -19,7 +19,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-func TestPatchesOfEveryTypeAreApplied(t *testing.T) {
+func TestPatch_appliesEveryPatchType(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, s *harktest.Server, c *kubernetes.Clientset) {
 		create(t, s, pod("default", "a"))
 		pods := c.CoreV1().Pods("default")
@@ -42,7 +42,7 @@ func TestPatchesOfEveryTypeAreApplied(t *testing.T) {
 	})
 }
 
-func TestApplyOwnsFieldsAndSeesConflicts(t *testing.T) {
+func TestApply_ownsFieldsAndSeesConflicts(t *testing.T) {
 	server := harktest.Start(t)
 	client := clientset(t, server, "application/json")
 	maps := client.CoreV1().ConfigMaps("default")
@@ -74,7 +74,7 @@ func TestApplyOwnsFieldsAndSeesConflicts(t *testing.T) {
 	}
 }
 
-func TestFieldsAreTrackedForEveryWriteOnRequest(t *testing.T) {
+func TestTrackManagedFields_tracksEveryWrite(t *testing.T) {
 	server := harktest.StartWith(t, harktest.Options{TrackManagedFields: true})
 	created, err := clientset(t, server, "application/json").AppsV1().Deployments("default").Create(ctx, deployment("web", 1), metav1.CreateOptions{FieldManager: "maker"})
 	if err != nil || len(created.ManagedFields) != 1 || created.ManagedFields[0].Manager != "maker" || created.ManagedFields[0].Operation != metav1.ManagedFieldsOperationUpdate {
@@ -89,7 +89,7 @@ func TestFieldsAreTrackedForEveryWriteOnRequest(t *testing.T) {
 	}
 }
 
-func TestScaleIsReadAndWritten(t *testing.T) {
+func TestScale_isReadAndWritten(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, s *harktest.Server, c *kubernetes.Clientset) {
 		create(t, s, deployment("web", 2))
 		deployments := c.AppsV1().Deployments("default")
@@ -116,7 +116,7 @@ func TestScaleIsReadAndWritten(t *testing.T) {
 	})
 }
 
-func TestApplyWithoutAChangeMakesNoVersion(t *testing.T) {
+func TestApply_makesNoVersionWithoutAChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true})
 		for body, obj := range map[string]harktest.Object{

@@ -8,7 +8,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-func TestScaleIsAppliedAsOtherObjectsAre(t *testing.T) {
+func TestScale_isAppliedAsOtherObjectsAre(t *testing.T) {
 	s := harktest.Start(t)
 	create(t, s, deployment("web", 1))
 	const path = "/apis/apps/v1/namespaces/default/deployments/web/scale"

@@ -16,7 +16,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-func TestServerAnswersOverEveryProtocol(t *testing.T) {
+func TestServer_answersOverEveryProtocol(t *testing.T) {
 	for name, o := range map[string]harktest.Options{"plain": {}, "TLS": {TLS: true}, "in memory": {InMemory: true}, "in memory with TLS": {InMemory: true, TLS: true}} {
 		t.Run(name, func(t *testing.T) {
 			server := harktest.StartWith(t, o)
@@ -29,7 +29,7 @@ func TestServerAnswersOverEveryProtocol(t *testing.T) {
 	}
 }
 
-func TestUnencryptedHTTP2IsServed(t *testing.T) {
+func TestServer_speaksUnencryptedHTTP2(t *testing.T) {
 	server := harktest.Start(t)
 	protocols := &http.Protocols{}
 	protocols.SetUnencryptedHTTP2(true)
@@ -45,7 +45,7 @@ func TestUnencryptedHTTP2IsServed(t *testing.T) {
 	}
 }
 
-func TestTLSSpeaksHTTP2(t *testing.T) {
+func TestTLS_speaksHTTP2(t *testing.T) {
 	server := harktest.StartWith(t, harktest.Options{TLS: true})
 	response, err := httpClient(t, server).Get(server.URL() + "/livez")
 	if err != nil {
@@ -57,7 +57,7 @@ func TestTLSSpeaksHTTP2(t *testing.T) {
 	}
 }
 
-func TestKubeconfigLeadsToTheServer(t *testing.T) {
+func TestWriteKubeconfig_leadsToTheServer(t *testing.T) {
 	for _, tls := range []bool{false, true} {
 		server := harktest.StartWith(t, harktest.Options{TLS: tls})
 		path := filepath.Join(t.TempDir(), "config")
@@ -78,7 +78,7 @@ func TestKubeconfigLeadsToTheServer(t *testing.T) {
 	}
 }
 
-func TestCloseEndsRequestsInFlightAndMayBeRepeated(t *testing.T) {
+func TestClose_endsRequestsInFlightAndMayBeRepeated(t *testing.T) {
 	server, err := harktest.New(harktest.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -103,7 +103,7 @@ func TestNew_failsOnAnInvalidAddress(t *testing.T) {
 	}
 }
 
-func TestNamespacesOfEveryClusterExist(t *testing.T) {
+func TestServer_hasTheNamespacesOfEveryCluster(t *testing.T) {
 	server := harktest.Start(t)
 	list, err := harktest.List[*corev1.Namespace](server, "")
 	if err != nil {
@@ -118,7 +118,7 @@ func TestNamespacesOfEveryClusterExist(t *testing.T) {
 	})
 }
 
-func TestRequestsAreRecorded(t *testing.T) {
+func TestRequests_returnsTheLatestRequests(t *testing.T) {
 	server := harktest.StartWith(t, harktest.Options{RequestLimit: 2})
 	client := clientset(t, server, "application/json")
 	ctx := context.Background()

@@ -41,7 +41,7 @@ func podLine(p *corev1.Pod) string {
 	return line
 }
 
-func TestPodIsScheduledStartedAndStopped(t *testing.T) {
+func TestStory_schedulesStartsAndStopsAPod(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		w, err := clientset(t, s, jsonType).CoreV1().Pods("default").Watch(ctx, metav1.ListOptions{})
 		if err != nil {
@@ -80,7 +80,7 @@ func TestPodIsScheduledStartedAndStopped(t *testing.T) {
 	})
 }
 
-func TestDelaysAndNodesCanBeSet(t *testing.T) {
+func TestStoryOptions_setDelaysAndNodes(t *testing.T) {
 	withStory(t, harktest.StoryOptions{Nodes: 3, ScheduleDelay: time.Hour, StartDelay: time.Minute, StopDelay: time.Second}, func(t *testing.T, s *harktest.Server) {
 		for i := range 3 {
 			create(t, s, pod("default", fmt.Sprint(i)))
@@ -119,7 +119,7 @@ func livePods(t *testing.T, s *harktest.Server, namespace string) (names []strin
 	return names
 }
 
-func TestDeploymentScalesAndRollsOut(t *testing.T) {
+func TestStory_scalesAndRollsOutADeployment(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		d := deployment("web", 2)
 		create(t, s, d)
@@ -173,7 +173,7 @@ func TestDeploymentScalesAndRollsOut(t *testing.T) {
 	})
 }
 
-func TestOwnedObjectsAreDeletedWithTheirOwners(t *testing.T) {
+func TestStory_deletesOwnedObjectsWithTheirOwners(t *testing.T) {
 	for policy, want := range map[metav1.DeletionPropagation]int{
 		metav1.DeletePropagationBackground: 0, metav1.DeletePropagationForeground: 0, metav1.DeletePropagationOrphan: 2,
 	} {
@@ -204,7 +204,7 @@ func TestOwnedObjectsAreDeletedWithTheirOwners(t *testing.T) {
 	}
 }
 
-func TestObjectOfAMissingOwnerIsCollected(t *testing.T) {
+func TestStory_collectsAnObjectOfAMissingOwner(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		m := configMap("default", "a", nil)
 		m.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: "b", UID: "gone"}}
@@ -216,7 +216,7 @@ func TestObjectOfAMissingOwnerIsCollected(t *testing.T) {
 	})
 }
 
-func TestDeletedNamespaceIsEmptied(t *testing.T) {
+func TestStory_emptiesADeletedNamespace(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		n := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "x"}}
 		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "x", Name: "c", Finalizers: []string{"kubernetes.io/pvc-protection"}}}
@@ -238,7 +238,7 @@ func TestDeletedNamespaceIsEmptied(t *testing.T) {
 	})
 }
 
-func TestStoryEndsWithItsContext(t *testing.T) {
+func TestRunStory_endsWithItsContext(t *testing.T) {
 	s := harktest.Start(t)
 	stopped := errors.New("enough")
 	storyCtx, cancel := context.WithCancelCause(context.Background())
@@ -253,7 +253,7 @@ func TestStoryEndsWithItsContext(t *testing.T) {
 }
 
 // BeforeReaction blocks the reaction to a change. The deployment gets no pods until it returns.
-func TestStoryWaitsBeforeItReacts(t *testing.T) {
+func TestBeforeReaction_holdsTheReactionUntilItReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		proceed := make(chan struct{})
 		before := func(ctx context.Context, resource schema.GroupVersionResource, _ metav1.Object) {

@@ -126,7 +126,7 @@ func TestWatch_startsAtTheGivenVersion(t *testing.T) {
 	})
 }
 
-func TestWatchOfAnUnavailableVersionGetsAnErrorEvent(t *testing.T) {
+func TestWatch_sendsAnErrorEventForAnUnavailableVersion(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, contentType string) {
 		s, v := startWithHistory(t)
 		s.Compact()
@@ -154,7 +154,7 @@ func TestCase18_DeletionBetweenListAndWatchIsDelivered(t *testing.T) {
 	})
 }
 
-func TestSelectorsTurnChangesIntoAdditionsAndDeletions(t *testing.T) {
+func TestWatch_turnsChangesIntoAdditionsAndDeletionsUnderASelector(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, contentType string) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true})
 		m := configMap("default", "a", map[string]string{"n": "1"})
@@ -197,7 +197,7 @@ func TestWatch_sendsBookmarksOnRequest(t *testing.T) {
 	})
 }
 
-func TestWatchEndsAtItsTimeoutAfterALastBookmark(t *testing.T) {
+func TestWatch_endsAtItsTimeoutAfterALastBookmark(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, contentType string) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true})
 		seconds := int64(30)
@@ -231,7 +231,7 @@ func TestWatch_endsIfItsClientIsTooSlow(t *testing.T) {
 	})
 }
 
-func TestWatchesCanBeClosed(t *testing.T) {
+func TestCloseWatches_endsOnlyOpenWatches(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, contentType string) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true})
 		w := startWatch(t, s, contentType, metav1.ListOptions{})
@@ -256,7 +256,7 @@ func TestCloseWatches_sendsNoLaterChange(t *testing.T) {
 	})
 }
 
-func TestStreamingListsCanBeRefused(t *testing.T) {
+func TestNoStreamingLists_refusesAStreamingList(t *testing.T) {
 	s := harktest.StartWith(t, harktest.Options{NoStreamingLists: true})
 	yes := true
 	_, err := clientset(t, s, "application/json").CoreV1().ConfigMaps("default").Watch(ctx, metav1.ListOptions{

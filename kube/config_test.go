@@ -163,7 +163,7 @@ func TestNew_rejectsAnInvalidConfiguration(t *testing.T) {
 	}
 }
 
-func TestNewCopiesTheConfiguration(t *testing.T) {
+func TestNew_copiesTheConfiguration(t *testing.T) {
 	config := &rest.Config{Host: "https://server.test", Timeout: time.Second}
 	client, err := New(config, Options{})
 	if err != nil {

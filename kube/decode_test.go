@@ -53,7 +53,7 @@ func wantPod() *corev1.Pod {
 	return want
 }
 
-func TestAGeneratedTypeIsDecodedWithItsKind(t *testing.T) {
+func TestAs_decodesAGeneratedTypeWithItsKind(t *testing.T) {
 	inBoth(t, func(t *testing.T, kept *watch.Object) {
 		got, err := As[corev1.Pod](kept)
 		if err != nil {
@@ -163,7 +163,7 @@ func TestAs_returnsACopyForEachCall(t *testing.T) {
 	})
 }
 
-func TestErrorsOfDecodingNameTheObjectAndItsVersion(t *testing.T) {
+func TestDecode_namesTheObjectAndItsVersionInErrors(t *testing.T) {
 	wrong := keep(t, wire.JSON, []byte(`{"apiVersion":"v1","kind":"Pod","metadata":{"namespace":"default","name":"bad","resourceVersion":"9"},"spec":{"priority":"high"}}`))
 	broken := (*wire.Object)(object(t, wire.Protobuf, pod("bad", "9"))).AppendBytes(nil)
 	broken = append(broken, 0x12, 0x02, 0xff, 0xff) // a spec that is no message
@@ -196,7 +196,7 @@ func TestErrorsOfDecodingNameTheObjectAndItsVersion(t *testing.T) {
 	}
 }
 
-func TestJSONIsOneLineWithTheKindFirst(t *testing.T) {
+func TestJSON_isOneLineWithTheKindFirst(t *testing.T) {
 	inBoth(t, func(t *testing.T, kept *watch.Object) {
 		got, err := podKind.JSON(kept)
 		if err != nil {
@@ -215,7 +215,7 @@ func TestJSONIsOneLineWithTheKindFirst(t *testing.T) {
 	})
 }
 
-func TestJSONKeepsOrderNumbersAndTheDocumentsOwnKind(t *testing.T) {
+func TestJSON_keepsOrderNumbersAndTheKindOfTheDocument(t *testing.T) {
 	for raw, want := range map[string]string{
 		`{ "metadata" : { "name":"w" }, "spec": {"n": 1e2, "big": 123456789012345678901234567890},
 		   "kind":"Gizmo", "apiVersion":"example.com/v9", "a<b":"\u003c" }`: `{"apiVersion":"example.com/v9","kind":"Gizmo","metadata":{"name":"w"},` +
@@ -229,7 +229,7 @@ func TestJSONKeepsOrderNumbersAndTheDocumentsOwnKind(t *testing.T) {
 	}
 }
 
-func TestAnEmptyProtobufObjectIsStillADocument(t *testing.T) {
+func TestJSON_isValidForAnEmptyProtobufObject(t *testing.T) {
 	minimal := object(t, wire.Protobuf, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "w"}})
 	got, err := deploymentKind.JSON(minimal)
 	if err != nil || !json.Valid(got) {
@@ -267,7 +267,7 @@ func FuzzDecodingNeverPanics(f *testing.F) {
 	})
 }
 
-func TestSchemaKindsOfTheTestsAreTrue(t *testing.T) {
+func TestHasProtobuf_holdsOnlyForKindsThatClientGoKnows(t *testing.T) {
 	for _, kind := range []Kind{podKind, nodeKind, widgetKind, deploymentKind} {
 		if got := hasProtobuf(kind.GVK); got != kind.Protobuf {
 			t.Errorf("hasProtobuf(%s) = %v; want %v", kind.GVK, got, kind.Protobuf)

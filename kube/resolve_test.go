@@ -153,7 +153,7 @@ func TestResolve_acceptsAllNamesThatKubectlAccepts(t *testing.T) {
 	}
 }
 
-func TestAKindThatCanOnlyBeCreatedIsNotWatchable(t *testing.T) {
+func TestResolve_marksACreateOnlyKindAsNotWatchable(t *testing.T) {
 	kind, err := newAPIServer().client(t).Resolve(t.Context(), "tokenreviews")
 	if err != nil || kind.Watchable {
 		t.Errorf("tokenreviews: %+v, %v; want one that is not watchable", kind, err)

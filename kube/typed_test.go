@@ -150,7 +150,7 @@ func TestDecode_refusesProtobufForTypesWithoutGeneratedCode(t *testing.T) {
 	}
 }
 
-func TestSourceOptions_ForKeepsProtobufForAllBuiltInKinds(t *testing.T) {
+func TestSourceOptionsFor_keepsProtobufForAllBuiltInKinds(t *testing.T) {
 	for gvk, goType := range scheme.Scheme.AllKnownTypes() {
 		if _, isObject := goType.FieldByName("ObjectMeta"); isObject && strings.HasPrefix(goType.PkgPath(), "k8s.io/api/") && (SourceOptions{}).For(goType).JSON {
 			t.Errorf("%s is read in JSON", gvk)

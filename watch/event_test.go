@@ -2,7 +2,7 @@ package watch
 
 import "testing"
 
-func TestCauseHasAName(t *testing.T) {
+func TestCause_hasAName(t *testing.T) {
 	for cause, want := range map[Cause]string{
 		CauseInitial: "initial", CauseWatch: "watch", CauseRelist: "relist", CauseResync: "resync",
 		0: "unknown", 99: "unknown",

@@ -27,7 +27,7 @@ func sleepFor(ctx context.Context, item string) (workqueue.Result, error) {
 	}
 }
 
-func TestRunsFinishWhenThePoolStops(t *testing.T) {
+func TestPool_letsRunsFinishWhenItStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, sleepFor, workqueue.PoolOptions[string]{})
 		b.queue.Add("10s")
@@ -46,7 +46,7 @@ func TestRunsFinishWhenThePoolStops(t *testing.T) {
 	})
 }
 
-func TestADrainThatTakesTooLongInterruptsTheRunsAndNamesThem(t *testing.T) {
+func TestDrainTimeout_interruptsTheRunsAndNamesThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, sleepFor, workqueue.PoolOptions[string]{DrainTimeout: 5 * time.Second})
 		b.queue.Add("3s")
@@ -80,7 +80,7 @@ func TestADrainThatTakesTooLongInterruptsTheRunsAndNamesThem(t *testing.T) {
 	})
 }
 
-func TestARunThatSucceedsInSpiteOfTheInterruptionIsNotLeft(t *testing.T) {
+func TestDrainTimeout_doesNotNameAnInterruptedRunThatSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, func(ctx context.Context, _ string) (workqueue.Result, error) {
 			<-ctx.Done()
@@ -97,7 +97,7 @@ func TestARunThatSucceedsInSpiteOfTheInterruptionIsNotLeft(t *testing.T) {
 }
 
 // A run exceeds its own timeout, and then the pool stops. The run counts as failed.
-func TestATimeoutIsNotAnInterruption(t *testing.T) {
+func TestTimeout_countsAsAFailureDuringADrain(t *testing.T) {
 	for name, fail := range map[string]func() error{
 		"error": func() error { return errors.New("late") }, "panic": func() error { panic("late") }, "goexit": func() error { runtime.Goexit(); return nil },
 	} {
@@ -116,7 +116,7 @@ func TestATimeoutIsNotAnInterruption(t *testing.T) {
 	}
 }
 
-func TestRunEndsWithTheQueueAndRefusesToRunTwiceAtOnce(t *testing.T) {
+func TestRun_endsWithTheQueueAndRefusesToRunTwiceAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, script(succeed), workqueue.PoolOptions[string]{})
 		synctest.Wait()
@@ -133,7 +133,7 @@ func TestRunEndsWithTheQueueAndRefusesToRunTwiceAtOnce(t *testing.T) {
 	})
 }
 
-func TestADrainErrorNamesTenItemsAtMost(t *testing.T) {
+func TestDrainError_namesTenItemsAtMost(t *testing.T) {
 	e := &workqueue.DrainError[string]{}
 	for i := range 12 {
 		e.Left = append(e.Left, fmt.Sprint(i))
@@ -143,7 +143,7 @@ func TestADrainErrorNamesTenItemsAtMost(t *testing.T) {
 	}
 }
 
-func TestAPermanentErrorParksTheItemEvenAtTheEnd(t *testing.T) {
+func TestPermanent_parksTheItemDuringADrainToo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, func(ctx context.Context, _ string) (workqueue.Result, error) {
 			<-ctx.Done()

@@ -108,7 +108,7 @@ func succeed() (workqueue.Result, error) { return workqueue.Result{}, nil }
 func fail() (workqueue.Result, error)    { return workqueue.Result{}, errors.New("no") }
 func later() (workqueue.Result, error)   { return workqueue.Result{RequeueAfter: time.Second}, nil }
 
-func TestAFailingItemIsRetriedWithBackoffUntilItSucceeds(t *testing.T) {
+func TestPool_retriesAFailingItemWithBackoffUntilItSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, script(fail, fail, fail, succeed), workqueue.PoolOptions[string]{})
 		b.queue.Add("a")
@@ -138,7 +138,7 @@ func TestCase36_SuccessResetsTheBackoff(t *testing.T) {
 	})
 }
 
-func TestAnErrorBeatsARequeueAfter(t *testing.T) {
+func TestPool_ignoresRequeueAfterWithAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, script(func() (workqueue.Result, error) {
 			return workqueue.Result{RequeueAfter: time.Hour}, errors.New("no")
@@ -150,7 +150,7 @@ func TestAnErrorBeatsARequeueAfter(t *testing.T) {
 	})
 }
 
-func TestAFailingItemDelaysNoOther(t *testing.T) {
+func TestPool_delaysNoOtherItemForAFailingOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, func(_ context.Context, item string) (workqueue.Result, error) {
 			if item == "bad" {
@@ -175,7 +175,7 @@ func TestAFailingItemDelaysNoOther(t *testing.T) {
 	})
 }
 
-func TestNoWorkerPausesBetweenItems(t *testing.T) {
+func TestPool_doesNotPauseBetweenItems(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, script(succeed), workqueue.PoolOptions[string]{Workers: 1})
 		for i := range 1000 {
@@ -189,7 +189,7 @@ func TestNoWorkerPausesBetweenItems(t *testing.T) {
 	})
 }
 
-func TestAPermanentErrorParksTheItem(t *testing.T) {
+func TestPermanent_parksTheItem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cause := errors.New("bad spec")
 		permanently := func() (workqueue.Result, error) {
@@ -224,7 +224,7 @@ func TestAPermanentErrorParksTheItem(t *testing.T) {
 	})
 }
 
-func TestAChangeDuringARunThatEndsInParkingIsNotLost(t *testing.T) {
+func TestPool_keepsAChangeDuringARunThatEndsInParking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *bench
 		tries := 0
@@ -241,7 +241,7 @@ func TestAChangeDuringARunThatEndsInParkingIsNotLost(t *testing.T) {
 	})
 }
 
-func TestTooManyTriesParkTheItem(t *testing.T) {
+func TestMaxTries_parksTheItem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, script(fail), workqueue.PoolOptions[string]{MaxTries: 3})
 		b.queue.Add("a")
@@ -251,7 +251,7 @@ func TestTooManyTriesParkTheItem(t *testing.T) {
 	})
 }
 
-func TestTriesCountWithoutAnObserver(t *testing.T) {
+func TestMaxTries_worksWithoutAnObserver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{})
 		pool := workqueue.NewPool(q, script(fail), workqueue.PoolOptions[string]{MaxTries: 3})
@@ -271,7 +271,7 @@ type faultyError struct{}
 
 func (*faultyError) Error() string { panic("no text") }
 
-func TestAPanicIsAnErrorWithAStack(t *testing.T) {
+func TestPool_turnsAPanicIntoAnErrorWithAStack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cause := errors.New("cause")
 		b := newBench(t, script(
@@ -303,7 +303,7 @@ func TestAPanicIsAnErrorWithAStack(t *testing.T) {
 	})
 }
 
-func TestGoexitEndsTheRunButNotTheWorker(t *testing.T) {
+func TestPool_keepsTheWorkerAfterGoexit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, script(
 			func() (workqueue.Result, error) { runtime.Goexit(); return workqueue.Result{}, nil },
@@ -319,7 +319,7 @@ func TestGoexitEndsTheRunButNotTheWorker(t *testing.T) {
 	})
 }
 
-func TestPermanentOfNilIsNil(t *testing.T) {
+func TestPermanent_returnsNilForNil(t *testing.T) {
 	if err := workqueue.Permanent(nil); err != nil {
 		t.Errorf("Permanent(nil) = %v", err)
 	}

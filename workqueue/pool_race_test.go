@@ -16,7 +16,7 @@ import (
 
 // Runs fail, panic, exit, requeue and park their item at random. In the end a run has succeeded
 // with the last change of each item. Two runs of an item never overlap.
-func TestEveryChangeIsRunDespiteFailures(t *testing.T) {
+func TestPool_runsEveryChangeDespiteFailures(t *testing.T) {
 	const items, changes = 40, 4000
 	q := workqueue.New(workqueue.Options[int]{Backoff: workqueue.Backoff{Base: time.Microsecond, Max: 50 * time.Microsecond}})
 	var changed, done [items]atomic.Int64

@@ -11,7 +11,7 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-func TestATimeoutEndsTheContextOfTheRun(t *testing.T) {
+func TestTimeout_endsTheContextOfTheRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var cause error
 		b := newBench(t, func(ctx context.Context, _ string) (workqueue.Result, error) {
@@ -72,7 +72,7 @@ func TestPool_runsNoItemTwiceAtOnceIfItIgnoresItsTimeout(t *testing.T) {
 	})
 }
 
-func TestWithoutATimeoutARunHasNoDeadline(t *testing.T) {
+func TestPool_setsNoDeadlineWithoutATimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		type key struct{}
 		ctx, stop := context.WithCancel(context.WithValue(t.Context(), key{}, "value"))

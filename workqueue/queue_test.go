@@ -14,7 +14,7 @@ import (
 // The queue has the methods of client-go's queue.
 var _ clientgo.TypedRateLimitingInterface[string] = (*workqueue.Queue[string])(nil)
 
-func TestAnItemIsDeliveredOnceHoweverOftenItIsAdded(t *testing.T) {
+func TestQueue_deliversAnItemOnceHoweverOftenItIsAdded(t *testing.T) {
 	q := workqueue.New(workqueue.Options[string]{})
 	q.Add("a")
 	q.Add("b")

@@ -17,14 +17,14 @@ import (
 
 const commandTimeout = time.Minute
 
-func TestKubectlWorksAgainstTheServer(t *testing.T) {
+func TestAPIServer_worksWithKubectl(t *testing.T) {
 	needs(t, "kubectl", "sh", "sed", "tail")
 	_, ready := serves(t, "--story", "--load", filepath.Join("testdata", "kubectl", "loaded.yaml"))
 	runScript(t, "apiserver.txtar", ready.Kubeconfig)
 }
 
 // This test is not in package harktest, so that the library does not require testscript.
-func TestKubectlWorksAgainstHarktest(t *testing.T) {
+func TestHarktest_worksWithKubectl(t *testing.T) {
 	needs(t, "kubectl", "sh", "sed", "tail")
 	server := harktest.StartWith(t, harktest.Options{Story: &harktest.StoryOptions{
 		ScheduleDelay: time.Millisecond, StartDelay: time.Millisecond, StopDelay: time.Millisecond,

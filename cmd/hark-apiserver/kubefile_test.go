@@ -13,7 +13,7 @@ clusters: [{name: harktest, cluster: {server: "http://127.0.0.1:1"}}, {name: pro
 contexts: [{name: harktest, context: {cluster: harktest}}]
 `
 
-func TestAKubeconfigOfAnotherProgramIsNotReplaced(t *testing.T) {
+func TestKubeconfigOut_keepsTheFileOfAnotherProgram(t *testing.T) {
 	dir := tempDir(t)
 	path := filepath.Join(dir, "config")
 	for _, content := range []string{strings.ReplaceAll(otherKubeconfig, "harktest", "c"), otherKubeconfig, "not a kubeconfig", "kind: Pod\napiVersion: v1\n", "{}"} {
@@ -28,7 +28,7 @@ func TestAKubeconfigOfAnotherProgramIsNotReplaced(t *testing.T) {
 	}
 }
 
-func TestAnEmptyFileOrAnOwnKubeconfigIsReplaced(t *testing.T) {
+func TestKubeconfigOut_replacesAnEmptyFileOrItsOwn(t *testing.T) {
 	dir := tempDir(t)
 	path := filepath.Join(dir, "my config")
 	write(t, path, "")
@@ -57,7 +57,7 @@ func TestAnEmptyFileOrAnOwnKubeconfigIsReplaced(t *testing.T) {
 	}
 }
 
-func TestALinkToTheFileIsKept(t *testing.T) {
+func TestKubeconfigOut_keepsALinkToTheFile(t *testing.T) {
 	dir := tempDir(t)
 	path, link := filepath.Join(dir, "real"), filepath.Join(dir, "link")
 	write(t, path, "")
@@ -74,7 +74,7 @@ func TestALinkToTheFileIsKept(t *testing.T) {
 	}
 }
 
-func TestNothingIsLeftBesideTheFile(t *testing.T) {
+func TestKubeconfigOut_leavesNothingBesideTheFile(t *testing.T) {
 	dir := t.TempDir()
 	hark, _ := serves(t, "--kubeconfig-out", filepath.Join(dir, "config"))
 	names, err := filepath.Glob(filepath.Join(dir, "*"))

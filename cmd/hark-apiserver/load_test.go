@@ -40,7 +40,7 @@ metadata: {name: five}
 `
 )
 
-func TestFilesOfAllFormatsAreLoaded(t *testing.T) {
+func TestLoad_readsFilesOfAllFormats(t *testing.T) {
 	dir := tempDir(t)
 	var args []string
 	for name, content := range map[string]string{"a,b.yaml": twoInYAML, "c.json": twoInJSON, "definition.yaml": definition} {
@@ -66,7 +66,7 @@ func TestFilesOfAllFormatsAreLoaded(t *testing.T) {
 	hark.interrupt()
 }
 
-func TestObjectsAreLoadedFromStandardInput(t *testing.T) {
+func TestLoad_readsStandardInput(t *testing.T) {
 	hark := startWithInput(t, strings.NewReader(twoInYAML), "--load", "-", "-o", "json")
 	hark.prints(`"loaded":2}`)
 	if code := hark.interrupt(); code != exitDone || hark.err.String() != "" {
@@ -74,7 +74,7 @@ func TestObjectsAreLoadedFromStandardInput(t *testing.T) {
 	}
 }
 
-func TestAnInvalidObjectIsNamedByFileAndNumber(t *testing.T) {
+func TestLoad_namesAnInvalidObjectByFileAndNumber(t *testing.T) {
 	const good = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n---\n"
 	dir := tempDir(t)
 	for content, want := range map[string]string{
@@ -104,7 +104,7 @@ func TestAnInvalidObjectIsNamedByFileAndNumber(t *testing.T) {
 	}
 }
 
-func TestADumpKeepsItsUIDsAndReplacesWhatTheServerCreates(t *testing.T) {
+func TestLoad_keepsTheUIDsOfADumpAndReplacesWhatTheServerCreates(t *testing.T) {
 	path := filepath.Join(tempDir(t), "dump.yaml")
 	write(t, path, strings.Replace(definition, "{name: widgets.example.com}", "{name: widgets.example.com, uid: kept}", 1)+`---
 {apiVersion: apiregistration.k8s.io/v1, kind: APIService, metadata: {name: v1.example.com}, spec: {group: example.com, version: v1, groupPriorityMinimum: 1000, versionPriority: 100}}

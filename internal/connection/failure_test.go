@@ -41,7 +41,7 @@ func FuzzStatusIn(f *testing.F) {
 	})
 }
 
-func TestRetryAfterMayBeADateAndIsBounded(t *testing.T) {
+func TestParseRetryAfter_acceptsADateAndIsBounded(t *testing.T) {
 	now := time.Date(2026, 8, 1, 12, 0, 0, 0, time.UTC)
 	for header, want := range map[string]time.Duration{
 		"Sat, 01 Aug 2026 12:00:30 GMT":    30 * time.Second,

@@ -2,7 +2,7 @@ package console
 
 import "testing"
 
-func TestPathsAreQuotedForTheShell(t *testing.T) {
+func TestQuote_quotesPathsForTheShell(t *testing.T) {
 	for path, want := range map[string]string{
 		"/tmp/a-b_c.kubeconfig": "/tmp/a-b_c.kubeconfig", "": "''", "/my config": "'/my config'",
 		"/it's": `'/it'\''s'`, "/$HOME": "'/$HOME'", "/监听": "'/监听'", "a;b": "'a;b'",

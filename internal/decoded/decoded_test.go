@@ -79,7 +79,7 @@ func TestGet_returnsOneSharedResultEqualToAs(t *testing.T) {
 	})
 }
 
-func TestEachTypeHasItsOwnViewOfOneObject(t *testing.T) {
+func TestGet_keepsAResultForEachType(t *testing.T) {
 	inBoth(t, func(t *testing.T, kept *watch.Object) {
 		for range 2 { // the second time the shared results exist
 			pod := mustView(t, viewOfPod[corev1.Pod], kept)
@@ -108,7 +108,7 @@ func TestEachTypeHasItsOwnViewOfOneObject(t *testing.T) {
 	})
 }
 
-func TestAViewIsOfItsOwnVersionAndKind(t *testing.T) {
+func TestGet_keepsAResultForEachVersionAndKind(t *testing.T) {
 	seven, eight := object(t, wire.Protobuf, pod("a", "7")), object(t, wire.Protobuf, pod("a", "8"))
 	first, second := mustView(t, viewOfPod[corev1.Pod], seven), mustView(t, viewOfPod[corev1.Pod], eight)
 	if first.ResourceVersion != "7" || second.ResourceVersion != "8" {
@@ -125,7 +125,7 @@ func TestAViewIsOfItsOwnVersionAndKind(t *testing.T) {
 	}
 }
 
-func TestAnErrorOfAViewIsNotRemembered(t *testing.T) {
+func TestGet_remembersNoError(t *testing.T) {
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	for range 2 {
 		if got, err := Get[corev1.Pod](&views, deploymentKind, kept); err == nil || got != nil {
@@ -158,7 +158,7 @@ func TestGet_isFreedWhenItIsNotUsed(t *testing.T) {
 	}
 }
 
-func TestAViewDoesNotKeepItsObjectAlive(t *testing.T) {
+func TestGet_doesNotKeepTheObjectAlive(t *testing.T) {
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	watched := weak.Make(kept)
 	held := mustView(t, viewOfPod[corev1.Pod], kept)
@@ -202,8 +202,8 @@ func TestGet_doesNotCacheATypeWithoutSize(t *testing.T) {
 	}
 }
 
-// TestAViewOfATypeWithoutPointers has small values, which share an allocation.
-func TestAViewOfATypeWithoutPointers(t *testing.T) {
+// TestGet_decodesATypeWithoutPointers has small values, which share an allocation.
+func TestGet_decodesATypeWithoutPointers(t *testing.T) {
 	kept := keep(t, wire.JSON, []byte(`{"metadata":{"name":"w"},"Size":3}`))
 	for range 100 {
 		small := mustView(t, viewOfPod[struct{ Size int8 }], kept)

@@ -84,7 +84,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-func TestChangesAreWrittenWithoutEscapingHTML(t *testing.T) {
+func TestChange_marshalsWithoutEscapingHTML(t *testing.T) {
 	got, err := json.Marshal([]Change{{Path: "a", Op: Added, New: "x"}})
 	if err != nil || string(got) != `[{"path":"a","new":"x"}]` {
 		t.Errorf("Marshal = %s, %v", got, err)
@@ -147,7 +147,7 @@ func randomObject(r *rand.Rand, depth int) map[string]any {
 
 // The model is a set of leaves that were added, removed or changed. Compare may report whole
 // subtrees. They must have exactly the same leaves.
-func TestCompareAgreesWithASetOfLeaves(t *testing.T) {
+func TestCompare_agreesWithASetOfLeaves(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 1))

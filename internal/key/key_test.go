@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestParseReadsTheTextForm(t *testing.T) {
+func TestParse_readsTheTextForm(t *testing.T) {
 	for _, tc := range []struct {
 		text string
 		want Key
@@ -33,7 +33,7 @@ func TestParse_rejectsInvalidKeys(t *testing.T) {
 	}
 }
 
-func TestKeyIsOneStringInJSON(t *testing.T) {
+func TestKey_isOneStringInJSON(t *testing.T) {
 	type doc struct{ Key Key }
 	data, err := json.Marshal(doc{Key{"default", "tmp"}})
 	if err != nil || string(data) != `{"Key":"default/tmp"}` {
@@ -48,7 +48,7 @@ func TestKeyIsOneStringInJSON(t *testing.T) {
 	}
 }
 
-func TestCompareOrdersByNamespaceThenName(t *testing.T) {
+func TestCompare_ordersByNamespaceThenName(t *testing.T) {
 	keys := []Key{{"b", "a"}, {"a", "z"}, {"", "n"}, {"a", "b"}}
 	slices.SortFunc(keys, Key.Compare)
 	want := []Key{{"", "n"}, {"a", "b"}, {"a", "z"}, {"b", "a"}}

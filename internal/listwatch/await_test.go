@@ -44,7 +44,7 @@ func pending(done <-chan error) bool {
 	return len(done) == 0
 }
 
-func TestAwaitEndsWhenTheVersionIsServed(t *testing.T) {
+func TestAwait_endsWhenTheVersionIsServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		source := New(connect(t, server.Config(), kube.Options{}), widgetKind, kube.SourceOptions{})

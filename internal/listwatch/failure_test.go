@@ -242,7 +242,7 @@ func TestList_limitsWhatItReadsOfAnErrorResponse(t *testing.T) {
 	}
 }
 
-func TestErrorsOfTheNetworkAreUnavailableWithTheirCause(t *testing.T) {
+func TestSource_reportsNetworkErrorsAsUnavailableWithTheirCause(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -274,7 +274,7 @@ func TestErrorsOfTheNetworkAreUnavailableWithTheirCause(t *testing.T) {
 	}
 }
 
-func TestARedirectIsFollowedOnTheHostOnly(t *testing.T) {
+func TestSource_followsARedirectOnlyOnTheSameHost(t *testing.T) {
 	asked := false
 	login := serve(t, func(w http.ResponseWriter, r *http.Request) { asked = true })
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {

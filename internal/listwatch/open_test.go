@@ -65,7 +65,7 @@ func TestList_needsAResponseWithinTheConfiguredTimeout(t *testing.T) {
 	})
 }
 
-func TestAnEndedContextIsReturnedAsItsCause(t *testing.T) {
+func TestSource_returnsTheCauseOfAnEndedContext(t *testing.T) {
 	stop := errors.New("the program ends")
 	block := transport(func(r *http.Request) (*http.Response, error) {
 		<-r.Context().Done()
@@ -159,7 +159,7 @@ type closeCounter struct {
 
 func (c *closeCounter) Close() error { c.closed++; return nil }
 
-func TestTheBodyIsAlwaysClosed(t *testing.T) {
+func TestList_alwaysClosesTheBody(t *testing.T) {
 	for _, tc := range []struct {
 		name        string
 		code        int
@@ -220,7 +220,7 @@ func (w *warnings) HandleWarningHeaderWithContext(_ context.Context, _ int, _ st
 	*w = append(*w, text)
 }
 
-func TestWarningsOfTheServerReachTheHandler(t *testing.T) {
+func TestSource_passesWarningsOfTheServerToTheHandler(t *testing.T) {
 	var plain, contextual warnings
 	logger := ktesting.NewLogger(t, ktesting.NewConfig(ktesting.BufferLogs(true)))
 	for _, config := range []*rest.Config{{WarningHandler: &plain}, {WarningHandlerWithContext: &contextual}, {}} {

@@ -56,7 +56,7 @@ func mustResolve(t testing.TB, client *kube.Client, arg string) kube.Kind {
 	return kind
 }
 
-func TestAServersKindsAreFoundByAggregatedDiscovery(t *testing.T) {
+func TestResolve_findsKindsByAggregatedDiscovery(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	for arg, want := range map[string]kube.Kind{"po": podKind, "nodes": nodeKind, "Deployment.v1.apps": deploymentKind} {
 		if got := mustResolve(t, client, arg); got != want {
@@ -70,7 +70,7 @@ func TestAServersKindsAreFoundByAggregatedDiscovery(t *testing.T) {
 	}
 }
 
-func TestADefinitionMakesItsKindWatchable(t *testing.T) {
+func TestSource_readsAKindOnceItIsDefined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, client := apiOf(t, harktest.Options{InMemory: true})
 		if _, err := client.Resolve(t.Context(), "widgets"); err == nil {
@@ -118,7 +118,7 @@ func script(t testing.TB, stream protocol.Stream, n int) []string {
 	return got
 }
 
-func TestAStreamingListIsReadOverEveryProtocol(t *testing.T) {
+func TestWatch_readsAStreamingListOverEveryProtocol(t *testing.T) {
 	for name, o := range map[string]harktest.Options{"HTTP/1.1": {}, "TLS and HTTP/2": {TLS: true}} {
 		for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
 			t.Run(name+" "+encoding.String(), func(t *testing.T) {
@@ -149,7 +149,7 @@ func TestAStreamingListIsReadOverEveryProtocol(t *testing.T) {
 	}
 }
 
-func TestSelectorsAreTheServers(t *testing.T) {
+func TestList_leavesSelectorsToTheServer(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	create(t, server, newPod("a"), newPod("b"), newPod("c"))
 	for _, tc := range []struct {
@@ -170,7 +170,7 @@ func TestSelectorsAreTheServers(t *testing.T) {
 	}
 }
 
-func TestPagesAreReadToTheEnd(t *testing.T) {
+func TestList_readsPagesToTheEnd(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	for i := range 7 {
 		create(t, server, newPod(fmt.Sprintf("p%d", i)))
@@ -192,7 +192,7 @@ func TestPagesAreReadToTheEnd(t *testing.T) {
 	}
 }
 
-func TestALongListIsReadWithAndWithoutCompression(t *testing.T) {
+func TestList_readsALongListWithAndWithoutCompression(t *testing.T) {
 	for _, plain := range []bool{false, true} {
 		server, _ := apiOf(t, harktest.Options{})
 		for i := range 300 { // more than the 128 KiB from which servers compress
@@ -209,7 +209,7 @@ func TestALongListIsReadWithAndWithoutCompression(t *testing.T) {
 	}
 }
 
-func TestVersionsThatAServerCannotServeHaveTheirKinds(t *testing.T) {
+func TestSource_classifiesVersionsThatTheServerCannotServe(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	create(t, server, newPod("a"), newPod("b"))
 	source := New(client, podKind, kube.SourceOptions{})
@@ -247,7 +247,7 @@ func TestVersionsThatAServerCannotServeHaveTheirKinds(t *testing.T) {
 	checkRefused("a watch from a version that is too old", err, watch.ErrorExpired)
 }
 
-func TestFaultsOfAServerHaveTheirKinds(t *testing.T) {
+func TestSource_classifiesFaultsOfTheServer(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		fault harktest.Fault
@@ -273,7 +273,7 @@ func TestFaultsOfAServerHaveTheirKinds(t *testing.T) {
 	}
 }
 
-func TestFaultsWithinAWatchHaveTheirKinds(t *testing.T) {
+func TestWatch_classifiesFaultsWithinTheStream(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		fault harktest.Fault
@@ -314,7 +314,7 @@ func TestFaultsWithinAWatchHaveTheirKinds(t *testing.T) {
 	}
 }
 
-func TestARefusedConnectionIsUnavailable(t *testing.T) {
+func TestList_reportsARefusedConnectionAsUnavailable(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	up := server.GoDown()
 	err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
@@ -329,7 +329,7 @@ func TestARefusedConnectionIsUnavailable(t *testing.T) {
 	}
 }
 
-func TestASilentServerIsBoundedInTime(t *testing.T) {
+func TestList_timesOutOnASilentServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, client := apiOf(t, harktest.Options{InMemory: true})
 		defer server.Inject(harktest.Fault{Verb: "list", Silent: true})()
@@ -341,8 +341,8 @@ func TestASilentServerIsBoundedInTime(t *testing.T) {
 	})
 }
 
-// TestBothEncodingsDecodeToTheSame compares decoded objects with those of client-go's dynamic client.
-func TestBothEncodingsDecodeToTheSame(t *testing.T) {
+// TestSource_givesTheSameObjectsInBothEncodings compares decoded objects with those of client-go's dynamic client.
+func TestSource_givesTheSameObjectsInBothEncodings(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{TrackManagedFields: true})
 	one := int32(1)
 	deployment := &appsv1.Deployment{

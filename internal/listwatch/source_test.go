@@ -21,7 +21,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-func TestAListReadsItemsAndMetadataInBothEncodings(t *testing.T) {
+func TestList_readsItemsAndMetadataInBothEncodings(t *testing.T) {
 	both(t, func(t *testing.T, mediaType string) {
 		list := &corev1.PodList{
 			ListMeta: metav1.ListMeta{ResourceVersion: "77", Continue: "next"},
@@ -135,7 +135,7 @@ func TestList_rejectsANamespaceThatIsAPath(t *testing.T) {
 	}
 }
 
-func TestTheAcceptHeaderFollowsKindAndOptions(t *testing.T) {
+func TestRequests_haveTheAcceptHeaderOfKindAndOptions(t *testing.T) {
 	for _, tc := range []struct {
 		kind kube.Kind
 		json bool
@@ -181,7 +181,7 @@ func TestList_usesOnlyJSONAfterProtobufWasRejected(t *testing.T) {
 	}
 }
 
-func TestACompressedListIsRead(t *testing.T) {
+func TestList_readsACompressedBody(t *testing.T) {
 	both(t, func(t *testing.T, mediaType string) {
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			if r.Header.Get("Accept-Encoding") != "gzip" {
@@ -199,7 +199,7 @@ func TestACompressedListIsRead(t *testing.T) {
 	})
 }
 
-func TestACompressedListThatIsCutIsUnavailable(t *testing.T) {
+func TestList_reportsACutCompressedBodyAsUnavailable(t *testing.T) {
 	var whole bytes.Buffer
 	z := gzip.NewWriter(&whole)
 	z.Write(encode(t, wire.ContentTypeJSON, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
@@ -215,7 +215,7 @@ func TestACompressedListThatIsCutIsUnavailable(t *testing.T) {
 	}
 }
 
-func TestTheConnectionIsUsedForTheNextPage(t *testing.T) {
+func TestList_reusesTheConnectionForTheNextPage(t *testing.T) {
 	both(t, func(t *testing.T, mediaType string) {
 		peers := map[string]bool{}
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {

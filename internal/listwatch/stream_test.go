@@ -42,7 +42,7 @@ func bookmark(version string, end bool) *corev1.Pod {
 	return b
 }
 
-func TestAWatchDeliversEventsInBothEncodings(t *testing.T) {
+func TestWatch_deliversEventsInBothEncodings(t *testing.T) {
 	both(t, func(t *testing.T, mediaType string) {
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", mediaType+";stream=watch")
@@ -137,7 +137,7 @@ func TestWatch_reportsATruncatedStream(t *testing.T) {
 	})
 }
 
-func TestOneBadFrameDoesNotEndTheWatch(t *testing.T) {
+func TestWatch_goesOnAfterABadFrame(t *testing.T) {
 	nameless := pod("", "2")
 	both(t, func(t *testing.T, mediaType string) {
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -156,7 +156,7 @@ func TestOneBadFrameDoesNotEndTheWatch(t *testing.T) {
 	})
 }
 
-func TestAFrameOverTheLimitIsABadObject(t *testing.T) {
+func TestWatch_reportsAFrameOverTheLimitAsABadObject(t *testing.T) {
 	both(t, func(t *testing.T, mediaType string) {
 		huge := pod("huge", "2")
 		huge.Annotations = map[string]string{"x": strings.Repeat("x", 10<<10)}
@@ -200,7 +200,7 @@ func TestWatch_reportsBytesThatAreNotFrames(t *testing.T) {
 	}
 }
 
-func TestCloseMakesABlockedNextReturn(t *testing.T) {
+func TestClose_makesABlockedNextReturn(t *testing.T) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", wire.ContentTypeJSON)
 		w.Write(frames(t, wire.ContentTypeJSON, pod("a", "1")))
@@ -228,7 +228,7 @@ func TestCloseMakesABlockedNextReturn(t *testing.T) {
 	}
 }
 
-func TestAHalfOpenWatchEndsWithItsContext(t *testing.T) {
+func TestWatch_endsWithItsContextWhenHalfOpen(t *testing.T) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", wire.ContentTypeProtobuf)
 		w.(http.Flusher).Flush()
@@ -290,7 +290,7 @@ func (c *closingBody) Read(p []byte) (int, error) {
 	return c.closeCounter.Read(p)
 }
 
-func TestACloseDuringAReadThatSucceedsStillFreesTheConnection(t *testing.T) {
+func TestClose_freesTheConnectionDuringAReadThatSucceeds(t *testing.T) {
 	body := &closingBody{closeCounter: closeCounter{Reader: bytes.NewReader(frames(t, wire.ContentTypeJSON, pod("a", "1")))}}
 	client := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(*http.Request) (*http.Response, error) {
 		a := answer(http.StatusOK, wire.ContentTypeJSON, "")
@@ -357,7 +357,7 @@ func (e *endless) Read(p []byte) (int, error) {
 
 func (e *endless) Close() error { return nil }
 
-func TestTheStreamAllocatesNoMoreThanItsReader(t *testing.T) {
+func TestWatch_allocatesNoMoreThanItsReader(t *testing.T) {
 	both(t, func(t *testing.T, mediaType string) {
 		raw := frames(t, mediaType, pod("a", "1"))
 		encoding, _ := wire.EncodingOf(mediaType)

@@ -69,7 +69,7 @@ func eventLine(e Event[*value]) string {
 	return fmt.Sprintf("%s %s@%d", kind, e.Current.Key, e.Version())
 }
 
-func TestStoreAgreesWithTheModel(t *testing.T) {
+func TestStore_agreesWithAModel(t *testing.T) {
 	for range 20 {
 		seed := rand.Uint64()
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { compareWithModel(t, rand.New(rand.NewPCG(seed, 0))) })
@@ -140,7 +140,7 @@ func compareReads(t *testing.T, s *Store[*value], m *model, random *rand.Rand, a
 	}
 }
 
-func TestConcurrentWritersAndWatchersSeeOneOrder(t *testing.T) {
+func TestStore_showsOneOrderToConcurrentWritersAndWatchers(t *testing.T) {
 	s := New[*value](Options{})
 	const writers, each = 4, 500
 	var wait sync.WaitGroup

@@ -44,7 +44,7 @@ func names(s Snapshot[*value]) string {
 	return strings.Join(list, " ")
 }
 
-func TestCommitRefusesAnotherVersionThanTheExpectedOne(t *testing.T) {
+func TestCommit_refusesAnUnexpectedVersion(t *testing.T) {
 	s := New[*value](Options{})
 	first := put(t, s, "a", 0, "1")
 	for _, c := range []Change[*value]{
@@ -62,7 +62,7 @@ func TestCommitRefusesAnotherVersionThanTheExpectedOne(t *testing.T) {
 	}
 }
 
-func TestVersionsAreOneSequenceOverAllResources(t *testing.T) {
+func TestCommit_usesOneSequenceOfVersionsForAllResources(t *testing.T) {
 	s := New[*value](Options{Start: 100})
 	for i, resource := range []string{"pods", "nodes", "pods"} {
 		r, err := s.Commit(Change[*value]{Resource: resource, Key: key.Key{Name: fmt.Sprint(i)}, Value: &value{}})
@@ -92,7 +92,7 @@ func TestAt_returnsOldStates(t *testing.T) {
 	}
 }
 
-func TestHistoryIsBounded(t *testing.T) {
+func TestHistory_isBounded(t *testing.T) {
 	s := New[*value](Options{History: 3})
 	version := put(t, s, "a", 0, "0")
 	for i := range 9 {
@@ -130,7 +130,7 @@ func TestCompact_doesNotAffectOpenCursors(t *testing.T) {
 	}
 }
 
-func TestSlowCursorIsOverrun(t *testing.T) {
+func TestCursor_isOverrunWhenItIsSlow(t *testing.T) {
 	s := New[*value](Options{})
 	cursor, err := s.Watch("things", 0, 2)
 	if err != nil {
@@ -144,7 +144,7 @@ func TestSlowCursorIsOverrun(t *testing.T) {
 	}
 }
 
-func TestCursorWakesAtTheNextEventOfItsResourceOnly(t *testing.T) {
+func TestCursor_wakesOnlyAtTheNextEventOfItsResource(t *testing.T) {
 	s := New[*value](Options{})
 	_, cursor := s.WatchNewest("things", 0)
 	batch, err := cursor.Poll(10)
@@ -184,7 +184,7 @@ func TestRebase_keepsTheOrderOfChanges(t *testing.T) {
 	}
 }
 
-func TestKeysAreOrderedByTheirText(t *testing.T) {
+func TestCompareKeys_ordersKeysByTheirText(t *testing.T) {
 	keys := []key.Key{
 		{Namespace: "a", Name: "z"}, {Namespace: "a-b", Name: "a"}, {Namespace: "a0", Name: "a"}, {Namespace: "a", Name: "a"}, {Namespace: "", Name: "n"}, {Namespace: "b", Name: ""},
 	}
@@ -210,7 +210,7 @@ func TestCursor_isOverrunWhenItsEventsAreCompacted(t *testing.T) {
 	}
 }
 
-func TestChangedWakesAtAChangeOfAnyResource(t *testing.T) {
+func TestChanged_wakesAtAChangeOfAnyResource(t *testing.T) {
 	s := New[*value](Options{})
 	version, wake := s.Changed()
 	select {

@@ -16,7 +16,7 @@ func decoded(t *testing.T, text string) map[string]any {
 	return out
 }
 
-func TestMarksShowOnlyThatAFieldChanged(t *testing.T) {
+func TestMarker_showsOnlyThatAFieldChanged(t *testing.T) {
 	m := NewMarker()
 	mark := func(uid, data string) map[string]any {
 		secret := decoded(t, `{"metadata":{"uid":"`+uid+`"},"data":`+data+`}`)

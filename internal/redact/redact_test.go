@@ -34,7 +34,7 @@ func secret(password string) map[string]any {
 	}
 }
 
-func TestSecretHidesEveryValueAndEveryCopy(t *testing.T) {
+func TestSecret_hidesEveryValueAndEveryCopy(t *testing.T) {
 	s := secret(encoded)
 	Secret(s)
 	want := map[string]any{
@@ -99,7 +99,7 @@ func TestText_hidesTheValuesOfASecret(t *testing.T) {
 	}
 }
 
-func TestMasksDecodeAsValuesOfASecret(t *testing.T) {
+func TestMasks_decodeAsValuesOfASecret(t *testing.T) {
 	for _, mask := range []string{Mask, MaskChanged} {
 		if _, err := base64.StdEncoding.DecodeString(mask); err != nil {
 			t.Errorf("%s: %v", mask, err)
@@ -107,7 +107,7 @@ func TestMasksDecodeAsValuesOfASecret(t *testing.T) {
 	}
 }
 
-func TestSecretOfAnyShapeIsHidden(t *testing.T) {
+func TestSecret_hidesValuesOfAnyShape(t *testing.T) {
 	for _, odd := range []map[string]any{
 		{"data": plain},
 		{"data": []any{plain}},
@@ -126,7 +126,7 @@ func TestSecretOfAnyShapeIsHidden(t *testing.T) {
 	Pair(nil, map[string]any{"data": nil})
 }
 
-func TestOnlySecretsOfTheCoreGroupAreRedacted(t *testing.T) {
+func TestApplies_holdsOnlyForSecretsOfTheCoreGroup(t *testing.T) {
 	if !Applies("", "Secret") || Applies("example.com", "Secret") || Applies("", "ConfigMap") {
 		t.Error("Applies is wrong")
 	}

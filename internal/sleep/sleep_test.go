@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestSleepEndsWithTheTimeOrTheContext(t *testing.T) {
+func TestFor_endsWithTheTimeOrTheContext(t *testing.T) {
 	over := errors.New("over")
 	for _, c := range []struct {
 		d, cancel time.Duration // negative cancel: before the sleep; 0: never

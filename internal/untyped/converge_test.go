@@ -15,10 +15,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// TestStoreAndHandlersConvergeUnderFaults runs informers with a server that changes, compacts and fails
+// TestInformer_makesStoreAndHandlersConvergeUnderFaults runs informers with a server that changes, compacts and fails
 // at random. In the end each store must equal the server, and the events of each handler must lead to
 // the store's content. No handler may get an older version of an object.
-func TestStoreAndHandlersConvergeUnderFaults(t *testing.T) {
+func TestInformer_makesStoreAndHandlersConvergeUnderFaults(t *testing.T) {
 	for _, streaming := range []bool{true, false} {
 		seed := rand.Uint64()
 		t.Run(fmt.Sprintf("streaming %v seed %d", streaming, seed), func(t *testing.T) {

@@ -48,9 +48,9 @@ func later(step watchtest.Step) watchtest.Step {
 	return step
 }
 
-// TestHandlersGetTheirEventsBeforeTheNextRequest checks that handlers do not wait for the answer
+// TestHandlers_getTheirEventsBeforeTheNextRequest checks that handlers do not wait for the answer
 // to the next request.
-func TestHandlersGetTheirEventsBeforeTheNextRequest(t *testing.T) {
+func TestHandlers_getTheirEventsBeforeTheNextRequest(t *testing.T) {
 	initial, b, expires := watchtest.List("5", "a@5"), later(watchtest.Added("b@6")), later(watchtest.Error(watch.ErrorExpired))
 	for name, test := range map[string]struct {
 		answers []watchtest.Answer
@@ -91,9 +91,9 @@ func TestHandlersGetTheirEventsBeforeTheNextRequest(t *testing.T) {
 	}
 }
 
-// TestHandlersGetTheirEventsBeforeACallback checks that handlers do not wait for a callback such as
+// TestHandlers_getTheirEventsBeforeACallback checks that handlers do not wait for a callback such as
 // OnStatus. The callback may wait for a handler.
-func TestHandlersGetTheirEventsBeforeACallback(t *testing.T) {
+func TestHandlers_getTheirEventsBeforeACallback(t *testing.T) {
 	bad := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}
 	for name, last := range map[string]watchtest.Step{
 		"of a malformed object":   bad,

@@ -19,7 +19,7 @@ func at(s watchtest.Step, when <-chan struct{}) watchtest.Step {
 	return s
 }
 
-func TestHandlersGetTheSameEventsAsOthers(t *testing.T) {
+func TestHandlers_allGetTheSameEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		more := make(chan struct{})
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b/1@2"},
@@ -48,9 +48,9 @@ func TestHandlersGetTheSameEventsAsOthers(t *testing.T) {
 	})
 }
 
-// TestHandlersConvergeWhileOthersAreAddedAndClosed has handlers that are registered, closed and panic at
+// TestHandlers_convergeWhileOthersAreAddedAndClosed has handlers that are registered, closed and panic at
 // random, and a server that fails at random.
-func TestHandlersConvergeWhileOthersAreAddedAndClosed(t *testing.T) {
+func TestHandlers_convergeWhileOthersAreAddedAndClosed(t *testing.T) {
 	seed := rand.Uint64()
 	t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
@@ -147,7 +147,7 @@ func (c *crew) check(want []string) {
 	}
 }
 
-func TestLateHandlerGetsTheStoredObjectsThenEveryChange(t *testing.T) {
+func TestHandle_givesALateHandlerTheStoredObjectsThenEveryChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		more := make(chan struct{})
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b@2"},
@@ -176,8 +176,8 @@ func TestLateHandlerGetsTheStoredObjectsThenEveryChange(t *testing.T) {
 	})
 }
 
-// TestLateHandlerIsNotSyncedBeforeTheStore registers a handler before the store is synced.
-func TestLateHandlerIsNotSyncedBeforeTheStore(t *testing.T) {
+// TestRegistration_isNotSyncedBeforeTheStore registers a handler before the store is synced.
+func TestRegistration_isNotSyncedBeforeTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		end := make(chan struct{})
 		source := watchtest.New(watchtest.Watch(watchtest.Added("a@3"), at(watchtest.InitialEnd("10"), end)))
@@ -199,8 +199,8 @@ func TestLateHandlerIsNotSyncedBeforeTheStore(t *testing.T) {
 	})
 }
 
-// TestPanicOfOneHandlerDoesNotAffectOthers has panics during the initial events and later.
-func TestPanicOfOneHandlerDoesNotAffectOthers(t *testing.T) {
+// TestHandlers_areNotAffectedByThePanicOfAnother has panics during the initial events and later.
+func TestHandlers_areNotAffectedByThePanicOfAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		more := make(chan struct{})
 		var reported []string
@@ -235,7 +235,7 @@ func TestPanicOfOneHandlerDoesNotAffectOthers(t *testing.T) {
 	})
 }
 
-func TestGoexitAfterCloseEndsTheHandler(t *testing.T) {
+func TestClose_endsAHandlerThatThenCallsGoexit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b@2"})), Options{})
 		block := make(chan struct{})

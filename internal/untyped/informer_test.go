@@ -89,7 +89,7 @@ func expect(t *testing.T, what string, got, want []string) {
 	}
 }
 
-func TestHandlersGetTheInitialStateAndEveryChange(t *testing.T) {
+func TestHandlers_getTheInitialStateAndEveryChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(watchtest.Stream("10", []string{"a@3", "b@4"},
 			watchtest.Modified("a@11"), watchtest.Added("c@12"), watchtest.Deleted("b@13"), watchtest.Bookmark("20")))
@@ -109,7 +109,7 @@ func TestHandlersGetTheInitialStateAndEveryChange(t *testing.T) {
 	})
 }
 
-func TestListAndWatchGiveTheSameAsAStreamingList(t *testing.T) {
+func TestInformer_deliversTheSameByListAndWatchAsByAStreamingList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(watchtest.Refuse(watch.ErrorInvalid), watchtest.List("10", "a@3", "b@4"),
 			watchtest.Watch(watchtest.Modified("a@11")))
@@ -446,7 +446,7 @@ func TestCase28_NoCallStartsAfterClose(t *testing.T) {
 	})
 }
 
-func TestCloseFromWithinTheHandlerDoesNotDeadlock(t *testing.T) {
+func TestClose_doesNotDeadlockWithinTheHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b@2"})), Options{})
 		var l recorder
@@ -477,7 +477,7 @@ func TestClose_ofTwoHandlersByEachOtherDoesNotDeadlock(t *testing.T) {
 	})
 }
 
-func TestLateHandlerGetsTheStoredObjects(t *testing.T) {
+func TestHandle_givesALateHandlerTheStoredObjectsWithoutARequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		more := make(chan struct{})
 		late := watchtest.Modified("a@9")
@@ -503,7 +503,7 @@ func TestLateHandlerGetsTheStoredObjects(t *testing.T) {
 	})
 }
 
-func TestResyncReplaysTheCacheToThatHandlerWithoutARequest(t *testing.T) {
+func TestResync_replaysTheCacheToOneHandlerWithoutARequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(watchtest.Stream("5", []string{"a@1"}))
 		i := New(source, Options{})
@@ -521,7 +521,7 @@ func TestResyncReplaysTheCacheToThatHandlerWithoutARequest(t *testing.T) {
 	})
 }
 
-func TestSlowHandlerDelaysNeitherTheReaderNorOthers(t *testing.T) {
+func TestInformer_letsASlowHandlerDelayNeitherTheReaderNorOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var changes []watchtest.Step
 		for v := range 1000 {
@@ -549,7 +549,7 @@ func TestSlowHandlerDelaysNeitherTheReaderNorOthers(t *testing.T) {
 	})
 }
 
-func TestRepeatedEventsAreDeliveredOnce(t *testing.T) {
+func TestInformer_deliversRepeatedEventsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(
 			watchtest.Stream("5", []string{"a@5"}, watchtest.Modified("a@6"), watchtest.Modified("a@6"),
@@ -572,9 +572,9 @@ func TestRepeatedEventsAreDeliveredOnce(t *testing.T) {
 	})
 }
 
-// TestEventsRepeatedDuringAListAreNotDelivered repeats events during a streaming list. Handlers must
+// TestInformer_dropsEventsRepeatedDuringAList repeats events during a streaming list. Handlers must
 // not get them again, and no deleted object may come back.
-func TestEventsRepeatedDuringAListAreNotDelivered(t *testing.T) {
+func TestInformer_dropsEventsRepeatedDuringAList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(
 			watchtest.Stream("9", []string{"a@5", "b@9"}, watchtest.Modified("b@10"), watchtest.Deleted("a@11"),
@@ -599,7 +599,7 @@ func TestEventsRepeatedDuringAListAreNotDelivered(t *testing.T) {
 	})
 }
 
-func TestStoppedInformerReturnsErrStopped(t *testing.T) {
+func TestInformer_returnsErrStoppedAfterItStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i := New(watchtest.New(watchtest.Stream("5", nil)), Options{})
 		stop := run(t, i)
@@ -614,7 +614,7 @@ func TestStoppedInformerReturnsErrStopped(t *testing.T) {
 	})
 }
 
-func TestStatusShowsEachPhase(t *testing.T) {
+func TestStatus_showsEachPhase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var seen []string
 		o := reflector.Options{OnStatus: func(s watch.Status) {
@@ -637,7 +637,7 @@ func TestStatusShowsEachPhase(t *testing.T) {
 	})
 }
 
-func TestHandlerThatCallsGoexitIsReportedAndCalledAgain(t *testing.T) {
+func TestInformer_reportsAGoexitAndCallsTheHandlerAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b@2", "c@3"})), Options{})
 		var l recorder
@@ -659,7 +659,7 @@ func TestHandlerThatCallsGoexitIsReportedAndCalledAgain(t *testing.T) {
 	})
 }
 
-func TestWaitSyncEndsWithItsHandlerOrInformer(t *testing.T) {
+func TestWaitSync_endsWithItsHandlerOrInformer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i := New(watchtest.New(), Options{}) // a server that never answers
 		r := handle(t, i, func(Event) {}, HandlerOptions{})
@@ -684,9 +684,9 @@ func TestWaitSyncEndsWithItsHandlerOrInformer(t *testing.T) {
 	})
 }
 
-// TestUnreadableItemIsNotADeletion has a list with a malformed item. No object may be deleted because it
-// is missing there. A later complete list may delete it.
-func TestUnreadableItemIsNotADeletion(t *testing.T) {
+// TestInformer_doesNotTakeAnUnreadableItemForADeletion has a list with a malformed item. No object may be
+// deleted because it is missing there. A later complete list may delete it.
+func TestInformer_doesNotTakeAnUnreadableItemForADeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bad := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject, Message: "item 2 is no object"}}
 		source := watchtest.New(
@@ -712,8 +712,8 @@ func TestUnreadableItemIsNotADeletion(t *testing.T) {
 	})
 }
 
-// TestUnreadableEventLeadsToAList checks that a list delivers the change of a malformed event.
-func TestUnreadableEventLeadsToAList(t *testing.T) {
+// TestInformer_listsAfterAnUnreadableEvent checks that a list delivers the change of a malformed event.
+func TestInformer_listsAfterAnUnreadableEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bad := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}
 		source := watchtest.New(watchtest.Stream("5", []string{"a@5"}, bad, watchtest.Modified("b@7")), watchtest.Stream("8", []string{"a@6", "b@7"}))
@@ -724,9 +724,9 @@ func TestUnreadableEventLeadsToAList(t *testing.T) {
 	})
 }
 
-// TestHandlersGetABatchBeforeTheNextWait checks that handlers get all events that have
+// TestHandlers_getABatchBeforeTheNextWait checks that handlers get all events that have
 // arrived before the informer waits again. Without Event.More they get each event at once.
-func TestHandlersGetABatchBeforeTheNextWait(t *testing.T) {
+func TestHandlers_getABatchBeforeTheNextWait(t *testing.T) {
 	for name, tail := range map[string]watchtest.Answer{
 		"silence":     watchtest.Watch(),
 		"a wait":      watchtest.Watch(watchtest.Step{Wait: time.Hour, Event: protocol.Event{Type: protocol.EventBookmark, ResourceVersion: "9"}}),

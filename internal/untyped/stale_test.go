@@ -11,9 +11,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// TestOnlyACompleteListRestoresDeletedObjects checks lists that contain a deleted object. Handlers must
+// TestInformer_restoresDeletedObjectsOnlyFromACompleteList checks lists that contain a deleted object. Handlers must
 // not get it before the list is complete.
-func TestOnlyACompleteListRestoresDeletedObjects(t *testing.T) {
+func TestInformer_restoresDeletedObjectsOnlyFromACompleteList(t *testing.T) {
 	start := []string{"ADDED - > a@5 initial", "ADDED - > b@9 initial", "DELETED a@11 > - watch"}
 	for _, test := range []struct {
 		name   string
@@ -47,9 +47,9 @@ func TestOnlyACompleteListRestoresDeletedObjects(t *testing.T) {
 	}
 }
 
-// TestListAfterAnUnfinishedOneIsNotOlder checks the list after one that broke. Handlers already know the
+// TestInformer_acceptsNoOlderListAfterAnUnfinishedOne checks the list after one that broke. Handlers already know the
 // changes in the first one, so the next must not be older.
-func TestListAfterAnUnfinishedOneIsNotOlder(t *testing.T) {
+func TestInformer_acceptsNoOlderListAfterAnUnfinishedOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(
 			watchtest.Stream("9", []string{"a@5", "b@9"}, watchtest.Error(watch.ErrorExpired)),
@@ -71,7 +71,7 @@ func TestListAfterAnUnfinishedOneIsNotOlder(t *testing.T) {
 }
 
 // Items that are older than the store are held until the list is complete. Here they change before.
-func TestHeldItemsCanChangeDuringAList(t *testing.T) {
+func TestStoreSink_appliesChangesOfHeldItemsDuringAList(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	var l recorder
 	r := handle(t, i, l.handle, HandlerOptions{MaxPending: 100})
@@ -98,7 +98,7 @@ func TestHeldItemsCanChangeDuringAList(t *testing.T) {
 }
 
 // A store has no version before its first complete list.
-func TestDeletionBeforeTheFirstCompleteListIsNotUndone(t *testing.T) {
+func TestStoreSink_keepsADeletionFromBeforeTheFirstCompleteList(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	i.only.sink.Begin(true)
 	i.only.sink.Put(watchtest.Object("a@5"))
@@ -112,7 +112,7 @@ func TestDeletionBeforeTheFirstCompleteListIsNotUndone(t *testing.T) {
 }
 
 // The server was restored from a backup, so the objects of its list are older than the store's.
-func TestAConsistentListReplacesNewerObjectsAtItsEnd(t *testing.T) {
+func TestStoreSink_replacesNewerObjectsAtTheEndOfAConsistentList(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	var l recorder
 	r := handle(t, i, l.handle, HandlerOptions{MaxPending: 100})

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestScanDoesNotAllocate(t *testing.T) {
+func TestScan_doesNotAllocate(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		raw := encoded(t, encoding, pods(t)[0])
 		if got := testing.AllocsPerRun(100, func() {
@@ -20,7 +20,7 @@ func TestScanDoesNotAllocate(t *testing.T) {
 	})
 }
 
-func TestObjectsAllocateOnlyThemselvesAndTheirKey(t *testing.T) {
+func TestObject_allocatesOnlyItselfAndItsKey(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		raw := encoded(t, encoding, pods(t)[0])
 		if got := testing.AllocsPerRun(100, func() {

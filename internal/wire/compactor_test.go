@@ -68,7 +68,7 @@ func expectSame(tb testing.TB, got, want *Object) {
 	}
 }
 
-func TestCompactObjectsReadAsTheyWereStored(t *testing.T) {
+func TestCompactor_keepsObjectsAsTheyWereStored(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		for _, siblings := range []int{50, 3, 1} {
 			c := new(Compactor)

@@ -29,7 +29,7 @@ func cutJSON(raw []byte) (kept []byte, edits []byteEdit, err error) {
 	return appendEdited(nil, s.buf[:s.pos], f.edits), f.edits, nil
 }
 
-func TestCutLeavesEveryOtherByteOfJSON(t *testing.T) {
+func TestCut_leavesEveryOtherByteOfJSON(t *testing.T) {
 	for _, tc := range []struct{ in, want string }{
 		{`{"metadata":{"managedFields":[{"a":1}]}}`, `{"metadata":{}}`},
 		{`{"metadata":{"managedFields":null,"name":"a"}}`, `{"metadata":{"name":"a"}}`},
@@ -74,7 +74,7 @@ func editsProtobuf(raw []byte) ([]byteEdit, error) {
 	return m.edits, err
 }
 
-func TestCutLeavesEveryOtherByteOfProtobuf(t *testing.T) {
+func TestCut_leavesEveryOtherByteOfProtobuf(t *testing.T) {
 	entry := bytes.Repeat([]byte("m"), 200)
 	name := fields{}.add(metaName, []byte("a"))
 	for _, tc := range []struct {
@@ -109,7 +109,7 @@ func TestCutLeavesEveryOtherByteOfProtobuf(t *testing.T) {
 	}
 }
 
-func TestCutSaysWhereProtobufIsWrong(t *testing.T) {
+func TestCut_saysWhereProtobufIsWrong(t *testing.T) {
 	meta := fields{}.add(metaManagedFields, nil).add(metaName, nil)
 	for _, tc := range []struct {
 		raw    []byte

@@ -148,7 +148,7 @@ func TestScan_agreesWithADecoder(t *testing.T) {
 	})
 }
 
-func TestScanOfPrettyPrintedJSON(t *testing.T) {
+func TestScan_readsPrettyPrintedJSON(t *testing.T) {
 	for _, object := range samples(t) {
 		var pretty bytes.Buffer
 		if err := json.Indent(&pretty, encoded(t, JSON, object), "\t", " \r"); err != nil {

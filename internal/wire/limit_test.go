@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-func TestWatchReaderSkipsAFrameOverTheLimit(t *testing.T) {
+func TestWatchReader_skipsAFrameOverTheLimit(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		good := watchStream(t, encoding, sent{"ADDED", configMap("a")})
 		large := configMap("large")
@@ -43,7 +43,7 @@ func TestWatchReaderSkipsAFrameOverTheLimit(t *testing.T) {
 	})
 }
 
-func TestListReaderSkipsAnItemOverTheLimit(t *testing.T) {
+func TestListReader_skipsAnItemOverTheLimit(t *testing.T) {
 	filler := strings.Repeat(`[{"`, 20_000)
 	jsonItem := fmt.Sprintf(`{"metadata":{"name":"large"},"x":%q}`, filler)
 	protobufItem := named("large").add(2, []byte(filler))
@@ -69,7 +69,7 @@ func TestListReaderSkipsAnItemOverTheLimit(t *testing.T) {
 	}
 }
 
-func TestListReaderLimitsTheRestOfAList(t *testing.T) {
+func TestListReader_limitsTheRestOfAList(t *testing.T) {
 	filler := strings.Repeat("x", 40_000)
 	meta := `{"resourceVersion":"` + filler + `"}`
 	const limit = 20_000

@@ -32,7 +32,7 @@ func readList(r *ListReader) (items []string, err error) {
 	}
 }
 
-func TestListReaderReadsAStreamedListAndACustomOne(t *testing.T) {
+func TestListReader_readsAStreamedListAndACustomOne(t *testing.T) {
 	list := podList(t)
 	var streamed bytes.Buffer
 	s := protobuf.NewSerializerWithOptions(scheme.Scheme, scheme.Scheme, protobuf.SerializerOptions{StreamingCollectionsEncoding: true})

@@ -133,7 +133,7 @@ func newRandom(t *testing.T) *random {
 	return &random{Rand: rand.New(rand.NewPCG(seed, 0))}
 }
 
-func TestScanAgreesWithADecoderOnRandomJSON(t *testing.T) {
+func TestScan_agreesWithADecoderOnRandomJSON(t *testing.T) {
 	r := newRandom(t)
 	accepted := 0
 	for range 20_000 {
@@ -162,7 +162,7 @@ func TestScanAgreesWithADecoderOnRandomJSON(t *testing.T) {
 	}
 }
 
-func TestLabelAndAnnotationAgreeWithADecoderOnRandomJSON(t *testing.T) {
+func TestLabelAndAnnotation_agreeWithADecoderOnRandomJSON(t *testing.T) {
 	r := newRandom(t)
 	compared := 0
 	for range 20_000 {
@@ -191,7 +191,7 @@ func TestLabelAndAnnotationAgreeWithADecoderOnRandomJSON(t *testing.T) {
 	}
 }
 
-func TestReadersAgreeWithADecoderOnRandomJSON(t *testing.T) {
+func TestReaders_agreeWithADecoderOnRandomJSON(t *testing.T) {
 	r := newRandom(t)
 	for range 3000 {
 		var docs, stream []string

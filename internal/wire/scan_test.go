@@ -21,7 +21,7 @@ func nested(depth int) string {
 	return `{"a":` + strings.Repeat("[", depth-1) + strings.Repeat("]", depth-1) + `}`
 }
 
-func TestScanOfUnusualJSON(t *testing.T) {
+func TestScan_readsUnusualJSON(t *testing.T) {
 	for _, tc := range []struct {
 		raw  string
 		want scanned
@@ -151,7 +151,7 @@ func TestScan_returnsTheOffsetOfInvalidProtobuf(t *testing.T) {
 	}
 }
 
-func TestScanOfUnusualProtobuf(t *testing.T) {
+func TestScan_readsUnusualProtobuf(t *testing.T) {
 	name := func(s string) fields { return fields{}.add(metaName, []byte(s)) }
 	group := protowire.AppendTag(protowire.AppendTag(nil, 9, protowire.StartGroupType), 9, protowire.EndGroupType)
 	owner := func(name string) fields {

@@ -195,7 +195,7 @@ func TestListReader_readsTheServersEncoding(t *testing.T) {
 	})
 }
 
-func TestListReaderReadsAnEmptyList(t *testing.T) {
+func TestListReader_readsAnEmptyList(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		for _, list := range []*appsv1.DeploymentList{
 			{ListMeta: metav1.ListMeta{ResourceVersion: "1"}},

@@ -33,7 +33,7 @@ func next(t *testing.T, r *WatchReader) WatchEvent {
 	return e
 }
 
-func TestWatchReaderReadsBookmarks(t *testing.T) {
+func TestWatchReader_readsBookmarks(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		r := NewWatchReader(bytes.NewReader(watchStream(t, encoding,
 			sent{"BOOKMARK", bookmark("10", nil)},
@@ -100,7 +100,7 @@ func TestWatchReader_passesUnknownTypesThrough(t *testing.T) {
 	})
 }
 
-func TestWatchReaderKeepsManagedFieldsWhenAsked(t *testing.T) {
+func TestWatchReader_keepsManagedFieldsWhenAsked(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		pod := withKind(t, pods(t)[0])
 		want := encoded(t, encoding, pod)
@@ -259,7 +259,7 @@ func TestWatchReader_reportsATruncatedFrame(t *testing.T) {
 	})
 }
 
-func TestWatchReaderPassesTheErrorOfItsStream(t *testing.T) {
+func TestWatchReader_returnsTheErrorOfItsStream(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		body := watchStream(t, encoding, sent{"ADDED", configMap("a")})
 		for _, n := range []int{0, 3, len(body) - 2, len(body)} {
@@ -313,7 +313,7 @@ type stuckReader struct{ n int }
 
 func (s stuckReader) Read(p []byte) (int, error) { return s.n, nil }
 
-func TestReadersSurviveBadStreams(t *testing.T) {
+func TestReaders_surviveBadStreams(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		for _, tc := range []struct {
 			r    io.Reader

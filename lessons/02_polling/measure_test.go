@@ -9,7 +9,7 @@ import (
 )
 
 // The test uses virtual time, so the watch has no delay at all.
-func TestPollingIsLateTransfersMoreAndMissesChanges(t *testing.T) {
+func TestMeasure_showsThatPollingIsLateTransfersMoreAndMissesChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		const period = 5 * time.Second

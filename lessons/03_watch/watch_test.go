@@ -17,7 +17,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-func TestBothEnginesPrintTheLinesOfTheChapter(t *testing.T) {
+func TestWatch_printsTheLinesOfTheChapter(t *testing.T) {
 	withBothEngines(t, func(t *testing.T, server *harktest.Server, printed *output) {
 		begin := time.Now()
 		runPodLifecycle(t, server)
@@ -36,7 +36,7 @@ func TestBothEnginesPrintTheLinesOfTheChapter(t *testing.T) {
 	})
 }
 
-func TestSlowTerminalGetsALineForEveryChange(t *testing.T) {
+func TestWatch_printsEveryChangeToASlowTerminal(t *testing.T) {
 	withBothEngines(t, func(t *testing.T, server *harktest.Server, printed *output) {
 		printed.setPause(10 * time.Second)
 		runPodLifecycle(t, server)
@@ -47,7 +47,7 @@ func TestSlowTerminalGetsALineForEveryChange(t *testing.T) {
 	})
 }
 
-func TestResyncIsALineButNoRequest(t *testing.T) {
+func TestResync_printsALineWithoutARequest(t *testing.T) {
 	withBothEngines(t, func(t *testing.T, server *harktest.Server, printed *output) {
 		must(t, server.Create(t.Context(), pod("tmp")))
 		time.Sleep(time.Second)
@@ -65,7 +65,7 @@ func TestResyncIsALineButNoRequest(t *testing.T) {
 
 // The pod is deleted while the watch is broken, so only the next list shows it. In this case
 // client-go passes a tombstone instead of a pod.
-func TestDeletionDuringADisconnectionIsPrinted(t *testing.T) {
+func TestWatch_printsADeletionDuringADisconnection(t *testing.T) {
 	withBothEngines(t, func(t *testing.T, server *harktest.Server, printed *output) {
 		must(t, server.Create(t.Context(), pod("tmp")))
 		time.Sleep(time.Second)
@@ -192,7 +192,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func TestMissingPermissionIsPrintedAtOnceAndOnlyOnce(t *testing.T) {
+func TestWatchWithHark_logsAMissingPermissionAtOnceAndOnlyOnce(t *testing.T) {
 	var logged strings.Builder
 	log.SetOutput(&logged)
 	defer log.SetOutput(os.Stderr)

@@ -87,7 +87,7 @@ func TestWorkersRetryOnError(t *testing.T) {
 }
 
 // In virtual time, runs without a sleep take no time. So any pause between keys is visible.
-func TestWorkersTakeTheNextKeyWithoutAPause(t *testing.T) {
+func TestWorkers_takeTheNextKeyWithoutAPause(t *testing.T) {
 	withAllQueues(t, func(t *testing.T, q Queue) {
 		const items = 100
 		begin := time.Now()
@@ -108,7 +108,7 @@ func TestWorkersTakeTheNextKeyWithoutAPause(t *testing.T) {
 	})
 }
 
-func TestKeyAddedDuringItsRunIsRunOnceMoreAndNeverTwiceAtOnce(t *testing.T) {
+func TestWorkers_runAKeyAddedDuringItsRunOnceMoreWithoutOverlap(t *testing.T) {
 	withAllQueues(t, func(t *testing.T, q Queue) {
 		var mu sync.Mutex
 		runs, running := 0, 0
@@ -138,7 +138,7 @@ func TestKeyAddedDuringItsRunIsRunOnceMoreAndNeverTwiceAtOnce(t *testing.T) {
 	})
 }
 
-func TestRunWorkerReturnsWhenTheContextEnds(t *testing.T) {
+func TestRunWorker_returnsWhenTheContextEnds(t *testing.T) {
 	withAllQueues(t, func(t *testing.T, q Queue) {
 		stop := start(t, q, 2, func(string) error { return nil })
 		synctest.Wait() // both workers wait in Get
@@ -150,7 +150,7 @@ func TestRunWorkerReturnsWhenTheContextEnds(t *testing.T) {
 	})
 }
 
-func TestWorkersFinishTheirCurrentKeyWhenTheContextEnds(t *testing.T) {
+func TestWorkers_finishTheirCurrentKeyWhenTheContextEnds(t *testing.T) {
 	withAllQueues(t, func(t *testing.T, q Queue) {
 		for n := range 10 {
 			q.Add(fmt.Sprint(n))
@@ -172,7 +172,7 @@ func TestWorkersFinishTheirCurrentKeyWhenTheContextEnds(t *testing.T) {
 	})
 }
 
-func TestWorkersCallDoneAfterAPanic(t *testing.T) {
+func TestProcessNext_callsDoneAfterAPanic(t *testing.T) {
 	withAllQueues(t, func(t *testing.T, q Queue) {
 		defer q.ShutDown()
 		q.Add("default/tmp")
@@ -187,7 +187,7 @@ func TestWorkersCallDoneAfterAPanic(t *testing.T) {
 	})
 }
 
-func TestAnswersRetryAfterAGrowingPause(t *testing.T) {
+func TestWithBackoff_retriesAfterAGrowingPause(t *testing.T) {
 	for name, newQueue := range map[string]func() answer.Queue{"hark": answer.Hark, "client-go": answer.ClientGo} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

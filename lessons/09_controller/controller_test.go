@@ -16,7 +16,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-func TestReplicasAreThoseOfTheLabel(t *testing.T) {
+func TestReplicas_readsTheLabel(t *testing.T) {
 	for label, want := range map[string]int32{"3": 3, "0": 0, "2147483647": 2147483647} {
 		_, got, err := replicas(deployment("web", label))
 		if err != nil || got != want {
@@ -35,7 +35,7 @@ func TestReplicasAreThoseOfTheLabel(t *testing.T) {
 	}
 }
 
-func TestDeploymentGoesFromOneReplicaToThreeAndBackToThree(t *testing.T) {
+func TestController_scalesUpToTheLabelAndNeverDown(t *testing.T) {
 	withBothEngines(t, func(t *testing.T, f *fixture) {
 		web := deployment("web", "3")
 		must(t, f.Create(t.Context(), web))
@@ -54,7 +54,7 @@ func TestDeploymentGoesFromOneReplicaToThreeAndBackToThree(t *testing.T) {
 	})
 }
 
-func TestExistingDeploymentIsScaledToo(t *testing.T) {
+func TestController_scalesAnExistingDeployment(t *testing.T) {
 	for name, control := range engines {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -69,7 +69,7 @@ func TestExistingDeploymentIsScaledToo(t *testing.T) {
 	}
 }
 
-func TestDeploymentWithoutTheLabelIsLeftAlone(t *testing.T) {
+func TestController_ignoresADeploymentWithoutTheLabel(t *testing.T) {
 	withBothEngines(t, func(t *testing.T, f *fixture) {
 		other := deployment("other", "3")
 		other.Labels = nil
@@ -80,7 +80,7 @@ func TestDeploymentWithoutTheLabelIsLeftAlone(t *testing.T) {
 	})
 }
 
-func TestFailedCallIsRetriedAfterAPause(t *testing.T) {
+func TestController_retriesAFailedCallAfterAPause(t *testing.T) {
 	withBothEngines(t, func(t *testing.T, f *fixture) {
 		f.Inject(harktest.Fault{Verb: "update", Subresource: "scale", Code: 403, Times: 2})
 		web := deployment("web", "3")
@@ -97,7 +97,7 @@ func TestFailedCallIsRetriedAfterAPause(t *testing.T) {
 
 // The Deployment changes during the first call. The call has the old version, so the server rejects
 // it.
-func TestStaleCacheCausesOneRetryAndNoWrongWrite(t *testing.T) {
+func TestController_writesNothingWrongFromAStaleCache(t *testing.T) {
 	withBothEngines(t, func(t *testing.T, f *fixture) {
 		f.Inject(harktest.Fault{Verb: "update", Subresource: "scale", Delay: time.Second, Times: 1})
 		web := deployment("web", "3")
@@ -110,7 +110,7 @@ func TestStaleCacheCausesOneRetryAndNoWrongWrite(t *testing.T) {
 	})
 }
 
-func TestInvalidLabelIsParkedUntilItChanges(t *testing.T) {
+func TestController_parksAnInvalidLabelUntilItChanges(t *testing.T) {
 	withBothEngines(t, func(t *testing.T, f *fixture) {
 		web := deployment("web", "three")
 		must(t, f.Create(t.Context(), web))
@@ -122,7 +122,7 @@ func TestInvalidLabelIsParkedUntilItChanges(t *testing.T) {
 	})
 }
 
-func TestResyncRunsAParkedKeyAgain(t *testing.T) {
+func TestResync_runsAParkedKeyAgain(t *testing.T) {
 	withBothEngines(t, func(t *testing.T, f *fixture) {
 		must(t, f.Create(t.Context(), deployment("web", "three")))
 		time.Sleep(resyncPeriod * 3 / 2)
@@ -130,7 +130,7 @@ func TestResyncRunsAParkedKeyAgain(t *testing.T) {
 	})
 }
 
-func TestDeletedDeploymentNeedsNoWork(t *testing.T) {
+func TestController_doesNothingForADeletedDeployment(t *testing.T) {
 	withBothEngines(t, func(t *testing.T, f *fixture) {
 		web := deployment("web", "1")
 		must(t, f.Create(t.Context(), web))
@@ -141,7 +141,7 @@ func TestDeletedDeploymentNeedsNoWork(t *testing.T) {
 	})
 }
 
-func TestMissingPermissionNeedsNoRestart(t *testing.T) {
+func TestControlWithHark_needsNoRestartAfterAMissingPermission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		grant := f.Inject(harktest.Fault{Resource: "deployments.apps", Code: 403})
@@ -155,7 +155,7 @@ func TestMissingPermissionNeedsNoRestart(t *testing.T) {
 	})
 }
 
-func TestRunReturnsTheReasonOfAMissingList(t *testing.T) {
+func TestControlWithHark_returnsTheReasonOfAMissingList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		f.Inject(harktest.Fault{Resource: "deployments.apps", Code: 403, Message: "you shall not list"})

@@ -15,8 +15,8 @@ var (
 	testFunc  = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)[A-Za-z0-9_]+)\(`)
 )
 
-// TestEveryGuaranteeNamesTestsThatExist checks docs/guarantees.md.
-func TestEveryGuaranteeNamesTestsThatExist(t *testing.T) {
+// TestGuarantees_nameTestsThatExist checks docs/guarantees.md.
+func TestGuarantees_nameTestsThatExist(t *testing.T) {
 	if rows := namedTests(t, "docs/guarantees.md", "| G"); len(rows) == 0 {
 		t.Error("there are no guarantees")
 	}
@@ -130,8 +130,8 @@ func TestDocs_linkOnlyFilesThatExist(t *testing.T) {
 
 var caseTest = regexp.MustCompile(`\.TestCase0?(\d+)_`)
 
-// TestEveryCaseHasARowAndTests checks docs/cases.md. Each case has a row with all of its tests.
-func TestEveryCaseHasARowAndTests(t *testing.T) {
+// TestCases_eachHaveARowAndTests checks docs/cases.md. Each case has a row with all of its tests.
+func TestCases_eachHaveARowAndTests(t *testing.T) {
 	rows := namedTests(t, "docs/cases.md", "| C")
 	if len(rows) == 0 {
 		t.Error("there are no cases")

@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// TestAddingHarkMovesNoOtherRequirement adds Hark to a program with client-go 0.36, and to one with
+// TestModules_moveNoOtherRequirementOfAProgram adds Hark to a program with client-go 0.36, and to one with
 // controller-runtime 0.24. The versions of their other modules must not change.
-func TestAddingHarkMovesNoOtherRequirement(t *testing.T) {
+func TestModules_moveNoOtherRequirementOfAProgram(t *testing.T) {
 	if testing.Short() {
 		t.Skip("asks the module proxy")
 	}
@@ -100,7 +100,7 @@ func goList(t *testing.T, args ...string) []string {
 	return strings.Split(strings.TrimSpace(string(out)), "\n")
 }
 
-func TestTheToolAndMakeTestCompileNothingOfKubeAPIServer(t *testing.T) {
+func TestModules_keepKubeAPIServerOutOfTheToolAndMakeTest(t *testing.T) {
 	for _, pkg := range goList(t, "-deps", "-test", "-tags=exercise", "./...", "./cmd/hark/...") {
 		for _, heavy := range []string{"k8s.io/apiserver/", "k8s.io/apiextensions-apiserver/", "k8s.io/kubernetes/"} {
 			if strings.HasPrefix(pkg, heavy) {
@@ -110,7 +110,7 @@ func TestTheToolAndMakeTestCompileNothingOfKubeAPIServer(t *testing.T) {
 	}
 }
 
-func TestOnlyTheTestServerRequiresKubernetes(t *testing.T) {
+func TestModules_requireKubernetesOnlyForTheTestServer(t *testing.T) {
 	goList(t, "-m", "all") // fails if a module of k8s.io/kubernetes is not excluded at v0.0.0
 	for _, line := range goList(t, "-m", "-f={{.Path}} {{.Dir}}") {
 		path, dir, _ := strings.Cut(line, " ")
@@ -121,7 +121,7 @@ func TestOnlyTheTestServerRequiresKubernetes(t *testing.T) {
 }
 
 // Users can upgrade one module alone. That breaks a module that imports its internal packages.
-func TestImportableModulesUseOnlyTheirOwnInternalPackages(t *testing.T) {
+func TestModules_useOnlyTheirOwnInternalPackagesIfImportable(t *testing.T) {
 	for _, line := range goList(t, "-m", "-f={{.Path}} {{.Dir}}") {
 		path, dir, _ := strings.Cut(line, " ")
 		if path == module || path == module+"/test" || strings.HasPrefix(path, module+"/cmd/") {

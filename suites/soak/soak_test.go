@@ -18,7 +18,7 @@ var (
 
 // The test runs episodes until its time is over. A failure names its seed. Use -seed N -episodes 1
 // to repeat that episode.
-func TestEverythingConvergesUnderRandomFaults(t *testing.T) {
+func TestSoak_convergesUnderRandomFaults(t *testing.T) {
 	seed := *seedFlag
 	if seed == 0 {
 		seed = rand.Uint64N(1 << 40)

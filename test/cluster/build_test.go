@@ -95,7 +95,7 @@ var allPackages = []string{
 	"k8s.io/kubernetes/cmd/kube-scheduler", ".", "sigs.k8s.io/kwok/cmd/kwok",
 }
 
-func TestBuildBuildsEverythingOnce(t *testing.T) {
+func TestBuild_buildsEverythingOnce(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
 	for range 2 {
@@ -118,7 +118,7 @@ func TestBuildBuildsEverythingOnce(t *testing.T) {
 	}
 }
 
-func TestBuildersAtTheSameTimeShareTheWork(t *testing.T) {
+func TestBuild_sharesTheWorkOfConcurrentCalls(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
 	var all sync.WaitGroup
@@ -135,7 +135,7 @@ func TestBuildersAtTheSameTimeShareTheWork(t *testing.T) {
 	}
 }
 
-func TestOnlyMissingBinariesAreBuilt(t *testing.T) {
+func TestBuild_buildsOnlyMissingBinaries(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
 	if _, err := Build(t.Context(), o); err != nil {
@@ -182,7 +182,7 @@ func TestBuild_joinsKwoksStagesWithoutDelays(t *testing.T) {
 	}
 }
 
-func TestAFailedBuildShowsTheOutputOfTheGoCommand(t *testing.T) {
+func TestBuild_showsTheOutputOfAFailedGoCommand(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
 	g.write(t, "fail", "", 0o644)
@@ -197,7 +197,7 @@ func TestAFailedBuildShowsTheOutputOfTheGoCommand(t *testing.T) {
 	}
 }
 
-func TestABuildContinuesAfterAFailedOne(t *testing.T) {
+func TestBuild_continuesAfterAFailedOne(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
 	dir := filepath.Join(o.CacheDir, localCacheKey())
@@ -226,7 +226,7 @@ func TestABuildContinuesAfterAFailedOne(t *testing.T) {
 	}
 }
 
-func TestAnInterruptedBuildInterruptsTheGoCommand(t *testing.T) {
+func TestBuild_interruptsTheGoCommandWhenItsContextEnds(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
 	mkfifo(t, filepath.Join(g.dir, "hang"))

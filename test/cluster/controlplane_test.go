@@ -26,7 +26,7 @@ import (
 // These tests start a real control plane. If its binaries are not in the cache, they are built
 // first.
 
-func TestAControlPlaneBehavesLikeARealOne(t *testing.T) {
+func TestCluster_behavesLikeARealControlPlane(t *testing.T) {
 	skipShort(t)
 	c := Start(t, Options{Nodes: 2, APIServerArgs: []string{"--feature-gates=ShardedListAndWatch=true"}})
 	client := clientFor(t, c.Config())
@@ -220,7 +220,7 @@ func restartKeepsDataAndRights(t *testing.T, c *Cluster, client *kubernetes.Clie
 	}
 }
 
-func TestOldWatchesExpireAfterARestart(t *testing.T) {
+func TestCluster_expiresOldWatchesAfterARestart(t *testing.T) {
 	skipShort(t)
 	c := Start(t, Options{})
 	maps := clientFor(t, c.Config()).CoreV1().ConfigMaps("default")

@@ -67,7 +67,7 @@ func copyRecipes(t *testing.T) fstest.MapFS {
 	return files
 }
 
-func TestEveryRecipePinsWhatItRequires(t *testing.T) {
+func TestRecipe_pinsWhatItRequires(t *testing.T) {
 	for _, b := range allBinaries {
 		sums := string(mustRead(recipes, path.Join("recipe", b.recipe, "go.sum.txt")))
 		mod := string(mustRead(recipes, path.Join("recipe", b.recipe, "go.mod.txt")))
@@ -91,7 +91,7 @@ func TestBuiltVersions(t *testing.T) {
 	}
 }
 
-func TestKubernetesIsBuiltWithItsVersion(t *testing.T) {
+func TestBuildArgs_setTheVersionOfKubernetes(t *testing.T) {
 	want := []string{
 		"build", "-v", "-buildvcs=false",
 		"-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=v1.37.2" +
@@ -104,7 +104,7 @@ func TestKubernetesIsBuiltWithItsVersion(t *testing.T) {
 	}
 }
 
-func TestARecipeIsWrittenAsAModule(t *testing.T) {
+func TestWriteRecipe_writesAModule(t *testing.T) {
 	for _, b := range allBinaries {
 		dir := t.TempDir()
 		if err := writeRecipe(b.recipe, dir); err != nil {

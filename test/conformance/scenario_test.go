@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestScenariosAreReadStepByStep(t *testing.T) {
+func TestParseScenarios_readsEachStep(t *testing.T) {
 	got, err := parseScenarios(strings.Join([]string{
 		"# a comment", "", "=== one",
 		"PUT {core}/configmaps/a", "+ Accept: application/yaml", `{"a":`, `"b"}`, "let v = items/0/name", "",
@@ -29,7 +29,7 @@ func TestScenariosAreReadStepByStep(t *testing.T) {
 	}
 }
 
-func TestInvalidScenariosAreRejected(t *testing.T) {
+func TestParseScenarios_rejectsInvalidScenarios(t *testing.T) {
 	for text, want := range map[string]string{
 		"GET /":              "line 1: a scenario must begin",
 		"=== a\nTWIST /":     `line 2: unknown verb "TWIST"`,
@@ -42,7 +42,7 @@ func TestInvalidScenariosAreRejected(t *testing.T) {
 	}
 }
 
-func TestAFieldOfAnAnswerIsFoundByItsPath(t *testing.T) {
+func TestAnswer_findsAFieldByItsPath(t *testing.T) {
 	a := &answer{}
 	a.setBody([]byte(`{"items":[{"n":1},{"n":"two"}]}`))
 	if got, err := a.field([]string{"items", "1", "n"}); err != nil || got != "two" {
@@ -73,7 +73,7 @@ func normalized(bodies ...string) []string {
 	return lines
 }
 
-func TestVersionsBecomeTheirRank(t *testing.T) {
+func TestNormalizer_replacesVersionsByTheirRank(t *testing.T) {
 	object := func(version string) string {
 		return `{"metadata":{"uid":"x","resourceVersion":"` + version + `"}}`
 	}
@@ -108,7 +108,7 @@ func TestTranscript_replacesVaryingValues(t *testing.T) {
 	}
 }
 
-func TestKnownDifferencesAreAccepted(t *testing.T) {
+func TestDifferences_acceptOnlyKnownLines(t *testing.T) {
 	all, err := parseDifferences("# A file.\n\n# A reason,\n# and more.\nscenarios: list/*\nlines: ^[0-9]+: /a =")
 	if err != nil || len(all) != 1 || all[0].reason != "A reason, and more. " {
 		t.Fatalf("parseDifferences = %+v, %v; want one", all, err)
@@ -129,7 +129,7 @@ func TestKnownDifferencesAreAccepted(t *testing.T) {
 	}
 }
 
-func TestDifferentLinesAreShownCompletely(t *testing.T) {
+func TestDiffLines_showsDifferentLinesCompletely(t *testing.T) {
 	if got := diffLines([]string{"a", "b", "c"}, []string{"a", "x", "c"}); got != "  - b\n  + x\n" {
 		t.Errorf("diffLines = %q", got)
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestRulesCountAndOverlap(t *testing.T) {
+func TestSet_countsAndOverlapsRules(t *testing.T) {
 	var s Set
 	pods := Request{Verb: "list", Resource: "pods"}
 	s.Inject(Rule{Resource: "pods", Times: 2, Code: 1})

@@ -40,7 +40,7 @@ func TestReadInfo_parsesPaths(t *testing.T) {
 	}
 }
 
-func TestAcceptIsReadByQuality(t *testing.T) {
+func TestParseAccept_ordersByQuality(t *testing.T) {
 	var got []string
 	for _, c := range parseAccept("text/html;q=0.1, application/json;as=Table;g=meta.k8s.io;v=v1;q=0.5,bad;;,application/yaml") {
 		got = append(got, c.mediaType+" "+c.params["as"])

@@ -12,7 +12,7 @@ import (
 )
 
 // Two samples are from the same ReplicaSet, and one is from another.
-func TestPodsDifferWhereTheSamplesDo(t *testing.T) {
+func TestPod_differsWhereTheSamplesDo(t *testing.T) {
 	var want []any
 	lines := json.NewDecoder(bytes.NewReader(samples))
 	for range 3 {
@@ -30,7 +30,7 @@ func TestPodsDifferWhereTheSamplesDo(t *testing.T) {
 	}
 }
 
-func TestTheSameNumberMakesTheSamePod(t *testing.T) {
+func TestPod_isTheSameForTheSameNumber(t *testing.T) {
 	if diff := cmp.Diff(Pod(7, Options{Generation: 2}), Pod(7, Options{Generation: 2})); diff != "" {
 		t.Error(diff)
 	}
@@ -40,7 +40,7 @@ func TestTheSameNumberMakesTheSamePod(t *testing.T) {
 	}
 }
 
-func TestNamesOfSiblingsDiffer(t *testing.T) {
+func TestPod_givesSiblingsDifferentNames(t *testing.T) {
 	names := map[string]bool{}
 	for i := range 5000 {
 		names[Pod(i, Options{Siblings: 5000}).Name] = true

@@ -78,7 +78,7 @@ func TestBuildInformer(t *testing.T) {
 }
 
 // 练习 4：informer 的回调把 key 加入队列。
-func TestHandlerAddsTheKey(t *testing.T) {
+func TestHandler_addsTheKey(t *testing.T) {
 	q := miniqueue.New()
 	handler(q).OnAdd(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "tmp"}}, false)
 	if q.Len() == 0 {

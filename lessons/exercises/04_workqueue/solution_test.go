@@ -91,7 +91,7 @@ func TestWorkersRetryOnError(t *testing.T) {
 }
 
 // 练习 3。
-func TestProcessFailsForTheFirstKey(t *testing.T) {
+func TestProcess_failsForTheFirstKey(t *testing.T) {
 	if process("default/nginx-1") == nil {
 		t.Skip("练习 3 还没有完成。提示：在 main.go 里让 process 处理 default/nginx-1 时返回 error")
 	}

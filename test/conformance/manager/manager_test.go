@@ -46,7 +46,7 @@ func (r *ownedMap) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Re
 
 // The test uses the manager's cache, client, controller and finalizer, also after a restart of the
 // server.
-func TestAControllerRuntimeManagerRunsOnHarktest(t *testing.T) {
+func TestHarktest_runsAControllerRuntimeManager(t *testing.T) {
 	log.SetLogger(logr.Discard())
 	server := harktest.Start(t)
 	again := true // a second run in this process has a controller of the same name

@@ -15,7 +15,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark-apiserver/internal/binaries"
 )
 
-func TestCalled(t *testing.T) {
+func TestProgramName_knowsOnlyEtcdAndKubeAPIServer(t *testing.T) {
 	for program, want := range map[string]string{"/a/etcd": "etcd", "kube-apiserver": "kube-apiserver", "/a/hark": "", "etcdctl": ""} {
 		if got := binaries.ProgramName([]string{program}); got != want {
 			t.Errorf("Called(%s) = %q; want %q", program, got, want)

@@ -15,7 +15,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-func TestErrorsReadLikeThoseOfKubectl(t *testing.T) {
+func TestExplain_wordsErrorsLikeKubectl(t *testing.T) {
 	pods := schema.GroupResource{Resource: "pods"}
 	for _, tc := range []struct {
 		name string
@@ -42,7 +42,7 @@ func TestErrorsReadLikeThoseOfKubectl(t *testing.T) {
 	}
 }
 
-func TestARejectedWatchIsAnErrorFromTheServer(t *testing.T) {
+func TestExplain_showsARejectedWatchAsAnErrorFromTheServer(t *testing.T) {
 	s := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Getenv: environment(nil).get})
 	f := connect.Explain(s, &follow.RefusedError{Err: &watch.Error{Type: watch.ErrorInvalid, Code: 400, Message: "bad selector"}})
 	if want := "Error from server (BadRequest): bad selector"; f.Message != want {
@@ -50,7 +50,7 @@ func TestARejectedWatchIsAnErrorFromTheServer(t *testing.T) {
 	}
 }
 
-func TestAMessageOfSeveralLinesBecomesOne(t *testing.T) {
+func TestOneLine_joinsTheLinesOfAMessage(t *testing.T) {
 	if got, want := cmdutil.OneLine("a\nb\r\n\nc\n"), "a; b; c"; got != want {
 		t.Errorf("oneLine = %q; want %q", got, want)
 	}

@@ -120,7 +120,7 @@ func TestFormats_matchTheRecordedOutput(t *testing.T) {
 	}
 }
 
-func TestNoFormatShowsValuesOfSecrets(t *testing.T) {
+func TestFormats_showNoValuesOfSecrets(t *testing.T) {
 	const password, changed = "correct-horse", "battery-staple"
 	hidden := []string{
 		password, changed,
@@ -155,7 +155,7 @@ func TestNoFormatShowsValuesOfSecrets(t *testing.T) {
 	}
 }
 
-func TestTheBannerShowsServerAndTargets(t *testing.T) {
+func TestWatch_showsKindsAndNamespaceInItsBanner(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	for args, want := range map[string]string{
 		"pods -A":                         "Watching Pod events in all namespaces, Ctrl+C to quit\n",
@@ -179,7 +179,7 @@ func TestTheBannerShowsServerAndTargets(t *testing.T) {
 	}
 }
 
-func TestEventsAreTakenFromAllNamespacesOrOne(t *testing.T) {
+func TestWatch_followsAllNamespacesOrOne(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	all, one := c.watch("pods", "-A", "-n", "default"), c.watch("pods")
 	far := pod("far")
@@ -195,7 +195,7 @@ func TestEventsAreTakenFromAllNamespacesOrOne(t *testing.T) {
 	}
 }
 
-func TestSelectorsLimitTheObjects(t *testing.T) {
+func TestWatch_showsOnlyObjectsThatMatchItsSelectors(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	byLabel, byField := c.watch("pods", "-l", "app=web"), c.watch("pods", "--field-selector", "metadata.name=b")
 	a, b := pod("a"), pod("b")

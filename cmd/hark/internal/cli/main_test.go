@@ -22,7 +22,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-func TestTheNameOfTheProgramSelectsItsUsage(t *testing.T) {
+func TestNewEnv_takesTheUsageFromTheNameOfTheProgram(t *testing.T) {
 	for program, want := range map[string]string{
 		"hark": "hark", "/usr/local/bin/hark": "hark", "./hark.exe": "hark", "main": "hark",
 		"kubectl-hark": "kubectl hark", "/opt/bin/kubectl-hark": "kubectl hark", "kubectl-hark.exe": "kubectl hark",
@@ -62,14 +62,14 @@ func TestSession_readsTheLanguageFromItsArguments(t *testing.T) {
 	}
 }
 
-func TestTheLocaleChoosesTheLanguageOfHelp(t *testing.T) {
+func TestHelp_usesTheLanguageOfTheLocale(t *testing.T) {
 	got := run(t.Context(), environment{"LANG": "zh_CN.UTF-8"}, "hark", "--help")
 	if !strings.Contains(got.out, "用法：") || got.code != cmdutil.ExitDone {
 		t.Errorf("help with a Chinese locale:\n%s", got)
 	}
 }
 
-func TestArgumentsBecomeTargets(t *testing.T) {
+func TestParseTargets_readsKindsAndNames(t *testing.T) {
 	for args, want := range map[string][]selection.Target{
 		"pods":                       {{Kind: "pods"}},
 		"pods tmp":                   {{Kind: "pods", Name: "tmp"}},
@@ -98,7 +98,7 @@ func (w *failingWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestAClosedPipeIsNoErrorButAFullDiskIs(t *testing.T) {
+func TestReportResult_failsForAFullDiskButNotForAClosedPipe(t *testing.T) {
 	for _, tc := range []struct {
 		err  error
 		code int
@@ -122,7 +122,7 @@ func TestAClosedPipeIsNoErrorButAFullDiskIs(t *testing.T) {
 	}
 }
 
-func TestNothingIsWrittenAfterAnError(t *testing.T) {
+func TestOutput_writesNothingAfterAnError(t *testing.T) {
 	w := &failingWriter{err: syscall.EPIPE, writes: 1}
 	o := cmdutil.NewEnv(cmdutil.Process{Out: w, Getenv: environment(nil).get}).Stdout
 	for range 3 {
@@ -135,7 +135,7 @@ func TestNothingIsWrittenAfterAnError(t *testing.T) {
 	}
 }
 
-func TestTheContextOfForHasNoDeadline(t *testing.T) {
+func TestEndsAfter_setsNoDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := cmdutil.EndsAfter(t.Context(), time.Minute, cmdutil.ErrTimeUp)
 		defer cancel()
@@ -173,7 +173,7 @@ func TestVersion_showsTheBuild(t *testing.T) {
 	}
 }
 
-func TestVersionIsTextOrJSON(t *testing.T) {
+func TestVersion_printsTextOrJSON(t *testing.T) {
 	plain := run(t.Context(), nil, "hark", "version")
 	if plain.code != 0 || !strings.HasPrefix(plain.out, "hark ") || strings.Count(plain.out, "\n") != 1 {
 		t.Errorf("version: %s", plain)
@@ -187,7 +187,7 @@ func TestVersionIsTextOrJSON(t *testing.T) {
 	}
 }
 
-func TestEveryFlagIsExplainedInBothLanguages(t *testing.T) {
+func TestHelp_explainsEveryFlagInBothLanguages(t *testing.T) {
 	for _, lang := range []string{"en", "zh"} {
 		commands := []*cobra.Command{newRoot(cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark", "--lang", lang}, Getenv: environment(nil).get}))}
 		for i := 0; i < len(commands); i++ {

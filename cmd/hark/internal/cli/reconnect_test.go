@@ -68,7 +68,7 @@ func (c *cluster) nextWatch(f harktest.Fault) {
 	c.CloseWatches()
 }
 
-func TestNoEventIsLostOrRepeatedAfterADisconnection(t *testing.T) {
+func TestWatch_neitherLosesNorRepeatsEventsAfterADisconnection(t *testing.T) {
 	for name, disturb := range disturbances {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, harktest.Options{})

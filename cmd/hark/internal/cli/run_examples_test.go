@@ -26,7 +26,7 @@ func example(t *testing.T, name string) string {
 	return path
 }
 
-func TestTheBashExampleKeepsALabelOnEveryNamespace(t *testing.T) {
+func TestBashExample_keepsALabelOnEveryNamespace(t *testing.T) {
 	needs(t, "bash", "grep", "kubectl")
 	c := newCluster(t, harktest.Options{TrackManagedFields: true})
 	hark := c.run("namespaces", "--", example(t, "label-namespaces.sh")).listens(1)
@@ -61,7 +61,7 @@ func TestTheBashExampleKeepsALabelOnEveryNamespace(t *testing.T) {
 }
 
 // The README shows this script, so it must stay short and correct.
-func TestTheBashExampleHasSixLines(t *testing.T) {
+func TestBashExample_hasAtMostSixLines(t *testing.T) {
 	script, err := os.ReadFile(example(t, "label-namespaces.sh"))
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func TestTheBashExampleHasSixLines(t *testing.T) {
 	}
 }
 
-func TestThePythonExampleStreams(t *testing.T) {
+func TestPythonExample_answersAStream(t *testing.T) {
 	needs(t, "python3")
 	c := newCluster(t, harktest.Options{})
 	good, bad := web(), web()
@@ -88,7 +88,7 @@ func TestThePythonExampleStreams(t *testing.T) {
 	}
 }
 
-func TestTheGoExampleDeletesWhenTheTimeIsUp(t *testing.T) {
+func TestGoExample_deletesWhenTheTimeIsUp(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "expire.exe")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, example(t, "expire")).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

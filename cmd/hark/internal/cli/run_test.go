@@ -226,7 +226,7 @@ func TestRun_passesTheObjectOfTheServer(t *testing.T) {
 	}
 }
 
-func TestADryRunShowsCausesAndHidesSecrets(t *testing.T) {
+func TestDryRun_showsCausesAndHidesSecrets(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}, StringData: map[string]string{"password": "hunter2hunter2"}}
 	c.do(c.Create(t.Context(), secret))
@@ -240,7 +240,7 @@ func TestADryRunShowsCausesAndHidesSecrets(t *testing.T) {
 	}
 }
 
-func TestRunKeepsParkedKeysInAFile(t *testing.T) {
+func TestRun_keepsParkedKeysInAStateFile(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	m := c.createConfigMap("permanent", "1")
 	state := filepath.Join(t.TempDir(), "state.json")
@@ -262,7 +262,7 @@ func TestRunKeepsParkedKeysInAFile(t *testing.T) {
 	}
 }
 
-func TestAStreamSurvivesCrashesOfItsProgram(t *testing.T) {
+func TestRun_survivesCrashesOfAStreamingProgram(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	for _, name := range []string{"a", "b", "crash", "d"} {
 		c.createConfigMap(name, "1")
@@ -308,7 +308,7 @@ func TestRun_distinguishesKindsOfTheSameName(t *testing.T) {
 	}
 }
 
-func TestRunSpeaksChinese(t *testing.T) {
+func TestRun_speaksChinese(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("permanent", "1")
 	hark := c.run("configmaps", "--once", "--lang", "zh", "--", program(t, "by-name"))
@@ -320,7 +320,7 @@ func TestRunSpeaksChinese(t *testing.T) {
 	}
 }
 
-func TestOutputThatCannotBeWrittenEndsTheRun(t *testing.T) {
+func TestRun_endsWhenItsOutputCannotBeWritten(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("good", "1")
 	hark := c.run("configmaps", "--", program(t, "by-name"))
@@ -331,7 +331,7 @@ func TestOutputThatCannotBeWrittenEndsTheRun(t *testing.T) {
 	}
 }
 
-func TestOutputCannotControlTheTerminal(t *testing.T) {
+func TestWithPrefix_replacesControlCharactersOnlyOnATerminal(t *testing.T) {
 	if got, want := string(runner.WithPrefix("p| ", []byte("a\tb\x1b[2J\nc\n"), true)), "p| a    b\ufffd[2J\np| c\n"; got != want {
 		t.Errorf("on a terminal %q; want %q", got, want)
 	}

@@ -127,7 +127,7 @@ func expectGone(t *testing.T, conn net.Conn) {
 	}
 }
 
-func TestOneInterruptLetsRunsFinish(t *testing.T) {
+func TestRun_letsRunsFinishAfterOneInterrupt(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
 	hark := c.separate("patient")
@@ -143,7 +143,7 @@ func TestOneInterruptLetsRunsFinish(t *testing.T) {
 	}
 }
 
-func TestASecondInterruptKillsProgramsAndTheirChildren(t *testing.T) {
+func TestRun_killsProgramsAndTheirChildrenAtASecondInterrupt(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
 	hark := c.separate("ignoresTerm")

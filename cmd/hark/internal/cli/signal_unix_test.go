@@ -94,7 +94,7 @@ func exitCode(t *testing.T, err error) int {
 	return exit.ExitCode()
 }
 
-func TestASecondInterruptEndsAtOnceWith130(t *testing.T) {
+func TestInterruptible_exitsWith130AtASecondInterrupt(t *testing.T) {
 	cmd, out := child(t, "stubborn", os.Args[0])
 	expectLine(t, out, "ready, SIGHUP ignored: false")
 	signalTo(t, cmd, os.Interrupt)
@@ -105,7 +105,7 @@ func TestASecondInterruptEndsAtOnceWith130(t *testing.T) {
 	}
 }
 
-func TestSIGTERMAndSIGHUPActAsInterrupts(t *testing.T) {
+func TestInterruptible_treatsSIGTERMAndSIGHUPAsInterrupts(t *testing.T) {
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGHUP} {
 		cmd, out := child(t, "stubborn", os.Args[0])
 		expectLine(t, out, "ready, SIGHUP ignored: false")
@@ -118,7 +118,7 @@ func TestSIGTERMAndSIGHUPActAsInterrupts(t *testing.T) {
 	}
 }
 
-func TestHangupIsIgnoredUnderNohup(t *testing.T) {
+func TestInterruptible_ignoresSIGHUPUnderNohup(t *testing.T) {
 	cmd, out := child(t, "stubborn", "sh", "-c", `trap '' HUP INT; exec "$0"`, os.Args[0])
 	expectLine(t, out, "ready, SIGHUP ignored: true")
 	signalTo(t, cmd, syscall.SIGHUP)
@@ -128,7 +128,7 @@ func TestHangupIsIgnoredUnderNohup(t *testing.T) {
 	_ = cmd.Wait()
 }
 
-func TestAClosedPipeIsAnErrorAndNoSignal(t *testing.T) {
+func TestInterruptible_makesAClosedPipeAnErrorInsteadOfASignal(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
 	cmd.Env = append(os.Environ(), childVariable+"=writer")
 	read, write, err := os.Pipe()

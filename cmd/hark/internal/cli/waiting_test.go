@@ -157,7 +157,7 @@ func TestNoWait_stillReconnects(t *testing.T) {
 	hark.prints("default/b")
 }
 
-func TestManagedFieldsAreShownWhereAsked(t *testing.T) {
+func TestWatch_showsManagedFieldsOnlyWhenAsked(t *testing.T) {
 	c := newCluster(t, harktest.Options{TrackManagedFields: true})
 	without, with := c.watch("pods", "-o", "json"), c.watch("pods", "-o", "json", "--show-managed-fields")
 	c.createPod("a")
@@ -168,7 +168,7 @@ func TestManagedFieldsAreShownWhereAsked(t *testing.T) {
 	}
 }
 
-func TestAKindThatCannotBeWatchedIsAnError(t *testing.T) {
+func TestWatch_failsForAKindThatCannotBeWatched(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.watch("tokenreviews")
 	if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "(MethodNotAllowed)") ||
@@ -177,7 +177,7 @@ func TestAKindThatCannotBeWatchedIsAnError(t *testing.T) {
 	}
 }
 
-func TestANamespaceThatDoesNotExistIsAnErrorOrWaitedFor(t *testing.T) {
+func TestWatch_failsOrWaitsForAMissingNamespace(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.watch("pods", "-n", "shop")
 	if code := hark.exit(); code != cmdutil.ExitError {
@@ -303,7 +303,7 @@ func TestWatch_endsWithoutAnErrorWhenItsOutputIsClosed(t *testing.T) {
 	}
 }
 
-func TestAFullDiskEndsTheWatchWithAnError(t *testing.T) {
+func TestWatch_failsOnAFullDisk(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.watch("pods")
 	hark.says("Watching")
@@ -327,7 +327,7 @@ func TestWatch_suggestsHTTPSToAServerThatNeedsIt(t *testing.T) {
 }
 
 // The server accepts connections but never answers.
-func TestASilentServerIsAnErrorAfter10Seconds(t *testing.T) {
+func TestWithTimeout_failsForASilentServer(t *testing.T) {
 	client, err := kube.New(&rest.Config{Host: "http://127.0.0.1:9"}, kube.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -51,7 +51,7 @@ func TestWatch_showsTheLifeOfAPod(t *testing.T) {
 	}
 }
 
-func TestObjectsThatExistComeFirstAsAdded(t *testing.T) {
+func TestWatch_printsExistingObjectsFirstAsAdded(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createPod("a")
 	c.createPod("b")

@@ -111,7 +111,7 @@ func printAll(t *testing.T, options Options, events []Event) string {
 	return string(out)
 }
 
-func TestEventsArePrintedAsRecorded(t *testing.T) {
+func TestPrinter_printsEventsAsRecorded(t *testing.T) {
 	several := []Kind{pod, deployment, secret, widget, note}
 	for name, options := range map[string]Options{
 		"text":            {},
@@ -158,7 +158,7 @@ func TestPrinter_showsTheStatusOfKubectl(t *testing.T) {
 	}
 }
 
-func TestEachJSONDocumentIsOneLineWithTheSchemaFirst(t *testing.T) {
+func TestPrinter_printsJSONOnOneLineWithTheSchemaFirst(t *testing.T) {
 	events := recordedEvents(t)
 	lines := strings.Split(strings.TrimSuffix(printAll(t, Options{Format: JSON, Diff: true}, events), "\n"), "\n")
 	if len(lines) != len(events) {
@@ -171,7 +171,7 @@ func TestEachJSONDocumentIsOneLineWithTheSchemaFirst(t *testing.T) {
 	}
 }
 
-func TestNoFormatShowsASecret(t *testing.T) {
+func TestPrinter_showsNoSecretInAnyFormat(t *testing.T) {
 	for _, format := range Formats() {
 		out := printAll(t, Options{Format: format, Diff: true}, recordedEvents(t))
 		for _, hidden := range []string{"aHVudGVyMg", "c2VjcmV0", "cm9vdA"} {
@@ -205,7 +205,7 @@ func TestNeeds_listsAllPartsThatArePrinted(t *testing.T) {
 	}
 }
 
-func TestKindsWithTheSameNameAreDistinguished(t *testing.T) {
+func TestPrinter_distinguishesKindsWithTheSameName(t *testing.T) {
 	core, grouped := Kind{Group: "", Version: "v1", Kind: "Event"}, Kind{Group: "events.k8s.io", Version: "v1", Kind: "Event"}
 	at := time.Date(2026, 3, 1, 1, 2, 3, 0, time.UTC)
 	got := printAll(t, Options{ShowKind: true, Kinds: []Kind{core, grouped}}, []Event{

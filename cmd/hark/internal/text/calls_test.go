@@ -114,7 +114,7 @@ func given(args []ast.Expr) (names []string, known bool) {
 }
 
 // The compiler does not check placeholders. A missing or misspelled one would be shown in braces.
-func TestEveryCallFillsThePlaceholders(t *testing.T) {
+func TestMessages_areUsedWithAllTheirPlaceholders(t *testing.T) {
 	messages := declared(t)
 	used := map[string]bool{}
 	calls := 0

@@ -53,7 +53,7 @@ func TestChinese_hasOneWordForOneThing(t *testing.T) {
 
 func isHan(r rune) bool { return unicode.Is(unicode.Han, r) }
 
-func TestSayFillsPlaceholdersInBothLanguages(t *testing.T) {
+func TestSay_fillsPlaceholdersInBothLanguages(t *testing.T) {
 	m := Message{en: "{a} before {b}", zh: "{b} 在 {a} 之后"}
 	if got, want := English.Say(m, "a", "{b}", "b", "2"), "{b} before 2"; got != want {
 		t.Errorf("Say = %q; want %q", got, want)
@@ -66,7 +66,7 @@ func TestSayFillsPlaceholdersInBothLanguages(t *testing.T) {
 	}
 }
 
-func TestWordsAgreeWithTheirNumbers(t *testing.T) {
+func TestSay_makesWordsAgreeWithTheirNumbers(t *testing.T) {
 	m := Message{en: "{n} {n:run|runs} of {m} {m:key|keys}: {n:it was|they were} good", zh: "{m} 个键共 {n} 次"}
 	for _, c := range []struct{ n, m, en, zh string }{
 		{"1", "2", "1 run of 2 keys: it was good", "2 个键共 1 次"},
@@ -83,7 +83,7 @@ func TestWordsAgreeWithTheirNumbers(t *testing.T) {
 var begun = regexp.MustCompile(`\{[a-z]+:`)
 
 // A counted word without its number would always be plural.
-func TestCountedWordsHaveANumber(t *testing.T) {
+func TestMessages_haveANumberForEachCountedWord(t *testing.T) {
 	for _, m := range catalogue(t) {
 		for _, word := range counted.FindAllStringSubmatch(m.en+m.zh, -1) {
 			if name := "{" + word[1] + "}"; !slices.Contains(placeholders(m.en), name) {
@@ -96,14 +96,14 @@ func TestCountedWordsHaveANumber(t *testing.T) {
 	}
 }
 
-func TestListJoinsAsTheLanguageDoes(t *testing.T) {
+func TestList_joinsAsTheLanguageDoes(t *testing.T) {
 	kinds := []string{"Pod", "Node"}
 	if en, zh := English.List(kinds), Chinese.List(kinds); en != "Pod, Node" || zh != "Pod、Node" {
 		t.Errorf("List = %q, %q", en, zh)
 	}
 }
 
-func TestDetectFollowsTheFlagThenTheLocale(t *testing.T) {
+func TestDetect_followsTheFlagThenTheLocale(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		flag string
@@ -143,7 +143,7 @@ func TestParseLang_rejectsUnknownLanguages(t *testing.T) {
 	}
 }
 
-func TestWidthCountsCells(t *testing.T) {
+func TestWidth_countsCells(t *testing.T) {
 	for s, want := range map[string]int{
 		"": 0, "pod": 3, "监听": 4, "新 Pod 加入": 11, "é": 1, "e\u0301": 1, "ｆｕｌｌ": 8, "｢ﾃｽﾄ｣": 5,
 		"\u200b": 0, "，": 2, "→": 1,
@@ -154,7 +154,7 @@ func TestWidthCountsCells(t *testing.T) {
 	}
 }
 
-func TestPadAndTruncateKeepColumns(t *testing.T) {
+func TestPadAndTruncate_keepColumns(t *testing.T) {
 	for _, s := range []string{"", "pod", "监听", "a监b听c", "e\u0301e\u0301e\u0301e\u0301"} {
 		for cells := 1; cells < 9; cells++ {
 			cut := Truncate(s, cells)
@@ -171,7 +171,7 @@ func TestPadAndTruncateKeepColumns(t *testing.T) {
 	}
 }
 
-func TestPrintableDisarmsTerminalSequences(t *testing.T) {
+func TestPrintable_replacesControlCharacters(t *testing.T) {
 	for s, want := range map[string]string{
 		"plain 中文 →":             "plain 中文 →",
 		"\x1b[2J":                "\ufffd[2J",

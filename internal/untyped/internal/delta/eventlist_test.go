@@ -65,7 +65,7 @@ func drain(p *eventList) []string {
 	return got
 }
 
-func TestChangesOfOneKeyCoalesceByTheRules(t *testing.T) {
+func TestEventList_coalescesChangesOfOneKey(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		changes []string
@@ -181,7 +181,7 @@ func TestPending_reportsAMergeAtTheNextMark(t *testing.T) {
 	}
 }
 
-func TestMarkComesAfterEarlierChanges(t *testing.T) {
+func TestEventList_keepsAMarkAfterEarlierChanges(t *testing.T) {
 	p := newEventList(0)
 	p.push(change("- > a@1"))
 	p.push(change("- > b@1"))
@@ -196,7 +196,7 @@ func TestMarkComesAfterEarlierChanges(t *testing.T) {
 
 // A model has the newest states, and a map that results from the events. Changes and calls of Pop
 // are random. In the end both maps are equal.
-func TestEventsLeadToTheNewestState(t *testing.T) {
+func TestEventList_leadsToTheNewestState(t *testing.T) {
 	for _, bound := range []int{0, 1, 7, 1000} {
 		seed := rand.Uint64()
 		t.Run(fmt.Sprintf("bound %d seed %d", bound, seed), func(t *testing.T) {

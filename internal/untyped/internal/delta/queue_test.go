@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 )
 
-func TestPopBlocksUntilSomethingIsPushed(t *testing.T) {
+func TestPop_blocksUntilSomethingIsPushed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := New(0)
 		got := make(chan string)
@@ -58,7 +58,7 @@ func TestPush_doesNotWakeTheReader(t *testing.T) {
 	})
 }
 
-func TestPopEndsWithItsContext(t *testing.T) {
+func TestPop_endsWithItsContext(t *testing.T) {
 	q := New(0)
 	q.Push(change("- > a@1"))
 	cause := errors.New("enough")

@@ -26,9 +26,9 @@ func TestStore_keepsPodsSmall(t *testing.T) {
 	}
 }
 
-// TestVersionsOutliveACompactStore reads objects after their newer versions, similar objects and the store
-// were dropped.
-func TestVersionsOutliveACompactStore(t *testing.T) {
+// TestStore_keepsHeldVersionsReadableAfterItIsDropped reads objects after their newer versions, similar
+// objects and the store were dropped.
+func TestStore_keepsHeldVersionsReadableAfterItIsDropped(t *testing.T) {
 	_, w := New(Options{})
 	var held, want []*wire.Object
 	for generation := range 6 {
@@ -52,8 +52,8 @@ func TestVersionsOutliveACompactStore(t *testing.T) {
 	}
 }
 
-// TestCompactStoreKeepsOneKeyForAllVersions checks that new versions share the key of the old one.
-func TestCompactStoreKeepsOneKeyForAllVersions(t *testing.T) {
+// TestStore_keepsOneKeyForAllVersions checks that new versions share the key of the old one.
+func TestStore_keepsOneKeyForAllVersions(t *testing.T) {
 	_, w := New(Options{})
 	for i := range 10 {
 		w.Put(podObject(i, 0), false)
@@ -64,8 +64,8 @@ func TestCompactStoreKeepsOneKeyForAllVersions(t *testing.T) {
 	}
 }
 
-// TestCompactStoreIsReadWhileItIsWritten is for the race detector. Each read must return a complete version.
-func TestCompactStoreIsReadWhileItIsWritten(t *testing.T) {
+// TestStore_isReadWhileItIsWritten is for the race detector. Each read must return a complete version.
+func TestStore_isReadWhileItIsWritten(t *testing.T) {
 	const pods, generations = 40, 5
 	versions := map[string][]byte{}
 	var all []*wire.Object
@@ -115,8 +115,8 @@ func TestCompactStoreIsReadWhileItIsWritten(t *testing.T) {
 	}
 }
 
-// TestCompactStoreReturnsObservations calls Observe, whose objects are not compacted.
-func TestCompactStoreReturnsObservations(t *testing.T) {
+// TestStore_returnsObservationsOfCompactedObjects calls Observe, whose objects are not compacted.
+func TestStore_returnsObservationsOfCompactedObjects(t *testing.T) {
 	s, w := New(Options{})
 	w.Put(podObject(1, 0), false)
 	w.Advance(podObject(1, 0).Version())

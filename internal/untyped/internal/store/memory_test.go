@@ -15,8 +15,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// TestRemovingMostObjectsFreesTheirMemory is case C21.
-func TestRemovingMostObjectsFreesTheirMemory(t *testing.T) {
+// TestDelete_freesTheMemoryOfRemovedObjects is case C21.
+func TestDelete_freesTheMemoryOfRemovedObjects(t *testing.T) {
 	const n = 20_000
 	var o Options
 	o.Indexes = map[string]IndexFunc{"name": Label("name")}

@@ -132,7 +132,7 @@ func TestObserveRemoval_keepsABoundedNumberOfTombstones(t *testing.T) {
 	}
 }
 
-func TestObservationsAreInEveryRead(t *testing.T) {
+func TestObserve_showsTheObjectInEveryRead(t *testing.T) {
 	s, w := reachedStore()
 	w.Put(watchtest.Object("other@4", "color", "red"), false)
 	if !w.Observe(watchtest.Object("o@7", "color", "blue")) || !w.Observe(watchtest.Object("new@8", "color", "blue")) {
@@ -172,7 +172,7 @@ func texts(objects []*wire.Object) []string {
 	return out
 }
 
-func TestIndexFunctionThatFailsAtAnObservationIsCounted(t *testing.T) {
+func TestObserve_countsAFailingIndexFunction(t *testing.T) {
 	s, w := New(Options{Indexes: map[string]IndexFunc{"digit": byVersionDigit}})
 	w.Advance(wire.ParseVersion("1"))
 	if !w.Observe(watchtest.Object("a@8")) || s.Stats().IndexFailures != 1 {
@@ -199,7 +199,7 @@ type observing struct {
 
 // Events, lists and responses arrive in random order. Reads must return the newest version of the
 // watch, or a newer response.
-func TestObservationsAgainstAModel(t *testing.T) {
+func TestObserve_agreesWithAModel(t *testing.T) {
 	for range 100 {
 		seed := rand.Uint64()
 		s, w := New(Options{Indexes: map[string]IndexFunc{"parity": byParity}})
@@ -364,7 +364,7 @@ func parities(objects map[watch.Key]*wire.Object) map[string][]string {
 
 // Two goroutines call Observe, and one delivers the events. A reader must never get an older
 // version.
-func TestReadsNeverGoBackWhileResponsesAndEventsRace(t *testing.T) {
+func TestObserve_neverLetsReadsGoBackInARaceWithEvents(t *testing.T) {
 	s, w := reachedStore()
 	const last = 5000
 	var writing, reading sync.WaitGroup

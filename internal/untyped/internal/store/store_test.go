@@ -15,7 +15,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-func TestPutKeepsTheNewestVersion(t *testing.T) {
+func TestPut_keepsTheNewestVersion(t *testing.T) {
 	for _, tc := range []struct {
 		name, have, put string
 		force           bool
@@ -82,7 +82,7 @@ func TestEnd_returnsObjectsMissingInAList(t *testing.T) {
 	}
 }
 
-func TestAllIsASnapshot(t *testing.T) {
+func TestAll_isASnapshot(t *testing.T) {
 	s, w := New(Options{})
 	for i := range 10 {
 		w.Put(watchtest.Object(fmt.Sprintf("k%d@1", i)), false)
@@ -108,7 +108,7 @@ func byVersionDigit(dst []string, o *wire.Object) ([]string, error) {
 	}
 }
 
-func TestFailingIndexFunctionLeavesTheObjectReadable(t *testing.T) {
+func TestPut_storesAnObjectWhoseIndexFunctionFails(t *testing.T) {
 	s, w := New(Options{Indexes: map[string]IndexFunc{"digit": byVersionDigit}})
 	for _, text := range []string{"a@1", "b@8", "c@9"} {
 		w.Put(watchtest.Object(text), false)
@@ -182,8 +182,8 @@ func TestPut_keepsTheNewestVersionInOneList(t *testing.T) {
 	}
 }
 
-// TestRandomWritesAgreeWithAMap compares the store and its indexes with a map.
-func TestRandomWritesAgreeWithAMap(t *testing.T) {
+// TestStore_agreesWithAMapUnderRandomWrites compares the store and its indexes with a map.
+func TestStore_agreesWithAMapUnderRandomWrites(t *testing.T) {
 	var o Options
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

@@ -9,7 +9,7 @@ import (
 	"github.com/gocampus/hark/internal/wire"
 )
 
-func TestWaitVersionWakesWhenTheVersionIsReached(t *testing.T) {
+func TestWaitVersion_wakesWhenTheVersionIsReached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := New(Options{})
 		w.Advance(wire.ParseVersion("5"))
@@ -38,7 +38,7 @@ func TestWaitVersionWakesWhenTheVersionIsReached(t *testing.T) {
 	})
 }
 
-func TestWaitVersionEndsWithItsContext(t *testing.T) {
+func TestWaitVersion_endsWithItsContext(t *testing.T) {
 	s, w := New(Options{})
 	cause := errors.New("enough")
 	ctx, cancel := context.WithCancelCause(t.Context())

@@ -29,7 +29,7 @@ func TestMedian_doesNotChangeItsSamples(t *testing.T) {
 	}
 }
 
-func TestALineShowsWhetherTheGoalIsReached(t *testing.T) {
+func TestLine_showsWhetherTheGoalIsReached(t *testing.T) {
 	for _, c := range []struct {
 		line Line
 		want string
@@ -45,7 +45,7 @@ func TestALineShowsWhetherTheGoalIsReached(t *testing.T) {
 	}
 }
 
-func TestValuesAreShownInAReadableSize(t *testing.T) {
+func TestFormat_showsValuesInAReadableSize(t *testing.T) {
 	for _, c := range []struct {
 		value float64
 		unit  Unit
@@ -60,7 +60,7 @@ func TestValuesAreShownInAReadableSize(t *testing.T) {
 	}
 }
 
-func TestOnlyTheTextBetweenTheMarkersIsReplaced(t *testing.T) {
+func TestReplaceFile_replacesOnlyTheTextBetweenTheMarkers(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "perf.md")
 	if err := os.WriteFile(name, []byte("before\n"+Begin+"\nold\n"+End+"\nafter\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -130,7 +130,7 @@ func TestCheckFile_rejectsDocumentsThatCannotBeReplaced(t *testing.T) {
 	}
 }
 
-func TestADocumentWithoutMarkersIsNotChanged(t *testing.T) {
+func TestReplace_rejectsADocumentWithoutOnePairOfMarkers(t *testing.T) {
 	for _, document := range []string{"", Begin, End, End + Begin, Begin + Begin + End, Begin + End + End} {
 		if got, err := Replace([]byte(document), "new"); err == nil {
 			t.Errorf("Replace(%q) = %q; want an error", document, got)
@@ -155,7 +155,7 @@ func TestMergeFile_keepsTheOtherRows(t *testing.T) {
 	}
 }
 
-func TestATableHasARowForEachLine(t *testing.T) {
+func TestTable_hasARowForEachLine(t *testing.T) {
 	got := Table([]Line{{Name: "a", Work: "w", Base: 2, Hark: 1, Unit: Seconds, Ratio: 2, Goal: 3, BaseSpread: 0.2, Spread: 0.07}, {Name: "b"}})
 	if !strings.Contains(got, "| a | w | 2.00s | 1.00s | 2.00 | 3 | FAIL | 20 % | 7 % |\n") || strings.Count(got, "\n") != 4 {
 		t.Errorf("Table = %s", got)

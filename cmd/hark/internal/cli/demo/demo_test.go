@@ -39,7 +39,7 @@ func closed(c <-chan struct{}) bool {
 	}
 }
 
-func TestAPartOfTheDemoHasATimeout(t *testing.T) {
+func TestAwait_timesOutAndNamesThePartOfTheDemo(t *testing.T) {
 	for lang, want := range map[text.Lang]string{
 		"en": "error: part 2 of the demo made no progress within 30s: context deadline exceeded",
 		"zh": "error: 演示的第 2 部分在 30s 内没有进展：context deadline exceeded",

@@ -66,7 +66,7 @@ func expectRequests(t *testing.T, runs []*hook.Request, want ...string) {
 	}
 }
 
-func TestARunGetsItsCauses(t *testing.T) {
+func TestEngine_givesARunItsCauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{}, nil)
 		w.deliver(pods, "a", watch.CauseInitial)
@@ -81,7 +81,7 @@ func TestARunGetsItsCauses(t *testing.T) {
 	})
 }
 
-func TestChangesDuringARunAreMerged(t *testing.T) {
+func TestEngine_mergesChangesDuringARun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{}, func(context.Context, *hook.Request) (hook.Result, error) {
 			time.Sleep(time.Second)
@@ -108,7 +108,7 @@ func TestChangesDuringARunAreMerged(t *testing.T) {
 	})
 }
 
-func TestARetryAlsoGetsNewChanges(t *testing.T) {
+func TestEngine_givesARetryTheNewChangesToo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mended atomic.Bool
 		w := begin(t, settings{Backoff: workqueue.Backoff{Base: time.Minute}}, func(context.Context, *hook.Request) (hook.Result, error) {
@@ -137,7 +137,7 @@ func TestARetryAlsoGetsNewChanges(t *testing.T) {
 	})
 }
 
-func TestAnIgnoredDeletionEndsTheRetries(t *testing.T) {
+func TestWhen_endsTheRetriesAtAnIgnoredDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{
 			Backoff: workqueue.Backoff{Base: time.Minute},
@@ -165,7 +165,7 @@ func TestAnIgnoredDeletionEndsTheRetries(t *testing.T) {
 	})
 }
 
-func TestOutcomesFollowFromTheResultOfTheProgram(t *testing.T) {
+func TestEngine_takesTheOutcomeFromTheResultOfTheProgram(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tries := map[string]int{}
 		w := begin(t, settings{MaxTries: 3, Workers: 1}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
@@ -216,7 +216,7 @@ func TestOutcomesFollowFromTheResultOfTheProgram(t *testing.T) {
 	})
 }
 
-func TestAParkedKeyRunsAgainWhenItsObjectChanges(t *testing.T) {
+func TestEngine_runsAParkedKeyAgainWhenItsObjectChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
 			return hook.Result{}, &hook.ParkError{Reason: "no"}
@@ -235,7 +235,7 @@ func TestAParkedKeyRunsAgainWhenItsObjectChanges(t *testing.T) {
 	})
 }
 
-func TestAFailingKeyDelaysNoOther(t *testing.T) {
+func TestEngine_delaysNoOtherKeyForAFailingOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{Workers: 1, Backoff: workqueue.Backoff{Base: time.Second}}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
 			if r.Key.Name == "bad" {
@@ -256,7 +256,7 @@ func TestAFailingKeyDelaysNoOther(t *testing.T) {
 	})
 }
 
-func TestKeysOfDifferentKindsWithOneNameAreDifferent(t *testing.T) {
+func TestEngine_separatesKindsWithOneObjectName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{Workers: 4}, func(context.Context, *hook.Request) (hook.Result, error) {
 			time.Sleep(time.Second)
@@ -271,7 +271,7 @@ func TestKeysOfDifferentKindsWithOneNameAreDifferent(t *testing.T) {
 	})
 }
 
-func TestOnceEndsWhenExistingKeysAreDoneOrParked(t *testing.T) {
+func TestOnce_endsWhenExistingKeysAreDoneOrParked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{Once: true, MaxTries: 2}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
 			switch {
@@ -297,7 +297,7 @@ func TestOnceEndsWhenExistingKeysAreDoneOrParked(t *testing.T) {
 	})
 }
 
-func TestOnceEndsAtOnceWithoutObjects(t *testing.T) {
+func TestOnce_endsAtOnceWithoutObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{Once: true}, nil)
 		w.synced()
@@ -307,7 +307,7 @@ func TestOnceEndsAtOnceWithoutObjects(t *testing.T) {
 	})
 }
 
-func TestAFeedThatFailsEndsTheEngine(t *testing.T) {
+func TestEngine_endsWithTheErrorOfItsFeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{}, nil)
 		w.feed <- errWrong
@@ -317,7 +317,7 @@ func TestAFeedThatFailsEndsTheEngine(t *testing.T) {
 	})
 }
 
-func TestRunsMayFinishWithinTheGracePeriod(t *testing.T) {
+func TestGrace_letsRunsFinishUntilItEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{Grace: time.Minute}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
 			wait := 30 * time.Second
@@ -343,7 +343,7 @@ func TestRunsMayFinishWithinTheGracePeriod(t *testing.T) {
 	})
 }
 
-func TestARunThatTakesTooLongIsAFailure(t *testing.T) {
+func TestTimeout_failsARunThatTakesTooLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{Timeout: time.Minute, MaxTries: 1}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
 			if left := time.Until(*r.Deadline); left != time.Minute {
@@ -360,7 +360,7 @@ func TestARunThatTakesTooLongIsAFailure(t *testing.T) {
 	})
 }
 
-func TestOnlySelectedChangesCauseRuns(t *testing.T) {
+func TestOnAndWhen_selectTheChangesThatCauseRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{
 			On: map[watch.EventType]bool{watch.EventModified: true},
@@ -387,7 +387,7 @@ func TestOnlySelectedChangesCauseRuns(t *testing.T) {
 	})
 }
 
-func TestAnIgnoredDeletionRemovesAQueuedRun(t *testing.T) {
+func TestOn_removesAQueuedRunAtAnIgnoredDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventAdded: true}, Debounce: time.Second}, nil)
 		w.set(pods, "a")
@@ -397,7 +397,7 @@ func TestAnIgnoredDeletionRemovesAQueuedRun(t *testing.T) {
 	})
 }
 
-func TestDebounceHasALimit(t *testing.T) {
+func TestDebounce_hasALimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{Debounce: time.Second}, nil)
 		w.deliver(pods, "old", watch.CauseInitial)
@@ -420,7 +420,7 @@ func TestDebounceHasALimit(t *testing.T) {
 	})
 }
 
-func TestResyncRunsOnlyIdleKeys(t *testing.T) {
+func TestResync_runsOnlyIdleKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var fails atomic.Bool
 		w := begin(t, settings{Backoff: workqueue.Backoff{Base: time.Hour}}, func(context.Context, *hook.Request) (hook.Result, error) {
@@ -439,7 +439,7 @@ func TestResyncRunsOnlyIdleKeys(t *testing.T) {
 	})
 }
 
-func TestAnObjectThatCannotBeReadIsParked(t *testing.T) {
+func TestEngine_parksAnObjectThatCannotBeRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{}, nil)
 		broken := pods

@@ -85,7 +85,7 @@ func TestHotLoop_ofAnotherWriterLosesNoChangeAndEnds(t *testing.T) {
 	})
 }
 
-func TestAParkedKeyIsNotRunForWritesOfItsRun(t *testing.T) {
+func TestEngine_keepsAKeyParkedAfterWritesDuringItsRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w *world
 		w = begin(t, settings{Named: true}, func(context.Context, *hook.Request) (hook.Result, error) {
@@ -111,7 +111,7 @@ func TestAParkedKeyIsNotRunForWritesOfItsRun(t *testing.T) {
 	})
 }
 
-func TestWritesOfARunDoNotShortenItsBackoff(t *testing.T) {
+func TestEngine_keepsTheBackoffAfterWritesOfARun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w *world
 		writes := func(err error) func(context.Context, *hook.Request) (hook.Result, error) {
@@ -146,7 +146,7 @@ func TestWritesOfARunDoNotShortenItsBackoff(t *testing.T) {
 	})
 }
 
-func TestAParkedKeyIsNotRunForItsOwnWrite(t *testing.T) {
+func TestEngine_keepsAKeyParkedAfterALateWriteOfItsRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{Named: true}, func(context.Context, *hook.Request) (hook.Result, error) {
 			return hook.Result{}, &hook.ParkError{Reason: "no"}

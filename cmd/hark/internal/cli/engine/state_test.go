@@ -22,7 +22,7 @@ import (
 
 func alwaysFails(context.Context, *hook.Request) (hook.Result, error) { return hook.Result{}, errWrong }
 
-func TestParkedKeysAndFailuresSurviveARestart(t *testing.T) {
+func TestState_keepsParkedKeysAndFailuresOverARestart(t *testing.T) {
 	var kept *State
 	options := settings{MaxTries: 5, Backoff: workqueue.Backoff{Base: time.Hour, Max: 100 * time.Hour}, Save: func(s *State) error { kept = s; return nil }}
 	synctest.Test(t, func(t *testing.T) {
@@ -81,7 +81,7 @@ func TestParkedKeysAndFailuresSurviveARestart(t *testing.T) {
 	}
 }
 
-func TestARestartKeepsStateForKeysThatNeedAChange(t *testing.T) {
+func TestState_keepsKeysThatNeedAChangeOverARestart(t *testing.T) {
 	parked := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	kept := &State{Keys: []SavedKey{
 		{Resource: "pods", Namespace: "default", Name: "fails", ResourceVersion: "7", Tries: 2, Failures: 2, Error: "no"},
@@ -144,7 +144,7 @@ func TestLockState_refusesASecondProcess(t *testing.T) {
 	unlock()
 }
 
-func TestAFailedSaveIsReportedAndRetried(t *testing.T) {
+func TestSave_isReportedAndRetriedAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		saves, complaints := 0, 0
 		full := errors.New("no space left")
@@ -159,7 +159,7 @@ func TestAFailedSaveIsReportedAndRetried(t *testing.T) {
 	})
 }
 
-func TestAStateFileIsReadAsItWasWritten(t *testing.T) {
+func TestReadState_readsWhatWriteStateWrote(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state")
 	if s, err := ReadState(path); err != nil || len(s.Keys) != 0 {
 		t.Errorf("no file: %+v, %v; want an empty state", s, err)
@@ -182,7 +182,7 @@ func TestAStateFileIsReadAsItWasWritten(t *testing.T) {
 	}
 }
 
-func TestALinkToAStateFileStays(t *testing.T) {
+func TestWriteState_keepsALinkToTheFile(t *testing.T) {
 	dir := t.TempDir()
 	link := filepath.Join(dir, "link")
 	if err := os.Symlink("state", link); err != nil {
@@ -201,13 +201,13 @@ func TestALinkToAStateFileStays(t *testing.T) {
 	}
 }
 
-func TestADeviceIsNoStateFile(t *testing.T) {
+func TestReadState_rejectsADevice(t *testing.T) {
 	if _, err := ReadState(os.DevNull); !errors.Is(err, ErrNoState) {
 		t.Errorf("%v; want ErrNoState", err)
 	}
 }
 
-func TestInvalidStateFilesAreRejected(t *testing.T) {
+func TestParseState_rejectsInvalidFiles(t *testing.T) {
 	for _, content := range []string{"{]", `{"schema":"other"}`, `{"keys":[]}`, `{"schema":"` + stateSchema + `","keys":[{}]}`, "a diary"} {
 		if _, err := parseState([]byte(content)); !errors.Is(err, ErrNoState) {
 			t.Errorf("%s: %v; want ErrNoState", content, err)

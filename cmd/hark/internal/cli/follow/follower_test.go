@@ -91,7 +91,7 @@ func configMap(n int) *corev1.ConfigMap {
 }
 
 // If the reader blocks, memory stays limited: changes of one object are merged and counted.
-func TestSlowOutputMergesAndCountsChanges(t *testing.T) {
+func TestFollower_mergesAndCountsChangesForASlowOutput(t *testing.T) {
 	const changes, waiting = 200, 8
 	out := &valve{reached: make(chan struct{}), open: make(chan struct{}), lines: make(chan string, changes+1)}
 	f := begin(t, Options{Printer: printer.New(printer.Options{Format: printer.JSON}), Out: out, Waiting: waiting})
@@ -141,7 +141,7 @@ func TestSlowOutputMergesAndCountsChanges(t *testing.T) {
 
 var errEnough = errors.New("the test has seen enough")
 
-func TestRunReturnsTheErrorOfTheOutput(t *testing.T) {
+func TestRun_returnsTheErrorOfTheOutput(t *testing.T) {
 	reader, writer := io.Pipe()
 	_ = reader.Close()
 	f := begin(t, Options{Printer: printer.New(printer.Options{}), Out: writer})
@@ -153,7 +153,7 @@ func TestRunReturnsTheErrorOfTheOutput(t *testing.T) {
 	}
 }
 
-func TestRunReturnsTheErrorOfATarget(t *testing.T) {
+func TestRun_returnsTheErrorOfATarget(t *testing.T) {
 	client, err := kube.New(harktest.Start(t).Config(), kube.Options{})
 	if err != nil {
 		t.Fatal(err)

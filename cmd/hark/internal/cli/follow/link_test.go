@@ -39,7 +39,7 @@ func failing(phase watch.Phase, kind watch.ErrorType, message string) watch.Stat
 
 var well = watch.Status{Phase: watch.PhaseWatching, Synced: true}
 
-func TestALostConnectionIsReportedOnce(t *testing.T) {
+func TestConnectionReporter_reportsALostConnectionOnce(t *testing.T) {
 	refused := failing(watch.PhaseWaiting, watch.ErrorUnavailable, "refused")
 	got := messages(&connectionReporter{kind: pods}, text.English,
 		well, refused,
@@ -56,7 +56,7 @@ func TestALostConnectionIsReportedOnce(t *testing.T) {
 	}
 }
 
-func TestAShortDisconnectionIsReportedToo(t *testing.T) {
+func TestConnectionReporter_reportsAShortDisconnectionToo(t *testing.T) {
 	got := messages(&connectionReporter{kind: pods}, text.English,
 		well, failing(watch.PhaseWatching, watch.ErrorUnavailable, "reset"), well)
 	want := []string{
@@ -68,7 +68,7 @@ func TestAShortDisconnectionIsReportedToo(t *testing.T) {
 	}
 }
 
-func TestANewReasonIsReported(t *testing.T) {
+func TestConnectionReporter_reportsANewReason(t *testing.T) {
 	got := messages(&connectionReporter{kind: pods, namespace: "shop"}, text.Chinese,
 		failing(watch.PhaseWaiting, watch.ErrorUnavailable, "refused"),
 		failing(watch.PhaseWaiting, watch.ErrorForbidden, `pods is forbidden: User "u" cannot list resource "pods"`),
@@ -85,7 +85,7 @@ func TestANewReasonIsReported(t *testing.T) {
 	}
 }
 
-func TestErrorsWithAWorkaroundAreNotReported(t *testing.T) {
+func TestConnectionReporter_omitsErrorsWithAWorkaround(t *testing.T) {
 	got := messages(&connectionReporter{kind: pods}, text.English,
 		failing(watch.PhaseStreaming, watch.ErrorInvalid, "sendInitialEvents is forbidden"), // an old server without streaming lists
 		failing(watch.PhaseListing, watch.ErrorInvalid, "sendInitialEvents is forbidden"),
@@ -96,7 +96,7 @@ func TestErrorsWithAWorkaroundAreNotReported(t *testing.T) {
 	}
 }
 
-func TestTheCheckNamesTheMissingVerbAndTheScope(t *testing.T) {
+func TestConnectionReporter_namesTheMissingVerbAndTheScope(t *testing.T) {
 	nodes := kube.Kind{GVR: schema.GroupVersionResource{Version: "v1", Resource: "nodes"}}
 	for _, tc := range []struct {
 		link    connectionReporter
@@ -114,7 +114,7 @@ func TestTheCheckNamesTheMissingVerbAndTheScope(t *testing.T) {
 	}
 }
 
-func TestEveryKindOfErrorHasAMessage(t *testing.T) {
+func TestConnectionReporter_hasAMessageForEveryErrorType(t *testing.T) {
 	for kind := watch.ErrorUnavailable; kind < watch.ErrorBadObject; kind++ {
 		for _, lang := range []text.Lang{text.English, text.Chinese} {
 			got := messages(&connectionReporter{kind: pods}, lang, failing(watch.PhaseWaiting, kind, "the reason"))
@@ -128,7 +128,7 @@ func TestEveryKindOfErrorHasAMessage(t *testing.T) {
 	}
 }
 
-func TestOnlyAFirstRejectionIsFinal(t *testing.T) {
+func TestIsPermanent_holdsOnlyForAFirstRejection(t *testing.T) {
 	for _, tc := range []struct {
 		status watch.Status
 		want   bool
@@ -151,7 +151,7 @@ func TestOnlyAFirstRejectionIsFinal(t *testing.T) {
 	}
 }
 
-func TestANameIsAddedToTheFieldSelector(t *testing.T) {
+func TestFieldSelector_addsTheName(t *testing.T) {
 	for _, tc := range [][3]string{
 		{"", "", ""}, {"a=b", "", "a=b"}, {"", "tmp", "metadata.name=tmp"}, {"a=b", "tmp", "metadata.name=tmp,a=b"},
 	} {
@@ -162,7 +162,7 @@ func TestANameIsAddedToTheFieldSelector(t *testing.T) {
 }
 
 // While the server is down, each reason is printed once, with a hint where to look.
-func TestAReasonIsReadable(t *testing.T) {
+func TestConnectionReporter_printsEachReasonOnceWithAHint(t *testing.T) {
 	failed := func(err error) watch.Status {
 		return watch.Status{Phase: watch.PhaseWaiting, Reason: &watch.Error{Type: watch.ErrorUnavailable, Message: "watch pods: " + err.Error(), Err: err}}
 	}
@@ -200,7 +200,7 @@ func TestAReasonIsReadable(t *testing.T) {
 	}
 }
 
-func TestTheMessageOfTheServerIsShown(t *testing.T) {
+func TestReasonOf_keepsTheMessageOfTheServer(t *testing.T) {
 	unavailable := &watch.Error{Type: watch.ErrorUnavailable, Code: 503, Message: "the server is currently unable to handle the request"}
 	if got := reasonOf(unavailable, text.English); got.message != unavailable.Message || got.unreachable {
 		t.Errorf("%+v; want the server's words", got)

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-func TestOnlyAnExactAnswerIsParsed(t *testing.T) {
+func TestLooksLikeAnswer_acceptsOnlyAnExactAnswer(t *testing.T) {
 	for line, want := range map[string]bool{
 		`{}`: true, ` { } `: true, `{"park":"x"}`: true, `{"requeueAfter":"1s"}`: true, `{"retry":true}`: true, `{"error":""}`: true,
 		``: false, `{`: false, `{} {}`: false, `[]`: false, `null`: false, `{"park":1}`: false, `{"other":1}`: false, `{"park":"x","a":1}`: false,

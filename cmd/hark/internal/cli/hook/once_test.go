@@ -116,7 +116,7 @@ func TestOnce_combinesExitCodeAndAnswer(t *testing.T) {
 	}
 }
 
-func TestAProgramGetsTheWholeRequest(t *testing.T) {
+func TestOnce_givesTheProgramTheWholeRequest(t *testing.T) {
 	var out collected
 	r := question("we$b {name}")
 	once := &Once{Command: command("show", "{namespace}/{kind} {}", "$HOME;*", "{other}", "--", "{name}"), Output: &out}
@@ -141,7 +141,7 @@ func TestAProgramGetsTheWholeRequest(t *testing.T) {
 	}
 }
 
-func TestADeletedObjectIsNullWithItsLastState(t *testing.T) {
+func TestRequest_hasNullAndTheLastStateForADeletedObject(t *testing.T) {
 	r := question("web")
 	r.Object, r.Last, r.Deadline = nil, r.Object, nil
 	line, err := r.jsonLine()
@@ -160,7 +160,7 @@ func TestADeletedObjectIsNullWithItsLastState(t *testing.T) {
 	}
 }
 
-func TestAHundredMegabytesPassThrough(t *testing.T) {
+func TestOnce_passesOnAHundredMegabytes(t *testing.T) {
 	out := collected{forget: true}
 	once := &Once{Command: command("flood"), Output: &out}
 	result, err := once.Run(t.Context(), question("web"))
@@ -169,7 +169,7 @@ func TestAHundredMegabytesPassThrough(t *testing.T) {
 	}
 }
 
-func TestBinaryOutputLosesNoByte(t *testing.T) {
+func TestOnce_losesNoByteOfBinaryOutput(t *testing.T) {
 	var out collected
 	once := &Once{Command: command("binary"), Output: &out}
 	if _, err := once.Run(t.Context(), question("web")); err != nil {
@@ -197,14 +197,14 @@ func soon(t *testing.T) context.Context {
 	return ctx
 }
 
-func TestAProgramThatExceedsItsTimeIsStopped(t *testing.T) {
+func TestOnce_stopsAProgramThatExceedsItsTime(t *testing.T) {
 	once := &Once{Command: command("endless"), Output: &collected{}, KillAfter: 50 * time.Millisecond}
 	if _, err := once.Run(soon(t), question("web")); err != errTime {
 		t.Errorf("error %v; want the cause", err)
 	}
 }
 
-func TestAProgramNeedNotReadItsInput(t *testing.T) {
+func TestOnce_allowsAProgramToIgnoreItsInput(t *testing.T) {
 	once := &Once{Command: command("readsNothing"), Output: &collected{}}
 	r := question("web")
 	r.Object["huge"] = strings.Repeat("x", 1<<20)
@@ -213,7 +213,7 @@ func TestAProgramNeedNotReadItsInput(t *testing.T) {
 	}
 }
 
-func TestAMissingProgramIsAFailure(t *testing.T) {
+func TestOnce_failsForAMissingProgram(t *testing.T) {
 	once := &Once{Command: Command{Path: os.Args[0] + "-is-not-there"}, Output: &collected{}}
 	if _, err := once.Run(t.Context(), question("web")); err == nil {
 		t.Error("no error")

@@ -88,7 +88,7 @@ func ask(t *testing.T, s *Stream, name string) string {
 	return "done"
 }
 
-func TestAnswersBecomeOutcomes(t *testing.T) {
+func TestStream_turnsAnswersIntoOutcomes(t *testing.T) {
 	s, out := newStream(t, "answer")
 	for _, tc := range [][2]string{
 		{"a", "done"}, {"requeue", "requeue 30s"}, {"park", "park: no such team"}, {"retry", "again"},
@@ -106,7 +106,7 @@ func TestAnswersBecomeOutcomes(t *testing.T) {
 	}
 }
 
-func TestACrashIsAFailureAndTheNextRequestHasANewProgram(t *testing.T) {
+func TestStream_failsAtACrashAndStartsANewProgram(t *testing.T) {
 	s, _ := newStream(t, "answer")
 	first := ask(t, s, "pid")
 	for _, tc := range [][2]string{
@@ -135,7 +135,7 @@ func TestStream_waitsLongerAfterEachCrash(t *testing.T) {
 	}
 }
 
-func TestAProgramThatDoesNotAnswerHasATimeout(t *testing.T) {
+func TestStream_timesOutWithoutAnAnswer(t *testing.T) {
 	s, _ := newStream(t, "answer")
 	before := ask(t, s, "pid")
 	if _, err := s.Run(soon(t), question("silent")); !errors.Is(err, errTime) || !errors.Is(err, ErrSilent) {
@@ -146,7 +146,7 @@ func TestAProgramThatDoesNotAnswerHasATimeout(t *testing.T) {
 	}
 }
 
-func TestAnUnreadRequestHasATimeout(t *testing.T) {
+func TestStream_timesOutOnAnUnreadRequest(t *testing.T) {
 	s, _ := newStream(t, "endless")
 	r := question("a")
 	r.Object["huge"] = strings.Repeat("x", 1<<20) // exceeds the buffer of a pipe
@@ -155,7 +155,7 @@ func TestAnUnreadRequestHasATimeout(t *testing.T) {
 	}
 }
 
-func TestAProgramThatClosesItsInputIsReplaced(t *testing.T) {
+func TestStream_replacesAProgramThatClosesItsInput(t *testing.T) {
 	s, _ := newStream(t, "closer")
 	if got := ask(t, s, "a"); got != "done" {
 		t.Errorf("%s; want done", got)
@@ -168,7 +168,7 @@ func TestAProgramThatClosesItsInputIsReplaced(t *testing.T) {
 	}
 }
 
-func TestConcurrentRunsHaveTheirOwnPrograms(t *testing.T) {
+func TestStream_givesConcurrentRunsTheirOwnPrograms(t *testing.T) {
 	const workers = 4
 	s, _ := newStream(t, "answer")
 	pids := make(chan string, workers)

@@ -83,7 +83,7 @@ func ended() context.Context {
 	return ctx
 }
 
-func TestGrandchildrenThatIgnoreTermAreKilled(t *testing.T) {
+func TestWait_killsGrandchildrenThatIgnoreTerm(t *testing.T) {
 	line := newLifeline(t)
 	var out safeBuffer
 	s := program("parent", line.env())
@@ -94,7 +94,7 @@ func TestGrandchildrenThatIgnoreTermAreKilled(t *testing.T) {
 	expectEnd(t, grandchild)
 }
 
-func TestAProgramGetsTermBeforeItIsKilled(t *testing.T) {
+func TestWait_sendsTermBeforeItKills(t *testing.T) {
 	line := newLifeline(t)
 	var out safeBuffer
 	s := program("polite", line.env())
@@ -107,7 +107,7 @@ func TestAProgramGetsTermBeforeItIsKilled(t *testing.T) {
 	}
 }
 
-func TestChildrenThatOutliveTheirProgramAreEnded(t *testing.T) {
+func TestWait_endsChildrenThatOutliveTheirProgram(t *testing.T) {
 	line := newLifeline(t)
 	turn, going, err := os.Pipe()
 	if err != nil {

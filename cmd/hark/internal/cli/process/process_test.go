@@ -23,7 +23,7 @@ func init() {
 	roles["endless"] = func() { time.Sleep(time.Hour) }
 }
 
-func TestInputAndOutputPassThrough(t *testing.T) {
+func TestProcess_passesInputAndOutputThrough(t *testing.T) {
 	var out bytes.Buffer
 	s := program("echo")
 	s.Stdin, s.Stdout = strings.NewReader("hello\n"), &out
@@ -36,7 +36,7 @@ func TestInputAndOutputPassThrough(t *testing.T) {
 	}
 }
 
-func TestTheExitCodeIsReported(t *testing.T) {
+func TestWait_returnsTheExitCode(t *testing.T) {
 	p, err := Start(program("fail"))
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestTheExitCodeIsReported(t *testing.T) {
 	}
 }
 
-func TestAProgramThatDoesNotReadItsInputIsNoError(t *testing.T) {
+func TestWait_allowsAProgramToIgnoreItsInput(t *testing.T) {
 	s := program("readsNothing")
 	s.Stdin = strings.NewReader(strings.Repeat("x", 1<<20)) // exceeds the buffer of a pipe
 	p, err := Start(s)
@@ -59,7 +59,7 @@ func TestAProgramThatDoesNotReadItsInputIsNoError(t *testing.T) {
 	}
 }
 
-func TestAFailedStartLeavesNothing(t *testing.T) {
+func TestStart_failsForAMissingProgram(t *testing.T) {
 	if _, err := Start(Spec{Path: os.Args[0] + "-is-not-there"}); err == nil {
 		t.Error("started")
 	}
@@ -67,7 +67,7 @@ func TestAFailedStartLeavesNothing(t *testing.T) {
 
 var errEnough = errors.New("enough")
 
-func TestTheEndOfTheContextEndsTheProgram(t *testing.T) {
+func TestWait_endsTheProgramWithItsContext(t *testing.T) {
 	p, err := Start(program("endless"))
 	if err != nil {
 		t.Fatal(err)

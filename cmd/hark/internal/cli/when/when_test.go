@@ -16,7 +16,7 @@ func pod(phase string, restarts int64) map[string]any {
 	}
 }
 
-func TestExpressionsHaveTheObjectAndItsOldState(t *testing.T) {
+func TestMatch_seesTheObjectAndItsOldState(t *testing.T) {
 	for text, want := range map[string]bool{
 		`object.status.phase == "Running"`:                              true,
 		`object.status.phase != old.status.phase`:                       true,
@@ -51,7 +51,7 @@ func TestExpressionsHaveTheObjectAndItsOldState(t *testing.T) {
 	}
 }
 
-func TestMissingFieldsAreNull(t *testing.T) {
+func TestMatch_seesAMissingStateAsNull(t *testing.T) {
 	e, err := Compile(`object == null ? old.kind == "Pod" : old == null`)
 	if err != nil {
 		t.Fatal(err)
@@ -80,7 +80,7 @@ func TestCompile_showsThePositionOfAnError(t *testing.T) {
 	}
 }
 
-func TestExpensiveExpressionsAreStopped(t *testing.T) {
+func TestMatch_stopsExpensiveExpressions(t *testing.T) {
 	long := "[0,1,2,3,4,5,6,7,8,9]"
 	text := "true"
 	for _, name := range []string{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"} {
