@@ -164,7 +164,8 @@ func TestReconcile_getsANewObjectDespiteAFailingDeletion(t *testing.T) {
 		var seen lines
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Backoff: workqueue.Backoff{Base: 10 * time.Minute},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				if seen.add(describe(k, m)); m == nil {
+				seen.add(describe(k, m))
+				if m == nil {
 					return hark.Result{}, errors.New("no")
 				}
 				return hark.Result{}, nil
@@ -220,7 +221,8 @@ func TestWatches_pausesBetweenRoundsForAFailingMapping(t *testing.T) {
 			settle(time.Second)
 		}
 		during := calls.Load()
-		if settle(time.Hour); during != 3 || calls.Load() != 4 {
+		settle(time.Hour)
+		if during != 3 || calls.Load() != 4 {
 			t.Errorf("%d reconciles during 20 failures, and %d in all; want 3, and one after the last failure", during, calls.Load())
 		}
 	})
@@ -235,7 +237,8 @@ func TestEnqueue_withADelayLeavesResyncOn(t *testing.T) {
 		start(t, c)
 		settle(time.Second)
 		must(t, c.Enqueue(keyA, 24*time.Hour))
-		if settle(time.Hour + 30*time.Second); calls.Load() != 61 {
+		settle(time.Hour + 30*time.Second)
+		if calls.Load() != 61 {
 			t.Errorf("%d reconciles; want 61", calls.Load())
 		}
 	})
@@ -250,10 +253,12 @@ func TestMaxTries_countsTheFailuresOfAPauseOnce(t *testing.T) {
 		start(t, c)
 		settle(time.Millisecond)
 		must(t, w.Update(t.Context(), configMap("a", "v", "2")))
-		if settle(time.Second); len(c.Parked()) != 0 {
+		settle(time.Second)
+		if len(c.Parked()) != 0 {
 			t.Error("the key is parked within its first pause")
 		}
-		if settle(66 * time.Second); len(c.Parked()) != 1 || c.Parked()[0].Tries != 3 {
+		settle(66 * time.Second)
+		if len(c.Parked()) != 1 || c.Parked()[0].Tries != 3 {
 			t.Errorf("parked: %v; want the key after 3 tries", c.Parked())
 		}
 	})

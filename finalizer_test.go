@@ -193,7 +193,8 @@ func finalizeWidgets[T any](t *testing.T, wantCalls, wantLeft string) {
 	must(t, w.Change(t.Context(), broken, func() { broken.Object["spec"] = map[string]any{"size": "x"} }))
 	for _, name := range []string{"good", "bad", "broken"} {
 		must(t, w.Delete(t.Context(), newWidget(name, nil)))
-		if settle(time.Minute); w.Get(t.Context(), newWidget(name, nil)) == nil {
+		settle(time.Minute)
+		if w.Get(t.Context(), newWidget(name, nil)) == nil {
 			left.add(name)
 		}
 	}
@@ -211,7 +212,8 @@ func TestLogger_namesControllerAndKey(t *testing.T) {
 		}
 		stop := f.start()
 		settle(time.Minute)
-		if must(t, stop()); !strings.Contains(log.String(), "msg=hello controller=ConfigMap key=default/a\n") {
+		must(t, stop())
+		if !strings.Contains(log.String(), "msg=hello controller=ConfigMap key=default/a\n") {
 			t.Error(log.String())
 		}
 	})

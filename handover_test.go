@@ -186,7 +186,8 @@ func TestTerm_reconcilesKeysWithoutObjects(t *testing.T) {
 			t.Errorf("Enqueue on a standby = %v", err)
 		}
 		must(t, w.Delete(t.Context(), configMap("a")))
-		if settle(10 * time.Minute); r.Status().Counts.Runs != 0 {
+		settle(10 * time.Minute)
+		if r.Status().Counts.Runs != 0 {
 			t.Errorf("a standby counts %d reconciles", r.Status().Counts.Runs)
 		}
 		lift()

@@ -93,7 +93,8 @@ func TestLogr_writesToTheSlogLoggerOfTheOptions(t *testing.T) {
 		settle(time.Minute)
 		must(t, stop())
 		for _, want := range []string{`INFO msg="by klog"`, `ERROR msg="by logr"`, `ERROR msg="reconcile failed"`} {
-			if want += " controller=ConfigMap key=default/a"; !strings.Contains(log.String(), want) {
+			want += " controller=ConfigMap key=default/a"
+			if !strings.Contains(log.String(), want) {
 				t.Errorf("the log lacks %q:\n%s", want, &log)
 			}
 		}

@@ -210,7 +210,8 @@ func TestOwnChanges_hideNoChangeOfAnotherWriter(t *testing.T) {
 						return hark.Result{}, hark.Permanent(errors.New("no"))
 					}}))
 				settle(time.Minute)
-				if seen.want(t, "v=, v=repaired"); t.Failed() {
+				seen.want(t, "v=, v=repaired")
+				if t.Failed() {
 					t.Fatalf("%s, late events %t", name, lateEvents)
 				}
 			})

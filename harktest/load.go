@@ -33,7 +33,8 @@ func (s *Server) Load(in io.Reader) (int, error) {
 			continue // an empty document
 		}
 		n, err := s.loadOne(u)
-		if stored += n; err != nil {
+		stored += n
+		if err != nil {
 			return stored, fmt.Errorf("harktest: %w", err)
 		}
 	}
@@ -59,7 +60,8 @@ func (s *Server) loadItems(list *unstructured.Unstructured, items []any) (int, e
 		} else {
 			err = fmt.Errorf("is no object but %T", item)
 		}
-		if stored += n; err != nil {
+		stored += n
+		if err != nil {
 			return stored, fmt.Errorf("item %d of %s: %w", i+1, cmp.Or(list.GetKind(), "a list"), err)
 		}
 	}

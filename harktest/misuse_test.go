@@ -69,7 +69,8 @@ func TestChange_returnsAConflictOfItsCallback(t *testing.T) {
 	}
 	calls := 0
 	err := s.Change(ctx, m, func() {
-		if calls++; calls == 1 {
+		calls++
+		if calls == 1 {
 			if err := s.Update(ctx, configMap("default", "a", map[string]string{"b": "c"})); err != nil {
 				t.Error(err)
 			}

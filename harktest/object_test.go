@@ -88,7 +88,8 @@ func TestUpdateFromAnOldVersionIsAConflict(t *testing.T) {
 		}
 		second := first.DeepCopy()
 		second.Data = map[string]string{"a": "1"}
-		if second, err = maps.Update(ctx, second, metav1.UpdateOptions{}); err != nil || second.ResourceVersion == first.ResourceVersion {
+		second, err = maps.Update(ctx, second, metav1.UpdateOptions{})
+		if err != nil || second.ResourceVersion == first.ResourceVersion {
 			t.Fatalf("Update = %+v, %v; want a new version", second, err)
 		}
 		first.Data = map[string]string{"a": "2"}

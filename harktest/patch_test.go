@@ -99,7 +99,8 @@ func TestScaleIsReadAndWritten(t *testing.T) {
 		}
 		stale := scale.DeepCopy()
 		scale.Spec.Replicas = 5
-		if scale, err = deployments.UpdateScale(ctx, "web", scale, metav1.UpdateOptions{}); err != nil || scale.Spec.Replicas != 5 {
+		scale, err = deployments.UpdateScale(ctx, "web", scale, metav1.UpdateOptions{})
+		if err != nil || scale.Spec.Replicas != 5 {
 			t.Fatalf("UpdateScale = %+v, %v", scale, err)
 		}
 		if _, err := deployments.UpdateScale(ctx, "web", stale, metav1.UpdateOptions{}); err != nil && !apierrors.IsConflict(err) || err == nil {

@@ -75,7 +75,8 @@ func New(o Options) (*Server, error) {
 	})
 	if o.TLS {
 		var err error
-		if s.tls, err = newCertificate(); err != nil {
+		s.tls, err = newCertificate()
+		if err != nil {
 			return nil, fmt.Errorf("harktest: certificate: %w", err)
 		}
 	}

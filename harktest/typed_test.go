@@ -44,7 +44,8 @@ func TestServer_takesGoTypesOfDefinitions(t *testing.T) {
 	check(err)
 	shelf := func(name string) *Shelf { return &Shelf{ObjectMeta: metav1.ObjectMeta{Name: name}} }
 	a := shelf("a")
-	if check(s.Create(ctx, a)); fmt.Sprint(a.Boards) != "[{80} {1}]" {
+	check(s.Create(ctx, a))
+	if fmt.Sprint(a.Boards) != "[{80} {1}]" {
 		t.Errorf("boards = %v; want the defaults", a.Boards)
 	}
 	check(s.Preload(shelf("b")))
@@ -55,7 +56,8 @@ func TestServer_takesGoTypesOfDefinitions(t *testing.T) {
 	}
 	for _, o := range all {
 		check(s.Change(ctx, o, func() { o.Boards = []board{{}} }))
-		if check(s.Patch(ctx, o, types.MergePatchType, []byte(`{}`))); fmt.Sprint(o.Boards) != "[{80}]" {
+		check(s.Patch(ctx, o, types.MergePatchType, []byte(`{}`)))
+		if fmt.Sprint(o.Boards) != "[{80}]" {
 			t.Errorf("boards of %s = %v", o.Name, o.Boards)
 		}
 	}

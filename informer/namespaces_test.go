@@ -38,7 +38,8 @@ func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 			must(0, set.Set(namespaces...))
 			time.Sleep(time.Second)
 			synctest.Wait()
-			if slices.Sort(got); strings.Join(got, ", ") != want {
+			slices.Sort(got)
+			if strings.Join(got, ", ") != want {
 				t.Errorf("Set(%q) gave %q; want %s", namespaces, got, want)
 			}
 		}

@@ -112,7 +112,8 @@ func decodeUnstructured(obj *wire.Object, gvk schema.GroupVersionKind, into *uns
 		if err != nil {
 			return err
 		}
-		if into.Object, err = runtime.DefaultUnstructuredConverter.ToUnstructured(object); err != nil {
+		into.Object, err = runtime.DefaultUnstructuredConverter.ToUnstructured(object)
+		if err != nil {
 			return err
 		}
 		into.SetGroupVersionKind(gvk)

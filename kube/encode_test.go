@@ -33,7 +33,8 @@ func TestEncode_keepsTheContent(t *testing.T) {
 	widget := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "example.com/v1", "kind": "Widget",
 		"metadata": map[string]any{"name": "w", "resourceVersion": "8"}, "spec": map[string]any{"size": int64(3)}}}
-	if encoded, err = Encode(widget); err != nil {
+	encoded, err = Encode(widget)
+	if err != nil {
 		t.Fatal(err)
 	}
 	var other unstructured.Unstructured

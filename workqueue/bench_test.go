@@ -53,7 +53,8 @@ func BenchmarkCycle(b *testing.B) {
 	benchmark(b, func(b *testing.B, q clientgo.TypedRateLimitingInterface[string]) {
 		i := 0
 		for b.Loop() {
-			if i++; i == len(items) {
+			i++
+			if i == len(items) {
 				i = 0
 			}
 			q.Add(items[i])

@@ -32,7 +32,8 @@ func TestCase31_ADrainWaitsForQueuedItemsAndForEveryDrainer(t *testing.T) {
 		}
 		for range 2 {
 			synctest.Wait()
-			if mu.Lock(); returned != 0 {
+			mu.Lock()
+			if returned != 0 {
 				t.Errorf("%d drains returned with %d items queued", returned, q.Len())
 			}
 			mu.Unlock()

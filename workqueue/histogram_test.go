@@ -11,7 +11,8 @@ func TestHistogram_countsEachDurationUpToItsBound(t *testing.T) {
 		4*time.Millisecond + 1: 3, 65536 * time.Millisecond: 16, 65536*time.Millisecond + 1: 17, time.Hour: 17,
 	} {
 		var h Histogram
-		if h.add(d); h.Counts[bucket] != 1 || h.Sum != d {
+		h.add(d)
+		if h.Counts[bucket] != 1 || h.Sum != d {
 			t.Errorf("%s is counted as %v; want bucket %d", d, h, bucket)
 		}
 		if bucket < len(h.Counts)-1 && d > h.Bound(bucket) || bucket > 0 && d <= h.Bound(bucket-1) {

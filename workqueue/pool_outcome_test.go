@@ -229,7 +229,8 @@ func TestAChangeDuringARunThatEndsInParkingIsNotLost(t *testing.T) {
 		var b *bench
 		tries := 0
 		b = newBench(t, func(_ context.Context, item string) (workqueue.Result, error) {
-			if tries++; tries == 1 {
+			tries++
+			if tries == 1 {
 				b.queue.Add(item)
 				return workqueue.Result{}, workqueue.Permanent(errors.New("no"))
 			}

@@ -46,7 +46,8 @@ func TestWorkersRetryOnError(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{})
 		attempts := 0
 		pool := workqueue.NewPool(q, func(context.Context, string) (workqueue.Result, error) {
-			if attempts++; attempts < 3 {
+			attempts++
+			if attempts < 3 {
 				return workqueue.Result{}, errors.New("not yet")
 			}
 			q.ShutDown()

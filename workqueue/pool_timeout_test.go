@@ -52,7 +52,8 @@ func TestPool_runsNoItemTwiceAtOnceIfItIgnoresItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		atOnce := 0
 		b := newBench(t, func(context.Context, string) (workqueue.Result, error) {
-			if atOnce++; atOnce > 1 {
+			atOnce++
+			if atOnce > 1 {
 				t.Error("two runs at once")
 			}
 			time.Sleep(time.Hour)

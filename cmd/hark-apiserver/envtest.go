@@ -88,7 +88,8 @@ func linkKubectl(folder string) {
 	if err != nil {
 		return
 	}
-	if kubectl, err = filepath.Abs(kubectl); err != nil || filepath.Dir(kubectl) == folder {
+	kubectl, err = filepath.Abs(kubectl)
+	if err != nil || filepath.Dir(kubectl) == folder {
 		return
 	}
 	link := filepath.Join(folder, filepath.Base(kubectl))

@@ -24,7 +24,8 @@ const standardInput = "-"
 func (s *session) loadFiles(ctx context.Context, running *server.Server, paths []string) (objects int, err error) {
 	for _, path := range paths {
 		n, err := s.loadFile(ctx, running, path)
-		if objects += n; err != nil {
+		objects += n
+		if err != nil {
 			return objects, err
 		}
 	}

@@ -46,7 +46,8 @@ func New(config *rest.Config, options cache.Options) (_ cache.Cache, err error) 
 	if options.HTTPClient == nil {
 		named := rest.CopyConfig(config)
 		named.UserAgent = cmp.Or(named.UserAgent, rest.DefaultKubernetesUserAgent())
-		if options.HTTPClient, err = rest.HTTPClientFor(named); err != nil {
+		options.HTTPClient, err = rest.HTTPClientFor(named)
+		if err != nil {
 			return nil, fmt.Errorf("create the HTTP client: %w", err)
 		}
 	}
@@ -64,7 +65,8 @@ func New(config *rest.Config, options cache.Options) (_ cache.Cache, err error) 
 		c.noCopy[gvk] = c.noCopy[gvk] || disablesDeepCopy(options, byObject)
 	}
 	options.HTTPClient, options.NewInformer = &httpClient, c.newInformer
-	if c.Cache, err = cache.New(config, options); err != nil {
+	c.Cache, err = cache.New(config, options)
+	if err != nil {
 		return nil, err
 	}
 	return c, nil

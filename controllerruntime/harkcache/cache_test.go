@@ -210,7 +210,8 @@ func TestNew_equalsStockInRandomHistories(t *testing.T) {
 				random := rand.New(rand.NewPCG(uint64(seed), 0))
 				for range 8 {
 					steps[random.IntN(len(steps))].play(w, string(rune('a'+random.IntN(4))))
-					if w.settle(); random.IntN(16) == 0 {
+					w.settle()
+					if random.IntN(16) == 0 {
 						goruntime.GC()
 					}
 				}

@@ -102,7 +102,8 @@ func (m mode) encode(obj runtime.Object) []byte {
 	case *metav1.Status:
 		o.TypeMeta, obj = kind("Status"), o
 	case *corev1.Pod:
-		if o.TypeMeta, obj = kind("Pod"), o; m.form == "metadata" {
+		o.TypeMeta, obj = kind("Pod"), o
+		if m.form == "metadata" {
 			obj = &metav1.PartialObjectMetadata{TypeMeta: partial(""), ObjectMeta: o.ObjectMeta}
 		}
 	case *corev1.PodList:
@@ -111,7 +112,8 @@ func (m mode) encode(obj runtime.Object) []byte {
 				o.Items[n].TypeMeta = kind("Pod")
 			}
 		}
-		if o.TypeMeta, obj = kind("PodList"), o; m.form == "metadata" {
+		o.TypeMeta, obj = kind("PodList"), o
+		if m.form == "metadata" {
 			list := &metav1.PartialObjectMetadataList{TypeMeta: partial("List"), ListMeta: o.ListMeta}
 			for _, pod := range o.Items {
 				list.Items = append(list.Items, metav1.PartialObjectMetadata{ObjectMeta: pod.ObjectMeta})
@@ -238,13 +240,15 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	default:
 		list := &corev1.PodList{ListMeta: metav1.ListMeta{ResourceVersion: version}}
 		from, _ := strconv.Atoi(query.Get("continue"))
-		if names = names[from:]; len(names) > 2 {
+		names = names[from:]
+		if len(names) > 2 {
 			names, list.Continue = names[:2], strconv.Itoa(from+2)
 		}
 		for _, name := range names {
 			list.Items = append(list.Items, *w.pods[name])
 		}
-		if body = w.encode(list); w.truncated {
+		body = w.encode(list)
+		if w.truncated {
 			body = body[:len(body)*3/4]
 		}
 	}
@@ -299,7 +303,8 @@ func (w *world) handler(name string) toolscache.ResourceEventHandler {
 	record := func(obj any, deleted bool, more any) {
 		key := name + " " + must(toolscache.DeletionHandlingMetaNamespaceKeyFunc(obj))
 		w.locked(func() {
-			if w.calls[key] = append(w.calls[key], snapshot(obj), snapshot(more)); name == "first" {
+			w.calls[key] = append(w.calls[key], snapshot(obj), snapshot(more))
+			if name == "first" {
 				w.deletions = append(w.deletions, deleted)
 			}
 		})

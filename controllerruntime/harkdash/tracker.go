@@ -94,7 +94,8 @@ func (t *tracker) stateOf(key watch.Key) *keyState {
 func (t *tracker) add(r reconcile.Request, o priorityqueue.AddOpts) {
 	cause := observe.Cause{Reason: observe.ReasonProgram}
 	if e := t.current.Load(); e != nil {
-		if cause = e.Cause; cause.IsChange() && e.Type != watch.EventDeleted && t.versions.Load() < maxVersions {
+		cause = e.Cause
+		if cause.IsChange() && e.Type != watch.EventDeleted && t.versions.Load() < maxVersions {
 			cause.Old, cause.New = e.versions()
 		}
 	}
@@ -108,7 +109,8 @@ func (t *tracker) addCause(key watch.Key, cause observe.Cause, o priorityqueue.A
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	k, delayed := t.stateOf(key), o.RateLimited || o.After > 0
-	if cause.Queued = time.Now(); o.After > 0 {
+	cause.Queued = time.Now()
+	if o.After > 0 {
 		k.schedule(o.After)
 	} else if !delayed && k.queued.IsZero() {
 		k.queued = cause.Queued
@@ -121,7 +123,8 @@ func (t *tracker) addCause(key watch.Key, cause observe.Cause, o priorityqueue.A
 		t.releaseVersions(k.causes[maxCauses-1:])
 		cause.Merged, k.causes = k.causes[maxCauses-1].Merged+1, k.causes[:maxCauses-1]
 	}
-	if k.causes = append(k.causes, cause); cause.New != nil {
+	k.causes = append(k.causes, cause)
+	if cause.New != nil {
 		t.versions.Add(1)
 	}
 }
@@ -158,11 +161,13 @@ func (t *tracker) Reconcile(ctx context.Context, r reconcile.Request) (result re
 	ctx = t.hooks.Started(ctx, &run)
 	defer func() {
 		value := recover()
-		if run.Err = err; value != nil {
+		run.Err = err
+		if value != nil {
 			run.Err = &workqueue.PanicError{Value: value}
 		}
 		t.finish(&run, result)
-		if t.hooks.Ended(ctx, &run); value != nil {
+		t.hooks.Ended(ctx, &run)
+		if value != nil {
 			panic(value)
 		}
 	}()

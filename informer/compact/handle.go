@@ -40,7 +40,8 @@ func newCodec(example runtime.Object) (*codec, error) {
 	c := &codec{pointer: reflect.TypeOf(example)}
 	switch example.(type) {
 	case *unstructured.Unstructured, *metav1.PartialObjectMetadata:
-		if c.gvk = example.GetObjectKind().GroupVersionKind(); c.gvk.Empty() {
+		c.gvk = example.GetObjectKind().GroupVersionKind()
+		if c.gvk.Empty() {
 			return nil, errors.New("the example object does not name its kind")
 		}
 		return c, nil

@@ -110,7 +110,8 @@ func (i *Informer) toStored(obj any, transform cache.TransformFunc) (_ any, err 
 		}
 	}
 	if transform != nil {
-		if obj, err = transform(obj); err != nil {
+		obj, err = transform(obj)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -137,7 +137,8 @@ const maxBase = 100
 
 // createTemp creates the new file in the directory of the target.
 func createTemp(path string) (target string, beside *os.File, err error) {
-	if target, err = Target(path); err != nil {
+	target, err = Target(path)
+	if err != nil {
 		return "", nil, err
 	}
 	dir, base := filepath.Split(target)

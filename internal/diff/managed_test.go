@@ -14,7 +14,8 @@ func TestManaged_returnsPathsAsCompareDoes(t *testing.T) {
 		`{"f:x":[1]}`:                                                              {`x`}, `{"k:{":{"f:x":{}}}`: {``}, `[]`: nil, `{`: nil,
 	} {
 		got := Managed([]byte(fields))
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			t.Errorf("%s: %q; want %q", fields, got, want)
 		}
 	}

@@ -69,7 +69,8 @@ func TestSource_fallbackEndsWithTheOutage(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var sent []string
 				source := New(connect(t, &rest.Config{Host: "server.test", Transport: transport(func(r *http.Request) (*http.Response, error) {
-					if sent = append(sent, r.URL.RawQuery+" "+r.Header.Get("Accept")); len(sent) <= len(c.codes) {
+					sent = append(sent, r.URL.RawQuery+" "+r.Header.Get("Accept"))
+					if len(sent) <= len(c.codes) {
 						return answer(c.codes[len(sent)-1], acceptJSON, ""), nil
 					}
 					return answer(200, acceptJSON, ""), nil
@@ -138,7 +139,8 @@ func TestSource_followsABuiltInKindToItsServedVersion(t *testing.T) {
 	}
 	removed.GVR.Version, removed.GVK.Version = "v1beta2", "v1beta2"
 	source := New(client, removed, kube.SourceOptions{AnyVersion: true})
-	if items(t, source, protocol.ListOptions{}); source.Kind().GVR.Version != "v1" {
+	items(t, source, protocol.ListOptions{})
+	if source.Kind().GVR.Version != "v1" {
 		t.Errorf("the source reads %s", source.Kind().GVR)
 	}
 }

@@ -183,7 +183,8 @@ func TestPagesAreReadToTheEnd(t *testing.T) {
 		for _, object := range page {
 			names = append(names, object.Key().Name)
 		}
-		if o.Continue = meta.Continue; o.Continue == "" {
+		o.Continue = meta.Continue
+		if o.Continue == "" {
 			break
 		}
 	}

@@ -240,7 +240,8 @@ func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}
 		f.failures.Store(0)
-		if b, err = send(parameters, accept); err != nil { // else an outage has just ended
+		b, err = send(parameters, accept)
+		if err != nil { // else an outage has just ended
 			s.fallback.Store(&fallback{time.Now().Add(time.Minute), plainAccept == acceptJSON})
 			return plain, nil
 		}

@@ -120,7 +120,8 @@ func (p *patterns) addWithParts(value string) {
 	if decoded, err := base64.StdEncoding.DecodeString(value); err == nil && utf8.Valid(decoded) {
 		p.addWithParts(string(decoded))
 	}
-	if value = strings.TrimSpace(value); strings.Contains(value, "\n") {
+	value = strings.TrimSpace(value)
+	if strings.Contains(value, "\n") {
 		for line := range strings.Lines(value) {
 			p.addWithParts(strings.TrimSpace(line))
 		}

@@ -172,7 +172,8 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 		allowsEarlyRetry(err) && m.retries < 10, errors.Is(err, syscall.ECONNREFUSED), err.RetryAfter > 0:
 		m.retryAfterFailure(err, out)
 	default:
-		if m.refusals++; m.refusals > 1 {
+		m.refusals++
+		if m.refusals > 1 {
 			m.refusal = err
 			m.openVersionCheck(now, out)
 			return

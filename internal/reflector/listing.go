@@ -94,7 +94,8 @@ func (m *machine) handleUnreadable(now time.Time) {
 	case watch.PhaseListing, watch.PhaseStreaming:
 		m.list.incomplete = true
 	case watch.PhaseWatching:
-		if m.scheduleRelist(now, m.tuning.reread); m.relists == 1 {
+		m.scheduleRelist(now, m.tuning.reread)
+		if m.relists == 1 {
 			m.scheduleRelist(now, m.tuning.backoff)
 		}
 		m.extendDeadline(now, m.tuning.idle)
@@ -237,7 +238,8 @@ func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
 		return
 	}
 	m.list.version = cmp.Or(m.list.version, in.version)
-	if m.list.token = in.token; in.token != "" {
+	m.list.token = in.token
+	if in.token != "" {
 		if m.list.limit < 1<<20 {
 			m.list.limit *= m.tuning.pageGrowth
 		}

@@ -74,7 +74,8 @@ func (s *Story) collectGarbage(it Ref) bool {
 			object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), isStorageProtectionFinalizer))
 		})
 	case slices.Contains(m.GetFinalizers(), metav1.FinalizerOrphanDependents):
-		if s.orphanDependents(m); !s.failed {
+		s.orphanDependents(m)
+		if !s.failed {
 			delete(s.owned, m.GetUID())
 			s.removeFinalizer(it, metav1.FinalizerOrphanDependents)
 		}

@@ -788,7 +788,8 @@ func TestRefresh_waitsForAConsistentList(t *testing.T) {
 		}
 		expect(t, "store", content(i.Store()), []string{"a@8"})
 		expect(t, "requests", source.Requests(), []string{`watch rv="" initial`, `watch rv="" initial`})
-		if stop(); !errors.Is(i.Refresh(t.Context()), ErrStopped) {
+		stop()
+		if !errors.Is(i.Refresh(t.Context()), ErrStopped) {
 			t.Error("Refresh after Run does not return ErrStopped")
 		}
 	})

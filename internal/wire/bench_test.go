@@ -35,7 +35,8 @@ func (l *loop) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n := copy(p, l.data[l.pos:])
-	if l.pos += n; l.pos == len(l.data) {
+	l.pos += n
+	if l.pos == len(l.data) {
 		l.pos = 0
 		l.n--
 	}

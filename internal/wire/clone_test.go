@@ -38,7 +38,8 @@ func TestClone_isIndependentOfTheReadersBuffer(t *testing.T) {
 		compact := 0
 		for i := range want {
 			expectSame(t, cloned[i], want[i])
-			if expectSame(t, smaller[i], want[i]); smaller[i].patched {
+			expectSame(t, smaller[i], want[i])
+			if smaller[i].patched {
 				compact++
 			}
 		}
@@ -70,7 +71,8 @@ func TestWatchReader_setsMoreIfTheNextEventIsBuffered(t *testing.T) {
 			buffered, rest := slices.Concat(first, second[:cut]), &countingReader{Reader: bytes.NewReader(second[cut:])}
 			r := NewWatchReader(io.MultiReader(bytes.NewReader(buffered), rest), encoding, Options{})
 			more := next(t, r).More
-			if next(t, r); more && rest.reads > 0 {
+			next(t, r)
+			if more && rest.reads > 0 {
 				t.Fatalf("cut at %d of %d: More, and Next had to read", cut, len(second))
 			}
 			if !more && cut == len(second) {

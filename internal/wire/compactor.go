@@ -38,7 +38,8 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	b := scratchPool.Get().(*scratch)
 	defer b.release()
 	result := new(*o)
-	if result.borrowed = false; old != nil && old.identity == o.identity {
+	result.borrowed = false
+	if old != nil && old.identity == o.identity {
 		result.identity = old.identity
 	} else {
 		result.identity = strings.Clone(o.identity)
@@ -109,7 +110,8 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 		c.roots.add(sketch, o)
 		c.templateBytes, o.base, o.patched = 0, nil, false
 		if depth == 0 && !o.text { // deflate does more for text
-			if s.encode(nil); len(s.patch) <= o.Size()/3 { // it repeats itself
+			s.encode(nil)
+			if len(s.patch) <= o.Size()/3 { // it repeats itself
 				s.accept(nil)
 			}
 		}
@@ -156,7 +158,8 @@ func (s *baseSearch) try(base *Object) (good bool) {
 		return false
 	}
 	// A good patch has little more than the times and IDs of the object.
-	if good = cost <= 128+size/12; !good && base.base != nil {
+	good = cost <= 128+size/12
+	if !good && base.base != nil {
 		cost = 2*cost + ownVersions // as a template, the object could save these bytes for others
 	}
 	if !s.object.patched || cost < s.cost {

@@ -233,7 +233,8 @@ func TestCompactor_replacesTheBaseWhenAllSiblingsChange(t *testing.T) {
 	for round := range 2 {
 		for i := range 50 {
 			pod := podgen.Pod(i, podgen.Options{Generation: round})
-			if pod.ManagedFields = nil; round == 1 {
+			pod.ManagedFields = nil
+			if round == 1 {
 				pod.Annotations["note"] = note
 			}
 			o := objectOf(t, JSON, encoded(t, JSON, pod))

@@ -23,7 +23,8 @@ func cutJSON(raw []byte) (kept []byte, edits []byteEdit, err error) {
 	if s.peek() != '{' {
 		return nil, nil, errors.New("not an object")
 	}
-	if s.scanFrameObject(&f); s.err != nil {
+	s.scanFrameObject(&f)
+	if s.err != nil {
 		return nil, nil, fmt.Errorf("not an object: %w", s.err)
 	}
 	return appendEdited(nil, s.buf[:s.pos], f.edits), f.edits, nil

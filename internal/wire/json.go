@@ -92,7 +92,8 @@ func (s *scanner) failUnexpected(want string) bool {
 
 // enterObjectOrArray consumes the bracket that begins an object or an array.
 func (s *scanner) enterObjectOrArray() bool {
-	if s.depth++; s.depth > maxDepth {
+	s.depth++
+	if s.depth > maxDepth {
 		return s.fail(fmt.Sprintf("JSON nests deeper than %d", maxDepth), nil)
 	}
 	s.pos++

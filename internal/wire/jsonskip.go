@@ -163,7 +163,8 @@ func fastSkipKey(b []byte, i int) int {
 	if i >= len(b) || b[i] != '"' {
 		return -1
 	}
-	if i = fastSkipString(b, i); i < 0 || i >= len(b) || b[i] != ':' {
+	i = fastSkipString(b, i)
+	if i < 0 || i >= len(b) || b[i] != ':' {
 		return -1
 	}
 	return i + 1
@@ -174,7 +175,8 @@ func fastSkipString(b []byte, i int) int {
 	i++
 	if i+8 <= len(b) {
 		if found := specialByteMask(binary.LittleEndian.Uint64(b[i:])); found != 0 {
-			if i += bits.TrailingZeros64(found) / 8; b[i] != '"' {
+			i += bits.TrailingZeros64(found) / 8
+			if b[i] != '"' {
 				return -1
 			}
 			return i + 1

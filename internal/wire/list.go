@@ -272,7 +272,8 @@ func (j *jsonListReader) readMember() error {
 	case name == "items":
 		j.listed = true
 	}
-	if s.skipValue(); into == nil || s.err != nil {
+	s.skipValue()
+	if into == nil || s.err != nil {
 		return s.err
 	}
 	if err := checkSize("the list's "+name, at, s.base+int64(s.pos)-at, s.limit); err != nil {

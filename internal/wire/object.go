@@ -205,7 +205,8 @@ func (o *Object) appendEntries(empty []byte, field protowire.Number) []byte {
 
 // scanMetadata reads the metadata from the object's bytes. The strings in m are parts of raw.
 func (o *Object) scanMetadata(raw []byte, m *scannedMeta) error {
-	if m.part = o.head > 0; m.part {
+	m.part = o.head > 0
+	if m.part {
 		raw = raw[:o.head]
 	}
 	return scanMetadata(o.encoding, raw, m)

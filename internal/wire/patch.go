@@ -32,10 +32,12 @@ func appendPatched(window []byte, base int, patch []byte, size int) []byte {
 	window = slices.Grow(window, size)[:end+size]
 	for at := 0; ; {
 		var literal, match, argument int
-		if literal, at = readUvarint(patch, at); literal > 0 {
+		literal, at = readUvarint(patch, at)
+		if literal > 0 {
 			end += copy(window[end:], patch[at:at+literal])
 		}
-		if at += literal; at == len(patch) {
+		at += literal
+		if at == len(patch) {
 			return window
 		}
 		match, at = readUvarint(patch, at)
@@ -47,7 +49,8 @@ func appendPatched(window []byte, base int, patch []byte, size int) []byte {
 		distance := step
 		if mode := match & 3; mode != inStep {
 			argument, at = readUvarint(patch, at)
-			if distance = int(protowire.DecodeZigZag(uint64(argument))); mode == newStep {
+			distance = int(protowire.DecodeZigZag(uint64(argument)))
+			if mode == newStep {
 				step += distance
 				distance = step
 			}
@@ -63,7 +66,8 @@ func readUvarint(b []byte, at int) (n, next int) {
 	for shift := uint(0); ; shift += 7 {
 		c := b[at]
 		n |= int(c&0x7f) << (shift % 64)
-		if at++; c < 0x80 {
+		at++
+		if c < 0x80 {
 			return n, at
 		}
 	}

@@ -72,11 +72,13 @@ func readEvent(event messageReader, f *frame) error {
 	}
 	if f.eventType != "ERROR" {
 		var err error
-		if object, err = unwrapEnvelope(object, &f.kind); err != nil {
+		object, err = unwrapEnvelope(object, &f.kind)
+		if err != nil {
 			return err
 		}
 	}
-	if f.object = object.data; f.object != nil {
+	f.object = object.data
+	if f.object != nil {
 		f.offset = int64(object.base)
 	}
 	return nil

@@ -74,7 +74,8 @@ func run[T any](w *world, o hark.Options[T]) (end func()) {
 	o.Observers, o.Logger, o.Backoff = []observe.Observer{w.board}, slog.New(slog.DiscardHandler), workqueue.Backoff{Base: time.Minute, Max: time.Minute}
 	if w.elector != nil {
 		w.elector.Logger = o.Logger
-		if o.Replicas, err = replicas.New(client, *w.elector); err != nil {
+		o.Replicas, err = replicas.New(client, *w.elector)
+		if err != nil {
 			w.t.Fatal(err)
 		}
 	}

@@ -206,7 +206,8 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 	at := func(t time.Time) *float64 { return new(max(0, t.Sub(s.Received).Seconds())) }
 	if c := k.cause; c != nil && !c.Tried && !c.Received.IsZero() && (k.State == queued || k.State == running) {
 		s.Received = c.Received
-		if s.Delivered, s.Queued = at(c.Queued), at(c.Queued); k.State == running {
+		s.Delivered, s.Queued = at(c.Queued), at(c.Queued)
+		if k.State == running {
 			s.Started = at(k.Since)
 		}
 		return s

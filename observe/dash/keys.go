@@ -74,17 +74,20 @@ func parseQuery(v url.Values) (q keyQuery, err error) {
 		return q, fmt.Errorf("sort must be one of %s, not %q", strings.Join(allSorts, ", "), q.sort)
 	}
 	if desc := v.Get("desc"); desc != "" {
-		if q.descending, err = strconv.ParseBool(desc); err != nil {
+		q.descending, err = strconv.ParseBool(desc)
+		if err != nil {
 			return q, fmt.Errorf("desc must be true or false, not %q", desc)
 		}
 	}
 	if limit := v.Get("limit"); limit != "" {
-		if q.limit, err = strconv.Atoi(limit); err != nil || q.limit < 1 || q.limit > maxLimit {
+		q.limit, err = strconv.Atoi(limit)
+		if err != nil || q.limit < 1 || q.limit > maxLimit {
 			return q, fmt.Errorf("limit must be a number from 1 to %d, not %q", maxLimit, limit)
 		}
 	}
 	if after := v.Get("after"); after != "" {
-		if q.after, err = parseSortPosition(after); err != nil {
+		q.after, err = parseSortPosition(after)
+		if err != nil {
 			return q, errors.New("after must be the next of the page before")
 		}
 	}
@@ -151,7 +154,8 @@ func (q *keyQuery) positionOf(controller string, k *keyEntry) sortPosition {
 	case "duration":
 		p.By = -k.Duration
 	case "next":
-		if p.By = math.MaxFloat64; !k.Next.IsZero() {
+		p.By = math.MaxFloat64
+		if !k.Next.IsZero() {
 			p.By = float64(k.Next.UnixMicro())
 		}
 	case "key":
@@ -256,7 +260,8 @@ func (s *keySearch) addKey(r *recorder, k *keyEntry) {
 	if s.after != nil && s.compare(&place, s.after) <= 0 || s.cutoff != nil && s.compare(&place, s.cutoff) > 0 {
 		return
 	}
-	if s.rows = append(s.rows, keyRow{place, r, *k}); len(s.rows) > 2*s.limit {
+	s.rows = append(s.rows, keyRow{place, r, *k})
+	if len(s.rows) > 2*s.limit {
 		s.trimRows()
 	}
 }

@@ -84,7 +84,8 @@ func TestKeys_pagesHaveEachKeyOnceAndInOrder(t *testing.T) {
 				for _, k := range page.Keys {
 					got = append(got, k.ID)
 				}
-				if after = page.Next; after == "" {
+				after = page.Next
+				if after == "" {
 					break
 				}
 			}

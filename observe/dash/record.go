@@ -127,7 +127,8 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 		this.changes = append(this.changes, c)
 	}
 	m.add(this)
-	if r.last = append(r.last, this); len(r.last) > maxLast {
+	r.last = append(r.last, this)
+	if len(r.last) > maxLast {
 		r.last = slices.Delete(r.last, 0, 1)
 	}
 }
@@ -145,11 +146,13 @@ func (m *keyHistory) newRunCause(cause observe.Cause, at time.Time) *runCause {
 	last := m.lastRun()
 	switch {
 	case cause.Tried:
-		if c.Cause = (dashapi.Cause{Type: "retry"}); last != nil {
+		c.Cause = (dashapi.Cause{Type: "retry"})
+		if last != nil {
 			c.Backoff = max(0, at.Sub(last.Ended).Seconds())
 		}
 	case cause.Reason == observe.ReasonRequeue:
-		if c.Cause = (dashapi.Cause{Type: "after"}); last != nil {
+		c.Cause = (dashapi.Cause{Type: "after"})
+		if last != nil {
 			c.After = last.next.Seconds()
 		}
 	case cause.Reason == observe.ReasonProgram && m != nil && m.manual:
@@ -192,10 +195,12 @@ func (r *recorder) touchHistory(k watch.Key, failed bool) *keyHistory {
 		m.list.Remove(m.element)
 	}
 	limit := maxOthers
-	if m.list = &r.others; failed {
+	m.list = &r.others
+	if failed {
 		m.list, limit = &r.failed, maxFailed
 	}
-	if m.element = m.list.PushBack(k); m.list.Len() > limit {
+	m.element = m.list.PushBack(k)
+	if m.list.Len() > limit {
 		delete(r.keys, m.list.Remove(m.list.Front()).(watch.Key))
 	}
 	return m
@@ -248,7 +253,8 @@ func (m *keyHistory) add(r *finishedRun) {
 	if last := m.lastRun(); last != nil && last.Error == r.Error {
 		r.Error = last.Error // keep equal texts once
 	}
-	switch m.runs = append(m.runs, r); {
+	m.runs = append(m.runs, r)
+	switch {
 	case len(m.runs) <= maxRuns:
 	case r.failed && m.firstTry() == 0:
 		m.runs, m.gap = slices.Delete(m.runs, 1, 2), m.gap+1

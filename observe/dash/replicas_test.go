@@ -81,7 +81,8 @@ func TestDashboard_recordsItsShardsAfterManyForeignCreations(t *testing.T) {
 		}
 		const all = 15_040
 		for i := range all {
-			if w.create(configMap(fmt.Sprint("o", i), "")); i%500 == 0 {
+			w.create(configMap(fmt.Sprint("o", i), ""))
+			if i%500 == 0 {
 				synctest.Wait()
 			}
 		}
@@ -91,12 +92,14 @@ func TestDashboard_recordsItsShardsAfterManyForeignCreations(t *testing.T) {
 			runs := 0
 			for name, r := range replicas {
 				k := get[dashapi.KeyDetails](r, fmt.Sprint("/api/keys/settings/shop/o", i))
-				if runs += len(k.Runs); k.State == "elsewhere" {
+				runs += len(k.Runs)
+				if k.State == "elsewhere" {
 					name = k.Holder
 				}
 				workers = append(workers, name)
 			}
-			if workers = slices.Compact(workers); runs != 1 || len(workers) != 1 {
+			workers = slices.Compact(workers)
+			if runs != 1 || len(workers) != 1 {
 				t.Errorf("o%d has %d runs, by %q; want one", i, runs, workers)
 			}
 		}

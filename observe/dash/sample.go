@@ -32,7 +32,8 @@ type samples struct {
 func (s *samples) add(next sample) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.list = append(s.list, next); len(s.list) > maxSamples+1 {
+	s.list = append(s.list, next)
+	if len(s.list) > maxSamples+1 {
 		s.list = s.list[1:]
 	}
 }

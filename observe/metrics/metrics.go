@@ -229,7 +229,8 @@ func collectInformer(out chan<- prometheus.Metric, name string, status watch.Inf
 func histogram(m metric, h *workqueue.Histogram, labels ...string) prometheus.Metric {
 	buckets, count := make(map[float64]uint64, len(h.Counts)-1), uint64(0)
 	for i, n := range h.Counts {
-		if count += n; i < len(h.Counts)-1 {
+		count += n
+		if i < len(h.Counts)-1 {
 			buckets[h.Bound(i).Seconds()] = count
 		}
 	}

@@ -48,7 +48,8 @@ func TestObserver_makesLinkedSpansWithoutValuesOfSecrets(t *testing.T) {
 				old := string(s.Data["password"])
 				s.Data["password"] = []byte("a-new-one") // it may modify its object
 				err := fmt.Errorf("neither %s nor %s", old, s.Data["password"])
-				switch within = append(within, trace.SpanContextFromContext(ctx)); len(within) {
+				within = append(within, trace.SpanContextFromContext(ctx))
+				switch len(within) {
 				case 1:
 					return hark.Result{}, err
 				case 2:

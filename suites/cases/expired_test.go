@@ -72,7 +72,8 @@ func TestCase09_ExpiredListLeadsToAConsistentRead(t *testing.T) {
 		w.ForgetRequests()
 		fault.Verb, fault.Times = "watch", 1
 		again := fault
-		if again.EventError = false; w.way.streaming {
+		again.EventError = false
+		if w.way.streaming {
 			fault.Times = 2
 		} else {
 			again.Verb = "list"

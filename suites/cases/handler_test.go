@@ -81,7 +81,8 @@ func TestCase05_ResyncDoesNotUndoAPendingChange(t *testing.T) {
 		var blocked atomic.Bool
 		var l recorder
 		w.handle(i, func(e untyped.Event) {
-			if l.note(e); blocked.Load() {
+			l.note(e)
+			if blocked.Load() {
 				<-block
 			}
 		}, untyped.HandlerOptions{MaxPending: -1, Resync: time.Minute})
@@ -186,7 +187,8 @@ func TestCase28_NoCallStartsAfterClose(t *testing.T) {
 		stop := w.runWithStop(i)
 		running, calls, ended := 0, 0, false
 		r := w.handle(i, func(untyped.Event) {
-			if running++; ended {
+			running++
+			if ended {
 				t.Error("a call began after the end")
 			}
 			calls++
@@ -199,7 +201,8 @@ func TestCase28_NoCallStartsAfterClose(t *testing.T) {
 			w.set("a=3")
 		}
 		end(stop, r)
-		if ended = true; running != 0 {
+		ended = true
+		if running != 0 {
 			t.Errorf("%d calls are running after the end", running)
 		}
 		w.set("a=4")

@@ -37,7 +37,8 @@ func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 		}
 		w.set("a=3")
 		third, _ := w.acquire(set, w.kind)
-		if must(t, third.WaitSync(within(t, time.Second))); third.Store().Version() != w.rv() {
+		must(t, third.WaitSync(within(t, time.Second)))
+		if third.Store().Version() != w.rv() {
 			t.Errorf("the third user's store is at %s; want %s", third.Store().Version(), w.rv())
 		}
 	})

@@ -174,7 +174,8 @@ func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 				if start.IsZero() {
 					start = time.Now()
 				}
-				if tries[k.Name]++; tries[k.Name] == 1 {
+				tries[k.Name]++
+				if tries[k.Name] == 1 {
 					return hark.Result{}, errors.New("not yet")
 				}
 				last = time.Since(start)

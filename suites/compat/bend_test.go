@@ -115,7 +115,8 @@ func delay(d time.Duration) bend {
 func set(parameter, value string) bend {
 	return func(r *request) (*http.Response, error) {
 		query := r.URL.Query()
-		if query.Set(parameter, value); value == "" {
+		query.Set(parameter, value)
+		if value == "" {
 			query.Del(parameter)
 		}
 		r.URL.RawQuery = query.Encode()

@@ -110,7 +110,8 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 		related, readErr = r.readRelated(c, parent)
 	}
 	if r.Writes && presence == present && readErr == nil {
-		if parent, err = r.writeAsDrawn(ctx, parent, related); err != nil {
+		parent, err = r.writeAsDrawn(ctx, parent, related)
+		if err != nil {
 			outcome = failed
 		}
 		related, readErr = r.readRelated(c, parent)
@@ -184,7 +185,8 @@ func (r *replica) begin(call *reconcile) (outcome string, before, after time.Dur
 		}
 	}
 	before, after = pick(r.random, 0, r.ReconcileTime/4), pick(r.random, r.ReconcileTime/4, r.ReconcileTime*3/4)
-	if r.calls++; r.calls == 5 && r.name == "r1" && !r.calm {
+	r.calls++
+	if r.calls == 5 && r.name == "r1" && !r.calm {
 		after += r.LongReconcile
 	}
 	if !r.calm {

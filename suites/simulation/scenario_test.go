@@ -118,7 +118,8 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 			}
 			time.Sleep(pick(r, 0, time.Millisecond, 100*time.Millisecond, 2*time.Second))
 		}
-		if s.rest(); s.hasFailed() {
+		s.rest()
+		if s.hasFailed() {
 			break
 		}
 	}
@@ -282,7 +283,8 @@ func (s *scenario) startReplica(l *link) *replica {
 	config.Wrap(s.gate.wrap)
 	config.Wrap(l.wrap)
 	var err error
-	if r.controller, err = newController(r, config); err != nil {
+	r.controller, err = newController(r, config)
+	if err != nil {
 		s.t.Fatal(err)
 	}
 	if s.shardOf == nil {
@@ -514,7 +516,8 @@ func (s *scenario) eventually(check func(violations)) {
 		time.Sleep(quietTime)
 		synctest.Wait()
 		found := violations{}
-		if check(found); len(found) == 0 {
+		check(found)
+		if len(found) == 0 {
 			return
 		}
 		if last == nil || found[restless] == "" || s.now()-start < patience/2 {

@@ -71,7 +71,8 @@ func runSeed(t *testing.T, seed uint64) {
 		defer func() {
 			results.Lock()
 			defer results.Unlock()
-			if results.ran++; !t.Failed() {
+			results.ran++
+			if !t.Failed() {
 				results.passed++
 			}
 		}()
@@ -93,7 +94,8 @@ func report(t *testing.T, seed uint64, h *history) {
 		results.seeds[kind] = append(results.seeds[kind], seed)
 		lines = append(lines, "VIOLATION "+kind+": "+h.violations[kind])
 	}
-	if results.printed++; results.printed <= maxHistories {
+	results.printed++
+	if results.printed <= maxHistories {
 		for _, line := range h.log {
 			lines = append(lines, line())
 		}

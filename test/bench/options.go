@@ -52,7 +52,8 @@ func parse(args []string) (*options, error) {
 		if err != nil || *real {
 			return nil, fmt.Errorf("-objects: %w", cmp.Or(err, errors.New("it cannot be used with -real")))
 		}
-		if groups = rows.GroupsOf(sets, scale); !managedFields {
+		groups = rows.GroupsOf(sets, scale)
+		if !managedFields {
 			fmt.Fprintln(os.Stderr, "# no object has managedFields; kubectl prints them only with --show-managed-fields")
 		}
 	}
@@ -63,7 +64,8 @@ func parse(args []string) (*options, error) {
 	o := &options{profiles: *profiles, doc: *doc, someRows: *match != ""}
 	var names []string
 	for _, g := range groups {
-		if names = append(names, g.Name); pattern.MatchString(g.Name) && (!g.NeedsRealServer() || *real || *match != "") {
+		names = append(names, g.Name)
+		if pattern.MatchString(g.Name) && (!g.NeedsRealServer() || *real || *match != "") {
 			o.groups = append(o.groups, g)
 		}
 	}

@@ -73,10 +73,12 @@ func New(ctx context.Context, o Options) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{}
-	if c.dir, err = os.MkdirTemp("", "hark-cluster-"); err != nil {
+	c.dir, err = os.MkdirTemp("", "hark-cluster-")
+	if err != nil {
 		return nil, err
 	}
-	if c.log, err = os.Create(c.LogPath()); err != nil {
+	c.log, err = os.Create(c.LogPath())
+	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(c.dir))
 	}
 	if err = c.startServers(ctx, cmp.Or(o.Servers, bin), o.APIServerArgs); err == nil && o.Nodes > 0 {
@@ -111,11 +113,13 @@ func (c *Cluster) startServers(ctx context.Context, bin string, args []string) e
 	if err != nil {
 		return err
 	}
-	if c.admin, err = clientcmd.RESTConfigFromKubeConfig(kubeconfig); err != nil {
+	c.admin, err = clientcmd.RESTConfigFromKubeConfig(kubeconfig)
+	if err != nil {
 		return err
 	}
 	c.admin.QPS, c.admin.Host = -1, strings.TrimSuffix(c.admin.Host, "/")
-	if c.client, err = kubernetes.NewForConfig(c.admin); err != nil {
+	c.client, err = kubernetes.NewForConfig(c.admin)
+	if err != nil {
 		return err
 	}
 	return errors.Join(os.WriteFile(c.KubeconfigPath(), kubeconfig, 0o600), poll(ctx, c.checkReady))

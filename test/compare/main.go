@@ -74,14 +74,16 @@ func (c *comparison) run(ctx context.Context, patterns []string) (err error) {
 	if err != nil || packages == "" {
 		return errors.Join(errors.New("found no tests: check DIR and PKG, and set build tags with GOFLAGS=-tags=NAME"), err)
 	}
-	if c.work, err = os.MkdirTemp("", "hark-"); err != nil {
+	c.work, err = os.MkdirTemp("", "hark-")
+	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(c.work)
 	if err := c.buildServers(ctx); err != nil {
 		return err
 	}
-	if c.logs, err = os.MkdirTemp("", "hark-compare-"); err != nil {
+	c.logs, err = os.MkdirTemp("", "hark-compare-")
+	if err != nil {
 		return err
 	}
 	incomplete := 0
@@ -107,7 +109,8 @@ func (c *comparison) run(ctx context.Context, patterns []string) (err error) {
 
 func (c *comparison) buildServers(ctx context.Context) (err error) {
 	if c.real == "" {
-		if c.real, err = cluster.Build(ctx, cluster.BuildOptions{}); err != nil {
+		c.real, err = cluster.Build(ctx, cluster.BuildOptions{})
+		if err != nil {
 			return err
 		}
 	}

@@ -81,7 +81,8 @@ func (r result) addSpecs(runner string, report []byte) error {
 			reasons = append(reasons, spec.LeafNodeType+" "+spec.State)
 		}
 		name := fmt.Sprintf("%s/%q", runner, strings.Join(append(spec.ContainerHierarchyTexts, spec.LeafNodeText), " "))
-		if seen[name]++; seen[name] > 1 {
+		seen[name]++
+		if seen[name] > 1 {
 			name += fmt.Sprint("#", seen[name])
 		}
 		if spec.LeafNodeType == "It" && spec.State != "skipped" && spec.State != "pending" {

@@ -14,7 +14,8 @@ func Lookup(object map[string]any, path string) (any, bool) {
 		if !ok {
 			return nil, false
 		}
-		if value, ok = fields[name]; !ok {
+		value, ok = fields[name]
+		if !ok {
 			return nil, false
 		}
 	}

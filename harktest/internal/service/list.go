@@ -52,7 +52,8 @@ func (s *Service) newObjectSelector(t Target, o ListOptions) (objectSelector, er
 	}
 	if o.ShardSelector != "" && s.options.ShardSelectors {
 		var err error
-		if sel.shards, err = parseShardSelector(o.ShardSelector); err != nil {
+		sel.shards, err = parseShardSelector(o.ShardSelector)
+		if err != nil {
 			return sel, BadRequest("invalid shard selector: %v", err)
 		}
 	}

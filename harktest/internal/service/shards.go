@@ -69,16 +69,19 @@ func parseShardRange(args []string) (r sharding.ShardRangeRequirement, err error
 	if len(args) != 3 {
 		return r, fmt.Errorf("shardRange() requires exactly 3 arguments, got %d", len(args))
 	}
-	if r.Key = strings.TrimSpace(args[0]); !fieldPath.MatchString(r.Key) {
+	r.Key = strings.TrimSpace(args[0])
+	if !fieldPath.MatchString(r.Key) {
 		return r, fmt.Errorf("shardRange() first argument: expected field path (e.g. object.metadata.uid), got %s", r.Key)
 	}
 	if r.Key != shardUID && r.Key != shardNamespace {
 		return r, fmt.Errorf("unsupported field path %q; supported: object.metadata.uid, object.metadata.namespace", r.Key)
 	}
-	if r.Start, err = parseShardBound("hexStart", args[1]); err != nil {
+	r.Start, err = parseShardBound("hexStart", args[1])
+	if err != nil {
 		return r, err
 	}
-	if r.End, err = parseShardBound("hexEnd", args[2]); err != nil {
+	r.End, err = parseShardBound("hexEnd", args[2])
+	if err != nil {
 		return r, err
 	}
 	if !sharding.HexLess(r.Start, r.End) {

@@ -90,7 +90,8 @@ func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteO
 	if err := setOrCheckNamespace(t, metadataOf(next)); err != nil {
 		return nil, err
 	}
-	if next, err = s.defaultAndTrack(t, old, next, o); err != nil {
+	next, err = s.defaultAndTrack(t, old, next, o)
+	if err != nil {
 		return nil, err
 	}
 	o.tracked = true

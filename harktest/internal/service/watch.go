@@ -60,7 +60,8 @@ func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
 		_, w.cursor = s.store.WatchNewest(t.Kind.StorageName(), lag)
 		return w, nil
 	}
-	if w.cursor, err = s.store.Watch(t.Kind.StorageName(), version, lag); err != nil {
+	w.cursor, err = s.store.Watch(t.Kind.StorageName(), version, lag)
+	if err != nil {
 		return nil, storeErrorToAPI(err)
 	}
 	return w, nil

@@ -455,12 +455,14 @@ func TestMachine_neverLetsTwoWorkInLongHistories(t *testing.T) {
 				if strings.HasPrefix(what, "another client") && step != editAt {
 					return
 				}
-				if n++; rng.IntN(n) == 0 {
+				n++
+				if rng.IntN(n) == 0 {
 					chosen, w = what, next
 				}
 			})
 			history = append(history, chosen)
-			if w.settle(noMutation); w.workers(noMutation) > 1 {
+			w.settle(noMutation)
+			if w.workers(noMutation) > 1 {
 				t.Fatalf("seed %d: two work after:\n%s", seed, strings.Join(history, "\n"))
 			}
 		}

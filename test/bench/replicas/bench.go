@@ -173,7 +173,8 @@ func (b *bench) measureOneProcess(ctx context.Context, c *cluster) (whole cache,
 		if err != nil {
 			return err
 		}
-		if whole, err = largestCache(g, emptyHeap); err != nil {
+		whole, err = largestCache(g, emptyHeap)
+		if err != nil {
 			return err
 		}
 		b.row(fmt.Sprintf("one process, %d pods", c.pods), "%s of heap, above %s when empty", formatBytes(whole.heap), formatBytes(emptyHeap))

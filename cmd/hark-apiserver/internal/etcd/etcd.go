@@ -141,7 +141,8 @@ func (s *Server) Range(_ context.Context, r *pb.RangeRequest) (*pb.RangeResponse
 		}
 	}
 	add := func(record *mvcc.Record[Entry]) {
-		if response.Count++; r.Limit > 0 && response.Count > r.Limit {
+		response.Count++
+		if r.Limit > 0 && response.Count > r.Limit {
 			response.More = true
 		} else if !r.CountOnly {
 			response.Kvs = append(response.Kvs, record.Value.KeyValue)

@@ -84,7 +84,8 @@ func (s *Server) sendEvents(ctx context.Context, r *pb.WatchCreateRequest, send 
 		if len(response.Events) > 0 || notify && batch.Version > 0 {
 			send(response)
 		}
-		if notify = false; batch.Wake != nil {
+		notify = false
+		if batch.Wake != nil {
 			select {
 			case <-batch.Wake:
 			case <-ctx.Done():

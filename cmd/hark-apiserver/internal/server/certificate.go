@@ -29,7 +29,8 @@ func NewCertificate(host string) (certPEM, keyPEM []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if certPEM, err = cert.EncodeCertificates(&x509.Certificate{Raw: der}); err != nil {
+	certPEM, err = cert.EncodeCertificates(&x509.Certificate{Raw: der})
+	if err != nil {
 		return nil, nil, err
 	}
 	keyPEM, err = keyutil.MarshalPrivateKeyToPEM(key)

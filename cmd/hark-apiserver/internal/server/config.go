@@ -50,10 +50,12 @@ func newConfig(ctx context.Context, o options.CompletedOptions, memory *storage)
 	c.KubeAPIs = kube
 	proxy := kube.ControlPlane.ProxyTransport
 	credentials := webhook.NewDefaultAuthenticationInfoResolverWrapper(proxy, nil, generic.LoopbackClientConfig, generic.TracerProvider)
-	if c.ApiExtensions, err = controlplaneserver.CreateAPIExtensionsConfig(*generic, shared, initializers, o.CompletedOptions, 1, resolver, credentials); err != nil {
+	c.ApiExtensions, err = controlplaneserver.CreateAPIExtensionsConfig(*generic, shared, initializers, o.CompletedOptions, 1, resolver, credentials)
+	if err != nil {
 		return nil, err
 	}
-	if c.Aggregator, err = controlplaneserver.CreateAggregatorConfig(*generic, o.CompletedOptions, shared, resolver, proxy, nil, initializers); err != nil {
+	c.Aggregator, err = controlplaneserver.CreateAggregatorConfig(*generic, o.CompletedOptions, shared, resolver, proxy, nil, initializers)
+	if err != nil {
 		return nil, err
 	}
 	extensions := c.ApiExtensions.GenericConfig
@@ -129,7 +131,8 @@ func configureLoopback(c *genericapiserver.Config) error {
 		return err
 	}
 	c.SecureServing.SNICerts = append(c.SecureServing.SNICerts, provider)
-	if c.LoopbackClientConfig, err = c.SecureServing.NewLoopbackClientConfig(rand.Text(), cert); err != nil {
+	c.LoopbackClientConfig, err = c.SecureServing.NewLoopbackClientConfig(rand.Text(), cert)
+	if err != nil {
 		return err
 	}
 	c.LoopbackClientConfig.ContentType, c.LoopbackClientConfig.DisableCompression = "application/vnd.kubernetes.protobuf", true

@@ -151,7 +151,8 @@ func (s *storage) put(resource schema.GroupResource, m metav1.Object, replace bo
 	data, err := json.Marshal(m)
 	if codec := s.resource(resource).codec; err == nil && codec != nil {
 		var decoded runtime.Object
-		if decoded, err = runtime.Decode(codec, data); err == nil {
+		decoded, err = runtime.Decode(codec, data)
+		if err == nil {
 			data, err = runtime.Encode(codec, decoded)
 		}
 	}

@@ -78,7 +78,8 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	memoryEtcd := etcd.New()
 	go func() { s.ended <- memoryEtcd.Run(life) }()
 	var err error
-	if s.storage, err = newStorage(memoryEtcd); err != nil {
+	s.storage, err = newStorage(memoryEtcd)
+	if err != nil {
 		return nil, err
 	}
 	if err := s.assemble(life, o); err != nil {

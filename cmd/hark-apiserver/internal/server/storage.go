@@ -118,7 +118,8 @@ func (s *storage) resource(r schema.GroupResource) storedResource {
 func (s *storage) resourceOf(table string) (r schema.GroupResource, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r, known = s.tables[table]; known {
+	r, known = s.tables[table]
+	if known {
 		return r, true
 	}
 	r.Group, r.Resource, known = strings.Cut(table, "/")

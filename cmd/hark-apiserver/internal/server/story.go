@@ -153,7 +153,8 @@ func (c *storyCluster) Update(ref story.Ref, subresource string, change func(met
 			obj = typed.(metav1.Object)
 		}
 		change(obj)
-		if u, err = toUnstructured(obj); err == nil {
+		u, err = toUnstructured(obj)
+		if err == nil {
 			_, err = c.client(ref).Update(context.Background(), u, metav1.UpdateOptions{FieldManager: story.Manager}, strings.Fields(subresource)...)
 		}
 		if !apierrors.IsConflict(err) {

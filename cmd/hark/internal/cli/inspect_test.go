@@ -274,7 +274,8 @@ func TestInspect_saysHowAParkedKeyRunsAgain(t *testing.T) {
 	} {
 		addr := dashboard(t, actions)
 		got := run(t.Context(), nil, "hark", "inspect", addr, "checkout")
-		if want = strings.Replace(want, "ADDR", addr, 1); !strings.Contains(got.out, want) {
+		want = strings.Replace(want, "ADDR", addr, 1)
+		if !strings.Contains(got.out, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
 		if got := run(t.Context(), nil, "hark", "inspect", addr, "data/cart"); strings.Contains(got.out, "RUNS AGAIN") {

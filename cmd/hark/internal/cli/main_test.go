@@ -92,7 +92,8 @@ type failingWriter struct {
 }
 
 func (w *failingWriter) Write(p []byte) (int, error) {
-	if w.writes++; w.writes > 1 {
+	w.writes++
+	if w.writes > 1 {
 		return 0, w.err
 	}
 	return len(p), nil

@@ -145,7 +145,8 @@ func TestRun_reportsTheEndOfAQuietRun(t *testing.T) {
 		t.Errorf("exit %d\n%s", code, hark.err)
 	}
 	hark = c.run("configmaps", "--once", "--", program(t, "env"))
-	if hark.exit(); strings.Contains(hark.err.String(), "done in") {
+	hark.exit()
+	if strings.Contains(hark.err.String(), "done in") {
 		t.Errorf("a run with output is reported too:\n%s", hark.err)
 	}
 }

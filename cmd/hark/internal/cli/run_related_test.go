@@ -29,7 +29,8 @@ func printRelated() {
 		for relation, objects := range r.Related {
 			for _, o := range objects {
 				name := o["metadata"].(map[string]any)["name"]
-				if names[relation] = append(names[relation], name); name == "leak" {
+				names[relation] = append(names[relation], name)
+				if name == "leak" {
 					fmt.Fprintln(os.Stderr, "rejected:", o["data"])
 					os.Exit(100)
 				}

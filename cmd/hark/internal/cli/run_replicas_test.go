@@ -167,7 +167,8 @@ func TestRun_servesTheMetricsOfTheBoard(t *testing.T) {
 	self := `{controller="` + filepath.Base(os.Args[0]) + `"`
 	var scraped string
 	for deadline := time.Now().Add(time.Minute); ; { // a run counts after its output
-		if _, scraped = get("/metrics"); strings.Contains(scraped, self+`,result="success"} 2`+"\n") {
+		_, scraped = get("/metrics")
+		if strings.Contains(scraped, self+`,result="success"} 2`+"\n") {
 			break
 		}
 		if time.Now().After(deadline) {

@@ -47,7 +47,8 @@ func TestSelection_printsAndRunsEachObjectOnce(t *testing.T) {
 		runs := strings.Join(regexp.MustCompile(".*hark.run/v1").FindAllString(ran.out.String(), -1), "\n")
 		for _, out := range []string{watched.out.String(), runs} {
 			got := regexp.MustCompile("[abc]/[xy]").FindAllString(out, -1)
-			if slices.Sort(got); strings.Join(got, " ") != input.want {
+			slices.Sort(got)
+			if strings.Join(got, " ") != input.want {
 				t.Errorf("%s: want %s in\n%s", input.args, input.want, out)
 			}
 		}

@@ -104,7 +104,8 @@ func printAll(t *testing.T, options Options, events []Event) string {
 	var out []byte
 	for _, event := range events {
 		var err error
-		if out, err = p.Append(out, event); err != nil {
+		out, err = p.Append(out, event)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -108,7 +108,8 @@ func orderedFields(object []byte) (fields yaml.MapSlice, err error) {
 		var elements []json.RawMessage
 		if decoder.Decode(&elements) == nil && name == "changes" {
 			for i, change := range elements {
-				if value.([]any)[i], err = orderedFields(change); err != nil {
+				value.([]any)[i], err = orderedFields(change)
+				if err != nil {
 					return nil, err
 				}
 			}

@@ -256,7 +256,8 @@ func (m *observing) write() {
 func state(history []write) map[watch.Key]*wire.Object {
 	objects := map[watch.Key]*wire.Object{}
 	for _, p := range history {
-		if objects[p.key] = p.object; p.object == nil {
+		objects[p.key] = p.object
+		if p.object == nil {
 			delete(objects, p.key)
 		}
 	}

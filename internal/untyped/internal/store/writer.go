@@ -79,7 +79,8 @@ func (w *Writer) Prepare(object *wire.Object, listed bool) Plan {
 func (w *Writer) HasFixedVersion(object *wire.Object) bool {
 	n := 0
 	for _, r := range w.store.records {
-		if n++; n > 8 || r.object.Version() != object.Version() {
+		n++
+		if n > 8 || r.object.Version() != object.Version() {
 			return n > 8
 		}
 	}

@@ -133,7 +133,8 @@ func newServer(set input.Set) (*server, error) {
 func (s *server) encodeSource(yield func(int, []byte) bool) {
 	n := 0
 	for o := range s.source {
-		if o.SetResourceVersion(strconv.Itoa(firstVersion + n)); !yield(n, input.Encode(o)) {
+		o.SetResourceVersion(strconv.Itoa(firstVersion + n))
+		if !yield(n, input.Encode(o)) {
 			return
 		}
 		n++

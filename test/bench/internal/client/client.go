@@ -115,7 +115,8 @@ func (f *callRecorder) recordHandlerCall() {
 func (f *callRecorder) recordWorkerCall(last bool) {
 	switch {
 	case f.initial > 0:
-		if f.initial--; f.initial == 0 {
+		f.initial--
+		if f.initial == 0 {
 			close(f.synced)
 		}
 	case last:
@@ -271,7 +272,8 @@ func (f *callRecorder) measureRun(run Run, result Result) error {
 		return errors.New(response.Status + ": " + string(text))
 	}
 	<-f.last
-	if waitUntilIdle(); run.Updates == 0 {
+	waitUntilIdle()
+	if run.Updates == 0 {
 		return nil
 	}
 	result[run.Name+" cpu"] = (processCPUTime() - began).Seconds() / float64(run.Updates)
@@ -300,7 +302,8 @@ func (j *Job) config() (*rest.Config, error) {
 	c.CAData = j.Server.CA
 	if len(j.Server.Kubeconfig) > 0 {
 		var err error
-		if c, err = clientcmd.RESTConfigFromKubeConfig(j.Server.Kubeconfig); err != nil {
+		c, err = clientcmd.RESTConfigFromKubeConfig(j.Server.Kubeconfig)
+		if err != nil {
 			return nil, err
 		}
 	}

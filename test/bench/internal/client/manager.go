@@ -87,7 +87,8 @@ func startManager(f *callRecorder, config *rest.Config) error {
 	}
 	readinessChanged := builder.WithPredicates(predicate.Funcs{
 		CreateFunc: func(e event.CreateEvent) bool {
-			if f.initial--; f.initial%4 == 0 {
+			f.initial--
+			if f.initial%4 == 0 {
 				keys = append(keys, client.ObjectKeyFromObject(e.Object))
 			}
 			return true

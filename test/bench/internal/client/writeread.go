@@ -49,7 +49,8 @@ func (j *Job) measureWriteThenRead(config *rest.Config) (Result, error) {
 		if err := api.Update(ctx, object); err != nil {
 			return nil, err
 		}
-		if object, err = read(watch.Key{Namespace: object.Namespace, Name: object.Name}); err != nil {
+		object, err = read(watch.Key{Namespace: object.Namespace, Name: object.Name})
+		if err != nil {
 			return nil, err
 		}
 		times = append(times, time.Since(began).Seconds())

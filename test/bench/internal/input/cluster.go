@@ -42,7 +42,8 @@ func (s Set) generate(yield func(client.Object) bool) {
 			return cmp.Or(cmp.Compare(a.GetNamespace(), b.GetNamespace()), cmp.Compare(a.GetName(), b.GetName()))
 		})
 		for _, o := range objects {
-			if left--; left < 0 || !yield(o) {
+			left--
+			if left < 0 || !yield(o) {
 				return
 			}
 		}

@@ -123,7 +123,8 @@ func Change(o client.Object, seed int) {
 	}
 	r := newRandom("change", seed)
 	now, c, status := r.time(), &pod.Status.ContainerStatuses[0], corev1.ConditionFalse
-	if c.Ready = !c.Ready; c.Ready {
+	c.Ready = !c.Ready
+	if c.Ready {
 		c.RestartCount++
 		c.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", ContainerID: c.ContainerID, StartedAt: r.time(), FinishedAt: now}
 		c.ContainerID, status = "containerd://"+r.hex(64), corev1.ConditionTrue

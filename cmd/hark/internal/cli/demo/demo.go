@@ -71,7 +71,8 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	p := &player{options: o, started: started, server: server, screen: &screen{Output: o.Out, lang: o.Lang}}
-	if p.client, err = kube.New(server.Config(), kube.Options{}); err != nil {
+	p.client, err = kube.New(server.Config(), kube.Options{})
+	if err != nil {
 		return err
 	}
 	defer p.client.CloseIdle()

@@ -27,7 +27,8 @@ func (p *player) startPipeline(ctx context.Context, tasks *taskGroup, line *pipe
 ) (err error) {
 	f := informer.NewFactory(p.client, informer.Options{})
 	selection := kube.SourceOptions{Namespace: namespace, FieldSelector: "metadata.name=" + name}
-	if line.informer, err = informer.Select[corev1.ConfigMap](ctx, f, schema.GroupVersionKind{}, selection); err != nil {
+	line.informer, err = informer.Select[corev1.ConfigMap](ctx, f, schema.GroupVersionKind{}, selection)
+	if err != nil {
 		return err
 	}
 	o.Logger = slog.New(slog.DiscardHandler) // the scenes print the failures

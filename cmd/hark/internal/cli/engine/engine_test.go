@@ -311,7 +311,8 @@ func TestAFeedThatFailsEndsTheEngine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, settings{}, nil)
 		w.feed <- errWrong
-		if w.finished(); w.err != errWrong {
+		w.finished()
+		if w.err != errWrong {
 			t.Errorf("error %v; want the feed's", w.err)
 		}
 	})
@@ -593,7 +594,8 @@ func TestSummary_countsObjectsThatHaveLeftTheSelection(t *testing.T) {
 			w := begin(t, settings{Once: once}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
 				time.Sleep(time.Second)
 				err := server.Update(ctx, object(r.Key.Name, nil))
-				if time.Sleep(time.Second); r.Key.Name == "bad" {
+				time.Sleep(time.Second)
+				if r.Key.Name == "bad" {
 					err = errWrong
 				}
 				return hook.Result{}, err

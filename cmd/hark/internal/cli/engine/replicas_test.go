@@ -120,7 +120,8 @@ func TestEngine_namesUpdatesThatItLeavesInAHandOver(t *testing.T) {
 		w.set(pods, "a")
 		w.set(pods, "a")
 		time.Sleep(10 * time.Second)
-		if w.end(); len(w.left) != 1 {
+		w.end()
+		if len(w.left) != 1 {
 			t.Errorf("left: %v; want the key", w.left)
 		}
 	})

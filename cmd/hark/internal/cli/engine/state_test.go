@@ -153,7 +153,8 @@ func TestAFailedSaveIsReportedAndRetried(t *testing.T) {
 		}, alwaysFails)
 		w.set(pods, "a")
 		time.Sleep(10 * time.Second)
-		if w.end(); w.err == nil || complaints < 5 || saves != complaints+1 {
+		w.end()
+		if w.err == nil || complaints < 5 || saves != complaints+1 {
 			t.Errorf("error %v, %d saves, %d complaints", w.err, saves, complaints)
 		}
 	})

@@ -43,7 +43,8 @@ func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoOptions) error {
 		return err
 	}
 	options := demo.Options{Out: env.Stdout, Lang: env.Lang, Color: colored, Pause: env.Hooks.DemoPause, For: *f.limit}
-	if env.TempDir, err = process.TempDir(); err != nil {
+	env.TempDir, err = process.TempDir()
+	if err != nil {
 		return cmdutil.NewFailure("kubeconfig: "+err.Error(), env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath), err)
 	}
 	options.Kubeconfig = filepath.Join(env.TempDir, "demo.kubeconfig")
