@@ -61,7 +61,8 @@ func (l *requestLog) recordRequest(r *http.Request, info httpapi.RequestInfo) fu
 	return func(code int, ended bool) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		request.Code, request.Ended = code, ended
+		request.Code = code
+		request.Ended = ended
 		request.Duration = time.Since(request.Start)
 	}
 }

@@ -205,7 +205,9 @@ func (s *Server) listenAndServe(addr string) error {
 		return net.ErrClosed
 	}
 	accepted := make(chan struct{})
-	s.listener, s.accepted, s.addr = listener, accepted, listener.Addr().String()
+	s.listener = listener
+	s.accepted = accepted
+	s.addr = listener.Addr().String()
 	s.serving.Go(func() {
 		defer close(accepted)
 		// Serve ends with Close or GoDown, and a loopback listener has no other

@@ -41,7 +41,8 @@ func (s *session) loadFile(ctx context.Context, running *server.Server, path str
 			return 0, s.readError(path, err)
 		}
 		defer file.Close()
-		in, name = file, path
+		in = file
+		name = path
 	}
 	var n int
 	var err error

@@ -64,7 +64,8 @@ func New(config *rest.Config, options cache.Options) (_ cache.Cache, err error) 
 		gvk, _ := apiutil.GVKForObject(obj, c.scheme) // cache.New returns the error
 		c.noCopy[gvk] = c.noCopy[gvk] || disablesDeepCopy(options, byObject)
 	}
-	options.HTTPClient, options.NewInformer = &httpClient, c.newInformer
+	options.HTTPClient = &httpClient
+	options.NewInformer = c.newInformer
 	c.Cache, err = cache.New(config, options)
 	if err != nil {
 		return nil, err

@@ -113,7 +113,8 @@ func (b *Builder) Build(r reconcile.Reconciler) (controller.Controller, error) {
 	options := b.options
 	if b.board != nil && r != nil {
 		b.manager.tracker.reconciler = r
-		r, options.NewQueue = b.manager.tracker, b.attach
+		r = b.manager.tracker
+		options.NewQueue = b.attach
 	}
 	return b.builder.WithOptions(options).Build(r)
 }
@@ -128,7 +129,8 @@ func (b *Builder) attach(name string, limiter rateLimiter) queue {
 		options.MaxConcurrentReconciles = config.GroupKindConcurrency[t.status.Kind.GVK.GroupKind().String()]
 	}
 	options.DefaultFromConfig(config)
-	t.status.Name, t.status.Workers = name, max(1, options.MaxConcurrentReconciles)
+	t.status.Name = name
+	t.status.Workers = max(1, options.MaxConcurrentReconciles)
 	ctx, stop := context.WithCancel(context.Background())
 	t.queue = trackedQueue{newQueue(name, trackedLimiter{limiter, t}, options), t, stop}
 	t.hooks = b.board.Attach(t)

@@ -36,7 +36,8 @@ func newQueue(name string, limiter rateLimiter, o controller.Options) queue {
 		return workqueue.NewTypedRateLimitingQueueWithConfig(limiter, workqueue.TypedRateLimitingQueueConfig[reconcile.Request]{Name: name})
 	}
 	return priorityqueue.New(name, func(q *priorityqueue.Opts[reconcile.Request]) {
-		q.RateLimiter, q.Log = limiter, o.Logger.WithValues("controller", name)
+		q.RateLimiter = limiter
+		q.Log = o.Logger.WithValues("controller", name)
 	})
 }
 
@@ -46,7 +47,8 @@ func kindOf(mgr manager.Manager, obj client.Object) kube.Kind {
 	plural, singular := meta.UnsafeGuessKindToResource(gvk)
 	kind := kube.Kind{GVK: gvk, GVR: plural, Singular: singular.Resource, Namespaced: true}
 	if mapping, err := mgr.GetRESTMapper().RESTMapping(gvk.GroupKind(), gvk.Version); err == nil {
-		kind.GVR, kind.Namespaced = mapping.Resource, mapping.Scope.Name() == meta.RESTScopeNameNamespace
+		kind.GVR = mapping.Resource
+		kind.Namespaced = mapping.Scope.Name() == meta.RESTScopeNameNamespace
 	}
 	return kind
 }

@@ -121,7 +121,8 @@ func (t *tracker) addCause(key watch.Key, cause observe.Cause, o priorityqueue.A
 	}
 	if len(k.causes) == maxCauses {
 		t.releaseVersions(k.causes[maxCauses-1:])
-		cause.Merged, k.causes = k.causes[maxCauses-1].Merged+1, k.causes[:maxCauses-1]
+		cause.Merged = k.causes[maxCauses-1].Merged + 1
+		k.causes = k.causes[:maxCauses-1]
 	}
 	k.causes = append(k.causes, cause)
 	if cause.New != nil {
@@ -179,7 +180,9 @@ func (t *tracker) start(key watch.Key) observe.Reconcile {
 	defer t.mu.Unlock()
 	k := t.stateOf(key)
 	run := observe.Reconcile{Kind: &t.status.Kind, Causes: k.causes}
-	run.Item, run.Started, run.Tries = key, time.Now(), 1
+	run.Item = key
+	run.Started = time.Now()
+	run.Tries = 1
 	if !k.queued.IsZero() {
 		run.Waited = run.Started.Sub(k.queued)
 	}
@@ -206,7 +209,8 @@ func (t *tracker) finish(run *observe.Reconcile, result reconcile.Result) {
 	case run.Err != nil:
 		run.Outcome = workqueue.Retried
 	case result.RequeueAfter > 0 || result.Requeue: //nolint:staticcheck // reconcilers still set it
-		run.Outcome, run.Next = workqueue.Requeued, result.RequeueAfter
+		run.Outcome = workqueue.Requeued
+		run.Next = result.RequeueAfter
 	default:
 		run.Outcome = workqueue.Succeeded
 	}
@@ -217,7 +221,9 @@ func (t *tracker) finish(run *observe.Reconcile, result reconcile.Result) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	k := t.stateOf(run.Item)
-	k.running, k.last, k.expectsRequeue = nil, last, run.Outcome == workqueue.Retried || run.Outcome == workqueue.Requeued
+	k.running = nil
+	k.last = last
+	k.expectsRequeue = run.Outcome == workqueue.Retried || run.Outcome == workqueue.Requeued
 	if len(k.causes) == 0 && !k.expectsRequeue && (run.Err == nil || !t.objects[run.Item]) {
 		delete(t.keys, run.Item)
 	}
@@ -226,7 +232,10 @@ func (t *tracker) finish(run *observe.Reconcile, result reconcile.Result) {
 func (k *keyState) status() observe.KeyStatus {
 	s, causes := observe.KeyStatus{State: observe.Scheduled, Next: k.next}, k.causes
 	if last := k.last; last != nil && last.Err != nil {
-		s.State, s.Since, s.Tries, s.Error = observe.Retrying, last.Started.Add(last.Duration), last.Tries, last.Err.Error()
+		s.State = observe.Retrying
+		s.Since = last.Started.Add(last.Duration)
+		s.Tries = last.Tries
+		s.Error = last.Err.Error()
 		s.Failing = true
 		if last.Outcome == workqueue.Parked && len(causes) == 0 {
 			s.State = observe.Parked
@@ -234,11 +243,18 @@ func (k *keyState) status() observe.KeyStatus {
 	}
 	switch {
 	case k.running != nil:
-		s.State, s.Since, s.Next, causes = observe.Running, k.running.Started, time.Time{}, k.running.Causes
+		s.State = observe.Running
+		s.Since = k.running.Started
+		s.Next = time.Time{}
+		causes = k.running.Causes
 	case !k.queued.IsZero():
-		s.State, s.Since, s.Next = observe.Queued, k.queued, time.Time{}
+		s.State = observe.Queued
+		s.Since = k.queued
+		s.Next = time.Time{}
 	case !k.next.IsZero() && k.next.Before(time.Now()):
-		s.State, s.Since, s.Next = observe.Queued, k.next, time.Time{}
+		s.State = observe.Queued
+		s.Since = k.next
+		s.Next = time.Time{}
 	}
 	if !slices.ContainsFunc(causes, isNews) {
 		s.Class = workqueue.Routine
@@ -254,7 +270,8 @@ func isNews(c observe.Cause) bool { return c.IsChange() || c.Reason == observe.R
 
 func (t *tracker) Status() observe.Status {
 	s := t.status
-	s.Synced, s.Queue.Queued = t.synced.Load(), t.queue.Len()
+	s.Synced = t.synced.Load()
+	s.Queue.Queued = t.queue.Len()
 	return s
 }
 

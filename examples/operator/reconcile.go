@@ -47,7 +47,8 @@ func (r reconciler) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, si
 	}
 	status, reason, want := metav1.ConditionFalse, "Progressing", site.Spec.Replicas
 	if s := d.Status; s.ObservedGeneration == d.Generation && s.Replicas == want && s.UpdatedReplicas == want && s.ReadyReplicas == want {
-		status, reason = metav1.ConditionTrue, "Available"
+		status = metav1.ConditionTrue
+		reason = "Available"
 	}
 	return hark.Result{}, r.setReady(ctx, site, status, reason, fmt.Sprintf("%d of %d pods are ready", d.Status.ReadyReplicas, want))
 }

@@ -86,7 +86,8 @@ func (c *codec) encode(obj any) *handle {
 		encoding = wire.Protobuf
 		marshal = obj.(object).DeepCopyObject().(message).Marshal // it writes into each Quantity
 		isEmpty := func(m map[string]string) bool { return m != nil && len(m) == 0 }
-		h.empty.labels, h.empty.annotations = isEmpty(obj.(object).GetLabels()), isEmpty(obj.(object).GetAnnotations())
+		h.empty.labels = isEmpty(obj.(object).GetLabels())
+		h.empty.annotations = isEmpty(obj.(object).GetAnnotations())
 	}
 	raw, err := marshal()
 	if err != nil {

@@ -104,7 +104,8 @@ func (i *Informer) readList(body io.Reader, encoding wire.Encoding) (runtime.Obj
 	for {
 		item, err := reader.Next()
 		if errors.Is(err, io.EOF) && errors.Unwrap(err) == nil {
-			list.ResourceVersion, list.Continue = reader.Meta().ResourceVersion, reader.Meta().Continue
+			list.ResourceVersion = reader.Meta().ResourceVersion
+			list.Continue = reader.Meta().Continue
 			return list, nil
 		} else if err != nil {
 			return nil, err
@@ -181,7 +182,10 @@ type watchDecoder struct {
 	deadline time.Time // of the request, or zero
 }
 
-func (d *watchDecoder) Close() { _, _ = d.body.Close(), d.idle.Close() }
+func (d *watchDecoder) Close() {
+	_ = d.body.Close()
+	_ = d.idle.Close()
+}
 
 func (d *watchDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	event, err := d.reader.Next()

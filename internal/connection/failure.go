@@ -220,7 +220,9 @@ func RedactURL(location string) string {
 	if err != nil {
 		return "an unreadable address"
 	}
-	u.RawQuery, u.Fragment, u.User = "", "", nil
+	u.RawQuery = ""
+	u.Fragment = ""
+	u.User = nil
 	return u.String()
 }
 

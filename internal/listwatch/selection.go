@@ -187,7 +187,8 @@ func (s *Source) lookupOnce(ctx context.Context, k watch.Key, whole bool) (uid s
 		case err != nil:
 			return "", false, err
 		case object.Key() == k:
-			uid, exists = strings.Clone(object.UID()), true
+			uid = strings.Clone(object.UID())
+			exists = true
 		}
 	}
 }

@@ -178,7 +178,8 @@ func (s *Source) openWithVersionFallback(ctx context.Context, verb string, param
 		return s.openWithPlainFallback(ctx, r, other, parameters)
 	}
 	why := &kube.NoKindError{Resource: kind.GVR.Resource, Group: kind.GVR.Group, Version: kind.GVR.Version, Served: other.GVR.Version}
-	missing.Message, missing.Err = r.String()+": "+why.Error(), why
+	missing.Message = r.String() + ": " + why.Error()
+	missing.Err = why
 	return nil, missing
 }
 

@@ -211,7 +211,9 @@ func (s *Store[V]) SimulateRestore(start uint64, copyOf func(V) V) {
 	for _, t := range s.tables {
 		wakes = append(wakes, t.detachWakeChannel())
 	}
-	s.tables, s.version, s.compacted = fresh.tables, fresh.version, fresh.version
+	s.tables = fresh.tables
+	s.version = fresh.version
+	s.compacted = fresh.version
 	s.epoch++
 	s.mu.Unlock()
 	for _, wake := range wakes {

@@ -51,7 +51,8 @@ func (t *resourceTable[V]) trimHistory() {
 		return
 	}
 	last := t.window[excess-1]
-	t.floor, t.floorRoot = last.event.Version(), last.root
+	t.floor = last.event.Version()
+	t.floorRoot = last.root
 	clear(t.window[:excess]) // free the objects now
 	t.window = t.window[excess:]
 	t.first += uint64(excess)
@@ -101,7 +102,8 @@ func copyWithNewVersions[V Value](tables map[string]*resourceTable[V], start uin
 		fresh.tables[it.resource].root.ReplaceOrInsert(&Record[V]{Key: it.record.Key, Version: fresh.version, Value: value})
 	}
 	for _, t := range fresh.tables {
-		t.floor, t.floorRoot = fresh.version, t.root
+		t.floor = fresh.version
+		t.floorRoot = t.root
 	}
 	return fresh
 }

@@ -183,7 +183,12 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 }
 
 // resetFailures forgets the failures.
-func (m *machine) resetFailures() { m.failures, m.retries, m.refusals, m.polling = 0, 0, 0, false }
+func (m *machine) resetFailures() {
+	m.failures = 0
+	m.retries = 0
+	m.refusals = 0
+	m.polling = false
+}
 
 // retryAfterFailure pauses after a failure.
 func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
@@ -215,7 +220,8 @@ func (m *machine) backOff(atLeast time.Duration, out *effects) {
 // waitForKind waits for a kind that the server does not have. The sink keeps its objects, unless
 // dropMissing is set.
 func (m *machine) waitForKind(out *effects) {
-	m.consistent, m.list.fallback = true, true // one request for each try
+	m.consistent = true
+	m.list.fallback = true // one request for each try
 	if m.tuning.dropMissing && m.resume != (wire.Version{}) {
 		m.resume = wire.Version{}
 		out.add(effect{kind: begin, newest: true})

@@ -158,7 +158,8 @@ func (m *machine) handleInitialEvent(in input, now time.Time, out *effects) {
 	default:
 		version := wire.ParseVersion(e.ResourceVersion)
 		if m.acceptListOrRelist(version, in.stale, now, out) {
-			m.phase, m.progress = watch.PhaseWatching, true
+			m.phase = watch.PhaseWatching
+			m.progress = true
 			m.limit = m.answered.Add(m.timeout + m.tuning.grace)
 			m.finishList(version, now, out)
 		}
@@ -210,9 +211,16 @@ func (m *machine) finishList(version wire.Version, now time.Time, out *effects) 
 	if version.String() == "0" { // it means "any"
 		version = wire.Version{}
 	}
-	m.resume, m.refusal = version, nil
-	m.list, m.synced, m.consistent = listState{}, true, false
-	m.due, m.listed, m.failures, m.retries, m.silence = time.Time{}, now, 0, 0, 0
+	m.resume = version
+	m.refusal = nil
+	m.list = listState{}
+	m.synced = true
+	m.consistent = false
+	m.due = time.Time{}
+	m.listed = now
+	m.failures = 0
+	m.retries = 0
+	m.silence = 0
 	m.graceEnd = time.Time{}
 	m.wasMissing = false
 	if incomplete {
@@ -254,7 +262,8 @@ func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
 
 // listUnpaged starts the list again, and asks for all objects at once.
 func (m *machine) listUnpaged(now time.Time, out *effects) {
-	m.list.unpaged, m.consistent = true, true
+	m.list.unpaged = true
+	m.consistent = true
 	m.openList(now, out)
 }
 

@@ -171,7 +171,8 @@ func (m *machine) step(in input, now time.Time, out *effects) {
 		m.due = now
 		m.openNextRequest(now, out)
 	case refreshed:
-		m.due, m.consistent = now, true
+		m.due = now
+		m.consistent = true
 		m.openNextRequest(now, out)
 	case waitedLong:
 		m.openNextRequest(now, out)
@@ -209,8 +210,12 @@ func (m *machine) openNextRequest(now time.Time, out *effects) {
 // startDeadlines starts the times of a request: something must arrive within idle, and the request
 // ends after limit.
 func (m *machine) startDeadlines(phase watch.Phase, now time.Time, idle, limit time.Duration) {
-	m.phase, m.answered, m.progress, m.replaying = phase, time.Time{}, false, phase == watch.PhaseWatching
-	m.opened, m.limit = now, now.Add(limit)
+	m.phase = phase
+	m.answered = time.Time{}
+	m.progress = false
+	m.replaying = phase == watch.PhaseWatching
+	m.opened = now
+	m.limit = now.Add(limit)
 	m.extendDeadline(now, idle)
 }
 

@@ -55,7 +55,8 @@ func settingsOf(o Options) settings {
 	timeout := positiveOr(o.WatchTimeout, 5*time.Minute)
 	pageSize, pageGrowth := o.PageSize, int64(1)
 	if pageSize == 0 {
-		pageSize, pageGrowth = 500, 8
+		pageSize = 500
+		pageGrowth = 8
 	}
 	return settings{
 		pageSize:       max(pageSize, 0),

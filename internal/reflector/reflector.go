@@ -44,7 +44,10 @@ func (r *Reflector) Run(ctx context.Context) error {
 	defer func() {
 		l.flushAndCloseRequest()
 		close(r.stopped)
-		r.updateStatus(func(s *watch.Status) { s.Phase, s.Retry = watch.PhaseStopped, time.Time{} })
+		r.updateStatus(func(s *watch.Status) {
+			s.Phase = watch.PhaseStopped
+			s.Retry = time.Time{}
+		})
 	}()
 	for in := (input{kind: started}); ctx.Err() == nil; in = (input{kind: refreshed}) {
 		for current := r.cancelOnRefresh(ctx); current.Err() == nil; in = l.nextInput(current) {
@@ -61,7 +64,8 @@ func (r *Reflector) markStarted() {
 	if r.status.Phase != watch.PhaseIdle {
 		panic("reflector: Run called twice")
 	}
-	r.status.Phase, r.status.Since = watch.PhaseWaiting, time.Now()
+	r.status.Phase = watch.PhaseWaiting
+	r.status.Since = time.Now()
 }
 
 // loop is the state of Run's goroutine.
@@ -150,15 +154,19 @@ func (l *loop) publishCounts() {
 	r := l.r
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.resume, r.status.Failures = l.m.resume, l.m.failures
-	r.status.LastEvent, r.status.Counts = l.last, l.counts
+	r.resume = l.m.resume
+	r.status.Failures = l.m.failures
+	r.status.LastEvent = l.last
+	r.status.Counts = l.counts
 }
 
 // clearFailure clears the reason. While a list is due, its cause remains the reason.
 func (l *loop) clearFailure() {
-	l.parking, l.falseAlarms = 0, 0
+	l.parking = 0
+	l.falseAlarms = 0
 	if !l.m.relistPending() {
-		l.reason, l.relistReason = nil, nil
+		l.reason = nil
+		l.relistReason = nil
 	} else if l.relistReason != nil {
 		l.reason = l.relistReason
 	}
@@ -169,7 +177,8 @@ func (l *loop) recordInput(in input, now time.Time) {
 	switch {
 	case in.kind == unreadable:
 		l.counts.BadObjects++
-		l.relistReason, l.reason = in.err, in.err
+		l.relistReason = in.err
+		l.reason = in.err
 		if l.r.options.OnBadObject != nil {
 			l.r.sink.Flush()
 			l.r.options.OnBadObject(in.err)
@@ -240,7 +249,9 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 		l.r.releaseRefreshWaiters()
 	case pause:
 		l.flushAndCloseRequest()
-		l.pausing, l.parking, l.waiting = e.delay, e.parked, true
+		l.pausing = e.delay
+		l.parking = e.parked
+		l.waiting = true
 	case reportError:
 		if e.err == errContradiction {
 			l.counts.Contradictions++

@@ -41,7 +41,8 @@ func (r *Reflector) cancelOnRefresh(ctx context.Context) context.Context {
 	defer r.mu.Unlock()
 	f := &r.refresh
 	if f.next != nil {
-		f.served, f.next = append(f.served, f.next), nil
+		f.served = append(f.served, f.next)
+		f.next = nil
 	}
 	ctx, f.interrupt = context.WithCancel(ctx)
 	return ctx

@@ -160,7 +160,10 @@ func (l *loop) flushAndCloseRequest() {
 	if l.stream != nil {
 		l.stream.Close()
 	}
-	l.guard, l.list, l.stream, l.failure = nil, nil, nil, nil
+	l.guard = nil
+	l.list = nil
+	l.stream = nil
+	l.failure = nil
 }
 
 // errTimeout is the cause when a request is canceled at its deadline.

@@ -48,15 +48,21 @@ func (l *loop) publishState() {
 	var retry time.Time
 	switch {
 	case l.waiting:
-		phase, retry = watch.PhaseWaiting, time.Now().Add(max(l.pausing, l.parking))
+		phase = watch.PhaseWaiting
+		retry = time.Now().Add(max(l.pausing, l.parking))
 	case l.isWaitingForKind(): // also during a retry
 		phase = watch.PhaseWaiting
 	}
 	l.r.updateStatus(func(s *watch.Status) {
-		s.Phase, s.Retry, s.Reason = phase, retry, l.reason
-		l.r.resume, s.ResourceVersion = l.m.resume, l.m.resume.String()
-		s.Synced, s.Failures = l.m.synced, l.m.failures
-		s.LastEvent, s.Counts = l.last, l.counts
+		s.Phase = phase
+		s.Retry = retry
+		s.Reason = l.reason
+		l.r.resume = l.m.resume
+		s.ResourceVersion = l.m.resume.String()
+		s.Synced = l.m.synced
+		s.Failures = l.m.failures
+		s.LastEvent = l.last
+		s.Counts = l.counts
 	})
 }
 

@@ -33,7 +33,8 @@ func (m *machine) versionCheckDue() bool {
 // that version may be lower than the one to resume from. The server then keeps a watch open
 // and silent, as for a kind without changes. After failed watches a check shows whether lists work.
 func (m *machine) openVersionCheck(now time.Time, out *effects) {
-	m.silence, m.noBookmarks = 0, !m.bookmarks && m.refusal == nil
+	m.silence = 0
+	m.noBookmarks = !m.bookmarks && m.refusal == nil
 	m.startDeadlines(watch.PhaseChecking, now, m.tuning.initialIdle, m.tuning.initialIdle)
 	out.add(effect{kind: openList, list: protocol.ListOptions{Limit: 1}})
 }
@@ -46,7 +47,8 @@ func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *e
 		m.scheduleRelist(now, m.tuning.backoff)
 		out.add(effect{kind: reportError, err: errContradiction})
 	case m.refusal != nil && version != m.resume:
-		m.polling, m.due = true, now
+		m.polling = true
+		m.due = now
 	default:
 		m.skipVersionCheck(now, out)
 		return
@@ -75,7 +77,8 @@ func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 	case m.phase == watch.PhaseStreaming:
 		m.handleInitialEvent(in, now, out)
 	case e.Type == protocol.EventBookmark:
-		m.bookmarks, m.noBookmarks = true, false
+		m.bookmarks = true
+		m.noBookmarks = false
 		if version := wire.ParseVersion(e.ResourceVersion); version.Older(m.resume) {
 			m.handleInconsistentEvent(now, out)
 		} else {
@@ -90,7 +93,8 @@ func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 // recordProgress records that the watch has delivered something, up to a version. A lower version is
 // ignored.
 func (m *machine) recordProgress(version wire.Version, now time.Time, out *effects) {
-	m.progress, m.silence = true, 0
+	m.progress = true
+	m.silence = 0
 	m.resetFailures()
 	m.extendDeadline(now, m.tuning.idle)
 	if !m.listHadNoVersion() && version != (wire.Version{}) && version.Number() >= m.resume.Number() {

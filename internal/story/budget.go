@@ -57,11 +57,15 @@ func (s *Story) reconcileBudget(it Ref) time.Duration {
 	update(s, it, "status", func(b *policyv1.PodDisruptionBudget) {
 		allowed := metav1.Condition{Type: policyv1.DisruptionAllowedCondition, Status: metav1.ConditionTrue, Reason: policyv1.SufficientPodsReason, ObservedGeneration: b.Generation}
 		if healthy <= desired {
-			allowed.Status, allowed.Reason = metav1.ConditionFalse, policyv1.InsufficientPodsReason
+			allowed.Status = metav1.ConditionFalse
+			allowed.Reason = policyv1.InsufficientPodsReason
 		}
 		meta.SetStatusCondition(&b.Status.Conditions, allowed)
-		b.Status.ObservedGeneration, b.Status.DisruptedPods = b.Generation, leaving
-		b.Status.ExpectedPods, b.Status.CurrentHealthy, b.Status.DesiredHealthy = expected, healthy, desired
+		b.Status.ObservedGeneration = b.Generation
+		b.Status.DisruptedPods = leaving
+		b.Status.ExpectedPods = expected
+		b.Status.CurrentHealthy = healthy
+		b.Status.DesiredHealthy = desired
 		b.Status.DisruptionsAllowed = max(0, healthy-desired)
 	})
 	return 0

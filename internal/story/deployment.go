@@ -147,7 +147,8 @@ func (s *Story) updateDeploymentStatus(it Ref, newest *appsv1.ReplicaSet, sets [
 	update(s, it, "status", func(d *appsv1.Deployment) {
 		metav1.SetMetaDataAnnotation(&d.ObjectMeta, revisionAnnotation, strconv.Itoa(revision(newest)))
 		status := &d.Status
-		status.Replicas, status.ReadyReplicas = 0, 0
+		status.Replicas = 0
+		status.ReadyReplicas = 0
 		for _, set := range sets {
 			status.Replicas += set.Status.Replicas
 			status.ReadyReplicas += set.Status.ReadyReplicas
@@ -202,7 +203,9 @@ func setDeploymentCondition(status *appsv1.DeploymentStatus, kind appsv1.Deploym
 		if c.Status != value || c.Reason != reason {
 			c.LastUpdateTime = at
 		}
-		c.Status, c.Reason, c.Message = value, reason, message
+		c.Status = value
+		c.Reason = reason
+		c.Message = message
 		return
 	}
 	status.Conditions = append(status.Conditions, appsv1.DeploymentCondition{

@@ -96,8 +96,10 @@ func setRunningStatus(p *corev1.Pod, ip, host string) {
 	at := now()
 	p.Status.Phase = corev1.PodRunning
 	p.Status.StartTime = &at
-	p.Status.PodIP, p.Status.PodIPs = ip, []corev1.PodIP{{IP: ip}}
-	p.Status.HostIP, p.Status.HostIPs = host, []corev1.HostIP{{IP: host}}
+	p.Status.PodIP = ip
+	p.Status.PodIPs = []corev1.PodIP{{IP: ip}}
+	p.Status.HostIP = host
+	p.Status.HostIPs = []corev1.HostIP{{IP: host}}
 	p.Status.ObservedGeneration = p.Generation
 	for _, t := range []corev1.PodConditionType{
 		corev1.PodReadyToStartContainers, corev1.PodInitialized, corev1.PodReady, corev1.ContainersReady, corev1.PodScheduled,

@@ -67,7 +67,9 @@ func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) {
 	want := max(0, int(*set.Spec.Replicas)) // a loaded set may be invalid
 	for range want - len(pods) {
 		pod := &corev1.Pod{ObjectMeta: *set.Spec.Template.ObjectMeta.DeepCopy(), Spec: *set.Spec.Template.Spec.DeepCopy()}
-		pod.GenerateName, pod.Name, pod.Namespace = set.Name+"-", "", set.Namespace
+		pod.GenerateName = set.Name + "-"
+		pod.Name = ""
+		pod.Namespace = set.Namespace
 		pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))}
 		if !s.checkWrite(s.cluster.Create(refTo(podResource, pod), pod)) {
 			return
@@ -80,8 +82,10 @@ func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) {
 
 func (s *Story) updateReplicaSetStatus(it Ref, replicas, ready int32) {
 	update(s, it, "status", func(set *appsv1.ReplicaSet) {
-		set.Status.Replicas, set.Status.FullyLabeledReplicas = replicas, replicas
-		set.Status.ReadyReplicas, set.Status.AvailableReplicas = ready, ready
+		set.Status.Replicas = replicas
+		set.Status.FullyLabeledReplicas = replicas
+		set.Status.ReadyReplicas = ready
+		set.Status.AvailableReplicas = ready
 		set.Status.ObservedGeneration = set.Generation
 	})
 }

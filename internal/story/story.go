@@ -37,7 +37,9 @@ type Story struct {
 
 // New returns a story over a cluster.
 func New(c Cluster, o Options) *Story {
-	o.Schedule, o.Start, o.Stop = cmp.Or(o.Schedule, 200*time.Millisecond), cmp.Or(o.Start, 800*time.Millisecond), cmp.Or(o.Stop, 500*time.Millisecond)
+	o.Schedule = cmp.Or(o.Schedule, 200*time.Millisecond)
+	o.Start = cmp.Or(o.Start, 800*time.Millisecond)
+	o.Stop = cmp.Or(o.Stop, 500*time.Millisecond)
 	return &Story{
 		cluster: c, options: o, queue: delayQueue{items: map[Ref]dueTime{}}, pods: map[types.UID]*podState{},
 		owned: map[types.UID]map[Ref]struct{}{}, refs: map[Ref][]metav1.OwnerReference{}, backoff: map[Ref]time.Duration{},

@@ -261,7 +261,8 @@ func (i *Informer) start(ctx context.Context) error {
 func (i *Informer) stop() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.state, i.run = stopped, nil
+	i.state = stopped
+	i.run = nil
 	close(i.ended)
 }
 

@@ -54,7 +54,8 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	case sibling != nil:
 		result.labels = sibling.labels
 	default:
-		result.labels, newLabels = &Labels{entries: stringEntries(b.labels)}, true
+		result.labels = &Labels{entries: stringEntries(b.labels)}
+		newLabels = true
 	}
 
 	s := baseSearch{scratch: b, object: result, raw: unsafeBytes(o.data)}
@@ -108,7 +109,9 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 		c.templateBytes += len(s.best)
 	default: // further roots fit better, and the first one may be unusual
 		c.roots.add(sketch, o)
-		c.templateBytes, o.base, o.patched = 0, nil, false
+		c.templateBytes = 0
+		o.base = nil
+		o.patched = false
 		if depth == 0 && !o.text { // deflate does more for text
 			s.encode(nil)
 			if len(s.patch) <= o.Size()/3 { // it repeats itself
@@ -180,7 +183,8 @@ func (s *baseSearch) encode(base *Object) {
 }
 
 func (s *baseSearch) accept(base *Object) {
-	s.object.base, s.object.patched = base, true
+	s.object.base = base
+	s.object.patched = true
 	s.best, s.patch = s.patch, s.best
 }
 
@@ -241,7 +245,8 @@ func (o *Object) setData(data []byte) {
 	if len(data) > blockSize {
 		blocks := make([]*[blockSize]byte, len(data)/blockSize)
 		for i := range blocks {
-			blocks[i], data = (*[blockSize]byte)(bytes.Clone(data[:blockSize])), data[blockSize:]
+			blocks[i] = (*[blockSize]byte)(bytes.Clone(data[:blockSize]))
+			data = data[blockSize:]
 		}
 		o.blocks = &blocks
 	}

@@ -144,7 +144,8 @@ func (s *scanner) scanControllerRef(dst *Owner) {
 	owned := false
 	for ok := s.nextElement(true); ok; ok = s.nextElement(false) {
 		if owner, controls := s.scanOwner(); controls && !owned {
-			*dst, owned = owner, true
+			*dst = owner
+			owned = true
 		}
 	}
 }

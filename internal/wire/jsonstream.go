@@ -25,7 +25,9 @@ func (s *scanner) fillBuffer() bool {
 // discardConsumed removes the bytes before the current position.
 func (s *scanner) discardConsumed() {
 	s.src.skip(s.pos)
-	s.buf, s.pos, s.base = s.src.bytes(), 0, s.src.offset
+	s.buf = s.src.bytes()
+	s.pos = 0
+	s.base = s.src.offset
 }
 
 // beginValue starts a value at the current position.
@@ -57,7 +59,8 @@ func (s *scanner) nextDocument() error {
 
 // release frees the buffer of the stream.
 func (s *scanner) release(err error) {
-	s.buf, s.pos = nil, 0
+	s.buf = nil
+	s.pos = 0
 	s.src.release(err)
 }
 

@@ -57,7 +57,8 @@ func (e *stringEntries) next() string {
 func (e stringEntries) lookup(name string) (value string, ok bool) {
 	for n, v := range e.all {
 		if n == name {
-			value, ok = v, true
+			value = v
+			ok = true
 		}
 	}
 	return value, ok

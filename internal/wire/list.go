@@ -52,7 +52,9 @@ func (p *protobufListReader) next(f *frame) error {
 	}
 	for {
 		if p.inside && p.offset == p.end {
-			p.inside, p.listed, p.end = false, true, math.MaxInt64
+			p.inside = false
+			p.listed = true
+			p.end = math.MaxInt64
 		}
 		num, length, err := p.readFieldHeader()
 		switch {
@@ -113,7 +115,8 @@ func (p *protobufListReader) readFieldHeader() (num protowire.Number, length int
 	case err != nil || typ != protowire.BytesType && typ != protowire.VarintType:
 		return 0, 0, &Error{Offset: began, What: "malformed protobuf field"}
 	case typ == protowire.VarintType:
-		num, v = 0, 0 // lists have no numbers; next skips it
+		num = 0 // lists have no numbers; next skips it
+		v = 0
 	}
 	p.skip(n + size)
 	if p.offset > p.end || v > uint64(p.end-p.offset) {
@@ -163,7 +166,8 @@ func (p *protobufListReader) readListMeta(length int64) error {
 			m.readString(&p.meta.Continue, "metadata.continue")
 		}
 	}
-	p.meta.ResourceVersion, p.meta.Continue = strings.Clone(p.meta.ResourceVersion), strings.Clone(p.meta.Continue)
+	p.meta.ResourceVersion = strings.Clone(p.meta.ResourceVersion)
+	p.meta.Continue = strings.Clone(p.meta.Continue)
 	return cmp.Or(err, m.err)
 }
 
@@ -182,7 +186,8 @@ func (p *protobufListReader) enterBodyObject(length int64) error {
 	case p.kind != "" && !strings.HasSuffix(p.kind, "List"): // all built-in lists have this suffix
 		return notAListError(p.offset, fmt.Sprintf("its kind is %q", p.kind))
 	}
-	p.inside, p.end = true, p.offset+length
+	p.inside = true
+	p.end = p.offset + length
 	return nil
 }
 
@@ -215,7 +220,8 @@ func (j *jsonListReader) next(f *frame) error {
 		case j.inItems && s.nextElement(first):
 			return j.readItem(f)
 		case j.inItems:
-			j.inItems, j.listed = false, true
+			j.inItems = false
+			j.listed = true
 		case s.advanceToKey(first):
 			if err := j.readMember(); err != nil {
 				return err
@@ -236,7 +242,8 @@ func (j *jsonListReader) enterBodyObject() error {
 	if c := s.peek(); c != '{' {
 		return notAListError(s.base, fmt.Sprintf("it begins with %q", c))
 	}
-	j.begun, j.first = true, s.enterObjectOrArray()
+	j.begun = true
+	j.first = s.enterObjectOrArray()
 	return nil
 }
 
@@ -265,7 +272,8 @@ func (j *jsonListReader) readMember() error {
 	case name == "items" && j.listed:
 		return &Error{Offset: at, What: "list has items twice"}
 	case name == "items" && s.peek() == '[':
-		j.inItems, j.first = true, s.enterObjectOrArray()
+		j.inItems = true
+		j.first = s.enterObjectOrArray()
 		return nil
 	case name == "items" && s.peek() != 'n':
 		return notAListError(at, fmt.Sprintf("its items begin with %q", s.peek()))

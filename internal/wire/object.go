@@ -81,7 +81,9 @@ func (o *Object) Clone() *Object {
 		return o
 	}
 	c := *o
-	c.identity, c.data, c.borrowed = strings.Clone(o.identity), strings.Clone(o.data), false
+	c.identity = strings.Clone(o.identity)
+	c.data = strings.Clone(o.data)
+	c.borrowed = false
 	return &c
 }
 

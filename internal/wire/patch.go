@@ -92,7 +92,8 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 	width := min(max(bits.Len(uint(len(window)))-1, 8), 18)
 	positions := slices.Grow(e.positions[:0], 1<<width)[:1<<width]
 	clear(positions)
-	e.positions, e.fromBase = positions, 0
+	e.positions = positions
+	e.fromBase = 0
 	slot := func(word uint64) *uint32 { return &positions[word<<(64-8*minMatch)*hashFactor>>(uint(64-width)%64)] }
 	last := len(window) - 8
 	for at := min(start-1, last); at >= 0; at -= stride {
@@ -109,7 +110,8 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 		}
 		if step > 0 && (word^loadWord(window, at-step))<<(64-8*minInStep) == 0 {
 			if n := commonPrefix(window[at:], window[at-step:]); n+minMatch-minInStep >= length {
-				from, length = at-step, n
+				from = at - step
+				length = n
 			}
 		}
 		if length == 0 {
@@ -117,7 +119,9 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 			continue
 		}
 		for at > written && from > 0 && window[at-1] == window[from-1] {
-			at, from, length = at-1, from-1, length+1
+			at = at - 1
+			from = from - 1
+			length = length + 1
 		}
 		patch = appendLiteral(patch, window[written:at])
 		switch distance := at - from; {
@@ -151,7 +155,8 @@ func appendLiteral(patch, literal []byte) []byte {
 		if n := (end - begin) / 2; 2*n >= minDigits {
 			patch = binary.AppendUvarint(appendSized(patch, literal[:begin]), uint64(4*n+hexadecimal))
 			patch, _ = hex.AppendDecode(patch, literal[begin:][:2*n]) // they are digits
-			literal, at = literal[begin+2*n:], -1
+			literal = literal[begin+2*n:]
+			at = -1
 		}
 	}
 	return appendSized(patch, literal)

@@ -64,7 +64,9 @@ func (m *messageReader) next() bool {
 	if n < 0 {
 		return m.failMalformed(n)
 	}
-	m.num, m.typ, m.pos = num, typ, m.pos+n
+	m.num = num
+	m.typ = typ
+	m.pos = m.pos + n
 	switch rest := m.data[m.pos:]; typ {
 	case protowire.BytesType:
 		m.body, n = protowire.ConsumeBytes(rest)
@@ -167,7 +169,8 @@ func scanObjectMeta(f *messageReader, m *scannedMeta) error {
 		case metaOwnerReferences:
 			owner, controls, err := scanOwner(f.nestedMessage("metadata.ownerReferences"))
 			if controls && !m.owned {
-				m.owner, m.owned = owner, true // the first one, as in metav1.GetControllerOf
+				m.owner = owner // the first one, as in metav1.GetControllerOf
+				m.owned = true
 			}
 			f.err = err
 		case metaManagedFields:

@@ -110,9 +110,11 @@ func (r *reader) next(from frameSource) error {
 
 func (r *reader) clearFrame() {
 	r.frame = frame{edits: resetEdits(r.frame.edits)}
-	r.object, r.meta = Object{}, scannedMeta{edits: resetEdits(r.meta.edits)}
+	r.object = Object{}
+	r.meta = scannedMeta{edits: resetEdits(r.meta.edits)}
 	if cap(r.raw)+cap(r.identity) > keepBuffer {
-		r.raw, r.identity = nil, nil
+		r.raw = nil
+		r.identity = nil
 	}
 }
 

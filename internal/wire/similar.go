@@ -59,7 +59,9 @@ func (x sketchIndex) nearest(s *sketch, target *Object) (found *Object, distance
 	for i := range x {
 		if d := s.distance(&x[i].sketch); d < distance {
 			if o := x[i].object.Value(); o != nil && fits(o) {
-				found, distance, at = o, d, i
+				found = o
+				distance = d
+				at = i
 			}
 		}
 	}
@@ -86,7 +88,8 @@ func (x *labelIndex) add(o *Object) {
 				kept[hash] = object
 			}
 		}
-		x.objects, x.pruneAt = kept, max(64, 2*len(kept))
+		x.objects = kept
+		x.pruneAt = max(64, 2*len(kept))
 	}
 	x.objects[maphash.Comparable(labelSeed, o.labels.entries)] = weak.Make(o)
 }

@@ -85,7 +85,8 @@ func (w *streamWindow) fill(want int) error {
 	for range maxEmptyReads {
 		n, err := w.r.Read(w.buf[w.end:])
 		if n < 0 || n > len(w.buf)-w.end {
-			n, err = 0, errors.New("the reader returned an impossible count")
+			n = 0
+			err = errors.New("the reader returned an impossible count")
 		}
 		w.end += n
 		w.busy = n >= bufferSize || w.end == len(w.buf)
@@ -115,7 +116,8 @@ func (w *streamWindow) fail(err error) {
 func (w *streamWindow) makeRoom(want int) {
 	size := w.size()
 	if size == 0 {
-		w.start, w.end = 0, 0
+		w.start = 0
+		w.end = 0
 		if w.idle != nil {
 			w.replaceBuffer(w.idle)
 			return
@@ -131,7 +133,8 @@ func (w *streamWindow) makeRoom(want int) {
 		w.replaceBuffer(busyBuffers.Get().(*[busySize]byte)[:])
 	case w.start > 0 && (room < len(w.buf)/4 || size < len(w.buf)/8):
 		copy(w.buf, w.bytes())
-		w.start, w.end = 0, size
+		w.start = 0
+		w.end = size
 	case room == 0:
 		w.replaceBuffer(make([]byte, min(2*size, max(want, size+bufferSize))))
 	}
@@ -141,7 +144,9 @@ func (w *streamWindow) makeRoom(want int) {
 func (w *streamWindow) replaceBuffer(buf []byte) {
 	n := copy(buf, w.bytes())
 	w.returnToPool()
-	w.buf, w.start, w.end = buf, 0, n
+	w.buf = buf
+	w.start = 0
+	w.end = n
 }
 
 // returnToPool returns buf to its pool.
@@ -157,7 +162,8 @@ func (w *streamWindow) returnToPool() {
 
 // release frees the buffer. Every later fill returns err.
 func (w *streamWindow) release(err error) {
-	w.start, w.end = 0, 0
+	w.start = 0
+	w.end = 0
 	w.err = err
 	w.returnToPool()
 }

@@ -26,7 +26,8 @@ func authorOf(kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []da
 		for _, w := range writers {
 			switch length := ownedPrefixLen(w.FieldsV1, c.Path); {
 			case length > longest:
-				owner, longest = w.Manager, length
+				owner = w.Manager
+				longest = length
 			case length == longest && w.Manager != owner:
 				owner = ""
 			}

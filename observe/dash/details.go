@@ -121,7 +121,8 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 	synced := true
 	for _, i := range r.informers() {
 		if i.Resource == status.Kind {
-			scopes, synced = append(scopes, i.Scope), synced && i.Synced
+			scopes = append(scopes, i.Scope)
+			synced = synced && i.Synced
 		}
 	}
 	switch {
@@ -206,7 +207,8 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 	at := func(t time.Time) *float64 { return new(max(0, t.Sub(s.Received).Seconds())) }
 	if c := k.cause; c != nil && !c.Tried && !c.Received.IsZero() && (k.State == queued || k.State == running) {
 		s.Received = c.Received
-		s.Delivered, s.Queued = at(c.Queued), at(c.Queued)
+		s.Delivered = at(c.Queued)
+		s.Queued = at(c.Queued)
 		if k.State == running {
 			s.Started = at(k.Since)
 		}
@@ -225,10 +227,14 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 	s.Received = added
 	for _, c := range first.changes {
 		if c.Kind != "" && !c.received.IsZero() && c.received.Before(s.Received) {
-			s.Received, delivered = c.received, c.Time
+			s.Received = c.received
+			delivered = c.Time
 		}
 	}
-	s.Delivered, s.Queued, s.Started, s.Ended = at(delivered), at(added), at(first.Started), at(first.Ended)
+	s.Delivered = at(delivered)
+	s.Queued = at(added)
+	s.Started = at(first.Started)
+	s.Ended = at(first.Ended)
 	return s
 }
 

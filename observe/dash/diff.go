@@ -35,7 +35,9 @@ func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 	shown.By = authorOf(v.Kind, writers, shown.Diff)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c.By, c.Diff, c.versions = shown.By, shown.Diff, nil
+	c.By = shown.By
+	c.Diff = shown.Diff
+	c.versions = nil
 	return shown
 }
 

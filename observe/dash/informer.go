@@ -67,7 +67,8 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 	if r.Reason != nil {
 		i.Reason = &dashapi.Reason{Kind: r.Reason.Type.String(), Message: r.Reason.Error()}
 		if state := failureState(r.Reason); state != "" && i.Phase != "stopped" {
-			i.State, i.Since = state, r.Failing
+			i.State = state
+			i.Since = r.Failing
 			if state == "silent" && !r.LastEvent.IsZero() {
 				i.Since = r.LastEvent
 			}

@@ -193,7 +193,8 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 			s.addDeletedKeys(r)
 		}
 	}
-	s.list.Namespaces, s.list.Kinds = sets.List(s.namespaces.Delete("")), sets.List(s.kinds)
+	s.list.Namespaces = sets.List(s.namespaces.Delete(""))
+	s.list.Kinds = sets.List(s.kinds)
 	s.trimRows()
 	if len(s.rows) > q.limit {
 		s.rows = s.rows[:q.limit]
@@ -228,7 +229,8 @@ func (v *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
 		k.State = queued
 	}
 	if last := v.ended[name]; last != nil {
-		k.Since, k.Duration = last.Ended, last.Duration
+		k.Since = last.Ended
+		k.Duration = last.Duration
 	}
 	return k
 }
@@ -237,7 +239,8 @@ func (v *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
 func (v *controllerSnapshot) historyOnlyEntry(name watch.Key) keyEntry {
 	k := v.idleEntry(name)
 	if last := v.ended[name]; last.failed {
-		k.State, k.Error = abandoned, last.Error
+		k.State = abandoned
+		k.Error = last.Error
 	}
 	return k
 }
@@ -277,7 +280,8 @@ func (s *keySearch) matchesState(k *keyEntry) bool {
 func (s *keySearch) trimRows() {
 	slices.SortFunc(s.rows, func(a, b keyRow) int { return s.compare(&a.sortPosition, &b.sortPosition) })
 	if len(s.rows) > s.limit {
-		s.rows, s.cutoff = s.rows[:s.limit+1], new(s.rows[s.limit].sortPosition)
+		s.rows = s.rows[:s.limit+1]
+		s.cutoff = new(s.rows[s.limit].sortPosition)
 	}
 }
 

@@ -46,7 +46,8 @@ func informerID(s *dashapi.Informer) string { return s.Resource + " " + s.Versio
 // has the IDs by identity.
 func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids map[string]string) {
 	controllers, informers := d.controllersAndInformers()
-	list, ids = []dashapi.Informer{}, map[string]string{}
+	list = []dashapi.Informer{}
+	ids = map[string]string{}
 	ofResource := map[string]int{}
 	add := func(s dashapi.Informer, samples []sample) {
 		identity := informerID(&s)
@@ -94,7 +95,9 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 		h := dashapi.Handler{Informer: ids[informerID(&i)], Synced: i.Synced}
 		for _, other := range i.Handlers {
 			if other.Controller == v.handlers {
-				h.Pending, h.Delivered, h.Panics = h.Pending+other.Pending, h.Delivered+other.Delivered, h.Panics+other.Panics
+				h.Pending = h.Pending + other.Pending
+				h.Delivered = h.Delivered + other.Delivered
+				h.Panics = h.Panics + other.Panics
 			}
 		}
 		c.Handlers = append(c.Handlers, h)

@@ -159,10 +159,14 @@ func (m *keyHistory) newRunCause(cause observe.Cause, at time.Time) *runCause {
 		c.Type = "manual"
 	case cause.Kind != nil && (cause.IsChange() || cause.Type == watch.EventDeleted):
 		k := cause.Key.Clone()
-		c.Event, c.Kind, c.Namespace, c.Name = strings.ToLower(string(cause.Type)), cause.Kind.GVK.Kind, k.Namespace, k.Name
+		c.Event = strings.ToLower(string(cause.Type))
+		c.Kind = cause.Kind.GVK.Kind
+		c.Namespace = k.Namespace
+		c.Name = k.Name
 		c.Read = cause.Read
 		if cause.New != nil {
-			c.versions, c.bytes = new(cause), (*wire.Object)(cause.New).Size()
+			c.versions = new(cause)
+			c.bytes = (*wire.Object)(cause.New).Size()
 			if cause.Old != nil {
 				c.bytes += (*wire.Object)(cause.Old).Size()
 			}
@@ -177,11 +181,14 @@ func (r *recorder) trackAndEvictVersions(c *runCause) {
 		return
 	}
 	const overhead = 512 // bytes of a change itself
-	r.versions, r.bytes = append(r.versions, c), r.bytes+c.bytes+overhead
+	r.versions = append(r.versions, c)
+	r.bytes = r.bytes + c.bytes + overhead
 	for r.bytes > maxVersions/int(r.board.size.Load()) {
 		oldest := r.versions[0]
-		oldest.versions, r.versions[0] = nil, nil
-		r.versions, r.bytes = r.versions[1:], r.bytes-oldest.bytes-overhead
+		oldest.versions = nil
+		r.versions[0] = nil
+		r.versions = r.versions[1:]
+		r.bytes = r.bytes - oldest.bytes - overhead
 	}
 }
 
@@ -197,7 +204,8 @@ func (r *recorder) touchHistory(k watch.Key, failed bool) *keyHistory {
 	limit := maxOthers
 	m.list = &r.others
 	if failed {
-		m.list, limit = &r.failed, maxFailed
+		m.list = &r.failed
+		limit = maxFailed
 	}
 	m.element = m.list.PushBack(k)
 	if m.list.Len() > limit {
@@ -257,9 +265,11 @@ func (m *keyHistory) add(r *finishedRun) {
 	switch {
 	case len(m.runs) <= maxRuns:
 	case r.failed && m.firstTry() == 0:
-		m.runs, m.gap = slices.Delete(m.runs, 1, 2), m.gap+1
+		m.runs = slices.Delete(m.runs, 1, 2)
+		m.gap = m.gap + 1
 	default:
-		m.runs, m.gap = slices.Delete(m.runs, 0, 1), 0
+		m.runs = slices.Delete(m.runs, 0, 1)
+		m.gap = 0
 	}
 }
 

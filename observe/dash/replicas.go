@@ -20,7 +20,8 @@ func addReplicas(c *dashapi.Controller, s replicas.Status) {
 		lease := dashapi.Lease{
 			Lease: l.Lease, Holder: l.Holder, Since: l.Since, Working: l.Working, Reason: l.Reason, Message: l.Message,
 		}
-		c.Leases, working = append(c.Leases, lease), working || l.Working
+		c.Leases = append(c.Leases, lease)
+		working = working || l.Working
 		if !l.Working && !isVacant(lease, s.Identity) && !slices.Contains(c.Others, l.Holder) {
 			c.Others = append(c.Others, l.Holder)
 		}
@@ -47,7 +48,8 @@ func leaseProblems(c *dashapi.Controller, now time.Time) (list []dashapi.Attenti
 		}
 		i := slices.IndexFunc(list, func(a dashapi.Attention) bool { return a.Reason == l.Reason })
 		if i < 0 {
-			i, list = len(list), append(list, dashapi.Attention{Code: noWorker, Controllers: []string{c.Name}, Reason: l.Reason, Error: l.Message})
+			i = len(list)
+			list = append(list, dashapi.Attention{Code: noWorker, Controllers: []string{c.Name}, Reason: l.Reason, Error: l.Message})
 		}
 		list[i].Leases = append(list[i].Leases, l.Lease)
 	}

@@ -95,7 +95,8 @@ func (r *recorder) snapshot() *controllerSnapshot {
 		c.State = notStarted
 	}
 	addReplicas(c, s.Replicas)
-	v.keys, v.places = make([]keyEntry, len(keys)), make(map[watch.Key]int, len(keys))
+	v.keys = make([]keyEntry, len(keys))
+	v.places = make(map[watch.Key]int, len(keys))
 	for i, k := range keys {
 		v.places[k.Key] = i
 		v.keys[i] = newKeyEntry(&k, c.ObjectKind)

@@ -23,7 +23,8 @@ func collectLeases(out chan<- prometheus.Metric, leases map[string]replicas.Leas
 	for _, name := range slices.Sorted(maps.Keys(leases)) {
 		lease := leases[name]
 		if short := path.Base(name); !taken[short] {
-			name, taken[short] = short, true
+			name = short
+			taken[short] = true
 		}
 		sendMetric(out, master, boolToFloat(lease.Working), name)
 		if lease.Holder != "" {

@@ -117,7 +117,9 @@ func (o BuildOptions) buildBinary(ctx context.Context, dir string, target binary
 // goCommand overrides the user's settings that would change the binaries.
 func (o BuildOptions) goCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, cmp.Or(o.Go, "go"), args...)
-	cmd.Dir, cmd.Stderr, cmd.WaitDelay = dir, o.Progress, 5*time.Second
+	cmd.Dir = dir
+	cmd.Stderr = o.Progress
+	cmd.WaitDelay = 5 * time.Second
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it removes its temporary files
 	cmd.Env = append(cmd.Environ(), "GOFLAGS=-mod=readonly", "GOWORK=off", "GO111MODULE=on",
 		"GOOS="+runtime.GOOS, "GOARCH="+runtime.GOARCH)

@@ -117,7 +117,8 @@ func (c *Cluster) startServers(ctx context.Context, bin string, args []string) e
 	if err != nil {
 		return err
 	}
-	c.admin.QPS, c.admin.Host = -1, strings.TrimSuffix(c.admin.Host, "/")
+	c.admin.QPS = -1
+	c.admin.Host = strings.TrimSuffix(c.admin.Host, "/")
 	c.client, err = kubernetes.NewForConfig(c.admin)
 	if err != nil {
 		return err

@@ -20,7 +20,8 @@ func (c *Cluster) startControllersAndNodes(ctx context.Context, bin string, coun
 		kwokBinary.name:      {"--manage-all-nodes=true", "--node-lease-duration-seconds=40", "--config=" + filepath.Join(bin, stagesFile)},
 	} {
 		cmd := exec.Command(filepath.Join(bin, name), append(args, "--kubeconfig="+c.KubeconfigPath())...)
-		cmd.Env, cmd.Stderr = []string{"HOME=" + c.dir}, c.log
+		cmd.Env = []string{"HOME=" + c.dir}
+		cmd.Stderr = c.log
 		if err := cmd.Start(); err != nil {
 			return err
 		}

@@ -145,7 +145,8 @@ func (c *comparison) comparePackage(ctx context.Context, path, dir string) error
 	for _, server := range []string{"hark", "real"} {
 		log := filepath.Join(c.logs, strings.ReplaceAll(path, "/", "_")+"."+server+".log")
 		starts, report := filepath.Join(c.work, "starts"), filepath.Join(c.work, "ginkgo.json")
-		_, _ = os.Remove(starts), os.Remove(report)
+		_ = os.Remove(starts)
+		_ = os.Remove(report)
 		// TEST_ASSET_ variables take precedence over KUBEBUILDER_ASSETS, which a suite may set itself.
 		cmd := command(ctx, dir, append(c.env, "TMPDIR="+c.work, "USE_EXISTING_CLUSTER=false", "KUBEBUILDER_ASSETS="+c.hark,
 			"TEST_ASSET_KUBE_APISERVER="+filepath.Join(c.hark, "kube-apiserver"), "TEST_ASSET_ETCD="+filepath.Join(c.hark, "etcd"),

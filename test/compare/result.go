@@ -37,7 +37,8 @@ func runTests(cmd *exec.Cmd, logFile, reportFile string) (result, error) {
 		return result{}, err
 	}
 	defer file.Close()
-	cmd.Stdout, cmd.Stderr = file, file
+	cmd.Stdout = file
+	cmd.Stderr = file
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		return result{}, err
 	}

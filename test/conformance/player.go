@@ -65,7 +65,8 @@ func (p *player) play(ctx context.Context, steps []step) (*transcript, error) {
 		if err != nil {
 			return t, fmt.Errorf("line %d: %s: %w", s.line, s, err)
 		}
-		a.step, a.line = s.String(), s.line
+		a.step = s.String()
+		a.line = s.line
 		t.answers = append(t.answers, *a)
 		for _, l := range s.lets {
 			value, err := a.field(l.path)

@@ -47,7 +47,8 @@ func parseScenarios(text string) ([]scenario, error) {
 			if slices.ContainsFunc(all, func(s scenario) bool { return s.name == name }) {
 				return nil, fmt.Errorf("line %d: the file already has a scenario of that name", i+1)
 			}
-			all, open = append(all, scenario{name: name}), false
+			all = append(all, scenario{name: name})
+			open = false
 		case strings.TrimSpace(line) == "":
 			open = false
 		case strings.HasPrefix(line, "#"):
@@ -58,7 +59,8 @@ func parseScenarios(text string) ([]scenario, error) {
 			if err != nil {
 				return nil, fmt.Errorf("line %d: %w", i+1, err)
 			}
-			s.line, open = i+1, true
+			s.line = i + 1
+			open = true
 			last := &all[len(all)-1]
 			last.steps = append(last.steps, s)
 		default:

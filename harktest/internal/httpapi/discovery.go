@@ -189,7 +189,8 @@ func apiResources(k *kind.Kind) []metav1.APIResource {
 	for _, s := range k.Subresources() {
 		resource := metav1.APIResource{Name: k.Plural + "/" + s.Name, Namespaced: k.Namespaced, Kind: s.GVK.Kind, Verbs: s.Verbs}
 		if s.GVK.GroupVersion() != k.GVK.GroupVersion() {
-			resource.Group, resource.Version = s.GVK.Group, s.GVK.Version
+			resource.Group = s.GVK.Group
+			resource.Version = s.GVK.Version
 		}
 		resources = append(resources, resource)
 	}

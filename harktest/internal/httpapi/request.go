@@ -35,9 +35,12 @@ func parseRequestInfo(r *http.Request, query url.Values) RequestInfo {
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
 	switch {
 	case parts[0] == "api" && len(parts) > 2:
-		info.Version, parts = parts[1], parts[2:]
+		info.Version = parts[1]
+		parts = parts[2:]
 	case parts[0] == "apis" && len(parts) > 3:
-		info.Group, info.Version, parts = parts[1], parts[2], parts[3:]
+		info.Group = parts[1]
+		info.Version = parts[2]
+		parts = parts[3:]
 	default:
 		return info
 	}
@@ -52,7 +55,8 @@ func parseRequestInfo(r *http.Request, query url.Values) RequestInfo {
 
 func (i *RequestInfo) parsePathSegments(parts []string) {
 	if parts[0] == "namespaces" && len(parts) > 2 && parts[2] != "status" && parts[2] != "finalize" {
-		i.Namespace, parts = parts[1], parts[2:]
+		i.Namespace = parts[1]
+		parts = parts[2:]
 	}
 	i.Resource = parts[0]
 	if len(parts) > 1 {

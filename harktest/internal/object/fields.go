@@ -72,7 +72,8 @@ func selectableFields(k *kind.Kind, obj runtime.Object, m metav1.Object) fields.
 	case *corev1.Secret:
 		set["type"] = string(o.Type)
 	case *corev1.Service:
-		set["spec.clusterIP"], set["spec.type"] = o.Spec.ClusterIP, string(o.Spec.Type)
+		set["spec.clusterIP"] = o.Spec.ClusterIP
+		set["spec.type"] = string(o.Spec.Type)
 	case *corev1.Event:
 		addEventFields(set, o)
 	case *unstructured.Unstructured:
@@ -103,7 +104,8 @@ func addEventFields(set fields.Set, e *corev1.Event) {
 	set["involvedObject.apiVersion"] = e.InvolvedObject.APIVersion
 	set["involvedObject.resourceVersion"] = e.InvolvedObject.ResourceVersion
 	set["involvedObject.fieldPath"] = e.InvolvedObject.FieldPath
-	set["reason"], set["type"] = e.Reason, e.Type
+	set["reason"] = e.Reason
+	set["type"] = e.Type
 	set["reportingComponent"] = e.ReportingController
 	set["source"] = e.Source.Component
 	if e.Source.Component == "" {

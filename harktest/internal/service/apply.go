@@ -55,7 +55,8 @@ func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
 	}
 	create, types := managedfields.NewDefaultCRDFieldManager, managedfields.NewDeducedTypeConverter()
 	if scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() && t.Kind != scaleKind { // client-go has no schema of Scale
-		create, types = managedfields.NewDefaultFieldManager, applyconfigurations.NewTypeConverter(scheme.Scheme)
+		create = managedfields.NewDefaultFieldManager
+		types = applyconfigurations.NewTypeConverter(scheme.Scheme)
 	}
 	return create(types, c, c, c, t.Kind.GVK, t.Kind.GVK.GroupVersion(), t.Subresource, fieldpath.NewExcludeFilterSetMap(ignored))
 }

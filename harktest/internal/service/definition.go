@@ -187,7 +187,8 @@ func (d *definition) servedKinds() []*kind.Kind {
 		k := d.kindForVersion(v)
 		k.FromHub = storageReader(k) // also of the first: objects may be stored as another version
 		if i > 0 {
-			k.Hub, k.ToHub = kinds[0], storageWriter(kinds[0])
+			k.Hub = kinds[0]
+			k.ToHub = storageWriter(kinds[0])
 		}
 		if v.Served || v.Storage {
 			kinds = append(kinds, k)

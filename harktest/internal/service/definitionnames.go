@@ -94,7 +94,8 @@ func (t takenNames) add(n definitionNames) {
 	for _, name := range append([]string{n.Plural, n.Singular}, n.ShortNames...) {
 		t.resources[name] = true
 	}
-	t.kinds[n.Kind], t.kinds[n.ListKind] = true, true
+	t.kinds[n.Kind] = true
+	t.kinds[n.ListKind] = true
 }
 
 // acceptNames accepts the names of a definition that are free in its group. A
@@ -105,7 +106,9 @@ func (d *definition) acceptNames(taken takenNames) {
 	accepted := definitionCondition{Type: conditionNamesAccepted, Status: "True", Reason: "NoConflicts", Message: "no conflicts found"}
 	take := func(reason, wanted string, has *string, taken map[string]bool) {
 		if wanted != *has && taken[wanted] {
-			accepted.Status, accepted.Reason, accepted.Message = "False", reason, fmt.Sprintf("%q is already in use", wanted)
+			accepted.Status = "False"
+			accepted.Reason = reason
+			accepted.Message = fmt.Sprintf("%q is already in use", wanted)
 			return
 		}
 		*has = wanted
@@ -122,9 +125,13 @@ func (d *definition) acceptNames(taken takenNames) {
 	case 0:
 		names.ShortNames = want.ShortNames
 	case 1:
-		accepted.Status, accepted.Reason, accepted.Message = "False", "ShortNamesConflict", conflicts[0]
+		accepted.Status = "False"
+		accepted.Reason = "ShortNamesConflict"
+		accepted.Message = conflicts[0]
 	default:
-		accepted.Status, accepted.Reason, accepted.Message = "False", "ShortNamesConflict", "["+strings.Join(conflicts, ", ")+"]"
+		accepted.Status = "False"
+		accepted.Reason = "ShortNamesConflict"
+		accepted.Message = "[" + strings.Join(conflicts, ", ") + "]"
 	}
 	take("KindConflict", want.Kind, &names.Kind, taken.kinds)
 	take("ListKindConflict", want.ListKind, &names.ListKind, taken.kinds)

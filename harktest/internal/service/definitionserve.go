@@ -289,7 +289,8 @@ func (s *Service) endPurge(name string) {
 func (s *Service) deleteAllOfKind(k *kind.Kind) {
 	t := Target{Kind: k}
 	for record := range s.store.LatestSnapshot(k.StorageName()).All("", key.Key{}) {
-		t.Namespace, t.Name = record.Key.Namespace, record.Key.Name
+		t.Namespace = record.Key.Namespace
+		t.Name = record.Key.Name
 		// The object may be gone already.
 		_, _, _ = s.deleteTarget(t, deleteRequest{})
 	}

@@ -307,7 +307,8 @@ func (s *Service) DeleteCollection(t Target, l ListOptions, o metav1.DeleteOptio
 		return nil, err
 	}
 	for _, record := range list.Records {
-		t.Namespace, t.Name = record.Key.Namespace, record.Key.Name
+		t.Namespace = record.Key.Namespace
+		t.Name = record.Key.Name
 		if _, _, err := s.Delete(t, o, beforeRemoval); err != nil && !apierrors.IsNotFound(err) {
 			return nil, err
 		}

@@ -25,7 +25,8 @@ func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Ver
 	if b.Target.Name == "" {
 		return nil, BadRequest("the target of a binding needs a name")
 	}
-	t.Subresource, o.tracked = "binding", true // a binding has no field manager
+	t.Subresource = "binding"
+	o.tracked = true // a binding has no field manager
 	return s.Update(t, func(current runtime.Object) (runtime.Object, error) {
 		pod := current.(*corev1.Pod)
 		switch {
@@ -57,7 +58,9 @@ func setCondition(status *corev1.PodStatus, kind corev1.PodConditionType) {
 			if c.Status != corev1.ConditionTrue {
 				c.LastTransitionTime = now
 			}
-			c.Status, c.Reason, c.Message = corev1.ConditionTrue, "", ""
+			c.Status = corev1.ConditionTrue
+			c.Reason = ""
+			c.Message = ""
 			return
 		}
 	}

@@ -34,7 +34,8 @@ var storyOptions = WriteOptions{Manager: story.Manager}
 func (c *storyCluster) readKinds() (kinds []*kind.Kind) {
 	for _, k := range c.service.kinds.All() {
 		if k.Hub == nil && k.SupportsVerb("watch") {
-			c.stored[k.Resource()], kinds = k, append(kinds, k)
+			c.stored[k.Resource()] = k
+			kinds = append(kinds, k)
 		}
 	}
 	return kinds

@@ -170,7 +170,8 @@ func restoreManagedFieldTimes(old *object.Version, next runtime.Object) {
 	m := metadataOf(next)
 	before, after := old.Meta().GetManagedFields(), m.GetManagedFields()
 	sameButForTime := func(a, b metav1.ManagedFieldsEntry) bool {
-		a.Time, b.Time = nil, nil
+		a.Time = nil
+		b.Time = nil
 		return equality.Semantic.DeepEqual(a, b)
 	}
 	if len(after) == 0 || !slices.EqualFunc(before, after, sameButForTime) {

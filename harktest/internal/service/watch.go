@@ -77,7 +77,8 @@ func (w *Watch) startWithInitialEvents(s *Service, t Target, version uint64, lag
 			w.initial = append(w.initial, record)
 		}
 	}
-	w.cursor, w.at = cursor, snapshot.Version
+	w.cursor = cursor
+	w.at = snapshot.Version
 	return nil
 }
 

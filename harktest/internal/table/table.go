@@ -30,16 +30,20 @@ func newPrinter[T runtime.Object](cells func(obj T, m metav1.Object) []any, name
 	for _, name := range names {
 		c := column{name: name, kind: "string"}
 		if c.name[0] == '+' {
-			c.name, c.wide = c.name[1:], true
+			c.name = c.name[1:]
+			c.wide = true
 		}
 		if c.name[0] == '#' {
-			c.name, c.kind = c.name[1:], "integer"
+			c.name = c.name[1:]
+			c.kind = "integer"
 		}
 		if c.name[0] == '@' {
-			c.name, c.kind = c.name[1:], "date"
+			c.name = c.name[1:]
+			c.kind = "date"
 		}
 		if c.name[0] == '?' {
-			c.name, c.kind = c.name[1:], "boolean"
+			c.name = c.name[1:]
+			c.kind = "boolean"
 		}
 		p.columns = append(p.columns, c)
 	}

@@ -78,7 +78,8 @@ func formatBool(value *bool) string {
 func containerNamesAndImages(t *corev1.PodTemplateSpec) (names, images string) {
 	var n, i []string
 	for _, c := range t.Spec.Containers {
-		n, i = append(n, c.Name), append(i, c.Image)
+		n = append(n, c.Name)
+		i = append(i, c.Image)
 	}
 	return strings.Join(n, ","), strings.Join(i, ",")
 }

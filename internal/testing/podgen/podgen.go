@@ -97,14 +97,16 @@ func (m *podBuilder) setReplicaSetFields(pod *corev1.Pod, set int) {
 	pod.Annotations["checksum/config"] = randomHex(m.set, 32)
 	pod.Annotations["kubectl.kubernetes.io/default-container"] = m.service
 	owner := &pod.OwnerReferences[0]
-	owner.Name, owner.UID = m.service+"-"+m.hash, types.UID(randomUID(m.set))
+	owner.Name = m.service + "-" + m.hash
+	owner.UID = types.UID(randomUID(m.set))
 	m.setContainer(pod, "registry.example.com/"+m.team+"/"+m.service+":"+version)
 }
 
 // setContainer sets the main container.
 func (m *podBuilder) setContainer(pod *corev1.Pod, image string) {
 	c := &pod.Spec.Containers[0]
-	c.Name, c.Image = m.service, image
+	c.Name = m.service
+	c.Image = image
 	for i := range c.Env {
 		e := &c.Env[i]
 		switch {
@@ -120,10 +122,12 @@ func (m *podBuilder) setContainer(pod *corev1.Pod, image string) {
 			e.Value = m.service
 		}
 	}
-	pod.Spec.ServiceAccountName, pod.Spec.DeprecatedServiceAccount = m.service, m.service
+	pod.Spec.ServiceAccountName = m.service
+	pod.Spec.DeprecatedServiceAccount = m.service
 	pod.Spec.Volumes[0].ConfigMap.Name = m.service + "-config"
 	status := &pod.Status.ContainerStatuses[0]
-	status.Name, status.Image = m.service, image
+	status.Name = m.service
+	status.Image = image
 	status.ImageID = image[:strings.LastIndexByte(image, ':')] + "@sha256:" + randomHex(m.set, 64)
 }
 

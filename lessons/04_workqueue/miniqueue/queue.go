@@ -66,7 +66,8 @@ func (q *Queue) Get() (key string, shutdown bool) {
 	if len(q.queue) == 0 {
 		return "", true
 	}
-	key, q.queue = q.queue[0], q.queue[1:]
+	key = q.queue[0]
+	q.queue = q.queue[1:]
 	q.processing[key] = struct{}{}
 	delete(q.dirty, key) // an Add after this line needs another run / 此后的 Add 需要再处理一次
 	return key, false

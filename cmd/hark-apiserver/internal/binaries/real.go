@@ -41,7 +41,8 @@ func runRealProgram(ctx context.Context, args []string) error {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, path, args[1:]...)
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = stopTimeout
 	if err := cmd.Run(); ctx.Err() == nil {

@@ -74,8 +74,10 @@ func newGenericConfig(ctx context.Context, o options.CompletedOptions) (*generic
 	c.SkipOpenAPIInstallation = true                                                              // see installOpenAPI
 	definitions := openapiutil.GetOpenAPIDefinitionsWithoutDisabledFeatures(generatedopenapi.GetOpenAPIDefinitions)
 	namer := openapinamer.NewDefinitionNamer(legacyscheme.Scheme, extensionsserver.Scheme, aggregatorscheme.Scheme)
-	c.OpenAPIConfig, c.OpenAPIV3Config = genericapiserver.DefaultOpenAPIConfig(definitions, namer), genericapiserver.DefaultOpenAPIV3Config(definitions, namer)
-	c.OpenAPIConfig.Info.Title, c.OpenAPIV3Config.Info.Title = "Kubernetes", "Kubernetes"
+	c.OpenAPIConfig = genericapiserver.DefaultOpenAPIConfig(definitions, namer)
+	c.OpenAPIV3Config = genericapiserver.DefaultOpenAPIV3Config(definitions, namer)
+	c.OpenAPIConfig.Info.Title = "Kubernetes"
+	c.OpenAPIV3Config.Info.Title = "Kubernetes"
 
 	var client kubernetes.Interface
 	var shared informers.SharedInformerFactory
@@ -135,7 +137,8 @@ func configureLoopback(c *genericapiserver.Config) error {
 	if err != nil {
 		return err
 	}
-	c.LoopbackClientConfig.ContentType, c.LoopbackClientConfig.DisableCompression = "application/vnd.kubernetes.protobuf", true
+	c.LoopbackClientConfig.ContentType = "application/vnd.kubernetes.protobuf"
+	c.LoopbackClientConfig.DisableCompression = true
 	return nil
 }
 
@@ -145,6 +148,8 @@ type releasedVersion struct{ compatibility.EffectiveVersion }
 // Info implements compatibility.EffectiveVersion.
 func (v releasedVersion) Info() *version.Info {
 	info := v.EffectiveVersion.Info()
-	info.GitVersion, info.GitCommit, info.GitTreeState = binaries.KubernetesVersion+"+hark", "", "clean"
+	info.GitVersion = binaries.KubernetesVersion + "+hark"
+	info.GitCommit = ""
+	info.GitTreeState = "clean"
 	return info
 }

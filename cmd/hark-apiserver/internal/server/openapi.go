@@ -77,10 +77,12 @@ func (o *openAPI) document(ctx context.Context, path string) (http.Handler, erro
 	defer o.mu.Unlock()
 	var count, newest uint64
 	for record := range o.etcd.Store.LatestSnapshot(apiextensionsv1.GroupName+"/customresourcedefinitions").All("", key.Key{}) {
-		count, newest = count+1, max(newest, record.Version)
+		count = count + 1
+		newest = max(newest, record.Version)
 	}
 	if version := fmt.Sprint(newest, "-", count); version != o.version {
-		o.version, o.documents = version, map[string]http.Handler{}
+		o.version = version
+		o.documents = map[string]http.Handler{}
 	}
 	if document := o.documents[path]; document != nil {
 		return document, nil

@@ -118,7 +118,8 @@ func (s *Server) assemble(ctx context.Context, o Options) error {
 	}
 	s.generic = chain.GenericAPIServer
 	loopback := s.Config()
-	s.client, s.dynamic = kubernetes.NewForConfigOrDie(loopback), dynamic.NewForConfigOrDie(loopback)
+	s.client = kubernetes.NewForConfigOrDie(loopback)
+	s.dynamic = dynamic.NewForConfigOrDie(loopback)
 	s.mapper = restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(s.client.Discovery()))
 	installOpenAPI(s, config.KubeAPIs.ControlPlane.Generic)
 	return s.storage.putSystemObjects(completed)
@@ -135,7 +136,8 @@ func (s *Server) parseFlags(ctx context.Context, o Options) (none options.Comple
 	}
 	if !flags.Changed("enable-priority-and-fairness") { // without it, the limits would reject requests instead of queueing them
 		parsed.Features.EnablePriorityAndFairness = false
-		parsed.GenericServerRunOptions.MaxRequestsInFlight, parsed.GenericServerRunOptions.MaxMutatingRequestsInFlight = 0, 0
+		parsed.GenericServerRunOptions.MaxRequestsInFlight = 0
+		parsed.GenericServerRunOptions.MaxMutatingRequestsInFlight = 0
 	}
 	if flags.NArg() > 0 {
 		return none, fmt.Errorf("unexpected argument %q", flags.Arg(0))

@@ -60,10 +60,18 @@ func newStorage(memory *etcd.Server) (*storage, error) {
 
 // configure overrides the flags of etcd. The allocator of node ports dials by these options.
 func (s *storage) configure(o *genericoptions.EtcdOptions) {
-	o.EnableWatchCache, o.SkipHealthEndpoints, o.EtcdServersOverrides, o.EncryptionProviderConfigFilepath = false, true, nil, ""
+	o.EnableWatchCache = false
+	o.SkipHealthEndpoints = true
+	o.EtcdServersOverrides = nil
+	o.EncryptionProviderConfigFilepath = ""
 	c := &o.StorageConfig
-	c.Prefix, c.CompactionInterval, c.CountMetricPollPeriod = registry, 0, 0
-	c.Transport.ServerList, c.Transport.CertFile, c.Transport.KeyFile, c.Transport.TrustedCAFile = []string{endpoint}, "", "", ""
+	c.Prefix = registry
+	c.CompactionInterval = 0
+	c.CountMetricPollPeriod = 0
+	c.Transport.ServerList = []string{endpoint}
+	c.Transport.CertFile = ""
+	c.Transport.KeyFile = ""
+	c.Transport.TrustedCAFile = ""
 	c.Transport.EgressLookup = func(egressselector.NetworkContext) (utilnet.DialFunc, error) { return s.etcd.Dial, nil }
 }
 
@@ -98,7 +106,9 @@ func (s *storage) open(c *storagebackend.ConfigForResource, prefix string, _ fun
 		s.mu.Unlock()
 	}
 	own := clientv3.NewCtxClient(context.Background())
-	own.KV, own.Lease, own.Watcher = s.client.KV, s.client.Lease, clientv3.NewWatcher(s.client.Client)
+	own.KV = s.client.KV
+	own.Lease = s.client.Lease
+	own.Watcher = clientv3.NewWatcher(s.client.Client)
 	versioner := apistorage.APIObjectVersioner{}
 	store, err := etcd3.New(&etcdclient.Client{Client: own, Kubernetes: s.client}, nil, c.Codec, newObject, newList, registry, prefix, c.GroupResource,
 		identity.NewEncryptCheckTransformer(), c.LeaseManagerConfig, etcd3.NewDefaultDecoder(c.Codec, versioner), versioner)

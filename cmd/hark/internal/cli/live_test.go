@@ -237,7 +237,7 @@ func waitUntil(t *testing.T, what string, met func() bool) {
 	t.Helper()
 	for limit := time.Now().Add(patience); !met(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(limit) {
-			t.Fatal("waited in vain for " + what)
+			t.Fatal("timed out waiting for " + what)
 		}
 	}
 }

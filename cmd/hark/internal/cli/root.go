@@ -48,7 +48,8 @@ func newRoot(env *cmdutil.Env) *cobra.Command {
 	cmdutil.CompleteWords(root, "lang", string(text.English), string(text.Chinese))
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		env.CommandPath, env.CanWait = cmd.CommandPath(), cmd.Flags().Lookup("wait") != nil
+		env.CommandPath = cmd.CommandPath()
+		env.CanWait = cmd.Flags().Lookup("wait") != nil
 		if err := checkLang(env, cmd); err != nil {
 			return err
 		}

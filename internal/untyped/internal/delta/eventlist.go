@@ -44,7 +44,8 @@ const maxOld = 64 << 20
 
 func newEventList(bound int) *eventList {
 	p := &eventList{bound: bound, last: map[watch.Key]*entry{}}
-	p.head.prev, p.head.next = &p.head, &p.head
+	p.head.prev = &p.head
+	p.head.next = &p.head
 	return p
 }
 
@@ -82,7 +83,9 @@ func (p *eventList) append(c Change, older *entry) {
 // merge adds a change to the waiting entry of its key.
 func (p *eventList) merge(e *entry, c Change) {
 	p.markOverflow()
-	e.now, e.cause, e.received = c.New, c.Cause, c.Received
+	e.now = c.New
+	e.cause = c.Cause
+	e.received = c.Received
 	e.merged++
 	e.updateLastState(c)
 	if !e.producesEvent() {
@@ -102,11 +105,14 @@ func (e *entry) updateLastState(c Change) {
 	switch {
 	case e.seen == nil:
 	case c.New != nil && c.New.UID() == e.seen.UID():
-		e.last, e.final = nil, false // it exists
+		e.last = nil // it exists
+		e.final = false
 	case c.Final != nil && c.Final.UID() == e.seen.UID():
-		e.last, e.final = c.Final, true
+		e.last = c.Final
+		e.final = true
 	case c.Old != nil && c.Old.UID() == e.seen.UID():
-		e.last, e.final = c.Old, false
+		e.last = c.Old
+		e.final = false
 	}
 }
 
@@ -154,16 +160,21 @@ func (p *eventList) popEvent(e *entry) Event {
 	event := Event{Key: e.key, Cause: e.cause, Merged: e.merged, Received: e.received}
 	switch {
 	case e.seen == nil:
-		event.Type, event.New = watch.EventAdded, e.now
+		event.Type = watch.EventAdded
+		event.New = e.now
 	case e.now == nil:
 		event.setDeleted(e.last, e.final)
 	case e.seen.UID() != e.now.UID():
 		event.setDeleted(e.last, e.final)
 		event.Merged = 0
-		e.seen, e.last, e.final = nil, nil, false
+		e.seen = nil
+		e.last = nil
+		e.final = false
 		return event
 	default:
-		event.Type, event.Old, event.New = watch.EventModified, e.seen, e.now
+		event.Type = watch.EventModified
+		event.Old = e.seen
+		event.New = e.now
 	}
 	p.unlink(e)
 	return event
@@ -171,12 +182,16 @@ func (p *eventList) popEvent(e *entry) Event {
 
 // setDeleted makes e a Deleted event.
 func (e *Event) setDeleted(last *wire.Object, final bool) {
-	e.Type, e.Old, e.FinalStateUnknown = watch.EventDeleted, last, !final
+	e.Type = watch.EventDeleted
+	e.Old = last
+	e.FinalStateUnknown = !final
 }
 
 func (p *eventList) link(e *entry) {
-	e.prev, e.next = p.head.prev, &p.head
-	e.prev.next, e.next.prev = e, e
+	e.prev = p.head.prev
+	e.next = &p.head
+	e.prev.next = e
+	e.next.prev = e
 	if !e.mark {
 		p.length++
 		p.last[e.key] = e
@@ -185,7 +200,8 @@ func (p *eventList) link(e *entry) {
 }
 
 func (p *eventList) unlink(e *entry) {
-	e.prev.next, e.next.prev = e.next, e.prev
+	e.prev.next = e.next
+	e.next.prev = e.prev
 	if e.mark {
 		return
 	}
@@ -204,6 +220,7 @@ func (p *eventList) unlink(e *entry) {
 		delete(p.last, e.key)
 	}
 	if len(p.last) == 0 && p.peak > 256 { // a Go map never becomes smaller
-		p.last, p.peak = map[watch.Key]*entry{}, 0
+		p.last = map[watch.Key]*entry{}
+		p.peak = 0
 	}
 }

@@ -98,7 +98,8 @@ func (q *Queue) tryPop() (event Event, ok bool, err error) {
 // Close drops all events and ends Pop. It may be called more than once.
 func (q *Queue) Close() {
 	q.mu.Lock()
-	q.closed, q.pending = true, newEventList(0)
+	q.closed = true
+	q.pending = newEventList(0)
 	q.mu.Unlock()
 	q.Wake()
 }

@@ -50,7 +50,8 @@ func (w *Writer) AddIndex(name string, values IndexFunc) error {
 	for e, values := range observed {
 		e.indexed = append(e.indexed, values)
 	}
-	s.indexes, w.scratch = append(s.indexes, x), append(w.scratch, nil)
+	s.indexes = append(s.indexes, x)
+	w.scratch = append(w.scratch, nil)
 	s.countIndexFailures(failures)
 	return nil
 }
@@ -138,7 +139,8 @@ func (l *bucketList) without(x *index) *bucketList {
 func (x *index) computeValues(dst []string, object *wire.Object) (values []string, err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			values, err = []string{Unindexed}, fmt.Errorf("store: index %q panicked at %s: %v\n%s", x.name, object.Key(), r, debug.Stack())
+			values = []string{Unindexed}
+			err = fmt.Errorf("store: index %q panicked at %s: %v\n%s", x.name, object.Key(), r, debug.Stack())
 		}
 	}()
 	values, err = x.values(dst[:0], object)
@@ -155,7 +157,8 @@ func (r *record) addTo(x *index, value string) {
 	if !ok {
 		value = strings.Clone(value)
 		under = &indexBucket{index: x, value: value, members: map[*record]struct{}{}}
-		x.sets[value], under.alone.bucket = under, under
+		x.sets[value] = under
+		under.alone.bucket = under
 	}
 	under.members[r] = struct{}{}
 	if r.buckets == nil {
@@ -178,7 +181,8 @@ func (x *index) shrink() {
 	for value, under := range x.sets {
 		smaller := make(map[*record]struct{}, len(under.members))
 		maps.Copy(smaller, under.members)
-		under.members, sets[value] = smaller, under
+		under.members = smaller
+		sets[value] = under
 	}
 	x.sets = sets
 }

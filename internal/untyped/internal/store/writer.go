@@ -229,7 +229,8 @@ func (s *Store) shrink(limit int) {
 	for k, r := range s.records {
 		records[k] = r
 	}
-	s.records, s.peak = records, len(records)
+	s.records = records
+	s.peak = len(records)
 	for _, x := range s.indexes {
 		x.shrink()
 	}

@@ -205,7 +205,8 @@ func discover(w http.ResponseWriter, r *http.Request, sets []input.Set) {
 			resources = append(resources, metav1.APIResource{Name: k.GVR.Resource, Kind: k.GVK.Kind, Namespaced: true, Verbs: []string{"list", "watch"}})
 		}
 	}
-	document["groups"], document["resources"] = groups, resources
+	document["groups"] = groups
+	document["resources"] = resources
 	w.Header().Set("Content-Type", runtime.ContentTypeJSON)
 	_ = json.NewEncoder(w).Encode(document) // the client reports a missing answer
 }
@@ -291,7 +292,8 @@ func (s *stream) write(frame []byte) {
 		if !s.open {
 			s.zip.Reset(s.w)
 		}
-		s.open, to = true, s.zip
+		s.open = true
+		to = s.zip
 	}
 	_, _ = to.Write(frame)
 }

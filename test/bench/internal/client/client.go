@@ -199,7 +199,8 @@ func (j *Job) do() (Result, error) {
 	f.mu.Lock()
 	f.heard = nil
 	f.mu.Unlock()
-	result[PeakRSS], result[FinalHeap] = procStatusBytes("VmHWM"), (liveHeap()-empty)/float64(count)
+	result[PeakRSS] = procStatusBytes("VmHWM")
+	result[FinalHeap] = (liveHeap() - empty) / float64(count)
 	for _, name := range slices.Sorted(maps.Keys(f.reads)) {
 		if j.ReadFor > 0 {
 			err = errors.Join(err, j.profiled(name, func() (err error) {
@@ -291,7 +292,8 @@ func (f *callRecorder) measureRun(run Run, result Result) error {
 	for i := range sent {
 		took[i] = float64(f.heard[i]-sent[i]) / 1e9
 	}
-	result[run.Name+" p50"], result[run.Name+" p99"] = report.Quantile(took, 0.5), report.Quantile(took, 0.99)
+	result[run.Name+" p50"] = report.Quantile(took, 0.5)
+	result[run.Name+" p99"] = report.Quantile(took, 0.99)
 	return nil
 }
 

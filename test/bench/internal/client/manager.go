@@ -62,7 +62,8 @@ func startManager(f *callRecorder, config *rest.Config) error {
 	scheme.Scheme.AddKnownTypes(input.Widgets.GVK.GroupVersion(), &Widget{}, &WidgetList{})
 	metav1.AddToGroupVersion(scheme.Scheme, input.Widgets.GVK.GroupVersion())
 	var o ctrl.Options
-	o.Metrics.BindAddress, o.Controller.RecoverPanic = "0", new(false)
+	o.Metrics.BindAddress = "0"
+	o.Controller.RecoverPanic = new(false)
 	if f.job.has("+hark") {
 		o.NewCache = harkcache.New
 	}

@@ -63,13 +63,15 @@ type workload struct {
 
 func newWorkload(namespace string, template int) workload {
 	w := workload{random: newRandom(namespace, template), namespace: namespace, template: newRandom("template", template).podTemplate()}
-	w.name, w.replicas = w.template.Labels["app"], pick(w.random, 1, 1, 1, 2, 2, 3)
+	w.name = w.template.Labels["app"]
+	w.replicas = pick(w.random, 1, 1, 1, 2, 2, 3)
 	if w.IntN(12) == 0 {
 		w.replicas = 4 + w.count(10)
 	}
 	if w.IntN(2) == 0 { // another release, with another configuration
 		w.template.Spec.Containers[0].Image += "-" + w.hex(7)
-		w.template.Annotations["checksum/config"], w.template.Labels["pod-template-hash"] = w.hex(64), w.hex(10)
+		w.template.Annotations["checksum/config"] = w.hex(64)
+		w.template.Labels["pod-template-hash"] = w.hex(10)
 	}
 	return w
 }
@@ -97,7 +99,8 @@ func (w workload) objects(s Set) []client.Object {
 		o = &appsv1.Deployment{ObjectMeta: w.metadata(w.name, Widgets.GVK.Kind), Spec: appsv1.DeploymentSpec{Replicas: &n, Selector: selector, Template: w.template}}
 	case Secrets:
 		secret := &corev1.Secret{ObjectMeta: w.metadata(w.name, Widgets.GVK.Kind), Type: corev1.SecretTypeOpaque, Data: map[string][]byte{}}
-		secret.Labels, secret.OwnerReferences = nil, nil
+		secret.Labels = nil
+		secret.OwnerReferences = nil
 		for range 1 + w.IntN(3) {
 			data := make([]byte, 16+w.count(2500))
 			for i := range data {
@@ -134,17 +137,21 @@ var sample = podgen.Pod(0, podgen.Options{})
 func (w workload) pods() (pods []client.Object) {
 	kind := pick(w.random, "ReplicaSet", "ReplicaSet", "ReplicaSet", "ReplicaSet", "Job", "StatefulSet")
 	first := corev1.Pod{ObjectMeta: w.metadata(w.name+"-"+w.template.Labels["pod-template-hash"], kind), Spec: w.template.Spec}
-	first.GenerateName, first.Annotations = first.Name+"-", w.template.Annotations
+	first.GenerateName = first.Name + "-"
+	first.Annotations = w.template.Annotations
 	if kind == "Job" {
 		first.Labels = labels.Merge(first.Labels, labels.Set{"batch.kubernetes.io/controller-uid": string(first.OwnerReferences[0].UID), "batch.kubernetes.io/job-name": first.Name})
 	}
 	first.ManagedFields = append(first.ManagedFields, managedFields("kube-controller-manager", "v1", toMap(&first), w.time()))
 	for i := range w.replicas {
 		p := first.DeepCopy()
-		p.Name, p.UID, p.CreationTimestamp = fmt.Sprint(p.GenerateName, w.hex(4), i), w.uid(), w.time()
+		p.Name = fmt.Sprint(p.GenerateName, w.hex(4), i)
+		p.UID = w.uid()
+		p.CreationTimestamp = w.time()
 		p.ManagedFields[0].Time = &p.CreationTimestamp
 		if kind == "StatefulSet" {
-			p.Labels[appsv1.StatefulSetPodNameLabel], p.Labels[appsv1.PodIndexLabel] = p.Name, fmt.Sprint(i)
+			p.Labels[appsv1.StatefulSetPodNameLabel] = p.Name
+			p.Labels[appsv1.PodIndexLabel] = fmt.Sprint(i)
 		}
 		w.run(p)
 		pods = append(pods, p)
@@ -157,7 +164,9 @@ func (r random) run(p *corev1.Pod) {
 	later := func() metav1.Time { return metav1.Unix(p.CreationTimestamp.Unix()+int64(r.count(10)), 0) }
 	token, node := sample.Spec.Volumes[len(sample.Spec.Volumes)-1], r.IntN(500)
 	token.Name = "kube-api-access-" + r.hex(5)
-	p.Spec.Volumes, p.Spec.Tolerations, p.Spec.NodeName = append(p.Spec.Volumes, token), sample.Spec.Tolerations, fmt.Sprint("node-", node)
+	p.Spec.Volumes = append(p.Spec.Volumes, token)
+	p.Spec.Tolerations = sample.Spec.Tolerations
+	p.Spec.NodeName = fmt.Sprint("node-", node)
 	host, ip := fmt.Sprintf("10.0.%d.%d", node/250, node%250), fmt.Sprintf("10.%d.%d.%d", 32+r.IntN(96), r.IntN(256), 1+r.IntN(254))
 	p.Status = corev1.PodStatus{Phase: corev1.PodRunning, StartTime: new(later()), Conditions: slices.Clone(sample.Status.Conditions),
 		HostIP: host, HostIPs: []corev1.HostIP{{IP: host}}, PodIP: ip, PodIPs: []corev1.PodIP{{IP: ip}}}
@@ -176,7 +185,8 @@ func (r random) run(p *corev1.Pod) {
 		p.Status.ContainerStatuses = append(p.Status.ContainerStatuses, status)
 	}
 	kubelet := kubeletFields
-	kubelet.Subresource, kubelet.Time = "status", new(later())
+	kubelet.Subresource = "status"
+	kubelet.Time = new(later())
 	kubelet.FieldsV1 = metav1.NewFieldsV1(strings.ReplaceAll(kubelet.FieldsV1.GetRawString(), sample.Status.PodIP, ip))
 	p.ManagedFields = append(p.ManagedFields, kubelet)
 }
@@ -185,7 +195,8 @@ var kubeletFields = managedFields("kubelet", "v1", map[string]any{"status": toMa
 
 func (r random) podTemplate() (t corev1.PodTemplateSpec) {
 	name := r.words(2, "-") + "-" + r.hex(3)
-	t.Labels, t.Annotations = labels.Set{"app": name, "pod-template-hash": r.hex(10)}, labels.Set{}
+	t.Labels = labels.Set{"app": name, "pod-template-hash": r.hex(10)}
+	t.Annotations = labels.Set{}
 	for _, label := range []string{"name", "component", "part-of", "instance", "version"}[:r.IntN(6)] {
 		t.Labels["app.kubernetes.io/"+label] = pick(r, name, r.words(1, ""))
 	}
@@ -214,7 +225,8 @@ func (r random) container() corev1.Container {
 	for range r.count(6) {
 		e := corev1.EnvVar{Name: strings.ToUpper(r.words(2+r.IntN(2), "_")), Value: r.words(1+r.count(1.5), ".")}
 		if r.IntN(4) == 0 {
-			e.Value, e.ValueFrom = "", &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{Key: e.Value, LocalObjectReference: corev1.LocalObjectReference{Name: c.Name}}}
+			e.ValueFrom = &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{Key: e.Value, LocalObjectReference: corev1.LocalObjectReference{Name: c.Name}}}
+			e.Value = ""
 		}
 		c.Env = append(c.Env, e)
 	}
@@ -254,14 +266,16 @@ func fieldSet(value any) map[string]any {
 		if slices.Contains([]string{"containerStatuses", "hostIPs", "secretKeyRef", "selector"}, name) { // atomic
 			field = nil
 		}
-		set["."], set["f:"+name] = struct{}{}, fieldSet(field)
+		set["."] = struct{}{}
+		set["f:"+name] = fieldSet(field)
 	}
 	items, _ := value.([]any)
 	for _, item := range items {
 		fields, _ := item.(map[string]any)
 		for _, key := range []string{"uid", "mountPath", "containerPort", "name", "type", "ip"} {
 			if id, ok := fields[key]; ok {
-				set["."], set[fmt.Sprintf("k:{%q:%#v}", key, id)] = struct{}{}, fieldSet(item)
+				set["."] = struct{}{}
+				set[fmt.Sprintf("k:{%q:%#v}", key, id)] = fieldSet(item)
 				break
 			}
 		}

@@ -63,7 +63,8 @@ func ReadSets(file string) (sets []Set, managedFields bool, err error) {
 		kind := kindOf(o.GetObjectKind().GroupVersionKind())
 		at := slices.IndexFunc(sets, func(s Set) bool { return s.Kind == kind })
 		if at < 0 {
-			at, sets = len(sets), append(sets, Set{Kind: kind, File: file})
+			at = len(sets)
+			sets = append(sets, Set{Kind: kind, File: file})
 		}
 		sets[at].Count++
 		managedFields = managedFields || len(o.GetManagedFields()) > 0
@@ -127,12 +128,14 @@ func Change(o client.Object, seed int) {
 	if c.Ready {
 		c.RestartCount++
 		c.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", ContainerID: c.ContainerID, StartedAt: r.time(), FinishedAt: now}
-		c.ContainerID, status = "containerd://"+r.hex(64), corev1.ConditionTrue
+		c.ContainerID = "containerd://" + r.hex(64)
+		status = corev1.ConditionTrue
 		c.State = corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}
 	}
 	for i := range pod.Status.Conditions {
 		if c := &pod.Status.Conditions[i]; c.Type == corev1.PodReady || c.Type == corev1.ContainersReady {
-			c.Status, c.LastTransitionTime = status, now
+			c.Status = status
+			c.LastTransitionTime = now
 		}
 	}
 	if at := slices.IndexFunc(pod.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return e.Subresource == "status" }); at >= 0 {

@@ -193,7 +193,8 @@ func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]repo
 			g.measure = (*Runner).runSidesAgainstServer
 		}
 		if r.Sides != nil {
-			g.sides, g.rows = r.Sides, nil
+			g.sides = r.Sides
+			g.rows = nil
 		}
 		measured, err := g.measure(r, ctx, g.sides, g.rounds, g.job)
 		if ctx.Err() != nil {

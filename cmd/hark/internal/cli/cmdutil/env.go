@@ -88,12 +88,14 @@ func NewEnv(p Process) *Env {
 	env := &Env{Process: p, Stdout: &Output{w: p.Out}, ProgramName: "hark"}
 	name := "hark"
 	if len(p.Args) > 0 {
-		name, env.Arguments = programName(p.Args[0]), p.Args[1:]
+		name = programName(p.Args[0])
+		env.Arguments = p.Args[1:]
 	}
 	switch {
 	case strings.HasPrefix(name, "kubectl_complete-"):
 		// kubectl asks a plugin for completions through a program of this name.
-		env.ProgramName, env.Arguments = "kubectl hark", append([]string{"__complete"}, env.Arguments...)
+		env.ProgramName = "kubectl hark"
+		env.Arguments = append([]string{"__complete"}, env.Arguments...)
 	case strings.HasPrefix(name, "kubectl-"):
 		env.ProgramName = "kubectl hark"
 	}

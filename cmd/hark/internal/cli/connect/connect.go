@@ -128,7 +128,8 @@ func (c *Flags) Config() (*rest.Config, string, error) {
 	}
 	c.Resolved = rest.CopyConfig(config)
 	renew.Credentials(config, func() (*rest.Config, error) { return c.Loader().ClientConfig() })
-	config.QPS, config.Burst = 50, 300 // as kubectl: discovery asks for each group
+	config.QPS = 50
+	config.Burst = 300 // as kubectl: discovery asks for each group
 	config.WarningHandler = rest.NoWarnings{}
 	return config, namespace, nil
 }
@@ -232,22 +233,25 @@ type namedWait struct {
 // begin replaces the current wait.
 func (w *namedWait) begin(m text.Message, pairs ...string) {
 	w.mu.Lock()
-	defer w.mu.Unlock()
 	if w.ended {
+		w.mu.Unlock()
 		return
 	}
-	if w.stop != nil {
-		w.stop()
-	}
+	stopPrevious := w.stop
 	w.stop = w.env.SayIfSlow(m, pairs...)
+	w.mu.Unlock()
+	if stopPrevious != nil {
+		stopPrevious()
+	}
 }
 
 // end must follow a call of begin.
 func (w *namedWait) end() {
 	w.mu.Lock()
-	defer w.mu.Unlock()
 	w.ended = true
-	w.stop()
+	stop := w.stop
+	w.mu.Unlock()
+	stop()
 }
 
 // ServerError is an error of a request to a server.

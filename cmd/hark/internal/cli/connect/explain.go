@@ -34,7 +34,8 @@ func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 		return f
 	}
 	if unknown, ok := errors.AsType[*kube.NoKindError](err); ok {
-		f.Message, f.Try = "error: "+unknown.Error(), "kubectl api-resources"
+		f.Message = "error: " + unknown.Error()
+		f.Try = "kubectl api-resources"
 		switch {
 		case unknown.Served != "":
 			f.Try = env.Say(text.TryNoVersion, "kind", kindWithoutVersion(unknown))

@@ -23,10 +23,12 @@ var flagMistakes = []struct {
 
 // explainConfigError describes an invalid configuration.
 func explainConfigError(env *cmdutil.Env, f *cmdutil.Failure, wrong *ConfigError) {
-	f.Message, f.Try = "error: "+wrong.Error(), env.Say(text.TryContexts)
+	f.Message = "error: " + wrong.Error()
+	f.Try = env.Say(text.TryContexts)
 	for _, mistake := range flagMistakes {
 		if strings.Contains(wrong.Error(), mistake.part) {
-			f.Code, f.Try = cmdutil.ExitUsage, env.Say(mistake.try)
+			f.Code = cmdutil.ExitUsage
+			f.Try = env.Say(mistake.try)
 			return
 		}
 	}

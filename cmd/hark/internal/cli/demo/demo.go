@@ -228,7 +228,8 @@ func (tasks *taskGroup) firstError() error {
 // returns when the existing objects are on the screen.
 func (p *player) printChanges(ctx context.Context, tasks *taskGroup, kind kube.Kind, printing printer.Options) error {
 	ready := make(chan struct{})
-	printing.Color, printing.Lang = p.options.Color, p.options.Lang
+	printing.Color = p.options.Color
+	printing.Lang = p.options.Lang
 	f := follow.New(follow.Options{
 		Client: p.client, Printer: printer.New(printing),
 		Out: p.screen, Say: p.screen.printLine, Lang: p.options.Lang, Ready: func() { close(ready) },

@@ -33,7 +33,9 @@ func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile, grou
 	}
 	for _, c := range r.Causes {
 		if c.Kind == nil { // nothing has changed
-			c.Old, c.New, c.Type = cmp.Or(r.Object, r.Last), r.Object, watch.EventModified
+			c.Old = cmp.Or(r.Object, r.Last)
+			c.New = r.Object
+			c.Type = watch.EventModified
 		}
 		if c.New == nil && !isRelated(&c, r) {
 			c.Type = request.Type

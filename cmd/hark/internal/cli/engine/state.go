@@ -56,7 +56,9 @@ func (s Scope) Difference(other Scope) (what, value, otherValue string) {
 func (s *State) RetryParked() {
 	for i := range s.Keys {
 		if k := &s.Keys[i]; !k.Parked.IsZero() {
-			k.Parked, k.Tries, k.Failures = time.Time{}, 0, 0
+			k.Parked = time.Time{}
+			k.Tries = 0
+			k.Failures = 0
 		}
 	}
 }

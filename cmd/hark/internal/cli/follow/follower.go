@@ -158,7 +158,8 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 		return nil // two targets that turned out to be one
 	}
 	choice := target.SourceOptions()
-	choice.JSON, choice.DropManagedFields = f.options.JSON, f.options.HideManagedFields && f.options.Dash == nil
+	choice.JSON = f.options.JSON
+	choice.DropManagedFields = f.options.HideManagedFields && f.options.Dash == nil
 	choice.AnyVersion = target.AnyVersion
 	source := listwatch.New(f.options.Client, kind, choice)
 	stream := f.newStream(source, f.options.Scopes.scopeOf(kind, target.Scope))

@@ -19,7 +19,8 @@ func toPrinterEvent(p *printer.Printer, kind kube.Kind, e untyped.Event, at time
 		Time: at, Type: e.Type, Cause: e.Cause, Kind: kind.GVK, Key: e.Key, Merged: e.Merged,
 	}
 	if object != nil {
-		event.ResourceVersion, event.Deleting = object.ResourceVersion(), object.Deleting()
+		event.ResourceVersion = object.ResourceVersion()
+		event.Deleting = object.Deleting()
 	}
 	needsObject, needsOld := p.NeededStates(event)
 	if needsObject {

@@ -23,7 +23,9 @@ func (l *lineWriter) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
 		line, after, ended := bytes.Cut(rest, []byte("\n"))
 		if room := maxLine - len(l.begun); len(line) > room {
-			line, after, ended = rest[:room], rest[room:], true
+			line = rest[:room]
+			after = rest[room:]
+			ended = true
 		}
 		l.begun = append(l.begun, line...)
 		if ended {

@@ -33,7 +33,8 @@ func (g *group) start(cmd *exec.Cmd) error {
 		_ = windows.CloseHandle(job)
 		return err
 	}
-	g.pid, g.job = uint32(cmd.Process.Pid), job
+	g.pid = uint32(cmd.Process.Pid)
+	g.job = job
 	if err := g.join(); err != nil {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()

@@ -48,7 +48,10 @@ type Process struct {
 // Start starts a program. After an error nothing is left running.
 func Start(s Spec) (*Process, error) {
 	cmd := exec.Command(s.Path, s.Args...)
-	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = s.Env, s.Stdin, s.Stdout, s.Stderr
+	cmd.Env = s.Env
+	cmd.Stdin = s.Stdin
+	cmd.Stdout = s.Stdout
+	cmd.Stderr = s.Stderr
 	cmd.WaitDelay = linger
 	p := &Process{cmd: cmd, ended: make(chan struct{})}
 	started := make(chan error, 1)

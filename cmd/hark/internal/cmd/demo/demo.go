@@ -53,7 +53,8 @@ func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoOptions) error {
 		return err
 	}
 	defer board.Close()
-	options.Dash, options.DashURL = board.Dashboard, board.Url
+	options.Dash = board.Dashboard
+	options.DashURL = board.Url
 	ctx, cancel, err := env.CommandContext(cmd, *f.limit)
 	if err != nil {
 		return err
