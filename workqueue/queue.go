@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -26,6 +27,8 @@ type Queue[T comparable] struct {
 	timed bool
 	// entries has each item that is pending, being processed, resting, failed or parked.
 	entries map[T]*entry[T]
+	// peak is the largest length of entries since that map was made.
+	peak int
 	// delayed has the entries whose delivery is delayed, also those that are being processed.
 	// It is empty once closed is set.
 	delayed delayHeap[T]
@@ -141,6 +144,7 @@ func (q *Queue[T]) newEntry(item T, laneName string) *entry[T] {
 		e.history = &history[T]{laneName: laneName}
 	}
 	q.entries[item] = e
+	q.peak = max(q.peak, len(q.entries))
 	return e
 }
 
@@ -192,6 +196,20 @@ func (q *Queue[T]) dropEntry(e *entry[T]) {
 	q.setFailure(e, nil)
 	e.link.remove()
 	delete(q.entries, e.item)
+	if q.peak >= shrinkFrom && len(q.entries) <= q.peak/16 {
+		q.shrinkEntries()
+	}
+}
+
+// shrinkFrom is the length from which a map of entries is worth replacing.
+const shrinkFrom = 4096
+
+// shrinkEntries copies the entries, because a Go map never becomes smaller. A controller's first list has all keys.
+func (q *Queue[T]) shrinkEntries() {
+	smaller := make(map[T]*entry[T], len(q.entries))
+	maps.Copy(smaller, q.entries)
+	q.entries = smaller
+	q.peak = len(smaller)
 }
 
 // Get blocks until it can hand out an item. shutdown is true once the queue is shut
