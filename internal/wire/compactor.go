@@ -38,7 +38,8 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	b := scratchPool.Get().(*scratch)
 	defer b.release()
 	result := new(*o)
-	if result.borrowed = false; old != nil && old.identity == o.identity {
+	result.borrowed = false
+	if old != nil && old.identity == o.identity {
 		result.identity = old.identity
 	} else {
 		result.identity = strings.Clone(o.identity)
@@ -53,7 +54,8 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	case sibling != nil:
 		result.labels = sibling.labels
 	default:
-		result.labels, newLabels = &Labels{entries: stringEntries(b.labels)}, true
+		result.labels = &Labels{entries: stringEntries(b.labels)}
+		newLabels = true
 	}
 
 	s := baseSearch{scratch: b, object: result, raw: unsafeBytes(o.data)}
@@ -107,9 +109,12 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 		c.templateBytes += len(s.best)
 	default: // further roots fit better, and the first one may be unusual
 		c.roots.add(sketch, o)
-		c.templateBytes, o.base, o.patched = 0, nil, false
+		c.templateBytes = 0
+		o.base = nil
+		o.patched = false
 		if depth == 0 && !o.text { // deflate does more for text
-			if s.encode(nil); len(s.patch) <= o.Size()/3 { // it repeats itself
+			s.encode(nil)
+			if len(s.patch) <= o.Size()/3 { // it repeats itself
 				s.accept(nil)
 			}
 		}
@@ -156,7 +161,8 @@ func (s *baseSearch) try(base *Object) (good bool) {
 		return false
 	}
 	// A good patch has little more than the times and IDs of the object.
-	if good = cost <= 128+size/12; !good && base.base != nil {
+	good = cost <= 128+size/12
+	if !good && base.base != nil {
 		cost = 2*cost + ownVersions // as a template, the object could save these bytes for others
 	}
 	if !s.object.patched || cost < s.cost {
@@ -177,7 +183,8 @@ func (s *baseSearch) encode(base *Object) {
 }
 
 func (s *baseSearch) accept(base *Object) {
-	s.object.base, s.object.patched = base, true
+	s.object.base = base
+	s.object.patched = true
 	s.best, s.patch = s.patch, s.best
 }
 
@@ -238,7 +245,8 @@ func (o *Object) setData(data []byte) {
 	if len(data) > blockSize {
 		blocks := make([]*[blockSize]byte, len(data)/blockSize)
 		for i := range blocks {
-			blocks[i], data = (*[blockSize]byte)(bytes.Clone(data[:blockSize])), data[blockSize:]
+			blocks[i] = (*[blockSize]byte)(bytes.Clone(data[:blockSize]))
+			data = data[blockSize:]
 		}
 		o.blocks = &blocks
 	}

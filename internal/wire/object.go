@@ -81,7 +81,9 @@ func (o *Object) Clone() *Object {
 		return o
 	}
 	c := *o
-	c.identity, c.data, c.borrowed = strings.Clone(o.identity), strings.Clone(o.data), false
+	c.identity = strings.Clone(o.identity)
+	c.data = strings.Clone(o.data)
+	c.borrowed = false
 	return &c
 }
 
@@ -205,7 +207,8 @@ func (o *Object) appendEntries(empty []byte, field protowire.Number) []byte {
 
 // scanMetadata reads the metadata from the object's bytes. The strings in m are parts of raw.
 func (o *Object) scanMetadata(raw []byte, m *scannedMeta) error {
-	if m.part = o.head > 0; m.part {
+	m.part = o.head > 0
+	if m.part {
 		raw = raw[:o.head]
 	}
 	return scanMetadata(o.encoding, raw, m)

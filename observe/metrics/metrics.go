@@ -190,7 +190,8 @@ func collectController(out chan<- prometheus.Metric, name string, status *observ
 	now, sum, most := time.Now(), 0.0, 0.0
 	for _, started := range status.Running {
 		running := now.Sub(started).Seconds()
-		sum, most = sum+running, max(most, running)
+		sum = sum + running
+		most = max(most, running)
 	}
 	send(unfinished, sum, name, name)
 	send(longest, most, name, name)
@@ -229,7 +230,8 @@ func collectInformer(out chan<- prometheus.Metric, name string, status watch.Inf
 func histogram(m metric, h *workqueue.Histogram, labels ...string) prometheus.Metric {
 	buckets, count := make(map[float64]uint64, len(h.Counts)-1), uint64(0)
 	for i, n := range h.Counts {
-		if count += n; i < len(h.Counts)-1 {
+		count += n
+		if i < len(h.Counts)-1 {
 			buckets[h.Bound(i).Seconds()] = count
 		}
 	}

@@ -74,14 +74,16 @@ func (c *comparison) run(ctx context.Context, patterns []string) (err error) {
 	if err != nil || packages == "" {
 		return errors.Join(errors.New("found no tests: check DIR and PKG, and set build tags with GOFLAGS=-tags=NAME"), err)
 	}
-	if c.work, err = os.MkdirTemp("", "hark-"); err != nil {
+	c.work, err = os.MkdirTemp("", "hark-")
+	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(c.work)
 	if err := c.buildServers(ctx); err != nil {
 		return err
 	}
-	if c.logs, err = os.MkdirTemp("", "hark-compare-"); err != nil {
+	c.logs, err = os.MkdirTemp("", "hark-compare-")
+	if err != nil {
 		return err
 	}
 	incomplete := 0
@@ -107,7 +109,8 @@ func (c *comparison) run(ctx context.Context, patterns []string) (err error) {
 
 func (c *comparison) buildServers(ctx context.Context) (err error) {
 	if c.real == "" {
-		if c.real, err = cluster.Build(ctx, cluster.BuildOptions{}); err != nil {
+		c.real, err = cluster.Build(ctx, cluster.BuildOptions{})
+		if err != nil {
 			return err
 		}
 	}
@@ -142,7 +145,8 @@ func (c *comparison) comparePackage(ctx context.Context, path, dir string) error
 	for _, server := range []string{"hark", "real"} {
 		log := filepath.Join(c.logs, strings.ReplaceAll(path, "/", "_")+"."+server+".log")
 		starts, report := filepath.Join(c.work, "starts"), filepath.Join(c.work, "ginkgo.json")
-		_, _ = os.Remove(starts), os.Remove(report)
+		_ = os.Remove(starts)
+		_ = os.Remove(report)
 		// TEST_ASSET_ variables take precedence over KUBEBUILDER_ASSETS, which a suite may set itself.
 		cmd := command(ctx, dir, append(c.env, "TMPDIR="+c.work, "USE_EXISTING_CLUSTER=false", "KUBEBUILDER_ASSETS="+c.hark,
 			"TEST_ASSET_KUBE_APISERVER="+filepath.Join(c.hark, "kube-apiserver"), "TEST_ASSET_ETCD="+filepath.Join(c.hark, "etcd"),

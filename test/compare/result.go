@@ -37,7 +37,8 @@ func runTests(cmd *exec.Cmd, logFile, reportFile string) (result, error) {
 		return result{}, err
 	}
 	defer file.Close()
-	cmd.Stdout, cmd.Stderr = file, file
+	cmd.Stdout = file
+	cmd.Stderr = file
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		return result{}, err
 	}
@@ -81,7 +82,8 @@ func (r result) addSpecs(runner string, report []byte) error {
 			reasons = append(reasons, spec.LeafNodeType+" "+spec.State)
 		}
 		name := fmt.Sprintf("%s/%q", runner, strings.Join(append(spec.ContainerHierarchyTexts, spec.LeafNodeText), " "))
-		if seen[name]++; seen[name] > 1 {
+		seen[name]++
+		if seen[name] > 1 {
 			name += fmt.Sprint("#", seen[name])
 		}
 		if spec.LeafNodeType == "It" && spec.State != "skipped" && spec.State != "pending" {

@@ -50,10 +50,12 @@ func newConfig(ctx context.Context, o options.CompletedOptions, memory *storage)
 	c.KubeAPIs = kube
 	proxy := kube.ControlPlane.ProxyTransport
 	credentials := webhook.NewDefaultAuthenticationInfoResolverWrapper(proxy, nil, generic.LoopbackClientConfig, generic.TracerProvider)
-	if c.ApiExtensions, err = controlplaneserver.CreateAPIExtensionsConfig(*generic, shared, initializers, o.CompletedOptions, 1, resolver, credentials); err != nil {
+	c.ApiExtensions, err = controlplaneserver.CreateAPIExtensionsConfig(*generic, shared, initializers, o.CompletedOptions, 1, resolver, credentials)
+	if err != nil {
 		return nil, err
 	}
-	if c.Aggregator, err = controlplaneserver.CreateAggregatorConfig(*generic, o.CompletedOptions, shared, resolver, proxy, nil, initializers); err != nil {
+	c.Aggregator, err = controlplaneserver.CreateAggregatorConfig(*generic, o.CompletedOptions, shared, resolver, proxy, nil, initializers)
+	if err != nil {
 		return nil, err
 	}
 	extensions := c.ApiExtensions.GenericConfig
@@ -72,8 +74,10 @@ func newGenericConfig(ctx context.Context, o options.CompletedOptions) (*generic
 	c.SkipOpenAPIInstallation = true                                                              // see installOpenAPI
 	definitions := openapiutil.GetOpenAPIDefinitionsWithoutDisabledFeatures(generatedopenapi.GetOpenAPIDefinitions)
 	namer := openapinamer.NewDefinitionNamer(legacyscheme.Scheme, extensionsserver.Scheme, aggregatorscheme.Scheme)
-	c.OpenAPIConfig, c.OpenAPIV3Config = genericapiserver.DefaultOpenAPIConfig(definitions, namer), genericapiserver.DefaultOpenAPIV3Config(definitions, namer)
-	c.OpenAPIConfig.Info.Title, c.OpenAPIV3Config.Info.Title = "Kubernetes", "Kubernetes"
+	c.OpenAPIConfig = genericapiserver.DefaultOpenAPIConfig(definitions, namer)
+	c.OpenAPIV3Config = genericapiserver.DefaultOpenAPIV3Config(definitions, namer)
+	c.OpenAPIConfig.Info.Title = "Kubernetes"
+	c.OpenAPIV3Config.Info.Title = "Kubernetes"
 
 	var client kubernetes.Interface
 	var shared informers.SharedInformerFactory
@@ -129,10 +133,12 @@ func configureLoopback(c *genericapiserver.Config) error {
 		return err
 	}
 	c.SecureServing.SNICerts = append(c.SecureServing.SNICerts, provider)
-	if c.LoopbackClientConfig, err = c.SecureServing.NewLoopbackClientConfig(rand.Text(), cert); err != nil {
+	c.LoopbackClientConfig, err = c.SecureServing.NewLoopbackClientConfig(rand.Text(), cert)
+	if err != nil {
 		return err
 	}
-	c.LoopbackClientConfig.ContentType, c.LoopbackClientConfig.DisableCompression = "application/vnd.kubernetes.protobuf", true
+	c.LoopbackClientConfig.ContentType = "application/vnd.kubernetes.protobuf"
+	c.LoopbackClientConfig.DisableCompression = true
 	return nil
 }
 
@@ -142,6 +148,8 @@ type releasedVersion struct{ compatibility.EffectiveVersion }
 // Info implements compatibility.EffectiveVersion.
 func (v releasedVersion) Info() *version.Info {
 	info := v.EffectiveVersion.Info()
-	info.GitVersion, info.GitCommit, info.GitTreeState = binaries.KubernetesVersion+"+hark", "", "clean"
+	info.GitVersion = binaries.KubernetesVersion + "+hark"
+	info.GitCommit = ""
+	info.GitTreeState = "clean"
 	return info
 }

@@ -78,7 +78,8 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	memoryEtcd := etcd.New()
 	go func() { s.ended <- memoryEtcd.Run(life) }()
 	var err error
-	if s.storage, err = newStorage(memoryEtcd); err != nil {
+	s.storage, err = newStorage(memoryEtcd)
+	if err != nil {
 		return nil, err
 	}
 	if err := s.assemble(life, o); err != nil {
@@ -117,7 +118,8 @@ func (s *Server) assemble(ctx context.Context, o Options) error {
 	}
 	s.generic = chain.GenericAPIServer
 	loopback := s.Config()
-	s.client, s.dynamic = kubernetes.NewForConfigOrDie(loopback), dynamic.NewForConfigOrDie(loopback)
+	s.client = kubernetes.NewForConfigOrDie(loopback)
+	s.dynamic = dynamic.NewForConfigOrDie(loopback)
 	s.mapper = restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(s.client.Discovery()))
 	installOpenAPI(s, config.KubeAPIs.ControlPlane.Generic)
 	return s.storage.putSystemObjects(completed)
@@ -134,7 +136,8 @@ func (s *Server) parseFlags(ctx context.Context, o Options) (none options.Comple
 	}
 	if !flags.Changed("enable-priority-and-fairness") { // without it, the limits would reject requests instead of queueing them
 		parsed.Features.EnablePriorityAndFairness = false
-		parsed.GenericServerRunOptions.MaxRequestsInFlight, parsed.GenericServerRunOptions.MaxMutatingRequestsInFlight = 0, 0
+		parsed.GenericServerRunOptions.MaxRequestsInFlight = 0
+		parsed.GenericServerRunOptions.MaxMutatingRequestsInFlight = 0
 	}
 	if flags.NArg() > 0 {
 		return none, fmt.Errorf("unexpected argument %q", flags.Arg(0))

@@ -115,7 +115,8 @@ func (f *callRecorder) recordHandlerCall() {
 func (f *callRecorder) recordWorkerCall(last bool) {
 	switch {
 	case f.initial > 0:
-		if f.initial--; f.initial == 0 {
+		f.initial--
+		if f.initial == 0 {
 			close(f.synced)
 		}
 	case last:
@@ -198,7 +199,8 @@ func (j *Job) do() (Result, error) {
 	f.mu.Lock()
 	f.heard = nil
 	f.mu.Unlock()
-	result[PeakRSS], result[FinalHeap] = procStatusBytes("VmHWM"), (liveHeap()-empty)/float64(count)
+	result[PeakRSS] = procStatusBytes("VmHWM")
+	result[FinalHeap] = (liveHeap() - empty) / float64(count)
 	for _, name := range slices.Sorted(maps.Keys(f.reads)) {
 		if j.ReadFor > 0 {
 			err = errors.Join(err, j.profiled(name, func() (err error) {
@@ -271,7 +273,8 @@ func (f *callRecorder) measureRun(run Run, result Result) error {
 		return errors.New(response.Status + ": " + string(text))
 	}
 	<-f.last
-	if waitUntilIdle(); run.Updates == 0 {
+	waitUntilIdle()
+	if run.Updates == 0 {
 		return nil
 	}
 	result[run.Name+" cpu"] = (processCPUTime() - began).Seconds() / float64(run.Updates)
@@ -289,7 +292,8 @@ func (f *callRecorder) measureRun(run Run, result Result) error {
 	for i := range sent {
 		took[i] = float64(f.heard[i]-sent[i]) / 1e9
 	}
-	result[run.Name+" p50"], result[run.Name+" p99"] = report.Quantile(took, 0.5), report.Quantile(took, 0.99)
+	result[run.Name+" p50"] = report.Quantile(took, 0.5)
+	result[run.Name+" p99"] = report.Quantile(took, 0.99)
 	return nil
 }
 
@@ -300,7 +304,8 @@ func (j *Job) config() (*rest.Config, error) {
 	c.CAData = j.Server.CA
 	if len(j.Server.Kubeconfig) > 0 {
 		var err error
-		if c, err = clientcmd.RESTConfigFromKubeConfig(j.Server.Kubeconfig); err != nil {
+		c, err = clientcmd.RESTConfigFromKubeConfig(j.Server.Kubeconfig)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -62,7 +62,8 @@ func startManager(f *callRecorder, config *rest.Config) error {
 	scheme.Scheme.AddKnownTypes(input.Widgets.GVK.GroupVersion(), &Widget{}, &WidgetList{})
 	metav1.AddToGroupVersion(scheme.Scheme, input.Widgets.GVK.GroupVersion())
 	var o ctrl.Options
-	o.Metrics.BindAddress, o.Controller.RecoverPanic = "0", new(false)
+	o.Metrics.BindAddress = "0"
+	o.Controller.RecoverPanic = new(false)
 	if f.job.has("+hark") {
 		o.NewCache = harkcache.New
 	}
@@ -87,7 +88,8 @@ func startManager(f *callRecorder, config *rest.Config) error {
 	}
 	readinessChanged := builder.WithPredicates(predicate.Funcs{
 		CreateFunc: func(e event.CreateEvent) bool {
-			if f.initial--; f.initial%4 == 0 {
+			f.initial--
+			if f.initial%4 == 0 {
 				keys = append(keys, client.ObjectKeyFromObject(e.Object))
 			}
 			return true

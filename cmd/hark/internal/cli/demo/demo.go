@@ -71,7 +71,8 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	p := &player{options: o, started: started, server: server, screen: &screen{Output: o.Out, lang: o.Lang}}
-	if p.client, err = kube.New(server.Config(), kube.Options{}); err != nil {
+	p.client, err = kube.New(server.Config(), kube.Options{})
+	if err != nil {
 		return err
 	}
 	defer p.client.CloseIdle()
@@ -227,7 +228,8 @@ func (tasks *taskGroup) firstError() error {
 // returns when the existing objects are on the screen.
 func (p *player) printChanges(ctx context.Context, tasks *taskGroup, kind kube.Kind, printing printer.Options) error {
 	ready := make(chan struct{})
-	printing.Color, printing.Lang = p.options.Color, p.options.Lang
+	printing.Color = p.options.Color
+	printing.Lang = p.options.Lang
 	f := follow.New(follow.Options{
 		Client: p.client, Printer: printer.New(printing),
 		Out: p.screen, Say: p.screen.printLine, Lang: p.options.Lang, Ready: func() { close(ready) },
