@@ -69,7 +69,8 @@ func TestChange_returnsAConflictOfItsCallback(t *testing.T) {
 	}
 	calls := 0
 	err := s.Change(ctx, m, func() {
-		if calls++; calls == 1 {
+		calls++
+		if calls == 1 {
 			if err := s.Update(ctx, configMap("default", "a", map[string]string{"b": "c"})); err != nil {
 				t.Error(err)
 			}
@@ -80,7 +81,7 @@ func TestChange_returnsAConflictOfItsCallback(t *testing.T) {
 	}
 }
 
-func TestServerMayBeClosedBeforeItListens(t *testing.T) {
+func TestClose_worksBeforeTheServerListens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, err := harktest.New(harktest.Options{InMemory: true, Story: &harktest.StoryOptions{}, Setup: func(s *harktest.Server) error {
 			s.Close()

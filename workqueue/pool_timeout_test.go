@@ -11,7 +11,7 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-func TestATimeoutEndsTheContextOfTheRun(t *testing.T) {
+func TestTimeout_endsTheContextOfTheRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var cause error
 		b := newBench(t, func(ctx context.Context, _ string) (workqueue.Result, error) {
@@ -52,7 +52,8 @@ func TestPool_runsNoItemTwiceAtOnceIfItIgnoresItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		atOnce := 0
 		b := newBench(t, func(context.Context, string) (workqueue.Result, error) {
-			if atOnce++; atOnce > 1 {
+			atOnce++
+			if atOnce > 1 {
 				t.Error("two runs at once")
 			}
 			time.Sleep(time.Hour)
@@ -72,7 +73,7 @@ func TestPool_runsNoItemTwiceAtOnceIfItIgnoresItsTimeout(t *testing.T) {
 	})
 }
 
-func TestWithoutATimeoutARunHasNoDeadline(t *testing.T) {
+func TestPool_setsNoDeadlineWithoutATimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		type key struct{}
 		ctx, stop := context.WithCancel(context.WithValue(t.Context(), key{}, "value"))

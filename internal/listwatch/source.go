@@ -178,7 +178,8 @@ func (s *Source) openWithVersionFallback(ctx context.Context, verb string, param
 		return s.openWithPlainFallback(ctx, r, other, parameters)
 	}
 	why := &kube.NoKindError{Resource: kind.GVR.Resource, Group: kind.GVR.Group, Version: kind.GVR.Version, Served: other.GVR.Version}
-	missing.Message, missing.Err = r.String()+": "+why.Error(), why
+	missing.Message = r.String() + ": " + why.Error()
+	missing.Err = why
 	return nil, missing
 }
 
@@ -240,7 +241,8 @@ func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}
 		f.failures.Store(0)
-		if b, err = send(parameters, accept); err != nil { // else an outage has just ended
+		b, err = send(parameters, accept)
+		if err != nil { // else an outage has just ended
 			s.fallback.Store(&fallback{time.Now().Add(time.Minute), plainAccept == acceptJSON})
 			return plain, nil
 		}

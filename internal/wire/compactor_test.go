@@ -68,7 +68,7 @@ func expectSame(tb testing.TB, got, want *Object) {
 	}
 }
 
-func TestCompactObjectsReadAsTheyWereStored(t *testing.T) {
+func TestCompactor_keepsObjectsAsTheyWereStored(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		for _, siblings := range []int{50, 3, 1} {
 			c := new(Compactor)
@@ -233,7 +233,8 @@ func TestCompactor_replacesTheBaseWhenAllSiblingsChange(t *testing.T) {
 	for round := range 2 {
 		for i := range 50 {
 			pod := podgen.Pod(i, podgen.Options{Generation: round})
-			if pod.ManagedFields = nil; round == 1 {
+			pod.ManagedFields = nil
+			if round == 1 {
 				pod.Annotations["note"] = note
 			}
 			o := objectOf(t, JSON, encoded(t, JSON, pod))

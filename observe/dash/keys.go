@@ -74,17 +74,20 @@ func parseQuery(v url.Values) (q keyQuery, err error) {
 		return q, fmt.Errorf("sort must be one of %s, not %q", strings.Join(allSorts, ", "), q.sort)
 	}
 	if desc := v.Get("desc"); desc != "" {
-		if q.descending, err = strconv.ParseBool(desc); err != nil {
+		q.descending, err = strconv.ParseBool(desc)
+		if err != nil {
 			return q, fmt.Errorf("desc must be true or false, not %q", desc)
 		}
 	}
 	if limit := v.Get("limit"); limit != "" {
-		if q.limit, err = strconv.Atoi(limit); err != nil || q.limit < 1 || q.limit > maxLimit {
+		q.limit, err = strconv.Atoi(limit)
+		if err != nil || q.limit < 1 || q.limit > maxLimit {
 			return q, fmt.Errorf("limit must be a number from 1 to %d, not %q", maxLimit, limit)
 		}
 	}
 	if after := v.Get("after"); after != "" {
-		if q.after, err = parseSortPosition(after); err != nil {
+		q.after, err = parseSortPosition(after)
+		if err != nil {
 			return q, errors.New("after must be the next of the page before")
 		}
 	}
@@ -151,7 +154,8 @@ func (q *keyQuery) positionOf(controller string, k *keyEntry) sortPosition {
 	case "duration":
 		p.By = -k.Duration
 	case "next":
-		if p.By = math.MaxFloat64; !k.Next.IsZero() {
+		p.By = math.MaxFloat64
+		if !k.Next.IsZero() {
 			p.By = float64(k.Next.UnixMicro())
 		}
 	case "key":
@@ -189,7 +193,8 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 			s.addDeletedKeys(r)
 		}
 	}
-	s.list.Namespaces, s.list.Kinds = sets.List(s.namespaces.Delete("")), sets.List(s.kinds)
+	s.list.Namespaces = sets.List(s.namespaces.Delete(""))
+	s.list.Kinds = sets.List(s.kinds)
 	s.trimRows()
 	if len(s.rows) > q.limit {
 		s.rows = s.rows[:q.limit]
@@ -224,7 +229,8 @@ func (v *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
 		k.State = queued
 	}
 	if last := v.ended[name]; last != nil {
-		k.Since, k.Duration = last.Ended, last.Duration
+		k.Since = last.Ended
+		k.Duration = last.Duration
 	}
 	return k
 }
@@ -233,7 +239,8 @@ func (v *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
 func (v *controllerSnapshot) historyOnlyEntry(name watch.Key) keyEntry {
 	k := v.idleEntry(name)
 	if last := v.ended[name]; last.failed {
-		k.State, k.Error = abandoned, last.Error
+		k.State = abandoned
+		k.Error = last.Error
 	}
 	return k
 }
@@ -256,7 +263,8 @@ func (s *keySearch) addKey(r *recorder, k *keyEntry) {
 	if s.after != nil && s.compare(&place, s.after) <= 0 || s.cutoff != nil && s.compare(&place, s.cutoff) > 0 {
 		return
 	}
-	if s.rows = append(s.rows, keyRow{place, r, *k}); len(s.rows) > 2*s.limit {
+	s.rows = append(s.rows, keyRow{place, r, *k})
+	if len(s.rows) > 2*s.limit {
 		s.trimRows()
 	}
 }
@@ -272,7 +280,8 @@ func (s *keySearch) matchesState(k *keyEntry) bool {
 func (s *keySearch) trimRows() {
 	slices.SortFunc(s.rows, func(a, b keyRow) int { return s.compare(&a.sortPosition, &b.sortPosition) })
 	if len(s.rows) > s.limit {
-		s.rows, s.cutoff = s.rows[:s.limit+1], new(s.rows[s.limit].sortPosition)
+		s.rows = s.rows[:s.limit+1]
+		s.cutoff = new(s.rows[s.limit].sortPosition)
 	}
 }
 

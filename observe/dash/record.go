@@ -127,7 +127,8 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 		this.changes = append(this.changes, c)
 	}
 	m.add(this)
-	if r.last = append(r.last, this); len(r.last) > maxLast {
+	r.last = append(r.last, this)
+	if len(r.last) > maxLast {
 		r.last = slices.Delete(r.last, 0, 1)
 	}
 }
@@ -145,21 +146,27 @@ func (m *keyHistory) newRunCause(cause observe.Cause, at time.Time) *runCause {
 	last := m.lastRun()
 	switch {
 	case cause.Tried:
-		if c.Cause = (dashapi.Cause{Type: "retry"}); last != nil {
+		c.Cause = (dashapi.Cause{Type: "retry"})
+		if last != nil {
 			c.Backoff = max(0, at.Sub(last.Ended).Seconds())
 		}
 	case cause.Reason == observe.ReasonRequeue:
-		if c.Cause = (dashapi.Cause{Type: "after"}); last != nil {
+		c.Cause = (dashapi.Cause{Type: "after"})
+		if last != nil {
 			c.After = last.next.Seconds()
 		}
 	case cause.Reason == observe.ReasonProgram && m != nil && m.manual:
 		c.Type = "manual"
 	case cause.Kind != nil && (cause.IsChange() || cause.Type == watch.EventDeleted):
 		k := cause.Key.Clone()
-		c.Event, c.Kind, c.Namespace, c.Name = strings.ToLower(string(cause.Type)), cause.Kind.GVK.Kind, k.Namespace, k.Name
+		c.Event = strings.ToLower(string(cause.Type))
+		c.Kind = cause.Kind.GVK.Kind
+		c.Namespace = k.Namespace
+		c.Name = k.Name
 		c.Read = cause.Read
 		if cause.New != nil {
-			c.versions, c.bytes = new(cause), (*wire.Object)(cause.New).Size()
+			c.versions = new(cause)
+			c.bytes = (*wire.Object)(cause.New).Size()
 			if cause.Old != nil {
 				c.bytes += (*wire.Object)(cause.Old).Size()
 			}
@@ -174,11 +181,14 @@ func (r *recorder) trackAndEvictVersions(c *runCause) {
 		return
 	}
 	const overhead = 512 // bytes of a change itself
-	r.versions, r.bytes = append(r.versions, c), r.bytes+c.bytes+overhead
+	r.versions = append(r.versions, c)
+	r.bytes = r.bytes + c.bytes + overhead
 	for r.bytes > maxVersions/int(r.board.size.Load()) {
 		oldest := r.versions[0]
-		oldest.versions, r.versions[0] = nil, nil
-		r.versions, r.bytes = r.versions[1:], r.bytes-oldest.bytes-overhead
+		oldest.versions = nil
+		r.versions[0] = nil
+		r.versions = r.versions[1:]
+		r.bytes = r.bytes - oldest.bytes - overhead
 	}
 }
 
@@ -192,10 +202,13 @@ func (r *recorder) touchHistory(k watch.Key, failed bool) *keyHistory {
 		m.list.Remove(m.element)
 	}
 	limit := maxOthers
-	if m.list = &r.others; failed {
-		m.list, limit = &r.failed, maxFailed
+	m.list = &r.others
+	if failed {
+		m.list = &r.failed
+		limit = maxFailed
 	}
-	if m.element = m.list.PushBack(k); m.list.Len() > limit {
+	m.element = m.list.PushBack(k)
+	if m.list.Len() > limit {
 		delete(r.keys, m.list.Remove(m.list.Front()).(watch.Key))
 	}
 	return m
@@ -248,12 +261,15 @@ func (m *keyHistory) add(r *finishedRun) {
 	if last := m.lastRun(); last != nil && last.Error == r.Error {
 		r.Error = last.Error // keep equal texts once
 	}
-	switch m.runs = append(m.runs, r); {
+	m.runs = append(m.runs, r)
+	switch {
 	case len(m.runs) <= maxRuns:
 	case r.failed && m.firstTry() == 0:
-		m.runs, m.gap = slices.Delete(m.runs, 1, 2), m.gap+1
+		m.runs = slices.Delete(m.runs, 1, 2)
+		m.gap = m.gap + 1
 	default:
-		m.runs, m.gap = slices.Delete(m.runs, 0, 1), 0
+		m.runs = slices.Delete(m.runs, 0, 1)
+		m.gap = 0
 	}
 }
 

@@ -90,7 +90,8 @@ func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteO
 	if err := setOrCheckNamespace(t, metadataOf(next)); err != nil {
 		return nil, err
 	}
-	if next, err = s.defaultAndTrack(t, old, next, o); err != nil {
+	next, err = s.defaultAndTrack(t, old, next, o)
+	if err != nil {
 		return nil, err
 	}
 	o.tracked = true
@@ -169,7 +170,8 @@ func restoreManagedFieldTimes(old *object.Version, next runtime.Object) {
 	m := metadataOf(next)
 	before, after := old.Meta().GetManagedFields(), m.GetManagedFields()
 	sameButForTime := func(a, b metav1.ManagedFieldsEntry) bool {
-		a.Time, b.Time = nil, nil
+		a.Time = nil
+		b.Time = nil
 		return equality.Semantic.DeepEqual(a, b)
 	}
 	if len(after) == 0 || !slices.EqualFunc(before, after, sameButForTime) {
