@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	goruntime "runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -80,29 +81,39 @@ func liveHeap() float64 {
 	return float64(stats.HeapAlloc)
 }
 
-// heapAfter returns the live heap of a cache after some reads. These start its informers.
-func (s *listServer) heapAfter(t *testing.T, newCache cache.NewCacheFunc, o cache.Options, read func(context.Context, cache.Cache)) (heap float64) {
+// run starts a cache and calls read, which starts the informers.
+func (s *listServer) run(t *testing.T, newCache cache.NewCacheFunc, o cache.Options, read func(context.Context, cache.Cache)) {
 	mapper := meta.NewDefaultRESTMapper(nil)
 	for _, kind := range s.kinds {
 		mapper.Add(kind, meta.RESTScopeNamespace)
 	}
 	o.Mapper = mapper
 	synctest.Test(t, func(t *testing.T) {
-		before := liveHeap()
 		c := must(newCache(&rest.Config{Host: "http://server", Transport: s, QPS: -1}, o))
 		go func() { utilruntime.Must(c.Start(t.Context())) }()
 		c.WaitForCacheSync(t.Context())
 		read(t.Context(), c)
+	})
+}
+
+// heapAfter returns the live heap of a cache after some reads.
+func (s *listServer) heapAfter(t *testing.T, newCache cache.NewCacheFunc, o cache.Options, read func(context.Context, cache.Cache)) (heap float64) {
+	before := liveHeap()
+	s.run(t, newCache, o, func(ctx context.Context, c cache.Cache) {
+		read(ctx, c)
 		synctest.Wait()
 		heap = liveHeap() - before
 	})
 	return heap
 }
 
+// sameAsStock is the share for two caches that store the same objects. The rest is noise.
+const sameAsStock = 1.05
+
 // expectHeap fails the test if harkcache has more than a share of the stock cache's heap.
 func (s *listServer) expectHeap(t *testing.T, share float64, o cache.Options, read func(context.Context, cache.Cache)) {
 	t.Helper()
-	s.heapAfter(t, harkcache.New, o, read) // the runtime and the libraries keep some memory after its first use
+	s.run(t, harkcache.New, o, read) // the runtime and the libraries keep some memory after its first use
 	stock := s.heapAfter(t, cache.New, o, read)
 	hark := s.heapAfter(t, harkcache.New, o, read)
 	t.Logf("stock %.0f KiB, harkcache %.0f KiB: %.3f", stock/1024, hark/1024, hark/stock)
@@ -241,4 +252,86 @@ func TestHeap_isSmallerForTextInConfigMaps(t *testing.T) {
 	serveProtobuf("ConfigMap", list).expectHeap(t, 0.55, cache.Options{}, func(ctx context.Context, c cache.Cache) {
 		utilruntime.Must(c.List(ctx, &corev1.ConfigMapList{}))
 	})
+}
+
+// serveSecrets has Secrets in as many namespaces, so that none is stored as a patch of another.
+func serveSecrets(count int, fill func(n int, secret *corev1.Secret)) *listServer {
+	list := &corev1.SecretList{Items: make([]corev1.Secret, count)}
+	for n := range list.Items {
+		secret := &list.Items[n]
+		secret.ObjectMeta = uniqueMeta(n, 1)
+		secret.Namespace = fmt.Sprint("namespace-", n)
+		fill(n, secret)
+	}
+	return serveProtobuf("Secret", list)
+}
+
+func randomBytes(seed, size int) []byte {
+	data := make([]byte, size)
+	must(rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)}).Read(data))
+	return data
+}
+
+func TestHeap_isNoMoreThanStockIfATransformSharesMemory(t *testing.T) {
+	var bundles [][]byte
+	for n := range 4 {
+		bundles = append(bundles, randomBytes(n, 8<<10))
+	}
+	text := fmt.Sprintf("%x", bundles[0])
+	settings := map[string]string{}
+	for n := range 100 {
+		settings[fmt.Sprint("setting-", n)] = text[20*n:][:20]
+	}
+	server := serveSecrets(500, func(n int, s *corev1.Secret) { s.Data = map[string][]byte{"ca.crt": bundles[n%len(bundles)]} })
+
+	for name, share := range map[string]func(*corev1.Secret){
+		"interned bytes": func(s *corev1.Secret) {
+			s.Data["ca.crt"] = bundles[slices.IndexFunc(bundles, func(b []byte) bool { return bytes.Equal(b, s.Data["ca.crt"]) })]
+		},
+		"a string": func(s *corev1.Secret) {
+			s.Data = nil
+			s.StringData = map[string]string{"ca.crt": text}
+		},
+		"a map of short strings": func(s *corev1.Secret) {
+			s.Data = nil
+			s.Annotations = settings
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server.expectHeap(t, sameAsStock, transforming(func(o client.Object) { share(o.(*corev1.Secret)) }), func(ctx context.Context, c cache.Cache) {
+				utilruntime.Must(c.List(ctx, &corev1.SecretList{}, client.Limit(1)))
+			})
+		})
+	}
+}
+
+func TestHeap_isNoMoreThanStockWithManyUniqueLabels(t *testing.T) {
+	const labels = 8
+	server := serveSecrets(500, func(n int, s *corev1.Secret) {
+		clear(s.Labels)
+		for label := range labels {
+			s.Labels[fmt.Sprint("label-", label)] = s.Name
+		}
+		s.Data = map[string][]byte{"key": randomBytes(n, 1000)}
+	})
+	server.expectHeap(t, 1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+		for label := range labels {
+			utilruntime.Must(c.List(ctx, &corev1.SecretList{}, client.MatchingLabels{fmt.Sprint("label-", label): "object-1"}))
+		}
+	})
+}
+
+// Each namespace has its own informer.
+func TestHeap_isNoMoreThanStockForACustomTypeInManyNamespaces(t *testing.T) {
+	list := &customPodList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PodList"}, ListMeta: metav1.ListMeta{ResourceVersion: "1"}}
+	for n := range 5 {
+		list.Items = append(list.Items, customPod{ObjectMeta: uniqueMeta(n, 1)})
+	}
+	body := strings.ReplaceAll(string(must(json.Marshal(list))), `"status":`, `"unknown":`) // the type cannot read the status that it writes
+	server := &listServer{contentType: runtime.ContentTypeJSON, body: []byte(body), kinds: []schema.GroupVersionKind{podKind}}
+	o := cache.Options{Scheme: customScheme, DefaultNamespaces: map[string]cache.Config{}}
+	for n := range 50 {
+		o.DefaultNamespaces[fmt.Sprint("namespace-", n)] = cache.Config{}
+	}
+	server.expectHeap(t, 1, o, func(ctx context.Context, c cache.Cache) { utilruntime.Must(c.List(ctx, &customPodList{})) })
 }

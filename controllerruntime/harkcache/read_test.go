@@ -1,0 +1,56 @@
+package harkcache_test
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/gocampus/hark/controllerruntime/harkcache"
+)
+
+// A List by two fields reads this map without a lock. A write at that moment ends the process.
+func TestList_byLabelsLeavesTheMapOfIndexersAlone(t *testing.T) {
+	compareWithStock(t, modes[0], cache.Options{}, func(w *world) {
+		for n := range 70 { // fewer get no index
+			w.send("ADDED", w.put(fmt.Sprint("p", n)))
+		}
+		indexers := w.informer.GetIndexer().GetIndexers()
+		w.settle()
+		w.list(client.MatchingLabels{"size": "1"})
+		w.see(slices.Sorted(maps.Keys(indexers)))
+	})
+}
+
+// The scheme cannot name the kind of such an object, unless its TypeMeta does.
+func TestGet_withoutACopyWorksForATypeWithTwoKinds(t *testing.T) {
+	formerKind := schema.GroupVersionKind{Group: "former.example.com", Version: "v1", Kind: "Pod"}
+	scheme := runtime.NewScheme()
+	scheme.AddKnownTypeWithName(formerKind, &corev1.Pod{})
+	utilruntime.Must(corev1.AddToScheme(scheme))
+	newPod := func() *corev1.Pod { return &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}} }
+	server := serveProtobuf("Pod", &corev1.PodList{Items: []corev1.Pod{{ObjectMeta: uniqueMeta(0, 1)}}})
+
+	expectGet := func(name string, o cache.Options, opts ...client.GetOption) {
+		o.Scheme = scheme
+		for _, newCache := range []cache.NewCacheFunc{cache.New, harkcache.New} {
+			server.run(t, newCache, o, func(ctx context.Context, c cache.Cache) {
+				listPods()(ctx, c) // it makes the informer from a pod without TypeMeta
+				if err := c.Get(ctx, client.ObjectKey{Namespace: "n", Name: "object-0"}, newPod(), opts...); err != nil {
+					t.Errorf("%s, %T: %v", name, c, err)
+				}
+			})
+		}
+	}
+	expectGet("in the read", cache.Options{}, client.UnsafeDisableDeepCopy)
+	expectGet("in the options", cache.Options{ByObject: map[client.Object]cache.ByObject{newPod(): {UnsafeDisableDeepCopy: new(true)}}})
+}
