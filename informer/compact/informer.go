@@ -11,6 +11,7 @@ package compact
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"reflect"
 	"strconv"
@@ -59,6 +60,8 @@ type Informer struct {
 	compactor  wire.Compactor
 	transform  cache.TransformFunc
 	indexFuncs []cache.IndexFunc
+	// indexers has all that AddIndexers has added, and no index of a label. AddIndexers replaces the map, and never changes it.
+	indexers cache.Indexers
 }
 
 // New returns an informer for objects of the type of example. An unstructured or metadata-only
@@ -185,6 +188,9 @@ func (i *Informer) AddIndexers(indexers cache.Indexers) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.indexFuncs = append(i.indexFuncs, added...)
+	all := maps.Clone(wrapped)
+	maps.Copy(all, i.indexers)
+	i.indexers = all
 	return nil
 }
 
@@ -262,6 +268,13 @@ func (x indexer) convertAll(items []any) []any {
 }
 
 func (x indexer) AddIndexers(indexers cache.Indexers) error { return x.informer.AddIndexers(indexers) }
+
+// GetIndexers does not return client-go's map. Callers read it without a lock, while ByLabels may add an index.
+func (x indexer) GetIndexers() cache.Indexers {
+	x.informer.mu.Lock()
+	defer x.informer.mu.Unlock()
+	return x.informer.indexers
+}
 
 func (x indexer) List() []any { return x.convertAll(x.Indexer.List()) }
 
