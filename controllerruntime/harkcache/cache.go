@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"reflect"
 	goruntime "runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -160,21 +161,31 @@ type compactCache struct {
 }
 
 // kindOf returns the state for an object. Typed, unstructured and metadata-only objects have one each.
+// All kinds of one Go type share a state, because an informer's example does not say which one it is.
 func (c *compactCache) kindOf(obj runtime.Object) *kindState {
-	gvk, _ := apiutil.GVKForObject(obj, c.scheme) // the wrapped cache returns the error
-	k := &kindState{name: gvk.GroupVersion().String() + " " + gvk.Kind}
+	gvks := []schema.GroupVersionKind{obj.GetObjectKind().GroupVersionKind()}
+	var form string
 	switch obj.(type) {
 	case runtime.Unstructured:
-		k.name += " (unstructured)"
+		form = " (unstructured)"
 	case *metav1.PartialObjectMetadata:
-		k.name += " (metadata)"
+		form = " (metadata)"
+	default:
+		if registered, _, err := c.scheme.ObjectKinds(obj); err == nil { // the wrapped cache returns the error
+			gvks = registered
+		}
 	}
+	name := gvks[0].GroupVersion().String() + " " + gvks[0].Kind + form
+	known, _ := c.kinds.LoadOrStore(name, &kindState{name: name, noCopy: slices.ContainsFunc(gvks, c.isNoCopy)})
+	return known.(*kindState)
+}
+
+// isNoCopy reports whether the options say that a kind is read without a copy.
+func (c *compactCache) isNoCopy(gvk schema.GroupVersionKind) bool {
 	// controller-runtime looks up ByObject without this suffix, even if the kind's own name has it.
 	noCopy, configured := c.noCopy[gvk.GroupVersion().WithKind(strings.TrimSuffix(gvk.Kind, "List"))]
 	isNoCopyByDefault := !configured && c.defaultNoCopy
-	k.noCopy = noCopy || c.noCopy[gvk] || isNoCopyByDefault
-	known, _ := c.kinds.LoadOrStore(k.name, k)
-	return known.(*kindState)
+	return noCopy || c.noCopy[gvk] || isNoCopyByDefault
 }
 
 func (c *compactCache) newInformer(lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
