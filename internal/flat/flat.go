@@ -32,8 +32,17 @@ type Codec struct {
 
 // NewCodec returns the Codec for a pointer type.
 func NewCodec(pointer reflect.Type) *Codec {
-	return &Codec{pointer: pointer, plan: planner{}.planFor(pointer.Elem(), false)}
+	plansMu.Lock()
+	defer plansMu.Unlock()
+	return &Codec{pointer: pointer, plan: plans.planFor(pointer.Elem(), false)}
 }
+
+// All Codecs share their plans, as the decoders of encoding/json do. A program may have an informer for each namespace,
+// and the plans of a pod template are larger than several objects. The types of the program limit their number.
+var (
+	plansMu sync.Mutex
+	plans   = planner{}
+)
 
 // The bytes are a protobuf message with the metadata in its usual place. So the package wire can compact them.
 const (
