@@ -38,6 +38,7 @@ import (
 // New is like cache.New, with the same options and errors. These kinds stay decoded, and the logger
 // "harkcache" says so once for each:
 //   - objects of custom types that cannot be copied exactly, such as those with private pointers;
+//   - kinds whose transform adds over 512 bytes of text to an object, as interning does;
 //   - kinds with UnsafeDisableDeepCopy in the options;
 //   - kinds for which Options.NewInformer does not return the result of NewInformer;
 //   - all kinds while client-go's mutation detector or inconsistency detector is on.
@@ -108,9 +109,7 @@ func NewInformerWithOptions(lw toolscache.ListerWatcher, example runtime.Object,
 // newInformer returns a compact informer where it can, and otherwise client-go's.
 func (k *kindState) newInformer(lw toolscache.ListerWatcher, example runtime.Object, o compact.Options) toolscache.SharedIndexInformer {
 	o.StripsManagedFields = stripsManagedFields
-	o.OnKeptDecoded = func() {
-		k.logOnce("encoding would change some objects, such as results of a transform or custom types with private pointers")
-	}
+	o.OnKeptDecoded = k.logOnce
 	informer, err := compact.New(lw, example, o)
 	if k.noCopy {
 		err = errors.New(reasonNoCopy)

@@ -70,7 +70,7 @@ func (h *handle) copyCustom(bytes *wire.Object) runtime.Object {
 		return decoded
 	}
 	result := decoded.DeepCopyObject()
-	if reflect.TypeOf(result) == h.codec.pointer && !reflect.ValueOf(result).IsNil() {
+	if h.codec.isOwnType(result) {
 		encoded := h.codec.flat.Encode(result.(object))
 		h.copiesExactly.Store(encoded != nil && encoded.Equal(bytes))
 	}

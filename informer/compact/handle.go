@@ -67,6 +67,11 @@ func (c *codec) isConfigMap() bool {
 	return c.pointer == reflect.TypeFor[*corev1.ConfigMap]() || c.gvk.GroupKind() == schema.GroupKind{Kind: "ConfigMap"}
 }
 
+// isOwnType reports whether obj has the codec's type, and is not nil.
+func (c *codec) isOwnType(obj any) bool {
+	return reflect.TypeOf(obj) == c.pointer && !reflect.ValueOf(obj).IsNil()
+}
+
 func (c *codec) newObject() object { return reflect.New(c.pointer.Elem()).Interface().(object) }
 
 // message is a type with generated code for protobuf.
@@ -74,7 +79,7 @@ type message interface{ Marshal() ([]byte, error) }
 
 // encode returns a handle that decodes to exactly obj, or nil if there is none.
 func (c *codec) encode(obj any) *handle {
-	if reflect.TypeOf(obj) != c.pointer || reflect.ValueOf(obj).IsNil() {
+	if !c.isOwnType(obj) {
 		return nil
 	}
 	if c.isCustom() {

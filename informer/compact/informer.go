@@ -36,9 +36,10 @@ type Options struct {
 	// StripsManagedFields reports whether a transform only removes managedFields. The informer then
 	// removes them from the bytes, which is faster. It may be nil.
 	StripsManagedFields func(cache.TransformFunc) bool
-	// OnKeptDecoded is called for each object that encoding would change, such as a transform's
-	// result of another type. The informer stores that object as it is. It may be nil.
-	OnKeptDecoded func()
+	// OnKeptDecoded is called for each object that the informer stores as it is. That is an object that encoding
+	// would change, such as a transform's result of another type. It is also each object after a
+	// transform has added over 512 bytes of text to one, because objects might share that text. It may be nil.
+	OnKeptDecoded func(reason string)
 }
 
 // Informer is a cache.SharedIndexInformer. Its handlers, index functions and store show decoded
@@ -55,10 +56,14 @@ type Informer struct {
 	// keepsDecoded is set for good when the first object stays decoded. No label gets an index after
 	// that, because the informer could then be larger than client-go's.
 	keepsDecoded atomic.Bool
+	// transformMayShare is set for good by detectSharing. All later objects stay decoded. It cannot be decided for each
+	// object, because client-go may pass a result through the transform again, which then adds nothing.
+	transformMayShare atomic.Bool
 
 	mu         sync.Mutex // guards the fields below
 	compactor  wire.Compactor
 	transform  cache.TransformFunc
+	onlyStrips bool // the transform only removes managedFields
 	indexFuncs []cache.IndexFunc
 	// indexers has all that AddIndexers has added, and no index of a label. AddIndexers replaces the map, and never changes it.
 	indexers cache.Indexers
@@ -91,11 +96,16 @@ func New(lw cache.ListerWatcher, example runtime.Object, o Options) (*Informer, 
 
 // SetTransform implements cache.SharedInformer.
 func (i *Informer) SetTransform(transform cache.TransformFunc) error {
+	onlyStrips := transform != nil && i.options.StripsManagedFields != nil && i.options.StripsManagedFields(transform)
+	if transform != nil && !onlyStrips {
+		transform = i.detectSharing(transform)
+	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	err := i.SharedIndexInformer.SetTransform(func(obj any) (any, error) { return i.toStored(obj, transform) })
 	if err == nil {
 		i.transform = transform
+		i.onlyStrips = onlyStrips
 	}
 	return err
 }
@@ -118,14 +128,23 @@ func (i *Informer) toStored(obj any, transform cache.TransformFunc) (_ any, err 
 			return nil, err
 		}
 	}
-	if h := i.codec.encode(obj); h != nil {
-		return i.index(i.compact(h), h.shared()), nil
+	if i.transformMayShare.Load() {
+		i.noteKeptDecoded("the transform adds text that objects might share, as interning does")
+		return obj, nil
 	}
+	h := i.codec.encode(obj)
+	if h == nil {
+		i.noteKeptDecoded("encoding would change some objects, such as results of a transform or custom types with private pointers")
+		return obj, nil
+	}
+	return i.index(i.compact(h), h.shared()), nil
+}
+
+func (i *Informer) noteKeptDecoded(reason string) {
 	i.keepsDecoded.Store(true)
 	if i.options.OnKeptDecoded != nil {
-		i.options.OnKeptDecoded()
+		i.options.OnKeptDecoded(reason)
 	}
-	return obj, nil
 }
 
 // compact compacts the bytes of a new handle. It returns the stored handle instead if that is equal.

@@ -65,17 +65,15 @@ func (i *Informer) wireOptions() (o wire.Options, transform cache.TransformFunc)
 		return wire.Options{KeepManagedFields: true}, nil
 	}
 	i.mu.Lock()
-	transform = i.transform
-	i.mu.Unlock()
+	defer i.mu.Unlock()
 	if i.codec.gvk.Empty() {
 		o.Kind = i.codec.pointer.Elem().Name()
 	}
-	strips := transform != nil && i.options.StripsManagedFields != nil && i.options.StripsManagedFields(transform)
-	if strips {
+	if i.onlyStrips {
 		return o, nil
 	}
 	o.KeepManagedFields = true
-	return o, transform
+	return o, i.transform
 }
 
 func (r responseReader) list(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {

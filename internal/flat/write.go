@@ -18,8 +18,9 @@ const (
 
 // writer appends values to data. Its methods return false if they refuse a value.
 type writer struct {
-	data  []byte
-	depth int
+	data   []byte
+	depth  int
+	onText func(first *byte, length int) // see EachText; may be nil
 }
 
 func (w *writer) writeNumber(n int) { w.data = binary.AppendUvarint(w.data, uint64(n)) }
@@ -27,6 +28,13 @@ func (w *writer) writeNumber(n int) { w.data = binary.AppendUvarint(w.data, uint
 func (w *writer) writeString(s string) {
 	w.writeNumber(len(s))
 	w.data = append(w.data, s...)
+	w.noteText(unsafe.StringData(s), len(s))
+}
+
+func (w *writer) noteText(first *byte, length int) {
+	if w.onText != nil && length > 0 {
+		w.onText(first, length)
+	}
 }
 
 // writeLength begins a slice or map.
@@ -68,6 +76,7 @@ func (w *writer) write(p *plan, at unsafe.Pointer) bool {
 		slice := *(*[]byte)(at)
 		w.writeLength(len(slice), slice == nil)
 		w.data = append(w.data, slice...)
+		w.noteText(unsafe.SliceData(slice), len(slice))
 	case formMap:
 		ok = w.writeMap(p, reflect.NewAt(p.goType, at).Elem())
 	case formStringMap:
