@@ -62,6 +62,7 @@ type Informer struct {
 
 	mu         sync.Mutex // guards the fields below
 	compactor  wire.Compactor
+	savings    savings
 	transform  cache.TransformFunc
 	onlyStrips bool // the transform only removes managedFields
 	indexFuncs []cache.IndexFunc
@@ -167,7 +168,9 @@ func (i *Informer) compact(h *handle) *handle {
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	h.bytes.Store(i.compactor.Compact(bytes, previous))
+	compacted := i.compactor.Compact(bytes, previous)
+	i.savings.add(compacted)
+	h.bytes.Store(compacted)
 	return h
 }
 

@@ -9,10 +9,34 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/gocampus/hark/internal/wire"
 )
 
-// maxLabelIndexes bounds the indexes that reads add. See docs/decisions/0028-selectors-use-indexes.md.
-const maxLabelIndexes = 8
+// These bound the indexes that reads add. See docs/decisions/0028-selectors-use-indexes.md.
+const (
+	// minLabelIndexes are paid by the maps of a decoded object, which a handle does not have.
+	minLabelIndexes = 2
+	maxLabelIndexes = 8
+	// labelIndexSize is the number of bytes that an index takes for each object, if all values are different.
+	labelIndexSize = 320
+)
+
+// savings counts the bytes that the compactor has saved.
+type savings struct{ versions, bytes int64 }
+
+func (s *savings) add(compacted *wire.Object) {
+	s.versions++
+	s.bytes += int64(compacted.Size() - compacted.StoredSize())
+}
+
+// affordableLabelIndexes returns the number of indexes that fit into the memory that an average object saves.
+func (i *Informer) affordableLabelIndexes() int {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	saved := int(i.codec.pointer.Elem().Size()) + int(i.savings.bytes/max(1, i.savings.versions))
+	return min(max(saved/labelIndexSize, minLabelIndexes), maxLabelIndexes)
+}
 
 // labelIndex identifies an index of one label: by its value, or by the namespace and its value.
 type labelIndex struct {
@@ -132,7 +156,7 @@ func (i *Informer) addLabelIndex(x labelIndex) bool {
 	if _, exists := s.found[x]; exists {
 		return true
 	}
-	if len(s.found) == maxLabelIndexes || i.keepsDecoded.Load() {
+	if len(s.found) >= i.affordableLabelIndexes() || i.keepsDecoded.Load() {
 		return false
 	}
 	if len(i.LazyIndexer().ListKeys()) <= fewItems {

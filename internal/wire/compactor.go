@@ -145,9 +145,9 @@ func (s *baseSearch) try(base *Object) (good bool) {
 	size, expanded, retained, ownVersions := len(s.raw), 0, 0, 0
 	for b := base; b != nil; b = b.base {
 		expanded += b.Size()
-		retained += b.storedSize() + len(b.labels.entries)
+		retained += b.StoredSize() + len(b.labels.entries)
 		if !b.shared && b.Key() == s.object.Key() {
-			ownVersions += b.storedSize()
+			ownVersions += b.StoredSize()
 		}
 	}
 	if expanded > 8*size || retained > size*3/2 { // reading or keeping the bases would cost too much
@@ -264,7 +264,7 @@ func (o *Object) appendData(dst []byte) []byte {
 // appendStored appends the blocks and the data.
 func (o *Object) appendStored(dst []byte) []byte {
 	if o.blocks != nil {
-		dst = slices.Grow(dst, o.storedSize())
+		dst = slices.Grow(dst, o.StoredSize())
 		for _, block := range *o.blocks {
 			dst = append(dst, block[:]...)
 		}
@@ -272,8 +272,8 @@ func (o *Object) appendStored(dst []byte) []byte {
 	return append(dst, o.data...)
 }
 
-// storedSize returns the length of the blocks and the data.
-func (o *Object) storedSize() int {
+// StoredSize returns the length of the object's bytes or patch in memory. It does not count the bases.
+func (o *Object) StoredSize() int {
 	if o.blocks == nil {
 		return len(o.data)
 	}

@@ -93,7 +93,7 @@ func keptBytes(objects []*Object) (kept, whole int) {
 	counted := map[*Object]bool{}
 	for _, o := range objects {
 		for whole += o.Size(); o != nil && !counted[o]; o = o.base {
-			kept, counted[o] = kept+o.storedSize(), true
+			kept, counted[o] = kept+o.StoredSize(), true
 		}
 	}
 	return kept, whole

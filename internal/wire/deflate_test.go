@@ -31,8 +31,8 @@ func TestCompactor_compressesOnlyMarkedText(t *testing.T) {
 				}
 				small := new(Compactor).keep(o)
 				expectSame(t, small, o)
-				if isSmaller := small.storedSize() < o.Size()*2/3; isSmaller != isMarked {
-					t.Errorf("marked %v: %d bytes became %d", isMarked, o.Size(), small.storedSize())
+				if isSmaller := small.StoredSize() < o.Size()*2/3; isSmaller != isMarked {
+					t.Errorf("marked %v: %d bytes became %d", isMarked, o.Size(), small.StoredSize())
 				}
 			}
 		}
@@ -59,8 +59,8 @@ func TestCompactor_patchesCompressedText(t *testing.T) {
 		}
 		first := compact(m, old)
 		m.Name = "copy"
-		if second := compact(m, nil); second.storedSize() > first.Size()/4 {
-			t.Errorf("a copy of %d bytes takes %d", first.Size(), second.storedSize())
+		if second := compact(m, nil); second.StoredSize() > first.Size()/4 {
+			t.Errorf("a copy of %d bytes takes %d", first.Size(), second.StoredSize())
 		}
 		expectSame(t, old, first)
 	})

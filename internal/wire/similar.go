@@ -53,7 +53,7 @@ func (x *sketchIndex) add(s sketch, o *Object) {
 
 // nearest returns the most similar object that may be the base of target and is not much larger, and its distance, or nil.
 func (x sketchIndex) nearest(s *sketch, target *Object) (found *Object, distance int) {
-	fits := func(o *Object) bool { return o.storedSize() <= target.Size()*9/8 && target.mayReferTo(o) }
+	fits := func(o *Object) bool { return o.StoredSize() <= target.Size()*9/8 && target.mayReferTo(o) }
 	distance = math.MaxInt
 	at := 0
 	for i := range x {
