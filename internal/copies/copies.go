@@ -21,6 +21,12 @@ import (
 // Cache has the flat forms of objects. It has at most one for each object in memory and each Go
 // type, and keeps no object alive. The zero value is ready to use. It is safe for concurrent use, and must not be copied.
 type Cache struct {
+	once   sync.Once
+	*table // set by the first read
+}
+
+// table is the content of a Cache. The cleanups of objects keep it alive, until the cleanup of the Cache stops them.
+type table struct {
 	mu      sync.Mutex
 	entries map[key]entry // the object's cleanup removes its entry
 	codecs  map[reflect.Type]*flat.Codec
@@ -36,7 +42,8 @@ type key struct {
 
 // entry says that a version has been read.
 type entry struct {
-	flat    *wire.Object // set by the second read, unless the codec refuses the object
+	cleanup runtime.Cleanup // of the object
+	flat    *wire.Object    // set by the second read, unless the codec refuses the object
 	refused bool
 }
 
@@ -47,6 +54,7 @@ func Decode[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
 		return decode[T](kind, object)
 	}
 	object = protocol.Clone(object) // a reader reuses the address of a borrowed object
+	c.once.Do(c.makeTable)
 	k, e, wasRead := c.noteRead(object, reflect.TypeFor[*T]())
 	if e.flat != nil {
 		return any(k.codec.Decode(e.flat)).(*T), nil
@@ -55,7 +63,8 @@ func Decode[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
 	if err == nil && wasRead && !e.refused {
 		c.keep(k, any(result).(metav1.Object))
 	}
-	runtime.KeepAlive(object) // its cleanup must come after keep
+	runtime.KeepAlive(object) // their cleanups must come after keep
+	runtime.KeepAlive(c)
 	return result, err
 }
 
@@ -74,50 +83,53 @@ func isTyped[T any]() bool {
 	return isObject && embedsMetadata
 }
 
+func (c *Cache) makeTable() {
+	c.table = &table{entries: map[key]entry{}, codecs: map[reflect.Type]*flat.Codec{}}
+	runtime.AddCleanup(c, (*table).stopCleanups, c.table)
+}
+
 // noteRead returns the entry of an object, and whether it existed before.
-func (c *Cache) noteRead(object *watch.Object, pointer reflect.Type) (key, entry, bool) {
+func (t *table) noteRead(object *watch.Object, pointer reflect.Type) (key, entry, bool) {
 	k := key{object: weak.Make(object)}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.entries == nil {
-		c.entries = map[key]entry{}
-		c.codecs = map[reflect.Type]*flat.Codec{}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.codecs[pointer] == nil {
+		t.codecs[pointer] = flat.NewCodec(pointer)
 	}
-	if c.codecs[pointer] == nil {
-		c.codecs[pointer] = flat.NewCodec(pointer)
-	}
-	k.codec = c.codecs[pointer]
-	e, exists := c.entries[k]
+	k.codec = t.codecs[pointer]
+	e, exists := t.entries[k]
 	if !exists {
-		c.entries[k] = e
-		runtime.AddCleanup(object, removal.run, removal{weak.Make(c), k})
+		e.cleanup = runtime.AddCleanup(object, t.remove, k)
+		t.entries[k] = e
 	}
 	return k, e, exists
 }
 
 // keep stores the flat form of a decoded object.
-func (c *Cache) keep(k key, decoded metav1.Object) {
+func (t *table) keep(k key, decoded metav1.Object) {
 	encoded := k.codec.Encode(decoded)
 	if encoded != nil {
-		c.compactorMu.Lock()
-		encoded = c.compactor.Compact(encoded, nil)
-		c.compactorMu.Unlock()
+		t.compactorMu.Lock()
+		encoded = t.compactor.Compact(encoded, nil)
+		t.compactorMu.Unlock()
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.entries[k] = entry{flat: encoded, refused: encoded == nil}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.entries[k] = entry{cleanup: t.entries[k].cleanup, flat: encoded, refused: encoded == nil}
 }
 
-// removal is the cleanup of an object. A shared informer's objects must not keep the Cache of a past user alive.
-type removal struct {
-	cache weak.Pointer[Cache]
-	key   key
+// remove is the cleanup of an object.
+func (t *table) remove(k key) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.entries, k)
 }
 
-func (r removal) run() {
-	if c := r.cache.Value(); c != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		delete(c.entries, r.key)
+// stopCleanups is the cleanup of a Cache. A shared informer's objects must keep nothing of a past user.
+func (t *table) stopCleanups() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range t.entries {
+		e.cleanup.Stop()
 	}
 }

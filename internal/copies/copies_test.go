@@ -123,3 +123,14 @@ func TestCache_isFreedBeforeItsObjects(t *testing.T) {
 	}
 	runtime.KeepAlive(object)
 }
+
+// Controllers come and go, while the objects of a shared informer stay.
+func TestCache_leavesNoCleanupsOnItsObjects(t *testing.T) {
+	c, object := new(Cache), newSite(t, `"hosts": []`)
+	readOften(t, c, object, func(*site) {})
+	inCleanup := weak.Make(c.codecs[reflect.TypeFor[*site]()])
+	for inCleanup.Value() != nil { // a leak ends in the test's timeout
+		runtime.GC()
+	}
+	runtime.KeepAlive(object)
+}
