@@ -1,6 +1,7 @@
 package flat_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"math/big"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unsafe"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -233,5 +235,22 @@ func BenchmarkCodec(b *testing.B) {
 				run()
 			}
 		})
+	}
+}
+
+func TestEachText_visitsStringsAndBytesInTheirOwnMemory(t *testing.T) {
+	data := []byte("data")
+	object := hold(struct {
+		Data  []byte
+		Empty []string
+		Any   any
+	}{data, []string{""}, map[string]any{"key": "value"}})
+	var texts [][]byte
+	flat.NewCodec(reflect.TypeOf(object)).EachText(object, func(first *byte, length int) {
+		texts = append(texts, unsafe.Slice(first, length))
+	})
+	copy(data, "DATA")
+	if got, want := string(bytes.Join(texts, []byte(","))), "a,DATA,key,value"; got != want {
+		t.Errorf("got %s; want %s", got, want)
 	}
 }
