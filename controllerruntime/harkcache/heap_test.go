@@ -328,7 +328,7 @@ func TestHeap_isNoMoreThanStockForACustomTypeInManyNamespaces(t *testing.T) {
 		list.Items = append(list.Items, customPod{ObjectMeta: uniqueMeta(n, 1)})
 	}
 	body := strings.ReplaceAll(string(must(json.Marshal(list))), `"status":`, `"unknown":`) // the type cannot read the status that it writes
-	server := &listServer{contentType: runtime.ContentTypeJSON, body: []byte(body), kinds: []schema.GroupVersionKind{podKind}}
+	server := &listServer{contentType: runtime.ContentTypeJSON, body: []byte(body), kinds: []schema.GroupVersionKind{podKind, list.GroupVersionKind()}}
 	o := cache.Options{Scheme: customScheme, DefaultNamespaces: map[string]cache.Config{}}
 	for n := range 50 {
 		o.DefaultNamespaces[fmt.Sprint("namespace-", n)] = cache.Config{}

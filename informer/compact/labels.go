@@ -15,8 +15,6 @@ import (
 
 // These bound the indexes that reads add. See docs/decisions/0028-selectors-use-indexes.md.
 const (
-	// minLabelIndexes are paid by the maps of a decoded object, which a handle does not have.
-	minLabelIndexes = 2
 	maxLabelIndexes = 8
 	// labelIndexSize is the number of bytes that an index takes for each object, if all values are different.
 	labelIndexSize = 320
@@ -31,11 +29,12 @@ func (s *savings) add(compacted *wire.Object) {
 }
 
 // affordableLabelIndexes returns the number of indexes that fit into the memory that an average object saves.
+// That is at least one, because a handle has no map of labels.
 func (i *Informer) affordableLabelIndexes() int {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	saved := int(i.codec.pointer.Elem().Size()) + int(i.savings.bytes/max(1, i.savings.versions))
-	return min(max(saved/labelIndexSize, minLabelIndexes), maxLabelIndexes)
+	return min(max(saved/labelIndexSize, 1), maxLabelIndexes)
 }
 
 // labelIndex identifies an index of one label: by its value, or by the namespace and its value.
