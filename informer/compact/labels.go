@@ -28,13 +28,19 @@ func (s *savings) add(compacted *wire.Object) {
 	s.bytes += int64(compacted.Size() - compacted.StoredSize())
 }
 
-// affordableLabelIndexes returns the number of indexes that fit into the memory that an average object saves.
-// That is at least one, because a handle has no map of labels.
-func (i *Informer) affordableLabelIndexes() int {
+// canAffordLabelIndex reports whether one more index fits into the memory that an average object saves. The first
+// always does, because a handle has no map of labels. The caller holds labelIndexes.mu.
+func (i *Informer) canAffordLabelIndex() bool {
+	large := 0
+	for _, found := range i.labelIndexes.found {
+		if found <= fewItems { // an index with many objects for a value is small
+			large++
+		}
+	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	saved := int(i.codec.pointer.Elem().Size()) + int(i.savings.bytes/max(1, i.savings.versions))
-	return min(max(saved/labelIndexSize, 1), maxLabelIndexes)
+	return large == 0 || (large+1)*labelIndexSize <= saved
 }
 
 // labelIndex identifies an index of one label: by its value, or by the namespace and its value.
@@ -155,10 +161,10 @@ func (i *Informer) addLabelIndex(x labelIndex) bool {
 	if _, exists := s.found[x]; exists {
 		return true
 	}
-	if len(s.found) >= i.affordableLabelIndexes() || i.keepsDecoded.Load() {
+	if len(s.found) == maxLabelIndexes || i.keepsDecoded.Load() {
 		return false
 	}
-	if len(i.LazyIndexer().ListKeys()) <= fewItems {
+	if !i.canAffordLabelIndex() || len(i.LazyIndexer().ListKeys()) <= fewItems {
 		return false
 	}
 	if i.SharedIndexInformer.AddIndexers(cache.Indexers{x.name(): x.values}) != nil {
