@@ -82,6 +82,7 @@ mutants: ## plant bugs one at a time, and show which tests catch them; BUGS="NAM
 
 soak: ## informers under random faults of the protocol, for SOAK (default 10m); prints seeds and figures
 	$(GO) test ./suites/soak -count=1 -v -timeout 0 -args -last $(SOAK)
+	$(GO) test ./controllerruntime/harkcache -count=1 -run Random -args -seeds 2000
 
 cluster: ## tests of test/cluster: a real control plane, built when it is first needed
 	cd test/cluster && $(GO) test -count=1 -timeout 60m ./...

@@ -3,6 +3,7 @@ package harkcache_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -138,12 +139,12 @@ var steps = []struct {
 
 // changeAndRelist frees the decoded objects between its steps.
 func changeAndRelist(w *world) {
-	goruntime.GC()
+	w.freeDecoded()
 	w.send("MODIFIED", w.put("a"))
 	w.settle()
 	w.put("b")
 	w.expire()
-	goruntime.GC()
+	w.freeDecoded()
 }
 
 func TestNew_equalsStockInHardHistories(t *testing.T) {
@@ -152,7 +153,7 @@ func TestNew_equalsStockInHardHistories(t *testing.T) {
 		play    func(*world)
 	}
 	histories := map[string]history{
-		"same pointer": {play: func(w *world) { a := w.stored("a"); goruntime.GC(); w.see(a == w.stored("a")) }},
+		"same pointer": {play: func(w *world) { a := w.stored("a"); w.freeDecoded(); w.see(a == w.stored("a")) }},
 		"resync":       {cache.Options{SyncPeriod: new(time.Hour)}, func(*world) { time.Sleep(70 * time.Minute) }},
 		"timeout": {cache.Options{HTTPClient: &http.Client{Timeout: 10 * time.Minute}}, func(w *world) {
 			w.send("MODIFIED", w.put("a"))
@@ -193,7 +194,7 @@ func TestNew_equalsStockInHardHistories(t *testing.T) {
 		}}, changeAndRelist},
 	}
 	for _, step := range steps {
-		histories[step.name] = history{play: func(w *world) { goruntime.GC(); step.play(w, "a"); w.settle(); goruntime.GC() }}
+		histories[step.name] = history{play: func(w *world) { w.freeDecoded(); step.play(w, "a"); w.settle(); w.freeDecoded() }}
 	}
 	for name, h := range histories {
 		for _, m := range modes {
@@ -202,9 +203,12 @@ func TestNew_equalsStockInHardHistories(t *testing.T) {
 	}
 }
 
+// The default has each mode with each of the options six times.
+var seeds = flag.Int("seeds", 432, "random histories to compare with the stock cache")
+
 func TestNew_equalsStockInRandomHistories(t *testing.T) {
 	options := []cache.Options{{}, {}, {}, stripping, noAnnotations, emptyFinalizers}
-	for seed := range 2000 {
+	for seed := range *seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			compareWithStock(t, modes[seed%len(modes)], options[seed/len(modes)%len(options)], func(w *world) {
 				random := rand.New(rand.NewPCG(uint64(seed), 0))
@@ -212,7 +216,7 @@ func TestNew_equalsStockInRandomHistories(t *testing.T) {
 					steps[random.IntN(len(steps))].play(w, string(rune('a'+random.IntN(4))))
 					w.settle()
 					if random.IntN(16) == 0 {
-						goruntime.GC()
+						w.freeDecoded()
 					}
 				}
 			})
@@ -233,7 +237,7 @@ func TestNew_equalsStockWithABlockedHandler(t *testing.T) {
 		w.send("ADDED", w.put("b"))
 		w.send("DELETED", w.remove("b"))
 		w.settle()
-		goruntime.GC()
+		w.freeDecoded()
 	})
 }
 
@@ -316,7 +320,7 @@ func TestList_withoutACopyKeepsAnObjectDecodedUntilItChanges(t *testing.T) {
 
 // A read without a copy drops the bytes that other reads are using.
 func TestNew_readsWithAndWithoutACopyAtOnce(t *testing.T) {
-	servePods(1).heapAfter(t, harkcache.New, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+	servePods(1).run(t, harkcache.New, cache.Options{}, func(ctx context.Context, c cache.Cache) {
 		var want corev1.PodList
 		utilruntime.Must(c.List(ctx, &want))
 		var readers sync.WaitGroup

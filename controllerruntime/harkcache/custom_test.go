@@ -125,7 +125,7 @@ func TestNew_equalsStockForAwkwardTypes(t *testing.T) {
 		readAll := func(w *world) {
 			w.settle()
 			for range 3 { // the first read of a version checks its copy
-				goruntime.GC()
+				w.freeDecoded()
 				status := w.get("a").(*customPod).Status
 				w.see(status, status.Message.Fields.Address.Is4()) // see would copy a whole object again
 				w.list()

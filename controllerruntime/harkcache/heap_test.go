@@ -107,9 +107,6 @@ func (s *listServer) heapAfter(t *testing.T, newCache cache.NewCacheFunc, o cach
 	return heap
 }
 
-// sameAsStock is the share for two caches that store the same objects. The rest is noise.
-const sameAsStock = 1.05
-
 // expectHeap fails the test if harkcache has more than a share of the stock cache's heap.
 func (s *listServer) expectHeap(t *testing.T, share float64, o cache.Options, read func(context.Context, cache.Cache)) {
 	t.Helper()
@@ -193,10 +190,13 @@ func TestHeap_staysSmallDuringAListWithATransform(t *testing.T) {
 	for _, newCache := range []cache.NewCacheFunc{cache.New, harkcache.New} {
 		before := liveHeap()
 		server.onListEnd = func() { atListEnd = append(atListEnd, liveHeap()-before) }
-		server.heapAfter(t, newCache, transforming(func(o client.Object) { o.SetManagedFields(nil) }), listPods(client.Limit(1)))
+		server.run(t, newCache, transforming(func(o client.Object) { o.SetManagedFields(nil) }), listPods(client.Limit(1)))
 	}
-	if stock, hark := atListEnd[0], atListEnd[len(atListEnd)-1]; hark > stock/3 {
-		t.Errorf("%.0f bytes at the end of the list; the stock cache has %.0f", hark, stock)
+	stock := atListEnd[0]
+	hark := atListEnd[len(atListEnd)-1]
+	t.Logf("stock %.0f KiB, harkcache %.0f KiB: %.3f", stock/1024, hark/1024, hark/stock)
+	if hark > stock/3 {
+		t.Error("want at most a third")
 	}
 }
 
@@ -298,7 +298,8 @@ func TestHeap_isNoMoreThanStockIfATransformSharesMemory(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			server.expectHeap(t, sameAsStock, transforming(func(o client.Object) { share(o.(*corev1.Secret)) }), func(ctx context.Context, c cache.Cache) {
+			// Both sides store the same objects, which take less than 1 MiB. The rest is noise.
+			server.expectHeap(t, 1.2, transforming(func(o client.Object) { share(o.(*corev1.Secret)) }), func(ctx context.Context, c cache.Cache) {
 				utilruntime.Must(c.List(ctx, &corev1.SecretList{}, client.Limit(1)))
 			})
 		})

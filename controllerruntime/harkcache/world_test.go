@@ -9,8 +9,10 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	goruntime "runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -189,6 +191,13 @@ func run(t *testing.T, newCache cache.NewCacheFunc, m mode, o cache.Options, his
 		w.settle()
 	})
 	return w.seen
+}
+
+// freeDecoded makes harkcache decode its objects again. The stock cache has nothing to free, and a collection is slow.
+func (w *world) freeDecoded() {
+	if isStock := strings.HasPrefix(fmt.Sprintf("%T", w.cache), "*cache."); !isStock {
+		goruntime.GC()
+	}
 }
 
 func (w *world) locked(f func()) {
