@@ -9,10 +9,39 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/gocampus/hark/internal/wire"
 )
 
-// maxLabelIndexes bounds the indexes that reads add. See docs/decisions/0028-selectors-use-indexes.md.
-const maxLabelIndexes = 8
+// These bound the indexes that reads add. See docs/decisions/0028-selectors-use-indexes.md.
+const (
+	maxLabelIndexes = 8
+	// labelIndexSize is the number of bytes that an index takes for each object, if all values are different.
+	labelIndexSize = 320
+)
+
+// savings counts the bytes that the compactor has saved.
+type savings struct{ versions, bytes int64 }
+
+func (s *savings) add(compacted *wire.Object) {
+	s.versions++
+	s.bytes += int64(compacted.Size() - compacted.StoredSize())
+}
+
+// canAffordLabelIndex reports whether one more index fits into the memory that an average object saves. The first
+// always does, because a handle has no map of labels. The caller holds labelIndexes.mu.
+func (i *Informer) canAffordLabelIndex() bool {
+	large := 0
+	for _, found := range i.labelIndexes.found {
+		if found <= fewItems { // an index with many objects for a value is small
+			large++
+		}
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	saved := int(i.codec.pointer.Elem().Size()) + int(i.savings.bytes/max(1, i.savings.versions))
+	return large == 0 || (large+1)*labelIndexSize <= saved
+}
 
 // labelIndex identifies an index of one label: by its value, or by the namespace and its value.
 type labelIndex struct {
@@ -135,7 +164,7 @@ func (i *Informer) addLabelIndex(x labelIndex) bool {
 	if len(s.found) == maxLabelIndexes || i.keepsDecoded.Load() {
 		return false
 	}
-	if len(i.LazyIndexer().ListKeys()) <= fewItems {
+	if !i.canAffordLabelIndex() || len(i.LazyIndexer().ListKeys()) <= fewItems {
 		return false
 	}
 	if i.SharedIndexInformer.AddIndexers(cache.Indexers{x.name(): x.values}) != nil {

@@ -32,8 +32,17 @@ type Codec struct {
 
 // NewCodec returns the Codec for a pointer type.
 func NewCodec(pointer reflect.Type) *Codec {
-	return &Codec{pointer: pointer, plan: planner{}.planFor(pointer.Elem(), false)}
+	plansMu.Lock()
+	defer plansMu.Unlock()
+	return &Codec{pointer: pointer, plan: plans.planFor(pointer.Elem(), false)}
 }
+
+// All Codecs share their plans, as the decoders of encoding/json do. A program may have an informer for each namespace,
+// and the plans of a pod template are larger than several objects. The types of the program limit their number.
+var (
+	plansMu sync.Mutex
+	plans   = planner{}
+)
 
 // The bytes are a protobuf message with the metadata in its usual place. So the package wire can compact them.
 const (
@@ -81,6 +90,16 @@ func (c *Codec) Decode(encoded *wire.Object) metav1.Object {
 	r := reader{data: data}
 	r.read(c.plan, object.UnsafePointer())
 	return object.Interface().(metav1.Object)
+}
+
+// EachText calls visit with the first byte and the length of each string and byte slice in an object, unless that
+// is empty. It stops at a part that Encode refuses, and panics as Encode does. visit must not change the bytes.
+func (c *Codec) EachText(object metav1.Object, visit func(first *byte, length int)) {
+	buffer := buffers.Get().(*[]byte)
+	defer release(buffer)
+	w := writer{data: (*buffer)[:0], onText: visit}
+	w.write(c.plan, c.target(object).UnsafePointer())
+	*buffer = w.data
 }
 
 // target checks the type of an object. A plan must never meet the memory of another type.
