@@ -17,8 +17,9 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 wind
 help: ## what each target does
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 26
 
+# Compiler, linker and tests collect their garbage less often, which saves CPU. The limit keeps each of them small.
 test: ## the tests of the library and the tool; make lint runs vet
-	$(GO) test -vet=off $(PACKAGES)
+	GOGC=400 GOMEMLIMIT=1GiB $(GO) test -vet=off $(PACKAGES)
 
 .PHONY: oldest
 oldest: ## the library's tests with the versions in go.mod, the oldest that it supports
