@@ -171,6 +171,7 @@ var bugs = []bug{
 	// The mailboxes of "hark run".
 	{"change-replaces-causes", engine + "post.go", "l.selected = true", "RIGHT\nif BUG { l.causes = nil }"},
 	{"removal-wakes-nothing", engine + "post.go", "e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(l.object)})", omit},
+	{"event-queues-twice", engine + "post.go", "wakesFinalizer && !isQueued", "wakesFinalizer && (BUG || !isQueued)"},
 	{"failed-removal-dropped", engine + "mailbox.go", "l.removal == awaited || l.removal == tried", "l.removal == awaited || !BUG && l.removal == tried"},
 	{"new-object-drops-removal", engine + "post.go", "b.present = &life{}", "RIGHT\nif BUG { b.removed = nil }"},
 	{"leaving-runs-as-deletion", engine + "post.go", "isOfScope && event.New == nil", never},
