@@ -231,14 +231,14 @@ func (r *untypedController) run(ctx context.Context) error {
 	defer r.releaseFinalizer()
 	var logging sync.WaitGroup
 	defer logging.Wait()
-	ctx, cancel := context.WithCancel(ctx)
+	running, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r.cache.running = ctx
+	r.cache.running = running
 	logging.Go(func() {
 		select {
 		case <-r.core.Synced():
 			r.log().Info("controller started")
-		case <-ctx.Done():
+		case <-running.Done():
 		}
 	})
 

@@ -82,8 +82,11 @@ type Controller struct {
 	overflows      overflows
 	loops          loops
 
+	// stopping is Done of the context of Run. The Elector has that context too, so stopping is closed before
+	// a stop ends any term.
+	stopping <-chan struct{}
+
 	synced       chan struct{} // closed when the caches are complete, and Enqueue works
-	stopping     chan struct{} // closed when Run begins to end
 	newTerms     chan struct{} // has a value if a term may be unmapped
 	partsChanged chan struct{} // has a value if followScope has work
 	background   sync.WaitGroup
@@ -102,7 +105,6 @@ func New(o Options) *Controller {
 	c := &Controller{
 		options:      o,
 		synced:       make(chan struct{}),
-		stopping:     make(chan struct{}),
 		newTerms:     make(chan struct{}, 1),
 		partsChanged: make(chan struct{}, 1),
 		running:      map[Key]*Reconcile{},
@@ -150,6 +152,7 @@ func Unfinished(what string, keys []Key) error {
 // Run returns the error of connect, or says that ctx ended before the sync. If it has interrupted
 // reconciles, the error wraps ErrUnfinished. A reconcile that is stuck goes on after Run.
 func (c *Controller) Run(ctx context.Context, connect func(context.Context) error) error {
+	c.stopping = ctx.Done()
 	background, endBackground := context.WithCancel(context.WithoutCancel(ctx))
 	c.observers.start(background)
 	defer func() {
@@ -166,13 +169,12 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 		c.background.Go(func() {
 			select {
 			case <-c.stopping:
-			case <-background.Done(): // connect has panicked
+			case <-background.Done(): // the start has failed
 			}
 			member.Leave()
 		})
 	}
 	if err := c.start(ctx, connect); err != nil {
-		close(c.stopping)
 		return err
 	}
 	parts := c.serialsOfParts()
@@ -232,7 +234,6 @@ func (c *Controller) work(ctx, background context.Context) error {
 		shards.Go(func() { c.runShard(background, shard) })
 	}
 	<-ctx.Done()
-	close(c.stopping)
 	deadline := time.AfterFunc(c.options.DrainTimeout, interrupt)
 	defer deadline.Stop()
 	shards.Wait()

@@ -97,7 +97,8 @@ type Engine struct {
 
 	// Set by Run.
 	fail      context.CancelCauseFunc
-	stopping  <-chan struct{}
+	stopped   <-chan struct{} // Done of the caller's context
+	ended     <-chan struct{} // closed a moment after stopped, or by fail
 	following context.Context // ends after the last run
 	watches   sync.WaitGroup  // of the goroutines that AddPrimary starts
 
@@ -194,7 +195,8 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 	caller := ctx
 	ctx, e.fail = context.WithCancelCause(ctx)
 	defer e.fail(nil)
-	e.stopping = ctx.Done()
+	e.stopped = caller.Done()
+	e.ended = ctx.Done()
 	e.following = following
 
 	var goroutines sync.WaitGroup
@@ -239,6 +241,10 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 	}
 	return e.Summary(), err
 }
+
+// isStopping reports whether Run has begun to end. The Elector follows the caller's context, and so may end a
+// term before the engine's own context has ended.
+func (e *Engine) isStopping() bool { return chans.IsClosed(e.stopped) || chans.IsClosed(e.ended) }
 
 // sourcesAreIndependent reports whether each type can run while another one is missing.
 func (e *Engine) sourcesAreIndependent() bool {

@@ -126,3 +126,28 @@ func TestEngine_namesUpdatesThatItLeavesInAHandOver(t *testing.T) {
 		}
 	})
 }
+
+// slowParent cancels its children a second after its own end. Any context takes a moment for that.
+type slowParent struct{ context.Context }
+
+func (slowParent) Value(any) any { return nil } // so package context uses AfterFunc
+
+func (p slowParent) AfterFunc(f func()) (stop func() bool) {
+	return context.AfterFunc(p.Context, func() {
+		time.Sleep(time.Second)
+		f()
+	})
+}
+
+func TestSummary_keepsAParkedKeyIfTheElectorStopsFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		s := settings{MaxTries: 1, WrapContext: func(ctx context.Context) context.Context { return slowParent{ctx} }}
+		w := replica(t, server, s, alwaysFails)
+		w.set(pods, "parked")
+		w.expectRuns(1)
+		if s := w.end(); len(s.ParkedKeys) != 1 || len(w.engine.Failures()) != 1 {
+			t.Errorf("the summary is %+v, and the state has %v; want the key in both", s, w.engine.Failures())
+		}
+	})
+}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
@@ -148,7 +147,7 @@ func (e *Engine) Summary() Summary {
 	waiting := maps.Clone(e.waitingCleanups)
 	for k, box := range e.mailboxes {
 		for _, l := range box.lives() {
-			if box.isRunning(l) && chans.IsClosed(e.stopping) { // it is stuck
+			if box.isRunning(l) && e.isStopping() { // it is stuck
 				delete(waiting, k)
 				s.Interrupted++
 				continue

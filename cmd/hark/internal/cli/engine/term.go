@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -124,7 +123,7 @@ func (e *Engine) TermEnded(t *controller.Term) {
 	e.mu.Lock()
 	e.terms = slices.DeleteFunc(e.terms, func(other *controller.Term) bool { return other == t })
 	maps.DeleteFunc(e.provisional, func(k controller.Key, _ provisionalCount) bool { return t.Has(k) })
-	if !chans.IsClosed(e.stopping) {
+	if !e.isStopping() {
 		for _, k := range left {
 			e.abandon(Failure{Key: k, Error: "not run before the hand-over"})
 		}

@@ -91,6 +91,8 @@ type settings struct {
 	FormerFinalizers                             []string
 	Replicas                                     *replicas.Elector
 	Lane                                         func(controller.Key) string
+	// WrapContext returns the engine's context for that of the Elector. It may be nil.
+	WrapContext func(context.Context) context.Context
 }
 
 func (s settings) options() Options {
@@ -176,7 +178,11 @@ func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (
 		if s.Replicas != nil {
 			electing.Go(func() { _ = s.Replicas.Run(ctx) })
 		}
-		w.result, w.err = w.engine.Run(ctx, w.waitForEnd)
+		running := ctx
+		if s.WrapContext != nil {
+			running = s.WrapContext(ctx)
+		}
+		w.result, w.err = w.engine.Run(running, w.waitForEnd)
 	}()
 	synctest.Wait()
 	t.Cleanup(func() { w.end() })
