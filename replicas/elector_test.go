@@ -582,6 +582,7 @@ func testReasonOf(t *testing.T, fault harktest.Fault, shards int, reason string)
 		ended := make(chan error, 1)
 		go func() { ended <- r.Run(ctx) }()
 		time.Sleep(time.Minute)
+		synctest.Wait() // a try may begin at this instant, and its read succeeds
 		for _, l := range r.Status().Leases {
 			if l.Working || l.Reason != reason || !strings.Contains(l.Message, fault.Message) {
 				t.Errorf("the status is %+v", l)
