@@ -82,8 +82,8 @@ type Controller struct {
 	overflows      overflows
 	loops          loops
 
-	// stopping is Done of the context of Run. The Elector has that context too, so stopping is closed before
-	// a stop ends any term.
+	// stopping is Done of the context of Run. If the Elector has that context too, stopping is closed before
+	// a stop ends any term. Otherwise a term may end first, and the last status lacks its keys.
 	stopping <-chan struct{}
 
 	synced       chan struct{} // closed when the caches are complete, and Enqueue works

@@ -119,9 +119,9 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 			continue
 		}
 		for at > written && from > 0 && window[at-1] == window[from-1] {
-			at = at - 1
-			from = from - 1
-			length = length + 1
+			at--
+			from--
+			length++
 		}
 		patch = appendLiteral(patch, window[written:at])
 		switch distance := at - from; {

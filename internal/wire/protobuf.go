@@ -66,7 +66,7 @@ func (m *messageReader) next() bool {
 	}
 	m.num = num
 	m.typ = typ
-	m.pos = m.pos + n
+	m.pos += n
 	switch rest := m.data[m.pos:]; typ {
 	case protowire.BytesType:
 		m.body, n = protowire.ConsumeBytes(rest)

@@ -65,7 +65,7 @@ func failFirst(out io.Writer, bad string, failures int64) ProcessFunc {
 			fmt.Fprintf(out, "等待 %v 后重试 %s\n", time.Since(lastFailure).Round(time.Millisecond), key)
 		}
 		if key == bad && failures > 0 {
-			failures = failures - 1
+			failures--
 			lastFailure = time.Now()
 			return errors.New("模拟的失败")
 		}

@@ -106,9 +106,9 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 		h := dashapi.Handler{Informer: ids[informerID(&i)], Synced: i.Synced}
 		for _, other := range i.Handlers {
 			if other.Controller == v.handlers {
-				h.Pending = h.Pending + other.Pending
-				h.Delivered = h.Delivered + other.Delivered
-				h.Panics = h.Panics + other.Panics
+				h.Pending += other.Pending
+				h.Delivered += other.Delivered
+				h.Panics += other.Panics
 			}
 		}
 		c.Handlers = append(c.Handlers, h)

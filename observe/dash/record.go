@@ -182,7 +182,7 @@ func (r *recorder) trackAndEvictVersions(c *runCause) {
 	}
 	const overhead = 512 // bytes of a change itself
 	r.versions = append(r.versions, c)
-	r.bytes = r.bytes + c.bytes + overhead
+	r.bytes += c.bytes + overhead
 	for r.bytes > maxVersions/int(r.board.size.Load()) {
 		oldest := r.versions[0]
 		oldest.versions = nil
@@ -266,7 +266,7 @@ func (m *keyHistory) add(r *finishedRun) {
 	case len(m.runs) <= maxRuns:
 	case r.failed && m.firstTry() == 0:
 		m.runs = slices.Delete(m.runs, 1, 2)
-		m.gap = m.gap + 1
+		m.gap++
 	default:
 		m.runs = slices.Delete(m.runs, 0, 1)
 		m.gap = 0

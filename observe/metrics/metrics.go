@@ -190,7 +190,7 @@ func collectController(out chan<- prometheus.Metric, name string, status *observ
 	now, sum, most := time.Now(), 0.0, 0.0
 	for _, started := range status.Running {
 		running := now.Sub(started).Seconds()
-		sum = sum + running
+		sum += running
 		most = max(most, running)
 	}
 	send(unfinished, sum, name, name)

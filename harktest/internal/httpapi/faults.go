@@ -213,8 +213,8 @@ func (w *throttledWriter) Write(data []byte) (int, error) {
 			piece = piece[:w.left]
 		}
 		n, err := w.ResponseWriter.Write(piece)
-		written = written + n
-		w.left = w.left - n
+		written += n
+		w.left -= n
 		data = data[len(piece):]
 		if cut || w.effect.BytesPerSecond > 0 {
 			_ = http.NewResponseController(w.ResponseWriter).Flush()

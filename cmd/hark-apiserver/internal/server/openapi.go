@@ -77,7 +77,7 @@ func (o *openAPI) document(ctx context.Context, path string) (http.Handler, erro
 	defer o.mu.Unlock()
 	var count, newest uint64
 	for record := range o.etcd.Store.LatestSnapshot(apiextensionsv1.GroupName+"/customresourcedefinitions").All("", key.Key{}) {
-		count = count + 1
+		count++
 		newest = max(newest, record.Version)
 	}
 	if version := fmt.Sprint(newest, "-", count); version != o.version {

@@ -128,8 +128,9 @@ func (c *Flags) Config() (*rest.Config, string, error) {
 	}
 	c.Resolved = rest.CopyConfig(config)
 	renew.Credentials(config, func() (*rest.Config, error) { return c.Loader().ClientConfig() })
+	// The limits are kubectl's: discovery asks for each group.
 	config.QPS = 50
-	config.Burst = 300 // as kubectl: discovery asks for each group
+	config.Burst = 300
 	config.WarningHandler = rest.NoWarnings{}
 	return config, namespace, nil
 }
