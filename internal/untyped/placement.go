@@ -129,8 +129,19 @@ func (s *partSet) listLateParts(ctx context.Context) {
 	}
 }
 
-// stopIdleWatchers stops the watchers without parts.
+// stopIdleWatchers stops the watchers without parts. An optional kind can become available by that: it may turn out to
+// have no namespaces, or to need a watch for each. The first lists of the new watchers do not report this.
 func (s *partSet) stopIdleWatchers() {
+	isUnavailable := func(w *scopedWatcher) bool { return w.sink.unavailable.Load() != nil }
+	stopped := s.removeIdleWatchers()
+	running := s.watchers // only this goroutine changes it
+	if slices.ContainsFunc(stopped, isUnavailable) && !slices.ContainsFunc(running, isUnavailable) {
+		s.informer.markOverflow()
+	}
+}
+
+// removeIdleWatchers stops the watchers without parts, and returns them.
+func (s *partSet) removeIdleWatchers() (stopped []*scopedWatcher) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	used := map[*scopedWatcher]bool{}
@@ -144,6 +155,7 @@ func (s *partSet) stopIdleWatchers() {
 			continue
 		}
 		w.stop()
+		stopped = append(stopped, w)
 		s.ended = addCounts(s.ended, w.reflector.Status().Counts)
 		if w == s.shared {
 			s.shared = nil
@@ -152,4 +164,5 @@ func (s *partSet) stopIdleWatchers() {
 		}
 	}
 	s.watchers = kept
+	return stopped
 }

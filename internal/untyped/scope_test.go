@@ -2,6 +2,7 @@ package untyped
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -76,3 +77,48 @@ func TestRefreshTogether_waitsLongerIfTheCallsComeSlowly(t *testing.T) {
 }
 
 func (slowSource) CanOmit(context.Context, watch.Key) (bool, error) { return false, nil }
+
+// missingSource is a kind that the server lacks.
+type missingSource struct{}
+
+func (missingSource) List(context.Context, protocol.ListOptions) (protocol.ListStream, error) {
+	return nil, &watch.Error{Type: watch.ErrorNotFound, Code: 404}
+}
+
+func (missingSource) Watch(context.Context, protocol.WatchOptions) (protocol.Stream, error) {
+	return nil, &watch.Error{Type: watch.ErrorNotFound, Code: 404}
+}
+
+// clusterSource is a kind that is not found in any namespace. Once it is confirmed, it has no namespaces.
+type clusterSource struct {
+	slowSource
+	isConfirmed *atomic.Bool
+}
+
+func (clusterSource) InNamespace(string) protocol.Source { return missingSource{} }
+func (s clusterSource) Namespaced() bool                 { return !s.isConfirmed.Load() }
+
+func TestOnOverflow_reportsAnOptionalKindThatAnotherWatcherFinds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		scope := NewScope(ScopeOptions{})
+		scope.Set([]string{"a", "b"})
+		source := clusterSource{slowSource{watchtest.New(watchtest.Stream("5", nil))}, new(atomic.Bool)}
+		i := NewScoped(source, scope, Options{Optional: true})
+		var overflows atomic.Int32
+		if _, err := i.Handle(func(Event) {}, HandlerOptions{OnOverflow: func() { overflows.Add(1) }}); err != nil {
+			t.Fatal(err)
+		}
+		run(t, i)
+		time.Sleep(time.Minute)
+		scope.Set([]string{"a"})
+		time.Sleep(time.Minute)
+		if i.Unavailable("") == nil || overflows.Load() != 0 {
+			t.Fatalf("Unavailable = %v after %d calls; want a missing kind, and no call", i.Unavailable(""), overflows.Load())
+		}
+		source.isConfirmed.Store(true)
+		time.Sleep(time.Hour)
+		if i.Unavailable("") != nil || overflows.Load() != 1 {
+			t.Errorf("Unavailable = %v after %d calls; want the kind, and one call", i.Unavailable(""), overflows.Load())
+		}
+	})
+}

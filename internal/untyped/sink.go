@@ -142,12 +142,14 @@ func (s *storeSink) markSynced(overflow bool) {
 	}
 }
 
+// markOverflow has the handlers' OnOverflow called.
 func (i *Informer) markOverflow() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, r := range i.handlers {
 		if r.options.OnOverflow != nil {
 			r.queue.MarkOverflow()
+			r.queue.Wake()
 		}
 	}
 }

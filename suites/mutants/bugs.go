@@ -163,6 +163,7 @@ var bugs = []bug{
 	{"omitted-namespace-joins", untyped + "omit.go", "slices.Contains(w.omissions.running, p.name)", never},
 	{"floor-ignored", untyped + "placement.go", "s.shared.raiseFloor(w.reached.Load())", omit},
 	{"idle-watcher-runs-on", untyped + "placement.go", "used[w] || w.isRequired", always},
+	{"replaced-watcher-hides-kind", untyped + "placement.go", "s.informer.markOverflow()", omit},
 	{"returned-part-keeps-serial", untyped + "placement.go", "p.serial = s.nextSerial()", omit},
 	{"left-part-can-be-held", untyped + "parts.go", "if !s.isCurrent(p) {\n\t\treturn nil, false", "if !s.isCurrent(p) && !(BUG && p != nil && p.state == readable) {\n\t\treturn nil, false"},
 	{"unreadable-part-is-empty", factory + "informer.go", "end, unreadable := i.Informer.BeginRead(namespace)", "RIGHT\nif BUG && unreadable != nil { return func() {}, nil }"},
