@@ -179,6 +179,7 @@ var bugs = []bug{
 	{"opened-part-wakes-no-removal", engine + "scope.go", "len(box.removed) > 0 && has(k)", never},
 	{"related-gap-runs-nothing", engine + "related.go", "!b.lastRun.started.IsZero()", never},
 	{"failed-run-needs-no-barrier", engine + "run.go", "e.logRun(r.Key)", "if !BUG || err == nil { RIGHT }"},
+	{"barrier-alone-misses-kind", engine + "barrier.go", "return objects, err\n\t}\n\tif err := s.informer.Refresh", "return objects, err\n\t}\n\tif BUG { return nil, errKindMissing }\n\tif err := s.informer.Refresh"},
 	{"old-snapshot-serves", engine + "snapshot.go", "snap.after >= b.previous", "(BUG || RIGHT)"},
 	{"unlisted-object-confirmed", engine + "snapshot.go", `listed != "" && listed == o.ResourceVersion()`, `BUG && listed == "" || RIGHT`},
 	{"cleanup-gets-old-object", engine + "barrier.go", "r.Last = last", omit},

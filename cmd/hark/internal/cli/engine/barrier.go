@@ -66,8 +66,11 @@ var errOutdated = errors.New("the mailbox lacks the removal of the object")
 // errUnknownRelated says that a source cannot list the related objects of a run. The program would take them as absent.
 var errUnknownRelated = errors.New("the related objects are not known")
 
-// errKindMissing says that the server lacks an optional kind.
+// errKindMissing says that the informer has found an optional kind missing. It will also report its return.
 var errKindMissing = errors.New("the server lacks the optional type")
+
+// errKindGone says that a list of the barrier has found an optional kind missing, before the informer.
+var errKindGone = errors.New("the optional type has just been removed")
 
 // relatedGroup has the related objects of one source, in a fixed order.
 type relatedGroup struct {
@@ -101,7 +104,7 @@ func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]re
 	var groups []relatedGroup
 	for _, relation := range e.options.Relations {
 		for _, s := range e.related[relation] {
-			objects, err := relation.currentObjects(ctx, b, s, primary)
+			objects, err := relation.relatedObjects(ctx, b, s, primary)
 			isMissing := errors.Is(err, errKindMissing)
 			if err != nil && !isMissing {
 				return nil, err
@@ -183,8 +186,21 @@ func sameObject(object, known *watch.Object) *watch.Object {
 	return object
 }
 
+// relatedObjects is like currentObjects, but lets the informer decide whether a kind is missing. Otherwise the kind
+// could return without an event, and no further run would get it.
+func (r Relation) relatedObjects(ctx context.Context, b barrier, s *source, primary *watch.Object) ([]*watch.Object, error) {
+	objects, err := r.currentObjects(ctx, b, s, primary)
+	if !errors.Is(err, errKindGone) {
+		return objects, err
+	}
+	if err := s.informer.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	return r.currentObjects(ctx, b, s, primary)
+}
+
 // currentObjects returns the objects of a source that belong to a primary object, sorted by key. It may
-// return errKindMissing.
+// return errKindMissing or errKindGone.
 func (r Relation) currentObjects(ctx context.Context, b barrier, s *source, primary *watch.Object) ([]*watch.Object, error) {
 	namespace := r.namespaceOf(primary)
 	if namespace != "" && !s.selection.CoversNamespace(namespace) {

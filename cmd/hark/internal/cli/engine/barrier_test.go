@@ -305,3 +305,40 @@ func TestBarrier_keepsTheWorkOfAnObjectThatIsBrieflyUnselected(t *testing.T) {
 		f.expectRuns(2)
 	})
 }
+
+// The type goes and returns between two watches, so only the barrier can find it missing.
+func TestBarrier_doesNotLeaveARunWithAnOptionalTypeThatIsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := newRelating(t, settings{Relations: []Relation{All}})
+		anything := map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}}
+		definition := &unstructured.Unstructured{Object: map[string]any{
+			"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": map[string]any{"name": "widgets.example.com"},
+			"spec": map[string]any{
+				"group": "example.com", "scope": "Namespaced", "names": map[string]any{"kind": "Widget", "plural": "widgets"},
+				"versions": []any{map[string]any{"name": "v1", "served": true, "storage": true, "schema": anything}},
+			},
+		}}
+		f.do(f.server.Create(t.Context(), definition.DeepCopy()))
+		f.do(f.server.Create(t.Context(), selectedMap("a")))
+		client, err := kube.New(f.server.Config(), kube.Options{})
+		f.do(err)
+		source := listwatch.New(client, widgets, kube.SourceOptions{JSON: true, Optional: true})
+		i := untyped.New(source, untyped.Options{Optional: true})
+		f.do(f.engine.AddOptional(All, "widgets", source, i))
+		go i.Run(t.Context())
+		f.addSource()
+		time.Sleep(time.Minute)
+
+		f.server.Inject(harktest.Fault{Verb: "watch", Resource: "widgets", Delay: 10 * time.Second})
+		f.do(f.server.Delete(t.Context(), definition.DeepCopy()))
+		time.Sleep(time.Second)
+		f.change("a", func(m *corev1.ConfigMap) { m.Data = map[string]string{"changed": ""} })
+		f.do(f.server.Create(t.Context(), definition.DeepCopy()))
+		time.Sleep(time.Minute)
+
+		runs := f.requests()
+		if last := runs[len(runs)-1]; len(runs) < 2 || last.Optional["all"]["widgets"] == nil {
+			t.Errorf("the last of %d runs has %#v; want a run for the change, with an empty list", len(runs), last.Optional)
+		}
+	})
+}

@@ -111,14 +111,14 @@ func (s *source) optionsFor(part watch.Key) kube.SourceOptions {
 }
 
 // list takes a consistent list. The workers limit its rate. A kind that was removed has no objects, unless
-// it is optional: the error is then errKindMissing.
+// it is optional: the error is then errKindGone.
 func (s *source) list(ctx context.Context, o kube.SourceOptions, visit func(*watch.Object)) (version string, err error) {
 	version, err = listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o).Fetch(ctx, visit)
 	switch {
 	case !s.selection.IsKindGone(ctx, err):
 		return version, err
 	case s.optional != "":
-		return "", errKindMissing
+		return "", errKindGone
 	}
 	return "", nil
 }
