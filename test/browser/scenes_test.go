@@ -214,7 +214,7 @@ func trouble() scene {
 	pod := object{"type": "watch", "kind": "Pod", "name": "checkout-7d4b9c6f5-x2x8z", "by": "kubelet", "merged": 0,
 		"diff": []object{{"path": "status.containerStatuses", "old": container(false), "new": container(true)}}}
 	informer := func(id, state string, objects int, rate float64, controller string) object {
-		return object{"id": id, "scope": "all namespaces", "version": "v1", "state": state, "since": at(8080), "synced": true, "objects": objects, "bytes": objects * 4600,
+		return object{"id": id, "resource": id, "scope": "all namespaces", "version": "v1", "state": state, "since": at(8080), "synced": true, "objects": objects, "bytes": objects * 4600,
 			"eventsPerSecond": rate, "lastEvent": at(0.4), "counts": object{"relists": 0},
 			"handlers": []object{{"controller": controller, "synced": true}}}
 	}
