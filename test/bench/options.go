@@ -65,7 +65,9 @@ func parse(args []string) (*options, error) {
 	var names []string
 	for _, g := range groups {
 		names = append(names, g.Name)
-		if pattern.MatchString(g.Name) && (!g.NeedsRealServer() || *real || *match != "") {
+		wantsRealServer := *real || *match != ""
+		mayRun := wantsRealServer || !g.NeedsRealServer()
+		if mayRun && pattern.MatchString(g.Name) {
 			o.groups = append(o.groups, g)
 		}
 	}
