@@ -17,6 +17,7 @@ import (
 	"github.com/gocampus/hark/internal/decoded"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/reads"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -26,9 +27,9 @@ import (
 var (
 	// ErrNotWatched: the controller does not watch the type.
 	ErrNotWatched = errors.New("the controller does not watch this type")
-	// ErrNotSynced: the first list of the type is not complete. In Reconcile it occurs only while the type is
-	// listed again, because the result of a write could not be read, for an optional kind that is refused, and for
-	// another namespace that has just entered the scope.
+	// ErrNotSynced: the cache will know the answer later. Its first list is not complete, its watch has been failing for
+	// 40 s, it lacks the result of a write that concerns the read, or an optional kind or a namespace cannot be listed.
+	// If Reconcile returns this error, it counts as no failure, and the key runs as soon as the cache can answer.
 	ErrNotSynced = factory.ErrNotSynced
 	// ErrKindMissing: the server does not have the kind of a Watch.Optional.
 	ErrKindMissing = factory.ErrKindMissing
@@ -43,12 +44,16 @@ var (
 type Cache struct {
 	*stores
 	only schema.GroupVersionKind // set by OfKind
+	// isForHandlers is set for mappings and lanes. They take what the stores have, because they must not block the
+	// events, and each change that the stores lack will have an event of its own.
+	isForHandlers bool
 
 	// Set only in a reconcile.
-	secrets *controller.Secrets
-	key     *Key
-	run     reads.Run
-	ctx     context.Context // for requests on demand
+	secrets  *controller.Secrets
+	refusals *controller.Refusals
+	key      *Key
+	run      reads.Run
+	ctx      context.Context // for reads that block
 }
 
 // stores is the part that all Caches of a controller share.
@@ -102,6 +107,7 @@ func newCache[T any](o *Options[T]) *Cache {
 			w.followsScope = true
 		}
 		w.dropManagedFields = o.DropManagedFields
+		w.allowStale = o.AllowStale
 		c.addWatch(w)
 	}
 	for _, index := range o.Indexes {
@@ -164,6 +170,27 @@ func (c *Cache) OfKind(gvk schema.GroupVersionKind) *Cache {
 	return &part
 }
 
+func (c *Cache) forHandlers() *Cache { return &Cache{stores: c.stores, isForHandlers: true} }
+
+// awaitKnown returns an error if an informer of a kind cannot answer a read. It may block for a moment.
+func (c *Cache) awaitKnown(k *cachedKind, read untyped.Read) error {
+	if c.isForHandlers {
+		return nil
+	}
+	ctx := c.running
+	patience := factory.ProgramPatience
+	if c.ctx != nil {
+		ctx = c.ctx
+		patience = factory.ReconcilePatience
+	}
+	for _, i := range k.informers {
+		if err := i.AwaitKnown(ctx, read, patience); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // findKind returns the kind with a Go type.
 func (c *Cache) findKind(t reflect.Type) (found *cachedKind, err error) {
 	if !c.only.Empty() && !chans.IsClosed(c.connected) { // Run still sets the GVKs
@@ -201,15 +228,14 @@ func (c *Cache) findSyncedKind(t reflect.Type) (*cachedKind, error) {
 	if !chans.IsClosed(c.connected) || slices.ContainsFunc(k.informers, isListing) {
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
 	}
-	return k, k.checkCurrent()
+	return k, k.checkAvailable()
 }
 
-// checkCurrent returns an error while an informer may lack a write of this process, or lacks its optional kind. Under a
-// scope that depends on the namespace, so the read checks it.
-func (k *cachedKind) checkCurrent() error {
+// checkAvailable returns an error while an informer lacks its optional kind. Under a scope that depends on the
+// namespace, so the read checks it.
+func (k *cachedKind) checkAvailable() error {
 	for _, i := range k.informers {
-		isUnavailable := !i.Scoped() && i.Unavailable("") != nil
-		if i.HasMissedWrite() || isUnavailable {
+		if !i.Scoped() && i.Unavailable("") != nil {
 			return i.CheckReadable()
 		}
 	}
@@ -262,13 +288,24 @@ func isNewer(o, than *watch.Object) bool {
 // If the object does not exist, apierrors.IsNotFound reports true for the error. Under a selector the
 // cache cannot know that, and the error wraps ErrOutsideSelection. Other errors wrap ErrNotWatched,
 // ErrNotSynced, ErrKindMissing or ErrStopped, or say that the object cannot be decoded, or that a request of Watch.OnDemand has failed.
+//
+// Get blocks only on demand, and for a moment after a write whose response does not show the new state: see docs/reads.md.
 func Get[T any](c *Cache, k Key) (*T, error) {
+	object, err := getObject[T](c, k)
+	c.refusals.Add(err)
+	return object, err
+}
+
+func getObject[T any](c *Cache, k Key) (*T, error) {
 	kind, err := c.findSyncedKind(reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err
 	}
 	k = kind.normalizeKey(k)
 	record := kind.reads.RecordGet(c.run, k)
+	if err := c.awaitKnown(kind, untyped.Read{Key: k}); err != nil {
+		return nil, err
+	}
 	raw, err := kind.newestObject(k)
 	if err == nil && kind.onDemand {
 		raw, err = c.getOnDemand(kind, record, k)

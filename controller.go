@@ -31,11 +31,12 @@ import (
 // Key is the namespace and name of an object: see watch.Key.
 type Key = watch.Key
 
-// Result of a successful reconcile. RequeueAfter asks for another one later.
+// Result of a successful reconcile. RequeueAfter asks for another one after exactly that time.
 type Result = workqueue.Result
 
 // Permanent marks an error that a retry cannot cure. The key is parked: it is reconciled again when
-// another writer changes its object or a related one, or when Unpark is called.
+// another writer changes its object or a related one, or when Unpark is called. A reconcile that changes an object
+// by a patch each time is still repeated after its backoff: see docs/reads.md.
 func Permanent(err error) error { return workqueue.Permanent(err) }
 
 // RetryAfter marks an error with the pause before its retry, in the place of Options.Backoff. A change of the
@@ -51,8 +52,9 @@ func RetryAfter(err error, pause time.Duration) error { return workqueue.RetryAf
 // c has the objects of all kinds that the controller watches. Reconciles of one key never overlap. After an
 // error or a panic the key is retried with a growing pause.
 //
-// Write with clients that are made from kube.Client.Config, and pass ctx to them. Reads then show these writes at
-// once, and they do not end the pause after a failure. See docs/reads.md.
+// Write with clients that are made from kube.Client.Config, and pass ctx to them. Reads then show these writes,
+// and writing the status after an error does not defeat the backoff. Return the errors of Get and List: ErrNotSynced
+// is no failure, and the key runs again as soon as the cache can answer. See docs/reads.md.
 type Reconcile[T any] func(ctx context.Context, c *Cache, k Key, object *T) (Result, error)
 
 // Options of a Controller for objects of the Go type T, such as appsv1.Deployment.
@@ -104,7 +106,7 @@ type Options[T any] struct {
 	// informer.Handler. At the bound all keys are reconciled, so no change is lost.
 	MaxPending int
 	// Backoff after failures; the zero value is 10 ms, doubled up to 1000 s. Jitter makes each pause longer by
-	// up to 10 %, and by 1 minute at most. The same holds for Result.RequeueAfter.
+	// up to 10 %, and by 1 minute at most.
 	Backoff workqueue.Backoff
 	// RetryLimit limits the retries of all keys together, such as rate.NewLimiter(10, 100). It never delays a
 	// change. Controllers may share it. Nil means no limit.
@@ -112,8 +114,9 @@ type Options[T any] struct {
 	// Debounce delays the reconcile of a change until its key has had no further change for this time, but at
 	// most ten times as long. 0 means no delay.
 	Debounce time.Duration
-	// Pace slows down a key that is reconciled again and again. The zero value means workqueue.DefaultPace:
-	// after 10 quick reconciles the key rests for 1 s after each. A negative Burst turns it off.
+	// Pace slows down a key whose every reconcile causes the next one by its own writes. The zero value means
+	// workqueue.DefaultPace: after 1,000 of them in a row the key rests for 1 s after each. It never delays another
+	// writer's change or a RequeueAfter. A negative Burst turns it off.
 	Pace workqueue.Pace
 	// Lane returns the lane of a key, such as its tenant. Lanes share the workers' time equally. Nil, or the
 	// result "", means the key's namespace. Lane is called for each change, so it must be quick. It may read
@@ -130,6 +133,10 @@ type Options[T any] struct {
 	// DropManagedFields removes metadata.managedFields from the objects of all watched kinds, which
 	// saves memory. client-go's Extract functions need them, and so does the dashboard to name writers.
 	DropManagedFields bool
+	// AllowStale is for a program that must go on with an old cache, for example to keep configuring a proxy while the
+	// API server is down. Without it, keys wait while a kind that they need is stale: see watch.Status.Stale. With it, the
+	// controller may also start from an old list, if the API server has lost etcd.
+	AllowStale bool
 	// ReadOnly promises that Reconcile does not modify objects. Then each version is decoded
 	// once for all readers of this controller, as long as one of them holds the result.
 	ReadOnly bool
@@ -188,17 +195,18 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 			return r.finalizer.Reconcile(ctx, call)
 		}
 	}
-	r.authorship = authorship.New(r.wake)
+	r.authorship = authorship.New(r.enqueueChange)
 	fieldManager, _, _ := strings.Cut(client.Config().UserAgent, "/")
 	r.core = controller.New(controller.Options{
 		Name:         r.name,
 		FieldManager: fieldManager,
 		Reconcile:    r.authorship.Wrap(reconcile),
-		IsOwn:        r.isOwnChange,
+		AuthorOf:     r.authorOf,
 		OnEnd:        r.endReconcile,
 		AfterEnd:     r.logReconcile,
 		OnProblem:    func(what string, err error) { r.log().Warn(what, "error", err) },
 		OnLoop:       r.logLoop,
+		OnFight:      r.logFight,
 		OnStuck:      r.logStuck,
 		Queue:        queueOptions(&o),
 		Lane:         r.protectLane(o.Lane),
@@ -260,11 +268,11 @@ func (c *Controller[T]) callCleanup(ctx context.Context, r *controller.Reconcile
 
 // call decodes an object, which may be nil, and passes it to a function of the user.
 func (c *Controller[T]) call(ctx context.Context, f Reconcile[T], r *controller.Reconcile, raw *watch.Object) (Result, error) {
-	ctx = c.runner.withKeyLogger(ctx, r.Item)
-	cache := &Cache{stores: c.runner.cache.stores, secrets: &r.Secrets, key: &r.Item, ctx: ctx}
-	if err := cache.kinds[0].checkCurrent(); err != nil {
-		return Result{}, err
+	if r.Unknown != nil {
+		return Result{}, factory.NotSynced(*r.Kind, r.Unknown)
 	}
+	ctx = c.runner.withKeyLogger(ctx, r.Item)
+	cache := &Cache{stores: c.runner.cache.stores, secrets: &r.Secrets, refusals: &r.Refusals, key: &r.Item, ctx: ctx}
 	if tracker := c.runner.tracker; tracker != nil {
 		cache.run = tracker.Begin(r.Key)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark/internal/decoded"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/reads"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -28,7 +29,14 @@ import (
 // watched. In a reconcile, a List of all namespaces fails while one of them is not listed, and always under
 // replicas.Options.DivideCache. The error may name an unknown index. If an object that may match cannot be decoded or indexed,
 // List returns the others and an error. If a request of Watch.OnDemand fails, it returns only the error.
+// List blocks as Get does.
 func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
+	objects, err := listObjects[T](c, options)
+	c.refusals.Add(err)
+	return objects, err
+}
+
+func listObjects[T any](c *Cache, options []ListOption) ([]*T, error) {
 	kind, err := c.findSyncedKind(reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err
@@ -46,6 +54,9 @@ func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
 		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, err)
 	}
 	defer end()
+	if err := c.awaitKnown(kind, untyped.Read{Key: Key{Namespace: q.Namespace}, Matches: q.MatchesMetadata}); err != nil {
+		return nil, err
+	}
 	found := q.run()
 	if chans.IsClosed(c.stopped) { // the end of Run may have removed an index meanwhile
 		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, ErrStopped)

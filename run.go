@@ -306,21 +306,17 @@ func (r *untypedController) enqueue(k Key, o workqueue.AddOptions) error {
 	return r.core.Enqueue(key, controller.CauseWithoutObject(observe.ReasonProgram), o)
 }
 
-// isOwnChange reports whether an event must not wake a key that has failed. The finalizer's work never waits.
-func (r *untypedController) isOwnChange(k controller.Key, from *controller.Source, kind *kube.Kind, e untyped.Event) bool {
-	if !r.authorship.IsOwn(k, from, kind, e) {
-		return false
+// authorOf is controller.Options.AuthorOf. The finalizer's work never waits for a backoff.
+func (r *untypedController) authorOf(k controller.Key, cause observe.Cause) (author workqueue.Author, isDecided bool) {
+	isOfTheKey := r.finalizer != nil && cause.Key == k.Key && cause.Kind.String() == k.Resource
+	if isOfTheKey && r.finalizer.Needs(untyped.Event{Type: cause.Type, Key: cause.Key, Old: cause.Old, New: cause.New}) {
+		return workqueue.Other, true
 	}
-	isOfTheKey := e.Key == k.Key && kind.String() == k.Resource
-	if isOfTheKey && r.finalizer != nil {
-		return !r.finalizer.Needs(e)
-	}
-	return true
+	return r.authorship.AuthorOf(k, cause)
 }
 
-// wake queues a key for a change that observers know already.
-func (r *untypedController) wake(k controller.Key) {
-	_ = r.core.Enqueue(k, observe.Cause{}, workqueue.AddOptions{}) // the next term queues every key
+func (r *untypedController) enqueueChange(k controller.Key, cause observe.Cause, author workqueue.Author) {
+	r.core.EnqueueChange(k, cause, author, "")
 }
 
 // protectLane returns Options.Lane for the core, or nil. A key whose function panics keeps its namespace as lane.
@@ -330,7 +326,7 @@ func (r *untypedController) protectLane(lane func(*Cache, Key) string) func(cont
 	}
 	return func(k controller.Key) (name string) {
 		err := controller.Protect(&r.cache.kinds[0].kind, k.Key, func() error {
-			name = lane(r.cache, k.Key)
+			name = lane(r.cache.forHandlers(), k.Key)
 			return nil
 		})
 		if err != nil {
@@ -359,7 +355,7 @@ func (r *untypedController) reportLostCleanups(keys []controller.Key, reason err
 
 // logReconcile logs a failed reconcile, with the stack of a panic.
 func (r *untypedController) logReconcile(ended *controller.Reconcile) {
-	if ended.Err == nil || ended.Outcome == workqueue.Skipped {
+	if ended.Err == nil || !ended.Outcome.Counts() {
 		return
 	}
 	log := r.log().With("key", ended.Item)
@@ -371,22 +367,32 @@ func (r *untypedController) logReconcile(ended *controller.Reconcile) {
 	log.Error("reconcile failed", details...)
 }
 
-// maxLoggedFields bounds the fields in the line for a hot loop.
+// maxLoggedFields bounds the fields in the line for a hot loop or a fight.
 const maxLoggedFields = 5
 
 // logLoop logs a hot loop with the change that keeps it going.
 func (r *untypedController) logLoop(k controller.Key, loop workqueue.Loop, cause observe.Cause) {
-	log := r.log().With("key", k.Key, "reconciles", loop.Runs, "rest", loop.Rest, "cause", cause.Reason)
+	log := withChange(r.log().With("key", k.Key, "reconciles", loop.Runs, "rest", loop.Rest), cause)
+	log.Warn("hot loop: each reconcile causes the next one, slowing the key down; write only what differs")
+}
+
+func (r *untypedController) logFight(k controller.Key, fight controller.Fight) {
+	log := withChange(r.log().With("key", k.Key, "repeats", fight.Repeats), fight.Change)
+	if fight.Writer != "" {
+		log = log.With("writer", fight.Writer)
+	}
+	log.Warn("fight: another writer keeps undoing this change; let only one of them manage these fields")
+}
+
+// withChange adds the object and the changed fields to a logger. It adds no values, so none of a Secret.
+func withChange(log *slog.Logger, cause observe.Cause) *slog.Logger {
 	if cause.Kind != nil {
 		log = log.With("object", cause.Kind.String()+"/"+cause.Key.String(), "event", cause.Type)
 	}
 	if fields := cause.ChangedFields(); len(fields) > 0 {
 		log = log.With("fields", strings.Join(fields[:min(len(fields), maxLoggedFields)], ", "))
 	}
-	if writers, _ := cause.Writers(); len(writers) > 0 {
-		log = log.With("writer", writers[0].Manager)
-	}
-	log.Warn("hot loop, slowing the key down")
+	return log
 }
 
 func (r *untypedController) logStuck(stuck workqueue.Running[controller.Key]) {

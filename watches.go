@@ -48,6 +48,7 @@ type Watch struct {
 	onDemand          bool
 	optional          bool
 	dropManagedFields bool
+	allowStale        bool
 }
 
 // Optional returns a Watch whose kind the server may lack, such as a PodMonitor. The controller works without
@@ -103,7 +104,7 @@ func (w *Watch) sourceOptions() (all []kube.SourceOptions) {
 	for _, namespace := range namespaces {
 		all = append(all, kube.SourceOptions{
 			Namespace: namespace, LabelSelector: w.LabelSelector, FieldSelector: w.FieldSelector, DropManagedFields: w.dropManagedFields,
-			IdentityOnly: w.onDemand, Optional: w.optional,
+			IdentityOnly: w.onDemand, Optional: w.optional, AllowStale: w.allowStale,
 		}.For(w.goType))
 	}
 	return all
@@ -211,6 +212,7 @@ func (r *untypedController) mapRelated(k *cachedKind, w Watch, only []*factory.I
 	if w.keys == nil {
 		return nil
 	}
+	cache := r.cache.forHandlers()
 	return func(kind *kube.Kind, e untyped.Event) ([]controller.Key, error) {
 		if keepsItsKeys(w, e, only) || !r.passesFilter(w, kind, e) {
 			return nil, nil
@@ -221,7 +223,7 @@ func (r *untypedController) mapRelated(k *cachedKind, w Watch, only []*factory.I
 			if state == nil || !isSelected(state, only) {
 				continue
 			}
-			names, err := w.keys(r.cache, k.kind, state)
+			names, err := w.keys(cache, k.kind, state)
 			failure = cmp.Or(failure, err)
 			for _, name := range names {
 				keys = append(keys, r.cache.queueKey(name))

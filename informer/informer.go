@@ -26,7 +26,8 @@ import (
 // These errors say that a store does not know an answer.
 var (
 	// ErrNotSynced: the first list is not complete, or Factory.Run was not called. It also occurs while the
-	// informer lists again, because it could not read the result of a write.
+	// watch has been failing for 40 s, unless SourceOptions.AllowStale is set, and if the result of a write that concerns
+	// the read is still not known after 5 s. Retry later.
 	ErrNotSynced = factory.ErrNotSynced
 	// ErrKindMissing: the server does not have a kind that is watched with SourceOptions.Optional.
 	ErrKindMissing = factory.ErrKindMissing
@@ -129,7 +130,18 @@ func (i *Informer[T]) checkRunning() error {
 	return nil
 }
 
-// Get returns one object from the store.
+// awaitKnown blocks while the store lacks a write that concerns a read. A key without a name stands for a list. The
+// selector may be nil.
+func (i *Informer[T]) awaitKnown(k watch.Key, selector labels.Selector) error {
+	read := untyped.Read{Key: k}
+	if selector != nil {
+		read.Matches = func(o *watch.Object) bool { return selector.Matches((*wire.Object)(o).Labels()) }
+	}
+	return i.shared.AwaitKnown(context.Background(), read, factory.ProgramPatience)
+}
+
+// Get returns one object from the store. It blocks only after a write of this process to that object, if the response
+// did not show the new state, and for 5 s at most.
 //
 // If the store has no such object, apierrors.IsNotFound reports true for the error, as for client-go's
 // listers. Under a selector the object may exist all the same, so that error also wraps
@@ -143,6 +155,9 @@ func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 	if !source.Kind().Namespaced {
 		k.Namespace = ""
 	}
+	if err := i.awaitKnown(k, nil); err != nil {
+		return nil, err
+	}
 	raw, err := i.shared.Get(k)
 	if errors.Is(err, ErrOutsideSelection) && source.Covers(k) && !factory.IsOutsideScope(err) {
 		return nil, fmt.Errorf("%w, or %w", apierrors.NewNotFound(source.Kind().GVR.GroupResource(), k.Name), ErrOutsideSelection)
@@ -154,7 +169,7 @@ func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 }
 
 // List returns the objects of a namespace that match a selector, in no particular order. "" and nil
-// select all. The informer indexes a label at its first use with = or in.
+// select all. The informer indexes a label at its first use with = or in. List blocks as Get does.
 //
 // The error wraps ErrNotSynced, ErrKindMissing, ErrStopped, or ErrOutsideSelection for a namespace that is not
 // watched. If an object cannot be decoded, or one of several namespaces is not listed yet, List returns the others
@@ -171,6 +186,9 @@ func (i *Informer[T]) List(namespace string, selector labels.Selector) ([]*T, er
 		return nil, fmt.Errorf("list %s in namespace %q: %w", source.Kind(), namespace, ErrOutsideSelection)
 	}
 	if err := i.checkRunning(); err != nil {
+		return nil, err
+	}
+	if err := i.awaitKnown(watch.Key{Namespace: namespace}, selector); err != nil {
 		return nil, err
 	}
 	end, err := i.shared.BeginRead(namespace)
@@ -191,6 +209,9 @@ func (i *Informer[T]) List(namespace string, selector labels.Selector) ([]*T, er
 // listAll is like decodeMatching for candidates of all namespaces.
 func (i *Informer[T]) listAll(candidates iter.Seq[*watch.Object], selector labels.Selector) ([]*T, error) {
 	if err := cmp.Or(i.checkRunning(), i.shared.CheckReadable()); err != nil {
+		return nil, err
+	}
+	if err := i.awaitKnown(watch.Key{}, selector); err != nil {
 		return nil, err
 	}
 	end, incomplete := i.shared.BeginReadAll()

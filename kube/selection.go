@@ -34,6 +34,9 @@ type SourceOptions struct {
 	// reads return an error. It begins to watch when the kind appears, and calls each handler's OnOverflow at both
 	// changes. See docs/scope.md.
 	Optional bool
+	// AllowStale is for a program that must go on with an old cache. Reads then also succeed while the watch has been
+	// failing for a long time, and the first list may come from the API server's cache if etcd does not answer.
+	AllowStale bool
 	// JSON asks for JSON instead of protobuf. Go types without generated code need it for
 	// built-in kinds. Custom resources are always in JSON.
 	JSON bool

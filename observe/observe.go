@@ -39,7 +39,8 @@ type Hooks struct {
 	// Started is called before a reconcile. It returns ctx, or a context derived from it.
 	Started func(ctx context.Context, r *Reconcile) context.Context
 	// Ended is called once for each Started, with the reconcile's context. The calls for one
-	// key are in order. The Outcome is workqueue.Skipped if the reconcile did not take place.
+	// key are in order. The Outcome is workqueue.Skipped if the reconcile did not take place, and Waiting if a cache
+	// could not answer. Neither is a failure.
 	Ended func(ctx context.Context, r *Reconcile)
 }
 

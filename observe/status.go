@@ -18,8 +18,10 @@ type Status struct {
 	Kind kube.Kind
 	// FieldManager is the name under which it writes.
 	FieldManager string
-	// Synced is set once it has seen all objects. Until then Waiting says what is missing.
-	Synced  bool
+	// Synced is set once it has seen all objects.
+	Synced bool
+	// Waiting says what is missing until Synced is set. After that it names a kind whose watches are all stale, unless
+	// the controller allows that. Otherwise it is "".
 	Waiting string
 	// Informers are all that it uses. Those of its own kind come first.
 	Informers []Informer
@@ -66,6 +68,7 @@ const (
 	Retrying  State = "retrying"  // failed, and waits for its next try
 	Parked    State = "parked"    // failed, and is not tried again before its object or a related one changes
 	Scheduled State = "scheduled" // will be queued later
+	Waiting   State = "waiting"   // a cache could not answer one of its reads; Error says why
 	Skipped   State = "skipped"   // never queued: a filter has dropped all of its changes
 	Elsewhere State = "elsewhere" // this process does not work on it
 )

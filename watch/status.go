@@ -22,6 +22,8 @@ type InformerStatus struct {
 	Bytes int
 	// Observed is the number of objects that this process has written, and whose versions the watch has not reached.
 	Observed int
+	// Unconfirmed is the number of writes of this process whose results the store does not have yet. Their readers wait.
+	Unconfirmed int
 	// IndexFailures counts the calls of index functions that failed or panicked.
 	IndexFailures uint64
 	// LastIndexError is the newest failure, or nil.
@@ -63,6 +65,9 @@ type Status struct {
 	Reason *Error
 	// Failing is when the current failures began. It is zero without a Reason.
 	Failing time.Time
+	// Stale is set when requests have failed for 40 seconds without a success, so that the store may be far behind the
+	// server. It ends with the next complete list, or when a watch works again. A missing kind is not stale.
+	Stale bool
 	// Retry is the time of the next try, in PhaseWaiting.
 	Retry time.Time
 	// Failures counts the failures since the last event.

@@ -13,7 +13,7 @@ import (
 // Result is the result of a successful run. With the zero Result the item runs again only when
 // it is added.
 type Result struct {
-	// RequeueAfter makes the item run again after that time, or earlier if it is
+	// RequeueAfter makes the item run again after exactly that time, or earlier if it is
 	// added earlier; 0 or less means that it does not. It is ignored when the run
 	// returns an error.
 	RequeueAfter time.Duration
@@ -35,10 +35,9 @@ type Attempt[T comparable] struct {
 	Result   Result
 	Err      error
 	Outcome  Outcome
-	// Next is the pause before the next run with its jitter, for Requeued and Retried. The queue's Pace
-	// and RetryLimit may add to it.
+	// Next is the pause before the next run, for Requeued, Retried and Waiting. The queue's RetryLimit may add to it.
 	Next time.Duration
-	// Loop has the runs since the item last rested, with this one.
+	// Loop has the runs in a row that the item has caused itself, with this one.
 	Loop Loop
 }
 
@@ -59,9 +58,12 @@ const (
 	Interrupted
 	// Skipped: a controller had nothing to do for the item. The run is not counted.
 	Skipped
+	// Waiting: a controller's cache could not answer a read. The run is not counted, and the item keeps its tries. The
+	// controller adds it again when the cache can answer. It runs after 5 minutes in any case.
+	Waiting
 )
 
-var outcomeNames = [...]string{"unknown", "succeeded", "requeued", "retried", "parked", "interrupted", "skipped"}
+var outcomeNames = [...]string{"unknown", "succeeded", "requeued", "retried", "parked", "interrupted", "skipped", "waiting"}
 
 // String returns the outcome in one lower-case word.
 func (o Outcome) String() string {
@@ -70,6 +72,10 @@ func (o Outcome) String() string {
 	}
 	return outcomeNames[o]
 }
+
+// Counts reports whether a run with this outcome is counted. It is false for Skipped and Waiting, whose errors are no
+// failures.
+func (o Outcome) Counts() bool { return o != Skipped && o != Waiting }
 
 // MarshalText implements encoding.TextMarshaler. It never fails.
 func (o Outcome) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
@@ -149,9 +155,9 @@ func (p *Pool[T]) finishAttempt(r *Attempt[T], drained bool) {
 func (p *Pool[T]) logAttempt(r *Attempt[T]) {
 	log := p.options.Logger
 	if pace := p.queue.options.Pace; r.Loop.Runs == pace.Burst+1 {
-		log.Warn("item runs again and again, slowing it down", "item", r.Item, "runs", r.Loop.Runs, "rest", pace.Rest)
+		log.Warn("item keeps waking itself, slowing it down", "item", r.Item, "runs", r.Loop.Runs, "rest", pace.Rest)
 	}
-	if r.Err == nil || r.Outcome == Skipped {
+	if r.Err == nil || !r.Outcome.Counts() {
 		return
 	}
 	attributes := []any{"item", r.Item, "tries", r.Tries, "outcome", r.Outcome, "error", r.Err}
@@ -176,7 +182,7 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 	delete(p.running, r.Item)
 	s := &p.counts
 	switch r.Outcome {
-	case Skipped:
+	case Skipped, Waiting:
 		return run.again
 	case Succeeded:
 		s.Succeeded++

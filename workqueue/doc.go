@@ -10,8 +10,8 @@
 // set, and the higher [Class]. [Queue.Remove] withdraws it.
 //
 // With zero [Options] the queue is first in, first out, and its pauses are exact.
-// [ControllerOptions] adds what a controller needs under load: the order below, jitter, and a [Pace]
-// against hot loops.
+// [ControllerOptions] adds what a controller needs under load: the order below, jitter for the
+// backoff, and a [Pace] against hot loops.
 //
 // # Order
 //
@@ -21,6 +21,7 @@
 //     changes then get three quarters of the time, and routine work one quarter. So neither starves.
 //   - Within a class, the lanes that have items share the time equally. A lane earns no credit while it is
 //     empty. A lane is first in, first out.
+//   - The items of an [AddOptions].Batch have a lane of their own.
 //   - [Urgent] items go before all others.
 //
 // The queue interrupts no run, so an item always waits for one worker to become free. It learns from a lane's first

@@ -15,8 +15,14 @@ type entry[T comparable] struct {
 	next delivery
 	// processing is set from Get to Done. Then the entry is in Queue.processing.
 	processing bool
-	// ownChange is set if AddOptions.Own was used while the item is being processed.
-	ownChange bool
+	// ownChange is the Author of the item's own changes since the last Get: PerhapsSelf if any has that, and Other if
+	// there was none. While the item is being processed, they wait for Done.
+	ownChange Author
+	// previousOwnChange is what ownChange was at the last Get.
+	previousOwnChange Author
+	// isWaiting is set from a run with the outcome Waiting until its delivery is handed out or dropped. Only
+	// Queue.setWaiting changes it.
+	isWaiting bool
 	// index is the position in Queue.delayed. It is valid while next.state is delayed.
 	index int32
 	// link is the entry's place in a readyQueue's byAge, or in Queue.processing, resting or failed.
@@ -35,6 +41,8 @@ type delivery struct {
 	wantedNow bool
 	// isRetry is set if a request was a retry.
 	isRetry bool
+	// cause is the highest of the requests.
+	cause cause
 	// at is when a delayed item is due, or when a due one became so.
 	at instant
 	// latest is the time beyond which Debounce does not move at. It is valid while state is delayed.
@@ -42,6 +50,15 @@ type delivery struct {
 	// arrival is Queue.arrivals when the item was delayed. It orders items that are due at the same time.
 	arrival uint64
 }
+
+// cause says what has asked for a delivery.
+type cause uint8
+
+const (
+	noChange    cause = iota // a delay, or routine work
+	ownChange                // a change with the Author Self or PerhapsSelf
+	otherChange              // any other change
+)
 
 type deliveryState uint8
 
@@ -61,6 +78,8 @@ const (
 type history[T comparable] struct {
 	// laneName is the result of Options.Lane, or the last AddOptions.Lane.
 	laneName string
+	// batch is the AddOptions.Batch of the pending delivery, or "".
+	batch string
 	// lane is set while the entry is in a lane of a fair readyQueue, and from Get to Done. inLane is its place.
 	lane   *lane[T]
 	inLane link[entry[T]]
@@ -78,9 +97,12 @@ type history[T comparable] struct {
 	// runsChange is set from Get to Done if a change has asked for the run, and not only a retry or a delay.
 	runsChange bool
 
-	// nextIsQuick is set if the pending delivery was asked for before the item had rested: see Pace.
+	// cause is that of the current or the last run.
+	cause cause
+
+	// nextIsQuick is set if an own change has asked for the pending delivery in the way that the Pace counts.
 	nextIsQuick bool
-	// loopRuns counts the runs since the item last rested, with the current one. loopSince is the start of the first.
+	// loopRuns counts such runs in a row, with the current one. loopSince is the start of the first.
 	loopRuns  int
 	loopSince instant
 }

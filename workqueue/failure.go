@@ -31,9 +31,14 @@ func (e *entry[T]) awaitsRetryOrChange() bool {
 	return e.isParked() || e.failure != nil && e.next.state != none
 }
 
-// unparkedFailure returns the failures that a further one adds to. Parking has ended the count.
+// unparkedFailure returns the failures that a further one adds to. Parking has ended the count, unless the item has
+// woken itself: its backoff must go on growing then.
 func (e *entry[T]) unparkedFailure() failure[T] {
-	if e.failure == nil || e.isParked() {
+	if e.failure == nil {
+		return failure[T]{}
+	}
+	hasWokenItself := e.processing && e.history != nil && e.history.cause == ownChange
+	if e.isParked() && !hasWokenItself {
 		return failure[T]{}
 	}
 	return *e.failure
@@ -177,6 +182,8 @@ func judge(result Result, err error, drained bool) verdict {
 		return verdict{outcome: Succeeded}
 	case errors.Is(err, outcome.ErrSkipped):
 		return verdict{outcome: Skipped, restored: restored}
+	case errors.Is(err, outcome.ErrWaiting):
+		return verdict{outcome: Waiting}
 	case drained && !permanent, errors.Is(err, outcome.ErrInterrupted):
 		return verdict{outcome: Interrupted}
 	case permanent:
@@ -188,6 +195,9 @@ func judge(result Result, err error, drained bool) verdict {
 	}
 	return v
 }
+
+// maxWait is the time after which an item with the outcome Waiting runs again, unless it is added earlier.
+const maxWait = 5 * time.Minute
 
 // conclude sets Tries, Failures, Outcome and Next of a run that has ended, and asks for the next run. The item
 // is still being processed.
@@ -211,12 +221,16 @@ func (q *Queue[T]) conclude(a *Attempt[T], v verdict, maxTries int) {
 		q.setFailure(e, nil)
 	case Requeued:
 		q.setFailure(e, nil)
-		a.Next = q.addJitter(a.Result.RequeueAfter)
+		a.Next = limitDelay(a.Result.RequeueAfter)
 		next = &request{due: now + a.Next}
 	case Skipped:
 		next = q.restore(e, v.restored)
 	case Interrupted:
 		next = &request{class: a.Class}
+	case Waiting:
+		a.Next = maxWait
+		next = &request{due: now + maxWait}
+		q.setWaiting(e, !q.closed)
 	default:
 		next = q.recordFailedAttempt(e, a, v, maxTries, now)
 	}
@@ -234,7 +248,7 @@ func (q *Queue[T]) recordFailedAttempt(e *entry[T], a *Attempt[T], v verdict, ma
 	f := q.nextFailure(e, now, v.isFailure)
 	due := f.pauseEnd
 	if v.retryAfter > 0 {
-		due = now + q.addJitter(v.retryAfter)
+		due = now + limitDelay(v.retryAfter)
 		f.pauseEnd = min(f.pauseEnd, due) // a later failure must not inherit a long pause
 	}
 	a.Failures = f.count

@@ -61,7 +61,7 @@ func (m *windowModel) add(item string, o workqueue.AddOptions) {
 	m.logf("add %s %+v", item, o)
 	m.queue.AddWith(item, o)
 	now := time.Now()
-	w := window{earliest: now.Add(o.After), latest: now.Add(o.After*11/10 + o.Spread), isRetry: o.RateLimited}
+	w := window{earliest: now.Add(o.After), latest: now.Add(o.After + o.Spread), isRetry: o.RateLimited}
 	w.wantedNow = o.After+o.Spread == 0 && !o.RateLimited
 	switch {
 	case o.RateLimited:
@@ -111,8 +111,7 @@ func (m *windowModel) done(item string) {
 func (m *windowModel) check() error {
 	snapshot := m.queue.Snapshot()
 	for item, w := range m.wanted {
-		rested := !time.Now().Before(m.ended[item].Add(m.options.Pace.Rest))
-		isDue := !m.processing[item] && rested && !time.Now().Before(w.latest)
+		isDue := !m.processing[item] && !time.Now().Before(w.latest)
 		isQueued := slices.ContainsFunc(snapshot.Queued, func(e workqueue.Entry[string]) bool { return e.Item == item })
 		isLimited := slices.ContainsFunc(snapshot.Delayed, func(e workqueue.Entry[string]) bool { return e.Item == item && e.Limited })
 		isExcused := isLimited && w.mayBeLimited()
@@ -128,8 +127,10 @@ func (m *windowModel) step(random *rand.Rand) error {
 	class := workqueue.Class(random.IntN(3) - 1)
 	delay := time.Duration(1+random.IntN(3000)) * time.Millisecond
 	switch random.IntN(12) {
-	case 0, 1, 2:
+	case 0, 1:
 		m.add(item, workqueue.AddOptions{Class: class})
+	case 2:
+		m.add(item, workqueue.AddOptions{Class: class, Batch: fmt.Sprint(random.IntN(2))})
 	case 3:
 		m.add(item, workqueue.AddOptions{Class: class, After: delay})
 	case 4:
@@ -351,7 +352,7 @@ func TestQueue_runsAChangeNextAfterASlowOne(t *testing.T) {
 	})
 }
 
-func TestJitter_neverShortensAndIsBounded(t *testing.T) {
+func TestJitter_lengthensOnlyTheBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for delay, most := range map[time.Duration]time.Duration{time.Second: 1100 * time.Millisecond, time.Hour: 61 * time.Minute} {
 			q := workqueue.New(workqueue.Options[int]{Jitter: true, Backoff: workqueue.Backoff{Base: delay, Max: delay}})
@@ -359,15 +360,17 @@ func TestJitter_neverShortensAndIsBounded(t *testing.T) {
 				q.AddAfter(item, delay)
 				q.AddRateLimited(-1 - item)
 			}
-			var delays [2][]time.Duration // of retries, and of the others
+			var pauses []time.Duration
 			for _, e := range q.Snapshot().Delayed {
-				delays[1-e.Failures] = append(delays[1-e.Failures], time.Until(e.Due))
-			}
-			for _, d := range delays {
-				first, last := d[0], d[len(d)-1]
-				if first < delay || last > most || last-first < (most-delay)/2 {
-					t.Errorf("a delay of %v takes %v to %v; want all of %v to %v", delay, first, last, delay, most)
+				if e.Failures > 0 {
+					pauses = append(pauses, time.Until(e.Due))
+				} else if time.Until(e.Due) != delay {
+					t.Fatalf("a delay of %v takes %v", delay, time.Until(e.Due))
 				}
+			}
+			first, last := pauses[0], pauses[len(pauses)-1]
+			if first < delay || last > most || last-first < (most-delay)/2 {
+				t.Errorf("a pause of %v takes %v to %v; want all of %v to %v", delay, first, last, delay, most)
 			}
 			q.ShutDown()
 		}

@@ -17,9 +17,10 @@ type Options[T comparable] struct {
 	// Lane returns the lane of an item, such as its namespace or its tenant. It must return the same lane for
 	// the same item. It is called without a lock. Nil means one lane. A Lane turns Fair on.
 	Lane func(item T) string
-	// Jitter makes each delay longer by a random time of up to 10 %, and of 1 minute at most.
+	// Jitter makes each pause of the Backoff longer by a random time of up to 10 %, and of 1 minute at most. A time
+	// that the caller names is always exact.
 	Jitter bool
-	// Pace slows down an item that runs again and again. The zero value slows down none.
+	// Pace slows down an item that keeps waking itself. The zero value slows down none.
 	Pace Pace
 	// Debounce delays a change until its item has had no further change for this time, but at most ten
 	// times as long. It delays neither retries nor routine work. 0 or less means no delay.
@@ -62,19 +63,33 @@ func (o Options[T]) normalize() Options[T] {
 	return o
 }
 
-// Pace is the cure for hot loops. A run is quick if it was asked for during the item's previous run, or less
-// than Rest after it. After Burst runs without such a rest, the item rests between its runs. That ends when
-// nothing asks for the item during a run and the following Rest.
+// Pace is the cure for hot loops: items whose every run makes a change that causes the next one. It counts the runs in
+// a row for which only such changes have asked, during the previous run or less than Rest after it: see
+// AddOptions.Author. After Burst of them, a further one waits until Rest after the previous run.
 //
-// The cause does not matter: a change, a retry, or a short delay. A Pace delays deliveries, and drops none.
-// It has no effect unless both fields are positive.
+// No other request is ever delayed, and a run for it ends the count. So does a delay that is shorter than Rest,
+// because the item has then asked for that speed. A Pace has no effect unless both fields are positive.
 type Pace struct {
 	Burst int
 	Rest  time.Duration
 }
 
-// DefaultPace returns 10 quick runs, and then a rest of 1 s after each.
-func DefaultPace() Pace { return Pace{Burst: 10, Rest: time.Second} }
+// DefaultPace returns a Burst of 1,000 and a Rest of 1 s. So 500 steps with two writes each are not slowed down.
+func DefaultPace() Pace { return Pace{Burst: 1000, Rest: time.Second} }
+
+// Author says whether the runs of an item have themselves made the change that asks for a further one. After a
+// success every change runs the item again, and only the Pace tells them apart. After a failure they differ.
+type Author int8
+
+const (
+	// Other is the default. Its change ends a backoff, and wakes a parked item.
+	Other Author = iota
+	// PerhapsSelf is for a change that may also be another writer's, so it is never dropped. It runs a failed item
+	// at once, unless the run before had such a change too. Then the item waits for its backoff, also if it is parked.
+	PerhapsSelf
+	// Self is for a change that is certain to be the item's own. It ends no backoff, and wakes no parked item.
+	Self
+)
 
 // Class says why an item needs work. If requests are merged, the higher class counts.
 type Class int8
@@ -84,7 +99,7 @@ const (
 	Routine Class = iota - 1
 	// Change is the default. Changes go before routine work.
 	Change
-	// Urgent goes before all other work. Neither Pace nor Debounce delays it. It is meant for a person who
+	// Urgent goes before all other work, and Debounce does not delay it. It is meant for a person who
 	// asks for a run: a program that keeps adding urgent items starves the others.
 	Urgent
 )
@@ -110,6 +125,9 @@ type AddOptions struct {
 	Class Class
 	// Lane takes the place of Options.Lane, unless it is "". It counts from the next time the item is queued.
 	Lane string
+	// Batch names a lane for this delivery alone. Give the same name to the many items that one event has made dirty,
+	// so that they do not fill their own lanes. A change without a Batch moves the item back to its own lane.
+	Batch string
 	// After is the delay; 0 or less means now.
 	After time.Duration
 	// Spread adds a delay of up to this time, which is always the same for one item. So items that are added
@@ -120,7 +138,7 @@ type AddOptions struct {
 	RateLimited bool
 	// Replace postpones a pending delivery. Without it the earlier one counts.
 	Replace bool
-	// Own says that the item's own run has made the change. Such a change ends no backoff, and wakes no parked
-	// item. If the item is being processed, the change counts only after a success.
-	Own bool
+	// Author is that of the change. Unless it is Other, the request is a change without a delay, and only Lane counts
+	// of the other options.
+	Author Author
 }

@@ -54,13 +54,17 @@ type classQueue[T comparable] struct {
 
 // laneID identifies a lane within its class.
 type laneID struct {
-	name string // history.laneName
+	name    string // history.laneName, or history.batch
+	isBatch bool
 	// followUps is set for the later retries and requeues of items that have changed. They are routine work, but a
 	// new object that polls must not wait for a whole first list.
 	followUps bool
 }
 
 func (e *entry[T]) laneID() laneID {
+	if e.history.batch != "" {
+		return laneID{name: e.history.batch, isBatch: true}
+	}
 	isFollowUp := e.history.changed > 0 && !e.next.wantedNow
 	return laneID{name: e.history.laneName, followUps: isFollowUp && e.next.class == Routine}
 }

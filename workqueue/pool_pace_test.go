@@ -34,46 +34,92 @@ func (l *logBuffer) String() string {
 
 func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
-func TestPool_slowsAndNamesEverySortOfLoop(t *testing.T) {
-	errNo := errors.New("no")
-	for name, wake := range map[string]func(*workqueue.Queue[string]) (workqueue.Result, error){
-		"a change": func(q *workqueue.Queue[string]) (workqueue.Result, error) {
-			q.Add("a")
-			return workqueue.Result{}, nil
-		},
-		"a late change and a failure": func(q *workqueue.Queue[string]) (workqueue.Result, error) {
-			time.AfterFunc(5*time.Millisecond, func() { q.Add("a") })
-			return workqueue.Result{}, errNo
-		},
-		"a late change and parking": func(q *workqueue.Queue[string]) (workqueue.Result, error) {
-			time.AfterFunc(5*time.Millisecond, func() { q.Add("a") })
-			return workqueue.Result{}, workqueue.Permanent(errNo)
-		},
-		"RequeueAfter": func(*workqueue.Queue[string]) (workqueue.Result, error) {
-			return workqueue.Result{RequeueAfter: time.Nanosecond}, nil
-		},
-		"RetryAfter": func(*workqueue.Queue[string]) (workqueue.Result, error) {
-			return workqueue.Result{}, workqueue.RetryAfter(errNo, time.Millisecond)
-		},
+func TestPool_slowsAndNamesOnlyALoopOfOwnChanges(t *testing.T) {
+	const quick, slowed = 6000, 1 + 1000 + 49 // runs of 10 ms in a minute
+	own := workqueue.AddOptions{Author: workqueue.PerhapsSelf}
+	for name, c := range map[string]struct {
+		add    *workqueue.AddOptions
+		result workqueue.Result
+		want   int
+	}{
+		"an own change":                   {add: &own, want: slowed},
+		"an own change and a long delay":  {add: &own, result: workqueue.Result{RequeueAfter: time.Minute}, want: slowed},
+		"an own change and a short delay": {add: &own, result: workqueue.Result{RequeueAfter: time.Nanosecond}, want: quick},
+		"another writer's change":         {add: &workqueue.AddOptions{}, want: quick},
+		"RequeueAfter":                    {result: workqueue.Result{RequeueAfter: time.Nanosecond}, want: quick},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var log logBuffer
 				var b *bench
 				b = newBenchOf(t, workqueue.ControllerOptions[string](nil), func(context.Context, string) (workqueue.Result, error) {
-					return wake(b.queue)
+					if c.add != nil {
+						b.queue.AddWith("a", *c.add)
+					}
+					time.Sleep(10 * time.Millisecond)
+					return c.result, nil
 				}, workqueue.PoolOptions[string]{Logger: log.logger()})
 				b.queue.Add("a")
 				time.Sleep(time.Minute - time.Millisecond)
 				b.mustEnd(t)
-				if runs := len(b.all()); runs != 69 {
-					t.Errorf("%d runs in a minute; want 10, and then one a second", runs)
+				if runs := len(b.all()); runs != c.want {
+					t.Errorf("%d runs in a minute; want %d", runs, c.want)
 				}
-				if lines := strings.Count(log.String(), "slowing it down"); lines != 1 {
-					t.Errorf("the loop is named %d times; want once", lines)
+				if lines := strings.Count(log.String(), "slowing it down"); lines > 1 || (lines == 1) != (c.want == slowed) {
+					t.Errorf("a loop is named %d times", lines)
 				}
 			})
 		})
+	}
+}
+
+func TestPool_keepsTheTimesThatARunNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBenchOf(t, workqueue.ControllerOptions[string](nil), func(_ context.Context, item string) (workqueue.Result, error) {
+			if item == "fails" {
+				return workqueue.Result{}, workqueue.RetryAfter(errors.New("no"), time.Hour)
+			}
+			return workqueue.Result{RequeueAfter: time.Hour}, nil
+		}, workqueue.PoolOptions[string]{})
+		b.queue.Add("fails")
+		b.queue.Add("succeeds")
+		time.Sleep(10 * time.Hour)
+		b.mustEnd(t)
+		for _, run := range b.all() {
+			if late := run.Started.Sub(b.start) % time.Hour; late != 0 {
+				t.Fatalf("%s runs %v after the hour", run.Item, late)
+			}
+		}
+	})
+}
+
+// Each run makes a change that may also be another writer's.
+func TestPool_keepsTheBackoffOfAnItemThatPerhapsWakesItself(t *testing.T) {
+	errNo := errors.New("no")
+	for name, c := range map[string]struct {
+		err      error
+		maxTries int
+		parked   int
+	}{
+		"retried": {err: errNo}, "permanent": {err: workqueue.Permanent(errNo), parked: 1}, "out of tries": {err: errNo, maxTries: 3, parked: 1},
+	} {
+		for _, lag := range []time.Duration{0, time.Millisecond, 3 * time.Second} {
+			synctest.Test(t, func(t *testing.T) {
+				var b *bench
+				b = newBench(t, func(context.Context, string) (workqueue.Result, error) {
+					time.AfterFunc(lag, func() { b.queue.AddWith("a", workqueue.AddOptions{Author: workqueue.PerhapsSelf}) })
+					time.Sleep(time.Microsecond)
+					return workqueue.Result{}, c.err
+				}, workqueue.PoolOptions[string]{MaxTries: c.maxTries})
+				b.queue.Add("a")
+				time.Sleep(time.Hour)
+				const byBackoff = 20
+				if runs := len(b.all()); runs < byBackoff || runs > 2*byBackoff || b.queue.Stats().Parked != c.parked {
+					t.Errorf("%s, lag %v: %d runs, %+v; want %d to %d runs", name, lag, runs, b.queue.Stats(), byBackoff, 2*byBackoff)
+				}
+				b.mustEnd(t)
+			})
+		}
 	}
 }
 
@@ -123,7 +169,7 @@ func TestPool_isNotWokenByOwnChangesAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *bench
 		b = newBench(t, func(context.Context, string) (workqueue.Result, error) {
-			own := func() { b.queue.AddWith("a", workqueue.AddOptions{Own: true}) }
+			own := func() { b.queue.AddWith("a", workqueue.AddOptions{Author: workqueue.Self}) }
 			own()
 			time.AfterFunc(time.Millisecond, own)
 			return workqueue.Result{}, errors.New("no")

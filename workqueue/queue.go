@@ -50,7 +50,7 @@ type Queue[T comparable] struct {
 	closed bool
 	// shutdowns counts the calls of ShutDown. A Drain ends when the count changes.
 	shutdowns int
-	// stats has the counters, Failing and Parked. statsLocked computes the other fields.
+	// stats has the counters, Failing, Parked and Waiting. statsLocked computes the other fields.
 	stats   Stats
 	ready   sync.Cond // signalled for each item that is queued
 	drained sync.Cond // signalled when a Drain may have ended
@@ -123,7 +123,8 @@ func (q *Queue[T]) AddWith(item T, o AddOptions) {
 	if o.Lane != "" && q.options.Fair {
 		e.history.laneName = o.Lane
 	}
-	if o.Own && q.withholdOwnChange(e) {
+	if o.Author != Other {
+		q.addOwnChange(e, o.Author, now)
 		return
 	}
 	q.request(e, q.newRequest(e, &o), now)
@@ -184,10 +185,28 @@ func (q *Queue[T]) withdraw(e *entry[T]) {
 // dropDelivery forgets all requests for an entry.
 func (q *Queue[T]) dropDelivery(e *entry[T]) {
 	q.withdraw(e)
+	q.clearDelivery(e)
+}
+
+// clearDelivery resets all that belongs to the pending delivery of an entry.
+func (q *Queue[T]) clearDelivery(e *entry[T]) {
 	e.next = delivery{}
-	e.ownChange = false
+	e.ownChange = Other
+	q.setWaiting(e, false)
 	if h := e.history; h != nil {
 		h.nextIsQuick = false
+		h.batch = ""
+	}
+}
+
+// setWaiting keeps Stats.Waiting true.
+func (q *Queue[T]) setWaiting(e *entry[T], isWaiting bool) {
+	if e.isWaiting {
+		q.stats.Waiting--
+	}
+	e.isWaiting = isWaiting
+	if isWaiting {
+		q.stats.Waiting++
 	}
 }
 
@@ -241,9 +260,11 @@ func (q *Queue[T]) GetContext(ctx context.Context) (item T, err error) {
 		h.waited = now - e.next.at
 		h.class = e.next.class
 		h.runsChange = e.next.wantedNow && e.next.class != Routine
-		h.countRun(now)
+		h.cause = e.next.cause
+		e.countRun(now)
 	}
-	e.next = delivery{}
+	e.previousOwnChange = e.ownChange
+	q.clearDelivery(e)
 	e.processing = true
 	q.processing.push(&e.link, e)
 	q.stats.Delivered++
@@ -287,7 +308,9 @@ func (q *Queue[T]) Done(item T) {
 		h.changed = h.followUpStart(now)
 		h.runsChange = false
 	}
-	q.requestOwnChange(e, now)
+	if e.ownChange != Other {
+		q.requestOwnChange(e, e.ownChange, now)
+	}
 	e.processing = false
 	e.link.remove()
 	switch e.next.state {

@@ -335,7 +335,11 @@ func addOptions(args []string) workqueue.AddOptions {
 		case "urgent":
 			options.Class = workqueue.Urgent
 		case "own":
-			options.Own = true
+			options.Author = workqueue.Self
+		case "perhaps-own":
+			options.Author = workqueue.PerhapsSelf
+		case "batch":
+			options.Batch = value
 		case "lane":
 			options.Lane = value
 		case "replace":

@@ -10,7 +10,7 @@ import (
 
 // This file decides when an item is due. order.go decides which due item is next.
 //
-//	request → (delayed) → makeDue → (rest of the Pace) → (limited) → queued
+//	request → (delayed) → makeDue → (limited) → queued
 
 const (
 	// maxDebounces is the longest delay of a change, in multiples of Options.Debounce.
@@ -28,16 +28,30 @@ type request struct {
 	due     instant
 	isRetry bool
 	replace bool
+	batch   string
+	isOwn   bool
+	// restEnd is set if the Pace delays a request that has no due.
+	restEnd instant
+}
+
+func (r *request) cause() cause {
+	switch {
+	case r.isOwn:
+		return ownChange
+	case r.due == 0 && r.class != Routine:
+		return otherChange
+	}
+	return noChange
 }
 
 // newRequest returns the request for a call of AddWith. It counts the failure of a retry.
 func (q *Queue[T]) newRequest(e *entry[T], o *AddOptions) request {
-	r := request{class: max(Routine, min(o.Class, Urgent)), isRetry: o.RateLimited, replace: o.Replace}
+	r := request{class: max(Routine, min(o.Class, Urgent)), isRetry: o.RateLimited, replace: o.Replace, batch: o.Batch}
 	if o.After <= 0 && o.Spread <= 0 && !o.RateLimited {
 		return r
 	}
 	now := q.now()
-	if delay := q.addJitter(o.After) + q.phaseOf(e.item, o.Spread); delay > 0 {
+	if delay := limitDelay(o.After) + q.phaseOf(e.item, o.Spread); delay > 0 {
 		r.due = now + delay
 	}
 	if o.RateLimited {
@@ -49,9 +63,12 @@ func (q *Queue[T]) newRequest(e *entry[T], o *AddOptions) request {
 	return r
 }
 
-// addJitter returns a delay with Options.Jitter. The result is between 0 and forever plus maxJitter.
+// limitDelay returns a delay between 0 and forever.
+func limitDelay(delay time.Duration) time.Duration { return max(0, min(delay, forever)) }
+
+// addJitter returns a pause of the backoff with Options.Jitter. The result is between 0 and forever plus maxJitter.
 func (q *Queue[T]) addJitter(delay time.Duration) time.Duration {
-	delay = max(0, min(delay, forever))
+	delay = limitDelay(delay)
 	if !q.options.Jitter {
 		return delay
 	}
@@ -79,9 +96,13 @@ func (q *Queue[T]) request(e *entry[T], r request, now instant) {
 			e.link.remove() // from resting or failed
 		}
 	}
+	if r.cause() == otherChange && q.options.Fair {
+		q.chooseBatch(e, r.batch)
+	}
 	if r.class > e.next.class {
 		q.lift(e, r.class)
 	}
+	e.next.cause = max(e.next.cause, r.cause())
 	if r.isRetry {
 		e.next.isRetry = true
 	}
@@ -99,9 +120,6 @@ func (q *Queue[T]) classify(e *entry[T], r request, now instant) Class {
 	case h == nil, r.class == Routine:
 	case r.due == 0:
 		h.changed = now
-		if e.processing || q.isResting(h, now) {
-			h.nextIsQuick = true // also if Debounce delays it beyond the rest
-		}
 	case r.class == Change:
 		if start := h.followUpStart(now); start == 0 || r.due >= start+followUpWindow {
 			return Routine
@@ -119,7 +137,18 @@ func (h *history[T]) followUpStart(now instant) instant {
 	return h.changed
 }
 
-// lift raises the class of a pending delivery.
+// chooseBatch puts a delivery into the batch of a change, or takes it out. A batch never sets back a change that is due.
+func (q *Queue[T]) chooseBatch(e *entry[T], batch string) {
+	isDue := e.next.wantedNow || e.next.state == queued
+	keepsItsPlace := batch != "" && isDue && e.next.class != Routine
+	if keepsItsPlace || batch == e.history.batch {
+		return
+	}
+	e.history.batch = batch
+	q.lift(e, e.next.class)
+}
+
+// lift sets the class of a pending delivery. A due one moves to the end of the lane that it now has.
 func (q *Queue[T]) lift(e *entry[T], class Class) {
 	switch e.next.state {
 	case queued:
@@ -150,6 +179,10 @@ func (q *Queue[T]) requestNow(e *entry[T], r request, now instant) {
 	}
 	e.next.wantedNow = true
 	if isOnItsWay {
+		return
+	}
+	if r.restEnd > now {
+		q.delay(e, r.restEnd, r.restEnd)
 		return
 	}
 	debounce := q.options.Debounce
@@ -189,15 +222,6 @@ func (q *Queue[T]) makeDue(e *entry[T], since instant) {
 		e.next.state = afterDone
 		return
 	}
-	if h := e.history; h != nil && q.isResting(h, since) {
-		h.nextIsQuick = true
-		mayRestLonger := e.next.class != Urgent && !q.closed
-		if mayRestLonger && h.loopRuns >= q.options.Pace.Burst {
-			restEnd := h.ended + q.options.Pace.Rest
-			q.delay(e, restEnd, restEnd)
-			return
-		}
-	}
 	isOnlyRetry := e.next.isRetry && !e.next.wantedNow
 	if isOnlyRetry && q.options.RetryLimit != nil && !q.closed {
 		e.next.state = limited
@@ -212,41 +236,6 @@ func (q *Queue[T]) enqueue(e *entry[T]) {
 	e.next.state = queued
 	q.queued.push(e)
 	q.ready.Signal()
-}
-
-// isResting reports whether an item has run less than Pace.Rest before a time.
-func (q *Queue[T]) isResting(h *history[T], at instant) bool {
-	return h.ended > 0 && q.options.Pace.Rest > 0 && at < h.ended+q.options.Pace.Rest
-}
-
-// countRun counts a run that starts now, for the Pace.
-func (h *history[T]) countRun(now instant) {
-	if !h.nextIsQuick || h.loopRuns == 0 {
-		h.loopRuns = 0
-		h.loopSince = now
-	}
-	h.loopRuns++
-	h.nextIsQuick = false
-}
-
-// withholdOwnChange reports whether a change with AddOptions.Own causes no delivery now.
-func (q *Queue[T]) withholdOwnChange(e *entry[T]) bool {
-	if e.processing {
-		e.ownChange = true // the run may still fail
-		return true
-	}
-	return e.awaitsRetryOrChange()
-}
-
-// requestOwnChange adds the change that withholdOwnChange has kept during a run, unless the run has failed.
-func (q *Queue[T]) requestOwnChange(e *entry[T], now instant) {
-	if !e.ownChange {
-		return
-	}
-	e.ownChange = false
-	if !e.awaitsRetryOrChange() {
-		q.request(e, request{class: Change}, now)
-	}
 }
 
 // advance does all that has become due, and returns the time. It returns 0 if the queue needs no time.

@@ -28,12 +28,14 @@ type Stats struct {
 	Failing int
 	// Parked is the number of items that a Pool has parked. An item stays parked until its next run has ended.
 	Parked int
+	// Waiting is the number of items whose last run had the outcome Waiting. They are also delayed or queued.
+	Waiting int
 	// OldestQueued is when the item that has waited longest was queued. It is zero if no item
 	// is queued, and without Options.Times.
 	OldestQueued time.Time
 }
 
-// Loop describes the runs of an item since it last rested: see Pace. It is zero without a Pace.
+// Loop describes the runs in a row that an item has caused itself: see Pace. It is zero without a Pace.
 type Loop struct {
 	// Runs is their number, and Since the start of the first.
 	Runs  int
@@ -58,6 +60,8 @@ type Entry[T comparable] struct {
 	Due time.Time
 	// Limited: Due has passed, and the retry waits for Options.RetryLimit.
 	Limited bool
+	// Waiting: the last run had the outcome Waiting.
+	Waiting bool
 	// Started is when the item was handed out. It is zero if the item is not being
 	// processed, and without Options.Times.
 	Started time.Time
@@ -137,7 +141,7 @@ func (q *Queue[T]) unsortedSnapshot() (Snapshot[T], *forecast[T]) {
 }
 
 func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
-	s := Entry[T]{Item: e.item, Class: e.next.class, Again: e.next.state == afterDone, Limited: e.next.state == limited}
+	s := Entry[T]{Item: e.item, Class: e.next.class, Again: e.next.state == afterDone, Limited: e.next.state == limited, Waiting: e.isWaiting}
 	if e.next.state == delayed || s.Limited {
 		s.Due = q.toTime(e.next.at)
 		s.arrival = e.next.arrival
@@ -170,8 +174,8 @@ func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
 func (q *Queue[T]) loopOf(e *entry[T]) Loop {
 	h := e.history
 	pace := q.options.Pace
-	continues := e.processing || h.nextIsQuick
-	if pace.Burst == 0 || !continues {
+	continues := e.processing || e.nextContinuesLoop()
+	if h.loopRuns == 0 || !continues {
 		return Loop{}
 	}
 	loop := Loop{Runs: h.loopRuns, Since: q.toTime(h.loopSince)}

@@ -4,24 +4,20 @@
 //		WithOptions(controller.Options{NewQueue: harkqueue.New}).Complete(r)
 //
 // Changes go before the first list and resyncs, and neither starves. Namespaces share the workers' time, which
-// is the time from Get to Done. Delays have jitter. A key that runs again and again is slowed down, and
-// the logger "harkqueue" names it.
-//
-// The controller's RateLimiter still decides the pause after each failure. Jitter and the pace can only make
-// it longer.
+// is the time from Get to Done. Nothing is delayed: a change is due at once, RequeueAfter is exact, and the
+// controller's RateLimiter decides the pause after each failure. The queue cannot know who has made a change, so
+// it does not detect hot loops.
 //
 // There are two priorities. One below 0 is routine work, and all others are changes. The first priority that
 // is neither 0 nor handler.LowPriority is logged. UsePriorityQueue has no effect.
 //
 // The first list runs in the order of its events, and not newest first: the queue gets keys without versions.
-// For the same reason the log of a hot loop names no field.
 //
 // The metrics workqueue_… are those of controller-runtime's own queue. The depth, the adds and the unfinished
 // work are updated twice a second.
 package harkqueue
 
 import (
-	"cmp"
 	"math"
 	"sync"
 	"time"
@@ -43,9 +39,6 @@ type Options[T comparable] struct {
 	// Lane returns the lane of a request, such as its tenant: see workqueue.Options. Nil means the namespace
 	// for a reconcile.Request, and one lane for other types.
 	Lane func(request T) string
-	// Pace slows down a request that runs again and again. The zero value means workqueue.DefaultPace: after
-	// 10 quick reconciles it rests for 1 s after each. A negative Burst turns it off.
-	Pace workqueue.Pace
 	// Debounce and RetryLimit are those of workqueue.Options.
 	Debounce   time.Duration
 	RetryLimit *rate.Limiter
@@ -66,7 +59,6 @@ func With[T comparable](o Options[T]) func(name string, limiter clientqueue.Type
 		q := &queue[T]{
 			inner:   workqueue.New(options),
 			limiter: limiter,
-			pace:    options.Pace,
 			logger:  logger,
 			metrics: newMetrics[T](name, logger),
 			stopped: make(chan struct{}),
@@ -77,12 +69,10 @@ func With[T comparable](o Options[T]) func(name string, limiter clientqueue.Type
 }
 
 func (o Options[T]) queueOptions() workqueue.Options[T] {
-	options := workqueue.ControllerOptions(o.Lane)
+	options := workqueue.Options[T]{Fair: true, Lane: o.Lane}
 	if o.Lane == nil {
 		options.Lane, _ = any(namespaceOf).(func(T) string) // nil for other types
 	}
-	options.Pace.Burst = cmp.Or(o.Pace.Burst, options.Pace.Burst)
-	options.Pace.Rest = cmp.Or(o.Pace.Rest, options.Pace.Rest)
 	options.Debounce = o.Debounce
 	options.RetryLimit = o.RetryLimit
 	// A retry takes the shorter of the backoff and AddOptions.After. So the controller's limiter always decides.
@@ -96,7 +86,6 @@ func namespaceOf(r reconcile.Request) string { return r.Namespace }
 type queue[T comparable] struct {
 	inner   *workqueue.Queue[T]
 	limiter clientqueue.TypedRateLimiter[T]
-	pace    workqueue.Pace
 	logger  logr.Logger
 	metrics *metrics[T]
 	// stopped is closed by the first ShutDown. Get hands out nothing after that.
@@ -166,9 +155,6 @@ func (q *queue[T]) GetWithPriority() (item T, priority int, shutdown bool) {
 	}
 	run, _ := q.inner.Attempt(item) // the item is being processed
 	q.metrics.begin(run)
-	if run.Loop.Runs == q.pace.Burst+1 && run.Loop.Rest > 0 {
-		q.logger.Info("request runs again and again, slowing it down", "request", item, "runs", run.Loop.Runs, "rest", run.Loop.Rest)
-	}
 	if run.Class == workqueue.Routine {
 		priority = handler.LowPriority
 	}

@@ -32,7 +32,6 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkqueue"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/workqueue"
 )
 
 var must = utilruntime.Must
@@ -179,8 +178,8 @@ func TestNew_pausesAsTheControllersLimiterSays(t *testing.T) {
 			t.Fatalf("calls at %v; want 3", times)
 		}
 		for i, want := range []time.Duration{time.Minute, time.Hour} {
-			if pause := times[i+1].Sub(times[i]); pause < want || pause > want+want/10 {
-				t.Errorf("pause %d is %v; want %v and up to 10 %% more", i+1, pause, want)
+			if pause := times[i+1].Sub(times[i]); pause != want {
+				t.Errorf("pause %d is %v; want %v", i+1, pause, want)
 			}
 		}
 		if n := limiter.NumRequeues(request("default/x0")); n != 0 {
@@ -189,7 +188,7 @@ func TestNew_pausesAsTheControllersLimiterSays(t *testing.T) {
 	})
 }
 
-func TestNew_slowsDownAndLogsAHotLoop(t *testing.T) {
+func TestNew_delaysNoChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := startServer(t)
 		put(server, "default", "x", 1)
@@ -201,11 +200,11 @@ func TestNew_slowsDownAndLogsAHotLoop(t *testing.T) {
 			return nil
 		})
 		time.Sleep(time.Minute)
-		if n := len(calls.take()); n < 60 || n > 70 {
-			t.Errorf("%d calls in a minute; want 10 quick ones, and then one a second", n)
+		if n := len(calls.take()); n < 6000 {
+			t.Errorf("%d calls of 10 ms in a minute; want 6000", n)
 		}
-		if lines := logged.take(); len(lines) != 1 || !strings.Contains(lines[0], `"name"="x0"`) {
-			t.Errorf("log: %q; want one line with the key", lines)
+		if lines := logged.take(); len(lines) > 0 {
+			t.Errorf("log: %q", lines)
 		}
 	})
 }
@@ -257,16 +256,13 @@ func TestQueue_delaysAsTheOptionsSay(t *testing.T) {
 	for name, c := range map[string]struct {
 		options     options
 		add         priorityqueue.AddOpts
-		pause, want time.Duration // want is the time for 12 runs, without jitter
+		pause, want time.Duration // want is the time for 12 runs
 	}{
-		"default pace":  {want: 2 * time.Second},
-		"own pace":      {options: options{Pace: workqueue.Pace{Burst: 11, Rest: time.Hour}}, want: time.Hour},
-		"only a burst":  {options: options{Pace: workqueue.Pace{Burst: 5}}, want: 7 * time.Second},
-		"only a rest":   {options: options{Pace: workqueue.Pace{Rest: time.Hour}}, want: 2 * time.Hour},
-		"no pace":       {options: options{Pace: workqueue.Pace{Burst: -1}}},
+		"default":       {},
+		"delay":         {add: priorityqueue.AddOpts{After: time.Hour}, want: 12 * time.Hour},
 		"debounce":      {options: options{Debounce: time.Minute}, want: 12 * time.Minute},
 		"retry limit":   {options: options{RetryLimit: rate.NewLimiter(0.5, 1)}, add: retry, want: 22 * time.Second},
-		"no pause":      {add: retry, want: 2 * time.Second},
+		"no pause":      {add: retry},
 		"shorter delay": {add: priorityqueue.AddOpts{RateLimited: true, After: time.Minute}, pause: time.Hour, want: 12 * time.Minute},
 		"shorter pause": {add: priorityqueue.AddOpts{RateLimited: true, After: time.Hour}, pause: time.Minute, want: 12 * time.Minute},
 	} {
@@ -279,7 +275,7 @@ func TestQueue_delaysAsTheOptionsSay(t *testing.T) {
 					item, _ := q.Get()
 					q.Done(item)
 				}
-				if took := time.Since(began); took < c.want || took > c.want+c.want/10 {
+				if took := time.Since(began); took.Round(time.Millisecond) != c.want {
 					t.Errorf("12 runs took %v; want %v", took, c.want)
 				}
 			})

@@ -1,118 +1,93 @@
-// Package authorship knows which events a key's own reconciles have caused. It is a layer above the controller.
+// Package authorship knows which events a key's own reconciles may have caused. It is a layer above the controller.
 //
 // The context of a reconcile carries a writes.Recorder. So each response tells the key, the object and the version
-// of a write, and the event with that version is the key's own. The work queue lets such a change end no backoff and
-// wake no parked key: see workqueue.AddOptions.Own. All other events count as those of other writers.
+// of a write. An event with that version is the key's own if the write is certain to have changed the object. The server
+// also answers a write that changes nothing with the newest version, which another writer has made. So for a patch the
+// event is only perhaps the key's own, which never does more than delay a reconcile: see workqueue.Author.
+//
+// The package reads no patch, compares no objects and sends no request.
 package authorship
 
 import (
 	"context"
-	"errors"
+	"hash/maphash"
 	"slices"
 	"sync"
-	"time"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/listwatch"
-	"github.com/gocampus/hark/internal/outcome"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/expiring"
+	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/internal/writes"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
-const (
-	// maxLag is how long the writes of a failed reconcile wait for their events. A later event wakes the key once.
-	maxLag = time.Minute
-	// maxUndecided bounds the events of a key that wait for a response. Further ones count as those of others.
-	maxUndecided = 1024
-)
+// maxUndecided bounds the events of a key that wait for a response. Further ones count as those of others.
+const maxUndecided = 1024
 
-// Tracker has the writes of the reconciles that are running or have failed. After a success it does not matter who
-// has written, because every change runs the key again. A Tracker is safe for concurrent use.
+// Tracker has the recent writes of all reconciles. It is safe for concurrent use.
 type Tracker struct {
-	wake func(controller.Key)
+	decided func(controller.Key, observe.Cause, workqueue.Author)
+	seed    maphash.Seed
+	// expected has the hash of each change that a write has made or may have. An event that comes after its entry has
+	// expired counts as another writer's, and so wakes the key once.
+	expected expiring.Map[uint64, workqueue.Author]
 
 	mu sync.Mutex
-	// reconciles has those that have sent a write, from then until their success, or until maxLag after their
-	// failure. It has no empty slices.
-	reconciles map[controller.Key][]*reconcile
+	// writing has the running reconciles that wait for a response.
+	writing map[controller.Key]*reconcile
 }
 
-// reconcile has the writes of one reconcile. It implements writes.Recorder. Tracker.mu guards it.
+// change identifies an event that a write of a key causes.
+type change struct {
+	writer   controller.Key
+	resource schema.GroupResource
+	object   watch.Key
+	// A change has either a version, or a step of a deletion, whose response has none. uid is "" if that lacks it too.
+	version uint64
+	step    deletionStep
+	uid     string
+}
+
+type deletionStep uint8
+
+const (
+	// begin is the event by which an object becomes terminating, or is removed without that.
+	begin deletionStep = iota + 1
+	// removal is the event by which an object is removed in any state.
+	removal
+)
+
+// reconcile implements writes.Recorder for one reconcile. Tracker.mu guards it.
 type reconcile struct {
 	tracker *Tracker
 	key     controller.Key
-	// ended is set when Reconcile has returned. Later writes with its context are not its own.
-	ended bool
-	// written has the successful writes, by their objects. It is nil until the reconcile is in Tracker.reconciles.
-	written map[watch.Key][]write
+	// hasEnded is set when Reconcile has returned. Later writes with its context are not its own.
+	hasEnded bool
 	// sending has the requests without a response.
 	sending []*writes.Request
 	// undecided has the events that one of these requests may have caused. An event can overtake the response.
-	undecided []event
-	// doubts has the events of a running reconcile that only the server can decide. They matter only after a failure.
-	doubts []doubt
+	undecided []observe.Cause
 }
 
-// event is an event with its kind and its source.
-type event struct {
-	kind   *kube.Kind
-	source *listwatch.Source
-	untyped.Event
-}
-
-// New returns a tracker. It calls wake, without a lock, if IsOwn has wrongly reported true for an event of a key.
-func New(wake func(controller.Key)) *Tracker {
-	return &Tracker{wake: wake, reconciles: map[controller.Key][]*reconcile{}}
+// New returns a tracker. It calls decided, without a lock, for each change that AuthorOf has left open. It does
+// so before the key's reconcile ends.
+func New(decided func(controller.Key, observe.Cause, workqueue.Author)) *Tracker {
+	return &Tracker{decided: decided, seed: maphash.MakeSeed(), writing: map[controller.Key]*reconcile{}}
 }
 
 // Wrap returns a function that calls next, and records the writes that are made with its context.
 func (t *Tracker) Wrap(next controller.Func) controller.Func {
 	return func(ctx context.Context, call *controller.Reconcile) (workqueue.Result, error) {
 		r := &reconcile{tracker: t, key: call.Key}
-		succeeded := false
-		defer func() { r.end(succeeded) }() // also after a panic
-		result, err := next(writes.WithRecorder(ctx, r), call)
-		succeeded = err == nil || errors.Is(err, outcome.ErrSkipped)
-		return result, err
-	}
-}
-
-func (r *reconcile) end(succeeded bool) {
-	t := r.tracker
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	r.ended = true
-	switch {
-	case r.written == nil:
-	case succeeded:
-		t.forget(r)
-	default:
-		t.startVerify(r)
-		time.AfterFunc(maxLag, func() {
-			t.mu.Lock()
-			defer t.mu.Unlock()
-			t.forget(r)
+		defer r.removeRequests(func() { // also after a panic
+			r.hasEnded = true
+			r.sending = nil
 		})
-	}
-}
-
-// startVerify passes the doubts of a failed reconcile to verify. The caller holds mu.
-func (t *Tracker) startVerify(r *reconcile) {
-	if len(r.doubts) > 0 {
-		go t.verify(r, r.doubts)
-		r.doubts = nil
-	}
-}
-
-// forget drops the writes of a reconcile. The caller holds mu.
-func (t *Tracker) forget(r *reconcile) {
-	others := slices.DeleteFunc(t.reconciles[r.key], func(other *reconcile) bool { return other == r })
-	t.reconciles[r.key] = others
-	if len(others) == 0 {
-		delete(t.reconciles, r.key)
+		return next(writes.WithRecorder(ctx, r), call)
 	}
 }
 
@@ -121,91 +96,134 @@ func (r *reconcile) Begin(request *writes.Request) (end func(*writes.Write)) {
 	t := r.tracker
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r.ended {
+	if r.hasEnded {
 		return func(*writes.Write) {}
 	}
-	if r.written == nil {
-		r.written = map[watch.Key][]write{}
-		t.reconciles[r.key] = append(t.reconciles[r.key], r)
-	}
 	r.sending = append(r.sending, request)
-	return func(w *writes.Write) { r.handleResponse(request, w) }
+	t.writing[r.key] = r
+	return func(w *writes.Write) {
+		if w != nil {
+			t.expect(r.key, w)
+		}
+		r.removeRequests(func() {
+			r.sending = slices.DeleteFunc(r.sending, func(other *writes.Request) bool { return other == request })
+		})
+	}
 }
 
-// handleResponse records a write, which is nil if it has failed. Then it decides the events that have waited for it.
-func (r *reconcile) handleResponse(request *writes.Request, w *writes.Write) {
+// removeRequests calls remove under the lock, and then decides the events that have waited for these requests.
+func (r *reconcile) removeRequests(remove func()) {
 	t := r.tracker
 	t.mu.Lock()
-	r.sending = slices.DeleteFunc(r.sending, func(other *writes.Request) bool { return other == request })
-	for k, own := range writesOf(w) {
-		r.written[k] = append(r.written[k], own)
+	remove()
+	if len(r.sending) == 0 && t.writing[r.key] == r {
+		delete(t.writing, r.key)
 	}
 	undecided := r.undecided
 	r.undecided = nil
 	t.mu.Unlock()
 
-	for _, e := range undecided {
-		if !t.isOwn(r.key, e) {
-			t.wake(r.key)
+	for _, cause := range undecided {
+		if author, isDecided := t.AuthorOf(r.key, cause); isDecided {
+			t.decided(r.key, cause, author)
 		}
 	}
 }
 
-// IsOwn reports whether a reconcile of a key has caused an event. If that depends on a response that has not come
-// yet, or on a request, IsOwn reports true. If the answer then shows otherwise, the tracker calls wake.
-func (t *Tracker) IsOwn(k controller.Key, from *controller.Source, kind *kube.Kind, e untyped.Event) bool {
-	return t.isOwn(k, event{kind, from.Selection, e})
-}
-
-func (t *Tracker) isOwn(k controller.Key, e event) bool {
-	if e.Cause != watch.CauseWatch || e.Merged > 0 { // such an event may also stand for changes of others
-		return false
+// expect records the changes that a write of a key has made.
+func (t *Tracker) expect(writer controller.Key, w *writes.Write) {
+	written := change{writer: writer, resource: w.Resource.GroupResource(), object: w.Key}
+	switch {
+	case w.Effect == writes.Lost:
+	case w.Effect == writes.Removed:
+		t.set(written.atStep(begin, w.UID), workqueue.Self) // if another writer has begun it, that is over too
+		t.set(written.atStep(removal, w.UID), workqueue.Self)
+	case w.Deletes():
+		t.set(written.atStep(begin, w.UID), workqueue.PerhapsSelf)
+		for _, item := range w.Items {
+			written.object = item.Key()
+			t.set(written.atStep(begin, item.UID()), workqueue.PerhapsSelf)
+		}
+	case w.IsChange:
+		t.set(written.atVersion(w.Version), workqueue.Self)
+	case w.Version != 0 && !w.IsNoOp:
+		t.set(written.atVersion(w.Version), workqueue.PerhapsSelf)
 	}
-	candidates, isUndecided := t.findWrites(k, e)
-	return isUndecided || slices.ContainsFunc(candidates, func(w write) bool {
-		return w.isProved() || e.Type != watch.EventModified || w.changedItsFields(e.kind, e.Old, e.New)
-	})
 }
 
-// findWrites returns the writes that match an event. It keeps the event if there is none but one may still come, or if
-// only the server can decide.
-func (t *Tracker) findWrites(k controller.Key, e event) (candidates []write, isUndecided bool) {
+func (c change) atVersion(version uint64) change {
+	c.version = version
+	return c
+}
+
+func (c change) atStep(step deletionStep, uid string) change {
+	c.step = step
+	c.uid = uid
+	return c
+}
+
+func (t *Tracker) set(c change, author workqueue.Author) {
+	t.expected.Set(maphash.Comparable(t.seed, c), author)
+}
+
+func (t *Tracker) get(c change) workqueue.Author {
+	author, _ := t.expected.Get(maphash.Comparable(t.seed, c))
+	return author
+}
+
+// AuthorOf returns who has made a change that concerns a key. If that depends on a response that has not come yet,
+// isDecided is false, and the tracker passes the change on later: see New.
+func (t *Tracker) AuthorOf(k controller.Key, cause observe.Cause) (author workqueue.Author, isDecided bool) {
+	if cause.Reason != observe.ReasonWatch || cause.Merged > 0 { // such an event may also stand for changes of others
+		return workqueue.Other, true
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, r := range t.reconciles[k] {
-		for i, w := range r.written[e.Key] {
-			if !w.matches(e) {
-				continue
-			}
-			if w.needsStates() && e.hidesStates() {
-				r.doubts = append(r.doubts, doubt{w, e})
-				if r.ended {
-					t.startVerify(r)
-				}
-				return nil, true
-			}
-			candidates = append(candidates, w)
-			if w.deletes && e.announcesRemoval() {
-				r.written[e.Key][i].removes = true
-			}
-		}
+	if author := t.lookUp(k, &cause); author != workqueue.Other {
+		return author, true
 	}
-	if len(candidates) > 0 {
-		return candidates, false
+	r := t.writing[k]
+	if r == nil || len(r.undecided) == maxUndecided {
+		return workqueue.Other, true
 	}
-	for _, r := range t.reconciles[k] {
-		if len(r.undecided) < maxUndecided && slices.ContainsFunc(r.sending, e.mayComeFrom) {
-			r.undecided = append(r.undecided, e)
-			return nil, true
-		}
+	if !slices.ContainsFunc(r.sending, func(request *writes.Request) bool { return mayCause(request, &cause) }) {
+		return workqueue.Other, true
 	}
-	return nil, false
+	r.undecided = append(r.undecided, cause)
+	return workqueue.Other, false
 }
 
-// mayComeFrom reports whether a request may write the object of the event.
-func (e event) mayComeFrom(r *writes.Request) bool {
-	if r.Resource.GroupResource() != e.kind.GVR.GroupResource() || r.Key.Namespace != e.Key.Namespace {
+// lookUp returns the author that expect has recorded for an event, or Other.
+func (t *Tracker) lookUp(k controller.Key, cause *observe.Cause) workqueue.Author {
+	object := cause.New
+	if object == nil {
+		object = cause.Old
+	}
+	if object == nil {
+		return workqueue.Other
+	}
+	seen := change{writer: k, resource: cause.Kind.GVR.GroupResource(), object: cause.Key}
+	author := t.get(seen.atVersion((*wire.Object)(object).Version().Number()))
+	isRemoval := cause.New == nil
+	if isRemoval {
+		author = max(author, t.get(seen.atStep(removal, object.UID())))
+	}
+	becomesTerminating := !isRemoval && cause.Old != nil && !cause.Old.Deleting() && object.Deleting()
+	goesAtOnce := isRemoval && !object.Deleting() // the end of a terminating object is the work of others
+	if !becomesTerminating && !goesAtOnce {
+		return author
+	}
+	deleter := max(t.get(seen.atStep(begin, object.UID())), t.get(seen.atStep(begin, "")))
+	if deleter != workqueue.Other && writes.IsBeingRemoved(object) { // the server removes a Pod in two steps
+		t.set(seen.atStep(removal, object.UID()), deleter)
+	}
+	return max(author, deleter)
+}
+
+// mayCause reports whether a request may write the object of an event.
+func mayCause(r *writes.Request, cause *observe.Cause) bool {
+	if r.Resource.GroupResource() != cause.Kind.GVR.GroupResource() || r.Key.Namespace != cause.Key.Namespace {
 		return false
 	}
-	return r.Key.Name == "" || r.Key.Name == e.Key.Name
+	return r.Key.Name == "" || r.Key.Name == cause.Key.Name
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/flowcontrol"
 
+	"github.com/gocampus/hark/internal/restore"
 	"github.com/gocampus/hark/internal/writes"
 )
 
@@ -28,6 +29,8 @@ type Connection struct {
 	Discovery       Discovery
 	// Writes gets the writes of HTTP, and of all clients that are made from Config.
 	Writes *writes.Hub
+	// Restores is shared by the informers of the connection.
+	Restores restore.Notifier
 }
 
 // Discovery explains why a server does not find a resource.

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -26,15 +24,16 @@ type Key struct {
 // String returns pods/default/web, or nodes/node-1.
 func (k Key) String() string { return k.Resource + "/" + k.Key.String() }
 
-// Options of a Controller. Reconcile, AfterEnd, OnProblem, OnLoop and OnStuck are required.
+// Options of a Controller. Reconcile, AfterEnd, OnProblem, OnLoop, OnFight and OnStuck are required.
 type Options struct {
 	// Name and FieldManager describe the controller to observers.
 	Name         string
 	FieldManager string
 	// Reconcile does the work for one key.
 	Reconcile Func
-	// IsOwn reports whether the reconciles of a key have caused an event: see workqueue.AddOptions.Own. It may be nil.
-	IsOwn func(Key, *Source, *kube.Kind, untyped.Event) bool
+	// AuthorOf returns who has made a change that concerns a key. If it returns false, it does not know that yet, and
+	// calls EnqueueChange itself before the key's running reconcile ends. Nil means that all are changes of others.
+	AuthorOf func(Key, observe.Cause) (author workqueue.Author, isDecided bool)
 	// OnEnd is called after each call of Reconcile, before the key can run again and its term can end.
 	OnEnd func(*Reconcile)
 	// AfterEnd follows OnEnd. The term does not wait for it, so a blocked log delays no release of a Lease.
@@ -44,6 +43,8 @@ type Options struct {
 	// OnLoop is called once for a hot loop, when the queue begins to slow its key down. The cause is that of the
 	// reconcile which is about to start.
 	OnLoop func(Key, workqueue.Loop, observe.Cause)
+	// OnFight is called once for a key that keeps making the same change, because another writer keeps undoing it.
+	OnFight func(Key, Fight)
 	// OnStuck is that of workqueue.PoolOptions.
 	OnStuck func(workqueue.Running[Key])
 
@@ -81,6 +82,7 @@ type Controller struct {
 	observers      observers
 	overflows      overflows
 	loops          loops
+	fights         fights
 
 	// stopping is Done of the context of Run. If the Elector has that context too, stopping is closed before
 	// a stop ends any term. Otherwise a term may end first, and the last status lacks its keys.
@@ -96,6 +98,7 @@ type Controller struct {
 	terms   []*Term            // by shard; nil while this process stands by
 	running map[Key]*Reconcile // from the choice of a worker until endReconcile
 	lists   listTimes
+	waits   waits
 	// parkedAbsent has the keys that were parked without an object, the oldest first.
 	parkedAbsent []Key
 }
@@ -155,8 +158,10 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 	c.stopping = ctx.Done()
 	background, endBackground := context.WithCancel(context.WithoutCancel(ctx))
 	c.observers.start(background)
+	c.waits.init(background)
 	defer func() {
 		endBackground()
+		c.stopWaits()
 		c.closeHandlers()
 		c.background.Wait()
 		c.observers.wait()

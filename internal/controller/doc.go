@@ -15,8 +15,9 @@
 //	idle     not dirty. A change, a resync, an overflow, Enqueue or a new term makes it queued or delayed.
 //	queued   dirty. It waits for a worker. Then it is running, or held if the gate is closed.
 //	delayed  dirty from a later time on: after a failure, RequeueAfter, a resync or Enqueue with a delay, or by the
-//	         queue's Debounce or Pace. That time makes it queued. A change or an overflow ends all delays but
-//	         those two.
+//	         queue's Debounce or Pace. That time makes it queued. Another writer's change or an overflow
+//	         ends all delays but that of Debounce.
+//	waiting  like delayed, but no failure: a cache could not answer a read. It is queued when it can: see waits.go.
 //	running  a worker reconciles it. A change makes it queued afterwards, and a resync is ignored.
 //	         Otherwise the result decides: a success makes it idle or delayed, a failure delayed or
 //	         parked, and an interruption queued. If a layer has no work for it, it is idle.
@@ -24,7 +25,7 @@
 //	         its retry. Of the parked keys without an object, all but the newest 1,000 become idle.
 //	held     due while the gate of its term is closed: see Term.held. It is queued if the term opens again.
 //
-// A change that the key's own reconcile has made ends no backoff, and wakes no parked key: see Options.IsOwn.
+// A change that the key's own reconcile has made does not end its backoff: see Options.AuthorOf.
 //
 // A key without a term is idle, because the next term queues every key. So the end of a term makes its keys idle.
 // Only at a stop do they keep their states, for the last status. A key whose namespace is not in the stores becomes idle
@@ -55,9 +56,9 @@
 //
 // # Files
 //
-// controller.go has the life cycle, source.go, overflow.go and scope.go make keys dirty, term.go and finish.go open and
+// controller.go has the life cycle, source.go, overflow.go, scope.go and waits.go make keys dirty, term.go and finish.go open and
 // close the gate, and reconcile.go runs one key. readiness.go tells the Elector whether this process should
-// have Leases. observers.go, loops.go, secrets.go and status.go only report. The controller decides nothing by them.
+// have Leases. observers.go, loops.go, fights.go, secrets.go and status.go only report. The controller decides nothing by them.
 //
 // Controller.mu guards the terms. Under it the controller takes only the locks of its queue, its pool, its
 // notes for observers, loops and overflows, a scope, and the Elector. None of them calls back.

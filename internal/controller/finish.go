@@ -50,6 +50,9 @@ func (t *Term) Finish(ctx context.Context, keys []Key, pending func(Key) bool) {
 func (t *Term) giveUpIfSlow(last workqueue.Attempt[Key]) {
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()
+	if last.Outcome == workqueue.Waiting { // most waits end within a moment
+		return
+	}
 	keepsFailing := last.Outcome == workqueue.Parked || last.Err != nil && last.Tries >= finishTries
 	if t.finishing[last.Item] && (keepsFailing || last.Next > finishMaxPause) {
 		t.givenUp[last.Item] = true

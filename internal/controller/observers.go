@@ -272,6 +272,8 @@ func (o *observers) ended(r *Reconcile) {
 	switch r.Outcome {
 	case workqueue.Retried, workqueue.Interrupted:
 		again = MarkTried(r.Causes)
+	case workqueue.Waiting:
+		again = r.Causes
 	case workqueue.Skipped:
 		if r.Object != nil || r.term == nil {
 			again = r.Causes

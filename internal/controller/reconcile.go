@@ -3,10 +3,12 @@ package controller
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/gocampus/hark/internal/outcome"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -23,6 +25,10 @@ type Reconcile struct {
 	Key Key
 	// Secrets has the Secrets that the reconcile has read. Observers do not get their values.
 	Secrets Secrets
+	// Unknown is set if the cache cannot vouch for Object. A layer returns it instead of calling the user's code.
+	Unknown *untyped.UnknownError
+	// Refusals gets the errors of the reconcile's reads.
+	Refusals Refusals
 
 	source *Source // that has or would have the object
 	// releaseNamespace lets the namespace of the key leave the stores. endReconcile calls it.
@@ -62,9 +68,9 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	}
 	result, err := c.options.Reconcile(ctx, r)
 	if err != nil && !g.valid() {
-		err = fmt.Errorf("%w: %w: %w", outcome.ErrInterrupted, replicas.ErrLeaseLost, err)
+		return result, fmt.Errorf("%w: %w: %w", outcome.ErrInterrupted, replicas.ErrLeaseLost, err)
 	}
-	return result, err
+	return result, c.awaitRefusedReads(r, err)
 }
 
 // stuckLimit is how long a term waits for a reconcile whose context has ended. Without a limit, one stuck
@@ -101,10 +107,12 @@ func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *
 		return nil, nil
 	}
 	c.running[k] = r
+	c.waits.forget(k)
 	c.mu.Unlock()
 
 	if s := r.source; s != nil {
 		r.Kind = new(s.Selection.Kind())
+		r.Unknown = s.Informer.CheckKnown(untyped.Read{Key: k.Key})
 		r.Object, _ = s.Informer.Store().Get(k.Key)
 	}
 	if r.Object == nil {
@@ -129,7 +137,7 @@ func (c *Controller) IsRunning(k Key) bool {
 	return c.running[k] != nil
 }
 
-// keysWithState returns the keys that the queue or the pool knows.
+// keysWithState returns the keys that the queue, the pool or a wait has. It may have a key twice.
 func (c *Controller) keysWithState() []Key {
 	var keys []Key
 	waiting := c.queue.Snapshot()
@@ -139,7 +147,9 @@ func (c *Controller) keysWithState() []Key {
 	for _, attempt := range c.pool.Parked() {
 		keys = append(keys, attempt.Item)
 	}
-	return keys
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.AppendSeq(keys, maps.Keys(c.waits.ofKey))
 }
 
 // Forget makes a key idle: it is neither dirty nor failing any more.
@@ -155,7 +165,7 @@ func (c *Controller) forgetLocked(k Key) {
 	}
 	c.queue.Remove(k)
 	c.observers.forget(k)
-	c.loops.take(k)
+	c.waits.forget(k)
 }
 
 // endReconcile reports a reconcile. The pool has decided what happens to the key.

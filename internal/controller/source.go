@@ -131,14 +131,20 @@ func (c *Controller) Enqueue(k Key, cause observe.Cause, o workqueue.AddOptions)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.enqueueLocked(k, cause, o)
+}
+
+func (c *Controller) enqueueLocked(k Key, cause observe.Cause, o workqueue.AddOptions) error {
 	t := c.termOf(k)
 	if t == nil {
 		return ErrNotWorking
 	}
 	c.observers.noteCause(k, cause)
-	c.loops.noteCause(k, cause)
+	if o.Author != workqueue.Other {
+		c.loops.noteCause(k, cause)
+	}
 	waits := t.state == listing || t.state == suspended
-	isDueNow := o == workqueue.AddOptions{Class: o.Class, Lane: o.Lane}
+	isDueNow := o == workqueue.AddOptions{Class: o.Class, Lane: o.Lane, Batch: o.Batch}
 	if waits && isDueNow {
 		t.hold(k, o) // in the queue too, it might run twice when the term opens
 		return nil
@@ -153,6 +159,24 @@ func (c *Controller) Enqueue(k Key, cause observe.Cause, o workqueue.AddOptions)
 // enqueue is like Enqueue. A key without a term is left to the next term.
 func (c *Controller) enqueue(k Key, cause observe.Cause, o workqueue.AddOptions) {
 	_ = c.Enqueue(k, cause, o)
+}
+
+// EnqueueChange makes a key dirty for a change of an object. batch is that of workqueue.AddOptions.
+func (c *Controller) EnqueueChange(k Key, cause observe.Cause, author workqueue.Author, batch string) {
+	c.enqueue(k, cause, workqueue.AddOptions{Author: author, Batch: batch})
+	c.DetectFight(k, cause, author)
+}
+
+// maxDirectKeys is the most keys of one event that wait in their own lanes.
+const maxDirectKeys = 8
+
+// BatchOf returns the workqueue.AddOptions.Batch for the keys of one event. Many of them share one lane, so that a
+// change of a single object does not wait behind them. Each namespace has its own batches.
+func BatchOf(cause observe.Cause, keys int) string {
+	if keys <= maxDirectKeys || cause.Kind == nil {
+		return ""
+	}
+	return cause.Kind.String() + "/" + cause.Key.Namespace
 }
 
 // routine has the options for work that no change has caused.
@@ -227,16 +251,25 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e untyped.Event) {
 		c.ReportChange(cause)
 	}
 	cause.Read = s.Read
+	batch := BatchOf(cause, len(keys))
 	for _, k := range keys {
 		switch {
 		case e.Cause != watch.CauseResync:
-			isOwn := c.options.IsOwn != nil && c.options.IsOwn(k, s, kind, e)
-			c.enqueue(k, cause, workqueue.AddOptions{Own: isOwn})
+			if author, isDecided := c.authorOf(k, cause); isDecided {
+				c.EnqueueChange(k, cause, author, batch)
+			}
 		case !c.mayBeFailing(k): // a resync ends no backoff, and wakes no parked key
 			c.enqueue(k, cause, ResyncOptions(s.Resync))
 		}
 	}
 	c.handleMappingError(e, err)
+}
+
+func (c *Controller) authorOf(k Key, cause observe.Cause) (author workqueue.Author, isDecided bool) {
+	if c.options.AuthorOf == nil {
+		return workqueue.Other, true
+	}
+	return c.options.AuthorOf(k, cause)
 }
 
 // mayBeFailing reports whether the last reconcile of a key has failed, or the running one still may.

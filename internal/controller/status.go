@@ -2,6 +2,9 @@ package controller
 
 import (
 	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/keystatus"
@@ -32,10 +35,31 @@ func (c *Controller) Status() observe.Status {
 			All: source.Informer.Store().All(),
 		})
 	}
-	if !s.Synced {
+	if s.Synced {
+		s.Waiting = describeStaleKind(s.Informers)
+	} else {
 		s.Waiting = WaitingFor(s.Informers)
 	}
 	return s
+}
+
+// describeStaleKind names a required kind that has no watch which follows the server, or returns "". The failure of one
+// namespace stops only the keys that need it.
+func describeStaleKind(informers []observe.Informer) string {
+	follows := map[schema.GroupKind]bool{}
+	for _, i := range informers {
+		isCurrent := func(w watch.PartStatus) bool { return !w.Stale && !w.Unavailable }
+		isDispensable := i.Options.Optional || i.Options.AllowStale
+		if isDispensable || !i.Reflector.Stale || slices.ContainsFunc(i.Watches, isCurrent) {
+			follows[i.Kind.GVK.GroupKind()] = true
+		}
+	}
+	for _, i := range informers {
+		if !follows[i.Kind.GVK.GroupKind()] {
+			return fmt.Sprintf("waiting for the stale cache of %s: %v", i.Name, i.Reflector.Reason)
+		}
+	}
+	return ""
 }
 
 // WaitingFor says why a controller with these informers is not synced.

@@ -126,6 +126,22 @@ type failureLog struct {
 	log    *slog.Logger
 	watch  string
 	reason string // the last one in the log; "" while the watch works
+	// isStale is set once the log has said that the cache is stale.
+	isStale bool
+}
+
+// stale logs once that a watch has failed for so long that its cache is out of date.
+func (l *failureLog) stale(reason error, isAllowed bool) {
+	if l.isStale {
+		return
+	}
+	l.isStale = true
+	l.reason = reason.Error()
+	message := "cache is stale; its readers wait until the watch works again"
+	if isAllowed {
+		message = "cache is stale; its readers get old objects, because AllowStale is set"
+	}
+	l.log.Warn(message, "watch", l.watch, "reason", l.reason)
 }
 
 func (l *failureLog) failed(err error) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -15,12 +14,13 @@ import (
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/reflector"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
 // These errors say that a store does not know an answer. Package informer documents them.
 var (
-	ErrNotSynced        = errors.New("the cache is not synced yet")
+	ErrNotSynced        = errors.New("the cache is not synced")
 	ErrKindMissing      = errors.New("the server does not have this optional kind")
 	ErrOutsideSelection = errors.New("outside of the watched selection")
 )
@@ -39,9 +39,7 @@ type Informer struct {
 	statusChanged chan struct{} // has a value after a change of the status
 	goroutines    sync.WaitGroup
 
-	// missedWrites counts the writes that the store may lack. missedWrite has a value after it has grown.
-	missedWrites atomic.Int64
-	missedWrite  chan struct{}
+	confirmations confirmations
 
 	// Factory.mu guards these fields.
 	users int                // calls of Acquire without a Release
@@ -60,21 +58,25 @@ func newInformer(f *Factory, id identity) *Informer {
 		factory:       f,
 		id:            id,
 		statusChanged: make(chan struct{}, 1),
-		missedWrite:   make(chan struct{}, 1),
 		indexUsers:    map[string]int{},
 	}
+	i.confirmations.log = f.log.With("watch", i.Source.Name())
+	i.confirmations.retries = map[string]*retries{}
+	logStatus := func() { chans.TrySignal(i.statusChanged) }
 	var scope *untyped.Scope
 	if id.rule != (Rule{}) {
 		i.scope = f.acquireScope(id.rule)
 		scope = i.scope.Scope
 	}
 	i.Informer = untyped.NewScoped(i.Source, scope, untyped.Options{
-		Optional: id.options.Optional,
-		Indexes:  map[string]untyped.IndexFunc{NamespaceIndex: indexByNamespace},
+		Optional:   id.options.Optional,
+		AllowStale: id.options.AllowStale,
+		Restores:   i.Source.Restores(),
+		Indexes:    map[string]untyped.IndexFunc{NamespaceIndex: indexByNamespace},
 		OnPanic: func(p *untyped.PanicError) {
 			f.log.Error("handler panicked", "error", p, "stack", string(p.Stack))
 		},
-		Reflector: reflector.Options{OnStatus: func(watch.Status) { chans.TrySignal(i.statusChanged) }},
+		Reflector: reflector.Options{OnStatus: func(watch.Status) { logStatus() }, OnStale: logStatus},
 	})
 	return i
 }
@@ -99,14 +101,15 @@ func (i *Informer) start() {
 		i.scope.start()
 	}
 	ctx, stop := context.WithCancel(context.Background())
+	i.confirmations.open(ctx)
 	unsubscribe := i.Source.Writes().Subscribe(i.id.kind.GVR.Group, subscriber{i})
 	i.stop = func() {
 		unsubscribe()
+		i.confirmations.close()
 		stop()
 	}
 	i.goroutines.Go(func() { _ = i.Run(ctx) }) // it ends only with ctx
 	i.goroutines.Go(func() { i.logProblems(ctx) })
-	i.goroutines.Go(func() { i.listAfterMissedWrites(ctx) })
 }
 
 // Release counts one user less. For the last user it stops the informer, and waits for its goroutines.
@@ -118,6 +121,7 @@ func (i *Informer) Release() {
 	if i.stop != nil {
 		i.stop()
 		i.goroutines.Wait()
+		i.confirmations.running.Wait()
 	}
 	if i.scope != nil {
 		i.factory.releaseScope(i.id.rule)
@@ -171,7 +175,7 @@ func (i *Informer) BeginReadAll() (end func(), err error) {
 	}
 	end, unreadable := i.Informer.BeginReadAll()
 	if unreadable != nil {
-		return nil, i.scopeError(unreadable)
+		return nil, i.scopeError(unreadable, "")
 	}
 	return end, nil
 }
@@ -184,7 +188,7 @@ func (i *Informer) BeginRead(namespace string) (end func(), err error) {
 	}
 	end, unreadable := i.Informer.BeginRead(namespace)
 	if unreadable != nil {
-		return nil, cmp.Or(i.checkRunning(), i.scopeError(unreadable))
+		return nil, cmp.Or(i.checkRunning(), i.scopeError(unreadable, namespace))
 	}
 	if err := i.checkReadableIn(namespace); err != nil {
 		end()
@@ -193,11 +197,61 @@ func (i *Informer) BeginRead(namespace string) (end func(), err error) {
 	return end, nil
 }
 
-func (i *Informer) scopeError(err *untyped.UnreadableError) error {
+// scopeError returns the error of a read of a namespace, or of all if that is "".
+func (i *Informer) scopeError(err *untyped.UnreadableError, namespace string) error {
 	if err.IsOutside {
 		return fmt.Errorf("%s: %w: %w", i.Source.Kind(), ErrOutsideSelection, err)
 	}
-	return fmt.Errorf("%s: %w: %w", i.Source.Kind(), ErrNotSynced, err)
+	return i.withWait(namespace, fmt.Errorf("%s: %w: %w", i.Source.Kind(), ErrNotSynced, err))
+}
+
+// waitError is an error with the wait after which a read can be repeated.
+type waitError struct {
+	error
+	unknown *untyped.UnknownError
+}
+
+// Unwrap lets errors.As find both.
+func (e *waitError) Unwrap() []error { return []error{e.error, e.unknown} }
+
+// withWait adds the wait for a namespace to an error.
+func (i *Informer) withWait(namespace string, err error) error {
+	return &waitError{err, &untyped.UnknownError{Message: err.Error(), Wait: i.WaitFor(namespace)}}
+}
+
+// The times for which reads block: see untyped.Patience. A reconcile soon gives its worker to other keys, and is
+// repeated when the answer is known. Other readers have nobody who would repeat them.
+var (
+	ReconcilePatience = untyped.Patience{ForWatch: 200 * time.Millisecond, ForRequest: time.Second, IsWorker: true}
+	ProgramPatience   = untyped.Patience{ForWatch: 5 * time.Second, ForRequest: 5 * time.Second}
+)
+
+// AwaitKnown is that of untyped.Informer, with an error that also wraps ErrNotSynced. It ignores a read of objects that
+// the informer cannot have.
+func (i *Informer) AwaitKnown(ctx context.Context, r untyped.Read, p untyped.Patience) error {
+	if !i.Source.Namespaced() {
+		r.Key.Namespace = ""
+	}
+	if !i.selectionCovers(r.Key) {
+		return nil
+	}
+	if unknown := i.Informer.AwaitKnown(ctx, r, p); unknown != nil {
+		return NotSynced(i.Source.Kind(), unknown)
+	}
+	return nil
+}
+
+// NotSynced returns the error of a read whose answer is not known.
+func NotSynced(kind kube.Kind, unknown *untyped.UnknownError) error {
+	return fmt.Errorf("%s: %w: %w", kind, ErrNotSynced, unknown)
+}
+
+// selectionCovers reports whether the Source can have an object of a key. A key without a name stands for its namespace.
+func (i *Informer) selectionCovers(k watch.Key) bool {
+	if k.Name != "" {
+		return i.Source.Covers(k)
+	}
+	return k.Namespace == "" || i.Source.CoversNamespace(k.Namespace)
 }
 
 // IsOutsideScope reports whether an error is about a namespace outside of an informer's scope.
@@ -226,30 +280,27 @@ func (i *Informer) checkReadableIn(namespace string) error {
 		return err
 	}
 	if reason := i.Unavailable(namespace); reason != nil {
-		return i.unavailableError(reason)
-	}
-	if i.HasMissedWrite() {
-		return fmt.Errorf("%s: %w: it may lack a write of this process, and lists again", i.Source.Name(), ErrNotSynced)
+		return i.unavailableError(reason, namespace)
 	}
 	select {
 	case <-i.Synced():
 		return nil
 	default:
-		return fmt.Errorf("%s: %w", i.Source.Name(), ErrNotSynced)
+		return i.withWait(namespace, fmt.Errorf("%s: %w", i.Source.Name(), ErrNotSynced))
 	}
 }
 
 // unavailableError returns the error of a read of an optional kind. It does not wrap the reason, because
 // apierrors.IsNotFound must not report true for it.
-func (i *Informer) unavailableError(reason *watch.Error) error {
+func (i *Informer) unavailableError(reason *watch.Error, namespace string) error {
 	if reason.Type == watch.ErrorNotFound {
 		return fmt.Errorf("%s: %w", i.id.kind.GVK.GroupKind(), ErrKindMissing)
 	}
-	return fmt.Errorf("%s: %w: %s", i.Source.Name(), ErrNotSynced, reason.Message)
+	return i.withWait(namespace, fmt.Errorf("%s: %w: %s", i.Source.Name(), ErrNotSynced, reason.Message))
 }
 
 // Get returns an object. If the object does not exist, apierrors.IsNotFound reports true for the error.
-// If the selection may leave it out, the error wraps ErrOutsideSelection. See also CheckReadable.
+// If the selection may leave it out, the error wraps ErrOutsideSelection. See also CheckReadable and AwaitKnown.
 func (i *Informer) Get(k watch.Key) (*watch.Object, error) {
 	kind := i.Source.Kind()
 	if !kind.Namespaced {
@@ -311,6 +362,9 @@ func (i *Informer) logWatches(before map[string]*failureLog) map[string]*failure
 			log.missing()
 		} else if !isExpectedFailure(w.Status) {
 			log.failed(w.Reason)
+		}
+		if w.Stale && !w.Unavailable {
+			log.stale(w.Reason, i.id.options.AllowStale)
 		}
 	}
 	return logs

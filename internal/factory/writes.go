@@ -5,17 +5,19 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/watch"
 )
 
-// subscriber shows the writes of the process to the readers of an informer. It implements writes.Subscriber.
+// subscriber shows the writes of the process to the readers of an informer. It implements writes.Subscriber. For each
+// write it takes the first of three ways that works:
+//
+//   - The response shows the new state. The store gets it at once.
+//   - The watch is certain to bring it. Its readers wait for that.
+//   - Only the server knows it. Its readers wait for a small list: see confirm.go.
 type subscriber struct{ *Informer }
-
-// readThroughTimeout limits the request that follows a write whose response does not show the new state.
-const readThroughTimeout = 10 * time.Second
 
 // Resource implements writes.Subscriber.
 func (s subscriber) Resource() string { return s.Source.Kind().GVR.Resource }
@@ -27,61 +29,67 @@ func (s subscriber) Current(k watch.Key) *watch.Object {
 }
 
 // Apply implements writes.Subscriber.
-func (s subscriber) Apply(ctx context.Context, w *writes.Write, before *watch.Object) {
-	if !s.covers(w.Key) || s.applyResponse(w, before) {
+func (s subscriber) Apply(w *writes.Write, before *watch.Object) {
+	if !s.covers(w.Key) {
 		return
 	}
-	var deleted []watch.Key
-	for _, item := range w.Items {
-		deleted = append(deleted, item.Key)
+	isHandled := false
+	switch w.Effect {
+	case writes.Removed:
+		isHandled = s.applyRemoval(w)
+	case writes.Stored:
+		isHandled = s.applyObject(w, before)
+	case writes.Scaled:
+		isHandled = s.awaitVersion(w, before, !s.Source.SelectsByContent())
+	case writes.DeletedItems:
+		isHandled = s.awaitDeletions(w)
 	}
-	ctx, cancel := context.WithTimeout(ctx, readThroughTimeout)
-	defer cancel()
-	if err := s.Source.ReadThrough(ctx, s.Informer.Informer, w.Key, deleted...); err != nil {
-		s.factory.log.Warn("cannot read the result of a write, listing again", "watch", s.Source.Name(), "key", w.Key, "reason", err)
-		s.missedWrites.Add(1)
-		chans.TrySignal(s.missedWrite)
+	if !isHandled {
+		s.askServer(w, describe(w, before), 0)
 	}
 }
 
 // covers reports whether the informer can have an object of a key. A key without a name stands for its namespace.
 func (s subscriber) covers(k watch.Key) bool {
-	if !s.Observes(k.Namespace) {
+	return s.Observes(k.Namespace) && s.selectionCovers(k)
+}
+
+// describe says which readers a write concerns.
+func describe(w *writes.Write, before *watch.Object) untyped.Write {
+	described := untyped.Write{Key: w.Key}
+	if w.Key.Name == "" && w.Sent != nil {
+		described.NamePrefix = w.Sent.GenerateName[:min(len(w.Sent.GenerateName), maxGeneratedPrefix)]
+	}
+	if w.Deletes() || w.Subresource == "scale" {
+		described.Metadata = before
+	}
+	return described
+}
+
+// maxGeneratedPrefix is the length to which the server cuts metadata.generateName.
+const maxGeneratedPrefix = 58
+
+// applyRemoval hides a removed object. Without any of its versions, the watch may still bring earlier objects of the name.
+func (s subscriber) applyRemoval(w *writes.Write) (isHandled bool) {
+	if w.Version == 0 {
 		return false
 	}
-	if k.Name != "" {
-		return s.Source.Covers(k)
-	}
-	return k.Namespace == "" || s.Source.CoversNamespace(k.Namespace)
+	s.ObserveRemoval(w.Key, w.UID, w.Version)
+	return true
 }
 
-// applyResponse passes the response of a write to the store. It returns false if the response is not enough.
-func (s subscriber) applyResponse(w *writes.Write, before *watch.Object) bool {
-	switch w.Effect {
-	case writes.Removed:
-		if before == nil || before.UID() != w.UID { // the watch may still bring earlier objects of the name
-			return false
-		}
-		s.ObserveRemoval(before)
-		return true
-	case writes.Stored:
-		return s.applyObject(w)
-	}
-	return false
-}
-
-func (s subscriber) applyObject(w *writes.Write) bool {
+func (s subscriber) applyObject(w *writes.Write, before *watch.Object) (isHandled bool) {
 	// Some servers answer the removal of the last finalizer with the state before it.
 	mayBeRemoved := w.Object.Deleting() && w.IsNoOp && w.Method != http.MethodDelete
-	if mayBeRemoved || !s.canStore(w) {
+	if mayBeRemoved {
 		return false
 	}
-	selected, certain := s.Source.Selects(w.Object)
+	selected, certain := s.selects(w, w.Object)
 	switch {
-	case !certain:
-		return false
-	case !selected:
+	case certain && !selected:
 		s.ObserveAbsence(w.Key, w.Version)
+	case !certain || !s.canStore(w, w.Object):
+		return s.awaitVersion(w, before, certain)
 	case s.id.options.DropManagedFields:
 		s.Observe(s.Source.ApplyView((*watch.Object)((*wire.Object)(w.Object).WithoutManagedFields())))
 	default:
@@ -90,12 +98,20 @@ func (s subscriber) applyObject(w *writes.Write) bool {
 	return true
 }
 
-// canStore reports whether the object of a write has all that the informer's readers decode.
-func (s subscriber) canStore(w *writes.Write) bool {
+// selects is listwatch.Source.Selects for an object in the response to a write.
+func (s subscriber) selects(w *writes.Write, object *watch.Object) (selected, certain bool) {
+	if s.canStore(w, object) {
+		return s.Source.Selects(object)
+	}
+	return s.Source.SelectsByMetadata(object)
+}
+
+// canStore reports whether an object in the response to a write has all that the informer's readers decode.
+func (s subscriber) canStore(w *writes.Write, object *watch.Object) bool {
 	kind := s.Source.Kind()
 	options := s.id.options
 	readsProtobuf := kind.Protobuf && !options.JSON && !options.AnyVersion
-	if (*wire.Object)(w.Object).Encoding() == wire.Protobuf && !readsProtobuf {
+	if (*wire.Object)(object).Encoding() == wire.Protobuf && !readsProtobuf {
 		return false
 	}
 	if w.MetadataOnly && !options.MetadataOnly {
@@ -104,24 +120,72 @@ func (s subscriber) canStore(w *writes.Write) bool {
 	return w.Resource.Version == kind.GVR.Version
 }
 
-// HasMissedWrite reports whether the store may lack a write of this process. A new list ends that.
-func (i *Informer) HasMissedWrite() bool { return i.missedWrites.Load() > 0 }
+// selectionTimeout is how long the watch has for the new state of an object that was selected before the write. If
+// the object has left the selection meanwhile, no event may ever come.
+const selectionTimeout = 5 * time.Second
 
-// listAfterMissedWrites lists again whenever the result of a write could not be read, until ctx ends.
-func (i *Informer) listAfterMissedWrites(ctx context.Context) {
-	for {
-		select {
-		case <-i.missedWrite:
-		case <-ctx.Done():
-			return
-		}
-		missed := i.missedWrites.Load()
-		if missed == 0 {
-			continue
-		}
-		if i.Refresh(ctx) != nil {
-			return
-		}
-		i.missedWrites.Add(-missed)
+// awaitVersion lets readers wait until the watch has the version of a write. isSelected says that it will get it.
+func (s subscriber) awaitVersion(w *writes.Write, before *watch.Object, isSelected bool) (isHandled bool) {
+	described := describe(w, before)
+	described.Version = w.Version
+	wasSelected := before != nil && before.UID() == w.UID
+	switch {
+	case w.Version == 0:
+		return false
+	case isSelected:
+		s.AddDoubt(described)
+	case wasSelected:
+		s.askServer(w, described, selectionTimeout)
+	default:
+		s.askServer(w, described, 0)
 	}
+	return true
+}
+
+// awaitDeletions lets the readers of each item of a collection wait until the watch shows it as gone or terminating.
+func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
+	removesAtOnce := !w.IsOfNamespaces()
+	for _, item := range w.Items {
+		version := (*wire.Object)(item).Version().Number()
+		selected, certain := s.selects(w, item)
+		changesGracePeriod := item.Deleting() && w.SetsGracePeriod
+		switch {
+		case version == 0, !certain, changesGracePeriod:
+			return false
+		case !selected:
+			if s.covers(item.Key()) {
+				s.ObserveAbsence(item.Key(), version)
+			}
+		default:
+			uid := item.UID()
+			isOutdated := func(o *watch.Object) bool {
+				if o.UID() != uid {
+					return false
+				}
+				return !o.Deleting() || removesAtOnce && writes.IsBeingRemoved(o)
+			}
+			s.AddDoubt(untyped.Write{Key: item.Key(), Metadata: item, Version: version, IsOutdated: isOutdated})
+		}
+	}
+	return true
+}
+
+// askServer lets the readers of a write wait for a list of its objects, which is sent after a delay.
+func (s subscriber) askServer(w *writes.Write, described untyped.Write, delay time.Duration) {
+	doubt := s.AddDoubt(described)
+	if doubt == nil {
+		return
+	}
+	k := w.Key
+	created := w.Sent
+	var deleted []watch.Key
+	for _, item := range w.Items {
+		deleted = append(deleted, item.Key().Clone())
+	}
+	s.confirmations.start(doubt, k, delay, func(ctx context.Context) error {
+		if k.Name == "" && created != nil {
+			return s.Source.ReadCreated(ctx, s.Informer.Informer, k.Namespace, created.Labels)
+		}
+		return s.Source.ReadThrough(ctx, s.Informer.Informer, k, deleted...)
+	})
 }

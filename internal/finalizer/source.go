@@ -61,6 +61,7 @@ func (f *Finalizer) AddSource(selection *listwatch.Source, watchKind Watch) erro
 // wholeKind returns options for the metadata of all objects that may ever have been selected.
 func wholeKind(selected kube.SourceOptions) kube.SourceOptions {
 	whole := kube.SourceOptions{Namespace: selected.Namespace, MetadataOnly: true, DropManagedFields: true, AnyVersion: selected.AnyVersion}
+	whole.AllowStale = selected.AllowStale
 	if selector, err := fields.ParseSelector(selected.FieldSelector); err == nil {
 		if name, named := selector.RequiresExactMatch("metadata.name"); named { // a Role may allow only this name
 			whole.FieldSelector = selectName(name)

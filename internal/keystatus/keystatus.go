@@ -77,6 +77,11 @@ func describe[T comparable](e *workqueue.Entry[T], workers int) observe.KeyStatu
 		if workers > 0 {
 			s.Wait = e.WorkAhead / time.Duration(workers)
 		}
+	case e.Waiting:
+		s.State = observe.Waiting
+	case e.Failed != nil && e.Failed.Outcome == workqueue.Parked: // it has perhaps changed its object itself
+		s.State = observe.Parked
+		s.Since = endOf(e.Failed)
 	case e.Failed != nil && e.Failed.Outcome == workqueue.Retried:
 		s.State = observe.Retrying
 		s.Since = endOf(e.Failed)

@@ -130,11 +130,20 @@ func (s *Source) SelectsByContent() bool {
 	return s.selection.labels != nil || len(s.selection.byContent) > 0
 }
 
+// SelectsByMetadata is like Selects, but looks only at the key and the labels. So the object may be in another version
+// of the API.
+func (s *Source) SelectsByMetadata(object *watch.Object) (selected, certain bool) {
+	if !s.Covers(object.Key()) || s.selection.labels != nil && !s.selection.labels.Matches((*wire.Object)(object).Labels()) {
+		return false, true
+	}
+	return true, len(s.selection.byContent) == 0
+}
+
 // Selects reports whether the Source selects an object. certain is false if the object lacks a field
 // of the field selector: only the server knows its value then.
 func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
-	if !s.Covers(object.Key()) || s.selection.labels != nil && !s.selection.labels.Matches((*wire.Object)(object).Labels()) {
-		return false, true
+	if selected, certain = s.SelectsByMetadata(object); certain {
+		return selected, true
 	}
 	terms := s.termsFor((*wire.Object)(object))
 	certain = len(terms) == len(s.selection.byContent)

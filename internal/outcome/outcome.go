@@ -12,6 +12,8 @@ var (
 	ErrSkipped = errors.New("the item was skipped")
 	// ErrInterrupted queues the item again. It keeps its tries.
 	ErrInterrupted = errors.New("the run was interrupted")
+	// ErrWaiting says that a cache cannot answer yet. The item keeps its tries, and the controller adds it again.
+	ErrWaiting = errors.New("the item waits for a cache")
 	// ErrAgain retries the item after the backoff. It is no failure.
 	ErrAgain = errors.New("the run asked for a retry")
 )

@@ -19,6 +19,8 @@
 //   - If a later page fails, a list without pages follows.
 //   - If lists have no version, a list precedes each watch.
 //   - 401, 403 and broken connections: retry with a growing pause. The status has the reason.
+//   - After a refused connection the reflector asks for the server's version, which a restore from a backup lowers.
+//   - After 40 s of failures the sink is stale: see watch.Status.Stale.
 //   - 404: the server does not have the kind. Ask rarely, or when the source reports that the
 //     kind exists (Awaiter).
 //   - An optional kind counts as synced while it is missing or forbidden: see Options.OnUnavailable.

@@ -16,6 +16,8 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	switch {
 	case m.phase == watch.PhaseWatching:
 		m.handleWatchFailure(err, now, out)
+	case m.isStillUnreachable(err):
+		m.retryAfterFailure(err, out)
 	case m.phase == watch.PhaseChecking:
 		m.skipVersionCheck(now, out)
 	case m.needsListFallback(err):
@@ -39,9 +41,27 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 		}
 		m.list.unpaged = m.list.unpaged || m.list.token != ""
 		m.list.cached = m.phase == watch.PhaseListing && !m.synced && m.list.read == "" && err.Code >= 500
-		m.list.fallback = m.list.cached || (m.phase == watch.PhaseStreaming || allowsEarlyRetry(err)) && !errors.Is(err, syscall.ECONNREFUSED)
+		m.list.fallback = m.list.cached || m.retriesWithoutStreaming(err)
 		m.retryAfterFailure(err, out)
 	}
+}
+
+// retriesWithoutStreaming reports whether the retry of a failed list is a LIST. After a single 429 it is not, because
+// that costs an overloaded server more than a streaming list.
+func (m *machine) retriesWithoutStreaming(err *watch.Error) bool {
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return false
+	case m.phase != watch.PhaseStreaming:
+		return allowsEarlyRetry(err)
+	}
+	return err.Type != watch.ErrorTooManyRequests || m.failures > 0
+}
+
+// isStillUnreachable reports whether err ends the check that follows a refused connection. The check is then repeated.
+func (m *machine) isStillUnreachable(err *watch.Error) bool {
+	isCheck := m.phase == watch.PhaseChecking && m.refusal == nil
+	return isCheck && m.wasUnreachable && errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // suspendIfOptional lets the users of an optional kind go on without it.
@@ -129,6 +149,9 @@ func versionRefused(kind watch.ErrorType) bool {
 // refuses the version, a list follows. Earlier failures do not make its pause
 // longer, because the server works.
 func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effects) {
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		m.wasUnreachable = true
+	}
 	switch {
 	case versionRefused(err.Type):
 		m.consistent = m.consistent || err.Type != watch.ErrorExpired

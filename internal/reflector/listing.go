@@ -221,6 +221,7 @@ func (m *machine) finishList(version wire.Version, now time.Time, out *effects) 
 	m.failures = 0
 	m.retries = 0
 	m.silence = 0
+	m.wasUnreachable = false
 	m.graceEnd = time.Time{}
 	m.wasMissing = false
 	if incomplete {

@@ -51,6 +51,9 @@ type machine struct {
 	refusals int
 	// refusal is the error of the last of them, during the check that follows it.
 	refusal *watch.Error
+	// wasUnreachable is set from a watch whose connection was refused until the server's version is known again. A restore
+	// from a backup restarts the server, and its versions may soon pass the old ones.
+	wasUnreachable bool
 	// polling is set while lists work and watches do not. A list then follows each failed watch.
 	polling bool
 	// opened is when the running request was sent.

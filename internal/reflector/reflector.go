@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gocampus/hark/internal/protocol"
@@ -17,9 +18,10 @@ type Reflector struct {
 	source  protocol.Source
 	sink    Sink
 	options Options
+	isStale atomic.Bool
 
 	mu      sync.Mutex
-	status  watch.Status // without ResourceVersion, which is resume
+	status  watch.Status // without ResourceVersion, which is resume, and without Stale
 	resume  wire.Version
 	synced  chan struct{}
 	stopped chan struct{} // closed when Run has ended
@@ -43,6 +45,9 @@ func (r *Reflector) Run(ctx context.Context) error {
 	r.markStarted()
 	defer func() {
 		l.flushAndCloseRequest()
+		if l.endFailure != nil {
+			l.endFailure()
+		}
 		close(r.stopped)
 		r.updateStatus(func(s *watch.Status) {
 			s.Phase = watch.PhaseStopped
@@ -89,6 +94,8 @@ type loop struct {
 	contradicts  bool // the last event contradicts the sink
 	counts       watch.Counts
 	last         time.Time
+	// endFailure is set from a failure until the next success. It stops the timer that makes the sink stale.
+	endFailure func()
 }
 
 // nextInput waits for the next input of the running request or pause.
@@ -121,6 +128,7 @@ func (l *loop) step(ctx context.Context, in input) {
 	l.faulted = false
 	news := in.kind == received || in.kind == pageEnded && l.m.phase != watch.PhaseChecking && !l.m.polling ||
 		in.kind == closed && l.m.watchEndIsNormal(now)
+	isCurrent := l.endFailure != nil && l.provesCurrent(in, now)
 	l.recordInput(in, now)
 	var out effects
 	l.m.step(in, now, &out)
@@ -130,6 +138,9 @@ func (l *loop) step(ctx context.Context, in input) {
 	}
 	if l.guard != nil {
 		l.guard.setDeadline(l.m.deadline)
+	}
+	if isCurrent {
+		l.noteSuccess()
 	}
 	if !quiet || !in.event.More { // the next read may wait
 		l.r.sink.Flush()
@@ -215,6 +226,7 @@ func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
 func (l *loop) reportFailure(err *watch.Error) {
 	l.r.sink.Flush()
 	l.faulted = true
+	l.noteFailure(err)
 	if !isKindMissing(err) || !isKindMissing(l.reason) || l.reason.Err == nil && err.Err != nil {
 		l.reason = err
 	}
@@ -243,6 +255,7 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 			l.counts.Relists++
 		}
 		l.r.sink.Commit(e.version, e.keep)
+		l.noteSuccess()
 		l.r.releaseRefreshWaiters()
 	case suspend:
 		l.r.options.OnUnavailable(e.err)

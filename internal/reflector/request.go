@@ -49,7 +49,8 @@ func (l *loop) nextItem() input {
 
 func (l *loop) nextEvent() input {
 	read := l.stream.Next
-	if l.reason != nil && l.m.phase == watch.PhaseWatching && !l.m.relistPending() {
+	awaitsRecovery := l.endFailure != nil || l.reason != nil && !l.m.relistPending()
+	if awaitsRecovery && l.m.phase == watch.PhaseWatching {
 		read = l.readEventAfterFailure
 	}
 	event, err := read()
@@ -78,6 +79,7 @@ func (l *loop) readEventAfterFailure() (event protocol.Event, err error) {
 	select {
 	case <-came:
 	case <-quiet.C:
+		l.noteSuccess()
 		l.clearFailure()
 		l.publishState()
 		<-came

@@ -14,6 +14,7 @@ func (r *Reflector) Status() watch.Status {
 	defer r.mu.Unlock()
 	status := r.status
 	status.ResourceVersion = r.resume.String()
+	status.Stale = r.IsStale()
 	return status
 }
 

@@ -21,8 +21,10 @@ func (m *machine) openWatch(now time.Time, out *effects) {
 // then begins with all objects and cannot resume, so a list precedes each one.
 func (m *machine) listHadNoVersion() bool { return m.resume == wire.Version{} }
 
-// versionCheckDue reports whether watches have been silent for so long that a check precedes the next one.
-func (m *machine) versionCheckDue() bool {
+// versionCheckDue reports whether a check precedes the next watch: after a long silence, or a server that was gone.
+func (m *machine) versionCheckDue() bool { return m.wasUnreachable || m.hasBeenSilent() }
+
+func (m *machine) hasBeenSilent() bool {
 	if m.noBookmarks {
 		return m.silence >= 12*m.tuning.idle
 	}
@@ -33,14 +35,15 @@ func (m *machine) versionCheckDue() bool {
 // that version may be lower than the one to resume from. The server then keeps a watch open
 // and silent, as for a kind without changes. After failed watches a check shows whether lists work.
 func (m *machine) openVersionCheck(now time.Time, out *effects) {
+	m.noBookmarks = !m.bookmarks && m.refusal == nil && m.hasBeenSilent()
 	m.silence = 0
-	m.noBookmarks = !m.bookmarks && m.refusal == nil
 	m.startDeadlines(watch.PhaseChecking, now, m.tuning.initialIdle, m.tuning.initialIdle)
 	out.add(effect{kind: openList, list: protocol.ListOptions{Limit: 1}})
 }
 
 // handleVersionCheck handles the response of a check.
 func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *effects) {
+	m.wasUnreachable = false
 	switch {
 	case version.Older(m.resume):
 		m.consistent = true
@@ -64,7 +67,11 @@ func (m *machine) skipVersionCheck(now time.Time, out *effects) {
 		m.retryAfterFailure(refusal, out)
 		return
 	}
-	m.openNextRequest(now, out)
+	if m.listDue(now) {
+		m.openNextRequest(now, out)
+		return
+	}
+	m.openWatch(now, out)
 }
 
 // handleEvent handles an event of a watch.
@@ -95,6 +102,7 @@ func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 func (m *machine) recordProgress(version wire.Version, now time.Time, out *effects) {
 	m.progress = true
 	m.silence = 0
+	m.wasUnreachable = false
 	m.resetFailures()
 	m.extendDeadline(now, m.tuning.idle)
 	if !m.listHadNoVersion() && version != (wire.Version{}) && version.Number() >= m.resume.Number() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gocampus/hark/internal/protocol"
 	"github.com/gocampus/hark/internal/reflector"
+	"github.com/gocampus/hark/internal/restore"
 	"github.com/gocampus/hark/internal/untyped/internal/store"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -23,6 +24,10 @@ type Options struct {
 	Reflector reflector.Options
 	// Optional is that of kube.SourceOptions: see Informer.Unavailable.
 	Optional bool
+	// AllowStale is that of kube.SourceOptions: see Informer.CheckKnown.
+	AllowStale bool
+	// Restores is told when the server has gone back, and makes the informer list when another one reports that. It may be nil.
+	Restores *restore.Notifier
 	// Indexes of the store, by name.
 	Indexes map[string]IndexFunc
 	// OnPanic is called for each panic of a handler, in its goroutine. The handler gets the
@@ -38,6 +43,10 @@ type Informer struct {
 	only   *watcher
 	parts  *partSet
 	synced chan struct{} // the result of Synced if the informer has a scope
+
+	doubts doubts
+	// readability is notified when a watch has listed, or is no longer stale.
+	readability signals
 
 	// writing is shared by all that change a store. AddIndex holds it alone. It is taken before mu.
 	writing sync.RWMutex
@@ -68,11 +77,12 @@ const (
 // does nothing before Run.
 func New(source protocol.Source, o Options) *Informer {
 	i := newInformer(o)
-	i.only = newWatcher(i)
+	i.only = newWatcher(i, "")
+	tuning := i.options.Reflector
 	if o.Optional {
-		o.Reflector.OnUnavailable = i.only.sink.suspend
+		tuning.OnUnavailable = i.only.sink.suspend
 	}
-	i.only.reflector = reflector.New(source, i.only.sink, o.Reflector)
+	i.only.reflector = reflector.New(source, i.only.sink, tuning)
 	return i
 }
 
@@ -80,6 +90,13 @@ func newInformer(o Options) *Informer {
 	i := &Informer{options: o, indexes: map[string]IndexFunc{}, synced: make(chan struct{}), ended: make(chan struct{})}
 	i.store.informer = i
 	maps.Copy(i.indexes, o.Indexes)
+	i.options.Reflector.Consistent = !o.AllowStale
+	i.options.Reflector.OnStale = func() {
+		i.readability.notify()
+		if o.Reflector.OnStale != nil {
+			o.Reflector.OnStale()
+		}
+	}
 	return i
 }
 
@@ -177,19 +194,27 @@ func (i *Informer) ObserveAbsence(k watch.Key, version uint64) bool {
 	return i.observe(k, func(w *store.Writer) bool { return w.ObserveAbsence(k, version) })
 }
 
-// ObserveRemoval hides an object that the server has removed from the readers of the Store. last is any state of it.
-func (i *Informer) ObserveRemoval(last *watch.Object) {
-	for _, w := range i.watchersFor(last.Key().Namespace) {
-		w.sink.writer.ObserveRemoval((*wire.Object)(last))
-	}
+// ObserveRemoval hides an object that the server has removed from the readers of the Store. version is that of any of
+// its states.
+func (i *Informer) ObserveRemoval(k watch.Key, uid string, version uint64) {
+	i.observe(k, func(w *store.Writer) bool {
+		w.ObserveRemoval(k, uid, version)
+		return true
+	})
 }
 
+// observe changes the overlay of each watcher of a key. A full overlay is replaced by a list.
 func (i *Informer) observe(k watch.Key, add func(*store.Writer) bool) (isNews bool) {
 	i.writing.RLock()
 	defer i.writing.RUnlock()
 	for _, w := range i.watchersFor(k.Namespace) {
 		if add(w.sink.writer) {
 			isNews = true
+		}
+		if w.sink.writer.OverlayIsFull() {
+			i.doubtAll(w, reasonBehind)
+			w.sink.writer.DropOverlay()
+			i.doubtAll(w, reasonBehind) // a list that has begun in between would lack what was dropped
 		}
 	}
 	return isNews
@@ -227,6 +252,9 @@ func (i *Informer) RemoveIndex(name string) {
 func (i *Informer) Run(ctx context.Context) error {
 	if err := i.start(ctx); err != nil {
 		return err
+	}
+	if i.options.Restores != nil {
+		defer i.options.Restores.Listen(i.listAfterRestore)()
 	}
 	if i.parts == nil {
 		_ = i.only.reflector.Run(ctx) // it returns only the cause of ctx

@@ -19,10 +19,23 @@ type storeSink struct {
 	synced   bool // it has had one list
 	// unavailable is set from a call of suspend until the end of the next list.
 	unavailable atomic.Pointer[watch.Error]
+
+	// listsBegun counts the consistent lists. listsEnded is the number of the last one that was complete, or has found
+	// an optional kind unavailable.
+	listsBegun, listsEnded atomic.Uint64
+	// These describe the running list. hasReturned: it has an object that this process has removed. hasOlder: it has an
+	// older version of a stored object.
+	isConsistent, hasReturned, hasOlder bool
 }
 
 // Begin implements reflector.Sink.
 func (s *storeSink) Begin(newest bool) {
+	if newest {
+		s.listsBegun.Add(1)
+	}
+	s.isConsistent = newest
+	s.hasReturned = false
+	s.hasOlder = false
 	s.stale.beginList(s.writer.Version())
 	s.writer.BeginList(newest)
 }
@@ -31,12 +44,17 @@ func (s *storeSink) Begin(newest bool) {
 func (s *storeSink) Put(object *wire.Object) (stale bool) {
 	s.informer.writing.RLock()
 	defer s.informer.writing.RUnlock()
-	plan := s.writer.Prepare(object, true)
-	if plan.Outcome == store.Stored && s.stale.deferIfStale(plan.Old, plan.New) {
-		return plan.Old != nil
+	if s.writer.IsRemoved(object) {
+		s.hasReturned = true
 	}
-	s.storeAndNotify(plan, s.listCause())
-	return false
+	plan := s.writer.Prepare(object, true)
+	isDeferred := plan.Outcome == store.Stored && s.stale.deferIfStale(plan.Old, plan.New)
+	if !isDeferred {
+		s.storeAndNotify(plan, s.listCause())
+	} else if plan.Old != nil {
+		s.hasOlder = true
+	}
+	return s.hasReturned || s.hasOlder
 }
 
 // listCause returns the cause of changes in a list.
@@ -105,6 +123,10 @@ func (s *storeSink) applyDelete(final *wire.Object) (follows bool) {
 
 // Commit implements reflector.Sink.
 func (s *storeSink) Commit(version wire.Version, keep bool) {
+	wentBack := s.hasReturned || s.hasOlder || version.Older(s.writer.Version())
+	if restores := s.informer.options.Restores; restores != nil && s.isConsistent && wentBack {
+		restores.Report()
+	}
 	s.informer.writing.RLock()
 	defer s.informer.writing.RUnlock()
 	cause := s.listCause()
@@ -120,13 +142,19 @@ func (s *storeSink) Commit(version wire.Version, keep bool) {
 	}
 	s.writer.Advance(version)
 	wasUnavailable := s.unavailable.Swap(nil) != nil
-	s.markSynced(observed || wasUnavailable)
+	s.markSynced(observed || wasUnavailable || s.hasReturned)
+	if s.isConsistent {
+		s.listsEnded.Store(s.listsBegun.Load())
+	}
+	s.informer.readability.notify()
 }
 
 // suspend handles a list that has found an optional kind unavailable.
 func (s *storeSink) suspend(reason *watch.Error) {
 	before := s.unavailable.Swap(reason)
 	isNews := before == nil || before.Type != reason.Type
+	s.writer.DropOverlay() // nobody reads it, and the next list is consistent
+	s.listsEnded.Store(s.listsBegun.Load())
 	s.markSynced(isNews && s.synced)
 }
 
@@ -185,6 +213,7 @@ func (s *storeSink) Advance(version wire.Version) {
 
 // Flush implements reflector.Sink.
 func (s *storeSink) Flush() {
+	s.informer.settleDoubts()
 	s.informer.mu.Lock()
 	defer s.informer.mu.Unlock()
 	s.informer.wakeHandlers()

@@ -28,6 +28,7 @@ func (i *Informer) Status() watch.InformerStatus {
 		s.IndexFailures += stored.IndexFailures
 		s.LastIndexError = cmp.Or(stored.LastIndexError, s.LastIndexError)
 	}
+	s.Unconfirmed = len(i.doubts.all())
 	for _, r := range handlers {
 		s.Handlers = append(s.Handlers, r.Status())
 	}
@@ -83,6 +84,7 @@ func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
 		all.Phase = watch.PhaseWatching
 	}
 	all.Synced = isSynced
+	all.Stale = slices.ContainsFunc(watches, func(w watch.PartStatus) bool { return w.Stale })
 	all.Counts = counts
 	return all, watches
 }

@@ -22,23 +22,23 @@ import (
 
 // watcher is one list and watch with its store. An informer without a scope has one.
 type watcher struct {
+	namespace string // "" unless it is that of one namespace of a scope
 	store     *store.Store
 	sink      *storeSink
 	reflector *reflector.Reflector
 }
 
 // newWatcher returns a watcher without a reflector. The caller holds Informer.writing, unless the informer is new.
-func newWatcher(i *Informer) *watcher {
+func newWatcher(i *Informer, namespace string) *watcher {
 	s, writer := store.New(storeOptions(i.indexes))
-	return &watcher{store: s, sink: &storeSink{informer: i, writer: writer}}
+	return &watcher{namespace: namespace, store: s, sink: &storeSink{informer: i, writer: writer}}
 }
 
 // scopedWatcher is a watcher that stores only some parts. It is the source and the sink of its reflector, and
 // passes the objects of these parts on.
 type scopedWatcher struct {
 	*watcher
-	set       *partSet
-	namespace string // "" for the shared watcher
+	set *partSet
 	// isRequired is set if the parts cannot have watches of their own. The watcher then also runs without parts,
 	// so the informer is synced only if it may list.
 	isRequired bool
@@ -71,7 +71,7 @@ const maxPartBackoff = 10 * time.Second
 const forbiddenGrace = 4 * time.Second
 
 func newScopedWatcher(s *partSet, namespace string, isRequired bool) *scopedWatcher {
-	w := &scopedWatcher{watcher: newWatcher(s.informer), set: s, namespace: namespace, isRequired: isRequired}
+	w := &scopedWatcher{watcher: newWatcher(s.informer, namespace), set: s, isRequired: isRequired}
 	o := s.informer.options.Reflector
 	onStatus := o.OnStatus
 	o.OnStatus = func(status watch.Status) {
@@ -87,7 +87,9 @@ func newScopedWatcher(s *partSet, namespace string, isRequired bool) *scopedWatc
 		o.ForbiddenGrace = forbiddenGrace
 		o.OnlyForbidden = !s.informer.options.Optional
 	}
-	o.Consistent = chans.IsClosed(s.informer.synced) // its namespaces may have been read before, also by another process
+	if chans.IsClosed(s.informer.synced) { // its namespaces may have been read before, also by another process
+		o.Consistent = true
+	}
 	w.whole = s.source
 	if namespace != "" {
 		w.whole = s.source.InNamespace(namespace)

@@ -28,6 +28,11 @@ type Request struct {
 // Deletes reports whether the request is a deletion or an eviction.
 func (r *Request) Deletes() bool { return r.Method == http.MethodDelete || r.Subresource == "eviction" }
 
+// IsOfNamespaces reports whether the request is for Namespaces, which also have finalizers in their spec.
+func (r *Request) IsOfNamespaces() bool {
+	return r.Resource.GroupResource() == schema.GroupResource{Resource: "namespaces"}
+}
+
 // unchanging are the subresources whose requests change no object. Most of them open streams.
 var unchanging = []string{"attach", "exec", "portforward", "proxy", "token"}
 
@@ -99,13 +104,13 @@ func requestBody(sent *http.Request) (body []byte, ok bool) {
 	return body, err == nil && len(body) < maxBody
 }
 
-// isDryRun reads the options in the body of a deletion or eviction. ok is false if they cannot be read.
-func isDryRun(r *Request, sent *http.Request) (dryRun, ok bool) {
+// deleteOptions reads the options in the body of a deletion or eviction. ok is false if they cannot be read.
+func deleteOptions(r *Request, sent *http.Request) (options metav1.DeleteOptions, ok bool) {
 	body, ok := requestBody(sent)
 	if !ok || len(body) == 0 {
-		return false, ok
+		return options, ok
 	}
-	eviction := policyv1.Eviction{DeleteOptions: &metav1.DeleteOptions{}} // its versions have the same fields
+	eviction := policyv1.Eviction{DeleteOptions: &options} // its versions have the same fields
 	var into interface{ Unmarshal([]byte) error } = eviction.DeleteOptions
 	if r.Subresource == "eviction" {
 		into = &eviction
@@ -116,5 +121,5 @@ func isDryRun(r *Request, sent *http.Request) (dryRun, ok bool) {
 	} else {
 		err = json.Unmarshal(body, into)
 	}
-	return eviction.DeleteOptions != nil && len(eviction.DeleteOptions.DryRun) > 0, err == nil
+	return options, err == nil
 }

@@ -5,6 +5,8 @@ package writes
 
 import (
 	"context"
+	"errors"
+	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -18,16 +20,16 @@ type Subscriber interface {
 	Resource() string
 	// Current returns the state that readers get now, or nil.
 	Current(watch.Key) *watch.Object
-	// Apply is called after a successful write, before the writer gets its response. before is the result of
-	// Current from before the request was sent. It is nil if the request names no object.
-	Apply(ctx context.Context, w *Write, before *watch.Object)
+	// Apply is called after a write that has succeeded or may have, before the writer gets its response. It must not
+	// block. before is the result of Current from before the request was sent. It is nil if the request names no object.
+	Apply(w *Write, before *watch.Object)
 }
 
 // Recorder gets the writes that are made with a context: see WithRecorder. It gets only those for resources that
 // have a Subscriber.
 type Recorder interface {
 	// Begin is called before a request is sent. end is called after the subscribers have the write. It gets nil
-	// if the request has failed, or if its result is unknown.
+	// if the server has refused the request.
 	Begin(*Request) (end func(*Write))
 }
 
@@ -112,22 +114,47 @@ func (t *transport) RoundTrip(sent *http.Request) (*http.Response, error) {
 	}
 
 	response, err := t.next.RoundTrip(sent)
-	if err != nil || !isSuccess(response.StatusCode) {
-		return response, err
-	}
 	subscribers = t.hub.subscribersOf(request) // an informer may have started meanwhile
-	if len(subscribers) == 0 {
-		return response, nil
+	if len(subscribers) > 0 {
+		write = writeOf(request, sent, response, err)
 	}
-	write = newWrite(request, sent, response)
 	if write == nil {
-		return response, nil
+		return response, err
 	}
 	for _, s := range subscribers {
 		write.noteEarlierState(before[s])
-		s.Apply(ctx, write, before[s])
 	}
-	return response, nil
+	for _, s := range subscribers {
+		s.Apply(write, before[s])
+	}
+	return response, err
+}
+
+// writeOf returns what a request has done, or nil if it is certain to have changed nothing.
+func writeOf(r *Request, sent *http.Request, response *http.Response, err error) *Write {
+	isLost := mayHaveArrived(err) || err == nil && response.StatusCode >= http.StatusInternalServerError
+	hasSucceeded := err == nil && isSuccess(response.StatusCode)
+	if !isLost && !hasSucceeded {
+		return nil
+	}
+	w, isReal := newWrite(r, sent)
+	switch {
+	case w == nil:
+		return nil
+	case isLost:
+		w.Effect = Lost
+	case isReal:
+		w.readResponse(sent, response)
+	}
+	w.nameFromRequest(sent)
+	return w
+}
+
+// mayHaveArrived reports whether a request has failed after it may have reached the server.
+func mayHaveArrived(err error) bool {
+	network, ok := errors.AsType[*net.OpError](err)
+	couldNotConnect := ok && network.Op == "dial"
+	return err != nil && !couldNotConnect
 }
 
 func isSuccess(code int) bool { return code >= http.StatusOK && code < http.StatusMultipleChoices }

@@ -98,7 +98,7 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if ended.Outcome == workqueue.Skipped {
+	if !ended.Outcome.Counts() {
 		r.started--
 		return
 	}

@@ -23,7 +23,6 @@ import (
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // Annotation holds the W3C trace context of the last change of an object. Programs that set
@@ -85,7 +84,7 @@ func (o *Observer) startSpan(ctx context.Context, name string, r *observe.Reconc
 
 func (o *Observer) endSpan(ctx context.Context, r *observe.Reconcile) {
 	span := ctx.Value(spanKey{o}).(trace.Span)
-	if r.Outcome == workqueue.Skipped {
+	if !r.Outcome.Counts() {
 		return // a span that does not end is not exported
 	}
 	defer span.End()

@@ -14,7 +14,7 @@ const module = "github.com/gocampus/hark"
 // layers is the order of all packages. Each may import packages of earlier lines only. A name with
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
-	{"internal/outcome", "internal/chans", "internal/logs"},
+	{"internal/outcome", "internal/chans", "internal/logs", "internal/restore", "internal/expiring"},
 	{"workqueue", "internal/key", "replicas/internal/lease", "internal/atomicfile", "kube/internal/bounded", "internal/diff",
 		"internal/podstatus", "internal/probes", "internal/redact", "internal/renew", "internal/sleep", "internal/dashapi", "internal/console"},
 	{"internal/wire", "internal/mvcc", "internal/story"},

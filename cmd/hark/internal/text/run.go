@@ -91,13 +91,13 @@ DELETED 为止。对象不再匹配选择器不算删除。
 	RunSuspended = message("{run}: ended after {took}, because another process may take over", "{run}：运行 {took} 后被结束，因为其他进程可能接替")
 	WouldRun     = message("{key}: would run {command} because of {causes}", "{key}：将会运行 {command}，原因：{causes}")
 
-	HotLoop = message("HOT LOOP: {key} has run {runs} {runs:time|times} without a rest, and now rests {pause} between runs",
-		"热循环：{key} 已连续运行 {runs} 次，现在每次运行之间等待 {pause}")
-	LoopByChange    = message("the last cause is {change}", "最近一次的起因是 {change}")
-	LoopByRequeue   = message("the cause is no change, but requeueAfter, retries or --resync", "起因不是对象变化，而是 requeueAfter、重试或 --resync")
-	TryLongerPause  = message("longer pauses, or --hot-loop 0 if this is intended", "加长间隔；如果是有意为之，加上 --hot-loop 0")
-	TryFewerChanges = message("another writer makes these changes: skip them with --when, or give --hot-loop 0 to run for each",
-		"这些变化来自其他写入方：可用 --when 跳过；如需每次都运行，加上 --hot-loop 0")
+	HotLoop = message("HOT LOOP: {key} has run {runs} {runs:time|times} in a row for its own changes, and now rests {pause} between runs",
+		"热循环：{key} 已因自己的写入连续运行 {runs} 次，现在每次运行之间等待 {pause}")
+	LoopByChange = message("the last cause is {change}", "最近一次的起因是 {change}")
+	Fight        = message("FIGHT: {key} has made the same change {repeats} times, because another writer keeps undoing it: {change}",
+		"写入冲突：{key} 已把同一处修改重复了 {repeats} 次，另一个写入方一直在把它改回去：{change}")
+	FightWriter       = message("the other writer is {writer}", "另一个写入方是 {writer}")
+	TryFight          = message("let only one of them manage these fields", "这些字段只交给其中一方管理")
 	RunStuck          = message("{key}: still running after {took}; it keeps its worker", "{key}：已运行 {took}，仍未结束，一直占用着 worker")
 	TryRunTimeout     = message("--timeout ends runs that take too long", "用 --timeout 结束耗时过长的运行")
 	TryHotLoop        = message("compare before you write, and write only what differs", "先比较，只写入不同的部分")

@@ -17,16 +17,20 @@ type overlay struct {
 	reached uint64 // the records have, or are getting, every change up to it; 0: unknown
 	listed  bool   // Advance was called; if reached is 0 then, the server's versions are no integers
 	lists   uint64 // number of consistent lists that have begun
+	// wasDropped is set from DropOverlay until the end of the next list.
+	wasDropped bool
 
 	// entries has the newest observation of each key. An entry is dropped when the records reach its version:
 	// they then have that state, or a later one.
 	entries map[watch.Key]*observation
 	// byVersion has the entries, the oldest version first. It also has entries that newer ones have replaced.
 	byVersion []*observation
+	// bytes is the size of the objects of entries.
+	bytes int
 
 	// tombstones has the newest removal of each key, and byAge has them too, the oldest first. The response to a
-	// deletion has no version, so nothing says when the records have reached it. But a UID never returns, so
-	// a tombstone may stay. Beyond maxTombstones, those that the records have passed are dropped.
+	// deletion has no version, so nothing says when the records have reached it. But a UID returns only by a restore
+	// from a backup, so a tombstone may stay. Beyond maxTombstones, those that the records have passed are dropped.
 	tombstones map[watch.Key]*tombstone
 	byAge      []*tombstone
 }
@@ -40,6 +44,40 @@ type observation struct {
 	indexed [][]string // the values of object, by index
 	// shown is set if this entry, or one that it has replaced, has an object.
 	shown bool
+}
+
+// dropEntry removes an entry. It stays in byVersion, which must not keep its object in memory.
+func (o *overlay) dropEntry(e *observation) {
+	if e.object != nil {
+		o.bytes -= e.object.Size()
+	}
+	e.object = nil
+	delete(o.entries, e.key)
+}
+
+const (
+	// maxOverlayBytes is reached only if the watch has stopped, or is very far behind the writes of the process.
+	maxOverlayBytes = 64 << 20
+	// entryBytes is about the memory of an observation or a tombstone, without an object.
+	entryBytes = 256
+)
+
+// OverlayIsFull reports whether the observations have reached their bound. The caller should then call DropOverlay.
+func (w *Writer) OverlayIsFull() bool {
+	s := w.store
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	o := &s.overlay
+	return o.bytes+entryBytes*(len(o.byVersion)+len(o.byAge)) > maxOverlayBytes
+}
+
+// DropOverlay forgets all observations. Reads may then go back, until the end of the next consistent list.
+func (w *Writer) DropOverlay() {
+	s := w.store
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	o := &s.overlay
+	*o = overlay{reached: o.reached, listed: o.listed, lists: o.lists, wasDropped: true}
 }
 
 // tombstone hides an object that is gone, and all earlier objects of its key.
@@ -114,7 +152,10 @@ func (s *Store) addObservation(e *observation, indexFailures []error) bool {
 	}
 	if replaced := o.entries[e.key]; replaced != nil {
 		e.shown = e.shown || replaced.shown
-		replaced.object = nil // byVersion must not keep it in memory
+		o.dropEntry(replaced)
+	}
+	if e.object != nil {
+		o.bytes += e.object.Size()
 	}
 	e.lists = o.lists
 	o.entries[e.key] = e
@@ -124,10 +165,10 @@ func (s *Store) addObservation(e *observation, indexFailures []error) bool {
 	return true
 }
 
-// ObserveRemoval hides an object that the server has removed. last is any state of it. ObserveRemoval does nothing
-// if its version is not an integer, or if it has no UID.
-func (w *Writer) ObserveRemoval(last *wire.Object) {
-	t := &tombstone{key: last.Key().Clone(), uid: strings.Clone(last.UID()), version: versionOf(last)}
+// ObserveRemoval hides an object that the server has removed. version is that of any of its states. ObserveRemoval
+// does nothing if the version is 0, or the UID is "".
+func (w *Writer) ObserveRemoval(k watch.Key, uid string, version uint64) {
+	t := &tombstone{key: k.Clone(), uid: strings.Clone(uid), version: version}
 	s := w.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -182,7 +223,20 @@ func (w *Writer) ShowsUndelivered() bool {
 			return true
 		}
 	}
-	return false
+	return s.overlay.wasDropped
+}
+
+// IsRemoved reports whether an object of the running list is known to be removed. Either the list is old, or the
+// server was restored from a backup. A removal during a consistent list does not count.
+func (w *Writer) IsRemoved(object *wire.Object) bool {
+	s := w.store
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	t := s.overlay.tombstones[object.Key()]
+	if t == nil || !t.hides(object) {
+		return false
+	}
+	return !w.consistent || t.lists < s.overlay.lists
 }
 
 // pruneOverlayAfterList handles the end of a list. A consistent list includes all that was observed before it began.
@@ -193,12 +247,13 @@ func (w *Writer) pruneOverlayAfterList(version uint64) {
 	defer s.mu.Unlock()
 	o := &s.overlay
 	o.reached = max(o.reached, version)
+	o.wasDropped = false
 	if !w.consistent {
 		return
 	}
-	for k, e := range o.entries {
+	for _, e := range o.entries {
 		if e.lists < o.lists && e.version > version {
-			delete(o.entries, k)
+			o.dropEntry(e)
 		}
 	}
 	for k, t := range o.tombstones {
@@ -220,7 +275,7 @@ func (s *Store) pruneOverlay(version uint64) {
 	o.reached = version
 	for len(o.byVersion) > 0 && o.byVersion[0].version <= version {
 		if e := o.byVersion[0]; o.entries[e.key] == e {
-			delete(o.entries, e.key)
+			o.dropEntry(e)
 		}
 		o.byVersion[0] = nil
 		o.byVersion = o.byVersion[1:]

@@ -91,7 +91,7 @@ func do(w *Writer, word string) {
 	case '!':
 		w.ObserveAbsence(watchtest.Object(text).Key(), versionOf(watchtest.Object(text)))
 	case '~':
-		w.ObserveRemoval(watchtest.Object(text))
+		observeRemoval(w, watchtest.Object(text))
 	case '=':
 		w.Advance(wire.ParseVersion(text))
 	default:
@@ -119,7 +119,7 @@ func TestObserveRemoval_keepsABoundedNumberOfTombstones(t *testing.T) {
 		object := watchtest.Object(fmt.Sprintf("o%d@%d", i, i+1))
 		w.Put(object, false)
 		w.Advance(object.Version())
-		w.ObserveRemoval(object)
+		observeRemoval(w, object)
 	}
 	if s.Len() != 0 {
 		t.Errorf("%d removed objects are visible while the watch is late", s.Len())
@@ -313,7 +313,7 @@ func (m *observing) observe() {
 	case m.rng.IntN(2) == 0:
 		m.writer.ObserveAbsence(p.key, uint64(p.version))
 	default:
-		m.writer.ObserveRemoval(state(m.history[:p.version-1])[p.key])
+		observeRemoval(m.writer, state(m.history[:p.version-1])[p.key])
 	}
 	m.handed = append(m.handed, p)
 }
@@ -407,4 +407,8 @@ func TestObserve_neverLetsReadsGoBackInARaceWithEvents(t *testing.T) {
 	if got := visible(s); got != fmt.Sprintf("o@%d", last) || s.Stats().Observed != 0 {
 		t.Errorf("in the end %s, %+v", got, s.Stats())
 	}
+}
+
+func observeRemoval(w *Writer, last *wire.Object) {
+	w.ObserveRemoval(last.Key(), last.UID(), last.Version().Number())
 }

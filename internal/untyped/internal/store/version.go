@@ -22,6 +22,13 @@ func (s *Store) Version() string {
 	return s.version.String()
 }
 
+// HasReached reports whether the store has every change up to a version.
+func (s *Store) HasReached(version uint64) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.version.Number() >= version
+}
+
 // Version returns the store's Version.
 func (w *Writer) Version() wire.Version { return w.store.version }
 

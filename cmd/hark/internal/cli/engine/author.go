@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Author says who made a change. It is a guess from managedFields.
@@ -49,8 +50,18 @@ func (m *fieldManager) authorOf(cause *observe.Cause) Author {
 	return Foreign
 }
 
-// ownWriteWindow is how long after a run its own changes may arrive.
-const ownWriteWindow = time.Second
+// ownWriteWindow is how long after a run its own changes may arrive. It is much shorter than the rest of a hot loop. So
+// a busy writer that is taken for the program also changes the object outside of the window, which ends that mistake.
+const ownWriteWindow = 250 * time.Millisecond
+
+// queueAuthor returns the author of a change for the work queue. It is never certain that a change is a key's own, because
+// all runs and all replicas share the field manager.
+func (b *mailbox) queueAuthor(cause *observe.Cause, author Author) workqueue.Author {
+	if author == Own || author == Unknown && b.lastRun.mayHaveCaused(cause) {
+		return workqueue.PerhapsSelf
+	}
+	return workqueue.Other
+}
 
 // span is the time of a run. ended is zero while it runs.
 type span struct{ started, ended time.Time }

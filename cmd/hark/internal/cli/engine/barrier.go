@@ -11,6 +11,8 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/internal/outcome"
+	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -95,6 +97,9 @@ func (g relatedGroup) repeats(other relatedGroup) bool {
 func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]relatedGroup, error) {
 	if e.options.OnCheck != nil {
 		defer e.options.OnCheck()()
+	}
+	if r.Unknown != nil && !e.options.Once {
+		return nil, fmt.Errorf("%s: %w", r.Kind, r.Unknown)
 	}
 	b := e.barrierOf(r.Key)
 	if err := e.updateObject(ctx, b, r); err != nil {
@@ -207,6 +212,9 @@ func (r Relation) currentObjects(ctx context.Context, b barrier, s *source, prim
 		return nil, nil
 	}
 	end, err := s.beginRead(ctx, namespace)
+	if unreadable, ok := errors.AsType[*untyped.UnreadableError](err); ok && !unreadable.IsOutside {
+		err = &untyped.UnknownError{Message: err.Error(), Wait: s.informer.WaitFor(namespace)}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", errUnknownRelated, s.selection.Kind(), err)
 	}
@@ -216,7 +224,10 @@ func (r Relation) currentObjects(ctx context.Context, b barrier, s *source, prim
 	case reason.Type == watch.ErrorNotFound:
 		return nil, errKindMissing
 	default:
-		return nil, fmt.Errorf("%w: %w", errUnknownRelated, reason)
+		return nil, fmt.Errorf("%w: %w", errUnknownRelated, &untyped.UnknownError{Message: reason.Error(), Wait: s.informer.WaitFor(namespace)})
+	}
+	if stale := s.informer.CheckKnown(untyped.Read{Key: watch.Key{Namespace: namespace}}); stale != nil {
+		return nil, fmt.Errorf("%w: %s: %w", errUnknownRelated, s.selection.Kind(), stale)
 	}
 	group := r.primaryValue(primary)
 	var all []*watch.Object
@@ -238,12 +249,9 @@ func (r Relation) currentObjects(ctx context.Context, b barrier, s *source, prim
 const recheckPause = 10 * time.Second
 
 // stopAtBarrier ends a reconcile whose program cannot run. The causes return to the mailbox.
-func (e *Engine) stopAtBarrier(r *controller.Reconcile, err error) (workqueue.Result, error) {
-	if errors.Is(err, errUnknownRelated) {
-		return workqueue.Result{}, fmt.Errorf("not started: %w", err)
-	}
+func (e *Engine) stopAtBarrier(ctx context.Context, r *controller.Reconcile, err error) (workqueue.Result, error) {
 	if !errors.Is(err, errOutdated) {
-		return workqueue.Result{}, fmt.Errorf("not started: cannot check that the input has the writes of the previous run: %w", err)
+		return workqueue.Result{}, e.waitAtBarrier(ctx, r, err)
 	}
 	if e.options.Once { // it runs for no later event
 		return skip()
@@ -259,4 +267,41 @@ func (e *Engine) stopAtBarrier(r *controller.Reconcile, err error) (workqueue.Re
 		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: recheckPause}) // the object may return unnoticed
 	}
 	return skip()
+}
+
+// CheckFailed is the first argument of Options.OnProblem if the requests of the barrier keep failing.
+const CheckFailed = "cannot check the input of a run, retrying"
+
+// quietChecks is the number of failed checks of a key that are not reported. Healthy servers refuse single requests.
+const quietChecks = 2
+
+// waitAtBarrier returns the error of a reconcile whose input is not known. That is no failure of the program, so the key
+// waits. With Options.Once it is one, because Run must end.
+func (e *Engine) waitAtBarrier(ctx context.Context, r *controller.Reconcile, reason error) error {
+	err := fmt.Errorf("not started: %w", reason)
+	isRequest := !errors.Is(reason, errUnknownRelated) && !errors.As(reason, new(*untyped.UnknownError))
+	if isRequest {
+		err = fmt.Errorf("not started: cannot check that the input has the writes of the previous run: %w", reason)
+	}
+	isInterrupted := ctx.Err() != nil && !errors.Is(context.Cause(ctx), workqueue.ErrTimeout)
+	switch {
+	case e.options.Once:
+		return errors.New(err.Error()) // without its wait
+	case !isRequest, isInterrupted: // the controller sees to both
+		return err
+	}
+	e.mu.Lock()
+	box := e.mailboxOf(r.Key)
+	box.failedChecks++
+	failures := box.failedChecks
+	e.mu.Unlock()
+	pause := e.options.Queue.Backoff.Delay(failures)
+	if refusal, ok := errors.AsType[*watch.Error](reason); ok && refusal.RetryAfter > 0 {
+		pause = refusal.RetryAfter
+	}
+	if failures == quietChecks+1 {
+		e.options.OnProblem(CheckFailed, reason)
+	}
+	e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: pause})
+	return &markedError{err, outcome.ErrWaiting}
 }

@@ -24,7 +24,6 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -38,7 +37,7 @@ type Program interface {
 
 // Options of an Engine. Program and the functions whose names begin with On are required.
 type Options struct {
-	// Options of the controller. The engine sets Reconcile, OnEnd, OnLoop and Lane, and calls AfterEnd only for runs.
+	// Options of the controller. The engine sets Reconcile, OnEnd and Lane, and calls AfterEnd only for runs.
 	controller.Options
 	Program Program
 	// On has the types of changes that cause runs.
@@ -71,8 +70,6 @@ type Options struct {
 	// Save is called with the changed state, at most once a second and at the end. It may be nil.
 	Save func(*State) error
 
-	// OnHotLoop is like controller.Options.OnLoop, and also gets the author of the cause.
-	OnHotLoop func(controller.Key, workqueue.Loop, observe.Cause, Author)
 	// OnCheck is called before the input of a run is checked with the server. The function that it returns is called after
 	// the check. OnCheck may be nil.
 	OnCheck func() (done func())
@@ -162,9 +159,6 @@ func New(o Options) *Engine {
 	core.Reconcile = e.reconcile
 	core.OnEnd = e.endReconcile
 	core.AfterEnd = e.report
-	core.OnLoop = func(k controller.Key, loop workqueue.Loop, cause observe.Cause) {
-		o.OnHotLoop(k, loop, cause, e.manager.authorOf(&cause))
-	}
 	if o.LaneLabel != "" {
 		core.Lane = func(k controller.Key) string { return e.laneOf(e.core.Object(k)) }
 	}
@@ -324,7 +318,9 @@ func (e *Engine) watch(selection *listwatch.Source, scope *untyped.Scope) (*list
 			e.fail(nil) // the summary is incomplete
 		}
 	}
-	i := untyped.NewScoped(selection, scope, untyped.Options{Reflector: reflector.Options{OnStatus: onStatus}})
+	i := untyped.NewScoped(selection, scope, untyped.Options{
+		AllowStale: selection.Options().AllowStale, Restores: selection.Restores(), Reflector: reflector.Options{OnStatus: onStatus},
+	})
 	e.addIfScoped(i)
 	e.watches.Go(func() { _ = i.Run(e.following) }) // it ends only with its context
 	return selection, i

@@ -24,6 +24,8 @@ type mailbox struct {
 	running *run
 
 	lastRun span
+	// failedChecks counts the reconciles in a row whose input could not be checked with the server.
+	failedChecks int
 }
 
 // life is one object, from its first event until its last run.
@@ -51,7 +53,7 @@ type life struct {
 type news uint8
 
 const (
-	noNews      news = iota // nobody, or only the program itself while it ran or failed
+	noNews      news = iota // nobody
 	unknownNews             // somebody who may be the program
 	foreignNews
 )

@@ -180,6 +180,6 @@ func (e *Engine) Requeue(k controller.Key) error {
 	case box.present == nil, !box.present.selected && !box.present.hasFailed():
 		return fmt.Errorf("%s: the filter has selected none of its changes", k)
 	}
-	e.post(k, box, cause, Foreign)
+	e.post(k, box, cause, Foreign, "")
 	return nil
 }

@@ -56,7 +56,7 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event unt
 			wanted = e.restore(k, box, wanted)
 		}
 		if wanted {
-			isQueued = e.post(k, box, cause, author)
+			isQueued = e.post(k, box, cause, author, "")
 		}
 	}
 	isLateObject := isLate && event.Old == nil // it gets no run, so it needs no finalizer
@@ -65,9 +65,13 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event unt
 	if wakesFinalizer && !isQueued {
 		e.wakeFinalizer(k, box, &cause)
 	}
+	queueAuthor := box.queueAuthor(&cause, author)
 	e.tidy(k, box)
 	e.mu.Unlock()
 
+	if wanted {
+		e.core.DetectFight(k, cause, queueAuthor)
+	}
 	if overflows {
 		e.options.OnLeft([]controller.Key{k})
 	}
@@ -156,25 +160,16 @@ func (b *mailbox) isReturning(object *watch.Object) bool {
 	return l.is(object)
 }
 
-// post adds a cause for the present object, and makes the key dirty. It reports whether it has queued the key, so
-// that the key waits for no earlier failure. The caller holds mu, as for all functions below.
-func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, author Author) (isQueued bool) {
+// post adds a cause for the present object, and makes the key dirty. batch is that of workqueue.AddOptions. post reports
+// whether it has queued the key, so that the key waits for no earlier failure. The caller holds mu, as for all functions below.
+func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, author Author, batch string) (isQueued bool) {
 	l := box.present
 	l.selected = true
-	busy := l.hasFailed() || box.isRunning(l)
-	isIdle := !busy && len(l.causes) == 0
-	isParked := l.result == parked && !box.isRunning(l)
-	switch {
-	case cause.Reason == observe.ReasonResync && !isIdle:
-		return false
-	case author == Own && isParked:
+	isIdle := !l.hasFailed() && !box.isRunning(l) && len(l.causes) == 0
+	if cause.Reason == observe.ReasonResync && !isIdle {
 		return false
 	}
 	l.causes = controller.AppendCauses(l.causes, cause)
-	if author == Own && busy {
-		e.enqueue(k, cause, workqueue.AddOptions{Own: true})
-		return false
-	}
 	if author == Foreign && cause.IsChange() {
 		l.news = foreignNews
 	}
@@ -184,11 +179,14 @@ func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, autho
 	}
 	o := e.addOptionsFor(&cause)
 	o.Lane = e.laneOf(l.object)
+	o.Batch = batch
 	if box.hasRemovals() && box.removed[0].removal == tried { // the failing removal comes first
 		o.After = time.Until(l.causes[0].Queued.Add(newObjectPatience))
+	} else {
+		o.Author = box.queueAuthor(&cause, author)
 	}
 	e.enqueue(k, cause, o)
-	return o.After <= 0
+	return o.After <= 0 && o.Author == workqueue.Other
 }
 
 // addOptionsFor returns the class of the run for a cause, and the spread of a resync.

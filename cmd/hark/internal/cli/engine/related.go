@@ -147,10 +147,8 @@ func (e *Engine) postRelated(keys []controller.Key, cause observe.Cause) {
 	if len(keys) == 0 || e.options.Once {
 		return
 	}
-	author := Foreign
-	if cause.New != nil {
-		author = e.manager.authorOf(&cause)
-	}
+	author := e.manager.authorOf(&cause)
+	batch := controller.BatchOf(cause, len(keys))
 	for _, k := range keys {
 		kind, object := e.presentObject(k)
 		if object == nil || !e.causesRun(kind, controller.InitialEvent(object)) {
@@ -159,10 +157,14 @@ func (e *Engine) postRelated(keys []controller.Key, cause observe.Cause) {
 		e.mu.Lock()
 		box := e.mailboxes[k]
 		exists := box != nil && box.present.is(object)
-		if exists && e.worksOn(k) && box.mayHaveMissed(&cause) {
-			e.post(k, box, cause, author)
+		if !exists || !e.worksOn(k) || !box.mayHaveMissed(&cause) {
+			e.mu.Unlock()
+			continue
 		}
+		e.post(k, box, cause, author, batch)
+		queueAuthor := box.queueAuthor(&cause, author)
 		e.mu.Unlock()
+		e.core.DetectFight(k, cause, queueAuthor)
 	}
 }
 

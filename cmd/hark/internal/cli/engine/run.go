@@ -201,8 +201,11 @@ func (b *mailbox) newObjectWaited() (waited time.Duration, ok bool) {
 func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	related, err := e.passBarrier(ctx, r)
 	if err != nil {
-		return e.stopAtBarrier(r, err)
+		return e.stopAtBarrier(ctx, r, err)
 	}
+	e.mu.Lock()
+	e.mailboxOf(r.Key).failedChecks = 0
+	e.mu.Unlock()
 	request, err := e.buildRequest(ctx, r, related)
 	if err != nil {
 		return workqueue.Result{}, workqueue.Permanent(err)
@@ -260,7 +263,7 @@ func (e *Engine) endReconcile(r *controller.Reconcile) {
 
 // report passes a reconcile on, unless the mailbox had no work.
 func (e *Engine) report(r *controller.Reconcile) {
-	if r.Outcome != workqueue.Skipped {
+	if r.Outcome.Counts() {
 		e.failAfterPanic(r.Err)
 		e.options.AfterEnd(r)
 	}
@@ -296,6 +299,12 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 			l.causes = controller.AppendCauses(controller.MarkTried(ended.causes), l.causes...)
 			l.requeue = len(l.causes) == 0
 		}
+	case workqueue.Waiting:
+		if !isDropped {
+			l.causes = controller.AppendCauses(ended.causes, l.causes...)
+			l.requeue = len(l.causes) == 0
+			l.news = max(l.news, unknownNews)
+		}
 	case workqueue.Requeued:
 		l.requeue = !isDropped
 		if ended.removal {
@@ -306,8 +315,6 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 			e.abandonRemoved(r.Key, l)
 			l.removal = ignored
 			l.result = notRun // it is counted
-		} else if l == box.present && l.news == noNews {
-			l.causes = nil // its own changes
 		}
 	default:
 		if ended.removal {
@@ -351,6 +358,7 @@ func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *r
 	hasOnlyRepeats := box.present == nil && !box.hasRemovals()
 	mayHaveWork := box.hasWork() || e.finalizer != nil
 	switch {
+	case r.Outcome == workqueue.Waiting: // the end of the wait queues the key
 	case isRetried && ended.removal:
 		if waited, ok := box.newObjectWaited(); ok {
 			e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: newObjectPatience - waited})

@@ -57,7 +57,7 @@ func (e *Engine) postExisting(k controller.Key, cause observe.Cause, passes bool
 	if e.restore(k, box, passes) {
 		later := box.present.causes
 		box.present.causes = nil
-		e.post(k, box, cause, Foreign)
+		e.post(k, box, cause, Foreign, "")
 		box.present.causes = controller.AppendCauses(box.present.causes, later...)
 	}
 }

@@ -159,7 +159,8 @@ func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (
 		defer w.mu.Unlock()
 		w.stuck = append(w.stuck, r.Item)
 	}
-	o.OnHotLoop = func(k controller.Key, _ workqueue.Loop, _ observe.Cause, _ Author) {
+	o.OnFight = func(controller.Key, controller.Fight) {}
+	o.OnLoop = func(k controller.Key, _ workqueue.Loop, _ observe.Cause) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.loops = append(w.loops, k)

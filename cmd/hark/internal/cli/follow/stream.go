@@ -44,9 +44,11 @@ func (f *Follower) newStream(source *listwatch.Source, scope *untyped.Scope) *st
 	tuning.OnStatus = s.handleStatus
 	tuning.OnBadObject = s.reportBadObject
 	s.informer = untyped.NewScoped(source, scope, untyped.Options{
-		Reflector: tuning,
-		Optional:  source.Options().Optional,
-		OnPanic:   func(p *untyped.PanicError) { s.cancel(fmt.Errorf("%w\n%s", p, p.Stack)) },
+		Reflector:  tuning,
+		Optional:   source.Options().Optional,
+		AllowStale: source.Options().AllowStale,
+		Restores:   source.Restores(),
+		OnPanic:    func(p *untyped.PanicError) { s.cancel(fmt.Errorf("%w\n%s", p, p.Stack)) },
 	})
 	return s
 }

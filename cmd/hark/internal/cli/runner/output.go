@@ -153,23 +153,32 @@ func failureReason(err error) string {
 }
 
 // printHotLoop reports a hot loop, with what keeps changing. It prints no values, so none of a Secret.
-func (o *reporter) printHotLoop(k controller.Key, loop workqueue.Loop, cause observe.Cause, author engine.Author) {
+func (o *reporter) printHotLoop(k controller.Key, loop workqueue.Loop, cause observe.Cause) {
 	say := o.env.Say
-	why := say(text.LoopByRequeue)
-	try := text.TryLongerPause
+	line := text.Printable(say(text.HotLoop, "key", k.String(), "runs", strconv.Itoa(loop.Runs-1), "pause", loop.Rest.String()))
 	if cause.IsChange() {
-		changed := controller.Key{Resource: cause.Kind.String(), Key: cause.Key}.String() + " " + string(cause.Type)
-		if fields := cause.ChangedFields(); len(fields) > 0 {
-			changed += ": " + o.env.Lang.List(fields[:min(len(fields), maxListed)])
-		}
-		why = say(text.LoopByChange, "change", changed)
-		try = text.TryHotLoop
-		if author == engine.Foreign {
-			try = text.TryFewerChanges
-		}
+		line += "\n    " + text.Printable(say(text.LoopByChange, "change", o.describeChange(cause)))
 	}
-	line := say(text.HotLoop, "key", k.String(), "runs", strconv.Itoa(loop.Runs-1), "pause", loop.Rest.String())
-	o.env.Log(text.Printable(line) + "\n    " + text.Printable(why) + "\ntry: " + say(try))
+	o.env.Log(line + "\ntry: " + say(text.TryHotLoop))
+}
+
+// printFight reports a change of the program that another writer keeps undoing.
+func (o *reporter) printFight(k controller.Key, fight controller.Fight) {
+	say := o.env.Say
+	line := text.Printable(say(text.Fight, "key", k.String(), "repeats", strconv.Itoa(fight.Repeats), "change", o.describeChange(fight.Change)))
+	if fight.Writer != "" {
+		line += "\n    " + text.Printable(say(text.FightWriter, "writer", fight.Writer))
+	}
+	o.env.Log(line + "\ntry: " + say(text.TryFight))
+}
+
+// describeChange names the object and the changed fields of a change.
+func (o *reporter) describeChange(cause observe.Cause) string {
+	changed := controller.Key{Resource: cause.Kind.String(), Key: cause.Key}.String() + " " + string(cause.Type)
+	if fields := cause.ChangedFields(); len(fields) > 0 {
+		changed += ": " + o.env.Lang.List(fields[:min(len(fields), maxListed)])
+	}
+	return changed
 }
 
 // printStuck names a run that does not end. Its stack is that of hark, which would not help.

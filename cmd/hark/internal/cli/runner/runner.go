@@ -78,7 +78,8 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	r.Options.Program = program
 	r.Options.Name = strings.ToValidUTF8(filepath.Base(r.Command.Path), "\uFFFD")
 	r.Options.AfterEnd = r.output.printResult
-	r.Options.OnHotLoop = r.output.printHotLoop
+	r.Options.OnLoop = r.output.printHotLoop
+	r.Options.OnFight = r.output.printFight
 	r.Options.OnStuck = r.output.printStuck
 	r.Options.StuckGrace = cmp.Or(r.KillAfter, process.DefaultKillAfter) + endAfterKill
 	r.Options.OnCheck = func() func() { return r.env.SayIfSlow(text.WaitingForCheck) }

@@ -1,0 +1,120 @@
+package controller
+
+import (
+	"fmt"
+	"hash/maphash"
+	"sync"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/gocampus/hark/internal/diff"
+	"github.com/gocampus/hark/internal/expiring"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// A fight is a key that makes the very same change to an object again and again, so another writer must be undoing it.
+// Controllers that take turns differ from that, because each of their steps writes something new. A fight is only
+// reported: the other writer's changes are never slowed down.
+
+const (
+	// uncheckedChanges is the number of own changes of an object after which they are compared. It bounds the cost.
+	uncheckedChanges = 30
+	// fightRepeats is the number of equal changes in a row that make a fight.
+	fightRepeats = 20
+)
+
+// Fight describes a fight to Options.OnFight.
+type Fight struct {
+	// Change is the newest change that the key has made, and Repeats how often it has made it in a row.
+	Change  observe.Cause
+	Repeats int
+	// Writer is the field manager of the last other writer, or "" if that is not known.
+	Writer string
+}
+
+// fights has the objects that keys have changed lately.
+type fights struct {
+	mu      sync.Mutex
+	objects expiring.Map[uint64, contest] // by the hash of key and object
+}
+
+// contest is what is known of the changes that a key makes to one object.
+type contest struct {
+	// changes counts the own ones since two of them last differed.
+	changes int
+	// last is the hash of the newest one, and writer that of Fight. Both are set only after uncheckedChanges.
+	last   uint64
+	writer string
+}
+
+var fightSeed = maphash.MakeSeed()
+
+// DetectFight looks at a change that concerns a key, and may call Options.OnFight. The caller must hold no lock.
+func (c *Controller) DetectFight(k Key, cause observe.Cause, author workqueue.Author) {
+	if cause.Reason != observe.ReasonWatch || cause.Kind == nil {
+		return
+	}
+	if fight, isNew := c.fights.note(k, &cause, author); isNew {
+		c.options.OnFight(k, fight)
+	}
+}
+
+// note records a change. isNew is true for the one that makes a fight certain.
+func (f *fights) note(k Key, cause *observe.Cause, author workqueue.Author) (fight Fight, isNew bool) {
+	id := maphash.Comparable(fightSeed, [2]Key{k, {cause.Kind.GVR.Resource, cause.Key}})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	state, _ := f.objects.Get(id)
+	const reported = uncheckedChanges + fightRepeats
+	isChecked := state.changes >= uncheckedChanges && state.changes < reported
+	if author == workqueue.Other {
+		if isChecked {
+			state.writer = writerOf(cause)
+			f.objects.Set(id, state)
+		}
+		return Fight{}, false
+	}
+	state.changes++
+	if isChecked {
+		hash := hashOfChange(cause)
+		differs := state.changes > uncheckedChanges+1 && hash != state.last
+		state.last = hash
+		if hash == 0 || differs {
+			state = contest{}
+		}
+	}
+	f.objects.Set(id, state)
+	return Fight{Change: *cause, Repeats: fightRepeats, Writer: state.writer}, state.changes == reported
+}
+
+func writerOf(cause *observe.Cause) string {
+	writers, _ := cause.Writers()
+	if len(writers) != 1 {
+		return ""
+	}
+	return writers[0].Manager
+}
+
+// hashOfChange returns the same number for changes that give the same fields the same values. It returns 0 if the event
+// does not show what has changed.
+func hashOfChange(cause *observe.Cause) uint64 {
+	if cause.Type != watch.EventModified {
+		return maphash.String(fightSeed, string(cause.Type))
+	}
+	var before, after unstructured.Unstructured
+	if cause.Kind.Decode(cause.Old, &before) != nil || cause.Kind.Decode(cause.New, &after) != nil {
+		return 0
+	}
+	var text []byte
+	for _, change := range diff.Compare(before.Object, after.Object) {
+		if change.Path != "metadata.generation" {
+			text = fmt.Appendln(text, change.Path, change.New)
+		}
+	}
+	if len(text) == 0 {
+		return 0
+	}
+	return maphash.Bytes(fightSeed, text)
+}

@@ -1,0 +1,79 @@
+package workqueue
+
+// This file decides when an item runs for a change that it has made itself: see Author and Pace.
+
+// addOwnChange handles a request with the Author Self or PerhapsSelf.
+func (q *Queue[T]) addOwnChange(e *entry[T], author Author, now instant) {
+	if e.ownChange != PerhapsSelf {
+		e.ownChange = author
+	}
+	if !e.processing { // otherwise Done follows, and knows whether the run has failed
+		q.requestOwnChange(e, author, now)
+	}
+}
+
+// requestOwnChange asks for the run that an own change needs, if any. The item's last run has ended.
+func (q *Queue[T]) requestOwnChange(e *entry[T], author Author, now instant) {
+	r := request{class: Change, isOwn: true}
+	switch {
+	case e.isWaiting:
+		return
+	case !e.awaitsRetryOrChange():
+		r.restEnd = q.applyPace(e, now)
+	case author == Self:
+		return
+	case e.previousOwnChange != PerhapsSelf:
+	case e.next.state != none: // the retry will see the change
+		return
+	default: // the item is parked
+		r.due = max(e.failure.pauseEnd, now)
+		r.isRetry = true
+	}
+	q.request(e, r, now)
+}
+
+// applyPace notes whether an own change continues a loop. It returns the end of the rest if the change must wait, or 0.
+func (q *Queue[T]) applyPace(e *entry[T], now instant) instant {
+	h := e.history
+	if h == nil || !q.isResting(h, now) {
+		return 0
+	}
+	restEnd := h.ended + q.options.Pace.Rest
+	hasShortDelay := e.next.state != none && e.next.cause == noChange && e.next.at < restEnd
+	if hasShortDelay || e.next.cause == otherChange {
+		return 0
+	}
+	if e.next.cause == noChange {
+		h.nextIsQuick = true
+	}
+	if !h.nextIsQuick || h.loopRuns < q.options.Pace.Burst {
+		return 0
+	}
+	if e.next.state == delayed {
+		return min(restEnd, e.next.at)
+	}
+	return restEnd
+}
+
+// isResting reports whether an item has run less than Pace.Rest before a time.
+func (q *Queue[T]) isResting(h *history[T], at instant) bool {
+	return h.ended > 0 && q.options.Pace.Rest > 0 && at < h.ended+q.options.Pace.Rest
+}
+
+// nextContinuesLoop reports whether the Pace counts the pending delivery. The entry must have a history.
+func (e *entry[T]) nextContinuesLoop() bool {
+	return e.history.nextIsQuick && e.next.cause == ownChange
+}
+
+// countRun counts the pending delivery, which is handed out now, for the Pace.
+func (e *entry[T]) countRun(now instant) {
+	h := e.history
+	if !e.nextContinuesLoop() {
+		h.loopRuns = 0
+		return
+	}
+	if h.loopRuns == 0 {
+		h.loopSince = now
+	}
+	h.loopRuns++
+}
