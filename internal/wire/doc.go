@@ -2,8 +2,8 @@
 // the metadata, and can remove metadata.managedFields. It reads protobuf and JSON.
 //
 // Malformed input gives an *Error with its position. It never causes a panic, or an allocation
-// for bytes that have not arrived. Objects larger than Options.MaxObject are skipped with an
-// error.
+// for bytes that have not arrived. Objects larger than Options.MaxObject, or nested deeper than
+// 10,000 levels, are skipped with an error.
 //
 // A reader returns a borrowed Object, as bufio.Scanner.Bytes returns borrowed bytes: it is valid
 // until the next call. Object.Clone copies it. A Compactor stores it as a patch of another

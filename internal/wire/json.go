@@ -5,8 +5,11 @@ import (
 	"io"
 )
 
-// maxDepth is the nesting limit of JSON values, as in encoding/json.
+// maxDepth is the nesting limit of JSON values, as in encoding/json and so in the API server. It counts from
+// the object, without the list or event around it.
 const maxDepth = 10_000
+
+var nestsTooDeeply = fmt.Sprintf("JSON nests deeper than %d", maxDepth)
 
 // scanner reads JSON text and checks its grammar. The text is either complete (src is nil), or
 // comes from a window. Then buf has the bytes of the window from the current value on.
@@ -20,6 +23,11 @@ type scanner struct {
 	src   *streamWindow
 	limit int  // the size limit of a value from a window
 	over  bool // the current value is over the limit; its bytes are dropped
+
+	// inFrameObject is set during scanFrameObject. A value below maxDepth then sets tooDeep instead of err,
+	// so that the stream goes on.
+	inFrameObject bool
+	tooDeep       error
 
 	// nest has a bit for each open array or object in skipValue. It is set for objects.
 	nest [maxDepth/64 + 1]uint64
@@ -94,7 +102,7 @@ func (s *scanner) failUnexpected(want string) bool {
 func (s *scanner) enterObjectOrArray() bool {
 	s.depth++
 	if s.depth > maxDepth {
-		return s.fail(fmt.Sprintf("JSON nests deeper than %d", maxDepth), nil)
+		return s.fail(nestsTooDeeply, nil)
 	}
 	s.pos++
 	return true

@@ -24,11 +24,38 @@ func (s *scanner) skipOrEnter() bool {
 		s.scanScalar(c)
 		return true
 	}
+	if s.depth == maxDepth && s.inFrameObject {
+		s.skipTooDeep()
+		return true
+	}
 	if !s.enterObjectOrArray() {
 		return true
 	}
 	s.recordContainerType(c == '{')
 	return !s.skipToFirstValue(c)
+}
+
+// skipTooDeep consumes an object or array below maxDepth, and sets tooDeep. It only counts the brackets
+// and does not check the grammar, so it needs no memory at any depth.
+func (s *scanner) skipTooDeep() {
+	if s.tooDeep == nil {
+		s.tooDeep = s.valueError(nestsTooDeeply)
+	}
+	s.pos++
+	for open := 1; open > 0 && s.err == nil; {
+		switch c := s.peekToken(); c {
+		case '{', '[':
+			open++
+			s.pos++
+		case '}', ']':
+			open--
+			s.pos++
+		case ',', ':':
+			s.pos++
+		default:
+			s.scanScalar(c)
+		}
+	}
 }
 
 // recordContainerType records whether the new container is an object.

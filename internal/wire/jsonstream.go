@@ -69,8 +69,21 @@ func (s *scanner) valueError(what string) error {
 	return &Error{Offset: s.base + int64(s.pos), What: what, Object: true}
 }
 
-// scanFrameObject consumes an object of a list or watch, and finds its managedFields.
-func (s *scanner) scanFrameObject(f *frame) {
+// scanFrameObject consumes an object of a list or watch. It returns an error if the object is nested too
+// deeply. The scanner can then continue. An error of the JSON text is in s.err.
+func (s *scanner) scanFrameObject(f *frame) error {
+	outerDepth := s.depth
+	s.depth = 0
+	s.inFrameObject = true
+	s.tooDeep = nil
+	s.scanFrameMembers(f)
+	s.inFrameObject = false
+	s.depth = outerDepth
+	return s.tooDeep
+}
+
+// scanFrameMembers consumes an object, and finds its kind and its managedFields.
+func (s *scanner) scanFrameMembers(f *frame) {
 	start := s.pos
 	s.enterObjectOrArray()
 	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {

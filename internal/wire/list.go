@@ -301,7 +301,7 @@ func (j *jsonListReader) readItem(f *frame) error {
 	f.offset = began
 	var bad error
 	if s.peek() == '{' {
-		s.scanFrameObject(f)
+		bad = s.scanFrameObject(f)
 	} else {
 		bad = s.valueError("item is not an object")
 		s.skipValue()

@@ -119,7 +119,7 @@ func (s *scanner) scanEvent(f *frame) (bad error) {
 			name, _ = s.scanString()
 		case what == "object" && c == '{':
 			object.start = s.pos
-			s.scanFrameObject(f)
+			bad = cmp.Or(bad, s.scanFrameObject(f))
 			object.end = s.pos
 		default:
 			if (what == "type" || what == "object") && c != 'n' && bad == nil {
