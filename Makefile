@@ -4,7 +4,7 @@ GO       ?= go
 FUZZTIME ?= 20s
 SOAK     ?= 10m
 SEEDS    ?= 10000
-SEED     ?= 0
+SEED     ?= $(HARK_SEED)
 # The library and the tool. The pattern "work" names the packages of all modules in go.work.
 PACKAGES ?= ./... ./cmd/hark/...
 MODULES   = $(shell $(GO) list -m -f '"{{.Dir}}"')
@@ -74,7 +74,7 @@ fuzz: ## each fuzz target for FUZZTIME (default 20s)
 
 simulate: ## whole controllers with random features, histories and faults: SEEDS=10000, or SEED=42 for one
 	$(GO) test -c -o bin/simulation.test ./suites/simulation
-	@bin/simulation.test -seeds $(SEEDS) -seed $(SEED)
+	@HARK_SEED=$(SEED) bin/simulation.test -seeds $(SEEDS)
 
 .PHONY: mutants
 mutants: ## plant bugs one at a time, and show which tests catch them; BUGS="NAME ..." tries some

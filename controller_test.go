@@ -22,6 +22,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -119,8 +120,7 @@ func must(t *testing.T, err error) {
 // In the end each key must have run successfully with its last version. No two runs of a key may
 // overlap.
 func TestController_reconcilesEveryKeyAfterItsLastChange(t *testing.T) {
-	seed := rand.Uint64()
-	t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) { everyKeyIsRun(t, seed) })
+	everyKeyIsRun(t, randtest.Seed(t))
 }
 
 func everyKeyIsRun(t *testing.T, seed uint64) {

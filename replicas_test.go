@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/workqueue"
@@ -30,23 +31,17 @@ var seeds = flag.Int("seeds", 1, "random histories for each test of replicas")
 // and lose their network. No key may run twice at once. In the end each key must have run with its last
 // version.
 func TestReplicas_runEveryKeyAfterItsLastChange(t *testing.T) {
-	for range *seeds {
-		seed := rand.Uint64()
-		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { replicasRunEveryKey(t, seed, 1, 5) })
-		})
-	}
+	randtest.Run(t, *seeds, func(t *testing.T, seed uint64) {
+		synctest.Test(t, func(t *testing.T) { replicasRunEveryKey(t, seed, 1, 5) })
+	})
 }
 
 // TestReplicas_shareTheKeys does this with shards and 2 to 20 processes. A minute after the last
 // fault the numbers of shards must differ by one at most.
 func TestReplicas_shareTheKeys(t *testing.T) {
-	for range *seeds {
-		seed := rand.Uint64()
-		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { replicasRunEveryKey(t, seed, 20, 20) })
-		})
-	}
+	randtest.Run(t, *seeds, func(t *testing.T, seed uint64) {
+		synctest.Test(t, func(t *testing.T) { replicasRunEveryKey(t, seed, 20, 20) })
+	})
 }
 
 func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int) {

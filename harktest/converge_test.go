@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // follower is a minimal informer. It lists, watches, resumes a watch that breaks, and lists again
@@ -104,12 +105,9 @@ func (f *follower) apply(t watch.EventType, m *corev1.ConfigMap) {
 // The server gets random changes and faults. In the end each follower must have the state of the
 // server.
 func TestServer_letsFollowersConvergeUnderRandomFaults(t *testing.T) {
-	for range 4 {
-		seed := rand.Uint64()
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { converge(t, rand.New(rand.NewPCG(seed, 0))) })
-		})
-	}
+	randtest.Run(t, 4, func(t *testing.T, seed uint64) {
+		synctest.Test(t, func(t *testing.T) { converge(t, rand.New(rand.NewPCG(seed, 0))) })
+	})
 }
 
 func converge(t *testing.T, random *rand.Rand) {

@@ -25,6 +25,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -305,12 +306,9 @@ func TestReplicas_goOnAfterAnOutageOfTheServer(t *testing.T) {
 
 // Replicas start, stop and crash. Their networks delay and lose messages, and fail.
 func TestReplicas_neverWorkAtOnce(t *testing.T) {
-	for range 4 {
-		seed := rand.Uint64()
-		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { neverWorkAtOnce(t, seed) })
-		})
-	}
+	randtest.Run(t, 4, func(t *testing.T, seed uint64) {
+		synctest.Test(t, func(t *testing.T) { neverWorkAtOnce(t, seed) })
+	})
 }
 
 func neverWorkAtOnce(t *testing.T, seed uint64) {

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -54,11 +55,12 @@ func TestQueue_losesNoChangeAndRunsNoItemTwiceAtOnce(t *testing.T) {
 			q := workqueue.New(options)
 			var book ledger
 			var producers, workers sync.WaitGroup
-			for range 4 {
-				producers.Go(func() { produce(q, &book, 3000) })
+			seed := randtest.Seed(t)
+			for i := range uint64(4) {
+				producers.Go(func() { produce(q, &book, rand.New(rand.NewPCG(seed, i)), 3000) })
 			}
-			for i := range 6 {
-				workers.Go(func() { consume(q, &book, i%2 == 0) })
+			for i := range uint64(6) {
+				workers.Go(func() { consume(q, &book, rand.New(rand.NewPCG(seed, 4+i)), i%2 == 0) })
 			}
 			producers.Wait()
 			for q.Stats().Delayed > 0 { // a drain would drop delayed items
@@ -74,35 +76,35 @@ func TestQueue_losesNoChangeAndRunsNoItemTwiceAtOnce(t *testing.T) {
 	}
 }
 
-func produce(q *workqueue.Queue[int], book *ledger, changes int) {
+func produce(q *workqueue.Queue[int], book *ledger, rng *rand.Rand, changes int) {
 	for range changes {
-		item := rand.IntN(len(book.changed))
+		item := rng.IntN(len(book.changed))
 		book.changed[item].Add(1)
-		switch rand.IntN(5) {
+		switch rng.IntN(5) {
 		case 0:
-			q.AddAfter(item, time.Duration(rand.IntN(200))*time.Microsecond)
+			q.AddAfter(item, time.Duration(rng.IntN(200))*time.Microsecond)
 		case 1:
 			q.AddRateLimited(item)
 		case 2:
-			q.AddWith(item, workqueue.AddOptions{Class: workqueue.Class(rand.IntN(3) - 1), After: time.Duration(rand.IntN(100)) * time.Microsecond, Replace: true})
+			q.AddWith(item, workqueue.AddOptions{Class: workqueue.Class(rng.IntN(3) - 1), After: time.Duration(rng.IntN(100)) * time.Microsecond, Replace: true})
 		case 3:
 			q.Forget(item)
 			q.Add(item)
 		default:
 			q.Add(item)
 		}
-		if rand.IntN(200) == 0 {
+		if rng.IntN(200) == 0 {
 			q.Snapshot()
 		}
 	}
 }
 
 // consume handles items. If impatient is set, the context of GetContext often ends.
-func consume(q *workqueue.Queue[int], book *ledger, impatient bool) {
+func consume(q *workqueue.Queue[int], book *ledger, rng *rand.Rand, impatient bool) {
 	for {
 		ctx, cancel := context.Background(), context.CancelFunc(func() {})
 		if impatient {
-			ctx, cancel = context.WithTimeout(ctx, time.Duration(rand.IntN(50))*time.Microsecond)
+			ctx, cancel = context.WithTimeout(ctx, time.Duration(rng.IntN(50))*time.Microsecond)
 		}
 		item, err := q.GetContext(ctx)
 		cancel()

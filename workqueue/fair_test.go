@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -24,14 +25,13 @@ func namespaceOf(item string) string {
 
 // forSeeds runs a random test in virtual time.
 func forSeeds(t *testing.T, seeds int, test func(*rand.Rand) error) {
-	for range seeds {
-		seed := cmp.Or(*seedFlag, rand.Uint64())
+	randtest.Run(t, seeds, func(t *testing.T, seed uint64) {
 		synctest.Test(t, func(t *testing.T) {
 			if err := test(rand.New(rand.NewPCG(seed, 0))); err != nil {
-				t.Fatalf("-seed=%d: %v", seed, err)
+				t.Fatal(err)
 			}
 		})
-	}
+	})
 }
 
 // window is the time in which an item must become queued, by all that was asked for since its last delivery.

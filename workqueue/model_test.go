@@ -2,7 +2,6 @@ package workqueue_test
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -12,10 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/workqueue"
 )
-
-var seedFlag = flag.Uint64("seed", 0, "run the random operations with this seed only")
 
 // model is a simple first-in, first-out queue: one list of items.
 type model struct {
@@ -154,14 +152,13 @@ func viewOf(s workqueue.Snapshot[string], start time.Time) view {
 }
 
 func TestQueue_agreesWithAModel(t *testing.T) {
-	for range 100 {
-		seed := cmp.Or(*seedFlag, rand.Uint64())
+	randtest.Run(t, 100, func(t *testing.T, seed uint64) {
 		synctest.Test(t, func(t *testing.T) {
 			if trace, err := walk(rand.New(rand.NewPCG(seed, 0))); err != nil {
-				t.Fatalf("-seed=%d: after\n%s\n%v", seed, strings.Join(trace, "\n"), err)
+				t.Fatalf("after\n%s\n%v", strings.Join(trace, "\n"), err)
 			}
 		})
-	}
+	})
 }
 
 func walk(random *rand.Rand) (trace []string, err error) {

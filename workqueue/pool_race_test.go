@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -22,13 +23,18 @@ func TestPool_runsEveryChangeDespiteFailures(t *testing.T) {
 	var changed, done [items]atomic.Int64
 	var running [items]atomic.Bool
 	var overlaps atomic.Int64
+	seed := randtest.Seed(t)
+	var outcomes [items]*rand.Rand // one for each item, because a lock around a shared one would hide races
+	for item := range outcomes {
+		outcomes[item] = rand.New(rand.NewPCG(seed, uint64(item)))
+	}
 	fn := func(_ context.Context, item int) (workqueue.Result, error) {
 		if running[item].Swap(true) {
 			overlaps.Add(1)
 		}
 		defer running[item].Store(false)
 		seen := changed[item].Load()
-		switch rand.IntN(8) {
+		switch outcomes[item].IntN(8) {
 		case 0:
 			return workqueue.Result{}, errors.New("no")
 		case 1:
@@ -52,10 +58,11 @@ func TestPool_runsEveryChangeDespiteFailures(t *testing.T) {
 			t.Errorf("Run: %v", err)
 		}
 	})
-	for range 3 {
+	for i := range uint64(3) {
 		producers.Go(func() {
+			rng := rand.New(rand.NewPCG(seed, items+i))
 			for range changes / 3 {
-				item := rand.IntN(items)
+				item := rng.IntN(items)
 				changed[item].Add(1)
 				q.Add(item)
 			}

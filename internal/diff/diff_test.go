@@ -7,10 +7,11 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
+
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 func decode(t *testing.T, document string) map[string]any {
@@ -148,9 +149,7 @@ func randomObject(r *rand.Rand, depth int) map[string]any {
 // The model is a set of leaves that were added, removed or changed. Compare may report whole
 // subtrees. They must have exactly the same leaves.
 func TestCompare_agreesWithASetOfLeaves(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := randtest.New(t)
 	for range 5000 {
 		old, new := randomObject(r, 3), randomObject(r, 3)
 		gotOld, gotNew := map[string]any{}, map[string]any{}

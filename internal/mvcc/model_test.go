@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // model is a simple implementation that copies the whole state for each version.
@@ -70,10 +71,7 @@ func eventLine(e Event[*value]) string {
 }
 
 func TestStore_agreesWithAModel(t *testing.T) {
-	for range 20 {
-		seed := rand.Uint64()
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { compareWithModel(t, rand.New(rand.NewPCG(seed, 0))) })
-	}
+	randtest.Run(t, 20, func(t *testing.T, seed uint64) { compareWithModel(t, rand.New(rand.NewPCG(seed, 0))) })
 }
 
 func compareWithModel(t *testing.T, random *rand.Rand) {

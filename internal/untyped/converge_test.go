@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/reflector"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -20,8 +21,8 @@ import (
 // the store's content. No handler may get an older version of an object.
 func TestInformer_makesStoreAndHandlersConvergeUnderFaults(t *testing.T) {
 	for _, streaming := range []bool{true, false} {
-		seed := rand.Uint64()
-		t.Run(fmt.Sprintf("streaming %v seed %d", streaming, seed), func(t *testing.T) {
+		t.Run(fmt.Sprint("streaming ", streaming), func(t *testing.T) {
+			seed := randtest.Seed(t)
 			synctest.Test(t, func(t *testing.T) { converge(t, seed, streaming) })
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/reflector"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 )
 
@@ -51,8 +52,7 @@ func TestHandlers_allGetTheSameEvents(t *testing.T) {
 // TestHandlers_convergeWhileOthersAreAddedAndClosed has handlers that are registered, closed and panic at
 // random, and a server that fails at random.
 func TestHandlers_convergeWhileOthersAreAddedAndClosed(t *testing.T) {
-	seed := rand.Uint64()
-	t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
+	randtest.Run(t, 1, func(t *testing.T, seed uint64) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			server := watchtest.NewServer(rand.New(rand.NewPCG(seed, 2)))

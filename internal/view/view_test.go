@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -83,8 +84,7 @@ func bothEncodings(t testing.TB, object any) (inProtobuf, inJSON *wire.Object) {
 }
 
 func TestApply_equalsTheJSONDecoderForEveryBuiltInKind(t *testing.T) {
-	seed := rand.Uint64()
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := randtest.New(t)
 	filler := fuzzer.FuzzerFor(metafuzzer.Funcs, source{r}, scheme.Codecs).NilChance(0.2)
 	kinds := 0
 	for gvk, kindType := range scheme.Scheme.AllKnownTypes() {
@@ -104,7 +104,7 @@ func TestApply_equalsTheJSONDecoderForEveryBuiltInKind(t *testing.T) {
 			viewType := randomPart(r, kindType, 0)
 			plan, err := newPlan(viewType, kindType)
 			if err != nil || !plan.ReadsProtobuf {
-				t.Fatalf("seed %d, %s: %v, or no protobuf", seed, gvk, err)
+				t.Fatalf("%s: %v, or no protobuf", gvk, err)
 			}
 			want := reflect.New(viewType).Interface()
 			if err := json.Unmarshal(inJSON.AppendBytes(nil), want); err != nil {
@@ -113,7 +113,7 @@ func TestApply_equalsTheJSONDecoderForEveryBuiltInKind(t *testing.T) {
 			for _, whole := range []*wire.Object{inProtobuf, inJSON} {
 				masked := plan.Apply(whole)
 				if got := viewOf(masked); !equality.Semantic.DeepEqual(got, want) {
-					t.Fatalf("seed %d, %s in %v:\ngot  %+v\nwant %+v", seed, gvk, whole.Encoding(), got, want)
+					t.Fatalf("%s in %v:\ngot  %+v\nwant %+v", gvk, whole.Encoding(), got, want)
 				}
 				checkMetadata(t, masked, whole)
 			}

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/internal/testing/podgen"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // podOf returns pod number i as an uncompacted object.
@@ -116,9 +117,7 @@ func TestCompactor_savesMostBytesOfPods(t *testing.T) {
 
 // The objects are random JSON, and protobuf with random fields.
 func TestCompactor_keepsRandomObjects(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := &random{Rand: rand.New(rand.NewPCG(seed, 0))}
+	r := &random{Rand: randtest.New(t)}
 	c := new(Compactor)
 	var held [100]*Object
 	stored := 0

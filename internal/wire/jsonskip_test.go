@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // tokens are valid and invalid tokens of JSON.
@@ -82,9 +84,7 @@ func nestedJSON(r *rand.Rand, b *bytes.Buffer, depth int) {
 // skip has a fast path for buffered bytes. The slow path reads the same text byte by byte. Both must
 // give the same result.
 func TestSkip_fastPathAgreesWithTheSlowPath(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := randtest.New(t)
 	good, hops := 0, 0
 	for i := range 20_000 {
 		var b bytes.Buffer

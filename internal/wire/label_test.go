@@ -6,17 +6,16 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // Label reads only a part of the metadata. It must agree with the API's decoder, for any
 // order and encoding of labels that protobuf allows.
 func TestLabel_agreesWithTheDecoder(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := randtest.New(t)
 	c := new(Compactor)
 	for range 3000 {
 		raw, names := objectWithLabels(rng)

@@ -7,11 +7,12 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kubejson "k8s.io/apimachinery/pkg/util/json"
+
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // random writes JSON objects with the members that Scan reads. They have right and wrong types,
@@ -128,9 +129,7 @@ func (r *random) corrupt(raw []byte) []byte {
 }
 
 func newRandom(t *testing.T) *random {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	return &random{Rand: rand.New(rand.NewPCG(seed, 0))}
+	return &random{Rand: randtest.New(t)}
 }
 
 func TestScan_agreesWithADecoderOnRandomJSON(t *testing.T) {

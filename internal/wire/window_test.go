@@ -3,16 +3,14 @@ package wire
 import (
 	"bytes"
 	"io"
-	"math/rand/v2"
 	"testing"
 	"testing/iotest"
-	"time"
+
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 func TestWindow_returnsTheBytesOfTheStream(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := randtest.New(t)
 	for range 50 {
 		data := make([]byte, rng.IntN(300_000))
 		for i := range data {

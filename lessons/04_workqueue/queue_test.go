@@ -2,19 +2,17 @@ package main
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/lessons/04_workqueue/miniqueue"
 )
 
 // The test applies the same random operations to all queues. They must deliver the same keys in the
 // same order.
 func TestMiniQueue_behavesLikeProductionQueues(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := randtest.New(t)
 	all := map[string]Queue{}
 	for name, newQueue := range queues {
 		all[name] = newQueue()

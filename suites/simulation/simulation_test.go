@@ -16,11 +16,12 @@ import (
 	"testing/synctest"
 
 	"k8s.io/klog/v2"
+
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 var (
 	seeds     = flag.Uint64("seeds", 300, "run the seeds from 1 to this number")
-	oneSeed   = flag.Uint64("seed", 0, "run only this seed, up to 20 times")
 	allScoped = flag.Bool("scoped", false, "give each seed namespaces or shards that come and go")
 )
 
@@ -48,9 +49,9 @@ func TestMain(m *testing.M) {
 }
 
 func TestController_keepsItsGuarantees(t *testing.T) {
-	if *oneSeed > 0 {
+	if seed, ok := randtest.Requested(t); ok {
 		for n := 0; n < 20 && !t.Failed(); n++ {
-			runSeed(t, *oneSeed)
+			runSeed(t, seed)
 		}
 		return
 	}
@@ -88,7 +89,7 @@ func report(t *testing.T, seed uint64, h *history) {
 	defer results.Unlock()
 	lines := []string{fmt.Sprintf("make simulate SEED=%d", seed), fmt.Sprintf("%+v", h.combination)}
 	if *allScoped {
-		lines[0] = fmt.Sprintf("go test ./suites/simulation -scoped -seed %d", seed)
+		lines[0] = randtest.Command(t, seed) + " -scoped"
 	}
 	for _, kind := range slices.Sorted(maps.Keys(h.violations)) {
 		results.seeds[kind] = append(results.seeds[kind], seed)

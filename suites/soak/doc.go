@@ -2,7 +2,7 @@
 // compares informers and their handlers with a model. suites/simulation tests controllers.
 //
 //	make soak SOAK=10m
-//	go test ./suites/soak -v -args -seed 42 -episodes 1
+//	HARK_SEED=42 go test ./suites/soak -v -episodes 1
 //
 // An episode is one server with its clients, in virtual time. In every other episode the server also
 // has faults that a client cannot notice, such as a missing event; then all informers list again at

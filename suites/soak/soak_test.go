@@ -2,27 +2,23 @@ package soak
 
 import (
 	"flag"
-	"math/rand/v2"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 var (
-	seedFlag = flag.Uint64("seed", 0, "seed of the first episode; 0 means a random seed")
 	lastFlag = flag.Duration("last", 2*time.Second, "how long to start new episodes, in real time")
 	episodes = flag.Int("episodes", 0, "how many episodes to run; 0 means as many as possible")
 	changes  = flag.Int("changes", 3000, "changes of objects per episode")
 )
 
-// The test runs episodes until its time is over. A failure names its seed. Use -seed N -episodes 1
-// to repeat that episode.
+// The test runs episodes until its time is over. Each has the next seed.
 func TestSoak_convergesUnderRandomFaults(t *testing.T) {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64N(1 << 40)
-	}
+	seed := randtest.Seed(t)
 	over := alarm(*lastFlag)
 	var total report
 	for n := 0; *episodes == 0 || n < *episodes; n++ {
@@ -31,7 +27,7 @@ func TestSoak_convergesUnderRandomFaults(t *testing.T) {
 		}
 		synctest.Test(t, func(t *testing.T) { total.add(episode(t, seed)) })
 		if t.Failed() {
-			t.Errorf("the failed episode has seed %d", seed)
+			t.Errorf("to repeat only the failed episode: %s -episodes 1", randtest.Command(t, seed))
 		}
 		seed++
 	}

@@ -6,7 +6,7 @@
 // testdata/differences*.txt, with their reasons.
 //
 // Another test sends random sequences of writes, with several managers, versions and
-// webhooks. The flags -seed and -sequences choose them. With -self, both tests compare
+// webhooks. HARK_SEED and -sequences choose them. With -self, both tests compare
 // the real server with a second one.
 //
 // Some values always differ between two servers: uids, times and random names.

@@ -4,7 +4,6 @@ package conformance
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -27,6 +26,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/test/cluster"
 )
 
@@ -36,7 +36,6 @@ import (
 var (
 	fleetTime = flag.Duration("fleet", 20*time.Second, "duration of each test of several hark run processes")
 	harkPath  = flag.String("hark", "", "path of the hark to test; by default it is built")
-	fleetSeed = flag.Uint64("fleet-seed", 0, "seed of these tests; 0 means a random one")
 )
 
 // noteScript is the program that the processes run. It logs its start and its end. A file lock
@@ -84,13 +83,11 @@ type note struct {
 }
 
 func newFleet(t *testing.T, flags ...string) *fleet {
-	seed := cmp.Or(*fleetSeed, rand.Uint64())
-	t.Logf("-fleet-seed %d", seed)
 	c := cluster.Start(t, cluster.Options{})
 	client, err := kubernetes.NewForConfig(c.Config())
 	must(t, err)
 	f := &fleet{
-		t: t, rng: rand.New(rand.NewPCG(seed, 0)), client: client, kubeconfig: c.KubeconfigPath(), hark: buildHark(t), dir: t.TempDir(),
+		t: t, rng: randtest.New(t), client: client, kubeconfig: c.KubeconfigPath(), hark: buildHark(t), dir: t.TempDir(),
 		flags: append(slices.Clone(leaseFlags), flags...),
 	}
 	must(t, os.WriteFile(filepath.Join(f.dir, "note"), []byte(noteScript), 0o700))

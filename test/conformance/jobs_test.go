@@ -5,7 +5,6 @@ package conformance
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +19,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/test/cluster"
 )
 
@@ -97,6 +97,7 @@ func (j jobs) testCleanup() {
 	j.await("all buckets", func() bool { return buckets() == 201 })
 	kill[0]()
 	kill[1]()
+	rng := randtest.New(t)
 	for batch := range 5 {
 		before := buckets()
 		j.kubectl(fmt.Sprint("delete --raw /api/v1/namespaces/default/configmaps?labelSelector=bucket%3D", batch))
@@ -104,7 +105,7 @@ func (j jobs) testCleanup() {
 			kill = []func(){start(), start()}
 		}
 		j.await("a clean-up", func() bool { return buckets() < before })
-		i := rand.IntN(2)
+		i := rng.IntN(2)
 		j.Logf("killing replica %d with %d buckets left", i, buckets())
 		kill[i]()
 		kill[i] = start()

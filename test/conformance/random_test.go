@@ -12,12 +12,11 @@ import (
 	"time"
 
 	kubewait "k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
-var (
-	firstSeed = flag.Uint64("seed", 1, "the seed of the first random sequence")
-	sequences = flag.Uint64("sequences", 8, "the number of random sequences")
-)
+var sequences = flag.Uint64("sequences", 8, "the number of random sequences")
 
 // writesPerPhase is the number of random writes between two changes of the definition.
 const writesPerPhase = 120
@@ -26,6 +25,10 @@ const writesPerPhase = 120
 // The name of a subtest has its seed.
 func TestRandomWrites_getTheResponsesOfTheRealServer(t *testing.T) {
 	t.Parallel()
+	firstSeed, isRequested := randtest.Requested(t)
+	if !isRequested {
+		firstSeed = 1
+	}
 	forEachSubject(t, func(t *testing.T, subject subject) {
 		servers, hooks := [2]*server{realServer(t), subject.start(t)}, startWebhooks(t)
 		var all sync.WaitGroup
@@ -34,8 +37,9 @@ func TestRandomWrites_getTheResponsesOfTheRealServer(t *testing.T) {
 			running <- struct{}{}
 			all.Go(func() {
 				defer func() { <-running }()
-				t.Run(fmt.Sprint("seed=", *firstSeed+i), func(t *testing.T) {
-					newSequence(t, servers, hooks, *firstSeed+i).run(subject.complete)
+				t.Run(fmt.Sprint("seed=", firstSeed+i), func(t *testing.T) {
+					t.Logf("to repeat: %s -sequences 1", randtest.Command(t, firstSeed+i))
+					newSequence(t, servers, hooks, firstSeed+i).run(subject.complete)
 				})
 			})
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -198,9 +199,8 @@ func TestEventList_keepsAMarkAfterEarlierChanges(t *testing.T) {
 // are random. In the end both maps are equal.
 func TestEventList_leadsToTheNewestState(t *testing.T) {
 	for _, bound := range []int{0, 1, 7, 1000} {
-		seed := rand.Uint64()
-		t.Run(fmt.Sprintf("bound %d seed %d", bound, seed), func(t *testing.T) {
-			h := newHistory(t, seed, bound)
+		t.Run(fmt.Sprint("bound ", bound), func(t *testing.T) {
+			h := newHistory(t, randtest.Seed(t), bound)
 			for range 20_000 {
 				h.step()
 			}

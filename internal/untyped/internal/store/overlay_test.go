@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -200,8 +201,7 @@ type observing struct {
 // Events, lists and responses arrive in random order. Reads must return the newest version of the
 // watch, or a newer response.
 func TestObserve_agreesWithAModel(t *testing.T) {
-	for range 100 {
-		seed := rand.Uint64()
+	randtest.Run(t, 100, func(t *testing.T, seed uint64) {
 		s, w := New(Options{Indexes: map[string]IndexFunc{"parity": byParity}})
 		m := &observing{rng: rand.New(rand.NewPCG(seed, 0)), store: s, writer: w}
 		m.write()
@@ -212,7 +212,7 @@ func TestObserve_agreesWithAModel(t *testing.T) {
 				t.Fatalf("seed %d, step %d (-want +got)\n%s", seed, step, diff)
 			}
 		}
-	}
+	})
 }
 
 func byParity(dst []string, o *wire.Object) ([]string, error) {

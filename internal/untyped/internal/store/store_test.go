@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/watch"
@@ -185,9 +185,7 @@ func TestPut_keepsTheNewestVersionInOneList(t *testing.T) {
 // TestStore_agreesWithAMapUnderRandomWrites compares the store and its indexes with a map.
 func TestStore_agreesWithAMapUnderRandomWrites(t *testing.T) {
 	var o Options
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := randtest.New(t)
 	o.Indexes = map[string]IndexFunc{"namespace": Namespace(), "color": Label("color"), "digit": byVersionDigit}
 	s, w := New(o)
 	model := map[watch.Key]*wire.Object{}

@@ -1,0 +1,80 @@
+// Package randtest gives random tests their seeds. A test that fails prints the command that repeats its seed:
+//
+//	HARK_SEED=42 go test -C internal/wire -count=1 -run '^TestName$'
+//
+// HARK_SEED is an environment variable and no flag, so that it also works for several packages at once. A seed
+// fixes the choices of the test, but not the order of goroutines, or the jitter in the code under test.
+package randtest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// Requested returns the seed in HARK_SEED. ok is false if that is empty. Any other text fails the test.
+func Requested(t testing.TB) (seed uint64, ok bool) {
+	t.Helper()
+	text := os.Getenv("HARK_SEED")
+	if text == "" {
+		return 0, false
+	}
+	seed, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		t.Fatalf("HARK_SEED is no seed: %v", err)
+	}
+	return seed, true
+}
+
+// Seed returns the seed in HARK_SEED, or else a random one. It logs the command that repeats it.
+func Seed(t testing.TB) uint64 {
+	t.Helper()
+	seed, ok := Requested(t)
+	if !ok {
+		seed = rand.Uint64()
+	}
+	t.Logf("to repeat: %s", Command(t, seed))
+	return seed
+}
+
+// New returns a generator with the result of Seed. It is for one goroutine.
+func New(t testing.TB) *rand.Rand {
+	t.Helper()
+	return rand.New(rand.NewPCG(Seed(t), 0))
+}
+
+// Run runs a subtest for each of count random seeds, or only for the one in HARK_SEED.
+func Run(t *testing.T, count int, test func(t *testing.T, seed uint64)) {
+	t.Helper()
+	if _, ok := Requested(t); ok {
+		count = 1
+	}
+	for n := range count {
+		t.Run(strconv.Itoa(n), func(t *testing.T) { test(t, Seed(t)) })
+	}
+}
+
+// Command returns the shell command that runs the test with a seed, from the root of the repository.
+func Command(t testing.TB, seed uint64) string {
+	name, _, _ := strings.Cut(t.Name(), "/")
+	return fmt.Sprintf("HARK_SEED=%d go test -C %s -count=1 -run '^%s$'", seed, packageDir, name)
+}
+
+// packageDir is the folder of the package under test. It is found before a test can change the working directory.
+var packageDir = findPackageDir()
+
+// findPackageDir returns the working directory, relative to the root of the repository if it is below that.
+func findPackageDir() string {
+	dir, _ := os.Getwd() // after an error the command only lacks its folder
+	for root := dir; root != filepath.Dir(root); root = filepath.Dir(root) {
+		if _, err := os.Stat(filepath.Join(root, "internal", "testing", "randtest")); err == nil {
+			relative, _ := filepath.Rel(root, dir) // root is above dir
+			return filepath.ToSlash(relative)
+		}
+	}
+	return dir
+}
