@@ -161,3 +161,18 @@ func TestLabel_ofJSONAgreesWithADecoder(t *testing.T) {
 		}
 	}
 }
+
+// A selector looks up each of its terms, and a tenant may choose the number of both terms and labels.
+func TestLabels_lookUpManyLabelsWithoutAScan(t *testing.T) {
+	var entries []byte
+	for n := range 1000 {
+		entries = appendEntry(entries, fmt.Sprint("label-", n), "early")
+	}
+	entries = appendEntry(entries, "label-7", "last")
+	labels := &Labels{entries: stringEntries(entries)}
+	labels.Has("first")
+	labels.entries = stringEntries(make([]byte, 2*len(entries))) // a further scan would find nothing
+	if value := labels.Get("label-7"); value != "last" || labels.Has("label-1000") {
+		t.Errorf("label-7 is %q; want its last entry, and no label-1000", value)
+	}
+}

@@ -1,15 +1,36 @@
 package wire
 
-import "maps"
+import (
+	"maps"
+	"sync/atomic"
+)
 
 // Labels is an immutable set of labels. It implements labels.Labels of apimachinery. Compacted objects
 // with equal labels usually share one.
 type Labels struct {
 	entries stringEntries
+	// byName has the entries if they are longer than maxScannedLabels. The first Lookup sets it.
+	byName atomic.Pointer[map[string]string]
 }
 
+// maxScannedLabels is the most bytes of labels that each Lookup reads. Without a bound, a selector would cost
+// its terms times the labels.
+const maxScannedLabels = 2048
+
 // Lookup returns the value of a label, and whether it exists.
-func (l *Labels) Lookup(name string) (string, bool) { return l.entries.lookup(name) }
+func (l *Labels) Lookup(name string) (string, bool) {
+	if len(l.entries) <= maxScannedLabels {
+		return l.entries.lookup(name)
+	}
+	if l.byName.Load() == nil {
+		l.byName.Store(new(l.Map()))
+	}
+	value, ok := (*l.byName.Load())[name]
+	return value, ok
+}
+
+// Equal reports whether two sets have the same labels in the same order. API servers sort them.
+func (l *Labels) Equal(other *Labels) bool { return l.entries == other.entries }
 
 // Has reports whether a label exists.
 func (l *Labels) Has(name string) bool {
