@@ -28,9 +28,9 @@ type Kind struct {
 	id      hash
 
 	// Tracker.mu guards these fields.
-	anchored   map[hash][]*read    // the lists, by anchor; no slice is empty
-	indexUsers map[*Index]int      // the number of fields in these lists, if it is positive
-	kept       map[watch.Key]*kept // the content of objects on demand
+	anchored   map[hash][]*anchoring // the lists, by anchor; no slice is empty
+	indexUsers map[*Index]int        // the number of fields in these lists, if it is positive
+	kept       map[watch.Key]*kept   // the content of objects on demand
 	held       map[*read]map[*kept]bool
 	requests   map[requestID]*request
 }
@@ -66,9 +66,10 @@ func (k *Kind) addList(id hash, q *Query) *read {
 		return lists
 	}
 	anchors := slices.MinFunc(q.anchorChoices(k.id), func(a, b []hash) int { return cmp.Compare(load(a), load(b)) })
-	r := &read{id: id, kind: k, list: &list{q, anchors}}
-	for _, anchor := range anchors {
-		k.anchored[anchor] = append(k.anchored[anchor], r)
+	r := &read{id: id, kind: k, list: &list{q, make([]anchoring, len(anchors))}}
+	for i, anchor := range anchors {
+		r.list.anchorings[i] = anchoring{read: r, anchor: anchor, position: len(k.anchored[anchor])}
+		k.anchored[anchor] = append(k.anchored[anchor], &r.list.anchorings[i])
 	}
 	for _, f := range q.Fields {
 		k.indexUsers[f.Index]++
@@ -82,11 +83,8 @@ func (k *Kind) removeRead(r *read) {
 	if r.list == nil {
 		return
 	}
-	for _, anchor := range r.list.anchors {
-		k.anchored[anchor] = slices.DeleteFunc(k.anchored[anchor], func(other *read) bool { return other == r })
-		if len(k.anchored[anchor]) == 0 {
-			delete(k.anchored, anchor)
-		}
+	for i := range r.list.anchorings {
+		k.removeAnchoring(&r.list.anchorings[i])
 	}
 	for _, f := range r.list.Fields {
 		k.indexUsers[f.Index]--
@@ -96,11 +94,26 @@ func (k *Kind) removeRead(r *read) {
 	}
 }
 
+// removeAnchoring moves the last list of an anchor into the place of another one.
+func (k *Kind) removeAnchoring(a *anchoring) {
+	all := k.anchored[a.anchor]
+	last := len(all) - 1
+	if last == 0 {
+		delete(k.anchored, a.anchor)
+		return
+	}
+	all[last].position = a.position
+	all[a.position] = all[last]
+	all[last] = nil
+	k.anchored[a.anchor] = all[:last]
+}
+
 // Readers returns the keys that depend on the object of an event, sorted. After the error of an index they
 // may be incomplete.
 func (k *Kind) Readers(e untyped.Event) ([]controller.Key, error) {
-	oldLists, oldErr := k.listsWith(e.Old)
-	newLists, newErr := k.listsWith(e.New)
+	before, after, err := k.propertiesOfEvent(e)
+	oldLists := k.listsWith(before)
+	newLists := k.listsWith(after)
 	reads := slices.Concat(oldLists, newLists)
 	t := k.tracker
 	t.mu.Lock()
@@ -108,16 +121,18 @@ func (k *Kind) Readers(e untyped.Event) ([]controller.Key, error) {
 		reads = append(reads, r)
 	}
 	t.mu.Unlock()
-	return t.keysOf(reads), cmp.Or(oldErr, newErr)
+	return t.keysOf(reads), err
 }
 
 // ReadersOfChangedLists is like Readers, but only for the lists that the object enters or leaves.
 func (k *Kind) ReadersOfChangedLists(e untyped.Event) ([]controller.Key, error) {
-	oldLists, oldErr := k.listsWith(e.Old)
-	newLists, newErr := k.listsWith(e.New)
-	staysIn := func(r *read) bool { return slices.Contains(oldLists, r) && slices.Contains(newLists, r) }
-	changed := slices.DeleteFunc(slices.Concat(oldLists, newLists), staysIn)
-	return k.tracker.keysOf(changed), cmp.Or(oldErr, newErr)
+	before, after, err := k.propertiesOfEvent(e)
+	if before.equal(after) {
+		return nil, err
+	}
+	left := slices.DeleteFunc(k.listsWith(before), func(r *read) bool { return after.match(r.list.Query) })
+	entered := slices.DeleteFunc(k.listsWith(after), func(r *read) bool { return before.match(r.list.Query) })
+	return k.tracker.keysOf(slices.Concat(left, entered)), err
 }
 
 // keysOf returns the keys that depend on some reads, sorted.
@@ -134,32 +149,35 @@ func (t *Tracker) keysOf(reads []*read) []controller.Key {
 	return slices.Compact(keys)
 }
 
-// listsWith returns the lists that an object matches. The object may be nil.
-func (k *Kind) listsWith(o *watch.Object) ([]*read, error) {
+// propertiesOfEvent returns the properties of both states of an event, or nil if no key depends on a list. They
+// lack an index that only a later list uses, but that list has seen the change. The error is that of an index.
+func (k *Kind) propertiesOfEvent(e untyped.Event) (before, after *properties, err error) {
 	t := k.tracker
 	t.mu.Lock()
-	if o == nil || len(k.anchored) == 0 {
-		t.mu.Unlock()
-		return nil, nil
-	}
+	hasLists := len(k.anchored) > 0
 	indexes := slices.Collect(maps.Keys(k.indexUsers))
 	t.mu.Unlock()
-
-	anchors, failure := anchorsOf(k.id, o, indexes)
-	var candidates []*read
-	t.mu.Lock()
-	for _, anchor := range anchors {
-		candidates = append(candidates, k.anchored[anchor]...)
+	if !hasLists {
+		return nil, nil, nil
 	}
-	t.mu.Unlock()
+	before, oldErr := propertiesOf(e.Old, indexes)
+	after, newErr := propertiesOf(e.New, indexes)
+	return before, after, cmp.Or(oldErr, newErr)
+}
 
-	var lists []*read
-	for _, r := range candidates {
-		matches, err := r.list.Matches(o)
-		failure = cmp.Or(failure, err)
-		if matches {
-			lists = append(lists, r)
+// listsWith returns the lists that an object matches. p may be nil.
+func (k *Kind) listsWith(p *properties) []*read {
+	if p == nil {
+		return nil
+	}
+	anchors := p.anchors(k.id)
+	var candidates []*read
+	k.tracker.mu.Lock()
+	for _, anchor := range anchors {
+		for _, a := range k.anchored[anchor] {
+			candidates = append(candidates, a.read)
 		}
 	}
-	return lists, failure
+	k.tracker.mu.Unlock()
+	return slices.DeleteFunc(candidates, func(r *read) bool { return !p.match(r.list.Query) })
 }

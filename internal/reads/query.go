@@ -169,31 +169,3 @@ func (q *Query) anchorChoices(kind hash) (choices [][]hash) {
 	}
 	return choices
 }
-
-// anchorsOf returns all anchors that an object has. The error is that of an index.
-func anchorsOf(kind hash, o *watch.Object, indexes []*Index) (anchors []hash, failure error) {
-	scopes := []hash{kind.with("")}
-	if namespace := o.Key().Namespace; namespace != "" {
-		scopes = append(scopes, kind.with(namespace))
-	}
-	add := func(property ...string) {
-		for _, scope := range scopes {
-			anchors = append(anchors, scope.with(property...))
-		}
-	}
-	add()
-	add("owner", o.OwnerUID())
-	for name, value := range (*wire.Object)(o).Labels().All {
-		add("label", name, value)
-	}
-	for _, index := range indexes {
-		values, err := index.Values(o)
-		if err != nil {
-			failure = err
-		}
-		for _, value := range values {
-			add("field", index.Name, value)
-		}
-	}
-	return anchors, failure
-}

@@ -76,10 +76,18 @@ type read struct {
 	first *dependency
 }
 
-// list is the part of a read that only a List has. It does not change.
+// list is the part of a read that only a List has. Its query does not change.
 type list struct {
 	*Query
-	anchors []hash // under which Kind.anchored has the read
+	anchorings []anchoring
+}
+
+// anchoring is the place of a list under one of its anchors: Kind.anchored[anchor][position] points to it. So
+// removing a list needs no search among the others.
+type anchoring struct {
+	read     *read
+	anchor   hash
+	position int
 }
 
 // New returns a tracker. The controller must call End after each reconcile, and have the tracker as a listener
@@ -95,7 +103,7 @@ func (t *Tracker) AddKind(o KindOptions) *Kind {
 		tracker:    t,
 		options:    o,
 		id:         hash(0).with(strconv.Itoa(t.kinds)),
-		anchored:   map[hash][]*read{},
+		anchored:   map[hash][]*anchoring{},
 		indexUsers: map[*Index]int{},
 		kept:       map[watch.Key]*kept{},
 		held:       map[*read]map[*kept]bool{},

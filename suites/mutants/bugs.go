@@ -145,7 +145,7 @@ var bugs = []bug{
 	{"views-always-equal", "internal/view/view.go", "reflect.DeepEqual(before, after)", always},
 	{"view-loses-version", "internal/wire/mask.go", "m.KeepProtobuf(objectMetadata, number)", "if !BUG || number != metaResourceVersion { RIGHT }"},
 	{"view-hides-adoption", "watches.go", "e.Old.OwnerUID() == e.New.OwnerUID()", always},
-	{"view-hides-list-change", "internal/reads/kind.go", "slices.Contains(oldLists, r) && slices.Contains(newLists, r)", always},
+	{"view-hides-list-change", "internal/reads/kind.go", "before.equal(after)", always},
 	{"taken-object-stays-shared", "internal/decoded/decoded.go", "delete(c.results, k)\n\treturn known", "if !BUG { delete(c.results, k) }\nreturn known"},
 	{"borrowed-object-taken", "internal/decoded/decoded.go", "c.results[k].readers > 0", never},
 
