@@ -31,7 +31,8 @@ type Handler[T any] struct {
 	// Resync replaces Options.Resync for this handler unless it is 0. A negative value means never.
 	Resync time.Duration
 	// MaxPending bounds the events that wait behind an earlier one of the same key. 0 means 65,536, and a
-	// negative value none. Their old versions may take 64 MiB. Below these bounds the handler gets every
+	// negative value none. The states between them may take 64 MiB, with their decoded views. One change of each
+	// key counts for neither bound, so a relist of any size fits. Below these bounds the handler gets every
 	// event. At a bound, a change is merged into the last waiting event of its key. The handler misses an
 	// object completely if its creation and its deletion are merged.
 	MaxPending int

@@ -19,10 +19,11 @@ type HandlerOptions struct {
 	// Name for Status.
 	Name string
 	// MaxPending bounds the events that wait behind an earlier one of the same key. 0 means
-	// 65,536, and a negative value none. Their old versions may take 64 MiB. Below these bounds
-	// the handler gets every event. At a bound, a change is merged into the last waiting event
-	// of its key: the handler misses the state between them. It misses an object completely if
-	// its creation and its deletion are merged.
+	// 65,536, and a negative value none. The states between them may take 64 MiB, with their
+	// decoded views. One change of each key counts for neither bound, so a relist of any size fits.
+	// Below these bounds the handler gets every event. At a bound, a change is merged into the last
+	// waiting event of its key: the handler misses the state between them. It misses an object
+	// completely if its creation and its deletion are merged.
 	MaxPending int
 	// OnOverflow is called in the handler's goroutine when readers of the Store may have seen
 	// states that the handler has missed: after a merge, when a list has replaced an object from

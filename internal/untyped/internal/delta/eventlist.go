@@ -20,6 +20,7 @@ type entry struct {
 	reached  chan<- struct{} // of a mark
 	received time.Time
 	merged   int
+	counted  int // its share of eventList.old: see recount
 	cause    watch.Cause
 	final    bool // last is from a DELETED event
 }
@@ -33,7 +34,7 @@ type eventList struct {
 	bound    int
 	head     entry // sentinel
 	length   int   // number of events
-	old      int   // bytes of their versions, without the newest of each key
+	old      int   // the sum of their outdatedBytes
 	last     map[watch.Key]*entry
 	peak     int  // largest len(last) since the map was made
 	overflow bool // changes were merged since the last mark was popped; then a mark waits
@@ -75,9 +76,10 @@ func (p *eventList) append(c Change, older *entry) {
 	e.updateLastState(c)
 	if older != nil {
 		older.newer = e
-		p.old += objectSize(older.now)
+		p.recount(older)
 	}
 	p.link(e)
+	p.recount(e)
 }
 
 // merge adds a change to the waiting entry of its key.
@@ -88,6 +90,7 @@ func (p *eventList) merge(e *entry, c Change) {
 	e.received = c.Received
 	e.merged++
 	e.updateLastState(c)
+	p.recount(e)
 	if !e.producesEvent() {
 		p.unlink(e)
 	}
@@ -132,9 +135,36 @@ func sameState(a, b *wire.Object) bool {
 	return a.Equal(b)
 }
 
+// recount brings old up to date after a change of an entry or of its neighbours.
+func (p *eventList) recount(e *entry) {
+	if e == nil {
+		return
+	}
+	p.old -= e.counted
+	e.counted = e.outdatedBytes()
+	p.old += e.counted
+}
+
+// outdatedBytes returns the memory that an entry keeps only because its key has further entries. The newest state
+// of a key is free, because the store has it. So is the state that the handler has seen last: no merge could
+// drop it, and there is only one for each key. So a list or relist of any size counts nothing.
+func (e *entry) outdatedBytes() (bytes int) {
+	if e.newer != nil && e.now != e.seen { // they are the same in a resync
+		bytes += objectSize(e.now)
+	}
+	if e.older != nil && e.final {
+		bytes += objectSize(e.last)
+	}
+	return bytes
+}
+
+// objectSize estimates the memory of an object, which may be nil.
 func objectSize(o *wire.Object) int {
-	if o == nil {
+	switch {
+	case o == nil:
 		return 0
+	case o.View() != nil: // it has its fields both as bytes and decoded
+		return 2 * o.Size()
 	}
 	return o.Size()
 }
@@ -212,13 +242,14 @@ func (p *eventList) unlink(e *entry) {
 	switch {
 	case e.newer != nil:
 		e.newer.older = e.older
-		p.old -= objectSize(e.now)
 	case e.older != nil:
 		p.last[e.key] = e.older
-		p.old -= objectSize(e.older.now)
 	default:
 		delete(p.last, e.key)
 	}
+	p.old -= e.counted
+	p.recount(e.older)
+	p.recount(e.newer)
 	if len(p.last) == 0 && p.peak > 256 { // a Go map never becomes smaller
 		p.last = map[watch.Key]*entry{}
 		p.peak = 0

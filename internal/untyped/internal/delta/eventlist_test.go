@@ -156,6 +156,70 @@ func TestPending_mergesWhenOldVersionsAreLarge(t *testing.T) {
 	}
 }
 
+// largeObjects returns a function that makes objects of an eighth of maxOld.
+func largeObjects(t *testing.T) func(name string, version int) *wire.Object {
+	data := strings.Repeat("x", maxOld/8)
+	return func(name string, version int) *wire.Object {
+		raw := fmt.Appendf(nil, `{"metadata":{"name":%q,"uid":"u","resourceVersion":"%d"},"data":"%s"}`, name, version, data)
+		object, err := wire.NewObject(wire.JSON, raw)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return object
+	}
+}
+
+func TestEventList_countsTheDecodedFormOfViews(t *testing.T) {
+	p, large := newEventList(1000), largeObjects(t)
+	var old *wire.Object
+	for version := range 8 {
+		now := large("a", version)
+		now.SetView(new(int))
+		p.push(Change{Key: now.Key(), Old: old, New: now})
+		old = now
+	}
+	if p.length != 5 {
+		t.Errorf("%d events wait; want the newest, and 4 whose bytes and views reach the bound", p.length)
+	}
+}
+
+func TestEventList_countsTheFinalStatesOfDeletedObjects(t *testing.T) {
+	p, large := newEventList(1000), largeObjects(t)
+	for n := range 8 {
+		created := large(fmt.Sprint(n), 1)
+		p.push(Change{Key: created.Key(), New: created})
+		p.push(Change{Key: created.Key(), Old: created, Final: large(fmt.Sprint(n), 2)})
+	}
+	if p.length != 8 {
+		t.Errorf("%d events wait; want those of 4 objects, whose two states reach the bound", p.length)
+	}
+}
+
+// A merge would free none of these objects.
+func TestEventList_countsNothingForOneChangeOfEachObject(t *testing.T) {
+	large := largeObjects(t)
+	first, second := large("a", 1), large("a", 2)
+	for name, changes := range map[string][]Change{
+		"first list":        {{New: first, Cause: watch.CauseInitial}},
+		"relist":            {{Old: first, New: second, Cause: watch.CauseRelist}},
+		"deletion":          {{Old: first, Final: second}},
+		"resync and change": {{Old: first, New: first, Cause: watch.CauseResync}, {Old: first, New: second}},
+	} {
+		p := newEventList(1000)
+		for n := range 100 {
+			for _, c := range changes {
+				c.Key = watch.Key{Name: fmt.Sprint(n)}
+				p.push(c)
+			}
+		}
+		p.push(change("- > b@1"))
+		p.push(change("b@1 > b@2"))
+		if p.overflow {
+			t.Errorf("%s: a change was merged", name)
+		}
+	}
+}
+
 func TestPop_ofADeletionStillMergesLaterChanges(t *testing.T) {
 	p := newEventList(0)
 	p.push(change("a/1@1 > a/2@2"))
@@ -317,9 +381,7 @@ func (h *history) check() {
 			continue
 		}
 		n++
-		if e.newer != nil {
-			old += objectSize(e.now)
-		}
+		old += e.outdatedBytes()
 		if before := last[e.key]; before != nil && before.now != e.seen {
 			h.t.Fatalf("the state after an entry of %s is not the state before the next one", e.key)
 		}
