@@ -112,6 +112,7 @@ type Engine struct {
 	// neither the program nor Options.When.
 	mu        sync.Mutex
 	mailboxes map[controller.Key]*mailbox
+	backlogs  map[string]*backlog        // by namespace
 	terms     []*controller.Term         // that have begun and not ended
 	restored  map[controller.Key]Failure // of Options.State, until their objects arrive
 	finished  int                        // objects that are gone, and whose last run has succeeded
@@ -152,6 +153,7 @@ func New(o Options) *Engine {
 		synced:      make(chan struct{}),
 		related:     map[Relation][]*source{},
 		mailboxes:   map[controller.Key]*mailbox{},
+		backlogs:    map[string]*backlog{},
 		lookups:     make(chan lookup, maxAbandoned),
 		provisional: map[controller.Key]provisionalCount{},
 		runLog:      runLog{byKey: map[controller.Key]runNumber{}},

@@ -24,6 +24,8 @@ type mailbox struct {
 	running *run
 
 	lastRun span
+	// backlogShare is what the backlog of the namespace has counted for removed. tidy updates it.
+	backlogShare backlog
 }
 
 // life is one object, from its first event until its last run.
@@ -39,6 +41,10 @@ type life struct {
 	// removal says whether the program runs for the removal. It is set when the life enters mailbox.removed.
 	removal removalState
 	absence observe.Absence // Deleted or Unselected, once that is known
+	// createdDuring is the backlog that the namespace had when the object was created, or nil.
+	createdDuring *backlog
+	// backlogBytes is the size of a removed object and its causes, if it was created during the same backlog.
+	backlogBytes int
 
 	result  result
 	failure Failure // if result is failing or parked
@@ -167,6 +173,7 @@ func (e *Engine) tidy(k controller.Key, box *mailbox) {
 		e.count(k, box, l)
 		box.removed = slices.Delete(box.removed, i, i+1)
 	}
+	e.recountBacklog(k, box)
 	if box.isEmpty() && box.running == nil {
 		delete(e.mailboxes, k)
 	}

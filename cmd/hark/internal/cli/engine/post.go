@@ -49,6 +49,9 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event unt
 		isQueued, overflows = e.postRemoval(k, box, cause, wanted)
 	} else {
 		box.setObject(event.New)
+		if event.Old == nil && !isFirstList {
+			box.present.createdDuring = e.backlogs[k.Namespace]
+		}
 		if isOfScope { // its result in this stay counts
 			e.dropAbandoned(k, event.New.UID())
 		}
@@ -230,7 +233,7 @@ const maxRemovals = 1024
 var errTooManyRemovals = errors.New("too many earlier objects of this name wait for their run")
 
 // postRemoval handles an object that has left the cache. If the program does not run for that, the object's
-// other work is dropped too. postRemoval reports whether it has queued the key, and whether the mailbox was too full.
+// other work is dropped too. postRemoval reports whether it has queued the key, and whether too many removals wait.
 func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause, wanted bool) (isQueued, overflows bool) {
 	l := box.present
 	if l == nil {
@@ -247,10 +250,12 @@ func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause
 	if e.finalizer != nil && !mayRunAsUnselected {
 		wanted = false // the clean-up is the run for a deletion
 	}
-	if wanted && len(box.removed) > maxRemovals {
-		e.abandon(Failure{Key: k, Error: errTooManyRemovals.Error()})
-		wanted = false
-		overflows = true
+	if wanted {
+		if err := e.admitRemoval(k, box, l); err != nil {
+			e.abandon(Failure{Key: k, Error: err.Error()})
+			wanted = false
+			overflows = true
+		}
 	}
 	if !wanted {
 		l.causes = nil
