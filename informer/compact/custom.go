@@ -51,10 +51,10 @@ func (c *codec) encodeCustom(obj object) *handle {
 	return h
 }
 
-// decodeCustomEvent decodes the JSON of an event as client-go does.
-func (c *codec) decodeCustomEvent(event *wire.Object) (object, error) {
+// decodeCustomJSON decodes an object as client-go decodes that of an event.
+func (c *codec) decodeCustomJSON(sent *wire.Object) (object, error) {
 	obj := c.newObject()
-	raw := event.AppendBytes(nil) // an UnmarshalJSON may keep parts of it
+	raw := sent.AppendBytes(nil) // an UnmarshalJSON may keep parts of it
 	if err := json.Unmarshal(raw, obj); err != nil {
 		return nil, err
 	}

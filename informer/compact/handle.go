@@ -57,6 +57,10 @@ func newCodec(example runtime.Object) (*codec, error) {
 // isBuiltIn reports whether the objects have a type of k8s.io/api.
 func (c *codec) isBuiltIn() bool { return strings.HasPrefix(c.pointer.Elem().PkgPath(), "k8s.io/api/") }
 
+func (c *codec) isUnstructured() bool {
+	return c.pointer == reflect.TypeFor[*unstructured.Unstructured]()
+}
+
 // isSecret reports whether the objects are Secrets: typed, unstructured or only their metadata.
 func (c *codec) isSecret() bool {
 	return c.pointer == reflect.TypeFor[*corev1.Secret]() || c.gvk.GroupKind() == schema.GroupKind{Kind: "Secret"}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -76,9 +77,18 @@ func (i *Informer) wireOptions() (o wire.Options, transform cache.TransformFunc)
 	return o, i.transform
 }
 
+// isTooDeep reports whether client-go's decoder has met its limit of 10,000 levels. The API server has that limit for
+// an object, but client-go also counts the list around it. The error has no type of its own.
+func isTooDeep(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "exceeded max depth")
+}
+
 func (r responseReader) list(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 	if r.informer.codec.isCustom() { // only the list's own Go type knows how its items are decoded
-		return r.lw.ListWithContext(ctx, o)
+		list, err := r.lw.ListWithContext(ctx, o)
+		if !isTooDeep(err) {
+			return list, err
+		}
 	}
 	var list runtime.Object
 	var readErr error
@@ -94,7 +104,7 @@ func (r responseReader) list(ctx context.Context, o metav1.ListOptions) (runtime
 	return list, readErr
 }
 
-// readList returns a list of handles. It holds one decoded object at a time.
+// readList returns a list of handles, and holds one decoded object at a time. Objects of a custom type stay decoded.
 func (i *Informer) readList(body io.Reader, encoding wire.Encoding) (runtime.Object, error) {
 	options, transform := i.wireOptions()
 	options.MaxObject = math.MaxInt32 // client-go limits only the frames of a watch
@@ -108,11 +118,16 @@ func (i *Informer) readList(body io.Reader, encoding wire.Encoding) (runtime.Obj
 		} else if err != nil {
 			return nil, err
 		}
-		h, err := i.listItem(item, transform)
+		var obj runtime.Object
+		if i.codec.isCustom() {
+			obj, err = i.codec.decodeCustomJSON(item)
+		} else {
+			obj, err = i.listItem(item, transform)
+		}
 		if err != nil {
 			return nil, err
 		}
-		list.Items = append(list.Items, h)
+		list.Items = append(list.Items, obj)
 	}
 }
 
@@ -139,8 +154,9 @@ func (i *Informer) listItem(item *wire.Object, transform cache.TransformFunc) (*
 
 func (r responseReader) watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	options, transform := r.informer.wireOptions()
-	if transform != nil {
-		return r.lw.WatchWithContext(ctx, o) // the server's bytes will not be stored
+	// After a transform the server's bytes are not stored. But client-go cannot read the deepest custom resources.
+	if transform != nil && !r.informer.codec.isUnstructured() {
+		return r.lw.WatchWithContext(ctx, o)
 	}
 	options.FreeIdleBuffer = true // with hundreds of small kinds, the buffers would be larger than the objects
 	r.informer.arrived.Clear()    // events of the last watch that the reflector has dropped
@@ -150,6 +166,7 @@ func (r responseReader) watch(ctx context.Context, o metav1.ListOptions) (watch.
 			return body
 		}
 		d = &watchDecoder{informer: r.informer, reader: wire.NewWatchReader(body, encoding, options), body: body, idle: http.NoBody}
+		d.keepsBytes = transform == nil
 		deadline, hasDeadline := ctx.Deadline()
 		if !hasDeadline {
 			return http.NoBody // client-go's own watcher ends, and frees its buffers
@@ -178,6 +195,8 @@ type watchDecoder struct {
 	body     io.Closer
 	idle     io.Closer // ends client-go's own watcher
 	deadline time.Time // of the request, or zero
+	// keepsBytes says that the store gets the bytes of the events, because no transform changes the objects.
+	keepsBytes bool
 }
 
 func (d *watchDecoder) Close() {
@@ -199,13 +218,13 @@ func (d *watchDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	switch eventType {
 	case watch.Added, watch.Modified, watch.Deleted:
 		if c.isCustom() {
-			decoded, err := c.decodeCustomEvent(event.Object)
+			decoded, err := c.decodeCustomJSON(event.Object)
 			return eventType, decoded, err
 		}
 		h := &handle{codec: c}
 		h.bytes.Store(event.Object)
 		decoded, err := h.decode(event.Object)
-		if err == nil {
+		if err == nil && d.keepsBytes {
 			d.informer.arrived.Store(decoded, d.informer.compact(h))
 		}
 		return eventType, decoded, err
