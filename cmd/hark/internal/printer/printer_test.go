@@ -243,3 +243,17 @@ func TestDocument_isDescribedInTheDocs(t *testing.T) {
 		}
 	}
 }
+
+// The API server accepts an object of 10,000 levels. The document around it has more than encoding/json reads.
+func TestAppend_printsAnObjectOfTheGreatestDepth(t *testing.T) {
+	deep := func(leaf string) map[string]any {
+		return decode(t, `{"spec":`+strings.Repeat("[", 9999)+leaf+strings.Repeat("]", 9999)+"}")
+	}
+	for _, format := range Formats() {
+		event := Event{Type: watch.EventModified, Kind: widget, Key: watch.Key{Name: "deep"}, Old: deep("1"), Object: deep("2")}
+		out, err := New(Options{Format: format, Diff: true, Explain: true}).Append(nil, event)
+		if err != nil || len(out) == 0 || len(out) > 100_000 {
+			t.Errorf("%s: %d bytes, %v", format, len(out), err)
+		}
+	}
+}

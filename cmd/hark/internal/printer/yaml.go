@@ -22,6 +22,9 @@ func (p *Printer) appendYAML(dst []byte, event Event, changes []diff.Change) ([]
 	if err != nil {
 		return dst, err
 	}
+	if !json.Valid(line) { // with the levels around the object, it is too deep for the decoder
+		return append(dst, line...), nil
+	}
 	fields, err := orderedFields(line)
 	if err != nil {
 		return dst, fmt.Errorf("printer: %s: %w", event.Key, err)
