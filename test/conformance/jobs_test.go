@@ -97,7 +97,7 @@ func (j jobs) testCleanup() {
 	j.await("all buckets", func() bool { return buckets() == 201 })
 	kill[0]()
 	kill[1]()
-	rng := randtest.New(t)
+	rng := randtest.New(j)
 	for batch := range 5 {
 		before := buckets()
 		j.kubectl(fmt.Sprint("delete --raw /api/v1/namespaces/default/configmaps?labelSelector=bucket%3D", batch))
