@@ -6,17 +6,16 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // Label reads only a part of the metadata. It must agree with the API's decoder, for any
 // order and encoding of labels that protobuf allows.
 func TestLabel_agreesWithTheDecoder(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := randtest.New(t)
 	c := new(Compactor)
 	for range 3000 {
 		raw, names := objectWithLabels(rng)
@@ -160,5 +159,20 @@ func TestLabel_ofJSONAgreesWithADecoder(t *testing.T) {
 		if got != want {
 			t.Errorf("label b of %s = %q; want %q", labels, got, want)
 		}
+	}
+}
+
+// A selector looks up each of its terms, and a tenant may choose the number of both terms and labels.
+func TestLabels_lookUpManyLabelsWithoutAScan(t *testing.T) {
+	var entries []byte
+	for n := range 1000 {
+		entries = appendEntry(entries, fmt.Sprint("label-", n), "early")
+	}
+	entries = appendEntry(entries, "label-7", "last")
+	labels := &Labels{entries: stringEntries(entries)}
+	labels.Has("first")
+	labels.entries = stringEntries(make([]byte, 2*len(entries))) // a further scan would find nothing
+	if value := labels.Get("label-7"); value != "last" || labels.Has("label-1000") {
+		t.Errorf("label-7 is %q; want its last entry, and no label-1000", value)
 	}
 }
