@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
@@ -182,4 +183,23 @@ func TestUpdateStatus_ignoresADeletionOfThePod(t *testing.T) {
 	if err := s.UpdateStatus(ctx, p); err != nil || p.DeletionTimestamp != nil || p.Status.Phase != corev1.PodRunning {
 		t.Errorf("UpdateStatus = %v, deleted at %v, %s; want a running pod that is not being deleted", err, p.DeletionTimestamp, p.Status.Phase)
 	}
+}
+
+func TestEviction_deletesThePod(t *testing.T) {
+	eachEncoding(t, func(t *testing.T, s *harktest.Server, c *kubernetes.Clientset) {
+		create(t, s, pod("default", "a"))
+		evict := func(dryRun ...string) error {
+			options := &metav1.DeleteOptions{DryRun: dryRun}
+			return c.CoreV1().Pods("default").EvictV1(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Name: "a"}, DeleteOptions: options})
+		}
+		if err := evict(metav1.DryRunAll); err != nil {
+			t.Fatal(err)
+		}
+		if err := evict(); err != nil {
+			t.Fatalf("eviction after a dry run = %v; want success", err)
+		}
+		if err := evict(); !apierrors.IsNotFound(err) {
+			t.Errorf("second eviction = %v; want NotFound", err)
+		}
+	})
 }

@@ -56,7 +56,7 @@
 // events.k8s.io and those of the core group are different objects.
 //
 // It assigns no cluster IPs or node ports, and knows no priority or storage classes. Pods lack
-// the subresources eviction, resize and ephemeralcontainers.
+// the subresources resize and ephemeralcontainers. An eviction ignores disruption budgets.
 //
 // The only authentication is [Options].Token. Requests that a browser sends for other web
 // pages are refused. There is no CBOR. Controllers run only with the story

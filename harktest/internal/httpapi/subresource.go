@@ -6,6 +6,7 @@ import (
 
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -24,6 +25,8 @@ func (h *Handler) serveSubresource(w http.ResponseWriter, r *http.Request, info 
 		return h.serveScale(w, r, info, t)
 	case sub.Name == "binding":
 		return h.createBinding(w, r, t)
+	case sub.Name == "eviction":
+		return h.createEviction(w, r, t)
 	case sub.Name == "log":
 		return h.serveLog(w, r, t)
 	case info.Verb == "get":
@@ -106,6 +109,27 @@ func (h *Handler) bindPod(w http.ResponseWriter, r *http.Request, t service.Targ
 		_, err = h.service.Bind(t, b, o)
 	}
 	if err != nil {
+		return err
+	}
+	return h.writeSuccess(w, r)
+}
+
+// createEviction deletes the pod t. Unlike a real server it does not ask the disruption budgets.
+func (h *Handler) createEviction(w http.ResponseWriter, r *http.Request, t service.Target) error {
+	eviction, err := readAs[*policyv1.Eviction](h, w, r, policyv1.SchemeGroupVersion.WithKind("Eviction"))
+	if err != nil {
+		return err
+	}
+	if eviction.Name != t.Name {
+		return service.BadRequest("name in URL does not match name in Eviction object")
+	}
+	var o metav1.DeleteOptions
+	if eviction.DeleteOptions != nil {
+		o = *eviction.DeleteOptions
+	}
+	o.DryRun = append(o.DryRun, r.URL.Query()["dryRun"]...)
+	t.Subresource = ""
+	if _, _, err := h.service.Delete(t, o, nil); err != nil {
 		return err
 	}
 	return h.writeSuccess(w, r)

@@ -167,6 +167,7 @@ var builtinTable = []groupEntries{
 // reviewTypes are the bodies of subresources that are no kinds of their own.
 var reviewTypes = map[schema.GroupVersionKind]reflect.Type{
 	{Group: "autoscaling", Version: "v1", Kind: "Scale"}: reflect.TypeFor[autoscalingv1.Scale](),
+	{Group: "policy", Version: "v1", Kind: "Eviction"}:   reflect.TypeFor[policyv1.Eviction](),
 }
 
 // builtinKinds returns new values of the built-in kinds.
@@ -241,6 +242,7 @@ func addSubresourcesAndWarnings(kinds []*Kind) {
 		case "pods":
 			k.Extra = []Subresource{
 				{"binding", schema.GroupVersionKind{Version: "v1", Kind: "Binding"}, create},
+				{"eviction", schema.GroupVersionKind{Group: "policy", Version: "v1", Kind: "Eviction"}, create},
 				{"log", k.GVK, []string{"get"}},
 			}
 		case "endpoints":
