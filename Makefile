@@ -76,6 +76,11 @@ simulate: ## whole controllers with random features, histories and faults: SEEDS
 	$(GO) test -c -o bin/simulation.test ./suites/simulation
 	@bin/simulation.test -seeds $(SEEDS) -seed $(SEED)
 
+.PHONY: parity
+parity: ## ordinary reconcilers on Hark and on controller-runtime: time, requests, bytes, warnings; RUN=drain runs some, V=1 prints all rows
+	$(GO) test -vet=off -c -o bin/parity.test ./test/parity
+	@GOGC=400 bin/parity.test -test.timeout 10m -test.run '/$(RUN)' $(if $(V),-v)
+
 .PHONY: mutants
 mutants: ## plant bugs one at a time, and show which tests catch them; BUGS="NAME ..." tries some
 	$(GO) build -o bin/mutants ./suites/mutants

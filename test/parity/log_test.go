@@ -1,0 +1,60 @@
+package parity
+
+import (
+	"fmt"
+	"log/slog"
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// ownFailure begins the text of each error that a reconciler has met by itself, and not by a read of Hark's cache.
+const ownFailure = "the reconciler has failed"
+
+// harkWarning matches a record of slog.TextHandler that is a warning by Hark. logr has no level for warnings, so
+// all that harkcache and harkqueue log by default counts. Records of controller-runtime have other loggers.
+var harkWarning = regexp.MustCompile(`level=(WARN|ERROR) .* side=hark\b| logger=hark(cache|queue)\b`)
+
+var logMessage = regexp.MustCompile(`msg=("[^"]*"|\S*)`)
+
+// warningLog collects the false warnings of the current run. There is one for all runs, because
+// controller-runtime's logger is global.
+type warningLog struct {
+	mu       sync.Mutex
+	messages []string
+	// refusalLogged is set by the first warning that names the 429. That one is true.
+	refusalLogged bool
+}
+
+var warnings warningLog
+
+func (l *warningLog) handler() slog.Handler { return slog.NewTextHandler(l, nil) }
+
+// Write takes one record.
+func (l *warningLog) Write(record []byte) (int, error) {
+	line := string(record)
+	if *printLogs {
+		fmt.Print(line)
+	}
+	if !harkWarning.MatchString(line) || strings.Contains(line, ownFailure) {
+		return len(record), nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.refusalLogged && strings.Contains(line, refusalMessage) {
+		l.refusalLogged = true
+		return len(record), nil
+	}
+	l.messages = append(l.messages, logMessage.FindStringSubmatch(line)[1])
+	return len(record), nil
+}
+
+// take returns the messages of the false warnings, and empties the log.
+func (l *warningLog) take() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	messages := l.messages
+	l.messages = nil
+	l.refusalLogged = false
+	return messages
+}

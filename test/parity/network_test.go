@@ -1,0 +1,208 @@
+package parity
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// roundTrip is the time of each request. The server acts in the middle of it, so a watch that is not late
+	// brings a write before its response. That is the peer's best case, because it then reads nothing stale.
+	roundTrip = 10 * time.Millisecond
+	// retryAfter is the pause that a 429 asks for.
+	retryAfter = time.Second
+	// refusalMessage is the text of each 429.
+	refusalMessage = "the server is overloaded"
+	// watchSeconds limits the timeout of a watch. Both sides choose theirs at random, from this time upwards.
+	watchSeconds = 300
+)
+
+// refusal selects the one request that gets a 429. The zero value selects none.
+type refusal struct {
+	class  string // see classOf
+	number int    // within the class, from 1
+}
+
+func (r refusal) String() string { return fmt.Sprintf("%s #%d", r.class, r.number) }
+
+// traffic is what a controller has sent and received.
+type traffic struct {
+	classes map[string]int // the number of requests of each class
+	bytes   int            // of URLs and bodies, in both directions
+	// unversioned counts the successful writes whose response has no version, and does not say that the
+	// object is gone: evictions.
+	unversioned int
+	refused     bool
+}
+
+func (t traffic) requests() int {
+	sum := 0
+	for _, n := range t.classes {
+		sum += n
+	}
+	return sum
+}
+
+// network lies between a controller and the server, below Hark's own transport. It delays, counts and
+// refuses requests.
+type network struct {
+	refusal refusal
+	// written gets a signal whenever the server has handled a write.
+	written chan struct{}
+
+	mu         sync.Mutex
+	traffic    traffic
+	discovered bool
+}
+
+func newNetwork(r refusal) *network {
+	return &network{refusal: r, written: make(chan struct{}, 1), traffic: traffic{classes: map[string]int{}}}
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// wrap is a value for rest.Config.WrapTransport.
+func (n *network) wrap(next http.RoundTripper) http.RoundTripper {
+	return roundTripper(func(r *http.Request) (*http.Response, error) {
+		if n.isFirstDiscovery(r) {
+			return next.RoundTrip(r)
+		}
+		time.Sleep(roundTrip / 2)
+		response, err := n.send(next, withFixedWatchTimeout(r))
+		time.Sleep(roundTrip / 2)
+		if err != nil {
+			return nil, err
+		}
+		response.Body = countedBody{response.Body, n}
+		return response, nil
+	})
+}
+
+// isFirstDiscovery reports whether Hark asks for the kind Task for the first time. That request is free, because
+// the peer's mapper knows the kinds in advance.
+func (n *network) isFirstDiscovery(r *http.Request) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.discovered || classOf(r) != discovery {
+		return false
+	}
+	n.discovered = true
+	return true
+}
+
+func (n *network) send(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+	if refused := n.countRequest(r); refused {
+		return tooManyRequests(r), nil
+	}
+	response, err := next.RoundTrip(r)
+	if err != nil || r.Method == http.MethodGet {
+		return response, err
+	}
+	if response.StatusCode == http.StatusCreated && strings.HasSuffix(r.URL.Path, "/eviction") {
+		n.mu.Lock()
+		n.traffic.unversioned++
+		n.mu.Unlock()
+	}
+	select {
+	case n.written <- struct{}{}:
+	default:
+	}
+	return response, nil
+}
+
+func (n *network) countRequest(r *http.Request) (refused bool) {
+	class := classOf(r)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.traffic.classes[class]++
+	n.traffic.bytes += len(r.URL.RequestURI()) + int(max(r.ContentLength, 0))
+	if n.refusal != (refusal{class, n.traffic.classes[class]}) {
+		return false
+	}
+	n.traffic.refused = true
+	return true
+}
+
+func (n *network) snapshot() traffic {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	t := n.traffic
+	t.classes = maps.Clone(t.classes)
+	return t
+}
+
+type countedBody struct {
+	io.ReadCloser
+	network *network
+}
+
+func (b countedBody) Read(p []byte) (int, error) {
+	size, err := b.ReadCloser.Read(p)
+	b.network.mu.Lock()
+	defer b.network.mu.Unlock()
+	b.network.traffic.bytes += size
+	return size, err
+}
+
+const discovery = "GET discovery"
+
+// classOf returns the method and the resource of a request, such as "PATCH tasks/status" or "WATCH pods".
+func classOf(r *http.Request) string {
+	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
+	prefix := 3 // apis/GROUP/VERSION
+	if parts[0] == "api" {
+		prefix = 2
+	}
+	if len(parts) <= prefix {
+		return discovery
+	}
+	parts = parts[prefix:]
+	if parts[0] == "namespaces" && len(parts) > 2 {
+		parts = parts[2:]
+	}
+	switch {
+	case r.URL.Query().Has("watch"):
+		return "WATCH " + parts[0]
+	case len(parts) > 2:
+		return r.Method + " " + parts[0] + "/" + parts[2]
+	}
+	return r.Method + " " + parts[0]
+}
+
+// withFixedWatchTimeout removes the chance from the number of watches in a long run.
+func withFixedWatchTimeout(r *http.Request) *http.Request {
+	query := r.URL.Query()
+	seconds, _ := strconv.Atoi(query.Get("timeoutSeconds"))
+	if !query.Has("watch") || seconds <= watchSeconds {
+		return r
+	}
+	query.Set("timeoutSeconds", strconv.Itoa(watchSeconds))
+	r = r.Clone(r.Context())
+	r.URL.RawQuery = query.Encode()
+	return r
+}
+
+// tooManyRequests answers as API Priority and Fairness does.
+func tooManyRequests(r *http.Request) *http.Response {
+	if r.Body != nil {
+		r.Body.Close()
+	}
+	header := http.Header{}
+	header.Set("Content-Type", "text/plain; charset=utf-8")
+	header.Set("Retry-After", strconv.Itoa(int(retryAfter.Seconds())))
+	return &http.Response{
+		Status:     "429 Too Many Requests",
+		StatusCode: http.StatusTooManyRequests,
+		Header:     header,
+		Body:       io.NopCloser(strings.NewReader(refusalMessage)),
+		Request:    r,
+	}
+}

@@ -1,0 +1,172 @@
+package parity
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"text/tabwriter"
+	"time"
+
+	"github.com/go-logr/logr"
+	"k8s.io/klog/v2"
+	ctrl "sigs.k8s.io/controller-runtime"
+)
+
+var (
+	printAll  = flag.Bool("v", false, "also print the rows that pass")
+	printLogs = flag.Bool("logs", false, "print the logs of each run, and its requests")
+)
+
+var scenarios = []*scenario{
+	&schedule, &renewal, &polling,
+	&rollout, &statusSteps, &requeueSteps, &oneKey,
+	&drain, &drainBesideTenant, &autoscaler, &pruning,
+	&errorInStatus, &errorInStatusUnfiltered, &sharedSecret,
+	&missingChildren, &appliedChildren, &surplusChildren, &finalizer,
+}
+
+// row is the result of one of Hark's sides, for one scenario under one condition. For the 429s it has
+// the worst comparison, so the number of rows does not depend on the requests that Hark sends.
+type row struct {
+	scenario, side, condition string
+	comparison
+}
+
+var rows []row
+
+// TestMain ends the output with the table, and fails if one of its rows does.
+func TestMain(m *testing.M) {
+	ctrl.SetLogger(logr.FromSlogHandler(warnings.handler()))
+	klog.SetLogger(logr.Discard())
+	code := m.Run()
+	if passed := printRows(); passed < len(rows) {
+		code = 1
+	}
+	os.Exit(code)
+}
+
+func TestParity(t *testing.T) {
+	for _, s := range scenarios {
+		t.Run(s.name, func(t *testing.T) {
+			compareUnder(t, s, "no limit", condition{})
+			compareUnder(t, s, "5 QPS", condition{rateLimit: true})
+		})
+	}
+}
+
+// compareUnder adds the rows of a scenario for one rate limit: undisturbed, with a late watch, and with 429s.
+func compareUnder(t *testing.T, s *scenario, name string, base condition) {
+	undisturbed := compareSides(t, s, base)
+	addRows(s, name, undisturbed)
+
+	late := base
+	late.lateWatch = true
+	addRows(s, name+", late watch", compareSides(t, s, late))
+
+	var worst []comparison
+	for _, r := range refusals(undisturbed) {
+		refusing := base
+		refusing.refusal = r
+		for i, c := range compareSides(t, s, refusing) {
+			if i == len(worst) {
+				worst = append(worst, c)
+			}
+			worst[i] = worse(worst[i], c)
+		}
+	}
+	addRows(s, name+", 429", worst)
+}
+
+// compareSides returns a comparison for each of harkSides.
+func compareSides(t *testing.T, s *scenario, c condition) []comparison {
+	runOn := func(on side) outcome {
+		o := run(t, s, on, c)
+		if *printLogs {
+			fmt.Printf("that was %s on %s, %+v: %v %v\n", s.name, on.name, c, o.classes, o.timings)
+		}
+		return o
+	}
+	peerOutcome := runOn(peer)
+	if peerOutcome.missing != "" {
+		t.Fatalf("the scenario is wrong: under %+v the peer reaches no end state for %s", c, peerOutcome.missing)
+	}
+	var comparisons []comparison
+	for _, on := range harkSides {
+		comparisons = append(comparisons, comparison{hark: runOn(on), peer: peerOutcome, refusal: c.refusal})
+	}
+	return comparisons
+}
+
+// refusals returns the requests to refuse, one in each run: the middle one of each class, whoever sends it.
+// The middle is that of the side with the fewest, so each side that sends the class meets the 429.
+func refusals(undisturbed []comparison) []refusal {
+	fewest := map[string]int{}
+	for _, c := range undisturbed {
+		for _, o := range []outcome{c.hark, c.peer} {
+			for class, n := range o.classes {
+				if fewest[class] == 0 || n < fewest[class] {
+					fewest[class] = n
+				}
+			}
+		}
+	}
+	var all []refusal
+	for _, class := range slices.Sorted(maps.Keys(fewest)) {
+		all = append(all, refusal{class, (fewest[class] + 1) / 2})
+	}
+	return all
+}
+
+func addRows(s *scenario, condition string, comparisons []comparison) {
+	for i, c := range comparisons {
+		rows = append(rows, row{scenario: s.name, side: harkSides[i].name, condition: condition, comparison: c})
+	}
+}
+
+// printRows prints the table and the total, and returns the number of rows that pass.
+func printRows() (passed int) {
+	var lines []string
+	for _, r := range rows {
+		ok := len(r.failures()) == 0
+		if ok {
+			passed++
+		}
+		if !ok || *printAll {
+			lines = append(lines, r.String())
+		}
+	}
+	if len(lines) > 0 {
+		table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+		fmt.Fprintln(table, "reconciler\tside\tcondition\ttime: Hark / peer\trequests\tKiB\tresult")
+		fmt.Fprintln(table, strings.Join(lines, "\n"))
+		table.Flush()
+	}
+	fmt.Printf("PARITY %d of %d\n", passed, len(rows))
+	return passed
+}
+
+func (r row) String() string {
+	condition := r.condition
+	if r.refusal != (refusal{}) {
+		condition += " for " + r.refusal.String()
+	}
+	took := r.time()
+	times := formatTime(took.hark) + " / " + formatTime(took.peer)
+	if r.hark.missing != "" {
+		times = "never / " + formatTime(took.peer)
+	}
+	result := "ok"
+	if failures := r.failures(); len(failures) > 0 {
+		result = "FAIL: " + strings.Join(failures, "; ")
+	}
+	return fmt.Sprintf("%s\t%s\t%s\t%s\t%d / %d\t%d / %d\t%s", r.scenario, r.side, condition, times,
+		r.hark.requests(), r.peer.requests(), r.hark.bytes>>10, r.peer.bytes>>10, result)
+}
+
+func formatTime(nanoseconds float64) string {
+	return fmt.Sprintf("%.3f s", time.Duration(nanoseconds).Seconds())
+}

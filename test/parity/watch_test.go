@@ -1,0 +1,67 @@
+package parity
+
+import (
+	"context"
+
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/gocampus/hark"
+)
+
+// watch is a further kind that a controller watches, in the way of each framework.
+type watch struct {
+	hark  hark.Watch
+	addTo func(*builder.Builder, client.Reader)
+}
+
+func newObject[T any]() client.Object { return any(new(T)).(client.Object) }
+
+// owns reconciles the Task that controls an object.
+func owns[T any]() watch {
+	return watch{
+		hark:  hark.Owns[T](),
+		addTo: func(b *builder.Builder, _ client.Reader) { b.Owns(newObject[T]()) },
+	}
+}
+
+// mapsTo reconciles one Task for all objects.
+func mapsTo[T any](task *Task) watch {
+	harkKeys := func(*hark.Cache, *T) ([]hark.Key, error) {
+		return []hark.Key{{Namespace: task.Namespace, Name: task.Name}}, nil
+	}
+	requests := func(context.Context, client.Object) []reconcile.Request {
+		return []reconcile.Request{{NamespacedName: client.ObjectKeyFromObject(task)}}
+	}
+	return watch{
+		hark: hark.Watches(harkKeys),
+		addTo: func(b *builder.Builder, _ client.Reader) {
+			b.Watches(newObject[T](), handler.EnqueueRequestsFromMapFunc(requests))
+		},
+	}
+}
+
+// shares reconciles all Tasks of a namespace when an object is updated that they all read. An expert gives
+// these requests a low priority in controller-runtime, so that they delay no direct change.
+func shares[T any]() watch {
+	addTo := func(b *builder.Builder, c client.Reader) {
+		update := func(ctx context.Context, e event.UpdateEvent, q workqueue.TypedRateLimitingInterface[reconcile.Request]) {
+			var tasks TaskList
+			utilruntime.Must(c.List(ctx, &tasks, client.InNamespace(e.ObjectNew.GetNamespace())))
+			var requests []reconcile.Request
+			for _, task := range tasks.Items {
+				requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&task)})
+			}
+			low := priorityqueue.AddOpts{Priority: new(handler.LowPriority)}
+			q.(priorityqueue.PriorityQueue[reconcile.Request]).AddWithOpts(low, requests...)
+		}
+		b.Watches(newObject[T](), handler.Funcs{UpdateFunc: update})
+	}
+	return watch{hark: hark.Reads[T](), addTo: addTo}
+}
