@@ -60,14 +60,13 @@ var appliedChildren = scenario{
 		return 0, setStatus(ctx, c, task, task.Spec)
 	},
 	play: func(w *world) {
-		tasks := newTasks(6, TaskState{Value: "a"})
+		tasks := newTasks(12, TaskState{Value: "a"})
 		w.start()
 		for _, task := range tasks {
 			w.create(task)
 		}
 		time.Sleep(10 * time.Second)
 		changeTasks(w, tasks, TaskState{Value: "b"})
-		changeTasks(w, tasks, TaskState{Value: "c"})
 	},
 }
 

@@ -1,6 +1,7 @@
 package parity
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -93,13 +94,9 @@ func (c comparison) failures() []string {
 	return failures
 }
 
-// worse returns the comparison that has broken more rules, or else the one with the greater load.
-func worse(a, b comparison) comparison {
-	difference := len(a.failures()) - len(b.failures())
-	if difference > 0 || difference == 0 && a.load() >= b.load() {
-		return a
-	}
-	return b
+// isWorseThan compares the numbers of broken rules, and then the loads.
+func (c comparison) isWorseThan(other comparison) bool {
+	return cmp.Or(cmp.Compare(len(c.failures()), len(other.failures())), cmp.Compare(c.load(), other.load())) > 0
 }
 
 func TestComparison_allowsATenthAndTheSmallRequests(t *testing.T) {

@@ -59,6 +59,7 @@ type network struct {
 	mu         sync.Mutex
 	traffic    traffic
 	discovered bool
+	lastSkew   time.Duration
 }
 
 func newNetwork(r refusal) *network {
@@ -75,7 +76,7 @@ func (n *network) wrap(next http.RoundTripper) http.RoundTripper {
 		if n.isFirstDiscovery(r) {
 			return next.RoundTrip(r)
 		}
-		time.Sleep(roundTrip / 2)
+		time.Sleep(roundTrip/2 + n.skew())
 		response, err := n.send(next, withFixedWatchTimeout(r))
 		time.Sleep(roundTrip / 2)
 		if err != nil {
@@ -84,6 +85,15 @@ func (n *network) wrap(next http.RoundTripper) http.RoundTripper {
 		response.Body = countedBody{response.Body, n}
 		return response, nil
 	})
+}
+
+// skew returns a few nanoseconds, and more for each request. Without it, requests and late events would arrive at
+// the same instants, and the scheduler would decide which events a queue merges.
+func (n *network) skew() time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.lastSkew += 3 * time.Nanosecond
+	return n.lastSkew
 }
 
 // isFirstDiscovery reports whether Hark asks for the kind Task for the first time. That request is free, because

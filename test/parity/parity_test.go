@@ -67,15 +67,14 @@ func compareUnder(t *testing.T, s *scenario, name string, base condition) {
 	late.lateWatch = true
 	addRows(s, name+", late watch", compareSides(t, s, late))
 
-	var worst []comparison
+	worst := make([]comparison, len(harkSides))
 	for _, r := range refusals(undisturbed) {
 		refusing := base
 		refusing.refusal = r
 		for i, c := range compareSides(t, s, refusing) {
-			if i == len(worst) {
-				worst = append(worst, c)
+			if c.hark.refused && (!worst[i].hark.refused || c.isWorseThan(worst[i])) {
+				worst[i] = c
 			}
-			worst[i] = worse(worst[i], c)
 		}
 	}
 	addRows(s, name+", 429", worst)
@@ -93,6 +92,9 @@ func compareSides(t *testing.T, s *scenario, c condition) []comparison {
 	peerOutcome := runOn(peer)
 	if peerOutcome.missing != "" {
 		t.Fatalf("the scenario is wrong: under %+v the peer reaches no end state for %s", c, peerOutcome.missing)
+	}
+	if len(peerOutcome.timings) == 0 {
+		t.Fatal("the scenario is wrong: it records no time")
 	}
 	var comparisons []comparison
 	for _, on := range harkSides {
@@ -141,7 +143,7 @@ func printRows() (passed int) {
 	}
 	if len(lines) > 0 {
 		table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(table, "reconciler\tside\tcondition\ttime: Hark / peer\trequests\tKiB\tresult")
+		fmt.Fprintln(table, "reconciler\tside\tcondition\ttime: Hark / peer\trequests\tKiB\tof the limit\tresult")
 		fmt.Fprintln(table, strings.Join(lines, "\n"))
 		table.Flush()
 	}
@@ -163,8 +165,8 @@ func (r row) String() string {
 	if failures := r.failures(); len(failures) > 0 {
 		result = "FAIL: " + strings.Join(failures, "; ")
 	}
-	return fmt.Sprintf("%s\t%s\t%s\t%s\t%d / %d\t%d / %d\t%s", r.scenario, r.side, condition, times,
-		r.hark.requests(), r.peer.requests(), r.hark.bytes>>10, r.peer.bytes>>10, result)
+	return fmt.Sprintf("%s\t%s\t%s\t%s\t%d / %d\t%d / %d\t%.0f %%\t%s", r.scenario, r.side, condition, times,
+		r.hark.requests(), r.peer.requests(), r.hark.bytes>>10, r.peer.bytes>>10, 100*r.load(), result)
 }
 
 func formatTime(nanoseconds float64) string {

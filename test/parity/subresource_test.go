@@ -37,14 +37,14 @@ func evictChildren(ctx context.Context, c client.Client, task *Task) (time.Durat
 	return 0, nil
 }
 
-// createNode creates a Task with 20 pods, beside 100 other pods.
+// createNode creates a Task with 20 pods, beside 200 other pods.
 func createNode(w *world) *Task {
 	node := newTask("node", TaskState{})
 	w.create(node)
 	for i := range 20 {
 		w.create(newPod(childOf(node, i)))
 	}
-	for i := range 100 {
+	for i := range 200 {
 		w.check(w.server.Preload(newPod(named(fmt.Sprint("other-", i)))))
 	}
 	return node
@@ -104,13 +104,13 @@ var autoscaler = scenario{
 		return 0, setStatus(ctx, c, task, task.Spec)
 	},
 	play: func(w *world) {
-		tasks := newTasks(6, TaskState{Count: 1})
+		tasks := newTasks(16, TaskState{Count: 1})
 		for _, task := range tasks {
 			w.create(task)
 			w.create(&appsv1.Deployment{ObjectMeta: childOf(task, "app")})
 		}
 		w.start()
-		for _, replicas := range []int{3, 8, 2} {
+		for _, replicas := range []int{8, 2} {
 			changeTasks(w, tasks, TaskState{Count: replicas})
 		}
 	},
@@ -149,7 +149,7 @@ var pruning = scenario{
 			release := map[string][]byte{"release": make([]byte, 4<<10)}
 			w.create(&corev1.Secret{ObjectMeta: named(fmt.Sprint("release-", i)), Data: release})
 		}
-		tasks := newTasks(4, TaskState{Value: "1"})
+		tasks := newTasks(12, TaskState{Value: "1"})
 		var secrets []*corev1.Secret
 		for _, task := range tasks {
 			w.create(task)
@@ -159,7 +159,7 @@ var pruning = scenario{
 			secrets = append(secrets, secret)
 		}
 		w.start()
-		for count := range 3 {
+		for count := range 2 {
 			changeTasks(w, tasks, TaskState{Value: "1", Count: count + 1})
 		}
 		changeTasks(w, tasks, TaskState{Value: "2"})

@@ -36,8 +36,9 @@ type condition struct {
 }
 
 const (
-	// watchDelay is the delay of each event of a late watch.
-	watchDelay = time.Second
+	// watchDelay is the delay of each event of a late watch. It is no multiple of roundTrip, so no event
+	// races with the end of a reconcile.
+	watchDelay = time.Second + 1237*time.Microsecond
 	// patience is the time after which an awaited state counts as never reached.
 	patience = 15 * time.Minute
 	// quietTime follows the end state, so that late requests and warnings count too.
