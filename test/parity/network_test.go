@@ -19,8 +19,9 @@ const (
 	retryAfter = time.Second
 	// refusalMessage is the text of each 429.
 	refusalMessage = "the server is overloaded"
-	// watchSeconds limits the timeout of a watch. Both sides choose theirs at random, from this time upwards.
-	watchSeconds = 300
+	// watchSeconds limits the timeout of a watch. Both sides choose theirs at random, from 5 minutes upwards.
+	// It is no whole number of minutes, so the end of a watch does not race with a bookmark.
+	watchSeconds = 290
 )
 
 // refusal selects the one request that gets a 429. The zero value selects none.

@@ -158,15 +158,17 @@ func (r row) String() string {
 	}
 	took := r.time()
 	times := formatTime(took.hark) + " / " + formatTime(took.peer)
+	load := fmt.Sprintf("%.0f %%", 100*r.load())
 	if r.hark.missing != "" {
+		load = "-"
 		times = "never / " + formatTime(took.peer)
 	}
 	result := "ok"
 	if failures := r.failures(); len(failures) > 0 {
 		result = "FAIL: " + strings.Join(failures, "; ")
 	}
-	return fmt.Sprintf("%s\t%s\t%s\t%s\t%d / %d\t%d / %d\t%.0f %%\t%s", r.scenario, r.side, condition, times,
-		r.hark.requests(), r.peer.requests(), r.hark.bytes>>10, r.peer.bytes>>10, 100*r.load(), result)
+	return fmt.Sprintf("%s\t%s\t%s\t%s\t%d / %d\t%d / %d\t%s\t%s", r.scenario, r.side, condition, times,
+		r.hark.requests(), r.peer.requests(), r.hark.bytes>>10, r.peer.bytes>>10, load, result)
 }
 
 func formatTime(nanoseconds float64) string {
