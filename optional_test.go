@@ -127,6 +127,7 @@ func TestOptional_tellsAForbiddenKindFromAMissingOne(t *testing.T) {
 		seen.want(t, "unknown")
 		grant()
 		settle(time.Minute)
+		seen.dropRepeats() // the key has waited for the kind, and all keys run when it comes
 		seen.want(t, "size 1")
 
 		w.Inject(harktest.Fault{Resource: "widgetry", Code: 403})

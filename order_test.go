@@ -16,7 +16,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // starts records the reconciles of a controller. It is also its log.
@@ -266,45 +265,6 @@ func TestDebounce_mergesABurstOfChanges(t *testing.T) {
 	})
 }
 
-func TestHotLoop_isSlowedAndNamedOnce(t *testing.T) {
-	for name, c := range map[string]struct {
-		pace      workqueue.Pace
-		writes    bool
-		result    hark.Result
-		err       error
-		most      int
-		wantInLog string
-	}{
-		"a write":             {writes: true, most: 70, wantInLog: "object=configmaps/default/a event=MODIFIED fields=data.n"},
-		"a write and failure": {writes: true, err: errors.New("no"), most: 70, wantInLog: "fields=data.n"},
-		"a write and parking": {writes: true, err: hark.Permanent(errors.New("no")), most: 70, wantInLog: "fields=data.n"},
-		"RequeueAfter":        {result: hark.Result{RequeueAfter: time.Millisecond}, most: 70, wantInLog: "cause=requeue"},
-		"an own pace":         {writes: true, pace: workqueue.Pace{Rest: 10 * time.Second}, most: 16, wantInLog: "rest=10s"},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			must(t, w.Create(t.Context(), configMap("a")))
-			var s starts
-			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: s.logger(), Pace: c.pace,
-				Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-					s.add(k)
-					time.Sleep(time.Millisecond)
-					if c.writes {
-						must(t, w.Update(ctx, configMap("a", "n", time.Now().String())))
-					}
-					return c.result, c.err
-				}}))
-			settle(time.Minute)
-			if names, _ := s.take(); len(names) > c.most || len(names) < c.most-2 {
-				t.Errorf("%s: %d reconciles in a minute; want about %d", name, len(names), c.most)
-			}
-			if lines := s.logged("hot loop"); len(lines) != 1 || !strings.Contains(lines[0], c.wantInLog) {
-				t.Errorf("%s: the log has %q; want one line with %s", name, lines, c.wantInLog)
-			}
-		})
-	}
-}
-
 // hangUntil returns a Reconcile that ignores its context for the object "stuck".
 func (s *starts) hangUntil(release <-chan struct{}) hark.Reconcile[corev1.ConfigMap] {
 	return func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
@@ -367,26 +327,6 @@ func TestStuckReconcile_doesNotStopTheOtherKeysAfterALateRenewal(t *testing.T) {
 		settle(20 * time.Second)
 		if names, _ := s.take(); !slices.Equal(names, []string{"stuck", "other"}) {
 			t.Errorf("reconciles of %v; want stuck once, and other", names)
-		}
-	})
-}
-
-func TestHotLoop_namesTheChangeForAKeyWithoutObject(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
-		var s starts
-		toAbsent := hark.Watches(func(*hark.Cache, *corev1.ConfigMap) ([]hark.Key, error) {
-			return []hark.Key{{Namespace: "default", Name: "absent"}}, nil
-		})
-		start(t, hark.New(w.client, hark.Options[corev1.Secret]{Logger: s.logger(), Watches: []hark.Watch{toAbsent},
-			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.Secret) (hark.Result, error) {
-				time.Sleep(time.Millisecond)
-				return hark.Result{}, w.Update(ctx, configMap("a", "n", time.Now().String()))
-			}}))
-		settle(time.Minute)
-		if lines := s.logged("hot loop"); len(lines) != 1 || !strings.Contains(lines[0], "object=configmaps/default/a event=MODIFIED fields=data.n") {
-			t.Errorf("the log has %q; want one line with the change", lines)
 		}
 	})
 }

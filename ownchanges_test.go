@@ -1,9 +1,11 @@
 package hark_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,11 +15,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
+	"k8s.io/client-go/kubernetes"
 	appsv1client "k8s.io/client-go/kubernetes/typed/apps/v1"
-	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/kube"
 )
 
 // deploymentWrite writes a Deployment that has come from the cache. It changes nothing if n is 1.
@@ -71,7 +73,7 @@ func deleteDeployment(ctx context.Context, api appsv1client.DeploymentInterface,
 }
 
 // The server answers a write that changes nothing with the newest version, which another writer has made.
-func TestOwnChanges_areToldFromWritesThatChangeNothing(t *testing.T) {
+func TestOwnChanges_loseNoChangeBehindAWriteThatChangesNothing(t *testing.T) {
 	otherSpec := patchDeployment(types.MergePatchType, `{"spec":{"minReadySeconds":%d}}`)
 	otherCondition := patchDeployment(types.StrategicMergePatchType, `{"status":{"conditions":[{"type":"Other","status":"True","message":"%d"}]}}`, "status")
 	const conditions = `"conditions":[{"type":"Own","status":"True","message":"%d","lastUpdateTime":null}]`
@@ -89,6 +91,13 @@ func TestOwnChanges_areToldFromWritesThatChangeNothing(t *testing.T) {
 			patchDeployment(types.MergePatchType, `{"status":{"replicas":%d}}`, "status"),
 		},
 		"deletion": {deleteDeployment, otherCondition},
+		"JSON patch of one field in a list": {
+			patchDeployment(types.JSONPatchType, `[{"op":"add","path":"/spec/template/spec/containers/0/workingDir","value":"/%d"}]`),
+			patchDeployment(types.JSONPatchType, `[{"op":"add","path":"/spec/template/spec/containers/0/image","value":"repaired:%d"}]`),
+		},
+		"patch of the status that has a spec": {
+			patchDeployment(types.MergePatchType, `{"spec":{"minReadySeconds":0},"status":{"replicas":%d}}`, "status"), otherSpec,
+		},
 	} {
 		for _, lateEvents := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, late events %t", name, lateEvents), func(t *testing.T) {
@@ -118,7 +127,7 @@ func createDeployment(t *testing.T, api appsv1client.DeploymentInterface) *appsv
 	return d
 }
 
-// The first reconcile changes nothing, after a change of another writer. The second one makes a change of its own.
+// The first reconcile changes nothing, after a change of another writer. Nor does the second one, which that change must cause.
 func testWriteThatChangesNothing[T any](t *testing.T, w world, own, other deploymentWrite) {
 	api := w.clientset().AppsV1().Deployments("default")
 	foreign := appsv1client.NewForConfigOrDie(w.Config()).Deployments("default")
@@ -135,112 +144,96 @@ func testWriteThatChangesNothing[T any](t *testing.T, w world, own, other deploy
 			if n == 1 {
 				must(t, other(ctx, foreign, d, 7))
 			}
-			must(t, own(ctx, api, d, n))
+			must(t, own(ctx, api, d, 1))
 			return hark.Result{}, hark.Permanent(errors.New("no"))
 		}}))
-	settle(time.Minute)
+	settle(5 * time.Second)
 	seen.want(t, "1, 2")
+	settle(time.Hour)
+	seen.want(t, "")
 }
 
-// The event of an object that enters a selection lacks its earlier state.
-func TestOwnChanges_areToldFromOthersAtTheEdgeOfASelection(t *testing.T) {
-	const selecting, unrelated = `{"metadata":{"labels":{"watched":"yes"}}}`, `{"metadata":{"annotations":{"a":"b"}}}`
-	for name, c := range map[string]struct{ own, other, want string }{
-		"own change":     {selecting, `{}`, "1"},
-		"another writer": {unrelated, selecting, "1, 2"},
+type replicasView struct {
+	kube.View[appsv1.Deployment]
+	Status struct {
+		Replicas int32 `json:"replicas"`
+	} `json:"status"`
+}
+
+// Each reconcile writes something new, and fails. The client has client-go's default rate limit.
+func TestOwnChanges_keepTheBackoffWithoutARequest(t *testing.T) {
+	type write func(ctx context.Context, api *kubernetes.Clientset, owner *appsv1.Deployment, n int32) error
+	ofDeployment := func(write deploymentWrite) write {
+		return func(ctx context.Context, api *kubernetes.Clientset, owner *appsv1.Deployment, n int32) error {
+			return write(ctx, api.AppsV1().Deployments("default"), owner.DeepCopy(), n)
+		}
+	}
+	patchStatus := ofDeployment(patchDeployment(types.MergePatchType, `{"status":{"replicas":%d}}`, "status"))
+	patchChild := func(ctx context.Context, api *kubernetes.Clientset, _ *appsv1.Deployment, n int32) error {
+		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"try":"%d"}}}`, n)
+		return errorOf(api.CoreV1().Pods("default").Patch(ctx, "child", types.MergePatchType, patch, metav1.PatchOptions{}))
+	}
+	// The server removes a Pod without a node in two steps, and the response for a collection does not say so.
+	replacePods := func(ctx context.Context, api *kubernetes.Clientset, owner *appsv1.Deployment, n int32) error {
+		pods := api.CoreV1().Pods("default")
+		return errors.Join(
+			errorOf(pods.Create(ctx, podOf(owner, fmt.Sprint("child-", n)), metav1.CreateOptions{})),
+			pods.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{}))
+	}
+	pods := hark.Owns[corev1.Pod]()
+	for name, c := range map[string]struct {
+		run     func(*testing.T, world, []hark.Watch, func(context.Context) error)
+		watches []hark.Watch
+		write   write
+	}{
+		"whole objects":         {runDeployments[appsv1.Deployment], nil, patchStatus},
+		"a view":                {runDeployments[replicasView], nil, patchStatus},
+		"metadata":              {runDeployments[metav1.PartialObjectMetadata], nil, patchStatus},
+		"unconditional updates": {runDeployments[appsv1.Deployment], nil, ofDeployment(unconditionally(updateStatus))},
+		"scale":                 {runDeployments[appsv1.Deployment], nil, ofDeployment(updateScale)},
+		"a child":               {runDeployments[appsv1.Deployment], []hark.Watch{pods}, patchChild},
+		"a child on demand":     {runDeployments[appsv1.Deployment], []hark.Watch{pods.OnDemand()}, patchChild},
+		"a collection":          {runDeployments[appsv1.Deployment], []hark.Watch{pods}, replacePods},
 	} {
-		for _, lateEvents := range []bool{true, false} {
-			t.Run(fmt.Sprintf("%s, late events %t", name, lateEvents), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					w := newSlowWorld(t, lateEvents)
-					owner := configMap("a")
-					must(t, w.Create(t.Context(), owner))
-					child := &corev1.Secret{ObjectMeta: childOf(owner, "child").ObjectMeta}
-					child.Annotations = map[string]string{"a": "b"}
-					must(t, w.Create(t.Context(), child))
-					patch := func(ctx context.Context, api corev1client.CoreV1Interface, body string) {
-						must(t, errorOf(api.Secrets("default").Patch(ctx, "child", types.MergePatchType, []byte(body), metav1.PatchOptions{})))
-					}
-					children := hark.Owns[corev1.Secret]()
-					children.LabelSelector = "watched"
-					var seen lines
-					n := 0
-					start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{children},
-						Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-							n++
-							seen.add(fmt.Sprint(n))
-							patch(ctx, corev1client.NewForConfigOrDie(w.Config()), c.other)
-							patch(ctx, w.clientset().CoreV1(), c.own)
-							return hark.Result{}, hark.Permanent(errors.New("no"))
-						}}))
-					settle(time.Minute)
-					seen.want(t, c.want)
+		for _, failure := range []error{errors.New("retried"), hark.Permanent(errors.New("parked"))} {
+			for _, lateEvents := range []bool{true, false} {
+				t.Run(fmt.Sprintf("%s, %v, late events %t", name, failure, lateEvents), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
+						w := newSlowWorld(t, lateEvents)
+						api, err := kubernetes.NewForConfigAndClient(w.client.Config(), w.client.HTTP())
+						must(t, err)
+						owner := createDeployment(t, api.AppsV1().Deployments("default"))
+						must(t, w.Create(t.Context(), podOf(owner, "child")))
+						var runs atomic.Int32
+						c.run(t, w, c.watches, func(ctx context.Context) error {
+							return cmp.Or(c.write(ctx, api, owner, runs.Add(1)+1), failure)
+						})
+						settle(time.Hour)
+						const byBackoff = 20
+						if n := runs.Load(); n > 2*byBackoff {
+							t.Errorf("%d reconciles in an hour; the backoff allows %d", n, byBackoff)
+						}
+						if lists := w.countRequests(isSmallList); lists > 0 {
+							t.Errorf("%d lists", lists)
+						}
+					})
 				})
-			})
+			}
 		}
 	}
 }
 
-func TestOwnChanges_includeThoseThatTheWatchDoesNotShow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		api := w.clientset().AppsV1().Deployments("default")
-		d := createDeployment(t, api)
-		var seen lines
-		start(t, hark.New(w.client, hark.Options[metav1.PartialObjectMetadata]{Logger: quiet, GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"),
-			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *metav1.PartialObjectMetadata) (hark.Result, error) {
-				seen.add(fmt.Sprint(unconditionally(updateStatus)(ctx, api, d, d.Status.Replicas+1)))
-				return hark.Result{}, hark.Permanent(errors.New("no"))
-			}}))
-		settle(time.Minute)
-		seen.want(t, "<nil>")
-	})
+func runDeployments[T any](t *testing.T, w world, watches []hark.Watch, reconcile func(context.Context) error) {
+	start(t, hark.New(w.client, hark.Options[T]{Logger: quiet, GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"), Watches: watches,
+		Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *T) (hark.Result, error) {
+			return hark.Result{}, reconcile(ctx)
+		}}))
 }
 
-// Real servers also make such versions for some applies and scales that change nothing.
-func TestOwnChanges_includeThoseOfManagedFieldsAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		api := w.clientset().CoreV1()
-		must(t, applyA(t.Context(), api, nil, "constant"))
-		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
-			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				applied := applycorev1.ConfigMap("a", "default").WithData(m.Data)
-				changed, err := api.ConfigMaps("default").Apply(ctx, applied, metav1.ApplyOptions{FieldManager: "after-" + m.ResourceVersion})
-				must(t, err)
-				seen.add(fmt.Sprint("new version ", changed.ResourceVersion != m.ResourceVersion))
-				return hark.Result{}, hark.Permanent(errors.New("no"))
-			}}))
-		settle(time.Minute)
-		seen.want(t, "new version true")
-	})
-}
-
-// The server removes such a Pod in two steps, and the response to the deletion of a collection does not say so.
-func TestOwnChanges_includeTheRemovalOfAPodWithoutANode(t *testing.T) {
-	write := func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) error {
-		pods := api.Pods("default")
-		pod := &corev1.Pod{ObjectMeta: childOf(m, "child").ObjectMeta, Spec: onePodContainer}
-		return errors.Join(errorOf(pods.Create(ctx, pod, metav1.CreateOptions{})), pods.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{}))
-	}
-	for _, pods := range []hark.Watch{hark.Owns[corev1.Pod](), hark.Owns[corev1.Pod]().OnDemand()} {
-		for _, lateEvents := range []bool{true, false} {
-			synctest.Test(t, func(t *testing.T) {
-				w := newSlowWorld(t, lateEvents)
-				must(t, w.Create(t.Context(), configMap("a")))
-				api := w.clientset().CoreV1()
-				var seen lines
-				start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{pods},
-					Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-						seen.add(fmt.Sprint(write(ctx, api, m)))
-						return hark.Result{}, hark.Permanent(errors.New("no"))
-					}}))
-				settle(time.Minute)
-				seen.want(t, "<nil>")
-			})
-		}
-	}
+func podOf(owner *appsv1.Deployment, name string) *corev1.Pod {
+	reference := metav1.NewControllerRef(owner, appsv1.SchemeGroupVersion.WithKind("Deployment"))
+	meta := metav1.ObjectMeta{Namespace: "default", Name: name, OwnerReferences: []metav1.OwnerReference{*reference}}
+	return &corev1.Pod{ObjectMeta: meta, Spec: onePodContainer}
 }
 
 var onePodContainer = corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "image"}}}

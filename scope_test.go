@@ -800,6 +800,11 @@ func TestDivideCache_dividesTheTrafficOfAServerWithShardedWatches(t *testing.T) 
 				synctest.Test(t, func(t *testing.T) {
 					w := newWorldWith(t, harktest.Options{InMemory: true, ShardSelectors: true, NoStreamingLists: noStreaming})
 					s := startShardedWorld(t, w, selector)
+					if s.first.Status().Informers[0].Watches[0].Omitted == 0 {
+						t.Error("the wasteful watch was not replaced")
+					}
+					w.CloseWatches() // one that has begun while the shards moved omits only some, and wastes too little to be replaced
+					settle(time.Minute)
 					twice := len(s.first.Status().Informers[0].Watches) - 1 // in a watch of their own, and in the shared one
 					if events, own := s.changeAll(t, "a"), objectsOf(s.first); events != own+twice || own == len(s.tenants) {
 						t.Errorf("a replica with %d objects has received %d events; want %d", own, events, own+twice)

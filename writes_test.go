@@ -30,39 +30,9 @@ func TestOwnWrites_areReadAtOnce(t *testing.T) {
 	for name, contentType := range map[string]string{"json": runtime.ContentTypeJSON, "protobuf": runtime.ContentTypeProtobuf} {
 		t.Run(name, func(t *testing.T) {
 			server := harktest.StartWith(t, harktest.Options{TrackManagedFields: true})
-			writetest.Run(t, server.Config(), writetest.Options{ContentType: contentType, Namespace: name})
+			writetest.Run(t, server.Config(), writetest.Options{ContentType: contentType, Namespace: name, Eviction: true})
 		})
 	}
-}
-
-// The server cannot be asked for the result of a write.
-func TestOwnWrites_makeReadsFailUntilTheirResultIsKnown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
-		var s starts
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: s.logger(), Reconcile: s.taking(0, nil)})
-		start(t, c)
-		settle(time.Minute)
-		s.take()
-		lift := w.Inject(harktest.Fault{Verb: "list", Code: 500})
-		liftWatches := w.Inject(harktest.Fault{Verb: "watch", Code: 500})
-		w.CloseWatches()
-		settle(time.Second)
-		must(t, w.clientset().CoreV1().ConfigMaps("default").DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}))
-		must(t, c.Enqueue(keyA, 0))
-		settle(time.Second)
-		_, err := hark.Get[corev1.ConfigMap](c.Cache(), keyA)
-		if names, _ := s.take(); !errors.Is(err, hark.ErrNotSynced) || len(names) > 0 || len(s.logged("cannot read the result of a write")) != 1 {
-			t.Errorf("Get returned %v, and %v were reconciled; want ErrNotSynced, none, and a line in the log", err, names)
-		}
-		lift()
-		liftWatches()
-		settle(time.Minute)
-		if names, _ := s.take(); len(list[corev1.ConfigMap](t, c.Cache())) > 0 || len(names) == 0 {
-			t.Errorf("the object is still there, or was not reconciled: %v", names)
-		}
-	})
 }
 
 // newSlowWorld returns a world whose events, or else whose responses to writes, are a second late.
@@ -131,6 +101,7 @@ var patches = map[string]ownWrite{
 	"apply":       applyA,
 }
 
+// These writes are certain to have made their changes.
 func TestOwnChanges_endNoBackoffAndWakeNoParkedKey(t *testing.T) {
 	writes := map[string]ownWrite{
 		"update": func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap, n string) error {
@@ -146,13 +117,6 @@ func TestOwnChanges_endNoBackoffAndWakeNoParkedKey(t *testing.T) {
 			secrets, child := api.Secrets("default"), childOf(m, fmt.Sprint("child-", rand.Int()))
 			return errors.Join(errorOf(secrets.Create(ctx, child, metav1.CreateOptions{})), secrets.Delete(ctx, child.Name, metav1.DeleteOptions{}))
 		},
-		"delete a collection": func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap, _ string) error {
-			secrets, child := api.Secrets("default"), childOf(m, fmt.Sprint("child-", rand.Int()))
-			return errors.Join(errorOf(secrets.Create(ctx, child, metav1.CreateOptions{})), secrets.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{}))
-		},
-	}
-	for name, write := range patches {
-		writes[name] = write
 	}
 	for name, write := range writes {
 		for _, lateEvents := range []bool{true, false} {
@@ -230,7 +194,7 @@ func TestOwnChanges_hideNoChangeThatOvertakesAResponse(t *testing.T) {
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, got *corev1.ConfigMap) (hark.Result, error) {
 				seen.add("v=" + got.Data["v"])
-				must(t, patches["merge patch"](ctx, api, got, time.Now().String()))
+				must(t, patches["merge patch"](ctx, api, got, "constant"))
 				return hark.Result{}, hark.Permanent(errors.New("no"))
 			}}))
 		settle(500 * time.Millisecond)

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/gocampus/hark/internal/connection"
+	"github.com/gocampus/hark/internal/restore"
 	"github.com/gocampus/hark/internal/writes"
 )
 
@@ -89,6 +90,7 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		ResponseTimeout: timeout,
 		Discovery:       kinds,
 		Writes:          hub,
+		Restores:        new(restore.Notifier),
 	})
 	return &Client{owner: owned, scheme: cmp.Or(o.Scheme, scheme.Scheme), discovery: kinds}, nil
 }

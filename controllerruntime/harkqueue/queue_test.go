@@ -200,8 +200,8 @@ func TestNew_delaysNoChange(t *testing.T) {
 			return nil
 		})
 		time.Sleep(time.Minute)
-		if n := len(calls.take()); n < 6000 {
-			t.Errorf("%d calls of 10 ms in a minute; want 6000", n)
+		if n := len(calls.take()); n < 5900 { // the manager takes a moment to start
+			t.Errorf("%d calls of 10 ms in a minute; want about 6000", n)
 		}
 		if lines := logged.take(); len(lines) > 0 {
 			t.Errorf("log: %q", lines)

@@ -30,7 +30,7 @@ type Connection struct {
 	// Writes gets the writes of HTTP, and of all clients that are made from Config.
 	Writes *writes.Hub
 	// Restores is shared by the informers of the connection.
-	Restores restore.Notifier
+	Restores *restore.Notifier
 }
 
 // Discovery explains why a server does not find a resource.

@@ -18,7 +18,7 @@ import (
 func (s *Source) Writes() *writes.Hub { return s.connection.Writes }
 
 // Restores returns the notifier that the informers of the Source's client share.
-func (s *Source) Restores() *restore.Notifier { return &s.connection.Restores }
+func (s *Source) Restores() *restore.Notifier { return s.connection.Restores }
 
 // ReadThrough makes a part of an informer's store as new as the server is now, without waiting for the watch. The
 // informer must have this Source. Its handlers get the changes later, from the watch.

@@ -62,10 +62,19 @@ func (p *process) createDefinition() {
 
 // step is one write, or a few.
 type step struct {
-	name           string
-	needsNoRequest bool // the response is enough for the informers
-	write          func() error
+	name  string
+	needs need
+	write func() error
 }
+
+// need is the most that any informer needs to show a write.
+type need uint8
+
+const (
+	response need = iota
+	event         // of the watch
+	request       // a list
+)
 
 func errorOf[T any](_ T, err error) error { return err }
 
@@ -82,10 +91,10 @@ var (
 
 func (p *process) steps(o Options) []step {
 	api := p.typed.CoreV1().Namespaces()
-	first := step{"create a namespace", false, func() error {
+	first := step{"create a namespace", request, func() error {
 		return errorOf(api.Create(p.ctx, &corev1.Namespace{ObjectMeta: red(p.namespace)}, metav1.CreateOptions{}))
 	}}
-	last := step{"delete a namespace", false, func() error { return api.Delete(p.ctx, p.namespace, metav1.DeleteOptions{}) }}
+	last := step{"delete a namespace", request, func() error { return api.Delete(p.ctx, p.namespace, metav1.DeleteOptions{}) }}
 	return slices.Concat([]step{first}, p.configMapSteps(), p.podSteps(o), p.deploymentSteps(), p.gadgetSteps(), []step{last})
 }
 
@@ -111,46 +120,46 @@ func (p *process) configMapSteps() []step {
 	generated := red("")
 	generated.GenerateName = "g-"
 	return []step{
-		{"create as a dry run", true, create(red("a"), dryRun...)},
-		{"create", true, create(red("a"))},
-		{"create with a generated name", true, create(generated)},
-		{"update", true, func() error {
+		{"create as a dry run", response, create(red("a"), dryRun...)},
+		{"create", response, create(red("a"))},
+		{"create with a generated name", response, create(generated)},
+		{"update", response, func() error {
 			return errorOf(api.Update(ctx, &corev1.ConfigMap{ObjectMeta: red("a"), Data: map[string]string{"v": "1"}}, metav1.UpdateOptions{}))
 		}},
-		{"patch as a dry run", true, patch("a", types.MergePatchType, paintBlue, dryRun...)},
-		{"patch out of the selection", true, patch("a", types.MergePatchType, paintBlue)},
-		{"patch that changes nothing", true, patch("a", types.MergePatchType, paintBlue)},
-		{"patch into the selection", true, patch("a", types.StrategicMergePatchType, paintRed)},
-		{"JSON patch", true, patch("a", types.JSONPatchType, []byte(`[{"op":"replace","path":"/data/v","value":"2"}]`))},
-		{"apply", true, func() error {
+		{"patch as a dry run", response, patch("a", types.MergePatchType, paintBlue, dryRun...)},
+		{"patch out of the selection", response, patch("a", types.MergePatchType, paintBlue)},
+		{"patch that changes nothing", response, patch("a", types.MergePatchType, paintBlue)},
+		{"patch into the selection", response, patch("a", types.StrategicMergePatchType, paintRed)},
+		{"JSON patch", response, patch("a", types.JSONPatchType, []byte(`[{"op":"replace","path":"/data/v","value":"2"}]`))},
+		{"apply", response, func() error {
 			return errorOf(api.Apply(ctx, applycorev1.ConfigMap("b", p.namespace).WithLabels(red("").Labels), metav1.ApplyOptions{FieldManager: "test"}))
 		}},
-		{"patch by the metadata client", false, func() error {
+		{"patch by the metadata client", event, func() error {
 			body := []byte(`{"metadata":{"labels":{"size":"1"}}}`)
 			return errorOf(p.metadata.Resource(configMaps).Namespace(p.namespace).Patch(ctx, "b", types.MergePatchType, body, metav1.PatchOptions{}))
 		}},
-		{"delete as a dry run", true, remove("a", dryRun...)},
-		{"delete as a dry run by the dynamic client", true, func() error {
+		{"delete as a dry run", response, remove("a", dryRun...)},
+		{"delete as a dry run by the dynamic client", response, func() error {
 			return p.dynamic.Resource(configMaps).Namespace(p.namespace).Delete(ctx, "a", metav1.DeleteOptions{DryRun: dryRun})
 		}},
-		{"delete", true, remove("a")},
-		{"create again, with a finalizer", true, create(red("a", "example.com/x"))},
-		{"begin a deletion", true, remove("a")},
-		{"delete a terminating object", true, remove("a")},
-		{"remove the last finalizer", true, patch("a", types.MergePatchType, removeFinalizers)},
-		{"delete an object that the informers have not seen", false, func() error { return cmp.Or(createUnseen("c"), remove("c")()) }},
-		{"delete the successor of an object that they have", false, func() error {
+		{"delete", response, remove("a")},
+		{"create again, with a finalizer", response, create(red("a", "example.com/x"))},
+		{"begin a deletion", response, remove("a")},
+		{"delete a terminating object", response, remove("a")},
+		{"remove the last finalizer", response, patch("a", types.MergePatchType, removeFinalizers)},
+		{"delete an object that the informers have not seen", request, func() error { return cmp.Or(createUnseen("c"), remove("c")()) }},
+		{"delete the successor of an object that they have", request, func() error {
 			err := p.foreign.Resource(configMaps).Namespace(p.namespace).Delete(ctx, "b", metav1.DeleteOptions{})
 			return cmp.Or(err, createUnseen("b"), remove("b")())
 		}},
-		{"create for a collection", true, create(red("held", "example.com/x"))},
-		{"delete a collection as a dry run", true, func() error {
+		{"create for a collection", response, create(red("held", "example.com/x"))},
+		{"delete a collection as a dry run", response, func() error {
 			return api.DeleteCollection(ctx, metav1.DeleteOptions{DryRun: dryRun}, metav1.ListOptions{})
 		}},
-		{"delete a collection", false, func() error {
+		{"delete a collection", event, func() error {
 			return cmp.Or(createUnseen("d"), api.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "color=red"}))
 		}},
-		{"remove the last finalizer by an update", true, func() error {
+		{"remove the last finalizer by an update", response, func() error {
 			held, err := api.Get(ctx, "held", metav1.GetOptions{})
 			if err != nil {
 				return err
@@ -173,22 +182,22 @@ func (p *process) podSteps(o Options) []step {
 		}
 	}
 	steps := []step{
-		{"create a service account for pods", false, func() error {
+		{"create a service account for pods", request, func() error {
 			account := &corev1.ServiceAccount{ObjectMeta: red("default")}
 			_, _ = p.typed.CoreV1().ServiceAccounts(p.namespace).Create(ctx, account, metav1.CreateOptions{}) // it may exist
 			return nil
 		}},
-		{"create a pod without a node", false, create("a", "")},
-		{"delete a pod without a node", false, func() error { return api.Delete(ctx, "a", metav1.DeleteOptions{}) }},
-		{"create a pod again", false, create("a", "")},
-		{"bind a pod", false, func() error {
+		{"create a pod without a node", request, create("a", "")},
+		{"delete a pod without a node", request, func() error { return api.Delete(ctx, "a", metav1.DeleteOptions{}) }},
+		{"create a pod again", request, create("a", "")},
+		{"bind a pod", request, func() error {
 			return api.Bind(ctx, &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Target: corev1.ObjectReference{Kind: "Node", Name: "node"}}, metav1.CreateOptions{})
 		}},
-		{"patch a status", false, func() error {
+		{"patch a status", request, func() error {
 			return errorOf(api.Patch(ctx, "a", types.MergePatchType, []byte(`{"status":{"message":"m"}}`), metav1.PatchOptions{}, "status"))
 		}},
-		{"delete a pod with a grace period", false, func() error { return api.Delete(ctx, "a", metav1.DeleteOptions{}) }},
-		{"delete a pod at once", false, func() error { return api.Delete(ctx, "a", *metav1.NewDeleteOptions(0)) }},
+		{"delete a pod with a grace period", request, func() error { return api.Delete(ctx, "a", metav1.DeleteOptions{}) }},
+		{"delete a pod at once", request, func() error { return api.Delete(ctx, "a", *metav1.NewDeleteOptions(0)) }},
 	}
 	if !o.Eviction {
 		return steps
@@ -199,10 +208,10 @@ func (p *process) podSteps(o Options) []step {
 		}
 	}
 	return append(steps,
-		step{"create pods to evict", false, func() error { return cmp.Or(create("b", "")(), create("c", "node")()) }},
-		step{"evict as a dry run", true, evict("b", dryRun...)},
-		step{"evict a pod without a node", false, evict("b")},
-		step{"evict a pod with a grace period", false, evict("c")},
+		step{"create pods to evict", request, func() error { return cmp.Or(create("b", "")(), create("c", "node")()) }},
+		step{"evict as a dry run", response, evict("b", dryRun...)},
+		step{"evict a pod without a node", request, evict("b")},
+		step{"evict a pod with a grace period", request, evict("c")},
 	)
 }
 
@@ -213,12 +222,12 @@ func (p *process) deploymentSteps() []step {
 		Template: corev1.PodTemplateSpec{ObjectMeta: red(""), Spec: podSpec},
 	}}
 	return []step{
-		{"create a deployment", false, func() error { return errorOf(api.Create(ctx, deployment, metav1.CreateOptions{})) }},
-		{"scale", false, func() error {
+		{"create a deployment", request, func() error { return errorOf(api.Create(ctx, deployment, metav1.CreateOptions{})) }},
+		{"scale", event, func() error {
 			scale := &autoscalingv1.Scale{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Spec: autoscalingv1.ScaleSpec{Replicas: 7}}
 			return errorOf(api.UpdateScale(ctx, "a", scale, metav1.UpdateOptions{}))
 		}},
-		{"delete in the foreground", false, func() error {
+		{"delete in the foreground", request, func() error {
 			return api.Delete(ctx, "a", metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationForeground)})
 		}},
 	}
@@ -232,17 +241,17 @@ func (p *process) gadgetSteps() []step {
 		return func() error { return errorOf(api.Create(ctx, gadget, metav1.CreateOptions{})) }
 	}
 	return []step{
-		{"create a custom resource", true, create("{name: a, labels: {color: red}}")},
-		{"patch its status", true, func() error {
+		{"create a custom resource", response, create("{name: a, labels: {color: red}}")},
+		{"patch its status", response, func() error {
 			return errorOf(api.Patch(ctx, "a", types.MergePatchType, []byte(`{"status":{"ready":true}}`), metav1.PatchOptions{}, "status"))
 		}},
-		{"patch it in another version", false, func() error {
+		{"patch it in another version", event, func() error {
 			return errorOf(v2.Patch(ctx, "a", types.MergePatchType, []byte(`{"spec":{"size":2}}`), metav1.PatchOptions{}))
 		}},
-		{"delete it in another version", true, func() error { return v2.Delete(ctx, "a", metav1.DeleteOptions{}) }},
-		{"create it with a finalizer", true, create("{name: a, labels: {color: red}, finalizers: [example.com/x]}")},
-		{"begin its deletion", true, func() error { return api.Delete(ctx, "a", metav1.DeleteOptions{}) }},
-		{"remove its last finalizer", true, func() error {
+		{"delete it in another version", response, func() error { return v2.Delete(ctx, "a", metav1.DeleteOptions{}) }},
+		{"create it with a finalizer", response, create("{name: a, labels: {color: red}, finalizers: [example.com/x]}")},
+		{"begin its deletion", response, func() error { return api.Delete(ctx, "a", metav1.DeleteOptions{}) }},
+		{"remove its last finalizer", response, func() error {
 			return errorOf(api.Patch(ctx, "a", types.MergePatchType, removeFinalizers, metav1.PatchOptions{}))
 		}},
 	}

@@ -1,9 +1,10 @@
-// Package writetest checks that informers show every sort of own write while their watches deliver nothing. It runs
+// Package writetest checks that informers show every sort of own write while their watches are late. It runs
 // on harktest and on a real server.
 package writetest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -91,17 +92,17 @@ func Run(t *testing.T, config *rest.Config, o Options) {
 		if err := s.write(); err != nil {
 			t.Fatalf("%s: %v", s.name, err)
 		}
-		if lists := p.network.lists.Load(); s.needsNoRequest && lists > 0 {
-			t.Errorf("%s has caused %d lists", s.name, lists)
-		}
-		if difference := p.compare(); difference != "" {
+		if difference := p.compare(p.read(s.needs != response)); difference != "" {
 			t.Fatalf("after %s: %s", s.name, difference)
+		}
+		if lists := p.network.lists.Load(); s.needs != request && lists > 0 {
+			t.Errorf("%s has caused %d lists", s.name, lists)
 		}
 	}
 
 	thaw()
 	for range 20 { // the late events must not show an older state
-		if difference := p.compare(); difference != "" {
+		if difference := p.compare(p.read(false)); difference != "" {
 			t.Fatalf("while the watches catch up: %s", difference)
 		}
 		time.Sleep(time.Millisecond)
@@ -186,11 +187,35 @@ func watchAs[T any](p *process, resource schema.GroupVersionResource, gvk schema
 	p.caches = append(p.caches, c)
 }
 
-// compare returns the first difference between an informer and the server, or "".
-func (p *process) compare() string {
-	for _, c := range p.caches {
-		got, err := c.list()
-		p.must(err)
+// read lists all informers at once. With mayThaw, the frozen watches run after a moment, until all reads have returned.
+func (p *process) read(mayThaw bool) [][]string {
+	lines := make([][]string, len(p.caches))
+	errs := make([]error, len(p.caches))
+	var reading sync.WaitGroup
+	for i, c := range p.caches {
+		reading.Go(func() { lines[i], errs[i] = c.list() })
+	}
+	if mayThaw {
+		thawed := make(chan struct{})
+		timer := time.AfterFunc(50*time.Millisecond, func() {
+			p.network.frozen.Unlock()
+			close(thawed)
+		})
+		reading.Wait()
+		if !timer.Stop() {
+			<-thawed
+			p.network.frozen.Lock()
+		}
+	}
+	reading.Wait()
+	p.must(errors.Join(errs...))
+	return lines
+}
+
+// compare returns the first difference between the result of read and the server, or "".
+func (p *process) compare(lines [][]string) string {
+	for i, c := range p.caches {
+		got := lines[i]
 		options := metav1.ListOptions{LabelSelector: c.options.LabelSelector, FieldSelector: c.options.FieldSelector}
 		list, err := p.foreign.Resource(c.resource).Namespace(c.options.Namespace).List(p.ctx, options)
 		p.must(err)
@@ -225,15 +250,15 @@ func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }
 
 // RoundTrip implements http.RoundTripper.
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	response, err := t.next.RoundTrip(r)
+	answer, err := t.next.RoundTrip(r)
 	switch {
 	case err != nil, r.Method != http.MethodGet:
 	case r.URL.Query().Has("watch"):
-		response.Body = lateBody{response.Body, t.network}
+		answer.Body = lateBody{answer.Body, t.network}
 	case strings.HasSuffix(r.URL.Path, "s"): // the names of the objects do not end so
 		t.lists.Add(1)
 	}
-	return response, err
+	return answer, err
 }
 
 type lateBody struct {
