@@ -139,6 +139,6 @@ type AddOptions struct {
 	// Replace postpones a pending delivery. Without it the earlier one counts.
 	Replace bool
 	// Author is that of the change. Unless it is Other, the request is a change without a delay, and only Lane counts
-	// of the other options.
+	// of the other options, with PerhapsSelf also Batch.
 	Author Author
 }

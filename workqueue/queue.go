@@ -123,6 +123,9 @@ func (q *Queue[T]) AddWith(item T, o AddOptions) {
 	if o.Lane != "" && q.options.Fair {
 		e.history.laneName = o.Lane
 	}
+	if o.Author == PerhapsSelf && o.Batch != "" && q.options.Fair {
+		q.chooseBatch(e, o.Batch)
+	}
 	if o.Author != Other {
 		q.addOwnChange(e, o.Author, now)
 		return
