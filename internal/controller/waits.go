@@ -67,6 +67,12 @@ type waitingError struct{ error }
 
 func (e waitingError) Unwrap() []error { return []error{e.error, outcome.ErrWaiting} }
 
+// IsWait reports whether the error of a reconcile will lead to the outcome Waiting. A layer must not give up work for it.
+func IsWait(err error) bool {
+	_, isUnknown := errors.AsType[*untyped.UnknownError](err)
+	return isUnknown || errors.Is(err, outcome.ErrWaiting)
+}
+
 // awaitRefusedReads lets the key of a reconcile wait for the reads that were refused. It returns the error for the pool.
 func (c *Controller) awaitRefusedReads(r *Reconcile, err error) error {
 	r.Refusals.Add(err)

@@ -280,7 +280,7 @@ func (f *Finalizer) cleanUpVanished(ctx context.Context, r *controller.Reconcile
 		if successor != nil {
 			f.enqueue(r.Key, 0)
 		}
-	case successor == nil:
+	case successor == nil, controller.IsWait(err):
 	case time.Since(rec.unprotected) >= patience:
 		f.dropRecord(r.Key)
 		f.options.OnLost([]controller.Key{r.Key}, errors.New("a new object of the name has waited for a minute"))
