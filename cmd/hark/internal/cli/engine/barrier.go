@@ -11,7 +11,6 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/listwatch"
-	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -267,41 +266,4 @@ func (e *Engine) stopAtBarrier(ctx context.Context, r *controller.Reconcile, err
 		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: recheckPause}) // the object may return unnoticed
 	}
 	return skip()
-}
-
-// CheckFailed is the first argument of Options.OnProblem if the requests of the barrier keep failing.
-const CheckFailed = "cannot check the input of a run, retrying"
-
-// quietChecks is the number of failed checks of a key that are not reported. Healthy servers refuse single requests.
-const quietChecks = 2
-
-// waitAtBarrier returns the error of a reconcile whose input is not known. That is no failure of the program, so the key
-// waits. With Options.Once it is one, because Run must end.
-func (e *Engine) waitAtBarrier(ctx context.Context, r *controller.Reconcile, reason error) error {
-	err := fmt.Errorf("not started: %w", reason)
-	isRequest := !errors.Is(reason, errUnknownRelated) && !errors.As(reason, new(*untyped.UnknownError))
-	if isRequest {
-		err = fmt.Errorf("not started: cannot check that the input has the writes of the previous run: %w", reason)
-	}
-	isInterrupted := ctx.Err() != nil && !errors.Is(context.Cause(ctx), workqueue.ErrTimeout)
-	switch {
-	case e.options.Once:
-		return errors.New(err.Error()) // without its wait
-	case !isRequest, isInterrupted: // the controller sees to both
-		return err
-	}
-	e.mu.Lock()
-	box := e.mailboxOf(r.Key)
-	box.failedChecks++
-	failures := box.failedChecks
-	e.mu.Unlock()
-	pause := e.options.Queue.Backoff.Delay(failures)
-	if refusal, ok := errors.AsType[*watch.Error](reason); ok && refusal.RetryAfter > 0 {
-		pause = refusal.RetryAfter
-	}
-	if failures == quietChecks+1 {
-		e.options.OnProblem(CheckFailed, reason)
-	}
-	e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: pause})
-	return &markedError{err, outcome.ErrWaiting}
 }

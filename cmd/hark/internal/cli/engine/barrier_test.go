@@ -33,8 +33,8 @@ func newRelating(t *testing.T, s settings) (f selecting, follow func()) {
 		client, err := kube.New(f.server.Config(), kube.Options{})
 		f.do(err)
 		for _, r := range s.Relations {
-			source := listwatch.New(client, kind("", "Secret", "secrets"), kube.SourceOptions{LabelSelector: "on"})
-			i := untyped.New(source, untyped.Options{})
+			source := listwatch.New(client, kind("", "Secret", "secrets"), kube.SourceOptions{LabelSelector: "on", AllowStale: s.AllowStale})
+			i := untyped.New(source, untyped.Options{AllowStale: s.AllowStale})
 			f.do(f.engine.AddRelated(r, source, i))
 			go i.Run(t.Context())
 		}
@@ -244,24 +244,6 @@ func TestBarrier_costsNothingForFirstRunsAndLittleForABacklog(t *testing.T) {
 		f.expectRuns(2 * objects)
 		if n := lists(); n != 6 {
 			t.Errorf("%d lists for the second runs; want 4 by name, and a whole one of each kind", n)
-		}
-	})
-}
-
-func TestBarrier_failsTheRunIfItsRequestFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := beginSelecting(t, settings{}, nil, selectedMap("a"))
-		f.expectRuns(1)
-		lift := f.server.Inject(harktest.Fault{Verb: "list", Code: http.StatusForbidden})
-		f.change("a", func(m *corev1.ConfigMap) { m.Data = map[string]string{"n": "1"} })
-		f.expectRuns(1)
-		if err := fmt.Sprint(f.outcomes()[1].Err); !strings.Contains(err, "not started") || !strings.Contains(err, "forbidden") {
-			t.Errorf("error: %s; want one that says why the program has not started", err)
-		}
-		lift()
-		time.Sleep(time.Minute)
-		if r := f.expectRuns(2)[1]; r.Causes[0].Diff == nil {
-			t.Errorf("the retry has lost its cause: %s", describe(r))
 		}
 	})
 }

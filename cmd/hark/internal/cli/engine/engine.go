@@ -4,7 +4,8 @@
 // has a mailbox. Events pass --on and --when into the mailbox, and make the key dirty: see post.go. A
 // reconcile takes the next work from the mailbox, and runs the program: see run.go. The queue alone
 // decides when: order, debounce, pace and retries are its options. Between two runs of a key stands a
-// barrier: see barrier.go. Namespaces may enter and leave the sources: see scope.go.
+// barrier: see barrier.go. A key whose input is not known waits: see wait.go. Namespaces may
+// enter and leave the sources: see scope.go.
 package engine
 
 import (
@@ -18,6 +19,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/expiring"
 	"github.com/gocampus/hark/internal/finalizer"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/reflector"
@@ -91,6 +93,8 @@ type Engine struct {
 	manager   fieldManager
 	synced    chan struct{} // closed by Sync
 	lookups   chan lookup   // from requestLookup to runLookups
+	// refusals counts the failed requests of each key since its last run.
+	refusals expiring.Map[controller.Key, int]
 
 	// Set by Run.
 	fail      context.CancelCauseFunc
@@ -124,6 +128,8 @@ type Engine struct {
 	runLog         runLog
 	// unlisted has the namespaces that were not listed when the work ended.
 	unlisted []string
+	// refusalReported is when CheckFailed was last reported, or zero.
+	refusalReported time.Time
 }
 
 // source is an informer with the engine's handler.

@@ -225,6 +225,7 @@ func TestEngine_runsAParkedKeyAgainWhenItsObjectChanges(t *testing.T) {
 		synctest.Wait()
 		w.resync(pods, "a")
 		w.expectRuns(1)
+		time.Sleep(ownWriteWindow)
 		w.set(pods, "a")
 		expectRequests(t, w.expectRuns(2)[1:], "MODIFIED pods/default/a #1 [MODIFIED watch 2 spec 1→2]")
 		w.remove(pods, "a")

@@ -29,19 +29,28 @@ func writing(w **world, fields func() map[string]any) func(context.Context, *hoo
 	}
 }
 
+// smallPace reaches a hot loop after few runs.
+var smallPace = workqueue.Pace{Burst: 10, Rest: time.Second}
+
+// nowBy returns the fields of a change that a manager makes now.
+func nowBy(manager string) map[string]any { return by(manager, time.Now().UTC().Format(time.RFC3339)) }
+
+// ownWrites has the two ways in which a program's change can look.
+var ownWrites = map[Author]func() map[string]any{
+	Own:     func() map[string]any { return nowBy("hark-run") },
+	Unknown: func() map[string]any { return map[string]any{} },
+}
+
 func TestHotLoop_isReportedOnceAndSlowedDown(t *testing.T) {
-	for author, fields := range map[Author]func() map[string]any{
-		Own:     func() map[string]any { return by("hark-run", time.Now().UTC().Format(time.RFC3339)) },
-		Unknown: func() map[string]any { return map[string]any{} },
-	} {
+	for author, fields := range ownWrites {
 		synctest.Test(t, func(t *testing.T) {
 			var w *world
-			w = begin(t, settings{Pace: workqueue.DefaultPace()}, writing(&w, fields))
+			w = begin(t, settings{Pace: smallPace}, writing(&w, fields))
 			w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))
 			time.Sleep(time.Minute)
-			runs := w.expectRuns(69) // ten, and then one in 1.01 s
-			if len(w.loops) != 1 {
-				t.Errorf("reported %d times; want once", len(w.loops))
+			runs := w.expectRuns(70) // the first, ten for its own changes, and then one in 1.01 s
+			if len(w.loops) != 1 || len(w.fights) != 0 {
+				t.Errorf("%d loops and %d fights; want one loop", len(w.loops), len(w.fights))
 			}
 			if runs[5].Causes[0].Own != (author == Own) || runs[0].Causes[0].Own {
 				t.Errorf("own: %s, %s", describe(runs[0]), describe(runs[5]))
@@ -50,112 +59,132 @@ func TestHotLoop_isReportedOnceAndSlowedDown(t *testing.T) {
 	}
 }
 
-func TestHotLoop_byRequeueAfterIsReportedOnceAndSlowedDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, settings{Pace: workqueue.DefaultPace()}, func(context.Context, *hook.Request) (hook.Result, error) {
-			return hook.Result{RequeueAfter: time.Millisecond}, nil
+func TestRequeueAfter_isExactAndNoHotLoop(t *testing.T) {
+	for _, after := range []time.Duration{time.Millisecond, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			w := begin(t, settings{Pace: smallPace, Jitter: true}, func(context.Context, *hook.Request) (hook.Result, error) {
+				return hook.Result{RequeueAfter: after}, nil
+			})
+			w.set(pods, "a")
+			time.Sleep(50*after - 1)
+			w.expectRuns(50)
+			time.Sleep(1)
+			w.expectRuns(51)
+			if len(w.loops) != 0 {
+				t.Errorf("loops %+v; want none", w.loops)
+			}
 		})
-		w.set(pods, "a")
-		time.Sleep(time.Minute)
-		w.expectRuns(69)
-		if len(w.loops) != 1 {
-			t.Errorf("loops %+v; want one", w.loops)
-		}
-	})
+	}
 }
 
-func TestHotLoop_ofAnotherWriterLosesNoChangeAndEnds(t *testing.T) {
+func TestHotLoop_neverSlowsAnotherWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, settings{Pace: workqueue.DefaultPace(), Named: true}, nil)
-		for range 100 {
-			w.set(pods, "a", by("other", time.Now().UTC().Format(time.RFC3339)))
+		w := begin(t, settings{Pace: smallPace, Named: true}, nil)
+		for i := range 100 {
+			w.set(pods, "a", nowBy("other"))
+			w.expectRuns(i + 1)
 			time.Sleep(70 * time.Millisecond)
 		}
-		time.Sleep(3 * time.Second)
-		if last := w.expectRuns(17)[16]; last.Object["spec"] != int64(100) {
-			t.Errorf("the last run is %s; want the newest state", describe(last))
-		}
-		if len(w.loops) != 1 {
-			t.Errorf("loops %+v; want one", w.loops)
-		}
-		for i := range 2 {
-			w.set(pods, "a")
-			w.expectRuns(18 + i) // at once
+		if len(w.loops)+len(w.fights) != 0 {
+			t.Errorf("loops %+v, fights %+v; want none", w.loops, w.fights)
 		}
 	})
 }
 
-func TestEngine_keepsAKeyParkedAfterWritesDuringItsRun(t *testing.T) {
+// Until the program has written under its field manager, any other manager may be the program.
+func TestHotLoop_isNotMistakenForABusyWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var w *world
-		w = begin(t, settings{Named: true}, func(context.Context, *hook.Request) (hook.Result, error) {
-			if len(w.requests()) < 9 { // stops after some runs
-				w.set(pods, "a", by("hark-run", time.Now().UTC().Format(time.RFC3339)))
+		const interval = 70 * time.Millisecond
+		w := begin(t, settings{Pace: smallPace}, nil)
+		for version := int64(1); version <= 100; version++ {
+			w.set(pods, "a", nowBy("other"))
+			time.Sleep(interval)
+			runs := w.requests()
+			if lag := time.Duration(version-runs[len(runs)-1].Object["spec"].(int64)) * interval; lag > ownWriteWindow {
+				t.Fatalf("the runs are %v behind change %d", lag, version)
 			}
-			return hook.Result{}, &hook.ParkError{Reason: "no"}
-		})
-		w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))
-		w.expectRuns(1)
-		if s := w.engine.Summary(); len(s.ParkedKeys) != 1 {
-			t.Errorf("summary %+v; want that it is parked", s)
 		}
-		w.does(func(context.Context, *hook.Request) (hook.Result, error) {
-			if len(w.requests()) == 2 { // another client changes it too
-				w.set(pods, "a", by("hark-run", "2026-01-01T00:00:20Z"))
-				w.set(pods, "a", by("kubectl", "2026-01-01T00:00:30Z"))
-			}
-			return hook.Result{}, &hook.ParkError{Reason: "no"}
-		})
-		w.set(pods, "a", by("kubectl", "2026-01-01T00:00:10Z"))
-		w.expectRuns(3)
+		if len(w.loops)+len(w.fights) != 0 {
+			t.Errorf("loops %+v, fights %+v; want none", w.loops, w.fights)
+		}
 	})
 }
 
-func TestEngine_keepsTheBackoffAfterWritesOfARun(t *testing.T) {
+func TestFight_isReportedOnceAndNotSlowedDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w *world
-		writes := func(err error) func(context.Context, *hook.Request) (hook.Result, error) {
-			return func(context.Context, *hook.Request) (hook.Result, error) {
-				if len(w.requests()) < 9 { // stops after some runs
-					w.set(pods, "a", by("hark-run", time.Now().UTC().Format(time.RFC3339)))
+		status := func(value string) map[string]any { return map[string]any{"spec": 0, "status": value} }
+		w = begin(t, settings{Pace: smallPace, Named: true}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
+			if r.Object["status"] != "mine" {
+				w.set(pods, "a", nowBy("hark-run"), status("mine"))
+			}
+			return hook.Result{}, nil
+		})
+		for i := range 80 {
+			w.set(pods, "a", nowBy("rival"), status("theirs"))
+			w.expectRuns(2 * (i + 1))
+			time.Sleep(10 * time.Millisecond)
+		}
+		if len(w.fights) != 1 || w.fights[0].Writer != "rival" || len(w.loops) != 0 {
+			t.Errorf("fights %+v, loops %+v; want one fight with rival", w.fights, w.loops)
+		}
+	})
+}
+
+func TestEngine_keepsTheBackoffOfAProgramThatWritesItsError(t *testing.T) {
+	for _, failure := range []error{errWrong, &hook.ParkError{Reason: "no"}} {
+		for _, fields := range ownWrites {
+			synctest.Test(t, func(t *testing.T) {
+				var w *world
+				s := settings{Backoff: workqueue.Backoff{Base: time.Minute, Max: time.Minute}, Pace: smallPace}
+				w = begin(t, s, func(context.Context, *hook.Request) (hook.Result, error) {
+					if len(w.requests()) < 99 { // a loop must not hang the test
+						w.set(pods, "a", fields())
+					}
+					return hook.Result{}, failure
+				})
+				w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))
+				time.Sleep(10*time.Minute + 30*time.Second)
+				runs := len(w.requests())
+				if runs > 2*11 || len(w.loops) != 0 {
+					t.Errorf("%v: %d runs, loops %+v; want at most two runs for each pause", failure, runs, w.loops)
 				}
-				return hook.Result{}, err
-			}
+				if s := w.engine.Summary(); (len(s.ParkedKeys) == 1) == (failure == errWrong) || s.Undone() != 1 {
+					t.Errorf("%v: summary %+v", failure, s)
+				}
+				w.does(nil)
+				w.set(pods, "a", nowBy("kubectl"))
+				w.expectRuns(runs + 1)
+			})
 		}
-		w = begin(t, settings{
-			Backoff: workqueue.Backoff{Base: time.Minute, Max: time.Minute}, Pace: workqueue.DefaultPace(),
-		}, writes(errWrong))
-		w.synced()
-		w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))
-		w.expectRuns(1)
-		w.set(pods, "a", by("hark-run", "2026-01-01T00:00:20Z")) // the event arrives late
-		w.expectRuns(1)
-		w.set(pods, "a", by("kubectl", "2026-01-01T00:00:30Z"))
-		w.expectRuns(2)
-		time.Sleep(3*time.Minute + time.Second)
-		w.expectRuns(5)
-		if len(w.loops) != 0 {
-			t.Errorf("said to be a hot loop: %+v", w.loops[0])
-		}
-		w.does(writes(nil))
-		time.Sleep(5 * time.Minute)
-		w.expectRuns(9) // a successful run is followed by one for its own write
-		if s := w.end(); !s.Clean() {
-			t.Errorf("summary %+v", s)
-		}
-	})
+	}
 }
 
-func TestEngine_keepsAKeyParkedAfterALateWriteOfItsRun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, settings{Named: true}, func(context.Context, *hook.Request) (hook.Result, error) {
-			return hook.Result{}, &hook.ParkError{Reason: "no"}
-		})
-		w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))
-		synctest.Wait()
-		w.set(pods, "a", by("hark-run", "2026-01-01T00:00:09Z"))
-		w.expectRuns(1)
-		w.set(pods, "a", by("kubectl", "2026-01-01T00:00:20Z"))
-		w.expectRuns(2)
-	})
+func TestEngine_losesNoChangeOfAWriterWithTheSameFieldManager(t *testing.T) {
+	for _, failure := range []error{errWrong, &hook.ParkError{Reason: "no"}} {
+		for _, delay := range []time.Duration{0, 10 * time.Second, time.Hour} {
+			synctest.Test(t, func(t *testing.T) {
+				var w *world
+				s := settings{Backoff: workqueue.Backoff{Base: time.Minute, Max: time.Minute}, Named: true}
+				w = begin(t, s, func(_ context.Context, r *hook.Request) (hook.Result, error) {
+					switch r.Object["status"] {
+					case "mended":
+						return hook.Result{}, nil
+					case nil:
+						w.set(pods, "a", nowBy("hark-run"), map[string]any{"status": "error"})
+					}
+					return hook.Result{}, failure
+				})
+				w.synced()
+				w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))
+				w.expectRuns(2)
+				time.Sleep(delay)
+				w.set(pods, "a", nowBy("hark-run"), map[string]any{"status": "mended"})
+				time.Sleep(time.Minute + time.Second)
+				if s := w.end(); !s.Clean() {
+					t.Errorf("%v, change after %v: summary %+v", failure, delay, s)
+				}
+			})
+		}
+	}
 }

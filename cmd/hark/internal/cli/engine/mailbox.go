@@ -24,8 +24,6 @@ type mailbox struct {
 	running *run
 
 	lastRun span
-	// failedChecks counts the reconciles in a row whose input could not be checked with the server.
-	failedChecks int
 	// backlogShare is what the backlog of the namespace has counted for removed. tidy updates it.
 	backlogShare backlog
 }
@@ -89,6 +87,13 @@ type run struct {
 	life    *life
 	causes  []observe.Cause
 	removal bool // the run is for the removal of the object
+
+	// before has what the run has changed by beginning. It returns if the key waits and the program does not start.
+	before struct {
+		lastRun span
+		news    news
+		removal removalState
+	}
 }
 
 // is reports whether the life is that of an object. Both may be nil, and then it is not.

@@ -99,7 +99,6 @@ func (v view) Status() observe.Status {
 			s.Synced = true // it does not wait for the other kinds
 		}
 	}
-	s.Waiting = ""
 	if !s.Synced {
 		s.Waiting = controller.WaitingFor(s.Informers)
 	}

@@ -53,7 +53,7 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 	}
 	e.mu.Unlock()
 	if e.finalizer != nil {
-		return e.finalizer.Reconcile(ctx, r)
+		return e.runFinalizer(ctx, r)
 	}
 	return e.runChanges(ctx, r)
 }
@@ -61,6 +61,9 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 // take moves the causes of a life into a run. The caller holds mu.
 func (e *Engine) take(box *mailbox, l *life, r *controller.Reconcile) {
 	box.running = &run{life: l, causes: l.causes}
+	box.running.before.lastRun = box.lastRun
+	box.running.before.news = l.news
+	box.running.before.removal = l.removal
 	box.lastRun = span{started: r.Started}
 	r.Causes = l.causes
 	if len(r.Causes) == 0 {
@@ -155,7 +158,7 @@ func (e *Engine) runRemoval(ctx context.Context, r *controller.Reconcile, box *m
 		if byContent { // a watch reports an object that leaves its selectors as deleted
 			uid, exists, err := selection.Lookup(ctx, r.Item)
 			if err != nil {
-				return workqueue.Result{}, fmt.Errorf("cannot tell whether the object was deleted: %w", err)
+				return workqueue.Result{}, e.waitForServer(ctx, r, fmt.Errorf("cannot tell whether the object was deleted: %w", err))
 			}
 			if exists && uid == r.Last.UID() {
 				r.Absence = observe.Unselected
@@ -171,7 +174,7 @@ func (e *Engine) runRemoval(ctx context.Context, r *controller.Reconcile, box *m
 	}
 
 	result, err := e.runProgram(ctx, r)
-	if err != nil && lastTry {
+	if err != nil && lastTry && !controller.IsWait(err) {
 		err = workqueue.Permanent(fmt.Errorf("given up, because a new object of this name waits: %w", err))
 	}
 	return result, err
@@ -203,9 +206,7 @@ func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workq
 	if err != nil {
 		return e.stopAtBarrier(ctx, r, err)
 	}
-	e.mu.Lock()
-	e.mailboxOf(r.Key).failedChecks = 0
-	e.mu.Unlock()
+	e.refusals.Delete(r.Key)
 	request, err := e.buildRequest(ctx, r, related)
 	if err != nil {
 		return workqueue.Result{}, workqueue.Permanent(err)
@@ -300,10 +301,14 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 			l.requeue = len(l.causes) == 0
 		}
 	case workqueue.Waiting:
+		box.lastRun = ended.before.lastRun
 		if !isDropped {
 			l.causes = controller.AppendCauses(ended.causes, l.causes...)
 			l.requeue = len(l.causes) == 0
-			l.news = max(l.news, unknownNews)
+			l.news = max(l.news, ended.before.news)
+		}
+		if ended.removal && !isDropped {
+			l.removal = ended.before.removal
 		}
 	case workqueue.Requeued:
 		l.requeue = !isDropped
@@ -326,7 +331,7 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 // recordFinalizerStep records a reconcile in which the finalizer has not run the program.
 func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	l := box.present
-	if _, restored := errors.AsType[*outcome.Restored](r.Err); restored {
+	if _, restored := errors.AsType[*outcome.Restored](r.Err); restored || r.Outcome == workqueue.Waiting {
 		return
 	}
 	if r.Outcome != workqueue.Skipped { // a request has failed

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -51,7 +52,7 @@ const (
 // snapshot confirms it. All others come from the server.
 func (s *source) currentGroup(ctx context.Context, b barrier, part watch.Key, group string, cached func() []*watch.Object) (map[watch.Key]*watch.Object, error) {
 	objects := map[watch.Key]*watch.Object{}
-	if b.previous == 0 {
+	if b.previous == 0 || s.servesStale(part.Namespace) {
 		for _, o := range cached() {
 			objects[o.Key()] = o
 		}
@@ -85,6 +86,18 @@ func (s *source) currentGroup(ctx context.Context, b barrier, part watch.Key, gr
 		}
 	}
 	return objects, nil
+}
+
+// servesStale reports whether the cache of a namespace is stale, and may be used all the same. "" stands for any
+// namespace. The barrier then sends no request, because runs must go on without the server.
+func (s *source) servesStale(namespace string) bool {
+	if !s.selection.Options().AllowStale {
+		return false
+	}
+	return slices.ContainsFunc(s.informer.Watches(), func(w watch.PartStatus) bool {
+		coversNamespace := namespace == "" || w.Namespace == "" || w.Namespace == namespace
+		return w.Stale && coversNamespace
+	})
 }
 
 // confirms reports whether an object is as new as the snapshot. listed is "" if the snapshot lacks the object.

@@ -66,6 +66,7 @@ type world struct {
 	runs     []*hook.Request
 	ends     []*controller.Reconcile
 	loops    []controller.Key
+	fights   []controller.Fight
 	when     []error
 	problems []string
 	stuck    []controller.Key
@@ -78,7 +79,7 @@ type settings struct {
 	Workers, MaxTries                            int
 	Timeout, Grace, Debounce, Resync, StuckGrace time.Duration
 	Backoff                                      workqueue.Backoff
-	Once, Named                                  bool
+	Once, Named, AllowStale, Jitter              bool
 	On                                           map[watch.EventType]bool
 	When                                         func(object, old map[string]any) (bool, error)
 	State                                        *State
@@ -112,7 +113,7 @@ func (s settings) options() Options {
 	o.Queue.RetryLimit = s.RetryLimit
 	o.Queue.Pace = s.Pace
 	o.Queue.Debounce = s.Debounce
-	o.Queue.Jitter = false
+	o.Queue.Jitter = s.Jitter
 	return o
 }
 
@@ -159,7 +160,11 @@ func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (
 		defer w.mu.Unlock()
 		w.stuck = append(w.stuck, r.Item)
 	}
-	o.OnFight = func(controller.Key, controller.Fight) {}
+	o.OnFight = func(_ controller.Key, f controller.Fight) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.fights = append(w.fights, f)
+	}
 	o.OnLoop = func(k controller.Key, _ workqueue.Loop, _ observe.Cause) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
