@@ -46,6 +46,13 @@ groups:
     annotations:
       summary: 'No changes of {{ $labels.informer }} arrive: {{ $value }} requests in a row have failed.'
       action: Its log has the reason, such as a missing permission.
+  - alert: InformerStale
+    expr: hark_informer_stale == 1
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: 'The cache of {{ $labels.informer }} is stale. Keys that need it wait, unless the controller allows a stale cache.'
+      action: Its log and its dashboard have the reason, such as a revoked permission. hark_waiting_keys counts the keys.
   - alert: NobodyWorks
     expr: sum by (name, namespace, job) (leader_election_master_status) == 0
     for: 2m

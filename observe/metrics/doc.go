@@ -34,12 +34,14 @@
 //	hark_oldest_queued_seconds{controller}             how long the oldest queued key has waited
 //	hark_parked_keys{controller}                       keys that are not retried any more
 //	hark_failing_keys{controller}                      keys that have failed since their last success, and are not parked
+//	hark_waiting_keys{controller}                      keys that wait for a cache or the server; no reconcile and no error
 //	hark_queued_keys{controller,class}                 class: change (also urgent keys), routine
 //	hark_stuck_reconciles{controller}                  reconciles past their timeout, or 5 minutes without one
 //	hark_informer_objects{informer}
 //	hark_informer_events_total{informer}
 //	hark_informer_relists_total{informer}
 //	hark_informer_failures{informer}                   failed requests since the last event
+//	hark_informer_stale{informer}                      1 once requests have failed for 40 s without a success
 //	hark_informer_last_event_timestamp_seconds{informer}
 //	hark_handler_pending_events{informer,handler}
 //

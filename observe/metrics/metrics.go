@@ -103,6 +103,7 @@ var (
 	oldest  = newGauge("hark_oldest_queued_seconds", "How long the oldest queued key has waited", "controller")
 	parked  = newGauge("hark_parked_keys", "Keys that are not retried until their object or a related one changes", "controller")
 	failing = newGauge("hark_failing_keys", "Keys that have failed since their last success, and are not parked", "controller")
+	waiting = newGauge("hark_waiting_keys", "Keys that wait for a cache or the API server, which is no failure", "controller")
 	queued  = newGauge("hark_queued_keys", "Queued keys by class; urgent ones count as changes", "controller", "class")
 	stuck   = newGauge("hark_stuck_reconciles", "Reconciles that run past their timeout, or for 5 minutes without one", "controller")
 
@@ -110,6 +111,7 @@ var (
 	events        = newCounter("hark_informer_events_total", "Events received from the API server", "informer")
 	relists       = newCounter("hark_informer_relists_total", "Complete lists after the first", "informer")
 	watchFailures = newGauge("hark_informer_failures", "Failed requests since the last event", "informer")
+	stale         = newGauge("hark_informer_stale", "Whether requests have failed for 40 seconds without a success", "informer")
 	lastEvent     = newGauge("hark_informer_last_event_timestamp_seconds", "When the API server last sent anything", "informer")
 	pending       = newGauge("hark_handler_pending_events", "Events that wait for a handler", "informer", "handler")
 )
@@ -117,8 +119,8 @@ var (
 var all = []metric{
 	reconciles, failures, terminal, panics, timeouts, durations, workers, active,
 	depth, adds, retries, waits, works, unfinished, longest,
-	synced, oldest, parked, failing, queued, stuck,
-	objects, events, relists, watchFailures, lastEvent, pending,
+	synced, oldest, parked, failing, waiting, queued, stuck,
+	objects, events, relists, watchFailures, stale, lastEvent, pending,
 	master, holder, acquired, reason,
 }
 
@@ -154,6 +156,7 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 				i.Reflector.Failures = 0
 			}
 			i.Reflector.Failures = max(i.Reflector.Failures, informers[name].Reflector.Failures)
+			i.Reflector.Stale = i.Reflector.Stale || informers[name].Reflector.Stale
 			informers[name] = i.InformerStatus
 		}
 		for _, l := range status.Replicas.Leases {
@@ -203,6 +206,7 @@ func collectController(out chan<- prometheus.Metric, name string, status *observ
 	}
 	send(oldest, waited, name)
 	send(failing, float64(q.Failing), name)
+	send(waiting, float64(q.Waiting), name)
 	send(parked, float64(q.Parked), name)
 	send(queued, float64(q.Queued-q.QueuedRoutine), name, workqueue.Change.String())
 	send(queued, float64(q.QueuedRoutine), name, workqueue.Routine.String())
@@ -215,14 +219,15 @@ func collectInformer(out chan<- prometheus.Metric, name string, status watch.Inf
 	send(events, float64(status.Reflector.Counts.Events), name)
 	send(relists, float64(status.Reflector.Counts.Relists), name)
 	send(watchFailures, float64(status.Reflector.Failures), name)
+	send(stale, boolToFloat(status.Reflector.Stale), name)
 	if at := status.Reflector.LastEvent; !at.IsZero() {
 		send(lastEvent, unixSeconds(at), name)
 	}
-	waiting := map[string]int{} // handlers can have the same name
+	byHandler := map[string]int{} // handlers can have the same name
 	for _, h := range status.Handlers {
-		waiting[sanitizeLabel(h.Name)] += h.Pending
+		byHandler[sanitizeLabel(h.Name)] += h.Pending
 	}
-	for handler, n := range waiting {
+	for handler, n := range byHandler {
 		send(pending, float64(n), name, handler)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +24,39 @@ import (
 	"github.com/gocampus/hark/observe/metrics"
 	"github.com/gocampus/hark/replicas"
 )
+
+func TestCollector_countsWaitingKeysAsNoReconciles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		if err := server.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}); err != nil {
+			t.Fatal(err)
+		}
+		client, err := kube.New(server.Config(), kube.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		collector := metrics.New()
+		registry := prometheus.NewPedanticRegistry()
+		registry.MustRegister(collector)
+		controller := hark.New(client, hark.Options[corev1.ConfigMap]{
+			Name: "example", Observers: []observe.Observer{collector}, Logger: slog.New(slog.DiscardHandler),
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+				return hark.Result{RequeueAfter: time.Minute}, nil
+			},
+		})
+		go hark.Run(t.Context(), controller)
+		time.Sleep(time.Second)
+		server.Inject(harktest.Fault{Resource: "configmaps", Code: 403})
+		server.CloseWatches()
+		time.Sleep(time.Hour)
+		expect(t, registry, "hark_informer_stale", `hark_informer_stale{informer="configmaps in all namespaces (v1)"} 1`)
+		expect(t, registry, "hark_waiting_keys", `hark_waiting_keys{controller="example"} 1`)
+		expect(t, registry, "controller_runtime_reconcile_errors_total", `controller_runtime_reconcile_errors_total{controller="example"} 0`)
+		if text := gathered(t, registry); !strings.Contains(text, `controller_runtime_reconcile_total{controller="example",result="requeue_after"} 1`+"\n") {
+			t.Errorf("want one reconcile in\n%s", text)
+		}
+	})
+}
 
 func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
