@@ -88,15 +88,18 @@ type WriterLoad struct {
 type Attention struct {
 	// Code says what is wrong:
 	//
-	//   - with an informer: forbidden, unauthorized, missing, throttled, unreachable, silent
+	//   - with an informer: forbidden, unauthorized, missing, throttled, unreachable, silent, stale
 	//   - with a controller: no-worker, behind, overrun
 	//   - with failing keys: panic, parked, retrying
+	//   - with keys that have waited for a cache or the server for some seconds: waiting
 	//   - with one key: stuck, loop
 	Code        string   `json:"code"`
 	Informer    string   `json:"informer,omitempty"`
 	Controllers []string `json:"controllers,omitempty"`
 	// Keys is the number of keys that fail, or that wait for the informer or controller.
 	Keys int `json:"keys,omitempty"`
+	// Stale is set if the informer is stale, and its readers wait. Keys then counts the waiting keys of its controllers.
+	Stale bool `json:"stale,omitempty"`
 	// Leases and Reason are set for no-worker: no process is known to work with these Leases.
 	Leases []string `json:"leases,omitempty"`
 	Reason string   `json:"reason,omitempty"`
@@ -131,9 +134,12 @@ type Informer struct {
 	Version string `json:"version"`
 	// State is watching, listing or stopped, or a problem: forbidden, unauthorized,
 	// missing, optional, throttled, unreachable or silent. Optional is a missing kind that may be missing. Silent means that the server does
-	// not answer in time.
+	// not answer in time. It is stale if Stale is set and no other problem is known.
 	State string `json:"state"`
 	Phase string `json:"phase"`
+	// Stale is that of watch.Status. Readers then wait, unless AllowStale is set.
+	Stale      bool `json:"stale,omitempty"`
+	AllowStale bool `json:"allowStale,omitempty"`
 	// Since is when State began.
 	Since    time.Time `json:"since,omitzero"`
 	Synced   bool      `json:"synced"`
@@ -228,6 +234,7 @@ type KeyCounts struct {
 	Retrying  int `json:"retrying"`
 	Parked    int `json:"parked"`
 	Scheduled int `json:"scheduled"`
+	Waiting   int `json:"waiting,omitempty"`
 	Done      int `json:"done,omitempty"`
 	Skipped   int `json:"skipped,omitempty"`
 	Elsewhere int `json:"elsewhere,omitempty"`
@@ -363,7 +370,7 @@ type Dropped struct {
 	Last  time.Time `json:"last"`
 }
 
-// Loop says that a key runs again and again, so that the queue slows it down. Runs is the recent number of runs
+// Loop says that a key runs again and again for its own changes, so that the queue slows it down. Runs is the recent number of runs
 // in a minute. If a change has caused one of the last runs, Field is a field that it changed, and By is its writer.
 type Loop struct {
 	Field string    `json:"field"`

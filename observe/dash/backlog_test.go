@@ -2,7 +2,6 @@ package dash_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/internal/dashapi"
 	"github.com/gocampus/hark/observe/dash"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // createIn creates a namespace with the ConfigMaps app-0 and so on.
@@ -170,20 +170,23 @@ func TestDashboard_namesStuckReconcilesWithTheirStacks(t *testing.T) {
 
 func TestDashboard_blamesNoLoopThatHasStoppedRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, dash.Options{}, configMap("polls", ""))
+		w := newWorld(t, dash.Options{}, configMap("loops", ""))
 		defer close(w.let)
 		o := w.settings()
 		o.Workers = 1
+		o.Pace = workqueue.Pace{Burst: 10, Rest: time.Second}
 		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-			if k.Name == "polls" {
-				return hark.Result{}, hark.RetryAfter(errors.New("not yet"), time.Millisecond)
+			if k.Name == "loops" {
+				time.Sleep(time.Millisecond)
+				w.patchAsController(ctx, k.Name)
+				return hark.Result{}, nil
 			}
 			return w.reconcile(ctx, c, k, m)
 		}
 		run(w, o)
 		settle(10 * time.Minute)
-		if a := problem(get[dashapi.Status](w, "/api/state"), "loop"); a.Runs != 60 || a.Field != "" {
-			t.Errorf("loop %+v; want 60 runs a minute without a field", a)
+		if a := problem(get[dashapi.Status](w, "/api/state"), "loop"); a.Runs < 59 || a.Runs > 60 {
+			t.Errorf("loop %+v; want 60 runs a minute", a)
 		}
 		w.create(configMap("blocks", "wait"))
 		settle(30 * time.Second)

@@ -40,6 +40,7 @@ type world struct {
 	server  *harktest.Server
 	board   *dash.Dashboard
 	elector *replicas.Options
+	client  *kube.Client  // of the last controller
 	let     chan struct{} // closing it ends the runs with data.do=wait
 }
 
@@ -71,6 +72,7 @@ func run[T any](w *world, o hark.Options[T]) (end func()) {
 		w.t.Fatal(err)
 	}
 	w.t.Cleanup(client.CloseIdle)
+	w.client = client
 	o.Observers, o.Logger, o.Backoff = []observe.Observer{w.board}, slog.New(slog.DiscardHandler), workqueue.Backoff{Base: time.Minute, Max: time.Minute}
 	if w.elector != nil {
 		w.elector.Logger = o.Logger
@@ -138,6 +140,18 @@ func (w *world) request(method, path, body string, header ...string) *httptest.R
 func (w *world) change(m *corev1.ConfigMap, do string) {
 	w.t.Helper()
 	w.patch(m, "alice", `{"data":{"do":"`+do+`"}}`)
+}
+
+// patchAsController sets data.seen to the time, with the client of the controller.
+func (w *world) patchAsController(ctx context.Context, name string) {
+	patch := []byte(`{"data":{"seen":"` + time.Now().String() + `"}}`)
+	api, err := kubernetes.NewForConfigAndClient(w.client.Config(), w.client.HTTP())
+	if err == nil {
+		_, err = api.CoreV1().ConfigMaps("shop").Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
+	}
+	if err != nil && ctx.Err() == nil {
+		w.t.Error(err)
+	}
 }
 
 func (w *world) patch(m *corev1.ConfigMap, manager, patch string) {
@@ -582,21 +596,15 @@ func TestDashboard_findsTheKeyThatRunsInALoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := configMap("a", "")
 		w := newWorld(t, dash.Options{}, m, configMap("b", ""))
-		config := w.server.Config()
-		config.UserAgent = "tester/1.0"
-		api, err := kubernetes.NewForConfig(config)
-		if err != nil {
-			t.Fatal(err)
-		}
 		o := w.settings()
+		o.Pace = workqueue.Pace{Burst: 10, Rest: time.Second}
 		o.Reconcile = func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			if k.Name != "a" {
 				return hark.Result{}, nil
 			}
 			time.Sleep(2 * time.Second)
-			patch := []byte(`{"data":{"seen":"` + time.Now().String() + `"}}`)
-			_, err := api.CoreV1().ConfigMaps("shop").Patch(ctx, "a", types.MergePatchType, patch, metav1.PatchOptions{})
-			return hark.Result{}, err
+			w.patchAsController(ctx, "a")
+			return hark.Result{}, nil
 		}
 		run(w, o)
 		settle(25 * time.Second)

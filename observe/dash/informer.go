@@ -53,6 +53,7 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 		ID: kind.String(), Resource: kind.String(), Scope: describeSelection(kind, status.Options, s.Scope), Version: kind.GVR.GroupVersion().String(),
 		Content: listwatch.DescribeContent(status.Options),
 		State:   r.Phase.String(), Phase: r.Phase.String(), Since: r.Since, Synced: r.Synced,
+		Stale: r.Stale && r.Phase != watch.PhaseStopped, AllowStale: status.Options.AllowStale,
 		Failures: r.Failures, Retry: r.Retry, LastEvent: r.LastEvent, ResourceVersion: r.ResourceVersion, Objects: s.Objects, Bytes: s.Bytes,
 		Counts: dashapi.InformerCounts{
 			Lists: r.Counts.Lists, Watches: r.Counts.Watches, Relists: r.Counts.Relists, Events: r.Counts.Events,
@@ -81,6 +82,9 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 	}
 	if status.IsMissingOptional() && i.State == "missing" {
 		i.State = "optional"
+	}
+	if i.Stale && !isFailing(&i) {
+		i.State = "stale"
 	}
 	for _, h := range s.Handlers {
 		i.Handlers = append(i.Handlers, dashapi.Handler{Controller: h.Name, Synced: h.Synced, Pending: h.Pending, Delivered: h.Delivered, Panics: h.Panics})

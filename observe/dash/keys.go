@@ -43,6 +43,7 @@ const (
 	retrying  = string(observe.Retrying)
 	parked    = string(observe.Parked)
 	scheduled = string(observe.Scheduled)
+	waiting   = string(observe.Waiting)
 	skipped   = string(observe.Skipped)
 	elsewhere = string(observe.Elsewhere)
 	done      = "done"
@@ -53,7 +54,7 @@ const (
 const failing = "failing"
 
 var (
-	allStates = []string{running, queued, retrying, parked, scheduled, done, skipped, elsewhere, failing}
+	allStates = []string{running, queued, retrying, parked, scheduled, waiting, done, skipped, elsewhere, failing}
 	allSorts  = []string{"urgency", "age", "tries", "duration", "next", "key"}
 )
 
@@ -130,7 +131,7 @@ func urgency(k *keyEntry) float64 {
 		return 0
 	case k.State == parked:
 		return 1
-	case k.Failing:
+	case k.Failing, k.State == waiting:
 		return 2
 	case k.State == running:
 		return 3

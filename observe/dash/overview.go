@@ -182,6 +182,8 @@ func countKey(c *dashapi.KeyCounts, k *keyEntry) {
 		c.Parked++
 	case scheduled:
 		c.Scheduled++
+	case waiting:
+		c.Waiting++
 	case done:
 		c.Done++
 	case skipped:

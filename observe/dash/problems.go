@@ -17,24 +17,20 @@ const settled = 5 * time.Second
 
 // urgent are the codes of Attention, the worst first.
 var urgent = []string{
-	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent",
-	noWorker, "stuck", "behind", "overrun", "panic", parked, retrying, "loop",
+	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent", "stale",
+	noWorker, waiting, "stuck", "behind", "overrun", "panic", parked, retrying, "loop",
 }
 
 // findProblems returns the problems, the worst first.
 func (d *Dashboard) findProblems(s *dashapi.Status, controllers []*recorder) []dashapi.Attention {
 	list := []dashapi.Attention{}
+	hasStaleCache := map[string]bool{} // by controller
 	for _, i := range s.Informers {
 		mayHeal := slices.Contains([]string{"throttled", "unreachable", "silent"}, i.State) && s.Time.Sub(i.Since) < settled
-		if isFailing(&i) && !mayHeal {
-			a := dashapi.Attention{Code: i.State, Informer: i.ID, Error: i.Reason.Message, Since: i.Since}
-			for _, c := range s.Controllers {
-				if usesInformer(&c, i.ID) {
-					a.Controllers = append(a.Controllers, c.Name)
-					if c.State == notStarted {
-						a.Keys += c.Keys.Queued
-					}
-				}
+		if isFailing(&i) && (i.Stale || !mayHeal) {
+			a := informerProblem(&i, s.Controllers)
+			for _, name := range a.Controllers {
+				hasStaleCache[name] = hasStaleCache[name] || a.Stale
 			}
 			list = append(list, a)
 		}
@@ -54,6 +50,9 @@ func (d *Dashboard) findProblems(s *dashapi.Status, controllers []*recorder) []d
 	}
 	list = append(list, groupFailingKeys(controllers)...)
 	for _, r := range controllers {
+		if !hasStaleCache[r.name] {
+			list = append(list, r.waitingKeys(s.Time)...)
+		}
 		list = append(list, r.stuckKeys()...)
 		list = append(list, r.loopingKeys(s.Time)...)
 	}
@@ -61,6 +60,44 @@ func (d *Dashboard) findProblems(s *dashapi.Status, controllers []*recorder) []d
 		return cmp.Or(slices.Index(urgent, a.Code)-slices.Index(urgent, b.Code), a.Since.Compare(b.Since))
 	})
 	return list
+}
+
+// informerProblem describes an informer that does not receive changes.
+func informerProblem(i *dashapi.Informer, controllers []dashapi.Controller) dashapi.Attention {
+	a := dashapi.Attention{Code: i.State, Informer: i.ID, Since: i.Since, Stale: i.Stale && !i.AllowStale}
+	if i.Reason != nil {
+		a.Error = i.Reason.Message
+	}
+	for _, c := range controllers {
+		if !usesInformer(&c, i.ID) {
+			continue
+		}
+		a.Controllers = append(a.Controllers, c.Name)
+		switch {
+		case c.State == notStarted:
+			a.Keys += c.Keys.Queued
+		case a.Stale:
+			a.Keys += c.Keys.Waiting
+		}
+	}
+	return a
+}
+
+// waitingKeys returns one problem for all waiting keys, with the reason of the oldest, unless all waits are short. A
+// key whose history is forgotten has no Since. It counts as old, because only many waiting keys cause that.
+func (r *recorder) waitingKeys(now time.Time) []dashapi.Attention {
+	v := r.snapshot()
+	var oldest *keyEntry
+	for i := range v.keys {
+		k := &v.keys[i]
+		if k.State == waiting && (oldest == nil || k.Since.Before(oldest.Since)) {
+			oldest = k
+		}
+	}
+	if oldest == nil || now.Sub(oldest.Since) < settled {
+		return nil
+	}
+	return []dashapi.Attention{{Code: waiting, Controllers: []string{r.name}, Keys: v.status.Keys.Waiting, Error: oldest.Error, Since: oldest.Since}}
 }
 
 // A handler with this number of pending events or more is too slow.

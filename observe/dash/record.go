@@ -56,6 +56,8 @@ type keyHistory struct {
 	manual  bool // the dashboard has requeued the key
 	list    *list.List
 	element *list.Element
+	// waitingSince is the end of the first of the last reconciles that all had the outcome Waiting, or zero.
+	waitingSince time.Time
 }
 
 // finishedRun is a run that has ended. Its document has no Key and no Causes.
@@ -98,6 +100,7 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.noteWait(this.key, ended.Outcome == workqueue.Waiting, this.Ended)
 	if !ended.Outcome.Counts() {
 		r.started--
 		return
@@ -130,6 +133,21 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 	r.last = append(r.last, this)
 	if len(r.last) > maxLast {
 		r.last = slices.Delete(r.last, 0, 1)
+	}
+}
+
+// noteWait keeps keyHistory.waitingSince true after a reconcile. The caller holds mu.
+func (r *recorder) noteWait(k watch.Key, waits bool, ended time.Time) {
+	m := r.keys[k]
+	if m == nil && waits {
+		m = r.touchHistory(k, false)
+	}
+	switch {
+	case m == nil:
+	case !waits:
+		m.waitingSince = time.Time{}
+	case m.waitingSince.IsZero():
+		m.waitingSince = ended
 	}
 }
 

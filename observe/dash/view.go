@@ -52,6 +52,9 @@ func newKeyEntry(k *observe.KeyStatus, kind string) keyEntry {
 	switch k.State {
 	case observe.Retrying, observe.Parked:
 		e.Failing = true
+	case observe.Waiting: // Error has the reason of the wait, and Next is only its limit
+		e.Failing = false
+		e.Next = time.Time{}
 	}
 	switch k.State {
 	case observe.Running, observe.Queued, observe.Retrying, observe.Scheduled:
@@ -138,12 +141,15 @@ func (r *recorder) addRuns(v *controllerSnapshot) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for k, m := range r.keys {
+		i, ok := v.places[k]
+		if ok && v.keys[i].State == waiting {
+			v.keys[i].Since = m.waitingSince
+		}
 		if len(m.runs) == 0 {
 			continue
 		}
 		last := m.runs[len(m.runs)-1]
 		v.ended[k] = last
-		i, ok := v.places[k]
 		if !ok {
 			continue
 		}

@@ -132,7 +132,7 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 		"#/keys/rollout/shop/behind":               "Its last 13 tries have failed.",
 		"#/keys/jobs/-/42":                         "Its last run succeeded",
 		"#/keys/certificates/shop/checkout-queued": "the workers of certificates have not started, because they wait for the informer ingresses.networking.k8s.io.",
-		"#/keys/rollout/shop/checkout-queued":      "It runs in a loop and is slowed down: 41 runs a minute; last change: metadata.",
+		"#/keys/rollout/shop/checkout-queued":      "It runs in a loop of its own writes and is slowed down: 41 runs a minute; last change: metadata.",
 		"#/keys/rollout/shop/checkout-scheduled":   "Reconciled. Its last run asked for another one, in",
 		"#/keys/rollout/shop/checkout-done":        "ago, with its newest version.",
 		"#/keys/rollout/shop/checkout-deleted":     "The object was deleted. The last run was",
@@ -335,6 +335,29 @@ func TestKeyboard(t *testing.T) {
 	p.click("dialog button")
 	p.press("1")
 	p.says("h1", "Keys")
+}
+
+func TestViews_sayWhyKeysWait(t *testing.T) {
+	s := calm()
+	s.state["controllers"].([]object)[0]["keys"] = object{"waiting": 1}
+	s.state["attention"] = []object{
+		{"code": "forbidden", "informer": "secrets", "controllers": []string{"rollout"}, "keys": 1, "stale": true, "since": at(60)},
+		{"code": "waiting", "controllers": []string{"other"}, "keys": 2, "error": "too many requests", "since": at(9)},
+	}
+	s.informers = []object{{
+		"id": "secrets", "resource": "secrets", "scope": "all namespaces", "state": "stale", "stale": true, "synced": true, "since": at(60),
+		"handlers": []object{{"controller": "rollout"}},
+	}}
+	s.keys = []object{{"id": "rollout/shop/x", "kind": "Deployment", "state": "waiting", "since": at(9), "error": "it is stale"}}
+	p := open(t, serve(t, s).URL, desktop)
+	p.says(".alerts", "The cache is stale; 1 key waits in rollout")
+	p.says(".alerts", "other: 2 keys wait for a cache or the API server")
+	p.visit("#/keys")
+	p.says("tbody", "Waiting")
+	p.visit("#/keys/rollout/shop/x")
+	p.says(".answer", "This counts as no failure. it is stale")
+	p.visit("#/informers")
+	p.says("main", "The cache is stale, so the keys of rollout that need it wait.")
 }
 
 func TestOverview_saysWhoWorks(t *testing.T) {

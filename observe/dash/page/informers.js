@@ -37,7 +37,7 @@ function explain(i, data) {
   };
   const sentences = [
     t(i.synced ? 'heardNothing' : 'neverListed', values), values.n > 0 && t('triesFailed', values),
-    names.length > 0 && t(i.synced ? 'goesOn' : 'startsLater', values), i.retry && t('nextTry', { due: until(i.retry, data) }),
+    names.length > 0 && t(!i.synced ? 'startsLater' : i.stale && !i.allowStale ? 'waitsForCache' : 'goesOn', values), i.retry && t('nextTry', { due: until(i.retry, data) }),
   ];
   return html`<p>${sentences.filter(Boolean).map(sentence => [sentence, t('space')])}</p>
     ${i.reason?.message && html`<code>${i.reason.message}</code>`}

@@ -18,7 +18,7 @@ export function keyView(k, mayRequeue) {
       ${k.failing && k.state === 'queued' && html`<p>${t('stillFailing', { n: k.tries || 1 })}</p>`}${k.error && html`<code>${k.error}</code>`}
       ${k.loop && html`<p>${t('isLoop', { facts: loopFacts(k.loop) })}</p>`}
       ${k.class && !k.waitsFor && html`<p class="soft place">${t(k.lane ? 'classAndLane' : 'classOnly', { class: name(`class.${k.class}`), lane: k.lane })}</p>`}
-      ${k.stale?.map(s => html`<p class="soft">${t('stale', { informer: html`<a href="${link('informers')}">${s.informer}</a>`, age: age(s.since, k) })}</p>`)}</div>
+      ${k.stale?.map(s => html`<p class="soft">${t('outOfDate', { informer: html`<a href="${link('informers')}">${s.informer}</a>`, age: age(s.since, k) })}</p>`)}</div>
     ${k.stack && html`<section class="stuck"><h2>${t('stack')} <span class="soft">${t('stackTime')}</span></h2>
       <pre class="yaml" tabindex="0" aria-label="${t('stack')}">${k.stack}</pre></section>`}
     ${k.steps?.received && html`<ol class="steps">${steps(k).map(s => html`<li class="${s.icon === 'toCome' && 'to-come'}">
@@ -59,6 +59,7 @@ function answer(k, controller, mayRequeue) {
     case 'scheduled':
       if (k.loop) return t('isResting');
       return t(k.runs[0]?.outcome === 'requeued' ? 'isScheduled' : 'isDelayed', values);
+    case 'waiting': return t('isWaiting');
     case 'skipped': return k.dropped ? t('isDropped', { n: k.dropped.count }) : t('isSkipped');
     default: return name(k.state);
   }
@@ -78,16 +79,18 @@ function steps(k) {
     if (k.state === 'running') Object.assign(last, { icon: 'running', title: t('running'), detail: lasting });
     if (k.state === 'queued') Object.assign(last, { icon: 'queued', title: t('queued'), detail: lasting });
     if (k.waitsFor) done.push({ icon: 'not-started', title: t('not-started'), detail: t('waitsFor', { informer: k.waitsFor.join(', ') }) });
+    if (k.state === 'waiting') done.push({ icon: 'waiting', title: t('waiting') });
     if (k.state === 'skipped') done.push({ icon: 'skipped', title: t('dropped') });
     return [...done, ...toCome([...way.slice(reached.length), 'succeeded'])];
   }
 
   if (k.tries) done.push({ icon: 'failed', title: t('failed'), detail: t('times', { n: k.tries }) });
-  else if (k.error) done.push({ icon: 'failed', title: t('failed') });
+  else if (k.error && k.state !== 'waiting') done.push({ icon: 'failed', title: t('failed') });
   else done.push({ icon: 'done', title: t('succeeded'), detail: after(times.ended) });
   if (k.state === 'running' || k.state === 'queued') done.push({ icon: k.state, title: name(k.state), detail: lasting });
   if (k.next) done.push({ icon: k.state, title: t('nextRun'), detail: k.limited ? t('limited') : t('in', { due: until(k.next, k) }) });
-  if (k.state === 'parked') done.push({ icon: 'parked', title: t('noNextRun'), detail: t('untilChange') });
+  if (k.state === 'waiting') done.push({ icon: 'waiting', title: t('waiting') });
+  if (k.state === 'parked' && !k.next) done.push({ icon: 'parked', title: t('noNextRun'), detail: t('untilChange') });
   return done;
 }
 

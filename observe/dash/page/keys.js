@@ -5,7 +5,7 @@ import { number, t } from './text.js';
 import { about, age, because, cell, cut, icon, keyLink, keyState, link, name, span, title, until } from './parts.js';
 
 export const pageSize = 50;
-const states = ['failing', 'running', 'queued', 'retrying', 'parked', 'scheduled', 'done', 'skipped', 'elsewhere'];
+const states = ['failing', 'running', 'queued', 'retrying', 'parked', 'waiting', 'scheduled', 'done', 'skipped', 'elsewhere'];
 
 export const picked = new Map(); // the states of keys whose boxes are checked, by id
 

@@ -8,7 +8,7 @@ export function load({ load: { namespaces = [], others, writers = [], otherChang
   if (!namespaces.length) return '';
   const hasKeys = controllers.length > 0;
   const columns = [
-    hasKeys && { name: 'waiting', write: number },
+    hasKeys && { name: 'waiting', head: 'queuedKeys', write: number },
     hasKeys && { name: 'workerTime', write: span },
     informers.length > 0 && { name: 'bytes', write: size },
   ].filter(Boolean);
@@ -30,7 +30,7 @@ function table(heading, label, columns, named, rest) {
     return html`<td class="num">${row[name] > 0 ? html`${write(row[name])}
       <svg class="share" aria-hidden="true"><rect width="${(100 * row[name] / total).toFixed(1)}%" height="100%"/></svg>` : html`<span class="soft">–</span>`}</td>`;
   };
-  return html`<table><thead><tr><th>${t(heading)}</th>${columns.map(({ name }) => html`<th class="num">${t(name)}</th>`)}</tr></thead>
+  return html`<table><thead><tr><th>${t(heading)}</th>${columns.map(({ name, head = name }) => html`<th class="num">${t(head)}</th>`)}</tr></thead>
     <tbody>${rows.map(row => html`<tr data-key="${row === rest ? 'rest' : `name ${row.name}`}">
       <td class="cut" title="${row.name}">${row === rest ? soft('others') : label(row)}</td>${columns.map(column => figure(row, column))}</tr>`)}</tbody></table>`;
 }

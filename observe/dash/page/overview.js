@@ -72,11 +72,14 @@ function explain(alert, state) {
       const n = alert.leases.length, all = some[0].leases.length;
       return { heading: t(n < all ? 'nobodyWorksOn' : 'nobodyWorks', { ...values, n, all }), why: error, to: link('keys', { state: 'elsewhere', controller: names[0] }) };
     }
+    case 'waiting':
+      return { heading: t('keysWait', values), why: error, to: link('keys', { state: 'waiting', controller: names[0] }) };
     case 'overrun':
       return { heading: t('overrun', values), why: t('overrunWhy', values), to: link('informers') };
     default: { // an informer that receives nothing
       const blocked = some.some(c => c.state === 'not-started');
-      const why = !names.length ? error : !blocked ? t('blind', values) : t(alert.keys ? 'blocksKeys' : 'blocks', values);
+      const effect = alert.stale ? t('staleKeys', { ...values, n: alert.keys || 0 }) : t('blind', values);
+      const why = !names.length ? error : !blocked ? effect : t(alert.keys ? 'blocksKeys' : 'blocks', values);
       return { heading: alert.informer ? t('informerIs', values) : name(alert.code), why, to: link('informers') };
     }
   }
@@ -131,7 +134,7 @@ function controller(c, state) {
   return html`<div class="controller ${tone(verdict)}-edge" data-key="${c.name}" data-controller="${c.name}">
     <div class="row"><h4>${c.name}</h4>
       <span class="soft">${c.kind !== c.name && (c.objectKind || c.kind)} <span class="from">${c.handlers.length > 0 && t('from', { informers: list(c.handlers.map(h => h.informer)) })}</span></span>
-      ${['failing', 'parked', 'scheduled', 'elsewhere'].map(state => c.keys[state] > 0 && html`<a href="${keys(state)}">
+      ${['failing', 'parked', 'waiting', 'scheduled', 'elsewhere'].map(state => c.keys[state] > 0 && html`<a href="${keys(state)}">
         ${word(state, html`${number(c.keys[state])} <span class="lower">${name(state)}</span>`)}</a>`)}
       <span class="push">${word(verdict, waits ? t('waitsFor', { informer: list(c.waitsFor) })
         : c.state === 'standby' ? t('standbyFor', { others: list(c.others), o: c.others.length }) : name(c.state))}</span></div>

@@ -43,6 +43,7 @@ const shapes = {
   retrying: 'M12.6 6A5 5 0 1 0 13 8.6M13 3v3.2H9.8',
   parked: 'M4 4h8v8H4z',
   scheduled: `${circle}M8 5v3.2l2 1.2`,
+  waiting: 'M4.5 2.5h7L4.5 13.5h7z',
   done: check,
   skipped: `${circle}M4.2 4.2l7.6 7.6`,
   optional: dot,
@@ -69,7 +70,7 @@ const solid = new Set(['running', 'parked', 'live']);
 
 // tones of what is not well. Red: somebody has to act. Amber: it may heal by itself.
 const tones = {
-  'no-worker': 'bad', abandoned: 'bad',
+  'no-worker': 'bad', stale: 'bad', waiting: 'warn', abandoned: 'bad',
   parked: 'bad', failed: 'bad', forbidden: 'bad', unauthorized: 'bad', missing: 'bad', silent: 'bad', unreachable: 'bad',
   panic: 'bad', stuck: 'bad', failing: 'warn', 'not-started': 'bad', retrying: 'warn', throttled: 'warn', loop: 'warn', behind: 'warn', overrun: 'warn',
 };
