@@ -28,13 +28,14 @@ import (
 
 // shownKeys is a controller with fixed keys.
 type shownKeys struct {
-	name   string
-	keys   []observe.KeyStatus
-	leases []replicas.LeaseStatus
+	name      string
+	keys      []observe.KeyStatus
+	leases    []replicas.LeaseStatus
+	informers []observe.Informer
 }
 
 func (c shownKeys) Status() observe.Status {
-	return observe.Status{Name: cmp.Or(c.name, "rollout"), Synced: true, Workers: 2, Replicas: replicas.Status{Identity: "a", Leases: c.leases}, Kind: kube.Kind{
+	return observe.Status{Name: cmp.Or(c.name, "rollout"), Synced: true, Workers: 2, Informers: c.informers, Replicas: replicas.Status{Identity: "a", Leases: c.leases}, Kind: kube.Kind{
 		GVR: corev1.SchemeGroupVersion.WithResource("configmaps"), GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
 	}}
 }
@@ -305,10 +306,43 @@ func TestInspect_numbersTriesAsRunDoes(t *testing.T) {
 	hark := c.run("configmaps", "--dash", "127.0.0.1:0", "--backoff", "1h..1h", "--", program(t, "by-name"))
 	hark.says("fails ADDED: failed")
 	for n, try := range []string{"2", "3"} { // during the pause
+		outlastOwnWrites()
 		c.do(c.Change(t.Context(), m, func() { m.Data["n"] = try }))
 		hark.says("fails ADDED, try " + try + ": failed")
 		address := regexp.MustCompile(`http://\S+`).FindString(hark.err.String())
 		waitInspect(t, regexp.MustCompile(`TRIES +`+try+`\n(.*\n)*.* `+try+` +failed(.*\n).* `+strconv.Itoa(n+1)+` +failed`), address, "fails")
+	}
+}
+
+// dashAddress waits for the address of the dashboard.
+func (l *live) dashAddress() string {
+	l.says("dashboard: http://")
+	return regexp.MustCompile(`http://\S+`).FindString(l.err.String())
+}
+
+func TestInspect_saysWhyKeysWait(t *testing.T) {
+	keys := []observe.KeyStatus{{Key: watch.Key{Namespace: "shop", Name: "a"}, State: observe.Waiting, Failing: true, Error: "no answer yet"}}
+	stale := observe.Informer{Kind: kube.Kind{GVR: corev1.SchemeGroupVersion.WithResource("secrets")}}
+	stale.Reflector = watch.Status{Phase: watch.PhaseWaiting, Synced: true, Stale: true, Reason: &watch.Error{Type: watch.ErrorForbidden, Message: "no right"}}
+	for _, c := range []struct {
+		informers []observe.Informer
+		lang      string
+		want      []string
+	}{
+		{[]observe.Informer{stale}, "en", []string{
+			"! secrets: forbidden, cache is stale; 1 key waits in rollout .*no right", "secrets +forbidden, cache is stale", "rollout/shop/a +waiting .*no answer yet",
+		}},
+		{[]observe.Informer{stale}, "zh", []string{"缓存已过期；rollout 有 1 个 key 在等待"}},
+		{nil, "en", []string{"! rollout: 1 key waits for a cache or the API server .*no answer yet"}},
+	} {
+		board := dash.New(dash.Options{})
+		board.Attach(shownKeys{keys: keys, informers: c.informers})
+		server := httptest.NewServer(board)
+		got := run(t.Context(), nil, "hark", "inspect", "--lang", c.lang, server.URL)
+		server.Close()
+		if inOrder(got.out, c.want) != "" || strings.Count(got.out, "! ") != 1 {
+			t.Errorf("want one problem, and %q in\n%s", c.want, got)
+		}
 	}
 }
 

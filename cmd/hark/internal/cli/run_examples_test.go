@@ -81,6 +81,7 @@ func TestPythonExample_answersAStream(t *testing.T) {
 	hark := c.run("deployments", "--stream", "--workers", "1", "--", "python3", example(t, "image_tags.py"))
 	hark.says("deployments.apps/default/web ADDED | 1 images checked\n")
 	hark.says("deployments.apps/default/bad ADDED: parked until the object changes: no fixed tag: nginx\n")
+	outlastOwnWrites()
 	c.do(c.Change(t.Context(), bad, func() { bad.Spec.Template.Spec.Containers[0].Image = "nginx:1.27" }))
 	hark.says("deployments.apps/default/bad MODIFIED | 1 images checked\n")
 	if code := hark.interrupt(); code != cmdutil.ExitDone {

@@ -16,7 +16,6 @@ import (
 const serverVariable = "HARK_TEST_SERVER"
 
 func init() {
-	roles["poller"] = func() { writeResult(`{"requeueAfter":"1ms"}`) }
 	roles["rewriter"] = func() { // changes its object in each run, under the manager in its argument
 		url := fmt.Sprintf("%s/api/v1/namespaces/%s/configmaps/%s?fieldManager=%s", os.Getenv(serverVariable),
 			os.Getenv("HARK_NAMESPACE"), os.Getenv("HARK_NAME"), os.Args[1])
@@ -33,25 +32,19 @@ func init() {
 	}
 }
 
+// outlastOwnWrites waits until a change of an unknown writer cannot be taken for one of the last run.
+func outlastOwnWrites() { time.Sleep(300 * time.Millisecond) }
+
 func TestRun_reportsAHotLoopWithItsCause(t *testing.T) {
-	const change = "the last cause is configmaps/default/a MODIFIED: data.seen\ntry: "
-	for name, tc := range map[string]struct {
-		role, manager string
-		tracked       bool
-		want          string
-	}{
-		"own":          {"rewriter", "job", true, change + "compare before you write, and write only what differs\n"},
-		"unknown":      {"rewriter", "job", false, change + "compare before you write"},
-		"foreign":      {"rewriter", "other", true, change + "another writer makes these changes"},
-		"requeueAfter": {"poller", "", true, "the cause is no change, but requeueAfter, retries or --resync\ntry: longer pauses"},
-	} {
+	for name, isTracked := range map[string]bool{"own": true, "unknown": false} {
 		t.Run(name, func(t *testing.T) {
-			c := newCluster(t, harktest.Options{TrackManagedFields: tc.tracked})
+			c := newCluster(t, harktest.Options{TrackManagedFields: isTracked})
 			t.Setenv(serverVariable, c.URL())
 			c.createConfigMap("a", "1")
-			hark := c.run("configmaps", "--hot-loop", "3/1s", "--field-manager", "job", "--", program(t, tc.role), tc.manager)
-			hark.says("HOT LOOP: configmaps/default/a has run 3 times without a rest, and now rests 1s between runs\n    " + tc.want)
-			if code := hark.interrupt(); code != cmdutil.ExitDone && name != "foreign" { // a change of another writer may wait
+			hark := c.run("configmaps", "--hot-loop", "3/1s", "--field-manager", "job", "--", program(t, "rewriter"), "job")
+			hark.says("HOT LOOP: configmaps/default/a has run 3 times in a row for its own changes, and now rests 1s between runs\n" +
+				"    the last cause is configmaps/default/a MODIFIED: data.seen\ntry: compare before you write, and write only what differs\n")
+			if code := hark.interrupt(); code != cmdutil.ExitDone {
 				t.Errorf("exit %d; want 0\n%s", code, hark.err)
 			}
 		})

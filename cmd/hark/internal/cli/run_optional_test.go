@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -99,8 +100,9 @@ func TestRelatedOptional_doesNotTakeAForbiddenTypeForMissing(t *testing.T) {
 	lift := c.forbid("gadgetry", "")
 	once = c.runOptional(args + " --once")
 	once.wantExit(once.exit(), cmdutil.ExitError, "can-i list gadgetry.example.com")
-	hark := c.runOptional(args)
-	hark.says("not started: the related objects are not known")
+	hark := c.runOptional(args + " --max-tries 1 --dash 127.0.0.1:0")
+	hark.says("can-i list gadgetry.example.com")
+	waitInspect(t, regexp.MustCompile(`pods/default/a +waiting .*not started: the related objects are not known`), hark.dashAddress())
 	lift()
 	hark.prints(`"gadgetry.example.com":[]`)
 	hark.wantNoOutput("null")

@@ -62,7 +62,10 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	AttentionBehind   = message("{controllers} is falling behind, {keys} {keys:key waits|keys wait}", "{controllers} 出现积压，{keys} 个 key 在等待")
 	AttentionOverrun  = message("{controllers} is slow, {keys} {keys:event waits|events wait}", "{controllers} 处理太慢，{keys} 个事件在等待")
 	AttentionNoWorker = message("{controllers}: no process is known to work with {leases}", "{controllers}：未发现持有 {leases} 并在工作的进程")
-	AttentionLoop     = message("{key} runs in a loop and is slowed down", "{key} 在循环运行，已被限速")
+	AttentionLoop     = message("{key} runs in a loop of its own writes and is slowed down", "{key} 因自己的写入而循环运行，已被限速")
+	AttentionStale    = message("{informer}: {state}; {keys} {keys:key waits|keys wait} in {controllers}", "{informer}：{state}；{controllers} 有 {keys} 个 key 在等待")
+	AttentionWaiting  = message("{controllers}: {keys} {keys:key waits|keys wait} for a cache or the API server", "{controllers}：{keys} 个 key 在等待缓存或 API server")
+	DashStale         = message("{state}, cache is stale", "{state}，缓存已过期")
 	AttentionStuck    = message("{key} is stuck: its reconcile does not return", "{key} 卡住了：调谐一直没有返回")
 	AttentionMore     = message("{problem} (and {keys} more {keys:key|keys})", "{problem}（另有 {keys} 个 key）")
 
@@ -129,6 +132,8 @@ var dashStates = map[string]Message{
 	"throttled":    message("throttled", "被限流"),
 	"unreachable":  message("unreachable", "无法连接"),
 	"silent":       message("no answer", "无响应"),
+	"stale":        message("cache is stale", "缓存已过期"),
+	"waiting":      message("waiting", "等待中"),
 	"listing":      message("listing", "正在列出"),
 	"watching":     message("watching", "监听中"),
 	"stopped":      message("stopped", "已停止"),

@@ -193,6 +193,9 @@ var (
 	BadFinalizer       = message(`--finalizer must be a name such as example.com/cleanup, not "{value}"`, `--finalizer 应是 example.com/cleanup 这样的名字，而不是 "{value}"`)
 	BadFormerFinalizer = message(`--former-finalizer "{value}" needs --finalizer, and must be a valid name`, `--former-finalizer "{value}" 必须与 --finalizer 一起使用，并且是合法的名字`)
 	LookupFailed       = message("cannot tell whether a failed object was deleted, so it counts as parked: {reason}", "无法确认失败的对象是否已删除，按已搁置统计：{reason}")
+	CheckFailed        = message("runs wait, because a request to the server keeps failing; they count as no tries: {reason}", "对 API server 的请求持续失败，相关运行暂缓，不计入尝试次数：{reason}")
+	CacheStale         = message("{kind}: the cache is stale, because the watch keeps failing; runs that need it wait until the watch is back", "{kind}：监听持续失败，缓存已过期；依赖它的运行暂缓，监听恢复后继续")
+	CacheStaleAllowed  = message("{kind}: the cache is stale, because the watch keeps failing; runs get old objects, as --allow-stale says", "{kind}：监听持续失败，缓存已过期；已指定 --allow-stale，运行将使用旧数据")
 	FinalizerFailed    = message("a request for --finalizer failed, retrying: {reason}", "--finalizer 的请求失败，稍后重试：{reason}")
 	FinalizersLeft     = message("warning: the namespace {namespace} is no longer watched, and its objects keep the finalizer: {names} ({number} in all). Their deletion waits until it is watched again",
 		"警告：已停止监听命名空间 {namespace}，其中的对象仍带有 finalizer：{names}（共 {number} 个）。重新监听之前，它们的删除会一直等待")

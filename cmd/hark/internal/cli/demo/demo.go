@@ -233,7 +233,7 @@ func (p *player) printChanges(ctx context.Context, tasks *taskGroup, kind kube.K
 	f := follow.New(follow.Options{
 		Client: p.client, Printer: printer.New(printing),
 		Out: p.screen, Say: p.screen.printLine, Lang: p.options.Lang, Ready: func() { close(ready) },
-		Dash: p.options.Dash,
+		Dash: p.options.Dash, AllowStale: true,
 		Printed: func(e untyped.Event) {
 			if object := e.Object(); object != nil {
 				p.printed.advance(kind.GVR, (*wire.Object)(object).Version().Number())

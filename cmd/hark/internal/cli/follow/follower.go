@@ -67,6 +67,10 @@ type Options struct {
 	SkipForbiddenNamespaces bool
 	// Scopes is required for targets with a ScopeRule. The caller runs it.
 	Scopes *Scopes
+	// AllowStale is that of kube.SourceOptions.
+	AllowStale bool
+	// OnStale is called with the name of a kind when its cache becomes stale. It must return quickly. It may be nil.
+	OnStale func(kind string)
 	// OptionalNames accepts silently that a named object does not exist, also with NoWait.
 	OptionalNames bool
 	// Tries is how often a target's first list may fail before Run returns a
@@ -160,6 +164,7 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 	choice := target.SourceOptions()
 	choice.JSON = f.options.JSON
 	choice.DropManagedFields = f.options.HideManagedFields && f.options.Dash == nil
+	choice.AllowStale = f.options.AllowStale
 	choice.AnyVersion = target.AnyVersion
 	source := listwatch.New(f.options.Client, kind, choice)
 	stream := f.newStream(source, f.options.Scopes.scopeOf(kind, target.Scope))

@@ -43,7 +43,9 @@ func NewScopes(o Options, rules ScopeOptions) *Scopes {
 	if rules.Selector == "" {
 		return s
 	}
-	source := listwatch.New(o.Client, scope.NamespaceKind, scope.NamespaceOptions(rules.Selector))
+	choice := scope.NamespaceOptions(rules.Selector)
+	choice.AllowStale = o.AllowStale
+	source := listwatch.New(o.Client, scope.NamespaceKind, choice)
 	s.namespaces = New(o).newStream(source, nil)
 	selected := s.namespaces.informer
 	s.byRule[ScopeRule{BySelector: true}] = scope.New(scope.Options{Selected: selected, Selector: rules.Selector})

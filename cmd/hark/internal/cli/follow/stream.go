@@ -35,6 +35,8 @@ type stream struct {
 	links map[string]*connectionReporter
 	// isMissing is set from the line that an optional kind is missing until the one that it has appeared.
 	isMissing bool
+	// isStale is set from the call of Options.OnStale until no watch is stale.
+	isStale bool
 }
 
 // newStream returns the stream of a source. The scope may be nil.
@@ -42,6 +44,7 @@ func (f *Follower) newStream(source *listwatch.Source, scope *untyped.Scope) *st
 	s := &stream{follower: f, kind: source.Kind(), source: source}
 	tuning := f.options.Reflector
 	tuning.OnStatus = s.handleStatus
+	tuning.OnStale = s.handleStale
 	tuning.OnBadObject = s.reportBadObject
 	s.informer = untyped.NewScoped(source, scope, untyped.Options{
 		Reflector:  tuning,
@@ -147,6 +150,17 @@ func (s *stream) handleStatus(status watch.Status) {
 		s.reportWatch(link, w.Status)
 	}
 	s.links = links
+}
+
+// handleStale calls Options.OnStale once for all watches.
+func (s *stream) handleStale() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wasStale := s.isStale
+	s.isStale = slices.ContainsFunc(s.informer.Watches(), func(w watch.PartStatus) bool { return w.Stale })
+	if onStale := s.follower.options.OnStale; s.isStale && !wasStale && onStale != nil {
+		onStale(cmp.Or(s.kind.GVK.Kind, s.kind.String()))
+	}
 }
 
 // reportPresence says once for all watches that an optional kind is missing or has appeared, which is no failure. It

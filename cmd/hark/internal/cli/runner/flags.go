@@ -76,8 +76,8 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 	flags.DurationVar(&f.Grace, "grace", 30*time.Second, env.Pick("Maximum time of current runs after Ctrl+C", "按 Ctrl+C 后，正在进行的运行还可持续多久"))
 	flags.StringVar(&f.fieldManager, "field-manager", "", env.Pick("Field `manager` for the program's writes, in HARK_FIELD_MANAGER; each job needs its own; by default it depends on types, selectors and CMD",
 		"程序写入时使用的`名字`；通过 HARK_FIELD_MANAGER 传给它；各任务不能同名；默认由资源类型、选择器和 CMD 得出"))
-	flags.StringVar(&f.hotLoop, "hot-loop", "1000/1s", env.Pick("After `RUNS/TIME`, that many runs less than TIME apart, an object rests for TIME between runs; 0 means never",
-		"同一对象的连续运行达到此`次数/时间`（间隔都短于该时间）后，每次运行之间等待该时间；0 表示从不"))
+	flags.StringVar(&f.hotLoop, "hot-loop", "1000/1s", env.Pick("After `RUNS/TIME`, that many runs in a row for its own changes, an object rests for TIME between runs; 0 means never",
+		"按`次数/时间`限制热循环：对象因自己的写入连续运行达到该次数后，每次运行之间等待该时间；0 表示从不"))
 	cmdutil.CompleteWords(cmd, "on", onWords...)
 	cmdutil.CompleteWords(cmd, "fair-by", "namespace", "label:", "none")
 	cmdutil.CompletePaths(cmd, "state")

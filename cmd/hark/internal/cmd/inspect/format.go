@@ -65,7 +65,7 @@ func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key)
 	rows = [][]string{headerRow(env, text.HeadInformer, text.HeadState, text.HeadSince, text.HeadObjects, text.HeadEvents, text.HeadLast)}
 	for _, i := range st.Informers {
 		rows = append(rows, []string{
-			i.ID, translateState(env, i.State), formatAge(i.Since, st.Time), fmt.Sprint(i.Objects), fmt.Sprintf("%.1f", i.EventsPerSecond), formatAge(i.LastEvent, st.Time),
+			i.ID, describeInformerState(env, i.State, i.Stale), formatAge(i.Since, st.Time), fmt.Sprint(i.Objects), fmt.Sprintf("%.1f", i.EventsPerSecond), formatAge(i.LastEvent, st.Time),
 		})
 	}
 	if len(st.Informers) > 0 {
@@ -168,11 +168,20 @@ func translateState(env *cmdutil.Env, code string) string {
 	return code
 }
 
+// describeInformerState translates the state of an informer, and adds that its cache is stale.
+func describeInformerState(env *cmdutil.Env, state string, isStale bool) string {
+	if !isStale || state == "stale" {
+		return translateState(env, state)
+	}
+	return env.Say(text.DashStale, "state", translateState(env, state))
+}
+
 // problems are the codes of problems that need a user's attention. Other codes are
 // states of informers.
 var problems = map[string]text.Message{
 	"parked": text.AttentionParked, "retrying": text.AttentionRetrying, "panic": text.AttentionPanic, "stuck": text.AttentionStuck,
 	"behind": text.AttentionBehind, "overrun": text.AttentionOverrun, "loop": text.AttentionLoop, "no-worker": text.AttentionNoWorker,
+	"waiting": text.AttentionWaiting,
 }
 
 // problemsOfOne are the texts for a problem of a single key.
@@ -184,6 +193,8 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 	switch {
 	case !ok && len(a.Controllers) == 0:
 		return a.Informer + env.Lang.Colon() + translateState(env, a.Code)
+	case a.Stale:
+		m = text.AttentionStale
 	case !ok:
 		m = text.AttentionInformer
 	}
@@ -191,7 +202,7 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 		m = one
 	}
 	return env.Say(m, "keys", fmt.Sprint(a.Keys), "controllers", strings.Join(a.Controllers, ", "), "key", a.Key, "leases", strings.Join(a.Leases, ", "),
-		"informer", a.Informer, "state", translateState(env, a.Code))
+		"informer", a.Informer, "state", describeInformerState(env, a.Code, a.Stale))
 }
 
 // formatKeyDetails writes the details of a key. again says when a parked one runs again.

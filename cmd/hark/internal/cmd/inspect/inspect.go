@@ -152,7 +152,7 @@ func (r *dashReader) overviewPage(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	var failing dashapi.KeyList
-	if _, err := r.fetchJSON(ctx, "api/keys?state=parked,failing&limit=10", &failing); err != nil {
+	if _, err := r.fetchJSON(ctx, "api/keys?state=parked,failing,waiting&limit=10", &failing); err != nil {
 		return nil, err
 	}
 	return formatOverview(r.env, status, failing.Keys), nil

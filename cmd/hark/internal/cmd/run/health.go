@@ -45,12 +45,12 @@ func (c *clusterSource) serveHealth() (stop func(), err error) {
 	return c.env.Serve(listener, mux), nil
 }
 
-// unreadyReason returns "" if all objects are known, and otherwise the reason.
+// unreadyReason returns "" if all objects are known and no kind is stale, and otherwise the reason.
 func (h *health) unreadyReason() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.engine != nil && h.engine.Synced() {
-		return ""
+		return h.engine.Status().Waiting
 	}
 	return cmp.Or(strings.Join(h.recentLines, "\n"), h.initialReason)
 }

@@ -25,6 +25,7 @@ type Options struct {
 	health    string
 
 	formerFinalizers []string
+	allowStale       bool
 
 	relatedArgs  []string
 	optionalArgs []string
@@ -61,6 +62,8 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Options {
 		"给对象加上此`名字`的 finalizer，CMD 清理成功后对象才会被删除"))
 	cmd.Flags().StringArrayVar(&f.formerFinalizers, "former-finalizer", nil, env.Pick("Earlier `name` of --finalizer: hark replaces it, and cleans up its objects too; can be repeated",
 		"--finalizer 以前用过的`名字`；hark 会替换它，并照常清理带有它的对象；可重复指定"))
+	cmd.Flags().BoolVar(&f.allowStale, "allow-stale", false, env.Pick("Go on running CMD with old objects while a watch keeps failing; by default runs wait after 40s",
+		"监听持续失败时，继续用旧数据运行 CMD；默认在失败 40s 后暂缓运行"))
 	f.Selection.ByKey = true
 	f.Program.AddTo(env, cmd)
 	f.Replicas.add(env, cmd)

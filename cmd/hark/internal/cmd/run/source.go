@@ -155,6 +155,8 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 		options.Tries = runner.FiniteTries
 		options.ListsSuffice = c.runner.Options.Finalizer == "" // the finalizer waits for the events of its patches
 	}
+	options.AllowStale = c.flags.allowStale
+	options.OnStale = c.printStale
 	options.SkipForbiddenNamespaces = c.skipsForbiddenNamespaces
 	options.Scopes = follow.NewScopes(options, follow.ScopeOptions{
 		Selector: c.flags.Selection.NamespaceSelector(), Once: c.flags.Program.Once, Shards: controller.ShardsOf(c.elector),
@@ -198,6 +200,16 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 		return &connect.ServerError{Host: c.cluster.Client.Config().Host, Err: refused.Err}
 	}
 	return err
+}
+
+// printStale says what a stale cache means for the runs.
+func (c *clusterSource) printStale(kind string) {
+	switch {
+	case c.flags.allowStale:
+		c.env.LogMessage(text.CacheStaleAllowed, "kind", kind)
+	case !c.flags.Program.Once: // its runs do not wait, but fail with the reason
+		c.env.LogMessage(text.CacheStale, "kind", kind)
+	}
 }
 
 // warnOfEmptySelections names the types for which a selector matches nothing. The selector

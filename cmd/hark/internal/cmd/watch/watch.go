@@ -71,6 +71,7 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	board.Announce(ctx, env, cluster.Client)
 	following := cluster.FollowOptions()
 	following.Printer = newPrinter(printing, found)
+	following.AllowStale = true
 	following.Out = env.Stdout
 	following.HideManagedFields = !o.selection.ManagedFields
 	following.SkipExisting = o.watchOnly
