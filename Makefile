@@ -5,6 +5,7 @@ FUZZTIME ?= 20s
 SOAK     ?= 10m
 SEEDS    ?= 10000
 SEED     ?= $(HARK_SEED)
+DURATION ?= 5m
 # The library and the tool. The pattern "work" names the packages of all modules in go.work.
 PACKAGES ?= ./... ./cmd/hark/...
 MODULES   = $(shell $(GO) list -m -f '"{{.Dir}}"')
@@ -89,6 +90,10 @@ mutants: ## plant bugs one at a time, and show which tests catch them; BUGS="NAM
 soak: ## informers under random faults of the protocol, for SOAK (default 10m); prints seeds and figures
 	$(GO) test ./suites/soak -count=1 -v -timeout 0 -args -last $(SOAK)
 	$(GO) test ./controllerruntime/harkcache -count=1 -run Random -args -seeds 2000
+
+.PHONY: checkers
+checkers: ## random changes and faults on a real control plane, for DURATION (default 5m) each; RUN=History|Soak|Shards, SEED=42
+	cd test/checkers && HARK_SEED=$(SEED) $(GO) test -count=1 -v -timeout 0 -run '$(RUN)' . -args -duration $(DURATION)
 
 cluster: ## tests of test/cluster: a real control plane, built when it is first needed
 	cd test/cluster && $(GO) test -count=1 -timeout 60m ./...
