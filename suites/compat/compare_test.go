@@ -21,6 +21,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
 )
 
 var passed, tried atomic.Int32
@@ -44,7 +45,7 @@ type situation struct {
 
 	healthy  bool // Hark must log no warning
 	lease    bool // each client holds a Lease of its own
-	hopeless bool // client-go may fail
+	hopeless bool // client-go fails, or works only by luck
 	// random is set if random pauses decide the delays. One pair would compare luck. So 20
 	// clients of each side run, and the longest delays are compared.
 	random bool
@@ -64,6 +65,7 @@ type world struct {
 	config    *rest.Config      // of the clients
 	virtual   *harktest.Server  // nil with a real server
 	patience  time.Duration     // for a sync or a change
+	stalls    *stalls           // nil in virtual time
 	unblock   func()            // lets client-go stop; may be nil
 
 	hark, oracle []*client
@@ -81,6 +83,11 @@ const (
 	recoveryLimit = 30 * time.Second
 	// retriesPerSecond is above the rate of Hark's shortest pause, 0.64 s.
 	retriesPerSecond = 2
+
+	// In a hopeless situation Hark may send requestsToStart requests, and one more for each hopelessPause.
+	// They are a streaming list, a list and a watch, and twice as many are allowed as always.
+	requestsToStart = 2 * 3
+	hopelessPause   = 20 * time.Second
 )
 
 // row runs a situation and prints its result.
@@ -103,7 +110,7 @@ func (w *world) compare(admin *rest.Config) {
 	w.admin = dynamic.NewForConfigOrDie(admin)
 	w.create("v1", "Namespace", "", w.namespace, "")
 	if w.kind == widgets {
-		w.defineWidgets()
+		w.defineWidgets(admin)
 	}
 	w.add("counter")
 	w.add("object-0")
@@ -134,13 +141,29 @@ func (w *world) judge(fresh map[string]string) {
 	if w.lease {
 		w.figures += fmt.Sprintf(", Lease kept %t/%t", hark.kept, oracle.kept)
 	}
-	if oracle.difference != "" || w.lease && !oracle.kept {
+	oracleWorks := oracle.difference == "" && (!w.lease || oracle.kept)
+	if !oracleWorks {
 		w.figures += " (client-go fails here)"
-		if !w.hopeless {
-			w.t.Errorf("client-go does not work here, so nothing is compared\n%.500s", oracle.difference)
-		}
 	}
-	if hark.difference != "" && oracle.difference == "" {
+	switch {
+	case w.hopeless:
+		w.judgeAlone(hark, oracle)
+	case oracleWorks:
+		w.judgeBeside(hark, oracle)
+	default:
+		w.t.Errorf("client-go does not work here, so nothing is compared\n%.500s", oracle.difference)
+	}
+	if w.healthy && hark.warnings != "" {
+		w.t.Error("Hark warned on a healthy cluster")
+	}
+	if w.t.Failed() {
+		w.t.Logf("Hark's warnings:\n%.1000s", hark.warnings)
+	}
+}
+
+// judgeBeside compares Hark with a client-go that has done all the work.
+func (w *world) judgeBeside(hark, oracle summary) {
+	if hark.difference != "" {
 		w.t.Errorf("Hark differs from a fresh list:\n%.500s", hark.difference)
 	}
 	for i, limit := range oracle.delays {
@@ -150,9 +173,7 @@ func (w *world) judge(fresh map[string]string) {
 		if w.outage > 0 && i == w.changeAfterOutage {
 			limit = recoveryLimit
 		}
-		if hark.delays[i] > limit+max(2*time.Second, limit/5) {
-			w.t.Errorf("change %d (0 is the first list): Hark %s, client-go %s, limit %s and a margin", i,
-				seconds(hark.delays[i]), seconds(oracle.delays[i]), seconds(limit))
+		if !w.checkDelay(i, hark.delays[i], limit) {
 			break
 		}
 	}
@@ -163,12 +184,31 @@ func (w *world) judge(fresh map[string]string) {
 	if hark.requests > 2*oracle.requests+retries {
 		w.t.Errorf("Hark sent %d requests, client-go %d", hark.requests, oracle.requests)
 	}
-	if w.healthy && hark.warnings != "" {
-		w.t.Error("Hark warned on a healthy cluster")
+}
+
+// judgeAlone is for a hopeless situation. A client-go that is stuck sends almost nothing, and it is luck which
+// changes still reach a client. So only the first list is compared, and the requests have a fixed limit.
+func (w *world) judgeAlone(hark, oracle summary) {
+	if oracle.delays[0] != never {
+		w.checkDelay(0, hark.delays[0], oracle.delays[0])
 	}
-	if w.t.Failed() {
-		w.t.Logf("Hark's warnings:\n%.1000s", hark.warnings)
+	elapsed := time.Since(w.changes[0])
+	if limit := requestsToStart + int(elapsed/hopelessPause); hark.requests > limit {
+		w.t.Errorf("Hark sent %d requests in %s, limit %d", hark.requests, seconds(elapsed), limit)
 	}
+}
+
+// checkDelay reports whether Hark has seen a change within a limit and its margin.
+func (w *world) checkDelay(change int, delay, limit time.Duration) bool {
+	margin := max(2*time.Second, limit/5)
+	if delay != never {
+		margin += w.stalls.longest(w.changes[change], w.changes[change].Add(delay))
+	}
+	if delay > limit+margin {
+		w.t.Errorf("change %d (0 is the first list): Hark %s, limit %s and a margin of %s", change, seconds(delay), seconds(limit), seconds(margin))
+		return false
+	}
+	return true
 }
 
 // summary is the worst result among the clients of one side, and the sum of their requests.
@@ -215,10 +255,14 @@ func (w *world) stop() {
 		limit = time.Millisecond
 	}
 	for _, c := range w.hark {
+		start := time.Now()
 		c.cancel()
 		select {
 		case <-c.done:
-		case <-time.After(limit):
+		case <-time.After(w.patience):
+		}
+		end := time.Now()
+		if end.Sub(start) > limit+w.stalls.longest(start, end) {
 			w.t.Errorf("%s did not stop within %s", c.name, limit)
 		}
 	}
@@ -283,15 +327,34 @@ func (w *world) add(name string) {
 	w.create(w.kind.gvk.GroupVersion().String(), w.kind.gvk.Kind, w.namespace, name, w.kind.fields)
 }
 
-func (w *world) defineWidgets() {
+// defineWidgets returns when the server serves the kind and its discovery has it. Only Hark needs the latter,
+// which comes a little later.
+func (w *world) defineWidgets(admin *rest.Config) {
 	w.create("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "widgets.example.com", `,"spec":{
 		"group":"example.com","scope":"Namespaced","names":{"plural":"widgets","kind":"Widget"},
 		"versions":[{"name":"v1","served":true,"storage":true,
 			"schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}`)
-	eventually(w.patience, func() bool {
+	w.retry(func() error {
 		_, err := w.objects().List(w.t.Context(), metav1.ListOptions{})
+		return err
+	})
+	w.retry(func() error {
+		client, err := kube.New(admin, kube.Options{})
+		if err == nil {
+			_, err = client.DiscoverKind(w.t.Context(), widgets.gvk)
+		}
+		return err
+	})
+}
+
+// retry repeats a step of the setup until it succeeds. It ends the test if the patience ends first.
+func (w *world) retry(step func() error) {
+	var err error
+	eventually(w.patience, func() bool {
+		err = step()
 		return err == nil
 	})
+	must(w.t, err)
 }
 
 // change creates an object, deletes one, and writes its number into the object "counter".

@@ -67,6 +67,7 @@ type server struct {
 	address, etcd   string
 	pem             string // a file with the certificate and the key
 	token           string // of an administrator
+	stalls          *stalls
 }
 
 // startCluster starts etcd and the kube-apiserver of a folder.
@@ -89,6 +90,7 @@ func startCluster(t *testing.T, folder string) *server {
 		"--listen-client-urls=http://"+s.etcd, "--advertise-client-urls=http://"+s.etcd,
 		"--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer, "--initial-cluster=default="+peer)
 	s.start(folder)
+	s.stalls = measureStalls(t, s.config())
 	return s
 }
 
@@ -127,7 +129,8 @@ func (s *server) config() *rest.Config {
 	}
 }
 
-// haproxy puts a haproxy with Debian's time limits before the server.
+// haproxy puts a haproxy with Debian's time limits before the server. It does not retry connections, because each
+// request to a dead server would then take 3 s, and luck would decide how much of that is left at the failover.
 func (w *world) haproxy(mode, bind string, servers ...string) {
 	address := freeAddress()
 	config := fmt.Sprintf(`global
@@ -136,6 +139,7 @@ listen api
 	timeout connect 5s
 	timeout client 50s
 	timeout server 50s
+	retries 0
 	mode %s
 	bind %s %s
 `, mode, address, bind)

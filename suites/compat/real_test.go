@@ -58,7 +58,10 @@ func (s *server) run(t *testing.T, rows ...situation) {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
 			row(t, r, func(w *world) {
-				w.config, w.patience = s.config(), 100*time.Second
+				w.config = s.config()
+				w.stalls = s.stalls
+				// After a restart client-go pauses twice, for up to a minute each: before its watch, and before its list.
+				w.patience = 3 * time.Minute
 				w.compare(s.config())
 			})
 		})
@@ -79,14 +82,19 @@ func idleRows(s *server) []situation {
 		changes(2, 2*time.Second)(w)
 		changes(1, 130*time.Second)(w)
 	}
+	// nginx's own limit is 60 s, and so is the interval of bookmarks. Luck would decide whose watch is cut.
+	const idleLimit = " proxy_read_timeout 50s;"
 	return []situation{
 		{name: "Events of a quiet namespace", healthy: true, kind: events, play: changes(1, 160*time.Second)},
 		{name: "haproxy for TCP, idle", healthy: true, play: idle, setup: func(w *world) { w.haproxy("tcp", "", s.address) }},
 		{name: "haproxy for HTTP, idle", healthy: true, play: idle, setup: func(w *world) { w.haproxy("http", "ssl crt "+s.pem, s.address+" ssl verify none") }},
 		// With its defaults Debian's nginx holds events back from every client.
-		{name: "nginx with defaults", hopeless: true, setup: func(w *world) { w.nginx(s, "", "", "") }},
-		{name: "nginx with HTTP/2 and buffering, idle", healthy: true, play: idle, setup: func(w *world) { w.nginx(s, "http2", "", "proxy_http_version 1.1;") }},
-		{name: "nginx with a path prefix, idle", healthy: true, play: idle, setup: func(w *world) { w.nginx(s, "", "/k8s", "proxy_buffering off;") }},
+		{name: "nginx with defaults", hopeless: true, setup: func(w *world) {
+			w.nginx(s, "", "", "")
+			w.patience = 100 * time.Second
+		}},
+		{name: "nginx with HTTP/2 and buffering, idle", healthy: true, play: idle, setup: func(w *world) { w.nginx(s, "http2", "", "proxy_http_version 1.1;"+idleLimit) }},
+		{name: "nginx with a path prefix, idle", healthy: true, play: idle, setup: func(w *world) { w.nginx(s, "", "/k8s", "proxy_buffering off;"+idleLimit) }},
 		{name: "kubectl proxy", healthy: true, lease: true, play: aMinute, setup: func(w *world) { w.kubectlProxy(s) }},
 	}
 }
@@ -99,6 +107,7 @@ func frozenBackend(s, victim *server) situation {
 		setup: func(w *world) { w.haproxy("tcp", "", victim.address+checked, s.address+" backup") },
 		play: func(w *world) {
 			changes(2, 5*time.Second)(w)
+			w.awaitChanges()
 			time.Sleep(5 * time.Second)
 			must(w.t, victim.Signal(syscall.SIGSTOP))
 			w.change()
@@ -164,9 +173,9 @@ func (w *world) account(s *server, name string) string {
 	must(w.t, err)
 	config.BearerToken = token.Status.Token
 	allowed := kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps(w.namespace)
-	eventually(w.patience, func() bool {
+	w.retry(func() error {
 		_, err := allowed.List(w.t.Context(), metav1.ListOptions{})
-		return err == nil
+		return err
 	})
 	return token.Status.Token
 }

@@ -169,7 +169,7 @@ var transportRows = []situation{
 	{name: "connection refused for 13 s", bend: fail(syscall.ECONNREFUSED).on(between(5, 23)), play: reconnect},
 	{name: "connection refused for 5 minutes", bend: fail(syscall.ECONNREFUSED).on(between(5, 310)), play: outage(5 * time.Minute)},
 	{name: "connection reset for 7 s", bend: fail(syscall.ECONNRESET).on(between(5, 17)), play: reconnect},
-	{name: "EOF for 7 s at the start", bend: fail(io.EOF).on(between(0, 7))},
+	{name: "EOF for 7 s at the start", random: true, bend: fail(io.EOF).on(between(0, 7))},
 	{name: "dial timeouts for 7 s", bend: fail(os.ErrDeadlineExceeded).on(between(5, 17)), play: reconnect},
 	{name: "503 with Retry-After for 7 s", bend: refuse(503).header("Retry-After", "1").on(between(5, 17)), play: reconnect},
 	{name: "502 in HTML for 5 minutes", random: true, play: outage(5 * time.Minute),
