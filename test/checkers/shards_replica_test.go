@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/workqueue"
@@ -147,7 +148,7 @@ func (r *replica) reconcile(ctx context.Context, cache *hark.Cache, key hark.Key
 		}
 		return hark.Result{}, nil
 	}
-	time.Sleep(pick(r.delays, 0, 10*time.Millisecond, 300*time.Millisecond)) // so that shards move meanwhile
+	r.work(ctx)
 
 	secret, err := r.readPermanentSecret(cache, key)
 	if err != nil {
@@ -160,6 +161,15 @@ func (r *replica) reconcile(ctx context.Context, cache *hark.Cache, key hark.Key
 	}
 	r.record(entry{Type: saw, Key: key, Text: describeInputs(object, secret)})
 	return hark.Result{}, nil
+}
+
+// work takes some time, so that shards move meanwhile. If it is interrupted, it goes on for longer than a
+// hand-over takes, but for less than the 5 s that G15 allows.
+func (r *replica) work(ctx context.Context) {
+	duration := pick(r.delays, 0, 0, 0, 10*time.Millisecond, 300*time.Millisecond, 3*time.Second)
+	if sleep.For(ctx, duration) != nil {
+		time.Sleep(3 * time.Second)
+	}
 }
 
 // describeInputs returns a text for all that a reconcile uses.

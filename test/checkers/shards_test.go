@@ -92,7 +92,7 @@ func (s *shardsChecker) run() {
 	var activities sync.WaitGroup
 	activities.Go(func() { repeat(ctx, s.random("changes"), 150*time.Millisecond, s.change) })
 	activities.Go(func() { repeat(ctx, s.random("scope"), 8*time.Second, s.disturbNamespace) })
-	activities.Go(func() { repeat(ctx, s.random("processes"), 20*time.Second, s.disturbReplica) })
+	activities.Go(func() { repeat(ctx, s.random("processes"), 14*time.Second, s.disturbReplica) })
 	activities.Go(func() {
 		if sleep.For(ctx, *durationFlag/2) == nil {
 			s.restartServer()
