@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,11 +20,11 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/test/cluster"
 )
 
 var (
-	seedFlag     = flag.Uint64("seed", 0, "the seed of the random choices; 0 means a new one")
 	durationFlag = flag.Duration("duration", time.Minute, "how long each checker makes changes and injects faults")
 	serversFlag  = flag.String("servers", "", "a directory with kube-apiserver and etcd; the default is those of test/cluster")
 )
@@ -62,11 +61,7 @@ type checker struct {
 
 // newChecker starts a server with the custom resource Widget. It ends with the test.
 func newChecker(t *testing.T) *checker {
-	c := &checker{t: t, seed: *seedFlag}
-	if c.seed == 0 {
-		c.seed = 1 + rand.Uint64N(1e9)
-	}
-	t.Logf("seed %d", c.seed)
+	c := &checker{t: t, seed: randtest.Seed(t)}
 	c.openLog()
 	c.cluster = cluster.Start(t, cluster.Options{Servers: *serversFlag})
 	c.admin = newAPI(c.config())
@@ -87,7 +82,7 @@ func (c *checker) openLog() {
 	c.t.Cleanup(func() {
 		file.Close()
 		if c.t.Failed() {
-			c.t.Logf("the logs are in %s; SEED=%d repeats the random choices", dir, c.seed)
+			c.t.Logf("the logs are in %s", dir)
 			return
 		}
 		os.RemoveAll(dir)

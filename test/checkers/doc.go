@@ -8,7 +8,7 @@
 // Each checker prints its seed and its amounts. It also fails if it has injected no fault or has checked nothing.
 // After a failure it keeps Hark's logs, and prints their directory.
 //
-// The flag -seed repeats the random choices of a run. It cannot repeat the timing of a real server, so a rare
-// violation may need several runs. -duration sets the time of the changes and faults, and -servers names a
+// HARK_SEED repeats the random choices of a run. It cannot repeat the timing of a real server, so a rare
+// violation may need several runs. The flag -duration sets the time of the changes and faults, and -servers names a
 // directory with another kube-apiserver and etcd.
 package checkers
