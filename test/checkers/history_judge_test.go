@@ -133,18 +133,18 @@ func (h *historyChecker) findUpperBounds() upperBounds {
 func (h *historyChecker) findOwnWrites() map[objectID]lowerBounds {
 	bounds := map[objectID]lowerBounds{}
 	for _, w := range h.writes {
-		if !w.isOwn || w.isLost && !*lostWritesFlag {
+		if !w.isOwn {
 			continue
 		}
-		cause := fmt.Sprintf("%q", w.operation)
+		cause := fmt.Sprintf("%q with token %s, which took %v", w.operation, w.token, w.end.Sub(w.start))
 		if w.isLost {
-			cause += ", whose response was lost"
+			cause += " and lost its response"
 		}
 		for _, e := range w.effects {
 			states := h.history.of(e.id)
 			i := slices.IndexFunc(states, e.isIn)
 			if i < 0 {
-				h.t.Errorf("the checker is wrong: the history of %s lacks the effect of %s with token %s", e.id, cause, w.token)
+				h.t.Errorf("the checker is wrong: the history of %s lacks the effect of %s", e.id, cause)
 				continue
 			}
 			bounds[e.id] = bounds[e.id].with(bound{w.end, states[i].version, cause})
@@ -192,7 +192,7 @@ func (r read) explain(states []*state, broken bound) string {
 		fmt.Fprintf(&text, ", %v after version %d by %s", r.start.Sub(broken.time), broken.version, broken.cause)
 	}
 	i := indexOfVersion(states, broken.version)
-	for _, s := range states[max(i-3, 0):min(i+3, len(states))] {
+	for _, s := range states[max(i-5, 0):min(i+3, len(states))] {
 		fmt.Fprintf(&text, "\n\t%v", s)
 	}
 	return text.String()

@@ -5,7 +5,6 @@ package checkers
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,11 +18,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-var lostWritesFlag = flag.Bool("lost-writes", false, "TestHistory: reads must also show a write whose response was lost")
-
 // TestHistory lets many writers change a few objects, and reads them from many caches. A watch without faults
 // records the server's history. Each read must show a state of that history which is not older than an own write
-// that has returned before, or than an earlier read of the same cache.
+// that has returned before, even without a response, or than an earlier read of the same cache.
 func TestHistory_readsShowOwnWritesAndNeverGoBack(t *testing.T) {
 	h := newHistoryChecker(t)
 	h.run(*durationFlag, func(ctx context.Context) { h.network.disturbUntil(ctx, h.random("conditions")) })
