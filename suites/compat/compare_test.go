@@ -88,6 +88,8 @@ const (
 	// They are a streaming list, a list and a watch, and twice as many are allowed as always.
 	requestsToStart = 2 * 3
 	hopelessPause   = 20 * time.Second
+	// proxyTimeout is the shortest idle limit of the proxies.
+	proxyTimeout = 50 * time.Second
 )
 
 // row runs a situation and prints its result.
@@ -186,10 +188,10 @@ func (w *world) judgeBeside(hark, oracle summary) {
 	}
 }
 
-// judgeAlone is for a hopeless situation. A client-go that is stuck sends almost nothing, and it is luck which
-// changes still reach a client. So only the first list is compared, and the requests have a fixed limit.
+// judgeAlone is for a hopeless situation. A client-go that is stuck sends almost nothing, and it is luck what
+// a proxy releases at its timeout. So only a first list before that is compared, and the requests have a fixed limit.
 func (w *world) judgeAlone(hark, oracle summary) {
-	if oracle.delays[0] != never {
+	if oracle.delays[0] < proxyTimeout {
 		w.checkDelay(0, hark.delays[0], oracle.delays[0])
 	}
 	elapsed := time.Since(w.changes[0])
