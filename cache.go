@@ -182,6 +182,8 @@ func (c *Cache) awaitKnown(k *cachedKind, read untyped.Read) error {
 	if c.ctx != nil {
 		ctx = c.ctx
 		patience = factory.ReconcilePatience
+	} else {
+		read.Matches = nil // no event would repeat this read
 	}
 	for _, i := range k.informers {
 		if err := i.AwaitKnown(ctx, read, patience); err != nil {

@@ -191,9 +191,7 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 
 	reconcile := controller.Func(c.callReconcile)
 	if o.Finalizer != "" {
-		reconcile = func(ctx context.Context, call *controller.Reconcile) (Result, error) {
-			return r.finalizer.Reconcile(ctx, call)
-		}
+		reconcile = r.reconcileWithFinalizer
 	}
 	r.authorship = authorship.New(r.enqueueChange)
 	fieldManager, _, _ := strings.Cut(client.Config().UserAgent, "/")
@@ -259,11 +257,13 @@ func checkDecodable[T any](r *controller.Reconcile) error {
 }
 
 func (c *Controller[T]) callReconcile(ctx context.Context, r *controller.Reconcile) (Result, error) {
-	return c.call(ctx, c.reconcile, r, r.Object)
+	result, err := c.call(ctx, c.reconcile, r, r.Object)
+	return result, c.runner.waitForOutage(ctx, r, err)
 }
 
 func (c *Controller[T]) callCleanup(ctx context.Context, r *controller.Reconcile) (Result, error) {
-	return c.call(ctx, c.cleanup, r, r.Last)
+	result, err := c.call(ctx, c.cleanup, r, r.Last)
+	return result, c.runner.waitForOutage(ctx, r, err)
 }
 
 // call decodes an object, which may be nil, and passes it to a function of the user.

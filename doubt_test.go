@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -317,6 +318,62 @@ func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
 		}
 		if s := c.Status().Informers[0]; s.Objects != megabytes || s.Observed > megabytes/2 {
 			t.Errorf("%d objects, and %d of them beside the store", s.Objects, s.Observed)
+		}
+	})
+}
+
+func TestFinalizer_countsNoTryWhileTheServerIsOverloaded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		createMany(t, w, "default", "m", 3)
+		lift := w.Inject(harktest.Fault{Verb: "patch", Code: 429})
+		var s starts
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Logger: s.logger(), MaxTries: 1, Finalizer: "example.com/x", Reconcile: s.taking(0, nil), Cleanup: nothing})
+		start(t, c)
+		settle(5 * time.Minute)
+		lift()
+		settle(30 * time.Second)
+		if names, _ := s.take(); len(names) != 3 || len(s.logged("ERROR")) > 0 || len(s.logged("WARN")) != 1 {
+			t.Errorf("reconciles %v, log %q; want all three, and one warning", names, s.logged(""))
+		}
+	})
+}
+
+// Another writer has taken the Secret out of the list, and the watch has not told that yet.
+func TestDoubt_hidesADeletedItemFromTheListThatItHasLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), secret("default", "s", "a")))
+		var counts sync.Map
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: countSecrets(&counts), Watches: []hark.Watch{hark.Owns[corev1.Secret]()}}))
+		settle(time.Minute)
+		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", EventDelay: time.Minute})
+		must(t, w.Update(t.Context(), secret("default", "s", "b")))
+		must(t, w.clientset().CoreV1().Secrets("default").DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "team=b"}))
+		must(t, w.Create(t.Context(), configMap("a")))
+		settle(time.Second)
+		wantCount(t, &counts, "a", 0)
+	})
+}
+
+func TestOnDemand_countsNoTryForARefusedRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		must(t, w.Create(t.Context(), secret("default", "a", "")))
+		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: 429, RetryAfter: 5 * time.Second, Times: 1})
+		var s starts
+		var seen lines
+		o := readingSecret(&s, &seen)
+		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]().OnDemand()}
+		start(t, hark.New(w.client, o))
+		settle(4 * time.Second)
+		seen.want(t, "")
+		settle(time.Second)
+		seen.want(t, "default/a found true")
+		if lines := s.logged("ERROR"); len(lines) > 0 {
+			t.Errorf("the log has %q", lines)
 		}
 	})
 }

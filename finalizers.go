@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/controller"
 )
 
 // finalizerUsers has the running controllers with a finalizer, of all calls of Run. Two controllers with one
@@ -14,6 +16,11 @@ import (
 var finalizerUsers struct {
 	mu      sync.Mutex
 	running []*untypedController // each from claimFinalizer until releaseFinalizer
+}
+
+func (r *untypedController) reconcileWithFinalizer(ctx context.Context, call *controller.Reconcile) (Result, error) {
+	result, err := r.finalizer.Reconcile(ctx, call)
+	return result, r.waitForOutage(ctx, call, err)
 }
 
 // claimFinalizer returns an error if another controller uses the finalizer on the same objects. If that one is

@@ -132,7 +132,7 @@ func (c *Cache) getOnDemand(k *cachedKind, record reads.Record, name Key) (*watc
 	defer end()
 	whole, err := k.reads.Complete(c.fetchContext(record), record, []Key{name}, nil)
 	if err != nil {
-		return nil, fmt.Errorf("hark: get %s %s: %w", k.kind, name, err)
+		return nil, fmt.Errorf("hark: get %s %s: %w", k.kind, name, &controller.RequestError{Err: err})
 	}
 	if len(whole) > 0 {
 		return whole[0], nil
@@ -152,7 +152,7 @@ func (c *Cache) listOnDemand(q *listQuery, record reads.Record, found []*watch.O
 	}
 	whole, err := q.kind.reads.Complete(c.fetchContext(record), record, names, &q.Query)
 	if err != nil {
-		return nil, fmt.Errorf("hark: list %s: %w", q.kind.kind, err)
+		return nil, fmt.Errorf("hark: list %s: %w", q.kind.kind, &controller.RequestError{Err: err})
 	}
 	return slices.DeleteFunc(whole, func(raw *watch.Object) bool { return !q.MatchesMetadata(raw) }), nil
 }

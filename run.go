@@ -319,6 +319,16 @@ func (r *untypedController) enqueueChange(k controller.Key, cause observe.Cause,
 	r.core.EnqueueChange(k, cause, author, "")
 }
 
+// waitForOutage lets a key wait if its reconcile has failed because the server cannot serve a request of Hark's own. It
+// returns the error of the reconcile, which may be nil.
+func (r *untypedController) waitForOutage(ctx context.Context, call *controller.Reconcile, err error) error {
+	failed, ok := errors.AsType[*controller.RequestError](err)
+	if !ok || !controller.IsOutage(failed) || controller.IsWait(err) {
+		return err
+	}
+	return r.core.WaitForServer(ctx, call, err)
+}
+
 // protectLane returns Options.Lane for the core, or nil. A key whose function panics keeps its namespace as lane.
 func (r *untypedController) protectLane(lane func(*Cache, Key) string) func(controller.Key) string {
 	if lane == nil {

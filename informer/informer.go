@@ -130,14 +130,9 @@ func (i *Informer[T]) checkRunning() error {
 	return nil
 }
 
-// awaitKnown blocks while the store lacks a write that concerns a read. A key without a name stands for a list. The
-// selector may be nil.
-func (i *Informer[T]) awaitKnown(k watch.Key, selector labels.Selector) error {
-	read := untyped.Read{Key: k}
-	if selector != nil {
-		read.Matches = func(o *watch.Object) bool { return selector.Matches((*wire.Object)(o).Labels()) }
-	}
-	return i.shared.AwaitKnown(context.Background(), read, factory.ProgramPatience)
+// awaitKnown blocks while the store lacks a write that concerns a read. A key without a name stands for a list.
+func (i *Informer[T]) awaitKnown(k watch.Key) error {
+	return i.shared.AwaitKnown(context.Background(), untyped.Read{Key: k}, factory.ProgramPatience)
 }
 
 // Get returns one object from the store. It blocks only after a write of this process to that object, if the response
@@ -155,7 +150,7 @@ func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 	if !source.Kind().Namespaced {
 		k.Namespace = ""
 	}
-	if err := i.awaitKnown(k, nil); err != nil {
+	if err := i.awaitKnown(k); err != nil {
 		return nil, err
 	}
 	raw, err := i.shared.Get(k)
@@ -188,7 +183,7 @@ func (i *Informer[T]) List(namespace string, selector labels.Selector) ([]*T, er
 	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
-	if err := i.awaitKnown(watch.Key{Namespace: namespace}, selector); err != nil {
+	if err := i.awaitKnown(watch.Key{Namespace: namespace}); err != nil {
 		return nil, err
 	}
 	end, err := i.shared.BeginRead(namespace)
@@ -211,7 +206,7 @@ func (i *Informer[T]) listAll(candidates iter.Seq[*watch.Object], selector label
 	if err := cmp.Or(i.checkRunning(), i.shared.CheckReadable()); err != nil {
 		return nil, err
 	}
-	if err := i.awaitKnown(watch.Key{}, selector); err != nil {
+	if err := i.awaitKnown(watch.Key{}); err != nil {
 		return nil, err
 	}
 	end, incomplete := i.shared.BeginReadAll()

@@ -83,6 +83,7 @@ type Controller struct {
 	overflows      overflows
 	loops          loops
 	fights         fights
+	outages        outages
 
 	// stopping is Done of the context of Run. If the Elector has that context too, stopping is closed before
 	// a stop ends any term. Otherwise a term may end first, and the last status lacks its keys.

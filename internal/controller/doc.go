@@ -18,6 +18,7 @@
 //	         queue's Debounce or Pace. That time makes it queued. Another writer's change or an overflow
 //	         ends all delays but that of Debounce.
 //	waiting  like delayed, but no failure: a cache could not answer a read. It is queued when it can: see waits.go.
+//	         A layer can also make a key wait for the server: see outage.go.
 //	running  a worker reconciles it. A change makes it queued afterwards, and a resync is ignored.
 //	         Otherwise the result decides: a success makes it idle or delayed, a failure delayed or
 //	         parked, and an interruption queued. If a layer has no work for it, it is idle.

@@ -186,6 +186,9 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 		r.allowRelease()
 	}
 	r.Attempt = withPlainKey(attempt)
+	if attempt.Outcome != workqueue.Waiting {
+		c.outages.failures.Delete(k)
+	}
 	if attempt.Outcome == workqueue.Parked && c.Object(k) == nil {
 		c.limitParkedAbsent(k)
 	}

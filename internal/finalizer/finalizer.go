@@ -150,7 +150,7 @@ func (f *Finalizer) add(ctx context.Context, r *controller.Reconcile) (workqueue
 		return skip()
 	}
 	if err != nil {
-		return workqueue.Result{}, fmt.Errorf("add finalizer %s: %w", f.options.Name, err)
+		return workqueue.Result{}, &controller.RequestError{Err: fmt.Errorf("add finalizer %s: %w", f.options.Name, err)}
 	}
 	return skip()
 }
@@ -168,7 +168,7 @@ func (f *Finalizer) finalize(ctx context.Context, r *controller.Reconcile, objec
 		if r.Object == nil { // the cache has only the metadata
 			whole, err := s.fetch(ctx, object)
 			if err != nil {
-				return workqueue.Result{}, fmt.Errorf("read the object for its clean-up: %w", err)
+				return workqueue.Result{}, &controller.RequestError{Err: fmt.Errorf("read the object for its clean-up: %w", err)}
 			}
 			if whole == nil {
 				return skip() // its event follows
@@ -189,7 +189,7 @@ func (f *Finalizer) finalize(ctx context.Context, r *controller.Reconcile, objec
 	}
 	if held {
 		if err := f.remove(ctx, s, object); err != nil {
-			return workqueue.Result{}, fmt.Errorf("remove finalizer %s: %w", f.options.Name, err)
+			return workqueue.Result{}, &controller.RequestError{Err: fmt.Errorf("remove finalizer %s: %w", f.options.Name, err)}
 		}
 	}
 	if !needsCleanup {
@@ -263,7 +263,7 @@ func (f *Finalizer) cleanUpVanished(ctx context.Context, r *controller.Reconcile
 	if mayExist && rec.unprotected.IsZero() {
 		existing, err := s.fetch(ctx, rec.object)
 		if err != nil && !isKindMissing(err) { // both watches have reported the object as gone, and now its kind is
-			return workqueue.Result{}, fmt.Errorf("check whether the object exists: %w", err)
+			return workqueue.Result{}, &controller.RequestError{Err: fmt.Errorf("check whether the object exists: %w", err)}
 		}
 		if existing != nil {
 			f.enqueue(r.Key, recheckPause)

@@ -193,11 +193,20 @@ func (d *Doubt) concerns(r Read) bool {
 	case bothHaveNamespaces && written.Namespace != r.Key.Namespace:
 		return false
 	case r.Key.Name == "":
-		return d.write.Metadata == nil || r.Matches == nil || r.Matches(d.write.Metadata)
+		return r.Matches == nil || d.mayBeIn(r.Matches)
 	case written.Name == "":
 		return strings.HasPrefix(r.Key.Name, d.write.NamePrefix)
 	}
 	return written.Name == r.Key.Name
+}
+
+// mayBeIn reports whether the written object may be in a list, or the Store shows it there.
+func (d *Doubt) mayBeIn(matches func(*watch.Object) bool) bool {
+	if d.write.Metadata == nil || matches(d.write.Metadata) {
+		return true
+	}
+	shown, exists := d.watcher.store.Get(d.write.Key)
+	return exists && matches((*watch.Object)(shown))
 }
 
 // Settle ends the doubt, after the caller has passed the result of the write to Informer.Observe.

@@ -16,7 +16,9 @@ import (
 type Read struct {
 	// Key without a name stands for a list of its namespace, and the zero key for a list of all.
 	Key watch.Key
-	// Matches reports whether the labels and owners of an object let it be in the list. Nil means that all can be.
+	// Matches reports whether the labels and owners of an object let it be in the list. The list then does not wait
+	// for a write that keeps both, to an object that is not in it. That misses an object which another writer has just
+	// moved into the list, until its event. Nil waits for all writes.
 	Matches func(*watch.Object) bool
 }
 

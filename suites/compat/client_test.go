@@ -160,7 +160,7 @@ func runHark[T any](ctx context.Context, c *client) error {
 		return err
 	}
 	o := hark.Options[T]{
-		Namespaces: []string{w.namespace}, GVK: w.kind.gvk,
+		Namespaces: []string{w.namespace}, GVK: w.kind.gvk, AllowStale: w.allowStale,
 		Logger: slog.New(slog.NewTextHandler(c, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, object *T) (hark.Result, error) {
 			if object == nil {

@@ -46,6 +46,8 @@ type situation struct {
 	healthy  bool // Hark must log no warning
 	lease    bool // each client holds a Lease of its own
 	hopeless bool // client-go fails, or works only by luck
+	// allowStale is that of hark.Options. Without it Hark refuses a first list that may be old, which client-go takes.
+	allowStale bool
 	// random is set if random pauses decide the delays. One pair would compare luck. So 20
 	// clients of each side run, and the longest delays are compared.
 	random bool

@@ -95,7 +95,7 @@ var reflectorRows = []situation{
 		bend: refuse(403).on(watches).then(refuse(503).on(between(0.1, 10)))},
 	{name: "list: forbidden, watch allowed", healthy: true, bend: refuse(403).on(lists).then(cut(20*time.Second, io.EOF)), play: changes(4, 95*time.Second)},
 	{name: "permission comes after 20 s", random: true, bend: refuse(403).on(between(0, 20))},
-	{name: "list: only the watch cache answers", server: old, bend: refuse(500).on(lists, not(with("resourceVersion")))},
+	{name: "list: only the watch cache answers", allowStale: true, server: old, bend: refuse(500).on(lists, not(with("resourceVersion")))},
 	{name: "event of an unknown type", server: old,
 		bend: prepend(`{"type":"SYNC","object":{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"x"}}}`).on(between(0, 0.5))},
 	{name: "event of another kind", server: old,

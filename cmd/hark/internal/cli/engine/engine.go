@@ -19,7 +19,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cli/hook"
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/expiring"
 	"github.com/gocampus/hark/internal/finalizer"
 	"github.com/gocampus/hark/internal/listwatch"
 	"github.com/gocampus/hark/internal/reflector"
@@ -93,8 +92,6 @@ type Engine struct {
 	manager   fieldManager
 	synced    chan struct{} // closed by Sync
 	lookups   chan lookup   // from requestLookup to runLookups
-	// refusals counts the failed requests of each key since its last run.
-	refusals expiring.Map[controller.Key, int]
 
 	// Set by Run.
 	fail      context.CancelCauseFunc
@@ -128,8 +125,6 @@ type Engine struct {
 	runLog         runLog
 	// unlisted has the namespaces that were not listed when the work ended.
 	unlisted []string
-	// refusalReported is when CheckFailed was last reported, or zero.
-	refusalReported time.Time
 }
 
 // source is an informer with the engine's handler.

@@ -206,7 +206,6 @@ func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workq
 	if err != nil {
 		return e.stopAtBarrier(ctx, r, err)
 	}
-	e.refusals.Delete(r.Key)
 	request, err := e.buildRequest(ctx, r, related)
 	if err != nil {
 		return workqueue.Result{}, workqueue.Permanent(err)

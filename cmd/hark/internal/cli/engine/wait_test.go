@@ -59,11 +59,11 @@ func TestBarrier_countsNoTryForARefusedRequest(t *testing.T) {
 		if s := f.engine.Summary(); s.NotRun != 3 || s.Undone() != 3 || s.Runs != 3 {
 			t.Errorf("summary %+v; want three objects that are not run", s)
 		}
-		if !slices.Equal(f.problems, []string{CheckFailed}) {
+		if !slices.Equal(f.problems, []string{controller.RequestsFail}) {
 			t.Errorf("problems %q; want one for all keys", f.problems)
 		}
 		lift()
-		time.Sleep(refusalBackoff.Max)
+		time.Sleep(controller.OutageBackoff.Max)
 		if r := f.expectRuns(6)[5]; r.Causes[0].Diff == nil || r.Attempt != 1 {
 			t.Errorf("%s, try %d; want the first try, with its cause", describe(r), r.Attempt)
 		}
@@ -115,7 +115,7 @@ func TestRemoval_waitsForARefusedLookup(t *testing.T) {
 		time.Sleep(2 * newObjectPatience)
 		f.expectWaiting(1)
 		lift()
-		time.Sleep(refusalBackoff.Max)
+		time.Sleep(controller.OutageBackoff.Max)
 		if got := f.types(); got != "ADDED DELETED ADDED" {
 			t.Errorf("runs: %s", got)
 		}

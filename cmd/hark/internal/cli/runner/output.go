@@ -255,7 +255,7 @@ func (o *reporter) printProblem(what string, err error) {
 	switch what {
 	case engine.FinalizerFailed:
 		line = o.env.Say(text.FinalizerFailed, "reason", err.Error())
-	case engine.CheckFailed:
+	case controller.RequestsFail:
 		line = o.env.Say(text.CheckFailed, "reason", err.Error())
 	case engine.LookupFailed:
 		line = o.env.Say(text.LookupFailed, "reason", err.Error())

@@ -1,0 +1,99 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"sync"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/gocampus/hark/internal/expiring"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// A layer may send requests that the user has not written, such as the patch for a finalizer. If the server cannot
+// serve one, the user's code has not failed. So the key waits, and no try is counted.
+
+// RequestsFail is the first argument of Options.OnProblem if such requests keep failing.
+const RequestsFail = "keys wait, because a request to the server keeps failing"
+
+const (
+	// quietFailures is the number of failed requests of a key that are not reported. Healthy servers refuse single ones.
+	quietFailures = 2
+	// outageReportInterval is the least time between two reports of RequestsFail, because an outage concerns all keys.
+	outageReportInterval = 10 * time.Minute
+)
+
+// OutageBackoff has the pauses after failed requests. The user's backoff could hold a key long after an outage.
+var OutageBackoff = workqueue.Backoff{Base: 250 * time.Millisecond, Max: 30 * time.Second}
+
+// RequestError marks the failure of such a request.
+type RequestError struct{ Err error }
+
+// Error implements error.
+func (e *RequestError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *RequestError) Unwrap() error { return e.Err }
+
+// outages is the state of these waits.
+type outages struct {
+	// failures counts the failed requests of each key since its last reconcile that has not waited.
+	failures expiring.Map[Key, int]
+
+	mu       sync.Mutex
+	reported time.Time // when RequestsFail was last reported, or zero
+}
+
+// WaitForServer queues a key for another try of a layer's request, which has failed with err. It returns the error of
+// the reconcile.
+func (c *Controller) WaitForServer(ctx context.Context, r *Reconcile, err error) error {
+	isInterrupted := ctx.Err() != nil && !errors.Is(context.Cause(ctx), workqueue.ErrTimeout)
+	if isInterrupted {
+		return err
+	}
+	failures, _ := c.outages.failures.Get(r.Key)
+	failures++
+	c.outages.failures.Set(r.Key, failures)
+	if failures > quietFailures && c.outages.mayReport() {
+		c.options.OnProblem(RequestsFail, err)
+	}
+	pause := max(OutageBackoff.Delay(failures), retryAfterOf(err))
+	c.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: pause})
+	return waitingError{err}
+}
+
+func (o *outages) mayReport() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if time.Since(o.reported) < outageReportInterval {
+		return false
+	}
+	o.reported = time.Now()
+	return true
+}
+
+// retryAfterOf returns the pause that the server asks for with an error, or 0.
+func retryAfterOf(err error) time.Duration {
+	if refusal, ok := errors.AsType[*watch.Error](err); ok {
+		return refusal.RetryAfter
+	}
+	seconds, _ := apierrors.SuggestsClientDelay(err)
+	return time.Duration(seconds) * time.Second
+}
+
+// IsOutage reports whether a request has failed because the server is overloaded or down. A patch that the server or
+// a webhook rejects is a failure of the object.
+func IsOutage(err error) bool {
+	if failure, ok := errors.AsType[*watch.Error](err); ok {
+		return failure.Type == watch.ErrorTooManyRequests || failure.Type == watch.ErrorUnavailable
+	}
+	if unanswered, ok := errors.AsType[*url.Error](err); ok {
+		return !unanswered.Timeout() // a slow webhook may concern this object alone
+	}
+	return apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err)
+}
