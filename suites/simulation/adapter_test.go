@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
@@ -31,7 +32,7 @@ import (
 type controller struct {
 	*hark.Controller[corev1.ConfigMap]
 	client   *kube.Client
-	writer   dynamic.Interface
+	writer   writer
 	factory  *informer.Factory // nil without combination.Shared
 	elector  *replicas.Elector // nil without shards
 	registry *prometheus.Registry
@@ -39,6 +40,8 @@ type controller struct {
 }
 
 func newController(r *replica, config *rest.Config) (*controller, error) {
+	config.QPS = r.QPS
+	config.Burst = int(2 * r.QPS)
 	client, err := kube.New(config, kube.Options{})
 	if err != nil {
 		return nil, err
@@ -46,9 +49,9 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 	o := hark.Options[corev1.ConfigMap]{
 		Namespaces: r.Namespaces, MaxPending: r.MaxPending,
 		LabelSelector: selector(r, parents), Watches: watches(r), Resync: r.Resync,
-		Workers: r.Workers, DrainTimeout: r.DrainTimeout, Backoff: workqueue.Backoff{Base: maxBackoff / 8, Max: maxBackoff},
+		Workers: r.Workers, DrainTimeout: r.DrainTimeout, Backoff: workqueue.Backoff{Base: firstBackoff, Max: maxBackoff},
 		Debounce: r.Debounce, Pace: workqueue.Pace{Burst: r.PaceBurst, Rest: paceRest},
-		ReadOnly: r.ReadOnly, Logger: slog.New(logHandler{replica: r}),
+		MaxTries: r.MaxTries, AllowStale: r.AllowStale, ReadOnly: r.ReadOnly, Logger: slog.New(logHandler{replica: r}),
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
 			if object == nil {
 				return r.reconcile(ctx, cache{c, r.Views}, &reconcile{presence: absent, parent: state{id: id{parents, k.Namespace, k.Name}}})
@@ -109,9 +112,12 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 		registry.MustRegister(m)
 		o.Observers = append(o.Observers, m)
 	}
-	unlimited := client.Config()
-	unlimited.QPS = -1
-	writer, err := dynamic.NewForConfigAndClient(unlimited, client.HTTP())
+	var writer writer
+	writer.objects, err = dynamic.NewForConfigAndClient(client.Config(), client.HTTP())
+	if err != nil {
+		return nil, err
+	}
+	writer.metadata, err = metadata.NewForConfigAndClient(client.Config(), client.HTTP())
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +129,7 @@ func newGuestController(g *guest) *hark.Controller[corev1.ConfigMap] {
 	host := g.host
 	o := hark.Options[corev1.ConfigMap]{
 		Name: g.name, Factory: host.controller.factory, Replicas: host.controller.elector, Logger: slog.New(slog.DiscardHandler),
-		Namespaces: host.Namespaces, LabelSelector: selector(host, parents),
+		AllowStale: host.AllowStale, Namespaces: host.Namespaces, LabelSelector: selector(host, parents),
 		Watches: []hark.Watch{hark.Reads[corev1.Pod]()},
 		Indexes: []hark.Index{hark.IndexField("target", func(object *corev1.ConfigMap) []string {
 			g.noteIndexCall()
@@ -288,6 +294,19 @@ func isFetchError(err error) bool {
 func (c *controller) enqueue(i id, after time.Duration) bool {
 	return c.Enqueue(keyOf(i), after) == nil
 }
+
+// exhausted returns the last errors of the keys that MaxTries has parked.
+func (c *controller) exhausted() map[id]error {
+	errs := map[id]error{}
+	for _, attempt := range c.Parked() {
+		if !errors.Is(attempt.Err, errPermanent) {
+			errs[id{parents, attempt.Item.Namespace, attempt.Item.Name}] = attempt.Err
+		}
+	}
+	return errs
+}
+
+func (c *controller) unpark(i id) { c.Unpark(keyOf(i)) }
 
 func (c *controller) shardOf(i id) int {
 	if c.elector == nil {

@@ -28,31 +28,10 @@ func (h *history) checkStart(r *reconcile, since time.Duration) {
 			h.violations.add("two reconciles at once", "%v; and %v", earlier, r)
 		}
 	}
-	h.checkPace(r)
 	if r.presence != absent {
 		h.checkStored(r, r.parent)
 	} else if h.isSelectedSince(r.parent.id, since) {
 		h.violations.add("live object given as removed", "%v", r)
-	}
-}
-
-// paceRest is the rest of a key after combination.PaceBurst quick reconciles.
-const paceRest = time.Second
-
-// checkPace checks that a reconcile that begins is not one too many without a rest. A stop does not let
-// clean-ups rest, and a namespace that leaves forgets the pace of its keys.
-func (h *history) checkPace(r *reconcile) {
-	quick, next := 0, r
-	for _, earlier := range slices.Backward(h.reconciles[r.parent.id]) {
-		sameTerm := earlier.replica == r.replica && earlier.term == r.term
-		if !sameTerm || next.at-earlier.ended >= paceRest || h.mayHaveLeft(r.parent.namespace, earlier.at) {
-			break
-		}
-		quick++
-		next = earlier
-	}
-	if quick >= h.PaceBurst && r.presence != cleanup {
-		h.violations.add("hot loop", "%v follows %d reconciles without a rest", r, quick)
 	}
 }
 
@@ -139,6 +118,8 @@ func (h *history) checkFinalStatesExcept(v violations, namespace string) {
 			v.add("change lost", "%v was never reconciled", p)
 		case r.presence != present || !maps.Equal(h.afterFilters(want), h.afterFilters(append([]state{r.parent}, r.related...))):
 			v.add("change lost", "the server has %v; the last reconcile is %v", want, r)
+		case r.outcome == waiting:
+			v.add("end of a wait lost", "%v", r)
 		case r.outcome == requeued:
 			v.add("RequeueAfter lost", "%v", r)
 		case !r.handled():
@@ -205,7 +186,14 @@ const (
 	recoveryTime = 45 * time.Second
 	// startTime is how long a healthy replica may need to sync, or to begin a term.
 	startTime = 10 * time.Second
+	// staleAfter is how long the requests of a watch fail before its cache is stale.
+	staleAfter = 40 * time.Second
 )
+
+// mayBeStale reports whether requests may have been failing for so long that a cache is stale now.
+func (h *history) mayBeStale() bool {
+	return h.happened(h.now()-recoveryTime, forever, watchFault, linkFault) && h.happened(0, h.now()-staleAfter, watchFault, linkFault)
+}
 
 // checkCache checks the cache of a replica at rest.
 func (h *history) checkCache(v violations, replica string, got []state) {
@@ -255,6 +243,19 @@ func (h *history) checkFigures(v violations, source, replica string, got figures
 	}
 	if got != want {
 		v.add("wrong "+source, "%s says %+v, want %+v", replica, got, want)
+	}
+}
+
+// checkExhausted checks a key that MaxTries has parked after an error.
+func (r *replica) checkExhausted(i id, err error) {
+	failures := 0
+	for _, call := range r.reconciles[i] {
+		if call.replica == r.name && slices.Contains([]string{failed, panicked, parked, interrupted}, call.outcome) {
+			failures++
+		}
+	}
+	if failures < r.MaxTries {
+		r.violations.add("parked without failures", "%s has parked %v after %d: %v", r.name, i, failures, err)
 	}
 }
 

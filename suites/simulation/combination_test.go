@@ -51,6 +51,8 @@ type combination struct {
 	MaxPending     int
 
 	ReadOnly, NoStreaming bool
+	AllowStale            bool
+	QPS                   float32 // of the client's rate limit, with twice that as its burst; -1 means none
 	Dashboard, Metrics    bool
 	HookTime              time.Duration // of each call of a further observer; 0 means none
 
@@ -59,6 +61,7 @@ type combination struct {
 	ReconcileTime time.Duration // at most
 	LongReconcile time.Duration // of a single reconcile
 	Failures      bool          // reconciles fail, panic, park their keys and return RequeueAfter
+	MaxTries      int
 	DrainTimeout  time.Duration
 
 	Debounce   time.Duration
@@ -131,6 +134,9 @@ func drawCombination(r random) combination {
 	c.OnDemand = c.Tracked && r.oneIn(2)
 	c.Optional = c.Mapping != "" && r.oneIn(3)
 	c.Views = r.oneIn(3)
+	c.AllowStale = r.oneIn(4)
+	c.QPS = pick[float32](r, -1, -1, 5)
+	c.MaxTries = pick(r, 0, 0, 0, 1, 3)
 	if c.OnDemand {
 		c.Filters = slices.DeleteFunc(c.Filters, func(kind string) bool { return kind == inputs })
 		c.Indexes = false

@@ -93,6 +93,7 @@ const (
 	failed      = "failed"
 	panicked    = "panicked"
 	interrupted = "interrupted"
+	waiting     = "waiting" // it has returned ErrNotSynced
 )
 
 // reconcile is one call of the user's function.
@@ -109,6 +110,7 @@ type reconcile struct {
 
 	readNothing bool // its reads have failed
 
+	script     *script       // nil unless a probe says what it does
 	hang       time.Duration // after the end of its context
 	retryAfter time.Duration // for a failure; 0 means the backoff
 }
@@ -167,8 +169,11 @@ type history struct {
 	reconciles     map[id][]*reconcile // in the order of their starts
 	floors         map[[2]id]int       // by parent and object: the newest serial that was handled
 	requests       []request
-	children       int         // that reconciles have tried to create
-	unconfirmed    map[id]bool // objects of writes whose responses were lost
+	children       int // that reconciles have tried to create
+	enqueues       int // calls of Enqueue and Unpark
+	scopeChanges   int
+	sent           []sentRequest
+	script         *script // set while a probe runs
 	lives          map[types.UID]*life
 	entered        map[string]bool      // the namespaces in the scope; only the scenario changes it
 	absences       map[string]*incident // of the namespaces that are outside now

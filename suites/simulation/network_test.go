@@ -12,17 +12,21 @@ import (
 	"time"
 )
 
-// The faults of a link. The last three affect one kind.
+// The faults of a link. The last four affect one kind.
 const (
 	refused   = "refused"   // requests fail at once
 	silent    = "silent"    // requests get no response
 	slow      = "slow"      // requests take slowDelay
+	throttled = "throttled" // requests that Hark makes up for objects get 429; open watches go on
+	broken    = "broken"    // requests get 500
 	lagging   = "lagging"   // each read of a response takes lagDelay
 	forbidden = "forbidden" // requests get 403
 	missing   = "missing"   // requests get 404
 
 	slowDelay = 2500 * time.Millisecond
 	lagDelay  = 700 * time.Millisecond
+	// throttlePause is the Retry-After of a throttled request.
+	throttlePause = time.Second
 )
 
 var errCutOff = errors.New("the replica is cut off")
@@ -41,7 +45,7 @@ func (l *link) inject(fault, kind string, length time.Duration) {
 	l.faults[[2]string{fault, kind}] = time.Now().Add(length)
 	l.mu.Unlock()
 	switch fault {
-	case refused, forbidden, missing:
+	case refused, broken, forbidden, missing:
 		l.cut(kind)
 	case silent:
 		l.freeze(kind, length)
@@ -110,6 +114,12 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	case t.isCutOff():
 		return nil, errCutOff
+	case t.remaining(throttled, "") > 0 && isHarksOwn(r):
+		response := refusal(r, http.StatusTooManyRequests, "TooManyRequests")
+		response.Header.Set("Retry-After", fmt.Sprint(throttlePause.Seconds()))
+		return response, nil
+	case t.remaining(broken, kind) > 0:
+		return refusal(r, http.StatusInternalServerError, "InternalError"), nil
 	case t.remaining(forbidden, kind) > 0:
 		return refusal(r, http.StatusForbidden, "Forbidden"), nil
 	case t.remaining(missing, kind) > 0:

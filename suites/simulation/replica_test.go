@@ -33,7 +33,10 @@ type replica struct {
 	dead        bool            // nothing that it does counts any more
 }
 
-var errDrawn = errors.New("a drawn failure")
+var (
+	errDrawn     = errors.New("a drawn failure")
+	errPermanent = fmt.Errorf("%w for good", errDrawn)
+)
 
 func (r *replica) run(ctx context.Context) {
 	defer close(r.done)
@@ -101,7 +104,7 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 	parent, presence := call.parent, call.presence
 	outcome, before, after := r.begin(call)
 	_ = sleep(ctx, before) // the second sleep returns the error
-	if r.isScoped() {
+	if r.isScoped() && call.script == nil {
 		r.readOtherNamespaces(c)
 	}
 	var related []state
@@ -109,20 +112,17 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 	if presence == present {
 		related, readErr = r.readRelated(c, parent)
 	}
-	if r.Writes && presence == present && readErr == nil {
-		parent, err = r.writeAsDrawn(ctx, parent, related)
+	mayWrite := r.Writes || call.script != nil
+	if mayWrite && presence == present && readErr == nil {
+		parent, err = r.write(ctx, parent, r.drawWrites(call, related))
 		if err != nil {
 			outcome = failed
 		}
 		related, readErr = r.readRelated(c, parent)
 	}
-	if r.Optional && (isKindMissing(readErr) || isNotSynced(readErr) && !r.Writes) { // the key must run when it is back
-		related, readErr = nil, nil
-		call.readNothing = true
-	}
-	missedWrite := isNotSynced(readErr) && r.Writes // the result of a write could not be read
-	if missedWrite || isFetchError(readErr) {
-		outcome, related, readErr = failed, nil, nil
+	if readErr != nil {
+		outcome = r.outcomeAfter(readErr, call, outcome)
+		related = nil
 		call.readNothing = true
 	}
 	if err = sleep(ctx, after); err != nil {
@@ -136,9 +136,6 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 		call.related, call.outcome, r.lastCall = related, outcome, r.now()
 		call.ended = r.now()
 		call.parent = parent
-		if readErr != nil {
-			r.violations.add("read failed", "%v: %v", call, readErr)
-		}
 		if outcome != interrupted {
 			r.checkLease(call)
 		}
@@ -146,17 +143,39 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 	})
 	switch outcome {
 	case requeued:
-		return result{RequeueAfter: maxBackoff}, nil
+		return result{RequeueAfter: requeueTime}, nil
 	case postponed:
 		return result{RequeueAfter: forever}, nil
 	case failed:
 		return result{}, retryAfter(errDrawn, call.retryAfter)
 	case parked:
-		return result{}, permanent(errDrawn)
+		return result{}, permanent(errPermanent)
+	case waiting:
+		return result{}, readErr
 	case panicked:
 		panic(errDrawn)
 	}
 	return result{}, err
+}
+
+// outcomeAfter checks the error of a read, and returns the outcome in the place of the drawn one.
+func (r *replica) outcomeAfter(readErr error, call *reconcile, drawn string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	mayWait := r.Writes || r.Optional || r.mayBeStale() && !r.AllowStale
+	switch {
+	case r.dead:
+	case isNotSynced(readErr) && mayWait:
+		if r.script != nil || !r.random.oneIn(3) { // a key that goes on without the answer must run again too
+			return waiting
+		}
+	case isFetchError(readErr):
+		return failed
+	case r.Optional && isKindMissing(readErr): // the key must run when the kind is back
+	default:
+		r.violations.add("read failed", "%v: %v", call, readErr)
+	}
+	return drawn
 }
 
 // begin records a reconcile. It draws the outcome, and the pauses before and after the reads.
@@ -178,6 +197,11 @@ func (r *replica) begin(call *reconcile) (outcome string, before, after time.Dur
 	}
 	r.reconciles[call.parent.id] = append(r.reconciles[call.parent.id], call)
 	r.lastCall = r.now()
+	r.calls++
+	if r.script != nil {
+		call.script = r.script
+		return r.script.outcomeOf(call), 0, 0
+	}
 	if r.Failures && !r.calm && r.random.oneIn(4) {
 		outcome = pick(r.random, failed, failed, failed, panicked, requeued, requeued, parked, postponed)
 		if call.presence == cleanup && (outcome == parked || outcome == postponed) { // it would stay terminating
@@ -185,7 +209,6 @@ func (r *replica) begin(call *reconcile) (outcome string, before, after time.Dur
 		}
 	}
 	before, after = pick(r.random, 0, r.ReconcileTime/4), pick(r.random, r.ReconcileTime/4, r.ReconcileTime*3/4)
-	r.calls++
 	if r.calls == 5 && r.name == "r1" && !r.calm {
 		after += r.LongReconcile
 	}
@@ -272,6 +295,9 @@ func (l logHandler) Handle(_ context.Context, record slog.Record) error {
 	l.logf("%s logs: %s %v", l.name, record.Message, attrs)
 	switch record.Message {
 	case "reconcile failed":
+		if slices.ContainsFunc(attrs, hasNotSynced) {
+			l.violations.add("wait counted as a failure", "%s at %v: %v", l.name, l.now(), attrs)
+		}
 		if (l.Finalizer || l.Writes) && !strings.Contains(fmt.Sprint(attrs), errDrawn.Error()) {
 			l.failedRequests[l.name]++
 		}
@@ -280,4 +306,9 @@ func (l logHandler) Handle(_ context.Context, record slog.Record) error {
 		l.noteGivenUp(attrs[slices.IndexFunc(attrs, func(a slog.Attr) bool { return a.Key == "key" })].Value.String())
 	}
 	return nil
+}
+
+func hasNotSynced(a slog.Attr) bool {
+	err, _ := a.Value.Any().(error)
+	return isNotSynced(err)
 }

@@ -47,6 +47,7 @@ var (
 		(*scenario).cutWatches, (*scenario).expireWatches, (*scenario).skipOwnWrite, (*scenario).disturbKind,
 		(*scenario).slowServer, (*scenario).cutOffOne, (*scenario).handOverToStale, (*scenario).killOne,
 		(*scenario).cutOffBusy, (*scenario).pauseOne, (*scenario).delayEvents, (*scenario).delayEvents, (*scenario).stopStuck,
+		(*scenario).throttle, (*scenario).throttle, (*scenario).failForLong,
 	}
 )
 
@@ -59,7 +60,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 		combination: c, t: t, start: time.Now(),
 		server: harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: c.NoStreaming, ShardSelectors: c.ShardedWatches, RequestLimit: 1}),
 		writes: map[id][]write{}, reconciles: map[id][]*reconcile{}, floors: map[[2]id]int{}, violations: violations{},
-		failedRequests: map[string]int{}, unconfirmed: map[id]bool{}, lives: map[types.UID]*life{},
+		failedRequests: map[string]int{}, lives: map[types.UID]*life{},
 		gate: &gate{rolesOnly: c.RolesOnly, faults: map[[3]string]time.Time{}},
 		set:  newNamespaceSet(), entered: map[string]bool{}, absences: map[string]*incident{},
 	}}
@@ -72,6 +73,9 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	}
 	time.Sleep(pick(r, 0, time.Second, 5*time.Second))
 	s.completeScope()
+	if r.oneIn(2) {
+		s.probe()
+	}
 
 	changes := changes
 	if c.Finalizer {
@@ -134,6 +138,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	if c.Shards > 0 && !s.hasFailed() && r.oneIn(3) {
 		s.outage()
 	}
+	s.locked(s.checkCosts)
 	s.stopAll()
 	for _, g := range s.guests {
 		g.leave()
@@ -265,6 +270,7 @@ func (s *scenario) enqueueAt(r *replica, i id, after time.Duration) {
 	s.locked(func() { call = request{i, s.termOf(i), s.now()} })
 	accepted := r.controller.enqueue(i, after)
 	s.locked(func() {
+		s.enqueues++
 		s.logf("%s: Enqueue of %v after %v, accepted: %t", r.name, i, after, accepted)
 		if accepted && after < forever && call.term.holder == r.name {
 			s.requests = append(s.requests, call)
@@ -282,6 +288,7 @@ func (s *scenario) startReplica(l *link) *replica {
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return recordingTransport{r, next} })
 	config.Wrap(s.gate.wrap)
 	config.Wrap(l.wrap)
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return countingTransport{r, next} })
 	var err error
 	r.controller, err = newController(r, config)
 	if err != nil {
@@ -437,6 +444,26 @@ func (s *scenario) removeOptionalKind() {
 	s.burst()
 }
 
+// throttle lets the server refuse the requests that Hark makes up, while the reconciles have work.
+func (s *scenario) throttle() {
+	length := s.drawLength()
+	for _, r := range s.live {
+		s.inject(r, throttled, "", length)
+	}
+	s.burst()
+}
+
+// failForLong lets the watches of a kind fail until the caches are stale.
+func (s *scenario) failForLong() {
+	kind := pick(s.random, s.kinds()...)
+	for _, r := range s.live {
+		s.inject(r, broken, kind, staleAfter+5*time.Second)
+	}
+	s.change()
+	time.Sleep(staleAfter - time.Second)
+	s.burst()
+}
+
 func (s *scenario) slowServer() {
 	length := s.drawLength()
 	for _, r := range s.live {
@@ -502,9 +529,12 @@ func (s *scenario) handOverToStale() {
 // Checks that need time.
 
 const (
-	maxBackoff = time.Second // of failed reconciles
-	quietTime  = 2 * maxBackoff
-	patience   = 4 * time.Minute
+	firstBackoff = maxBackoff / 8
+	maxBackoff   = time.Second // of failed reconciles
+	quietTime    = 2 * maxBackoff
+	requeueTime  = 700 * time.Millisecond
+	// patience is shorter than the 5 minutes after which a waiting key runs in any case.
+	patience = 4 * time.Minute
 )
 
 // eventually repeats a check until it passes, and records what it still finds after patience.
@@ -513,6 +543,7 @@ func (s *scenario) eventually(check func(violations)) {
 	defer s.locked(func() { s.calm = false })
 	var last violations // a resync may disturb a single check
 	for start := s.now(); s.now()-start < patience; {
+		s.unparkExhausted()
 		time.Sleep(quietTime)
 		synctest.Wait()
 		found := violations{}
@@ -528,6 +559,23 @@ func (s *scenario) eventually(check func(violations)) {
 		maps.Copy(last, s.violations)
 		s.violations = last
 	})
+}
+
+// unparkExhausted gives the keys that MaxTries has parked a further try, as an administrator would.
+func (s *scenario) unparkExhausted() {
+	if s.MaxTries == 0 {
+		return
+	}
+	for _, r := range s.live {
+		for i, err := range r.controller.exhausted() {
+			s.locked(func() {
+				s.enqueues++
+				s.logf("%s: Unpark of %v", r.name, i)
+				r.checkExhausted(i, err)
+			})
+			r.controller.unpark(i)
+		}
+	}
 }
 
 const restless = "no rest"

@@ -99,6 +99,7 @@ func (s *scenario) setInScope(enters bool, names ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.logf("in the scope: %t, %v", enters, names)
+	s.scopeChanges++
 	for _, name := range names {
 		s.noteAbsence(name, !enters)
 		if enters {
@@ -242,9 +243,6 @@ func (s *scenario) moveToLateWatch() {
 }
 
 // Faults.
-
-// broken is a fault of the gate: requests get 500.
-const broken = "broken"
 
 // gate is a part of the server. It checks Roles, and disturbs the requests for single namespaces.
 type gate struct {

@@ -3,11 +3,11 @@ package simulation
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/metadata"
 )
 
 // With combination.Writes, reconciles write by a client of their process. Its requests pass the faults of the link.
@@ -25,13 +26,27 @@ import (
 
 // The sorts of writes.
 const (
-	creation           = "create"
-	update             = "update"
-	mergePatch         = "patch"
-	apply              = "apply"
-	deletion           = "delete"
+	creation   = "create"
+	update     = "update"
+	mergePatch = "patch"
+	apply      = "apply"
+	deletion   = "delete"
+
+	// The responses to these do not show the stored state.
 	collectionDeletion = "delete a collection"
+	metadataPatch      = "patch the metadata"
+	scale              = "scale"
+	eviction           = "eviction"
 )
+
+// patches are the sorts that leave the finalizers alone.
+var patches = []string{mergePatch, metadataPatch, scale}
+
+// writer has the clients by which a process writes.
+type writer struct {
+	objects  dynamic.Interface
+	metadata metadata.Interface
+}
 
 // ownWrite is a write of a reconcile. The context of its request carries it to the recordingTransport.
 type ownWrite struct {
@@ -52,31 +67,40 @@ type ownWriteKey struct{}
 // anySerial stands for the serial in the body of a request. Only the recordingTransport knows that.
 const anySerial = 987654321
 
-var errConflict = errors.New("the server has another state")
-
 // isManaged reports whether a reconcile has created the object.
 func isManaged(s state) bool { return strings.HasPrefix(s.name, "managed-") }
 
-// writeAsDrawn creates a child for a parent without one, and may write one of the objects that it has read. It returns
-// the newest state of the parent that it knows.
-func (r *replica) writeAsDrawn(ctx context.Context, parent state, related []state) (state, error) {
-	var writes []*ownWrite
-	r.locked(func() {
-		if r.Owns && !slices.ContainsFunc(related, isManaged) {
-			r.children++
-			child := state{id: id{children, parent.namespace, fmt.Sprint("managed-", r.children)}, content: content{target: parent.name, owner: parent.uid}}
-			writes = append(writes, &ownWrite{sort: pick(r.random, creation, apply), from: state{id: child.id}, to: child})
-		}
-		if !r.calm && r.random.oneIn(4) {
-			writes = append(writes, r.drawWrite(pick(r.random, append(related, parent)...)))
-		}
-		for _, w := range writes {
-			w.losesResponse = !r.calm && r.random.oneIn(20)
-		}
-	})
+// drawWrites creates a child for a parent without one, and may write one of the objects that a reconcile has read.
+func (r *replica) drawWrites(call *reconcile, related []state) (writes []*ownWrite) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if call.script != nil {
+		return call.script.writesOf(call)
+	}
+	parent := call.parent
+	if r.Owns && !slices.ContainsFunc(related, isManaged) {
+		r.children++
+		child := state{id: id{children, parent.namespace, fmt.Sprint("managed-", r.children)}, content: content{target: parent.name, owner: parent.uid}}
+		writes = append(writes, &ownWrite{sort: pick(r.random, creation, apply), from: state{id: child.id}, to: child})
+	}
+	if !r.calm && r.random.oneIn(3) {
+		writes = append(writes, r.drawWrite(pick(r.random, append(related, parent)...)))
+	}
+	for _, w := range writes {
+		w.losesResponse = !r.calm && r.random.oneIn(8)
+	}
+	return writes
+}
+
+// write sends writes until one fails. It returns the newest state of the parent that it knows.
+func (r *replica) write(ctx context.Context, parent state, writes []*ownWrite) (state, error) {
 	for _, w := range writes {
 		err := w.send(context.WithValue(ctx, ownWriteKey{}, w), r.controller.writer)
-		r.locked(func() { r.noteResult(w, err) })
+		r.locked(func() { // also after a lost response, no read may go back
+			if w.stored.serial > 0 {
+				r.written[w.stored.id] = max(r.written[w.stored.id], w.stored.serial)
+			}
+		})
 		if err != nil {
 			return parent, err
 		}
@@ -89,29 +113,20 @@ func (r *replica) writeAsDrawn(ctx context.Context, parent state, related []stat
 
 // drawWrite draws a write of an object. A parent stays in the selection, and keeps its finalizer. The caller holds mu.
 func (r *replica) drawWrite(object state) *ownWrite {
-	w := &ownWrite{sort: mergePatch, dryRun: r.random.oneIn(8), from: object, to: object}
+	w := &ownWrite{sort: pick(r.random, patches...), dryRun: r.random.oneIn(8), from: object, to: object}
 	flip(&w.to)
 	if object.kind == parents {
 		return w
 	}
-	w.sort = pick(r.random, update, mergePatch, apply, deletion, deletion, collectionDeletion)
-	w.to.deleted = w.sort == deletion || w.sort == collectionDeletion
-	w.to.excluded = !isManaged(object) && r.random.oneIn(4)
+	w.sort = pick(r.random, w.sort, w.sort, update, apply, deletion, collectionDeletion, eviction)
+	w.to.deleted = slices.Contains([]string{deletion, collectionDeletion, eviction}, w.sort)
+	if !isManaged(object) && w.sort != scale {
+		w.to.excluded = r.random.oneIn(4)
+	}
 	return w
 }
 
-// noteResult notes what the process may expect of its reads from now on. The caller holds mu.
-func (r *replica) noteResult(w *ownWrite, err error) {
-	switch {
-	case w.stored.serial == 0:
-	case err == nil:
-		r.written[w.stored.id] = max(r.written[w.stored.id], w.stored.serial)
-	default:
-		r.unconfirmed[w.stored.id] = true
-	}
-}
-
-func (w *ownWrite) send(ctx context.Context, client dynamic.Interface) error {
+func (w *ownWrite) send(ctx context.Context, clients writer) error {
 	to := w.to
 	to.serial = anySerial
 	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(to.object())
@@ -126,7 +141,10 @@ func (w *ownWrite) send(ctx context.Context, client dynamic.Interface) error {
 		dryRun = []string{metav1.DryRunAll}
 	}
 
-	api := client.Resource(schema.GroupVersionResource{Version: "v1", Resource: to.kind}).Namespace(to.namespace)
+	resource := schema.GroupVersionResource{Version: "v1", Resource: to.kind}
+	api := clients.objects.Resource(resource).Namespace(to.namespace)
+	patch := fmt.Appendf(nil, `{"metadata":{"labels":{"serial":"%d","value":"%t","excluded":"%t"}}}`, anySerial, to.value, to.excluded)
+	patchOptions := metav1.PatchOptions{DryRun: dryRun}
 	switch w.sort {
 	case creation:
 		_, err = api.Create(ctx, object, metav1.CreateOptions{DryRun: dryRun})
@@ -135,8 +153,15 @@ func (w *ownWrite) send(ctx context.Context, client dynamic.Interface) error {
 	case apply:
 		_, err = api.Apply(ctx, to.name, object, metav1.ApplyOptions{DryRun: dryRun, FieldManager: "simulation", Force: true})
 	case mergePatch:
-		patch := fmt.Sprintf(`{"metadata":{"labels":{"serial":"%d","value":"%t","excluded":"%t"}}}`, anySerial, to.value, to.excluded)
-		_, err = api.Patch(ctx, to.name, types.MergePatchType, []byte(patch), metav1.PatchOptions{DryRun: dryRun})
+		_, err = api.Patch(ctx, to.name, types.MergePatchType, patch, patchOptions)
+	case metadataPatch:
+		_, err = clients.metadata.Resource(resource).Namespace(to.namespace).Patch(ctx, to.name, types.MergePatchType, patch, patchOptions)
+	case scale:
+		_, err = api.Patch(ctx, to.name, types.MergePatchType, patch, patchOptions, scale)
+	case eviction:
+		object.SetAPIVersion("policy/v1")
+		object.SetKind("Eviction")
+		_, err = api.Create(ctx, object, metav1.CreateOptions{DryRun: dryRun}, eviction)
 	case deletion:
 		err = api.Delete(ctx, to.name, metav1.DeleteOptions{DryRun: dryRun})
 	case collectionDeletion:
@@ -165,12 +190,12 @@ func (t recordingTransport) RoundTrip(request *http.Request) (*http.Response, er
 		return nil, errCutOff
 	}
 	if t.newest(w.from.id) != w.from {
-		return nil, errConflict
+		return refusal(request, http.StatusConflict, "Conflict"), nil
 	}
 	if w.from.serial == 0 {
 		t.checkFirstChild(w.to)
 	}
-	response, err := t.sendWithSerial(request)
+	response, err := t.sendWithSerial(request, w.sort)
 	if err != nil || response.StatusCode >= http.StatusMultipleChoices {
 		t.t.Errorf("%s %v: %v, %v", w.sort, w.to, response, err)
 		return nil, errCutOff
@@ -184,8 +209,9 @@ func (t recordingTransport) RoundTrip(request *http.Request) (*http.Response, er
 	return response, nil
 }
 
-// sendWithSerial sends a request with the next serial, and reads the whole response. The caller holds mu.
-func (t recordingTransport) sendWithSerial(request *http.Request) (*http.Response, error) {
+// sendWithSerial sends a request with the next serial, and reads the whole response. The simulated kinds have no
+// subresources, so it sends a scale as a patch of the object, and an eviction as a deletion. The caller holds mu.
+func (t recordingTransport) sendWithSerial(request *http.Request, sort string) (*http.Response, error) {
 	body, err := io.ReadAll(request.Body)
 	if err != nil {
 		return nil, err
@@ -194,12 +220,23 @@ func (t recordingTransport) sendWithSerial(request *http.Request) (*http.Respons
 	request = request.Clone(context.Background())
 	request.Body = io.NopCloser(bytes.NewReader(body))
 	request.ContentLength = int64(len(body))
+	if sort == scale || sort == eviction {
+		request.URL.Path = path.Dir(request.URL.Path)
+	}
+	if sort == eviction {
+		request.Method = http.MethodDelete
+		request.Body = http.NoBody
+		request.ContentLength = 0
+	}
 	response, err := t.next.RoundTrip(request)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
 	body, err = io.ReadAll(response.Body)
+	if sort == eviction {
+		body = []byte(`{"kind":"Status","apiVersion":"v1","status":"Success","code":201}`)
+	}
 	response.Body = io.NopCloser(bytes.NewReader(body))
 	return response, err
 }
@@ -219,15 +256,18 @@ func (t recordingTransport) record(w *ownWrite) {
 	w.stored = t.newest(stored.id)
 }
 
-// checkFirstChild checks the creation of a child. Only a creation whose response was lost excuses a second one.
+// checkFirstChild checks the creation of a child. Not even a lost response excuses a second one, unless the cache may be stale.
 func (h *history) checkFirstChild(child state) {
-	others := h.current(func(s state) bool { return isManaged(s) && s.owner == child.owner && !h.unconfirmed[s.id] })
-	if others != nil {
+	others := h.current(func(s state) bool { return isManaged(s) && s.owner == child.owner })
+	if others != nil && !h.mayIgnoreWrites() {
 		h.violations.add("child created twice", "%v at %v, beside %v", child.id, h.now(), others)
 	}
 }
 
-// confirmedWrites returns the serials of the successful writes of the process, by object.
+// mayIgnoreWrites reports whether a read may lack a write of its process.
+func (h *history) mayIgnoreWrites() bool { return h.AllowStale && h.mayBeStale() }
+
+// confirmedWrites returns the serials of the stored writes of the process, by object.
 func (r *replica) confirmedWrites() map[id]int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -245,7 +285,7 @@ func (h *history) checkOwnWrites(parent state, read []state, written map[id]int,
 		if at := slices.IndexFunc(read, func(s state) bool { return s.id == i }); at >= 0 {
 			serial = read[at].serial
 		}
-		if serial < floor {
+		if serial < floor && !h.mayIgnoreWrites() {
 			h.violations.add("own write not read", "the reconcile of %v has read %v at %v, after the write of %v#%d", parent, read, h.now(), i, floor)
 		}
 	}

@@ -1,0 +1,99 @@
+package simulation
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// These bounds hold for any history, so they are generous. The probes have the exact ones.
+
+// sentRequest is a request that Hark has made up.
+type sentRequest struct {
+	at     time.Duration
+	method string
+	url    string
+	// isSmall is set for a request for one object.
+	isSmall bool
+}
+
+func (r sentRequest) String() string { return fmt.Sprintf("%s %s at %v", r.method, r.url, r.at) }
+
+// isHarksOwn reports whether a request is for objects, and no write of a reconcile. Leases and discovery do not count.
+func isHarksOwn(r *http.Request) bool {
+	kind, _ := targetOf(r)
+	return kind != "" && r.Context().Value(ownWriteKey{}) == nil
+}
+
+// countingTransport records requests at the client's end, so also those that a fault stops.
+type countingTransport struct {
+	*replica
+	next http.RoundTripper
+}
+
+// WrappedRoundTripper lets the client close its idle connections.
+func (t countingTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
+func (t countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if isHarksOwn(r) {
+		kind, _ := targetOf(r)
+		isSmall := !strings.HasSuffix(r.URL.Path, kind) || strings.Contains(r.URL.RawQuery, "metadata.name")
+		t.locked(func() { t.sent = append(t.sent, sentRequest{t.now(), r.Method, r.URL.RequestURI(), isSmall}) })
+	}
+	return t.next.RoundTrip(r)
+}
+
+// checkCosts checks that the calls and requests of a whole history are bounded by what has happened in it.
+func (h *history) checkCosts() {
+	// Each of these may let a process list its kinds, and reconcile all keys.
+	starts := h.Replicas*max(h.Shards, 1) + len(h.incidents) + len(h.guests) + h.scopeChanges
+	calls := 0
+	for i, all := range h.reconciles {
+		calls += len(all)
+		limit := h.serial + h.enqueues + 2*starts // any change can concern the key, by a full buffer or a failed mapping
+		if h.Resync > 0 {
+			limit += int(h.now() / h.Resync)
+		}
+		for _, r := range all {
+			if !r.handled() && r.outcome != waiting {
+				limit++
+			}
+		}
+		ratio("calls", len(all), limit)
+		if len(all) > limit {
+			h.violations.add("too many reconciles", "%v has %d, want at most %d", i, len(all), limit)
+		}
+	}
+
+	small, large := 0, 0
+	for _, r := range h.sent {
+		if r.isSmall {
+			small++
+		} else {
+			large++
+		}
+	}
+	retries := h.faultSeconds() // of one request
+	watches := (len(h.kinds()) + 2) * (len(namespaces) + h.Fillers)
+	ratio("large", large, watches*(2*starts+retries))
+	ratio("small", small, 2*(h.serial+calls+starts)+retries*len(h.ids))
+	if limit := watches * (2*starts + retries); large > limit {
+		h.violations.add("too many lists and watches", "%d, want at most %d", large, limit)
+	}
+	if limit := 2*(h.serial+calls+starts) + retries*len(h.ids); small > limit {
+		h.violations.add("too many small requests", "%d, want at most %d", small, limit)
+	}
+}
+
+// faultSeconds returns the sum of the lengths of all faults so far.
+func (h *history) faultSeconds() (seconds int) {
+	for _, i := range h.incidents {
+		if i.kind == watchFault || i.kind == linkFault {
+			seconds += int((min(i.to, h.now()) - i.from).Seconds())
+		}
+	}
+	return seconds
+}
+
+func ratio(what string, a, b int) { fmt.Printf("RATIO %s %.2f\n", what, float64(a)/float64(b)) }

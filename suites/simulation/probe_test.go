@@ -1,0 +1,252 @@
+package simulation
+
+import (
+	"slices"
+	"time"
+)
+
+// In a random history a busy worker or a fault can explain any delay. So a probe measures times and requests before
+// the history begins: the controller is at rest, reconciles take no time, and one key follows a script.
+
+var (
+	probed    = id{parents, namespaces[0], "n0"}
+	bystander = id{parents, namespaces[0], "other"}
+
+	probes = []func(*probe){
+		(*probe).requeue, (*probe).loop, (*probe).flap, (*probe).failAndWrite, (*probe).loseResponse, (*probe).failWatch,
+	}
+)
+
+// paceRest is the rest of a key after combination.PaceBurst reconciles for its own changes.
+const paceRest = time.Second
+
+// script says what the next reconciles of the probed key do. history.mu guards it.
+type script struct {
+	runs    int // that are left
+	outcome string
+	// write is the sort by which each of them changes the parent, or "".
+	write         string
+	losesResponse bool
+
+	calls []*reconcile // that have followed the script
+}
+
+// outcomeOf returns the outcome of a reconcile that begins.
+func (s *script) outcomeOf(call *reconcile) string {
+	if call.parent.id != probed || s.runs == 0 {
+		return succeeded
+	}
+	s.runs--
+	s.calls = append(s.calls, call)
+	return s.outcome
+}
+
+func (s *script) writesOf(call *reconcile) []*ownWrite {
+	if s.write == "" || !slices.Contains(s.calls, call) {
+		return nil
+	}
+	w := &ownWrite{sort: s.write, from: call.parent, to: call.parent, losesResponse: s.losesResponse}
+	flip(&w.to)
+	return []*ownWrite{w}
+}
+
+// probe is one measurement.
+type probe struct {
+	*scenario
+	worker *replica // that has the probed key
+	// latency is the time that the user's filters and observers and Debounce may put between a change and its reconcile.
+	latency time.Duration
+	// smallRequests is the number of requests that Hark may send. None of them may be a list of a kind, or a watch.
+	// A negative number allows any.
+	smallRequests int
+}
+
+// probe runs one of the probes, unless resyncs or moving shards would disturb it.
+func (s *scenario) probe() {
+	sharesShards := s.Shards > 1 && s.Replicas > 1
+	if s.Resync > 0 || sharesShards || !s.inScope(probed.namespace) {
+		return
+	}
+	for _, i := range []id{probed, bystander} {
+		s.edit(i, func(o *state) { o.excluded = false })
+	}
+	s.rest()
+	if s.hasFailed() {
+		return
+	}
+	p := &probe{scenario: s, latency: s.Debounce + 2*s.HookTime}
+	if slices.Contains(s.Filters, parents) {
+		p.latency += 2 * s.MappingTime
+	}
+	var sent int
+	s.locked(func() {
+		s.logf("a probe begins")
+		p.worker = s.live[slices.IndexFunc(s.live, func(r *replica) bool { return r.name == s.termOf(probed).holder })]
+		s.script = &script{}
+		sent = len(s.sent)
+	})
+	pick(s.random, probes...)(p)
+	s.locked(func() {
+		s.logf("the probe ends")
+		s.script = nil
+		p.checkSent(s.sent[sent:])
+	})
+}
+
+func (p *probe) checkSent(sent []sentRequest) {
+	isLarge := func(r sentRequest) bool { return !r.isSmall }
+	if p.smallRequests >= 0 && (len(sent) > p.smallRequests || slices.ContainsFunc(sent, isLarge)) {
+		p.violations.add("needless request", "%v; want at most %d small ones", sent, p.smallRequests)
+	}
+}
+
+func (p *probe) fail(kind, format string, args ...any) {
+	p.locked(func() { p.violations.add(kind, format, args...) })
+}
+
+// play lets the probed key follow a script to its end, and returns those reconciles. It returns nil after a violation.
+func (p *probe) play(s script) (calls []*reconcile) {
+	p.locked(func() { p.script = &s })
+	p.enqueueAt(p.worker, probed, 0)
+	for start := p.now(); p.now()-start < time.Minute; {
+		time.Sleep(10 * time.Millisecond)
+		p.locked(func() {
+			if s.runs == 0 && s.calls[len(s.calls)-1].outcome != running {
+				calls = s.calls
+			}
+		})
+		if calls != nil {
+			return calls
+		}
+	}
+	p.locked(func() { p.violations.add("key stops", "%d reconciles are missing after %v", s.runs, s.calls) })
+	return nil
+}
+
+// pausesOf returns the times between reconciles.
+func pausesOf(calls []*reconcile) (pauses []time.Duration) {
+	for n := 1; n < len(calls); n++ {
+		pauses = append(pauses, calls[n].at-calls[n-1].ended)
+	}
+	return pauses
+}
+
+// expectReconcile waits for the latency. A reconcile that has begun at a time or later must have succeeded by then.
+func (p *probe) expectReconcile(i id, since time.Duration, violation string) {
+	time.Sleep(p.latency + time.Millisecond)
+	p.locked(func() {
+		if last := p.lastReconcile(i); last.at < since || last.outcome != succeeded || last.parent != p.newest(i) {
+			p.violations.add(violation, "at %v the last reconcile of %v is %v", p.now(), p.newest(i), last)
+		}
+	})
+}
+
+// expectPromptChange changes an object as another writer.
+func (p *probe) expectPromptChange(i id, violation string) {
+	since := p.now()
+	p.edit(i, flip)
+	p.expectReconcile(i, since, violation)
+}
+
+// requeue demands that RequeueAfter is exact, however often it is repeated.
+func (p *probe) requeue() {
+	for _, pause := range pausesOf(p.play(script{runs: p.PaceBurst + 3, outcome: requeued})) {
+		if want := requeueTime + p.HookTime; pause != want {
+			p.fail("RequeueAfter is not exact", "%v, want %v", pause, want)
+		}
+	}
+}
+
+// loop demands that a key that keeps waking itself rests after PaceBurst reconciles, and that another writer's
+// change ends the rest.
+func (p *probe) loop() {
+	pauses := pausesOf(p.play(script{runs: p.PaceBurst + 3, outcome: succeeded, write: pick(p.random, patches...)}))
+	for n, pause := range pauses {
+		switch {
+		case n < p.PaceBurst && pause > p.latency:
+			p.fail("honest steps are slowed", "the pauses are %v", pauses)
+		case n >= p.PaceBurst && pause < paceRest:
+			p.fail("hot loop", "the pauses are %v", pauses)
+		}
+	}
+	p.expectPromptChange(probed, "another writer is slowed")
+}
+
+// flap demands that the pace does not count the changes of another writer.
+func (p *probe) flap() {
+	for range p.PaceBurst + 3 {
+		p.expectPromptChange(probed, "another writer is slowed")
+	}
+}
+
+// failAndWrite demands that a key that patches its object and fails runs at most twice as often as its backoff says.
+// It must go on also while it is parked, because each patch may hide a change of another writer.
+func (p *probe) failAndWrite() {
+	const runs = 10
+	calls := p.play(script{runs: runs, outcome: pick(p.random, failed, parked), write: pick(p.random, patches...)})
+	var least time.Duration
+	for n := range runs/2 - 1 {
+		least += min(firstBackoff<<n, maxBackoff)
+	}
+	if calls != nil && calls[runs-1].at-calls[0].at < least {
+		p.fail("own change defeats the backoff", "the pauses are %v", pausesOf(calls))
+	}
+}
+
+// loseResponse loses the response to a write, and refuses the requests for its result for a while. They must keep to
+// Retry-After. Only the written object waits, and no longer than it must.
+func (p *probe) loseResponse() {
+	const refusals = 3
+	if p.MaxTries == 1 { // the lost response is a failure
+		return
+	}
+	p.smallRequests = refusals + 1
+	if p.isWatchedForFinalizer(state{id: probed}) {
+		p.smallRequests *= 2
+	}
+	p.worker.link.inject(throttled, "", p.HookTime+p.Debounce+refusals*throttlePause-throttlePause/2)
+	calls := p.play(script{runs: 1, outcome: failed, write: pick(p.random, patches...), losesResponse: true})
+	if calls == nil {
+		return
+	}
+	known := calls[0].ended + refusals*throttlePause
+	time.Sleep(throttlePause + throttlePause/2) // the probed key no longer needs the worker
+	p.expectPromptChange(bystander, "doubt holds up another key")
+	time.Sleep(known - p.now())
+	p.expectReconcile(probed, known, "late end of a wait")
+}
+
+// failWatch lets the watch of a kind fail until its cache is stale. Reads must then fail, and the probed key must run
+// as soon as they work again. With AllowStale nothing waits.
+func (p *probe) failWatch() {
+	if p.Shards > 0 { // the replica would give up its Lease
+		return
+	}
+	p.smallRequests = -1
+	kind := pick(p.random, p.kinds()...)
+	isRefused := func() bool {
+		_, err := p.worker.controller.cache().listIn(kind, probed.namespace)
+		return isNotSynced(err)
+	}
+	p.inject(p.worker, broken, kind, staleAfter+10*time.Second)
+	time.Sleep(staleAfter + 5*time.Second)
+	if isRefused() == p.AllowStale {
+		p.fail("wrong answer of a stale cache", "a read of %s is refused: %t", kind, p.AllowStale)
+	}
+	asked := p.now()
+	p.enqueueAt(p.worker, probed, 0)
+	if p.AllowStale {
+		p.expectReconcile(probed, asked, "wait despite AllowStale")
+		return
+	}
+	time.Sleep(time.Second)
+	p.locked(func() {
+		if last := p.lastReconcile(probed); last.at >= asked && last.outcome != waiting {
+			p.violations.add("wrong answer of a stale cache", "%v", last)
+		}
+	})
+	for isRefused() && p.now()-asked < patience {
+		time.Sleep(250 * time.Millisecond)
+	}
+	p.expectReconcile(probed, asked, "late end of a wait")
+}
