@@ -20,6 +20,11 @@ func TestBugs_applyToExactlyOnePlace(t *testing.T) {
 			t.Error(err)
 		}
 	}
+	for name := range beyondSimulation {
+		if !names[name] {
+			t.Errorf("beyondSimulation has %s, which is no bug", name)
+		}
+	}
 	if _, err := plant(bugs); err != nil && !t.Failed() {
 		t.Errorf("two edits overlap: %v", err)
 	}

@@ -4,7 +4,8 @@
 //	make mutants BUGS="timer-not-moved patch-without-version"
 //
 // It prints a line for each bug, and then "MUTANTS caught N of M, simulation K". K counts the bugs that a
-// simulation catches alone. The exit status is 1 if no test catches a bug.
+// simulation catches alone. The exit status is 1 unless all bugs are caught. For the whole table it is also 1 if K
+// is less than minSimulated.
 //
 // The bugs are a table of edits in bugs.go. Mutation libraries such as gremlins and go-mutesting make small
 // mechanical changes, mostly to operators. They cannot plant a bug such as "a term begins without a list".
@@ -12,7 +13,7 @@
 //
 // The source files stay unchanged: go's flag -overlay replaces them. Each test program is compiled once with all
 // bugs, and an environment variable switches one on. A run stops at its first failure. A failure counts only if
-// the same tests pass without the bug. A test other than a simulation must also fail twice.
+// the same test or seed passes without the bug. A test other than a simulation must also fail twice.
 package main
 
 import (
@@ -23,10 +24,12 @@ import (
 	"slices"
 )
 
+// minSimulated is the percentage of the table that the simulations must catch alone. CONTRIBUTING.md states it too.
+const minSimulated = 60
+
 func main() {
-	seeds := flag.Int("seeds", 1000, "the number of seeds in which the simulation may find a bug")
 	flag.Parse()
-	err := run(flag.Args(), *seeds)
+	err := run(flag.Args())
 	if err == nil {
 		return
 	}
@@ -39,7 +42,7 @@ func main() {
 var errNotCaught = errors.New("a bug was not caught")
 
 // run tries the bugs with these names, or all. The working directory must be the repository's root.
-func run(names []string, seeds int) error {
+func run(names []string) error {
 	chosen, err := choose(names)
 	if err != nil {
 		return err
@@ -58,7 +61,7 @@ func run(names []string, seeds int) error {
 	caught, simulated := 0, 0
 	for _, b := range chosen {
 		verdict := "NOT CAUGHT"
-		for _, s := range b.suites(seeds) {
+		for _, s := range b.suites() {
 			failure, err := tester.try(s, b)
 			if err != nil {
 				return err
@@ -79,6 +82,9 @@ func run(names []string, seeds int) error {
 	fmt.Printf("MUTANTS caught %d of %d, simulation %d\n", caught, len(chosen), simulated)
 	if caught < len(chosen) {
 		return errNotCaught
+	}
+	if share := 100 * simulated / len(chosen); len(names) == 0 && share < minSimulated {
+		return fmt.Errorf("the simulations catch %d %% of the bugs, want at least %d %%", share, minSimulated)
 	}
 	return nil
 }

@@ -9,23 +9,51 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 )
 
 // suite is some tests of one package.
 type suite struct {
 	dir        string
-	flag       string // of the test program; may be ""
+	tests      string // a pattern for -test.run; "" means all
+	seeds      int    // of suites/simulation; otherwise 0
 	simulation bool
 }
 
+// Most bugs fail one of the first seeds. The others are left to the tests before more seeds are tried.
+const (
+	firstSeeds = 300
+	allSeeds   = 2000
+)
+
 // suites returns the tests that may catch a bug, in the order in which they are tried.
-func (b bug) suites(seeds int) []suite {
+func (b bug) suites() []suite {
 	own := suite{dir: path.Dir(b.file)}
 	if b.area() == "engine" {
-		return []suite{{dir: own.dir, flag: "-test.run=^TestEngine_agreesWithAModel", simulation: true}, own}
+		return []suite{{dir: own.dir, tests: "^TestEngine_agreesWithAModel", simulation: true}, own}
 	}
-	return []suite{{dir: "suites/simulation", flag: fmt.Sprint("-seeds=", seeds), simulation: true}, own, {dir: "."}}
+	if dir, isBeyond := beyondSimulation[b.name]; isBeyond {
+		return slices.Compact([]suite{{dir: path.Clean(dir)}, own})
+	}
+	simulation := func(seeds int) suite { return suite{dir: "suites/simulation", seeds: seeds, simulation: true} }
+	return slices.Compact([]suite{simulation(firstSeeds), own, {dir: "."}, simulation(allSeeds)})
+}
+
+var (
+	failedTest = regexp.MustCompile(`(?m)^--- FAIL: (\S+)`)
+	failedSeed = regexp.MustCompile(`--- FAIL: \w+(/seed=\d+) `)
+)
+
+// narrowTo returns the part of the suite that has failed, or all of it if the output does not say.
+func (s suite) narrowTo(output []byte) suite {
+	if match := failedTest.FindSubmatch(output); match != nil {
+		s.tests = "^" + string(match[1]) + "$"
+	}
+	if match := failedSeed.FindSubmatch(output); match != nil && s.seeds > 0 {
+		s.tests += string(match[1]) + "$"
+	}
+	return s
 }
 
 // tester builds and runs test programs with an overlay.
@@ -41,12 +69,13 @@ func newTester(dir, overlay string) *tester {
 }
 
 // try runs a suite with a bug, and returns a short text about its failure, or "". It returns an error if
-// the suite also fails without the bug.
+// the failed test also fails without the bug.
 func (t *tester) try(s suite, b bug) (failure string, err error) {
 	output, failed, err := t.run(s, b.name)
 	if err != nil || !failed {
 		return "", err
 	}
+	s = s.narrowTo(output)
 	if !s.simulation { // a flaky test must not count
 		output, failed, err = t.run(s, b.name)
 		if err != nil || !failed {
@@ -75,13 +104,16 @@ func (t *tester) run(s suite, bugName string) (output []byte, failed bool, err e
 	if _, err := os.Stat(program); errors.Is(err, os.ErrNotExist) {
 		return nil, false, nil
 	}
-	args := []string{"-test.failfast", "-test.timeout=10m"}
-	if s.flag != "" {
-		args = append(args, s.flag)
+	timeout := "3m" // a bug can make a test hang
+	args := []string{"-test.failfast", "-test.run=" + s.tests}
+	if s.seeds > 0 {
+		timeout = "10m"
+		args = append(args, fmt.Sprint("-seeds=", s.seeds))
 	}
+	args = append(args, "-test.timeout="+timeout)
 	cmd := exec.CommandContext(context.Background(), program, args...)
 	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), switchVariable+"="+bugName)
+	cmd.Env = append(os.Environ(), "GOGC=400", switchVariable+"="+bugName)
 	output, err = cmd.CombinedOutput()
 	if _, exited := errors.AsType[*exec.ExitError](err); exited {
 		return output, true, nil
@@ -107,7 +139,7 @@ func (t *tester) build(dir string) (string, error) {
 var summaries = []*regexp.Regexp{
 	regexp.MustCompile(`(?m)^ *\d+ seeds: (.*)`),
 	regexp.MustCompile(`(?m)^((?:panic|fatal error): .{0,80})`),
-	regexp.MustCompile(`(?m)^--- FAIL: (\S+)`),
+	failedTest,
 }
 
 func summarize(output []byte) string {
