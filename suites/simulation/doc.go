@@ -8,6 +8,7 @@
 // (scenario_test.go). Each replica (replica_test.go) has its own connection (network_test.go). Further
 // controllers come and go on its informers and its Elector (guest_test.go). In a quarter of the seeds, namespaces
 // or the shards of a divided cache come and go too (scope_test.go). The flag -scoped adds them to each seed.
+// Some seeds begin with a probe, which measures exact times and requests (probe_test.go).
 // Only adapter_test.go uses the controller's API.
 //
 // The checker (check_test.go) compares what the reconciles have read with what the server has
@@ -17,11 +18,12 @@
 //     it reads under Reads, also on demand.
 //   - A reconcile follows each failure, RequeueAfter and Enqueue, while the term lasts.
 //   - No key is reconciled twice at once, also beside a stuck reconcile of a process that has stopped.
-//   - No key runs more often without a rest than its pace allows.
+//   - A wait for the cache is no failure, and a reconcile follows it. MaxTries parks no key that has failed less often.
+//   - The numbers of reconciles and requests are bounded by the changes and faults (cost_test.go).
 //   - A reconcile begins only under a Lease that was renewed in time. Its context ends with that right
 //     (term_test.go).
 //   - No reconcile reads an older state than an earlier one has handled, on any replica.
-//   - No read goes back behind a successful write of its process, of any sort (write_test.go).
+//   - No read goes back behind a write of its process, of any sort, also if the response is lost (write_test.go).
 //   - An optional kind that is missing or forbidden stops no key, and its objects are never read as gone.
 //   - Reconcile gets nil only if the object was deleted, unselected or not created yet.
 //   - A term that has reconciled an object also reconciles its removal, unless it ends or the namespace leaves first.
@@ -39,6 +41,16 @@
 //   - Work goes on while one replica is healthy.
 //   - Status, metrics and the result of Run agree with what happened.
 //   - No goroutine is left.
+//
+// The probes demand:
+//
+//   - RequeueAfter is exact.
+//   - The pace slows down a key that keeps waking itself, but neither its first steps nor another writer's changes.
+//   - A key that fails and patches its object runs at most twice as often as its backoff says, also while it is parked.
+//   - A write causes no list of a kind, and ends no watch. Only a lost response costs a small list, which is
+//     repeated after Retry-After. Other keys do not wait for that.
+//   - A stale cache refuses reads, unless AllowStale is set.
+//   - A key runs as soon as its wait ends.
 //
 // A seed does not fix the order of goroutines, or the jitter of backoffs. So SEED runs its seed up
 // to 20 times, until it fails.
