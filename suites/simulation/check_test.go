@@ -249,6 +249,9 @@ func (h *history) checkFigures(v violations, source, replica string, got figures
 // checkExhausted checks a key that MaxTries has parked after an error.
 func (r *replica) checkExhausted(i id, err error) {
 	failures := 0
+	if r.Finalizer { // its requests count too: see docs/finalizers.md
+		failures = r.failedRequests[r.name]
+	}
 	for _, call := range r.reconciles[i] {
 		if call.replica == r.name && slices.Contains([]string{failed, panicked, parked, interrupted}, call.outcome) {
 			failures++

@@ -60,7 +60,6 @@ func (h *history) checkCosts() {
 				limit++
 			}
 		}
-		ratio("calls", len(all), limit)
 		if len(all) > limit {
 			h.violations.add("too many reconciles", "%v has %d, want at most %d", i, len(all), limit)
 		}
@@ -76,9 +75,9 @@ func (h *history) checkCosts() {
 	}
 	retries := h.faultSeconds() // of one request
 	watches := (len(h.kinds()) + 2) * (len(namespaces) + h.Fillers)
-	ratio("large", large, watches*(2*starts+retries))
-	ratio("small", small, 2*(h.serial+calls+starts)+retries*len(h.ids))
-	if limit := watches * (2*starts + retries); large > limit {
+	// Without streaming lists a watch begins with three requests, and a term adds two. A lost response to the
+	// deletion of a collection costs a list of its namespace.
+	if limit := watches*(5*starts+retries) + h.serial; large > limit {
 		h.violations.add("too many lists and watches", "%d, want at most %d", large, limit)
 	}
 	if limit := 2*(h.serial+calls+starts) + retries*len(h.ids); small > limit {
@@ -95,5 +94,3 @@ func (h *history) faultSeconds() (seconds int) {
 	}
 	return seconds
 }
-
-func ratio(what string, a, b int) { fmt.Printf("RATIO %s %.2f\n", what, float64(a)/float64(b)) }
