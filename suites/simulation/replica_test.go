@@ -295,7 +295,7 @@ func (l logHandler) Handle(_ context.Context, record slog.Record) error {
 	l.logf("%s logs: %s %v", l.name, record.Message, attrs)
 	switch record.Message {
 	case "reconcile failed":
-		if slices.ContainsFunc(attrs, hasNotSynced) {
+		if slices.ContainsFunc(attrs, hasNotSynced) && !slices.ContainsFunc(attrs, isInterruption) {
 			l.violations.add("wait counted as a failure", "%s at %v: %v", l.name, l.now(), attrs)
 		}
 		if (l.Finalizer || l.Writes) && !strings.Contains(fmt.Sprint(attrs), errDrawn.Error()) {
@@ -312,3 +312,6 @@ func hasNotSynced(a slog.Attr) bool {
 	err, _ := a.Value.Any().(error)
 	return isNotSynced(err)
 }
+
+// isInterruption reports the outcome of a reconcile that has lost its Lease or its time to drain. That counts no try.
+func isInterruption(a slog.Attr) bool { return a.Key == "outcome" && a.Value.String() == interrupted }
