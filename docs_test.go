@@ -31,7 +31,7 @@ type (
 	}
 )
 
-var _ = []any{connect, withFinalizer, withSecret, withSecretOnDemand, inNamespaces, withOptionalKind, withShards, withNodes}
+var _ = []any{connect, withFinalizer, withSecret, withPods, withSecretOnDemand, inNamespaces, withOptionalKind, withShards, withNodes}
 
 func connect(config *rest.Config) (kubernetes.Interface, error) {
 	client, err := kube.New(config, kube.Options{})
@@ -56,6 +56,16 @@ func withSecret(use func(*corev1.Secret, error) error) hark.Options[Site] {
 			secret, err := hark.Get[corev1.Secret](c, hark.Key{Namespace: k.Namespace, Name: site.Spec.Secret})
 			return hark.Result{}, use(secret, err)
 		},
+	}
+}
+
+func withPods(use func([]*corev1.Pod) error) hark.Reconcile[Site] {
+	return func(_ context.Context, c *hark.Cache, _ hark.Key, site *Site) (hark.Result, error) {
+		pods, err := hark.List[corev1.Pod](c, hark.ControlledBy(site))
+		if err != nil {
+			return hark.Result{}, err
+		}
+		return hark.Result{}, use(pods)
 	}
 }
 

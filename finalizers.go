@@ -18,9 +18,15 @@ var finalizerUsers struct {
 	running []*untypedController // each from claimFinalizer until releaseFinalizer
 }
 
+// reconcileWithFinalizer passes a reconcile to the finalizer. The key waits if the server cannot serve one of its requests.
 func (r *untypedController) reconcileWithFinalizer(ctx context.Context, call *controller.Reconcile) (Result, error) {
 	result, err := r.finalizer.Reconcile(ctx, call)
-	return result, r.waitForOutage(ctx, call, err)
+	hasCleanedUp := call.Last != nil && !controller.IsWait(err)
+	err = r.waitForOutage(ctx, call, err)
+	if hasCleanedUp && controller.IsWait(err) { // the clean-up counts, and only the patch is repeated
+		return Result{}, nil
+	}
+	return result, err
 }
 
 // claimFinalizer returns an error if another controller uses the finalizer on the same objects. If that one is

@@ -24,7 +24,7 @@
 // # Own writes
 //
 // Make your clients from kube.Client.Config. After a successful write, no read then shows an older state, however
-// late the watch is. Handlers get the change from the watch. See docs/reads.md.
+// late the watch is. After a few writes, such as an eviction, the reads of that object block for a moment. Handlers get the change from the watch. See docs/reads.md.
 //
 // The counterpart in client-go is https://pkg.go.dev/k8s.io/client-go/informers.
 package informer

@@ -4,7 +4,8 @@
 //	kubectl label configmap web podset=
 //
 // It counts the pods in the cache, and creates or deletes the difference. That is safe without "expectations",
-// however late the watch is: the cache shows each write of a client that is made from client.Config().
+// however late the watch is: the cache shows each write of a client that is made from client.Config(). After a
+// timeout it asks the server whether the pod exists. Only one that the server stores still later is created twice.
 package main
 
 import (

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 	clientqueue "k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
@@ -56,11 +57,22 @@ func startHark(tr *trial) (write func(watch.Key), stop func()) {
 		tr.t.Fatal(err)
 	}
 	tr.t.Cleanup(client.CloseIdle)
+	config := client.Config()
+	config.QPS = -1 // as the peers have no limit
+	api, err := corev1client.NewForConfigAndClient(config, client.HTTP())
+	if err != nil {
+		tr.t.Fatal(err)
+	}
 	controller := hark.New(client, hark.Options[corev1.Pod]{
 		Workers: tr.workers,
 		Logger:  slog.New(slog.DiscardHandler),
-		Reconcile: func(_ context.Context, _ *hark.Cache, key hark.Key, _ *corev1.Pod) (hark.Result, error) {
-			return hark.Result{}, tr.reconcile(key, write)
+		Reconcile: func(ctx context.Context, _ *hark.Cache, key hark.Key, _ *corev1.Pod) (hark.Result, error) {
+			return hark.Result{}, tr.reconcile(key, func(key watch.Key) {
+				patch := fmt.Appendf(nil, `{"status":{"message":"failed at %s"}}`, time.Now())
+				if _, err := api.Pods(key.Namespace).Patch(ctx, key.Name, types.MergePatchType, patch, metav1.PatchOptions{}, "status"); err != nil {
+					tr.t.Error(err)
+				}
+			})
 		},
 	})
 	ctx, cancel := context.WithCancel(tr.t.Context())

@@ -84,7 +84,7 @@ var (
 			clientGo: peerOf("order-namespaces-client-go"), controllerRuntime: peerOf("order-namespaces"), hark: harkOf("order-namespaces"),
 		},
 		{
-			title:    text{"Reconciles of a hot loop in a minute", "热循环的 key 一分钟调谐几次"},
+			title:    text{"Reconciles in a minute, if each fails and writes its error into the status", "每次调谐都失败并把错误写入 status 时，一分钟调谐几次"},
 			clientGo: peerOf("order-loop-client-go"), controllerRuntime: peerOf("order-loop"), hark: harkOf("order-loop"),
 		},
 	}

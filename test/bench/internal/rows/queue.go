@@ -44,8 +44,8 @@ func orderGroup(s Scale) Group {
 		{name: "order-namespaces", work: "10 workers, 1,000 keys of 10 s in one namespace: time for 1,000 of 10 ms in another", measure: order.QuickKeys, goal: 50},
 		{name: "order-herd", work: "10,000 failing keys: calls in the busiest second of the second minute", measure: order.HerdCalls, goal: 2},
 		{
-			name: "order-loop", work: "a reconcile of 10 ms writes its error into the status: calls in the first minute; at most 80",
-			measure: order.LoopCalls, atMost: func(float64) float64 { return 80 },
+			name: "order-loop", work: "a reconcile of 10 ms patches its error into the status: calls in the first minute; at most twice the 13 of its backoff",
+			measure: order.LoopCalls, atMost: func(float64) float64 { return 26 },
 		},
 	} {
 		second := row{name: w.name + "-client-go", work: "the same; the peer is client-go", measure: w.measure, peer: stock}
