@@ -377,3 +377,24 @@ func TestOnDemand_countsNoTryForARefusedRequest(t *testing.T) {
 		}
 	})
 }
+
+func TestDoubt_doesNotFollowAWriteThatIsCertainToHaveFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing}))
+		settle(time.Minute)
+		api := w.clientset().CoreV1().ConfigMaps("default")
+		for _, refusal := range []harktest.Fault{{Code: 409}, {Code: 429}, {Code: 500, Message: `Internal error occurred: failed calling webhook "a.example.com"`}} {
+			refusal.Verb = "create"
+			lift := w.Inject(refusal)
+			if _, err := api.Create(t.Context(), configMap("a"), metav1.CreateOptions{}); err == nil || !strings.Contains(err.Error(), refusal.Message) {
+				t.Errorf("Create returned %v; want the server's error", err)
+			}
+			lift()
+		}
+		settle(time.Minute)
+		if lists := w.countRequests(isSmallList); lists > 0 {
+			t.Errorf("%d lists", lists)
+		}
+	})
+}

@@ -80,7 +80,7 @@ func (c *Controller) awaitRefusedReads(r *Reconcile, err error) error {
 	if len(refusals) == 0 {
 		return err
 	}
-	o := workqueue.AddOptions{Author: workqueue.PerhapsSelf} // a reconcile that ignores a refusal must not escape its backoff
+	o := workqueue.AddOptions{Author: workqueue.PerhapsSelf, Lane: r.Lane} // a reconcile that ignores a refusal must not escape its backoff
 	isDueTo := func(unknown *untyped.UnknownError) bool {
 		return errors.Is(err, unknown) || strings.Contains(err.Error(), unknown.Message) // it may be formatted with %v
 	}

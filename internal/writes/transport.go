@@ -4,6 +4,7 @@
 package writes
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net"
@@ -132,7 +133,7 @@ func (t *transport) RoundTrip(sent *http.Request) (*http.Response, error) {
 
 // writeOf returns what a request has done, or nil if it is certain to have changed nothing.
 func writeOf(r *Request, sent *http.Request, response *http.Response, err error) *Write {
-	isLost := mayHaveArrived(err) || err == nil && response.StatusCode >= http.StatusInternalServerError
+	isLost := mayHaveArrived(err) || err == nil && mayHaveBeenStored(response)
 	hasSucceeded := err == nil && isSuccess(response.StatusCode)
 	if !isLost && !hasSucceeded {
 		return nil
@@ -148,6 +149,16 @@ func writeOf(r *Request, sent *http.Request, response *http.Response, err error)
 	}
 	w.nameFromRequest(sent)
 	return w
+}
+
+// mayHaveBeenStored reports whether a response is a server error that leaves the result of the request open. A webhook
+// that is down fails every retry with 500, and does so before anything is stored.
+func mayHaveBeenStored(response *http.Response) bool {
+	if response.StatusCode < http.StatusInternalServerError {
+		return false
+	}
+	body, _ := peekBody(response)
+	return !bytes.Contains(body, []byte("failed calling webhook"))
 }
 
 // mayHaveArrived reports whether a request has failed after it may have reached the server.
