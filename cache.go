@@ -51,6 +51,7 @@ type Cache struct {
 	// Set only in a reconcile.
 	secrets  *controller.Secrets
 	refusals *controller.Refusals
+	patience *untyped.Patience
 	key      *Key
 	run      reads.Run
 	ctx      context.Context // for reads that block
@@ -181,7 +182,7 @@ func (c *Cache) awaitKnown(k *cachedKind, read untyped.Read) error {
 	patience := factory.ProgramPatience
 	if c.ctx != nil {
 		ctx = c.ctx
-		patience = factory.ReconcilePatience
+		patience = *c.patience
 	} else {
 		read.Matches = nil // no event would repeat this read
 	}

@@ -273,6 +273,10 @@ func (c *Controller[T]) call(ctx context.Context, f Reconcile[T], r *controller.
 	}
 	ctx = c.runner.withKeyLogger(ctx, r.Item)
 	cache := &Cache{stores: c.runner.cache.stores, secrets: &r.Secrets, refusals: &r.Refusals, key: &r.Item, ctx: ctx}
+	cache.patience = &factory.ReconcilePatience
+	if r.FollowsWait {
+		cache.patience = &factory.RepeatPatience
+	}
 	if tracker := c.runner.tracker; tracker != nil {
 		cache.run = tracker.Begin(r.Key)
 	}

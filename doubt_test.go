@@ -398,3 +398,66 @@ func TestDoubt_doesNotFollowAWriteThatIsCertainToHaveFailed(t *testing.T) {
 		}
 	})
 }
+
+func TestDoubt_letsAReconcileFinishThatReadsItsOwnScale(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		api := w.clientset().AppsV1().Deployments("default")
+		d := createDeployment(t, api)
+		must(t, w.Create(t.Context(), configMap("a")))
+		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
+		var runs atomic.Int32
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{hark.Owns[appsv1.Deployment]()},
+			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				must(t, updateScale(ctx, api, d, runs.Add(1)+1))
+				return hark.Result{}, errorOf(hark.Get[appsv1.Deployment](c, keyA))
+			}}))
+		settle(time.Minute)
+		if runs.Load() != 2 {
+			t.Errorf("%d reconciles; want one that waits, and one that finishes", runs.Load())
+		}
+	})
+}
+
+func TestDoubt_hidesNoFailureThatIsJoinedWithIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		w.Inject(harktest.Fault{Verb: "create", Resource: "secrets", Code: 500})
+		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Delay: 6 * time.Second})
+		api := w.clientset().CoreV1().Secrets("default")
+		var s starts
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: s.logger(), Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				s.add(k)
+				failure := errorOf(api.Create(ctx, childOf(m, "child"), metav1.CreateOptions{}))
+				return hark.Result{}, errors.Join(failure, errorOf(hark.List[corev1.Secret](c)))
+			}}))
+		settle(time.Hour)
+		if names, _ := s.take(); len(names) > 40 || len(s.logged("reconcile failed")) != len(names) {
+			t.Errorf("%d reconciles, %d in the log; want at most twice the 20 of the backoff, and all", len(names), len(s.logged("reconcile failed")))
+		}
+	})
+}
+
+func TestDoubt_sharesOneListAmongTheWritesToAName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing})
+		start(t, c)
+		settle(time.Minute)
+		lift := w.Inject(harktest.Fault{Resource: "configmaps", Code: 503})
+		api := w.clientset().CoreV1()
+		for i := range 100 {
+			_ = setData(t.Context(), api, "", "n", i) // it fails
+			settle(50 * time.Millisecond)
+		}
+		lift()
+		settle(30 * time.Second) // the longest pause
+		must(t, errorOf(hark.Get[corev1.ConfigMap](c.Cache(), keyA)))
+		if lists := w.countRequests(isSmallList); lists > 20 {
+			t.Errorf("%d lists for 100 writes", lists)
+		}
+	})
+}

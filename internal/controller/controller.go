@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/expiring"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -84,6 +85,8 @@ type Controller struct {
 	loops          loops
 	fights         fights
 	outages        outages
+	// waited has the keys whose last reconcile has waited for a read.
+	waited expiring.Map[Key, struct{}]
 
 	// stopping is Done of the context of Run. If the Elector has that context too, stopping is closed before
 	// a stop ends any term. Otherwise a term may end first, and the last status lacks its keys.

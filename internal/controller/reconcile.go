@@ -27,6 +27,8 @@ type Reconcile struct {
 	Secrets Secrets
 	// Unknown is set if the cache cannot vouch for Object. A layer returns it instead of calling the user's code.
 	Unknown *untyped.UnknownError
+	// FollowsWait is set if the key's previous reconcile has waited for a read.
+	FollowsWait bool
 	// Refusals gets the errors of the reconcile's reads.
 	Refusals Refusals
 
@@ -93,6 +95,7 @@ func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *
 	k := attempt.Item
 	r := &Reconcile{Key: k}
 	r.Attempt = withPlainKey(attempt)
+	_, r.FollowsWait = c.waited.Get(k)
 	r.source = c.primarySourceOf(k)
 	release, ok := c.holdNamespace(r.source, k)
 	if !ok {
@@ -188,6 +191,7 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	r.Attempt = withPlainKey(attempt)
 	if attempt.Outcome != workqueue.Waiting {
 		c.outages.failures.Delete(k)
+		c.waited.Delete(k)
 	}
 	if attempt.Outcome == workqueue.Parked && c.Object(k) == nil {
 		c.limitParkedAbsent(k)

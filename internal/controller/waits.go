@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
+
+	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/internal/untyped"
@@ -81,13 +84,11 @@ func (c *Controller) awaitRefusedReads(r *Reconcile, err error) error {
 		return err
 	}
 	o := workqueue.AddOptions{Author: workqueue.PerhapsSelf, Lane: r.Lane} // a reconcile that ignores a refusal must not escape its backoff
-	isDueTo := func(unknown *untyped.UnknownError) bool {
-		return errors.Is(err, unknown) || strings.Contains(err.Error(), unknown.Message) // it may be formatted with %v
-	}
 	switch {
-	case err != nil && slices.ContainsFunc(refusals, isDueTo):
+	case err != nil && isOnlyDueTo(err, refusals):
 		o = workqueue.AddOptions{Class: r.Class, Lane: r.Lane}
 		err = waitingError{err}
+		c.waited.Set(r.Key, struct{}{})
 	case r.Object == nil && r.Last == nil: // nothing would ever remove the key from a wait that does not end
 		return err
 	}
@@ -97,6 +98,29 @@ func (c *Controller) awaitRefusedReads(r *Reconcile, err error) error {
 		c.addWait(r.Key, unknown.Wait, o)
 	}
 	return err
+}
+
+var joinType = reflect.TypeOf(errors.Join(errors.ErrUnsupported))
+
+// isOnlyDueTo reports whether an error comes from refused reads alone. A real failure beside them must keep its backoff.
+func isOnlyDueTo(err error, refusals []*untyped.UnknownError) bool {
+	for cause := err; cause != nil; cause = errors.Unwrap(cause) {
+		var parts []error
+		switch several := cause.(type) { //nolint:errorlint // the loop unwraps
+		case utilerrors.Aggregate:
+			parts = several.Errors()
+		case interface{ Unwrap() []error }:
+			if reflect.TypeOf(cause) == joinType { // several %w describe one failure
+				parts = several.Unwrap()
+			}
+		}
+		if slices.ContainsFunc(parts, func(part error) bool { return !isOnlyDueTo(part, refusals) }) {
+			return false
+		}
+	}
+	return slices.ContainsFunc(refusals, func(unknown *untyped.UnknownError) bool {
+		return errors.Is(err, unknown) || strings.Contains(err.Error(), unknown.Message) // it may be formatted with %v
+	})
 }
 
 // addWait queues a key when a wait ends. The caller holds mu.

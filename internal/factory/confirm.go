@@ -4,26 +4,40 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
-// confirmations sends the small lists that end the doubts of an informer. Each write gets one try at once. The retries
-// of a namespace take turns, so a server that refuses them gets one at a time, and other namespaces do not wait.
+// confirmations sends the small lists that end the doubts of an informer. Writes that need the same list share it, and
+// it is sent once at a time. The retries of a namespace take turns, so a server that refuses them gets one at a time, and
+// other namespaces do not wait.
 type confirmations struct {
 	log *slog.Logger // with the name of the watch
 
 	mu sync.Mutex
 	// ctx is that of the informer, so the writer's context does not matter. It is nil unless the informer runs.
 	ctx context.Context
+	// pending has each list that a goroutine is sending, with the doubts that it has not taken yet.
+	pending map[listID][]*untyped.Doubt
 	// retries has the namespaces in which a list is being retried.
 	retries map[string]*retries
 	running sync.WaitGroup // grows only under mu, while ctx is set
+}
+
+// listID is equal for lists that answer the same doubts.
+type listID struct {
+	key watch.Key
+	// labels are those of a creation without a name. collection is the deletion of one, which shares its list with no other.
+	labels     string
+	collection *writes.Write
 }
 
 // retries is shared by the failed lists of one namespace.
@@ -41,58 +55,95 @@ const (
 	quietFailures = 2
 )
 
-// start calls list in the background, after a delay, until it succeeds or the doubt ends in another way.
-func (c *confirmations) start(doubt *untyped.Doubt, k watch.Key, delay time.Duration, list func(context.Context) error) {
+// start has list called in the background, after a delay, until it succeeds or the doubt ends in another way.
+func (c *confirmations) start(doubt *untyped.Doubt, id listID, delay time.Duration, list func(context.Context) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.ctx == nil {
+	ctx := c.ctx
+	if ctx == nil {
 		return
 	}
-	ctx, cancel := context.WithCancel(c.ctx)
 	c.running.Go(func() {
-		defer cancel()
-		select {
-		case <-doubt.Settled():
-		case <-ctx.Done():
+		if delay > 0 {
+			select {
+			case <-time.After(delay):
+			case <-doubt.Settled():
+			case <-ctx.Done():
+			}
 		}
-	})
-	c.running.Go(func() {
-		if sleep.For(ctx, delay) != nil {
-			return
-		}
-		err := list(ctx)
-		if err != nil {
-			doubt.Fail()
-			err = c.retry(ctx, k, err, list)
-		}
-		if err == nil {
-			doubt.Settle()
+		if isFirst := c.add(id, doubt); isFirst {
+			c.send(ctx, id, list)
 		}
 	})
 }
 
-// retry repeats a list that has failed with err. It fails only when ctx ends.
-func (c *confirmations) retry(ctx context.Context, k watch.Key, err error, list func(context.Context) error) error {
-	due := time.Now().Add(pauseAfter(1, err))
-	shared := c.join(k.Namespace)
-	defer c.leave(k.Namespace)
+// add reports whether the caller must send the list.
+func (c *confirmations) add(id listID, doubt *untyped.Doubt) (isFirst bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	doubts, isBeingSent := c.pending[id]
+	c.pending[id] = append(doubts, doubt)
+	return !isBeingSent
+}
+
+// take returns the open doubts that the next list answers: earlier ones, and those that have come since. If there are
+// none, the caller must send no further list.
+func (c *confirmations) take(id listID, earlier []*untyped.Doubt) []*untyped.Doubt {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	doubts := slices.DeleteFunc(append(earlier, c.pending[id]...), func(d *untyped.Doubt) bool { return chans.IsClosed(d.Settled()) })
+	c.pending[id] = nil
+	if len(doubts) == 0 {
+		delete(c.pending, id)
+	}
+	return doubts
+}
+
+// send lists until no doubt is left, or ctx ends.
+func (c *confirmations) send(ctx context.Context, id listID, list func(context.Context) error) {
+	var doubts []*untyped.Doubt
+	endTurn := func() {}
+	defer func() { endTurn() }()
+	failures := 0
+	for ctx.Err() == nil {
+		doubts = c.take(id, doubts)
+		if len(doubts) == 0 {
+			return
+		}
+		err := list(ctx)
+		if err == nil {
+			for _, doubt := range doubts {
+				doubt.Settle()
+			}
+			continue
+		}
+		for _, doubt := range doubts {
+			doubt.Fail()
+		}
+		failures++
+		if failures == quietFailures+1 && ctx.Err() == nil {
+			c.log.Warn("cannot read the result of a write, retrying; reads of these objects wait", "key", id.key, "reason", err)
+		}
+		due := time.Now().Add(pauseAfter(failures, err))
+		if failures == 1 {
+			endTurn = c.awaitTurn(ctx, id.key.Namespace)
+		}
+		_ = sleep.For(ctx, time.Until(due)) // the loop checks ctx
+	}
+}
+
+// awaitTurn blocks until no other list of a namespace is being retried, or ctx ends.
+func (c *confirmations) awaitTurn(ctx context.Context, namespace string) (end func()) {
+	shared := c.join(namespace)
 	select {
 	case shared.turn <- struct{}{}:
-		defer func() { <-shared.turn }()
+		return func() {
+			<-shared.turn
+			c.leave(namespace)
+		}
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return func() { c.leave(namespace) }
 	}
-	for failures := 2; sleep.For(ctx, time.Until(due)) == nil; failures++ {
-		err = list(ctx)
-		if err == nil {
-			return nil
-		}
-		if failures == quietFailures+1 && ctx.Err() == nil {
-			c.log.Warn("cannot read the result of a write, retrying; reads of these objects wait", "key", k, "reason", err)
-		}
-		due = time.Now().Add(pauseAfter(failures, err))
-	}
-	return context.Cause(ctx)
 }
 
 // pauseAfter returns the pause that the server has asked for, or else that of the backoff.

@@ -61,6 +61,7 @@ func newInformer(f *Factory, id identity) *Informer {
 		indexUsers:    map[string]int{},
 	}
 	i.confirmations.log = f.log.With("watch", i.Source.Name())
+	i.confirmations.pending = map[listID][]*untyped.Doubt{}
 	i.confirmations.retries = map[string]*retries{}
 	logStatus := func() { chans.TrySignal(i.statusChanged) }
 	var scope *untyped.Scope
@@ -223,7 +224,9 @@ func (i *Informer) withWait(namespace string, err error) error {
 // repeated when the answer is known. Other readers have nobody who would repeat them.
 var (
 	ReconcilePatience = untyped.Patience{ForWatch: 200 * time.Millisecond, ForRequest: time.Second, IsWorker: true}
-	ProgramPatience   = untyped.Patience{ForWatch: 5 * time.Second, ForRequest: 5 * time.Second}
+	// RepeatPatience is for the reconcile after that. Otherwise one that reads its own write would never get past the read.
+	RepeatPatience  = untyped.Patience{ForWatch: 5 * time.Second, ForRequest: 5 * time.Second, IsWorker: true}
+	ProgramPatience = untyped.Patience{ForWatch: 5 * time.Second, ForRequest: 5 * time.Second}
 )
 
 // AwaitKnown is that of untyped.Informer, with an error that also wraps ErrNotSynced. It ignores a read of objects that

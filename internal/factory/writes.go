@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"time"
 
+	"k8s.io/apimachinery/pkg/labels"
+
 	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/internal/writes"
@@ -182,7 +184,15 @@ func (s subscriber) askServer(w *writes.Write, described untyped.Write, delay ti
 	for _, item := range w.Items {
 		deleted = append(deleted, item.Key().Clone())
 	}
-	s.confirmations.start(doubt, k, delay, func(ctx context.Context) error {
+	id := listID{key: k}
+	switch {
+	case k.Name != "":
+	case created != nil:
+		id.labels = labels.Set(created.Labels).String()
+	default:
+		id.collection = w
+	}
+	s.confirmations.start(doubt, id, delay, func(ctx context.Context) error {
 		if k.Name == "" && created != nil {
 			return s.Source.ReadCreated(ctx, s.Informer.Informer, k.Namespace, created.Labels)
 		}

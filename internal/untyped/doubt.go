@@ -217,5 +217,9 @@ func (d *Doubt) Settle() {
 // Settled is closed when the doubt has ended.
 func (d *Doubt) Settled() <-chan struct{} { return d.settled }
 
-// Fail says that the doubt will not end soon, so that no reconcile blocks its worker for it. Call it at most once.
-func (d *Doubt) Fail() { close(d.failed) }
+// Fail says that the doubt will not end soon, so that no reconcile blocks its worker for it. Calls must not overlap.
+func (d *Doubt) Fail() {
+	if !chans.IsClosed(d.failed) {
+		close(d.failed)
+	}
+}

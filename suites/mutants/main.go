@@ -25,7 +25,7 @@ import (
 )
 
 // minSimulated is the percentage of the table that the simulations must catch alone. CONTRIBUTING.md states it too.
-const minSimulated = 60
+const minSimulated = 75
 
 func main() {
 	flag.Parse()

@@ -68,7 +68,7 @@ func TestRequeueAfter_isExactAndNoHotLoop(t *testing.T) {
 			w.set(pods, "a")
 			time.Sleep(50*after - 1)
 			w.expectRuns(50)
-			time.Sleep(1)
+			time.Sleep(time.Nanosecond)
 			w.expectRuns(51)
 			if len(w.loops) != 0 {
 				t.Errorf("loops %+v; want none", w.loops)

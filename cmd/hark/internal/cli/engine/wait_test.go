@@ -81,7 +81,7 @@ func TestBarrier_honoursRetryAfter(t *testing.T) {
 		f.change("a", setData)
 		time.Sleep(6*time.Second - 1)
 		f.expectRuns(1)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		f.expectRuns(2)
 		f.expectWaiting(0)
 		if len(f.problems) != 0 {
