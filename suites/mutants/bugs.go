@@ -71,7 +71,7 @@ var bugs = []bug{
 	{"first-user-stops-informer", factory + "informer.go", "i.users > 0", never},
 
 	// Optional kinds.
-	{"returning-kind-wakes-nothing", "internal/untyped/sink.go", "observed || wasUnavailable", "observed || !BUG && wasUnavailable"},
+	{"returning-kind-wakes-nothing", "internal/untyped/sink.go", "observed || wasUnavailable", "observed && !wasUnavailable || !BUG && wasUnavailable"},
 
 	// Own writes.
 	{"write-not-shown", factory + "writes.go", "s.Observe(s.Source.ApplyView(w.Object))", omit},
@@ -81,7 +81,7 @@ var bugs = []bug{
 	{"own-write-wakes", "internal/authorship/authorship.go", "cause.Merged > 0", always},
 	{"doubt-not-added", factory + "writes.go", "if !isHandled {", "if !BUG && !isHandled {"},
 	{"known-version-not-awaited", factory + "writes.go", "case isSelected:\n\t\ts.AddDoubt(described)", "case isSelected && BUG:\nRIGHT"},
-	{"small-list-not-retried", factory + "confirm.go", "err = c.retry(ctx, k, err, list)", omit},
+	{"small-list-not-retried", factory + "confirm.go", "failures++", "if BUG {\nc.awaitTurn(ctx, id.key.Namespace)\n}\nfailures++"},
 	{"retry-after-ignored", factory + "confirm.go", "refusal.RetryAfter > 0", never},
 	{"doubt-stops-all-keys", untyped + "doubt.go", "written.Name == r.Key.Name", always},
 
@@ -89,7 +89,7 @@ var bugs = []bug{
 	{"waiting-counts-as-try", core + "waits.go", "err = waitingError{err}", omit},
 	{"end-of-wait-lost", core + "waits.go", "c.endWait(group)", omit},
 	{"stale-ignored", "internal/reflector/stale.go", "l.r.setStale(true)", omit},
-	{"allow-stale-ignored", untyped + "known.go", "if i.options.AllowStale {", "if !BUG && i.options.AllowStale {"},
+	{"allow-stale-ignored", factory + "informer.go", "AllowStale: id.options.AllowStale,", "AllowStale: !BUG && id.options.AllowStale,"},
 	{"restore-not-reported", untyped + "sink.go", "restores.Report()", omit},
 	{"tombstone-outlives-restore", untyped + "internal/store/overlay.go", "(isListed || t.version > version)", never},
 
