@@ -254,7 +254,11 @@ func (f *fleet) terminate(m *member) (released bool) {
 		return true
 	}
 	said, _ := os.ReadFile(m.logs.Name())
-	_, why, found := strings.Cut(string(said[m.said:]), "could not be released")
+	output := string(said[m.said:])
+	if strings.Contains(output, "ended before it had listed") { // it had just been launched, and held no Lease
+		return true
+	}
+	_, why, found := strings.Cut(output, "could not be released")
 	if !found {
 		f.t.Errorf("%s after TERM: %v", m.name, err)
 	}
