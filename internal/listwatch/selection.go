@@ -142,7 +142,8 @@ func (s *Source) SelectsByMetadata(object *watch.Object) (selected, certain bool
 // Selects reports whether the Source selects an object. certain is false if the object lacks a field
 // of the field selector: only the server knows its value then.
 func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
-	if selected, certain = s.SelectsByMetadata(object); certain {
+	selected, certain = s.SelectsByMetadata(object)
+	if certain {
 		return selected, true
 	}
 	terms := s.termsFor((*wire.Object)(object))
