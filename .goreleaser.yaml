@@ -16,7 +16,7 @@ builds:
     goos: [linux, darwin, windows]
     goarch: [amd64, arm64]
     flags: [-trimpath, -tags=grpcnotrace] # the Makefile explains the tag
-    ldflags: ["-s -w -X github.com/gocampus/hark/cmd/hark/internal/cli.released=v{{ .Version }}"]
+    ldflags: ["-s -w -X github.com/gocampus/hark/cmd/hark/internal/root.released=v{{ .Version }}"]
     mod_timestamp: "{{ .CommitTimestamp }}"
   - <<: *build
     id: hark-apiserver

@@ -32,8 +32,8 @@ recipes: ## build modules outside the clone by the commands in the READMEs and d
 	$(GO) test -vet=off -count=1 -timeout 30m ./suites/repository -run TestRecipes -recipes
 
 test-rest: ## the tests of the other modules that need no real server or browser
-	$(GO) test ./controllerruntime/... ./cmd/hark-apiserver/... ./test/bench/... ./test/cast ./test/compare
-	$(GO) test -short ./test/cluster/...
+	$(GO) test ./controllerruntime/... ./cmd/hark-apiserver/... ./e2e/bench/... ./e2e/cast ./e2e/compare
+	$(GO) test -short ./e2e/cluster/...
 
 race: ## make test and controllerruntime under the race detector
 	$(GO) test -vet=off -race -timeout 30m $(PACKAGES) ./controllerruntime/...
@@ -79,7 +79,7 @@ simulate: ## whole controllers with random features, histories and faults: SEEDS
 
 .PHONY: parity
 parity: ## ordinary reconcilers on Hark and on controller-runtime: time, requests, bytes, warnings; RUN=drain runs some, V=1 prints all rows
-	$(GO) test -vet=off -c -o bin/parity.test ./test/parity
+	$(GO) test -vet=off -c -o bin/parity.test ./e2e/parity
 	@GOGC=400 bin/parity.test -test.timeout 10m -test.run '/$(RUN)' $(if $(V),-v)
 
 .PHONY: mutants
@@ -93,13 +93,13 @@ soak: ## informers under random faults of the protocol, for SOAK (default 10m); 
 
 .PHONY: checkers
 checkers: ## random changes and faults on a real control plane, for DURATION (default 5m) each; RUN=History|Soak|Shards, SEED=42
-	cd test/checkers && HARK_SEED=$(SEED) $(GO) test -count=1 -v -timeout 0 -run '$(RUN)' . -args -duration $(DURATION)
+	cd e2e/checkers && HARK_SEED=$(SEED) $(GO) test -count=1 -v -timeout 0 -run '$(RUN)' . -args -duration $(DURATION)
 
-cluster: ## tests of test/cluster: a real control plane, built when it is first needed
-	cd test/cluster && $(GO) test -count=1 -timeout 60m ./...
+cluster: ## tests of e2e/cluster: a real control plane, built when it is first needed
+	cd e2e/cluster && $(GO) test -count=1 -timeout 60m ./...
 
 conformance: ## harktest and hark-apiserver against a real control plane, which is built when it is first needed
-	cd test/conformance && $(GO) test -count=1 -timeout 60m ./...
+	cd e2e/conformance && $(GO) test -count=1 -timeout 60m ./...
 
 compat: ## Hark beside client-go, with old servers and proxies, which it installs; RUN=Real/steady/nginx runs some
 	GO="$(GO)" RUN="$(RUN)" suites/compat/run.sh
@@ -108,10 +108,10 @@ compat-quick: ## the same with one old server and no proxy
 	GO="$(GO)" RUN="$(RUN)" suites/compat/run.sh quick
 
 browser: ## tests of the dashboard's page; they need Chromium, and npm for axe-core
-	cd test/browser && $(GO) test -count=1 -timeout 20m ./...
+	cd e2e/browser && $(GO) test -count=1 -timeout 20m ./...
 
 compare: ## the Go tests of the checkout DIR on hark-apiserver and on a real server; prints those that differ. Optional: PKG, ASSETS
-	@$(GO) build -o bin/compare ./test/compare
+	@$(GO) build -o bin/compare ./e2e/compare
 	@exec bin/compare -dir "$(DIR)" -assets "$(ASSETS)" $(or $(PKG),./...)
 
 .PHONY: controller-runtime-tests
@@ -120,32 +120,32 @@ controller-runtime-tests: ## controller-runtime's own quick tests on hark-apiser
 
 .PHONY: cache-suite
 cache-suite: ## controller-runtime's cache tests with harkcache.New, on a real control plane
-	GO="$(GO)" KUBEBUILDER_ASSETS="$$(cd test/cluster && $(GO) run ./cmd/hark-cluster build)" controllerruntime/upstream.sh
+	GO="$(GO)" KUBEBUILDER_ASSETS="$$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)" controllerruntime/upstream.sh
 
 bench: ## Hark and client-go side by side, in 45 minutes; writes docs/perf.md and the READMEs; ROWS='queue|order' for some groups
-	cd test/bench && $(GO) run . -real -rows '$(ROWS)' -doc ../../docs/perf.md
+	cd e2e/bench && $(GO) run . -real -rows '$(ROWS)' -doc ../../docs/perf.md
 	$(MAKE) bench-readme
 
 .PHONY: bench-readme
 bench-readme: ## the table and the picture of the READMEs, from the rows in docs/perf.md
-	cd test/bench && $(GO) run . readme ../..
+	cd e2e/bench && $(GO) run . readme ../..
 
 bench-quick: ## the same in a few minutes, printed alone
-	cd test/bench && $(GO) run . -quick
+	cd e2e/bench && $(GO) run . -quick
 
 bench-replicas: ## several processes for one controller; writes docs/scale.md
-	cd test/bench && $(GO) run ./replicas -doc ../../docs/scale.md
+	cd e2e/bench && $(GO) run ./replicas -doc ../../docs/scale.md
 
 .PHONY: bench-apiserver
 bench-apiserver: ## the start of hark-apiserver beside the real programs: time and memory; needs Linux
-	cd test/conformance && $(GO) test -run '^$$' -bench Start -benchtime 10x -timeout 60m .
+	cd e2e/conformance && $(GO) test -run '^$$' -bench Start -benchtime 10x -timeout 60m .
 
 bench-go: ## benchmarks of speed and memory, package by package
 	$(GO) test -run '^$$' -bench . -benchmem $(PACKAGES)
 
 images: ## the images in the README, from the real program; needs kubectl and Chromium
-	cd test/browser && $(GO) test -count=1 -run UnderLoad -pictures ../../docs/images
-	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark ./cmd/hark-apiserver && PATH=$$bin:$$PATH $(GO) run ./test/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
+	cd e2e/browser && $(GO) test -count=1 -run UnderLoad -pictures ../../docs/images
+	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark ./cmd/hark-apiserver && PATH=$$bin:$$PATH $(GO) run ./e2e/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
 
 build: ## bin/hark, bin/kubectl-hark and bin/hark-apiserver
 	$(GO) build $(BUILD) -o bin/ ./cmd/hark ./cmd/hark-apiserver

@@ -11,14 +11,13 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/decoded"
-	"github.com/gocampus/hark/internal/factory"
-	"github.com/gocampus/hark/internal/reads"
-	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/decoded"
+	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -51,7 +50,7 @@ type Cache struct {
 	// Set only in a reconcile.
 	secrets  *controller.Secrets
 	refusals *controller.Refusals
-	patience *untyped.Patience
+	patience *informer.Patience
 	key      *Key
 	run      reads.Run
 	ctx      context.Context // for reads that block
@@ -174,7 +173,7 @@ func (c *Cache) OfKind(gvk schema.GroupVersionKind) *Cache {
 func (c *Cache) forHandlers() *Cache { return &Cache{stores: c.stores, isForHandlers: true} }
 
 // awaitKnown returns an error if an informer of a kind cannot answer a read. It may block for a moment.
-func (c *Cache) awaitKnown(k *cachedKind, read untyped.Read) error {
+func (c *Cache) awaitKnown(k *cachedKind, read informer.Read) error {
 	if c.isForHandlers {
 		return nil
 	}
@@ -306,7 +305,7 @@ func getObject[T any](c *Cache, k Key) (*T, error) {
 	}
 	k = kind.normalizeKey(k)
 	record := kind.reads.RecordGet(c.run, k)
-	if err := c.awaitKnown(kind, untyped.Read{Key: k}); err != nil {
+	if err := c.awaitKnown(kind, informer.Read{Key: k}); err != nil {
 		return nil, err
 	}
 	raw, err := kind.newestObject(k)

@@ -12,10 +12,10 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/decoded"
-	"github.com/gocampus/hark/internal/factory"
-	"github.com/gocampus/hark/internal/reads"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/decoded"
+	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -54,7 +54,7 @@ func listObjects[T any](c *Cache, options []ListOption) ([]*T, error) {
 		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, err)
 	}
 	defer end()
-	if err := c.awaitKnown(kind, untyped.Read{Key: Key{Namespace: q.Namespace}, Matches: q.MatchesMetadata}); err != nil {
+	if err := c.awaitKnown(kind, informer.Read{Key: Key{Namespace: q.Namespace}, Matches: q.MatchesMetadata}); err != nil {
 		return nil, err
 	}
 	found := q.run()

@@ -8,9 +8,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/factory"
-	"github.com/gocampus/hark/internal/reads"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -65,7 +65,7 @@ func (r *untypedController) connectReads(k *cachedKind, own [][]*factory.Informe
 // mapReaders returns the mapping of an object to the keys that have read it. An event must pass the filters of one
 // Watch. A kind that is only owned on demand has none.
 func (r *untypedController) mapReaders(k *cachedKind, watches []Watch) controller.MapFunc {
-	return func(kind *kube.Kind, e untyped.Event) ([]controller.Key, error) {
+	return func(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
 		if e.Cause == watch.CauseInitial { // it is no change
 			return nil, nil
 		}

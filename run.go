@@ -11,14 +11,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gocampus/hark/internal/authorship"
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/factory"
-	"github.com/gocampus/hark/internal/finalizer"
-	"github.com/gocampus/hark/internal/listwatch"
-	"github.com/gocampus/hark/internal/reads"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/controller/authorship"
+	"github.com/gocampus/hark/internal/controller/finalizer"
+	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -309,7 +309,7 @@ func (r *untypedController) enqueue(k Key, o workqueue.AddOptions) error {
 // authorOf is controller.Options.AuthorOf. The finalizer's work never waits for a backoff.
 func (r *untypedController) authorOf(k controller.Key, cause observe.Cause) (author workqueue.Author, isDecided bool) {
 	isOfTheKey := r.finalizer != nil && cause.Key == k.Key && cause.Kind.String() == k.Resource
-	if isOfTheKey && r.finalizer.Needs(untyped.Event{Type: cause.Type, Key: cause.Key, Old: cause.Old, New: cause.New}) {
+	if isOfTheKey && r.finalizer.Needs(informer.Event{Type: cause.Type, Key: cause.Key, Old: cause.Old, New: cause.New}) {
 		return workqueue.Other, true
 	}
 	return r.authorship.AuthorOf(k, cause)

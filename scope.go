@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/factory"
-	"github.com/gocampus/hark/internal/scope"
+	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/informer/scope"
 )
 
 // ruleOf returns the rule for the namespaces of the Watches that name none.

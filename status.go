@@ -7,7 +7,7 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"

@@ -12,12 +12,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/decoded"
-	"github.com/gocampus/hark/internal/factory"
-	"github.com/gocampus/hark/internal/listwatch"
-	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/internal/view"
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/decoded"
+	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/view"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -63,7 +63,7 @@ func (w Watch) Optional() Watch {
 type mapFunc func(*Cache, kube.Kind, *watch.Object) ([]Key, error)
 
 // filterFunc reports whether an event leads to reconciles.
-type filterFunc func(*decoded.Cache, *kube.Kind, untyped.Event) bool
+type filterFunc func(*decoded.Cache, *kube.Kind, informer.Event) bool
 
 // combineFilters returns a filter that passes an update if all functions do, or nil if there are
 // none. Objects that cannot be decoded pass.
@@ -71,7 +71,7 @@ func combineFilters[T any](filters ...func(old, new *T) bool) filterFunc {
 	if len(filters) == 0 {
 		return nil
 	}
-	return func(decodes *decoded.Cache, kind *kube.Kind, e untyped.Event) bool {
+	return func(decodes *decoded.Cache, kind *kube.Kind, e informer.Event) bool {
 		if !mayBeFiltered(e) {
 			return true
 		}
@@ -87,13 +87,13 @@ func combineFilters[T any](filters ...func(old, new *T) bool) filterFunc {
 }
 
 // mayBeFiltered reports whether an event is an update, and neither a resync nor the start of a deletion.
-func mayBeFiltered(e untyped.Event) bool {
+func mayBeFiltered(e informer.Event) bool {
 	isUpdate := e.Type == watch.EventModified && e.Cause != watch.CauseResync
 	return isUpdate && e.New.Deleting() == e.Old.Deleting()
 }
 
 // keepsView reports whether an event is an update that the readers of a view cannot see.
-func keepsView(e untyped.Event) bool { return mayBeFiltered(e) && factory.KeepsView(e) }
+func keepsView(e informer.Event) bool { return mayBeFiltered(e) && factory.KeepsView(e) }
 
 // sourceOptions returns the options of its informers: one for each namespace.
 func (w *Watch) sourceOptions() (all []kube.SourceOptions) {
@@ -154,7 +154,7 @@ func (r *untypedController) connectKind(k *cachedKind) error {
 }
 
 func (r *untypedController) connectFinalizer(kind kube.Kind, primary *factory.Informer) error {
-	return r.finalizer.AddSource(primary.Source, func(o kube.SourceOptions) (*listwatch.Source, *untyped.Informer) {
+	return r.finalizer.AddSource(primary.Source, func(o kube.SourceOptions) (*listwatch.Source, *informer.Informer) {
 		shared := r.cache.acquire(r.factory, kind, o, primary.Rule())
 		return shared.Source, shared.Informer
 	})
@@ -177,7 +177,7 @@ func (c *Cache) disconnect() {
 }
 
 // passesFilter asks the filter of a Watch. An event passes a filter that panics.
-func (r *untypedController) passesFilter(w Watch, kind *kube.Kind, e untyped.Event) bool {
+func (r *untypedController) passesFilter(w Watch, kind *kube.Kind, e informer.Event) bool {
 	if w.filter == nil {
 		return true
 	}
@@ -195,7 +195,7 @@ func (r *untypedController) passesFilter(w Watch, kind *kube.Kind, e untyped.Eve
 // mapPrimary returns the mapping of the controller's own objects to their keys.
 func (r *untypedController) mapPrimary(w Watch) controller.MapFunc {
 	resource := r.cache.kinds[0].kind.String()
-	return func(kind *kube.Kind, e untyped.Event) ([]controller.Key, error) {
+	return func(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
 		passes := !keepsView(e) && r.passesFilter(w, kind, e)
 		if !passes && r.finalizer != nil {
 			passes = r.finalizer.Needs(e)
@@ -213,7 +213,7 @@ func (r *untypedController) mapRelated(k *cachedKind, w Watch, only []*factory.I
 		return nil
 	}
 	cache := r.cache.forHandlers()
-	return func(kind *kube.Kind, e untyped.Event) ([]controller.Key, error) {
+	return func(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
 		if keepsItsKeys(w, e, only) || !r.passesFilter(w, kind, e) {
 			return nil, nil
 		}
@@ -235,7 +235,7 @@ func (r *untypedController) mapRelated(k *cachedKind, w Watch, only []*factory.I
 }
 
 // keepsItsKeys reports whether an update changes neither a view, nor the keys that the Watch maps its object to.
-func keepsItsKeys(w Watch, e untyped.Event, only []*factory.Informer) bool {
+func keepsItsKeys(w Watch, e informer.Event, only []*factory.Informer) bool {
 	if !keepsView(e) || isSelected(e.Old, only) != isSelected(e.New, only) {
 		return false
 	}

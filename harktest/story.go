@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/harktest/internal/service"
-	"github.com/gocampus/hark/internal/story"
+	"github.com/gocampus/hark/internal/testserver/story"
 )
 
 // StoryOptions configures the simulated cluster. The zero value works. Numbers and

@@ -13,12 +13,12 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/copies"
-	"github.com/gocampus/hark/internal/factory"
-	"github.com/gocampus/hark/internal/listwatch"
-	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/internal/view"
-	"github.com/gocampus/hark/internal/wire"
+	untyped "github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/copies"
+	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/view"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gocampus/hark/internal/factory"
-	"github.com/gocampus/hark/internal/untyped"
+	untyped "github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/kube"
 )
 

@@ -15,9 +15,9 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/flowcontrol"
 
-	"github.com/gocampus/hark/internal/connection"
-	"github.com/gocampus/hark/internal/restore"
-	"github.com/gocampus/hark/internal/writes"
+	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/informer/restore"
+	"github.com/gocampus/hark/internal/informer/writes"
 )
 
 // Options of a Client. The zero value is ready to use.

@@ -9,7 +9,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/gocampus/hark/internal/renew"
+	"github.com/gocampus/hark/internal/client/renew"
 )
 
 // ConfigOptions select a configuration. The zero value follows kubectl's rules: $KUBECONFIG,

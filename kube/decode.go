@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"github.com/gocampus/hark/internal/view"
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/informer/view"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -21,7 +21,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/restmapper"
 
-	"github.com/gocampus/hark/internal/connection"
+	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/kube/internal/bounded"
 	"github.com/gocampus/hark/watch"
 )

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/gocampus/hark/internal/view"
+	"github.com/gocampus/hark/internal/informer/view"
 )
 
 // SourceOptions select the objects that an informer reads. The zero value selects all objects of the

@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/json"
 
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/informer/wire"
 )
 
 // protobufDecoder is implemented by the generated API types.

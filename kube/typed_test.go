@@ -16,7 +16,7 @@ import (
 	apiruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/watch"
 )
 

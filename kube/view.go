@@ -1,6 +1,6 @@
 package kube
 
-import "github.com/gocampus/hark/internal/view"
+import "github.com/gocampus/hark/internal/informer/view"
 
 // View makes a struct a view of the kind whose Go type is K. Embed it, and declare the fields that you need, by the
 // JSON names of the kind:

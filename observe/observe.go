@@ -143,7 +143,7 @@ type Cause struct {
 	Kind *kube.Kind
 	Key  watch.Key
 	Type watch.EventType
-	// Old and New are those of untyped.Event. Both are nil while too many changes wait.
+	// Old and New are those of informer.Event. Both are nil while too many changes wait.
 	Old, New *watch.Object
 }
 

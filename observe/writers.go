@@ -6,7 +6,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/gocampus/hark/internal/diff"
+	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )

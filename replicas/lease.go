@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gocampus/hark/internal/listwatch"
-	"github.com/gocampus/hark/internal/reflector"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/replicas/internal/lease"
 )
 
@@ -61,13 +61,13 @@ func newLeaseClient(client *kube.Client, namespace string) (*leaseClient, error)
 }
 
 // newInformer returns an informer for one Lease.
-func (c *leaseClient) newInformer(name string) *untyped.Informer {
-	return untyped.New(listwatch.NewUnlimited(c.client, leaseKind, kube.SourceOptions{
+func (c *leaseClient) newInformer(name string) *informer.Informer {
+	return informer.New(listwatch.NewUnlimited(c.client, leaseKind, kube.SourceOptions{
 		Namespace:     c.namespace,
 		FieldSelector: "metadata.name=" + name,
 	}),
 
-		untyped.Options{Reflector: reflector.Options{NoStreaming: true}}) // without permission each try is one request
+		informer.Options{Reflector: reflector.Options{NoStreaming: true}}) // without permission each try is one request
 }
 
 // do sends a request for a Lease. It returns the resulting Lease, or nil if the

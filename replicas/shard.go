@@ -13,7 +13,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/replicas/internal/lease"
 	"github.com/gocampus/hark/watch"
 )
@@ -103,7 +103,7 @@ func (s *shard) String() string { return s.options.Namespace + "/" + s.name }
 // a hand-over quick. If it fails, the machine reads the Lease every RetryPeriod.
 func (s *shard) watchLease(ctx context.Context) {
 	i := s.client.newInformer(s.name)
-	_, err := i.Handle(func(e untyped.Event) {
+	_, err := i.Handle(func(e informer.Event) {
 		object, err := kube.As[coordinationv1.Lease](e.Object())
 		if err != nil {
 			return // requests for the Lease fail, too, and say why
@@ -114,7 +114,7 @@ func (s *shard) watchLease(ctx context.Context) {
 			s.machine.HandleWatchEvent(now, record)
 			s.setBaseLease(object)
 		})
-	}, untyped.HandlerOptions{})
+	}, informer.HandlerOptions{})
 	if err == nil {
 		_ = i.Run(ctx) // ends only with ctx
 	}

@@ -39,7 +39,7 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: ~/.cache/hark/cluster
-          key: cluster-${{ runner.os }}-${{ matrix.stage }}-${{ hashFiles('test/cluster/recipe/**', 'test/cluster/recipe.go') }}
+          key: cluster-${{ runner.os }}-${{ matrix.stage }}-${{ hashFiles('e2e/cluster/recipe/**', 'e2e/cluster/recipe.go') }}
       - run: .ci/run ${{ matrix.stage }}
         env:
           VULN: required

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/gocampus/hark/internal/console"
+	"github.com/gocampus/hark/internal/program/console"
 )
 
 const tryHelp = "hark-apiserver --help"

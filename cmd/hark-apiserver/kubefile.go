@@ -8,7 +8,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/gocampus/hark/internal/atomicfile"
+	"github.com/gocampus/hark/internal/program/atomicfile"
 )
 
 // ownContext is the context in all kubeconfig files that this program writes.

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/gocampus/hark/cmd/hark-apiserver/internal/server"
-	"github.com/gocampus/hark/internal/console"
+	"github.com/gocampus/hark/internal/program/console"
 )
 
 // standardInput is the file name for standard input.

@@ -16,7 +16,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/cmd/hark-apiserver/internal/binaries"
-	"github.com/gocampus/hark/internal/console"
+	"github.com/gocampus/hark/internal/program/console"
 )
 
 // The exit codes.

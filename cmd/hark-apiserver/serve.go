@@ -16,7 +16,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/gocampus/hark/cmd/hark-apiserver/internal/server"
-	"github.com/gocampus/hark/internal/console"
+	"github.com/gocampus/hark/internal/program/console"
 )
 
 // apiServerSchema names the format of apiserver -o json.

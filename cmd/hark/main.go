@@ -6,13 +6,13 @@ import (
 	"context"
 	"os"
 
-	"github.com/gocampus/hark/cmd/hark/internal/cli"
-	"github.com/gocampus/hark/cmd/hark/internal/cli/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/root"
 )
 
 func main() {
 	ctx, stop := cmdutil.Interruptible(context.Background())
-	code := cli.Main(ctx, cmdutil.Process{
+	code := root.Main(ctx, cmdutil.Process{
 		Args: os.Args, In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv,
 	})
 	stop()

@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/json"
 
-	"github.com/gocampus/hark/internal/flat"
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/informer/flat"
+	"github.com/gocampus/hark/internal/informer/wire"
 )
 
 // A custom type is a Go type from outside k8s.io/api. Its handles have the flat form of the decoded object,

@@ -22,7 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/informer/wire"
 )
 
 // Options of an Informer. The zero value is ready to use.

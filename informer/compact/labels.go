@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/selection"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/informer/wire"
 )
 
 // These bound the indexes that reads add. See docs/decisions/0028-selectors-use-indexes.md.

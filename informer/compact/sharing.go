@@ -3,7 +3,7 @@ package compact
 import (
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/gocampus/hark/internal/flat"
+	"github.com/gocampus/hark/internal/informer/flat"
 )
 
 // A transform may let objects share memory, as by interning. client-go's store then has that memory once,

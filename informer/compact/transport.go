@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/informer/wire"
 )
 
 // Transport returns a RoundTripper that sends all requests through next, unchanged. An Informer with

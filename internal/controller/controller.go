@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/expiring"
+	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -61,7 +61,7 @@ type Options struct {
 	MaxTries   int
 	// DrainTimeout limits the work after the context of Run has ended.
 	DrainTimeout time.Duration
-	// MaxPending is that of untyped.HandlerOptions.
+	// MaxPending is that of informer.HandlerOptions.
 	MaxPending int
 	// Replicas says which keys this process works on; nil means all.
 	Replicas *replicas.Elector

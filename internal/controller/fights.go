@@ -7,8 +7,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/gocampus/hark/internal/diff"
-	"github.com/gocampus/hark/internal/expiring"
+	"github.com/gocampus/hark/internal/controller/expiring"
+	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"

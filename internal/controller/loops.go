@@ -1,7 +1,7 @@
 package controller
 
 import (
-	"github.com/gocampus/hark/internal/expiring"
+	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/observe"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -112,7 +112,7 @@ func (o *observers) filtered(k watch.Key) {
 }
 
 // CauseOf returns the cause for an event.
-func CauseOf(kind *kube.Kind, e untyped.Event) observe.Cause {
+func CauseOf(kind *kube.Kind, e informer.Event) observe.Cause {
 	return observe.Cause{
 		Reason: observe.Reason(e.Cause.String()), Received: e.Received, Queued: time.Now(), Merged: e.Merged,
 		Kind: kind, Key: e.Key, Type: e.Type, Old: e.Old, New: e.New,

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -75,7 +75,7 @@ func (c *Controller) EnqueueAll() {
 // overflowHandler returns the OnOverflow of an informer's handler. If an optional kind has come or gone, the round
 // begins at once: after the first of its watches has noticed that, and after the last. The informer's own pauses bound
 // these rounds.
-func (c *Controller) overflowHandler(i *untyped.Informer) func() {
+func (c *Controller) overflowHandler(i *informer.Informer) func() {
 	before := i.Availability()
 	return func() {
 		now := i.Availability()

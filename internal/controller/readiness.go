@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
@@ -63,7 +63,7 @@ func (c *Controller) listAll(ctx context.Context) <-chan struct{} {
 }
 
 // listForTerm makes one informer list. If further requests for a list may follow, they share it.
-func (c *Controller) listForTerm(ctx context.Context, i *untyped.Informer) error {
+func (c *Controller) listForTerm(ctx context.Context, i *informer.Informer) error {
 	if len(c.terms) > 1 || i.FollowsShards() {
 		return i.RefreshTogether(ctx)
 	}
@@ -71,7 +71,7 @@ func (c *Controller) listForTerm(ctx context.Context, i *untyped.Informer) error
 }
 
 // refresh makes the informers of some sources list, and waits for all.
-func refresh(ctx context.Context, sources []*Source, list func(context.Context, *untyped.Informer) error) error {
+func refresh(ctx context.Context, sources []*Source, list func(context.Context, *informer.Informer) error) error {
 	errs := make([]error, len(sources))
 	var lists sync.WaitGroup
 	for i, s := range sources {
@@ -85,7 +85,7 @@ func refresh(ctx context.Context, sources []*Source, list func(context.Context, 
 func (c *Controller) startRefresh(ctx context.Context, sources []*Source) <-chan struct{} {
 	listed := make(chan struct{})
 	c.background.Go(func() {
-		listNow := func(ctx context.Context, i *untyped.Informer) error { return i.Refresh(ctx) }
+		listNow := func(ctx context.Context, i *informer.Informer) error { return i.Refresh(ctx) }
 		if refresh(ctx, sources, listNow) == nil {
 			close(listed)
 		}

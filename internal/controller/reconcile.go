@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/outcome"
-	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -26,7 +26,7 @@ type Reconcile struct {
 	// Secrets has the Secrets that the reconcile has read. Observers do not get their values.
 	Secrets Secrets
 	// Unknown is set if the cache cannot vouch for Object. A layer returns it instead of calling the user's code.
-	Unknown *untyped.UnknownError
+	Unknown *informer.UnknownError
 	// FollowsWait is set if the key's previous reconcile has waited for a read.
 	FollowsWait bool
 	// Refusals gets the errors of the reconcile's reads.
@@ -115,7 +115,7 @@ func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *
 
 	if s := r.source; s != nil {
 		r.Kind = new(s.Selection.Kind())
-		r.Unknown = s.Informer.CheckKnown(untyped.Read{Key: k.Key})
+		r.Unknown = s.Informer.CheckKnown(informer.Read{Key: k.Key})
 		r.Object, _ = s.Informer.Store().Get(k.Key)
 	}
 	if r.Object == nil {

@@ -5,14 +5,14 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/gocampus/hark/internal/scope"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/scope"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
 
-// The informers of a controller may have a scope, which is the same for all: see untyped.NewScoped. A key needs its
+// The informers of a controller may have a scope, which is the same for all: see informer.NewScoped. A key needs its
 // namespace in its primary source, and in all sources that are not primary. A reconcile holds it there. A key that is
 // due without its namespace becomes idle, because all keys of a part are queued when it is complete.
 
@@ -28,11 +28,11 @@ type ScopeListener interface {
 func (c *Controller) ListenToScope(l ScopeListener) { c.scopeListeners = append(c.scopeListeners, l) }
 
 // neededInformers returns the informers with a scope that the keys of a primary source need.
-func (c *Controller) neededInformers(primary *Source) []*untyped.Informer {
+func (c *Controller) neededInformers(primary *Source) []*informer.Informer {
 	if !primary.Informer.Scoped() {
 		return nil
 	}
-	needed := []*untyped.Informer{primary.Informer}
+	needed := []*informer.Informer{primary.Informer}
 	for _, s := range c.allSources() {
 		if !s.Primary && s.Informer.Scoped() && !slices.Contains(needed, s.Informer) {
 			needed = append(needed, s.Informer)
@@ -99,7 +99,7 @@ func (c *Controller) serialsOfParts() map[partID]uint64 {
 	return serials
 }
 
-func sumOfSerials(informers []*untyped.Informer, part string) (sum uint64) {
+func sumOfSerials(informers []*informer.Informer, part string) (sum uint64) {
 	for _, i := range informers {
 		serial := i.Serial(part)
 		if serial == 0 {
@@ -177,7 +177,7 @@ func (c *Controller) openParts(ctx context.Context, opened map[partID]bool) {
 
 // handleScopeEvent handles an object that has entered or left the scope. That concerns the keys of other namespaces
 // like a change. followScope sees to those of its own.
-func (c *Controller) handleScopeEvent(s *Source, cause observe.Cause, e untyped.Event) {
+func (c *Controller) handleScopeEvent(s *Source, cause observe.Cause, e informer.Event) {
 	if s.Primary {
 		return
 	}
@@ -193,7 +193,7 @@ func (c *Controller) handleScopeEvent(s *Source, cause observe.Cause, e untyped.
 
 // handleMappingError queues all keys after an error of a mapping. err may be nil. A mapping may fail to read the
 // namespace of its object while that is incomplete. openParts repeats it then.
-func (c *Controller) handleMappingError(e untyped.Event, err error) {
+func (c *Controller) handleMappingError(e informer.Event, err error) {
 	if err == nil || isIncompleteNamespace(e.Key.Namespace, err) {
 		return
 	}
@@ -203,7 +203,7 @@ func (c *Controller) handleMappingError(e untyped.Event, err error) {
 
 // isIncompleteNamespace reports whether an error says that a namespace is not in the stores.
 func isIncompleteNamespace(namespace string, err error) bool {
-	unreadable, ok := errors.AsType[*untyped.UnreadableError](err)
+	unreadable, ok := errors.AsType[*informer.UnreadableError](err)
 	return ok && unreadable.Namespace == namespace
 }
 

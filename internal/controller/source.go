@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/listwatch"
-	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -22,19 +22,19 @@ import (
 
 // Source is an informer, and what its changes mean for the controller.
 type Source struct {
-	Informer  *untyped.Informer
+	Informer  *informer.Informer
 	Selection *listwatch.Source
 	// Primary says that Reconcile gets the objects of this source. Primary sources of one kind must not overlap.
 	Primary bool
 	// Map returns the keys that an event makes dirty. If it is nil, no event makes any.
 	Map MapFunc
-	// Resync is that of untyped.HandlerOptions.
+	// Resync is that of informer.HandlerOptions.
 	Resync time.Duration
 	// Read is a note for observers: see observe.Cause.
 	Read bool
 
-	resource string                // of the keys of its objects
-	handler  *untyped.Registration // nil without Map, and before the sync; set before any goroutine reads it
+	resource string                 // of the keys of its objects
+	handler  *informer.Registration // nil without Map, and before the sync; set before any goroutine reads it
 	// stopNotifying ends the signals to Controller.partsChanged. It is nil unless the informer has a scope.
 	stopNotifying func()
 	// reportsChanges is set by AddSource for the first source of an informer that has a Map. So observers get each change once.
@@ -44,7 +44,7 @@ type Source struct {
 // MapFunc returns the keys for an event. After an error or a panic, all keys are queued. It must be safe
 // for concurrent use. It also gets each existing object as an initial event when a term begins, and after
 // an overflow.
-type MapFunc func(*kube.Kind, untyped.Event) ([]Key, error)
+type MapFunc func(*kube.Kind, informer.Event) ([]Key, error)
 
 // AddSource adds a source whose informer the caller runs. A source with a Map must be added by the function
 // connect of Run.
@@ -217,14 +217,14 @@ func (c *Controller) addHandler(s *Source) error {
 		return nil
 	}
 	kind := new(s.Selection.Kind())
-	handle := func(e untyped.Event) {
+	handle := func(e informer.Event) {
 		if current := s.Selection.Kind(); current != *kind { // the server has removed the version
 			kind = new(current)
 		}
 		c.handleEvent(s, kind, e)
 	}
 	var err error
-	s.handler, err = s.Informer.Handle(handle, untyped.HandlerOptions{
+	s.handler, err = s.Informer.Handle(handle, informer.HandlerOptions{
 		Name:       c.options.Name,
 		MaxPending: c.options.MaxPending,
 		Resync:     s.Resync,
@@ -234,7 +234,7 @@ func (c *Controller) addHandler(s *Source) error {
 }
 
 // handleEvent makes the keys of an event dirty.
-func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e untyped.Event) {
+func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 	if e.Cause == watch.CauseInitial {
 		return // each term begins with all objects
 	}
@@ -281,7 +281,7 @@ func (c *Controller) mayBeFailing(k Key) bool {
 }
 
 // mapEvent returns the keys of an event that the controller covers. After an error they are incomplete.
-func (c *Controller) mapEvent(s *Source, kind *kube.Kind, e untyped.Event) ([]Key, error) {
+func (c *Controller) mapEvent(s *Source, kind *kube.Kind, e informer.Event) ([]Key, error) {
 	var keys []Key
 	err := Protect(kind, e.Key, func() error {
 		var err error
@@ -305,8 +305,8 @@ func Protect(kind *kube.Kind, k watch.Key, f func() error) (err error) {
 }
 
 // InitialEvent returns the event that a new handler gets for an object.
-func InitialEvent(o *watch.Object) untyped.Event {
-	return untyped.Event{Type: watch.EventAdded, Key: o.Key(), New: o, Cause: watch.CauseInitial, Received: time.Now()}
+func InitialEvent(o *watch.Object) informer.Event {
+	return informer.Event{Type: watch.EventAdded, Key: o.Key(), New: o, Cause: watch.CauseInitial, Received: time.Now()}
 }
 
 // enqueueObjects queues the keys of all objects that wanted selects, the newest first.

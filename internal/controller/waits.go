@@ -11,36 +11,36 @@ import (
 
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/outcome"
-	"github.com/gocampus/hark/internal/untyped"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
 
-// A cache may be unable to answer a read for a while: see untyped.UnknownError. A reconcile that fails for that
+// A cache may be unable to answer a read for a while: see informer.UnknownError. A reconcile that fails for that
 // reason has the outcome Waiting, which is no failure. Its key is queued when the wait ends. So is the key of a
 // reconcile that has gone on without the answer.
 
 // Refusals has the errors of the reads of one reconcile whose answers were not known. It is safe for concurrent use.
 type Refusals struct {
 	mu  sync.Mutex
-	all []*untyped.UnknownError // each with another Wait
+	all []*informer.UnknownError // each with another Wait
 }
 
 // Add keeps the error of a read if that says what to wait for. The receiver and the error may be nil.
 func (r *Refusals) Add(err error) {
-	unknown, ok := errors.AsType[*untyped.UnknownError](err)
+	unknown, ok := errors.AsType[*informer.UnknownError](err)
 	if r == nil || !ok {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !slices.ContainsFunc(r.all, func(other *untyped.UnknownError) bool { return other.Wait == unknown.Wait }) {
+	if !slices.ContainsFunc(r.all, func(other *informer.UnknownError) bool { return other.Wait == unknown.Wait }) {
 		r.all = append(r.all, unknown)
 	}
 }
 
-func (r *Refusals) list() []*untyped.UnknownError {
+func (r *Refusals) list() []*informer.UnknownError {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.all
@@ -51,8 +51,8 @@ type waits struct {
 	// ctx is that of Run's background. It is nil before and after Run.
 	ctx context.Context
 	// groups has each wait with at least one key. ofKey has the same pairs by their keys.
-	groups map[untyped.Wait]*waitGroup
-	ofKey  map[Key][]untyped.Wait
+	groups map[informer.Wait]*waitGroup
+	ofKey  map[Key][]informer.Wait
 }
 
 // waitGroup has the keys of one wait, with the options for queueing them. It has a goroutine until cancel is called.
@@ -62,7 +62,7 @@ type waitGroup struct {
 }
 
 func (w *waits) init(ctx context.Context) {
-	*w = waits{ctx: ctx, groups: map[untyped.Wait]*waitGroup{}, ofKey: map[Key][]untyped.Wait{}}
+	*w = waits{ctx: ctx, groups: map[informer.Wait]*waitGroup{}, ofKey: map[Key][]informer.Wait{}}
 }
 
 // waitingError marks the error of a reconcile as one that is no failure.
@@ -72,7 +72,7 @@ func (e waitingError) Unwrap() []error { return []error{e.error, outcome.ErrWait
 
 // IsWait reports whether the error of a reconcile will lead to the outcome Waiting. A layer must not give up work for it.
 func IsWait(err error) bool {
-	_, isUnknown := errors.AsType[*untyped.UnknownError](err)
+	_, isUnknown := errors.AsType[*informer.UnknownError](err)
 	return isUnknown || errors.Is(err, outcome.ErrWaiting)
 }
 
@@ -103,7 +103,7 @@ func (c *Controller) awaitRefusedReads(r *Reconcile, err error) error {
 var joinType = reflect.TypeOf(errors.Join(errors.ErrUnsupported))
 
 // isOnlyDueTo reports whether an error comes from refused reads alone. A real failure beside them must keep its backoff.
-func isOnlyDueTo(err error, refusals []*untyped.UnknownError) bool {
+func isOnlyDueTo(err error, refusals []*informer.UnknownError) bool {
 	for cause := err; cause != nil; cause = errors.Unwrap(cause) {
 		var parts []error
 		switch several := cause.(type) { //nolint:errorlint // the loop unwraps
@@ -118,13 +118,13 @@ func isOnlyDueTo(err error, refusals []*untyped.UnknownError) bool {
 			return false
 		}
 	}
-	return slices.ContainsFunc(refusals, func(unknown *untyped.UnknownError) bool {
+	return slices.ContainsFunc(refusals, func(unknown *informer.UnknownError) bool {
 		return errors.Is(err, unknown) || strings.Contains(err.Error(), unknown.Message) // it may be formatted with %v
 	})
 }
 
 // addWait queues a key when a wait ends. The caller holds mu.
-func (c *Controller) addWait(k Key, wait untyped.Wait, o workqueue.AddOptions) {
+func (c *Controller) addWait(k Key, wait informer.Wait, o workqueue.AddOptions) {
 	w := &c.waits
 	if w.ctx == nil {
 		return

@@ -6,8 +6,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/internal/diff"
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/kube"
 )
 

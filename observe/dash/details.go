@@ -11,8 +11,8 @@ import (
 	"go.yaml.in/yaml/v2"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/internal/redact"
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"

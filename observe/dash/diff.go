@@ -7,9 +7,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/internal/diff"
-	"github.com/gocampus/hark/internal/redact"
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/display/diff"
+	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )

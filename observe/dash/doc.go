@@ -20,7 +20,7 @@
 // Programs can read the same data as JSON, for example from /api/state. This command describes
 // the documents:
 //
-//	go doc github.com/gocampus/hark/internal/dashapi
+//	go doc github.com/gocampus/hark/internal/display/dashapi
 //
 // Package standalone shows informers and a workqueue.Pool without a controller.
 package dash

@@ -11,8 +11,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/wait"
 
-	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/internal/listwatch"
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"

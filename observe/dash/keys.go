@@ -15,7 +15,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/gocampus/hark/internal/dashapi"
+	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )

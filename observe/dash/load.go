@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/dashapi"
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/observe"
 )
 

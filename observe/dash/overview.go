@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gocampus/hark/internal/dashapi"
+	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
 // controllersAndInformers returns the controllers and informers, in the order in which they were

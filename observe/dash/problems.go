@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gocampus/hark/internal/dashapi"
+	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/workqueue"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/dashapi"
+	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/observe"
 )
 

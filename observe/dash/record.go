@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/dashapi"
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/internal/outcome"
-	"github.com/gocampus/hark/internal/wire"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"

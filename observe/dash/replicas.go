@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gocampus/hark/internal/dashapi"
+	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/replicas"
 )
 

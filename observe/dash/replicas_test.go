@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/dashapi"
+	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/replicas"
 )

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gocampus/hark/internal/dashapi"
+	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/keystatus"
+	"github.com/gocampus/hark/internal/controller/keystatus"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"

@@ -14,8 +14,8 @@ import (
 	"sync"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/factory"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
@@ -117,7 +117,7 @@ func (i *informers) Object(k watch.Key) (*watch.Object, bool) {
 // deletions of the first informer.
 func (i *informers) startObservers(ctx context.Context, hooks []observe.Hooks, onDelete func(watch.Key)) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	var handlers []*untyped.Registration
+	var handlers []*informer.Registration
 	var running sync.WaitGroup
 	stop = func() {
 		for _, handler := range handlers {
@@ -127,13 +127,13 @@ func (i *informers) startObservers(ctx context.Context, hooks []observe.Hooks, o
 		cancel()
 		running.Wait()
 	}
-	for _, informer := range i.all {
-		handler, err := informer.Handle(func(e untyped.Event) {
-			if informer == i.all[0] && e.Type == watch.EventDeleted {
+	for _, shared := range i.all {
+		handler, err := shared.Handle(func(e informer.Event) {
+			if shared == i.all[0] && e.Type == watch.EventDeleted {
 				onDelete(e.Key)
 			}
-			reportChange(hooks, controller.CauseOf(new(informer.Source.Kind()), e))
-		}, untyped.HandlerOptions{Name: i.name})
+			reportChange(hooks, controller.CauseOf(new(shared.Source.Kind()), e))
+		}, informer.HandlerOptions{Name: i.name})
 		if err != nil {
 			stop()
 			return nil, err

@@ -10,8 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/reflector"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/reflector"
 )
 
 // expired has the forms in which a server rejects an expired resourceVersion.
@@ -42,7 +42,7 @@ func (w *world) consistent() string {
 func TestCase09_ExpiredWatchListsAtTheLastVersion(t *testing.T) {
 	playAll(t, everyWay, expired, func(t *testing.T, w *world, fault harktest.Fault) {
 		w.create("a=1")
-		i, l := w.startRecorded(untyped.Options{})
+		i, l := w.startRecorded(informer.Options{})
 		l.take()
 		old := w.rv()
 		w.ForgetRequests()
@@ -66,7 +66,7 @@ func TestCase09_ExpiredWatchListsAtTheLastVersion(t *testing.T) {
 func TestCase09_ExpiredListLeadsToAConsistentRead(t *testing.T) {
 	playAll(t, everyWay, expired, func(t *testing.T, w *world, fault harktest.Fault) {
 		w.create("a=1", "b=1")
-		i, l := w.startRecorded(untyped.Options{})
+		i, l := w.startRecorded(informer.Options{})
 		l.take()
 		old := w.rv()
 		w.ForgetRequests()
@@ -98,7 +98,7 @@ func TestCase09_ServerThatExpiresEveryWatchGetsFewRequests(t *testing.T) {
 	play(t, lists, func(t *testing.T, w *world) {
 		w.create("a=1")
 		w.Inject(harktest.Fault{Verb: "watch", Code: 410, EventError: true})
-		i := w.start(untyped.Options{})
+		i := w.start(informer.Options{})
 		settle(time.Hour)
 		requested := w.requested("configmaps")
 		if n := len(requested); n > 2*(6+60*60/24) {
@@ -113,7 +113,7 @@ func TestCase09_ServerThatExpiresEveryWatchGetsFewRequests(t *testing.T) {
 }
 
 // pagesOf2 makes the informer list in pages of two objects.
-var pagesOf2 = untyped.Options{Reflector: reflector.Options{PageSize: 2, NoStreaming: true}}
+var pagesOf2 = informer.Options{Reflector: reflector.Options{PageSize: 2, NoStreaming: true}}
 
 // Objects change between two pages, and the server compacts the version of the pages.
 func TestCase09_ExpiredContinueTokenStartsAFullList(t *testing.T) {

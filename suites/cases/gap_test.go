@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -19,7 +19,7 @@ type gate struct {
 
 func newGate() *gate { return &gate{open: make(chan struct{})} }
 
-func (g *gate) note(e untyped.Event) {
+func (g *gate) note(e informer.Event) {
 	<-g.open
 	g.recorder.note(e)
 }
@@ -54,9 +54,9 @@ func TestCase01_RelistDoesNotRestoreADeletedObject(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			play(t, everyWay, func(t *testing.T, w *world) {
 				w.create("x=1")
-				i := w.newInformer(untyped.Options{})
+				i := w.newInformer(informer.Options{})
 				quick, held := w.record(i), newGate()
-				w.handle(i, held.note, untyped.HandlerOptions{MaxPending: -1})
+				w.handle(i, held.note, informer.HandlerOptions{MaxPending: -1})
 				w.run(i)
 				settle(time.Second)
 				input.before(w)
@@ -77,15 +77,15 @@ func TestCase03_ChangeDuringDisconnectionReachesEveryHandler(t *testing.T) {
 	forget := map[string]bool{"relisted": true, "resumed": false}
 	playAll(t, everyWay, forget, func(t *testing.T, w *world, forget bool) {
 		w.create("o=1", "same=1")
-		i := w.newInformer(untyped.Options{})
+		i := w.newInformer(informer.Options{})
 		plain, resyncing, late := w.record(i), &recorder{}, &recorder{}
-		w.handle(i, resyncing.note, untyped.HandlerOptions{Resync: 10 * time.Hour})
+		w.handle(i, resyncing.note, informer.HandlerOptions{Resync: 10 * time.Hour})
 		w.run(i)
 		settle(time.Second)
 		w.gap(forget, func() {
 			w.set("o=2")
 			w.set("o=3")
-			w.handle(i, late.note, untyped.HandlerOptions{})
+			w.handle(i, late.note, informer.HandlerOptions{})
 			settle(0)
 		})
 		changed, merged := "MODIFIED o=1>3 relist", "MODIFIED o=1>3 relist"
@@ -109,7 +109,7 @@ func TestCase18_ChangesBetweenListAndWatchAreDelivered(t *testing.T) {
 	play(t, lists, func(t *testing.T, w *world) {
 		w.create("a=1", "b=1", "c=1")
 		w.Inject(harktest.Fault{Verb: "watch", Skip: 1, Times: 1, Delay: 10 * time.Second}) // the first request is a streaming list, which this server rejects
-		i, l := w.startRecorded(untyped.Options{})
+		i, l := w.startRecorded(informer.Options{})
 		settle(5 * time.Second)
 		expect(t, "the list", l.take(), "ADDED a=1 initial, ADDED b=1 initial, ADDED c=1 initial")
 		w.delete("b")
@@ -131,7 +131,7 @@ func TestCase19_HalfOpenWatchIsEndedAndResumed(t *testing.T) {
 	}
 	playAll(t, everyWay, inputs, func(t *testing.T, w *world, fault harktest.Fault) {
 		w.create("o=1")
-		i := w.start(untyped.Options{})
+		i := w.start(informer.Options{})
 		settle(time.Second)
 		fault.Verb, fault.Silent, fault.Times = "watch", true, 1
 		w.Inject(fault)
@@ -163,7 +163,7 @@ func TestCase19_HalfOpenListIsEndedToo(t *testing.T) {
 			verb = "watch"
 		}
 		w.Inject(harktest.Fault{Verb: verb, Resource: "configmaps", Silent: true, Times: 2})
-		i := w.start(untyped.Options{})
+		i := w.start(informer.Options{})
 		settle(5 * time.Minute)
 		expect(t, "store", content(i), "o=1")
 		if s := status(i); s.Reason != nil {
@@ -173,7 +173,7 @@ func TestCase19_HalfOpenListIsEndedToo(t *testing.T) {
 }
 
 // object returns a ConfigMap from the informer's store.
-func object(t *testing.T, i *untyped.Informer, name string) *watch.Object {
+func object(t *testing.T, i *informer.Informer, name string) *watch.Object {
 	t.Helper()
 	o, ok := i.Store().Get(watch.Key{Namespace: "default", Name: name})
 	if !ok {

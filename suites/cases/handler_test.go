@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
 )
 
 // whileBlocked has changes during a handler's call for x. The handler already knows o and p.
@@ -49,15 +49,15 @@ func TestCase04_ChangesWhileTheConsumerIsBlocked(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			play(t, everyWay, func(t *testing.T, w *world) {
 				w.create("o=1", "p=1", "x=1")
-				i := w.newInformer(untyped.Options{})
+				i := w.newInformer(informer.Options{})
 				block := make(chan struct{})
 				var l recorder
-				w.handle(i, func(e untyped.Event) {
+				w.handle(i, func(e informer.Event) {
 					l.note(e)
 					if e.Key.Name == "x" && number(e.New) == "2" {
 						<-block
 					}
-				}, untyped.HandlerOptions{MaxPending: -1})
+				}, informer.HandlerOptions{MaxPending: -1})
 				w.run(i)
 				synctest.Wait()
 				w.set("x=2")
@@ -76,16 +76,16 @@ func TestCase04_ChangesWhileTheConsumerIsBlocked(t *testing.T) {
 func TestCase05_ResyncDoesNotUndoAPendingChange(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("gone=1", "o=1", "same=1", "again=1")
-		i := w.newInformer(untyped.Options{})
+		i := w.newInformer(informer.Options{})
 		block := make(chan struct{})
 		var blocked atomic.Bool
 		var l recorder
-		w.handle(i, func(e untyped.Event) {
+		w.handle(i, func(e informer.Event) {
 			l.note(e)
 			if blocked.Load() {
 				<-block
 			}
-		}, untyped.HandlerOptions{MaxPending: -1, Resync: time.Minute})
+		}, informer.HandlerOptions{MaxPending: -1, Resync: time.Minute})
 		w.run(i)
 		settle(30 * time.Second)
 		blocked.Store(true)
@@ -115,13 +115,13 @@ func TestCase17_PanicInAHandlerDoesNotStopItsSync(t *testing.T) {
 	playAll(t, everyWay, values, func(t *testing.T, w *world, value any) {
 		w.create("a=1", "b=1", "c=1")
 		var l, reported recorder
-		i := w.newInformer(untyped.Options{OnPanic: func(p *untyped.PanicError) { reported.add(p.Event.Key.Name) }})
-		r := w.handle(i, func(e untyped.Event) {
+		i := w.newInformer(informer.Options{OnPanic: func(p *informer.PanicError) { reported.add(p.Event.Key.Name) }})
+		r := w.handle(i, func(e informer.Event) {
 			if e.Key.Name == "b" {
 				panic(value)
 			}
 			l.note(e)
-		}, untyped.HandlerOptions{Name: "picky"})
+		}, informer.HandlerOptions{Name: "picky"})
 		w.run(i)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -142,10 +142,10 @@ func TestCase17_PanicInAHandlerDoesNotStopItsSync(t *testing.T) {
 func TestCase26_HandlerSyncIsNotStoreSync(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("a=1", "b=1", "c=1")
-		i := w.newInformer(untyped.Options{})
+		i := w.newInformer(informer.Options{})
 		step := make(chan struct{})
-		slow := w.handle(i, func(untyped.Event) { <-step }, untyped.HandlerOptions{Name: "slow"})
-		quick := w.handle(i, func(untyped.Event) {}, untyped.HandlerOptions{Name: "quick"})
+		slow := w.handle(i, func(informer.Event) { <-step }, informer.HandlerOptions{Name: "slow"})
+		quick := w.handle(i, func(informer.Event) {}, informer.HandlerOptions{Name: "quick"})
 		w.run(i)
 		settle(time.Second)
 		w.set("c=2") // merged into the third initial event
@@ -161,7 +161,7 @@ func TestCase26_HandlerSyncIsNotStoreSync(t *testing.T) {
 		if !slow.Status().Synced {
 			t.Error("not synced after the third was handled")
 		}
-		late := w.handle(i, func(untyped.Event) { <-step }, untyped.HandlerOptions{Name: "late"})
+		late := w.handle(i, func(informer.Event) { <-step }, informer.HandlerOptions{Name: "late"})
 		synctest.Wait()
 		if late.Status().Synced {
 			t.Error("a late handler is synced before it has handled anything")
@@ -173,20 +173,20 @@ func TestCase26_HandlerSyncIsNotStoreSync(t *testing.T) {
 
 // Events wait for the handler when it is closed, or when the informer stops.
 func TestCase28_NoCallStartsAfterClose(t *testing.T) {
-	ends := map[string]func(stop func(), r *untyped.Registration){
-		"closed":                  func(_ func(), r *untyped.Registration) { r.Close(); <-r.Done() },
-		"stopped":                 func(stop func(), _ *untyped.Registration) { stop() },
-		"closed, then stopped":    func(stop func(), r *untyped.Registration) { r.Close(); stop() },
-		"both at once":            func(stop func(), r *untyped.Registration) { go r.Close(); stop() },
-		"closed twice at once":    func(_ func(), r *untyped.Registration) { go r.Close(); r.Close(); <-r.Done() },
-		"stopped, closed at last": func(stop func(), r *untyped.Registration) { stop(); r.Close() },
+	ends := map[string]func(stop func(), r *informer.Registration){
+		"closed":                  func(_ func(), r *informer.Registration) { r.Close(); <-r.Done() },
+		"stopped":                 func(stop func(), _ *informer.Registration) { stop() },
+		"closed, then stopped":    func(stop func(), r *informer.Registration) { r.Close(); stop() },
+		"both at once":            func(stop func(), r *informer.Registration) { go r.Close(); stop() },
+		"closed twice at once":    func(_ func(), r *informer.Registration) { go r.Close(); r.Close(); <-r.Done() },
+		"stopped, closed at last": func(stop func(), r *informer.Registration) { stop(); r.Close() },
 	}
-	playAll(t, everyWay, ends, func(t *testing.T, w *world, end func(func(), *untyped.Registration)) {
+	playAll(t, everyWay, ends, func(t *testing.T, w *world, end func(func(), *informer.Registration)) {
 		w.create("a=1")
-		i := w.newInformer(untyped.Options{})
+		i := w.newInformer(informer.Options{})
 		stop := w.runWithStop(i)
 		running, calls, ended := 0, 0, false
-		r := w.handle(i, func(untyped.Event) {
+		r := w.handle(i, func(informer.Event) {
 			running++
 			if ended {
 				t.Error("a call began after the end")
@@ -194,7 +194,7 @@ func TestCase28_NoCallStartsAfterClose(t *testing.T) {
 			calls++
 			time.Sleep(time.Second)
 			running--
-		}, untyped.HandlerOptions{MaxPending: 1000, Resync: 500 * time.Millisecond})
+		}, informer.HandlerOptions{MaxPending: 1000, Resync: 500 * time.Millisecond})
 		settle(1500 * time.Millisecond)
 		for range 20 {
 			w.set("a=2")
@@ -216,10 +216,10 @@ func TestCase28_NoCallStartsAfterClose(t *testing.T) {
 func TestCase28_HandlerClosesItself(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("a=1", "b=1", "c=1")
-		i := w.newInformer(untyped.Options{})
+		i := w.newInformer(informer.Options{})
 		calls := 0
-		var r *untyped.Registration
-		r = w.handle(i, func(untyped.Event) { calls++; r.Close() }, untyped.HandlerOptions{})
+		var r *informer.Registration
+		r = w.handle(i, func(informer.Event) { calls++; r.Close() }, informer.HandlerOptions{})
 		w.run(i)
 		settle(time.Second)
 		w.set("a=2")
@@ -234,9 +234,9 @@ func TestCase28_HandlerClosesItself(t *testing.T) {
 func TestCase28_HandlerClosesDuringARelist(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("a=1", "b=1")
-		i, other := w.startRecorded(untyped.Options{})
+		i, other := w.startRecorded(informer.Options{})
 		l := &recorder{}
-		r := w.handle(i, l.note, untyped.HandlerOptions{})
+		r := w.handle(i, l.note, informer.HandlerOptions{})
 		settle(time.Second)
 		l.take()
 		w.gap(true, func() {

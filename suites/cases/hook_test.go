@@ -13,7 +13,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
 )
 
 // hook is a reconciler that always fails for object a. For others it records the state and the
@@ -148,7 +148,7 @@ func TestCase45_MonitorIsLostAndMadeAgain(t *testing.T) {
 			w.Inject(harktest.Fault{Resource: "configmaps", Times: 1, Delay: 10 * time.Second})
 			shared, stop := w.acquire(set, w.resolve("configmaps"))
 			var events recorder
-			_, err := shared.Handle(func(e untyped.Event) { events.add(e.Key.Name + "=" + number(e.New)) }, untyped.HandlerOptions{})
+			_, err := shared.Handle(func(e informer.Event) { events.add(e.Key.Name + "=" + number(e.New)) }, informer.HandlerOptions{})
 			must(t, err)
 			settle(5 * time.Second)
 			if shared.Store().Len() != 0 {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
 )
 
 // An informer runs while it has a user. After the last one, the factory makes a new informer.
@@ -32,7 +32,7 @@ func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 			t.Errorf("the second user's store is at %s; want %s", second.Store().Version(), w.rv())
 		}
 		releaseSecond()
-		if err := first.CheckReadable(); !errors.Is(err, untyped.ErrStopped) {
+		if err := first.CheckReadable(); !errors.Is(err, informer.ErrStopped) {
 			t.Errorf("CheckReadable = %v; want ErrStopped", err)
 		}
 		w.set("a=3")
@@ -46,12 +46,12 @@ func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 
 func TestCase14_StoppedInformerReturnsErrStopped(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
-		i := w.newInformer(untyped.Options{})
+		i := w.newInformer(informer.Options{})
 		w.runWithStop(i)()
-		if err := i.Run(t.Context()); !errors.Is(err, untyped.ErrStopped) {
+		if err := i.Run(t.Context()); !errors.Is(err, informer.ErrStopped) {
 			t.Errorf("Run = %v; want ErrStopped", err)
 		}
-		if _, err := i.Handle(func(untyped.Event) {}, untyped.HandlerOptions{}); !errors.Is(err, untyped.ErrStopped) {
+		if _, err := i.Handle(func(informer.Event) {}, informer.HandlerOptions{}); !errors.Is(err, informer.ErrStopped) {
 			t.Errorf("Handle = %v; want ErrStopped", err)
 		}
 	})
@@ -62,10 +62,10 @@ func TestCase15_AnotherUIDIsDeleteAndAdd(t *testing.T) {
 	forget := map[string]bool{"relisted": true, "resumed": false}
 	playAll(t, everyWay, forget, func(t *testing.T, w *world, forget bool) {
 		w.create("o=1", "other=1")
-		i := w.newInformer(untyped.Options{})
+		i := w.newInformer(informer.Options{})
 		quick, slow := &uids{}, &uids{pause: time.Second}
-		w.handle(i, quick.note, untyped.HandlerOptions{MaxPending: 100})
-		w.handle(i, slow.note, untyped.HandlerOptions{Resync: 10 * time.Second})
+		w.handle(i, quick.note, informer.HandlerOptions{MaxPending: 100})
+		w.handle(i, slow.note, informer.HandlerOptions{Resync: 10 * time.Second})
 		w.run(i)
 		settle(5 * time.Second)
 		w.gap(forget, func() { w.delete("o"); w.create("o=2"); w.delete("o"); w.create("o=3") })
@@ -92,7 +92,7 @@ type uids struct {
 	wrong          string
 }
 
-func (l *uids) note(e untyped.Event) {
+func (l *uids) note(e informer.Event) {
 	time.Sleep(l.pause)
 	if e.Key.Name != "o" {
 		return
@@ -124,7 +124,7 @@ func TestCase24_DeletionOfAnUnknownObject(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			play(t, everyWay, func(t *testing.T, w *world) {
 				w.create("a=1")
-				i, l := w.startRecorded(untyped.Options{})
+				i, l := w.startRecorded(informer.Options{})
 				settle(time.Second)
 				l.take()
 				input.fault.Verb, input.fault.Times = "watch", 1

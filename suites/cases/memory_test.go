@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/listwatch"
-	"github.com/gocampus/hark/internal/reflector"
-	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -63,7 +63,7 @@ func bigMap(n int) harktest.Object {
 
 // listAndRemove lists n objects, deletes all but one, and stops the server and the client. It
 // returns the informer and the size of all n objects in bytes.
-func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server, remove func())) (*untyped.Informer, int) {
+func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server, remove func())) (*informer.Informer, int) {
 	server, err := harktest.New(harktest.Options{NoStreamingLists: !way.streaming})
 	must(t, err)
 	defer server.Close()
@@ -75,8 +75,8 @@ func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server
 	defer client.CloseIdle()
 	kind, err := client.Resolve(t.Context(), "configmaps")
 	must(t, err)
-	i := untyped.New(listwatch.New(client, kind, kube.SourceOptions{Namespace: "default", JSON: way.encoding == wire.JSON}), untyped.Options{
-		Indexes: map[string]untyped.IndexFunc{"number": byNumber}, Reflector: reflector.Options{MinBackoff: 10 * time.Millisecond}})
+	i := informer.New(listwatch.New(client, kind, kube.SourceOptions{Namespace: "default", JSON: way.encoding == wire.JSON}), informer.Options{
+		Indexes: map[string]informer.IndexFunc{"number": byNumber}, Reflector: reflector.Options{MinBackoff: 10 * time.Millisecond}})
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {

@@ -8,21 +8,21 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/listwatch"
-	"github.com/gocampus/hark/internal/reflector"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
 // widgets defines a custom kind with two objects and runs an informer of it. It returns recorders
 // of the informer's events and phases.
-func (w *world) widgets(o reflector.Options) (i *untyped.Informer, events, states *recorder) {
+func (w *world) widgets(o reflector.Options) (i *informer.Informer, events, states *recorder) {
 	w.make(widgetDefinition(), newWidget("x", int64(1)), newWidget("y", int64(1)))
 	events, states = &recorder{}, &recorder{}
 	o.OnStatus = func(s watch.Status) { states.add(s.Phase.String()) }
-	i = untyped.New(listwatch.New(w.client, widgetKind, kube.SourceOptions{}), untyped.Options{Reflector: o})
-	w.handle(i, func(e untyped.Event) { events.add(string(e.Type) + " " + e.Key.Name) }, untyped.HandlerOptions{MaxPending: 100})
+	i = informer.New(listwatch.New(w.client, widgetKind, kube.SourceOptions{}), informer.Options{Reflector: o})
+	w.handle(i, func(e informer.Event) { events.add(string(e.Type) + " " + e.Key.Name) }, informer.HandlerOptions{MaxPending: 100})
 	w.run(i)
 	settle(time.Second)
 	expect(w.t, "the beginning", events.take(), "ADDED x, ADDED y")
@@ -30,7 +30,7 @@ func (w *world) widgets(o reflector.Options) (i *untyped.Informer, events, state
 }
 
 // checkHour checks that an informer sends few requests while its kind is missing for an hour.
-func (w *world) checkHour(i *untyped.Informer, states *recorder, most int) {
+func (w *world) checkHour(i *informer.Informer, states *recorder, most int) {
 	w.t.Helper()
 	settle(10 * time.Second)
 	w.ForgetRequests()

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/reflector"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -16,9 +16,9 @@ import (
 func TestCase53_OutageInWhichTheVersionExpired(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("a=1", "b=1")
-		var i *untyped.Informer
+		var i *informer.Informer
 		var outage cell[bool]
-		i = w.newInformer(untyped.Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
+		i = w.newInformer(informer.Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
 			if n := i.Store().Len(); outage.get() && s.Reason == nil && n != 1 {
 				t.Errorf("phase %s without a reason; the store still has %d objects", s.Phase, n)
 			}
@@ -52,7 +52,7 @@ func TestCase53_OutageInWhichTheVersionExpired(t *testing.T) {
 func TestCase54_OverloadedServerGetsFewRequests(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("a=1")
-		i := w.start(untyped.Options{})
+		i := w.start(informer.Options{})
 		settle(time.Hour)
 		w.Inject(harktest.Fault{Verb: "watch", Code: 503, Delay: 6 * time.Second})
 		w.CloseWatches()
@@ -71,7 +71,7 @@ func TestCase54_OverloadedServerGetsFewRequests(t *testing.T) {
 func TestCase55_WatchesThatEndAfterOneEvent(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("a=1")
-		i := w.start(untyped.Options{})
+		i := w.start(informer.Options{})
 		settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "watch", AfterEvents: 1, EventError: true, Code: 500})
 		w.CloseWatches()

@@ -10,8 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/reflector"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -29,7 +29,7 @@ func TestCase07_EndOfInitialEventsNeverComes(t *testing.T) {
 		fault.Verb = "watch"
 		lift := w.Inject(fault)
 		var reasons recorder
-		i, l := w.startRecorded(untyped.Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
+		i, l := w.startRecorded(informer.Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
 			if s.Reason != nil && !s.Synced {
 				reasons.add(s.Reason.Error())
 			}
@@ -56,7 +56,7 @@ func TestCase07_ServerClosesBeforeTheEndOfInitialEvents(t *testing.T) {
 	play(t, streams, func(t *testing.T, w *world) {
 		w.create("a=1")
 		w.Inject(harktest.Fault{Verb: "watch", NoInitialEnd: true})
-		i := w.start(untyped.Options{})
+		i := w.start(informer.Options{})
 		settle(3 * time.Second)
 		w.CloseWatches()
 		settle(time.Second)
@@ -79,7 +79,7 @@ func TestCase07_ListFollowsAnyFailedStreamingList(t *testing.T) {
 		fault.Verb = "watch"
 		w.Inject(fault)
 		busy := fault.Code == 429 || fault.RetryAfter > 0
-		i := w.start(untyped.Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
+		i := w.start(informer.Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
 			if s.Reason != nil && !s.Synced && !busy {
 				t.Errorf("the status shows %v", s.Reason)
 			}
@@ -103,7 +103,7 @@ var tooLarge = map[string]harktest.Fault{
 func TestCase08_TooLargeVersionLeadsToAConsistentRead(t *testing.T) {
 	playAll(t, everyWay, tooLarge, func(t *testing.T, w *world, fault harktest.Fault) {
 		w.create("a=1", "b=1")
-		_, l := w.startRecorded(untyped.Options{})
+		_, l := w.startRecorded(informer.Options{})
 		l.take()
 		old := w.rv()
 		w.ForgetRequests()
@@ -126,7 +126,7 @@ func TestCase08_ServerWithNewVersionNumbersIsAccepted(t *testing.T) {
 	starts := map[string]uint64{"from 0": 0, "a little lower": 998, "higher": 5000}
 	playAll(t, everyWay, starts, func(t *testing.T, w *world, start uint64) {
 		w.create("a=1", "b=1", "c=1")
-		i, l := w.startRecorded(untyped.Options{})
+		i, l := w.startRecorded(informer.Options{})
 		w.gap(false, func() {
 			w.set("a=2")
 			w.delete("b")

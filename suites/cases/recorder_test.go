@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -19,7 +19,7 @@ type recorder struct {
 	lines []string
 }
 
-func (l *recorder) note(e untyped.Event) {
+func (l *recorder) note(e informer.Event) {
 	text := fmt.Sprintf("%s %s=%s %s", e.Type, e.Key.Name, number(e.Object()), e.Cause)
 	if e.Old != nil && e.New != nil {
 		text = fmt.Sprintf("%s %s=%s>%s %s", e.Type, e.Key.Name, number(e.Old), number(e.New), e.Cause)

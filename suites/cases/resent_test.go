@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
 )
 
 // resent has changes during an outage. Then the server sends its whole state instead of these
@@ -40,7 +40,7 @@ func TestCase51_ServerSendsItsStateOnResume(t *testing.T) {
 				store  string
 			}) {
 				w.create(input.before...)
-				i, l := w.startRecorded(untyped.Options{})
+				i, l := w.startRecorded(informer.Options{})
 				settle(time.Hour)
 				l.take()
 				w.ForgetRequests()

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
 )
 
 // After a restore an object has other content, but the version that the informer knows.
@@ -22,7 +22,7 @@ func TestCase52_RestoredServerGivesAVersionOutAgain(t *testing.T) {
 		events string
 	}) {
 		w.create("a=1")
-		i, l := w.startRecorded(untyped.Options{})
+		i, l := w.startRecorded(informer.Options{})
 		l.take()
 		before := object(t, i, "a").ResourceVersion()
 		w.gap(true, func() {
@@ -42,7 +42,7 @@ func TestCase52_RestoredServerGivesAVersionOutAgain(t *testing.T) {
 // event.
 func TestCase52_OneVersionIsDeliveredOnce(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
-		_, l := w.startRecorded(untyped.Options{})
+		_, l := w.startRecorded(informer.Options{})
 		settle(time.Second)
 		w.create("a=1")
 		w.set("a=2")

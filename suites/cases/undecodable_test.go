@@ -11,9 +11,9 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/listwatch"
-	"github.com/gocampus/hark/internal/reflector"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -76,7 +76,7 @@ func TestCase11_MalformedEventIsReportedAndItsChangeArrives(t *testing.T) {
 			play(t, everyWay, func(t *testing.T, w *world) {
 				w.create("a=1", "b=1", "c=1")
 				var reported recorder
-				i := w.start(untyped.Options{Reflector: reflector.Options{
+				i := w.start(informer.Options{Reflector: reflector.Options{
 					OnBadObject: func(bad *watch.Error) { reported.add(bad.Error()) }}})
 				settle(time.Second)
 				w.Inject(harktest.Fault{Verb: "watch", MalformedEvent: true, Times: 1, AfterEvents: events})
@@ -101,7 +101,7 @@ func TestCase11_ErrorAppearsWhenTheObjectIsRead(t *testing.T) {
 		w := newWorld(t, everyWay[1])
 		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetKind.GVK}))
 		w.make(newWidget("one", int64(1)), newWidget("two", "big"))
-		i := w.run(untyped.New(listwatch.New(w.client, widgetKind, kube.SourceOptions{}), untyped.Options{}))
+		i := w.run(informer.New(listwatch.New(w.client, widgetKind, kube.SourceOptions{}), informer.Options{}))
 		must(t, i.WaitSync(t.Context()))
 		if o, err := kube.As[widget](object(t, i, "one")); err != nil || o.Spec.Size != 1 {
 			t.Errorf("one = %+v, %v", o, err)

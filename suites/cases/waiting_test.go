@@ -16,8 +16,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/factory"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -103,7 +103,7 @@ func checkPauses(t *testing.T, w *world, bound time.Duration) {
 func TestCase12_PermissionIsLostAndGivenAgain(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		w.create("a=1")
-		i := w.start(untyped.Options{})
+		i := w.start(informer.Options{})
 		settle(time.Second)
 		lift := w.Inject(harktest.Fault{Resource: "configmaps", Code: 403})
 		w.CloseWatches()
@@ -139,7 +139,7 @@ func TestCase23_StopInterruptsEverythingAtOnce(t *testing.T) {
 		}
 		fault.Resource = "configmaps"
 		w.Inject(fault)
-		i := w.newInformer(untyped.Options{})
+		i := w.newInformer(informer.Options{})
 		stop := w.runWithStop(i)
 		settle(5*time.Minute + 7*time.Second)
 		before := time.Now()

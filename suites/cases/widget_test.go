@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -58,7 +58,7 @@ func (w *world) make(objects ...*unstructured.Unstructured) {
 }
 
 // names returns the sorted names of the objects in the store.
-func names(i *untyped.Informer) []string {
+func names(i *informer.Informer) []string {
 	var all []string
 	for o := range i.Store().All() {
 		all = append(all, o.Key().Name)

@@ -18,9 +18,9 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/listwatch"
-	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -213,13 +213,13 @@ func (w *world) source(o kube.SourceOptions) *listwatch.Source {
 }
 
 // start runs an informer of the world's ConfigMaps until the test ends.
-func (w *world) start(o untyped.Options) *untyped.Informer {
+func (w *world) start(o informer.Options) *informer.Informer {
 	w.t.Helper()
 	return w.run(w.newInformer(o))
 }
 
 // startRecorded is like start, and also returns the events of a handler.
-func (w *world) startRecorded(o untyped.Options) (*untyped.Informer, *recorder) {
+func (w *world) startRecorded(o informer.Options) (*informer.Informer, *recorder) {
 	w.t.Helper()
 	i := w.newInformer(o)
 	l := w.record(i)
@@ -227,17 +227,17 @@ func (w *world) startRecorded(o untyped.Options) (*untyped.Informer, *recorder) 
 }
 
 // newInformer returns an informer that does not run yet.
-func (w *world) newInformer(o untyped.Options) *untyped.Informer {
-	return untyped.New(w.source(kube.SourceOptions{Namespace: "default"}), o)
+func (w *world) newInformer(o informer.Options) *informer.Informer {
+	return informer.New(w.source(kube.SourceOptions{Namespace: "default"}), o)
 }
 
-func (w *world) run(i *untyped.Informer) *untyped.Informer {
+func (w *world) run(i *informer.Informer) *informer.Informer {
 	w.runWithStop(i)
 	return i
 }
 
 // runWithStop runs an informer until stop is called or the test ends.
-func (w *world) runWithStop(i *untyped.Informer) (stop func()) {
+func (w *world) runWithStop(i *informer.Informer) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
@@ -252,7 +252,7 @@ func (w *world) runWithStop(i *untyped.Informer) (stop func()) {
 	return stop
 }
 
-func (w *world) handle(i *untyped.Informer, f func(untyped.Event), o untyped.HandlerOptions) *untyped.Registration {
+func (w *world) handle(i *informer.Informer, f func(informer.Event), o informer.HandlerOptions) *informer.Registration {
 	w.t.Helper()
 	r, err := i.Handle(f, o)
 	must(w.t, err)
@@ -260,15 +260,15 @@ func (w *world) handle(i *untyped.Informer, f func(untyped.Event), o untyped.Han
 }
 
 // record registers a handler that records every event.
-func (w *world) record(i *untyped.Informer) *recorder {
+func (w *world) record(i *informer.Informer) *recorder {
 	w.t.Helper()
 	l := &recorder{}
-	w.handle(i, l.note, untyped.HandlerOptions{Name: "recorder", MaxPending: 1 << 16})
+	w.handle(i, l.note, informer.HandlerOptions{Name: "recorder", MaxPending: 1 << 16})
 	return l
 }
 
 // content returns the objects in the store, such as "a=1", sorted.
-func content(i *untyped.Informer) []string {
+func content(i *informer.Informer) []string {
 	synctest.Wait()
 	var lines []string
 	for o := range i.Store().All() {
@@ -287,7 +287,7 @@ func expect(t *testing.T, what string, got []string, want string) {
 }
 
 // status returns the reflector's status when all goroutines are blocked.
-func status(i *untyped.Informer) watch.Status {
+func status(i *informer.Informer) watch.Status {
 	synctest.Wait()
 	return i.Status().Reflector
 }

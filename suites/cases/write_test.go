@@ -13,7 +13,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -31,7 +31,7 @@ func (w *world) written(text string) *corev1.ConfigMap {
 }
 
 // observe passes a response to the informer.
-func (w *world) observe(i *untyped.Informer, m *corev1.ConfigMap) bool {
+func (w *world) observe(i *informer.Informer, m *corev1.ConfigMap) bool {
 	w.t.Helper()
 	encoded, err := kube.Encode(m)
 	must(w.t, err)
@@ -53,7 +53,7 @@ func TestCase25_LateResponseToAWriteDoesNotRollBack(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			play(t, everyWay, func(t *testing.T, w *world) {
 				w.create("o=1")
-				i := w.start(untyped.Options{})
+				i := w.start(informer.Options{})
 				settle(time.Second)
 				response := w.written("o=2")
 				input.do(w)
@@ -74,7 +74,7 @@ func TestCase25_LateResponseToAWriteDoesNotRollBack(t *testing.T) {
 func TestCase25_ResponseIsVisibleWhileTheWatchIsSilent(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("o=1", "p=1", "q=1")
-		i, l := w.startRecorded(untyped.Options{})
+		i, l := w.startRecorded(informer.Options{})
 		settle(time.Second)
 		l.take()
 		lift := w.Inject(harktest.Fault{Verb: "watch", Silent: true})
@@ -101,7 +101,7 @@ func TestCase25_ResponseIsVisibleWhileTheWatchIsSilent(t *testing.T) {
 // passed its version.
 func TestCase25_ResponseOutsideTheSelectionIsDropped(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
-		i := w.run(untyped.New(w.source(kube.SourceOptions{Namespace: "kube-system"}), untyped.Options{}))
+		i := w.run(informer.New(w.source(kube.SourceOptions{Namespace: "kube-system"}), informer.Options{}))
 		settle(time.Second)
 		m := configMap("stray", "1")
 		must(t, w.Create(t.Context(), m))

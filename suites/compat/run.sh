@@ -25,7 +25,7 @@ if [ -z "${HARK_COMPAT_SERVERS:-}" ]; then
 	PATH=$(install etcd 3.4 etcd):$PATH
 	servers=
 	for version in $versions; do servers+=:$(install kubernetes-server "$version" kube-apiserver); done
-	$short || servers+=:$(cd ../../test/cluster && $go run ./cmd/hark-cluster build)
+	$short || servers+=:$(cd ../../e2e/cluster && $go run ./cmd/hark-cluster build)
 	export HARK_COMPAT_SERVERS=${servers#:}
 fi
 if ! $short; then

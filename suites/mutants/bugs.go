@@ -25,11 +25,11 @@ const (
 
 const (
 	core      = "internal/controller/"
-	finalizer = "internal/finalizer/"
-	reads     = "internal/reads/"
-	factory   = "internal/factory/"
-	untyped   = "internal/untyped/"
-	engine    = "cmd/hark/internal/cli/engine/"
+	finalizer = "internal/controller/finalizer/"
+	reads     = "internal/controller/reads/"
+	factory   = "internal/informer/factory/"
+	informer  = "internal/informer/"
+	engine    = "cmd/hark/internal/engine/"
 )
 
 var bugs = []bug{
@@ -47,7 +47,7 @@ var bugs = []bug{
 
 	// Overflows.
 	{"overflow-ignored", core + "overflow.go", "\t\tc.EnqueueAll()\n", omit + "\n"},
-	{"observed-write-replaced", "internal/untyped/sink.go", "s.writer.ShowsUndelivered()", never},
+	{"observed-write-replaced", "internal/informer/sink.go", "s.writer.ShowsUndelivered()", never},
 
 	// The finalizer.
 	{"patch-without-version", finalizer + "source.go", `body, err := json.Marshal(`, "if BUG { delete(metadata, \"resourceVersion\") }\nRIGHT"},
@@ -71,27 +71,27 @@ var bugs = []bug{
 	{"first-user-stops-informer", factory + "informer.go", "i.users > 0", never},
 
 	// Optional kinds.
-	{"returning-kind-wakes-nothing", "internal/untyped/sink.go", "observed || wasUnavailable", "observed && !wasUnavailable || !BUG && wasUnavailable"},
+	{"returning-kind-wakes-nothing", "internal/informer/sink.go", "observed || wasUnavailable", "observed && !wasUnavailable || !BUG && wasUnavailable"},
 
 	// Own writes.
 	{"write-not-shown", factory + "writes.go", "s.Observe(s.Source.ApplyView(w.Object))", omit},
 	{"deletion-not-shown", factory + "writes.go", "s.ObserveRemoval(w.Key, w.UID, w.Version)", omit},
-	{"overlay-dropped-early", "internal/untyped/internal/store/overlay.go", "o.byVersion[0].version <= version", always},
-	{"overtaking-change-lost", "internal/authorship/authorship.go", "t.decided(r.key, cause, author)", omit},
-	{"own-write-wakes", "internal/authorship/authorship.go", "cause.Merged > 0", always},
+	{"overlay-dropped-early", "internal/informer/store/overlay.go", "o.byVersion[0].version <= version", always},
+	{"overtaking-change-lost", "internal/controller/authorship/authorship.go", "t.decided(r.key, cause, author)", omit},
+	{"own-write-wakes", "internal/controller/authorship/authorship.go", "cause.Merged > 0", always},
 	{"doubt-not-added", factory + "writes.go", "if !isHandled {", "if !BUG && !isHandled {"},
 	{"known-version-not-awaited", factory + "writes.go", "case isSelected:\n\t\ts.AddDoubt(described)", "case isSelected && BUG:\nRIGHT"},
 	{"small-list-not-retried", factory + "confirm.go", "failures++", "if BUG {\nc.awaitTurn(ctx, id.key.Namespace)\n}\nfailures++"},
 	{"retry-after-ignored", factory + "confirm.go", "refusal.RetryAfter > 0", never},
-	{"doubt-stops-all-keys", untyped + "doubt.go", "written.Name == r.Key.Name", always},
+	{"doubt-stops-all-keys", informer + "doubt.go", "written.Name == r.Key.Name", always},
 
 	// Waits, stale caches and restores.
 	{"waiting-counts-as-try", core + "waits.go", "err = waitingError{err}", omit},
 	{"end-of-wait-lost", core + "waits.go", "c.endWait(group)", omit},
-	{"stale-ignored", "internal/reflector/stale.go", "l.r.setStale(true)", omit},
+	{"stale-ignored", "internal/informer/reflector/stale.go", "l.r.setStale(true)", omit},
 	{"allow-stale-ignored", factory + "informer.go", "AllowStale: id.options.AllowStale,", "AllowStale: !BUG && id.options.AllowStale,"},
-	{"restore-not-reported", untyped + "sink.go", "restores.Report()", omit},
-	{"tombstone-outlives-restore", untyped + "internal/store/overlay.go", "(isListed || t.version > version)", never},
+	{"restore-not-reported", informer + "sink.go", "restores.Report()", omit},
+	{"tombstone-outlives-restore", informer + "store/overlay.go", "(isListed || t.version > version)", never},
 
 	// The work queue.
 	{"requeue-after-has-jitter", "workqueue/failure.go", "a.Next = limitDelay(a.Result.RequeueAfter)", "RIGHT\nif BUG { a.Next = q.addJitter(a.Next) }"},
@@ -109,17 +109,17 @@ var bugs = []bug{
 	{"late-member-gets-no-term", "replicas/member.go", "s.shareTerm(now)", omit},
 
 	// Views and shared decodes.
-	{"views-always-equal", "internal/view/view.go", "reflect.DeepEqual(before, after)", always},
-	{"taken-object-stays-shared", "internal/decoded/decoded.go", "delete(c.results, k)\n\treturn known", "if !BUG { delete(c.results, k) }\nreturn known"},
+	{"views-always-equal", "internal/informer/view/view.go", "reflect.DeepEqual(before, after)", always},
+	{"taken-object-stays-shared", "internal/informer/decoded/decoded.go", "delete(c.results, k)\n\treturn known", "if !BUG { delete(c.results, k) }\nreturn known"},
 
 	// The scope.
 	{"reconcile-holds-no-part", core + "reconcile.go", "r.releaseNamespace = release", "if BUG { release(); release = func() {} }\nRIGHT"},
 	{"opened-part-queues-nothing", core + "scope.go", "c.enqueueObjects(has, observe.ReasonScope)", omit},
 	{"shard-kept-after-release", core + "scope.go", "l.Working || l.Holder == status.Identity", "RIGHT || BUG && l.Holder != \"\""},
-	{"backlog-of-join-dropped", untyped + "watcher.go", "p.backlog.events = append(p.backlog.events, backlogEvent{t, object.Clone()})", omit},
-	{"omitted-namespace-joins", untyped + "omit.go", "slices.Contains(w.omissions.running, p.name)", never},
-	{"floor-ignored", untyped + "placement.go", "s.shared.raiseFloor(w.reached.Load())", omit},
-	{"idle-watcher-runs-on", untyped + "placement.go", "used[w] || w.isRequired", always},
+	{"backlog-of-join-dropped", informer + "watcher.go", "p.backlog.events = append(p.backlog.events, backlogEvent{t, object.Clone()})", omit},
+	{"omitted-namespace-joins", informer + "omit.go", "slices.Contains(w.omissions.running, p.name)", never},
+	{"floor-ignored", informer + "placement.go", "s.shared.raiseFloor(w.reached.Load())", omit},
+	{"idle-watcher-runs-on", informer + "placement.go", "used[w] || w.isRequired", always},
 	{"unreadable-part-is-empty", factory + "informer.go", "end, unreadable := i.Informer.BeginRead(namespace)", "RIGHT\nif BUG && unreadable != nil { return func() {}, nil }"},
 	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != done && !rec.unprotected.IsZero()", always},
 
@@ -135,11 +135,11 @@ var bugs = []bug{
 // beyondSimulation has the bugs that the simulation cannot notice, each with the package whose tests do. They
 // count as missed by the simulation, without the time that it takes to show that.
 var beyondSimulation = map[string]string{
-	"batch-ignored":              ".",
-	"floor-ignored":              untyped,
-	"omitted-namespace-joins":    untyped,
-	"restore-not-reported":       ".",
+	"batch-ignored":              "suites/controller",
+	"floor-ignored":              informer,
+	"omitted-namespace-joins":    informer,
+	"restore-not-reported":       "suites/controller",
 	"routine-work-starves":       "workqueue",
-	"tombstone-outlives-restore": ".",
+	"tombstone-outlives-restore": "suites/controller",
 	"valid-ignores-clock":        "replicas",
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // withoutAPI are the folders that have only programs and tests.
-var withoutAPI = []string{"cmd", "examples", "lessons", "suites", "test"}
+var withoutAPI = []string{"cmd", "examples", "lessons", "suites", "e2e"}
 
 // publicPackages returns the directories of the packages that users can import, in all modules.
 func publicPackages(t *testing.T) []string {

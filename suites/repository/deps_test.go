@@ -14,34 +14,34 @@ const module = "github.com/gocampus/hark"
 // layers is the order of all packages. Each may import packages of earlier lines only. A name with
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
-	{"internal/outcome", "internal/chans", "internal/logs", "internal/restore", "internal/expiring"},
-	{"workqueue", "internal/key", "replicas/internal/lease", "internal/atomicfile", "kube/internal/bounded", "internal/diff",
-		"internal/podstatus", "internal/probes", "internal/redact", "internal/renew", "internal/sleep", "internal/dashapi", "internal/console"},
-	{"internal/wire", "internal/mvcc", "internal/story"},
-	{"watch", "internal/flat"},
-	{"internal/writes", "internal/view"},
-	{"internal/protocol", "internal/connection"},
-	{"internal/untyped/internal/delta", "internal/untyped/internal/store", "internal/reflector"},
-	{"internal/untyped"},
+	{"internal/outcome", "internal/chans", "internal/logs", "internal/informer/restore", "internal/controller/expiring"},
+	{"workqueue", "internal/key", "replicas/internal/lease", "internal/program/atomicfile", "kube/internal/bounded", "internal/display/diff",
+		"internal/display/podstatus", "internal/probes", "internal/display/redact", "internal/client/renew", "internal/sleep", "internal/display/dashapi", "internal/program/console"},
+	{"internal/informer/wire", "internal/testserver/mvcc", "internal/testserver/story"},
+	{"watch", "internal/informer/flat"},
+	{"internal/informer/writes", "internal/informer/view"},
+	{"internal/informer/protocol", "internal/client/connection"},
+	{"internal/informer/delta", "internal/informer/store", "internal/informer/reflector"},
+	{"internal/informer"},
 	{"kube"},
-	{"internal/listwatch", "internal/scope", "internal/copies"},
-	{"internal/factory", "internal/decoded", "informer/compact", "replicas"},
+	{"internal/informer/listwatch", "internal/informer/scope", "internal/informer/copies"},
+	{"internal/informer/factory", "internal/informer/decoded", "informer/compact", "replicas"},
 	{"informer"},
 	{"observe"},
-	{"internal/keystatus"},
+	{"internal/controller/keystatus"},
 	{"internal/controller"},
-	{"internal/authorship", "internal/finalizer", "internal/reads"},
+	{"internal/controller/authorship", "internal/controller/finalizer", "internal/controller/reads"},
 	{"."},
 	{"harktest/...", "observe/dash/...", "observe/metrics", "observe/standalone", "observe/tracing"},
 	{"internal/testing/..."},
 	{"suites/..."},
 	{"cmd/...", "controllerruntime/...", "examples/...", "lessons/..."},
-	{"test/..."},
+	{"e2e/..."},
 }
 
 // plain are the packages that know neither Kubernetes' libraries, nor the network, files or logs.
 var plain = []string{
-	"internal/key", "internal/wire", "watch", "internal/protocol", "internal/untyped/internal/delta", "internal/untyped/internal/store", "internal/reflector", "internal/untyped", "replicas/internal/lease",
+	"internal/key", "internal/informer/wire", "watch", "internal/informer/protocol", "internal/informer/delta", "internal/informer/store", "internal/informer/reflector", "internal/informer", "replicas/internal/lease",
 }
 
 // layerOf returns the line and the entry of a package in layers, or -1.

@@ -186,9 +186,6 @@ func allTests(t *testing.T) []string {
 		}
 		text, err := os.ReadFile(file)
 		pkg := path.Base(path.Dir(file))
-		if pkg == "." {
-			pkg = "hark"
-		}
 		for _, m := range testFunc.FindAllSubmatch(text, -1) {
 			all = append(all, pkg+"."+string(m[1]))
 		}

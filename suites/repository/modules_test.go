@@ -124,7 +124,7 @@ func TestModules_requireKubernetesOnlyForTheTestServer(t *testing.T) {
 func TestModules_useOnlyTheirOwnInternalPackagesIfImportable(t *testing.T) {
 	for _, line := range goList(t, "-m", "-f={{.Path}} {{.Dir}}") {
 		path, dir, _ := strings.Cut(line, " ")
-		if path == module || path == module+"/test" || strings.HasPrefix(path, module+"/cmd/") {
+		if path == module || path == module+"/e2e" || strings.HasPrefix(path, module+"/cmd/") {
 			continue
 		}
 		for _, imported := range slices.Concat(slices.Collect(maps.Values(importsByPackage(t, dir)))...) {

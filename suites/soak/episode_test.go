@@ -9,9 +9,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/gocampus/hark/internal/listwatch"
-	"github.com/gocampus/hark/internal/reflector"
-	"github.com/gocampus/hark/internal/untyped"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -63,18 +63,18 @@ func newFollowers(t *testing.T, w *world, seed uint64) []*follower {
 	}
 	strict := seed%4 != 0
 	all := &follower{name: "all", selects: func(watch.Key, truth) bool { return true }}
-	all.informer = untyped.New(listwatch.New(client, kind, kube.SourceOptions{}), untyped.Options{Reflector: shortTimes(false)})
-	all.handle(t, "quick", 0, strict, untyped.HandlerOptions{MaxPending: 1 << 16})
-	all.handle(t, "slow", 3*time.Second, strict, untyped.HandlerOptions{MaxPending: -1, Resync: 10 * time.Minute})
+	all.informer = informer.New(listwatch.New(client, kind, kube.SourceOptions{}), informer.Options{Reflector: shortTimes(false)})
+	all.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
+	all.handle(t, "slow", 3*time.Second, strict, informer.HandlerOptions{MaxPending: -1, Resync: 10 * time.Minute})
 
 	one := &follower{name: "one namespace, listed as JSON", selects: func(k watch.Key, _ truth) bool { return k.Namespace == "default" }}
-	one.informer = untyped.New(listwatch.New(client, kind, kube.SourceOptions{Namespace: "default", JSON: true}),
-		untyped.Options{Reflector: shortTimes(true)})
-	one.handle(t, "quick", 0, strict, untyped.HandlerOptions{MaxPending: 1 << 16})
+	one.informer = informer.New(listwatch.New(client, kind, kube.SourceOptions{Namespace: "default", JSON: true}),
+		informer.Options{Reflector: shortTimes(true)})
+	one.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
 
 	red := &follower{name: "red", selects: func(_ watch.Key, o truth) bool { return o.team == "red" }}
-	red.informer = untyped.New(listwatch.New(client, kind, kube.SourceOptions{LabelSelector: "team=red"}), untyped.Options{Reflector: shortTimes(false)})
-	red.handle(t, "busy", 50*time.Millisecond, strict, untyped.HandlerOptions{MaxPending: 3, Resync: time.Minute})
+	red.informer = informer.New(listwatch.New(client, kind, kube.SourceOptions{LabelSelector: "team=red"}), informer.Options{Reflector: shortTimes(false)})
+	red.handle(t, "busy", 50*time.Millisecond, strict, informer.HandlerOptions{MaxPending: 3, Resync: time.Minute})
 	return []*follower{all, one, red}
 }
 

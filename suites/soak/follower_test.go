@@ -6,21 +6,21 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gocampus/hark/internal/untyped"
-	"github.com/gocampus/hark/internal/wire"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/watch"
 )
 
 // follower is an informer with its selection and handlers.
 type follower struct {
 	name     string
-	informer *untyped.Informer
+	informer *informer.Informer
 	selects  func(watch.Key, truth) bool
 	folds    []*fold
 }
 
 // handle adds a handler that sleeps in each call.
-func (f *follower) handle(t *testing.T, name string, pause time.Duration, strict bool, o untyped.HandlerOptions) {
+func (f *follower) handle(t *testing.T, name string, pause time.Duration, strict bool, o informer.HandlerOptions) {
 	fold := &fold{name: f.name + " " + name, pause: pause, strict: strict,
 		objects: map[watch.Key]*watch.Object{}, highest: map[string]uint64{}}
 	o.Name = name
@@ -43,7 +43,7 @@ type fold struct {
 	problems []string
 }
 
-func (f *fold) handle(e untyped.Event) {
+func (f *fold) handle(e informer.Event) {
 	time.Sleep(f.pause)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -57,7 +57,7 @@ func (f *fold) handle(e untyped.Event) {
 }
 
 // check checks that an event follows from the previous ones.
-func (f *fold) check(e untyped.Event) {
+func (f *fold) check(e informer.Event) {
 	before := f.objects[e.Key]
 	follows := false
 	switch e.Type {

@@ -11,7 +11,7 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/harktest/internal/service"
-	"github.com/gocampus/hark/internal/mvcc"
+	"github.com/gocampus/hark/internal/testserver/mvcc"
 )
 
 func newHandler(t testing.TB) *Handler {

@@ -18,7 +18,7 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/internal/key"
-	"github.com/gocampus/hark/internal/mvcc"
+	"github.com/gocampus/hark/internal/testserver/mvcc"
 )
 
 // cleanupFinalizer keeps a definition that is being deleted until its objects are

@@ -16,7 +16,7 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/internal/key"
-	"github.com/gocampus/hark/internal/mvcc"
+	"github.com/gocampus/hark/internal/testserver/mvcc"
 )
 
 // Record is a stored version with its key.

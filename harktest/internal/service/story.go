@@ -11,7 +11,7 @@ import (
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/internal/key"
-	"github.com/gocampus/hark/internal/story"
+	"github.com/gocampus/hark/internal/testserver/story"
 )
 
 // storyCluster implements story.Cluster without HTTP.

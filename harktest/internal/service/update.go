@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/gocampus/hark/harktest/internal/object"
-	"github.com/gocampus/hark/internal/mvcc"
+	"github.com/gocampus/hark/internal/testserver/mvcc"
 )
 
 // Transform computes the new object from a copy of the current one. Both have the

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/internal/key"
-	"github.com/gocampus/hark/internal/mvcc"
+	"github.com/gocampus/hark/internal/testserver/mvcc"
 )
 
 // Event is one event of a watch.

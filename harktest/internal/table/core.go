@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/gocampus/hark/internal/podstatus"
+	"github.com/gocampus/hark/internal/display/podstatus"
 )
 
 func addCorePrinters(add func(reflect.Type, printer)) {

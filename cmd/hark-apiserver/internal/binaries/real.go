@@ -14,7 +14,7 @@ import (
 
 // errNoReal explains how to get the real programs.
 var errNoReal = errors.New("HARK_ENVTEST=real: no real kube-apiserver or etcd was found. Set HARK_ENVTEST_ASSETS to a directory that has them, " +
-	"or build them in a clone of Hark: go run ./test/cluster/cmd/hark-cluster build")
+	"or build them in a clone of Hark: go run ./e2e/cluster/cmd/hark-cluster build")
 
 // CheckReal returns an error if HARK_ENVTEST=real is set and a real program is
 // missing.

@@ -26,7 +26,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/gocampus/hark/internal/key"
-	"github.com/gocampus/hark/internal/mvcc"
+	"github.com/gocampus/hark/internal/testserver/mvcc"
 )
 
 const (

@@ -19,8 +19,8 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark-apiserver/internal/etcd"
 	"github.com/gocampus/hark/internal/key"
-	"github.com/gocampus/hark/internal/mvcc"
-	"github.com/gocampus/hark/internal/story"
+	"github.com/gocampus/hark/internal/testserver/mvcc"
+	"github.com/gocampus/hark/internal/testserver/story"
 )
 
 // RunStory simulates the controllers and nodes of a cluster until ctx ends, and returns its cause.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra/doc"
 
-	"github.com/gocampus/hark/cmd/hark/internal/cli"
+	"github.com/gocampus/hark/cmd/hark/internal/root"
 )
 
 func main() {
@@ -32,12 +32,12 @@ func writeManualAndCompletions(dir string) error {
 			return err
 		}
 	}
-	root := cli.CommandForManual()
+	command := root.CommandForManual()
 	return errors.Join(
-		doc.GenManTree(root, &doc.GenManHeader{Source: "hark", Manual: "Hark"}, pages),
-		root.GenBashCompletionFileV2(filepath.Join(scripts, "hark.bash"), true),
-		root.GenZshCompletionFile(filepath.Join(scripts, "_hark")),
-		root.GenFishCompletionFile(filepath.Join(scripts, "hark.fish"), true),
-		root.GenPowerShellCompletionFileWithDesc(filepath.Join(scripts, "hark.ps1")),
+		doc.GenManTree(command, &doc.GenManHeader{Source: "hark", Manual: "Hark"}, pages),
+		command.GenBashCompletionFileV2(filepath.Join(scripts, "hark.bash"), true),
+		command.GenZshCompletionFile(filepath.Join(scripts, "_hark")),
+		command.GenFishCompletionFile(filepath.Join(scripts, "hark.fish"), true),
+		command.GenPowerShellCompletionFileWithDesc(filepath.Join(scripts, "hark.ps1")),
 	)
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/diff"
+	"github.com/gocampus/hark/internal/display/diff"
 )
 
 // eventJSON is the JSON form of an event. Its fields are written in this order.

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/gocampus/hark/cmd/hark/internal/explain"
-	"github.com/gocampus/hark/cmd/hark/internal/status"
+	"github.com/gocampus/hark/cmd/hark/internal/printer/explain"
+	"github.com/gocampus/hark/cmd/hark/internal/printer/status"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/diff"
+	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -14,8 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/diff"
-	"github.com/gocampus/hark/internal/redact"
+	"github.com/gocampus/hark/internal/display/diff"
+	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -12,7 +12,7 @@ import (
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/diff"
+	"github.com/gocampus/hark/internal/display/diff"
 )
 
 // appendYAML converts the document of appendJSON to YAML. It keeps the order of

@@ -3,7 +3,7 @@ package text
 import (
 	"fmt"
 
-	"github.com/gocampus/hark/internal/console"
+	"github.com/gocampus/hark/internal/program/console"
 )
 
 // Lang is a language of the catalogue. The zero value prints English.

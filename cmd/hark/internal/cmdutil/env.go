@@ -1,0 +1,177 @@
+// Package cmdutil has what all commands share: streams and language, failures and exit codes, and common flags.
+package cmdutil
+
+import (
+	"cmp"
+	"crypto/rand"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/cmd/hark/internal/process"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/program/console"
+)
+
+// Process holds the arguments, streams and environment of an invocation.
+type Process struct {
+	// Args is the program's name and its arguments, as os.Args.
+	Args []string
+	// In, Out and Err are the standard streams. Colour and progress need a
+	// terminal: an *os.File that is one.
+	In       io.Reader
+	Out, Err io.Writer
+	// Getenv reads the environment for the language and colours. (The rules of
+	// kubeconfig files are client-go's, which reads the process's own.)
+	Getenv func(string) string
+
+	Hooks Hooks
+}
+
+// Hooks lets tests change settings and observe events. Users get
+// the zero value.
+type Hooks struct {
+	// Reflector tunes lists and watches.
+	Reflector reflector.Options
+	// Poll is the first pause between checks for something that does not exist yet;
+	// 0 means a second.
+	Poll time.Duration
+	// Slow is how long a wait lasts before it is named; 0 means 3 seconds.
+	Slow time.Duration
+	// DemoPause is the pause between parts of the demo; 0 means its default.
+	DemoPause time.Duration
+	// KillAfter is the time between asking a program of "hark run" to end and
+	// killing it; 0 means process.DefaultKillAfter.
+	KillAfter time.Duration
+	// ReadTimeout limits the time to read a request in Serve; 0 means 10 seconds.
+	ReadTimeout time.Duration
+	// Ready is called for each target when all its existing objects have been
+	// printed.
+	Ready func()
+}
+
+// Env is one invocation: the process, and the settings from its arguments and
+// environment that are needed before flags are parsed.
+type Env struct {
+	Process
+	// Stdout is Out, and remembers the first error; see Output.
+	Stdout *Output
+	// Arguments are the arguments to parse, without the program's name.
+	Arguments []string
+	// ProgramName is the name to show to users: "hark" or "kubectl hark".
+	ProgramName string
+	// CommandPath is the full command, such as "hark watch". It is set when the flags are
+	// parsed.
+	CommandPath string
+	// CanWait is set with CommandPath if the command has the flag --wait.
+	CanWait bool
+	// Lang is needed for the help of flags, before they are parsed.
+	Lang text.Lang
+	// TempDir has files with credentials, and is removed at the end. It is "" until one is written.
+	TempDir string
+	// Timestamps makes Log begin each line with the time.
+	Timestamps bool
+
+	namedWaits sync.Map // the lines that SayIfSlow has printed
+
+	stderrMu sync.Mutex // keeps the writes to Err apart
+}
+
+// NewEnv returns the environment of one invocation.
+func NewEnv(p Process) *Env {
+	env := &Env{Process: p, Stdout: &Output{w: p.Out}, ProgramName: "hark"}
+	name := "hark"
+	if len(p.Args) > 0 {
+		name = programName(p.Args[0])
+		env.Arguments = p.Args[1:]
+	}
+	switch {
+	case strings.HasPrefix(name, "kubectl_complete-"):
+		// kubectl asks a plugin for completions through a program of this name.
+		env.ProgramName = "kubectl hark"
+		env.Arguments = append([]string{"__complete"}, env.Arguments...)
+	case strings.HasPrefix(name, "kubectl-"):
+		env.ProgramName = "kubectl hark"
+	}
+	env.Lang = text.Detect(flagValue(env.Arguments, "lang"), p.Getenv)
+	return env
+}
+
+// programName returns the last part of a path, without .exe.
+func programName(path string) string {
+	return strings.TrimSuffix(filepath.Base(path), ".exe")
+}
+
+// flagValue finds the value of a flag before the flags are parsed. It returns ""
+// if the flag is missing. The last value counts, as in the parser.
+func flagValue(args []string, name string) string {
+	value := ""
+	for i, arg := range args {
+		switch given, inline, hasInline := strings.Cut(arg, "="); {
+		case arg == "--":
+			return value
+		case given != "--"+name:
+		case hasInline:
+			value = inline
+		case i+1 < len(args):
+			value = args[i+1]
+		}
+	}
+	return value
+}
+
+// Say returns a text in the user's language.
+func (env *Env) Say(m text.Message, pairs ...string) string { return env.Lang.Say(m, pairs...) }
+
+// PollInterval is the first pause between checks for something that does not exist yet.
+func (env *Env) PollInterval() time.Duration { return cmp.Or(env.Hooks.Poll, time.Second) }
+
+// WritePrivate writes a temporary file that only the user can read, and returns its absolute path.
+func (env *Env) WritePrivate(content []byte) (path string, err error) {
+	if env.TempDir == "" {
+		env.TempDir, err = process.TempDir()
+	}
+	if err == nil {
+		path = filepath.Join(env.TempDir, rand.Text())
+		err = os.WriteFile(path, content, 0o600)
+	}
+	if err != nil {
+		return "", NewFailure(err.Error(), env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath), err)
+	}
+	return path, nil
+}
+
+// CommandLine returns a command line with these arguments, for a shell.
+func (env *Env) CommandLine(args []string) string {
+	line := env.ProgramName
+	for _, word := range args {
+		line += " " + console.Quote(word)
+	}
+	return line
+}
+
+// Pick returns the text in the user's language. It is for the help of flags, in which a word
+// in back quotes names the value; see pflag.UnquoteUsage.
+func (env *Env) Pick(english, chinese string) string {
+	if env.Lang == text.Chinese {
+		return chinese
+	}
+	return english
+}
+
+// Serve serves HTTP until stop is called. It drops clients that do not finish their request.
+func (env *Env) Serve(listener net.Listener, handler http.Handler) (stop func()) {
+	server := &http.Server{Handler: handler, ReadTimeout: cmp.Or(env.Hooks.ReadTimeout, 10*time.Second), IdleTimeout: time.Minute}
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(listener) }) // ends with Close
+	return func() {
+		_ = server.Close()
+		serving.Wait()
+	}
+}

@@ -1,0 +1,59 @@
+package cmdutil
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/program/console"
+)
+
+// AddForFlag adds --for to a command.
+func AddForFlag(env *Env, cmd *cobra.Command) *time.Duration {
+	return cmd.Flags().Duration("for", 0, env.Pick("End after this time, such as 25s or 10m; 0 means never",
+		"运行多久后结束，如 25s、10m；0 表示直到 Ctrl+C"))
+}
+
+// ErrTimeUp is the cause of a context that --for ended.
+var ErrTimeUp = fmt.Errorf("the time given by --for is up: %w", context.DeadlineExceeded)
+
+// CommandContext returns a context that ends with the command's, after the time of --for,
+// or when standard output loses its reader.
+func (env *Env) CommandContext(cmd *cobra.Command, limit time.Duration) (context.Context, context.CancelFunc, error) {
+	if limit < 0 {
+		message := env.Say(text.BadFor, "value", fmt.Sprint(limit))
+		return nil, nil, UsageError(message, env.TryHelp(cmd))
+	}
+	ctx, unread := console.WhileRead(cmd.Context(), env.Out)
+	if limit == 0 {
+		return ctx, unread, nil
+	}
+	ctx, cancel := EndsAfter(ctx, limit, ErrTimeUp)
+	return ctx, func() { cancel(); unread() }, nil
+}
+
+// EndsAfter returns a context that ends after a time with the cause. Unlike
+// context.WithTimeout it sets no deadline. With a deadline client-go's rate
+// limiter would fail at once, with an error of its own, if the wait would exceed
+// it.
+func EndsAfter(parent context.Context, limit time.Duration, cause error) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(parent)
+	timer := time.AfterFunc(limit, func() { cancel(cause) })
+	return ctx, func() {
+		timer.Stop()
+		cancel(nil)
+	}
+}
+
+// IgnoreEnd returns nil if err is only the end of ctx, which is the normal end of a
+// command that runs forever.
+func IgnoreEnd(ctx context.Context, err error) error {
+	if ctx.Err() != nil && (err == nil || errors.Is(err, context.Cause(ctx)) || errors.Is(err, ctx.Err())) {
+		return nil
+	}
+	return err
+}

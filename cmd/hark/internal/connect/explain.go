@@ -1,0 +1,185 @@
+package connect
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"syscall"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/follow"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// Explain converts an error to kubectl's words and adds advice.
+func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
+	if f, ok := errors.AsType[*cmdutil.Failure](err); ok {
+		return f
+	}
+	f := &cmdutil.Failure{Code: cmdutil.ExitError, Message: "error: " + err.Error(), Err: err}
+	if missing, ok := errors.AsType[*kube.NoConfigError](err); ok {
+		f.Message = "error: " + env.Say(text.NoConfig, "looked", translateSearchedLocations(env, missing.Looked))
+		f.Try = env.Say(text.TryDemo, "command", env.CommandPath, "demo", env.ProgramName)
+		return f
+	}
+	if unknown, ok := errors.AsType[*kube.NoKindError](err); ok {
+		f.Message = "error: " + unknown.Error()
+		f.Try = "kubectl api-resources"
+		switch {
+		case unknown.Served != "":
+			f.Try = env.Say(text.TryNoVersion, "kind", kindWithoutVersion(unknown))
+		case env.CanWait:
+			f.Try = env.Say(text.TryKinds)
+		}
+		return f
+	}
+	if wrong, ok := errors.AsType[*ConfigError](err); ok {
+		explainConfigError(env, f, wrong)
+		return f
+	}
+	if server, ok := errors.AsType[*ServerError](err); ok {
+		explainServerError(env, f, server)
+	}
+	if refused, ok := errors.AsType[*follow.RefusedError](err); ok {
+		explainServerError(env, f, &ServerError{Err: refused.Err})
+		if refused.Check != "" {
+			f.Try = refused.Check
+		}
+	}
+	return f
+}
+
+// kindWithoutVersion returns the name of a type that the server has in another version.
+func kindWithoutVersion(e *kube.NoKindError) string {
+	if e.Group == "" || IsVersion(e.Group) {
+		return e.Resource
+	}
+	return e.Resource + "." + e.Group
+}
+
+// explainServerError describes the error of a request or a connection.
+func explainServerError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError) {
+	if answer, ok := statusOf(e.Err); ok {
+		explainStatus(env, f, answer)
+		if answer.Code == http.StatusBadRequest && f.Try == "" && e.Host != "" && !strings.HasPrefix(e.Host, "https://") {
+			f.Try = env.Say(text.TryServerURL)
+		}
+		return
+	}
+	cause := e.Err
+	if inner, ok := errors.AsType[*watch.Error](cause); ok && inner.Err != nil {
+		cause = inner.Err
+	}
+	if inner, ok := errors.AsType[*url.Error](cause); ok {
+		cause = inner.Err
+	}
+	proxy, _ := errors.AsType[*net.OpError](cause)
+	switch {
+	case proxy != nil && proxy.Op == "proxyconnect":
+		f.Message = "Unable to connect to the proxy: " + proxy.Err.Error()
+		f.Try = env.Say(text.TryProxy)
+	case errors.Is(cause, syscall.ECONNREFUSED):
+		f.Message = fmt.Sprintf("The connection to the server %s was refused - did you specify the right host or port?", hostOf(e.Host))
+		f.Try = env.Say(text.TryServer, "demo", env.ProgramName)
+	case isCertificateError(cause):
+		f.Message = "Unable to connect to the server: " + cause.Error()
+		f.Try = env.Say(text.TryCertificate)
+	default:
+		why := cause.Error()
+		if errors.Is(cause, ErrNoAnswer) {
+			why = env.Say(text.NoAnswer, "time", e.limit.String())
+		}
+		f.Message = fmt.Sprintf("Unable to connect to the server: %s: %s", hostOf(e.Host), why)
+		f.Try = env.Say(text.TryServer, "demo", env.ProgramName)
+	}
+}
+
+// statusOf returns the server's error response, or nil.
+func statusOf(err error) (metav1.Status, bool) {
+	var api apierrors.APIStatus // no error by its type, so AsType cannot find it
+	if errors.As(err, &api) {
+		return api.Status(), true
+	}
+	if refused, ok := errors.AsType[*watch.Error](err); ok && refused.Code != 0 {
+		return metav1.Status{Code: int32(refused.Code), Message: refused.Message, Reason: reasons[refused.Type]}, true
+	}
+	return metav1.Status{}, false
+}
+
+// reasons are the API's words for errors. Others have no reason.
+var reasons = map[watch.ErrorType]metav1.StatusReason{
+	watch.ErrorForbidden: metav1.StatusReasonForbidden, watch.ErrorUnauthorized: metav1.StatusReasonUnauthorized,
+	watch.ErrorNotFound: metav1.StatusReasonNotFound, watch.ErrorInvalid: metav1.StatusReasonBadRequest,
+	watch.ErrorTooManyRequests: metav1.StatusReasonTooManyRequests,
+}
+
+// explainStatus formats the server's error as kubectl does.
+func explainStatus(env *cmdutil.Env, f *cmdutil.Failure, answer metav1.Status) {
+	if answer.Reason == metav1.StatusReasonUnauthorized {
+		f.Message = "error: You must be logged in to the server (Unauthorized)"
+		f.Try = env.Say(text.TryLogin)
+		return
+	}
+	f.Message = "Error from server: " + answer.Message
+	if answer.Reason != metav1.StatusReasonUnknown {
+		f.Message = fmt.Sprintf("Error from server (%s): %s", answer.Reason, answer.Message)
+	}
+	switch answer.Reason {
+	case metav1.StatusReasonForbidden:
+		f.Try = env.Say(text.TryLogin)
+	case metav1.StatusReasonBadRequest:
+		if strings.Contains(answer.Message, "field label") {
+			f.Try = env.Say(text.TryField)
+		}
+	case metav1.StatusReasonNotFound:
+		if answer.Details != nil && answer.Details.Kind == "namespaces" {
+			f.Try = env.Say(text.TryNamespaces)
+		}
+	}
+}
+
+// IsUnreachable reports whether an error may disappear when the server has started.
+func IsUnreachable(err error) bool {
+	server, ok := errors.AsType[*ServerError](err)
+	if !ok || isCertificateError(server.Err) {
+		return false
+	}
+	if _, ok := errors.AsType[*kube.NoKindError](server.Err); ok {
+		return false // the server has answered
+	}
+	if e, ok := errors.AsType[*watch.Error](server.Err); ok && e.Type == watch.ErrorMalformed {
+		return false // the response is not from an API server
+	}
+	answer, answered := statusOf(server.Err)
+	return !answered || answer.Code >= http.StatusInternalServerError || answer.Code == http.StatusTooManyRequests
+}
+
+func isCertificateError(err error) bool {
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return true
+	}
+	_, ok := errors.AsType[x509.UnknownAuthorityError](err)
+	return ok
+}
+
+// hostOf returns a server's address without scheme and path.
+func hostOf(address string) string {
+	if u, err := url.Parse(address); err == nil && u.Host != "" {
+		return u.Host
+	}
+	return address
+}
+
+// IsVersion reports whether a word is an API version, such as v1beta2.
+var IsVersion = regexp.MustCompile(`^v[1-9][0-9]*((alpha|beta)[1-9][0-9]*)?$`).MatchString

@@ -1,0 +1,81 @@
+package engine
+
+import (
+	"errors"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// backlog counts the removed objects of one namespace that wait for their first run. It lasts from the first
+// such object until none is left.
+//
+// Objects that are older than the backlog take no more memory than they did in the cache, so even the deletion of
+// a whole cache loses no run. But objects that come and go faster than the program runs could take all memory.
+// So their bytes have a bound. It is for each namespace, so that one tenant cannot use up that of another.
+type backlog struct {
+	removals int
+	bytes    int // the sum of their life.backlogBytes
+}
+
+// maxBacklogBytes bounds backlog.bytes. Above it, the removal of an object that is younger than the backlog gets no run.
+const maxBacklogBytes = 64 << 20
+
+var errBacklogFull = errors.New("objects of this namespace are created and deleted faster than the program runs")
+
+// admitRemoval returns why the removal of an object gets no run, or nil. The caller holds mu, as for recountBacklog.
+func (e *Engine) admitRemoval(k controller.Key, box *mailbox, l *life) error {
+	if len(box.removed) > maxRemovals {
+		return errTooManyRemovals
+	}
+	l.backlogBytes = 0
+	b := e.backlogs[k.Namespace]
+	if b == nil || l.createdDuring != b {
+		return nil
+	}
+	if b.bytes >= maxBacklogBytes {
+		return errBacklogFull
+	}
+	l.backlogBytes = l.objectBytes()
+	return nil
+}
+
+// objectBytes returns the size of the states that a life keeps in memory.
+func (l *life) objectBytes() (bytes int) {
+	states := map[*watch.Object]bool{l.object: true}
+	for _, c := range l.causes {
+		states[c.Old] = true
+		states[c.New] = true
+	}
+	delete(states, nil)
+	for object := range states {
+		bytes += (*wire.Object)(object).Size()
+	}
+	return bytes
+}
+
+// recountBacklog brings the share of a mailbox in the backlog of its namespace up to date.
+func (e *Engine) recountBacklog(k controller.Key, box *mailbox) {
+	var share backlog
+	for _, l := range box.removed {
+		if l.removal == awaited {
+			share.removals++
+			share.bytes += l.backlogBytes
+		}
+	}
+	if share == box.backlogShare {
+		return
+	}
+	b := e.backlogs[k.Namespace]
+	if b == nil {
+		b = &backlog{}
+		e.backlogs[k.Namespace] = b
+	}
+	b.removals += share.removals - box.backlogShare.removals
+	b.bytes += share.bytes - box.backlogShare.bytes
+	box.backlogShare = share
+	if b.removals == 0 {
+		delete(e.backlogs, k.Namespace)
+	}
+}

@@ -1,0 +1,269 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// The engine does not see the requests of a program. So a barrier stands between two runs of a key: the second run
+// gets only objects that are as new as the server was when the first run ended. snapshot.go compares the cache with
+// the server. Neither the stores nor the mailboxes change by that, so events still come from the watch alone.
+
+// runNumber counts the runs of the program in the order of their ends. 0 stands for no run.
+type runNumber uint64
+
+// runLog knows the last run of each key. Engine.mu guards it.
+type runLog struct {
+	newest runNumber
+	byKey  map[controller.Key]runNumber // also of deleted objects, because their names may return
+	// forgotten is the newest run when byKey was last emptied. It stands for the last run of all other keys.
+	forgotten runNumber
+}
+
+// maxDeletedKeys bounds the keys in runLog.byKey beyond the number of mailboxes.
+const maxDeletedKeys = 4096
+
+// logRun records that the program has ended for a key.
+func (e *Engine) logRun(k controller.Key) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	log := &e.runLog
+	if len(log.byKey) > len(e.mailboxes)+maxDeletedKeys {
+		clear(log.byKey)
+		log.forgotten = log.newest
+	}
+	log.newest++
+	log.byKey[k] = log.newest
+}
+
+// barrier is what a run must wait for.
+type barrier struct {
+	previous runNumber // the last run of the key; the input must have its writes
+	newest   runNumber // the last run of any key; a request that is sent now sees its writes
+}
+
+func (e *Engine) barrierOf(k controller.Key) barrier {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return barrier{previous: max(e.runLog.byKey[k], e.runLog.forgotten), newest: e.runLog.newest}
+}
+
+// errOutdated says that the object of a run is gone, unselected or left to the finalizer. Its event is on the way.
+var errOutdated = errors.New("the mailbox lacks the removal of the object")
+
+// errUnknownRelated says that a source cannot list the related objects of a run. The program would take them as absent.
+var errUnknownRelated = errors.New("the related objects are not known")
+
+// errKindMissing says that the informer has found an optional kind missing. It will also report its return.
+var errKindMissing = errors.New("the server lacks the optional type")
+
+// errKindGone says that a list of the barrier has found an optional kind missing, before the informer.
+var errKindGone = errors.New("the optional type has just been removed")
+
+// relatedGroup has the related objects of one source, in a fixed order.
+type relatedGroup struct {
+	relation  Relation
+	kind      kube.Kind
+	objects   []*watch.Object
+	optional  string // that of the source
+	isMissing bool   // the server lacks the optional kind
+}
+
+// repeats reports whether two groups have the same objects. A missing kind gets a source for each namespace, and may
+// then turn out to have no namespaces.
+func (g relatedGroup) repeats(other relatedGroup) bool {
+	if g.optional == "" || len(g.objects) == 0 {
+		return false
+	}
+	isSameList := g.relation == other.relation && g.optional == other.optional
+	return isSameList && slices.EqualFunc(g.objects, other.objects, func(a, b *watch.Object) bool { return a.Key() == b.Key() })
+}
+
+// passBarrier brings the object of a reconcile up to date, and returns its related objects. It may return errOutdated.
+func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]relatedGroup, error) {
+	if e.options.OnCheck != nil {
+		defer e.options.OnCheck()()
+	}
+	if r.Unknown != nil && !e.options.Once {
+		return nil, fmt.Errorf("%s: %w", r.Kind, r.Unknown)
+	}
+	b := e.barrierOf(r.Key)
+	if err := e.updateObject(ctx, b, r); err != nil {
+		return nil, err
+	}
+	primary := cmp.Or(r.Object, r.Last)
+	var groups []relatedGroup
+	for _, relation := range e.options.Relations {
+		for _, s := range e.related[relation] {
+			objects, err := relation.relatedObjects(ctx, b, s, primary)
+			isMissing := errors.Is(err, errKindMissing)
+			if err != nil && !isMissing {
+				return nil, err
+			}
+			group := relatedGroup{relation: relation, kind: s.selection.Kind(), objects: objects, optional: s.optional, isMissing: isMissing}
+			if !slices.ContainsFunc(groups, group.repeats) {
+				groups = append(groups, group)
+			}
+		}
+	}
+	return groups, nil
+}
+
+// updateObject replaces Object, or Last of a clean-up, if the server has a newer state.
+func (e *Engine) updateObject(ctx context.Context, b barrier, r *controller.Reconcile) error {
+	s := e.sourceOf(r.Key)
+	switch {
+	case s == nil || b.previous == 0:
+		return nil
+	case r.Object != nil:
+		object, err := s.currentObject(ctx, b, r.Object)
+		if err != nil {
+			return err
+		}
+		if object == nil {
+			return errOutdated
+		}
+		if e.finalizer != nil && object.Deleting() {
+			return errOutdated
+		}
+		r.Object = object
+	case e.isCleanup(r):
+		last, err := s.currentObject(ctx, b, r.Last)
+		if err == nil && last == nil && s.selection.SelectsByContent() {
+			last, err = s.fetchUnselected(ctx, r.Last)
+		}
+		if last != nil { // otherwise it is gone despite its finalizer
+			r.Last = last
+		}
+		return err
+	}
+	return nil
+}
+
+// sourceOf returns the primary source that covers a key, or nil. It does not ask the mailbox, which may have
+// been dropped since the reconcile has taken its object.
+func (e *Engine) sourceOf(k controller.Key) *source {
+	for _, s := range e.primarySources() {
+		if s.selection.Kind().String() == k.Resource && s.selection.Covers(k.Key) {
+			return s
+		}
+	}
+	return nil
+}
+
+// currentObject returns a state of a primary object that has passed the barrier, or nil if the source has lost it.
+func (s *source) currentObject(ctx context.Context, b barrier, cached *watch.Object) (*watch.Object, error) {
+	k := cached.Key()
+	objects, err := s.currentGroup(ctx, b, k, s.groupOf(cached), func() []*watch.Object { return []*watch.Object{cached} })
+	return sameObject(objects[k], cached), err
+}
+
+// fetchUnselected returns the newest state of an object whatever the selectors say, or nil.
+func (s *source) fetchUnselected(ctx context.Context, known *watch.Object) (*watch.Object, error) {
+	k := known.Key()
+	o := s.selection.Options()
+	o.LabelSelector = ""
+	o.FieldSelector = ""
+	objects := map[watch.Key]*watch.Object{}
+	err := s.fetch(ctx, listwatch.Narrow(o, k, ""), s.groupOf(known), objects)
+	return sameObject(objects[k], known), err
+}
+
+// sameObject returns object if it is a state of known, and otherwise nil.
+func sameObject(object, known *watch.Object) *watch.Object {
+	if object == nil || object.UID() != known.UID() {
+		return nil
+	}
+	return object
+}
+
+// relatedObjects is like currentObjects, but lets the informer decide whether a kind is missing. Otherwise the kind
+// could return without an event, and no further run would get it.
+func (r Relation) relatedObjects(ctx context.Context, b barrier, s *source, primary *watch.Object) ([]*watch.Object, error) {
+	objects, err := r.currentObjects(ctx, b, s, primary)
+	if !errors.Is(err, errKindGone) {
+		return objects, err
+	}
+	if err := s.informer.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	return r.currentObjects(ctx, b, s, primary)
+}
+
+// currentObjects returns the objects of a source that belong to a primary object, sorted by key. It may
+// return errKindMissing or errKindGone.
+func (r Relation) currentObjects(ctx context.Context, b barrier, s *source, primary *watch.Object) ([]*watch.Object, error) {
+	namespace := r.namespaceOf(primary)
+	if namespace != "" && !s.selection.CoversNamespace(namespace) {
+		return nil, nil
+	}
+	end, err := s.beginRead(ctx, namespace)
+	if unreadable, ok := errors.AsType[*informer.UnreadableError](err); ok && !unreadable.IsOutside {
+		err = &informer.UnknownError{Message: err.Error(), Wait: s.informer.WaitFor(namespace)}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", errUnknownRelated, s.selection.Kind(), err)
+	}
+	defer end()
+	switch reason := s.informer.Unavailable(namespace); {
+	case reason == nil:
+	case reason.Type == watch.ErrorNotFound:
+		return nil, errKindMissing
+	default:
+		return nil, fmt.Errorf("%w: %w", errUnknownRelated, &informer.UnknownError{Message: reason.Error(), Wait: s.informer.WaitFor(namespace)})
+	}
+	if stale := s.informer.CheckKnown(informer.Read{Key: watch.Key{Namespace: namespace}}); stale != nil {
+		return nil, fmt.Errorf("%w: %s: %w", errUnknownRelated, s.selection.Kind(), stale)
+	}
+	group := r.primaryValue(primary)
+	var all []*watch.Object
+	for _, part := range s.listableParts(namespace) {
+		isForeign := func(o *watch.Object) bool { return !r.allows(primary, o) || !s.isInPart(part, o.Key().Namespace) }
+		objects, err := s.currentGroup(ctx, b, part, group, func() []*watch.Object {
+			return slices.DeleteFunc(slices.Collect(s.informer.Store().Indexed(string(r), group)), isForeign)
+		})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, slices.DeleteFunc(slices.Collect(maps.Values(objects)), isForeign)...)
+	}
+	slices.SortFunc(all, func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) })
+	return all, nil
+}
+
+// recheckPause is the time until the next look at an outdated object, unless its event comes first.
+const recheckPause = 10 * time.Second
+
+// stopAtBarrier ends a reconcile whose program cannot run. The causes return to the mailbox.
+func (e *Engine) stopAtBarrier(ctx context.Context, r *controller.Reconcile, err error) (workqueue.Result, error) {
+	if !errors.Is(err, errOutdated) {
+		return workqueue.Result{}, e.waitAtBarrier(ctx, r, err)
+	}
+	if e.options.Once { // it runs for no later event
+		return skip()
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	box := e.mailboxOf(r.Key)
+	l := box.running.life
+	if l == box.present || l.awaitsRemovalRun() {
+		l.causes = controller.AppendCauses(box.running.causes, l.causes...)
+		l.requeue = len(l.causes) == 0
+		l.news = max(l.news, unknownNews)
+		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: recheckPause}) // the object may return unnoticed
+	}
+	return skip()
+}

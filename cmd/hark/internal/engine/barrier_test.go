@@ -1,0 +1,326 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/gocampus/hark/cmd/hark/internal/hook"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// newRelating starts an engine without sources. follow adds the selected ConfigMaps, and the selected Secrets for
+// each relation.
+func newRelating(t *testing.T, s settings) (f selecting, follow func()) {
+	f = selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true}), world: begin(t, s, nil)}
+	return f, func() {
+		client, err := kube.New(f.server.Config(), kube.Options{})
+		f.do(err)
+		for _, r := range s.Relations {
+			source := listwatch.New(client, kind("", "Secret", "secrets"), kube.SourceOptions{LabelSelector: "on", AllowStale: s.AllowStale})
+			i := informer.New(source, informer.Options{AllowStale: s.AllowStale})
+			f.do(f.engine.AddRelated(r, source, i))
+			go i.Run(t.Context())
+		}
+		f.addSource()
+	}
+}
+
+// childOf returns a selected Secret that the object of a request controls.
+func childOf(r *hook.Request, name string) *corev1.Secret {
+	owner := unstructured.Unstructured{Object: r.Object}
+	if r.Object == nil {
+		owner.Object = r.Last
+	}
+	secret := &corev1.Secret{ObjectMeta: selectedMap(name).ObjectMeta}
+	secret.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: r.Key.Name, UID: owner.GetUID(), Controller: new(true)}}
+	return secret
+}
+
+func metadataOf(object map[string]any) metav1.Object {
+	return &unstructured.Unstructured{Object: object}
+}
+
+// writer is a program that writes at random, and knows what each of its runs must get.
+type writer struct {
+	selecting
+	mu     sync.Mutex
+	random *rand.Rand
+	writes int
+	// own has the version of the last write to each ConfigMap. children has those of the selected Secrets that the
+	// runs of each ConfigMap have made. Nobody else writes them.
+	own      map[string]string
+	children map[string]map[string]string
+	left     map[string]bool // the ConfigMaps that a run has deleted or unselected
+}
+
+// Runs create, change, unselect and delete objects, under watches that are late by different times. They also fail
+// and requeue. Each run must get all that the earlier runs of its key have written.
+func TestEngine_agreesWithAModelOfItsWrites(t *testing.T) {
+	for seed := range uint64(12) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { modelOfWrites(t, seed) })
+		})
+	}
+}
+
+func modelOfWrites(t *testing.T, seed uint64) {
+	s := settings{Workers: 3, Relations: []Relation{All, Namespace, Owned}, Backoff: workqueue.Backoff{Max: time.Second}}
+	if seed%2 == 1 {
+		s.Finalizer = "example.com/f"
+	}
+	hasManyObjects := seed%3 == 0 // so most lists are of a part
+	if hasManyObjects {
+		s.Relations = s.Relations[1:]
+	}
+	f, follow := newRelating(t, s)
+	w := &writer{
+		selecting: f, random: rand.New(rand.NewPCG(seed, 3)),
+		own: map[string]string{}, children: map[string]map[string]string{}, left: map[string]bool{},
+	}
+	for i := range 6 {
+		name := fmt.Sprint("k", i)
+		w.children[name] = map[string]string{}
+		f.do(f.server.Create(t.Context(), selectedMap(name)))
+	}
+	if hasManyObjects {
+		other := &corev1.Secret{ObjectMeta: selectedMap("").ObjectMeta}
+		other.Namespace = "kube-system"
+		for i := range 2 * objectsPerList {
+			other.Name = fmt.Sprint("other", i)
+			f.do(f.server.Create(t.Context(), other.DeepCopy()))
+		}
+	}
+	for _, resource := range []string{"configmaps", "secrets"} {
+		f.server.Inject(harktest.Fault{Resource: resource, EventDelay: time.Duration(w.random.IntN(3000)) * time.Millisecond})
+	}
+	f.does(w.run)
+	follow()
+	f.server.Inject(harktest.Fault{Verb: "list", Skip: 30, Times: 3, Code: http.StatusForbidden})
+	time.Sleep(12 * time.Second)
+	f.end()
+	if n := len(f.requests()); n < 20 {
+		t.Errorf("only %d runs", n)
+	}
+}
+
+func (w *writer) run(_ context.Context, r *hook.Request) (hook.Result, error) {
+	ctx := w.t.Context() // it also writes while the engine stops
+	time.Sleep(200 * time.Millisecond)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.check(r)
+	for range w.random.IntN(4) {
+		w.writeChild(ctx, r)
+	}
+	w.writeObject(ctx, r)
+	if w.random.IntN(4) == 0 {
+		return hook.Result{}, errWrong
+	}
+	return hook.Result{RequeueAfter: time.Duration(1+w.random.IntN(1500)) * time.Millisecond}, nil
+}
+
+func (w *writer) check(r *hook.Request) {
+	name := r.Key.Name
+	object := r.Object
+	if w.isCleanup(r) {
+		object = r.Last
+	} else if object != nil && w.left[name] {
+		w.t.Errorf("%s: the object is back", describe(r))
+	}
+	if object != nil {
+		got, _ := strconv.Atoi(metadataOf(object).GetResourceVersion())
+		if written, _ := strconv.Atoi(w.own[name]); got < written {
+			w.t.Errorf("%s: version %d; want %d", describe(r), got, written)
+		}
+	}
+	for relation, objects := range r.Related {
+		got := map[string]string{}
+		for _, o := range objects {
+			if child := metadataOf(o); strings.HasPrefix(child.GetName(), name+"-") {
+				got[child.GetName()] = child.GetResourceVersion()
+			}
+		}
+		if !maps.Equal(got, w.children[name]) {
+			w.t.Errorf("%s: %s has %v; want %v", describe(r), relation, got, w.children[name])
+		}
+	}
+}
+
+func (w *writer) isCleanup(r *hook.Request) bool {
+	return r.Object == nil && w.engine.finalizer != nil
+}
+
+func (w *writer) writeChild(ctx context.Context, r *hook.Request) {
+	children := w.children[r.Key.Name]
+	child := childOf(r, fmt.Sprint(r.Key.Name, "-", w.random.IntN(8)))
+	child.OwnerReferences[0].Kind = "Other" // the server collects no garbage of an unknown kind
+	w.writes++
+	var err error
+	switch exists := w.server.Get(ctx, child) == nil; {
+	case !exists:
+		err = w.server.Create(ctx, child)
+	case w.random.IntN(2) == 0:
+		err = w.server.Delete(ctx, child)
+		child.Labels = nil
+	case w.random.IntN(3) == 0:
+		err = w.server.Change(ctx, child, func() { child.Labels = nil })
+	default:
+		err = w.server.Change(ctx, child, func() { child.Labels = map[string]string{"on": strconv.Itoa(w.writes)} })
+	}
+	if err != nil {
+		w.t.Error(err)
+	}
+	children[child.Name] = child.ResourceVersion
+	if len(child.Labels) == 0 {
+		delete(children, child.Name)
+	}
+}
+
+func (w *writer) writeObject(ctx context.Context, r *hook.Request) {
+	m := selectedMap(r.Key.Name)
+	if w.server.Get(ctx, m) != nil {
+		return
+	}
+	w.writes++
+	var err error
+	switch choice := w.random.IntN(20); {
+	case choice < 2:
+		err = w.server.Delete(ctx, m)
+		w.left[m.Name] = true
+	case choice < 3:
+		err = w.server.Change(ctx, m, func() { unselect(m) })
+		w.left[m.Name] = true
+	case choice < 12:
+		err = w.server.Change(ctx, m, func() { m.Data = map[string]string{"n": strconv.Itoa(w.writes)} })
+	}
+	if err != nil {
+		w.t.Error(err)
+	}
+	w.own[m.Name] = m.ResourceVersion
+}
+
+// countLists returns a function that counts the lists from now on. No request is changed.
+func (f selecting) countLists() func() int {
+	before := f.server.FaultsMet()
+	f.server.Inject(harktest.Fault{Verb: "list"})
+	return func() int { return f.server.FaultsMet() - before }
+}
+
+func TestBarrier_costsNothingForFirstRunsAndLittleForABacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const objects = 5 * objectsPerList
+		f, follow := newRelating(t, settings{Workers: 1, Relations: []Relation{Owned}})
+		f.does(func(context.Context, *hook.Request) (hook.Result, error) {
+			return hook.Result{RequeueAfter: time.Minute}, nil
+		})
+		follow()
+		lists := f.countLists()
+		for i := range objects {
+			f.do(f.server.Create(t.Context(), selectedMap(fmt.Sprint("k", i))))
+		}
+		time.Sleep(time.Second)
+		f.expectRuns(objects)
+		if n := lists(); n != 0 {
+			t.Errorf("%d lists for the first runs", n)
+		}
+		time.Sleep(time.Minute)
+		f.expectRuns(2 * objects)
+		if n := lists(); n != 6 {
+			t.Errorf("%d lists for the second runs; want 4 by name, and a whole one of each kind", n)
+		}
+	})
+}
+
+func TestBarrier_holdsForANewObjectOfTheName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, follow := newRelating(t, settings{Relations: []Relation{Namespace}})
+		f.server.Inject(harktest.Fault{Resource: "secrets", EventDelay: time.Hour})
+		f.does(func(ctx context.Context, r *hook.Request) (hook.Result, error) {
+			if r.Object == nil {
+				return hook.Result{}, f.server.Create(ctx, &corev1.Secret{ObjectMeta: selectedMap("note").ObjectMeta})
+			}
+			return hook.Result{}, nil
+		})
+		follow()
+		for range 2 {
+			f.do(f.server.Create(t.Context(), selectedMap("a")))
+			time.Sleep(time.Second)
+			if len(f.requests()) == 1 {
+				f.do(f.server.Delete(t.Context(), selectedMap("a")))
+				time.Sleep(time.Second)
+			}
+		}
+		if r := f.expectRuns(3)[2]; len(r.Related["namespace"]) != 1 {
+			t.Errorf("the new object gets %v; want the Secret of the run for the deletion", r.Related)
+		}
+	})
+}
+
+func TestBarrier_keepsTheWorkOfAnObjectThatIsBrieflyUnselected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginSelecting(t, settings{}, func(context.Context, *hook.Request) (hook.Result, error) {
+			return hook.Result{RequeueAfter: 5 * time.Second}, nil
+		}, selectedMap("a"))
+		f.server.Inject(harktest.Fault{EventDelay: time.Hour})
+		f.change("a", unselect)
+		time.Sleep(5 * time.Second)
+		f.expectRuns(1)
+		f.change("a", func(m *corev1.ConfigMap) { m.Labels = selectedMap("a").Labels })
+		time.Sleep(recheckPause)
+		f.expectRuns(2)
+	})
+}
+
+// The type goes and returns between two watches, so only the barrier can find it missing.
+func TestBarrier_doesNotLeaveARunWithAnOptionalTypeThatIsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := newRelating(t, settings{Relations: []Relation{All}})
+		anything := map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}}
+		definition := &unstructured.Unstructured{Object: map[string]any{
+			"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": map[string]any{"name": "widgets.example.com"},
+			"spec": map[string]any{
+				"group": "example.com", "scope": "Namespaced", "names": map[string]any{"kind": "Widget", "plural": "widgets"},
+				"versions": []any{map[string]any{"name": "v1", "served": true, "storage": true, "schema": anything}},
+			},
+		}}
+		f.do(f.server.Create(t.Context(), definition.DeepCopy()))
+		f.do(f.server.Create(t.Context(), selectedMap("a")))
+		client, err := kube.New(f.server.Config(), kube.Options{})
+		f.do(err)
+		source := listwatch.New(client, widgets, kube.SourceOptions{JSON: true, Optional: true})
+		i := informer.New(source, informer.Options{Optional: true})
+		f.do(f.engine.AddOptional(All, "widgets", source, i))
+		go i.Run(t.Context())
+		f.addSource()
+		time.Sleep(time.Minute)
+
+		f.server.Inject(harktest.Fault{Verb: "watch", Resource: "widgets", Delay: 10 * time.Second})
+		f.do(f.server.Delete(t.Context(), definition.DeepCopy()))
+		time.Sleep(time.Second)
+		f.change("a", func(m *corev1.ConfigMap) { m.Data = map[string]string{"changed": ""} })
+		f.do(f.server.Create(t.Context(), definition.DeepCopy()))
+		time.Sleep(time.Minute)
+
+		runs := f.requests()
+		if last := runs[len(runs)-1]; len(runs) < 2 || last.Optional["all"]["widgets"] == nil {
+			t.Errorf("the last of %d runs has %#v; want a run for the change, with an empty list", len(runs), last.Optional)
+		}
+	})
+}

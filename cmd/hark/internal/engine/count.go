@@ -1,0 +1,143 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/observe"
+)
+
+// count adds the result of a removed object to the summary. The caller holds mu, as for the
+// functions up to requestLookup.
+func (e *Engine) count(k controller.Key, box *mailbox, l *life) {
+	if l.result == done {
+		e.finished++
+		e.markProvisional(k, l)
+		return
+	}
+	mayExist := box.selectsByContent() && l.absence != observe.Deleted
+	if !l.hasFailed() || !mayExist {
+		return
+	}
+	if l.object.Deleting() {
+		return
+	}
+	e.abandonRemoved(k, l)
+	if l.absence != observe.Unselected {
+		e.requestLookup(lookup{key: k, uid: l.object.UID(), selection: box.selection})
+	}
+}
+
+// abandonRemoved counts the failure of an object that has left the cache.
+func (e *Engine) abandonRemoved(k controller.Key, l *life) {
+	f := l.failure
+	f.UID = l.object.UID()
+	e.abandon(f)
+	e.markProvisional(k, l)
+}
+
+// maxAbandoned bounds the given-up work that the summary names.
+const maxAbandoned = 1000
+
+// abandon remembers work that is given up, for the summary and the dashboard.
+func (e *Engine) abandon(f Failure) {
+	f.Parked = time.Now()
+	e.abandoned = append(e.abandoned[max(0, len(e.abandoned)-maxAbandoned+1):], f)
+}
+
+// dropAbandoned takes the failures of an object out of the summary.
+func (e *Engine) dropAbandoned(k controller.Key, uid string) {
+	e.abandoned = slices.DeleteFunc(e.abandoned, func(f Failure) bool { return f.Key == k && f.UID == uid })
+}
+
+// provisionalCount is the counted result of an object that has left the cache before its clean-up.
+type provisionalCount struct {
+	uid  string
+	done bool // it is in Engine.finished, and otherwise in Engine.abandoned
+}
+
+// markProvisional notes that a clean-up may replace the result which has just been counted.
+func (e *Engine) markProvisional(k controller.Key, l *life) {
+	if e.finalizer == nil || l.object == nil {
+		return
+	}
+	if e.finalizer.OwesCleanup(k, l.object) {
+		e.provisional[k] = provisionalCount{uid: l.object.UID(), done: l.result == done}
+	}
+}
+
+// uncount takes the provisional result of a key out of the summary, because that of its clean-up counts.
+func (e *Engine) uncount(k controller.Key) {
+	counted, exists := e.provisional[k]
+	if !exists {
+		return
+	}
+	delete(e.provisional, k)
+	if counted.done {
+		e.finished--
+	}
+	e.dropAbandoned(k, counted.uid)
+}
+
+// lookup is a failed object that has left the selectors. A watch does not say whether it was deleted.
+type lookup struct {
+	key       controller.Key
+	uid       string
+	selection *listwatch.Source
+}
+
+// requestLookup passes an object to runLookups. If too many wait, it goes on counting as parked.
+func (e *Engine) requestLookup(l lookup) {
+	select {
+	case e.lookups <- l:
+		e.pendingLookups++
+	default:
+	}
+}
+
+// LookupFailed is the first argument of Options.OnProblem if the server does not say whether a failed object exists.
+const LookupFailed = "cannot tell whether a failed object was deleted, so it counts as parked"
+
+const lookupTimeout = 10 * time.Second
+
+// runLookups takes the failures of deleted objects out of the summary, until ctx ends.
+func (e *Engine) runLookups(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case l := <-e.lookups:
+			deleted := e.isDeleted(ctx, l)
+			e.mu.Lock()
+			if deleted {
+				e.dropAbandoned(l.key, l.uid)
+			}
+			e.pendingLookups--
+			e.mu.Unlock()
+		}
+	}
+}
+
+// isDeleted reports whether the server confirms that an object is gone.
+func (e *Engine) isDeleted(ctx context.Context, l lookup) bool {
+	request, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	uid, exists, err := l.selection.Lookup(request, l.key.Key)
+	if err != nil {
+		if ctx.Err() == nil {
+			e.options.OnProblem(LookupFailed, err)
+		}
+		return false
+	}
+	return !exists || uid != l.uid
+}
+
+// keepCount makes the provisional result of a key final, because its object gets no clean-up.
+func (e *Engine) keepCount(k controller.Key) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	delete(e.provisional, k)
+}

@@ -1,0 +1,254 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/cmd/hark/internal/hook"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// selecting is an engine for the ConfigMaps with the label "on".
+type selecting struct {
+	*world
+	server *harktest.Server
+}
+
+func selectedMap(name string) *corev1.ConfigMap {
+	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"on": ""}}}
+}
+
+// beginFinalized is like beginSelecting with a finalizer, and lets a minute pass.
+func beginFinalized(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error), names ...string) selecting {
+	s.Finalizer = "example.com/f"
+	var objects []*corev1.ConfigMap
+	for _, name := range names {
+		objects = append(objects, selectedMap(name))
+	}
+	f := beginSelecting(t, s, work, objects...)
+	time.Sleep(time.Minute)
+	return f
+}
+
+func beginSelecting(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error), objects ...*corev1.ConfigMap) selecting {
+	f := selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true})}
+	f.world = begin(t, s, work)
+	for _, object := range objects {
+		f.do(f.server.Create(t.Context(), object))
+	}
+	f.addSource()
+	return f
+}
+
+func (f selecting) addSource() {
+	client, err := kube.New(f.server.Config(), kube.Options{})
+	f.do(err)
+	source := listwatch.New(client, kind("", "ConfigMap", "configmaps"), kube.SourceOptions{LabelSelector: "on"})
+	i := informer.New(source, informer.Options{})
+	f.do(f.engine.AddPrimary(source, i))
+	go i.Run(f.t.Context())
+	f.synced()
+}
+
+func (f selecting) do(err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (f selecting) change(name string, change func(*corev1.ConfigMap)) {
+	m := selectedMap(name)
+	f.do(f.server.Change(f.t.Context(), m, func() { change(m) }))
+	time.Sleep(time.Second)
+}
+
+func unselect(m *corev1.ConfigMap) { m.Labels = nil }
+
+func (f selecting) types() string {
+	var types []string
+	for _, r := range f.requests() {
+		types = append(types, string(r.Type))
+	}
+	return strings.Join(types, " ")
+}
+
+func TestCleanup_doesNotWaitForARunForLeavingTheSelection(t *testing.T) {
+	for _, failure := range []error{nil, errWrong} {
+		synctest.Test(t, func(t *testing.T) {
+			s := settings{On: map[watch.EventType]bool{watch.EventAdded: true, hook.Unselected: true}}
+			s.Backoff.Base = time.Hour
+			f := beginFinalized(t, s, func(_ context.Context, r *hook.Request) (hook.Result, error) {
+				if r.Type == hook.Unselected {
+					return hook.Result{RequeueAfter: time.Hour}, failure
+				}
+				return hook.Result{}, nil
+			}, "a")
+			f.change("a", unselect)
+			f.do(f.server.Delete(t.Context(), selectedMap("a")))
+			time.Sleep(time.Minute)
+			if got := f.types(); got != "ADDED UNSELECTED DELETED" || f.server.Get(t.Context(), selectedMap("a")) == nil {
+				t.Errorf("runs: %s; want one of each type, and that the object is gone", got)
+			}
+		})
+	}
+}
+
+// yieldingLane lets the workers run each time that a key is about to be queued.
+func yieldingLane(controller.Key) string {
+	for range 10_000 {
+		runtime.Gosched()
+	}
+	return ""
+}
+
+func TestFinalizer_doesNotShortenTheBackoffOfARun(t *testing.T) {
+	held := selectedMap("a")
+	held.Finalizers = []string{"example.com/f"}
+	for _, failing := range []watch.EventType{watch.EventAdded, hook.Unselected} {
+		synctest.Test(t, func(t *testing.T) {
+			s := settings{On: map[watch.EventType]bool{failing: true}, Lane: yieldingLane}
+			s.Backoff.Base = time.Hour
+			f := beginFinalized(t, s, alwaysFails)
+			f.do(f.server.Create(t.Context(), held.DeepCopy()))
+			time.Sleep(time.Second)
+			f.change("a", unselect)
+			if got := f.types(); got != string(failing) {
+				t.Errorf("runs: %s; want one of type %s", got, failing)
+			}
+		})
+	}
+}
+
+func TestStop_runsWaitingCleanupsOrNamesThem(t *testing.T) {
+	for grace, wantLeft := range map[time.Duration]int{time.Minute: 0, 1500 * time.Millisecond: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			names := []string{"a", "b", "c", "d"}
+			f := beginFinalized(t, settings{Workers: 1, Grace: grace}, func(context.Context, *hook.Request) (hook.Result, error) {
+				time.Sleep(time.Second)
+				return hook.Result{}, nil
+			}, names...)
+			for _, name := range names {
+				f.do(f.server.Delete(t.Context(), selectedMap(name)))
+			}
+			synctest.Wait()
+			if s := f.end(); s.Undone() < wantLeft || s.Clean() != (wantLeft == 0) || s.Done+s.Undone() != 4 {
+				t.Errorf("--grace %v: summary %+v; want %d left", grace, s, wantLeft)
+			}
+			if s := f.result; s.HasFailures() || len(s.FailingKeys) > 0 || s.NotRun != len(s.WaitingCleanups) || s.NotRun < wantLeft {
+				t.Errorf("--grace %v: summary %+v; want that the clean-ups count as not run", grace, s)
+			}
+		})
+	}
+}
+
+func TestFinalizer_keepsAnObjectParkedWhenItIsAddedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginFinalized(t, settings{MaxTries: 1}, alwaysFails, "a")
+		f.change("a", func(m *corev1.ConfigMap) { m.Finalizers = nil })
+		if s := f.end(); len(s.ParkedKeys) != 1 || f.types() != "ADDED" {
+			t.Errorf("runs: %s, summary %+v; want one parked", f.types(), s)
+		}
+	})
+}
+
+func TestState_replacesAFormerFinalizerOfAParkedObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		object := selectedMap("a")
+		object.Finalizers = []string{"example.com/former"}
+		f := selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true})}
+		if err := f.server.Create(t.Context(), object); err != nil {
+			t.Fatal(err)
+		}
+		saved := SavedKey{Resource: "configmaps", Namespace: "default", Name: "a", ResourceVersion: object.ResourceVersion, Tries: 1, Parked: time.Now()}
+		f.world = begin(t, settings{Finalizer: "example.com/f", FormerFinalizers: []string{"example.com/former"}, State: &State{Keys: []SavedKey{saved}}}, nil)
+		f.addSource()
+		time.Sleep(time.Minute)
+		f.do(f.server.Get(t.Context(), object))
+		if got := strings.Join(object.Finalizers, " "); got != "example.com/f" {
+			t.Errorf("finalizers: %s; want only the new name", got)
+		}
+	})
+}
+
+func TestFinalizer_replacesAFormerNameThatAParkedObjectGets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		former := []string{"example.com/former"}
+		f := beginFinalized(t, settings{MaxTries: 1, FormerFinalizers: former}, alwaysFails, "a")
+		f.change("a", func(m *corev1.ConfigMap) { m.Finalizers = former })
+		object := selectedMap("a")
+		f.do(f.server.Get(t.Context(), object))
+		if got := strings.Join(object.Finalizers, " "); got != "example.com/f" || f.types() != "ADDED" {
+			t.Errorf("finalizers: %s, runs: %s; want only the new name, and one run", got, f.types())
+		}
+	})
+}
+
+func TestRequeueAfter_ofAnUnselectedRunEndsWhenTheObjectReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := settings{On: map[watch.EventType]bool{hook.Unselected: true}}
+		f := beginSelecting(t, s, func(context.Context, *hook.Request) (hook.Result, error) {
+			return hook.Result{RequeueAfter: time.Minute}, nil
+		}, selectedMap("a"))
+		f.change("a", unselect)
+		time.Sleep(90 * time.Second)
+		f.change("a", func(m *corev1.ConfigMap) { m.Labels = selectedMap("a").Labels })
+		time.Sleep(time.Hour)
+		if got := f.types(); got != "UNSELECTED UNSELECTED" {
+			t.Errorf("runs: %.80s; want two, both before the return", got)
+		}
+	})
+}
+
+func TestState_runsNoProgramForDeletionsForAnotherObjectOfTheName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := &State{Keys: []SavedKey{{Resource: "pods", Namespace: "default", Name: "a", UID: "earlier", Tries: 1}}}
+		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventDeleted: true}, State: state}, nil)
+		w.deliver(pods, "a", watch.CauseInitial)
+		w.expectRuns(0)
+	})
+}
+
+func TestDebounce_doesNotStarveDeletions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{Debounce: 2 * time.Second}, nil)
+		for range 35 { // longer than ten times the debounce
+			w.set(pods, "a")
+			time.Sleep(300 * time.Millisecond)
+			w.remove(pods, "a")
+			time.Sleep(300 * time.Millisecond)
+		}
+		if len(w.requests()) == 0 {
+			t.Error("nothing has run")
+		}
+	})
+}
+
+func TestEngine_runsALaterDeletionBehindAFailingOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventDeleted: true}}, alwaysFails)
+		for range 2 {
+			w.set(pods, "a")
+			w.remove(pods, "a")
+		}
+		time.Sleep(70 * time.Second)
+		synctest.Wait()
+		runs := w.requests()
+		if last := fmt.Sprint(runs[len(runs)-1].Last["spec"]); last != "2" {
+			t.Errorf("the last run is for object %s; want 2", last)
+		}
+	})
+}

@@ -1,0 +1,53 @@
+package engine
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/watch"
+)
+
+// listSorter passes the events of a source on. It holds back those of the first list, and passes them on newest
+// first. The controller sorts only the objects that it has when a term begins. It is safe for concurrent use.
+type listSorter struct {
+	deliver func(informer.Event)
+
+	mu sync.Mutex // guards the fields below; held during release, so that no later event overtakes
+	// listed has the initial events. It is nil once released is set.
+	listed   []informer.Event
+	released bool
+}
+
+// handle is the handler of the source.
+func (s *listSorter) handle(event informer.Event) {
+	if event.Cause == watch.CauseInitial && s.hold(event) {
+		return
+	}
+	s.release()
+	s.deliver(event)
+}
+
+// hold keeps an event, unless the list was released.
+func (s *listSorter) hold(event informer.Event) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.released {
+		return false
+	}
+	s.listed = append(s.listed, event)
+	return true
+}
+
+// release passes the held events on. Call it when the list is complete.
+func (s *listSorter) release() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	slices.SortFunc(s.listed, func(a, b informer.Event) int { return controller.CompareNewestFirst(a.New, b.New) })
+	for _, event := range s.listed {
+		s.deliver(event)
+	}
+	s.listed = nil
+	s.released = true
+}

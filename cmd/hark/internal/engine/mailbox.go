@@ -1,0 +1,199 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+)
+
+// mailbox has what has happened to one key. Engine.mu guards it. It exists while its key has an object or work.
+type mailbox struct {
+	kind      *kube.Kind
+	selection *listwatch.Source // nil if only the finalizer knows the key
+
+	// removed has the objects of this name that have left the cache and still matter, the oldest first.
+	// Their runs come before those of present.
+	removed []*life
+	// present is the object as of the last event, or nil.
+	present *life
+	// running is the run that has taken causes from this mailbox, or nil.
+	running *run
+
+	lastRun span
+	// backlogShare is what the backlog of the namespace has counted for removed. tidy updates it.
+	backlogShare backlog
+}
+
+// life is one object, from its first event until its last run.
+type life struct {
+	object *watch.Object   // the newest or the last state; nil if only the finalizer knows the object
+	causes []observe.Cause // since the last success or parking
+	// selected is set once a change has passed --on and --when.
+	selected bool
+	// requeue is set while a success with RequeueAfter waits for its next run.
+	requeue bool
+	// news says who has added causes since the last run began.
+	news news
+	// removal says whether the program runs for the removal. It is set when the life enters mailbox.removed.
+	removal removalState
+	absence observe.Absence // Deleted or Unselected, once that is known
+	// createdDuring is the backlog that the namespace had when the object was created, or nil.
+	createdDuring *backlog
+	// backlogBytes is the size of a removed object and its causes, if it was created during the same backlog.
+	backlogBytes int
+
+	result  result
+	failure Failure // if result is failing or parked
+	// requestFailed is set if the failure is that of a request of the finalizer, and not the program's.
+	requestFailed bool
+	// restoring is set until the controller has got a failure of Options.State.
+	restoring bool
+}
+
+type news uint8
+
+const (
+	noNews      news = iota // nobody
+	unknownNews             // somebody who may be the program
+	foreignNews
+)
+
+type removalState uint8
+
+const (
+	ignored  removalState = iota
+	awaited               // no run has begun for it
+	tried                 // a run has begun, and none has succeeded
+	repeated              // a run has succeeded with RequeueAfter
+)
+
+// result is the result of the last run of a life.
+type result uint8
+
+const (
+	notRun result = iota
+	done
+	failing
+	parked
+	interrupted
+)
+
+// run is a run of the program that has not ended.
+type run struct {
+	life    *life
+	causes  []observe.Cause
+	removal bool // the run is for the removal of the object
+
+	// before has what the run has changed by beginning. It returns if the key waits and the program does not start.
+	before struct {
+		lastRun span
+		news    news
+		removal removalState
+	}
+}
+
+// is reports whether the life is that of an object. Both may be nil, and then it is not.
+func (l *life) is(object *watch.Object) bool {
+	if l == nil || l.object == nil {
+		return false
+	}
+	return object != nil && l.object.UID() == object.UID()
+}
+
+func (l *life) hasFailed() bool { return l.result == failing || l.result == parked }
+
+// awaitsRemovalRun reports whether the program has not yet handled the removal.
+func (l *life) awaitsRemovalRun() bool { return l.removal == awaited || l.removal == tried }
+
+// hasChanges reports whether a run for a present object is due.
+func (l *life) hasChanges() bool {
+	if l.staysParked() {
+		return false
+	}
+	return len(l.causes) > 0
+}
+
+// staysParked reports whether the life is parked, and nobody has changed its object since.
+func (l *life) staysParked() bool { return l.result == parked && l.news == noNews }
+
+// isEmpty reports whether the mailbox has no object, neither a present nor a removed one.
+func (b *mailbox) isEmpty() bool { return b.present == nil && len(b.removed) == 0 }
+
+// hasRun reports whether the program has run for the key, in this process or before Options.State was saved.
+func (b *mailbox) hasRun() bool {
+	if !b.lastRun.started.IsZero() {
+		return true
+	}
+	return b.present != nil && b.present.hasFailed()
+}
+
+// hasChanges reports whether a run for the present object is due.
+func (b *mailbox) hasChanges() bool { return b.present != nil && b.present.hasChanges() }
+
+func (b *mailbox) object() *watch.Object {
+	if b.present == nil {
+		return nil
+	}
+	return b.present.object
+}
+
+// lives returns the removed objects, and then the present one.
+func (b *mailbox) lives() []*life {
+	if b.present == nil {
+		return b.removed
+	}
+	return append(slices.Clone(b.removed), b.present)
+}
+
+func (b *mailbox) hasWork() bool { return b.hasRemovals() || b.hasChanges() }
+
+func (b *mailbox) hasRemovals() bool { return slices.ContainsFunc(b.removed, (*life).awaitsRemovalRun) }
+
+func (b *mailbox) isRunning(l *life) bool { return b.running != nil && b.running.life == l }
+
+func (b *mailbox) selectsByContent() bool {
+	return b.selection != nil && b.selection.SelectsByContent()
+}
+
+// mailboxOf returns the mailbox of a key, and makes it if necessary. The caller holds mu, as for all
+// functions below.
+func (e *Engine) mailboxOf(k controller.Key) *mailbox {
+	box := e.mailboxes[k]
+	if box == nil {
+		box = &mailbox{}
+		e.mailboxes[k] = box
+	}
+	return box
+}
+
+// tidy counts and drops the removed objects that need no further run, and then an empty mailbox.
+func (e *Engine) tidy(k controller.Key, box *mailbox) {
+	for i, l := range slices.Backward(box.removed) {
+		isLast := i == len(box.removed)-1 && box.present == nil
+		if box.isRunning(l) || e.needsRun(l, isLast) {
+			continue
+		}
+		e.count(k, box, l)
+		box.removed = slices.Delete(box.removed, i, i+1)
+	}
+	e.recountBacklog(k, box)
+	if box.isEmpty() && box.running == nil {
+		delete(e.mailboxes, k)
+	}
+}
+
+// needsRun reports whether a removed object stays in its mailbox. isLast says that no object has followed it.
+func (e *Engine) needsRun(l *life, isLast bool) bool {
+	switch {
+	case l.removal == repeated:
+		return isLast // a new object does not wait for RequeueAfter
+	case l.object == nil:
+		finalizerHasWork := l.result != done && l.result != notRun
+		return isLast && finalizerHasWork
+	}
+	return l.awaitsRemovalRun()
+}

@@ -1,0 +1,283 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gocampus/hark/cmd/hark/internal/follow"
+	"github.com/gocampus/hark/cmd/hark/internal/hook"
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/display/diff"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// deliver handles an event of a primary source. The events of one key come in order.
+func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event informer.Event) {
+	k := controller.Key{Resource: kind.String(), Key: event.Key}
+	isOfScope := event.Cause == watch.CauseScope
+	if isOfScope && event.New == nil {
+		e.dropLeavingObject(k)
+		return
+	}
+	cause := controller.CauseOf(kind, event)
+	if !isOfScope {
+		e.core.ReportChange(cause)
+	}
+	forFinalizer := e.finalizer != nil && e.finalizer.Needs(event)
+	isPatch := forFinalizer && changesOnlyFinalizers(kind, event)
+	passes := !isPatch && e.causesRun(kind, event)
+	author := e.authorOf(k, &cause)
+
+	e.mu.Lock()
+	box := e.mailboxOf(k)
+	box.kind = kind
+	box.selection = selection
+	works := e.worksOn(k)
+	isFirstList := isOfScope || event.Cause == watch.CauseInitial
+	isLate := e.options.Once && chans.IsClosed(e.synced) && !isOfScope
+	wanted := passes && works && !isLate
+	var isQueued, overflows bool
+	if event.New == nil {
+		isQueued, overflows = e.postRemoval(k, box, cause, wanted)
+	} else {
+		box.setObject(event.New)
+		if event.Old == nil && !isFirstList {
+			box.present.createdDuring = e.backlogs[k.Namespace]
+		}
+		if isOfScope { // its result in this stay counts
+			e.dropAbandoned(k, event.New.UID())
+		}
+		if works && isFirstList {
+			wanted = e.restore(k, box, wanted)
+		}
+		if wanted {
+			isQueued = e.post(k, box, cause, author, "")
+		}
+	}
+	isLateObject := isLate && event.Old == nil // it gets no run, so it needs no finalizer
+	wakesFinalizer := forFinalizer && works && !isLateObject
+	// A worker may have taken a queued key already. Queueing it again would end the backoff of that run.
+	if wakesFinalizer && !isQueued {
+		e.wakeFinalizer(k, box, &cause)
+	}
+	queueAuthor := box.queueAuthor(&cause, author)
+	e.tidy(k, box)
+	e.mu.Unlock()
+
+	if wanted {
+		e.core.DetectFight(k, cause, queueAuthor)
+	}
+	if overflows {
+		e.options.OnLeft([]controller.Key{k})
+	}
+	if !passes && !isPatch {
+		e.reportFiltered(k)
+	}
+}
+
+// causesRun reports whether a change passes --on and --when.
+func (e *Engine) causesRun(kind *kube.Kind, event informer.Event) bool {
+	on := e.options.On
+	mayBeUnselected := event.Type == watch.EventDeleted && on[hook.Unselected]
+	if !on[event.Type] && !mayBeUnselected {
+		return false
+	}
+	if e.options.When == nil {
+		return true
+	}
+	object, err := follow.Decode(*kind, event.New)
+	old, oldErr := follow.Decode(*kind, event.Old)
+	if err != nil || oldErr != nil {
+		return true // the run reports the error
+	}
+	selected, err := e.options.When(object, old)
+	if err != nil {
+		e.options.OnWhenError(controller.Key{Resource: kind.String(), Key: event.Key}, err)
+	}
+	return selected
+}
+
+// changesOnlyFinalizers reports whether an update looks like the finalizer's patch, which is no news for the program.
+func changesOnlyFinalizers(kind *kube.Kind, event informer.Event) bool {
+	if event.Type != watch.EventModified || event.Cause == watch.CauseResync {
+		return false
+	}
+	old, oldErr := follow.Decode(*kind, event.Old)
+	object, err := follow.Decode(*kind, event.New)
+	if err != nil || oldErr != nil {
+		return false
+	}
+	return !slices.ContainsFunc(diff.Compare(old, object), func(c diff.Change) bool {
+		return !strings.HasPrefix(c.Path, "metadata.finalizers")
+	})
+}
+
+// authorOf returns the author of a change. It decodes nothing for a key that has never run.
+func (e *Engine) authorOf(k controller.Key, cause *observe.Cause) Author {
+	e.mu.Lock()
+	box := e.mailboxes[k]
+	hasRun := box != nil && box.hasRun()
+	e.mu.Unlock()
+	if !hasRun || cause.Old == nil {
+		return Foreign
+	}
+	return e.manager.authorOf(cause)
+}
+
+// setObject stores the newest state. An object that returns into the selection continues its life.
+func (b *mailbox) setObject(object *watch.Object) {
+	if b.isReturning(object) {
+		last := len(b.removed) - 1
+		b.present = b.removed[last]
+		b.removed = b.removed[:last]
+		if b.present.removal == repeated {
+			b.present.requeue = false
+		}
+		b.present.removal = ignored
+		b.present.absence = observe.Present
+		b.present.causes = slices.DeleteFunc(b.present.causes, func(c observe.Cause) bool { return c.Type == watch.EventDeleted })
+	}
+	if b.present == nil {
+		b.present = &life{}
+	}
+	b.present.object = object
+}
+
+// isReturning reports whether an object is the one that was removed last, and can continue its life.
+func (b *mailbox) isReturning(object *watch.Object) bool {
+	if b.present != nil || len(b.removed) == 0 {
+		return false
+	}
+	l := b.removed[len(b.removed)-1]
+	if b.isRunning(l) && b.running.removal {
+		return false
+	}
+	return l.is(object)
+}
+
+// post adds a cause for the present object, and makes the key dirty. batch is that of workqueue.AddOptions. post reports
+// whether it has queued the key, so that the key waits for no earlier failure. The caller holds mu, as for all functions below.
+func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, author Author, batch string) (isQueued bool) {
+	l := box.present
+	l.selected = true
+	isIdle := !l.hasFailed() && !box.isRunning(l) && len(l.causes) == 0
+	if cause.Reason == observe.ReasonResync && !isIdle {
+		return false
+	}
+	l.causes = controller.AppendCauses(l.causes, cause)
+	if author == Foreign && cause.IsChange() {
+		l.news = foreignNews
+	}
+	l.news = max(l.news, unknownNews)
+	if l.result == parked {
+		l.restoring = false
+	}
+	o := e.addOptionsFor(&cause)
+	o.Lane = e.laneOf(l.object)
+	o.Batch = batch
+	if box.hasRemovals() && box.removed[0].removal == tried { // the failing removal comes first
+		o.After = time.Until(l.causes[0].Queued.Add(newObjectPatience))
+	} else {
+		o.Author = box.queueAuthor(&cause, author)
+	}
+	e.enqueue(k, cause, o)
+	return o.After <= 0 && o.Author == workqueue.Other
+}
+
+// addOptionsFor returns the class of the run for a cause, and the spread of a resync.
+func (e *Engine) addOptionsFor(cause *observe.Cause) workqueue.AddOptions {
+	switch cause.Reason {
+	case observe.ReasonInitial, observe.ReasonTakeover:
+		return controller.ListedOptions(cause.New)
+	case observe.ReasonScope:
+		if cause.New != nil {
+			return controller.ListedOptions(cause.New)
+		}
+		return workqueue.AddOptions{Class: workqueue.Routine}
+	case observe.ReasonOverflow:
+		return workqueue.AddOptions{Class: workqueue.Routine}
+	case observe.ReasonResync:
+		return controller.ResyncOptions(e.options.Resync)
+	case observe.ReasonProgram:
+		return workqueue.AddOptions{Class: workqueue.Urgent}
+	}
+	return workqueue.AddOptions{}
+}
+
+// laneOf returns the lane that Options.LaneLabel gives an object, or "". The object may be nil.
+func (e *Engine) laneOf(object *watch.Object) string {
+	name := e.options.LaneLabel
+	if object == nil || name == "" {
+		return ""
+	}
+	value, exists := object.Label(name)
+	if !exists {
+		return ""
+	}
+	return name + "=" + value // no namespace has such a name
+}
+
+// maxRemovals bounds the removed objects of one name that wait for their runs.
+const maxRemovals = 1024
+
+var errTooManyRemovals = errors.New("too many earlier objects of this name wait for their run")
+
+// postRemoval handles an object that has left the cache. If the program does not run for that, the object's
+// other work is dropped too. postRemoval reports whether it has queued the key, and whether too many removals wait.
+func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause, wanted bool) (isQueued, overflows bool) {
+	l := box.present
+	if l == nil {
+		return false, false
+	}
+	box.present = nil
+	box.removed = append(box.removed, l)
+	if cause.Old != nil {
+		l.object = cause.Old
+	}
+	l.requeue = false
+	l.restoring = false
+	mayRunAsUnselected := e.options.On[hook.Unselected] && box.selectsByContent()
+	if e.finalizer != nil && !mayRunAsUnselected {
+		wanted = false // the clean-up is the run for a deletion
+	}
+	if wanted {
+		if err := e.admitRemoval(k, box, l); err != nil {
+			e.abandon(Failure{Key: k, Error: err.Error()})
+			wanted = false
+			overflows = true
+		}
+	}
+	if !wanted {
+		l.causes = nil
+		if !box.hasRemovals() && e.finalizer == nil {
+			e.core.Forget(k)
+		}
+		return false, overflows
+	}
+	l.removal = awaited
+	l.causes = controller.AppendCauses(l.causes, cause)
+	e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(l.object)})
+	return true, false
+}
+
+// wakeFinalizer makes a key dirty for the finalizer's sake.
+func (e *Engine) wakeFinalizer(k controller.Key, box *mailbox, cause *observe.Cause) {
+	if l := box.present; l != nil && !l.object.Deleting() {
+		if l.staysParked() && e.finalizer.IsCurrent(l.object) {
+			return
+		}
+	}
+	e.enqueue(k, observe.Cause{}, e.addOptionsFor(cause))
+}
+
+func (e *Engine) enqueue(k controller.Key, cause observe.Cause, o workqueue.AddOptions) {
+	_ = e.core.Enqueue(k, cause, o) // TermCloses and TermEnded see to the work of a term that ends
+}

@@ -1,0 +1,233 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/gocampus/hark/cmd/hark/internal/follow"
+	"github.com/gocampus/hark/cmd/hark/internal/hook"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+)
+
+// Relation says which objects of a second kind belong to a primary object.
+type Relation string
+
+// The relations.
+const (
+	Owned     Relation = "owned"     // those that it controls
+	Namespace Relation = "namespace" // those of its namespace; for a Namespace, those in it
+	All       Relation = "all"
+)
+
+// primaryValue and relatedValue are equal for objects that belong together.
+func (r Relation) primaryValue(o *watch.Object) string {
+	switch r {
+	case Owned:
+		return o.UID()
+	case Namespace:
+		return cmp.Or(o.Key().Namespace, o.Key().Name)
+	}
+	return string(All)
+}
+
+func (r Relation) relatedValue(o *watch.Object) string {
+	if r == Owned {
+		return o.OwnerUID()
+	}
+	return r.primaryValue(o)
+}
+
+// namespaceOf returns the namespace of the objects that belong to a primary object, or "" if any can have them.
+func (r Relation) namespaceOf(primary *watch.Object) string {
+	switch r {
+	case Owned:
+		return primary.Key().Namespace
+	case Namespace:
+		return r.primaryValue(primary)
+	}
+	return ""
+}
+
+// allows rejects an owner in another namespace, as the garbage collector does.
+func (r Relation) allows(primary, related *watch.Object) bool {
+	return r != Owned || primary.Key().Namespace == "" || primary.Key().Namespace == related.Key().Namespace
+}
+
+func (r Relation) addIndex(i *informer.Informer, value func(*watch.Object) string) error {
+	return i.AddIndex(string(r), func(dst []string, o *watch.Object) ([]string, error) { return append(dst, value(o)), nil })
+}
+
+// AddRelated adds an informer for one of Options.Relations. Call it before Sync.
+func (e *Engine) AddRelated(r Relation, selection *listwatch.Source, i *informer.Informer) error {
+	return e.addRelated(r, &source{selection: selection, informer: i, groupOf: r.relatedValue})
+}
+
+// AddOptional is like AddRelated for an informer with informer.Options.Optional. The program gets its objects under a name.
+func (e *Engine) AddOptional(r Relation, name string, selection *listwatch.Source, i *informer.Informer) error {
+	return e.addRelated(r, &source{selection: selection, informer: i, groupOf: r.relatedValue, optional: name})
+}
+
+func (e *Engine) addRelated(r Relation, s *source) error {
+	if err := r.addIndex(s.informer, r.relatedValue); err != nil {
+		return err
+	}
+	e.core.AddSource(&controller.Source{Informer: s.informer, Selection: s.selection})
+	e.addIfScoped(s.informer)
+	e.adding.Lock()
+	defer e.adding.Unlock()
+	e.related[r] = append(e.related[r], s)
+	slices.SortFunc(e.related[r], func(a, b *source) int {
+		x, y := a.selection.Options(), b.selection.Options()
+		return cmp.Or(cmp.Compare(a.selection.Kind().String(), b.selection.Kind().String()),
+			cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.FieldSelector, y.FieldSelector))
+	})
+	return nil
+}
+
+// followRelated waits for the related sources, and passes their changes to the mailboxes from then on.
+func (e *Engine) followRelated(ctx context.Context) error {
+	for r, sources := range e.related {
+		for _, s := range sources {
+			if err := s.informer.WaitSync(ctx); err != nil {
+				return err
+			}
+			onOverflow := func() { e.postRelated(e.core.ObjectKeys(), controller.CauseWithoutObject(observe.ReasonOverflow)) }
+			handle := func(event informer.Event) {
+				switch event.Cause {
+				case watch.CauseInitial: // no work has begun, or an optional kind has appeared and onOverflow follows
+				case watch.CauseScope: // the object was neither created nor deleted
+					cause := controller.CauseWithoutObject(observe.ReasonScope)
+					cause.Received = event.Received
+					e.postRelated(e.keysRelatedTo(r, event), cause)
+				default:
+					cause := controller.CauseOf(new(s.selection.Kind()), event)
+					e.core.ReportChange(cause)
+					e.postRelated(e.keysRelatedTo(r, event), cause)
+				}
+			}
+			if _, err := s.informer.Handle(handle, informer.HandlerOptions{Name: e.options.Name, OnOverflow: onOverflow}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// keysRelatedTo returns the keys of the primary objects that either state of an event belongs to.
+func (e *Engine) keysRelatedTo(r Relation, event informer.Event) []controller.Key {
+	var keys []controller.Key
+	for _, related := range []*watch.Object{event.Old, event.New} {
+		if related == nil {
+			continue
+		}
+		for _, p := range e.primarySources() {
+			resource := p.selection.Kind().String()
+			for o := range p.informer.Store().Indexed(string(r), r.relatedValue(related)) {
+				if r.allows(o, related) && o.UID() != related.UID() { // its own change has its own event
+					keys = append(keys, controller.Key{Resource: resource, Key: o.Key()})
+				}
+			}
+		}
+	}
+	slices.SortFunc(keys, controller.CompareKeys)
+	return slices.Compact(keys)
+}
+
+// postRelated adds a cause for those keys whose objects exist, and would pass the filters at a start.
+func (e *Engine) postRelated(keys []controller.Key, cause observe.Cause) {
+	if len(keys) == 0 || e.options.Once {
+		return
+	}
+	author := e.manager.authorOf(&cause)
+	batch := controller.BatchOf(cause, len(keys))
+	for _, k := range keys {
+		kind, object := e.presentObject(k)
+		if object == nil || !e.causesRun(kind, controller.InitialEvent(object)) {
+			continue
+		}
+		e.mu.Lock()
+		box := e.mailboxes[k]
+		exists := box != nil && box.present.is(object)
+		if !exists || !e.worksOn(k) || !box.mayHaveMissed(&cause) {
+			e.mu.Unlock()
+			continue
+		}
+		e.post(k, box, cause, author, batch)
+		queueAuthor := box.queueAuthor(&cause, author)
+		e.mu.Unlock()
+		e.core.DetectFight(k, cause, queueAuthor)
+	}
+}
+
+// mayHaveMissed reports whether a related change needs a run. The objects of a namespace that enters need none
+// if the key's last run has begun later, or its first run is still to come.
+func (b *mailbox) mayHaveMissed(cause *observe.Cause) bool {
+	if cause.Reason != observe.ReasonScope {
+		return true
+	}
+	return !b.lastRun.started.IsZero() && !b.lastRun.started.After(cause.Received)
+}
+
+// presentObject returns the object of a key as of its last event, or nil.
+func (e *Engine) presentObject(k controller.Key) (*kube.Kind, *watch.Object) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	box := e.mailboxes[k]
+	if box == nil {
+		return nil, nil
+	}
+	return box.kind, box.object()
+}
+
+// addRelatedTo adds the related objects to a request. It fails if one cannot be decoded, because the program
+// would take it as absent.
+func (e *Engine) addRelatedTo(request *hook.Request, groups []relatedGroup) error {
+	request.Related = map[string][]map[string]any{}
+	request.Optional = map[string]map[string][]map[string]any{}
+	for _, g := range groups {
+		lists := request.Related
+		name := string(g.relation)
+		if g.optional != "" {
+			if request.Optional[name] == nil {
+				request.Optional[name] = map[string][]map[string]any{}
+			}
+			lists = request.Optional[name]
+			name = g.optional
+		}
+		list, exists := lists[name]
+		if g.isMissing || exists && list == nil { // one source of the type is enough to know that
+			lists[name] = nil
+			continue
+		}
+		if !exists {
+			list = []map[string]any{}
+		}
+		for _, o := range g.objects {
+			object, err := e.decode(g.kind, o)
+			if err != nil {
+				return fmt.Errorf("related %s %s: %w", g.kind, o.Key(), err)
+			}
+			list = append(list, object)
+		}
+		lists[name] = list
+	}
+	return nil
+}
+
+// decode returns an object as the program gets it.
+func (e *Engine) decode(kind kube.Kind, o *watch.Object) (map[string]any, error) {
+	object, err := follow.Decode(kind, o)
+	if !e.options.ManagedFields {
+		unstructured.RemoveNestedField(object, "metadata", "managedFields")
+	}
+	return object, err
+}

@@ -1,0 +1,153 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gocampus/hark/cmd/hark/internal/hook"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// replica starts an engine that competes for the Lease x.
+func replica(t *testing.T, server *harktest.Server, s settings, work func(context.Context, *hook.Request) (hook.Result, error)) *world {
+	t.Helper()
+	client, err := kube.New(server.Config(), kube.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Replicas, err = replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := begin(t, s, work)
+	w.synced()
+	time.Sleep(time.Second)
+	return w
+}
+
+// The first process handles one update long before its end, and has another one waiting.
+func TestEngine_runsEachUpdateOnceInAHandOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		s := settings{On: map[watch.EventType]bool{watch.EventModified: true}, Debounce: 10 * time.Second, Grace: time.Minute}
+		first, second := replica(t, server, s, nil), replica(t, server, s, nil)
+		for _, name := range []string{"old", "old", "waits", "waits"} {
+			time.Sleep(10 * time.Second)
+			first.set(pods, name)
+			second.set(pods, name)
+		}
+		time.Sleep(5 * time.Second)
+		first.end()
+		time.Sleep(time.Minute)
+		first.expectRuns(2)
+		second.expectRuns(0)
+	})
+}
+
+func TestEngine_runsKeysOfAStoppedProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		other := replica(t, server, settings{}, nil)
+		w := replica(t, server, settings{}, nil)
+		w.deliver(pods, "changed", watch.CauseInitial)
+		w.deliver(pods, "quiet", watch.CauseInitial)
+		for _, name := range []string{"long gone", "gone"} {
+			w.set(pods, name)
+			w.remove(pods, name)
+			time.Sleep(2 * time.Minute)
+		}
+		w.set(pods, "changed")
+		w.set(pods, "just gone")
+		w.remove(pods, "just gone")
+		w.expectRuns(0)
+		other.end()
+		time.Sleep(time.Second)
+		runs := w.expectRuns(2)
+		slices.SortFunc(runs, func(a, b *hook.Request) int { return len(a.Key.Name) - len(b.Key.Name) })
+		expectRequests(t, runs,
+			"ADDED pods/default/quiet #1 [ADDED takeover 2]",
+			"ADDED pods/default/changed #1 [ADDED takeover 5]")
+		if s := w.end(); s.Done != 2 || s.Undone() != 0 {
+			t.Errorf("the summary is %+v", s)
+		}
+	})
+}
+
+func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		w := replica(t, server, settings{MaxTries: 1}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
+			if r.Key.Name == "parked" {
+				return hook.Result{}, errWrong
+			}
+			<-ctx.Done()
+			return hook.Result{}, context.Cause(ctx)
+		})
+		w.set(pods, "long")
+		w.set(pods, "parked")
+		w.expectRuns(2)
+		lift := server.Inject(harktest.Fault{Resource: "leases", Code: 503})
+		time.Sleep(time.Minute)
+		w.set(pods, "late")
+		w.expectRuns(2)
+		ends := w.outcomes()
+		if last := ends[len(ends)-1]; len(ends) != 2 || last.Outcome != workqueue.Interrupted || !errors.Is(last.Err, replicas.ErrLeaseLost) {
+			t.Errorf("the runs ended with %+v", ends)
+		}
+		w.does(nil)
+		lift()
+		time.Sleep(time.Minute)
+		w.expectRuns(4) // the suspended key and the new one; the term goes on, so the parked key stays parked
+		if s := w.end(); s.Done != 2 || len(s.ParkedKeys) != 1 {
+			t.Errorf("the summary is %+v", s)
+		}
+	})
+}
+
+func TestEngine_namesUpdatesThatItLeavesInAHandOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		w := replica(t, server, settings{On: map[watch.EventType]bool{watch.EventModified: true}, Grace: time.Minute}, alwaysFails)
+		w.set(pods, "a")
+		w.set(pods, "a")
+		time.Sleep(10 * time.Second)
+		w.end()
+		if len(w.left) != 1 {
+			t.Errorf("left: %v; want the key", w.left)
+		}
+	})
+}
+
+// slowParent cancels its children a second after its own end. Any context takes a moment for that.
+type slowParent struct{ context.Context }
+
+func (slowParent) Value(any) any { return nil } // so package context uses AfterFunc
+
+func (p slowParent) AfterFunc(f func()) (stop func() bool) {
+	return context.AfterFunc(p.Context, func() {
+		time.Sleep(time.Second)
+		f()
+	})
+}
+
+func TestSummary_keepsAParkedKeyIfTheElectorStopsFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		s := settings{MaxTries: 1, WrapContext: func(ctx context.Context) context.Context { return slowParent{ctx} }}
+		w := replica(t, server, s, alwaysFails)
+		w.set(pods, "parked")
+		w.expectRuns(1)
+		if s := w.end(); len(s.ParkedKeys) != 1 || len(w.engine.Failures()) != 1 {
+			t.Errorf("the summary is %+v, and the state has %v; want the key in both", s, w.engine.Failures())
+		}
+	})
+}

@@ -1,0 +1,100 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/gocampus/hark/cmd/hark/internal/follow"
+	"github.com/gocampus/hark/cmd/hark/internal/hook"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/display/diff"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+)
+
+// buildRequest makes the program's input.
+func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile, groups []relatedGroup) (*hook.Request, error) {
+	object, err := e.decode(*r.Kind, r.Object)
+	if err != nil {
+		return nil, err
+	}
+	last, err := e.decode(*r.Kind, r.Last)
+	if err != nil && e.isCleanup(r) { // without a finalizer nobody can repair it, and the deletion still counts
+		return nil, err
+	}
+	request := &hook.Request{
+		Schema: hook.Schema, Type: TypeOf(r), Object: object, Last: last, Attempt: r.Tries, Merged: -1,
+		Key: requestKey(r.Kind, r.Item),
+	}
+	if err := e.addRelatedTo(request, groups); err != nil {
+		return nil, err
+	}
+	for _, c := range r.Causes {
+		if c.Kind == nil { // nothing has changed
+			c.Old = cmp.Or(r.Object, r.Last)
+			c.New = r.Object
+			c.Type = watch.EventModified
+		}
+		if c.New == nil && !isRelated(&c, r) {
+			c.Type = request.Type
+		}
+		request.Causes = append(request.Causes, e.describeCause(&c, r))
+		request.Merged += 1 + c.Merged
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		request.Deadline = new(deadline.UTC())
+	}
+	return request, nil
+}
+
+// isCleanup reports whether a success removes the finalizer.
+func (e *Engine) isCleanup(r *controller.Reconcile) bool {
+	return e.options.Finalizer != "" && r.Absence == observe.Deleted
+}
+
+// TypeOf returns the type of all changes of a run together.
+func TypeOf(r *controller.Reconcile) watch.EventType {
+	switch {
+	case r.Absence == observe.Unselected:
+		return hook.Unselected
+	case r.Object == nil:
+		return watch.EventDeleted
+	case slices.ContainsFunc(r.Causes, func(c observe.Cause) bool { return c.Type == watch.EventAdded && !isRelated(&c, r) }):
+		return watch.EventAdded
+	}
+	return watch.EventModified
+}
+
+// describeCause returns a cause as the program gets it.
+func (e *Engine) describeCause(c *observe.Cause, r *controller.Reconcile) hook.Cause {
+	described := hook.Cause{Type: c.Type, Cause: string(c.Reason), Time: c.Received.UTC(), Own: e.manager.authorOf(c) == Own}
+	if c.Reason == observe.ReasonProgram {
+		described.Cause = string(observe.ReasonRequeue)
+	}
+	if newest := cmp.Or(c.New, c.Old); newest != nil {
+		described.ResourceVersion = newest.ResourceVersion()
+	}
+	if isRelated(c, r) {
+		described.Key = new(requestKey(c.Kind, c.Key))
+	}
+	if c.Type != watch.EventModified || described.Key != nil {
+		return described
+	}
+	old, _ := follow.Decode(*r.Kind, c.Old) // a state that cannot be read has no diff
+	object, _ := follow.Decode(*r.Kind, c.New)
+	if object != nil && old != nil {
+		described.Diff = new(append([]diff.Change{}, diff.Compare(old, object)...))
+	}
+	return described
+}
+
+// isRelated reports whether a cause is the change of another object.
+func isRelated(c *observe.Cause, r *controller.Reconcile) bool {
+	return c.Kind != nil && (c.Key != r.Item || c.Kind.String() != r.Key.Resource)
+}
+
+func requestKey(kind *kube.Kind, k watch.Key) hook.Key {
+	return hook.Key{APIVersion: kind.GVK.GroupVersion().String(), Kind: kind.GVK.Kind, Resource: kind.String(), Namespace: k.Namespace, Name: k.Name}
+}

@@ -1,0 +1,226 @@
+package engine
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// Sources may have a scope: see informer.NewScoped. The objects of a namespace that enters come like those of a first
+// list. Those of a namespace that leaves, or is forbidden, go without a run. Only events change mailbox.present, because
+// a namespace can leave and return without any. The controller drops a key that is due while a source lacks its
+// namespace. The work stays in the mailbox until PartsOpened or PartsLeft.
+
+// AddNamespaces shows the informer that decides the scope to observers. Call it before Sync.
+func (e *Engine) AddNamespaces(selection *listwatch.Source, i *informer.Informer) {
+	e.core.AddSource(&controller.Source{Informer: i, Selection: selection})
+}
+
+func (e *Engine) addIfScoped(i *informer.Informer) {
+	if !i.Scoped() {
+		return
+	}
+	e.adding.Lock()
+	defer e.adding.Unlock()
+	e.scoped = append(e.scoped, i)
+}
+
+// flushScoped is like flush for the sources with a scope. A reconcile begins with it. The controller and the finalizer
+// learn of a new namespace from the stores, and an empty mailbox would look like a deletion.
+func (e *Engine) flushScoped(ctx context.Context) error {
+	for _, s := range e.primarySources() {
+		if !s.informer.Scoped() {
+			continue
+		}
+		if err := s.handler.Flush(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// PartsOpened implements controller.ScopeListener. The controller itself queues the keys that have objects.
+func (e *Engine) PartsOpened(has func(controller.Key) bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for k, box := range e.mailboxes {
+		if len(box.removed) > 0 && has(k) {
+			e.enqueue(k, observe.Cause{}, workqueue.AddOptions{})
+		}
+	}
+}
+
+// notRunBeforeLeaving is the error of work that is given up with its namespace.
+const notRunBeforeLeaving = "not run, and its namespace is no longer watched"
+
+// PartsLeft implements controller.ScopeListener. It gives up the removed objects of these parts, and names them.
+func (e *Engine) PartsLeft() {
+	if e.flushScoped(e.following) != nil {
+		return // at a stop the mailboxes stay, for the summary
+	}
+	var left []controller.Key
+	e.mu.Lock()
+	maps.DeleteFunc(e.provisional, func(k controller.Key, _ provisionalCount) bool { return !e.core.Covers(k) })
+	for k, box := range e.mailboxes {
+		if len(box.removed) == 0 || e.core.Covers(k) {
+			continue
+		}
+		if e.core.IsRunning(k) { // its part leaves after that reconcile
+			continue
+		}
+		if box.hasRemovals() {
+			e.abandon(Failure{Key: k, Error: notRunBeforeLeaving})
+			left = append(left, k)
+		}
+		box.removed = nil
+		e.tidy(k, box)
+	}
+	e.mu.Unlock()
+	if len(left) > 0 {
+		slices.SortFunc(left, controller.CompareKeys)
+		e.options.OnLeft(left)
+	}
+}
+
+// dropLeavingObject handles an object whose namespace is no longer in its source. The object exists, so the
+// program does not run.
+func (e *Engine) dropLeavingObject(k controller.Key) {
+	e.mu.Lock()
+	box := e.mailboxes[k]
+	if box == nil || box.present == nil {
+		e.mu.Unlock()
+		return
+	}
+	l := box.present
+	box.present = nil
+	isAlone := e.options.Replicas == nil // otherwise another process may get the namespace
+	losesChanges := l.hasChanges() && (e.options.Once || e.options.EdgeTriggered)
+	switch {
+	case l.hasFailed() && isAlone:
+		failure := l.failure
+		failure.UID = l.object.UID()
+		e.abandon(failure)
+	case losesChanges:
+		e.abandon(Failure{Key: k, Error: notRunBeforeLeaving})
+	}
+	if box.isEmpty() && e.finalizer == nil {
+		e.core.Forget(k)
+	}
+	e.tidy(k, box)
+	e.mu.Unlock()
+	if losesChanges {
+		e.options.OnLeft([]controller.Key{k})
+	}
+}
+
+// awaitsNamespace reports whether the namespace of a key is in the scope, but not listed.
+func (e *Engine) awaitsNamespace(k controller.Key) bool {
+	return e.core.Covers(k) && !e.core.HasNamespace(k)
+}
+
+// unlistedNamespaces returns an error for each namespace of the scope that a source lacks. With replicas it returns
+// none, because what is not done is left to the next process.
+func (e *Engine) unlistedNamespaces() []*informer.UnreadableError {
+	if e.options.Replicas != nil {
+		return nil
+	}
+	e.adding.Lock()
+	informers := e.scoped
+	e.adding.Unlock()
+	var unlisted []*informer.UnreadableError
+	for _, i := range informers {
+		first := i.CheckComplete()
+		if first == nil {
+			continue
+		}
+		unlisted = append(unlisted, first)
+		for _, namespace := range i.Parts() {
+			end, err := i.BeginRead(namespace)
+			if err == nil {
+				end()
+			} else if !err.IsOutside {
+				unlisted = append(unlisted, err)
+			}
+		}
+	}
+	return unlisted
+}
+
+// isAwaited reports whether Options.Once waits for an unlisted namespace.
+func (e *Engine) isAwaited(unlisted *informer.UnreadableError) bool {
+	isForbidden := unlisted.Reason != nil && unlisted.Reason.Type == watch.ErrorForbidden
+	return !isForbidden || e.options.WaitsForNamespaces
+}
+
+// recordUnlisted adds namespaces to the summary.
+func (e *Engine) recordUnlisted(unlisted []*informer.UnreadableError) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, err := range unlisted {
+		e.unlisted = append(e.unlisted, err.Namespace)
+	}
+	slices.Sort(e.unlisted)
+	e.unlisted = slices.Compact(e.unlisted)
+}
+
+// listedInterval is the time between two checks of beginRead.
+const listedInterval = 20 * time.Millisecond
+
+// beginRead waits until a source has a namespace, and keeps it there until end is called. For "" it waits for all
+// namespaces of the scope, and keeps none. It does not wait for a list that has failed.
+func (s *source) beginRead(ctx context.Context, namespace string) (end func(), err error) {
+	for {
+		var unreadable *informer.UnreadableError
+		if namespace == "" {
+			end = func() {}
+			unreadable = s.informer.CheckComplete()
+		} else {
+			end, unreadable = s.informer.BeginRead(namespace)
+		}
+		if unreadable == nil {
+			return end, nil
+		}
+		if unreadable.IsOutside || unreadable.Reason != nil {
+			return nil, unreadable
+		}
+		if sleep.For(ctx, listedInterval) != nil {
+			return nil, unreadable
+		}
+	}
+}
+
+// listableParts returns the parts that the barrier lists for a namespace, or for all if that is "". Under a scope the
+// process may have rights only in each namespace.
+func (s *source) listableParts(namespace string) []watch.Key {
+	watchesAll := func(w watch.PartStatus) bool { return w.Namespace == "" && w.Reason == nil }
+	if namespace != "" || !s.informer.Scoped() {
+		return []watch.Key{{Namespace: namespace}}
+	}
+	if slices.ContainsFunc(s.informer.Watches(), watchesAll) {
+		return []watch.Key{{}}
+	}
+	var parts []watch.Key
+	for _, name := range s.informer.Parts() {
+		if s.informer.InScope(name) {
+			parts = append(parts, watch.Key{Namespace: name})
+		}
+	}
+	return parts
+}
+
+// isInPart reports whether a namespace belongs to a part of the source. A list may also have other namespaces.
+func (s *source) isInPart(part watch.Key, namespace string) bool {
+	if part.Namespace == "" {
+		return s.informer.InScope(namespace)
+	}
+	return namespace == part.Namespace
+}

@@ -1,0 +1,207 @@
+package engine
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// snapshot has the versions of a consistent list of metadata. It serves all keys whose runs ended before it began.
+type snapshot struct {
+	after runNumber     // this run and all earlier ones had ended when the list began
+	done  chan struct{} // closed when the fields below are final
+
+	err     error
+	version uint64                     // of the list; 0 if that is no integer
+	groups  map[string][]objectVersion // by source.groupOf
+}
+
+type objectVersion struct {
+	key     watch.Key
+	version string
+}
+
+// snapshots has the newest snapshots of a source.
+type snapshots struct {
+	mu sync.Mutex
+	// byNamespace has the snapshot of the whole source under "". A new one of those replaces all others.
+	byNamespace map[string]*snapshot
+	// partLists is the number of lists since the last one of the whole source.
+	partLists int
+}
+
+const (
+	// objectsPerList is about how many objects' metadata cost as much as a request. When the lists of parts have
+	// cost as much as one of the whole source, the next list is whole. So a backlog of keys needs few requests.
+	objectsPerList = 100
+	// maxFetchesByName is the most objects that a run reads one by one. For more it lists their part.
+	maxFetchesByName = 4
+)
+
+// currentGroup returns the objects of a group, at least as new as the barrier demands. part contains the group: see
+// listwatch.Narrow. cached returns what the cache has of the group. A cached object is used if a
+// snapshot confirms it. All others come from the server.
+func (s *source) currentGroup(ctx context.Context, b barrier, part watch.Key, group string, cached func() []*watch.Object) (map[watch.Key]*watch.Object, error) {
+	objects := map[watch.Key]*watch.Object{}
+	if b.previous == 0 || s.servesStale(part.Namespace) {
+		for _, o := range cached() {
+			objects[o.Key()] = o
+		}
+		return objects, nil
+	}
+	snap, err := s.snapshotFor(ctx, b, part)
+	if err != nil {
+		return nil, err
+	}
+	doubtful := map[watch.Key]string{} // with the listed version
+	for _, listed := range snap.groups[group] {
+		if s.isInPart(part, listed.key.Namespace) {
+			doubtful[listed.key] = listed.version
+		}
+	}
+	for _, o := range cached() {
+		if snap.confirms(o, doubtful[o.Key()]) {
+			objects[o.Key()] = o
+			delete(doubtful, o.Key())
+		} else {
+			doubtful[o.Key()] = ""
+		}
+	}
+	if len(doubtful) > maxFetchesByName {
+		clear(objects)
+		return objects, s.fetch(ctx, s.optionsFor(part), group, objects)
+	}
+	for k := range doubtful {
+		if err := s.fetch(ctx, s.optionsFor(k), group, objects); err != nil {
+			return nil, err
+		}
+	}
+	return objects, nil
+}
+
+// servesStale reports whether the cache of a namespace is stale, and may be used all the same. "" stands for any
+// namespace. The barrier then sends no request, because runs must go on without the server.
+func (s *source) servesStale(namespace string) bool {
+	if !s.selection.Options().AllowStale {
+		return false
+	}
+	return slices.ContainsFunc(s.informer.Watches(), func(w watch.PartStatus) bool {
+		coversNamespace := namespace == "" || w.Namespace == "" || w.Namespace == namespace
+		return w.Stale && coversNamespace
+	})
+}
+
+// confirms reports whether an object is as new as the snapshot. listed is "" if the snapshot lacks the object.
+func (snap *snapshot) confirms(o *watch.Object, listed string) bool {
+	if listed != "" && listed == o.ResourceVersion() {
+		return true
+	}
+	return snap.version > 0 && (*wire.Object)(o).Version().Number() > snap.version
+}
+
+// fetch lists whole objects, and adds those of a group to objects.
+func (s *source) fetch(ctx context.Context, o kube.SourceOptions, group string, objects map[watch.Key]*watch.Object) error {
+	_, err := s.list(ctx, o, func(object *watch.Object) {
+		if s.groupOf(object) == group {
+			object = (*watch.Object)((*wire.Object)(object).Clone())
+			objects[object.Key()] = object
+		}
+	})
+	return err
+}
+
+func (s *source) optionsFor(part watch.Key) kube.SourceOptions {
+	return listwatch.Narrow(s.selection.Options(), part, "")
+}
+
+// list takes a consistent list. The workers limit its rate. A kind that was removed has no objects, unless
+// it is optional: the error is then errKindGone.
+func (s *source) list(ctx context.Context, o kube.SourceOptions, visit func(*watch.Object)) (version string, err error) {
+	version, err = listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o).Fetch(ctx, visit)
+	switch {
+	case !s.selection.IsKindGone(ctx, err):
+		return version, err
+	case s.optional != "":
+		return "", errKindGone
+	}
+	return "", nil
+}
+
+// snapshotFor returns a snapshot that contains a part, and has begun after the previous run.
+func (s *source) snapshotFor(ctx context.Context, b barrier, part watch.Key) (*snapshot, error) {
+	for {
+		snap, toList, isNew := s.snapshots.findOrAdd(b, part, s.informer)
+		if isNew {
+			s.fillSnapshot(ctx, snap, toList)
+			return snap, snap.err
+		}
+		select {
+		case <-snap.done:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+		if snap.err == nil { // a failure may be due to the context of another run
+			return snap, nil
+		}
+	}
+}
+
+// findOrAdd returns a snapshot for a part of an informer. The caller must fill a new one with toList.
+func (all *snapshots) findOrAdd(b barrier, part watch.Key, i *informer.Informer) (snap *snapshot, toList watch.Key, isNew bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, namespace := range []string{"", part.Namespace} {
+		if snap := all.byNamespace[namespace]; snap != nil && snap.serves(b) {
+			return snap, watch.Key{}, false
+		}
+	}
+	snap = &snapshot{after: b.newest, done: make(chan struct{}), groups: map[string][]objectVersion{}}
+	all.partLists++
+	needsLargerList := all.partLists*objectsPerList >= i.Store().Len()
+	if needsLargerList && i.Scoped() { // a list of all namespaces may be forbidden, or much larger than the scope
+		needsLargerList = false
+		all.partLists = 0
+		part.Name = ""
+		maps.DeleteFunc(all.byNamespace, func(namespace string, _ *snapshot) bool { return !i.InScope(namespace) })
+	}
+	if part == (watch.Key{}) || needsLargerList {
+		all.partLists = 0
+		all.byNamespace = map[string]*snapshot{"": snap}
+		return snap, watch.Key{}, true
+	}
+	if all.byNamespace == nil {
+		all.byNamespace = map[string]*snapshot{}
+	}
+	if part.Name == "" {
+		all.byNamespace[strings.Clone(part.Namespace)] = snap
+	}
+	return snap, part, true
+}
+
+// serves reports whether a snapshot is new enough for a barrier, and has not failed.
+func (snap *snapshot) serves(b barrier) bool {
+	hasFailed := chans.IsClosed(snap.done) && snap.err != nil
+	return snap.after >= b.previous && !hasFailed
+}
+
+func (s *source) fillSnapshot(ctx context.Context, snap *snapshot, part watch.Key) {
+	defer close(snap.done)
+	o := s.optionsFor(part)
+	o.MetadataOnly = true
+	o.JSON = false
+	version, err := s.list(ctx, o, func(object *watch.Object) {
+		group := strings.Clone(s.groupOf(object))
+		snap.groups[group] = append(snap.groups[group], objectVersion{object.Key().Clone(), strings.Clone(object.ResourceVersion())})
+	})
+	snap.version = wire.ParseVersion(version).Number()
+	snap.err = err
+}

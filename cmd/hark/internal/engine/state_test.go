@@ -1,0 +1,269 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+	"unicode/utf8"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/gocampus/hark/cmd/hark/internal/hook"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+func alwaysFails(context.Context, *hook.Request) (hook.Result, error) { return hook.Result{}, errWrong }
+
+func TestState_keepsParkedKeysAndFailuresOverARestart(t *testing.T) {
+	var kept *State
+	options := settings{MaxTries: 5, Backoff: workqueue.Backoff{Base: time.Hour, Max: 100 * time.Hour}, Save: func(s *State) error { kept = s; return nil }}
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, options, func(_ context.Context, r *hook.Request) (hook.Result, error) {
+			if r.Key.Name != "fails" {
+				return hook.Result{}, &hook.ParkError{Reason: "no"}
+			}
+			return hook.Result{}, errWrong
+		})
+		for _, name := range []string{"fails", "parked", "changes", "goes"} {
+			w.set(pods, name)
+		}
+		synctest.Wait()
+		w.set(pods, "fails")
+		w.expectRuns(5)
+		time.Sleep(2 * time.Second)
+		synctest.Wait()
+		if kept == nil || len(kept.Keys) != 4 {
+			t.Fatalf("after two seconds the saved state is %+v; want a parked and a failing key", kept)
+		}
+		w.end()
+	})
+	options.State = kept
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, options, alwaysFails)
+		w.version = 1
+		w.deliver(pods, "parked", watch.CauseInitial) // version 2, as before the restart
+		w.deliver(pods, "changes", watch.CauseInitial)
+		w.version = 9
+		w.remove(pods, "changes")
+		w.deliver(pods, "fails", watch.CauseInitial)
+		w.synced()
+		synctest.Wait()
+		var requests []string
+		for _, r := range w.requests() {
+			requests = append(requests, describe(r))
+		}
+		joined := strings.Join(requests, "; ")
+		if !strings.Contains(joined, "pods/default/fails #3") || strings.Contains(joined, "parked") {
+			t.Errorf("run: %s", joined)
+		}
+		for _, r := range w.outcomes() {
+			if r.Key.Name == "fails" && r.Next != 4*time.Hour {
+				t.Errorf("the next try comes in %s; want the backoff continued, 4h", r.Next)
+			}
+		}
+		w.end()
+	})
+	for _, k := range kept.Keys {
+		if k.Name == "goes" {
+			t.Error("the state of a deleted object is kept")
+		}
+		if k.Name == "parked" && k.Parked.IsZero() {
+			t.Error("the parked key is not parked after the restart")
+		}
+	}
+}
+
+func TestState_keepsKeysThatNeedAChangeOverARestart(t *testing.T) {
+	parked := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	kept := &State{Keys: []SavedKey{
+		{Resource: "pods", Namespace: "default", Name: "fails", ResourceVersion: "7", Tries: 2, Failures: 2, Error: "no"},
+		{Resource: "pods", Namespace: "default", Name: "parked", ResourceVersion: "2", Tries: 1, Failures: 1, Error: "no", Parked: parked},
+	}}
+	options := settings{On: map[watch.EventType]bool{watch.EventModified: true}, State: kept, Save: func(s *State) error { kept = s; return nil }}
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, options, nil)
+		w.deliver(pods, "fails", watch.CauseInitial)
+		w.deliver(pods, "parked", watch.CauseInitial)
+		w.deliver(pods, "well", watch.CauseInitial)
+		w.synced()
+		expectRequests(t, w.expectRuns(1), "ADDED pods/default/fails #3 [ADDED initial 1]")
+		if s := w.end(); len(s.ParkedKeys) != 1 || s.ParkedKeys[0].Parked != parked {
+			t.Errorf("summary %+v; want one that is still parked", s)
+		}
+	})
+	if len(kept.Keys) != 1 || kept.Keys[0].Name != "parked" {
+		t.Errorf("kept %+v; want only the parked key", kept.Keys)
+	}
+}
+
+func TestRetryParked_runsObjectsThatHaveNotChanged(t *testing.T) {
+	var kept *State
+	options := settings{
+		On:    map[watch.EventType]bool{watch.EventModified: true}, // an existing object causes no run
+		State: &State{Keys: []SavedKey{{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "1", Tries: 5, Failures: 5, Parked: time.Unix(1, 0)}}},
+		Save:  func(s *State) error { kept = s; return nil },
+	}
+	options.State.RetryParked()
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, options, nil)
+		w.deliver(pods, "a", watch.CauseInitial)
+		w.synced()
+		expectRequests(t, w.expectRuns(1), "ADDED pods/default/a #1 [ADDED initial 1]")
+		if s := w.end(); !s.Clean() || s.Done != 1 {
+			t.Errorf("summary %+v; want 1 done", s)
+		}
+	})
+	if len(kept.Keys) != 0 {
+		t.Errorf("kept %+v; want nothing", kept.Keys)
+	}
+}
+
+func TestLockState_refusesASecondProcess(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "state")
+	unlock, err := LockState(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = LockState(path)
+	if used, ok := errors.AsType[*InUseError](err); !ok || used.Process != strconv.Itoa(os.Getpid()) {
+		t.Errorf("second lock: %v; want that this process uses it", err)
+	}
+	unlock()
+	unlock, err = LockState(path)
+	if err != nil {
+		t.Fatalf("after unlock: %v", err)
+	}
+	unlock()
+}
+
+func TestSave_isReportedAndRetriedAfterAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		saves, complaints := 0, 0
+		full := errors.New("no space left")
+		w := begin(t, settings{
+			Save: func(*State) error { saves++; return full }, OnSaveError: func(error) { complaints++ },
+		}, alwaysFails)
+		w.set(pods, "a")
+		time.Sleep(10 * time.Second)
+		w.end()
+		if w.err == nil || complaints < 5 || saves != complaints+1 {
+			t.Errorf("error %v, %d saves, %d complaints", w.err, saves, complaints)
+		}
+	})
+}
+
+func TestReadState_readsWhatWriteStateWrote(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "state")
+	if s, err := ReadState(path); err != nil || len(s.Keys) != 0 {
+		t.Errorf("no file: %+v, %v; want an empty state", s, err)
+	}
+	want := &State{Scope: &Scope{Cluster: "https://127.0.0.1:1", Types: "pods,nodes", Selector: "a=b"}, Keys: []SavedKey{
+		{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "7", Tries: 3, Failures: 2, Error: "no\n\"x\"", Parked: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)},
+		{Resource: "nodes", Name: "b", Tries: 1},
+	}}
+	for range 2 { // the second time over the first file
+		if err := WriteState(path, want); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got, err := ReadState(path)
+	if d := cmp.Diff(want, got); d != "" || err != nil {
+		t.Errorf("%v (-want +got):\n%s", err, d)
+	}
+	if files, err := os.ReadDir(filepath.Dir(path)); err != nil || len(files) != 1 {
+		t.Errorf("%d files are left, %v; want only the state file", len(files), err)
+	}
+}
+
+func TestWriteState_keepsALinkToTheFile(t *testing.T) {
+	dir := t.TempDir()
+	link := filepath.Join(dir, "link")
+	if err := os.Symlink("state", link); err != nil {
+		t.Skip(err)
+	}
+	for range 2 { // the file does not exist at first
+		if err := WriteState(link, &State{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if to, err := os.Readlink(link); err != nil || to != "state" {
+		t.Errorf("the link leads to %q, %v; want it as it was", to, err)
+	}
+	if _, err := os.Stat(filepath.Join(dir, "state")); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestReadState_rejectsADevice(t *testing.T) {
+	if _, err := ReadState(os.DevNull); !errors.Is(err, ErrNoState) {
+		t.Errorf("%v; want ErrNoState", err)
+	}
+}
+
+func TestParseState_rejectsInvalidFiles(t *testing.T) {
+	for _, content := range []string{"{]", `{"schema":"other"}`, `{"keys":[]}`, `{"schema":"` + stateSchema + `","keys":[{}]}`, "a diary"} {
+		if _, err := parseState([]byte(content)); !errors.Is(err, ErrNoState) {
+			t.Errorf("%s: %v; want ErrNoState", content, err)
+		}
+	}
+}
+
+func FuzzAStateFileNeverPanics(f *testing.F) {
+	f.Add([]byte(`{"schema":"` + stateSchema + `","keys":[{"resource":"pods","name":"a","tries":1,"parked":"2026-01-02T03:04:05Z"}]}`))
+	f.Fuzz(func(t *testing.T, content []byte) {
+		s, err := parseState(content)
+		if (err == nil) != (s != nil) {
+			t.Fatalf("%v, %v", s, err)
+		}
+		if err != nil {
+			return
+		}
+		path := filepath.Join(t.TempDir(), "state")
+		if err := WriteState(path, s); err != nil {
+			t.Skip(err) // JSON cannot encode such a time
+		}
+		if _, err := ReadState(path); err != nil {
+			t.Errorf("the written state cannot be read: %v", err)
+		}
+	})
+}
+
+func TestClip_keepsWholeCharacters(t *testing.T) {
+	if got := truncate(strings.Repeat("错", 1000)); !utf8.ValidString(got) || len(got) < maxError-3 {
+		t.Errorf("%d bytes that end in %q", len(got), got[len(got)-5:])
+	}
+}
+
+func TestState_doesNotPassAFailedDeletionToANewObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventDeleted: true}}, alwaysFails)
+		w.set(pods, "a")
+		w.remove(pods, "a")
+		w.set(pods, "a")
+		w.set(pods, "b")
+		w.expectRuns(1)
+		if kept := w.engine.Failures(); len(kept) != 0 {
+			t.Errorf("kept %+v", kept)
+		}
+		if w.engine.Requeue(controller.Key{Resource: "pods", Key: keyOf("b")}) == nil {
+			t.Error("a program for deletions can be run for a living object")
+		}
+	})
+}
+
+func TestState_wakesAParkedObjectThatWasUpdatedMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventModified: true}, State: &State{Keys: []SavedKey{
+			{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "0", Parked: time.Unix(1, 0)}}}}, nil)
+		w.deliver(pods, "a", watch.CauseInitial)
+		w.expectRuns(1)
+	})
+}

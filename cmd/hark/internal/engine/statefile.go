@@ -1,0 +1,85 @@
+package engine
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/gocampus/hark/internal/program/atomicfile"
+)
+
+// stateSchema names the format of a state file.
+const stateSchema = "hark.run.state/v1"
+
+// stateFile is the content of a state file.
+type stateFile struct {
+	Schema string     `json:"schema"`
+	Scope  *Scope     `json:"scope,omitempty"`
+	Keys   []SavedKey `json:"keys"`
+}
+
+// ErrNoState is wrapped by the error of ReadState for a file that is not a state
+// file.
+var ErrNoState = errors.New("this is no state of hark run")
+
+// ReadState reads a state file. A missing or empty file is an empty state.
+func ReadState(path string) (*State, error) {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return &State{}, nil
+	}
+	isSpecialFile := err == nil && !info.IsDir() && !info.Mode().IsRegular()
+	if isSpecialFile { // do not replace a device or wait for a pipe
+		return nil, fmt.Errorf("%s: %w: not a regular file", path, ErrNoState)
+	}
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	s, err := parseState(content)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return s, nil
+}
+
+func parseState(content []byte) (*State, error) {
+	if len(bytes.TrimSpace(content)) == 0 {
+		return &State{}, nil
+	}
+	var f stateFile
+	if err := json.Unmarshal(content, &f); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoState, err)
+	}
+	if f.Schema != stateSchema {
+		return nil, fmt.Errorf("%w: its schema is %q; want %s", ErrNoState, f.Schema, stateSchema)
+	}
+	for i := range f.Keys {
+		kept := &f.Keys[i]
+		lacksName := kept.Resource == "" || kept.Name == ""
+		hasNegativeCount := kept.Tries < 0 || kept.Failures < 0
+		if lacksName || hasNegativeCount {
+			return nil, fmt.Errorf("%w: key %d is incomplete", ErrNoState, i+1)
+		}
+		kept.Error = truncate(kept.Error)
+	}
+	return &State{Scope: f.Scope, Keys: f.Keys}, nil
+}
+
+// WriteState replaces a state file atomically: a reader finds the old or the new
+// state, also after a crash. It follows a symbolic link and replaces its target.
+func WriteState(path string, s *State) error {
+	keys := append([]SavedKey{}, s.Keys...) // not null
+	for i := range keys {
+		keys[i].Parked = keys[i].Parked.UTC().Truncate(time.Second)
+	}
+	content, err := json.MarshalIndent(stateFile{Schema: stateSchema, Scope: s.Scope, Keys: keys}, "", "  ")
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(path, append(content, '\n'), 0o600)
+}

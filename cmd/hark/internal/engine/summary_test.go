@@ -1,0 +1,144 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/gocampus/hark/cmd/hark/internal/hook"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/watch"
+)
+
+// failsFor returns a program that fails for these types of requests.
+func failsFor(types ...watch.EventType) func(context.Context, *hook.Request) (hook.Result, error) {
+	return func(_ context.Context, r *hook.Request) (hook.Result, error) {
+		if slices.Contains(types, r.Type) {
+			return hook.Result{}, errWrong
+		}
+		return hook.Result{}, nil
+	}
+}
+
+func expectCounts(t *testing.T, s Summary, done, undone int) {
+	t.Helper()
+	if s.Done != done || s.Undone() != undone {
+		t.Errorf("summary %+v; want %d done and %d not", s, done, undone)
+	}
+}
+
+func TestSummary_countsAFailingObjectOnlyIfItMayStillExist(t *testing.T) {
+	failsSlowly := func(context.Context, *hook.Request) (hook.Result, error) {
+		time.Sleep(10 * time.Second)
+		return hook.Result{}, errWrong
+	}
+	remove := func(f selecting) { f.do(f.server.Delete(f.t.Context(), selectedMap("a"))) }
+	for name, c := range map[string]struct {
+		leave            func(selecting)
+		undone, problems int
+	}{
+		"deleted":    {leave: remove},
+		"unselected": {leave: func(f selecting) { f.change("a", unselect) }, undone: 1},
+		"replaced": {leave: func(f selecting) {
+			remove(f)
+			successor := selectedMap("a")
+			unselect(successor)
+			f.do(f.server.Create(f.t.Context(), successor))
+		}},
+		"slow answer": {leave: func(f selecting) {
+			f.server.Inject(harktest.Fault{Verb: "list", Delay: time.Second})
+			remove(f)
+		}},
+		"no answer": {undone: 1, problems: 1, leave: func(f selecting) {
+			f.server.Inject(harktest.Fault{Verb: "list", Code: 500})
+			remove(f)
+		}},
+	} {
+		for _, after := range []time.Duration{time.Second, time.Minute} { // during the run, and during the pause
+			t.Run(fmt.Sprint(name, " after ", after), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					s := settings{Once: true, MaxTries: 2}
+					s.Backoff.Base = time.Hour
+					s.Backoff.Max = time.Hour
+					f := beginSelecting(t, s, failsSlowly, selectedMap("a"))
+					time.Sleep(after)
+					c.leave(f)
+					expectCounts(t, f.finished(), 0, c.undone)
+					if len(f.problems) != c.problems {
+						t.Errorf("problems: %q; want %d", f.problems, c.problems)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestSummary_countsAnUnselectedObjectByItsCleanup(t *testing.T) {
+	onUnselect := map[watch.EventType]bool{watch.EventAdded: true, hook.Unselected: true}
+	for name, c := range map[string]struct {
+		settings     settings
+		fails        []watch.EventType
+		doneBefore   int
+		done, undone int
+	}{
+		"all succeeds":       {doneBefore: 1, done: 1},
+		"the run fails":      {fails: []watch.EventType{watch.EventAdded}, done: 1},
+		"the clean-up fails": {fails: []watch.EventType{watch.EventDeleted}, doneBefore: 1, undone: 1},
+		"unselect succeeds":  {settings: settings{On: onUnselect}, doneBefore: 1, done: 1},
+		"unselect fails":     {settings: settings{On: onUnselect}, fails: []watch.EventType{hook.Unselected}, done: 1},
+		"unselect is parked": {settings: settings{On: onUnselect, MaxTries: 1}, fails: []watch.EventType{hook.Unselected}, done: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := beginFinalized(t, c.settings, failsFor(c.fails...), "a")
+				f.change("a", unselect)
+				synctest.Wait()
+				expectCounts(t, f.engine.Summary(), c.doneBefore, 1-c.doneBefore)
+				f.do(f.server.Delete(t.Context(), selectedMap("a")))
+				time.Sleep(time.Minute)
+				expectCounts(t, f.end(), c.done, c.undone)
+			})
+		})
+	}
+}
+
+func TestSummary_countsAnUnselectedObjectWhoseCleanupCannotBeginOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginFinalized(t, settings{}, nil, "a")
+		f.change("a", unselect)
+		f.server.Inject(harktest.Fault{Verb: "list", Code: 500})
+		f.do(f.server.Delete(t.Context(), selectedMap("a")))
+		time.Sleep(time.Minute)
+		expectCounts(t, f.end(), 0, 1)
+	})
+}
+
+func TestSummary_countsAnObjectThatGoesDespiteItsFinalizerOnce(t *testing.T) {
+	for _, fails := range [][]watch.EventType{nil, {watch.EventDeleted}} {
+		synctest.Test(t, func(t *testing.T) {
+			f := beginFinalized(t, settings{}, failsFor(fails...), "a")
+			f.do(f.server.Drop(selectedMap("a")))
+			time.Sleep(time.Minute)
+			expectCounts(t, f.end(), 1-len(fails), len(fails))
+		})
+	}
+}
+
+func TestSummary_keepsTheResultOfAnObjectThatLosesItsFinalizerWhileUnselected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginFinalized(t, settings{}, nil, "a")
+		f.change("a", unselect)
+		f.change("a", func(m *corev1.ConfigMap) { m.Finalizers = nil })
+		f.do(f.server.Delete(t.Context(), selectedMap("a")))
+		f.do(f.server.Create(t.Context(), selectedMap("a")))
+		time.Sleep(time.Second)
+		f.do(f.server.Delete(t.Context(), selectedMap("a")))
+		time.Sleep(time.Second)
+		expectCounts(t, f.end(), 2, 0)
+	})
+}

@@ -1,0 +1,207 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gocampus/hark/cmd/hark/internal/printer"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe/dash"
+	"github.com/gocampus/hark/watch"
+)
+
+// DefaultWaiting is the default of Options.Waiting.
+const DefaultWaiting = 1 << 14
+
+// Target is one thing to watch.
+type Target struct {
+	// Resolve returns the kind. It may wait for it, and is called once.
+	Resolve func(context.Context) (kube.Kind, error)
+	Selection
+	// AnyVersion continues with another version of the kind when the server no
+	// longer serves the first one.
+	AnyVersion bool
+}
+
+// Options configures a Follower. It needs a Client, and either Printer and Out or
+// Handle.
+type Options struct {
+	Client  *kube.Client
+	Printer *printer.Printer
+	// Out receives one Write for each event.
+	Out io.Writer
+	// Say is called with each line about a connection. It must be safe for
+	// concurrent use and return quickly. It may be nil.
+	Say func(string)
+	// SlowAfter is how long a first list may take before Say names it; 0 means never.
+	SlowAfter time.Duration
+	// Handle receives the events instead of Printer and Out, one at a time for each
+	// target.
+	Handle func(kube.Kind, informer.Event)
+	// SkipExisting leaves the objects of the first list out of Out.
+	SkipExisting bool
+	// JSON asks for JSON; see kube.SourceOptions.
+	JSON bool
+	// Printed is called after each written event. It may be nil.
+	Printed func(informer.Event)
+	// Ready is called for each target after its existing objects have been printed.
+	// It may be nil.
+	Ready func()
+	// Lang is the language of the lines for Say. Default English.
+	Lang text.Lang
+	// NoWait ends the Follower instead of waiting for a missing object, permission
+	// or resource, or for new credentials. Lost connections are still
+	// re-established.
+	NoWait bool
+	// ListsSuffice accepts silently that the watch after a complete list is forbidden.
+	ListsSuffice bool
+	// SkipForbiddenNamespaces goes on without a forbidden namespace of a scope, despite NoWait and Tries.
+	SkipForbiddenNamespaces bool
+	// Scopes is required for targets with a ScopeRule. The caller runs it.
+	Scopes *Scopes
+	// AllowStale is that of kube.SourceOptions.
+	AllowStale bool
+	// OnStale is called with the name of a kind when its cache becomes stale. It must return quickly. It may be nil.
+	OnStale func(kind string)
+	// OptionalNames accepts silently that a named object does not exist, also with NoWait.
+	OptionalNames bool
+	// Tries is how often a target's first list may fail before Run returns a
+	// *RefusedError; 0 means no limit.
+	Tries int
+	// HideManagedFields leaves metadata.managedFields out of the output. Without Dash they are not stored.
+	HideManagedFields bool
+	// Waiting is the number of events of a target that may wait for Out before
+	// changes of one object are merged; 0 means DefaultWaiting.
+	Waiting int
+	// Attach is called for each informer before that runs. It may be nil.
+	Attach func(*listwatch.Source, *informer.Informer) error
+	// Dash shows the informers. It may be nil.
+	Dash *dash.Dashboard
+	// ByKey is passed to Selections.Add.
+	ByKey bool
+	// Reflector configures lists and watches. Its callbacks are set by the Follower.
+	Reflector reflector.Options
+}
+
+// Follower watches targets and prints their events.
+type Follower struct {
+	options     Options
+	synced      atomic.Int32
+	mergeNotice sync.Once
+
+	mu    sync.Mutex // one event at a time: it is held while Out writes
+	taken Selections
+}
+
+// New returns a Follower. It does nothing before Run.
+func New(o Options) *Follower {
+	o.Waiting = cmp.Or(o.Waiting, DefaultWaiting)
+	if o.Say == nil {
+		o.Say = func(string) {}
+	}
+	return &Follower{options: o, taken: Selections{}}
+}
+
+// Run follows the targets until ctx ends, and returns its cause. It ends earlier,
+// with a *RefusedError or the error of Out, if the server refuses a request for
+// good or Out fails.
+func (f *Follower) Run(ctx context.Context, targets []Target) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var running sync.WaitGroup
+	for _, target := range targets {
+		running.Go(func() {
+			if err := f.runInformer(ctx, cancel, target); err != nil {
+				cancel(err)
+			}
+		})
+	}
+	running.Wait()
+	return context.Cause(ctx)
+}
+
+// Synced returns, after Run, the number of targets whose first list was complete, in all namespaces of their scope.
+func (f *Follower) Synced() int { return int(f.synced.Load()) }
+
+// RefusedError is returned when the server refuses a request and a retry would not
+// help.
+type RefusedError struct {
+	Err *watch.Error
+	// Check is a command that shows the missing permission, or "".
+	Check string
+}
+
+// Error implements error.
+func (e *RefusedError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the server's response.
+func (e *RefusedError) Unwrap() error { return e.Err }
+
+// runInformer runs one target's informer.
+func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFunc, target Target) error {
+	kind, err := target.Resolve(ctx)
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	added, err := f.taken.Add(kind, target.Selection, f.options.ByKey)
+	f.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	if !added {
+		f.synced.Add(1)
+		return nil // two targets that turned out to be one
+	}
+	choice := target.SourceOptions()
+	choice.JSON = f.options.JSON
+	choice.DropManagedFields = f.options.HideManagedFields && f.options.Dash == nil
+	choice.AllowStale = f.options.AllowStale
+	choice.AnyVersion = target.AnyVersion
+	source := listwatch.New(f.options.Client, kind, choice)
+	stream := f.newStream(source, f.options.Scopes.scopeOf(kind, target.Scope))
+	stream.name = target.Name
+	stream.cancel = cancel
+	i := stream.informer
+	registration, err := i.Handle(stream.handleEvent, informer.HandlerOptions{
+		Name: kind.String(), MaxPending: f.options.Waiting,
+	})
+	if err == nil && f.options.Attach != nil {
+		err = f.options.Attach(source, i)
+	}
+	if err != nil {
+		return err
+	}
+	var waiting sync.WaitGroup
+	waiting.Go(func() { stream.waitInitialPrinted(ctx, i, registration) })
+	err = stream.run(ctx)
+	waiting.Wait()
+	if i.Status().Reflector.Synced && i.CheckComplete() == nil {
+		f.synced.Add(1)
+	}
+	return err
+}
+
+// fieldSelector adds the target's name to the user's selector.
+func fieldSelector(selector, name string) string {
+	switch {
+	case name == "":
+		return selector
+	case selector == "":
+		return "metadata.name=" + name
+	}
+	return "metadata.name=" + name + "," + selector
+}
+
+// printNotice writes a line about a connection.
+func (f *Follower) printNotice(m text.Message, pairs ...string) {
+	f.options.Say(text.Printable(f.options.Lang.Say(m, pairs...)))
+}

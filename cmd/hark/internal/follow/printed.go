@@ -1,0 +1,45 @@
+package follow
+
+import (
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/gocampus/hark/cmd/hark/internal/printer"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// toPrinterEvent converts an informer's event for a printer. Only the states that the
+// printer needs are decoded.
+func toPrinterEvent(p *printer.Printer, kind kube.Kind, e informer.Event, at time.Time) printer.Event {
+	object := e.Object()
+	event := printer.Event{
+		Time: at, Type: e.Type, Cause: e.Cause, Kind: kind.GVK, Key: e.Key, Merged: e.Merged,
+	}
+	if object != nil {
+		event.ResourceVersion = object.ResourceVersion()
+		event.Deleting = object.Deleting()
+	}
+	needsObject, needsOld := p.NeededStates(event)
+	if needsObject {
+		event.Object, event.Err = Decode(kind, object)
+	}
+	if needsOld {
+		event.Old, _ = Decode(kind, e.Old) // an error was already reported when this state was new
+	}
+	return event
+}
+
+// Decode decodes an object. Nil, an unknown state, is no error.
+func Decode(kind kube.Kind, object *watch.Object) (map[string]any, error) {
+	if object == nil {
+		return nil, nil
+	}
+	var decoded unstructured.Unstructured
+	if err := kind.Decode(object, &decoded); err != nil {
+		return nil, err
+	}
+	return decoded.Object, nil
+}

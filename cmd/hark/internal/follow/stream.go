@@ -1,0 +1,256 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/gocampus/hark/cmd/hark/internal/printer"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+)
+
+// stream is one followed target.
+type stream struct {
+	follower *Follower
+	kind     kube.Kind // in the version that was found first
+	source   *listwatch.Source
+	informer *informer.Informer
+	name     string
+	cancel   context.CancelCauseFunc // ends the whole Follower; set before run
+
+	mu sync.Mutex // under a scope, several watches report their states
+	// links has a reporter for each watch, by its watch.PartStatus.Namespace.
+	links map[string]*connectionReporter
+	// isMissing is set from the line that an optional kind is missing until the one that it has appeared.
+	isMissing bool
+	// isStale is set from the call of Options.OnStale until no watch is stale.
+	isStale bool
+}
+
+// newStream returns the stream of a source. The scope may be nil.
+func (f *Follower) newStream(source *listwatch.Source, scope *informer.Scope) *stream {
+	s := &stream{follower: f, kind: source.Kind(), source: source}
+	tuning := f.options.Reflector
+	tuning.OnStatus = s.handleStatus
+	tuning.OnStale = s.handleStale
+	tuning.OnBadObject = s.reportBadObject
+	s.informer = informer.NewScoped(source, scope, informer.Options{
+		Reflector:  tuning,
+		Optional:   source.Options().Optional,
+		AllowStale: source.Options().AllowStale,
+		Restores:   source.Restores(),
+		OnPanic:    func(p *informer.PanicError) { s.cancel(fmt.Errorf("%w\n%s", p, p.Stack)) },
+	})
+	return s
+}
+
+// run runs the informer and shows it on the dashboard, until ctx ends.
+func (s *stream) run(ctx context.Context) error {
+	i := s.informer
+	var showing sync.WaitGroup
+	defer showing.Wait()
+	showing.Go(func() {
+		s.follower.options.Dash.ShowInformer(ctx, func() observe.Informer {
+			return observe.Informer{Kind: s.kind, Options: s.source.Options(), InformerStatus: i.Status(), All: i.Store().All()}
+		})
+	})
+	showing.Go(func() { s.reportSlowList(ctx) })
+	return i.Run(ctx)
+}
+
+// reportSlowList says that the first list takes long. A failure has a line of its own.
+func (s *stream) reportSlowList(ctx context.Context) {
+	limit := s.follower.options.SlowAfter
+	if limit == 0 || sleep.For(ctx, limit) != nil {
+		return
+	}
+	isListing := func(w watch.PartStatus) bool { return !w.Synced && w.Phase != watch.PhaseWaiting }
+	if slices.ContainsFunc(s.informer.Watches(), isListing) {
+		s.follower.printNotice(text.WaitingForList, "kind", cmp.Or(s.kind.GVK.Kind, s.kind.String()))
+	}
+}
+
+// handleEvent handles one event. Calls do not overlap.
+func (s *stream) handleEvent(e informer.Event) {
+	f := s.follower
+	if f.options.Handle != nil {
+		f.options.Handle(s.source.Kind(), e)
+		return
+	}
+	if e.Type == watch.EventDeleted && e.Cause == watch.CauseScope {
+		return // the object exists; a notice has said why its namespace is not watched
+	}
+	isUnchanged := e.Cause == watch.CauseInitial && e.Merged == 0
+	if isUnchanged && f.options.SkipExisting {
+		return
+	}
+	event := toPrinterEvent(f.options.Printer, s.kind, e, time.Now())
+	if f.options.HideManagedFields {
+		unstructured.RemoveNestedField(event.Object, "metadata", "managedFields")
+	}
+	if event.Err != nil {
+		f.printNotice(text.Undecodable, "kind", s.kind.GVK.Kind, "key", e.Key.String(), "reason", event.Err.Error())
+	}
+	if err := f.print(event); err != nil {
+		s.cancel(err)
+		return
+	}
+	if f.options.Printed != nil {
+		f.options.Printed(e)
+	}
+}
+
+// print writes one event.
+func (f *Follower) print(event printer.Event) error {
+	if event.Merged > 0 {
+		f.mergeNotice.Do(func() { f.printNotice(text.Merged) })
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	out, err := f.options.Printer.Append(nil, event)
+	if err != nil {
+		return err
+	}
+	_, err = f.options.Out.Write(out)
+	return err
+}
+
+// handleStatus handles a new state of any watch. Under a scope it does not say which one has changed.
+func (s *stream) handleStatus(status watch.Status) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	watches := []watch.PartStatus{{Status: status}}
+	if s.informer.Scoped() {
+		watches = s.informer.Watches()
+	}
+	if s.source.Options().Optional {
+		watches = s.reportPresence(watches)
+	}
+	links := make(map[string]*connectionReporter, len(watches))
+	for _, w := range watches {
+		link := s.links[w.Namespace]
+		if link == nil {
+			link = &connectionReporter{
+				kind: s.source.Kind(), namespace: cmp.Or(w.Namespace, s.source.Options().Namespace), isPart: w.Namespace != "", lang: s.follower.options.Lang,
+			}
+		}
+		links[w.Namespace] = link
+		s.reportWatch(link, w.Status)
+	}
+	s.links = links
+}
+
+// handleStale calls Options.OnStale once for all watches.
+func (s *stream) handleStale() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wasStale := s.isStale
+	s.isStale = slices.ContainsFunc(s.informer.Watches(), func(w watch.PartStatus) bool { return w.Stale })
+	if onStale := s.follower.options.OnStale; s.isStale && !wasStale && onStale != nil {
+		onStale(cmp.Or(s.kind.GVK.Kind, s.kind.String()))
+	}
+}
+
+// reportPresence says once for all watches that an optional kind is missing or has appeared, which is no failure. It
+// returns the watches that do not miss the kind.
+func (s *stream) reportPresence(watches []watch.PartStatus) []watch.PartStatus {
+	missesKind := func(w watch.PartStatus) bool { return w.Reason != nil && w.Reason.Type == watch.ErrorNotFound }
+	isWatching := func(w watch.PartStatus) bool { return w.Phase == watch.PhaseWatching && w.Reason == nil }
+	isMissing := slices.ContainsFunc(watches, missesKind)
+	switch {
+	case isMissing && !s.isMissing:
+		s.isMissing = true
+		s.follower.printNotice(text.OptionalMissing, "kind", s.kind.String())
+	case !isMissing && s.isMissing && slices.ContainsFunc(watches, isWatching):
+		s.isMissing = false
+		s.follower.printNotice(text.KindAppeared, "kind", s.kind.String())
+	}
+	return slices.DeleteFunc(watches, missesKind)
+}
+
+// reportWatch reports the state of one watch, and ends the Follower if the server
+// refuses a request and a retry cannot help.
+func (s *stream) reportWatch(link *connectionReporter, status watch.Status) {
+	if status.Synced && !s.kind.Watchable {
+		return // the list is all that this kind offers
+	}
+	isForbidden := status.Reason != nil && status.Reason.Type == watch.ErrorForbidden
+	mayOnlyList := isForbidden && status.Synced && isAboutWatch(status.Reason)
+	if mayOnlyList && s.follower.options.ListsSuffice {
+		return
+	}
+	isSkipped := isForbidden && link.isPart && s.follower.options.SkipForbiddenNamespaces
+	isFinal := isPermanent(status, s.follower.options.NoWait) || s.shouldGiveUp(status)
+	if isFinal && !isSkipped {
+		refused := &RefusedError{Err: status.Reason}
+		if isForbidden {
+			refused.Check = link.permissionCheckCommand(status.Reason)
+		}
+		s.cancel(refused)
+		return
+	}
+	for _, line := range link.nextNotice(status) {
+		s.follower.options.Say(text.Printable(line))
+	}
+}
+
+// shouldGiveUp reports whether the first list has failed too often.
+func (s *stream) shouldGiveUp(status watch.Status) bool {
+	limit := s.follower.options.Tries
+	return limit > 0 && !status.Synced && status.Reason != nil && status.Failures >= limit
+}
+
+// isPermanent reports whether a retry cannot help after this error of a first request:
+// the request itself is invalid, or the credentials are. Credentials of a watch
+// that has worked may be renewed. With NoWait a missing permission or resource is
+// final too.
+func isPermanent(status watch.Status, noWait bool) bool {
+	if status.Phase != watch.PhaseWaiting || status.Reason == nil {
+		return false
+	}
+	switch status.Reason.Type {
+	case watch.ErrorForbidden, watch.ErrorNotFound:
+		return noWait
+	case watch.ErrorUnauthorized:
+		return noWait || !status.Synced
+	case watch.ErrorInvalid:
+		return !status.Synced
+	}
+	return false
+}
+
+func (s *stream) reportBadObject(bad *watch.Error) {
+	s.follower.printNotice(text.BadObject, "kind", s.kind.GVK.Kind, "reason", bad.Error())
+}
+
+// waitInitialPrinted waits until the existing objects have been printed. If a single named object does not
+// exist, it prints a message, or ends the Follower with NoWait.
+func (s *stream) waitInitialPrinted(ctx context.Context, i *informer.Informer, handler *informer.Registration) {
+	if handler.WaitSync(ctx) != nil {
+		return // ctx has ended
+	}
+	if s.name != "" && i.Store().Len() == 0 && !s.follower.options.OptionalNames {
+		if s.follower.options.NoWait {
+			s.cancel(&RefusedError{Err: &watch.Error{
+				Type: watch.ErrorNotFound, Code: http.StatusNotFound, Message: fmt.Sprintf("%s %q not found", s.kind, s.name),
+			}})
+			return
+		}
+		s.follower.printNotice(text.WaitingForName, "name", s.kind.String()+"/"+s.name)
+	}
+	if s.follower.options.Ready != nil {
+		s.follower.options.Ready()
+	}
+}

@@ -1,0 +1,169 @@
+package hook
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/cmd/hark/internal/process"
+)
+
+// Exit codes with a special meaning.
+const (
+	exitAgain = 75
+	exitPark  = 100
+)
+
+// ExitError is returned when the program failed.
+type ExitError struct {
+	// Code is the exit code, or -1 if a signal ended the program. Err then names the
+	// signal.
+	Code int
+	// LastOutput has the error of the program's answer, or else its last lines on stderr, or else on
+	// stdout. It lacks the values of the run's Secret.
+	LastOutput string
+	Err        error
+}
+
+// Error implements error.
+func (e *ExitError) Error() string {
+	how := e.Err.Error()
+	if e.Code >= 0 {
+		how = fmt.Sprintf("exit code %d", e.Code)
+	}
+	if e.LastOutput != "" {
+		how += ": " + e.LastOutput
+	}
+	return how
+}
+
+// Unwrap returns the system's error.
+func (e *ExitError) Unwrap() error { return e.Err }
+
+// Once starts a program for each request. It is safe for concurrent use.
+type Once struct {
+	Command Command
+	Output  Output
+	// KillAfter is the time between asking a program to end and killing it; 0 or
+	// less means process.DefaultKillAfter.
+	KillAfter time.Duration
+}
+
+// Run implements engine.Program. It starts the program and waits for its end. When
+// ctx ends, it ends the program with all its processes, and returns the cause of
+// ctx.
+func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
+	request, err := r.jsonLine()
+	if err != nil {
+		return Result{}, err
+	}
+	args, err := o.Command.ArgsFor(r.Key)
+	if err != nil {
+		return Result{}, err
+	}
+	dir, err := process.TempDir()
+	if err != nil {
+		return Result{}, err
+	}
+	defer func() { _ = process.RemoveTempDir(dir) }() // the guard tries again
+	resultFile := filepath.Join(dir, "result")
+
+	hide := r.newRedactor()
+	stdout := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, false, block) }}
+	stderr := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, true, []byte(hide(string(block)))) }}
+	env := slices.Concat(o.Command.Env, r.environment(), []string{resultVariable + "=" + resultFile})
+	p, err := process.Start(process.Spec{
+		Path: o.Command.Path, Args: args, Env: env, Stdin: bytes.NewReader(request), Stdout: stdout, Stderr: stderr,
+	})
+	if err != nil {
+		return Result{}, err
+	}
+	exitErr := p.Wait(ctx, killAfterOrDefault(o.KillAfter))
+	stderr.close()
+	stdout.close()
+
+	a, err := readAnswer(resultFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		o.warnOfAnswerOnStdout(stdout.last)
+	} else if err != nil && exitErr == nil {
+		return Result{}, err
+	}
+	hide.redactAnswer(&a)
+	if exitErr == nil {
+		return a.toResult()
+	}
+	return resultOfFailure(exitErr, a, hide.lastOutput(stderr.last, stdout.last))
+}
+
+// readAnswer reads the answer of a program that has ended. An empty file means done.
+func readAnswer(path string) (answer, error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return answer{}, errBadAnswer // opening a pipe would block for ever
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return answer{}, err
+	}
+	defer func() { _ = file.Close() }()
+	text, err := io.ReadAll(io.LimitReader(file, 2*maxAnswer))
+	if err != nil || len(bytes.TrimSpace(text)) == 0 {
+		return answer{}, err
+	}
+	return parseAnswer(text)
+}
+
+// warnOfAnswerOnStdout warns if the last line of stdout asks for more than success.
+func (o *Once) warnOfAnswerOnStdout(last []string) {
+	if len(last) == 0 {
+		return
+	}
+	a, err := parseAnswer([]byte(last[len(last)-1]))
+	if err != nil {
+		return
+	}
+	if cmp.Or(a.RequeueAfter, a.RetryAfter, a.Park) != nil {
+		o.Output.Warn(AnswerOnStdout)
+	}
+}
+
+func killAfterOrDefault(d time.Duration) time.Duration {
+	if d <= 0 {
+		return process.DefaultKillAfter
+	}
+	return d
+}
+
+// resultOfFailure returns the result of a program that did not end with exit code 0. a is
+// its answer, if any.
+func resultOfFailure(err error, a answer, lastOutput string) (Result, error) {
+	exit, exited := errors.AsType[*exec.ExitError](err)
+	if !exited {
+		return Result{}, err
+	}
+	failed := &ExitError{Code: exit.ExitCode(), LastOutput: lastOutput, Err: err}
+	if a.Error != nil {
+		failed.LastOutput = truncate(*a.Error)
+	}
+	reason := ""
+	if a.Park != nil {
+		reason = truncate(*a.Park)
+	}
+	switch {
+	case failed.Code == exitAgain:
+		return Result{}, a.withRetryAfter(ErrAgain)
+	case failed.Code == exitPark && reason != "":
+		return Result{}, &ParkError{Reason: reason}
+	case failed.Code == exitPark:
+		return Result{}, &ParkError{Reason: failed.Error(), Err: failed}
+	}
+	return Result{}, a.withRetryAfter(failed)
+}

@@ -1,0 +1,89 @@
+package hook
+
+import (
+	"strings"
+
+	"github.com/gocampus/hark/internal/display/redact"
+)
+
+// Limits of the output that an error quotes.
+const (
+	maxQuoted      = 512 // bytes
+	maxQuotedLines = 3
+)
+
+// lastOutput returns the last lines of stderr, or of stdout if there are none, as one line for an error.
+// It redacts before it cuts, because a value that was cut may not be found.
+func (hide redactor) lastOutput(stderr, stdout []string) string {
+	last := stderr
+	if len(last) == 0 {
+		last = stdout
+	}
+	last = strings.Split(hide(strings.Join(last, "\n")), "\n")
+	for len(last) > 1 && len(strings.Join(last, "; ")) > maxQuoted {
+		last = last[1:]
+	}
+	return truncate(strings.Join(last, "; "))
+}
+
+func truncate(text string) string {
+	if len(text) > maxQuoted {
+		text = strings.ToValidUTF8(strings.Clone(text[:maxQuoted]), "") // without half a character
+	}
+	return text
+}
+
+// redactor returns a text without the values of Secrets.
+type redactor func(text string) string
+
+// newRedactor returns a redactor for the old and new values of the request's Secret, and
+// for those of related Secrets. All texts of a run share it, because it prepares the search once.
+func (r *Request) newRedactor() redactor {
+	versions := r.secretVersions()
+	for _, objects := range r.Related {
+		for _, o := range objects {
+			if o["apiVersion"] == "v1" && o["kind"] == "Secret" {
+				versions = append(versions, o)
+			}
+		}
+	}
+	return redact.TextFunc(versions...)
+}
+
+// secretVersions returns the known states of the request's object if it is a Secret.
+func (r *Request) secretVersions() []map[string]any {
+	if r.Key.APIVersion != "v1" || r.Key.Kind != "Secret" {
+		return nil
+	}
+	versions := []map[string]any{r.Object, r.Last}
+	for _, c := range r.Causes {
+		if c.Diff == nil {
+			continue
+		}
+		for _, d := range *c.Diff {
+			if d.Path == "data" {
+				versions = append(versions, map[string]any{"data": d.Old}, map[string]any{"data": d.New})
+			} else if strings.HasPrefix(d.Path, "data") {
+				versions = append(versions, map[string]any{"data": map[string]any{"old": d.Old, "new": d.New}})
+			}
+		}
+	}
+	return versions
+}
+
+// redactAnswer replaces the values of the request's Secret in the texts of an answer.
+func (hide redactor) redactAnswer(a *answer) {
+	for _, text := range [...]*string{a.Park, a.Error} {
+		if text != nil {
+			*text = hide(*text)
+		}
+	}
+	for _, text := range [...]*string{a.RequeueAfter, a.RetryAfter} {
+		if text == nil {
+			continue
+		}
+		if _, err := parsePause("", *text); err != nil {
+			*text = hide(*text)
+		}
+	}
+}

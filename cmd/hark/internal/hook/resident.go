@@ -1,0 +1,243 @@
+package hook
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/rand"
+	"io"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gocampus/hark/cmd/hark/internal/process"
+	"github.com/gocampus/hark/internal/display/redact"
+)
+
+// residentProgram is a running program that answers requests, one at a time.
+type residentProgram struct {
+	output         Output
+	process        *process.Process
+	stdin          *os.File
+	stdout, stderr *outputReader
+	results        *resultPipe
+	answers        chan []byte   // the text of the open request's answer; room for one
+	ended          chan struct{} // closed when the program has ended and all that it wrote was read
+	lastOutput     string        // the last lines for the last request; set before ended is closed
+	// skipHint is set by the first answer or the first AnswerOnStdout. Stdout is then not inspected.
+	skipHint atomic.Bool
+
+	mu sync.Mutex // guards the fields below
+	// openID is the id of the request that waits for its answer; "" for none. send sets it, and
+	// the first answer with that id clears it.
+	openID string
+	latest *Request // the last request that was sent
+	hide   redactor // for latest
+}
+
+func startResident(command Command, env []string, output Output) (*residentProgram, error) {
+	r := &residentProgram{output: output, hide: redact.TextFunc(), answers: make(chan []byte, 1), ended: make(chan struct{})}
+	if err := r.start(command, env); err != nil {
+		r.closePipes()
+		return nil, err
+	}
+	go func() {
+		defer close(r.ended)
+		<-r.process.Ended()
+		r.closePipes()
+		_, hide := r.currentRequest()
+		r.lastOutput = hide.lastOutput(r.stderr.lines.last, r.stdout.lines.last)
+	}()
+	return r, nil
+}
+
+// start opens the pipes and starts the process. After an error some pipes may be open.
+func (r *residentProgram) start(command Command, env []string) (err error) {
+	r.stdout, err = newOutputReader(lineWriter{
+		pass:    r.passStdout,
+		inspect: r.warnOfAnswerOnStdout,
+	})
+	if err != nil {
+		return err
+	}
+	r.stderr, err = newOutputReader(lineWriter{pass: r.passStderr})
+	if err != nil {
+		return err
+	}
+	r.results, err = openResultPipe(r.readAnswers)
+	if err != nil {
+		return err
+	}
+	requests, stdin, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = requests.Close() }() // the program has its own
+	r.process, err = process.Start(process.Spec{
+		Path: command.Path, Args: command.Args, Env: slices.Concat(env, []string{resultVariable + "=" + r.results.path}),
+		Stdin: requests, Stdout: r.stdout.write, Stderr: r.stderr.write,
+	})
+	if err != nil {
+		_ = stdin.Close()
+		return err
+	}
+	r.stdin = stdin
+	return nil
+}
+
+// closePipes reads the rest of the program's answers and output, and closes these pipes.
+func (r *residentProgram) closePipes() {
+	var closing sync.WaitGroup // each may take the time of linger
+	if r.results != nil {
+		closing.Go(r.results.close)
+	}
+	if r.stdout != nil {
+		closing.Go(r.stdout.close)
+	}
+	if r.stderr != nil {
+		closing.Go(r.stderr.close)
+	}
+	closing.Wait()
+}
+
+// currentRequest returns the request to which the program's current output belongs: the
+// last one that was sent. It also returns its redactor.
+func (r *residentProgram) currentRequest() (*Request, redactor) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.latest, r.hide
+}
+
+func (r *residentProgram) passStdout(block []byte) {
+	request, _ := r.currentRequest()
+	r.output.Pass(request, false, block)
+}
+
+func (r *residentProgram) passStderr(block []byte) {
+	request, hide := r.currentRequest()
+	r.output.Pass(request, true, []byte(hide(string(block))))
+}
+
+// warnOfAnswerOnStdout warns once if a program that has never answered prints an answer.
+func (r *residentProgram) warnOfAnswerOnStdout(line []byte) {
+	if r.skipHint.Load() || !looksLikeAnswer(line) {
+		return
+	}
+	r.skipHint.Store(true)
+	r.output.Warn(AnswerOnStdout)
+}
+
+// readAnswers reads the result pipe to its end.
+func (r *residentProgram) readAnswers(pipe io.Reader) {
+	scanner := bufio.NewScanner(pipe)
+	scanner.Buffer(nil, 2*maxAnswer)
+	scanner.Split(splitAnswers)
+	for scanner.Scan() {
+		if !r.closeRequest(scanner.Bytes()) {
+			r.output.Warn(StrayAnswer)
+			continue
+		}
+		r.skipHint.Store(true)
+		r.answers <- bytes.Clone(scanner.Bytes())
+	}
+}
+
+// closeRequest reports whether text is the first answer to the open request. It searches the text
+// for the id, so that a malformed answer fails its request at once.
+func (r *residentProgram) closeRequest(text []byte) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.openID == "" || !bytes.Contains(text, []byte(r.openID)) {
+		return false
+	}
+	r.openID = ""
+	return true
+}
+
+// roundTrip sends a request and returns the text of the answer. After an error the program cannot
+// be used any more.
+func (r *residentProgram) roundTrip(ctx context.Context, request *Request, killAfter time.Duration) ([]byte, error) {
+	if err := r.flushOutput(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.send(ctx, request, killAfter); err != nil {
+		r.terminate(killAfter) // it has ended, or does not read its stdin
+		return r.lastAnswer()
+	}
+	select {
+	case text := <-r.answers:
+		return text, r.flushOutput(ctx)
+	case <-r.ended:
+		return r.lastAnswer()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// flushOutput returns when all that the program has printed so far has been passed on.
+func (r *residentProgram) flushOutput(ctx context.Context) error {
+	if err := r.stdout.flush(ctx); err != nil {
+		return err
+	}
+	return r.stderr.flush(ctx)
+}
+
+// send writes a request with a new id. It returns soon after ctx ends, even if the program does
+// not read.
+func (r *residentProgram) send(ctx context.Context, request *Request, killAfter time.Duration) error {
+	identified := *request
+	identified.ID = rand.Text()
+	line, err := identified.jsonLine()
+	if err != nil {
+		return err
+	}
+	hide := request.newRedactor()
+	r.mu.Lock()
+	r.hide = hide
+	r.openID = identified.ID
+	r.latest = request
+	r.mu.Unlock()
+	woken := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		defer close(woken)
+		if r.stdin.SetWriteDeadline(time.Unix(1, 0)) != nil {
+			r.process.Terminate(killAfter) // this system has no deadlines for pipes
+		}
+	})
+	_, err = r.stdin.Write(line)
+	if !stop() {
+		<-woken
+	}
+	return err
+}
+
+// lastAnswer returns the answer of a program that has ended, or the error with
+// which it ended.
+func (r *residentProgram) lastAnswer() ([]byte, error) {
+	select {
+	case text := <-r.answers:
+		return text, nil
+	default:
+	}
+	return nil, endedError(r.process.Err(), r.lastOutput)
+}
+
+// terminate ends the program.
+func (r *residentProgram) terminate(killAfter time.Duration) {
+	_ = r.stdin.Close()
+	r.process.Terminate(killAfter)
+	<-r.ended
+}
+
+// closeAndWait closes the program's stdin. If the program has not ended after killAfterOrDefault,
+// closeAndWait ends it.
+func (r *residentProgram) closeAndWait(killAfter time.Duration) {
+	_ = r.stdin.Close()
+	select {
+	case <-r.ended:
+	case <-time.After(killAfter):
+		r.terminate(killAfter)
+	}
+}

@@ -1,0 +1,307 @@
+// Package explain describes the difference between two versions of an object in
+// plain sentences.
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/display/diff"
+)
+
+// Modified returns sentences about the changes from old to new, most important
+// first. For an Event it returns none, because an Event has its own message.
+func Modified(lang text.Lang, group, kind string, old, new map[string]any, changes []diff.Change) []string {
+	if kind == "Event" {
+		return nil
+	}
+	s := &explanation{lang: lang, old: old, new: new, changes: changes}
+	if say := byKind[group+"/"+kind]; say != nil {
+		say(s)
+	}
+	s.describeMetadata()
+	s.describeConditions()
+	s.describeOtherFields()
+	return s.sentences
+}
+
+// Added returns sentences about a new object: its owner, and for a pod its
+// progress. There may be none.
+func Added(lang text.Lang, group, kind string, object map[string]any) []string {
+	s := &explanation{lang: lang, new: object}
+	references, _, _ := unstructured.NestedSlice(object, "metadata", "ownerReferences")
+	for _, r := range references {
+		if owner, _ := r.(map[string]any); owner["controller"] == true {
+			s.addSentence(text.BelongsTo, "owner", fmt.Sprintf("%v/%v", owner["kind"], owner["name"]))
+		}
+	}
+	if group == "" && kind == "Pod" {
+		s.describePod()
+	}
+	return s.sentences
+}
+
+// byKind holds the functions for single kinds.
+var byKind = map[string]func(*explanation){
+	"/Pod":             (*explanation).describePod,
+	"/Node":            (*explanation).describeNode,
+	"/Service":         (*explanation).describeService,
+	"/ConfigMap":       (*explanation).describeData,
+	"/Secret":          (*explanation).describeData,
+	"apps/Deployment":  (*explanation).describeDeployment,
+	"apps/ReplicaSet":  (*explanation).describeReplicaSet,
+	"apps/StatefulSet": (*explanation).describeStatefulSet,
+	"apps/DaemonSet":   (*explanation).describeDaemonSet,
+	"batch/Job":        (*explanation).describeJob,
+}
+
+// explanation collects the sentences about one event.
+type explanation struct {
+	lang      text.Lang
+	old, new  map[string]any
+	changes   []diff.Change // that no sentence was about
+	minor     []string      // condition types to mention only if there is nothing else to say
+	sentences []string
+}
+
+func (s *explanation) addSentence(m text.Message, pairs ...string) {
+	s.sentences = append(s.sentences, s.lang.Say(m, pairs...))
+}
+
+// consumeChanges returns the changes at and below the path, and marks them as described.
+func (s *explanation) consumeChanges(path string) []diff.Change {
+	var taken []diff.Change
+	s.changes = slices.DeleteFunc(slices.Clone(s.changes), func(c diff.Change) bool {
+		rest, below := strings.CutPrefix(c.Path, path)
+		below = below && (rest == "" || rest[0] == '.' || rest[0] == '[')
+		if below {
+			taken = append(taken, c)
+		}
+		return below
+	})
+	return taken
+}
+
+// consumeMapChanges takes the changes of the map at the path. Their Path is the name of the
+// entry.
+func (s *explanation) consumeMapChanges(path string) []diff.Change {
+	var out []diff.Change
+	for _, c := range s.consumeChanges(path) {
+		rest := strings.TrimPrefix(c.Path, path)
+		if rest != "" {
+			c.Path = strings.TrimPrefix(rest, ".")
+			if quoted, err := strconv.Unquote(strings.Trim(rest, "[]")); err == nil {
+				c.Path = quoted
+			}
+			out = append(out, c)
+			continue
+		}
+		removed, _ := c.Old.(map[string]any)
+		for name, value := range removed {
+			out = append(out, diff.Change{Path: name, Op: diff.Removed, Old: value})
+		}
+		added, _ := c.New.(map[string]any)
+		for name, value := range added {
+			out = append(out, diff.Change{Path: name, Op: diff.Added, New: value})
+		}
+	}
+	slices.SortStableFunc(out, func(a, b diff.Change) int { return cmp.Compare(a.Path, b.Path) })
+	return out
+}
+
+// describeMetadata describes changes of deletion, finalizers, labels and annotations.
+func (s *explanation) describeMetadata() {
+	s.consumeChanges("metadata.generation")
+	had, _, _ := unstructured.NestedStringSlice(s.old, "metadata", "finalizers")
+	has, _, _ := unstructured.NestedStringSlice(s.new, "metadata", "finalizers")
+	marked, grace := s.consumeChanges("metadata.deletionTimestamp"), s.consumeChanges("metadata.deletionGracePeriodSeconds")
+	switch {
+	case len(marked) > 0 && marked[0].Op == diff.Added && len(has) > 0:
+		s.addSentence(text.MarkedAndWaits, "finalizers", s.lang.List(has))
+	case len(marked) > 0 && marked[0].Op == diff.Added:
+		s.addSentence(text.Marked)
+	case len(grace) > 0 && fmt.Sprint(grace[0].New) == "0":
+		s.addSentence(text.GraceOver)
+	}
+	if len(s.consumeChanges("metadata.finalizers")) > 0 {
+		before, after := sets.New(had...), sets.New(has...)
+		for _, name := range had {
+			if !after.Has(name) {
+				s.addSentence(text.FinalizerRemoved, "name", name)
+			}
+		}
+		for _, name := range has {
+			if !before.Has(name) {
+				s.addSentence(text.FinalizerAdded, "name", name)
+			}
+		}
+	}
+	for _, c := range s.consumeMapChanges("metadata.labels") {
+		if value, _ := shortValueText(c.New); c.Op != diff.Removed {
+			s.addSentence(text.LabelSet, "name", c.Path, "value", value)
+		} else {
+			s.addSentence(text.LabelRemoved, "name", c.Path)
+		}
+	}
+	for _, c := range s.consumeMapChanges("metadata.annotations") {
+		value, isShort := shortValueText(c.New)
+		switch {
+		case quiet[c.Path]:
+		case c.Op == diff.Removed:
+			s.addSentence(text.AnnotationRemoved, "name", c.Path)
+		case isShort:
+			s.addSentence(text.AnnotationSet, "name", c.Path, "value", value)
+		default:
+			s.addSentence(text.AnnotationChanged, "name", c.Path)
+		}
+	}
+}
+
+// quiet lists annotations that programs write together with other changes.
+var quiet = map[string]bool{
+	"kubectl.kubernetes.io/last-applied-configuration": true,
+	"deployment.kubernetes.io/revision":                true,
+	"deployment.kubernetes.io/desired-replicas":        true,
+	"deployment.kubernetes.io/max-replicas":            true,
+}
+
+// describeConditions describes conditions with a new status or reason. Minor conditions
+// are mentioned only if there is nothing else to say.
+func (s *explanation) describeConditions() {
+	s.consumeChanges("status.conditions")
+	var minor []condition
+	for _, c := range s.changedConditions() {
+		if slices.Contains(s.minor, c.kind) {
+			minor = append(minor, c)
+		} else {
+			s.describeCondition(c)
+		}
+	}
+	if len(s.sentences) == 0 {
+		for _, c := range minor {
+			s.describeCondition(c)
+		}
+	}
+}
+
+func (s *explanation) describeCondition(c condition) {
+	switch reason := cmp.Or(c.message, c.reason); {
+	case reason != "":
+		s.addSentence(text.ConditionBecause, "type", c.kind, "status", c.status, "reason", shortenMessage(reason))
+	case c.status == "True" || c.before != "":
+		s.addSentence(text.ConditionIs, "type", c.kind, "status", c.status)
+	}
+}
+
+// condition is an entry of status.conditions with its previous status.
+type condition struct{ kind, status, reason, message, before string }
+
+// changedConditions returns the conditions that are new or have a new status or reason.
+func (s *explanation) changedConditions() []condition {
+	before := map[string]condition{}
+	for _, c := range conditionsOf(s.old) {
+		before[c.kind] = c
+	}
+	var out []condition
+	for _, c := range conditionsOf(s.new) {
+		if was := before[c.kind]; was.status != c.status || was.reason != c.reason {
+			c.before = was.status
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+func conditionsOf(object map[string]any) []condition {
+	list, _, _ := unstructured.NestedFieldNoCopy(object, "status", "conditions")
+	elements, _ := list.([]any)
+	var out []condition
+	for _, element := range elements {
+		c, _ := element.(map[string]any)
+		field := func(name string) string { value, _ := c[name].(string); return value }
+		out = append(out, condition{kind: field("type"), status: field("status"), reason: field("reason"), message: field("message")})
+	}
+	return out
+}
+
+// shownFields is the maximum number of fields to name.
+const shownFields = 3
+
+// describeOtherFields names the changed fields that no sentence describes. Fields of the status
+// are named only if there is nothing else to say.
+func (s *explanation) describeOtherFields() {
+	inStatus := func(c diff.Change) bool { return c.Path == "status" || strings.HasPrefix(c.Path, "status.") }
+	var fields []diff.Change
+	observed := false
+	for _, c := range s.changes {
+		switch {
+		case c.Path == "status.observedGeneration":
+			observed = true
+		case strings.HasSuffix(c.Path, "Time"), len(s.sentences) > 0 && inStatus(c):
+		default:
+			fields = append(fields, c)
+		}
+	}
+	slices.SortStableFunc(fields, func(a, b diff.Change) int { // the spec first
+		switch {
+		case inStatus(a) == inStatus(b):
+			return 0
+		case inStatus(b):
+			return -1
+		}
+		return 1
+	})
+	for _, c := range fields[:min(len(fields), shownFields)] {
+		s.describeField(c)
+	}
+	switch left := len(fields) - shownFields; {
+	case left > 0:
+		s.addSentence(text.FieldsMore, "count", strconv.Itoa(left))
+	case len(s.sentences) > 0:
+	case observed:
+		s.addSentence(text.Observed)
+	default:
+		s.addSentence(text.NothingToTell)
+	}
+}
+
+func (s *explanation) describeField(c diff.Change) {
+	old, oldShort := shortValueText(c.Old)
+	value, newShort := shortValueText(c.New)
+	switch {
+	case c.Op == diff.Removed:
+		s.addSentence(text.FieldRemoved, "path", c.Path)
+	case c.Op == diff.Changed && oldShort && newShort:
+		s.addSentence(text.FieldChanged, "path", c.Path, "old", old, "new", value)
+	case newShort:
+		s.addSentence(text.FieldSet, "path", c.Path, "new", value)
+	case c.Op == diff.Added:
+		s.addSentence(text.FieldAdded, "path", c.Path)
+	default:
+		s.addSentence(text.FieldTouched, "path", c.Path)
+	}
+}
+
+// shortValueText returns the text of a value, and false for objects, lists and long texts.
+func shortValueText(value any) (string, bool) {
+	switch value := value.(type) {
+	case map[string]any, []any:
+		return "", false
+	case string:
+		if value == "" {
+			return `""`, true
+		}
+		return value, text.Width(value) <= 63 && !strings.Contains(value, "\n") // as long as a label
+	}
+	return fmt.Sprint(value), true
+}
+
+// shortenMessage shortens a message of the cluster.
+func shortenMessage(message string) string { return text.Truncate(message, 200) }

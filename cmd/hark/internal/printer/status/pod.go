@@ -1,0 +1,51 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/gocampus/hark/internal/display/podstatus"
+)
+
+// podStatus returns the status that "kubectl get pods" shows, and why a container last
+// ended: 0/1 CrashLoopBackOff restarts=5 (OOMKilled).
+func podStatus(o map[string]any) string {
+	var p corev1.Pod
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(o, &p); err != nil {
+		return textAt(o, "status", "phase")
+	}
+	s := podstatus.Of(&p)
+	line := strings.TrimSpace(fmt.Sprintf("%d/%d %s", s.Ready, s.Containers, s.Status))
+	if s.Restarts == 0 {
+		return line
+	}
+	line += fmt.Sprintf(" restarts=%d", s.Restarts)
+	if why := lastTerminationReason(&p); why != "" {
+		line += " (" + why + ")"
+	}
+	return line
+}
+
+// lastTerminationReason returns the reason of the latest termination, such as OOMKilled or
+// ExitCode:1. It prefers the exit code to the reason Error, which says less.
+func lastTerminationReason(p *corev1.Pod) string {
+	var last *corev1.ContainerStateTerminated
+	for _, containers := range [][]corev1.ContainerStatus{p.Status.ContainerStatuses, p.Status.InitContainerStatuses} {
+		for _, c := range containers {
+			end := c.LastTerminationState.Terminated
+			if end != nil && (last == nil || last.FinishedAt.Before(&end.FinishedAt)) {
+				last = end
+			}
+		}
+	}
+	switch {
+	case last == nil:
+		return ""
+	case last.Reason == "Error":
+		return fmt.Sprintf("ExitCode:%d", last.ExitCode)
+	}
+	return podstatus.Reason(corev1.ContainerState{Terminated: last})
+}

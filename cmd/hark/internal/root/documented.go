@@ -1,0 +1,27 @@
+package root
+
+import (
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+)
+
+// CommandForManual returns the command hark with the English description of each flag, for
+// programs that write manuals.
+func CommandForManual() *cobra.Command {
+	env := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Getenv: func(string) string { return "" }})
+	root := newRoot(env)
+	prepareForManual(root)
+	return root
+}
+
+func prepareForManual(cmd *cobra.Command) {
+	cmd.DisableAutoGenTag = true // it has the date
+	describe := func(flag *pflag.Flag) { _, flag.Usage = pflag.UnquoteUsage(flag) }
+	cmd.Flags().VisitAll(describe)
+	cmd.PersistentFlags().VisitAll(describe)
+	for _, sub := range cmd.Commands() {
+		prepareForManual(sub)
+	}
+}

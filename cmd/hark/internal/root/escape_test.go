@@ -1,0 +1,47 @@
+package root
+
+import (
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
+	"github.com/gocampus/hark/watch"
+)
+
+func TestOutput_hasNoEscapeSequencesOfATenant(t *testing.T) {
+	const name = "esc\x1b]0;x\a\u009b2J\x7f"
+	check := func(what, output string) {
+		t.Helper()
+		if !strings.Contains(output, "esc") || strings.ContainsAny(output, "\x1b\a\u009b\x7f") {
+			t.Errorf("%q prints %q", what, output)
+		}
+	}
+	c := newCluster(t, harktest.Options{})
+	t.Setenv("KUBECONFIG", c.kubeconfig)
+	for _, name := range []string{name, "escape"} {
+		c.do(c.Create(t.Context(), &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}))
+	}
+	for _, format := range []string{"--diff", "-oname", "-ojson", "-oyaml"} {
+		hark := c.watch("roles", format).listens(1)
+		hark.interrupt()
+		check(format, hark.out.String())
+	}
+	board := dash.New(dash.Options{Program: name})
+	board.Attach(shownKeys{name: name, keys: []observe.KeyStatus{{Key: watch.Key{Namespace: "a", Name: name}, State: observe.Parked, Error: name}}})
+	server := httptest.NewServer(board)
+	defer server.Close()
+	for _, args := range [][]string{
+		{"inspect", server.URL}, {"inspect", server.URL, "-ojson"}, {"inspect", server.URL, name + "/a/" + name},
+		{"run", "roles", "--once", "--max-tries=1", "--", program(t, "refusing")},
+		{"__complete", "watch", "roles", ""},
+	} {
+		got := run(t.Context(), nil, append([]string{"hark"}, args...)...)
+		check(strings.Join(args, " "), got.out+got.err)
+	}
+}

@@ -1,0 +1,69 @@
+package root
+
+import (
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/harktest"
+)
+
+func TestRun_failsIfNoProcessWasKnownToWork(t *testing.T) {
+	for _, flag := range []string{"--leader-elect", "--shards=2"} {
+		c := newCluster(t, harktest.Options{})
+		c.createConfigMap("a", "1")
+		c.Inject(harktest.Fault{Resource: "leases", Code: 403, Message: "no leases for you"})
+		hark := c.run("configmaps", flag, "--", program(t, "quiet")).listens(1)
+		hark.says("no leases for you")
+		hark.cancel(cmdutil.ErrTimeUp)
+		if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "error: no process") {
+			t.Errorf("%s: exit %d; want 1\n%s", flag, code, hark.err)
+		}
+	}
+}
+
+func TestRun_failsIfWhenFailedAndTheCommandEndsByItself(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	c.createConfigMap("a", "1")
+	for when, want := range map[string]int{"object.missing == 1": cmdutil.ExitError, "false": cmdutil.ExitDone} {
+		got := run(t.Context(), nil, "hark", "run", "configmaps", "--once", "--kubeconfig", c.kubeconfig, "--when", when, "--", program(t, "quiet"))
+		if got.code != want {
+			t.Errorf("--when %q: want exit %d: %s", when, want, got)
+		}
+	}
+}
+
+func TestRun_rejectsOnceWithoutAdd(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	for flag, want := range map[string]int{
+		"--on=delete": cmdutil.ExitUsage, "--on=add": cmdutil.ExitDone, "--state=" + filepath.Join(t.TempDir(), "state"): cmdutil.ExitDone,
+	} {
+		hark := c.run("configmaps", "--once", "--on=update", flag, "--", program(t, "quiet"))
+		if code := hark.exit(); code != want {
+			t.Errorf("%s: exit %d; want %d\n%s", flag, code, want, hark.err)
+		}
+	}
+}
+
+func TestServers_dropARequestWhoseBodyNeverComes(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	hooks := hurried
+	hooks.ReadTimeout = 50 * time.Millisecond
+	for _, flag := range []string{"--dash", "--health"} {
+		addr, _ := healthAddress(t)
+		startWith(t, hooks, nil, "hark", "run", "configmaps", "--kubeconfig", c.kubeconfig, flag, addr, "--", program(t, "quiet")).listens(1)
+		conn, err := net.Dial("tcp", addr)
+		c.do(err)
+		c.do(conn.SetDeadline(time.Now().Add(patience)))
+		_, _ = io.WriteString(conn, "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\n")
+		if _, err := io.Copy(io.Discard, conn); os.IsTimeout(err) {
+			t.Errorf("%s keeps the connection", flag)
+		}
+		c.do(conn.Close())
+	}
+}

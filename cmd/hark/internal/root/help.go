@@ -1,0 +1,134 @@
+package root
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/connect"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// newHelpCommand is "hark help COMMAND".
+func newHelpCommand(env *cmdutil.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "help [COMMAND]",
+		Short: env.Say(text.HelpShort),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			target, rest, err := cmd.Root().Find(args)
+			if err == nil && len(rest) > 0 {
+				err = rejectUnknownCommand(env, cmd.Root(), rest)
+			}
+			if err != nil {
+				return err
+			}
+			return target.Help()
+		},
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			return commandNames(cmd.Root(), args), cobra.ShellCompDirectiveNoFileComp
+		},
+	}
+}
+
+// commandNames lists the commands for the root's help.
+func commandNames(root *cobra.Command, chosen []string) []string {
+	if len(chosen) > 0 {
+		return nil
+	}
+	var names []string
+	for _, command := range root.Commands() {
+		if command.IsAvailableCommand() {
+			names = append(names, command.Name()+"\t"+command.Short)
+		}
+	}
+	return names
+}
+
+// printHelp prints the help of a command to standard output.
+func printHelp(env *cmdutil.Env, cmd *cobra.Command) {
+	var page strings.Builder
+	about := cmp.Or(cmd.Long, cmd.Short)
+	fmt.Fprintf(&page, "%s\n\n%s\n  %s\n", about, env.Say(text.HelpUsage), useLine(cmd))
+	if cmd.Example != "" {
+		fmt.Fprintf(&page, "\n%s\n%s\n", env.Say(text.HelpExamples), indent(cmd.Example))
+	}
+	writeCommands(env, &page, cmd)
+	writeFlags(env, &page, cmd)
+	if cmd.HasAvailableSubCommands() {
+		fmt.Fprintf(&page, "\n%s\n", env.Say(text.HelpMore, "command", cmd.CommandPath()))
+	}
+	_, _ = fmt.Fprint(cmd.OutOrStdout(), page.String()) // output remembers the error
+}
+
+func useLine(cmd *cobra.Command) string {
+	if !cmd.HasAvailableSubCommands() {
+		return cmd.UseLine()
+	}
+	return cmd.CommandPath() + " COMMAND"
+}
+
+func indent(block string) string {
+	return "  " + strings.ReplaceAll(block, "\n", "\n  ")
+}
+
+func writeCommands(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) {
+	if !cmd.HasAvailableSubCommands() {
+		return
+	}
+	fmt.Fprintf(page, "\n%s\n", env.Say(text.HelpCommands))
+	var rows [][]string
+	for _, sub := range cmd.Commands() {
+		if sub.IsAvailableCommand() || sub.Name() == "help" {
+			rows = append(rows, []string{sub.Name(), sub.Short})
+		}
+	}
+	writeTable(page, rows)
+}
+
+// writeFlags lists the command's flags, then those of the connection.
+func writeFlags(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) {
+	var own, connection [][]string
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		switch {
+		case flag.Hidden:
+		case flag.Annotations[connect.FlagAnnotation] != nil:
+			connection = append(connection, flagRow(env, flag))
+		default:
+			own = append(own, flagRow(env, flag))
+		}
+	})
+	fmt.Fprintf(page, "\n%s\n", env.Say(text.HelpFlags))
+	writeTable(page, own)
+	if len(connection) > 0 {
+		fmt.Fprintf(page, "\n%s\n", env.Say(text.HelpConnect))
+		writeTable(page, connection)
+	}
+}
+
+func flagRow(env *cmdutil.Env, flag *pflag.Flag) []string {
+	left := "    --" + flag.Name
+	if flag.Shorthand != "" {
+		left = "-" + flag.Shorthand + ", --" + flag.Name
+	}
+	value, about := pflag.UnquoteUsage(flag)
+	if value != "" {
+		left += " " + strings.ToUpper(value)
+	}
+	switch flag.DefValue {
+	case "", "false", "0", "0s", "[]":
+	default:
+		about += env.Say(text.HelpDefault, "value", flag.DefValue)
+	}
+	return []string{left, about}
+}
+
+// writeTable writes rows of two columns.
+func writeTable(page *strings.Builder, rows [][]string) {
+	for _, line := range text.Columns(rows, "   ") {
+		fmt.Fprintln(page, indent(line))
+	}
+}

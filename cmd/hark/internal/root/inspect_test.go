@@ -1,0 +1,373 @@
+package root
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// shownKeys is a controller with fixed keys.
+type shownKeys struct {
+	name      string
+	keys      []observe.KeyStatus
+	leases    []replicas.LeaseStatus
+	informers []observe.Informer
+}
+
+func (c shownKeys) Status() observe.Status {
+	return observe.Status{Name: cmp.Or(c.name, "rollout"), Synced: true, Workers: 2, Informers: c.informers, Replicas: replicas.Status{Identity: "a", Leases: c.leases}, Kind: kube.Kind{
+		GVR: corev1.SchemeGroupVersion.WithResource("configmaps"), GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
+	}}
+}
+func (c shownKeys) Keys() []observe.KeyStatus    { return c.keys }
+func (c shownKeys) Objects(func(watch.Key) bool) {}
+func (c shownKeys) Requeue(watch.Key) error      { return nil }
+func (c shownKeys) Object(k watch.Key) (*watch.Object, bool) {
+	object, err := kube.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: k.Name}})
+	return object, err == nil
+}
+
+// dashboard serves a dashboard with a parked key, and a name that exists in two namespaces.
+func dashboard(t *testing.T, actions bool) (addr string) {
+	t.Helper()
+	board := dash.New(dash.Options{Program: "web-operator", Actions: actions})
+	since := time.Now().Add(-time.Hour)
+	board.Attach(shownKeys{keys: []observe.KeyStatus{
+		{Key: watch.Key{Namespace: "shop", Name: "checkout"}, State: observe.Parked, Since: since, Tries: 3, Error: "spec.image: Required value"},
+		{Key: watch.Key{Namespace: "shop", Name: "cart"}, State: observe.Queued, Since: since},
+		{Key: watch.Key{Namespace: "data", Name: "cart"}, State: observe.Queued, Since: since},
+	}})
+	server := httptest.NewServer(board)
+	t.Cleanup(server.Close)
+	return strings.TrimPrefix(server.URL, "http://")
+}
+
+func TestInspect_showsFailingKeysAndTheirErrors(t *testing.T) {
+	addr := dashboard(t, false)
+	for _, c := range []struct {
+		args string
+		want []string
+	}{
+		{"inspect " + addr, []string{`^web-operator  up \d+ms  \d\d:`, `! rollout/shop/checkout is parked, not retried any more +60m +spec.image: Required value`,
+			`rollout +falling behind|rollout +keeping up`, `rollout/shop/checkout +parked +60m +3`}},
+		{"inspect --lang zh http://" + addr + "/#token=x", []string{`rollout/shop/checkout 已搁置，不再重试`}},
+		{"inspect " + addr + " checkout", []string{`^rollout/shop/checkout  ConfigMap  parked`, `ERROR +spec.image: Required value`, `kind: ConfigMap`}},
+		{"inspect " + addr + " data/cart", []string{`^rollout/data/cart  ConfigMap  queued`, `AHEAD +1`}},
+	} {
+		got := run(t.Context(), nil, append([]string{"hark"}, strings.Fields(c.args)...)...)
+		if missing := inOrder(got.out, c.want); got.code != cmdutil.ExitDone || got.err != "" || missing != "" {
+			t.Errorf("%s: no %s in\n%s", c.args, missing, got)
+		}
+	}
+}
+
+// readingKeys is a controller whose keys read a Secret and a list.
+type readingKeys struct{ shownKeys }
+
+var secretKind = &kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Secret")}
+
+func (readingKeys) Reads(watch.Key) []observe.Read {
+	return []observe.Read{
+		{Kind: secretKind, Key: watch.Key{Namespace: "shop", Name: "login"}},
+		{Kind: secretKind, Key: watch.Key{Namespace: "shop"}, List: true, Selector: "app=web"},
+	}
+}
+
+func TestInspect_showsWhatAKeyReads(t *testing.T) {
+	board := dash.New(dash.Options{})
+	hooks := board.Attach(readingKeys{})
+	ended := &observe.Reconcile{Causes: []observe.Cause{
+		{Reason: observe.ReasonWatch, Read: true, Kind: secretKind, Key: watch.Key{Namespace: "shop", Name: "login"}, Type: watch.EventModified},
+	}}
+	ended.Item = watch.Key{Namespace: "shop", Name: "cart"}
+	ended.Started = time.Now()
+	ended.Outcome = workqueue.Succeeded
+	hooks.Ended(t.Context(), ended)
+	server := httptest.NewServer(board)
+	defer server.Close()
+	for lang, want := range map[string][]string{
+		"en": {`READS +Secret shop/login`, `READS +list of Secret in shop: app=web`, `Secret login \w+, which it reads`},
+		"zh": {`读取 +Secret shop/login`, `shop 中的 Secret 列表`, `此 key 读取了它`},
+	} {
+		got := run(t.Context(), nil, "hark", "inspect", "--lang", lang, server.URL, "rollout/shop/cart")
+		if missing := inOrder(got.out, want); got.code != cmdutil.ExitDone || missing != "" {
+			t.Errorf("%s: no %s in\n%s", lang, missing, got)
+		}
+	}
+}
+
+func TestInspect_staysTrueUnderABacklog(t *testing.T) {
+	board := dash.New(dash.Options{})
+	since := time.Now().Add(-time.Hour)
+	hooks := board.Attach(shownKeys{keys: []observe.KeyStatus{
+		{Key: watch.Key{Namespace: "data", Name: "hangs"}, State: observe.Running, Since: since, Stuck: true, Stack: "main.reconcile\n\tmain.go:12\n"},
+		{Key: watch.Key{Namespace: "shop", Name: "first"}, State: observe.Queued, Since: since},
+		{Key: watch.Key{Namespace: "shop", Name: "fails"}, State: observe.Queued, Since: since, Failing: true, Tries: 13, Error: "refused",
+			Class: workqueue.Routine, Lane: "tenant-a", Wait: 42 * time.Second},
+		{Key: watch.Key{Namespace: "shop", Name: "limited"}, State: observe.Retrying, Since: since, Failing: true, Tries: 2, Error: "refused", Next: since, Limited: true},
+	}})
+	written, err := kube.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "ci-bot"}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	hooks.Changed(observe.Cause{Reason: observe.ReasonWatch, Kind: &kube.Kind{}, New: written})
+	server := httptest.NewServer(board)
+	defer server.Close()
+	for args, want := range map[string][]string{
+		"": {`! rollout/data/hangs is stuck`, `! 2 keys fail and are retried +60m +refused`, `FAILING`, `1/2 +2 `, `NAMESPACE +QUEUED +WORKER TIME +CACHED`,
+			`data +0 +60s`, `shop +2 `, `WRITER +CHANGES`, `ci-bot +1`, `rollout/shop/fails +queued +60m +13 +about 42s +refused`, `limited +retrying +60m +2 +retry limit`},
+		"--lang zh": {`rollout/data/hangs 卡住了`, `负载来自哪里`, `写入方`},
+		"hangs":     {`ConfigMap  stuck`, `STUCK AT`, `main.reconcile`, `    main.go:12`},
+		"fails":     {`ERROR +refused`, `CLASS +routine`, `LANE +tenant-a`, `EXPECTED WAIT +about 42s`, `AHEAD +1`},
+		"limited":   {`WAITS FOR +retry limit`},
+	} {
+		got := run(t.Context(), nil, append([]string{"hark", "inspect", server.URL}, strings.Fields(args)...)...)
+		if missing := inOrder(got.out, want); got.code != cmdutil.ExitDone || missing != "" {
+			t.Errorf("%s: no %s in\n%s", args, missing, got)
+		}
+	}
+}
+
+// growingKeys is a controller that gets a key after it was first asked.
+type growingKeys struct {
+	shownKeys
+	asked *atomic.Bool
+}
+
+func (c growingKeys) Keys() []observe.KeyStatus {
+	if !c.asked.Swap(true) {
+		return nil
+	}
+	return c.keys
+}
+
+func TestInspect_findsAKeyThatIsNewerThanTheLastList(t *testing.T) {
+	board := dash.New(dash.Options{})
+	board.Attach(growingKeys{shownKeys{keys: []observe.KeyStatus{{Key: watch.Key{Namespace: "shop", Name: "new"}, State: observe.Queued}}}, new(atomic.Bool)})
+	server := httptest.NewServer(board)
+	defer server.Close()
+	run(t.Context(), nil, "hark", "inspect", server.URL)
+	if got := run(t.Context(), nil, "hark", "inspect", server.URL, "shop/new"); !strings.HasPrefix(got.out, "rollout/shop/new  ConfigMap  queued") {
+		t.Errorf("%s; want the key", got)
+	}
+}
+
+func TestInspect_printsTheDocumentAsJSON(t *testing.T) {
+	addr := dashboard(t, false)
+	var status dashapi.Status
+	if got := run(t.Context(), nil, "hark", "inspect", addr, "-o", "json"); json.Unmarshal([]byte(got.out), &status) != nil || status.Schema != dashapi.Schema {
+		t.Errorf("%s; want a document of %s", got, dashapi.Schema)
+	}
+	var details dashapi.KeyDetails
+	if got := run(t.Context(), nil, "hark", "inspect", addr, "rollout/shop/checkout", "-o", "json"); json.Unmarshal([]byte(got.out), &details) != nil || details.Tries != 3 {
+		t.Errorf("%s; want a key with 3 tries", got)
+	}
+}
+
+func TestInspect_explainsAWrongAddressOrKey(t *testing.T) {
+	addr := dashboard(t, false)
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
+	for args, want := range map[string]struct {
+		code int
+		text string
+	}{
+		"inspect":                            {cmdutil.ExitUsage, "the address of a dashboard is missing"},
+		"inspect ftp://a":                    {cmdutil.ExitUsage, "ftp://a is not an address"},
+		"inspect " + addr + " a b":           {cmdutil.ExitUsage, "b"},
+		"inspect " + addr + " -o xml":        {cmdutil.ExitUsage, "xml"},
+		"inspect 127.0.0.1:" + closedPort(t): {cmdutil.ExitError, "no dashboard answers at"},
+		"inspect " + other.URL:               {cmdutil.ExitError, "is not a dashboard of Hark"},
+		"inspect " + addr + " cart":          {cmdutil.ExitError, "several keys are named cart\ntry: rollout/data/cart, rollout/shop/cart"},
+		"inspect " + addr + " nothing":       {cmdutil.ExitError, "there is no key nothing"},
+		"inspect " + addr + " x/shop/cart":   {cmdutil.ExitError, `there is no controller "x"`},
+	} {
+		got := run(t.Context(), nil, append([]string{"hark"}, strings.Fields(args)...)...)
+		if got.code != want.code || !strings.Contains(got.err, want.text) || got.out != "" {
+			t.Errorf("%s: %s\nwant %d, %s", args, got, want.code, want.text)
+		}
+	}
+}
+
+func TestDash_rejectsInvalidAddresses(t *testing.T) {
+	for args, want := range map[string]string{
+		"demo --dash 8088":               "--dash must be HOST:PORT or off, not 8088",
+		"demo --dash off --dash-actions": "--dash-actions needs --dash HOST:PORT",
+		"demo --dash off --dash-host a":  "--dash-host needs --dash HOST:PORT",
+		"demo --dash-host a:8088":        `--dash-host must be a host name without a port, not "a:8088"`,
+		"demo --dash 192.0.2.1:1":        "the dashboard cannot be served",
+	} {
+		got := run(t.Context(), nil, append([]string{"hark"}, strings.Fields(args)...)...)
+		if got.code == cmdutil.ExitDone || !strings.Contains(got.err, want) {
+			t.Errorf("%s: %s\nwant %s", args, got, want)
+		}
+	}
+}
+
+func TestDash_answersUnderItsFurtherNames(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	hark := c.watch("configmaps", "--dash", "127.0.0.1:0", "--dash-host", "dash.example.com,other.example.com")
+	hark.says("dashboard: ")
+	address := regexp.MustCompile(`http://\S+`).FindString(hark.err.String())
+	for host, want := range map[string]int{"Other.example.com:80": http.StatusOK, "evil.example.com": http.StatusForbidden} {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address+"api/state", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.Host = host
+		answer, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = answer.Body.Close()
+		if answer.StatusCode != want {
+			t.Errorf("%s: %d, want %d", host, answer.StatusCode, want)
+		}
+	}
+	http.DefaultClient.CloseIdleConnections()
+}
+
+func TestDash_showsWhoChangedAnObjectOfARun(t *testing.T) {
+	c := newCluster(t, harktest.Options{TrackManagedFields: true})
+	m := c.createConfigMap("settings", "1")
+	hark := c.run("configmaps", "--dash", "127.0.0.1:0", "--", program(t, "by-name"))
+	hark.prints("settings ADDED | done")
+	m.Data["n"] = "2"
+	c.do(c.Update(t.Context(), m))
+	hark.prints("settings MODIFIED | done")
+	address := regexp.MustCompile(`http://\S+`).FindString(hark.err.String())
+	waitInspect(t, regexp.MustCompile(`succeeded .* ConfigMap settings modified \(\S+\) data.n: "1" → "2"`), address, "settings")
+	m.Data["n"] = strings.Repeat("long", 30)
+	c.do(c.Update(t.Context(), m))
+	hark.prints("settings MODIFIED | done")
+	waitInspect(t, regexp.MustCompile(`succeeded .* ConfigMap settings modified \(\S+\) data.n\n`), address, "settings")
+	waitInspect(t, regexp.MustCompile(`  up \S+  API server v1\.37\.2  `), address)
+	waitInspect(t, regexp.MustCompile(`CACHED\ndefault +0 .* 1 KiB\n\nWRITER +CHANGES\n[^(\s]+ +2\n`), address)
+	c.do(c.Delete(t.Context(), m))
+	hark.prints("settings DELETED | done")
+	waitInspect(t, regexp.MustCompile(`^configmaps/default/settings  ConfigMap  deleted .*\n\n.*\n.* ConfigMap settings deleted`), address, "settings")
+}
+
+func TestInspect_saysHowAParkedKeyRunsAgain(t *testing.T) {
+	for actions, want := range map[bool]string{
+		false: "RUNS AGAIN  when its object or a related one changes; to run it by hand, start hark with --dash-actions, or set dash.Options.Actions\n",
+		true:  "RUNS AGAIN  when its object or a related one changes, or by hand: http://ADDR/#/keys/rollout/shop/checkout\n",
+	} {
+		addr := dashboard(t, actions)
+		got := run(t.Context(), nil, "hark", "inspect", addr, "checkout")
+		want = strings.Replace(want, "ADDR", addr, 1)
+		if !strings.Contains(got.out, want) {
+			t.Errorf("no %q in\n%s", want, got)
+		}
+		if got := run(t.Context(), nil, "hark", "inspect", addr, "data/cart"); strings.Contains(got.out, "RUNS AGAIN") {
+			t.Errorf("a queued key: %s", got)
+		}
+	}
+}
+
+// waitInspect calls "hark inspect" until its output matches, because the output of a program may
+// come before the end of its run.
+func waitInspect(t *testing.T, want *regexp.Regexp, args ...string) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); ; {
+		got := run(t.Context(), nil, append([]string{"hark", "inspect"}, args...)...)
+		if want.MatchString(got.out) {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("no %s in\n%s", want, got)
+		}
+	}
+}
+
+func TestInspect_numbersTriesAsRunDoes(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	m := c.createConfigMap("fails", "0")
+	hark := c.run("configmaps", "--dash", "127.0.0.1:0", "--backoff", "1h..1h", "--", program(t, "by-name"))
+	hark.says("fails ADDED: failed")
+	for n, try := range []string{"2", "3"} { // during the pause
+		outlastOwnWrites()
+		c.do(c.Change(t.Context(), m, func() { m.Data["n"] = try }))
+		hark.says("fails ADDED, try " + try + ": failed")
+		address := regexp.MustCompile(`http://\S+`).FindString(hark.err.String())
+		waitInspect(t, regexp.MustCompile(`TRIES +`+try+`\n(.*\n)*.* `+try+` +failed(.*\n).* `+strconv.Itoa(n+1)+` +failed`), address, "fails")
+	}
+}
+
+// dashAddress waits for the address of the dashboard.
+func (l *live) dashAddress() string {
+	l.says("dashboard: http://")
+	return regexp.MustCompile(`http://\S+`).FindString(l.err.String())
+}
+
+func TestInspect_saysWhyKeysWait(t *testing.T) {
+	keys := []observe.KeyStatus{{Key: watch.Key{Namespace: "shop", Name: "a"}, State: observe.Waiting, Failing: true, Error: "no answer yet"}}
+	stale := observe.Informer{Kind: kube.Kind{GVR: corev1.SchemeGroupVersion.WithResource("secrets")}}
+	stale.Reflector = watch.Status{Phase: watch.PhaseWaiting, Synced: true, Stale: true, Reason: &watch.Error{Type: watch.ErrorForbidden, Message: "no right"}}
+	for _, c := range []struct {
+		informers []observe.Informer
+		lang      string
+		want      []string
+	}{
+		{[]observe.Informer{stale}, "en", []string{
+			"! secrets: forbidden, cache is stale; 1 key waits in rollout .*no right", "secrets +forbidden, cache is stale", "rollout/shop/a +waiting .*no answer yet",
+		}},
+		{[]observe.Informer{stale}, "zh", []string{"缓存已过期；rollout 有 1 个 key 在等待"}},
+		{nil, "en", []string{"! rollout: 1 key waits for a cache or the API server .*no answer yet"}},
+	} {
+		board := dash.New(dash.Options{})
+		board.Attach(shownKeys{keys: keys, informers: c.informers})
+		server := httptest.NewServer(board)
+		got := run(t.Context(), nil, "hark", "inspect", "--lang", c.lang, server.URL)
+		server.Close()
+		if inOrder(got.out, c.want) != "" || strings.Count(got.out, "! ") != 1 {
+			t.Errorf("want one problem, and %q in\n%s", c.want, got)
+		}
+	}
+}
+
+func TestInspect_saysWhoWorks(t *testing.T) {
+	foreign := []observe.KeyStatus{{Key: watch.Key{Name: "x"}, State: observe.Elsewhere, Holder: "b"}}
+	standby := shownKeys{keys: foreign, leases: []replicas.LeaseStatus{{Holder: "b"}}}
+	for _, c := range []struct {
+		shown shownKeys
+		args  string
+		want  []string
+	}{
+		{standby, "", []string{"is standing by", "Working elsewhere: b", "rollout +standing by"}},
+		{standby, "--lang zh", []string{"本进程正在待命", "b 正在工作"}},
+		{standby, "x", []string{"not handled here", "HELD BY +b"}},
+		{shownKeys{keys: foreign, leases: []replicas.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
+		{shownKeys{leases: []replicas.LeaseStatus{{Lease: "shop/l", Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no process .* shop/l .*no right"}},
+		{shownKeys{keys: []observe.KeyStatus{{State: observe.Parked, Error: "x"}, {State: observe.Parked, Error: "y"}}}, "", []string{"2 different errors"}},
+	} {
+		board := dash.New(dash.Options{})
+		board.Attach(c.shown)
+		server := httptest.NewServer(board)
+		got := run(t.Context(), nil, append([]string{"hark", "inspect", server.URL}, strings.Fields(c.args)...)...)
+		server.Close()
+		if inOrder(got.out, c.want) != "" || strings.Contains(got.out, "Nothing needs attention") {
+			t.Errorf("want %q in\n%s", c.want, got)
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package root
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"sync"
+
+	"k8s.io/klog/v2"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/connect"
+	"github.com/gocampus/hark/cmd/hark/internal/process"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/program/console"
+)
+
+// Main runs one invocation and returns its exit code. It returns when the command
+// is done or ctx ends. The end of ctx is no error. When Main returns, everything
+// that it started has ended.
+func Main(ctx context.Context, p cmdutil.Process) int {
+	discardLogs()
+	env := cmdutil.NewEnv(p)
+	root := newRoot(env)
+	root.SetArgs(env.Arguments)
+	root.SetIn(p.In)
+	root.SetOut(env.Stdout)
+	root.SetErr(p.Err)
+	err := root.ExecuteContext(ctx)
+	if env.TempDir != "" {
+		err = errors.Join(err, process.RemoveTempDir(env.TempDir))
+	}
+	return reportResult(env, err)
+}
+
+// discardLogs stops client-go from logging to the terminal. The command reports
+// every error itself.
+var discardLogs = sync.OnceFunc(func() { klog.SetSlogLogger(slog.New(slog.DiscardHandler)) })
+
+// reportResult reports the result of the command and returns the exit code.
+func reportResult(env *cmdutil.Env, err error) int {
+	failed, isFailure := errors.AsType[*cmdutil.Failure](err)
+	switch {
+	case isFailure && failed.Undone:
+	case console.ReaderGone(env.Stdout.Err()) || console.ReaderGone(err):
+		return cmdutil.ExitDone // the reader of the output has closed it
+	case err == nil:
+		err = env.Stdout.Err()
+	case errors.Is(err, context.Canceled) || errors.Is(err, cmdutil.ErrInterrupted):
+		return cmdutil.ExitDone
+	}
+	if err == nil {
+		return cmdutil.ExitDone
+	}
+	f := connect.Explain(env, err)
+	printFailure(env.Err, f)
+	return f.Code
+}
+
+// printFailure prints a failure to standard error and ignores errors of writing.
+func printFailure(w io.Writer, f *cmdutil.Failure) {
+	_, _ = fmt.Fprintln(w, text.Printable(cmdutil.OneLine(f.Message)))
+	if f.Excerpt != "" {
+		for line := range strings.SplitSeq(f.Excerpt, "\n") {
+			_, _ = fmt.Fprintln(w, text.Printable(line))
+		}
+	}
+	if f.Try != "" {
+		_, _ = fmt.Fprintln(w, "try: "+text.Printable(f.Try))
+	}
+}

@@ -1,0 +1,170 @@
+package root
+
+import (
+	"fmt"
+	"path"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/harktest"
+)
+
+func TestManifest_passesFlagsOn(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "-n", "team", "configmaps,deploy", "--image", "i:1", "--grace", "1m",
+		"--on", "add,delete", "-A", "--shards", "2", "--", "./Sync_All.sh", "a  b", "$(date) $$")
+	if got.code != cmdutil.ExitDone {
+		t.Fatalf("exit %d; want 0\n%s", got.code, got.err)
+	}
+	for _, want := range []string{
+		`
+        - run
+        - configmaps,deploy
+        - --all-namespaces=true
+        - --grace=1m0s
+        - --on=add,delete
+        - --shards=2
+        - --leader-elect
+        - --leader-elect-resource-name=sync-all-configmaps
+        - --health=:8080
+        - --
+        - ./Sync_All.sh
+        - a  b
+        - $$(date) $$$$
+`,
+		"      terminationGracePeriodSeconds: 75\n",
+		`
+  name: hark:team:sync-all-configmaps
+rules:
+- apiGroups:
+  - ""
+  resources:
+  - configmaps
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - apps
+  resources:
+  - deployments
+  verbs:
+  - list
+  - watch
+`,
+	} {
+		if !strings.Contains(got.out, want) {
+			t.Errorf("no %s in\n%s", want, got.out)
+		}
+	}
+	for _, noise := range []string{"null", "{}", "status"} {
+		if strings.Contains(got.out, noise) {
+			t.Errorf("%q in\n%s", noise, got.out)
+		}
+	}
+}
+
+func TestManifest_givesProbesAndDashboardDifferentPorts(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "deploy", "--dash", ":8080", "--image", "i:1", "--", "./x")
+	for _, want := range []string{"- --dash=:8080\n", "- --health=:8081\n", "- containerPort: 8081\n"} {
+		if !strings.Contains(got.out, want) {
+			t.Errorf("no %q in\n%s%s", want, got.out, got.err)
+		}
+	}
+}
+
+func TestManifest_grantsRightsOnlyForANamedObject(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "deploy/web", "--image", "i:1", "--", "./x")
+	want := "  resourceNames:\n  - web\n  resources:\n  - deployments\n"
+	if got.code != cmdutil.ExitDone || !strings.Contains(got.out, want) || strings.Contains(got.out, "ClusterRole") {
+		t.Errorf("exit %d without %s:\n%s%s", got.code, want, got.out, got.err)
+	}
+}
+
+func TestManifest_suggestsNoFlagOfOtherCommands(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "widgets", "--image", "i:1", "--", "./x")
+	if got.code != cmdutil.ExitError || !strings.HasSuffix(got.err, "\ntry: kubectl api-resources\n") {
+		t.Errorf("exit %d\n%s", got.code, got.err)
+	}
+}
+
+func TestManifest_rejectsFlagsThatCannotWorkInAPod(t *testing.T) {
+	for args, want := range map[string]string{
+		"configmaps -- ./x":                                        "error: --image IMAGE is missing",
+		"configmaps --image i --replicas 0 -- ./x":                 "error: --replicas must be at least 1, not 0",
+		"cm --image i -- kubectl get cm":                           "--name NAME is missing",
+		"cm --image i --allow pach=cm -- ./x":                      "--allow must be",
+		"cm --image i --allow get=cm:l=a -- ./x":                   "--allow must be",
+		"cm --image i --allow patch=deploy/status -- ./x":          "write :sub=status",
+		"cm --image i --script doc.go -- ./x":                      "no --script ships ./x",
+		"cm --image i --script doc.go -- ./doc.go":                 "has no interpreter",
+		"cm --image i --script absent -- ./x":                      "--script: open absent",
+		"cm --image i --script doc.go --script hook/doc.go -- ./x": "names must differ",
+		"cm --image i --script hook/doc.go -- ./hook/doc.go":       "the script is ./doc.go",
+		"configmaps --image i":                                     "error: a program to run is missing",
+		"configmaps --image i --state s -- ./x":                    "error: unknown flag: --state",
+		"configmaps --image i --workers 0 -- ./x":                  "error: --workers",
+		"configmaps --image i --name A_b -- ./x":                   `error: --name "A_b"`,
+		"configmaps --image i --shards 200 -- ./x":                 "200",
+		"configmaps --image i -- sh -c echo${IFS}{name}":           "error: ",
+	} {
+		got := run(t.Context(), nil, append([]string{"hark", "manifest", "-s", "127.0.0.1:1"}, strings.Fields(args)...)...)
+		if got.code != cmdutil.ExitUsage || !strings.Contains(got.err, want) {
+			t.Errorf("%s: exit %d, want %d and %q\n%s", args, got.code, cmdutil.ExitUsage, want, got.err)
+		}
+	}
+}
+
+func TestManifest_grantsSubresources(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "cm", "--allow", "patch=deploy/web:sub=scale", "--image", "i", "--", "./x")
+	if want := "  - web\n  resources:\n  - deployments/scale\n  verbs:\n  - patch\n"; !strings.Contains(got.out, want) {
+		t.Errorf("no %s in\n%s%s", want, got.out, got.err)
+	}
+}
+
+func TestManifest_writesTheRightsForAScope(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "-n", "ops", "configmaps", "--image", "i:1", "--name", "job", selectWeb,
+		"--related-optional", "owned=gadgetry.example.com", "--related", "all=secrets:n=infra", "--finalizer", "example.com/f", "--allow", "get=pods",
+		"--shards", "2", "--divide-cache", "--", "./sync.sh")
+	if got.code != cmdutil.ExitDone {
+		t.Fatalf("exit %d; want 0\n%s", got.code, got.err)
+	}
+	var rights []string
+	for document := range strings.SplitSeq(got.out, "---\n") {
+		var role rbacv1.Role
+		c.do(yaml.Unmarshal([]byte(document), &role))
+		for _, rule := range role.Rules {
+			rights = append(rights, fmt.Sprint(role.Kind, " ", path.Join(role.Namespace, role.Name), " ", rule.Verbs, rule.Resources, rule.APIGroups))
+		}
+	}
+	want := []string{
+		"Role infra/hark:ops:job [list watch] [secrets] []",
+		"Role ops/job [get list watch update] [leases] [coordination.k8s.io]",
+		"ClusterRole hark:ops:job [list watch] [namespaces] []",
+		"ClusterRole hark:ops:job [list watch] [customresourcedefinitions] [apiextensions.k8s.io]",
+		"ClusterRole hark:ops:job:selected [list watch] [configmaps] []",
+		"ClusterRole hark:ops:job:selected [list watch] [gadgetry] [example.com]",
+		"ClusterRole hark:ops:job:selected [get] [pods] []",
+		"ClusterRole hark:ops:job:selected [patch] [configmaps] []",
+	}
+	if d := cmp.Diff(want, rights); d != "" {
+		t.Errorf("-want +got:\n%s", d)
+	}
+	for text, times := range map[string]int{
+		"- --namespace-selector=team=web\n": 1, "- --divide-cache=true\n": 1, "- --related-optional=owned=gadgetry.example.com\n": 1, "- --namespace=": 0,
+		"kind: ClusterRoleBinding\n": 2, "--clusterrole=hark:ops:job:selected --serviceaccount=ops:job -n NAMESPACE\n": 1,
+	} {
+		if strings.Count(got.out, text) != times {
+			t.Errorf("want %d times %q in\n%s", times, text, got.out)
+		}
+	}
+}

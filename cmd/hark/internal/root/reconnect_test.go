@@ -1,0 +1,131 @@
+package root
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/harktest"
+)
+
+// outputEvent has the fields of a JSON line that tests check.
+type outputEvent struct {
+	Type, Cause, Name, ResourceVersion string
+	Object                             struct {
+		Metadata struct{ UID string }
+	}
+}
+
+// events parses standard output as JSON lines.
+func (l *live) events() []outputEvent {
+	l.t.Helper()
+	var out []outputEvent
+	for line := range strings.Lines(l.out.String()) {
+		if !strings.HasSuffix(line, "\n") {
+			break // the line is incomplete
+		}
+		var e outputEvent
+		if err := json.Unmarshal([]byte(line), &e); err != nil {
+			l.t.Fatalf("%v in %s", err, line)
+		}
+		out = append(out, e)
+	}
+	return out
+}
+
+// short describes events, such as "ADDED a, MODIFIED a".
+func short(events []outputEvent) string {
+	var out []string
+	for _, e := range events {
+		out = append(out, e.Type+" "+e.Name)
+	}
+	return strings.Join(out, ", ")
+}
+
+// disturbances has problems of connections.
+var disturbances = map[string]func(*cluster){
+	"the server restarts":                 func(c *cluster) { c.Restart(harktest.RestartOptions{}) },
+	"the server restarts without history": func(c *cluster) { c.Restart(harktest.RestartOptions{Forget: true}) },
+	"the watch ends":                      func(c *cluster) { c.CloseWatches() },
+	"the watch is cut in a frame":         func(c *cluster) { c.nextWatch(harktest.Fault{CutEvent: true}) },
+	"the watch repeats events":            func(c *cluster) { c.nextWatch(harktest.Fault{DoubleEvents: 3}) },
+	"the watch replays old events":        func(c *cluster) { c.nextWatch(harktest.Fault{AfterEvents: 2, ReplayEvents: 2}) },
+	"410 as an event":                     func(c *cluster) { c.nextWatch(harktest.Fault{Code: 410, EventError: true}) },
+	"410 as an answer":                    func(c *cluster) { c.nextWatch(harktest.Fault{Code: 410}) },
+	"429 with a wish":                     func(c *cluster) { c.nextWatch(harktest.Fault{Code: 429, RetryAfter: time.Second}) },
+}
+
+// nextWatch closes the watches and injects a fault into the next watch of pods.
+func (c *cluster) nextWatch(f harktest.Fault) {
+	f.Verb, f.Resource, f.Times = "watch", "pods", 1
+	c.Inject(f)
+	c.CloseWatches()
+}
+
+func TestWatch_neitherLosesNorRepeatsEventsAfterADisconnection(t *testing.T) {
+	for name, disturb := range disturbances {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, harktest.Options{})
+			hark := c.watch("pods", "-o", "json")
+			c.createPod("kept")
+			c.createPod("gone")
+			hark.until(hark.out, "both pods", func(string) bool { return len(hark.events()) == 2 })
+
+			up := c.GoDown()
+			hark.says("Pod: connection lost, reconnecting: ") // wait for it here, before other messages can follow
+			c.setPhase("kept", corev1.PodRunning)
+			c.deletePod("gone")
+			c.createPod("new")
+			disturb(c)
+			c.do(up())
+			hark.prints(`"name":"new"`)
+			c.setPhase("new", corev1.PodRunning)
+			hark.until(hark.out, "six events", func(string) bool { return len(hark.events()) >= 6 })
+			c.createPod("last")
+			hark.prints(`"name":"last"`)
+			hark.says("Pod: reconnected")
+			hark.interrupt()
+
+			counts := map[string]int{}
+			for _, e := range hark.events() {
+				counts[e.Type+" "+e.Name]++
+			}
+			want := map[string]int{
+				"ADDED kept": 1, "ADDED gone": 1, "MODIFIED kept": 1, "DELETED gone": 1,
+				"ADDED new": 1, "MODIFIED new": 1, "ADDED last": 1,
+			}
+			if d := cmp.Diff(want, counts); d != "" {
+				t.Errorf("-want +got:\n%s\nin %s", d, short(hark.events()))
+			}
+		})
+	}
+}
+
+func TestWatch_followsARenewedKubeconfig(t *testing.T) {
+	path := filepath.Join(home(t), "config")
+	first, err := harktest.New(harktest.Options{Token: "first"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer first.Close()
+	if err := first.WriteKubeconfig(path); err != nil {
+		t.Fatal(err)
+	}
+	hark := start(t, nil, "hark", "watch", "configmaps", "--kubeconfig", path).listens(1)
+	first.Close()
+	second := harktest.StartWith(t, harktest.Options{Token: "second", Addr: strings.TrimPrefix(first.URL(), "https://")})
+	if err := second.WriteKubeconfig(path); err != nil {
+		t.Fatal(err)
+	}
+	late := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "late"}}
+	if err := second.Create(t.Context(), late); err != nil {
+		t.Fatal(err)
+	}
+	hark.prints("late")
+}

@@ -1,0 +1,138 @@
+package root
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/connect"
+	"github.com/gocampus/hark/cmd/hark/internal/runner"
+	"github.com/gocampus/hark/cmd/hark/internal/subcommand/demo"
+	"github.com/gocampus/hark/cmd/hark/internal/subcommand/inspect"
+	"github.com/gocampus/hark/cmd/hark/internal/subcommand/manifest"
+	runcmd "github.com/gocampus/hark/cmd/hark/internal/subcommand/run"
+	"github.com/gocampus/hark/cmd/hark/internal/subcommand/watch"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/program/console"
+)
+
+// newRoot builds the tree of commands for one invocation.
+func newRoot(env *cmdutil.Env) *cobra.Command {
+	root := &cobra.Command{
+		Use:           "hark",
+		Annotations:   map[string]string{cobra.CommandDisplayNameAnnotation: env.ProgramName},
+		Short:         env.Say(text.RootShort),
+		Long:          env.Say(text.RootLong),
+		SilenceErrors: true, // reportResult reports them
+		SilenceUsage:  true,
+		Args:          func(cmd *cobra.Command, args []string) error { return rejectUnknownCommand(env, cmd, args) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if version, _ := cmd.Flags().GetBool("version"); version {
+				return printVersion(env, cmd, "text")
+			}
+			return cmd.Help()
+		},
+
+		SuggestionsMinimumDistance: 2,
+	}
+	root.CompletionOptions.DisableDefaultCmd = true // completion.go has our own
+	root.Flags().Bool("version", false, env.Pick("Show the version", "显示版本"))
+	root.PersistentFlags().BoolP("help", "h", false, env.Pick("Show this help", "显示帮助"))
+	root.PersistentFlags().String("lang", "", env.Pick("`Language`: en or zh; by default from LC_ALL, LC_MESSAGES or LANG",
+		"`语言`：en 或 zh；默认由 LC_ALL、LC_MESSAGES 或 LANG 决定"))
+	cmdutil.CompleteWords(root, "lang", string(text.English), string(text.Chinese))
+	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+		env.CommandPath = cmd.CommandPath()
+		env.CanWait = cmd.Flags().Lookup("wait") != nil
+		if err := checkLang(env, cmd); err != nil {
+			return err
+		}
+		return connect.CopyPipedFiles(env, cmd)
+	}
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if strings.Contains(cmd.Use, "-- CMD") && !slices.Contains(env.Arguments, "--") {
+			if try, found := runner.SuggestDashes(env, cmd); found { // the flag is the program's
+				return cmdutil.UsageError(err.Error(), try)
+			}
+		}
+		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+			if flag := similarFlag(cmd.Flags(), unknown.GetSpecifiedName()); flag != "" {
+				return cmdutil.UsageError(err.Error(), "--"+flag)
+			}
+		}
+		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
+	})
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { printHelp(env, cmd) })
+	root.AddCommand(watch.NewCommand(env), runcmd.NewCommand(env), manifest.NewCommand(env), demo.NewCommand(env), inspect.NewCommand(env), newMovedCommand(env, "apiserver", "hark-apiserver"), newMovedCommand(env, "envtest", "hark-apiserver envtest"), newVersionCommand(env), newCompletionCommand(env))
+	root.SetHelpCommand(newHelpCommand(env))
+	return root
+}
+
+// rejectUnknownCommand rejects arguments of a command with subcommands: such an argument
+// is an unknown subcommand.
+func rejectUnknownCommand(env *cmdutil.Env, parent *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	path := parent.CommandPath()
+	message := fmt.Sprintf("unknown command %q for %q", args[0], path)
+	if alike := parent.SuggestionsFor(args[0]); len(alike) > 0 {
+		typed := slices.Clone(env.Arguments)
+		typed[slices.Index(typed, args[0])] = alike[0]
+		return cmdutil.UsageError(message, env.CommandLine(typed))
+	}
+	return cmdutil.UsageError(message, env.TryHelp(parent))
+}
+
+// similarFlag returns the flag whose name is most similar to a mistyped one, or
+// "". cobra compares the names as if they were commands.
+func similarFlag(flags *pflag.FlagSet, typed string) string {
+	if len(typed) == 1 {
+		return "" // any flag with this letter would do
+	}
+	names := &cobra.Command{}
+	flags.VisitAll(func(flag *pflag.Flag) {
+		names.AddCommand(&cobra.Command{Use: flag.Name, Hidden: flag.Hidden, Run: func(*cobra.Command, []string) {}})
+	})
+	for distance := range min(2, (len(typed)+2)/3) {
+		names.SuggestionsMinimumDistance = distance + 1
+		if alike := names.SuggestionsFor(typed); len(alike) > 0 {
+			return slices.MaxFunc(alike, func(a, b string) int { return len(a) - len(b) }) // for --onec, --once and not --on
+		}
+	}
+	return ""
+}
+
+// checkLang rejects an invalid --lang. NewEnv has read the flag before it was
+// parsed.
+func checkLang(env *cmdutil.Env, cmd *cobra.Command) error {
+	flag := cmd.Flags().Lookup("lang")
+	if flag == nil || !flag.Changed {
+		return nil
+	}
+	value := flag.Value.String()
+	if _, err := text.ParseLang(value); err != nil {
+		return cmdutil.UsageError(env.Say(text.BadLang, "value", fmt.Sprintf("%q", value)), env.TryHelp(cmd))
+	}
+	return nil
+}
+
+// newMovedCommand is a hidden command that names its counterpart in the program hark-apiserver.
+func newMovedCommand(env *cmdutil.Env, name, counterpart string) *cobra.Command {
+	return &cobra.Command{
+		Use: name, Short: env.Say(text.Moved), Hidden: true, DisableFlagParsing: true,
+		RunE: func(_ *cobra.Command, args []string) error {
+			line := counterpart
+			for _, arg := range args {
+				line += " " + console.Quote(arg)
+			}
+			return cmdutil.UsageError(env.Say(text.Moved), env.Say(text.TryMoved, "command", line))
+		},
+	}
+}

@@ -1,0 +1,136 @@
+package root
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/harktest"
+)
+
+func init() {
+	roles["last-argument"] = func() { // answers with JSON, and prints other text
+		last := os.Args[len(os.Args)-1]
+		if strings.HasPrefix(last, "{") {
+			writeResult(last)
+		} else {
+			fmt.Println(last)
+		}
+	}
+}
+
+const finalizerFlag = " --finalizer=example.com/x "
+
+// finalizerCluster has one node, a cluster-scoped object.
+type finalizerCluster struct{ *cluster }
+
+func newFinalizerCluster(t *testing.T) finalizerCluster {
+	c := newCluster(t, harktest.Options{})
+	c.do(c.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"x": "y"}}}))
+	return finalizerCluster{c}
+}
+
+// node is empty after the deletion.
+func (c finalizerCluster) node() *corev1.Node {
+	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+	_ = c.Get(c.t.Context(), n)
+	return n
+}
+
+func (c finalizerCluster) start(flags, answer string) *live {
+	return c.run(append(strings.Fields("nodes --backoff=1ms..1ms "+flags+" --"), program(c.t, "last-argument"), answer)...)
+}
+
+// once runs hark to its end, and checks the exit code and the number of finalizers.
+func (c finalizerCluster) once(flags, answer string, code, finalizers int) *live {
+	c.t.Helper()
+	hark := c.start("--once "+flags, answer)
+	if got, left := hark.exit(), c.node().Finalizers; got != code || len(left) != finalizers {
+		c.t.Fatalf("exit %d, finalizers %v; want %d and %d\n%s%s", got, left, code, finalizers, hark.out, hark.err)
+	}
+	return hark
+}
+
+func TestFinalizer_staysUntilARealCleanupHasFinished(t *testing.T) {
+	c := newFinalizerCluster(t)
+	const later = `{"requeueAfter":"1h"}`
+	c.once(finalizerFlag+"--dry-run", "ok", cmdutil.ExitDone, 0)
+	c.once(finalizerFlag, later, cmdutil.ExitDone, 1)
+	c.do(c.Delete(t.Context(), c.node()))
+	c.once(finalizerFlag+"--dry-run", "ok", cmdutil.ExitDone, 1)
+	c.once(finalizerFlag, later, cmdutil.ExitError, 1).says("the clean-up is unfinished")
+	c.once(finalizerFlag+"-l other", "ok", cmdutil.ExitDone, 0).prints("a DELETED | ok")
+}
+
+func TestFinalizer_wakesObjectsOfTheState(t *testing.T) {
+	c := newFinalizerCluster(t)
+	state, park := "--state="+filepath.Join(t.TempDir(), "state"), `{"park":"no"}`
+	c.once(state, park, cmdutil.ExitError, 0)
+	c.once(state+finalizerFlag, park, cmdutil.ExitError, 1)
+	c.do(c.Delete(t.Context(), c.node()))
+	c.once(state+finalizerFlag, park, cmdutil.ExitError, 1)
+	c.once(state+finalizerFlag, "ok", cmdutil.ExitDone, 0).prints("a DELETED | ok")
+}
+
+func TestFinalizer_ignoresFilters(t *testing.T) {
+	for _, flags := range []string{"--on=add", "--on=delete,unselect", "--when=false", "--when=false --leader-elect"} {
+		t.Run(flags, func(t *testing.T) {
+			c := newFinalizerCluster(t)
+			hark := c.start("-l x=y"+finalizerFlag+flags, "ok")
+			await := func(finalizers int) {
+				waitUntil(t, fmt.Sprint(finalizers, " finalizers"), func() bool { return len(c.node().Finalizers) == finalizers })
+			}
+			await(1)
+			n := c.node()
+			n.Labels["x"] = "other"
+			c.do(c.Update(t.Context(), n))
+			if strings.Contains(flags, "unselect") {
+				hark.prints("a UNSELECTED | ok")
+			}
+			await(1)
+			c.do(c.Delete(t.Context(), c.node()))
+			await(0)
+			hark.prints("a DELETED | ok")
+			hark.interrupt()
+		})
+	}
+}
+
+func TestFinalizer_reportsRefusedRequests(t *testing.T) {
+	deny := func(skip int) harktest.Fault { // an answer without "allowed"
+		return harktest.Fault{Resource: "selfsubjectaccessreviews", Skip: skip, Code: 201, Status: &metav1.Status{Status: metav1.StatusSuccess}}
+	}
+	for _, test := range []struct {
+		flags, want string
+		fault       harktest.Fault
+	}{
+		{"", "can-i list nodes -A", deny(0)},
+		{"", "can-i watch nodes -A", deny(1)},
+		{"", "can-i patch nodes -A", deny(2)},
+		{"", "add finalizer", harktest.Fault{Verb: "patch", Code: 403}},
+		{"--when=false", "add finalizer example.com/x", harktest.Fault{Verb: "patch", Code: 403}},
+		{"-l other", "no search", harktest.Fault{Resource: "nodes", Code: 400, Message: "no search"}},
+	} {
+		t.Run(test.want, func(t *testing.T) {
+			c := newFinalizerCluster(t)
+			c.Inject(test.fault)
+			c.once(finalizerFlag+test.flags, "ok", cmdutil.ExitError, 0).says(test.want)
+		})
+	}
+}
+
+func TestManifest_grantsTheRightsOfTheFinalizer(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "nodes", "--finalizer=a.b/c", "--image", "i", "--", "./x")
+	for _, want := range []string{"kind: ClusterRole\n", "- nodes\n  verbs:\n  - list\n  - watch\n", "- nodes\n  verbs:\n  - patch\n", "- --finalizer=a.b/c\n"} {
+		if !strings.Contains(got.out, want) {
+			t.Errorf("no %s in\n%s%s", want, got.out, got.err)
+		}
+	}
+}

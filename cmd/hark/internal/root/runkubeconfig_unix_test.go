@@ -1,0 +1,141 @@
+//go:build unix
+
+package root
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/gocampus/hark/harktest"
+)
+
+func init() {
+	roles["kubeconfig-path"] = func() { // works with and without --stream
+		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+			fmt.Printf("<%s>\n", os.Getenv("KUBECONFIG"))
+			answerDone(in.Bytes())
+		}
+	}
+	roles["server"] = func() {
+		config, _ := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
+		fmt.Println(config.Host)
+	}
+}
+
+// programConfig returns the connection that the role kubeconfig-path has now.
+func programConfig(t *testing.T, hark *live) (config *rest.Config, namespace string) {
+	t.Helper()
+	hark.prints(">\n")
+	path := regexp.MustCompile(`<(.*)>`).FindStringSubmatch(hark.out.String())[1]
+	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(&clientcmd.ClientConfigLoadingRules{ExplicitPath: path}, &clientcmd.ConfigOverrides{})
+	config, err := loader.ClientConfig()
+	if err != nil {
+		t.Fatal(err)
+	}
+	namespace, _, _ = loader.Namespace()
+	return config, namespace
+}
+
+// editKubeconfig adds the context "prod" to the cluster's kubeconfig, and makes further changes.
+func (c *cluster) editKubeconfig(edit func(*api.Config)) {
+	config, err := clientcmd.LoadFromFile(c.kubeconfig)
+	c.do(err)
+	config.Clusters["prod"] = &api.Cluster{Server: "https://127.0.0.1:1"}
+	config.Contexts["prod"] = &api.Context{Cluster: "prod"}
+	edit(config)
+	c.do(clientcmd.WriteToFile(*config, c.kubeconfig))
+}
+
+func TestRun_givesTheProgramItsConnection(t *testing.T) {
+	c := newCluster(t, harktest.Options{TLS: true})
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	c.do(err)
+	t.Chdir(dir)
+	write(t, "ca", string(c.Config().CAData))
+	token, plugin := filepath.Join(filepath.Dir(c.kubeconfig), "token"), filepath.Join(filepath.Dir(c.kubeconfig), "login")
+	write(t, token, "t")
+	c.do(os.WriteFile(plugin, []byte(`#!/bin/sh
+echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"t"}}'`), 0o700))
+	c.editKubeconfig(func(k *api.Config) {
+		k.CurrentContext = "prod"
+		k.AuthInfos["file"] = &api.AuthInfo{TokenFile: "token"}
+		k.AuthInfos["plugin"] = &api.AuthInfo{Exec: &api.ExecConfig{Command: "./login", APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: "Never"}}
+	})
+	host := c.Config().Host
+	for flags, right := range map[string]func(*rest.Config) bool{
+		"--context harktest --stream":                     func(r *rest.Config) bool { return len(r.CAData) > 0 },
+		"--cluster harktest --user file":                  func(r *rest.Config) bool { return r.BearerTokenFile == token },
+		"--cluster harktest --user plugin":                func(r *rest.Config) bool { return r.ExecProvider.Command == plugin },
+		"--insecure-skip-tls-verify --token t -s " + host: func(r *rest.Config) bool { return r.Insecure && r.BearerToken == "t" },
+		"--certificate-authority ca --tls-server-name localhost -s " + host: func(r *rest.Config) bool {
+			return r.CAFile == filepath.Join(dir, "ca") && r.ServerName == "localhost"
+		},
+		"--context harktest --as ann --as-group ops --as-uid 7": func(r *rest.Config) bool {
+			return r.Impersonate.UserName == "ann" && r.Impersonate.UID == "7" && reflect.DeepEqual(r.Impersonate.Groups, []string{"ops"})
+		},
+	} {
+		hark := c.run(append(strings.Fields(flags), "namespaces/default", "-n", "team", "--", program(t, "kubeconfig-path"))...)
+		if config, namespace := programConfig(t, hark); config.Host != host || namespace != "team" || !right(config) {
+			t.Errorf("%s: the program has namespace %s and %v", flags, namespace, config)
+		}
+		hark.interrupt()
+	}
+}
+
+func TestRun_programGetsNewCredentialsButNoOtherContext(t *testing.T) {
+	c := newCluster(t, harktest.Options{TLS: true})
+	t.Setenv("KUBECONFIG", c.kubeconfig)
+	hark := startWith(t, hurried, nil, "hark", "run", "namespaces/default", "--", program(t, "kubeconfig-path"))
+	programConfig(t, hark)
+	c.editKubeconfig(func(k *api.Config) {
+		k.CurrentContext = "prod"
+		k.AuthInfos[k.Contexts["harktest"].AuthInfo] = &api.AuthInfo{Token: "renewed"}
+	})
+	waitUntil(t, "the new token", func() bool {
+		config, _ := programConfig(t, hark)
+		if config.Host != c.Config().Host {
+			t.Fatalf("the program has the server %s", config.Host)
+		}
+		return config.BearerToken == "renewed"
+	})
+}
+
+func TestRun_leavesNoCredentialsWhenKilled(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	c.createConfigMap("a", "1")
+	temporary := filepath.Join(t.TempDir(), `a "b"`)
+	c.do(os.Mkdir(temporary, 0o755))
+	t.Setenv("TMPDIR", temporary)
+	for _, last := range []os.Signal{os.Interrupt, syscall.SIGKILL} {
+		hark := c.separate("patient")
+		hark.line()
+		files, _ := filepath.Glob(filepath.Join(temporary, "*", strings.Repeat("?", 26)))
+		if len(files) != 1 {
+			t.Fatalf("temporary files: %v; want the kubeconfig", files)
+		}
+		for path, want := range map[string]os.FileMode{files[0]: 0o600, filepath.Dir(files[0]): 0o700} {
+			if info, err := os.Stat(path); err != nil || info.Mode().Perm() != want {
+				t.Errorf("%s: %v, %v; want mode %v", path, info, err, want)
+			}
+		}
+		signalTo(t, hark.cmd, os.Interrupt)
+		hark.says("Ctrl+C again")
+		signalTo(t, hark.cmd, last)
+		_ = hark.cmd.Wait()
+		waitUntil(t, "the removal", func() bool {
+			left, err := os.ReadDir(temporary)
+			return err == nil && len(left) == 0
+		})
+	}
+}

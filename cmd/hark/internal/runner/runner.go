@@ -1,0 +1,171 @@
+// Package runner runs a program for the changes of a cluster, and reports the results.
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/engine"
+	"github.com/gocampus/hark/cmd/hark/internal/hook"
+	"github.com/gocampus/hark/cmd/hark/internal/process"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/cmd/hark/internal/tracing"
+	"github.com/gocampus/hark/internal/program/console"
+)
+
+// Runner runs a program for the changes of a Source.
+type Runner struct {
+	Command   hook.Command
+	Options   engine.Options
+	KillAfter time.Duration // from TERM to KILL; 0 means process.DefaultKillAfter
+	Unlock    func()        // gives up the state file
+
+	env    *cmdutil.Env
+	flags  *Flags
+	output *reporter
+}
+
+// Source delivers the changes of a cluster.
+type Source interface {
+	// Start is called before the engine runs, and stop after its last run.
+	Start(context.Context, *engine.Engine) (stop func() error)
+	// Feed delivers the changes until they or ctx end.
+	Feed(context.Context, *engine.Engine) error
+	// CheckSummary returns an error if work is left.
+	CheckSummary(*engine.Summary) error
+}
+
+// New checks the program and its flags, and locks the state file until Unlock.
+func New(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []string) (*Runner, error) {
+	options, err := f.EngineOptions(cmd)
+	if err != nil {
+		return nil, cmdutil.AsUsageError(env, cmd, err)
+	}
+	command, err := checkProgram(env, cmd, f, program)
+	if err != nil {
+		return nil, err
+	}
+	env.Timestamps = true
+	r := &Runner{env: env, flags: f, Command: command, Options: options, KillAfter: env.Hooks.KillAfter, Unlock: func() {}}
+	return r, r.lockAndReadState()
+}
+
+// endAfterKill is how long a run may take to end after its processes have got KILL. Then it is stuck.
+const endAfterKill = 5 * time.Second
+
+// Run runs the program for the changes of a source, and prints the summary.
+func (r *Runner) Run(ctx context.Context, source Source) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	r.Command.Env = append(r.Command.Env, "HARK_FIELD_MANAGER="+r.Options.FieldManager)
+	r.output = &reporter{env: r.env, abort: cancel, hasTimeout: r.Options.Timeout > 0, printed: map[string]bool{}, reported: map[string]bool{}}
+	program, closeProgram := r.newProgram()
+	traces, endTraces := tracing.Observer(r.env.Getenv, func(err error) {
+		r.env.LogMessage(text.TracesFailed, "reason", err.Error())
+	})
+	defer func() {
+		defer r.env.SayIfSlow(text.WaitingForTraces)()
+		endTraces()
+	}()
+	r.Options.Program = program
+	r.Options.Name = strings.ToValidUTF8(filepath.Base(r.Command.Path), "\uFFFD")
+	r.Options.AfterEnd = r.output.printResult
+	r.Options.OnLoop = r.output.printHotLoop
+	r.Options.OnFight = r.output.printFight
+	r.Options.OnStuck = r.output.printStuck
+	r.Options.StuckGrace = cmp.Or(r.KillAfter, process.DefaultKillAfter) + endAfterKill
+	r.Options.OnCheck = func() func() { return r.env.SayIfSlow(text.WaitingForCheck) }
+	r.Options.OnPatch = func() func() { return r.env.SayIfSlow(text.WaitingForPatch) }
+	r.Options.OnProblem = r.output.printProblem
+	r.Options.OnLeft = r.output.printLeft
+	r.Options.OnFinalizersLeft = r.output.printLeftFinalizers
+	r.Options.OnWhenError = r.output.printWhenError
+	r.Options.OnSaveError = r.output.printSaveError
+	awaitNotice := r.logShutdown(ctx)
+	runs := engine.New(r.Options)
+	if traces != nil {
+		runs.Attach(traces, "")
+	}
+	stop := source.Start(ctx, runs)
+	summary, err := runs.Run(ctx, func(ctx context.Context) error { return source.Feed(ctx, runs) })
+	stopErr := stop()
+	closeProgram()
+	awaitNotice() // the message must come before the summary
+	if err == nil || summary.Runs > 0 {
+		r.output.printSummary(&summary, r.flags.DryRun)
+	}
+	if failed := r.env.Stdout.Err(); err == nil && !console.ReaderGone(failed) {
+		err = failed
+	}
+	return cmp.Or(err, source.CheckSummary(&summary), r.checkWhenErrors(), stopErr)
+}
+
+// checkWhenErrors fails a command that ends by itself if an error of --when has skipped a change.
+func (r *Runner) checkWhenErrors() error {
+	skipped := r.output.whenErrors.Load()
+	if skipped == 0 || !r.Options.Once {
+		return nil
+	}
+	return r.UndoneError(r.env.Say(text.WhenSkipped, "number", strconv.FormatInt(skipped, 10)))
+}
+
+// logShutdown prints, when ctx ends, that the end has begun because of Ctrl+C or
+// --for. stop cancels it, or waits until the message is printed.
+func (r *Runner) logShutdown(ctx context.Context) (stop func()) {
+	printed := make(chan struct{})
+	cancel := context.AfterFunc(ctx, func() {
+		defer close(printed)
+		switch cause := context.Cause(ctx); {
+		case errors.Is(cause, cmdutil.ErrInterrupted):
+			r.env.LogMessage(text.RunEnding, "grace", r.flags.Grace.String())
+		case errors.Is(cause, cmdutil.ErrTimeUp):
+			r.env.LogMessage(text.RunTimeUp, "grace", r.flags.Grace.String())
+		}
+	})
+	return func() {
+		if !cancel() {
+			<-printed
+		}
+	}
+}
+
+// newProgram returns the program for each key, and a function that closes it.
+func (r *Runner) newProgram() (engine.Program, func()) {
+	switch {
+	case r.flags.DryRun:
+		return &dryRun{command: r.Command, output: r.output}, func() {}
+	case r.flags.stream:
+		stream := &hook.Stream{Command: r.Command, Output: r.output, KillAfter: r.KillAfter}
+		return stream, func() {
+			defer r.env.SayIfSlow(text.WaitingForProgram, "command", filepath.Base(r.Command.Path))()
+			stream.Close()
+		}
+	}
+	return &hook.Once{Command: r.Command, Output: r.output, KillAfter: r.KillAfter}, func() {}
+}
+
+// RequireAllDone returns a failure with this advice if objects are not done.
+func (r *Runner) RequireAllDone(s *engine.Summary, try string) error {
+	if s.Clean() {
+		return nil
+	}
+	f := r.UndoneError(r.env.Say(text.NotAllDone, "left", strconv.Itoa(s.Undone()), "objects", strconv.Itoa(s.Undone()+s.Done)))
+	f.Try = try
+	return f
+}
+
+// LeftChanges reports, after Run, whether a hand-over has left changes that the next process may not see.
+func (r *Runner) LeftChanges() bool { return r.output.leftChanges.Load() }
+
+// UndoneError returns a failure about work that was not done.
+func (r *Runner) UndoneError(message string) *cmdutil.Failure {
+	return &cmdutil.Failure{Code: cmdutil.ExitError, Message: "error: " + message, Undone: r.Options.Once}
+}

@@ -1,0 +1,72 @@
+package runner
+
+import (
+	"cmp"
+	"errors"
+	"strconv"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/engine"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/program/console"
+)
+
+// lockAndReadState locks and reads the state file.
+func (r *Runner) lockAndReadState() error {
+	path := r.flags.State
+	if path == "" {
+		return nil
+	}
+	if !r.flags.DryRun { // a dry run does not write the file
+		unlock, err := engine.LockState(path)
+		if err != nil {
+			return r.stateError(err)
+		}
+		r.Unlock = unlock
+	}
+	state, err := engine.ReadState(path)
+	if err != nil {
+		r.Unlock()
+		return r.stateError(err)
+	}
+	if r.flags.retryParked {
+		state.RetryParked()
+	}
+	r.Options.State = state
+	return nil
+}
+
+// ClaimState rejects a state file that was saved for other objects. It also writes
+// the file, so that a write error appears before the first run.
+func (r *Runner) ClaimState(scope engine.Scope) error {
+	path := r.flags.State
+	state := r.Options.State
+	if state == nil {
+		return nil
+	}
+	if state.Scope != nil {
+		if what, kept, asked := state.Scope.Difference(scope); what != "" {
+			message := r.env.Say(text.StateOfOthers, "file", path, "what", what, "kept", strconv.Quote(kept), "asked", strconv.Quote(asked))
+			return cmdutil.NewFailure(message, r.env.Say(text.TryOtherState, "file", console.Quote(path)), nil)
+		}
+	}
+	if r.flags.DryRun {
+		return nil
+	}
+	r.Options.Save = func(s *engine.State) error {
+		s.Scope = &scope
+		return engine.WriteState(path, s)
+	}
+	if err := r.Options.Save(state); err != nil {
+		return r.stateError(err)
+	}
+	return nil
+}
+
+func (r *Runner) stateError(err error) error {
+	path := r.flags.State
+	if used, ok := errors.AsType[*engine.InUseError](err); ok {
+		return cmdutil.NewFailure(r.env.Say(text.StateInUse, "file", path, "process", cmp.Or(used.Process, "?")), r.env.Say(text.TryOwnState), err)
+	}
+	return cmdutil.NewFailure("--state: "+err.Error(), r.env.Say(text.TryStateFile, "file", console.Quote(path)), err)
+}

@@ -1,0 +1,184 @@
+package selection
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/gocampus/hark/cmd/hark/internal/connect"
+)
+
+// Target is one type of the command, with the name and the options of its argument.
+type Target struct {
+	Kind, Name string
+	// These replace the flags unless they are "". namespaces is sorted and joined by commas.
+	namespaces, selector, fieldSelector string
+}
+
+// everyNamespace is the value of :n= for all namespaces. No namespace can have this name.
+const everyNamespace = "ALL"
+
+// String returns the target as an argument.
+func (t Target) String() string {
+	arg := t.Kind
+	for _, part := range [][2]string{{"/", t.Name}, {":n=", t.namespaces}, {":l=", t.selector}, {":f=", t.fieldSelector}} {
+		if part[1] != "" {
+			arg += part[0] + part[1]
+		}
+	}
+	return arg
+}
+
+// ParseTargets reads TYPE[,TYPE…] [NAME…] or, if an argument has a slash or an option, one
+// TYPE[/NAME][:n=NS,…][:l=SELECTOR][:f=SELECTOR] in each argument.
+func ParseTargets(args []string) ([]Target, error) {
+	if len(args) == 0 {
+		return nil, errors.New("Required resource not specified.") // the words of kubectl
+	}
+	if !slices.ContainsFunc(args, func(arg string) bool { return strings.Contains(arg, "/") || optionStart.MatchString(arg) }) {
+		return parseTypesAndNames(args[0], args[1:])
+	}
+	var out []Target
+	for _, arg := range args {
+		head, options, err := cutOptions(arg)
+		if err != nil {
+			return nil, fmt.Errorf("%q: %w", arg, err)
+		}
+		some, err := parseTypesAndNames(head, nil)
+		if strings.Contains(head, "/") {
+			some = make([]Target, 1)
+			some[0], err = parseTypeAndName(head)
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range some {
+			options.Kind = t.Kind
+			options.Name = t.Name
+			out = append(out, options)
+		}
+	}
+	return uniqueTargets(out), nil
+}
+
+// optionStart needs the equals sign, because names such as system:node have colons.
+var optionStart = regexp.MustCompile(`:[a-zA-Z-]+=`)
+
+// cutOptions returns an argument without its options, and a target that has only these.
+func cutOptions(arg string) (head string, t Target, err error) {
+	parts := optionStart.Split(arg, -1)
+	options := map[string]*string{":n=": &t.namespaces, ":l=": &t.selector, ":f=": &t.fieldSelector}
+	for i, name := range optionStart.FindAllString(arg, -1) {
+		switch value := options[name]; {
+		case value == nil:
+			return "", t, fmt.Errorf("unknown option %s; use :n=NAMESPACES, :l=SELECTOR or :f=FIELD-SELECTOR", name)
+		case *value != "" || parts[i+1] == "":
+			return "", t, fmt.Errorf("give %s once, with a value", name)
+		default:
+			*value = parts[i+1]
+		}
+	}
+	if t.namespaces != "" && t.namespaces != everyNamespace {
+		names := strings.Split(t.namespaces, ",")
+		for _, name := range names {
+			if len(validation.IsDNS1123Label(name)) > 0 {
+				return "", t, fmt.Errorf("invalid namespace %q", name)
+			}
+		}
+		t.namespaces = strings.Join(sets.List(sets.New(names...)), ",")
+	}
+	_, err = labels.Parse(t.selector)
+	if err == nil {
+		_, err = fields.ParseSelector(t.fieldSelector)
+	}
+	return parts[0], t, err
+}
+
+func parseTypesAndNames(list string, names []string) ([]Target, error) {
+	var out []Target
+	for kind := range strings.SplitSeq(list, ",") {
+		if kind == "" {
+			return nil, fmt.Errorf("arguments must consist of a resource type or several joined by a comma, got %q", list)
+		}
+		if len(names) == 0 {
+			out = append(out, Target{Kind: kind})
+		}
+		for _, name := range names {
+			switch {
+			case name == "":
+				return nil, errors.New("name may not be empty")
+			case strings.Contains(name, ","):
+				return nil, fmt.Errorf("a name has no comma, names are separated by spaces: %q", name)
+			}
+			out = append(out, Target{Kind: kind, Name: name})
+		}
+	}
+	return uniqueTargets(out), nil
+}
+
+// parseTypeAndName reads TYPE/NAME.
+func parseTypeAndName(arg string) (Target, error) {
+	kind, name, _ := strings.Cut(arg, "/")
+	switch {
+	case kind == "" || name == "" || strings.ContainsAny(name, "/,"):
+		return Target{}, fmt.Errorf("arguments in resource/name form must have a single resource and name, got %q", arg)
+	case strings.Contains(kind, ","):
+		return Target{}, fmt.Errorf("arguments in resource/name form may not have more than one resource, got %q", arg)
+	}
+	return Target{Kind: kind, Name: name}, nil
+}
+
+// uniqueTargets keeps the first of equal targets.
+func uniqueTargets(targets []Target) []Target {
+	var out []Target
+	for _, t := range targets {
+		if !slices.Contains(out, t) {
+			out = append(out, t)
+		}
+	}
+	return out
+}
+
+// groupOf returns the group in a type's name: "example.com" for
+// widgets.example.com and widgets.v1.example.com, or "".
+func groupOf(kind string) string {
+	_, group, _ := strings.Cut(kind, ".")
+	if version, rest, both := strings.Cut(group, "."); both && connect.IsVersion(version) {
+		return rest
+	}
+	return group
+}
+
+// Resource returns the parts of a type that is written as PLURAL[.VERSION].GROUP. ok is false for other forms.
+func (t Target) Resource() (gvr schema.GroupVersionResource, ok bool) {
+	parts := strings.Split(t.Kind, ".")
+	gvr = schema.GroupVersionResource{Resource: parts[0], Group: groupOf(t.Kind)}
+	if hasVersion(t.Kind) {
+		gvr.Version = parts[1]
+	}
+	return gvr, gvr.Group != "" && len(validation.IsDNS1123Subdomain(t.Kind)) == 0
+}
+
+// hasVersion reports whether a type's name contains a version:
+// widgets.v1.example.com.
+func hasVersion(kind string) bool {
+	parts := strings.SplitN(kind, ".", 3)
+	return len(parts) == 3 && connect.IsVersion(parts[1])
+}
+
+// hasCustomGroup reports whether a type's name contains the group of a custom resource,
+// such as widgets.example.com. Its definition may not exist yet. Built-in types exist
+// from the start.
+func hasCustomGroup(kind string) bool {
+	group := groupOf(kind)
+	return strings.Contains(group, ".") && !scheme.Scheme.IsGroupRegistered(group)
+}

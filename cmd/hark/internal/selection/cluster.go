@@ -1,0 +1,331 @@
+// Package selection turns arguments and flags into the objects that a command watches.
+package selection
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/connect"
+	"github.com/gocampus/hark/cmd/hark/internal/follow"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/kube"
+)
+
+// Cluster is a connection to a cluster, and the targets of a command in it.
+type Cluster struct {
+	env              *cmdutil.Env
+	flags            *Flags
+	Targets          []Target
+	Client           *kube.Client
+	Namespaces       string // those of the flags, joined by commas; "" for all
+	DefaultNamespace string // the first namespace, without --all-namespaces
+	// Scope limits Namespaces further. Neither applies to a target with namespaces of its own.
+	Scope follow.ScopeRule
+	// Optional says that the server may lack the targets. Each must have a Target.Resource.
+	Optional bool
+}
+
+// Connect reads the kubeconfig and sends no request. The caller calls Client.CloseIdle.
+func Connect(env *cmdutil.Env, flags *Flags, targets []Target) (*Cluster, error) {
+	client, home, err := flags.Connection.Client()
+	if err != nil {
+		return nil, err
+	}
+	c := &Cluster{env: env, flags: flags, Targets: targets, Client: client, DefaultNamespace: home}
+	c.Scope.BySelector = flags.NamespaceSelector() != ""
+	if !flags.allNamespaces && !c.Scope.BySelector {
+		c.Namespaces = cmp.Or(strings.Join(flags.Connection.Namespaces, ","), home)
+	}
+	return c, nil
+}
+
+// Follow watches until ctx ends. It fails if the time of --for ends before all targets are listed.
+func (c *Cluster) Follow(ctx context.Context, o follow.Options, targets []follow.Target) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	o.Scopes = follow.NewScopes(o, follow.ScopeOptions{Selector: c.flags.NamespaceSelector()})
+	var scoping sync.WaitGroup
+	scoping.Go(func() { cancel(o.Scopes.Run(ctx)) })
+	follower := follow.New(o)
+	err := follower.Run(ctx, targets)
+	cancel(err)
+	scoping.Wait()
+	if follower.Synced() < len(targets) {
+		return c.FailIfTimeUp(err)
+	}
+	return err
+}
+
+// FailIfTimeUp makes the end of --for a failure. It is for errors before all targets are listed.
+func (c *Cluster) FailIfTimeUp(err error) error {
+	if errors.Is(err, cmdutil.ErrTimeUp) {
+		return cmdutil.NewFailure(c.env.Say(text.NeverSynced), c.env.Say(text.TryLonger), nil)
+	}
+	return err
+}
+
+// CheckSelectorIsUsed returns a usage error if --namespace-selector applies to no target. The command would
+// work on more objects than the user expects.
+func (c *Cluster) CheckSelectorIsUsed(found []ResolvedTarget) error {
+	isUsed := slices.ContainsFunc(found, func(f ResolvedTarget) bool { return f.Scope.BySelector })
+	if c.Scope.BySelector && !isUsed {
+		return cmdutil.UsageError(c.env.Say(text.UnusedNamespaceSelector), c.env.Say(text.TryLabelSelector))
+	}
+	return nil
+}
+
+// MissingFunc is called in a goroutine of its own for a type that the server does not have. ctx
+// ends when the type appears.
+type MissingFunc func(ctx context.Context, resource, namespace string, reason error)
+
+// AwaitTargets looks up the targets and checks that they can be watched. A command that
+// runs forever, or has --wait, waits for a server that does not answer.
+func (c *Cluster) AwaitTargets(ctx context.Context, forever bool) ([]ResolvedTarget, error) {
+	found, err := c.resolveAndCheck(ctx)
+	if !connect.IsUnreachable(err) || c.flags.NoWait || !c.flags.Wait && !forever {
+		return found, err
+	}
+	c.env.Log(text.Printable(cmdutil.OneLine(connect.Explain(c.env, err).Message)))
+	c.env.LogMessage(text.WaitingForServer)
+	ended := c.poll(ctx, func() bool {
+		found, err = c.resolveAndCheck(ctx)
+		return !connect.IsUnreachable(err)
+	})
+	if ended != nil {
+		return nil, ended
+	}
+	return found, err
+}
+
+// AwaitKinds is AwaitTargets, but also waits until no kind is missing.
+func (c *Cluster) AwaitKinds(ctx context.Context, forever bool, onMissing MissingFunc) ([]ResolvedTarget, error) {
+	for {
+		found, err := c.AwaitTargets(ctx, forever)
+		i := slices.IndexFunc(found, func(f ResolvedTarget) bool { return f.Missing != nil })
+		if err != nil || i < 0 {
+			return found, err
+		}
+		if _, err := c.kindResolver(found[i], onMissing)(ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// WithTargets returns the same connection with other targets. The selectors of the flags do not apply to them.
+func (c *Cluster) WithTargets(targets []Target) *Cluster {
+	other := *c
+	flags := *c.flags
+	flags.Selector = ""
+	flags.FieldSelector = ""
+	other.Targets = targets
+	other.flags = &flags
+	return &other
+}
+
+func (c *Cluster) resolveAndCheck(ctx context.Context) ([]ResolvedTarget, error) {
+	found, err := c.ResolveTargets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	checked := map[string]bool{"": true, metav1.NamespaceDefault: true}
+	for _, f := range found {
+		if !checked[f.Namespace] && err == nil {
+			checked[f.Namespace] = true
+			err = c.checkNamespace(ctx, f.Namespace)
+		}
+	}
+	return found, err
+}
+
+// ResolvedTarget is a target in one namespace, and its kind, or the error if the server does not have the
+// kind yet.
+type ResolvedTarget struct {
+	follow.Selection
+	Target  Target
+	Kind    kube.Kind
+	Missing *kube.NoKindError
+}
+
+// ResolveTargets looks up the kind of each target. If two arguments name the same kind
+// ("po", "pods"), it is watched once.
+func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) {
+	var out []ResolvedTarget
+	taken := follow.Selections{}
+	for _, t := range c.Targets {
+		kind, err := c.resolveKind(ctx, t.Kind)
+		missing, isMissing := errors.AsType[*kube.NoKindError](err)
+		switch {
+		case isMissing && c.Optional:
+			resource, _ := t.Resource()
+			kind = listwatch.GuessResource(resource)
+		case isMissing && t.Kind == "all": // kubectl get has this word for several types
+			return nil, cmdutil.NewFailure(missing.Error(), c.env.Say(text.TryTypes, "command", c.env.ProgramName), err)
+		case isMissing && c.shouldWaitForKind(t.Kind, missing):
+			for _, s := range c.selections(t, true) {
+				out = append(out, ResolvedTarget{Selection: s, Target: t, Missing: missing})
+			}
+			continue
+		case err != nil:
+			return nil, err
+		case !kind.Watchable && !c.flags.ListOnly:
+			return nil, &cmdutil.Failure{Code: cmdutil.ExitError, Try: c.env.Say(text.TryWatchable), Message: fmt.Sprintf(
+				"Error from server (MethodNotAllowed): the server does not allow this method on the requested resource: watch %s", kind)}
+		}
+		for _, s := range c.selections(t, kind.Namespaced) {
+			added, err := taken.Add(kind, s, c.flags.ByKey)
+			if err != nil {
+				return nil, cmdutil.UsageError(err.Error(), c.env.ProgramName+" watch --help")
+			}
+			if added {
+				out = append(out, ResolvedTarget{Selection: s, Target: t, Kind: kind})
+			}
+		}
+	}
+	return out, nil
+}
+
+// selections applies the flags to a target, and returns one selection for each namespace.
+func (c *Cluster) selections(t Target, namespaced bool) (all []follow.Selection) {
+	s := follow.Selection{Name: t.Name, LabelSelector: t.selector, FieldSelector: cmp.Or(t.fieldSelector, c.flags.FieldSelector), Optional: c.Optional}
+	if t.Name == "" {
+		s.LabelSelector = cmp.Or(t.selector, c.flags.Selector)
+	}
+	if !namespaced || t.namespaces == everyNamespace {
+		return []follow.Selection{s}
+	}
+	if t.namespaces == "" {
+		s.Scope = c.Scope
+	}
+	for namespace := range strings.SplitSeq(cmp.Or(t.namespaces, c.Namespaces), ",") {
+		s.Namespace = namespace
+		all = append(all, s)
+	}
+	return all
+}
+
+// shouldWaitForKind reports whether to wait for an unknown type: with --wait, or if its
+// name contains its group. Only a custom resource can get another version.
+func (c *Cluster) shouldWaitForKind(kind string, missing *kube.NoKindError) bool {
+	return c.flags.Wait && missing.Served == "" || hasCustomGroup(kind) && !c.flags.NoWait
+}
+
+func (c *Cluster) resolveKind(ctx context.Context, kind string) (kube.Kind, error) {
+	return connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (kube.Kind, error) {
+		return c.Client.Resolve(ctx, kind)
+	})
+}
+
+// checkNamespace rejects a namespace that does not exist, or waits for it with
+// --wait. Without permission to read the namespace it reports nothing.
+func (c *Cluster) checkNamespace(ctx context.Context, namespace string) error {
+	if c.flags.Connection.InPod() {
+		return nil
+	}
+	err := c.getNamespace(ctx, namespace)
+	if !apierrors.IsNotFound(err) || !c.flags.Wait {
+		return err
+	}
+	c.env.LogMessage(text.WaitingForNamespace, "namespace", namespace)
+	err = c.poll(ctx, func() bool { return c.getNamespace(ctx, namespace) == nil })
+	if err == nil {
+		c.env.LogMessage(text.NamespaceAppeared, "namespace", namespace)
+	}
+	return err
+}
+
+func (c *Cluster) getNamespace(ctx context.Context, namespace string) error {
+	_, err := connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (any, error) {
+		core, err := coreclient.NewForConfigAndClient(c.Client.Config(), c.Client.HTTP())
+		if err != nil {
+			return nil, err
+		}
+		return core.Namespaces().Get(ctx, namespace, metav1.GetOptions{})
+	})
+	if apierrors.IsForbidden(err) {
+		return nil
+	}
+	return err
+}
+
+// poll calls done until it returns true: every second at first, then less often.
+func (c *Cluster) poll(ctx context.Context, done func() bool) error {
+	first := c.env.PollInterval()
+	for pause := first; ; pause = min(2*pause, 5*first) {
+		if err := sleep.For(ctx, pause); err != nil {
+			return err
+		}
+		if done() {
+			return nil
+		}
+	}
+}
+
+// FollowOptions returns the options that all commands share.
+func (c *Cluster) FollowOptions() follow.Options {
+	return follow.Options{
+		Client: c.Client, NoWait: c.flags.NoWait, Lang: c.env.Lang, Say: c.env.Log, SlowAfter: c.env.SlowAfter(),
+		Reflector: c.env.Hooks.Reflector, Ready: c.env.Hooks.Ready, ByKey: c.flags.ByKey,
+	}
+}
+
+// FollowTargets converts the targets for package follow. onMissing may be nil.
+func (c *Cluster) FollowTargets(found []ResolvedTarget, onMissing MissingFunc) []follow.Target {
+	var targets []follow.Target
+	for _, f := range found {
+		targets = append(targets, follow.Target{Selection: f.Selection, Resolve: c.kindResolver(f, onMissing), AnyVersion: !hasVersion(f.Target.Kind)})
+	}
+	return targets
+}
+
+// kindResolver returns a function that resolves the kind of a target.
+func (c *Cluster) kindResolver(f ResolvedTarget, onMissing MissingFunc) func(context.Context) (kube.Kind, error) {
+	return func(ctx context.Context) (kube.Kind, error) {
+		if f.Missing == nil {
+			return f.Kind, nil
+		}
+		c.env.LogMessage(text.WaitingForKind, "kind", f.Target.Kind, "reason", f.Missing.Error())
+		missing, found := context.WithCancel(ctx)
+		defer found()
+		if onMissing != nil {
+			go onMissing(missing, f.Target.Kind, f.Namespace, f.Missing)
+		}
+		var kind kube.Kind
+		err := c.poll(ctx, func() bool {
+			var err error
+			kind, err = c.resolveKind(ctx, f.Target.Kind)
+			return err == nil && (kind.Watchable || c.flags.ListOnly)
+		})
+		if err == nil {
+			c.env.LogMessage(text.KindAppeared, "kind", f.Target.Kind)
+		}
+		return kind, err
+	}
+}
+
+// Describe lists the targets, and reports whether any of them uses the namespaces of the flags.
+func (c *Cluster) Describe(found []ResolvedTarget) (list string, namespaced bool) {
+	var kinds []string
+	for _, f := range found {
+		t := f.Target
+		if f.Missing == nil {
+			t.Kind = f.Kind.GVK.Kind
+		}
+		if !slices.Contains(kinds, t.String()) {
+			kinds = append(kinds, t.String())
+		}
+		namespaced = namespaced || t.namespaces == "" && (f.Missing != nil || f.Kind.Namespaced)
+	}
+	return text.Printable(c.env.Lang.List(kinds)), namespaced
+}

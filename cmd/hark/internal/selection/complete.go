@@ -1,0 +1,165 @@
+package selection
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/discovery"
+	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+const (
+	// completionTimeout limits the time of one completion.
+	completionTimeout = 3 * time.Second
+	// completionNames limits the number of names to choose from.
+	completionNames = 500
+)
+
+// addCompletions completes kinds, names, namespaces and contexts.
+func (f *Flags) addCompletions(cmd *cobra.Command) {
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		return f.completeArgument(cmd.Context(), args, typed)
+	}
+	cmdutil.CompleteFlag(cmd, "namespace", func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+		return f.completeNamespaceList(cmd.Context(), typed), cobra.ShellCompDirectiveNoFileComp
+	})
+	cmdutil.CompletePaths(cmd, "kubeconfig", "client-certificate", "client-key", "certificate-authority")
+	for flag, choices := range map[string]func(*api.Config) []string{
+		"context": func(c *api.Config) []string { return slices.Collect(maps.Keys(c.Contexts)) },
+		"cluster": func(c *api.Config) []string { return slices.Collect(maps.Keys(c.Clusters)) },
+		"user":    func(c *api.Config) []string { return slices.Collect(maps.Keys(c.AuthInfos)) },
+	} {
+		cmdutil.CompleteFlag(cmd, flag, func(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+			raw, err := f.Connection.Loader().RawConfig()
+			if err != nil {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			return filterByPrefix(typed, choices(&raw)), cobra.ShellCompDirectiveNoFileComp
+		})
+	}
+}
+
+var namespacesResource = schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}
+
+// completeNamespaceList completes the last namespace of a list.
+func (f *Flags) completeNamespaceList(ctx context.Context, typed string) []string {
+	last := strings.LastIndexAny(typed, ",=") + 1
+	return addPrefix(typed[:last], f.objectNames(ctx, namespacesResource, "", typed[last:]))
+}
+
+// completeArgument completes TYPE, TYPE,TYPE, TYPE NAME, TYPE/NAME and :n=NS. After an
+// error, such as an unreachable server, it offers nothing.
+func (f *Flags) completeArgument(ctx context.Context, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+	kind, name, slashed := strings.Cut(typed, "/")
+	switch options := optionStart.FindAllString(typed, -1); {
+	case len(options) > 0 && options[len(options)-1] == ":n=":
+		return f.completeNamespaceList(ctx, typed), cobra.ShellCompDirectiveNoFileComp
+	case slashed:
+		return addPrefix(kind+"/", f.completeObjectNames(ctx, kind, name)), cobra.ShellCompDirectiveNoFileComp
+	case len(args) == 0 || strings.ContainsAny(args[0], "/="):
+		comma := strings.LastIndexByte(typed, ',') + 1
+		return addPrefix(typed[:comma], f.matchingKinds(typed[comma:])), cobra.ShellCompDirectiveNoFileComp
+	case strings.Contains(args[0], ","):
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	return f.completeObjectNames(ctx, args[0], typed), cobra.ShellCompDirectiveNoFileComp
+}
+
+// matchingKinds returns the types that can be watched and begin with the typed text.
+func (f *Flags) matchingKinds(typed string) []string {
+	config, _, err := f.Connection.Config()
+	if err != nil {
+		return nil
+	}
+	config.Timeout = completionTimeout
+	client, err := discovery.NewDiscoveryClientForConfig(config)
+	if err != nil {
+		return nil
+	}
+	lists, _ := client.ServerPreferredResources() // kinds of unavailable API groups are not offered
+	var out []string
+	for _, list := range lists {
+		group, err := schema.ParseGroupVersion(list.GroupVersion)
+		if err != nil {
+			continue
+		}
+		for _, resource := range list.APIResources {
+			if slices.Contains(resource.Verbs, "watch") && slices.Contains(resource.Verbs, "list") {
+				out = append(out, schema.GroupResource{Group: group.Group, Resource: resource.Name}.String())
+			}
+		}
+	}
+	return filterByPrefix(typed, out)
+}
+
+// completeObjectNames returns the names of objects of a type that begin with the typed text.
+func (f *Flags) completeObjectNames(ctx context.Context, kind, typed string) []string {
+	client, namespace, err := f.Connection.Client()
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
+	defer cancel()
+	found, err := client.Resolve(ctx, kind)
+	if err != nil {
+		return nil
+	}
+	namespaces := append([]string{namespace}, f.Connection.Namespaces...)
+	if !found.Namespaced {
+		namespaces = []string{""}
+	}
+	var names []string
+	for _, namespace := range slices.Compact(namespaces) {
+		names = append(names, f.objectNames(ctx, found.GVR, namespace, typed)...)
+	}
+	return filterByPrefix(typed, names)
+}
+
+// objectNames lists only metadata, and limits the number of objects.
+func (f *Flags) objectNames(ctx context.Context, resource schema.GroupVersionResource, namespace, typed string) []string {
+	config, _, err := f.Connection.Config()
+	if err != nil {
+		return nil
+	}
+	config.Timeout = completionTimeout
+	client, err := metadata.NewForConfig(config)
+	if err != nil {
+		return nil
+	}
+	list, err := client.Resource(resource).Namespace(namespace).List(ctx, metav1.ListOptions{Limit: completionNames})
+	if err != nil {
+		return nil
+	}
+	names := make([]string, len(list.Items))
+	for i := range list.Items {
+		names[i] = list.Items[i].Name
+	}
+	return filterByPrefix(typed, names)
+}
+
+// filterByPrefix returns the sorted choices that begin with the typed text and are safe to print.
+func filterByPrefix(typed string, choices []string) []string {
+	out := slices.DeleteFunc(slices.Clone(choices), func(choice string) bool {
+		return !strings.HasPrefix(choice, typed) || text.Printable(choice) != choice
+	})
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// addPrefix adds the text before the completed word to each choice.
+func addPrefix(before string, choices []string) []string {
+	for i := range choices {
+		choices[i] = before + choices[i]
+	}
+	return choices
+}

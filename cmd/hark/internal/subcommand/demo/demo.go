@@ -1,0 +1,64 @@
+// Package demo implements "hark demo".
+package demo
+
+import (
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/dashserver"
+	"github.com/gocampus/hark/cmd/hark/internal/process"
+	"github.com/gocampus/hark/cmd/hark/internal/subcommand/demo/tour"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// NewCommand is "hark demo".
+func NewCommand(env *cmdutil.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "demo [flags]",
+		Short:   env.Say(text.DemoShort),
+		Long:    env.Say(text.DemoLong),
+		Example: env.Say(text.DemoExamples, "command", env.ProgramName),
+		Args:    env.NoArguments,
+	}
+	f := &demoOptions{limit: cmdutil.AddForFlag(env, cmd), color: cmdutil.AddColorFlag(env, cmd), dash: dashserver.AddFlags(env, cmd, "127.0.0.1:0", true)}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runDemo(env, cmd, f) }
+	return cmd
+}
+
+// demoOptions are the flags of "hark demo".
+type demoOptions struct {
+	limit *time.Duration
+	color *string
+	dash  *dashserver.Flags
+}
+
+// runDemo runs the demo until ctx ends.
+func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoOptions) error {
+	colored, err := env.UseColor(cmd, *f.color)
+	if err != nil {
+		return err
+	}
+	options := tour.Options{Out: env.Stdout, Lang: env.Lang, Color: colored, Pause: env.Hooks.DemoPause, For: *f.limit}
+	env.TempDir, err = process.TempDir()
+	if err != nil {
+		return cmdutil.NewFailure("kubeconfig: "+err.Error(), env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath), err)
+	}
+	options.Kubeconfig = filepath.Join(env.TempDir, "demo.kubeconfig")
+	board, err := dashserver.Start(env, cmd, f.dash, "hark demo")
+	if err != nil {
+		return err
+	}
+	defer board.Close()
+	options.Dash = board.Dashboard
+	options.DashURL = board.Url
+	ctx, cancel, err := env.CommandContext(cmd, *f.limit)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	return cmdutil.IgnoreEnd(ctx, tour.Run(ctx, options))
+}

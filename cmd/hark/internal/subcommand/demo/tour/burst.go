@@ -1,0 +1,117 @@
+package tour
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+const (
+	burstChanges = 1000
+	// burstWork is the duration of one run of the worker, like that of a typical API
+	// call.
+	burstWork = 20 * time.Millisecond
+	burstData = "change"
+)
+
+// playBurst changes one object 1,000 times. It counts the events, the added keys and
+// the runs.
+func (p *player) playBurst(ctx context.Context, tasks *taskGroup) error {
+	object := watch.Key{Namespace: namespace, Name: "burst"}
+	p.screen.printTitle(text.DemoBurstTitle, "changes", strconv.Itoa(burstChanges), "key", object.String())
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(errFinished)
+
+	b := &burstWorker{first: make(chan struct{}), last: make(chan struct{})}
+	if err := p.startBurst(ctx, tasks, object, b); err != nil {
+		return err
+	}
+	events, adds, runs := b.counts()
+	started := time.Now()
+	for i := range burstChanges {
+		if err := p.writeChangeNumber(ctx, object.Name, i+1); err != nil {
+			return err
+		}
+	}
+	took := time.Since(started)
+	if err := p.await(ctx, b.last); err != nil {
+		return err
+	}
+	allEvents, allAdds, allRuns := b.counts()
+	p.screen.printExplanationWithTime(text.DemoBurstDone,
+		"changes", strconv.Itoa(burstChanges), "duration", took.Round(time.Millisecond).String(),
+		"events", fmt.Sprint(allEvents-events), "adds", fmt.Sprint(allAdds-adds),
+		"runs", fmt.Sprint(allRuns-runs), "last", strconv.Itoa(burstChanges))
+	p.screen.printExplanation(text.DemoBurstWhy)
+	return nil
+}
+
+// startBurst creates the object and a pipeline for it, and returns when the
+// worker has seen it.
+func (p *player) startBurst(ctx context.Context, tasks *taskGroup, object watch.Key, b *burstWorker) error {
+	if err := p.startPipeline(ctx, tasks, &b.pipeline, object.Name, b.work, workqueue.PoolOptions[watch.Key]{}); err != nil {
+		return err
+	}
+	if err := p.createConfigMap(ctx, object.Name, map[string]string{burstData: "0"}); err != nil {
+		return err
+	}
+	return p.await(ctx, b.first)
+}
+
+// writeChangeNumber writes the number of a change into the object, as kubectl patch would.
+func (p *player) writeChangeNumber(ctx context.Context, name string, number int) error {
+	patch := fmt.Appendf(nil, `{"data":{%q:"%d"}}`, burstData, number)
+	_, err := p.core.ConfigMaps(namespace).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-patch"})
+	return err
+}
+
+func (p *player) createConfigMap(ctx context.Context, name string, data map[string]string) error {
+	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
+	_, err := p.core.ConfigMaps(namespace).Create(ctx, object, metav1.CreateOptions{FieldManager: "kubectl-create"})
+	return err
+}
+
+// burstWorker handles the key of the burst.
+type burstWorker struct {
+	pipeline pipeline
+	runs     atomic.Uint64
+	read     string        // the last value
+	first    chan struct{} // closed when the first value was read
+	last     chan struct{} // closed when the last value was read
+}
+
+func (b *burstWorker) work(ctx context.Context, k watch.Key) error {
+	b.runs.Add(1)
+	configMap, err := b.pipeline.informer.Get(k)
+	if err != nil {
+		return err
+	}
+	_ = sleep.For(ctx, burstWork) // the value counts even if the demo ends here
+	before := b.read              // a key never runs twice at once
+	b.read = configMap.Data[burstData]
+	switch {
+	case b.read == before: // it was read again
+	case b.read == "0":
+		close(b.first)
+	case b.read == strconv.Itoa(burstChanges):
+		close(b.last)
+	}
+	return nil
+}
+
+// counts returns the number of watch events, of keys that the handler added, and
+// of runs of the worker.
+func (b *burstWorker) counts() (events, adds, runs uint64) {
+	return b.pipeline.informer.Status().Reflector.Counts.Events, b.pipeline.adds.Load(), b.runs.Load()
+}

@@ -1,0 +1,126 @@
+package tour
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"sync"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/cmd/hark/internal/printer"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+)
+
+const (
+	wantedReplicas = 3
+	firstReplicas  = 1
+)
+
+// playController creates a Deployment with one replica. When that is ready, it starts
+// a controller that scales every Deployment to three. The controller keeps
+// running.
+func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
+	web := hark.Key{Namespace: namespace, Name: "web"}
+	p.screen.printTitle(text.DemoControllerTitle, "wanted", strconv.Itoa(wantedReplicas), "namespace", namespace,
+		"key", web.String(), "replicas", strconv.Itoa(firstReplicas))
+	kind, err := kube.KindOf[appsv1.Deployment](ctx, p.client)
+	if err != nil {
+		return err
+	}
+	if err := p.printChanges(ctx, tasks, kind, printer.Options{ShowKind: true, Kinds: []printer.Kind{kind.GVK}}); err != nil {
+		return err
+	}
+	haveReady := func(replicas int32) <-chan struct{} {
+		return p.events.expect(func(e informer.Event) bool { return e.Key == web && readyReplicas(e) == replicas })
+	}
+	ready := haveReady(firstReplicas)
+	p.screen.printCommand("kubectl create deployment web --image=nginx:1.27")
+	if _, err := p.apps.Deployments(namespace).Create(ctx, newDeployment(web.Name), metav1.CreateOptions{FieldManager: "kubectl-create"}); err != nil {
+		return err
+	}
+	if err := p.await(ctx, ready); err != nil {
+		return err
+	}
+	p.pause(ctx)
+
+	ready = haveReady(wantedReplicas)
+	p.screen.printExplanationWithTime(text.DemoControllerStarts)
+	s := &scaler{player: p, kind: kind}
+	scaling := hark.New(p.client, hark.Options[appsv1.Deployment]{
+		Name: "three-replicas", Namespaces: []string{namespace}, Reconcile: s.reconcile,
+		Observers: []observe.Observer{p.options.Dash},
+		Logger:    slog.New(slog.DiscardHandler), // the screen shows the runs
+	})
+	tasks.start(ctx, scaling.Run)
+	return p.await(ctx, ready)
+}
+
+func newDeployment(name string) *appsv1.Deployment {
+	labels := map[string]string{"app": name}
+	return &appsv1.Deployment{
+		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels},
+		Spec: appsv1.DeploymentSpec{
+			Replicas: new(int32(firstReplicas)),
+			Selector: &metav1.LabelSelector{MatchLabels: labels},
+			Template: corev1.PodTemplateSpec{
+				ObjectMeta: metav1.ObjectMeta{Labels: labels},
+				Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "nginx", Image: "nginx:1.27"}}},
+			},
+		},
+	}
+}
+
+// readyReplicas decodes the newest state of a Deployment's event. It returns -1 if
+// there is none.
+func readyReplicas(e informer.Event) int32 {
+	d, err := kube.As[appsv1.Deployment](e.New)
+	if err != nil {
+		return -1
+	}
+	return d.Status.ReadyReplicas
+}
+
+// scaler scales Deployments up to the wanted number of replicas.
+type scaler struct {
+	player *player
+	kind   kube.Kind
+
+	scaled sync.Map // keys that were scaled and not yet seen to be in order
+}
+
+func (s *scaler) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
+	if d == nil {
+		s.scaled.Delete(k)
+		return hark.Result{}, nil // deleted: nothing to bring in order
+	}
+	// The controller and the printer have separate informers. Wait until this
+	// version is on the screen, so that the lines below come after it.
+	if version, err := strconv.ParseUint(d.ResourceVersion, 10, 64); err == nil {
+		s.player.printed.wait(ctx, s.kind.GVR, version)
+	}
+	replicas := ptr.Deref(d.Spec.Replicas, 1) // an absent number means 1
+	if replicas >= wantedReplicas {
+		if _, scaled := s.scaled.LoadAndDelete(k); scaled {
+			s.player.screen.printExplanationWithTime(text.DemoInOrder, "key", k.String(), "replicas", fmt.Sprint(replicas))
+		}
+		return hark.Result{}, nil
+	}
+	s.player.screen.printExplanationWithTime(text.DemoScaling, "key", k.String(), "replicas", fmt.Sprint(replicas), "wanted", strconv.Itoa(wantedReplicas))
+	d.Spec.Replicas = new(int32(wantedReplicas)) // decoded for this run alone
+	if _, err := s.player.apps.Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{}); err != nil {
+		// Probably a conflict with a status update. The queue retries the key.
+		s.player.screen.printExplanationWithTime(text.DemoRejected, "key", k.String(), "error", err.Error())
+		return hark.Result{}, err
+	}
+	s.scaled.Store(k, nil)
+	return hark.Result{}, nil
+}

@@ -1,0 +1,63 @@
+package tour
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strconv"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// The fields of a ConfigMap that reconcileSettings reads.
+const (
+	needsField   = "needs"   // the name of another ConfigMap
+	workersField = "workers" // a number
+)
+
+// runFailingController runs a controller with failing keys for the dashboard. One key needs
+// an object that does not exist, and one has an invalid value, which no retry can
+// fix.
+func (p *player) runFailingController(ctx context.Context) error {
+	for name, data := range map[string]map[string]string{
+		"catalog":  {workersField: "2"},
+		"checkout": {needsField: "payment-gateway"},
+		"invoices": {workersField: "three"},
+	} {
+		if err := p.createConfigMap(ctx, name, data); err != nil && !apierrors.IsAlreadyExists(err) {
+			return err
+		}
+	}
+	return hark.New(p.client, hark.Options[corev1.ConfigMap]{
+		Name: "check-settings", Namespaces: []string{namespace}, Reconcile: p.reconcileSettings,
+		Backoff:   workqueue.Backoff{Base: time.Second, Max: time.Minute},
+		Observers: []observe.Observer{p.options.Dash},
+		Logger:    slog.New(slog.DiscardHandler), // the dashboard shows the errors
+	}).Run(ctx)
+}
+
+func (p *player) reconcileSettings(_ context.Context, c *hark.Cache, k hark.Key, settings *corev1.ConfigMap) (hark.Result, error) {
+	if settings == nil {
+		return hark.Result{}, nil
+	}
+	if needed := settings.Data[needsField]; needed != "" {
+		if _, err := hark.Get[corev1.ConfigMap](c, hark.Key{Namespace: k.Namespace, Name: needed}); apierrors.IsNotFound(err) {
+			return hark.Result{}, errors.New(p.options.Lang.Say(text.DemoMissingConfigMap, "key", k.String(), "name", strconv.Quote(needed)))
+		} else if err != nil {
+			return hark.Result{}, err
+		}
+	}
+	if workers := settings.Data[workersField]; workers != "" {
+		if _, err := strconv.Atoi(workers); err != nil {
+			return hark.Result{}, hark.Permanent(errors.New(p.options.Lang.Say(text.DemoNotANumber, "field", workersField, "value", strconv.Quote(workers))))
+		}
+	}
+	return hark.Result{}, nil
+}

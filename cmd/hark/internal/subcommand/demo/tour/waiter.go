@@ -1,0 +1,32 @@
+package tour
+
+import (
+	"sync/atomic"
+
+	"github.com/gocampus/hark/internal/informer"
+)
+
+// eventWaiter lets a step wait until an event is printed. The zero value is ready to use.
+type eventWaiter struct {
+	expected atomic.Pointer[expectation]
+}
+
+type expectation struct {
+	match func(informer.Event) bool
+	met   chan struct{}
+}
+
+// expect returns a channel that is closed when a matching event is shown after
+// this call. It replaces the previous expectation.
+func (w *eventWaiter) expect(match func(informer.Event) bool) <-chan struct{} {
+	e := &expectation{match: match, met: make(chan struct{})}
+	w.expected.Store(e)
+	return e.met
+}
+
+// markPrinted is called with each event after it is printed.
+func (w *eventWaiter) markPrinted(event informer.Event) {
+	if e := w.expected.Load(); e != nil && e.match(event) && w.expected.CompareAndSwap(e, nil) {
+		close(e.met)
+	}
+}

@@ -1,0 +1,342 @@
+package inspect
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/watch"
+)
+
+// alignColumns aligns the cells of rows, two blanks apart. The last one is not padded.
+func alignColumns(rows [][]string) []string {
+	return text.Columns(rows, "  ")
+}
+
+// formatAge writes the time between two moments as kubectl does, and "-" if there is none.
+func formatAge(since, now time.Time) string {
+	if since.IsZero() {
+		return "-"
+	}
+	return formatDuration(now.Sub(since))
+}
+
+func formatDuration(d time.Duration) string {
+	d = max(d, 0)
+	switch {
+	case d < time.Second:
+		return d.Round(time.Millisecond).String()
+	case d < 10*time.Second:
+		return d.Round(100 * time.Millisecond).String()
+	}
+	return duration.HumanDuration(d)
+}
+
+func formatSeconds(s float64) string { return formatDuration(time.Duration(s * float64(time.Second))) }
+
+// formatOverview writes a dashboard's state.
+func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key) []string {
+	head := []string{st.Program, env.Say(text.DashUp, "age", formatAge(st.Started, st.Time))}
+	if st.Server != "" {
+		head = append(head, env.Say(text.DashServer, "version", st.Server))
+	}
+	lines := []string{strings.Join(append(head, st.Time.Local().Format(cmdutil.ClockFormat)), "  "), ""}
+	lines = append(append(lines, formatProblems(env, st)...), "")
+
+	rows := [][]string{headerRow(env, text.HeadController, text.HeadState, text.HeadQueued, text.HeadOldest, text.HeadRunning, text.HeadFailing,
+		text.HeadParked, text.HeadScheduled, text.HeadRuns, text.HeadHandled)}
+	for _, c := range st.Controllers {
+		rows = append(rows, []string{
+			c.Name, translateState(env, c.State), fmt.Sprint(c.Keys.Queued), formatAge(c.OldestQueued, st.Time), fmt.Sprintf("%d/%d", c.Keys.Running, c.Workers),
+			fmt.Sprint(c.Keys.Failing), fmt.Sprint(c.Keys.Parked), fmt.Sprint(c.Keys.Scheduled), fmt.Sprintf("%.1f", c.PerSecond.Runs), formatAge(c.LastHandled, st.Time),
+		})
+	}
+	if len(st.Controllers) > 0 {
+		lines = append(append(lines, alignColumns(rows)...), "")
+	}
+
+	rows = [][]string{headerRow(env, text.HeadInformer, text.HeadState, text.HeadSince, text.HeadObjects, text.HeadEvents, text.HeadLast)}
+	for _, i := range st.Informers {
+		rows = append(rows, []string{
+			i.ID, describeInformerState(env, i.State, i.Stale), formatAge(i.Since, st.Time), fmt.Sprint(i.Objects), fmt.Sprintf("%.1f", i.EventsPerSecond), formatAge(i.LastEvent, st.Time),
+		})
+	}
+	if len(st.Informers) > 0 {
+		lines = append(append(lines, alignColumns(rows)...), "")
+	}
+	lines = append(lines, formatLoad(env, &st.Load)...)
+	if len(failing) == 0 {
+		return lines[:len(lines)-1] // without the last empty line
+	}
+	rows = [][]string{headerRow(env, text.HeadKey, text.HeadState, text.HeadSince, text.HeadTries, text.HeadNext, text.HeadError)}
+	for _, k := range failing {
+		next := cmp.Or(describeNext(env, &k, st.Time), describeWait(env, &k), "-")
+		rows = append(rows, []string{k.ID, translateState(env, k.State), formatAge(k.Since, st.Time), fmt.Sprint(k.Tries), next, cmdutil.OneLine(k.Error)})
+	}
+	return append(lines, alignColumns(rows)...)
+}
+
+// describeNext says when a key is queued, or returns "".
+func describeNext(env *cmdutil.Env, k *dashapi.Key, now time.Time) string {
+	switch {
+	case k.Limited:
+		return env.Say(text.DashLimited)
+	case k.Next.IsZero():
+		return ""
+	}
+	return formatDuration(k.Next.Sub(now))
+}
+
+// describeWait says how long a queued key is expected to wait, or returns "".
+func describeWait(env *cmdutil.Env, k *dashapi.Key) string {
+	if k.Wait <= 0 {
+		return ""
+	}
+	return env.Say(text.DashAbout, "age", formatSeconds(k.Wait))
+}
+
+func describeLoop(env *cmdutil.Env, runs int, field, writer string) string {
+	rate := env.Say(text.LoopRate, "runs", fmt.Sprint(runs))
+	if field == "" {
+		return rate
+	}
+	if writer != "" {
+		field += " (" + writer + ")"
+	}
+	return env.Say(text.LoopField, "rate", rate, "field", field)
+}
+
+// formatProblems says what needs attention, and which other processes work.
+func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
+	var rows [][]string
+	for _, a := range st.Attention {
+		reason := cmdutil.OneLine(a.Error)
+		if a.Different > 1 {
+			reason = env.Say(text.DashDifferent, "count", fmt.Sprint(a.Different), "error", reason)
+		}
+		if a.Code == "loop" {
+			reason = describeLoop(env, a.Runs, a.Field, a.By)
+		}
+		problem := describeProblem(env, &a)
+		if a.More > 0 {
+			problem = env.Say(text.AttentionMore, "problem", problem, "keys", fmt.Sprint(a.More))
+		}
+		rows = append(rows, []string{"! " + problem, formatAge(a.Since, st.Time), reason})
+	}
+	var others []string
+	calm := text.DashStandsBy
+	for _, c := range st.Controllers {
+		others = append(others, c.Others...)
+		if c.State != "standby" {
+			calm = text.DashWellHere
+		}
+	}
+	if len(others) == 0 {
+		calm = text.DashAllWell
+	}
+	lines := alignColumns(rows)
+	if len(lines) == 0 {
+		lines = append(lines, env.Say(calm))
+	}
+	if len(others) > 0 {
+		slices.Sort(others)
+		lines = append(lines, env.Say(text.DashOthersWork, "others", strings.Join(slices.Compact(others), ", ")))
+	}
+	return lines
+}
+
+func headerRow(env *cmdutil.Env, heads ...text.Message) []string {
+	var row []string
+	for _, m := range heads {
+		row = append(row, env.Say(m))
+	}
+	return row
+}
+
+// translateState translates a code. It returns unknown codes unchanged.
+func translateState(env *cmdutil.Env, code string) string {
+	if m, ok := text.DashState(code); ok {
+		return env.Say(m)
+	}
+	return code
+}
+
+// describeInformerState translates the state of an informer, and adds that its cache is stale.
+func describeInformerState(env *cmdutil.Env, state string, isStale bool) string {
+	if !isStale || state == "stale" {
+		return translateState(env, state)
+	}
+	return env.Say(text.DashStale, "state", translateState(env, state))
+}
+
+// problems are the codes of problems that need a user's attention. Other codes are
+// states of informers.
+var problems = map[string]text.Message{
+	"parked": text.AttentionParked, "retrying": text.AttentionRetrying, "panic": text.AttentionPanic, "stuck": text.AttentionStuck,
+	"behind": text.AttentionBehind, "overrun": text.AttentionOverrun, "loop": text.AttentionLoop, "no-worker": text.AttentionNoWorker,
+	"waiting": text.AttentionWaiting,
+}
+
+// problemsOfOne are the texts for a problem of a single key.
+var problemsOfOne = map[string]text.Message{"parked": text.OneParked, "retrying": text.OneRetrying, "panic": text.OnePanic}
+
+// describeProblem describes a problem.
+func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
+	m, ok := problems[a.Code]
+	switch {
+	case !ok && len(a.Controllers) == 0:
+		return a.Informer + env.Lang.Colon() + translateState(env, a.Code)
+	case a.Stale:
+		m = text.AttentionStale
+	case !ok:
+		m = text.AttentionInformer
+	}
+	if one, ok := problemsOfOne[a.Code]; ok && a.Key != "" {
+		m = one
+	}
+	return env.Say(m, "keys", fmt.Sprint(a.Keys), "controllers", strings.Join(a.Controllers, ", "), "key", a.Key, "leases", strings.Join(a.Leases, ", "),
+		"informer", a.Informer, "state", describeInformerState(env, a.Code, a.Stale))
+}
+
+// formatKeyDetails writes the details of a key. again says when a parked one runs again.
+func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []string {
+	state := k.State
+	lacksObject := k.Kind != "" && k.Object == nil
+	if state == "done" && lacksObject && len(k.Runs) > 0 {
+		state = cmp.Or(k.Runs[0].Absence, "not found")
+	}
+	if k.Stuck {
+		state = "stuck"
+	}
+	lines := []string{strings.Join([]string{k.ID, k.Kind, translateState(env, state), formatAge(k.Since, k.Time)}, "  ")}
+	facts := [][]string{}
+	fact := func(name text.Message, value string) {
+		if value != "" {
+			facts = append(facts, []string{env.Say(name), cmdutil.OneLine(value)})
+		}
+	}
+	fact(text.HeadHolder, k.Holder)
+	fact(text.HeadError, k.Error)
+	if k.Tries > 0 {
+		fact(text.HeadTries, fmt.Sprint(k.Tries))
+	}
+	if k.Limited {
+		fact(text.HeadWaitsFor, env.Say(text.DashLimited))
+	} else {
+		fact(text.HeadNext, describeNext(env, &k.Key, k.Time))
+	}
+	fact(text.HeadAgain, again)
+	fact(text.HeadClass, translateState(env, k.Class))
+	fact(text.HeadLane, k.Lane)
+	fact(text.HeadWait, describeWait(env, &k.Key))
+	if k.Ahead > 0 {
+		fact(text.HeadAhead, fmt.Sprint(k.Ahead))
+	}
+	fact(text.HeadWaitsFor, strings.Join(k.WaitsFor, ", "))
+	for _, stale := range k.Stale {
+		fact(text.HeadStale, stale.Informer+" "+formatAge(stale.Since, k.Time))
+	}
+	if k.Dropped != nil {
+		fact(text.HeadDropped, fmt.Sprint(k.Dropped.Count))
+	}
+	if k.Loop != nil {
+		fact(text.HeadLoop, describeLoop(env, k.Loop.Runs, k.Loop.Field, k.Loop.By))
+	}
+	for _, read := range k.Reads {
+		fact(text.HeadReads, describeRead(env, &read))
+	}
+	if k.MoreReads > 0 {
+		fact(text.HeadReads, env.Say(text.DashMoreReads, "count", fmt.Sprint(k.MoreReads)))
+	}
+	lines = append(lines, alignColumns(facts)...)
+	if k.Stack != "" {
+		lines = append(lines, "", env.Say(text.HeadStack))
+		for line := range strings.Lines(k.Stack) {
+			lines = append(lines, strings.ReplaceAll(strings.TrimSuffix(line, "\n"), "\t", "    "))
+		}
+	}
+	rows := [][]string{headerRow(env, text.HeadTime, text.HeadTry, text.HeadResult, text.HeadWaited, text.HeadRan, text.HeadWhy)}
+	for _, r := range k.Runs {
+		if r.Gap > 0 {
+			rows = append(rows, []string{env.Say(text.DashGap, "runs", fmt.Sprint(r.Gap))})
+			continue
+		}
+		why := make([]string, 0, len(r.Causes))
+		for _, c := range r.Causes {
+			why = append(why, describeCause(env, &c))
+		}
+		rows = append(rows, []string{
+			r.Ended.Local().Format(cmdutil.ClockFormat), fmt.Sprint(r.Try), translateState(env, r.Outcome), formatSeconds(r.Waited), formatSeconds(r.Duration), strings.Join(why, "; "),
+		})
+	}
+	if len(rows) > 1 {
+		lines = append(append(lines, ""), alignColumns(rows)...)
+	}
+	if k.Object != nil {
+		lines = append(lines, "")
+		for line := range strings.Lines(k.Object.YAML) {
+			lines = append(lines, strings.TrimSuffix(line, "\n"))
+		}
+	}
+	return lines
+}
+
+func describeRead(env *cmdutil.Env, r *dashapi.Read) string {
+	if !r.List {
+		return r.Kind + " " + watch.Key{Namespace: r.Namespace, Name: r.Name}.String()
+	}
+	m := text.DashListIn
+	if r.Namespace == "" {
+		m = text.DashListOfAll
+	}
+	list := env.Say(m, "kind", r.Kind, "namespace", r.Namespace)
+	if r.Selector == "" {
+		return list
+	}
+	return list + env.Lang.Colon() + r.Selector
+}
+
+// Limits of a line: the number of changed fields, and the bytes of the values of one.
+const (
+	maxDiff   = 3
+	maxValues = 80
+)
+
+// describeCause describes in one line why a key ran.
+func describeCause(env *cmdutil.Env, c *dashapi.Cause) string {
+	why := translateState(env, c.Type)
+	switch {
+	case c.Backoff > 0:
+		return why + " " + formatSeconds(c.Backoff)
+	case c.After > 0:
+		return why + " " + formatSeconds(c.After)
+	case c.Kind == "":
+		return why
+	}
+	parts := []string{c.Kind + " " + c.Name, translateState(env, c.Event)}
+	if c.Read {
+		parts = []string{env.Say(text.DashRead, "change", strings.Join(parts, " "))}
+	}
+	if c.By != "" {
+		parts = append(parts, "("+c.By+")")
+	}
+	for i, d := range c.Diff {
+		if i == maxDiff {
+			parts = append(parts, "…")
+			break
+		}
+		if len(d.Old)+len(d.New) > maxValues {
+			parts = append(parts, d.Path)
+			continue
+		}
+		parts = append(parts, d.Path+": "+cmp.Or(string(d.Old), "-")+" → "+cmp.Or(string(d.New), "-"))
+	}
+	return strings.Join(parts, " ")
+}

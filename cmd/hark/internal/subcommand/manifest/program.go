@@ -1,0 +1,119 @@
+package manifest
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/selection"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// grant allows verbs on targets.
+type grant struct {
+	verbs       []string
+	subresource string
+	targets     []selection.Target
+	found       []selection.ResolvedTarget
+}
+
+var knownVerbs = strings.Fields("get list watch create update patch delete deletecollection bind escalate impersonate use")
+
+// commonSubresources are refused as names, because RBAC rules write them in the same way: pods/log.
+var commonSubresources = strings.Fields("status scale finalizers log exec eviction portforward")
+
+// parseGrant reads VERB,…=TYPE[/NAME][:n=NS,…][:sub=SUBRESOURCE].
+func parseGrant(env *cmdutil.Env, value string) (g grant, err error) {
+	verbs, arg, _ := strings.Cut(value, "=")
+	arg, subresource, hasSubresource := strings.Cut(arg, ":sub=")
+	g.verbs = strings.Split(verbs, ",")
+	g.subresource = subresource
+	g.targets, err = selection.ParseTargets([]string{arg})
+	hasSelector := strings.Contains(arg, ":l=") || strings.Contains(arg, ":f=") // RBAC has none
+	hasBadSubresource := hasSubresource && len(validation.IsDNS1123Label(subresource)) > 0
+	hasUnknownVerb := slices.ContainsFunc(g.verbs, func(verb string) bool { return !slices.Contains(knownVerbs, verb) })
+	isInvalid := hasSelector || hasBadSubresource || hasUnknownVerb
+	if err != nil || isInvalid {
+		return g, errors.New(env.Say(text.BadAllow, "value", value, "verbs", strings.Join(knownVerbs, ",")))
+	}
+	for _, t := range g.targets {
+		if !hasSubresource && slices.Contains(commonSubresources, t.Name) {
+			return g, errors.New(env.Say(text.SubresourceAsName, "value", value, "name", t.Name))
+		}
+	}
+	return g, nil
+}
+
+// maxScriptBytes leaves room for escapes: "kubectl apply" copies an object to an annotation of at most 256 KiB.
+const maxScriptBytes = 128 << 10
+
+// readScripts returns the contents of files by their base names.
+func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, error) {
+	scripts := map[string]string{}
+	size := 0
+	for _, path := range paths {
+		stop := env.SayIfSlow(text.WaitingForPipe, "file", path)
+		content, err := os.ReadFile(path)
+		stop()
+		if err != nil {
+			return nil, fmt.Errorf("--script: %w", err)
+		}
+		name := filepath.Base(path)
+		_, taken := scripts[name]
+		size += len(content)
+		switch {
+		case taken || len(validation.IsConfigMapKey(name)) > 0:
+			return nil, errors.New(env.Say(text.BadScriptName, "file", path))
+		case size > maxScriptBytes || !utf8.Valid(content):
+			return nil, errors.New(env.Say(text.BadScriptContent, "file", path))
+		case program[0] == name || slices.ContainsFunc(program, func(word string) bool {
+			return filepath.Clean(word) == filepath.Clean(path) && filepath.Clean(word) != name
+		}):
+			return nil, errors.New(env.Say(text.BadScriptPath, "file", name))
+		}
+		scripts[name] = string(content)
+	}
+	return scripts, checkProgram(env, scripts, program[0])
+}
+
+// checkProgram rejects a program in the directory of the scripts that a pod could not start.
+func checkProgram(env *cmdutil.Env, scripts map[string]string, program string) error {
+	name, relative := strings.CutPrefix(program, "./")
+	content, shipped := scripts[name]
+	switch first, _, _ := strings.Cut(content, "\n"); {
+	case len(scripts) == 0 || !relative:
+	case !shipped:
+		return errors.New(env.Say(text.ScriptNotShipped, "file", program))
+	case strings.HasPrefix(first, "\ufeff"):
+		return errors.New(env.Say(text.ByteOrderMark, "file", program))
+	case !strings.HasPrefix(first, "#!"):
+		return errors.New(env.Say(text.NoInterpreter, "file", program))
+	case strings.HasSuffix(first, "\r"):
+		return errors.New(env.Say(text.WindowsLineEnds, "file", program))
+	}
+	return nil
+}
+
+// mountScripts makes the scripts the working directory of the pods, and returns their ConfigMap.
+// A change of a script starts a rollout.
+func (b *manifestBuilder) mountScripts(pod *corev1.PodTemplateSpec) *corev1.ConfigMap {
+	scripts := &corev1.ConfigMap{TypeMeta: typeMeta("v1", "ConfigMap"), ObjectMeta: b.objectMeta(), Data: b.scripts}
+	scripts.Name += "-scripts"
+	pod.Annotations = map[string]string{"checksum/scripts": fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", b.scripts)))}
+	pod.Spec.Volumes = []corev1.Volume{{Name: "scripts", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
+		LocalObjectReference: corev1.LocalObjectReference{Name: scripts.Name}, DefaultMode: new(int32(0o555)),
+	}}}}
+	container := &pod.Spec.Containers[0]
+	container.WorkingDir = "/scripts"
+	container.VolumeMounts = []corev1.VolumeMount{{Name: "scripts", MountPath: "/scripts"}}
+	return scripts
+}

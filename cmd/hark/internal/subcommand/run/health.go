@@ -1,0 +1,80 @@
+package run
+
+import (
+	"cmp"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/engine"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/probes"
+	"github.com/gocampus/hark/observe/metrics"
+)
+
+// health has the state of the process for probes and Prometheus. Its methods do nothing
+// on a nil pointer.
+type health struct {
+	initialReason string // the reason before the first line
+	metrics       *prometheus.Registry
+
+	mu          sync.Mutex     // guards what follows
+	engine      *engine.Engine // nil before it runs
+	recentLines []string       // the last lines about connections
+}
+
+// serveHealth answers at --health until stop is called.
+func (c *clusterSource) serveHealth() (stop func(), err error) {
+	if c.flags.health == "" {
+		return func() {}, nil
+	}
+	listener, err := net.Listen("tcp", c.flags.health)
+	if err != nil {
+		return nil, cmdutil.UsageError(c.env.Say(text.BadHealth, "reason", err.Error()), c.env.Say(text.TryHealth))
+	}
+	c.health = &health{initialReason: c.env.Say(text.NoAnswerYet), metrics: prometheus.NewRegistry()}
+	c.flags.Selection.Connection.Metrics = c.health.metrics
+	mux := http.NewServeMux()
+	mux.Handle("/", probes.Handler(c.health.unreadyReason))
+	mux.Handle("GET /metrics", promhttp.HandlerFor(c.health.metrics, promhttp.HandlerOpts{}))
+	return c.env.Serve(listener, mux), nil
+}
+
+// unreadyReason returns "" if all objects are known and no kind is stale, and otherwise the reason.
+func (h *health) unreadyReason() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.engine != nil && h.engine.Synced() {
+		return h.engine.Status().Waiting
+	}
+	return cmp.Or(strings.Join(h.recentLines, "\n"), h.initialReason)
+}
+
+// setEngine serves the state of an engine from now on.
+func (h *health) setEngine(e *engine.Engine) {
+	if h == nil {
+		return
+	}
+	collector := metrics.New()
+	e.Attach(collector, "")
+	h.metrics.MustRegister(collector)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.engine = e
+}
+
+// recordConnectionNotice keeps the last two lines about a connection, because a reason may have two
+// lines.
+func (h *health) recordConnectionNotice(line string) {
+	if h == nil {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.recentLines = append(h.recentLines[max(0, len(h.recentLines)-1):], line)
+}

@@ -1,0 +1,107 @@
+// Package watch implements "hark watch".
+package watch
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/dashserver"
+	"github.com/gocampus/hark/cmd/hark/internal/printer"
+	"github.com/gocampus/hark/cmd/hark/internal/selection"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+type options struct {
+	selection *selection.Flags
+	printing  *cmdutil.PrintFlags
+	dash      *dashserver.Flags
+	watchOnly bool
+}
+
+// NewCommand is "hark watch".
+func NewCommand(env *cmdutil.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "watch TYPE[,TYPE...] [NAME...] [flags]",
+		Short:   env.Say(text.WatchShort),
+		Long:    env.Say(text.WatchLong),
+		Example: env.Say(text.WatchExamples, "command", env.ProgramName),
+
+		SuggestFor: []string{"get", "events"}, // of kubectl
+	}
+	o := &options{selection: selection.AddFlags(env, cmd), printing: cmdutil.AddPrintFlags(env, cmd), dash: dashserver.AddFlags(env, cmd, "", false)}
+	cmd.Flags().BoolVar(&o.watchOnly, "watch-only", false, env.Pick("Print only changes, without the objects that exist at the start",
+		"只显示变化，不列出启动时已有的对象"))
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return o.run(env, cmd, args) }
+	return cmd
+}
+
+// run checks the flags and arguments, then watches until the command's context ends.
+func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error {
+	targets, err := o.selection.ParseArgs(args)
+	if err != nil {
+		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
+	}
+	printing, err := o.printing.Options(env, cmd)
+	if err != nil {
+		return err
+	}
+	ctx, cancel, err := env.CommandContext(cmd, *o.selection.Limit)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	board, err := dashserver.Start(env, cmd, o.dash, "hark watch")
+	if err != nil {
+		return err
+	}
+	defer board.Close()
+	cluster, err := selection.Connect(env, o.selection, targets)
+	if err != nil {
+		return err
+	}
+	defer cluster.Client.CloseIdle()
+	found, err := cluster.AwaitTargets(ctx, false)
+	if err != nil {
+		return cmdutil.IgnoreEnd(ctx, cluster.FailIfTimeUp(err))
+	}
+	if err := cluster.CheckSelectorIsUsed(found); err != nil {
+		return err
+	}
+	printBanner(env, cluster, found, o.selection.NamespaceSelector())
+	board.Announce(ctx, env, cluster.Client)
+	following := cluster.FollowOptions()
+	following.Printer = newPrinter(printing, found)
+	following.AllowStale = true
+	following.Out = env.Stdout
+	following.HideManagedFields = !o.selection.ManagedFields
+	following.SkipExisting = o.watchOnly
+	following.Dash = board.Dashboard
+	// Protobuf would lose the fields that this program's client-go does not know.
+	following.JSON = printing.Diff || printing.Format == printer.JSON || printing.Format == printer.YAML
+	return cmdutil.IgnoreEnd(ctx, cluster.Follow(ctx, following, cluster.FollowTargets(found, board.ShowMissing)))
+}
+
+func newPrinter(o printer.Options, found []selection.ResolvedTarget) *printer.Printer {
+	for _, f := range found {
+		if f.Missing == nil {
+			o.Kinds = append(o.Kinds, f.Kind.GVK)
+		}
+		o.ShowKind = o.ShowKind || f.Target != found[0].Target
+	}
+	return printer.New(o)
+}
+
+// printBanner prints what is watched, in the chapter's wording.
+func printBanner(env *cmdutil.Env, cluster *selection.Cluster, found []selection.ResolvedTarget, namespaceSelector string) {
+	list, namespaced := cluster.Describe(found)
+	switch {
+	case !namespaced:
+		env.LogMessage(text.WatchingCluster, "kinds", list)
+	case namespaceSelector != "":
+		env.LogMessage(text.WatchingSelected, "kinds", list, "selector", namespaceSelector)
+	case cluster.Namespaces == "":
+		env.LogMessage(text.WatchingAll, "kinds", list)
+	default:
+		env.LogMessage(text.WatchingNamespace, "kinds", list, "namespace", cluster.Namespaces)
+	}
+}

@@ -1,0 +1,120 @@
+package client
+
+import (
+	"context"
+	"log/slog"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/rest"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/controllerruntime/harkcache"
+	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// podView has what a controller of endpoints needs. Every update of the benchmark changes it.
+type podView struct {
+	kube.View[corev1.Pod]
+	Metadata struct {
+		Labels struct {
+			App string `json:"app"`
+		} `json:"labels"`
+	} `json:"metadata"`
+	Spec struct {
+		NodeName string `json:"nodeName"`
+	} `json:"spec"`
+	Status struct {
+		Phase      string `json:"phase"`
+		PodIP      string `json:"podIP"`
+		Containers []struct {
+			Ready    bool  `json:"ready"`
+			Restarts int32 `json:"restartCount"`
+		} `json:"containerStatuses"`
+	} `json:"status"`
+}
+
+// slimPod is a transform for client-go that keeps what Hark keeps for a podView.
+func slimPod(object any) (any, error) {
+	pod, ok := object.(*corev1.Pod)
+	if !ok {
+		return object, nil
+	}
+	slim := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID, ResourceVersion: pod.ResourceVersion,
+			Labels: pod.Labels, OwnerReferences: pod.OwnerReferences,
+		},
+		Spec:   corev1.PodSpec{NodeName: pod.Spec.NodeName},
+		Status: corev1.PodStatus{Phase: pod.Status.Phase, PodIP: pod.Status.PodIP},
+	}
+	slim.Status.ContainerStatuses = make([]corev1.ContainerStatus, len(pod.Status.ContainerStatuses))
+	for i, c := range pod.Status.ContainerStatuses {
+		slim.Status.ContainerStatuses[i] = corev1.ContainerStatus{Ready: c.Ready, RestartCount: c.RestartCount}
+	}
+	return slim, nil
+}
+
+// startViewPipeline starts an informer of views, a queue and a worker.
+func startViewPipeline(f *callRecorder, client *kube.Client) {
+	ctx := context.Background()
+	shared := informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
+	pods := input.Must(informer.For[podView](ctx, shared))
+	q := workqueue.New(workqueue.Options[hark.Key]{})
+	input.Must(pods.AddHandler(informer.Handler[podView]{OnKey: func(k hark.Key) {
+		f.recordHandlerCall()
+		q.Add(k)
+	}}))
+	f.reads = map[string]func() error{ListCPU: func() error { return expectSome(pods.List("", nil)) }}
+	go func() { panic(shared.Run(ctx)) }() // it ends with the process
+	go func() {
+		input.Must(ctx, shared.WaitSync(ctx))
+		work(f, q, f.job.Server.Last, func(k hark.Key) error {
+			_, err := pods.Get(k)
+			return err
+		})
+	}()
+}
+
+// startSiblingsController starts a controller of pods. Each reconcile lists the pods of the same application.
+func startSiblingsController[T any](f *callRecorder, client *kube.Client, appOf func(*T) string) {
+	c := hark.New(client, hark.Options[T]{
+		Workers: 1, Logger: slog.New(slog.DiscardHandler),
+		Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, pod *T) (hark.Result, error) {
+			input.Must(k, expectSome(hark.List[T](c, hark.InNamespace(k.Namespace), hark.MatchingLabels(labels.Set{"app": appOf(pod)}))))
+			f.recordWorkerCall(k == f.job.Server.Last)
+			return hark.Result{}, nil
+		},
+	})
+	go func() { panic(c.Run(context.Background())) }() // it returns only if it cannot start
+}
+
+// startSiblingsManager is like startSiblingsController with controller-runtime.
+func startSiblingsManager(f *callRecorder, config *rest.Config) error {
+	var o ctrl.Options
+	o.Metrics.BindAddress = "0"
+	o.Controller.RecoverPanic = new(false)
+	if f.job.has("+hark") {
+		o.NewCache = harkcache.New
+	}
+	manager := input.Must(ctrl.NewManager(config, o))
+	api := manager.GetClient()
+	err := ctrl.NewControllerManagedBy(manager).For(&corev1.Pod{}).Complete(reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+		var pod corev1.Pod
+		var siblings corev1.PodList
+		input.Must(r, api.Get(ctx, r.NamespacedName, &pod))
+		err := api.List(ctx, &siblings, client.InNamespace(r.Namespace), client.MatchingLabels{"app": pod.Labels["app"]})
+		input.Must(r, expectSome(siblings.Items, err))
+		f.recordWorkerCall(hark.Key(r.NamespacedName) == f.job.Server.Last)
+		return ctrl.Result{}, nil
+	}))
+	go func() { panic(manager.Start(context.Background())) }() // it ends with the process
+	return err
+}

@@ -1,0 +1,127 @@
+package rows
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	extensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	runtimeclient "sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/envtest"
+
+	"github.com/gocampus/hark/e2e/bench/internal/apiserver"
+	"github.com/gocampus/hark/e2e/bench/internal/client"
+	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/e2e/cluster"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// writers is the number of concurrent requests to the real API server.
+const writers = 16
+
+// measureRealServer runs a job against a real API server and its store.
+func (r *Runner) measureRealServer(ctx context.Context, sides []string, rounds int, job client.Job) (samples, error) {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Minute) // after a timeout the other rows are still printed
+	defer cancel()
+	fmt.Fprintln(r.Log, "# starting a control plane")
+	c, err := cluster.New(ctx, cluster.Options{
+		APIServerArgs: []string{"--disable-admission-plugins=ServiceAccount,Priority"}, // the objects that they require do not exist
+		Build:         cluster.BuildOptions{Progress: r.Log},
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	kubeconfig, err := c.Kubeconfig("bench", "system:masters")
+	if err != nil {
+		return nil, err
+	}
+	config := c.Config()
+	config.QPS = -1
+	config.WarningHandler = rest.NoWarnings{}
+	api, err := runtimeclient.New(config, runtimeclient.Options{})
+	if err != nil {
+		return nil, err
+	}
+	var pods []runtimeclient.Object // the first set, in the end
+	for _, set := range slices.Backward(job.Sets) {
+		pods = slices.Collect(input.Must(set.Objects()))
+		if !set.Kind.Protobuf {
+			if _, err := envtest.InstallCRDs(config, envtest.CRDInstallOptions{CRDs: []*extensionsv1.CustomResourceDefinition{definitionOf(set.Kind)}}); err != nil {
+				return nil, err
+			}
+		}
+		if err := forEachParallel(ctx, len(pods), func(n int) error { return create(ctx, api, pods[n]) }); err != nil {
+			return nil, err
+		}
+		fmt.Fprintf(r.Log, "# created %d %s\n", len(pods), set.Kind.GVR.Resource)
+	}
+	var changes atomic.Int64
+	update := func(ctx context.Context, n int) error {
+		input.Change(pods[n], int(changes.Add(1)))
+		return api.Status().Update(ctx, pods[n], kubelet)
+	}
+	last := len(pods) - 1
+	control := apiserver.Control(func(ctx context.Context, updates, _ int) ([]int64, error) {
+		return nil, errors.Join(forEachParallel(ctx, updates-1, func(i int) error { return update(ctx, i*7919%last) }), update(ctx, last))
+	})
+	defer control.Close()
+	job.Server = apiserver.Hello{Kubeconfig: kubeconfig, Control: control.URL, Last: watch.Key(runtimeclient.ObjectKeyFromObject(pods[last]))}
+	return r.runAlternatingRounds(ctx, sides, rounds, job)
+}
+
+const kubelet = runtimeclient.FieldOwner("kubelet")
+
+// create creates an object and its namespace. The server writes the managedFields.
+func create(ctx context.Context, api runtimeclient.Client, o runtimeclient.Object) error {
+	generated := o.DeepCopyObject()
+	o.SetManagedFields(nil)
+	err := api.Create(ctx, o)
+	if apierrors.IsNotFound(err) {
+		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: o.GetNamespace()}}
+		err = errors.Join(runtimeclient.IgnoreAlreadyExists(api.Create(ctx, namespace)), api.Create(ctx, o))
+	}
+	if pod, ok := o.(*corev1.Pod); ok && err == nil {
+		pod.Status = generated.(*corev1.Pod).Status
+		return api.Status().Update(ctx, pod, kubelet)
+	}
+	return err
+}
+
+func definitionOf(k kube.Kind) *extensionsv1.CustomResourceDefinition {
+	anything := &extensionsv1.CustomResourceValidation{OpenAPIV3Schema: &extensionsv1.JSONSchemaProps{Type: "object", XPreserveUnknownFields: new(true)}}
+	return &extensionsv1.CustomResourceDefinition{
+		ObjectMeta: metav1.ObjectMeta{Name: k.GVR.GroupResource().String()},
+		Spec: extensionsv1.CustomResourceDefinitionSpec{
+			Group: k.GVK.Group, Scope: extensionsv1.NamespaceScoped, Names: extensionsv1.CustomResourceDefinitionNames{Kind: k.GVK.Kind, Plural: k.GVR.Resource},
+			Versions: []extensionsv1.CustomResourceDefinitionVersion{{Name: k.GVK.Version, Served: true, Storage: true, Schema: anything}},
+		},
+	}
+}
+
+// forEachParallel calls do for the numbers below n, several at a time, until a call fails.
+func forEachParallel(ctx context.Context, n int, do func(int) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var working sync.WaitGroup
+	for first := range writers {
+		working.Go(func() {
+			for i := first; i < n && ctx.Err() == nil; i += writers {
+				if err := do(i); err != nil {
+					cancel(err)
+				}
+			}
+		})
+	}
+	working.Wait()
+	return context.Cause(ctx)
+}

@@ -1,0 +1,134 @@
+package rows
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gocampus/hark/e2e/bench/internal/client"
+	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/e2e/bench/internal/report"
+)
+
+// Runner runs jobs, each in a process of its own.
+type Runner struct {
+	// Program is this program's file.
+	Program string
+	// Sides replace those of each group, unless they are nil.
+	Sides []string
+	// Profiles is the directory for CPU profiles of the first round; "" makes none.
+	Profiles string
+	// Log receives the progress.
+	Log io.Writer
+}
+
+// samples holds the measured values by side and name, one for each round.
+type samples map[string]map[string][]float64
+
+func (s samples) median(side, name string) float64 { return report.Median(s[side][name]) }
+
+func (s samples) add(side string, result client.Result) {
+	if s[side] == nil {
+		s[side] = map[string][]float64{}
+	}
+	for name, value := range result {
+		s[side][name] = append(s[side][name], value)
+	}
+}
+
+// runSidesAgainstServer runs a job for each side against one server of objects.
+func (r *Runner) runSidesAgainstServer(ctx context.Context, sides []string, rounds int, job client.Job) (samples, error) {
+	ctx, stop := context.WithCancel(ctx) // ends the server
+	defer stop()
+	command := exec.CommandContext(ctx, r.Program, "serve", string(input.Must(json.Marshal(job.Sets))))
+	command.Stderr = os.Stderr
+	if _, err := command.StdinPipe(); err != nil { // closed with this process
+		return nil, err
+	}
+	out, err := command.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := command.Start(); err != nil {
+		return nil, err
+	}
+	defer func() {
+		stop()
+		_ = command.Wait() // it was killed
+	}()
+	if err := json.NewDecoder(out).Decode(&job.Server); err != nil {
+		return nil, fmt.Errorf("the server did not start: %w", err)
+	}
+	return r.runAlternatingRounds(ctx, sides, rounds, job)
+}
+
+// runAlternatingRounds runs a job for the sides in turn. Every other round has the reverse order.
+func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, rounds int, job client.Job) (samples, error) {
+	all, order := samples{}, slices.Clone(sides)
+	for round := range rounds {
+		for _, job.Side = range order {
+			job := job
+			if strings.HasPrefix(job.Side, "floor") { // it cannot list again
+				job.Runs = slices.DeleteFunc(slices.Clone(job.Runs), func(r client.Run) bool { return r.Updates == 0 })
+			}
+			if r.Profiles != "" && round == 0 {
+				job.Profile = filepath.Join(r.Profiles, profileName(job))
+			}
+			began := time.Now()
+			result, err := r.runInSubprocess(ctx, job)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", job.Side, err)
+			}
+			fmt.Fprintf(r.Log, "# round %d of %d, %s: %.1fs\n", round+1, rounds, job.Side, time.Since(began).Seconds())
+			all.add(job.Side, result)
+		}
+		slices.Reverse(order)
+	}
+	return all, nil
+}
+
+// profileName returns the beginning of the names of a job's profiles.
+func profileName(job client.Job) string {
+	if len(job.Sets) == 0 {
+		return job.Side
+	}
+	return job.Sets[0].Kind.Singular + "-" + job.Side
+}
+
+// runInSubprocess runs one job in a new process. The process ends with ctx, and with this
+// process.
+func (r *Runner) runInSubprocess(ctx context.Context, job client.Job) (client.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute) // a side that hangs ends the benchmark
+	defer cancel()
+	argument, err := json.Marshal(job)
+	if err != nil {
+		return nil, err
+	}
+	command := exec.CommandContext(ctx, r.Program, "side", string(argument))
+	command.Stderr = os.Stderr
+	in, err := command.StdinPipe() // closed with this process
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	text, err := command.Output()
+	if err != nil {
+		_, _ = r.Log.Write(text) // a job in virtual time prints its failures there
+		return nil, cmp.Or(context.Cause(ctx), err)
+	}
+	var result client.Result
+	if err := json.NewDecoder(bytes.NewReader(text)).Decode(&result); err != nil {
+		return nil, errors.Join(errors.New("the process ended without a result"), err)
+	}
+	return result, nil
+}

@@ -1,0 +1,82 @@
+package rows
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/e2e/bench/internal/client"
+	"github.com/gocampus/hark/e2e/bench/internal/input"
+)
+
+const (
+	withView = "hark+view"
+	slimmed  = "client-go+slim"
+	// siblings is the suffix of the sides whose reconciles list the pods of their application.
+	siblings = "+siblings"
+)
+
+func podsOnly(n int) []input.Set { return []input.Set{{Kind: input.Pods, Count: n}} }
+
+func viewGroup(s Scale, runs []client.Run) Group {
+	job := client.Job{Sets: podsOnly(s.Pods), Runs: runs, ReadFor: time.Duration(s.Pods) * 50 * time.Microsecond}
+	return Group{Name: "view", sides: []string{stock, withView, slimmed}, rounds: s.Rounds, job: job, rows: []row{
+		{name: "view-heap", work: fmt.Sprintf("a view with six fields: live heap for each of %d pods", s.Pods), measure: client.Heap, goal: 20, needsFullSize: true},
+		{name: "view-heap-updated", work: "the same after all have changed", measure: client.FinalHeap},
+		{name: "view-sync", work: "CPU a pod until the worker has read all", measure: client.SyncCPU, goal: 2},
+		{name: "view-flood", work: "CPU an update, as many as the server sends", measure: "flood cpu", goal: 2},
+		{name: "view-1000", work: "CPU an update, 1,000 a second", measure: "1000 cpu", goal: 1.3},
+		{name: "view-list", work: "CPU to list all pods", measure: client.ListCPU, goal: 1, needsFullSize: true},
+		{name: "view-heap-transform", work: "live heap, if client-go has a transform that keeps the same fields", measure: client.Heap, peer: slimmed, goal: 2},
+		{name: "view-sync-transform", work: "the same: CPU a pod until the worker has read all", measure: client.SyncCPU, peer: slimmed, goal: 1.5},
+	}}
+}
+
+// siblingsGroup has the rows of a controller that lists. prefix begins their names.
+func siblingsGroup(s Scale, prefix string, run client.Run) Group {
+	update := run.Name + " cpu"
+	return Group{
+		Name:   prefix + "siblings",
+		sides:  []string{stock + siblings, withView + siblings, manager + siblings, hark + siblings},
+		rounds: s.Rounds,
+		job:    client.Job{Sets: podsOnly(s.Pods / 4), Runs: []client.Run{run}},
+		rows: []row{
+			{name: prefix + "siblings-view", work: "CPU an update whose reconcile lists the pods of its application: client-go, and a view", measure: update, goal: 1.5},
+			{name: prefix + "siblings-view-start", work: "the same: CPU to start, a pod", measure: client.SyncCPU},
+			{name: prefix + "siblings-whole", work: "the same update: controller-runtime, and Hark's controller with whole pods", measure: update, peer: manager + siblings, ours: hark + siblings, goal: 1.1},
+			{name: prefix + "siblings-whole-start", work: "the same: CPU to start, a pod", measure: client.SyncCPU, peer: manager + siblings, ours: hark + siblings},
+		},
+	}
+}
+
+func realSiblingsGroup(s Scale) Group {
+	g := siblingsGroup(s, "real-", client.Run{Name: "real", Updates: s.Pods / 10})
+	g.measure = (*Runner).measureRealServer
+	return g
+}
+
+// labelGrowthGroup compares a list by label among some pods with one among ten times as many. sets are those of a manager.
+func labelGrowthGroup(s Scale, sets []input.Set) Group {
+	n := sets[0].Count
+	work := fmt.Sprintf("CPU to list the same few pods by label among %d and among %d: ", n, 10*n)
+	job := client.Job{Sets: sets, ReadFor: time.Duration(s.Pods) * 50 * time.Microsecond}
+	return Group{Name: "label-growth", sides: []string{hark, managerWithHark}, rounds: 1, job: job, measure: (*Runner).measureLabelGrowth, rows: []row{
+		{name: "list-label-growth", work: work + "Hark's own informer", measure: client.LabelCPU, ours: hark + grown, goal: 0.8},
+		{name: "manager-label-growth", work: work + "harkcache", measure: client.LabelCPU, peer: managerWithHark, ours: managerWithHark + grown, goal: 0.8},
+	}}
+}
+
+func (r *Runner) measureLabelGrowth(ctx context.Context, sides []string, rounds int, job client.Job) (samples, error) {
+	measured, err := r.runSidesAgainstServer(ctx, sides, rounds, job)
+	if err != nil {
+		return nil, err
+	}
+	job.Sets = slices.Clone(job.Sets)
+	job.Sets[0].Count *= 10
+	large, err := r.runSidesAgainstServer(ctx, sides, rounds, job)
+	for side, values := range large {
+		measured[side+grown] = values
+	}
+	return measured, err
+}

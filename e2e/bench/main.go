@@ -1,0 +1,84 @@
+// Command bench compares Hark with client-go. See docs/perf.md.
+//
+// Run it in the directory of its module. Each line on standard output is one row.
+// The progress goes to standard error.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"runtime"
+	"syscall"
+
+	"github.com/go-logr/logr"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/gocampus/hark/e2e/bench/internal/apiserver"
+	"github.com/gocampus/hark/e2e/bench/internal/client"
+	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/e2e/bench/internal/readme"
+	"github.com/gocampus/hark/e2e/bench/internal/report"
+	"github.com/gocampus/hark/e2e/bench/internal/rows"
+)
+
+func main() {
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		os.Exit(1)
+	}
+}
+
+// run does the job named by the first argument: the API server, one side of a
+// comparison, the figures of the READMEs, or the whole benchmark.
+func run(args []string) error {
+	log.SetLogger(logr.Discard())
+	switch {
+	case len(args) == 2 && args[0] == "serve":
+		signal.Ignore(os.Interrupt) // the measuring process ends it
+		var sets []input.Set
+		if err := json.Unmarshal([]byte(args[1]), &sets); err != nil {
+			return err
+		}
+		return apiserver.Main(os.Stdin, os.Stdout, sets)
+	case len(args) == 2 && args[0] == "readme":
+		return readme.Write(args[1])
+	case len(args) == 2 && args[0] == "side":
+		signal.Ignore(os.Interrupt)
+		return client.Main(args[1], os.Stdin, os.Stdout)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal ends it at once
+	o, err := parse(args)
+	if err != nil {
+		return err
+	}
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	r := &rows.Runner{Program: program, Profiles: o.profiles, Sides: o.sides, Log: os.Stderr}
+	lines, err := r.All(ctx, o.groups, os.Stdout)
+	if ctx.Err() != nil {
+		return context.Cause(ctx) // err follows from it
+	}
+	if o.doc == "" || len(lines) == 0 {
+		return err
+	}
+	text := fmt.Sprintf("%s, %s/%s, %d CPUs.\n\n%s", runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), report.Table(lines))
+	var failed error
+	if o.someRows {
+		failed = report.MergeFile(o.doc, lines)
+	} else {
+		failed = report.ReplaceFile(o.doc, text)
+	}
+	if failed != nil {
+		fmt.Fprintln(os.Stderr, text) // measuring again would take long
+		return errors.Join(err, failed)
+	}
+	return err
+}

@@ -1,0 +1,129 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/e2e/bench/internal/report"
+	"github.com/gocampus/hark/e2e/bench/internal/rows"
+)
+
+// TestMain also runs the test binary as the processes of the benchmark.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 2 && (os.Args[1] == "serve" || os.Args[1] == "side") {
+		if err := run(os.Args[1:]); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
+	os.Exit(m.Run())
+}
+
+func measure(t *testing.T, groups []rows.Group, want int, sides ...string) []report.Line {
+	t.Helper()
+	r := rows.Runner{Program: input.Must(os.Executable()), Log: t.Output(), Sides: sides}
+	lines, err := r.All(t.Context(), groups, t.Output())
+	if err != nil || len(lines) != want {
+		t.Fatalf("%d rows, %v; want %d", len(lines), err, want)
+	}
+	for _, l := range lines {
+		if math.IsNaN(l.Base) || math.IsNaN(l.Hark) {
+			t.Errorf("%s was not measured: %s", l.Name, l)
+		}
+	}
+	return lines
+}
+
+func TestAll_measuresEveryRow(t *testing.T) {
+	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Rounds: 1, Pods: 300}), func(g rows.Group) bool {
+		return g.NeedsRealServer() || slices.Contains([]string{"idle", "order"}, g.Name)
+	})
+	measure(t, groups, 59)
+	measure(t, groups[:1], 0, "hark+dash+http1+plain")
+}
+
+// These rows are in virtual time, so a test can judge them.
+func TestAll_reachesTheGoalsForTheOrder(t *testing.T) {
+	o, err := parse([]string{"-quick", "-rows", "^order$"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, l := range measure(t, o.groups, 12) {
+		if l.Goal.Verdict(l.Ratio) == "FAIL" {
+			t.Error(l)
+		}
+	}
+}
+
+func writeFile(t *testing.T, content string) string {
+	name := filepath.Join(t.TempDir(), "objects.json")
+	if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
+const node = `{"apiVersion":"v1","kind":"Node","metadata":{"name":"a"}}`
+
+func TestAll_measuresEachKindOfAFile(t *testing.T) {
+	o, err := parse([]string{"-quick", "-objects", writeFile(t, `{"apiVersion":"v1","kind":"List","items":[`+node+`,
+		{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"a","namespace":"n"}},
+		{"apiVersion":"example.com/v1","kind":"Policy","metadata":{"name":"a","namespace":"n"},"spec":{"x":1.5}}]}`)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	measure(t, o.groups, 3*4)
+}
+
+func TestParse_takesEverySide(t *testing.T) {
+	o, err := parse([]string{"-sides", "hark+http1,floor+http1+plain"})
+	if err != nil || !slices.Equal(o.sides, []string{"hark+http1", "floor+http1+plain"}) {
+		t.Errorf("%+v, %v", o, err)
+	}
+}
+
+func TestParse_rejectsInvalidArguments(t *testing.T) {
+	dir := t.TempDir()
+	plain, named := filepath.Join(dir, "perf"), filepath.Join(dir, "perf.md")
+	for _, name := range []string{plain, named} {
+		if err := os.WriteFile(name, []byte("no markers"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for want, args := range map[string][]string{
+		"-rows: error parsing":          {"-rows", "("},
+		"none of pods, view":            {"-rows", "nosuch"},
+		"kubectl get pods":              {"-objects", plain},
+		"is repeated":                   {"-objects", writeFile(t, `{"kind":"List","items":[`+node+","+node+"]}")},
+		`"nosuch+http1" does not match`: {"-sides", "hark,nosuch+http1"},
+		`unknown argument "quick"`:      {"quick"},
+		"no such file":                  {"-doc", filepath.Join(dir, "missing.md")},
+		report.Begin:                    {"-doc", named},
+		"-profiles: mkdir":              {"-profiles", filepath.Join(plain, "profiles")},
+	} {
+		if _, err := parse(args); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("parse(%q) = %v; want %q", args, err, want)
+		}
+	}
+	if left, err := filepath.Glob(filepath.Join(dir, "*")); err != nil || len(left) != 2 {
+		t.Errorf("parse created files: %v, %v", left, err)
+	}
+}
+
+func TestParse_makesTheDirectoryForProfiles(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "a", "b")
+	o, err := parse([]string{"-quick", "-rows", "^queue$", "-sides", "hark+http1", "-profiles", dir})
+	if err != nil || len(o.groups) != 1 || len(o.sides) != 1 {
+		t.Fatalf("parse = %+v, %v", o, err)
+	}
+	if _, err := os.Stat(dir); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,382 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/e2e/bench/internal/report"
+	"github.com/gocampus/hark/harktest"
+)
+
+// bench collects the results.
+type bench struct {
+	out           io.Writer // gets each row when it is measured
+	leaseDuration time.Duration
+
+	table          string
+	missed         []string // goals
+	runs, overlaps int      // of the probes
+	groups         int
+}
+
+func (b *bench) printf(format string, values ...any) {
+	text := fmt.Sprintf(format, values...)
+	b.table += text
+	fmt.Fprint(b.out, text)
+}
+
+func (b *bench) row(what, format string, values ...any) {
+	b.printf("| %s | %s |\n", what, fmt.Sprintf(format, values...))
+}
+
+func (b *bench) miss(format string, values ...any) {
+	b.missed = append(b.missed, fmt.Sprintf(format, values...))
+}
+
+func formatBytes(n float64) string { return report.Format(n, report.Bytes) }
+
+func formatTime(d time.Duration) string { return report.Format(d.Seconds(), report.Seconds) }
+
+// cluster is a server with pods. The server runs in this process, which does little else.
+type cluster struct {
+	*harktest.Server
+	pods    int
+	some    []metav1.ObjectMeta // the names of the first pods
+	changes int
+}
+
+// maxEvents is small, because a changed pod takes more memory in the later measurements.
+const maxEvents = 200
+
+// newCluster spreads pods evenly over the namespaces.
+func newCluster(pods int) (*cluster, error) { return newClusterWith(pods, harktest.Options{}) }
+
+func newClusterWith(pods int, o harktest.Options) (*cluster, error) {
+	o.TLS = true
+	o.RequestLimit = 1_000_000
+	server, err := harktest.New(o)
+	if err != nil {
+		return nil, err
+	}
+	c := &cluster{Server: server}
+	for pod := range input.Must(input.Set{Kind: input.Pods, Count: pods}.Objects()) {
+		pod.SetNamespace(fmt.Sprintf("team-%04d", c.pods*namespaces/pods))
+		if isProbe := c.pods*probes%pods < probes; isProbe {
+			pod.SetAnnotations(map[string]string{probeAnnotation: "true"})
+		}
+		if len(c.some) < maxEvents {
+			c.some = append(c.some, metav1.ObjectMeta{Namespace: pod.GetNamespace(), Name: pod.GetName()})
+		}
+		if err := server.Preload(pod); err != nil {
+			server.Close()
+			return nil, err
+		}
+		c.pods++
+	}
+	return c, nil
+}
+
+// withGroup starts n replicas, and calls use when they have settled.
+func (b *bench) withGroup(ctx context.Context, c *cluster, n int, j job, use func(*group) error) error {
+	b.groups++
+	j.Kubeconfig = c.Kubeconfig()
+	j.Lease = "group" + strconv.Itoa(b.groups)
+	j.LeaseDuration = b.leaseDuration
+	g := &group{job: j, pods: c.pods}
+	defer func() {
+		g.killAll()
+		runs := g.sortedRuns()
+		b.runs += len(runs)
+		b.overlaps += countOverlaps(runs)
+	}()
+	if err := g.join(ctx, n); err != nil {
+		return err
+	}
+	return use(g)
+}
+
+// cache is the size of a cache. Its heap does not count that of the same process on a server without pods.
+type cache struct{ heap, pods float64 }
+
+// largestCache returns the most heap and the most pods among the replicas.
+func largestCache(g *group, emptyHeap float64) (cache, error) {
+	states, err := g.ask(question{WithHeap: true})
+	var largest cache
+	for _, s := range states {
+		largest.heap = max(largest.heap, float64(s.Heap)-emptyHeap)
+		largest.pods = max(largest.pods, float64(s.Pods))
+	}
+	return largest, err
+}
+
+// measureEmptyHeap returns the least heap among n replicas on a server without pods.
+func (b *bench) measureEmptyHeap(ctx context.Context, n int, j job) (heap float64, err error) {
+	c, err := newCluster(0)
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	err = b.withGroup(ctx, c, n, j, func(g *group) error {
+		states, err := g.ask(question{WithHeap: true})
+		for i, s := range states {
+			if i == 0 || float64(s.Heap) < heap {
+				heap = float64(s.Heap)
+			}
+		}
+		return err
+	})
+	return heap, err
+}
+
+// measureMemory compares groups of some sizes with one process.
+func (b *bench) measureMemory(ctx context.Context, pods int, sizes ...int) error {
+	c, err := newCluster(pods)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	whole, err := b.measureOneProcess(ctx, c)
+	if err != nil {
+		return err
+	}
+	for _, n := range sizes {
+		if err := b.measureShares(ctx, c, n, whole); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measureOneProcess returns the whole cache. It also measures the costs of a list and of an event.
+func (b *bench) measureOneProcess(ctx context.Context, c *cluster) (whole cache, err error) {
+	j := job{Shards: 1, Divide: true}
+	emptyHeap, err := b.measureEmptyHeap(ctx, 1, j)
+	if err != nil {
+		return cache{}, err
+	}
+	c.ForgetRequests()
+	serverCPU := usedCPU()
+	err = b.withGroup(ctx, c, 1, j, func(g *group) error {
+		serverCPU = usedCPU() - serverCPU
+		listed, err := g.ask(question{})
+		if err != nil {
+			return err
+		}
+		whole, err = largestCache(g, emptyHeap)
+		if err != nil {
+			return err
+		}
+		b.row(fmt.Sprintf("one process, %d pods", c.pods), "%s of heap, above %s when empty", formatBytes(whole.heap), formatBytes(emptyHeap))
+		lists := countLists(c.Requests()).full["pods"]
+		if lists != 1 {
+			return fmt.Errorf("one process has started with %d lists, so the cost of one is unknown", lists)
+		}
+		b.row("a list, not compressed", "%s; CPU: %s in the server, %s in the process with all reconciles",
+			formatBytes(float64(listed[0].Received)), formatTime(serverCPU), formatTime(listed[0].CPU))
+		eventBytes, err := measureEvent(ctx, c, g)
+		b.row("an event", "%s", formatBytes(eventBytes))
+		return err
+	})
+	return whole, err
+}
+
+// changeSome changes each pod of some once.
+func (c *cluster) changeSome(ctx context.Context) error {
+	for _, name := range c.some {
+		c.changes++
+		pod := &corev1.Pod{ObjectMeta: name}
+		if err := c.ChangeStatus(ctx, pod, func() { input.Change(pod, c.changes) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measureTraffic changes pods on a server with sharded watches, and counts the events that some replicas receive.
+func (b *bench) measureTraffic(ctx context.Context, pods int) error {
+	const size = 4
+	c, err := newClusterWith(pods, harktest.Options{ShardSelectors: true})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return b.withGroup(ctx, c, size, job{Shards: size * shardsPerReplica, Divide: true}, func(g *group) error {
+		var events uint64
+		for _, pause := range []time.Duration{65 * time.Second, 2 * time.Second} { // the first round ends wasteful watches
+			time.Sleep(pause)
+			before, err := g.ask(question{})
+			if err != nil {
+				return err
+			}
+			if err := c.changeSome(ctx); err != nil {
+				return err
+			}
+			time.Sleep(2 * time.Second)
+			after, err := g.ask(question{})
+			if err != nil {
+				return err
+			}
+			events = 0
+			for i := range after {
+				events += after[i].Events - before[i].Events
+			}
+		}
+		receivers := float64(events) / float64(len(c.some))
+		if receivers < 1 || receivers > maxShare {
+			b.miss("with sharded watches, %.2f replicas receive a change; want one", receivers)
+		}
+		b.row(fmt.Sprintf("of %d replicas, those that receive a change on a server with sharded watches", size), "%.2f", receivers)
+		return nil
+	})
+}
+
+// measureEvent changes pods, and returns the bytes that the only replica receives for each.
+func measureEvent(ctx context.Context, c *cluster, g *group) (bytes float64, err error) {
+	before, err := g.ask(question{})
+	if err != nil {
+		return 0, err
+	}
+	if err := c.changeSome(ctx); err != nil {
+		return 0, err
+	}
+	err = g.await(ctx, "the events", func(now []state) bool {
+		bytes = float64(now[0].Received-before[0].Received) / float64(len(c.some))
+		return now[0].Events-before[0].Events >= uint64(len(c.some))
+	})
+	return bytes, err
+}
+
+// measureShares measures n replicas, then those that are left after a kill, and then n again.
+func (b *bench) measureShares(ctx context.Context, c *cluster, n int, whole cache) error {
+	j := job{Shards: n * shardsPerReplica, Divide: true}
+	emptyHeap, err := b.measureEmptyHeap(ctx, n, j)
+	if err != nil {
+		return err
+	}
+	return b.withGroup(ctx, c, n, j, func(g *group) error {
+		var heaps, pods []string
+		measure := func(when string) error {
+			largest, err := largestCache(g, emptyHeap)
+			share := b.checkShare(fmt.Sprintf("%d replicas %s", n, when), len(g.processes), largest, whole)
+			heaps = append(heaps, fmt.Sprintf("%.2f", share.heap))
+			pods = append(pods, fmt.Sprintf("%.2f", share.pods))
+			return err
+		}
+		if err := measure("at the start"); err != nil {
+			return err
+		}
+		afterKill, err := g.leave(ctx, syscall.SIGKILL)
+		if err != nil {
+			return err
+		}
+		if err := measure("after a kill"); err != nil {
+			return err
+		}
+		if err := g.join(ctx, 1); err != nil {
+			return err
+		}
+		if err := measure("after a join"); err != nil {
+			return err
+		}
+		b.row(fmt.Sprintf("the largest of %d replicas with %d shards", n, j.Shards), "heap %s; pods %s", strings.Join(heaps, ", "), strings.Join(pods, ", "))
+		if n > 2 { // the lists of more replicas would share the cores of one machine
+			return nil
+		}
+		afterStop, err := g.leave(ctx, syscall.SIGTERM)
+		b.row("longest pause of a key, with 2 replicas", "%s after a clean stop; %s after a kill, with Leases of %v",
+			formatTime(afterStop), formatTime(afterKill), b.leaseDuration)
+		return err
+	})
+}
+
+// checkShare returns the largest cache of n replicas in Nths of the whole, and notes a missed goal.
+func (b *bench) checkShare(what string, n int, largest, whole cache) cache {
+	share := cache{heap: largest.heap / whole.heap * float64(n), pods: largest.pods / whole.pods * float64(n)}
+	if max(share.heap, share.pods) > maxShare {
+		b.miss("%s: one has %.2f/N of the heap and %.2f/N of the pods, want at most %v/N", what, share.heap, share.pods, maxShare)
+	}
+	return share
+}
+
+// measureRollouts counts the lists of a rollout for each number of shards, with and without DivideCache.
+func (b *bench) measureRollouts(ctx context.Context, pods int, shards ...int) error {
+	c, err := newCluster(pods)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for _, divide := range []bool{true, false} {
+		mode := "without `DivideCache`"
+		if divide {
+			mode = "with `DivideCache`"
+		}
+		var results []string
+		for _, n := range shards {
+			lists, err := b.rollOut(ctx, c, job{Shards: n, Divide: divide})
+			if err != nil {
+				return err
+			}
+			full, empty := most(lists.full), most(lists.empty)
+			if full > maxLists {
+				b.miss("a rollout with %d shards %s has made %d lists of a kind, want at most %d", n, mode, full, maxLists)
+			}
+			results = append(results, fmt.Sprintf("%d: %d (%d)", n, full, empty))
+		}
+		b.row("lists of a rollout "+mode+", by shards", "%s", strings.Join(results, "; "))
+	}
+	return nil
+}
+
+// rollOut replaces three replicas as a Deployment does: it starts one, and then stops one. The group settles after
+// each step, so no two steps share a list.
+func (b *bench) rollOut(ctx context.Context, c *cluster, j job) (lists listCounts, err error) {
+	const size = 3
+	err = b.withGroup(ctx, c, size, j, func(g *group) error {
+		c.ForgetRequests()
+		for range size {
+			if err := g.join(ctx, 1); err != nil {
+				return err
+			}
+			if _, err := g.leave(ctx, syscall.SIGTERM); err != nil {
+				return err
+			}
+		}
+		lists = countLists(c.Requests())
+		return nil
+	})
+	return lists, err
+}
+
+// listCounts has the lists and streaming lists of each resource. An empty one has a field selector that matches nothing.
+type listCounts struct{ full, empty map[string]int }
+
+func countLists(requests []harktest.Request) listCounts {
+	counts := listCounts{full: map[string]int{}, empty: map[string]int{}}
+	for _, r := range requests {
+		isFirstPage := r.Verb == "list" && r.Query.Get("continue") == ""
+		isList := isFirstPage || r.Query.Get("sendInitialEvents") == "true"
+		switch {
+		case !isList, r.Resource == "leases":
+		case r.Query.Get("fieldSelector") != "":
+			counts.empty[r.Resource]++
+		default:
+			counts.full[r.Resource]++
+		}
+	}
+	return counts
+}
+
+func most(counts map[string]int) int {
+	return slices.Max(append(slices.Collect(maps.Values(counts)), 0))
+}

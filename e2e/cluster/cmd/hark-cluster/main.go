@@ -1,0 +1,61 @@
+// Command hark-cluster builds and runs a real control plane on this machine. See package cluster.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/gocampus/hark/e2e/cluster"
+	"github.com/gocampus/hark/internal/program/console"
+)
+
+var errUsage = errors.New(`usage:
+  hark-cluster build   build etcd and kube-apiserver, and print their directory
+  hark-cluster path    print the directory
+  hark-cluster up [--nodes N] [-- --FLAG=VALUE...]
+                       run a control plane until Ctrl+C; the flags are kube-apiserver's`)
+
+func main() {
+	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	if err := run(ctx, os.Args[1:], os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, args []string, out io.Writer) error {
+	dir, err := "", errUsage
+	switch {
+	case len(args) > 0 && args[0] == "up":
+		return runCluster(ctx, args[1:], out)
+	case len(args) != 1:
+	case args[0] == "build":
+		dir, err = cluster.Build(ctx, cluster.BuildOptions{})
+	case args[0] == "path":
+		dir, err = cluster.BuildOptions{}.BinDir()
+	}
+	if err == nil {
+		_, err = fmt.Fprintln(out, dir)
+	}
+	return err
+}
+
+func runCluster(ctx context.Context, args []string, out io.Writer) error {
+	flags := flag.NewFlagSet("up", flag.ExitOnError)
+	nodes := flags.Int("nodes", 1, "kwok nodes; with 0, only etcd and kube-apiserver run")
+	_ = flags.Parse(args) // exits after an error
+	c, err := cluster.New(ctx, cluster.Options{Nodes: *nodes, APIServerArgs: flags.Args()})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "export KUBECONFIG=%s\n", console.Quote(c.KubeconfigPath()))
+	fmt.Fprintf(os.Stderr, "The control plane is ready. Its log is %s. Ctrl+C ends it.\n", c.LogPath())
+	<-ctx.Done()
+	return c.Close()
+}

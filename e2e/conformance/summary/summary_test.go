@@ -1,0 +1,28 @@
+package summary_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/go-logr/logr"
+	"k8s.io/client-go/rest"
+	ctrl "sigs.k8s.io/controller-runtime"
+	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
+
+	"github.com/gocampus/hark/e2e/conformance/summary"
+	"github.com/gocampus/hark/examples/summary/summarytest"
+)
+
+func TestSummary(t *testing.T) {
+	ctrl.SetLogger(logr.Discard())
+	summarytest.Test(t, func(ctx context.Context, cfg *rest.Config) error {
+		manager, err := ctrl.NewManager(cfg, ctrl.Options{Metrics: metricsserver.Options{BindAddress: "0"}})
+		if err != nil {
+			return err
+		}
+		if err := (&summary.Reconciler{Client: manager.GetClient()}).SetupWithManager(manager); err != nil {
+			return err
+		}
+		return manager.Start(ctx)
+	})
+}

@@ -1,0 +1,54 @@
+// Package connection has what the packages kube and listwatch share: the connection of a
+// kube.Client, and the translation of failed requests into a *watch.Error.
+package connection
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/flowcontrol"
+
+	"github.com/gocampus/hark/internal/informer/restore"
+	"github.com/gocampus/hark/internal/informer/writes"
+)
+
+// Connection leads to one API server as one user. Its fields do not change.
+type Connection struct {
+	Config *rest.Config
+	HTTP   *http.Client
+	// Base is the address of the server. Its path ends without a slash.
+	Base *url.URL
+	// Limiter limits the rate of lists.
+	Limiter flowcontrol.RateLimiter
+	// ResponseTimeout limits the time until a response begins.
+	ResponseTimeout time.Duration
+	Discovery       Discovery
+	// Writes gets the writes of HTTP, and of all clients that are made from Config.
+	Writes *writes.Hub
+	// Restores is shared by the informers of the connection.
+	Restores *restore.Notifier
+}
+
+// Discovery explains why a server does not find a resource.
+type Discovery interface {
+	// FindOtherVersion returns the kind of a resource in another version, if the server has one.
+	FindOtherVersion(context.Context, schema.GroupVersionResource) (schema.GroupVersionKind, bool)
+	// IsGone reports whether a recent discovery shows that the server has a kind in no version.
+	IsGone(context.Context, schema.GroupVersionResource, schema.GroupVersionKind) bool
+}
+
+// Owner is embedded by kube.Client. It lets other packages of this module reach the Connection,
+// and adds no method that users can call.
+type Owner struct{ connection *Connection }
+
+// Own returns the Owner of a connection.
+func Own(c *Connection) Owner { return Owner{c} }
+
+func (o Owner) owned() *Connection { return o.connection }
+
+// Of returns the Connection of a type that embeds Owner.
+func Of(owner interface{ owned() *Connection }) *Connection { return owner.owned() }

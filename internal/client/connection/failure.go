@@ -1,0 +1,238 @@
+package connection
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// Request names a request in errors: "list", "pods in all namespaces".
+type Request struct{ Verb, What string }
+
+func (r Request) String() string { return r.Verb + " " + r.What }
+
+// errorResponse is a response with an error, or the ERROR event of a watch.
+type errorResponse struct {
+	status     metav1.Status // it has only a Code if the body is not a Status
+	retryAfter time.Duration
+	text       string // an excerpt of a body that is not a Status
+}
+
+// parseStatus reads a metav1.Status, in JSON or protobuf. Any other body gives an excerpt.
+func parseStatus(body []byte) (status metav1.Status, text string) {
+	object, _, _ := scheme.Codecs.UniversalDeserializer().Decode(body, &schema.GroupVersionKind{Version: "v1"}, nil)
+	if status, ok := object.(*metav1.Status); ok {
+		return *status, ""
+	}
+	return status, excerpt(body)
+}
+
+// refusalError returns the error for a refusal.
+func (r Request) refusalError(a errorResponse) *watch.Error {
+	if a.retryAfter == 0 && a.status.Details != nil {
+		a.retryAfter = time.Duration(max(0, a.status.Details.RetryAfterSeconds)) * time.Second
+	}
+	kind := classifyStatus(a.status)
+	return &watch.Error{Type: kind, Code: int(a.status.Code), Message: r.errorMessage(kind, a), RetryAfter: a.retryAfter}
+}
+
+// plainNotFound is an API server's response for an unknown path, such as that of a kind whose
+// definition was deleted.
+const plainNotFound = `"404 page not found"`
+
+// errorMessage returns the message for a refusal. It does not repeat the request if the server's
+// message names it.
+func (r Request) errorMessage(kind watch.ErrorType, a errorResponse) string {
+	message := a.status.Message
+	switch {
+	case kind == watch.ErrorNotFound && (a.text == "" || a.text == plainNotFound) && message == "":
+		message = "the server could not find the requested resource"
+	case message == "":
+		message = "the server answered " + httpStatusText(int(a.status.Code))
+		if a.text != "" {
+			message += ": " + a.text
+		}
+	case kind == watch.ErrorForbidden && strings.Contains(message, "cannot "+r.Verb+" "):
+		return message
+	}
+	return r.String() + ": " + message
+}
+
+func httpStatusText(code int) string {
+	if code == 0 {
+		return "with an error and no reason"
+	}
+	return strings.TrimSpace(strconv.Itoa(code) + " " + http.StatusText(code))
+}
+
+// classifyStatus returns the error type of a Status. It looks at the reason first, because a code can have
+// several: 504 means a too large version or a timeout.
+func classifyStatus(status metav1.Status) watch.ErrorType {
+	err := &apierrors.StatusError{ErrStatus: status}
+	switch {
+	case isTooLargeVersion(err):
+		return watch.ErrorTooLargeVersion
+	case apierrors.IsResourceExpired(err), apierrors.IsGone(err):
+		return watch.ErrorExpired
+	case apierrors.IsTooManyRequests(err):
+		return watch.ErrorTooManyRequests
+	case apierrors.IsUnauthorized(err):
+		return watch.ErrorUnauthorized
+	case apierrors.IsForbidden(err):
+		return watch.ErrorForbidden
+	case apierrors.IsNotFound(err):
+		return watch.ErrorNotFound
+	case apierrors.IsBadRequest(err), apierrors.IsInvalid(err), apierrors.IsMethodNotSupported(err),
+		apierrors.IsNotAcceptable(err), apierrors.IsUnsupportedMediaType(err):
+		return watch.ErrorInvalid
+	}
+	return watch.ErrorUnavailable
+}
+
+// isTooLargeVersion reports whether the server has not reached the requested version. Servers
+// before Kubernetes 1.19 say so only in a message.
+func isTooLargeVersion(err *apierrors.StatusError) bool {
+	const words = "Too large resource version"
+	details := err.ErrStatus.Details
+	return details != nil && slices.ContainsFunc(details.Causes, func(c metav1.StatusCause) bool { return c.Message == words }) ||
+		apierrors.HasStatusCause(err, metav1.CauseTypeResourceVersionTooLarge) ||
+		(apierrors.IsTimeout(err) || err.ErrStatus.Code == http.StatusGatewayTimeout) &&
+			strings.Contains(err.ErrStatus.Message, words)
+}
+
+// maxRetryAfterHeader keeps a large number from overflowing a Duration.
+const maxRetryAfterHeader = 24 * time.Hour
+
+// parseRetryAfter reads a Retry-After header: seconds or an HTTP date (RFC 9110).
+func parseRetryAfter(header string, now time.Time) time.Duration {
+	header = strings.TrimSpace(header)
+	if seconds, err := strconv.ParseUint(header, 10, 63); err == nil || errors.Is(err, strconv.ErrRange) {
+		return time.Duration(min(seconds, uint64(maxRetryAfterHeader/time.Second))) * time.Second
+	}
+	if date, err := http.ParseTime(header); err == nil {
+		return min(max(0, date.Sub(now)), maxRetryAfterHeader)
+	}
+	return 0
+}
+
+// TransportError returns the error for a request without a response.
+func (r Request) TransportError(err error) *watch.Error {
+	var host string
+	if urlError, ok := errors.AsType[*url.Error](err); ok {
+		if u, parseErr := url.Parse(urlError.URL); parseErr == nil {
+			host = u.Host
+		}
+		err = urlError.Err // without the URL and its parameters
+	}
+	text := err.Error()
+	if proxy, ok := errors.AsType[*net.OpError](err); ok && proxy.Op == "proxyconnect" { // net/http's word
+		text = "no connection to the proxy: " + proxy.Err.Error()
+	} else if errors.Is(err, syscall.ECONNREFUSED) && host != "" {
+		text = "the connection to the server " + host + " was refused"
+	}
+	return &watch.Error{Type: watch.ErrorUnavailable, Message: r.String() + ": " + text, Err: err}
+}
+
+// ErrNoAnswer is the cause of a request's end after the response timeout: a net.Error with
+// a Timeout.
+var ErrNoAnswer = fmt.Errorf("no answer in time: %w", os.ErrDeadlineExceeded)
+
+func (r Request) TimeoutError(after time.Duration) *watch.Error {
+	return &watch.Error{
+		Type:    watch.ErrorUnavailable,
+		Message: fmt.Sprintf("%s: no answer within %s", r, after),
+		Err:     ErrNoAnswer,
+	}
+}
+
+// ReadError returns the error for a body that cannot be read. A wire.Error with a cause means
+// that the connection broke: unavailable. Without a cause the content is wrong: malformed.
+func (r Request) ReadError(err error) *watch.Error {
+	wireError, ok := errors.AsType[*wire.Error](err)
+	switch {
+	case ok && wireError.Object:
+		return &watch.Error{Type: watch.ErrorBadObject, Message: r.String() + ": " + err.Error(), Err: err}
+	case ok && wireError.Err == nil:
+		return &watch.Error{Type: watch.ErrorMalformed, Message: r.String() + ": " + err.Error(), Err: err}
+	}
+	return &watch.Error{Type: watch.ErrorUnavailable, Message: r.String() + ": the connection was lost: " + err.Error(), Err: err}
+}
+
+// ResponseError reads a response with the code of a failure, and returns its error.
+func (r Request) ResponseError(response *http.Response) *watch.Error {
+	return r.refusalError(readErrorResponse(response))
+}
+
+// EventError returns the error for the object of an ERROR event.
+func (r Request) EventError(object []byte) *watch.Error {
+	status, text := parseStatus(object)
+	return r.refusalError(errorResponse{status: status, text: text})
+}
+
+// StatusError returns the error for a Status that client-go has read.
+func (r Request) StatusError(status metav1.Status) *watch.Error {
+	return r.refusalError(errorResponse{status: status})
+}
+
+const (
+	// maxStatusBody is how many bytes are read of a refusal.
+	maxStatusBody = 64 << 10
+	// maxSample is how many bytes are read of a response that is not an API object.
+	maxSample = 4 << 10
+)
+
+// readErrorResponse reads a response with the code of a failure.
+func readErrorResponse(response *http.Response) errorResponse {
+	a := errorResponse{retryAfter: parseRetryAfter(response.Header.Get("Retry-After"), time.Now())}
+	raw, _ := io.ReadAll(io.LimitReader(response.Body, maxStatusBody)) // the code is enough
+	if _, err := wire.EncodingOf(response.Header.Get("Content-Type")); err == nil {
+		a.status, a.text = parseStatus(raw)
+	} else {
+		a.text = excerpt(raw)
+	}
+	a.status.Code = int32(response.StatusCode)
+	if location := response.Header.Get("Location"); location != "" && response.StatusCode/100 == 3 {
+		a.text = "a redirect that is not followed, to " + RedactURL(location)
+	}
+	return a
+}
+
+// RedactURL removes the parts of an address that may contain a token.
+func RedactURL(location string) string {
+	u, err := url.Parse(location)
+	if err != nil {
+		return "an unreadable address"
+	}
+	u.RawQuery = ""
+	u.Fragment = ""
+	u.User = nil
+	return u.String()
+}
+
+// NotAPIServerError returns the error for a response that is not from an API server, such as the
+// login page of a proxy.
+func (r Request) NotAPIServerError(contentType string, err error, from io.Reader) *watch.Error {
+	raw, _ := io.ReadAll(io.LimitReader(from, maxSample)) // for an excerpt
+	text := r.String() + ": the answer is " + contentType + " and not an API object"
+	if sample := excerpt(raw); sample != "" {
+		text += ": " + sample
+	}
+	return &watch.Error{Type: watch.ErrorMalformed, Code: http.StatusOK, Message: text, Err: err}
+}

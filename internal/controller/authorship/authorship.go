@@ -1,0 +1,229 @@
+// Package authorship knows which events a key's own reconciles may have caused. It is a layer above the controller.
+//
+// The context of a reconcile carries a writes.Recorder. So each response tells the key, the object and the version
+// of a write. An event with that version is the key's own if the write is certain to have changed the object. The server
+// also answers a write that changes nothing with the newest version, which another writer has made. So for a patch the
+// event is only perhaps the key's own, which never does more than delay a reconcile: see workqueue.Author.
+//
+// The package reads no patch, compares no objects and sends no request.
+package authorship
+
+import (
+	"context"
+	"hash/maphash"
+	"slices"
+	"sync"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/controller/expiring"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/writes"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// maxUndecided bounds the events of a key that wait for a response. Further ones count as those of others.
+const maxUndecided = 1024
+
+// Tracker has the recent writes of all reconciles. It is safe for concurrent use.
+type Tracker struct {
+	decided func(controller.Key, observe.Cause, workqueue.Author)
+	seed    maphash.Seed
+	// expected has the hash of each change that a write has made or may have. An event that comes after its entry has
+	// expired counts as another writer's, and so wakes the key once.
+	expected expiring.Map[uint64, workqueue.Author]
+
+	mu sync.Mutex
+	// writing has the running reconciles that wait for a response.
+	writing map[controller.Key]*reconcile
+}
+
+// change identifies an event that a write of a key causes.
+type change struct {
+	writer   controller.Key
+	resource schema.GroupResource
+	object   watch.Key
+	// A change has either a version, or a step of a deletion, whose response has none. uid is "" if that lacks it too.
+	version uint64
+	step    deletionStep
+	uid     string
+}
+
+type deletionStep uint8
+
+const (
+	// begin is the event by which an object becomes terminating, or is removed without that.
+	begin deletionStep = iota + 1
+	// removal is the event by which an object is removed in any state.
+	removal
+)
+
+// reconcile implements writes.Recorder for one reconcile. Tracker.mu guards it.
+type reconcile struct {
+	tracker *Tracker
+	key     controller.Key
+	// hasEnded is set when Reconcile has returned. Later writes with its context are not its own.
+	hasEnded bool
+	// sending has the requests without a response.
+	sending []*writes.Request
+	// undecided has the events that one of these requests may have caused. An event can overtake the response.
+	undecided []observe.Cause
+}
+
+// New returns a tracker. It calls decided, without a lock, for each change that AuthorOf has left open. It does
+// so before the key's reconcile ends.
+func New(decided func(controller.Key, observe.Cause, workqueue.Author)) *Tracker {
+	return &Tracker{decided: decided, seed: maphash.MakeSeed(), writing: map[controller.Key]*reconcile{}}
+}
+
+// Wrap returns a function that calls next, and records the writes that are made with its context.
+func (t *Tracker) Wrap(next controller.Func) controller.Func {
+	return func(ctx context.Context, call *controller.Reconcile) (workqueue.Result, error) {
+		r := &reconcile{tracker: t, key: call.Key}
+		defer r.removeRequests(func() { // also after a panic
+			r.hasEnded = true
+			r.sending = nil
+		})
+		return next(writes.WithRecorder(ctx, r), call)
+	}
+}
+
+// Begin implements writes.Recorder.
+func (r *reconcile) Begin(request *writes.Request) (end func(*writes.Write)) {
+	t := r.tracker
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r.hasEnded {
+		return func(*writes.Write) {}
+	}
+	r.sending = append(r.sending, request)
+	t.writing[r.key] = r
+	return func(w *writes.Write) {
+		if w != nil {
+			t.expect(r.key, w)
+		}
+		r.removeRequests(func() {
+			r.sending = slices.DeleteFunc(r.sending, func(other *writes.Request) bool { return other == request })
+		})
+	}
+}
+
+// removeRequests calls remove under the lock, and then decides the events that have waited for these requests.
+func (r *reconcile) removeRequests(remove func()) {
+	t := r.tracker
+	t.mu.Lock()
+	remove()
+	if len(r.sending) == 0 && t.writing[r.key] == r {
+		delete(t.writing, r.key)
+	}
+	undecided := r.undecided
+	r.undecided = nil
+	t.mu.Unlock()
+
+	for _, cause := range undecided {
+		if author, isDecided := t.AuthorOf(r.key, cause); isDecided {
+			t.decided(r.key, cause, author)
+		}
+	}
+}
+
+// expect records the changes that a write of a key has made.
+func (t *Tracker) expect(writer controller.Key, w *writes.Write) {
+	written := change{writer: writer, resource: w.Resource.GroupResource(), object: w.Key}
+	switch {
+	case w.Effect == writes.Lost:
+	case w.Effect == writes.Removed:
+		t.set(written.atStep(begin, w.UID), workqueue.Self) // if another writer has begun it, that is over too
+		t.set(written.atStep(removal, w.UID), workqueue.Self)
+	case w.Deletes():
+		t.set(written.atStep(begin, w.UID), workqueue.PerhapsSelf)
+		for _, item := range w.Items {
+			written.object = item.Key()
+			t.set(written.atStep(begin, item.UID()), workqueue.PerhapsSelf)
+		}
+	case w.IsChange:
+		t.set(written.atVersion(w.Version), workqueue.Self)
+	case w.Version != 0 && !w.IsNoOp:
+		t.set(written.atVersion(w.Version), workqueue.PerhapsSelf)
+	}
+}
+
+func (c change) atVersion(version uint64) change {
+	c.version = version
+	return c
+}
+
+func (c change) atStep(step deletionStep, uid string) change {
+	c.step = step
+	c.uid = uid
+	return c
+}
+
+func (t *Tracker) set(c change, author workqueue.Author) {
+	t.expected.Set(maphash.Comparable(t.seed, c), author)
+}
+
+func (t *Tracker) get(c change) workqueue.Author {
+	author, _ := t.expected.Get(maphash.Comparable(t.seed, c))
+	return author
+}
+
+// AuthorOf returns who has made a change that concerns a key. If that depends on a response that has not come yet,
+// isDecided is false, and the tracker passes the change on later: see New.
+func (t *Tracker) AuthorOf(k controller.Key, cause observe.Cause) (author workqueue.Author, isDecided bool) {
+	if cause.Reason != observe.ReasonWatch || cause.Merged > 0 { // such an event may also stand for changes of others
+		return workqueue.Other, true
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if author := t.lookUp(k, &cause); author != workqueue.Other {
+		return author, true
+	}
+	r := t.writing[k]
+	if r == nil || len(r.undecided) == maxUndecided {
+		return workqueue.Other, true
+	}
+	if !slices.ContainsFunc(r.sending, func(request *writes.Request) bool { return mayCause(request, &cause) }) {
+		return workqueue.Other, true
+	}
+	r.undecided = append(r.undecided, cause)
+	return workqueue.Other, false
+}
+
+// lookUp returns the author that expect has recorded for an event, or Other.
+func (t *Tracker) lookUp(k controller.Key, cause *observe.Cause) workqueue.Author {
+	object := cause.New
+	if object == nil {
+		object = cause.Old
+	}
+	if object == nil {
+		return workqueue.Other
+	}
+	seen := change{writer: k, resource: cause.Kind.GVR.GroupResource(), object: cause.Key}
+	author := t.get(seen.atVersion((*wire.Object)(object).Version().Number()))
+	isRemoval := cause.New == nil
+	if isRemoval {
+		author = max(author, t.get(seen.atStep(removal, object.UID())))
+	}
+	becomesTerminating := !isRemoval && cause.Old != nil && !cause.Old.Deleting() && object.Deleting()
+	goesAtOnce := isRemoval && !object.Deleting() // the end of a terminating object is the work of others
+	if !becomesTerminating && !goesAtOnce {
+		return author
+	}
+	deleter := max(t.get(seen.atStep(begin, object.UID())), t.get(seen.atStep(begin, "")))
+	if deleter != workqueue.Other && writes.IsBeingRemoved(object) { // the server removes a Pod in two steps
+		t.set(seen.atStep(removal, object.UID()), deleter)
+	}
+	return max(author, deleter)
+}
+
+// mayCause reports whether a request may write the object of an event.
+func mayCause(r *writes.Request, cause *observe.Cause) bool {
+	if r.Resource.GroupResource() != cause.Kind.GVR.GroupResource() || r.Key.Namespace != cause.Key.Namespace {
+		return false
+	}
+	return r.Key.Name == "" || r.Key.Name == cause.Key.Name
+}

@@ -1,0 +1,70 @@
+package finalizer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// ValidateName returns an error for a name that no server accepts, or that belongs to the garbage collector.
+// Some built-in kinds also need a name with a slash. Their server says so for each object.
+func ValidateName(name string) error {
+	if wrong := validation.IsQualifiedName(name); len(wrong) > 0 {
+		return fmt.Errorf("the finalizer needs a name such as example.com/cleanup, not %q: %s", name, strings.Join(wrong, "; "))
+	}
+	if name == metav1.FinalizerOrphanDependents || name == metav1.FinalizerDeleteDependents {
+		return fmt.Errorf("the finalizer %q belongs to the garbage collector: take a name such as example.com/cleanup", name)
+	}
+	return nil
+}
+
+func finalizersOf(o *watch.Object) ([]string, error) {
+	metadata, err := kube.As[metav1.PartialObjectMetadata](o)
+	if err != nil {
+		return nil, err
+	}
+	return metadata.Finalizers, nil
+}
+
+func (f *Finalizer) isOwnName(name string) bool {
+	return name == f.options.Name || slices.Contains(f.options.Former, name)
+}
+
+// Holds reports whether an object has the finalizer, under its name or a former one.
+func (f *Finalizer) Holds(o *watch.Object) bool {
+	names, _ := finalizersOf(o) // patch reports the error
+	return slices.ContainsFunc(names, f.isOwnName)
+}
+
+// IsCurrent reports whether an object has the finalizer under its name, and under no former one.
+func (f *Finalizer) IsCurrent(o *watch.Object) bool {
+	names, _ := finalizersOf(o) // patch reports the error
+	own := slices.DeleteFunc(names, func(name string) bool { return !f.isOwnName(name) })
+	return slices.Equal(own, []string{f.options.Name})
+}
+
+func (f *Finalizer) withoutNames(names []string) []string {
+	return slices.DeleteFunc(names, f.isOwnName)
+}
+
+func (f *Finalizer) withName(names []string) []string {
+	return append(f.withoutNames(names), f.options.Name)
+}
+
+// Needs reports whether an event of a primary source must make its key dirty, whatever a filter says.
+func (f *Finalizer) Needs(e informer.Event) bool {
+	switch {
+	case e.Old == nil, e.New == nil:
+		return true
+	case e.New.Deleting():
+		return !e.Old.Deleting() || f.Holds(e.Old) != f.Holds(e.New)
+	}
+	return !f.IsCurrent(e.Old) || !f.IsCurrent(e.New)
+}

@@ -1,0 +1,214 @@
+package finalizer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// source is a primary source of the controller.
+type source struct {
+	selection *listwatch.Source
+	writer    dynamic.Interface
+	// whole has the metadata of all objects, selected or not. It is nil if the selection has them all.
+	whole *informer.Informer
+}
+
+// Watch returns a running informer with other options for the kind of a primary source.
+type Watch func(kube.SourceOptions) (*listwatch.Source, *informer.Informer)
+
+// AddSource must be called for each primary source of the controller. An object keeps its finalizer when it
+// leaves the selectors. So under selectors AddSource also watches the metadata of the whole kind.
+func (f *Finalizer) AddSource(selection *listwatch.Source, watchKind Watch) error {
+	client := selection.Client()
+	config := client.Config()
+	config.QPS = -1 // the workers limit the requests
+	config.RateLimiter = nil
+	writer, err := dynamic.NewForConfigAndClient(config, client.HTTP())
+	if err != nil {
+		return err
+	}
+	s := &source{selection: selection, writer: writer}
+	if selection.SelectsByContent() {
+		whole, informer := watchKind(wholeKind(selection.Options()))
+		s.whole = informer
+		f.core.AddSource(&controller.Source{Informer: informer, Selection: whole, Map: f.mapUnselected})
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.sources = append(f.sources, s)
+	return nil
+}
+
+// wholeKind returns options for the metadata of all objects that may ever have been selected.
+func wholeKind(selected kube.SourceOptions) kube.SourceOptions {
+	whole := kube.SourceOptions{Namespace: selected.Namespace, MetadataOnly: true, DropManagedFields: true, AnyVersion: selected.AnyVersion}
+	whole.AllowStale = selected.AllowStale
+	if selector, err := fields.ParseSelector(selected.FieldSelector); err == nil {
+		if name, named := selector.RequiresExactMatch("metadata.name"); named { // a Role may allow only this name
+			whole.FieldSelector = selectName(name)
+		}
+	}
+	return whole
+}
+
+func selectName(name string) string {
+	return fields.OneTermEqualSelector("metadata.name", name).String()
+}
+
+// sourceOf returns the source of a key that the controller covers.
+func (f *Finalizer) sourceOf(k controller.Key) *source {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	at := slices.IndexFunc(f.sources, func(s *source) bool {
+		return s.selection.Kind().String() == k.Resource && s.selection.Covers(k.Key)
+	})
+	return f.sources[at]
+}
+
+// mapUnselected returns the key of an unselected object that is being deleted, or is gone.
+func (f *Finalizer) mapUnselected(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
+	k := controller.Key{Resource: kind.String(), Key: e.Key}
+	if e.Cause == watch.CauseScope { // the keys of a new part come as initial events
+		return nil, nil
+	}
+	object := e.Object()
+	if object != nil && isSameObject(object, f.core.Object(k)) {
+		return nil, nil // the primary source gets an event too
+	}
+	rec, known := f.recordOf(k)
+	if e.New != nil && !e.New.Deleting() {
+		if known && f.isReleased(k, rec, e) {
+			f.dropRecord(k) // it is neither selected nor held, so it is no longer the controller's object
+			if f.options.OnReleased != nil {
+				f.options.OnReleased(k)
+			}
+		}
+		return nil, nil
+	}
+	concerned := known || object != nil && f.Holds(object)
+	wakes := f.Needs(e) || f.core.IsParked(k) // the change may repair what has parked the clean-up
+	if !concerned || !wakes {
+		return nil, nil
+	}
+	return []controller.Key{k}, nil
+}
+
+// isReleased reports whether an update takes the finalizer from the object of a record while that is unselected.
+// The primary source may be ahead of the event. So its lack of the object does not show that.
+func (f *Finalizer) isReleased(k controller.Key, rec record, e informer.Event) bool {
+	if e.Old == nil || !isSameObject(rec.object, e.New) {
+		return false
+	}
+	isOutdated := (*wire.Object)(e.New).Version().Older((*wire.Object)(rec.object).Version())
+	selected, _ := f.sourceOf(k).selection.Selects(e.New)
+	if isOutdated || selected {
+		return false
+	}
+	return f.Holds(e.Old) && !f.Holds(e.New)
+}
+
+// unselectedObject returns the metadata of an object that the selection lacks, or nil.
+func (s *source) unselectedObject(k watch.Key) *watch.Object {
+	if s.whole == nil {
+		return nil
+	}
+	object, _ := s.whole.Store().Get(k)
+	return object
+}
+
+// requestTimeout limits each request. It is longer than the API server's own limit.
+const requestTimeout = 2 * time.Minute
+
+// errChanged says that the server has a newer state of an object, or none.
+var errChanged = errors.New("the object has changed")
+
+// patch changes the finalizers of exactly this version of an object. If the server has another version, the
+// error wraps errChanged.
+func (s *source) patch(ctx context.Context, o *watch.Object, change func([]string) []string) error {
+	names, err := finalizersOf(o)
+	if err != nil {
+		return err
+	}
+	names = change(names)
+	metadata := map[string]any{"uid": o.UID(), "resourceVersion": o.ResourceVersion(), "finalizers": names}
+	body, err := json.Marshal(map[string]any{"metadata": metadata})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	objects := s.writer.Resource(s.selection.Kind().GVR).Namespace(o.Key().Namespace)
+	patched, err := objects.Patch(ctx, o.Key().Name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: "hark-finalizer"})
+	switch {
+	case apierrors.IsConflict(err), apierrors.IsNotFound(err):
+		return fmt.Errorf("%w: %w", errChanged, err)
+	case err != nil:
+		return err
+	case len(names) == 0:
+		return nil // the removal of the last finalizer may return the old state
+	case patched.GetResourceVersion() == o.ResourceVersion():
+		return errors.New("the server has ignored the patch")
+	}
+	return nil
+}
+
+func isKindMissing(err error) bool {
+	failure, ok := errors.AsType[*watch.Error](err)
+	return ok && failure.Type == watch.ErrorNotFound
+}
+
+// hasChanged reports whether the server confirms a newer state of an object, or none. A webhook or a proxy can
+// answer a patch like a conflict too, and then no event follows.
+func (s *source) hasChanged(ctx context.Context, known *watch.Object) bool {
+	current, err := s.fetch(ctx, known)
+	if err != nil {
+		return false
+	}
+	return current == nil || current.ResourceVersion() != known.ResourceVersion()
+}
+
+// fetch returns the server's state of the object with this UID, or nil. It needs only the right to list. It
+// fails while the server does not serve the kind: the object may exist all the same.
+func (s *source) fetch(ctx context.Context, known *watch.Object) (*watch.Object, error) {
+	o := s.selection.Options()
+	o.Namespace = known.Key().Namespace
+	o.LabelSelector = ""
+	o.FieldSelector = selectName(known.Key().Name)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	list, err := listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o).List(ctx, protocol.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	defer list.Close()
+	for {
+		object, err := list.Next()
+		switch {
+		case err == io.EOF:
+			return nil, nil
+		case err != nil:
+			return nil, err
+		case object.UID() == known.UID():
+			return protocol.Clone(object), nil
+		}
+	}
+}

@@ -1,0 +1,189 @@
+package reads
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// An informer with kube.SourceOptions.IdentityOnly says which objects exist, and in which versions. Complete
+// fetches their content, and keeps it for the reads that have asked for it.
+
+// state is the newest state of an object in the informers of a kind.
+type state struct {
+	object   *watch.Object // nil if no informer has one
+	informer *factory.Informer
+}
+
+// needsFetch goes by the informer, because its store may also have the whole response of a write.
+func (s state) needsFetch() bool { return s.informer.Source.Options().IdentityOnly }
+
+func versionOf(o *watch.Object) wire.Version { return (*wire.Object)(o).Version() }
+
+// newestState prefers a whole object to an identity that is not newer.
+func newestState(informers []*factory.Informer, name watch.Key) (newest state) {
+	for _, i := range informers {
+		object, exists := i.Store().Get(name)
+		next := state{object, i}
+		switch {
+		case !exists:
+		case newest.object == nil, versionOf(newest.object).Older(versionOf(object)):
+			newest = next
+		case !next.needsFetch() && !versionOf(object).Older(versionOf(newest.object)):
+			newest = next
+		}
+	}
+	return newest
+}
+
+// fetched is the content of an object.
+type fetched struct {
+	object *watch.Object
+	// asked is the version that the informer had before the request. The server may have sent a later one.
+	asked wire.Version
+}
+
+// answers reports whether the content is at least as new as a stored object, which may be nil. Versions that are
+// no numbers have no order, so it only tests for equality.
+func (f fetched) answers(stored *watch.Object) bool {
+	if stored == nil {
+		return false
+	}
+	return versionOf(stored) == f.asked || versionOf(stored) == versionOf(f.object)
+}
+
+// kept is an entry of Kind.kept.
+type kept struct {
+	fetched
+	holders map[*read]bool // never empty; Kind.held has the other direction
+}
+
+// Complete returns the whole objects of some keys, without those that do not exist. It keeps what it fetches while a
+// key depends on the read of the record. q is the query that has found the keys, or nil. The objects may be newer,
+// so they may match it no longer. After an error the result is incomplete.
+func (k *Kind) Complete(ctx context.Context, record Record, names []watch.Key, q *Query) ([]*watch.Object, error) {
+	return k.completeFrom(ctx, k.options.Informers, record, names, q)
+}
+
+func (k *Kind) completeFrom(ctx context.Context, informers []*factory.Informer, record Record, names []watch.Key, q *Query) ([]*watch.Object, error) {
+	var whole []*watch.Object
+	lacking := map[*factory.Informer][]*watch.Object{}
+	for _, name := range names {
+		s := newestState(informers, name)
+		if s.object == nil {
+			continue
+		}
+		if !s.needsFetch() {
+			whole = append(whole, s.object)
+		} else if object := k.useKept(record, s.object); object != nil {
+			whole = append(whole, object)
+		} else {
+			lacking[s.informer] = append(lacking[s.informer], s.object)
+		}
+	}
+
+	for at, i := range informers {
+		var missing []watch.Key // they are gone, or have left the selection of i
+		for _, p := range planFetches(i, lacking[i], q) {
+			objects, err := k.fetchShared(ctx, record, p)
+			if err != nil {
+				return whole, fmt.Errorf("fetch on demand: %w", err)
+			}
+			for _, identity := range p.wanted {
+				if object := objects[identity.Key()]; object != nil {
+					whole = append(whole, object)
+				} else {
+					missing = append(missing, identity.Key())
+				}
+			}
+		}
+		if len(missing) == 0 {
+			continue
+		}
+		others := slices.Concat(informers[:at], informers[at+1:])
+		found, err := k.completeFrom(ctx, others, record, missing, q)
+		whole = append(whole, found...)
+		if err != nil {
+			return whole, err
+		}
+	}
+	return whole, nil
+}
+
+// useKept returns the kept content of a stored object, or nil.
+func (k *Kind) useKept(record Record, stored *watch.Object) *watch.Object {
+	k.tracker.mu.Lock()
+	defer k.tracker.mu.Unlock()
+	entry := k.kept[stored.Key()]
+	if entry == nil || !entry.answers(stored) {
+		return nil
+	}
+	if record.run.isOpen() {
+		k.hold(record.read, entry)
+	}
+	return entry.object
+}
+
+// keep keeps content for a read, unless it is outdated already. It looks at the stores under the lock, so a later
+// change finds the entry in DropOutdated.
+func (k *Kind) keep(record Record, content fetched) {
+	name := content.object.Key()
+	k.tracker.mu.Lock()
+	defer k.tracker.mu.Unlock()
+	stored := newestState(k.options.Informers, name).object
+	if !record.run.isOpen() || !content.answers(stored) {
+		return
+	}
+	entry := k.kept[name]
+	if entry == nil || !entry.answers(stored) {
+		k.drop(name)
+		entry = &kept{content, map[*read]bool{}}
+		k.kept[name] = entry
+	}
+	k.hold(record.read, entry)
+}
+
+// DropOutdated frees the content of an object unless it is current. Call it for each event.
+func (k *Kind) DropOutdated(name watch.Key) {
+	k.tracker.mu.Lock()
+	defer k.tracker.mu.Unlock()
+	if entry := k.kept[name]; entry != nil && !entry.answers(newestState(k.options.Informers, name).object) {
+		k.drop(name)
+	}
+}
+
+// hold keeps an entry for a read. The caller holds Tracker.mu, as for drop and release.
+func (k *Kind) hold(r *read, entry *kept) {
+	entry.holders[r] = true
+	if k.held[r] == nil {
+		k.held[r] = map[*kept]bool{}
+	}
+	k.held[r][entry] = true
+}
+
+// drop removes the entry of a key, if it has one.
+func (k *Kind) drop(name watch.Key) {
+	entry := k.kept[name]
+	if entry == nil {
+		return
+	}
+	for r := range entry.holders {
+		delete(k.held[r], entry)
+	}
+	delete(k.kept, name)
+}
+
+// release removes the entries that only this read has held.
+func (k *Kind) release(r *read) {
+	for entry := range k.held[r] {
+		delete(entry.holders, r)
+		if len(entry.holders) == 0 {
+			delete(k.kept, entry.object.Key())
+		}
+	}
+	delete(k.held, r)
+}

@@ -1,0 +1,218 @@
+package reads
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// plan is one list request, for the content of some objects of an informer.
+type plan struct {
+	informer      *factory.Informer
+	part          watch.Key // see listwatch.Narrow
+	labelSelector string
+	wanted        []*watch.Object // as the informer has them
+}
+
+const (
+	// fewObjects are fetched one by one.
+	fewObjects = 8
+	// maxListedPerWanted limits the waste of a list. The server cannot select by owner, so the list for ten
+	// children may have a whole namespace.
+	maxListedPerWanted = 50
+)
+
+// planFetches returns the requests for some objects of an informer. q is the query that has found them, or nil for one.
+func planFetches(i *factory.Informer, wanted []*watch.Object, q *Query) (plans []plan) {
+	if len(wanted) <= fewObjects || q.Namespace != "" || watchesAllNamespaces(i) {
+		return planFetchesIn(i, wanted, q)
+	}
+	byNamespace := map[string][]*watch.Object{} // the process may have no rights for the others
+	for _, object := range wanted {
+		namespace := object.Key().Namespace
+		byNamespace[namespace] = append(byNamespace[namespace], object)
+	}
+	for namespace, objects := range byNamespace {
+		narrow := *q
+		narrow.Namespace = namespace
+		plans = append(plans, planFetchesIn(i, objects, &narrow)...)
+	}
+	return plans
+}
+
+func watchesAllNamespaces(i *factory.Informer) bool {
+	return slices.ContainsFunc(i.Watches(), func(w watch.PartStatus) bool { return w.Namespace == "" })
+}
+
+// planFetchesIn is like planFetches, but may list all namespaces of the query at once.
+func planFetchesIn(i *factory.Informer, wanted []*watch.Object, q *Query) (plans []plan) {
+	if len(wanted) > fewObjects && countListed(i, q) <= maxListedPerWanted*len(wanted) {
+		var selectors []string
+		for _, selector := range q.Selectors {
+			if !selector.Empty() {
+				selectors = append(selectors, selector.String())
+			}
+		}
+		return []plan{{i, watch.Key{Namespace: q.Namespace}, strings.Join(selectors, ","), wanted}}
+	}
+	for at, object := range wanted {
+		plans = append(plans, plan{informer: i, part: object.Key(), wanted: wanted[at : at+1]})
+	}
+	return plans
+}
+
+// countListed returns the number of objects that the server would send for a query.
+func countListed(i *factory.Informer, q *Query) (count int) {
+	candidates := i.Store().All()
+	if q.Namespace != "" {
+		candidates = i.Store().Indexed(factory.NamespaceIndex, q.Namespace)
+	}
+	byLabels := Query{Selectors: q.Selectors}
+	for object := range candidates {
+		if byLabels.MatchesMetadata(object) {
+			count++
+		}
+	}
+	return count
+}
+
+// requestID is equal for plans that can share a request. It has the versions, because a request that is on its
+// way may bring a state that is older than one that the informer has got since.
+type requestID struct {
+	informer *factory.Informer
+	wanted   hash
+}
+
+func (p *plan) id() requestID {
+	id := requestID{informer: p.informer, wanted: hash(0).with(p.labelSelector)}
+	for _, object := range p.wanted {
+		id.wanted += hash(0).with(object.String()) // a sum, because their order has no meaning
+	}
+	return id
+}
+
+// request is a plan that is being carried out. Kind.requests has it until it fails, or its last reader has left.
+type request struct {
+	readers int // Tracker.mu guards it
+	cancel  context.CancelFunc
+	done    chan struct{} // closed when objects and err are set
+	objects map[watch.Key]*watch.Object
+	err     error
+}
+
+// fetchShared returns those wanted objects of a plan that the server has, and keeps them for the record.
+func (k *Kind) fetchShared(ctx context.Context, record Record, p plan) (map[watch.Key]*watch.Object, error) {
+	id := p.id()
+	r := k.join(ctx, id, p)
+	defer k.leave(id, r) // after keep, so that a further reader finds the request or its result
+	select {
+	case <-r.done:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	for _, identity := range p.wanted {
+		if object := r.objects[identity.Key()]; object != nil {
+			k.keep(record, fetched{object, versionOf(identity)})
+		}
+	}
+	return r.objects, nil
+}
+
+// join counts one more reader of a request, and starts it if necessary. The request has the values of ctx, but ends
+// only with its last reader.
+func (k *Kind) join(ctx context.Context, id requestID, p plan) *request {
+	k.tracker.mu.Lock()
+	defer k.tracker.mu.Unlock()
+	r := k.requests[id]
+	if r == nil {
+		r = &request{done: make(chan struct{})}
+		ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
+		k.requests[id] = r
+		go func() {
+			defer close(r.done)
+			r.objects, r.err = k.fetch(ctx, p)
+			if r.err != nil {
+				k.tracker.mu.Lock()
+				defer k.tracker.mu.Unlock()
+				k.removeRequest(id, r)
+			}
+		}()
+	}
+	r.readers++
+	return r
+}
+
+// leave counts one reader less. The last one ends the request, and waits for its goroutine.
+func (k *Kind) leave(id requestID, r *request) {
+	k.tracker.mu.Lock()
+	r.readers--
+	isLast := r.readers == 0
+	if isLast {
+		k.removeRequest(id, r)
+	}
+	k.tracker.mu.Unlock()
+	if isLast {
+		r.cancel()
+		<-r.done
+	}
+}
+
+// removeRequest lets later readers make a new request. The caller holds Tracker.mu.
+func (k *Kind) removeRequest(id requestID, r *request) {
+	if k.requests[id] == r {
+		delete(k.requests, id)
+	}
+}
+
+// fetch sends the request of a plan. The server may be ahead of the watch. So fetch shows the result to the
+// informer's store, like that of a write, and no later read goes back.
+func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, error) {
+	objects := map[watch.Key]*watch.Object{}
+	for _, identity := range p.wanted {
+		objects[identity.Key()] = nil
+	}
+	watched := p.informer.Source
+	o := listwatch.Narrow(watched.Options(), p.part, p.labelSelector)
+	o.IdentityOnly = false
+	o.MetadataOnly = k.options.MetadataOnly
+	version, err := listwatch.New(watched.Client(), watched.Kind(), o).Fetch(ctx, func(object *watch.Object) {
+		if _, isWanted := objects[object.Key()]; isWanted {
+			object = protocol.Clone(object)
+			objects[object.Key()] = object
+		}
+	})
+	if apierrors.IsNotFound(err) { // it is about the kind or a proxy: a deleted object gives an empty list
+		err = errors.New(err.Error())
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	for _, asked := range p.wanted {
+		object := objects[asked.Key()]
+		switch {
+		case object == nil && p.labelSelector != "": // it may only have other labels now
+		case object == nil:
+			p.informer.ObserveAbsence(asked.Key(), wire.ParseVersion(version).Number())
+		case versionOf(object) != versionOf(asked):
+			identity, err := listwatch.IdentityOf(object)
+			if err != nil {
+				return nil, err
+			}
+			p.informer.Observe(identity)
+		}
+	}
+	return objects, nil
+}

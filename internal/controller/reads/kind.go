@@ -1,0 +1,183 @@
+package reads
+
+import (
+	"cmp"
+	"hash/maphash"
+	"maps"
+	"slices"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// KindOptions describe a Kind.
+type KindOptions struct {
+	Kind      *kube.Kind
+	Informers []*factory.Informer
+	// MetadataOnly says that Complete needs to fetch no more than that.
+	MetadataOnly bool
+}
+
+// Kind records the reads of one kind. A nil *Kind records nothing.
+type Kind struct {
+	tracker *Tracker
+	options KindOptions
+	id      hash
+
+	// Tracker.mu guards these fields.
+	anchored   map[hash][]*anchoring // the lists, by anchor; no slice is empty
+	indexUsers map[*Index]int        // the number of fields in these lists, if it is positive
+	kept       map[watch.Key]*kept   // the content of objects on demand
+	held       map[*read]map[*kept]bool
+	requests   map[requestID]*request
+}
+
+func (k *Kind) objectID(name watch.Key) hash { return k.id + hash(maphash.Comparable(seed, name)) }
+
+// RecordGet makes the key of a reconcile depend on an object, which may be missing. Call it before the read.
+func (k *Kind) RecordGet(run Run, name watch.Key) Record {
+	if k == nil || run.reader == nil {
+		return Record{}
+	}
+	id := k.objectID(name)
+	return k.tracker.record(run, id, func() *read { return &read{id: id, kind: k, name: name.Namespace + "/" + name.Name} })
+}
+
+// RecordList makes the key of a reconcile depend on the objects that match a query, now or later. Call it
+// before the read.
+func (k *Kind) RecordList(run Run, q *Query) Record {
+	if k == nil || run.reader == nil {
+		return Record{}
+	}
+	id := q.id(k.id)
+	return k.tracker.record(run, id, func() *read { return k.addList(id, q.clone()) })
+}
+
+// addList returns the read for a new query. It takes the anchors that have the fewest lists. So a label that
+// all queries share, such as app=web, does not make each event ask all of them.
+func (k *Kind) addList(id hash, q *Query) *read {
+	load := func(anchors []hash) (lists int) {
+		for _, anchor := range anchors {
+			lists += len(k.anchored[anchor])
+		}
+		return lists
+	}
+	anchors := slices.MinFunc(q.anchorChoices(k.id), func(a, b []hash) int { return cmp.Compare(load(a), load(b)) })
+	r := &read{id: id, kind: k, list: &list{q, make([]anchoring, len(anchors))}}
+	for i, anchor := range anchors {
+		r.list.anchorings[i] = anchoring{read: r, anchor: anchor, position: len(k.anchored[anchor])}
+		k.anchored[anchor] = append(k.anchored[anchor], &r.list.anchorings[i])
+	}
+	for _, f := range q.Fields {
+		k.indexUsers[f.Index]++
+	}
+	return r
+}
+
+// removeRead forgets a read that has lost its last dependency. The caller holds Tracker.mu.
+func (k *Kind) removeRead(r *read) {
+	k.release(r)
+	if r.list == nil {
+		return
+	}
+	for i := range r.list.anchorings {
+		k.removeAnchoring(&r.list.anchorings[i])
+	}
+	for _, f := range r.list.Fields {
+		k.indexUsers[f.Index]--
+		if k.indexUsers[f.Index] == 0 {
+			delete(k.indexUsers, f.Index)
+		}
+	}
+}
+
+// removeAnchoring moves the last list of an anchor into the place of another one.
+func (k *Kind) removeAnchoring(a *anchoring) {
+	all := k.anchored[a.anchor]
+	last := len(all) - 1
+	if last == 0 {
+		delete(k.anchored, a.anchor)
+		return
+	}
+	all[last].position = a.position
+	all[a.position] = all[last]
+	all[last] = nil
+	k.anchored[a.anchor] = all[:last]
+}
+
+// Readers returns the keys that depend on the object of an event, sorted. After the error of an index they
+// may be incomplete.
+func (k *Kind) Readers(e informer.Event) ([]controller.Key, error) {
+	before, after, err := k.propertiesOfEvent(e)
+	oldLists := k.listsWith(before)
+	newLists := k.listsWith(after)
+	reads := slices.Concat(oldLists, newLists)
+	t := k.tracker
+	t.mu.Lock()
+	if r := t.reads[k.objectID(e.Key)]; r != nil {
+		reads = append(reads, r)
+	}
+	t.mu.Unlock()
+	return t.keysOf(reads), err
+}
+
+// ReadersOfChangedLists is like Readers, but only for the lists that the object enters or leaves.
+func (k *Kind) ReadersOfChangedLists(e informer.Event) ([]controller.Key, error) {
+	before, after, err := k.propertiesOfEvent(e)
+	if before.equal(after) {
+		return nil, err
+	}
+	left := slices.DeleteFunc(k.listsWith(before), func(r *read) bool { return after.match(r.list.Query) })
+	entered := slices.DeleteFunc(k.listsWith(after), func(r *read) bool { return before.match(r.list.Query) })
+	return k.tracker.keysOf(slices.Concat(left, entered)), err
+}
+
+// keysOf returns the keys that depend on some reads, sorted.
+func (t *Tracker) keysOf(reads []*read) []controller.Key {
+	var keys []controller.Key
+	t.mu.Lock()
+	for _, r := range reads {
+		for d := r.first; d != nil; d = d.next {
+			keys = append(keys, controller.Key{Resource: t.resource, Key: d.reader.key})
+		}
+	}
+	t.mu.Unlock()
+	slices.SortFunc(keys, controller.CompareKeys)
+	return slices.Compact(keys)
+}
+
+// propertiesOfEvent returns the properties of both states of an event, or nil if no key depends on a list. They
+// lack an index that only a later list uses, but that list has seen the change. The error is that of an index.
+func (k *Kind) propertiesOfEvent(e informer.Event) (before, after *properties, err error) {
+	t := k.tracker
+	t.mu.Lock()
+	hasLists := len(k.anchored) > 0
+	indexes := slices.Collect(maps.Keys(k.indexUsers))
+	t.mu.Unlock()
+	if !hasLists {
+		return nil, nil, nil
+	}
+	before, oldErr := propertiesOf(e.Old, indexes)
+	after, newErr := propertiesOf(e.New, indexes)
+	return before, after, cmp.Or(oldErr, newErr)
+}
+
+// listsWith returns the lists that an object matches. p may be nil.
+func (k *Kind) listsWith(p *properties) []*read {
+	if p == nil {
+		return nil
+	}
+	anchors := p.anchors(k.id)
+	var candidates []*read
+	k.tracker.mu.Lock()
+	for _, anchor := range anchors {
+		for _, a := range k.anchored[anchor] {
+			candidates = append(candidates, a.read)
+		}
+	}
+	k.tracker.mu.Unlock()
+	return slices.DeleteFunc(candidates, func(r *read) bool { return !p.match(r.list.Query) })
+}

@@ -1,0 +1,121 @@
+package reads
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// trackLists returns a kind that count keys have listed, each by its own query. All queries have the same anchor,
+// and match an object with the label app, unless it has the label no-KEY. calls counts the calls of their selectors.
+func trackLists(t testing.TB, count int, calls *int, fields ...Field) *Kind {
+	t.Helper()
+	tracker := New(nil)
+	kind := tracker.AddKind(KindOptions{})
+	for n := range count {
+		selector, err := labels.Parse(fmt.Sprint("app,!no-", n))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := successOf(fmt.Sprint(n))
+		kind.RecordList(tracker.Begin(r.Key), &Query{Selectors: []labels.Selector{countingSelector{selector, calls}}, Fields: fields})
+		tracker.End(r)
+	}
+	return kind
+}
+
+// update returns the event of an object with labels before and after it.
+func update(t testing.TB, before, after labels.Set) informer.Event {
+	t.Helper()
+	encode := func(set labels.Set) *watch.Object {
+		object, err := kube.Encode(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "x", Labels: set}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return object
+	}
+	return informer.Event{Key: watch.Key{Name: "x"}, Old: encode(before), New: encode(after)}
+}
+
+func TestReadersOfChangedLists_asksNoListIfTheLabelsStay(t *testing.T) {
+	calls := 0
+	kind := trackLists(t, 1000, &calls)
+	keys, err := kind.ReadersOfChangedLists(update(t, labels.Set{"app": "a"}, labels.Set{"app": "a"}))
+	if err != nil || len(keys) > 0 || calls > 0 {
+		t.Errorf("got %v, %v after asking %d lists", keys, err, calls)
+	}
+}
+
+func TestReadersOfChangedLists_findsTheListsThatAnObjectEntersOrLeaves(t *testing.T) {
+	kind := trackLists(t, 1000, new(int))
+	keys, err := kind.ReadersOfChangedLists(update(t, labels.Set{"app": "a", "no-1": ""}, labels.Set{"app": "a", "no-2": ""}))
+	if err != nil || len(keys) != 2 || keys[0].Name != "1" || keys[1].Name != "2" {
+		t.Errorf("got %v, %v; want the keys 1 and 2", keys, err)
+	}
+}
+
+// A call of an index decodes the object, and its values may repeat.
+func TestReaders_callsAnIndexOnceAndAsksEachListOnce(t *testing.T) {
+	const lists = 100
+	var indexCalls, selectorCalls int
+	index := &Index{Name: "secret", Values: func(*watch.Object) ([]string, error) {
+		indexCalls++
+		return slices.Repeat([]string{"same"}, 50), nil
+	}}
+	kind := trackLists(t, lists, &selectorCalls, Field{index, "same"})
+	keys, err := kind.Readers(update(t, labels.Set{"app": "a"}, labels.Set{"app": "b"}))
+	if err != nil || len(keys) != lists || indexCalls != 2 || selectorCalls != 2*lists {
+		t.Errorf("got %d keys and %v, after %d calls of the index and %d of selectors", len(keys), err, indexCalls, selectorCalls)
+	}
+}
+
+func TestReaders_findsTheListsThatRemainOfOneAnchor(t *testing.T) {
+	kind := trackLists(t, 10, new(int))
+	for _, name := range []string{"0", "9", "4", "8", "1", "7"} {
+		r := successOf(name)
+		kind.tracker.Begin(r.Key)
+		kind.tracker.End(r) // it has read nothing
+	}
+	keys, err := kind.Readers(update(t, nil, labels.Set{"app": "a"}))
+	var names []string
+	for _, k := range keys {
+		names = append(names, k.Name)
+	}
+	if want := []string{"2", "3", "5", "6"}; err != nil || !slices.Equal(names, want) {
+		t.Errorf("got %v, %v; want %v", names, err, want)
+	}
+}
+
+func BenchmarkReadersOfChangedLists(b *testing.B) {
+	kind := trackLists(b, 8000, new(int))
+	many := labels.Set{"app": "b"}
+	for n := range 5000 {
+		many[fmt.Sprint("label-", n)] = ""
+	}
+	for name, after := range map[string]labels.Set{"same labels": {"app": "a"}, "other labels": {"app": "b"}, "many labels": many} {
+		event := update(b, labels.Set{"app": "a"}, after)
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				_, _ = kind.ReadersOfChangedLists(event)
+			}
+		})
+	}
+}
+
+func BenchmarkTracker_forget(b *testing.B) {
+	for range b.N {
+		b.StopTimer()
+		tracker := trackLists(b, 32_000, new(int)).tracker
+		b.StartTimer()
+		for _, r := range tracker.readers {
+			tracker.removeReader(r)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package reads
+
+import (
+	"maps"
+
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// properties has all that a query can ask of one state of an object. An event reads them once, so that asking a
+// query costs as much as the query is long, whatever the size of the object. nil stands for no object.
+type properties struct {
+	namespace string
+	owner     string // the UID of the controlling owner
+	labels    *wire.Labels
+	fields    map[Field]bool
+}
+
+// propertiesOf returns the properties of an object, which may be nil. The error is that of an index.
+func propertiesOf(o *watch.Object, indexes []*Index) (p *properties, failure error) {
+	if o == nil {
+		return nil, nil
+	}
+	p = &properties{namespace: o.Key().Namespace, owner: o.OwnerUID(), labels: (*wire.Object)(o).Labels(), fields: map[Field]bool{}}
+	for _, index := range indexes {
+		values, err := index.Values(o)
+		if err != nil {
+			failure = err
+		}
+		for _, value := range values {
+			p.fields[Field{index, value}] = true
+		}
+	}
+	return p, failure
+}
+
+// equal reports whether two states of one object exist and must match the same queries.
+func (p *properties) equal(other *properties) bool {
+	if p == nil || other == nil {
+		return false
+	}
+	hasSameMetadata := p.owner == other.owner && p.labels.Equal(other.labels)
+	return hasSameMetadata && maps.Equal(p.fields, other.fields)
+}
+
+// match is Query.Matches for the object of the properties.
+func (p *properties) match(q *Query) bool {
+	if p == nil {
+		return false
+	}
+	if q.Namespace != "" && p.namespace != q.Namespace {
+		return false
+	}
+	if q.Owner != "" && p.owner != q.Owner {
+		return false
+	}
+	for _, selector := range q.Selectors {
+		if !selector.Matches(p.labels) {
+			return false
+		}
+	}
+	for _, f := range q.Fields {
+		if !p.fields[f] {
+			return false
+		}
+	}
+	return true
+}
+
+// anchors returns all anchors that the object has.
+func (p *properties) anchors(kind hash) (anchors []hash) {
+	scopes := []hash{kind.with("")}
+	if p.namespace != "" {
+		scopes = append(scopes, kind.with(p.namespace))
+	}
+	add := func(property ...string) {
+		for _, scope := range scopes {
+			anchors = append(anchors, scope.with(property...))
+		}
+	}
+	add()
+	add("owner", p.owner)
+	for name, value := range p.labels.All {
+		add("label", name, value)
+	}
+	for f := range p.fields {
+		add("field", f.Index.Name, f.Value)
+	}
+	return anchors
+}

@@ -1,0 +1,171 @@
+package reads
+
+import (
+	"hash/maphash"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/selection"
+
+	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// Query selects the objects of a list. They meet all of its terms. The zero Query selects all objects.
+type Query struct {
+	Namespace string // "" selects all
+	Owner     string // the UID of the controlling owner; "" selects all
+	Selectors []labels.Selector
+	Fields    []Field
+}
+
+// Field selects the objects that have a value in an index.
+type Field struct {
+	Index *Index
+	Value string
+}
+
+// Index gives objects their values. Values is a function of the user, so no lock is held during a call.
+type Index struct {
+	Name   string
+	Values func(*watch.Object) ([]string, error)
+}
+
+// MatchesMetadata checks all terms but the Fields. It decodes nothing.
+func (q *Query) MatchesMetadata(o *watch.Object) bool {
+	if q.Namespace != "" && o.Key().Namespace != q.Namespace {
+		return false
+	}
+	if q.Owner != "" && o.OwnerUID() != q.Owner {
+		return false
+	}
+	for _, selector := range q.Selectors {
+		if !selector.Matches((*wire.Object)(o).Labels()) {
+			return false
+		}
+	}
+	return true
+}
+
+// Matches checks all terms. The error is that of an index.
+func (q *Query) Matches(o *watch.Object) (bool, error) {
+	if !q.MatchesMetadata(o) {
+		return false, nil
+	}
+	for _, f := range q.Fields {
+		values, err := f.Index.Values(o)
+		if !slices.Contains(values, f.Value) {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// clone returns a copy that shares no memory with the caller of List.
+func (q *Query) clone() *Query {
+	c := &Query{Namespace: strings.Clone(q.Namespace), Owner: strings.Clone(q.Owner)}
+	for _, selector := range q.Selectors {
+		c.Selectors = append(c.Selectors, selector.DeepCopySelector())
+	}
+	for _, f := range q.Fields {
+		c.Fields = append(c.Fields, Field{f.Index, strings.Clone(f.Value)})
+	}
+	return c
+}
+
+// terms describes all but the namespace: "app=web, node=node-1, owner=UID". An index of Secrets may have their
+// values, so its value is hidden.
+func (q *Query) terms(kind *kube.Kind) string {
+	var terms []string
+	for _, selector := range q.Selectors {
+		if _, selectable := selector.Requirements(); !selectable {
+			terms = append(terms, "<nothing>")
+		} else if !selector.Empty() {
+			terms = append(terms, selector.String())
+		}
+	}
+	for _, f := range q.Fields {
+		if redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
+			f.Value = "REDACTED"
+		}
+		terms = append(terms, f.Index.Name+"="+f.Value)
+	}
+	if q.Owner != "" {
+		terms = append(terms, "owner="+q.Owner)
+	}
+	return strings.Join(terms, ", ")
+}
+
+// hash stands for a sequence of strings. It has 64 bits and a random seed, so unequal sequences count as
+// having unequal hashes.
+type hash uint64
+
+var seed = maphash.MakeSeed()
+
+// with returns the hash of the sequence with more strings at its end.
+func (h hash) with(parts ...string) hash {
+	for _, part := range parts {
+		h = hash(maphash.Comparable(seed, [2]uint64{uint64(h), maphash.String(seed, part)}))
+	}
+	return h
+}
+
+// id returns a hash that is equal for equal queries of one kind.
+func (q *Query) id(kind hash) hash {
+	h := kind.with("list", q.Namespace, q.Owner)
+	for _, selector := range q.Selectors {
+		requirements, selectable := selector.Requirements()
+		if !selectable {
+			h = h.with("nothing")
+		}
+		for i := range requirements {
+			r := &requirements[i]
+			var values hash // a sum, because their order has no meaning
+			for _, value := range r.ValuesUnsorted() {
+				values += kind.with(value)
+			}
+			h = (h + values).with("label", r.Key(), string(r.Operator()))
+		}
+	}
+	for _, f := range q.Fields {
+		h = h.with("field", f.Index.Name, f.Value)
+	}
+	return h
+}
+
+// An anchor is the hash of a property that an event can look up: a namespace, with an owner, a label, a value
+// in an index, or nothing more. The namespace "" stands for all.
+
+// anchorChoices returns the ways to anchor a query. An object that matches has one of the anchors of each choice.
+func (q *Query) anchorChoices(kind hash) (choices [][]hash) {
+	scope := kind.with(q.Namespace)
+	if q.Owner != "" {
+		choices = append(choices, []hash{scope.with("owner", q.Owner)})
+	}
+	for _, f := range q.Fields {
+		choices = append(choices, []hash{scope.with("field", f.Index.Name, f.Value)})
+	}
+	for _, selector := range q.Selectors {
+		requirements, selectable := selector.Requirements()
+		if !selectable {
+			return [][]hash{nil}
+		}
+		for _, r := range requirements {
+			switch r.Operator() {
+			case selection.Equals, selection.DoubleEquals, selection.In:
+				var anchors []hash
+				for value := range r.Values() {
+					anchors = append(anchors, scope.with("label", r.Key(), value))
+				}
+				choices = append(choices, anchors)
+			}
+		}
+	}
+	if len(choices) == 0 {
+		return [][]hash{{scope}}
+	}
+	return choices
+}

@@ -1,0 +1,101 @@
+package redact_test
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/gocampus/hark/internal/display/redact"
+)
+
+func secretWith(value string) map[string]any {
+	return map[string]any{"data": map[string]any{"v": base64.StdEncoding.EncodeToString([]byte(value))}}
+}
+
+var printedValues = map[string]struct{ value, printed string }{
+	"query":          {"se cret+/=", "se+cret%2B%2F%3D"},
+	"path":           {"se cret+/=", "se%20cret+/%3d"},
+	"JSON":           {"secret&<\"/\t", `secret\u0026\u003c\"\/\t`},
+	"JSON in ASCII":  {"密码😀", `\u5bc6\u7801\ud83d\ude00`},
+	"quoted twice":   {`secret"&`, `secret\\\"\\u0026`},
+	"binary":         {"secret\xff\x00", `secret\xff\x00`},
+	"shell":          {`sec'ret\`, `sec'\''ret\`},
+	"shlex":          {"sec'ret", `sec'"'"'ret`},
+	"backslashes":    {"sec ret$", `sec\ ret\$`},
+	"HTML":           {"secret<'", "secret&lt;&#39;"},
+	"bytes":          {"secret", "115 101 99 114 101 116"},
+	"hex":            {"secret", "736563726574"},
+	"field of JSON":  {`{"auths":[{"password":"secret"}]}`, "secret"},
+	"base64 in JSON": {`{"auth":"YW5uOnNlY3JldA=="}`, "secret"},
+	"line":           {"one\nsecret\n", "secret"},
+	"setting":        {"A=1\nPASSWORD='secret'\n", "secret"},
+	"URL":            {"postgres://ann:secret@db/shop", "secret"},
+	"beginning":      {strings.Repeat("secret", 100), strings.Repeat("secret", 16)},
+}
+
+func TestText_findsEncodedValuesAndTheirParts(t *testing.T) {
+	for name, c := range printedValues {
+		if got := redact.Text(`a%20\n (`+c.printed+") b", secretWith(c.value)); got != `a%20\n (REDACTED) b` {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
+func TestSecret_findsCopiesInLabelsAndAnnotations(t *testing.T) {
+	for name, c := range printedValues {
+		secret := secretWith(c.value)
+		secret["metadata"] = map[string]any{
+			"labels":      map[string]any{"app": "web", "copy": c.printed},
+			"annotations": map[string]any{"app": "web", "copy": "v: |\n  " + c.printed},
+		}
+		redact.Secret(secret)
+		if got := fmt.Sprint(secret["metadata"]); strings.Count(got, "[app:web copy:REDACTED]") != 2 {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
+func FuzzText_hidesAQuotedValue(f *testing.F) {
+	for _, c := range printedValues {
+		f.Add(c.value, c.printed)
+	}
+	f.Fuzz(func(t *testing.T, value, rest string) {
+		value = "(((" + value + ")))"
+		if got := redact.Text(fmt.Sprintf("%q%s", value, rest), secretWith(value)); strings.HasPrefix(got, `"(`) {
+			t.Errorf("%q is in %s", value, got)
+		}
+	})
+}
+
+// manyValues returns a Secret with values that differ only at their ends, and have all lengths.
+func manyValues(n int) map[string]any {
+	values := map[string]any{}
+	for i := range n {
+		values[fmt.Sprint(i)] = fmt.Sprint(strings.Repeat("a", 6+i%22), "-", i)
+	}
+	return map[string]any{"stringData": values}
+}
+
+func TestText_masksAllOfATextThatIsTooExpensiveToSearch(t *testing.T) {
+	text := strings.Repeat(strings.Repeat("a", 50)+`\n%41+&amp;''`, 100)
+	if got := redact.Text(text+"\n", manyValues(100)); got != "REDACTED\n" {
+		t.Errorf("%.100s; want one mask and the line's end", got)
+	}
+}
+
+func TestText_findsOneOfManyValuesInALongText(t *testing.T) {
+	long := strings.Repeat("some words ", 20_000) + `\\n %2541 + &amp;amp; '''' `
+	if got := redact.Text(long+"aaaaaa%2D0", manyValues(3000)); got != long+"REDACTED" {
+		t.Errorf("the text ends with %q", got[max(0, len(got)-50):])
+	}
+}
+
+func BenchmarkSecret_manyValuesAndALongAnnotation(b *testing.B) {
+	for b.Loop() {
+		secret := manyValues(3000)
+		note := strings.Repeat("a", 250_000) + `\\n %2541 + &amp;amp; '''' `
+		secret["metadata"] = map[string]any{"annotations": map[string]any{"note": note}}
+		redact.Secret(secret)
+	}
+}

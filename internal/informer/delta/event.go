@@ -1,0 +1,32 @@
+package delta
+
+import (
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// Event is an event for a handler: see informer.Event. Its Type is "" for a mark.
+type Event struct {
+	Type              watch.EventType
+	Key               watch.Key
+	Old, New          *wire.Object
+	Cause             watch.Cause
+	FinalStateUnknown bool
+	Merged            int
+	Received          time.Time
+
+	// Of a mark.
+	Reached  chan<- struct{} // the argument of Queue.Mark, or nil
+	Overflow bool            // changes were merged since the last mark
+}
+
+// Change is a change of one key in a store.
+type Change struct {
+	Key      watch.Key
+	Old, New *wire.Object // nil if the object does not exist
+	Cause    watch.Cause
+	Final    *wire.Object // the object of a DELETED event, or nil
+	Received time.Time
+}

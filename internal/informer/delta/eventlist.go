@@ -1,0 +1,257 @@
+package delta
+
+import (
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// entry is a waiting event.
+type entry struct {
+	prev, next   *entry
+	older, newer *entry // of the same key
+
+	key      watch.Key
+	seen     *wire.Object    // the state that the handler has seen before this event
+	now      *wire.Object    // the state after it
+	last     *wire.Object    // the last state of the object in seen, if it is deleted
+	mark     bool            // see Queue.Mark
+	reached  chan<- struct{} // of a mark
+	received time.Time
+	merged   int
+	counted  int // its share of eventList.old: see recount
+	cause    watch.Cause
+	final    bool // last is from a DELETED event
+}
+
+// eventList is the queue without lock and signal.
+//
+// Invariants: the ring through head has every entry once, in the order of arrival.
+// last[k] is the newest entry of key k. An entry's field seen equals the field now
+// of the previous entry with the same key. Every entry is a mark or an event.
+type eventList struct {
+	bound    int
+	head     entry // sentinel
+	length   int   // number of events
+	old      int   // the sum of their outdatedBytes
+	last     map[watch.Key]*entry
+	peak     int  // largest len(last) since the map was made
+	overflow bool // changes were merged since the last mark was popped; then a mark waits
+}
+
+// maxOld is the limit of eventList.old. Above it changes are merged.
+const maxOld = 64 << 20
+
+func newEventList(bound int) *eventList {
+	p := &eventList{bound: bound, last: map[watch.Key]*entry{}}
+	p.head.prev = &p.head
+	p.head.next = &p.head
+	return p
+}
+
+// push adds a change.
+func (p *eventList) push(c Change) {
+	waiting := p.last[c.Key]
+	switch {
+	case waiting == nil:
+		p.append(c, nil)
+	case c.Cause == watch.CauseResync:
+		// The waiting event has the newest state.
+	case p.length-len(p.last) < p.bound && p.old < maxOld:
+		p.append(c, waiting)
+	default:
+		p.merge(waiting, c)
+	}
+}
+
+func (p *eventList) empty() bool { return p.head.next == &p.head }
+
+// append adds an entry. older is the newest entry of its key, or nil.
+func (p *eventList) append(c Change, older *entry) {
+	if c.Old == nil && c.New == nil {
+		return
+	}
+	e := &entry{key: c.Key, seen: c.Old, now: c.New, cause: c.Cause, received: c.Received, older: older}
+	e.updateLastState(c)
+	if older != nil {
+		older.newer = e
+		p.recount(older)
+	}
+	p.link(e)
+	p.recount(e)
+}
+
+// merge adds a change to the waiting entry of its key.
+func (p *eventList) merge(e *entry, c Change) {
+	p.markOverflow()
+	e.now = c.New
+	e.cause = c.Cause
+	e.received = c.Received
+	e.merged++
+	e.updateLastState(c)
+	p.recount(e)
+	if !e.producesEvent() {
+		p.unlink(e)
+	}
+}
+
+func (p *eventList) markOverflow() {
+	if !p.overflow {
+		p.overflow = true
+		p.link(&entry{mark: true})
+	}
+}
+
+// updateLastState updates last, the final state of the object in seen.
+func (e *entry) updateLastState(c Change) {
+	switch {
+	case e.seen == nil:
+	case c.New != nil && c.New.UID() == e.seen.UID():
+		e.last = nil // it exists
+		e.final = false
+	case c.Final != nil && c.Final.UID() == e.seen.UID():
+		e.last = c.Final
+		e.final = true
+	case c.Old != nil && c.Old.UID() == e.seen.UID():
+		e.last = c.Old
+		e.final = false
+	}
+}
+
+// producesEvent reports whether the entry causes an event: a change or a resync.
+func (e *entry) producesEvent() bool {
+	if e.cause == watch.CauseResync {
+		return e.now != nil
+	}
+	return !sameState(e.seen, e.now)
+}
+
+// sameState reports whether two states are equal.
+func sameState(a, b *wire.Object) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.Equal(b)
+}
+
+// recount brings old up to date after a change of an entry or of its neighbours.
+func (p *eventList) recount(e *entry) {
+	if e == nil {
+		return
+	}
+	p.old -= e.counted
+	e.counted = e.outdatedBytes()
+	p.old += e.counted
+}
+
+// outdatedBytes returns the memory that an entry keeps only because its key has further entries. The newest state
+// of a key is free, because the store has it. So is the state that the handler has seen last: no merge could
+// drop it, and there is only one for each key. So a list or relist of any size counts nothing.
+func (e *entry) outdatedBytes() (bytes int) {
+	if e.newer != nil && e.now != e.seen { // they are the same in a resync
+		bytes += objectSize(e.now)
+	}
+	if e.older != nil && e.final {
+		bytes += objectSize(e.last)
+	}
+	return bytes
+}
+
+// objectSize estimates the memory of an object, which may be nil.
+func objectSize(o *wire.Object) int {
+	switch {
+	case o == nil:
+		return 0
+	case o.View() != nil: // it has its fields both as bytes and decoded
+		return 2 * o.Size()
+	}
+	return o.Size()
+}
+
+// pop removes and returns the first event or mark.
+func (p *eventList) pop() (Event, bool) {
+	switch e := p.head.next; {
+	case e == &p.head:
+		return Event{}, false
+	case e.mark:
+		p.unlink(e)
+		mark := Event{Reached: e.reached, Overflow: p.overflow}
+		p.overflow = false
+		return mark, true
+	default:
+		return p.popEvent(e), true
+	}
+}
+
+// popEvent returns the event of the first entry. If the UID has changed, it returns Deleted first,
+// and leaves the entry for Added.
+func (p *eventList) popEvent(e *entry) Event {
+	event := Event{Key: e.key, Cause: e.cause, Merged: e.merged, Received: e.received}
+	switch {
+	case e.seen == nil:
+		event.Type = watch.EventAdded
+		event.New = e.now
+	case e.now == nil:
+		event.setDeleted(e.last, e.final)
+	case e.seen.UID() != e.now.UID():
+		event.setDeleted(e.last, e.final)
+		event.Merged = 0
+		e.seen = nil
+		e.last = nil
+		e.final = false
+		return event
+	default:
+		event.Type = watch.EventModified
+		event.Old = e.seen
+		event.New = e.now
+	}
+	p.unlink(e)
+	return event
+}
+
+// setDeleted makes e a Deleted event.
+func (e *Event) setDeleted(last *wire.Object, final bool) {
+	e.Type = watch.EventDeleted
+	e.Old = last
+	e.FinalStateUnknown = !final
+}
+
+func (p *eventList) link(e *entry) {
+	e.prev = p.head.prev
+	e.next = &p.head
+	e.prev.next = e
+	e.next.prev = e
+	if !e.mark {
+		p.length++
+		p.last[e.key] = e
+		p.peak = max(p.peak, len(p.last))
+	}
+}
+
+func (p *eventList) unlink(e *entry) {
+	e.prev.next = e.next
+	e.next.prev = e.prev
+	if e.mark {
+		return
+	}
+	p.length--
+	if e.older != nil {
+		e.older.newer = e.newer
+	}
+	switch {
+	case e.newer != nil:
+		e.newer.older = e.older
+	case e.older != nil:
+		p.last[e.key] = e.older
+	default:
+		delete(p.last, e.key)
+	}
+	p.old -= e.counted
+	p.recount(e.older)
+	p.recount(e.newer)
+	if len(p.last) == 0 && p.peak > 256 { // a Go map never becomes smaller
+		p.last = map[watch.Key]*entry{}
+		p.peak = 0
+	}
+}

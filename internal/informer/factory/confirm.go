@@ -1,0 +1,187 @@
+package factory
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/writes"
+	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// confirmations sends the small lists that end the doubts of an informer. Writes that need the same list share it, and
+// it is sent once at a time. The retries of a namespace take turns, so a server that refuses them gets one at a time, and
+// other namespaces do not wait.
+type confirmations struct {
+	log *slog.Logger // with the name of the watch
+
+	mu sync.Mutex
+	// ctx is that of the informer, so the writer's context does not matter. It is nil unless the informer runs.
+	ctx context.Context
+	// pending has each list that a goroutine is sending, with the doubts that it has not taken yet.
+	pending map[listID][]*informer.Doubt
+	// retries has the namespaces in which a list is being retried.
+	retries map[string]*retries
+	running sync.WaitGroup // grows only under mu, while ctx is set
+}
+
+// listID is equal for lists that answer the same doubts.
+type listID struct {
+	key watch.Key
+	// labels are those of a creation without a name. collection is the deletion of one, which shares its list with no other.
+	labels     string
+	collection *writes.Write
+}
+
+// retries is shared by the failed lists of one namespace.
+type retries struct {
+	turn  chan struct{} // has a value while one of them pauses or is sent
+	users int           // confirmations.mu guards it
+}
+
+var confirmationBackoff = workqueue.Backoff{Base: 100 * time.Millisecond, Max: 30 * time.Second}
+
+const (
+	// maxRetryAfter limits the pause that a server can ask for.
+	maxRetryAfter = 5 * time.Minute
+	// quietFailures is the number of failures of a list that are not logged. Healthy servers refuse single requests.
+	quietFailures = 2
+)
+
+// start has list called in the background, after a delay, until it succeeds or the doubt ends in another way.
+func (c *confirmations) start(doubt *informer.Doubt, id listID, delay time.Duration, list func(context.Context) error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ctx := c.ctx
+	if ctx == nil {
+		return
+	}
+	c.running.Go(func() {
+		if delay > 0 {
+			select {
+			case <-time.After(delay):
+			case <-doubt.Settled():
+			case <-ctx.Done():
+			}
+		}
+		if isFirst := c.add(id, doubt); isFirst {
+			c.send(ctx, id, list)
+		}
+	})
+}
+
+// add reports whether the caller must send the list.
+func (c *confirmations) add(id listID, doubt *informer.Doubt) (isFirst bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	doubts, isBeingSent := c.pending[id]
+	c.pending[id] = append(doubts, doubt)
+	return !isBeingSent
+}
+
+// take returns the open doubts that the next list answers: earlier ones, and those that have come since. If there are
+// none, the caller must send no further list.
+func (c *confirmations) take(id listID, earlier []*informer.Doubt) []*informer.Doubt {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	doubts := slices.DeleteFunc(append(earlier, c.pending[id]...), func(d *informer.Doubt) bool { return chans.IsClosed(d.Settled()) })
+	c.pending[id] = nil
+	if len(doubts) == 0 {
+		delete(c.pending, id)
+	}
+	return doubts
+}
+
+// send lists until no doubt is left, or ctx ends.
+func (c *confirmations) send(ctx context.Context, id listID, list func(context.Context) error) {
+	var doubts []*informer.Doubt
+	endTurn := func() {}
+	defer func() { endTurn() }()
+	failures := 0
+	for ctx.Err() == nil {
+		doubts = c.take(id, doubts)
+		if len(doubts) == 0 {
+			return
+		}
+		err := list(ctx)
+		if err == nil {
+			for _, doubt := range doubts {
+				doubt.Settle()
+			}
+			continue
+		}
+		for _, doubt := range doubts {
+			doubt.Fail()
+		}
+		failures++
+		if failures == quietFailures+1 && ctx.Err() == nil {
+			c.log.Warn("cannot read the result of a write, retrying; reads of these objects wait", "key", id.key, "reason", err)
+		}
+		due := time.Now().Add(pauseAfter(failures, err))
+		if failures == 1 {
+			endTurn = c.awaitTurn(ctx, id.key.Namespace)
+		}
+		_ = sleep.For(ctx, time.Until(due)) // the loop checks ctx
+	}
+}
+
+// awaitTurn blocks until no other list of a namespace is being retried, or ctx ends.
+func (c *confirmations) awaitTurn(ctx context.Context, namespace string) (end func()) {
+	shared := c.join(namespace)
+	select {
+	case shared.turn <- struct{}{}:
+		return func() {
+			<-shared.turn
+			c.leave(namespace)
+		}
+	case <-ctx.Done():
+		return func() { c.leave(namespace) }
+	}
+}
+
+// pauseAfter returns the pause that the server has asked for, or else that of the backoff.
+func pauseAfter(failures int, err error) time.Duration {
+	if refusal, ok := errors.AsType[*watch.Error](err); ok && refusal.RetryAfter > 0 {
+		return min(refusal.RetryAfter, maxRetryAfter)
+	}
+	return confirmationBackoff.Delay(failures)
+}
+
+func (c *confirmations) join(namespace string) *retries {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.retries[namespace] == nil {
+		c.retries[namespace] = &retries{turn: make(chan struct{}, 1)}
+	}
+	c.retries[namespace].users++
+	return c.retries[namespace]
+}
+
+func (c *confirmations) leave(namespace string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.retries[namespace].users--
+	if c.retries[namespace].users == 0 {
+		delete(c.retries, namespace)
+	}
+}
+
+// open lets lists start, until close is called.
+func (c *confirmations) open(ctx context.Context) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ctx = ctx
+}
+
+func (c *confirmations) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ctx = nil
+}

@@ -1,0 +1,179 @@
+// Package factory shares untyped informers among their users. Package informer gives them Go types, and
+// a hark.Controller is a user too.
+//
+// An informer counts its users. It runs from the first Start until the last Release. So no user can stop
+// the informer of another one.
+package factory
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// Factory has one informer for each kind and selection that has users. It is safe for concurrent use.
+type Factory struct {
+	client *kube.Client
+	log    *slog.Logger
+
+	mu        sync.Mutex
+	informers map[identity]*Informer // each has at least one user
+	scopes    map[Rule]*sharedScope  // each has at least one user
+}
+
+// identity is equal for users that can share an informer.
+type identity struct {
+	kind    kube.Kind
+	options kube.SourceOptions
+	rule    Rule
+}
+
+// New returns a factory. It logs the failures of watches and handlers.
+func New(client *kube.Client, log *slog.Logger) *Factory {
+	return &Factory{client: client, log: log, informers: map[identity]*Informer{}, scopes: map[Rule]*sharedScope{}}
+}
+
+// Client returns the client of all informers.
+func (f *Factory) Client() *kube.Client { return f.client }
+
+// Acquire returns the informer of a kind and selection, and counts one more user. The user must call
+// Release once.
+func (f *Factory) Acquire(kind kube.Kind, o kube.SourceOptions) *Informer {
+	return f.AcquireScoped(kind, o, Rule{})
+}
+
+// AcquireScoped is like Acquire for an informer whose namespaces follow a rule. A cluster-scoped kind ignores it.
+func (f *Factory) AcquireScoped(kind kube.Kind, o kube.SourceOptions, r Rule) *Informer {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.acquire(identityOf(kind, o, r))
+}
+
+// acquire counts one more user of an informer. The caller holds mu.
+func (f *Factory) acquire(id identity) *Informer {
+	i := f.informers[id]
+	if i == nil {
+		i = newInformer(f, id)
+		f.informers[id] = i
+	}
+	i.users++
+	return i
+}
+
+// identityOf writes equal selections in one way.
+func identityOf(kind kube.Kind, o kube.SourceOptions, r Rule) identity {
+	if !kind.Namespaced {
+		o.Namespace = ""
+		r = Rule{}
+	}
+	if !kind.Protobuf && !o.Optional {
+		o.JSON = false // the kind has only JSON
+	}
+	if selector, err := labels.Parse(o.LabelSelector); err == nil {
+		o.LabelSelector = selector.String()
+	}
+	if selector, err := labels.Parse(r.Selector); err == nil && !selector.Empty() {
+		r.Selector = selector.String()
+	}
+	return identity{kind, o, r}
+}
+
+// WaitKind asks the server for a kind until it has it. It logs each new reason, and passes it to failed
+// unless that is nil. If ctx ends first, the error wraps its cause and the last reason.
+func (f *Factory) WaitKind(ctx context.Context, gvk schema.GroupVersionKind, failed func(error)) (kube.Kind, error) {
+	pauses := workqueue.Backoff{Base: 800 * time.Millisecond, Max: 30 * time.Second}
+	log := failureLog{log: f.log, watch: gvk.GroupKind().String()}
+	var reason error
+	for failures := 1; ; failures++ {
+		kind, err := f.client.KindFor(ctx, gvk)
+		if err == nil {
+			log.recovered()
+			return kind, nil
+		}
+		if ctx.Err() == nil {
+			reason = err
+			if failed != nil {
+				failed(err)
+			}
+			log.failed(err)
+		}
+		if missing, ok := errors.AsType[*kube.NoKindError](err); ok && missing.Version != "" {
+			kind, ended := listwatch.AwaitKind(ctx, f.client, gvk)
+			if ended != nil {
+				return kind, errors.Join(ended, reason)
+			}
+			log.recovered()
+			return kind, nil
+		}
+		if ended := sleep.For(ctx, pauses.Delay(failures)); ended != nil {
+			return kind, errors.Join(ended, reason)
+		}
+	}
+}
+
+// failureLog logs each new reason why a watch fails, and its recovery.
+type failureLog struct {
+	log    *slog.Logger
+	watch  string
+	reason string // the last one in the log; "" while the watch works
+	// isStale is set once the log has said that the cache is stale.
+	isStale bool
+}
+
+// stale logs once that a watch has failed for so long that its cache is out of date.
+func (l *failureLog) stale(reason error, isAllowed bool) {
+	if l.isStale {
+		return
+	}
+	l.isStale = true
+	l.reason = reason.Error()
+	message := "cache is stale; its readers wait until the watch works again"
+	if isAllowed {
+		message = "cache is stale; its readers get old objects, because AllowStale is set"
+	}
+	l.log.Warn(message, "watch", l.watch, "reason", l.reason)
+}
+
+func (l *failureLog) failed(err error) {
+	if err.Error() != l.reason {
+		l.reason = err.Error()
+		l.log.Warn("watch failed, retrying", "watch", l.watch, "reason", l.reason)
+	}
+}
+
+// missing logs that the server lacks an optional kind, which is no failure.
+func (l *failureLog) missing() {
+	if l.reason != ErrKindMissing.Error() {
+		l.reason = ErrKindMissing.Error()
+		l.log.Info("optional kind is missing, going on without it", "watch", l.watch)
+	}
+}
+
+func (l *failureLog) recovered() {
+	if l.reason != "" {
+		l.reason = ""
+		l.log.Info("watch recovered", "watch", l.watch)
+	}
+}
+
+// Owner is embedded by the public factory. It lets other packages of this module reach the Factory,
+// and adds no method that users can call.
+type Owner struct{ factory *Factory }
+
+// Own returns the Owner of a factory.
+func Own(f *Factory) Owner { return Owner{f} }
+
+func (o Owner) owned() *Factory { return o.factory }
+
+// Of returns the Factory of a type that embeds Owner.
+func Of(owner interface{ owned() *Factory }) *Factory { return owner.owned() }

@@ -1,0 +1,73 @@
+package listwatch
+
+import (
+	"context"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/restore"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/writes"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// Writes returns the hub that has the writes of the Source's client.
+func (s *Source) Writes() *writes.Hub { return s.connection.Writes }
+
+// Restores returns the notifier that the informers of the Source's client share.
+func (s *Source) Restores() *restore.Notifier { return s.connection.Restores }
+
+// ReadThrough makes a part of an informer's store as new as the server is now, without waiting for the watch. The
+// informer must have this Source. Its handlers get the changes later, from the watch.
+//
+// The part is the object of a key. A key without a name stands for its namespace, and the zero key for all. Objects
+// that the store does not have yet stay hidden only if they are in alsoKeys. ReadThrough takes one consistent list,
+// which does not wait for the rate limit. The errors are those of Fetch.
+func (s *Source) ReadThrough(ctx context.Context, i *informer.Informer, part watch.Key, alsoKeys ...watch.Key) error {
+	listed := map[watch.Key]bool{}
+	version, err := s.observeList(ctx, i, Narrow(s.options, part, ""), func(k watch.Key) { listed[k.Clone()] = true })
+	if err != nil {
+		return err
+	}
+	for _, k := range slices.Concat(keysIn(i.Store(), part), alsoKeys) {
+		if !listed[k] && s.Covers(k) {
+			i.ObserveAbsence(k, wire.ParseVersion(version).Number())
+		}
+	}
+	return nil
+}
+
+// ReadCreated is like ReadThrough for an object that may have been created in a namespace, with an unknown name and
+// these labels. It hides no object.
+func (s *Source) ReadCreated(ctx context.Context, i *informer.Informer, namespace string, set labels.Set) error {
+	selector, err := labels.ValidatedSelectorFromSet(set)
+	if err != nil {
+		return nil // the server has refused such an object
+	}
+	_, err = s.observeList(ctx, i, Narrow(s.options, watch.Key{Namespace: namespace}, selector.String()), func(watch.Key) {})
+	return err
+}
+
+func (s *Source) observeList(ctx context.Context, i *informer.Informer, o kube.SourceOptions, listed func(watch.Key)) (version string, err error) {
+	return NewUnlimited(s.client, s.Kind(), o).Fetch(ctx, func(object *watch.Object) {
+		listed(object.Key())
+		i.Observe(object)
+	})
+}
+
+// keysIn returns the key of a part that has a name, or else those of the part's objects in a store.
+func keysIn(store *informer.Store, part watch.Key) []watch.Key {
+	if part.Name != "" {
+		return []watch.Key{part}
+	}
+	var keys []watch.Key
+	for object := range store.All() {
+		if k := object.Key(); part.Namespace == "" || k.Namespace == part.Namespace {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}

@@ -1,0 +1,228 @@
+package listwatch
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
+	operators "k8s.io/apimachinery/pkg/selection"
+
+	"github.com/gocampus/hark/internal/informer/view"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// parsedSelectors has the parsed selectors of a Source.
+type parsedSelectors struct {
+	labels labels.Selector // nil without one
+	// byKey are the terms of the field selector about name and namespace, byContent the others.
+	byKey, byContent fields.Requirements
+}
+
+const (
+	nameField      = "metadata.name"
+	namespaceField = "metadata.namespace"
+)
+
+// parseSelection ignores invalid selectors, which the server refuses.
+func parseSelection(o kube.SourceOptions) (s parsedSelectors) {
+	if parsed, err := labels.Parse(o.LabelSelector); err == nil && !parsed.Empty() {
+		s.labels = parsed
+	}
+	parsed, err := fields.ParseSelector(o.FieldSelector)
+	if err != nil {
+		return s
+	}
+	for _, term := range parsed.Requirements() {
+		if term.Field == nameField || term.Field == namespaceField {
+			s.byKey = append(s.byKey, term)
+		} else {
+			s.byContent = append(s.byContent, term)
+		}
+	}
+	return s
+}
+
+func matchesRequirement(term fields.Requirement, value string) bool {
+	return (value == term.Value) != (term.Operator == operators.NotEquals)
+}
+
+// Options returns the options of the Source.
+func (s *Source) Options() kube.SourceOptions { return s.options }
+
+// Client returns the client that has made the Source.
+func (s *Source) Client() *kube.Client { return s.client }
+
+// Name is like String, with version and selectors: `pods in namespace "default" (v1, app=web)`.
+func (s *Source) Name() string {
+	details := s.Kind().GVR.GroupVersion().String()
+	for _, selector := range []string{s.options.LabelSelector, s.options.FieldSelector} {
+		if selector != "" {
+			details += ", " + selector
+		}
+	}
+	if kept := DescribeContent(s.options); kept != "" {
+		details += ", " + kept
+	}
+	return fmt.Sprintf("%s (%s)", s, details)
+}
+
+// DescribeContent says which part of each object a Source keeps: "metadata only". It returns "" for whole objects.
+func DescribeContent(o kube.SourceOptions) string {
+	switch {
+	case o.IdentityOnly:
+		return "identity only"
+	case view.Of(o) != nil:
+		return "view " + view.Of(o).String()
+	case o.MetadataOnly:
+		return "metadata only"
+	}
+	return ""
+}
+
+// NameUnder is like Name for an informer with a watch.InformerStatus.Scope, which may be "".
+func (s *Source) NameUnder(scope string) string {
+	if scope == "" {
+		return s.Name()
+	}
+	return strings.Replace(s.Name(), allNamespaces, scope, 1)
+}
+
+const allNamespaces = "all namespaces"
+
+// NameIn is like Name for one namespace of the Source. "" stands for all.
+func (s *Source) NameIn(namespace string) string {
+	if namespace == "" {
+		return s.Name()
+	}
+	return s.inNamespace(namespace).Name()
+}
+
+// Covers reports whether the Source can select an object with this key.
+func (s *Source) Covers(k watch.Key) bool {
+	for _, term := range s.selection.byKey {
+		if term.Field == nameField && !matchesRequirement(term, k.Name) {
+			return false
+		}
+	}
+	return s.CoversNamespace(k.Namespace)
+}
+
+// CoversNamespace reports whether the Source can select objects of a namespace.
+func (s *Source) CoversNamespace(namespace string) bool {
+	for _, term := range s.selection.byKey {
+		if term.Field == namespaceField && !matchesRequirement(term, namespace) {
+			return false
+		}
+	}
+	return s.namespace() == "" || s.namespace() == namespace
+}
+
+// SelectsByContent reports whether the selectors may leave out an object whose key the Source covers.
+func (s *Source) SelectsByContent() bool {
+	return s.selection.labels != nil || len(s.selection.byContent) > 0
+}
+
+// SelectsByMetadata is like Selects, but looks only at the key and the labels. So the object may be in another version
+// of the API.
+func (s *Source) SelectsByMetadata(object *watch.Object) (selected, certain bool) {
+	if !s.Covers(object.Key()) || s.selection.labels != nil && !s.selection.labels.Matches((*wire.Object)(object).Labels()) {
+		return false, true
+	}
+	return true, len(s.selection.byContent) == 0
+}
+
+// Selects reports whether the Source selects an object. certain is false if the object lacks a field
+// of the field selector: only the server knows its value then.
+func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
+	selected, certain = s.SelectsByMetadata(object)
+	if certain {
+		return selected, true
+	}
+	terms := s.termsFor((*wire.Object)(object))
+	certain = len(terms) == len(s.selection.byContent)
+	var decoded unstructured.Unstructured
+	if len(terms) > 0 && s.Kind().Decode(object, &decoded) != nil {
+		certain = false
+	}
+	for _, term := range terms {
+		value, found, _ := unstructured.NestedFieldNoCopy(decoded.Object, strings.Split(term.Field, ".")...)
+		switch value.(type) {
+		case map[string]any, []any: // the server selects by a part of it, as for the source of an Event
+			found = false
+		}
+		if found && !matchesRequirement(term, fmt.Sprint(value)) {
+			return false, true
+		}
+		certain = certain && found
+	}
+	return true, certain
+}
+
+// termsFor returns the terms about the content that an object can answer. In protobuf, a field that was cut off
+// would read as zero.
+func (s *Source) termsFor(object *wire.Object) fields.Requirements {
+	lacksFields := s.options.MetadataOnly || object.IsMasked()
+	if !lacksFields || object.Encoding() != wire.Protobuf {
+		return s.selection.byContent
+	}
+	var terms fields.Requirements
+	for _, term := range s.selection.byContent {
+		if s.view != nil && s.view.Keeps(term.Field) {
+			terms = append(terms, term)
+		}
+	}
+	return terms
+}
+
+// Lookup asks the server for the UID of an object, whether the selectors match it or not. It needs
+// only the right to list, and does not wait for the rate limit. Errors: a *watch.Error, or the cause of ctx.
+func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bool, err error) {
+	if len(content.IsPathSegmentName(k.Name))+len(content.IsPathSegmentName(k.Namespace)) > 0 {
+		return "", false, nil
+	}
+	uid, exists, err = s.lookupOnce(ctx, k, s.jsonOnly.Load())
+	switch {
+	case s.IsKindGone(ctx, err):
+		return "", false, nil
+	case err != nil && statusCode(err) != 429:
+		return s.lookupOnce(ctx, k, true)
+	}
+	return uid, exists, err
+}
+
+// IsKindGone reports whether a request has failed because the kind was removed, and with it all its objects.
+func (s *Source) IsKindGone(ctx context.Context, err error) bool {
+	return statusCode(err) == 404 && s.connection.Discovery.IsGone(ctx, s.Kind().GVR, s.Kind().GVK)
+}
+
+// lookupOnce asks for the metadata of an object, or for the whole object in JSON.
+func (s *Source) lookupOnce(ctx context.Context, k watch.Key, whole bool) (uid string, exists bool, err error) {
+	one := New(s.client, s.Kind(), kube.SourceOptions{Namespace: k.Namespace, MaxObject: s.options.MaxObject, MetadataOnly: true})
+	one.jsonOnly.Store(whole)
+	b, err := one.openWithVersionFallback(ctx, "look up", url.Values{"fieldSelector": {fields.OneTermEqualSelector(nameField, k.Name).String()}})
+	if err != nil {
+		return "", false, err
+	}
+	list := newListStream(b, one.reading)
+	defer list.Close()
+	for {
+		object, err := list.Next()
+		switch {
+		case err == io.EOF:
+			return uid, exists, nil
+		case err != nil:
+			return "", false, err
+		case object.Key() == k:
+			uid = strings.Clone(object.UID())
+			exists = true
+		}
+	}
+}

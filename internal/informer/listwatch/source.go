@@ -1,0 +1,333 @@
+package listwatch
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/client-go/util/flowcontrol"
+
+	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/view"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// Source lists and watches the objects of one kind. It implements protocol.Source.
+type Source struct {
+	client         *kube.Client
+	connection     connection.Connection      // of client; see NewUnlimited
+	kind           *atomic.Pointer[kube.Kind] // it changes with AnyVersion and Optional
+	confirmed      atomic.Bool                // with Optional: the server has named kind, and has not refused a request since
+	options        kube.SourceOptions
+	reading        wire.Options
+	view           *view.Plan // nil unless only the fields of a view are kept
+	secrets        bool       // the objects are Secrets
+	configMaps     bool       // the objects are ConfigMaps
+	selection      parsedSelectors
+	jsonOnly       atomic.Bool              // the server refused protobuf or metadata only
+	readable       atomic.Bool              // an object was read, so the encoding works
+	fallback       atomic.Pointer[fallback] // the last one, or nil
+	lists, watches plainRequestFallback
+}
+
+var _ protocol.Source = (*Source)(nil)
+
+// New returns the Source of a kind. It sends nothing.
+func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
+	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly
+	s := &Source{
+		client:     c,
+		kind:       new(atomic.Pointer[kube.Kind]),
+		connection: *connection.Of(c),
+		options:    o,
+		selection:  parseSelection(o),
+		secrets:    kind.GVK.Group == "" && kind.GVK.Kind == "Secret",
+		configMaps: kind.GVK.Group == "" && kind.GVK.Kind == "ConfigMap",
+		reading:    wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},
+	}
+	if kind.Protobuf && !o.MetadataOnly {
+		s.reading.Kind = kind.GVK.Kind
+	}
+	if t := view.Of(o); t != nil && !o.IdentityOnly {
+		s.view, _ = view.New(t) // kube.SourceOptions.Validate returns the error, and so does each read
+	}
+	s.kind.Store(&kind)
+	s.jsonOnly.Store(o.AnyVersion && (strings.Contains(kind.GVR.Version, "alpha") || strings.Contains(kind.GVR.Version, "beta")))
+	return s
+}
+
+// NewUnlimited is like New, but its lists do not wait for the client's rate limit.
+func NewUnlimited(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
+	s := New(c, kind, o)
+	s.connection.Limiter = flowcontrol.NewFakeAlwaysRateLimiter()
+	return s
+}
+
+// Kind returns the kind that is read.
+func (s *Source) Kind() kube.Kind { return *s.kind.Load() }
+
+// Namespaced implements informer.DivisibleSource.
+func (s *Source) Namespaced() bool { return s.kind.Load().Namespaced }
+
+// InNamespace implements informer.DivisibleSource.
+func (s *Source) InNamespace(namespace string) protocol.Source { return s.inNamespace(namespace) }
+
+// Empty implements informer.DivisibleSource.
+func (s *Source) Empty() protocol.Source {
+	o := Narrow(s.options, watch.Key{Name: "hark-checks-its-rights"}, "")
+	o.Optional = s.options.Optional
+	return s.withOptions(o)
+}
+
+func (s *Source) inNamespace(namespace string) *Source {
+	o := s.options
+	o.Namespace = namespace
+	return s.withOptions(o)
+}
+
+// withOptions returns a source that sees the same changes of the kind.
+func (s *Source) withOptions(o kube.SourceOptions) *Source {
+	part := New(s.client, s.Kind(), o)
+	part.kind = s.kind
+	return part
+}
+
+// namespace returns the namespace that is read, or "" for all.
+func (s *Source) namespace() string {
+	if !s.kind.Load().Namespaced {
+		return ""
+	}
+	return s.options.Namespace
+}
+
+// resourcePath is the path of a kind's collection.
+func resourcePath(kind kube.Kind, namespace string) string {
+	segments := []string{"", "apis", kind.GVR.Group, kind.GVR.Version}
+	if kind.GVR.Group == "" {
+		segments = []string{"", "api", kind.GVR.Version}
+	}
+	if namespace != "" {
+		segments = append(segments, "namespaces", namespace)
+	}
+	return strings.Join(append(segments, kind.GVR.Resource), "/")
+}
+
+// String returns the selection in words: `pods in namespace "default"`.
+func (s *Source) String() string {
+	kind := s.Kind()
+	switch {
+	case s.namespace() != "":
+		return kind.String() + " in namespace " + strconv.Quote(s.namespace())
+	case kind.Namespaced:
+		return kind.String() + " in " + allNamespaces
+	}
+	return kind.String()
+}
+
+// List opens a list, or one page of it. It returns a *watch.Error if the request fails, or the
+// cause of ctx.
+func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
+	b, err := s.openWithVersionFallback(ctx, "list", s.listParameters(o))
+	if err != nil {
+		return nil, err
+	}
+	return newListStream(b, s.reading), nil
+}
+
+// Watch opens a watch. It returns a *watch.Error if the request fails, or the cause of ctx.
+func (s *Source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
+	b, err := s.openWithVersionFallback(ctx, "watch", s.watchParameters(o))
+	if err != nil {
+		return nil, err
+	}
+	return newWatchStream(b, s.reading), nil
+}
+
+const (
+	acceptJSON = wire.ContentTypeJSON
+	acceptBoth = wire.ContentTypeProtobuf + "," + wire.ContentTypeJSON
+)
+
+// openWithVersionFallback opens a request. If the server does not have the version of the kind, open
+// looks for another version.
+func (s *Source) openWithVersionFallback(ctx context.Context, verb string, parameters url.Values) (*responseBody, error) {
+	r := connection.Request{Verb: verb, What: s.String()}
+	if s.options.Optional {
+		return s.openOptional(ctx, r, parameters)
+	}
+	kind := s.Kind()
+	b, err := s.openWithPlainFallback(ctx, r, kind, parameters)
+	missing, ok := err.(*watch.Error)
+	if !ok || missing.Type != watch.ErrorNotFound || kind.GVR.Group == "" {
+		return b, err
+	}
+	other, found := s.findOtherVersion(ctx, kind)
+	switch {
+	case !found:
+		return nil, err
+	case s.options.AnyVersion:
+		s.kind.Store(&other)
+		return s.openWithPlainFallback(ctx, r, other, parameters)
+	}
+	why := &kube.NoKindError{Resource: kind.GVR.Resource, Group: kind.GVR.Group, Version: kind.GVR.Version, Served: other.GVR.Version}
+	missing.Message = r.String() + ": " + why.Error()
+	missing.Err = why
+	return nil, missing
+}
+
+// findOtherVersion returns the kind in another version, if the server has one.
+func (s *Source) findOtherVersion(ctx context.Context, gone kube.Kind) (kube.Kind, bool) {
+	gvk, found := s.connection.Discovery.FindOtherVersion(ctx, gone.GVR)
+	if !found {
+		return kube.Kind{}, false
+	}
+	kind, err := s.client.KindFor(ctx, gvk) // sends nothing after a discovery
+	return kind, err == nil
+}
+
+// openWithPlainFallback opens a request with its optional parts, or without them if only that works.
+func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request, kind kube.Kind, parameters url.Values) (*responseBody, error) {
+	if wrong := content.IsPathSegmentName(s.namespace()); len(wrong) > 0 {
+		return nil, &watch.Error{
+			Type:    watch.ErrorInvalid,
+			Message: r.String() + ": the namespace " + strings.Join(wrong, ", "),
+		}
+	}
+	send := func(parameters url.Values, accept string) (*responseBody, error) {
+		target := *s.connection.Base
+		target.Path += resourcePath(kind, s.namespace())
+		target.RawQuery = parameters.Encode()
+		b, err := s.getResponseBody(ctx, r, &target, accept)
+		if code := statusCode(err); accept != acceptJSON && (code == 406 || code == 415) {
+			s.jsonOnly.Store(true)
+			b, err = s.getResponseBody(ctx, r, &target, acceptJSON)
+		}
+		if err == nil {
+			b.source = s
+		}
+		return b, err
+	}
+	f, accept := &s.lists, s.acceptHeader(kind, r.Verb)
+	if r.Verb == "watch" {
+		f = &s.watches
+	}
+	partial := parameters.Has("sendInitialEvents") || parameters.Has("continue") // the reflector falls back
+	if parameters.Get("resourceVersionMatch") == "Exact" {                       // a plain request would get another state
+		partial = true
+	}
+	last, plainAccept := s.fallback.Load(), accept
+	if last != nil && last.json {
+		plainAccept = acceptJSON
+	}
+	if last != nil && time.Now().Before(last.until) && !partial {
+		return send(withoutOptionalParameters(parameters), plainAccept)
+	}
+	b, err := send(parameters, accept)
+	if !partial && f.shouldTryPlain(err, last != nil) {
+		outage := statusCode(err) == 0 || statusCode(err) > 500
+		if !s.readable.Load() && !(outage && s.options.MetadataOnly) {
+			plainAccept = acceptJSON
+		}
+		plain, plainErr := send(withoutOptionalParameters(parameters), plainAccept)
+		if plainErr != nil {
+			return nil, cmp.Or(context.Cause(ctx), err)
+		}
+		f.failures.Store(0)
+		b, err = send(parameters, accept)
+		if err != nil { // else an outage has just ended
+			s.fallback.Store(&fallback{time.Now().Add(time.Minute), plainAccept == acceptJSON})
+			return plain, nil
+		}
+		_ = plain.Close()
+	}
+	if err == nil {
+		f.worked.Store(true)
+		f.failures.Store(0)
+	}
+	return b, err
+}
+
+// acceptHeader returns the Accept header of a request.
+func (s *Source) acceptHeader(kind kube.Kind, verb string) string {
+	if s.jsonOnly.Load() {
+		return acceptJSON
+	}
+	whole := acceptJSON
+	if kind.Protobuf && !s.options.JSON {
+		whole = acceptBoth
+	}
+	if !s.options.MetadataOnly {
+		return whole
+	}
+	as := metadataKind + "List"
+	if verb == "watch" {
+		as = metadataKind
+	}
+	return strings.ReplaceAll(whole+",", ",", ";as="+as+";g=meta.k8s.io;v=v1,") + whole
+}
+
+// metadataKind is the kind that objects name under MetadataOnly.
+const metadataKind = "PartialObjectMetadata"
+
+// listParameters are the query parameters of a list. The server refuses a resourceVersion
+// beside a continue token.
+func (s *Source) listParameters(o protocol.ListOptions) url.Values {
+	q := s.selectorParameters(o.Omit)
+	if o.Limit > 0 {
+		q.Set("limit", strconv.FormatInt(o.Limit, 10))
+	}
+	switch {
+	case o.Continue != "":
+		q.Set("continue", o.Continue)
+	case o.Exact:
+		q.Set("resourceVersion", o.ResourceVersion)
+		q.Set("resourceVersionMatch", "Exact")
+	case o.ResourceVersion != "":
+		q.Set("resourceVersion", o.ResourceVersion)
+		if o.Limit > 0 { // without a limit it is the default
+			q.Set("resourceVersionMatch", "NotOlderThan")
+		}
+	}
+	return q
+}
+
+// watchParameters are the query parameters of a watch.
+func (s *Source) watchParameters(o protocol.WatchOptions) url.Values {
+	q := s.selectorParameters(o.Omit)
+	q.Set("watch", "1")
+	q.Set("allowWatchBookmarks", "true")
+	if o.ResourceVersion != "" {
+		q.Set("resourceVersion", o.ResourceVersion)
+	}
+	if o.SendInitialEvents {
+		q.Set("sendInitialEvents", "true")
+		q.Set("resourceVersionMatch", "NotOlderThan")
+	}
+	if o.Timeout > 0 {
+		seconds := (o.Timeout + time.Second - 1) / time.Second // 0 would be the server's choice
+		q.Set("timeoutSeconds", strconv.FormatInt(int64(seconds), 10))
+	}
+	return q
+}
+
+func (s *Source) selectorParameters(omit []string) url.Values {
+	q := url.Values{}
+	if len(omit) > 0 {
+		q.Set(shardSelectorParameter, shardSelectorWithout(omit))
+	}
+	if s.options.LabelSelector != "" {
+		q.Set("labelSelector", s.options.LabelSelector)
+	}
+	if s.options.FieldSelector != "" {
+		q.Set("fieldSelector", s.options.FieldSelector)
+	}
+	return q
+}

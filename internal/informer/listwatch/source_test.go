@@ -1,0 +1,270 @@
+package listwatch
+
+import (
+	"bytes"
+	"compress/gzip"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+func TestList_readsItemsAndMetadataInBothEncodings(t *testing.T) {
+	both(t, func(t *testing.T, mediaType string) {
+		list := &corev1.PodList{
+			ListMeta: metav1.ListMeta{ResourceVersion: "77", Continue: "next"},
+			Items:    []corev1.Pod{*pod("a", "1"), *pod("b", "2")},
+		}
+		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", mediaType)
+			w.Write(encode(t, mediaType, list))
+		})
+		got, meta := items(t, New(client, podKind, kube.SourceOptions{}), protocol.ListOptions{})
+		if len(got) != 2 || got[1].Key().String() != "default/b" || got[1].ResourceVersion() != "2" {
+			t.Errorf("the items are %v; want a@1 and b@2", got)
+		}
+		if want := (wire.ListMeta{ResourceVersion: "77", Continue: "next"}); meta != want {
+			t.Errorf("Meta() = %+v; want %+v", meta, want)
+		}
+	})
+}
+
+func TestList_keepsManagedFieldsByDefault(t *testing.T) {
+	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", wire.ContentTypeProtobuf)
+		w.Write(encode(t, wire.ContentTypeProtobuf, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
+	})
+	for _, keep := range []bool{false, true} {
+		got, _ := items(t, New(client, podKind, kube.SourceOptions{DropManagedFields: !keep}), protocol.ListOptions{})
+		decoded, err := kube.As[corev1.Pod](got[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		if has := len(decoded.ManagedFields) > 0; has != keep {
+			t.Errorf("keep %v: managedFields are there: %v", keep, has)
+		}
+	}
+}
+
+func TestRequests_haveTheParametersOfTheAPI(t *testing.T) {
+	list := func(o protocol.ListOptions) func(*testing.T, *Source) {
+		return func(t *testing.T, s *Source) { s.List(t.Context(), o) }
+	}
+	watching := func(o protocol.WatchOptions) func(*testing.T, *Source) {
+		return func(t *testing.T, s *Source) { s.Watch(t.Context(), o) }
+	}
+	everything := kube.SourceOptions{Namespace: "shop", LabelSelector: "app in (a,b)", FieldSelector: "metadata.name=x"}
+	for _, tc := range []struct {
+		name    string
+		prefix  string
+		kind    kube.Kind
+		options kube.SourceOptions
+		send    func(*testing.T, *Source)
+		path    string
+		query   string // as it is read
+	}{
+		{"a consistent list", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{}), "/api/v1/pods", ""},
+		{"any state", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{ResourceVersion: "0"}),
+			"/api/v1/pods", "resourceVersion=0"},
+		{"a state not older", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{ResourceVersion: "9"}),
+			"/api/v1/pods", "resourceVersion=9"},
+		{"a first page", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{Limit: 500}), "/api/v1/pods", "limit=500"},
+		{"a first page not older", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{Limit: 500, ResourceVersion: "9"}),
+			"/api/v1/pods", "limit=500&resourceVersion=9&resourceVersionMatch=NotOlderThan"},
+		{"a further page, whose token has the version", "", podKind, kube.SourceOptions{},
+			list(protocol.ListOptions{Limit: 500, Continue: "tok&en", ResourceVersion: "9"}),
+			"/api/v1/pods", "continue=tok&en&limit=500"},
+		{"selectors and a namespace", "", podKind, everything, list(protocol.ListOptions{}),
+			"/api/v1/namespaces/shop/pods", "fieldSelector=metadata.name=x&labelSelector=app in (a,b)"},
+		{"a named group", "", widgetKind, everything, list(protocol.ListOptions{}),
+			"/apis/example.com/v1/namespaces/shop/widgets", "fieldSelector=metadata.name=x&labelSelector=app in (a,b)"},
+		{"a cluster-scoped kind has no namespace", "", nodeKind, kube.SourceOptions{Namespace: "shop"}, list(protocol.ListOptions{}),
+			"/api/v1/nodes", ""},
+		{"a server behind a path", "/clusters/c1/", podKind, kube.SourceOptions{}, list(protocol.ListOptions{}),
+			"/clusters/c1/api/v1/pods", ""},
+		{"a watch from a version", "", podKind, kube.SourceOptions{}, watching(protocol.WatchOptions{ResourceVersion: "9", Timeout: 5 * time.Minute}),
+			"/api/v1/pods", "allowWatchBookmarks=true&resourceVersion=9&timeoutSeconds=300&watch=1"},
+		{"a streaming list", "", podKind, everything, watching(protocol.WatchOptions{SendInitialEvents: true}),
+			"/api/v1/namespaces/shop/pods", "allowWatchBookmarks=true&fieldSelector=metadata.name=x&labelSelector=app in (a,b)" +
+				"&resourceVersionMatch=NotOlderThan&sendInitialEvents=true&watch=1"},
+		{"a streaming list not older", "", podKind, kube.SourceOptions{}, watching(protocol.WatchOptions{SendInitialEvents: true, ResourceVersion: "9"}),
+			"/api/v1/pods", "allowWatchBookmarks=true&resourceVersion=9&resourceVersionMatch=NotOlderThan&sendInitialEvents=true&watch=1"},
+		{"a part of a second is a second", "", podKind, kube.SourceOptions{}, watching(protocol.WatchOptions{Timeout: time.Millisecond}),
+			"/api/v1/pods", "allowWatchBookmarks=true&timeoutSeconds=1&watch=1"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			var got *http.Request
+			client := connect(t, &rest.Config{
+				Host: "http://server.test" + tc.prefix,
+				Transport: transport(func(r *http.Request) (*http.Response, error) {
+					got = r
+					return answer(http.StatusServiceUnavailable, "text/plain", ""), nil
+				}),
+			}, kube.Options{})
+			tc.send(t, New(client, tc.kind, tc.options))
+			query, err := url.QueryUnescape(got.URL.RawQuery)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if diff := cmp.Diff([]string{got.Method, got.URL.Path, query}, []string{"GET", tc.path, tc.query}); diff != "" {
+				t.Errorf("the request is (-got +want):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestList_rejectsANamespaceThatIsAPath(t *testing.T) {
+	client := serve(t, func(w http.ResponseWriter, r *http.Request) { t.Errorf("%s was requested", r.URL) })
+	for _, namespace := range []string{"..", ".", "a/b", "a%2fb"} {
+		err := listError(t.Context(), New(client, podKind, kube.SourceOptions{Namespace: namespace}))
+		if e := watchError(t, err); e.Type != watch.ErrorInvalid {
+			t.Errorf("namespace %q: %s; want invalid", namespace, e.Type)
+		}
+	}
+}
+
+func TestRequests_haveTheAcceptHeaderOfKindAndOptions(t *testing.T) {
+	for _, tc := range []struct {
+		kind kube.Kind
+		json bool
+		want string
+	}{
+		{podKind, false, "application/vnd.kubernetes.protobuf,application/json"},
+		{podKind, true, "application/json"},
+		{widgetKind, false, "application/json"},
+	} {
+		var got string
+		client := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(r *http.Request) (*http.Response, error) {
+			got = r.Header.Get("Accept")
+			return answer(http.StatusServiceUnavailable, "text/plain", ""), nil
+		})}, kube.Options{})
+		New(client, tc.kind, kube.SourceOptions{JSON: tc.json}).List(t.Context(), protocol.ListOptions{})
+		if got != tc.want {
+			t.Errorf("%s, JSON %v: Accept is %q; want %q", tc.kind, tc.json, got, tc.want)
+		}
+	}
+}
+
+func TestList_usesOnlyJSONAfterProtobufWasRejected(t *testing.T) {
+	for _, code := range []int{http.StatusNotAcceptable, http.StatusUnsupportedMediaType} {
+		var accepts []string
+		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			accepts = append(accepts, r.Header.Get("Accept"))
+			if strings.Contains(r.Header.Get("Accept"), "protobuf") {
+				w.WriteHeader(code)
+				return
+			}
+			w.Header().Set("Content-Type", "application/json")
+			w.Write(encode(t, wire.ContentTypeJSON, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
+		})
+		source := New(client, podKind, kube.SourceOptions{})
+		for range 2 {
+			if got, _ := items(t, source, protocol.ListOptions{}); len(got) != 1 {
+				t.Fatalf("%d: %d items; want 1", code, len(got))
+			}
+		}
+		if diff := cmp.Diff(accepts, []string{acceptBoth, acceptJSON, acceptJSON}); diff != "" {
+			t.Errorf("%d: the Accept headers are (-got +want):\n%s", code, diff)
+		}
+	}
+}
+
+func TestList_readsACompressedBody(t *testing.T) {
+	both(t, func(t *testing.T, mediaType string) {
+		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Accept-Encoding") != "gzip" {
+				t.Errorf("Accept-Encoding is %q; want gzip", r.Header.Get("Accept-Encoding"))
+			}
+			w.Header().Set("Content-Type", mediaType)
+			w.Header().Set("Content-Encoding", "gzip")
+			z := gzip.NewWriter(w)
+			z.Write(encode(t, mediaType, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
+			z.Close()
+		})
+		if got, _ := items(t, New(client, podKind, kube.SourceOptions{}), protocol.ListOptions{}); len(got) != 1 {
+			t.Errorf("%d items; want 1", len(got))
+		}
+	})
+}
+
+func TestList_reportsACutCompressedBodyAsUnavailable(t *testing.T) {
+	var whole bytes.Buffer
+	z := gzip.NewWriter(&whole)
+	z.Write(encode(t, wire.ContentTypeJSON, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
+	z.Close()
+	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", wire.ContentTypeJSON)
+		w.Header().Set("Content-Encoding", "gzip")
+		w.Write(whole.Bytes()[:whole.Len()/2])
+	})
+	err := listError(t.Context(), New(client, podKind, kube.SourceOptions{}))
+	if e := watchError(t, err); e.Type != watch.ErrorUnavailable || !strings.Contains(e.Message, "connection was lost") {
+		t.Errorf("the error is %s, %q; want unavailable, and that the connection was lost", e.Type, e.Message)
+	}
+}
+
+func TestList_reusesTheConnectionForTheNextPage(t *testing.T) {
+	both(t, func(t *testing.T, mediaType string) {
+		peers := map[string]bool{}
+		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			peers[r.RemoteAddr] = true
+			w.Header().Set("Content-Type", mediaType)
+			w.(http.Flusher).Flush() // chunked, so that the end of the body is a read of its own
+			w.Write(encode(t, mediaType, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
+		})
+		source := New(client, podKind, kube.SourceOptions{})
+		for range 3 {
+			items(t, source, protocol.ListOptions{})
+		}
+		if len(peers) != 1 {
+			t.Errorf("%d connections were used; want 1", len(peers))
+		}
+	})
+}
+
+// replaced starts a server that serves widgets in v2 and no longer in v1.
+func replaced(t *testing.T) *kube.Client {
+	t.Helper()
+	server, client := apiOf(t, harktest.Options{})
+	create(t, server, widgetDefinition(false))
+	return client
+}
+
+func TestSource_goesOnWithAnotherVersion(t *testing.T) {
+	source := New(replaced(t), widgetKind, kube.SourceOptions{AnyVersion: true})
+	if _, meta := items(t, source, protocol.ListOptions{}); meta.ResourceVersion == "" {
+		t.Error("the list has no version")
+	}
+	if got := source.Kind().GVK.Version; got != "v2" {
+		t.Errorf("the version is %s; want v2", got)
+	}
+}
+
+func TestSource_namesTheVersionThatIsServed(t *testing.T) {
+	_, err := New(replaced(t), widgetKind, kube.SourceOptions{}).List(t.Context(), protocol.ListOptions{})
+	want := "list widgets.example.com in all namespaces: " +
+		`the server doesn't have a resource type "widgets" in group "example.com" and version "v1", but in version "v2"`
+	if e := watchError(t, err); e.Type != watch.ErrorNotFound || e.Message != want {
+		t.Errorf("the error is %s, %q; want %q", e.Type, e.Message, want)
+	}
+}
+
+func TestResolve_namesTheVersionThatIsServed(t *testing.T) {
+	_, err := replaced(t).Resolve(t.Context(), "widgets.v1.example.com")
+	want := `the server doesn't have a resource type "widgets" in group "example.com" and version "v1", but in version "v2"`
+	if err == nil || err.Error() != want {
+		t.Errorf("the error is %v; want %s", err, want)
+	}
+}

@@ -1,0 +1,242 @@
+package listwatch
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// watchStream is an open watch.
+type watchStream struct {
+	*responseBody
+	reader *wire.WatchReader
+}
+
+func newWatchStream(b *responseBody, reading wire.Options) *watchStream {
+	return &watchStream{responseBody: b, reader: wire.NewWatchReader(b.stream, b.encoding, reading)}
+}
+
+// Next implements protocol.Stream.
+func (s *watchStream) Next() (protocol.Event, error) {
+	if err := s.beginRead(); err != nil {
+		return protocol.Event{}, err
+	}
+	frame, err := s.reader.Next()
+	if err != nil {
+		return protocol.Event{}, s.failRead(err)
+	}
+	s.endRead()
+	if frame.Object != nil {
+		frame.Object, err = s.source.acceptObject(frame.Object)
+		if err != nil {
+			return protocol.Event{}, err
+		}
+	}
+	event := protocol.Event{
+		Type:             watch.EventType(frame.Type),
+		Object:           (*watch.Object)(frame.Object),
+		ResourceVersion:  frame.ResourceVersion,
+		InitialEventsEnd: frame.InitialEventsEnd,
+		More:             frame.More,
+	}
+	if event.Type == protocol.EventError {
+		event.Err = s.request.EventError(frame.Status)
+	}
+	return event, nil
+}
+
+// listStream is an open list.
+type listStream struct {
+	*responseBody
+	reader *wire.ListReader
+}
+
+func newListStream(b *responseBody, reading wire.Options) *listStream {
+	return &listStream{b, wire.NewListReader(b.stream, b.encoding, reading)}
+}
+
+// Next implements protocol.ListStream.
+func (l *listStream) Next() (*watch.Object, error) {
+	if err := l.beginRead(); err != nil {
+		return nil, err
+	}
+	object, err := l.reader.Next()
+	if err != nil {
+		return nil, l.failRead(err)
+	}
+	l.endRead()
+	object, err = l.source.acceptObject(object)
+	return (*watch.Object)(object), err
+}
+
+// Meta implements protocol.ListStream.
+func (l *listStream) Meta() (resourceVersion, continueToken string) {
+	meta := l.reader.Meta()
+	return meta.ResourceVersion, meta.Continue
+}
+
+// acceptObject notes that an object was read, and returns what is kept of it. It marks Secrets and ConfigMaps.
+func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
+	s.readable.Store(true)
+	if s.options.IdentityOnly {
+		identity, err := IdentityOf((*watch.Object)(object))
+		if err != nil {
+			return nil, err
+		}
+		object = (*wire.Object)(identity)
+	}
+	if s.secrets {
+		object.MarkSecret()
+	}
+	if s.configMaps {
+		object.MarkText()
+	}
+	return (*wire.Object)(s.ApplyView((*watch.Object)(object))), nil
+}
+
+// ApplyView returns what the Source's view keeps of an object, or the object itself if there is no view.
+func (s *Source) ApplyView(object *watch.Object) *watch.Object {
+	if s.view == nil {
+		return object
+	}
+	return (*watch.Object)(s.view.Apply((*wire.Object)(object)))
+}
+
+// LacksFields reports whether the objects of the Source are less than whole.
+func (s *Source) LacksFields() bool { return s.options.MetadataOnly || s.view != nil }
+
+// responseBody is the body of a successful response. One goroutine reads it. Close may be called from
+// another one, also during a read.
+type responseBody struct {
+	source   *Source
+	request  connection.Request
+	encoding wire.Encoding
+	stream   io.ReadCloser
+	conn     net.Conn
+	cause    func() error            // why the request's context ended, or nil
+	cancel   context.CancelCauseFunc // ends the request
+	unwatch  func() bool             // prevents closeIfReadHangs at the request's end
+
+	state atomic.Int32
+	final error // the result of every further read
+}
+
+// errClosed is the cause of a request's end after Close.
+var errClosed = errors.New("closed by its reader")
+
+// The states of a body. The goroutine that sets closed also closes stream. So stream is never
+// closed during a read.
+const (
+	idle    = iota
+	reading // inside Next
+	closing // Close came during Next
+	closed
+)
+
+// beginRead begins a read. It returns an error when the body is closed.
+func (b *responseBody) beginRead() error {
+	switch {
+	case b.final != nil:
+		return b.final
+	case !b.state.CompareAndSwap(idle, reading):
+		return b.closedError()
+	}
+	return nil
+}
+
+// endRead ends a successful read.
+func (b *responseBody) endRead() {
+	if !b.state.CompareAndSwap(reading, idle) {
+		b.release()
+	}
+}
+
+// failRead ends a failed read and returns the error for the caller. Unless the next object can be
+// read, the error is final, and failRead frees the connection.
+func (b *responseBody) failRead(err error) error {
+	err = b.translateError(err)
+	e, ok := err.(*watch.Error)
+	if ok && e.Type == watch.ErrorMalformed && b.encoding == wire.Protobuf && !b.source.readable.Load() {
+		b.source.jsonOnly.Store(true)
+	}
+	if ok && e.Type == watch.ErrorBadObject {
+		b.endRead()
+		return err
+	}
+	b.final = err
+	b.unwatch()
+	if err != io.EOF {
+		b.cancel(errClosed) // otherwise closing could wait for the server
+	}
+	b.release()
+	return err
+}
+
+// release frees the connection after a read. It closes the body before it ends the request,
+// so that the connection can be reused.
+func (b *responseBody) release() {
+	b.state.Store(closed)
+	b.unwatch()
+	_ = b.stream.Close() // the read has returned its own error
+	b.cancel(errClosed)
+}
+
+// Close ends the request and a running read, and frees the connection.
+func (b *responseBody) Close() error {
+	for {
+		switch b.state.Load() {
+		case closing, closed:
+			return nil
+		case reading:
+			if b.state.CompareAndSwap(reading, closing) {
+				b.cancel(errClosed)
+				return nil
+			}
+		default:
+			if b.state.CompareAndSwap(idle, closed) {
+				b.unwatch()
+				b.cancel(errClosed)
+				return b.stream.Close()
+			}
+		}
+	}
+}
+
+// closeIfReadHangs closes the connection if a read still runs a second after its request has
+// ended. An HTTP/2 transport would wait for a server that does not respond.
+func (b *responseBody) closeIfReadHangs() {
+	time.AfterFunc(time.Second, func() {
+		if state := b.state.Load(); b.conn != nil && (state == reading || state == closing) {
+			_ = b.conn.Close()
+		}
+	})
+}
+
+func (b *responseBody) translateError(err error) error {
+	cause := b.cause()
+	switch {
+	case err == io.EOF:
+		return err
+	case cause == errClosed:
+		return b.closedError()
+	case cause != nil:
+		return cause
+	}
+	return b.request.ReadError(err)
+}
+
+func (b *responseBody) closedError() error {
+	return &watch.Error{
+		Type:    watch.ErrorUnavailable,
+		Message: b.request.String() + ": the stream was closed",
+		Err:     net.ErrClosed,
+	}
+}

@@ -1,0 +1,174 @@
+package informer
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/testing/watchtest"
+	"github.com/gocampus/hark/watch"
+)
+
+// gone answers n requests with 404.
+func gone(n int) []watchtest.Answer {
+	var answers []watchtest.Answer
+	for range n {
+		answers = append(answers, watchtest.Refuse(watch.ErrorNotFound))
+	}
+	return answers
+}
+
+// script joins the parts of a script.
+func script(parts ...[]watchtest.Answer) []watchtest.Answer {
+	var all []watchtest.Answer
+	for _, part := range parts {
+		all = append(all, part...)
+	}
+	return all
+}
+
+// before is a list and a watch until the kind is deleted.
+func before() []watchtest.Answer {
+	return []watchtest.Answer{watchtest.Stream("100", []string{"x@90", "y@95"}, watchtest.Bookmark("110")).ThenEnd(errors.New("reset"))}
+}
+
+// TestCase13_MissingKindCostsFewRequestsAndComesBack has a kind that comes back after an hour with lower
+// versions.
+func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := watchtest.New(script(before(), gone(100))...)
+		var states []string
+		i := New(source, Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
+			states = append(states, s.Phase.String())
+		}}})
+		var l recorder
+		handle(t, i, l.handle, HandlerOptions{MaxPending: 10})
+		run(t, i)
+		time.Sleep(10 * time.Second)
+		synctest.Wait()
+		states = nil
+		asked := len(source.Requests())
+		time.Sleep(time.Hour)
+		synctest.Wait()
+		if n := len(source.Requests()) - asked; n > 25 {
+			t.Errorf("%d requests in an hour", n)
+		}
+		if len(states) != 0 {
+			t.Errorf("states %q while parked; want none", states)
+		}
+		s := i.Status().Reflector
+		if s.Phase != watch.PhaseWaiting || s.Reason == nil || s.Reason.Type != watch.ErrorNotFound || !s.Retry.After(time.Now()) {
+			t.Errorf("status %+v; want waiting for a kind that is not found", s)
+		}
+		expect(t, "store", content(i.Store()), []string{"x@90", "y@95"})
+		l.take()
+		source.Then(watchtest.List("7", "x/new@5"), watchtest.Watch(watchtest.Modified("x/new@8")))
+		time.Sleep(time.Until(s.Retry) + time.Minute)
+		synctest.Wait()
+		expect(t, "events", l.take(), []string{"DELETED x@90 > - relist final state unknown", "ADDED - > x/new@5 relist",
+			"DELETED y@95 > - relist final state unknown", "MODIFIED x/new@5 > x/new@8 watch"})
+		if s := i.Status().Reflector; s.Reason != nil || s.Phase != watch.PhaseWatching || s.ResourceVersion != "8" {
+			t.Errorf("status %+v; want no failure", s)
+		}
+	})
+}
+
+// TestCase13_DropMissingEmptiesTheStore checks DropMissing.
+func TestCase13_DropMissingEmptiesTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := watchtest.New(script(before(), gone(5), []watchtest.Answer{watchtest.List("7", "x/new@5"), watchtest.Watch()})...)
+		i := New(source, Options{Reflector: reflector.Options{DropMissing: true}})
+		var l recorder
+		handle(t, i, l.handle, HandlerOptions{MaxPending: 10})
+		run(t, i)
+		time.Sleep(5 * time.Second)
+		synctest.Wait()
+		if got := l.take(); len(got) != 4 || !strings.HasPrefix(got[2], "DELETED ") || !strings.HasPrefix(got[3], "DELETED ") {
+			t.Errorf("events %q; want two initial events and two deletions", got)
+		}
+		if n, version := i.Store().Len(), i.Store().Version(); n != 0 || version != "" {
+			t.Errorf("the store has %d objects of version %q", n, version)
+		}
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		expect(t, "events", l.take(), []string{"ADDED - > x/new@5 relist"})
+	})
+}
+
+func TestCase13_InformerWaitsForAKindThatNeverExisted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		i := New(watchtest.New(script(gone(5), []watchtest.Answer{watchtest.List("7", "x@5"), watchtest.Watch()})...),
+			Options{Reflector: reflector.Options{DropMissing: true}})
+		run(t, i)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		err := i.WaitSync(ctx)
+		if known, ok := errors.AsType[*watch.Error](err); !ok || known.Type != watch.ErrorNotFound {
+			t.Errorf("WaitSync = %v; want NotFound", err)
+		}
+		if err := i.WaitSync(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		expect(t, "store", content(i.Store()), []string{"x@5"})
+	})
+}
+
+// awaiting is a source with the method Await.
+type awaiting struct {
+	*watchtest.Source
+	await func(context.Context) error
+}
+
+func (a awaiting) Await(ctx context.Context) error { return a.await(ctx) }
+
+// TestCase13_AwaitResumesAtOnce also checks that there are few requests before.
+func TestCase13_AwaitResumesAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		there := make(chan struct{})
+		source := watchtest.New(script(before(), gone(100))...)
+		i := New(awaiting{source, func(ctx context.Context) error {
+			select {
+			case <-there:
+				return nil
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			}
+		}}, Options{})
+		run(t, i)
+		time.Sleep(time.Hour)
+		source.Then(watchtest.List("7", "x/new@5"), watchtest.Watch())
+		close(there)
+		synctest.Wait()
+		expect(t, "store", content(i.Store()), []string{"x/new@5"})
+	})
+}
+
+// TestCase13_FailingAwaitCausesFewRequests has an Await that fails or returns too early.
+func TestCase13_FailingAwaitCausesFewRequests(t *testing.T) {
+	for what, tc := range map[string]struct {
+		answer error
+		most   int // limit of requests in an hour
+	}{
+		"fails":         {errors.New("forbidden"), 25},
+		"returns early": {nil, 170},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			source := watchtest.New(script(before(), gone(1000))...)
+			i := New(awaiting{source, func(context.Context) error { return tc.answer }}, Options{})
+			stop := run(t, i)
+			time.Sleep(time.Hour)
+			if n := len(source.Requests()); n < 10 || n > tc.most {
+				t.Errorf("%s: %d requests in an hour; want at most %d", what, n, tc.most)
+			}
+			before := time.Now()
+			stop()
+			if passed := time.Since(before); passed != 0 {
+				t.Errorf("%s: Run returned after %s", what, passed)
+			}
+		})
+	}
+}

@@ -1,0 +1,92 @@
+package informer
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/testing/watchtest"
+	"github.com/gocampus/hark/watch"
+)
+
+// TestCase25_LateResponseToAWriteDoesNotRollBack passes version 7 to Observe after the watch has delivered
+// version 9 of one object, and the deletion of another.
+func TestCase25_LateResponseToAWriteDoesNotRollBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		i := New(watchtest.New(watchtest.Stream("5", []string{"o@5", "p@4"}, watchtest.Modified("o@9"), watchtest.Deleted("p@10"))), Options{})
+		run(t, i)
+		synctest.Wait()
+		if i.Observe((*watch.Object)(watchtest.Object("o@7"))) || i.Observe((*watch.Object)(watchtest.Object("p@8"))) {
+			t.Error("a late response was stored")
+		}
+		expect(t, "store", content(i.Store()), []string{"o@9"})
+	})
+}
+
+// TestCase25_ReadsSeeAWriteBeforeTheWatchDeliversIt also checks that handlers get only the events of the
+// watch.
+func TestCase25_ReadsSeeAWriteBeforeTheWatchDeliversIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		more := make(chan struct{})
+		echo, gone := watchtest.Modified("o@7"), watchtest.Deleted("o@9")
+		echo.When = more
+		gone.Wait = time.Minute
+		i := New(watchtest.New(watchtest.Stream("5", []string{"o@5"}, echo, gone)), Options{})
+		var early, late recorder
+		handle(t, i, early.handle, HandlerOptions{Resync: 40 * time.Second})
+		run(t, i)
+		synctest.Wait()
+		if !i.Observe((*watch.Object)(watchtest.Object("o@7"))) || !i.Observe((*watch.Object)(watchtest.Object("new@8"))) {
+			t.Fatal("a response was not stored")
+		}
+		expect(t, "store", content(i.Store()), []string{"new@8", "o@7"})
+		handle(t, i, late.handle, HandlerOptions{})
+		time.Sleep(50 * time.Second)
+		expect(t, "early handler", early.take(), []string{"ADDED - > o@5 initial", "MODIFIED o@5 > o@5 resync"})
+		expect(t, "late handler", late.take(), []string{"ADDED - > o@5 initial"})
+		close(more)
+		synctest.Wait()
+		expect(t, "early handler", early.take(), []string{"MODIFIED o@5 > o@7 watch"})
+		expect(t, "store", content(i.Store()), []string{"new@8", "o@7"})
+		time.Sleep(2 * time.Minute)
+		expect(t, "late handler", late.take(), []string{"MODIFIED o@5 > o@7 watch", "DELETED o@9 > - watch"})
+		// The watch is past version 8 without the object, so the selector excludes it.
+		expect(t, "store", content(i.Store()), nil)
+	})
+}
+
+// TestCase25_ListThatIsOlderThanAWriteIsNotStale checks that the list is accepted, and that reads still
+// see the write.
+func TestCase25_ListThatIsOlderThanAWriteIsNotStale(t *testing.T) {
+	i := New(watchtest.New(), Options{})
+	i.only.sink.Begin(true)
+	i.only.sink.Put(watchtest.Object("o@5"))
+	i.only.sink.Commit(wire.ParseVersion("5"), false)
+	i.Observe((*watch.Object)(watchtest.Object("o@8")))
+	i.only.sink.Begin(false)
+	if stale := i.only.sink.Put(watchtest.Object("o@6")); stale {
+		t.Error("a list newer than the watch is stale")
+	}
+	i.only.sink.Commit(wire.ParseVersion("7"), false)
+	expect(t, "store", content(i.Store()), []string{"o@8"})
+	i.only.sink.Apply(watch.EventDeleted, watchtest.Object("o@9"))
+	i.only.sink.Advance(wire.ParseVersion("9"))
+	expect(t, "store", content(i.Store()), nil)
+}
+
+// TestCase25_NoResponseIsStoredWhileADeletionIsApplied calls Observe between Reach and Advance.
+func TestCase25_NoResponseIsStoredWhileADeletionIsApplied(t *testing.T) {
+	i := New(watchtest.New(), Options{})
+	i.only.sink.Begin(true)
+	for _, text := range []string{"o@5", "p@4"} {
+		i.only.sink.Put(watchtest.Object(text))
+	}
+	i.only.sink.Commit(wire.ParseVersion("5"), false)
+	i.only.sink.Apply(watch.EventDeleted, watchtest.Object("o@9"))
+	if i.Observe((*watch.Object)(watchtest.Object("o@7"))) {
+		t.Error("a response from before the deletion was stored")
+	}
+	i.only.sink.Advance(wire.ParseVersion("9"))
+	expect(t, "store", content(i.Store()), []string{"p@4"})
+}

@@ -1,0 +1,258 @@
+package reflector
+
+import (
+	"errors"
+	"io"
+	"syscall"
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// handleFailure handles a failed request.
+func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
+	switch {
+	case m.phase == watch.PhaseWatching:
+		m.handleWatchFailure(err, now, out)
+	case m.isStillUnreachable(err):
+		m.retryAfterFailure(err, out)
+	case m.phase == watch.PhaseChecking:
+		m.skipVersionCheck(now, out)
+	case m.needsListFallback(err):
+		m.noStream = err.Type == watch.ErrorInvalid
+		m.openList(now, out)
+	case m.needsUnpagedList(err):
+		m.listUnpaged(now, out)
+	case versionRefused(err.Type) && m.list.read != "":
+		m.consistent = true
+		m.openNextRequest(now, out)
+	case err.Type == watch.ErrorNotFound:
+		m.graceEnd = time.Time{}
+		m.wasMissing = true
+		m.suspendIfOptional(err, out)
+		m.waitForKind(out)
+	default:
+		if err.Type == watch.ErrorForbidden {
+			m.suspendAfterGrace(err, now, out)
+		} else if err.Code == 503 || m.isFirstListBroken(err) {
+			m.suspendIfOptional(err, out)
+		}
+		m.list.unpaged = m.list.unpaged || m.list.token != ""
+		m.list.cached = m.phase == watch.PhaseListing && !m.synced && m.list.read == "" && err.Code >= 500
+		m.list.fallback = m.list.cached || m.retriesWithoutStreaming(err)
+		m.retryAfterFailure(err, out)
+	}
+}
+
+// retriesWithoutStreaming reports whether the retry of a failed list is a LIST. After a single 429 it is not, because
+// that costs an overloaded server more than a streaming list.
+func (m *machine) retriesWithoutStreaming(err *watch.Error) bool {
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return false
+	case m.phase != watch.PhaseStreaming:
+		return allowsEarlyRetry(err)
+	}
+	return err.Type != watch.ErrorTooManyRequests || m.failures > 0
+}
+
+// isStillUnreachable reports whether err ends the check that follows a refused connection. The check is then repeated.
+func (m *machine) isStillUnreachable(err *watch.Error) bool {
+	isCheck := m.phase == watch.PhaseChecking && m.refusal == nil
+	return isCheck && m.wasUnreachable && errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// suspendIfOptional lets the users of an optional kind go on without it.
+func (m *machine) suspendIfOptional(err *watch.Error, out *effects) {
+	if m.isOptionalFor(err) {
+		m.synced = true
+		m.consistent = true
+		out.add(effect{kind: suspend, err: err})
+	}
+}
+
+// suspendAfterGrace is suspendIfOptional for a forbidden list: see Options.ForbiddenGrace.
+func (m *machine) suspendAfterGrace(err *watch.Error, now time.Time, out *effects) {
+	if m.graceEnd.IsZero() {
+		m.graceEnd = now
+		if m.synced {
+			m.graceEnd = now.Add(m.tuning.forbiddenGrace)
+		}
+	}
+	hasAppeared := m.wasMissing && !errors.Is(err, protocol.ErrDiscovery) // so the server has allowed a request
+	if hasAppeared || !now.Before(m.graceEnd) {
+		m.suspendIfOptional(err, out)
+	}
+}
+
+// isOptionalFor reports whether the users of the kind go on if it is unavailable for this reason.
+func (m *machine) isOptionalFor(err *watch.Error) bool {
+	if m.tuning.onlyForbidden && err.Type != watch.ErrorForbidden {
+		return m.isFirstListBroken(err)
+	}
+	return m.tuning.optional
+}
+
+// isFirstListBroken reports whether the server has failed to make a dispensable first list, and its cache is no way out.
+func (m *machine) isFirstListBroken(err *watch.Error) bool {
+	if !m.tuning.dispensable || !m.listed.IsZero() {
+		return false
+	}
+	return err.Code >= 500 && (m.consistent || m.list.read == "0")
+}
+
+// hasFallbackRequest reports whether another request takes the place of the failed one. Only the failure of
+// that request is reported.
+func (m *machine) hasFallbackRequest(err *watch.Error, now time.Time) bool {
+	return m.phase == watch.PhaseChecking || m.needsListFallback(err) || m.needsUnpagedList(err) || isConnectionFailure(err) && m.watchEndIsNormal(now)
+}
+
+// needsUnpagedList reports whether err ends a list after its first page, and a list without pages
+// follows at once.
+func (m *machine) needsUnpagedList(err *watch.Error) bool {
+	return m.phase == watch.PhaseListing && m.list.token != "" && !m.list.unpaged &&
+		err.Type != watch.ErrorTooManyRequests && err.RetryAfter == 0
+}
+
+// isConnectionFailure reports whether the connection failed. Proxies cut healthy watches.
+func isConnectionFailure(err *watch.Error) bool {
+	return err.Type == watch.ErrorUnavailable && err.Code == 0
+}
+
+// allowsEarlyRetry reports whether early retries do no harm: the server has named their time, or the
+// network has failed.
+func allowsEarlyRetry(err *watch.Error) bool {
+	var network interface{ Timeout() bool } // errors of sockets have it
+	return err.RetryAfter > 0 || errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// needsListFallback reports whether err ends a streaming list, and LIST follows at once. Servers
+// refuse streaming lists with all kinds of errors, so only the LIST's failure is reported.
+func (m *machine) needsListFallback(err *watch.Error) bool {
+	switch {
+	case m.phase != watch.PhaseStreaming, errors.Is(err, syscall.ECONNREFUSED):
+		return false
+	case err.Type == watch.ErrorExpired, err.Type == watch.ErrorTooLargeVersion:
+		return m.list.read == "" // else the version is the cause
+	}
+	return err.Type != watch.ErrorTooManyRequests && err.RetryAfter == 0 // else LIST follows the pause
+}
+
+// versionRefused reports whether the server refused the requested resourceVersion.
+func versionRefused(kind watch.ErrorType) bool {
+	return kind == watch.ErrorExpired || kind == watch.ErrorTooLargeVersion || kind == watch.ErrorInvalid
+}
+
+// handleWatchFailure handles a watch that broke or could not be opened. If the server
+// refuses the version, a list follows. Earlier failures do not make its pause
+// longer, because the server works.
+func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effects) {
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		m.wasUnreachable = true
+	}
+	switch {
+	case versionRefused(err.Type):
+		m.consistent = m.consistent || err.Type != watch.ErrorExpired
+		m.scheduleRelist(now, m.tuning.backoff)
+		m.openAfter(max(m.due.Sub(now), capRetryAfter(err.RetryAfter)), now, out)
+	case m.isOptionalFor(err) && (err.Type == watch.ErrorNotFound || err.Type == watch.ErrorForbidden): // its readers must soon know
+		m.consistent = true
+		m.scheduleRelist(now, m.tuning.backoff)
+		m.openAfter(m.due.Sub(now), now, out)
+	case err.Type == watch.ErrorNotFound: // a list shows whether the kind is gone
+		m.consistent = true
+		m.scheduleRelist(now, m.tuning.backoff)
+		m.backOff(max(m.due.Sub(now), err.RetryAfter), out)
+	default:
+		m.reopenAfterWatch(err, now, out)
+	}
+}
+
+// reopenAfterWatch makes the request after a watch: at once if the watch was healthy, else after a
+// pause. If a list is planned for later, it may come earlier now.
+func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects) {
+	healthy := m.watchWasHealthy(now) || isConnectionFailure(err) && m.watchEndIsNormal(now)
+	if healthy {
+		m.resetFailures()
+	}
+	if !m.due.IsZero() || m.listHadNoVersion() || m.polling {
+		m.scheduleRelist(now, m.tuning.backoff)
+	}
+	switch {
+	case healthy:
+		if !m.progress {
+			m.silence += now.Sub(m.answered)
+		}
+		if m.listHadNoVersion() {
+			m.due = now
+		}
+		m.openAfter(capRetryAfter(err.RetryAfter), now, out)
+	case m.polling || m.listHadNoVersion():
+		m.backOff(max(m.due.Sub(now), err.RetryAfter), out)
+	case m.progress || err.Type == watch.ErrorTooManyRequests || err.Type == watch.ErrorUnauthorized,
+		allowsEarlyRetry(err) && m.retries < 10, errors.Is(err, syscall.ECONNREFUSED), err.RetryAfter > 0:
+		m.retryAfterFailure(err, out)
+	default:
+		m.refusals++
+		if m.refusals > 1 {
+			m.refusal = err
+			m.openVersionCheck(now, out)
+			return
+		}
+		m.retryAfterFailure(err, out)
+	}
+}
+
+// resetFailures forgets the failures.
+func (m *machine) resetFailures() {
+	m.failures = 0
+	m.retries = 0
+	m.refusals = 0
+	m.polling = false
+}
+
+// retryAfterFailure pauses after a failure.
+func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
+	m.noBookmarks = false
+	if !allowsEarlyRetry(err) {
+		m.backOff(0, out)
+		return
+	}
+	m.failures++
+	m.retries++
+	out.add(effect{kind: pause, delay: max(m.tuning.retry(m.retries), capRetryAfter(err.RetryAfter))})
+}
+
+// openAfter opens the next request after a delay, or at once.
+func (m *machine) openAfter(delay time.Duration, now time.Time, out *effects) {
+	if delay > 0 {
+		out.add(effect{kind: pause, delay: delay})
+		return
+	}
+	m.openNextRequest(now, out)
+}
+
+// backOff waits longer after each failure, and at least as long as the server asks for.
+func (m *machine) backOff(atLeast time.Duration, out *effects) {
+	m.failures++
+	out.add(effect{kind: pause, delay: max(m.tuning.backoff(m.failures-m.retries), capRetryAfter(atLeast))})
+}
+
+// waitForKind waits for a kind that the server does not have. The sink keeps its objects, unless
+// dropMissing is set.
+func (m *machine) waitForKind(out *effects) {
+	m.consistent = true
+	m.list.fallback = true // one request for each try
+	if m.tuning.dropMissing && m.resume != (wire.Version{}) {
+		m.resume = wire.Version{}
+		out.add(effect{kind: begin, newest: true})
+		out.add(effect{kind: commit})
+	}
+	m.failures++
+	out.add(effect{kind: pause, delay: m.tuning.backoff(m.failures), parked: m.tuning.missing(m.failures)})
+}
+
+// capRetryAfter limits a Retry-After.
+func capRetryAfter(retryAfter time.Duration) time.Duration { return min(retryAfter, 5*time.Minute) }

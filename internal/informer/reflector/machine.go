@@ -1,0 +1,245 @@
+package reflector
+
+import (
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// machine is the state of the list and watch protocol.
+//
+// Invariant: list.token is set only in PhaseListing.
+type machine struct {
+	tuning settings
+
+	phase watch.Phase
+	// resume is the version up to which the sink has every change. A watch starts there.
+	// It stays zero if the server's lists have no version.
+	resume wire.Version
+	// noStream is set when a streaming list has failed in a way that will repeat. From then
+	// on the machine uses LIST and WATCH.
+	noStream bool
+	// synced is set once the sink has held one complete state, or an optional kind was unavailable.
+	synced bool
+
+	// due is the time of the next list, or zero if none is needed. Until then a watch may
+	// continue.
+	due time.Time
+	// consistent makes the next list a consistent read: one without a resourceVersion.
+	consistent bool
+	// relists counts the lists since the last long time without one (see relistResetInterval). The
+	// pause before the next list grows with it.
+	relists int
+	// listed is when the last list was complete.
+	listed time.Time
+	// graceEnd is the time from which a forbidden list makes an optional kind unavailable. It is set from the first
+	// such list until a list is complete, or finds the kind missing.
+	graceEnd time.Time
+	// wasMissing is set from a list that finds the kind missing until a list is complete.
+	wasMissing bool
+	// list is the running list, or the last one if it was not completed.
+	list listState
+
+	// failures is the number of pauses since the last event. The next pause grows
+	// with it.
+	failures int
+	// retries is the number of those failures that were transient.
+	retries int
+	// refusals counts the watches in a row that failed at once.
+	refusals int
+	// refusal is the error of the last of them, during the check that follows it.
+	refusal *watch.Error
+	// wasUnreachable is set from a watch whose connection was refused until the server's version is known again. A restore
+	// from a backup restarts the server, and its versions may soon pass the old ones.
+	wasUnreachable bool
+	// polling is set while lists work and watches do not. A list then follows each failed watch.
+	polling bool
+	// opened is when the running request was sent.
+	opened time.Time
+	// answered is when the server answered the running watch.
+	answered time.Time
+	// progress is set when the running watch has delivered an event.
+	progress bool
+	// replaying is set while it has delivered only ADDED events. Some servers begin with all objects.
+	replaying bool
+	// silence is how long watches have been open since the last event, list or check.
+	silence time.Duration
+	// bookmarks is set once a watch has delivered a bookmark.
+	bookmarks bool
+	// noBookmarks is set when the idle time has passed without one. Some kinds have none, such as
+	// Events. Silence is then normal, until the next failure.
+	noBookmarks bool
+
+	// timeout is how long the server was asked to keep the running watch open.
+	timeout time.Duration
+	// deadline is when the running request ends unless something arrives.
+	deadline time.Time
+	// limit is when the running request ends in any case.
+	limit time.Time
+}
+
+// settings has the options and times of the protocol: see Options.
+type settings struct {
+	pageSize       int64
+	pageGrowth     int64 // the factor from one page to the next
+	watchTimeout   func() time.Duration
+	grace          time.Duration // after a watch's timeout, until the request is closed
+	idle           time.Duration
+	initialIdle    time.Duration // the idle time of a streaming list
+	initialLimit   time.Duration // the longest time of a list
+	backoff        func(failures int) time.Duration
+	retry          func(retries int) time.Duration  // the pause after a transient failure
+	reread         func(times int) time.Duration    // between lists while the watch continues
+	missing        func(failures int) time.Duration // between requests for a missing kind
+	dropMissing    bool
+	optional       bool
+	onlyForbidden  bool
+	forbiddenGrace time.Duration
+	dispensable    bool
+	streaming      bool
+}
+
+// inputKind is the type of an input.
+type inputKind uint8
+
+const (
+	started      inputKind = iota // Run begins
+	received                      // the watch delivered input.event
+	contradicted                  // that event contradicts the sink
+	pageEnded                     // a list, or one page of it, is complete
+	closed                        // the server ended the watch regularly
+	failed                        // the request failed with input.err
+	unreadable                    // one object or event could not be read
+	timedOut                      // nothing arrived before the deadline
+	waitedLong                    // the pause is over
+	refreshed                     // Refresh has ended the request or the pause
+)
+
+type input struct {
+	kind  inputKind
+	event *protocol.Event // received
+	err   *watch.Error    // failed
+	// pageEnded
+	version wire.Version
+	token   string
+	// stale is set at the end of a list with an object older than the sink's.
+	stale bool
+}
+
+// effectKind is the type of an effect. The loop carries out effects in their order.
+type effectKind uint8
+
+const (
+	openList    effectKind = iota + 1 // with effect.list
+	openWatch                         // with effect.watch
+	begin                             // Sink.Begin
+	apply                             // Sink.Put or Sink.Apply with input.event
+	commit                            // Sink.Commit
+	advance                           // Sink.Advance
+	pause                             // for effect.delay, or see effect.parked
+	reportError                       // report effect.err
+	suspend                           // an optional kind is unavailable for effect.err
+)
+
+type effect struct {
+	kind    effectKind
+	list    protocol.ListOptions
+	watch   protocol.WatchOptions
+	version wire.Version
+	delay   time.Duration
+	parked  time.Duration // pause: if set, wait so long or until the kind may exist
+	newest  bool          // begin: the list is a consistent read
+	keep    bool          // commit: the list was incomplete, so delete nothing
+	err     *watch.Error
+}
+
+// effects is a list without allocations.
+type effects struct {
+	n    int
+	list [4]effect
+}
+
+func (e *effects) add(x effect) {
+	e.list[e.n] = x
+	e.n++
+}
+
+// step handles one input and adds the effects to out. A running request must be closed before
+// an open or pause effect.
+func (m *machine) step(in input, now time.Time, out *effects) {
+	switch in.kind {
+	case started:
+		m.due = now
+		m.openNextRequest(now, out)
+	case refreshed:
+		m.due = now
+		m.consistent = true
+		m.openNextRequest(now, out)
+	case waitedLong:
+		m.openNextRequest(now, out)
+	case received:
+		m.handleEvent(in, now, out)
+	case contradicted:
+		m.handleInconsistentEvent(now, out)
+	case pageEnded:
+		m.handlePageEnd(in, now, out)
+	case closed:
+		m.handleWatchEnd(now, out)
+	case failed:
+		m.handleFailure(in.err, now, out)
+	case unreadable:
+		m.handleUnreadable(now)
+	case timedOut:
+		m.handleTimeout(now, out)
+	}
+}
+
+// openNextRequest makes the next request: a list if one is due, else a watch.
+func (m *machine) openNextRequest(now time.Time, out *effects) {
+	switch {
+	case m.listDue(now) && m.tuning.streaming && !m.noStream && !m.list.fallback:
+		m.openStreamingList(now, out)
+	case m.listDue(now):
+		m.openList(now, out)
+	case m.versionCheckDue():
+		m.openVersionCheck(now, out)
+	default:
+		m.openWatch(now, out)
+	}
+}
+
+// startDeadlines starts the times of a request: something must arrive within idle, and the request
+// ends after limit.
+func (m *machine) startDeadlines(phase watch.Phase, now time.Time, idle, limit time.Duration) {
+	m.phase = phase
+	m.answered = time.Time{}
+	m.progress = false
+	m.replaying = phase == watch.PhaseWatching
+	m.opened = now
+	m.limit = now.Add(limit)
+	m.extendDeadline(now, idle)
+}
+
+// recordResponse records that the server has answered the running request.
+func (m *machine) recordResponse(now time.Time) {
+	m.answered = now
+	if m.phase == watch.PhaseStreaming {
+		m.extendDeadline(now, m.tuning.initialIdle)
+	}
+}
+
+// extendDeadline moves the deadline, but not past the request's limit or the next list.
+func (m *machine) extendDeadline(now time.Time, by time.Duration) {
+	m.deadline = now.Add(by)
+	if m.limit.Before(m.deadline) || m.noBookmarks && m.phase == watch.PhaseWatching {
+		m.deadline = m.limit
+	}
+	if m.relistPending() && m.due.Before(m.deadline) {
+		m.deadline = m.due
+	}
+}
+
+// relistPending reports whether a list is due after the running watch.
+func (m *machine) relistPending() bool { return m.phase == watch.PhaseWatching && !m.due.IsZero() }

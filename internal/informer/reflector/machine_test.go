@@ -1,0 +1,263 @@
+package reflector
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/testing/watchtest"
+	"github.com/gocampus/hark/watch"
+)
+
+var rewrite = flag.Bool("rewrite", false, "update the scenario files; then read the diff")
+
+// TestScenarios runs the scenarios in testdata/*.txt. A line is an input, a comment (#), or an effect of
+// the machine after "> ":
+//
+//	option streaming=off      options come before start
+//	option missing=drop
+//	start                     Run begins
+//	ADDED a@5                 an event (any type) on the watch
+//	BOOKMARK 7 [end]
+//	ERROR KIND
+//	page VERSION [TOKEN]      a list or page is complete
+//	page VERSION stale        the same, with an object older than the sink's
+//	item a@5                  an object in a list or page
+//	unreadable                an object or event is malformed
+//	closed                    the server ended the watch
+//	fail KIND [RETRY-AFTER]   the request failed after the response began
+//	refused KIND              the request failed without a response
+//	contradicts               the last event contradicts the sink
+//	timeout                   the deadline has passed
+//	waited                    the pause is over
+//	after DURATION            time passes
+func TestScenarios(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.txt")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no scenarios: %v", err)
+	}
+	for _, file := range files {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := playScenario(t, string(text))
+			if *rewrite {
+				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
+					t.Fatal(err)
+				}
+				return
+			}
+			if diff := cmp.Diff(string(text), got); diff != "" {
+				t.Errorf("%s (-want +got):\n%s", file, diff)
+			}
+		})
+	}
+}
+
+// player is a machine with a clock.
+type player struct {
+	m     machine
+	now   time.Time
+	pause time.Duration
+}
+
+func playScenario(t *testing.T, text string) string {
+	tuning := settingsOf(Options{})
+	tuning.backoff = func(failures int) time.Duration {
+		return exponentialBackoff(800*time.Millisecond, 30*time.Second, failures)
+	}
+	tuning.retry = func(retries int) time.Duration { return gradualBackoff(800*time.Millisecond, 30*time.Second, retries) }
+	tuning.reread = func(times int) time.Duration { return exponentialBackoff(30*time.Second, 10*time.Minute, times) }
+	tuning.missing = func(failures int) time.Duration {
+		return exponentialBackoff(800*time.Millisecond, 5*time.Minute, failures)
+	}
+	tuning.watchTimeout = func() time.Duration { return 5 * time.Minute }
+	p := &player{m: machine{tuning: tuning}, now: time.Unix(1_000_000, 0)}
+	var out strings.Builder
+	for line := range strings.Lines(text) {
+		line = strings.TrimRight(line, "\n")
+		if strings.HasPrefix(line, ">") {
+			continue
+		}
+		fmt.Fprintln(&out, line)
+		if line == "" || strings.HasPrefix(line, "#") {
+			continue
+		}
+		for _, answer := range p.play(t, strings.Fields(line)) {
+			fmt.Fprintln(&out, "> "+answer)
+		}
+	}
+	return out.String()
+}
+
+func (p *player) play(t *testing.T, words []string) []string {
+	switch words[0] {
+	case "option":
+		switch words[1] {
+		case "streaming=off":
+			p.m.tuning.streaming = false
+		case "missing=drop":
+			p.m.tuning.dropMissing = true
+		default:
+			t.Fatalf("unknown option %s", words[1])
+		}
+		return nil
+	case "after":
+		d, err := time.ParseDuration(words[1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.now = p.now.Add(d)
+		return nil
+	}
+	switch words[0] {
+	case "item":
+		p.m.raiseVersionFloor(watchtest.Object(words[1]))
+		return nil
+	case "waited":
+		p.now = p.now.Add(p.pause)
+	case "refused":
+		p.m.answered = time.Time{}
+	}
+	if (words[0] == "waited") != (p.pause > 0) {
+		t.Errorf("%q, and the pause is %s", words, p.pause)
+	}
+	p.pause = 0
+	var out effects
+	p.m.step(parseInput(t, words), p.now, &out)
+	for _, e := range out.list[:out.n] {
+		p.pause = e.delay
+		if e.kind == openWatch {
+			p.m.recordResponse(p.now)
+		}
+	}
+	if err := p.m.check(); err != nil {
+		t.Errorf("after %q: %v", words, err)
+	}
+	return p.describe(&out)
+}
+
+// check checks the invariants of machine.
+func (m *machine) check() error {
+	switch {
+	case m.phase == watch.PhaseWatching && m.list != listState{}:
+		return errors.New("watching during a list")
+	case m.list.token != "" && m.phase != watch.PhaseListing:
+		return fmt.Errorf("continue token kept in phase %s", m.phase)
+	case m.phase == watch.PhaseChecking && m.resume == (wire.Version{}):
+		return errors.New("checking without a version")
+	case m.deadline.After(m.limit):
+		return errors.New("deadline is after the limit")
+	}
+	return nil
+}
+
+func parseInput(t *testing.T, words []string) input {
+	word := func(i int) string {
+		if i < len(words) {
+			return words[i]
+		}
+		return ""
+	}
+	switch words[0] {
+	case "start":
+		return input{kind: started}
+	case "waited":
+		return input{kind: waitedLong}
+	case "timeout":
+		return input{kind: timedOut}
+	case "closed":
+		return input{kind: closed}
+	case "unreadable":
+		return input{kind: unreadable, err: &watch.Error{Type: watch.ErrorBadObject}}
+	case "page":
+		if word(2) == "stale" {
+			return input{kind: pageEnded, version: wire.ParseVersion(word(1)), stale: true}
+		}
+		return input{kind: pageEnded, version: wire.ParseVersion(version(word(1))), token: word(2)}
+	case "contradicts":
+		return input{kind: contradicted}
+	case "fail", "refused":
+		retry, _ := time.ParseDuration(word(2))
+		return input{kind: failed, err: &watch.Error{Type: parseKind(t, word(1)), RetryAfter: retry}}
+	case "ERROR":
+		return input{kind: received, event: &protocol.Event{Type: protocol.EventError, Err: &watch.Error{Type: parseKind(t, word(1))}}}
+	case "BOOKMARK":
+		return input{kind: received, event: &protocol.Event{
+			Type: protocol.EventBookmark, ResourceVersion: version(word(1)), InitialEventsEnd: word(2) == "end"}}
+	}
+	return input{kind: received, event: &protocol.Event{Type: watch.EventType(words[0]), Object: (*watch.Object)(watchtest.Object(word(1)))}}
+}
+
+// version returns "" for "none".
+func version(word string) string {
+	if word == "none" {
+		return ""
+	}
+	return word
+}
+
+func parseKind(t *testing.T, name string) watch.ErrorType {
+	for kind := watch.ErrorUnavailable; kind <= watch.ErrorBadObject; kind++ {
+		if strings.ReplaceAll(kind.String(), " ", "-") == name {
+			return kind
+		}
+	}
+	t.Fatalf("unknown error kind %q", name)
+	return 0
+}
+
+func (p *player) describe(out *effects) []string {
+	var lines []string
+	for _, e := range out.list[:out.n] {
+		lines = append(lines, describeEffect(e))
+	}
+	running := slices.ContainsFunc(out.list[:out.n], func(e effect) bool { return e.kind == openList || e.kind == openWatch })
+	if running {
+		lines = append(lines, fmt.Sprintf("deadline in %s", p.m.deadline.Sub(p.now)))
+	}
+	return lines
+}
+
+func describeEffect(e effect) string {
+	switch e.kind {
+	case openList:
+		return watchtest.ListText(e.list)
+	case openWatch:
+		return watchtest.WatchText(e.watch)
+	case begin:
+		if e.newest {
+			return "begin, newest"
+		}
+		return "begin"
+	case apply:
+		return "apply"
+	case commit:
+		if e.keep {
+			return "commit " + e.version.String() + ", keep the rest"
+		}
+		return "commit " + e.version.String()
+	case advance:
+		return "advance " + e.version.String()
+	case pause:
+		if e.parked > 0 {
+			return fmt.Sprintf("park for %s, or %s", e.parked, e.delay)
+		}
+		return "pause " + e.delay.String()
+	case reportError:
+		return "complain: " + e.err.Error()
+	}
+	return fmt.Sprintf("effect %d", e.kind)
+}

@@ -1,0 +1,294 @@
+package reflector
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/watch"
+)
+
+// Reflector keeps a Sink equal to a Source.
+type Reflector struct {
+	source  protocol.Source
+	sink    Sink
+	options Options
+	isStale atomic.Bool
+
+	mu      sync.Mutex
+	status  watch.Status // without ResourceVersion, which is resume, and without Stale
+	resume  wire.Version
+	synced  chan struct{}
+	stopped chan struct{} // closed when Run has ended
+	refresh refreshWaiters
+}
+
+// New returns a reflector. It does nothing before Run.
+func New(source protocol.Source, sink Sink, o Options) *Reflector {
+	return &Reflector{
+		source: source, sink: sink, options: o,
+		synced: make(chan struct{}), stopped: make(chan struct{}),
+	}
+}
+
+// ErrStopped is returned by WaitSync if Run ends before the sink is synced.
+var ErrStopped = errors.New("reflector: stopped")
+
+// Run lists and watches until ctx ends, and returns its cause. A second Run panics.
+func (r *Reflector) Run(ctx context.Context) error {
+	l := &loop{r: r, m: machine{tuning: settingsOf(r.options), consistent: r.options.Consistent}}
+	r.markStarted()
+	defer func() {
+		l.flushAndCloseRequest()
+		if l.endFailure != nil {
+			l.endFailure()
+		}
+		close(r.stopped)
+		r.updateStatus(func(s *watch.Status) {
+			s.Phase = watch.PhaseStopped
+			s.Retry = time.Time{}
+		})
+	}()
+	for in := (input{kind: started}); ctx.Err() == nil; in = (input{kind: refreshed}) {
+		for current := r.cancelOnRefresh(ctx); current.Err() == nil; in = l.nextInput(current) {
+			l.step(current, in)
+		}
+		l.waiting = false
+	}
+	return context.Cause(ctx)
+}
+
+func (r *Reflector) markStarted() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.status.Phase != watch.PhaseIdle {
+		panic("reflector: Run called twice")
+	}
+	r.status.Phase = watch.PhaseWaiting
+	r.status.Since = time.Now()
+}
+
+// loop is the state of Run's goroutine.
+type loop struct {
+	r *Reflector
+	m machine
+
+	waiting      bool          // pausing or parking runs
+	pausing      time.Duration // the pause
+	parking      time.Duration // if set: how long to wait for the kind
+	falseAlarms  int           // times in a row that Await returned but the kind was missing
+	reason       *watch.Error  // Status.Reason
+	relistReason *watch.Error  // why a list is due while the watch continues
+	faulted      bool          // the running step has reported a failure
+	list         protocol.ListStream
+	stream       protocol.Stream
+	guard        *watchdog
+	failure      error // error of opening the request
+	event        protocol.Event
+	stale        bool // the running list has an object older than the sink's
+	contradicts  bool // the last event contradicts the sink
+	counts       watch.Counts
+	last         time.Time
+	// endFailure is set from a failure until the next success. It stops the timer that makes the sink stale.
+	endFailure func()
+}
+
+// nextInput waits for the next input of the running request or pause.
+func (l *loop) nextInput(ctx context.Context) input {
+	switch {
+	case l.waiting:
+		return l.waitForPause(ctx)
+	case l.failure != nil:
+		return l.inputForError(l.failure)
+	case l.list != nil:
+		return l.nextItem()
+	default:
+		return l.nextEvent()
+	}
+}
+
+func (l *loop) waitForPause(ctx context.Context) input {
+	if l.parking > 0 {
+		l.waitForKind(ctx)
+	} else {
+		_ = sleep.For(ctx, l.pausing) // Run checks ctx
+	}
+	l.waiting = false
+	return input{kind: waitedLong}
+}
+
+// step runs the machine and carries out its effects.
+func (l *loop) step(ctx context.Context, in input) {
+	now := time.Now()
+	l.faulted = false
+	news := in.kind == received || in.kind == pageEnded && l.m.phase != watch.PhaseChecking && !l.m.polling ||
+		in.kind == closed && l.m.watchEndIsNormal(now)
+	isCurrent := l.endFailure != nil && l.provesCurrent(in, now)
+	l.recordInput(in, now)
+	var out effects
+	l.m.step(in, now, &out)
+	quiet := in.kind == received && l.reason == nil
+	for i := range out.n {
+		quiet = l.performEffect(ctx, &out.list[i], in) && quiet
+	}
+	if l.guard != nil {
+		l.guard.setDeadline(l.m.deadline)
+	}
+	if isCurrent {
+		l.noteSuccess()
+	}
+	if !quiet || !in.event.More { // the next read may wait
+		l.r.sink.Flush()
+	}
+	switch {
+	case l.contradicts:
+		l.contradicts = false
+		l.step(ctx, input{kind: contradicted})
+	case quiet:
+		l.publishCounts() // only numbers have changed
+	case l.failure != nil && l.m.phase == watch.PhaseWatching: // the next step publishes Synced with the reason
+	default:
+		if news && !l.faulted && l.m.phase == watch.PhaseWatching {
+			l.clearFailure()
+		}
+		l.publishState()
+	}
+}
+
+// publishCounts publishes the numbers that every event changes.
+func (l *loop) publishCounts() {
+	r := l.r
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.resume = l.m.resume
+	r.status.Failures = l.m.failures
+	r.status.LastEvent = l.last
+	r.status.Counts = l.counts
+}
+
+// clearFailure clears the reason. While a list is due, its cause remains the reason.
+func (l *loop) clearFailure() {
+	l.parking = 0
+	l.falseAlarms = 0
+	if !l.m.relistPending() {
+		l.reason = nil
+		l.relistReason = nil
+	} else if l.relistReason != nil {
+		l.reason = l.relistReason
+	}
+}
+
+// recordInput counts the input, and reports a failure before the machine reacts.
+func (l *loop) recordInput(in input, now time.Time) {
+	switch {
+	case in.kind == unreadable:
+		l.counts.BadObjects++
+		l.relistReason = in.err
+		l.reason = in.err
+		if l.r.options.OnBadObject != nil {
+			l.r.sink.Flush()
+			l.r.options.OnBadObject(in.err)
+		}
+	case in.kind == timedOut && l.m.phase == watch.PhaseWatching && l.m.listDue(now): // the list is due
+	case in.kind == timedOut:
+		l.counts.Timeouts++
+		if !l.m.isTimeoutExpected(now) {
+			l.reportFailure(errSilent)
+		}
+	case in.kind == failed:
+		l.reportRequestFailure(in.err, now)
+	case in.kind != received:
+	case in.event.Type == protocol.EventError:
+		l.reportRequestFailure(in.event.Err, now)
+	case in.event.Type == protocol.EventBookmark:
+		l.last = now
+		l.counts.Bookmarks++
+	default:
+		l.last = now
+		l.counts.Events++
+	}
+}
+
+// reportRequestFailure reports the failure of a request, unless another one takes its place.
+func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
+	if !l.m.hasFallbackRequest(err, now) {
+		l.reportFailure(err)
+	}
+}
+
+// reportFailure reports a failure. While a kind is missing, the first failure remains the reason,
+// unless a later one has a cause.
+func (l *loop) reportFailure(err *watch.Error) {
+	l.r.sink.Flush()
+	l.faulted = true
+	l.noteFailure(err)
+	if !isKindMissing(err) || !isKindMissing(l.reason) || l.reason.Err == nil && err.Err != nil {
+		l.reason = err
+	}
+	l.publishState()
+}
+
+// performEffect carries out one effect. quiet is true for effects that every event has.
+// These change only numbers of the status.
+func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bool) {
+	switch e.kind {
+	case apply:
+		l.applyEvent(in.event)
+		return true
+	case advance:
+		l.r.sink.Advance(e.version)
+		return true
+	case openList:
+		l.openList(ctx, e.list)
+	case openWatch:
+		l.openWatch(ctx, e.watch)
+	case begin:
+		l.stale = false
+		l.r.sink.Begin(e.newest)
+	case commit:
+		if l.synced() {
+			l.counts.Relists++
+		}
+		l.r.sink.Commit(e.version, e.keep)
+		l.noteSuccess()
+		l.r.releaseRefreshWaiters()
+	case suspend:
+		l.r.options.OnUnavailable(e.err)
+		l.r.releaseRefreshWaiters()
+	case pause:
+		l.flushAndCloseRequest()
+		l.pausing = e.delay
+		l.parking = e.parked
+		l.waiting = true
+	case reportError:
+		if e.err == errContradiction {
+			l.counts.Contradictions++
+			l.relistReason = e.err
+		}
+		l.reportFailure(e.err)
+	}
+	return false
+}
+
+// applyEvent passes an event to the sink. An ADDED event of a streaming list is a list item.
+func (l *loop) applyEvent(e *protocol.Event) {
+	if l.m.phase == watch.PhaseStreaming && e.Type == watch.EventAdded {
+		l.stale = l.r.sink.Put((*wire.Object)(e.Object)) || l.stale
+		return
+	}
+	l.contradicts = !l.r.sink.Apply(e.Type, (*wire.Object)(e.Object)) && l.m.phase == watch.PhaseWatching
+}
+
+func (l *loop) synced() bool {
+	select {
+	case <-l.r.synced:
+		return true
+	default:
+		return false
+	}
+}

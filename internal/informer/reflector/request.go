@@ -1,0 +1,229 @@
+package reflector
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// errNext is the cause in the context of a request that the next one replaces.
+var errNext = errors.New("reflector: request ended")
+
+// listBatch is the number of list items after which handlers are woken.
+const listBatch = 256
+
+func (l *loop) nextItem() input {
+	for {
+		listed, err := l.list.Next()
+		object := (*wire.Object)(listed)
+		switch {
+		case err == nil && object != nil:
+			l.counts.Items++
+			l.last = time.Now()
+			l.m.extendDeadline(l.last, l.m.tuning.idle)
+			l.guard.setDeadline(l.m.deadline)
+			if l.m.phase == watch.PhaseListing {
+				l.m.raiseVersionFloor(object)
+				l.stale = l.r.sink.Put(object) || l.stale
+			}
+			if l.counts.Items%listBatch == 0 {
+				l.r.sink.Flush()
+				l.publishCounts() // a long page makes progress too
+			}
+		case err == nil:
+			return input{kind: unreadable, err: errNoObject}
+		case err == io.EOF:
+			version, token := l.list.Meta()
+			return input{kind: pageEnded, version: wire.ParseVersion(version), token: token, stale: l.stale}
+		default:
+			return l.inputForError(err)
+		}
+	}
+}
+
+func (l *loop) nextEvent() input {
+	read := l.stream.Next
+	awaitsRecovery := l.endFailure != nil || l.reason != nil && !l.m.relistPending()
+	if awaitsRecovery && l.m.phase == watch.PhaseWatching {
+		read = l.readEventAfterFailure
+	}
+	event, err := read()
+	switch {
+	case err == io.EOF:
+		return input{kind: closed}
+	case err != nil:
+		return l.inputForError(err)
+	case !isWellFormed(&event):
+		return input{kind: unreadable, err: errNoObject}
+	}
+	l.event = event
+	return input{kind: received, event: &l.event, stale: l.stale}
+}
+
+// readEventAfterFailure reads the next event after a failure. A watch that stays open
+// counts as recovered, even without events.
+func (l *loop) readEventAfterFailure() (event protocol.Event, err error) {
+	came := make(chan struct{})
+	go func() {
+		defer close(came)
+		event, err = l.stream.Next()
+	}()
+	quiet := time.NewTimer(healthyWatch)
+	defer quiet.Stop()
+	select {
+	case <-came:
+	case <-quiet.C:
+		l.noteSuccess()
+		l.clearFailure()
+		l.publishState()
+		<-came
+	}
+	return event, err
+}
+
+var (
+	errNoObject = &watch.Error{Type: watch.ErrorBadObject, Message: "an event or list item has no object"}
+	errNoAnswer = &watch.Error{Type: watch.ErrorMalformed, Message: "the source returned neither a stream nor an error"}
+)
+
+// isWellFormed reports whether an event has the fields of its type.
+func isWellFormed(e *protocol.Event) bool {
+	switch e.Type {
+	case protocol.EventBookmark:
+		return true
+	case protocol.EventError:
+		return e.Err != nil
+	}
+	return e.Object != nil
+}
+
+// inputForError turns an error of a request into an input.
+func (l *loop) inputForError(err error) input {
+	known, ok := errors.AsType[*watch.Error](err)
+	switch {
+	case l.guard.hasExpired():
+		return input{kind: timedOut}
+	case !ok:
+		known = &watch.Error{Type: watch.ErrorUnavailable, Err: err}
+	case known.Type == watch.ErrorBadObject:
+		return input{kind: unreadable, err: known}
+	}
+	return input{kind: failed, err: known}
+}
+
+func (l *loop) openList(ctx context.Context, o protocol.ListOptions) {
+	ctx = l.replaceRequestContext(ctx)
+	l.counts.Lists++
+	l.list, l.failure = l.r.source.List(ctx, o)
+	if l.list == nil && l.failure == nil {
+		l.failure = errNoAnswer
+	}
+}
+
+func (l *loop) openWatch(ctx context.Context, o protocol.WatchOptions) {
+	ctx = l.replaceRequestContext(ctx)
+	l.counts.Watches++
+	if l.m.synced && !l.synced() { // a proxy may hold the response back until the first event
+		l.clearFailure()
+		l.publishState()
+	}
+	l.stream, l.failure = l.r.source.Watch(ctx, o)
+	if l.stream == nil && l.failure == nil {
+		l.failure = errNoAnswer
+	}
+	if l.failure == nil {
+		l.m.recordResponse(time.Now())
+	}
+}
+
+// replaceRequestContext ends the running request and returns the context of the next one.
+func (l *loop) replaceRequestContext(ctx context.Context) context.Context {
+	l.flushAndCloseRequest()
+	ctx, l.guard = startWatchdog(ctx, l.m.deadline)
+	return ctx
+}
+
+// flushAndCloseRequest ends the running request. It flushes the sink first, because the next request
+// may take time.
+func (l *loop) flushAndCloseRequest() {
+	l.r.sink.Flush()
+	if l.guard != nil {
+		l.guard.stop(errNext)
+	}
+	if l.list != nil {
+		l.list.Close()
+	}
+	if l.stream != nil {
+		l.stream.Close()
+	}
+	l.guard = nil
+	l.list = nil
+	l.stream = nil
+	l.failure = nil
+}
+
+// errTimeout is the cause when a request is canceled at its deadline.
+var errTimeout = errors.New("reflector: nothing came before the deadline")
+
+// watchdog cancels a request at its deadline. A later deadline does not reset the timer. The
+// timer starts again when it fires too early.
+type watchdog struct {
+	cancel context.CancelCauseFunc
+
+	mu       sync.Mutex
+	deadline time.Time
+	fires    time.Time // when the timer fires
+	timer    *time.Timer
+	expired  bool // the deadline has passed
+}
+
+// startWatchdog returns a context for one request, and its watchdog.
+func startWatchdog(ctx context.Context, deadline time.Time) (context.Context, *watchdog) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	d := &watchdog{cancel: cancel, deadline: deadline, fires: deadline}
+	d.mu.Lock() // fire reads timer
+	defer d.mu.Unlock()
+	d.timer = time.AfterFunc(time.Until(deadline), d.fire)
+	return ctx, d
+}
+
+func (d *watchdog) setDeadline(deadline time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.deadline = deadline
+	if deadline.Before(d.fires) {
+		d.fires = deadline
+		d.timer.Reset(time.Until(deadline))
+	}
+}
+
+func (d *watchdog) fire() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if left := time.Until(d.deadline); left > 0 {
+		d.fires = d.deadline
+		d.timer.Reset(left)
+		return
+	}
+	d.expired = true
+	d.cancel(errTimeout)
+}
+
+// hasExpired reports whether the deadline has passed.
+func (d *watchdog) hasExpired() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.expired
+}
+
+// stop ends the request.
+func (d *watchdog) stop(cause error) {
+	d.timer.Stop()
+	d.cancel(cause)
+}

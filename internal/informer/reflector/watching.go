@@ -1,0 +1,171 @@
+package reflector
+
+import (
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+func (m *machine) openWatch(now time.Time, out *effects) {
+	m.timeout = m.tuning.watchTimeout()
+	if m.listHadNoVersion() || m.relists > 2 {
+		m.timeout *= 2 // its end will probably cost a list
+	}
+	m.startDeadlines(watch.PhaseWatching, now, m.tuning.idle, m.timeout+m.tuning.grace)
+	out.add(effect{kind: openWatch, watch: protocol.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout}})
+}
+
+// listHadNoVersion reports whether the last list had no version, as in some aggregated APIs. A watch
+// then begins with all objects and cannot resume, so a list precedes each one.
+func (m *machine) listHadNoVersion() bool { return m.resume == wire.Version{} }
+
+// versionCheckDue reports whether a check precedes the next watch: after a long silence, or a server that was gone.
+func (m *machine) versionCheckDue() bool { return m.wasUnreachable || m.hasBeenSilent() }
+
+func (m *machine) hasBeenSilent() bool {
+	if m.noBookmarks {
+		return m.silence >= 12*m.tuning.idle
+	}
+	return m.silence >= m.tuning.idle*9/10 // the idle time includes the wait for the response
+}
+
+// openVersionCheck lists one object, to learn the server's version. After a restore from a backup
+// that version may be lower than the one to resume from. The server then keeps a watch open
+// and silent, as for a kind without changes. After failed watches a check shows whether lists work.
+func (m *machine) openVersionCheck(now time.Time, out *effects) {
+	m.noBookmarks = !m.bookmarks && m.refusal == nil && m.hasBeenSilent()
+	m.silence = 0
+	m.startDeadlines(watch.PhaseChecking, now, m.tuning.initialIdle, m.tuning.initialIdle)
+	out.add(effect{kind: openList, list: protocol.ListOptions{Limit: 1}})
+}
+
+// handleVersionCheck handles the response of a check.
+func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *effects) {
+	m.wasUnreachable = false
+	switch {
+	case version.Older(m.resume):
+		m.consistent = true
+		m.scheduleRelist(now, m.tuning.backoff)
+		out.add(effect{kind: reportError, err: errContradiction})
+	case m.refusal != nil && version != m.resume:
+		m.polling = true
+		m.due = now
+	default:
+		m.skipVersionCheck(now, out)
+		return
+	}
+	m.refusal = nil
+	m.openNextRequest(now, out)
+}
+
+// skipVersionCheck continues after a check that has failed or has shown nothing new.
+func (m *machine) skipVersionCheck(now time.Time, out *effects) {
+	if refusal := m.refusal; refusal != nil {
+		m.refusal = nil
+		m.retryAfterFailure(refusal, out)
+		return
+	}
+	if m.listDue(now) {
+		m.openNextRequest(now, out)
+		return
+	}
+	m.openWatch(now, out)
+}
+
+// handleEvent handles an event of a watch.
+func (m *machine) handleEvent(in input, now time.Time, out *effects) {
+	e := in.event
+	m.replaying = m.replaying && e.Type == watch.EventAdded
+	switch {
+	case e.Type == protocol.EventError:
+		m.handleFailure(e.Err, now, out)
+	case m.phase == watch.PhaseStreaming:
+		m.handleInitialEvent(in, now, out)
+	case e.Type == protocol.EventBookmark:
+		m.bookmarks = true
+		m.noBookmarks = false
+		if version := wire.ParseVersion(e.ResourceVersion); version.Older(m.resume) {
+			m.handleInconsistentEvent(now, out)
+		} else {
+			m.recordProgress(version, now, out)
+		}
+	default: // the sink checks it: see contradicted
+		out.add(effect{kind: apply})
+		m.recordProgress((*wire.Object)(e.Object).Version(), now, out)
+	}
+}
+
+// recordProgress records that the watch has delivered something, up to a version. A lower version is
+// ignored.
+func (m *machine) recordProgress(version wire.Version, now time.Time, out *effects) {
+	m.progress = true
+	m.silence = 0
+	m.wasUnreachable = false
+	m.resetFailures()
+	m.extendDeadline(now, m.tuning.idle)
+	if !m.listHadNoVersion() && version != (wire.Version{}) && version.Number() >= m.resume.Number() {
+		m.resume = version
+		out.add(effect{kind: advance, version: version})
+	}
+}
+
+// handleWatchEnd handles the regular end of a watch.
+func (m *machine) handleWatchEnd(now time.Time, out *effects) {
+	if m.phase == watch.PhaseStreaming {
+		m.fallBackToList(now, out)
+		return
+	}
+	if !m.progress && !m.watchEndIsNormal(now) {
+		out.add(effect{kind: reportError, err: errEnded})
+	}
+	m.reopenAfterWatch(errEnded, now, out)
+}
+
+// errEnded is the reason for a pause after a short watch without events.
+var errEnded = &watch.Error{Type: watch.ErrorUnavailable, Message: "the server ended the watch before the first event"}
+
+// watchWasHealthy reports whether the running watch has stayed open for long enough that the next one
+// may start at once.
+func (m *machine) watchWasHealthy(now time.Time) bool {
+	return m.phase == watch.PhaseWatching && !m.answered.IsZero() && now.Sub(m.answered) >= healthyWatch
+}
+
+// healthyWatch is how long a watch must stay open to count as healthy.
+const healthyWatch = 5 * time.Second
+
+// watchEndIsNormal is like watchWasHealthy for a watch that ends without an error from the server. As in client-go, a
+// second since the request is enough.
+func (m *machine) watchEndIsNormal(now time.Time) bool {
+	return m.phase == watch.PhaseWatching && !m.answered.IsZero() && now.Sub(m.opened) >= time.Second
+}
+
+// handleTimeout handles a deadline that has passed.
+func (m *machine) handleTimeout(now time.Time, out *effects) {
+	switch {
+	case m.phase == watch.PhaseStreaming:
+		m.noStream = true // the server does not mark the end
+		m.openList(now, out)
+	case m.phase == watch.PhaseWatching && m.listDue(now):
+		m.openNextRequest(now, out)
+	case m.phase == watch.PhaseWatching:
+		if m.progress || m.listHadNoVersion() {
+			m.noBookmarks = !m.bookmarks // else the check sets it
+		}
+		m.reopenAfterWatch(errSilent, now, out)
+	default:
+		m.handleFailure(errSilent, now, out)
+	}
+}
+
+// errSilent is the reason for a request that has passed its deadline.
+var errSilent = &watch.Error{Type: watch.ErrorUnavailable, Message: "no object was received for too long; closed the request"}
+
+// isTimeoutExpected reports whether a deadline passes without a fault of the server.
+func (m *machine) isTimeoutExpected(now time.Time) bool {
+	if m.phase == watch.PhaseWatching {
+		return !m.bookmarks && !m.answered.IsZero() && now.Before(m.limit)
+	}
+	return m.hasFallbackRequest(errSilent, now)
+}

@@ -1,0 +1,54 @@
+package informer
+
+import (
+	"context"
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/delta"
+	"github.com/gocampus/hark/watch"
+)
+
+// resyncLoop calls resync at each interval, until ctx ends or the handler is closed.
+func (r *Registration) resyncLoop(ctx context.Context) {
+	ticker := time.NewTicker(r.options.Resync)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			r.resync()
+		case <-r.closing:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// resyncBatch is the number of keys for which resync holds the informer's lock.
+const resyncBatch = 256
+
+// resync adds all objects to the handler's queue. It holds the informer's lock meanwhile, so that it
+// never adds an outdated version.
+func (r *Registration) resync() {
+	var keys []watch.Key
+	for _, object := range r.informer.store.allStored() {
+		keys = append(keys, object.Key())
+	}
+	for len(keys) > 0 {
+		n := min(len(keys), resyncBatch)
+		r.resyncKeys(keys[:n])
+		keys = keys[n:]
+	}
+}
+
+func (r *Registration) resyncKeys(keys []watch.Key) {
+	i := r.informer
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, k := range keys {
+		if object := i.store.getStored(k); object != nil {
+			r.queue.Push(delta.Change{Key: k, Old: object, New: object, Cause: watch.CauseResync, Received: time.Now()})
+		}
+	}
+	r.queue.Wake()
+}

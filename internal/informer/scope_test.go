@@ -1,0 +1,124 @@
+package informer
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/testing/watchtest"
+	"github.com/gocampus/hark/watch"
+)
+
+// slowSource answers each watch after a second. It follows one script for all namespaces.
+type slowSource struct{ protocol.Source }
+
+func (s slowSource) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
+	time.Sleep(time.Second)
+	return s.Source.Watch(ctx, o)
+}
+
+func (s slowSource) InNamespace(string) protocol.Source { return s }
+func (s slowSource) Empty() protocol.Source             { return s }
+func (s slowSource) Namespaced() bool                   { return true }
+
+func TestScope_listsAShardThatEntersDuringTheFirstList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		scope := NewScope(ScopeOptions{PartOf: func(namespace string) string { return "shard of " + namespace }})
+		scope.Set([]string{"shard of a"})
+		i := NewScoped(slowSource{watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil))}, scope, Options{})
+		run(t, i)
+		synctest.Wait()
+		scope.SetBeforeRefresh([]string{"shard of a", "shard of b"})
+		time.Sleep(time.Minute)
+		if _, err := i.BeginRead("b"); err != nil || !chans.IsClosed(i.Synced()) {
+			t.Errorf("BeginRead: %v, synced: %t; want a synced informer with the shard", err, chans.IsClosed(i.Synced()))
+		}
+	})
+}
+
+func TestBeginReadAll_keepsThePartsUntilItsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		scope := NewScope(ScopeOptions{})
+		scope.Set([]string{"a"})
+		i := NewScoped(slowSource{watchtest.New(watchtest.Stream("5", nil))}, scope, Options{})
+		run(t, i)
+		time.Sleep(time.Minute)
+		end, err := i.BeginReadAll()
+		if err != nil {
+			t.Fatal(err)
+		}
+		scope.Set(nil)
+		synctest.Wait()
+		expect(t, "parts during the read", i.Parts(), []string{"a"})
+		end()
+		synctest.Wait()
+		expect(t, "parts after it", i.Parts(), nil)
+	})
+}
+
+func TestRefreshTogether_waitsLongerIfTheCallsComeSlowly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		i := New(watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil), watchtest.Stream("7", nil)), Options{})
+		run(t, i)
+		synctest.Wait()
+		for _, gap := range []time.Duration{200, 500, 1000, 0} {
+			go func() { _ = i.RefreshTogether(t.Context()) }()
+			time.Sleep(gap * time.Millisecond)
+		}
+		time.Sleep(gatherLimit)
+		if relists := i.Status().Reflector.Counts.Relists; relists != 1 {
+			t.Errorf("%d lists; want 1", relists)
+		}
+	})
+}
+
+func (slowSource) CanOmit(context.Context, watch.Key) (bool, error) { return false, nil }
+
+// missingSource is a kind that the server lacks.
+type missingSource struct{}
+
+func (missingSource) List(context.Context, protocol.ListOptions) (protocol.ListStream, error) {
+	return nil, &watch.Error{Type: watch.ErrorNotFound, Code: 404}
+}
+
+func (missingSource) Watch(context.Context, protocol.WatchOptions) (protocol.Stream, error) {
+	return nil, &watch.Error{Type: watch.ErrorNotFound, Code: 404}
+}
+
+// clusterSource is a kind that is not found in any namespace. Once it is confirmed, it has no namespaces.
+type clusterSource struct {
+	slowSource
+	isConfirmed *atomic.Bool
+}
+
+func (clusterSource) InNamespace(string) protocol.Source { return missingSource{} }
+func (s clusterSource) Namespaced() bool                 { return !s.isConfirmed.Load() }
+
+func TestOnOverflow_reportsAnOptionalKindThatAnotherWatcherFinds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		scope := NewScope(ScopeOptions{})
+		scope.Set([]string{"a", "b"})
+		source := clusterSource{slowSource{watchtest.New(watchtest.Stream("5", nil))}, new(atomic.Bool)}
+		i := NewScoped(source, scope, Options{Optional: true})
+		var overflows atomic.Int32
+		if _, err := i.Handle(func(Event) {}, HandlerOptions{OnOverflow: func() { overflows.Add(1) }}); err != nil {
+			t.Fatal(err)
+		}
+		run(t, i)
+		time.Sleep(time.Minute)
+		scope.Set([]string{"a"})
+		time.Sleep(time.Minute)
+		if i.Unavailable("") == nil || overflows.Load() != 0 {
+			t.Fatalf("Unavailable = %v after %d calls; want a missing kind, and no call", i.Unavailable(""), overflows.Load())
+		}
+		source.isConfirmed.Store(true)
+		time.Sleep(time.Hour)
+		if i.Unavailable("") != nil || overflows.Load() != 1 {
+			t.Errorf("Unavailable = %v after %d calls; want the kind, and one call", i.Unavailable(""), overflows.Load())
+		}
+	})
+}

@@ -1,0 +1,242 @@
+package informer
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/delta"
+	"github.com/gocampus/hark/internal/informer/store"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// storeSink is the reflector's sink. It changes the store and passes the change to the handlers in
+// one step, under the informer's lock. It belongs to the reflector's goroutine.
+type storeSink struct {
+	informer *Informer
+	writer   *store.Writer
+	stale    staleItems
+	synced   bool // it has had one list
+	// unavailable is set from a call of suspend until the end of the next list.
+	unavailable atomic.Pointer[watch.Error]
+
+	// listsBegun counts the consistent lists. listsEnded is the number of the last one that was complete, or has found
+	// an optional kind unavailable.
+	listsBegun, listsEnded atomic.Uint64
+	// These describe the running list. hasReturned: it has an object that this process has removed. hasOlder: it has an
+	// older version of a stored object.
+	isConsistent, hasReturned, hasOlder bool
+}
+
+// Begin implements reflector.Sink.
+func (s *storeSink) Begin(newest bool) {
+	if newest {
+		s.listsBegun.Add(1)
+	}
+	s.isConsistent = newest
+	s.hasReturned = false
+	s.hasOlder = false
+	s.stale.beginList(s.writer.Version())
+	s.writer.BeginList(newest)
+}
+
+// Put implements reflector.Sink.
+func (s *storeSink) Put(object *wire.Object) (stale bool) {
+	s.informer.writing.RLock()
+	defer s.informer.writing.RUnlock()
+	if s.writer.IsRemoved(object) {
+		s.hasReturned = true
+	}
+	plan := s.writer.Prepare(object, true)
+	isDeferred := plan.Outcome == store.Stored && s.stale.deferIfStale(plan.Old, plan.New)
+	if !isDeferred {
+		s.storeAndNotify(plan, s.listCause())
+	} else if plan.Old != nil {
+		s.hasOlder = true
+	}
+	return s.hasReturned || s.hasOlder
+}
+
+// listCause returns the cause of changes in a list.
+func (s *storeSink) listCause() watch.Cause {
+	if s.synced && s.unavailable.Load() == nil {
+		return watch.CauseRelist
+	}
+	return watch.CauseInitial
+}
+
+// Apply implements reflector.Sink.
+func (s *storeSink) Apply(t watch.EventType, object *wire.Object) (follows bool) {
+	s.informer.writing.RLock()
+	defer s.informer.writing.RUnlock()
+	switch t {
+	case watch.EventAdded, watch.EventModified:
+		return s.applyAddOrUpdate(t, object)
+	case watch.EventDeleted:
+		return s.applyDelete(object)
+	}
+	return true
+}
+
+// applyAddOrUpdate handles an ADDED or MODIFIED event. If the object is unknown and older than the store,
+// it may have been deleted. Then a list decides.
+func (s *storeSink) applyAddOrUpdate(t watch.EventType, object *wire.Object) (follows bool) {
+	plan := s.writer.Prepare(object, s.stale.listing && s.stale.has(object.Key()))
+	switch {
+	case plan.Outcome != store.Stored:
+	case s.stale.listing && s.stale.deferIfStale(plan.Old, plan.New):
+		return true
+	case !s.stale.listing && plan.Old == nil && object.Version().Older(s.writer.Version()) && !s.writer.HasFixedVersion(object):
+		plan.Outcome = store.Stale
+	}
+	s.storeAndNotify(plan, watch.CauseWatch)
+	return plan.Outcome == store.Stored && (t == watch.EventAdded) == (plan.Old == nil)
+}
+
+// storeAndNotify carries out a plan and passes the change to the handlers.
+func (s *storeSink) storeAndNotify(plan store.Plan, cause watch.Cause) {
+	if plan.Outcome != store.Stored {
+		return
+	}
+	i := s.informer
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	s.writer.Store(plan)
+	i.notifyHandlers(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause})
+}
+
+// applyDelete handles a DELETED event. It ignores an event for an earlier object of the same key.
+func (s *storeSink) applyDelete(final *wire.Object) (follows bool) {
+	i := s.informer
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	s.stale.recordDeletion(final)
+	current := s.writer.GetStored(final.Key())
+	if current == nil || current.UID() != final.UID() && final.Version().Older(current.Version()) {
+		return false
+	}
+	s.writer.AnnounceVersion(final.Version())
+	s.writer.Delete(current.Key())
+	i.notifyHandlers(delta.Change{Key: current.Key(), Old: current, Final: final.Clone(), Cause: watch.CauseWatch})
+	return current.UID() == final.UID()
+}
+
+// Commit implements reflector.Sink.
+func (s *storeSink) Commit(version wire.Version, keep bool) {
+	wentBack := s.hasReturned || s.hasOlder || version.Older(s.writer.Version())
+	if restores := s.informer.options.Restores; restores != nil && s.isConsistent && wentBack {
+		restores.Report()
+	}
+	s.informer.writing.RLock()
+	defer s.informer.writing.RUnlock()
+	cause := s.listCause()
+	for _, object := range s.stale.endList() {
+		s.storeAndNotify(s.writer.Prepare(object, true), cause)
+	}
+	s.writer.AnnounceVersion(version)
+	observed := s.writer.ShowsUndelivered() // no event may follow for these
+	for _, k := range s.writer.EndList(version) {
+		if !keep {
+			s.deleteUnlisted(k, cause)
+		}
+	}
+	s.writer.Advance(version)
+	wasUnavailable := s.unavailable.Swap(nil) != nil
+	s.markSynced(observed || wasUnavailable || s.hasReturned)
+	if s.isConsistent {
+		s.listsEnded.Store(s.listsBegun.Load())
+	}
+	s.informer.readability.notify()
+}
+
+// suspend handles a list that has found an optional kind unavailable.
+func (s *storeSink) suspend(reason *watch.Error) {
+	before := s.unavailable.Swap(reason)
+	isNews := before == nil || before.Type != reason.Type
+	s.writer.DropOverlay() // nobody reads it, and the next list is consistent
+	s.listsEnded.Store(s.listsBegun.Load())
+	s.markSynced(isNews && s.synced)
+}
+
+// markSynced tells the handlers of the end of a list. overflow says that reads have changed without an event.
+func (s *storeSink) markSynced(overflow bool) {
+	i := s.informer
+	s.synced = true
+	if overflow {
+		i.markOverflow()
+	}
+	if i.parts == nil {
+		i.markSynced()
+	}
+}
+
+// markOverflow has the handlers' OnOverflow called.
+func (i *Informer) markOverflow() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, r := range i.handlers {
+		if r.options.OnOverflow != nil {
+			r.queue.MarkOverflow()
+			r.queue.Wake()
+		}
+	}
+}
+
+// markSynced tells the handlers of the end of the first list. Further calls do nothing.
+func (i *Informer) markSynced() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.handlersSynced {
+		return
+	}
+	i.handlersSynced = true
+	for _, r := range i.handlers {
+		r.queue.Mark(r.synced)
+	}
+	i.wakeHandlers()
+}
+
+func (s *storeSink) deleteUnlisted(k watch.Key, cause watch.Cause) {
+	i := s.informer
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	old := s.writer.Delete(k)
+	i.notifyHandlers(delta.Change{Key: k, Old: old, Cause: cause})
+}
+
+// Advance implements reflector.Sink.
+func (s *storeSink) Advance(version wire.Version) {
+	s.informer.writing.RLock()
+	defer s.informer.writing.RUnlock()
+	s.writer.Advance(version)
+}
+
+// Flush implements reflector.Sink.
+func (s *storeSink) Flush() {
+	s.informer.settleDoubts()
+	s.informer.mu.Lock()
+	defer s.informer.mu.Unlock()
+	s.informer.wakeHandlers()
+}
+
+// wakeHandlers delivers the changes that wait. The caller holds mu, as for the functions below.
+func (i *Informer) wakeHandlers() {
+	for _, r := range i.handlers {
+		r.queue.Wake()
+	}
+}
+
+// notifyHandlers is like pushChange, but ignores a part that is not readable yet.
+func (i *Informer) notifyHandlers(change delta.Change) {
+	if i.parts == nil || i.parts.isReadable(change.Key.Namespace) {
+		i.pushChange(change)
+	}
+}
+
+// pushChange adds a change for each handler.
+func (i *Informer) pushChange(change delta.Change) {
+	change.Received = time.Now()
+	for _, r := range i.handlers {
+		r.queue.Push(change)
+	}
+}

@@ -1,0 +1,117 @@
+package informer
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/watch"
+)
+
+// Status returns the current state.
+func (i *Informer) Status() watch.InformerStatus {
+	i.mu.Lock()
+	handlers := slices.Clone(i.handlers)
+	i.mu.Unlock()
+	var s watch.InformerStatus
+	if i.parts == nil {
+		s.Reflector = i.only.reflector.Status()
+	} else {
+		s.Scope = i.parts.scope.options.Name
+		s.Reflector, s.Watches = i.parts.status()
+	}
+	for _, w := range i.watchers() {
+		stored := w.store.Stats()
+		s.Objects += stored.Objects
+		s.Bytes += stored.Bytes
+		s.Observed += stored.Observed
+		s.IndexFailures += stored.IndexFailures
+		s.LastIndexError = cmp.Or(stored.LastIndexError, s.LastIndexError)
+	}
+	s.Unconfirmed = len(i.doubts.all())
+	for _, r := range handlers {
+		s.Handlers = append(s.Handlers, r.Status())
+	}
+	return s
+}
+
+// Watches returns the state of each watch, also without a scope.
+func (i *Informer) Watches() []watch.PartStatus {
+	if i.parts == nil {
+		return []watch.PartStatus{{Unavailable: i.Unavailable("") != nil, Status: i.only.reflector.Status()}}
+	}
+	_, watches := i.parts.status()
+	return watches
+}
+
+// CannotListAnyPart reports whether the informer has namespaces in its scope, and can list none of them. It is
+// false for an optional kind.
+func (i *Informer) CannotListAnyPart() bool {
+	s := i.parts
+	if s == nil || i.options.Optional {
+		return false
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	canList := func(w *scopedWatcher) bool { return !w.cannotList() }
+	return len(s.watchers) > 0 && !slices.ContainsFunc(s.watchers, canList)
+}
+
+// status returns the state of each watch, and one for all: that of the watch with the worst problem.
+func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	counts := s.ended
+	for _, w := range s.watchers {
+		status := w.reflector.Status()
+		counts = addCounts(counts, status.Counts)
+		if w.isReplaced(status) {
+			continue
+		}
+		isUnavailable := w.cannotList() || w.sink.unavailable.Load() != nil
+		omitted := int(w.omissions.omitted.Load())
+		watches = append(watches, watch.PartStatus{Namespace: w.namespace, Unavailable: isUnavailable, Omitted: omitted, Status: status})
+	}
+	slices.SortFunc(watches, func(a, b watch.PartStatus) int { return cmp.Compare(a.Namespace, b.Namespace) })
+
+	isSynced := chans.IsClosed(s.informer.synced)
+	switch {
+	case len(watches) > 0:
+		all = slices.MaxFunc(watches, func(a, b watch.PartStatus) int { return cmp.Compare(severity(a), severity(b)) }).Status
+	case chans.IsClosed(s.informer.ended):
+		all.Phase = watch.PhaseStopped
+	case isSynced:
+		all.Phase = watch.PhaseWatching
+	}
+	all.Synced = isSynced
+	all.Stale = slices.ContainsFunc(watches, func(w watch.PartStatus) bool { return w.Stale })
+	all.Counts = counts
+	return all, watches
+}
+
+func severity(w watch.PartStatus) int {
+	switch {
+	case w.Reason != nil && !w.Unavailable:
+		return 4
+	case w.Reason != nil && w.Reason.Type != watch.ErrorNotFound:
+		return 3
+	case w.Reason != nil:
+		return 2
+	case w.Phase != watch.PhaseWatching:
+		return 1
+	}
+	return 0
+}
+
+func addCounts(a, b watch.Counts) watch.Counts {
+	a.Lists += b.Lists
+	a.Watches += b.Watches
+	a.Relists += b.Relists
+	a.Events += b.Events
+	a.Bookmarks += b.Bookmarks
+	a.Items += b.Items
+	a.BadObjects += b.BadObjects
+	a.Contradictions += b.Contradictions
+	a.Timeouts += b.Timeouts
+	return a
+}

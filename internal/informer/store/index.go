@@ -1,0 +1,216 @@
+package store
+
+import (
+	"fmt"
+	"maps"
+	"runtime/debug"
+	"slices"
+	"strings"
+
+	"github.com/gocampus/hark/internal/informer/wire"
+)
+
+// IndexFunc appends to dst the values under which an index keeps the object, and returns the
+// result. It is called without a lock. If it fails or panics, the object is kept under
+// Unindexed, and Stats counts the failure.
+type IndexFunc func(dst []string, object *wire.Object) ([]string, error)
+
+// Unindexed is the value of the objects for which an IndexFunc has failed.
+const Unindexed = "\x00unindexed"
+
+// AddIndex adds an index of the present and all later objects. It fails if the name is taken. No other
+// method of the Writer may run meanwhile, and no Plan may wait.
+func (w *Writer) AddIndex(name string, values IndexFunc) error {
+	s := w.store
+	if s.indexPosition(name) >= 0 {
+		return fmt.Errorf("there is an index %q already", name)
+	}
+	x := &index{name: name, values: values, sets: map[string]*indexBucket{}}
+	var failures []error
+	compute := func(object *wire.Object) []string {
+		values, err := x.computeValues(nil, object)
+		if err != nil {
+			failures = append(failures, err)
+		}
+		return values
+	}
+	for _, r := range s.records { // readers use neither x nor record.buckets
+		for _, value := range compute(r.object) {
+			r.addTo(x, value)
+		}
+	}
+	observed := map[*observation][]string{}
+	for _, e := range s.overlay.entries {
+		if e.object != nil {
+			observed[e] = compute(e.object)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for e, values := range observed {
+		e.indexed = append(e.indexed, values)
+	}
+	s.indexes = append(s.indexes, x)
+	w.scratch = append(w.scratch, nil)
+	s.countIndexFailures(failures)
+	return nil
+}
+
+// RemoveIndex removes an index, under the conditions of AddIndex. It ignores an unknown name.
+func (w *Writer) RemoveIndex(name string) {
+	s := w.store
+	position := s.indexPosition(name)
+	if position < 0 {
+		return
+	}
+	for _, r := range s.records { // readers do not use record.buckets
+		r.buckets = r.buckets.without(s.indexes[position])
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.overlay.entries {
+		if e.object != nil {
+			e.indexed = slices.Delete(e.indexed, position, position+1)
+		}
+	}
+	s.indexes = slices.Delete(s.indexes, position, position+1)
+	w.scratch = slices.Delete(w.scratch, position, position+1)
+}
+
+// index is one index: value → records.
+type index struct {
+	name   string
+	values IndexFunc
+	sets   map[string]*indexBucket
+}
+
+// members returns the records under a value, or nil.
+func (x *index) members(value string) map[*record]struct{} {
+	if bucket := x.sets[value]; bucket != nil {
+		return bucket.members
+	}
+	return nil
+}
+
+func (x *index) count(values []string) (records int) {
+	for _, value := range values {
+		records += len(x.members(value))
+	}
+	return records
+}
+
+// indexBucket has the records under one value of an index.
+type indexBucket struct {
+	index   *index
+	value   string // a copy: a part of an object's bytes would keep these in memory
+	members map[*record]struct{}
+	alone   bucketList // shared by the records for which this is the first bucket
+}
+
+// bucketList is an immutable list of buckets, the last one first. nil is empty.
+type bucketList struct {
+	bucket   *indexBucket
+	previous *bucketList
+}
+
+func (l *bucketList) all(yield func(*indexBucket) bool) {
+	for l != nil && yield(l.bucket) {
+		l = l.previous
+	}
+}
+
+// without returns the list without the buckets of an index. It shares the parts that stay the same.
+func (l *bucketList) without(x *index) *bucketList {
+	if l == nil {
+		return nil
+	}
+	previous := l.previous.without(x)
+	switch {
+	case l.bucket.index == x:
+		return previous
+	case previous == l.previous:
+		return l
+	}
+	return &bucketList{l.bucket, previous}
+}
+
+// computeValues calls the index function. It returns sorted values without repeats, and a panic as
+// an error.
+func (x *index) computeValues(dst []string, object *wire.Object) (values []string, err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			values = []string{Unindexed}
+			err = fmt.Errorf("store: index %q panicked at %s: %v\n%s", x.name, object.Key(), r, debug.Stack())
+		}
+	}()
+	values, err = x.values(dst[:0], object)
+	if err != nil {
+		return []string{Unindexed}, fmt.Errorf("store: index %q at %s: %w", x.name, object.Key(), err)
+	}
+	slices.Sort(values)
+	return slices.Compact(values), nil
+}
+
+// addTo puts r under a value of an index.
+func (r *record) addTo(x *index, value string) {
+	under, ok := x.sets[value]
+	if !ok {
+		value = strings.Clone(value)
+		under = &indexBucket{index: x, value: value, members: map[*record]struct{}{}}
+		x.sets[value] = under
+		under.alone.bucket = under
+	}
+	under.members[r] = struct{}{}
+	if r.buckets == nil {
+		r.buckets = &under.alone
+	} else {
+		r.buckets = &bucketList{under, r.buckets}
+	}
+}
+
+func (s *indexBucket) remove(r *record) {
+	delete(s.members, r)
+	if len(s.members) == 0 {
+		delete(s.index.sets, s.value)
+	}
+}
+
+// shrink copies the maps, because a Go map never becomes smaller.
+func (x *index) shrink() {
+	sets := make(map[string]*indexBucket, len(x.sets))
+	for value, under := range x.sets {
+		smaller := make(map[*record]struct{}, len(under.members))
+		maps.Copy(smaller, under.members)
+		under.members = smaller
+		sets[value] = under
+	}
+	x.sets = sets
+}
+
+// hasIndexValues reports whether r already has these values. values has one list for
+// each index.
+func (r *record) hasIndexValues(indexes []*index, values [][]string) bool {
+	rest := r.buckets
+	for i, x := range slices.Backward(indexes) {
+		for _, value := range slices.Backward(values[i]) {
+			if rest == nil || rest.bucket.index != x || rest.bucket.value != value {
+				return false
+			}
+			rest = rest.previous
+		}
+	}
+	return rest == nil
+}
+
+// setIndexValues puts r under other values.
+func (r *record) setIndexValues(indexes []*index, values [][]string) {
+	for under := range r.buckets.all {
+		under.remove(r)
+	}
+	r.buckets = nil
+	for i, x := range indexes {
+		for _, value := range values[i] {
+			r.addTo(x, value)
+		}
+	}
+}

@@ -1,0 +1,151 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/testing/watchtest"
+	"github.com/gocampus/hark/watch"
+)
+
+// TestDelete_freesTheMemoryOfRemovedObjects is case C21.
+func TestDelete_freesTheMemoryOfRemovedObjects(t *testing.T) {
+	const n = 20_000
+	var o Options
+	o.Indexes = map[string]IndexFunc{"name": Label("name")}
+	s, w := New(o)
+	before := heap()
+	for i := range n {
+		w.Put(watchtest.Object(fmt.Sprintf("k%d@1", i), "filler", strings.Repeat("x", 1000)), false)
+	}
+	full := heap() - before
+	for i := range n - 1 {
+		w.Delete(watchtest.Key(fmt.Sprintf("k%d", i)))
+	}
+	left := heap() - before
+	if s.Len() != 1 || left > full/50 {
+		t.Errorf("%d object left holds %d bytes; all %d held %d", s.Len(), left, n, full)
+	}
+	runtime.KeepAlive(w)
+}
+
+func TestShrink_freesTheMapsAfterHalfOfTheObjectsHaveGone(t *testing.T) {
+	const n = 20_000
+	s, w := New(Options{})
+	for i := range n {
+		w.Put(watchtest.Object(fmt.Sprintf("k%d@1", i)), false)
+	}
+	for i := range n / 2 {
+		w.Delete(watchtest.Key(fmt.Sprintf("k%d", i)))
+	}
+	before := heap()
+	w.Shrink()
+	const keySize = 32
+	if freed := before - heap(); s.Len() != n/2 || freed < n/2*keySize {
+		t.Errorf("%d objects are left, and %d bytes are freed; want %d, and the room of the other keys", s.Len(), freed, n/2)
+	}
+	runtime.KeepAlive(w)
+}
+
+func heap() int64 {
+	runtime.GC()
+	runtime.GC()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
+func randomBytes(seed, n int) []byte {
+	data := make([]byte, n)
+	rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)}).Read(data)
+	return data
+}
+
+func secret(t *testing.T, name string, version int, data ...[]byte) *wire.Object {
+	s := corev1.Secret{Data: map[string][]byte{"data": bytes.Join(data, nil)}}
+	s.Name, s.ResourceVersion, s.Labels = name, fmt.Sprint(version), map[string]string{"app.kubernetes.io/name": "the same for all"}
+	raw, _ := s.Marshal()
+	o, err := wire.NewObject(wire.Protobuf, raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return o
+}
+
+// In each round one object stays. It has a part of the data of others, which are deleted or shrink.
+func TestStore_survivorsKeepLittleOfDeletedObjects(t *testing.T) {
+	const rounds, large = 40, 100_000
+	for _, part := range []int{0, 200, large / 10, large / 3, large * 2 / 3, large * 3 / 4} {
+		before := heap()
+		s, w := New(Options{})
+		for round := range rounds {
+			data := randomBytes(round, large)
+			for i := range 4 {
+				w.Put(secret(t, fmt.Sprint(round, "-", i), 1, data), false)
+			}
+			w.Put(secret(t, fmt.Sprint(round), 1, data[:part], randomBytes(1000+round, part/10)), false)
+			w.Put(secret(t, fmt.Sprint(round, "-0"), 2, data[:20]), false)
+			for i := range 3 {
+				w.Delete(watch.Key{Name: fmt.Sprint(round, "-", i+1)})
+			}
+		}
+		if held, stats := heap()-before, s.Stats(); held > int64(stats.Bytes*3/2+2000*stats.Objects) {
+			t.Errorf("part %d: %d objects of %d bytes keep %d", part, stats.Objects, stats.Bytes, held)
+		}
+		runtime.KeepAlive(w)
+	}
+}
+
+// Sizes just above a power of two are the worst for the allocator.
+func TestStore_addsLittleToDataThatDoesNotCompress(t *testing.T) {
+	for _, size := range []int{16 << 10, 32 << 10, 50_000, 64 << 10, 1 << 20} {
+		before := heap()
+		s, w := New(Options{})
+		for version, changed := range []int{0, 10, size / 20, size / 3, size} {
+			for i := range 4 << 20 / size {
+				w.Put(secret(t, fmt.Sprint(i), version+1, randomBytes(i, size-changed), randomBytes(1000*version+i, changed)), false)
+			}
+			if held, want := heap()-before, int64(s.Stats().Bytes); held > want+want/20 {
+				t.Errorf("%d bytes each, %d of them changed: %d bytes take %d", size, changed, want, held)
+			}
+		}
+		runtime.KeepAlive(w)
+	}
+}
+
+// A survivor that repeats itself has a small patch for any base. That is no reason to keep the base.
+func TestStore_keepsNoBaseThatIsNotUsed(t *testing.T) {
+	const rounds, size = 40, 100_000
+	before := heap()
+	_, w := New(Options{})
+	for round := range rounds {
+		w.Put(secret(t, "deleted", 1, randomBytes(round, size)), false)
+		w.Put(secret(t, fmt.Sprint(round), 1, bytes.Repeat(randomBytes(1000+round, 50), size/50)), false)
+		w.Delete(watch.Key{Name: "deleted"})
+	}
+	if held := heap() - before; held > rounds*size/20 {
+		t.Errorf("%d bytes are kept", held)
+	}
+	runtime.KeepAlive(w)
+}
+
+func TestStore_sharesOneVersionOfABusyBase(t *testing.T) {
+	const rounds, size = 200, 8000
+	before, common := heap(), randomBytes(0, size)
+	_, w := New(Options{})
+	for round := range rounds {
+		w.Put(secret(t, "busy", round+1, common, randomBytes(1000+round, size/20)), false)
+		w.Put(secret(t, fmt.Sprint(round), 1, common), false)
+	}
+	if held := heap() - before; held > rounds*size/5 {
+		t.Errorf("%d bytes are kept", held)
+	}
+	runtime.KeepAlive(w)
+}

@@ -1,0 +1,414 @@
+package store
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/testing/randtest"
+	"github.com/gocampus/hark/internal/testing/watchtest"
+	"github.com/gocampus/hark/watch"
+)
+
+// reachedStore returns a store at version 5 with o@5.
+func reachedStore() (*Store, *Writer) {
+	s, w := New(Options{Indexes: map[string]IndexFunc{"color": Label("color")}})
+	w.Put(watchtest.Object("o@5", "color", "red"), false)
+	w.Advance(wire.ParseVersion("5"))
+	return s, w
+}
+
+// visible returns the version of o that Get returns.
+func visible(s *Store) string {
+	object, _ := s.Get(watchtest.Key("o"))
+	return watchtest.Text(object)
+}
+
+// Responses and events arrive in different orders.
+func TestCase25_ResponseToAWriteIsVisibleUntilTheWatchCatchesUp(t *testing.T) {
+	for _, tc := range []struct {
+		name string
+		do   string // "o@7": a response; "+o@9", "-o@9": events of the watch; "=9": a bookmark;
+		// "!o@7": absent at that version; "~o@5": removed
+		want string // the version that reads see after each step
+	}{
+		{"response first", "o@7 +o@7", "o@7 o@7"},
+		{"response last", "+o@7 o@7", "o@7 o@7"},
+		{"the watch is ahead", "+o@9 o@7", "o@9 o@9"},
+		{"an event in between", "o@7 +o@6 +o@7", "o@7 o@7 o@7"},
+		{"deletion, then the response", "-o@9 o@7", "- -"},
+		{"response, then deletion", "o@7 -o@9", "o@7 -"},
+		{"created, deleted, then the response", "-o@6 +o/U2@7 -o/U2@8 o/U2@7", "- o/U2@7 - -"},
+		{"created again, the response first", "o/U2@8 -o@7 +o/U2@8", "o/U2@8 o/U2@8 o/U2@8"},
+		{"created again, the old object's response last", "-o@7 +o/U2@8 o@6", "- o/U2@8 o/U2@8"},
+		{"created again, then the old object's response before the deletion", "o/U2@8 o@6", "o/U2@8 o/U2@8"},
+		{"two responses", "o@7 o@8", "o@7 o@8"},
+		{"two responses, swapped", "o@8 o@7", "o@8 o@8"},
+		{"not selected by the watch", "-o@6 o/U2@7 =8", "- o/U2@7 -"},
+		{"a bookmark with an older version", "o@7 =6", "o@7 o@7"},
+		{"the server has lower versions", "o@7 =3", "o@7 o@5"},
+		{"left the selection", "!o@7 +o@6 -o@7 +o@8", "- - - o@8"},
+		{"left the selection, and returned", "!o@7 o@8 -o@7", "- o@8 o@8"},
+		{"left the selection, the responses swapped", "o@8 !o@7", "o@8 o@8"},
+		{"removed", "~o@5 +o@6 -o@7", "- - -"},
+		{"removed after it has left and returned", "~o@5 -o@6 +o@7 -o@8", "- - - -"},
+		{"removed, and created again by another", "~o@5 -o@6 +o/U2@7", "- - o/U2@7"},
+		{"removed, and created again", "~o@5 o/U2@7", "- o/U2@7"},
+		{"created again and removed", "o/U2@8 ~o/U2@8 -o@6 +o/U2@8 -o/U2@9", "o/U2@8 - - - -"},
+		{"removed, then a late response", "~o@5 o@6", "- -"},
+		{"removed, and the server has lower versions", "~o@5 =3", "- o@5"},
+		{"no version", "o@x", "o@5"},
+	} {
+		s, w := reachedStore()
+		var got []string
+		for word := range strings.FieldsSeq(tc.do) {
+			do(w, word)
+			got = append(got, visible(s))
+		}
+		if got := strings.Join(got, " "); got != tc.want {
+			t.Errorf("%s: %s = %s; want %s", tc.name, tc.do, got, tc.want)
+		}
+	}
+}
+
+func do(w *Writer, word string) {
+	text := word[1:]
+	switch word[0] {
+	case '+':
+		w.Put(watchtest.Object(text), false)
+		w.Advance(watchtest.Object(text).Version())
+	case '-':
+		final := watchtest.Object(text)
+		w.AnnounceVersion(final.Version())
+		w.Delete(final.Key())
+		w.Advance(final.Version())
+	case '!':
+		w.ObserveAbsence(watchtest.Object(text).Key(), versionOf(watchtest.Object(text)))
+	case '~':
+		observeRemoval(w, watchtest.Object(text))
+	case '=':
+		w.Advance(wire.ParseVersion(text))
+	default:
+		w.Observe(watchtest.Object(word))
+	}
+}
+
+func TestCase25_AResponseOutlivesAnOlderFirstList(t *testing.T) {
+	for version, want := range map[string]string{"5": "o@6", "opaque": "o@5"} {
+		s, w := New(Options{})
+		w.Observe(watchtest.Object("o@6"))
+		w.Put(watchtest.Object("o@5"), false)
+		w.Advance(wire.ParseVersion(version))
+		w.Observe(watchtest.Object("o@6"))
+		if got := visible(s); got != want {
+			t.Errorf("after a list at the version %s, reads see %s; want %s", version, got, want)
+		}
+	}
+}
+
+func TestObserveRemoval_keepsABoundedNumberOfTombstones(t *testing.T) {
+	const objects = 3 * maxTombstones
+	s, w := New(Options{})
+	for i := range objects {
+		object := watchtest.Object(fmt.Sprintf("o%d@%d", i, i+1))
+		w.Put(object, false)
+		w.Advance(object.Version())
+		observeRemoval(w, object)
+	}
+	if s.Len() != 0 {
+		t.Errorf("%d removed objects are visible while the watch is late", s.Len())
+	}
+	for i := range objects {
+		do(w, fmt.Sprintf("-o%d@%d", i, objects+1+i))
+	}
+	if n := len(s.overlay.tombstones); n != maxTombstones {
+		t.Errorf("%d tombstones after the watch has caught up; want %d", n, maxTombstones)
+	}
+}
+
+func TestObserve_showsTheObjectInEveryRead(t *testing.T) {
+	s, w := reachedStore()
+	w.Put(watchtest.Object("other@4", "color", "red"), false)
+	if !w.Observe(watchtest.Object("o@7", "color", "blue")) || !w.Observe(watchtest.Object("new@8", "color", "blue")) {
+		t.Fatal("Observe = false")
+	}
+	for what, tc := range map[string]struct{ got, want []string }{
+		"all":     {content(s), []string{"new@8", "o@7", "other@4"}},
+		"red":     {names(s, "color", "red"), []string{"other@4"}},
+		"blue":    {names(s, "color", "blue"), []string{"new@8", "o@7"}},
+		"values":  {values(s, "color"), []string{"blue", "red"}},
+		"watched": {texts(w.AllStored()), []string{"o@5", "other@4"}},
+	} {
+		if diff := cmp.Diff(tc.want, tc.got); diff != "" {
+			t.Errorf("%s (-want +got)\n%s", what, diff)
+		}
+	}
+	if n := s.Len(); n != 3 || s.Stats().Objects != 3 || s.Stats().Observed != 2 {
+		t.Errorf("Len = %d, %+v; want 3 objects, 2 observed", n, s.Stats())
+	}
+	if got := watchtest.Text(w.GetStored(watchtest.Key("o"))); got != "o@5" || w.GetStored(watchtest.Key("new")) != nil {
+		t.Errorf("Watched = %s; want o@5, and nil for new", got)
+	}
+	w.Advance(wire.ParseVersion("8")) // the watch did not deliver them
+	if got := content(s); !slices.Equal(got, []string{"o@5", "other@4"}) || s.Stats().Observed != 0 {
+		t.Errorf("store has %v, %d observed, after the watch has passed their versions", got, s.Stats().Observed)
+	}
+}
+
+func content(s *Store) []string { return texts(slices.Collect(s.All())) }
+
+func texts(objects []*wire.Object) []string {
+	var out []string
+	for _, o := range objects {
+		out = append(out, watchtest.Text(o))
+	}
+	slices.Sort(out)
+	return out
+}
+
+func TestObserve_countsAFailingIndexFunction(t *testing.T) {
+	s, w := New(Options{Indexes: map[string]IndexFunc{"digit": byVersionDigit}})
+	w.Advance(wire.ParseVersion("1"))
+	if !w.Observe(watchtest.Object("a@8")) || s.Stats().IndexFailures != 1 {
+		t.Errorf("%+v; want the object stored and a failure counted", s.Stats())
+	}
+}
+
+// write is one write. The object is nil for a deletion.
+type write struct {
+	version int
+	key     watch.Key
+	object  *wire.Object
+}
+
+// observing is a store that gets events late, and the model of its content.
+type observing struct {
+	rng     *rand.Rand
+	store   *Store
+	writer  *Writer
+	history []write
+	watched int     // number of writes that the watch has delivered
+	handed  []write // writes whose response was passed to Observe
+}
+
+// Events, lists and responses arrive in random order. Reads must return the newest version of the
+// watch, or a newer response.
+func TestObserve_agreesWithAModel(t *testing.T) {
+	randtest.Run(t, 100, func(t *testing.T, seed uint64) {
+		s, w := New(Options{Indexes: map[string]IndexFunc{"parity": byParity}})
+		m := &observing{rng: rand.New(rand.NewPCG(seed, 0)), store: s, writer: w}
+		m.write()
+		m.relist()
+		for step := range 200 {
+			m.step()
+			if diff := m.diff(); diff != "" {
+				t.Fatalf("seed %d, step %d (-want +got)\n%s", seed, step, diff)
+			}
+		}
+	})
+}
+
+func byParity(dst []string, o *wire.Object) ([]string, error) {
+	version := o.Version().Number()
+	return append(dst, fmt.Sprint(version%2)), nil
+}
+
+func (m *observing) step() {
+	switch n := m.rng.IntN(100); {
+	case n < 40:
+		m.write()
+	case n < 70:
+		m.deliver()
+	case n < 97:
+		m.observe()
+	case n < 99:
+		m.relist()
+	default: // restored from a backup
+		m.history, m.handed, m.watched = nil, nil, 0
+		m.write()
+		m.relist()
+	}
+}
+
+// write adds a write to the history.
+func (m *observing) write() {
+	version := len(m.history) + 1
+	name := fmt.Sprintf("k%d", m.rng.IntN(5))
+	k := watchtest.Key(name)
+	old := state(m.history)[k]
+	p := write{version: version, key: k}
+	switch {
+	case old == nil:
+		p.object = watchtest.Object(fmt.Sprintf("%s/u%d@%d", name, version, version))
+	case m.rng.IntN(3) > 0:
+		p.object = watchtest.Object(fmt.Sprintf("%s/%s@%d", name, old.UID(), version))
+	}
+	m.history = append(m.history, p)
+}
+
+func state(history []write) map[watch.Key]*wire.Object {
+	objects := map[watch.Key]*wire.Object{}
+	for _, p := range history {
+		objects[p.key] = p.object
+		if p.object == nil {
+			delete(objects, p.key)
+		}
+	}
+	return objects
+}
+
+// deliver delivers the next event of the watch.
+func (m *observing) deliver() {
+	if m.watched == len(m.history) {
+		return
+	}
+	p := m.history[m.watched]
+	m.watched++
+	if p.object != nil {
+		m.writer.Put(p.object, false)
+	} else {
+		m.writer.AnnounceVersion(wire.ParseVersion(fmt.Sprint(p.version)))
+		m.writer.Delete(p.key)
+	}
+	m.writer.Advance(wire.ParseVersion(fmt.Sprint(p.version)))
+}
+
+// relist delivers a list, which may be outdated. Writes and responses continue meanwhile.
+func (m *observing) relist() {
+	consistent := m.watched == 0 || m.rng.IntN(2) == 0
+	version := len(m.history)
+	if !consistent {
+		version -= m.rng.IntN(version - m.watched + 1)
+	}
+	m.writer.BeginList(consistent)
+	for range m.rng.IntN(4) {
+		m.write()
+		m.observe()
+	}
+	for _, object := range state(m.history[:version]) {
+		m.writer.Put(object, consistent)
+	}
+	for _, k := range m.writer.EndList(wire.ParseVersion(fmt.Sprint(version))) {
+		m.writer.Delete(k)
+	}
+	m.writer.Advance(wire.ParseVersion(fmt.Sprint(version)))
+	m.watched = version
+}
+
+// observe calls Observe with the response to a random write.
+func (m *observing) observe() {
+	p := m.history[m.rng.IntN(len(m.history))]
+	switch {
+	case m.watched == 0:
+		return
+	case p.object != nil:
+		m.writer.Observe(p.object)
+	case m.rng.IntN(2) == 0:
+		m.writer.ObserveAbsence(p.key, uint64(p.version))
+	default:
+		observeRemoval(m.writer, state(m.history[:p.version-1])[p.key])
+	}
+	m.handed = append(m.handed, p)
+}
+
+// diff compares every read with the model.
+func (m *observing) diff() string {
+	want := state(m.history[:m.watched])
+	for _, p := range slices.SortedFunc(slices.Values(m.handed), func(a, b write) int { return a.version - b.version }) {
+		if p.version > m.watched {
+			want[p.key] = p.object
+		}
+	}
+	maps.DeleteFunc(want, func(_ watch.Key, o *wire.Object) bool { return o == nil })
+	got, byIndex := map[string]string{}, map[string]string{}
+	for k := range want {
+		o, _ := m.store.Get(k)
+		got[k.Name] = watchtest.Text(o)
+	}
+	for o := range m.store.All() {
+		got["all "+o.Key().Name] = watchtest.Text(o)
+	}
+	for _, value := range values(m.store, "parity") {
+		byIndex[value] = strings.Join(names(m.store, "parity", value), " ")
+	}
+	expected, expectedByIndex := map[string]string{}, map[string]string{}
+	for k, o := range want {
+		expected[k.Name], expected["all "+k.Name] = watchtest.Text(o), watchtest.Text(o)
+	}
+	for value, objects := range parities(want) {
+		expectedByIndex[value] = strings.Join(objects, " ")
+	}
+	if n := m.store.Len(); n != len(want) {
+		return fmt.Sprintf("Len = %d; want %d", n, len(want))
+	}
+	return cmp.Diff(expected, got) + cmp.Diff(expectedByIndex, byIndex)
+}
+
+func parities(objects map[watch.Key]*wire.Object) map[string][]string {
+	all := map[string][]string{}
+	for _, o := range objects {
+		value := fmt.Sprint(versionOf(o) % 2)
+		all[value] = append(all[value], watchtest.Text(o))
+	}
+	for _, list := range all {
+		slices.Sort(list)
+	}
+	return all
+}
+
+// Two goroutines call Observe, and one delivers the events. A reader must never get an older
+// version.
+func TestObserve_neverLetsReadsGoBackInARaceWithEvents(t *testing.T) {
+	s, w := reachedStore()
+	const last = 5000
+	var writing, reading sync.WaitGroup
+	for offset := range 2 {
+		writing.Go(func() {
+			for version := 6 + offset; version <= last; version += 2 {
+				w.Observe(watchtest.Object(fmt.Sprintf("o@%d", version)))
+			}
+		})
+	}
+	writing.Go(func() {
+		for version := 6; version <= last; version++ {
+			w.Put(watchtest.Object(fmt.Sprintf("o@%d", version)), false)
+			w.Advance(wire.ParseVersion(fmt.Sprint(version)))
+		}
+	})
+	stop := make(chan struct{})
+	for range 2 {
+		reading.Go(func() {
+			var newest uint64
+			for {
+				o, _ := s.Get(watchtest.Key("o"))
+				if version := versionOf(o); version < newest {
+					t.Errorf("read version %d after %d", version, newest)
+				} else {
+					newest = version
+				}
+				select {
+				case <-stop:
+					return
+				default:
+				}
+			}
+		})
+	}
+	writing.Wait()
+	close(stop)
+	reading.Wait()
+	if got := visible(s); got != fmt.Sprintf("o@%d", last) || s.Stats().Observed != 0 {
+		t.Errorf("in the end %s, %+v", got, s.Stats())
+	}
+}
+
+func observeRemoval(w *Writer, last *wire.Object) {
+	w.ObserveRemoval(last.Key(), last.UID(), last.Version().Number())
+}

@@ -1,0 +1,157 @@
+package store
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// record is the entry of one key.
+type record struct {
+	object  *wire.Object
+	round   uint64      // the list in which the object was last seen
+	buckets *bucketList // its places in the indexes: by index, then by value
+}
+
+// Options of a Store. The zero value keeps no index.
+type Options struct {
+	// Indexes by name.
+	Indexes map[string]IndexFunc
+}
+
+// Store has the reading methods. It is safe for concurrent use.
+type Store struct {
+	mu      sync.RWMutex
+	version wire.Version // records has every change up to it
+	waiting map[*versionWaiter]struct{}
+	records map[watch.Key]*record
+	overlay overlay
+	peak    int // largest len(records) since the map was made
+	bytes   int // of all objects in records
+	indexes []*index
+	failed  uint64 // failed calls of index functions
+	lastErr error
+}
+
+// New returns an empty store and its Writer.
+func New(o Options) (*Store, *Writer) {
+	s := &Store{records: map[watch.Key]*record{}}
+	for _, name := range slices.Sorted(maps.Keys(o.Indexes)) {
+		s.indexes = append(s.indexes, &index{name: name, values: o.Indexes[name], sets: map[string]*indexBucket{}})
+	}
+	w := &Writer{store: s, scratch: make([][]string, len(s.indexes))}
+	return s, w
+}
+
+// Get returns the newest version of one object.
+func (s *Store) Get(k watch.Key) (*wire.Object, bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	object := s.visibleObject(k)
+	return object, object != nil
+}
+
+// Len returns the number of objects.
+func (s *Store) Len() int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.visibleCount()
+}
+
+// All iterates over a snapshot of all objects, in no particular order.
+func (s *Store) All() iter.Seq[*wire.Object] {
+	return func(yield func(*wire.Object) bool) {
+		slices.Values(s.Snapshot())(yield)
+	}
+}
+
+// Snapshot returns the objects of All.
+func (s *Store) Snapshot() []*wire.Object {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	objects := make([]*wire.Object, 0, len(s.records)+len(s.overlay.entries))
+	for _, r := range s.records {
+		if !s.isOverlaid(r) {
+			objects = append(objects, r.object)
+		}
+	}
+	for e := range s.visibleObservations {
+		objects = append(objects, e.object)
+	}
+	return objects
+}
+
+// Indexed iterates over a snapshot of the objects that an index has under a value, in no
+// particular order. It yields nothing if there is no such index.
+func (s *Store) Indexed(name, value string) iter.Seq[*wire.Object] {
+	return func(yield func(*wire.Object) bool) {
+		slices.Values(s.IndexedSnapshot(name, value))(yield)
+	}
+}
+
+// IndexedSnapshot returns the objects of Indexed for each of some values, all of one moment.
+func (s *Store) IndexedSnapshot(name string, values ...string) []*wire.Object {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	i := s.indexPosition(name)
+	if i < 0 {
+		return nil
+	}
+	objects := make([]*wire.Object, 0, s.indexes[i].count(values))
+	for _, value := range values {
+		for r := range s.indexes[i].members(value) {
+			if !s.isOverlaid(r) {
+				objects = append(objects, r.object)
+			}
+		}
+		for e := range s.visibleObservations {
+			if slices.Contains(e.indexed[i], value) {
+				objects = append(objects, e.object)
+			}
+		}
+	}
+	return objects
+}
+
+// Count returns the number of stored objects that an index has under some values, without observed ones. The name ""
+// stands for all objects.
+func (s *Store) Count(name string, values ...string) int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if name == "" {
+		return len(s.records)
+	}
+	if i := s.indexPosition(name); i >= 0 {
+		return s.indexes[i].count(values)
+	}
+	return 0
+}
+
+// indexPosition returns the number of an index, or -1.
+func (s *Store) indexPosition(name string) int {
+	return slices.IndexFunc(s.indexes, func(x *index) bool { return x.name == name })
+}
+
+// Stats are the numbers of a store.
+type Stats struct {
+	Objects int
+	// Bytes is the size of the objects as the server sent them.
+	Bytes int
+	// Observed is the number of observed states that the watch has not reached yet.
+	Observed int
+	// IndexFailures counts calls of index functions that failed or panicked.
+	IndexFailures uint64
+	// LastIndexError is the newest failure, or nil.
+	LastIndexError error
+}
+
+// Stats returns the current numbers.
+func (s *Store) Stats() Stats {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return Stats{Objects: s.visibleCount(), Bytes: s.bytes, Observed: len(s.overlay.entries), IndexFailures: s.failed, LastIndexError: s.lastErr}
+}

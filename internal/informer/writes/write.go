@@ -1,0 +1,277 @@
+package writes
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// Write is a request that has succeeded or may have, and what its response says.
+type Write struct {
+	Request // its Key also has the name of a created object
+	Effect  Effect
+
+	// UID and Version are those of the object in the response, or zero. Version is an integer. If the object is
+	// Removed, it is that of any state that the response or a cache has.
+	UID     string
+	Version uint64
+	// Object is the response if the Effect is Stored.
+	Object *watch.Object
+	// Items are the objects of a collection as they were before their deletion, if the Effect is DeletedItems.
+	Items []*watch.Object
+	// MetadataOnly says that Object and Items lack all other fields.
+	MetadataOnly bool
+	// SetsGracePeriod is set for a deletion with that option. It can also change an object that is terminating already.
+	SetsGracePeriod bool
+	// IsNoOp is set if the write is known to have changed nothing. The response then has another writer's version.
+	IsNoOp bool
+	// IsChange is set if the write is certain to have made the Version: a creation, or an update of another version.
+	IsChange bool
+	// Sent is the metadata in the request of a creation whose response does not name the object, or nil.
+	Sent *metav1.ObjectMeta
+}
+
+// Effect says what a response proves.
+type Effect uint8
+
+const (
+	// Unclear: the response does not show the new state. Only the server knows it.
+	Unclear Effect = iota
+	// Lost: there is no response, or a server error. The server may have carried out the request.
+	Lost
+	// Stored: Write.Object is the new state.
+	Stored
+	// Scaled: the new state has Write.Version.
+	Scaled
+	// Removed: the object with Write.UID is gone.
+	Removed
+	// DeletedItems: each of Write.Items is gone or terminating.
+	DeletedItems
+)
+
+// returningTheObject are the subresources whose response is the whole object.
+var returningTheObject = []string{"", "status", "approval", "ephemeralcontainers", "finalize", "resize"}
+
+// newWrite returns a write whose result is not known yet, or nil for a dry run. isReal is false if the options cannot
+// be read, so that it may be a dry run.
+func newWrite(r *Request, sent *http.Request) (w *Write, isReal bool) {
+	w = &Write{Request: *r, MetadataOnly: strings.Contains(sent.Header.Get("Accept"), "as=")}
+	if !r.Deletes() {
+		return w, true
+	}
+	options, ok := deleteOptions(r, sent)
+	if len(options.DryRun) > 0 {
+		return nil, false
+	}
+	w.SetsGracePeriod = options.GracePeriodSeconds != nil || sent.URL.Query().Has("gracePeriodSeconds")
+	return w, ok
+}
+
+// readResponse reads a successful response, and leaves its body readable.
+func (w *Write) readResponse(sent *http.Request, response *http.Response) {
+	encoding, err := wire.EncodingOf(response.Header.Get("Content-Type"))
+	if err != nil {
+		return
+	}
+	body, ok := peekBody(response)
+	switch {
+	case !ok:
+	case w.Method == http.MethodDelete && w.Key.Name == "":
+		w.readItems(encoding, body)
+	default:
+		w.readObjectOrStatus(encoding, body)
+	}
+	if response.StatusCode == http.StatusAccepted && w.Effect == Removed { // the server has only begun
+		w.Effect = Unclear
+	}
+	switch {
+	case w.Version == 0:
+	case w.Method == http.MethodPost:
+		w.IsChange = w.Subresource == ""
+	case w.Method == http.MethodPut:
+		if precondition := sentVersion(sent); precondition != 0 {
+			w.IsNoOp = precondition == w.Version
+			w.IsChange = !w.IsNoOp
+		}
+	}
+}
+
+// nameFromRequest gives a creation or binding without a usable response the name in its request.
+func (w *Write) nameFromRequest(sent *http.Request) {
+	if w.Method != http.MethodPost || w.Key.Name != "" {
+		return
+	}
+	var object metav1.PartialObjectMetadata
+	if encoding, raw := sentObject(sent); unmarshal(encoding, raw, &object) == nil {
+		w.Sent = &object.ObjectMeta
+		w.Key.Name = object.Name
+	}
+}
+
+// sentObject returns the object in the body of a request. It is empty if the body cannot be read.
+func sentObject(sent *http.Request) (wire.Encoding, []byte) {
+	body, _ := requestBody(sent)
+	if envelope, isProtobuf := openEnvelope(body); isProtobuf {
+		return wire.Protobuf, envelope.Raw
+	}
+	return wire.JSON, body
+}
+
+// sentVersion returns the resourceVersion in the body of a PUT. It is 0 if there is none, or if it cannot be read.
+func sentVersion(sent *http.Request) uint64 {
+	object, err := wire.NewObject(sentObject(sent))
+	if err != nil {
+		return 0
+	}
+	return object.Version().Number()
+}
+
+// peekBody returns the body of a response, and puts it back. ok is false if it is too long, or has failed.
+func peekBody(response *http.Response) (body []byte, ok bool) {
+	var buffer bytes.Buffer
+	buffer.Grow(int(min(max(response.ContentLength, 0), maxBody)) + bytes.MinRead)
+	_, err := buffer.ReadFrom(io.LimitReader(response.Body, maxBody))
+	rest := io.Reader(response.Body)
+	if err != nil {
+		rest = failingReader{err}
+	}
+	response.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(buffer.Bytes()), rest), response.Body}
+	return buffer.Bytes(), err == nil && buffer.Len() < maxBody
+}
+
+type failingReader struct{ err error }
+
+func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
+
+// openEnvelope returns the content of a body in protobuf.
+func openEnvelope(body []byte) (envelope runtime.Unknown, ok bool) {
+	message, hasMagic := bytes.CutPrefix(body, []byte("k8s\x00"))
+	if !hasMagic {
+		return envelope, false
+	}
+	err := envelope.Unmarshal(message)
+	return envelope, err == nil
+}
+
+// unmarshal decodes the bytes of an object into a generated type.
+func unmarshal(encoding wire.Encoding, raw []byte, into interface{ Unmarshal([]byte) error }) error {
+	if encoding == wire.JSON {
+		return json.Unmarshal(raw, into)
+	}
+	return into.Unmarshal(raw)
+}
+
+func (w *Write) readItems(encoding wire.Encoding, body []byte) {
+	list := wire.NewListReader(bytes.NewReader(body), encoding, wire.Options{})
+	for {
+		object, err := list.Next()
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return
+		}
+		w.Items = append(w.Items, (*watch.Object)(object.Clone()))
+	}
+	w.Effect = DeletedItems
+}
+
+func (w *Write) readObjectOrStatus(encoding wire.Encoding, raw []byte) {
+	if encoding == wire.Protobuf {
+		envelope, ok := openEnvelope(raw)
+		if !ok {
+			return
+		}
+		raw = envelope.Raw
+	}
+	object, err := wire.NewObject(encoding, raw)
+	if err != nil { // a Status has no name
+		w.readStatus(encoding, raw)
+		return
+	}
+	if w.Key.Name == "" {
+		w.Key.Name = strings.Clone(object.Key().Name)
+	}
+	if object.Key() != w.Key {
+		return
+	}
+	w.UID = strings.Clone(object.UID())
+	w.Version = object.Version().Number()
+	if w.Subresource == "scale" && w.Version != 0 {
+		w.Effect = Scaled
+	}
+	if !slices.Contains(returningTheObject, w.Subresource) {
+		return
+	}
+	w.Effect = w.effectOf(object)
+	if w.Effect == Stored {
+		w.Object = (*watch.Object)(object)
+	}
+}
+
+// readStatus handles the usual response to a deletion that is complete.
+func (w *Write) readStatus(encoding wire.Encoding, raw []byte) {
+	var status metav1.Status
+	if unmarshal(encoding, raw, &status) != nil || status.Details == nil {
+		return
+	}
+	w.UID = string(status.Details.UID)
+	isDeletion := w.Method == http.MethodDelete && w.Subresource == ""
+	if isDeletion && w.UID != "" {
+		w.Effect = Removed
+	}
+}
+
+// effectOf tells an object that stays from the last state of one that is gone. The server removes a terminating
+// object when it has neither finalizers nor a grace period, also in an update.
+func (w *Write) effectOf(object *wire.Object) Effect {
+	switch {
+	case !object.Deleting() && w.Method == http.MethodDelete:
+		return Removed
+	case !object.Deleting():
+		return Stored
+	case w.IsOfNamespaces():
+		return Unclear
+	case IsBeingRemoved((*watch.Object)(object)):
+		return Removed
+	}
+	return Stored
+}
+
+// IsBeingRemoved reports whether an object is terminating, and has neither finalizers nor a grace period. The request
+// that has made this state goes on to remove the object, unless it is a Namespace.
+func IsBeingRemoved(o *watch.Object) bool {
+	object := (*wire.Object)(o)
+	var metadata metav1.PartialObjectMetadata
+	if !object.Deleting() || unmarshal(object.Encoding(), object.AppendBytes(nil), &metadata) != nil {
+		return false
+	}
+	grace := metadata.DeletionGracePeriodSeconds
+	return len(metadata.Finalizers) == 0 && (grace == nil || *grace == 0)
+}
+
+// noteEarlierState compares the write with the state that a cache had before it. before may be nil.
+func (w *Write) noteEarlierState(before *watch.Object) {
+	if before == nil {
+		return
+	}
+	version := (*wire.Object)(before).Version().Number()
+	switch {
+	case w.Effect == Removed && before.UID() == w.UID:
+		w.Version = max(w.Version, version)
+	case w.Version != 0 && version >= w.Version:
+		w.IsNoOp = true
+	}
+}

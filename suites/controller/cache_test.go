@@ -1,0 +1,400 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+)
+
+func secret(namespace, name, team string) *corev1.Secret {
+	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"team": team}},
+		StringData: map[string]string{"for": team}}
+}
+
+func TestList_selects(t *testing.T) {
+	for _, watch := range []hark.Watch{hark.Reads[corev1.Secret](), hark.Owns[corev1.Secret]()} {
+		synctest.Test(t, func(t *testing.T) { selects(t, watch) })
+	}
+}
+
+func selects(t *testing.T, watch hark.Watch) {
+	w := newWorld(t)
+	owner := configMap("owner")
+	must(t, w.Create(t.Context(), owner))
+	must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "other"}}))
+	for _, s := range []*corev1.Secret{secret("default", "a", "red"), secret("default", "b", "blue"), secret("other", "a", "red"), secret("default", "c", "green")} {
+		if s.Name == "c" {
+			s.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
+		}
+		must(t, w.Create(t.Context(), s))
+	}
+	selector, err := labels.Parse("team in (red, blue)")
+	must(t, err)
+	inputs := map[string]struct {
+		options []hark.ListOption
+		want    string
+	}{
+		"all":                   {nil, "default/a, default/b, default/c, other/a"},
+		"a namespace":           {[]hark.ListOption{hark.InNamespace("default")}, "default/a, default/b, default/c"},
+		"no such namespace":     {[]hark.ListOption{hark.InNamespace("x")}, ""},
+		"labels":                {[]hark.ListOption{hark.MatchingLabels(map[string]string{"team": "red"})}, "default/a, other/a"},
+		"labels in a namespace": {[]hark.ListOption{hark.InNamespace("other"), hark.MatchingLabels(map[string]string{"team": "red"})}, "other/a"},
+		"a selector":            {[]hark.ListOption{hark.MatchingLabelsSelector(selector)}, "default/a, default/b, other/a"},
+		"an owner":              {[]hark.ListOption{hark.ControlledBy(owner)}, "default/c"},
+		"no owner":              {[]hark.ListOption{hark.ControlledBy(configMap("stranger"))}, ""}, // an object without a UID was never created
+		"two fields":            {[]hark.ListOption{hark.MatchingField("initial", "g"), hark.MatchingField("initial", "r")}, ""},
+		"two namespaces":        {[]hark.ListOption{hark.InNamespace("default"), hark.InNamespace("other")}, ""},
+		"two owners":            {[]hark.ListOption{hark.ControlledBy(configMap("stranger")), hark.ControlledBy(owner)}, ""},
+		"an index":              {[]hark.ListOption{hark.MatchingField("initial", "g")}, "default/c"},
+		"an index, a namespace": {[]hark.ListOption{hark.MatchingField("initial", "r"), hark.InNamespace("other")}, "other/a"},
+	}
+	c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing, Watches: []hark.Watch{watch},
+		Indexes: []hark.Index{hark.IndexField("initial", func(s *corev1.Secret) []string { return []string{string(s.Data["for"][:1])} })}})
+	start(t, c)
+	<-c.Synced()
+	for what, input := range inputs {
+		var got []string
+		for _, s := range list[corev1.Secret](t, c.Cache(), input.options...) {
+			got = append(got, s.Namespace+"/"+s.Name)
+		}
+		slices.Sort(got)
+		if text := strings.Join(got, ", "); text != input.want {
+			t.Errorf("%s: %s; want %s", what, text, input.want)
+		}
+	}
+	if s, _ := hark.Get[corev1.Secret](c.Cache(), hark.Key{Namespace: "other", Name: "a"}); s == nil || s.Labels["team"] != "red" {
+		t.Errorf("Get = %v", s)
+	}
+	if s, _ := hark.Get[corev1.Secret](c.Cache(), hark.Key{Namespace: "other", Name: "b"}); s != nil {
+		t.Errorf("Get = %v; want nil", s)
+	}
+}
+
+// widget is a custom resource whose Go type the client's scheme does not have.
+type widget struct {
+	metav1.ObjectMeta `json:"metadata"`
+	Spec              struct {
+		Size int `json:"size"`
+	} `json:"spec"`
+}
+
+var widgetGVK = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}
+
+func newWidget(name string, size any) *unstructured.Unstructured {
+	u := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{"size": size}}}
+	u.SetGroupVersionKind(widgetGVK)
+	u.SetNamespace("default")
+	u.SetName(name)
+	return u
+}
+
+// The server is down at first. The CustomResourceDefinition is created later.
+func TestWatches_waitsForTheKind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		up := w.GoDown()
+		var log strings.Builder
+		var seen lines
+		widgets := watches(func(_ *hark.Cache, o *widget) []hark.Key { return []hark.Key{{Namespace: o.Namespace, Name: "a"}} })
+		widgets.GVK = widgetGVK
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Logger: slog.New(slog.NewTextHandler(&log, nil)), Watches: []hark.Watch{widgets},
+			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				for _, o := range list[widget](t, c) {
+					seen.add(fmt.Sprintf("%s %s %d", k.Name, o.Name, o.Spec.Size))
+				}
+				return hark.Result{}, nil
+			}}))
+		settle(time.Minute)
+		must(t, up())
+		settle(time.Minute)
+		if text := log.String(); !strings.Contains(text, `watch=Widget.example.com reason="the server doesn't have a resource type`) || strings.Contains(text, "controller started") {
+			t.Errorf("log before the definition:\n%s", text)
+		}
+		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+		settle(time.Minute)
+		if !strings.Contains(log.String(), "controller started") {
+			t.Errorf("log after the definition:\n%s", log.String())
+		}
+		must(t, w.Create(t.Context(), newWidget("one", int64(1))))
+		settle(time.Second)
+		seen.want(t, "a one 1")
+	})
+}
+
+// The key of the owner has no namespace.
+func TestOwns_runsAClusterScopedOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}}
+		must(t, w.Create(t.Context(), node))
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.Node]{Logger: quiet, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()},
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, n *corev1.Node) (hark.Result, error) {
+				seen.add(fmt.Sprintf("%s %t", k, n != nil))
+				return hark.Result{}, nil
+			}}))
+		synctest.Wait()
+		seen.want(t, "n true")
+		m := configMap("owned")
+		m.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(node, corev1.SchemeGroupVersion.WithKind("Node"))}
+		must(t, w.Create(t.Context(), m))
+		synctest.Wait()
+		seen.want(t, "n true")
+	})
+}
+
+func TestGenerationChanged_ignoresStatus(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[appsv1.Deployment]{Logger: quiet, Filter: hark.GenerationChanged[appsv1.Deployment],
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
+				seen.add(fmt.Sprint(d != nil && d.DeletionTimestamp == nil))
+				return hark.Result{}, nil
+			}}))
+		d := &appsv1.Deployment{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", Finalizers: []string{"example.com/wait"}},
+			Spec: appsv1.DeploymentSpec{
+				Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}},
+				Template: corev1.PodTemplateSpec{
+					ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "web"}},
+					Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "nginx:1.27"}}}}}}
+		steps := []struct {
+			what string
+			do   func() error
+			want string
+		}{
+			{"created", func() error { return w.Create(t.Context(), d) }, "true"},
+			{"status", func() error {
+				return w.ChangeStatus(t.Context(), d, func() { d.Status.Replicas, d.Status.ReadyReplicas = 3, 1 })
+			}, ""},
+			{"labels", func() error { return w.Change(t.Context(), d, func() { d.Labels = map[string]string{"a": "b"} }) }, ""},
+			{"spec", func() error { return w.Change(t.Context(), d, func() { d.Spec.Replicas = new(int32(2)) }) }, "true"},
+			{"deleted", func() error { return w.Delete(t.Context(), d.DeepCopy()) }, "false"},
+			{"gone", func() error { return w.Change(t.Context(), d, func() { d.Finalizers = nil }) }, "false"},
+		}
+		for _, step := range steps {
+			must(t, step.do())
+			synctest.Wait()
+			t.Log(step.what)
+			seen.want(t, step.want)
+		}
+		if !hark.GenerationChanged(configMap("a"), configMap("a")) {
+			t.Error("an update of a kind without generations is ignored")
+		}
+	})
+}
+
+// An object with a finalizer would otherwise never go away.
+func TestFilter_doesNotDropDeletions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		m := configMap("a")
+		m.Finalizers = []string{"example.com/wait"}
+		must(t, w.Create(t.Context(), m))
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Logger: quiet, Filter: func(_, _ *corev1.ConfigMap) bool { return false },
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(fmt.Sprint(m != nil && m.DeletionTimestamp == nil))
+				return hark.Result{}, nil
+			}}))
+		synctest.Wait()
+		seen.want(t, "true")
+		must(t, w.Change(t.Context(), m, func() { m.Data = map[string]string{"a": "b"} }))
+		synctest.Wait()
+		seen.want(t, "")
+		must(t, w.Delete(t.Context(), m.DeepCopy()))
+		synctest.Wait()
+		seen.want(t, "false")
+	})
+}
+
+// The filters of a Watch apply to updates alone, and not to other Watches of the kind.
+func TestWatches_filterUpdates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		to := func(name string) func(*hark.Cache, *corev1.Secret) []hark.Key {
+			return func(*hark.Cache, *corev1.Secret) []hark.Key { return []hark.Key{{Namespace: "default", Name: name}} }
+		}
+		relabelled := func(old, new *corev1.Secret) bool { return !maps.Equal(old.Labels, new.Labels) }
+		filled := func(_, new *corev1.Secret) bool { return len(new.Data) > 0 }
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+			Watches: []hark.Watch{watches(to("all")), watches(to("some"), relabelled, filled), hark.Owns(relabelled)},
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(k.Name)
+				return hark.Result{}, nil
+			}}))
+		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s", Finalizers: []string{"example.com/wait"}}}
+		s.OwnerReferences = []metav1.OwnerReference{
+			*metav1.NewControllerRef(&metav1.ObjectMeta{Name: "owner", UID: "u"}, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
+		label := func(value string) func() { return func() { s.Labels = map[string]string{"a": value} } }
+		for _, step := range []struct {
+			what string
+			do   func() error
+			want string
+		}{
+			{"created", func() error { return w.Create(t.Context(), s) }, "all, owner, some"},
+			{"labels without data", func() error { return w.Change(t.Context(), s, label("1")) }, "all, owner"},
+			{"data", func() error { return w.Change(t.Context(), s, func() { s.Data = map[string][]byte{"a": []byte("b")} }) }, "all"},
+			{"labels with data", func() error { return w.Change(t.Context(), s, label("2")) }, "all, owner, some"},
+			{"deleted", func() error { return w.Delete(t.Context(), s.DeepCopy()) }, "all, owner, some"},
+		} {
+			must(t, step.do())
+			synctest.Wait()
+			t.Log(step.what)
+			seen.want(t, step.want)
+		}
+	})
+}
+
+// A panic in a filter is logged, and the key is run anyway.
+func TestFilter_doesNotStopAResync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		m := configMap("a")
+		must(t, w.Create(t.Context(), m))
+		var log strings.Builder
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Logger: slog.New(slog.NewTextHandler(&log, nil)), Resync: time.Minute,
+			Filter: func(_, new *corev1.ConfigMap) bool { return new.Data["panic"] == "" || panicsWith("no filter today") },
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				seen.add("run")
+				return hark.Result{}, nil
+			}}))
+		settle(time.Second)
+		seen.want(t, "run")
+		settle(90 * time.Second)
+		seen.want(t, "run")
+		must(t, w.Change(t.Context(), m, func() { m.Data = map[string]string{"panic": "yes"} }))
+		synctest.Wait()
+		seen.want(t, "run")
+		if !strings.Contains(log.String(), "no filter today") || !strings.Contains(log.String(), "panicsWith") {
+			t.Errorf("want the panic and its stack in:\n%s", log.String())
+		}
+	})
+}
+
+func panicsWith(text string) bool { panic(errors.New(text)) }
+
+// Each message must say what to do.
+func TestNew_panicsAtMistakes(t *testing.T) {
+	inputs := map[string]hark.Options[corev1.ConfigMap]{
+		"Reconcile is missing":            {},
+		"Owns, Reads or Watches":          {Reconcile: nothing, Watches: []hark.Watch{{}}},
+		"with and without a GVK":          {Reconcile: nothing, GVK: widgetGVK, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
+		"add hark.Reads[v1.Pod]() to Opt": {Reconcile: nothing, Indexes: []hark.Index{hark.IndexField("node", func(*corev1.Pod) []string { return nil })}},
+	}
+	for want, o := range inputs {
+		func() {
+			defer func() {
+				if got := fmt.Sprint(recover()); !strings.Contains(got, want) {
+					t.Errorf("New panics with %s; want %s", got, want)
+				}
+			}()
+			hark.New(nil, o)
+		}()
+	}
+}
+
+func TestCache_tellsUnknownFromAbsent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+		must(t, w.Create(t.Context(), newWidget("one", int64(1))))
+		must(t, w.Create(t.Context(), newWidget("a", "big")))
+		widgets, secrets := hark.Reads[widget](), hark.Reads[corev1.Secret]()
+		widgets.GVK, secrets.LabelSelector = widgetGVK, "team=red"
+		controller := hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Logger: quiet, Reconcile: nothing, Namespaces: []string{"default"}, Watches: []hark.Watch{widgets, secrets},
+			Indexes: []hark.Index{hark.IndexField("size", func(o *widget) []string { return []string{fmt.Sprint(o.Spec.Size)} })}})
+		c := controller.Cache()
+		early := errorOf(hark.Get[corev1.ConfigMap](c, keyA))
+		start(t, controller)
+		<-controller.Synced()
+		if err := errorOf(hark.Get[corev1.ConfigMap](c, keyA)); !apierrors.IsNotFound(err) {
+			t.Errorf("Get of a missing object: %v", err)
+		}
+		for i, tc := range []struct {
+			err  error
+			want string
+		}{
+			{early, "not synced"},
+			{errorOf(hark.Get[corev1.Pod](c, keyA)), "add hark.Reads[v1.Pod]"},
+			{errorOf(hark.List[corev1.Pod](c)), "add hark.Reads[v1.Pod]"},
+			{errorOf(hark.Get[corev1.ConfigMap](c, hark.Key{Namespace: "other", Name: "a"})), "outside"},
+			{errorOf(hark.Get[corev1.ConfigMap](c, hark.Key{Name: "a"})), "no namespace"},
+			{errorOf(hark.List[corev1.ConfigMap](c, hark.InNamespace("other"))), "outside"},
+			{errorOf(hark.Get[corev1.Secret](c, keyA)), "outside"},
+			{errorOf(hark.Get[widget](c, keyA)), "decode default/a"},
+			{errorOf(hark.List[widget](c)), "decode default/a"},
+			{errorOf(hark.List[widget](c, hark.MatchingField("size", "1"))), "decode default/a"},
+			{errorOf(hark.List[widget](c, hark.MatchingField("color", "red"))), "no index"},
+			{controller.Enqueue(hark.Key{Namespace: "other", Name: "a"}, 0), "outside"},
+		} {
+			if !strings.Contains(fmt.Sprint(tc.err), tc.want) || apierrors.IsNotFound(tc.err) {
+				t.Errorf("case %d: %v; want %s", i, tc.err, tc.want)
+			}
+		}
+	})
+}
+
+// The controller has the Secrets of its two namespaces, and the red ones of one of these and of a third.
+func TestNamespaces_needNoRequestForAllOfThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for _, namespace := range []string{"a", "b", "c", "d"} {
+			must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
+			must(t, w.Create(t.Context(), secret(namespace, "s", "red")))
+		}
+		shared := hark.Reads[corev1.Secret]()
+		shared.Namespaces, shared.LabelSelector = []string{"b", "c"}, "team=red"
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.Secret]{Logger: quiet, Namespaces: []string{"a", "b", "a"}, Watches: []hark.Watch{shared},
+			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.Secret) (hark.Result, error) {
+				_, err := hark.Get[corev1.Secret](c, hark.Key{Namespace: "c", Name: "s"})
+				seen.add(fmt.Sprint(k, len(list[corev1.Secret](t, c)), err))
+				return hark.Result{}, nil
+			}}))
+		settle(time.Second)
+		seen.want(t, "a/s 3 <nil>, b/s 3 <nil>")
+		for _, r := range w.Requests() {
+			if r.Resource == "secrets" && r.Namespace == "" {
+				t.Errorf("a request needs a ClusterRole: %s", r.Path)
+			}
+		}
+	})
+}
+
+func TestRun_rejectsTwoControllersOfOneName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, o := newWorld(t), hark.Options[corev1.ConfigMap]{Reconcile: nothing}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := hark.Run(ctx, hark.New(w.client, o), hark.New(w.client, o)); !strings.Contains(fmt.Sprint(err), "Options.Name") {
+			t.Errorf("Run = %v", err)
+		}
+	})
+}

@@ -1,0 +1,710 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
+	"github.com/gocampus/hark/kube"
+)
+
+// world is a server in memory and a client, for a synctest bubble.
+type world struct {
+	*harktest.Server
+	client *kube.Client
+}
+
+func newWorld(t *testing.T) world {
+	t.Helper()
+	return newWorldWith(t, harktest.Options{InMemory: true})
+}
+
+func newWorldWith(t *testing.T, o harktest.Options) world {
+	t.Helper()
+	server := harktest.StartWith(t, o)
+	client, err := kube.New(server.Config(), kube.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.CloseIdle)
+	return world{server, client}
+}
+
+// clientset returns a client whose writes the controller sees.
+func (w world) clientset() *kubernetes.Clientset {
+	config := w.client.Config()
+	config.QPS = -1
+	clientset, err := kubernetes.NewForConfigAndClient(config, w.client.HTTP())
+	if err != nil {
+		panic(err)
+	}
+	return clientset
+}
+
+func configMap(name string, data ...string) *corev1.ConfigMap {
+	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Data: map[string]string{}}
+	for i := 0; i+1 < len(data); i += 2 {
+		m.Data[data[i]] = data[i+1]
+	}
+	return m
+}
+
+// start runs a controller in the background. stop ends it and returns the result of Run.
+func start[T any](t *testing.T, c *hark.Controller[T]) (stop func() error) {
+	return startFunc(t, c.Run)
+}
+
+// startFunc is like start for any Run method.
+func startFunc(t *testing.T, run func(context.Context) error) (stop func() error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- run(ctx) }()
+	stop = sync.OnceValue(func() error {
+		cancel()
+		return <-done
+	})
+	t.Cleanup(func() { _ = stop() })
+	return stop
+}
+
+var quiet = slog.New(slog.DiscardHandler)
+
+// settle lets time pass in a bubble, and then waits until all goroutines are blocked.
+func settle(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+// list is hark.List where no error is expected.
+func list[T any](t *testing.T, c *hark.Cache, options ...hark.ListOption) []*T {
+	t.Helper()
+	objects, err := hark.List[T](c, options...)
+	if err != nil {
+		t.Error(err)
+	}
+	return objects
+}
+
+// watches is hark.Watches for a mapping that does not fail.
+func watches[T any](keys func(*hark.Cache, *T) []hark.Key, filters ...func(old, new *T) bool) hark.Watch {
+	return hark.Watches(func(c *hark.Cache, object *T) ([]hark.Key, error) { return keys(c, object), nil }, filters...)
+}
+
+// must fails the test if err is not nil.
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestController_reconcilesEveryKeyAfterItsLastChange changes objects at random, breaks watches, and lets runs fail.
+// In the end each key must have run successfully with its last version. No two runs of a key may
+// overlap.
+func TestController_reconcilesEveryKeyAfterItsLastChange(t *testing.T) {
+	everyKeyIsRun(t, randtest.Seed(t))
+}
+
+func everyKeyIsRun(t *testing.T, seed uint64) {
+	synctest.Test(t, func(t *testing.T) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		w := newWorld(t)
+		r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[hark.Key]string{}, running: map[hark.Key]bool{}}
+		stop := start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Namespaces: []string{"default"}, Reconcile: r.reconcile, Workers: 4, Logger: quiet,
+		}))
+		want := map[hark.Key]string{}
+		for n := range 2000 {
+			name := fmt.Sprintf("m%d", rng.IntN(20))
+			mutate(t, w, rng, name, n, want)
+			switch rng.IntN(200) {
+			case 0:
+				w.CloseWatches()
+			case 1:
+				w.Restart(harktest.RestartOptions{Forget: true})
+			case 2:
+				w.Inject(harktest.Fault{Verb: "watch", Times: 1, Code: 503})
+			case 3:
+				w.Inject(harktest.Fault{Verb: "watch", Times: 1, CutEvent: true})
+			}
+			time.Sleep(time.Duration(rng.IntN(50)) * time.Millisecond)
+		}
+		settle(time.Hour) // longer than the remaining backoffs
+		for k, version := range want {
+			if r.done[k] != version {
+				t.Errorf("%s: the last successful run saw version %q; the last change made %q", k, r.done[k], version)
+			}
+		}
+		if len(r.problems) > 0 {
+			t.Errorf("%d problems, such as: %s", len(r.problems), r.problems[0])
+		}
+		if err := stop(); err != nil {
+			t.Errorf("Run = %v", err)
+		}
+		t.Logf("%d runs, %d failed", r.runs, r.failures)
+	})
+}
+
+func mutate(t *testing.T, w world, rng *rand.Rand, name string, n int, want map[hark.Key]string) {
+	t.Helper()
+	k := hark.Key{Namespace: "default", Name: name}
+	m := configMap(name, "n", fmt.Sprint(n))
+	switch version, exists := want[k]; {
+	case !exists || version == "":
+		must(t, w.Create(t.Context(), m))
+		want[k] = m.ResourceVersion
+	case rng.IntN(4) == 0:
+		must(t, w.Delete(t.Context(), m))
+		want[k] = ""
+	default:
+		must(t, w.Update(t.Context(), m))
+		want[k] = m.ResourceVersion
+	}
+}
+
+// recorder is a slow and unreliable reconciler.
+type recorder struct {
+	mu       sync.Mutex
+	rng      *rand.Rand
+	running  map[hark.Key]bool
+	done     map[hark.Key]string // the version of the last successful run
+	problems []string
+	runs     int
+	failures int
+}
+
+func (r *recorder) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+	r.mu.Lock()
+	if r.running[k] {
+		r.problems = append(r.problems, fmt.Sprintf("two runs of %s at once", k))
+	}
+	r.running[k] = true
+	r.runs++
+	pause, fail := time.Duration(r.rng.IntN(100))*time.Millisecond, r.rng.IntN(3) == 0
+	r.mu.Unlock()
+	time.Sleep(pause)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.running[k] = false
+	if fail {
+		r.failures++
+		return hark.Result{}, errors.New("by chance")
+	}
+	r.done[k] = ""
+	if m != nil {
+		r.done[k] = m.ResourceVersion
+	}
+	return hark.Result{}, nil
+}
+
+// Controllers of one client share a watch. Their indexes may have the same names.
+func TestRun_sharesAWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a", "color", "red")))
+		must(t, w.Create(t.Context(), configMap("b", "color", "blue")))
+		var seen lines
+		controller := func(name string, value func(m *corev1.ConfigMap) []string) *hark.Controller[corev1.ConfigMap] {
+			return hark.New(w.client, hark.Options[corev1.ConfigMap]{
+				Name: name, Logger: quiet, Indexes: []hark.Index{hark.IndexField("value", value)},
+				Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+					for _, m := range list[corev1.ConfigMap](t, c, hark.MatchingField("value", k.Name)) {
+						seen.add(name + " " + k.Name + " " + m.Data["color"])
+					}
+					return hark.Result{}, nil
+				}})
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error)
+		go func() {
+			done <- hark.Run(ctx,
+				controller("one", func(m *corev1.ConfigMap) []string { return []string{m.Name} }),
+				controller("two", func(m *corev1.ConfigMap) []string { return []string{"a", "b"} }))
+		}()
+		synctest.Wait()
+		cancel()
+		must(t, <-done)
+		synctest.Wait() // the server has seen the end of the watch
+		watches := 0
+		for _, r := range w.Requests() {
+			if r.Verb == "watch" {
+				watches++
+			}
+		}
+		if watches != 1 {
+			t.Errorf("%d watches; want 1", watches)
+		}
+		seen.want(t, "one a red, one b blue, two a blue, two a red, two b blue, two b red")
+	})
+}
+
+func TestRun_namesTheControllerThatFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		entered := make(chan struct{})
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go func() {
+			<-entered
+			synctest.Wait() // the other controller has synced
+			cancel()
+		}()
+		stuck := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "stuck", Logger: quiet, DrainTimeout: time.Second,
+			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				close(entered)
+				<-ctx.Done()
+				return hark.Result{}, ctx.Err()
+			}})
+		other := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "other", Logger: quiet, Reconcile: nothing})
+		err := hark.Run(ctx, stuck, other)
+		if !errors.Is(err, hark.ErrUnfinished) || !strings.Contains(err.Error(), "controller stuck") || strings.Contains(err.Error(), "other") {
+			t.Errorf("Run = %v; want the run that did not end, and nothing of the other controller", err)
+		}
+		if err := hark.Run(t.Context(), other); err == nil || !strings.Contains(err.Error(), "twice") {
+			t.Errorf("second Run = %v; want an error", err)
+		}
+	})
+}
+
+func TestOwns_runsTheOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		first, second := configMap("first"), configMap("second")
+		must(t, w.Create(t.Context(), first))
+		must(t, w.Create(t.Context(), second))
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Watches: []hark.Watch{hark.Owns[corev1.Secret]()}, Workers: 1, Logger: quiet,
+			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				owned := 0
+				for range list[corev1.Secret](t, c, hark.ControlledBy(m)) {
+					owned++
+				}
+				seen.add(fmt.Sprintf("%s %d", k.Name, owned))
+				return hark.Result{}, nil
+			},
+		}))
+		synctest.Wait()
+		seen.want(t, "first 0, second 0")
+		ownedBy := func(owners ...metav1.OwnerReference) *corev1.Secret {
+			return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "owned", OwnerReferences: owners}}
+		}
+		reference := func(m *corev1.ConfigMap, group string) metav1.OwnerReference {
+			return *metav1.NewControllerRef(m, schema.GroupVersionKind{Group: group, Version: "v1", Kind: "ConfigMap"})
+		}
+		must(t, w.Create(t.Context(), ownedBy(reference(first, ""))))
+		synctest.Wait()
+		seen.want(t, "first 1")
+		must(t, w.Update(t.Context(), ownedBy(reference(second, "")))) // the former owner is run too
+		synctest.Wait()
+		seen.want(t, "first 0, second 1")
+		must(t, w.Update(t.Context(), ownedBy(reference(first, "example.com")))) // another kind of that name
+		synctest.Wait()
+		seen.want(t, "second 0")
+		must(t, w.Delete(t.Context(), ownedBy()))
+		synctest.Wait()
+		seen.want(t, "")
+	})
+}
+
+// A controller can watch its own kind, and one kind with both Owns and Watches.
+func TestWatches_ofOneKindAddUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		base := configMap("base")
+		must(t, w.Create(t.Context(), base))
+		must(t, w.Create(t.Context(), configMap("user", "needs", "base", "secret", "token")))
+		users := func(field string) func(*hark.Cache, metav1.Object) []hark.Key {
+			return func(c *hark.Cache, o metav1.Object) (keys []hark.Key) {
+				for _, m := range list[corev1.ConfigMap](t, c, hark.MatchingField(field, o.GetName())) {
+					keys = append(keys, hark.Key{Namespace: m.Namespace, Name: m.Name})
+				}
+				return keys
+			}
+		}
+		index := func(field string) hark.Index {
+			return hark.IndexField(field, func(m *corev1.ConfigMap) []string { return []string{m.Data[field]} })
+		}
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Logger: quiet, Resync: time.Hour,
+			Filter:  func(_, new *corev1.ConfigMap) bool { return new.Name != "base" },
+			Indexes: []hark.Index{index("needs"), index("secret")},
+			Watches: []hark.Watch{
+				watches(func(c *hark.Cache, m *corev1.ConfigMap) []hark.Key { return users("needs")(c, m) }),
+				hark.Owns[corev1.Secret](),
+				watches(func(c *hark.Cache, s *corev1.Secret) []hark.Key { return users("secret")(c, s) }),
+			},
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(k.Name)
+				return hark.Result{}, nil
+			},
+		}))
+		settle(time.Second)
+		seen.want(t, "base, user")
+		must(t, w.Change(t.Context(), base, func() { base.Data = map[string]string{"a": "b"} }))
+		synctest.Wait()
+		seen.want(t, "user") // the filter is for the changed object's own key
+
+		token := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "token", OwnerReferences: []metav1.OwnerReference{
+			*metav1.NewControllerRef(base, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}}}
+		must(t, w.Create(t.Context(), token))
+		synctest.Wait()
+		seen.want(t, "base, user")
+		settle(70 * time.Minute)
+		seen.want(t, "base, user")
+	})
+}
+
+// lines is a list for several goroutines.
+type lines struct {
+	mu  sync.Mutex
+	all []string
+}
+
+func (l *lines) add(line string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.all = append(l.all, line)
+}
+
+func (l *lines) dropRepeats() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	slices.Sort(l.all)
+	l.all = slices.Compact(l.all)
+}
+
+// want takes the lines and compares them, sorted and joined by ", ".
+func (l *lines) want(t *testing.T, want string) {
+	t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	slices.Sort(l.all)
+	if got := strings.Join(l.all, ", "); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+	l.all = nil
+}
+
+func TestPermanent_parksTheKeyUntilItChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		m := configMap("bad", "is", "bad")
+		must(t, w.Create(t.Context(), m))
+		runs := 0
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				runs++
+				if m.Data["is"] == "bad" {
+					return hark.Result{}, hark.Permanent(errors.New("it is bad"))
+				}
+				return hark.Result{}, nil
+			}})
+		start(t, c)
+		settle(time.Hour)
+		parked := c.Parked()
+		if runs != 1 || len(parked) != 1 || parked[0].Item.Name != "bad" || c.Status().Queue.Parked != 1 {
+			t.Fatalf("%d runs, parked %+v; want one run, and the key parked", runs, parked)
+		}
+		if !c.Unpark(parked[0].Item) {
+			t.Error("Unpark = false for a parked key")
+		}
+		settle(time.Second)
+		must(t, w.Change(t.Context(), m, func() { m.Data["is"] = "good" }))
+		settle(time.Second)
+		if runs != 3 || len(c.Parked()) != 0 {
+			t.Errorf("%d runs, parked %+v; want a run for Unpark and one for the change, and nothing parked", runs, c.Parked())
+		}
+	})
+}
+
+func TestGVK_setsTheKindOfUnstructuredObjects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a", "color", "red")))
+		var seen *unstructured.Unstructured
+		c := hark.New(w.client, hark.Options[unstructured.Unstructured]{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"), Logger: quiet,
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, u *unstructured.Unstructured) (hark.Result, error) {
+				seen = u
+				return hark.Result{}, nil
+			}})
+		start(t, c)
+		synctest.Wait()
+		if color, _, _ := unstructured.NestedString(seen.Object, "data", "color"); color != "red" || seen.GetKind() != "ConfigMap" {
+			t.Errorf("saw %v", seen)
+		}
+		if found, _ := hark.Get[unstructured.Unstructured](c.Cache(), hark.Key{Namespace: "default", Name: "a"}); !reflect.DeepEqual(found, seen) {
+			t.Errorf("Get = %v; want what Reconcile saw", found)
+		}
+	})
+}
+
+// TestReadOnly_sharesADecodedObject checks that two runs of one version get the same object
+// with Options.ReadOnly, and different ones without.
+func TestReadOnly_sharesADecodedObject(t *testing.T) {
+	for _, readOnly := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			must(t, w.Create(t.Context(), configMap("a", "color", "red")))
+			var seen []*corev1.ConfigMap
+			c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, ReadOnly: readOnly, Logger: quiet,
+				Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+					seen = append(seen, m)
+					return hark.Result{}, nil
+				}})
+			start(t, c)
+			synctest.Wait()
+			c.Enqueue(hark.Key{Namespace: "default", Name: "a"}, 0)
+			synctest.Wait()
+			if len(seen) != 2 || (seen[0] == seen[1]) != readOnly {
+				t.Fatalf("read only %t: %d runs saw %p", readOnly, len(seen), seen)
+			}
+			must(t, w.Update(t.Context(), configMap("a", "color", "blue")))
+			synctest.Wait()
+			if len(seen) != 3 || seen[2].Data["color"] != "blue" || seen[0].Data["color"] != "red" || seen[2].Kind != "ConfigMap" {
+				t.Errorf("read only %t: after a change %d runs saw %v", readOnly, len(seen), seen)
+			}
+		})
+	}
+}
+
+func TestRun_returnsTheReasonIfCachesAreNotSynced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.Inject(harktest.Fault{Resource: "configmaps", Code: 403, Message: `configmaps is forbidden: User "x" cannot list resource "configmaps"`})
+		var log strings.Builder
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Logger: slog.New(slog.NewTextHandler(&log, nil)),
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+				return hark.Result{}, errors.New("ran before the caches were synced")
+			}})
+		stop := start(t, c)
+		settle(time.Minute)
+		err := stop()
+		if err == nil || !strings.Contains(err.Error(), "cannot list resource") || !strings.Contains(err.Error(), "configmaps in all namespaces") {
+			t.Errorf("Run = %v; want what was waited for and why", err)
+		}
+		if n := strings.Count(log.String(), "cannot list resource"); n != 1 {
+			t.Errorf("the reason was logged %d times; want once:\n%s", n, log.String())
+		}
+		if err := c.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "twice") {
+			t.Errorf("second Run = %v; want an error", err)
+		}
+	})
+}
+
+func TestRun_failsForUnstructuredWithoutAGVK(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		err := hark.New(w.client, hark.Options[unstructured.Unstructured]{Logger: quiet,
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *unstructured.Unstructured) (hark.Result, error) {
+				return hark.Result{}, nil
+			}}).Run(t.Context())
+		if err == nil || !strings.Contains(err.Error(), "Unstructured") {
+			t.Errorf("Run = %v; want an error for the missing GVK", err)
+		}
+	})
+}
+
+// A retry would not cure these.
+func TestRun_rejectsInvalidSelections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		pods := hark.Reads[corev1.Pod]()
+		pods.FieldSelector = "spec.nodeName"
+		for want, o := range map[string]hark.Options[corev1.ConfigMap]{
+			`v1.ConfigMap: label selector "a in (b"`:       {LabelSelector: "a in (b"},
+			`v1.Pod: field selector "spec.nodeName"`:       {Watches: []hark.Watch{pods}},
+			`v1.ConfigMap: namespace "shop,team": a lower`: {Namespaces: []string{"shop,team"}},
+		} {
+			o.Logger, o.Reconcile = quiet, nothing
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			if err := hark.New(w.client, o).Run(ctx); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("Run = %v; want %s", err, want)
+			}
+			cancel()
+		}
+	})
+}
+
+func TestRun_keepsTheReasonAtTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		var log strings.Builder
+		lift := w.Inject(harktest.Fault{Code: 503})
+		stop := start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)), Reconcile: nothing}))
+		synctest.Wait()
+		lift()
+		w.Inject(harktest.Fault{Silent: true})
+		settle(10 * time.Second) // the next try waits for its response
+		if err := stop(); err == nil || !strings.Contains(err.Error(), "shutting down") || strings.Contains(log.String(), "recovered") {
+			t.Errorf("Run = %v, and the log is:\n%s", err, log.String())
+		}
+	})
+}
+
+// A test often ends its server while the controller still ends.
+func TestRun_isQuietAtTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var log strings.Builder
+		end := make(chan struct{})
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan error)
+		go func() {
+			ended <- hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)),
+				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+					<-end
+					return hark.Result{}, nil
+				}}).Run(ctx)
+		}()
+		synctest.Wait()
+		cancel()
+		w.Close()
+		synctest.Wait()
+		close(end)
+		if err := <-ended; err != nil || strings.Contains(log.String(), "WARN") {
+			t.Errorf("Run = %v, and the log is:\n%s", err, log.String())
+		}
+	})
+}
+
+func nothing(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+	return hark.Result{}, nil
+}
+
+func TestResync_runsKeysThatAreNotParked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("good")))
+		must(t, w.Create(t.Context(), configMap("bad")))
+		runs := map[string]int{}
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Logger: quiet, Resync: time.Minute, Workers: 1,
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				runs[k.Name]++
+				if k.Name == "bad" {
+					return hark.Result{}, hark.Permanent(errors.New("it is bad"))
+				}
+				return hark.Result{}, nil
+			}}))
+		settle(10*time.Minute + 31*time.Second)
+		if runs["bad"] != 1 || runs["good"] != 11 {
+			t.Errorf("runs %v; want 1 of bad and 11 of good", runs)
+		}
+	})
+}
+
+func TestWatches_logsAPanic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}}))
+		var log strings.Builder
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)), Reconcile: nothing,
+			Watches: []hark.Watch{watches(func(*hark.Cache, *corev1.Secret) []hark.Key { panic("no keys today") })}}))
+		synctest.Wait()
+		if !strings.Contains(log.String(), "no keys today") {
+			t.Errorf("log: %s", log.String())
+		}
+	})
+}
+
+func TestController_waitsUntilTheServerIsUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		up := w.GoDown()
+		var log strings.Builder
+		runs := 0
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+				runs++
+				return hark.Result{}, nil
+			}}))
+		settle(time.Minute)
+		must(t, up())
+		must(t, w.Create(t.Context(), configMap("a")))
+		settle(time.Minute)
+		if runs != 1 || strings.Count(log.String(), "watch failed, retrying") != 1 || !strings.Contains(log.String(), "watch recovered") || !strings.Contains(log.String(), "controller started") {
+			t.Errorf("%d runs, log:\n%s", runs, log.String())
+		}
+	})
+}
+
+// TestController_logsFailuresOfEveryKind has failures of the main kind and of a further one, with one
+// and with two controllers.
+func TestController_logsFailuresOfEveryKind(t *testing.T) {
+	for _, shared := range []bool{false, true} {
+		for _, resource := range []string{"configmaps", "pods"} {
+			t.Run(fmt.Sprintf("%s, shared %t", resource, shared), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { logsFailures(t, resource, shared) })
+			})
+		}
+	}
+}
+
+func logsFailures(t *testing.T, resource string, shared bool) {
+	w := newWorld(t)
+	allow := w.Inject(harktest.Fault{Resource: resource, Code: 403, Message: "no permission for " + resource})
+	var log strings.Builder
+	controllers := []hark.Runnable{hark.New(w.client, hark.Options[corev1.ConfigMap]{
+		Logger: slog.New(slog.NewTextHandler(&log, nil)), Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})}
+	if shared {
+		controllers = append(controllers, hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "other", Logger: quiet, Reconcile: nothing}))
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error)
+	go func() { done <- hark.Run(ctx, controllers...) }()
+	settle(8 * time.Second)
+	failed := fmt.Sprintf(`msg="watch failed, retrying" watch="%s in all namespaces (v1)" reason="list %s in all namespaces: no permission`, resource, resource)
+	if n := strings.Count(log.String(), failed); n != 1 || strings.Contains(log.String(), "controller started") {
+		t.Errorf("%d lines with %s; want 1 in:\n%s", n, failed, log.String())
+	}
+	allow()
+	settle(time.Minute)
+	if !strings.Contains(log.String(), `msg="watch recovered"`) || !strings.Contains(log.String(), `msg="controller started"`) {
+		t.Errorf("want the recovery and the start in:\n%s", log.String())
+	}
+	cancel()
+	must(t, <-done)
+}
+
+func TestController_logsTheStackOfAPanic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var log strings.Builder
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Namespaces: []string{"default"}, MaxTries: 1, Logger: slog.New(slog.NewTextHandler(&log, nil)), Reconcile: writesToANilMap}))
+		synctest.Wait()
+		if !strings.Contains(log.String(), "assignment to entry in nil map") || !strings.Contains(log.String(), "hark_test.writesToANilMap") {
+			t.Errorf("want the panic and its stack in:\n%s", log.String())
+		}
+	})
+}
+
+func writesToANilMap(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+	var counts map[string]int
+	//nolint:staticcheck // the test needs this panic
+	counts["a"]++
+	return hark.Result{}, nil
+}

@@ -1,0 +1,252 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+)
+
+func secretsOnDemand() hark.Options[corev1.ConfigMap] {
+	return hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Reads[corev1.Secret]().OnDemand()}}
+}
+
+// wantFetches checks the number of lists of Secrets since the last call. The informers stream theirs.
+func (w world) wantFetches(t *testing.T, want int) {
+	t.Helper()
+	got := 0
+	for _, r := range w.Requests() {
+		if r.Verb == "list" && r.Resource == "secrets" {
+			got++
+		}
+	}
+	w.ForgetRequests()
+	if got != want {
+		t.Errorf("got %d requests, want %d", got, want)
+	}
+}
+
+// valueOf returns the content of a Secret, or the error.
+func valueOf(c *hark.Cache, name string) string {
+	s, err := getSecret(c, name)
+	switch {
+	case apierrors.IsNotFound(err):
+		return "not found"
+	case err != nil:
+		return err.Error()
+	}
+	return string(s.Data["for"])
+}
+
+// readNamed returns a reconcile that reads the Secrets that its ConfigMap names.
+func readNamed(values *lines) func(*hark.Cache, *corev1.ConfigMap) error {
+	return func(c *hark.Cache, m *corev1.ConfigMap) error {
+		for name := range strings.FieldsSeq(m.Data["read"]) {
+			values.add(valueOf(c, name))
+		}
+		return nil
+	}
+}
+
+func TestOnDemand_keepsAnObjectWhileAKeyDependsOnIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		large := secret("default", "x", "red")
+		large.Annotations = map[string]string{"applied": strings.Repeat("secret ", 5000)}
+		must(t, w.Create(t.Context(), large))
+		var values lines
+		r := startReading(t, w, secretsOnDemand(), readNamed(&values))
+		for object := range r.Status().Informers[1].All {
+			if _, kept := object.Annotation("applied"); kept {
+				t.Error("the informer has the annotation")
+			}
+		}
+		values.add(valueOf(r.Cache(), "x"))
+		values.add(valueOf(r.Cache(), "x"))
+		w.wantFetches(t, 2) // nothing is kept outside of a reconcile
+		r.after(w.Update(t.Context(), configMap("a", "read", "x x missing")), "a")
+		r.after(w.Update(t.Context(), configMap("a", "read", "x")), "a")
+		values.add(valueOf(r.Cache(), "x"))
+		values.want(t, "not found, red, red, red, red, red, red")
+		w.wantFetches(t, 1)
+
+		r.after(w.Update(t.Context(), secret("default", "x", "blue")), "a")
+		values.want(t, "blue")
+		w.wantFetches(t, 1)
+		r.after(w.Update(t.Context(), configMap("a")), "a")
+		r.after(w.Update(t.Context(), configMap("a", "read", "x")), "a")
+		w.wantFetches(t, 1)
+	})
+}
+
+func TestOnDemand_sharesARequestThatOutlivesItsFirstReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), secret("default", "x", "red")))
+		var values lines
+		o := secretsOnDemand()
+		o.Workers = 3
+		o.Timeout = 3 * time.Second
+		r := startReading(t, w, o, readNamed(&values))
+		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Delay: 4 * time.Second})
+		r.after(w.Update(t.Context(), configMap("a", "read", "x")), "a")
+		must(t, w.Create(t.Context(), configMap("b", "read", "x")))
+		must(t, w.Create(t.Context(), configMap("c", "read", "x")))
+		settle(time.Minute)
+		if len(values.all) != 3 || !strings.HasPrefix(values.all[0], "hark: get secrets default/x") || values.all[1]+values.all[2] != "redred" {
+			t.Errorf("got %q, want a timeout and two values", values.all)
+		}
+		w.wantFetches(t, 1)
+	})
+}
+
+func TestOnDemand_neverTakesAFailureForAbsence(t *testing.T) {
+	for _, fault := range []harktest.Fault{{Code: 404}, {Code: 403}, {Code: 500}, {Refuse: true}, {Silent: true}, {CutAfterBytes: 20}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			must(t, w.Create(t.Context(), secret("default", "x", "red")))
+			r := startReading(t, w, secretsOnDemand(), readNamed(nil))
+			fault.Verb = "list"
+			lift := w.Inject(fault)
+			_, getErr := getSecret(r.Cache(), "x")
+			_, listErr := hark.List[corev1.Secret](r.Cache())
+			for _, err := range []error{getErr, listErr} {
+				if err == nil || apierrors.IsNotFound(err) || errors.Is(err, hark.ErrOutsideSelection) {
+					t.Errorf("%+v: got the error %v", fault, err)
+				}
+			}
+			lift()
+			if got := valueOf(r.Cache(), "x"); got != "red" {
+				t.Errorf("%+v: afterwards got %s", fault, got)
+			}
+		})
+	}
+}
+
+func TestOnDemand_doesNotGoBackToALateWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), secret("default", "x", "red")))
+		must(t, w.Create(t.Context(), secret("default", "y", "red")))
+		var values lines
+		r := startReading(t, w, secretsOnDemand(), readNamed(&values))
+		lift := w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Silent: true})
+		w.CloseWatches()
+		settle(2 * time.Second)
+		must(t, w.Update(t.Context(), secret("default", "x", "blue")))
+		must(t, w.Update(t.Context(), secret("default", "x", "green")))
+		must(t, w.Delete(t.Context(), secret("default", "y", "")))
+		r.after(w.Update(t.Context(), configMap("a", "read", "x y x y")), "a")
+		values.want(t, "green, green, not found, not found")
+		for team, want := range map[string]int{"red": 0, "green": 1} {
+			if got := list[corev1.Secret](t, r.Cache(), hark.MatchingLabels(map[string]string{"team": team})); len(got) != want {
+				t.Errorf("got %d %s Secrets, want %d", len(got), team, want)
+			}
+		}
+		lift()
+		settle(time.Minute)
+		for _, value := range values.all {
+			if value != "green" && value != "not found" {
+				t.Errorf("read %s while the watch caught up", value)
+			}
+		}
+		w.wantFetches(t, 2)
+	})
+}
+
+func TestOnDemand_listsManyObjectsWithOneRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for n := range 30 {
+			must(t, w.Create(t.Context(), secret("default", fmt.Sprint("s", n), []string{"red", "red", "blue"}[n%3])))
+		}
+		var counts lines
+		r := startReading(t, w, secretsOnDemand(), func(c *hark.Cache, _ *corev1.ConfigMap) error {
+			count := 0
+			for _, s := range list[corev1.Secret](t, c, hark.MatchingLabels(map[string]string{"team": "red"})) {
+				count += strings.Count(string(s.Data["for"]), "red")
+			}
+			counts.add(fmt.Sprint(count))
+			return nil
+		})
+		w.wantFetches(t, 1)
+		r.after(w.Update(t.Context(), secret("default", "s2", "red")), "a")
+		w.wantFetches(t, 1)
+		r.after(w.Update(t.Context(), secret("default", "s0", "blue")), "a")
+		w.wantFetches(t, 0)
+		counts.want(t, "20, 20, 21")
+	})
+}
+
+func TestOnDemand_worksForOwnsAndBesideAWholeWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		red := hark.Owns[corev1.Secret]()
+		red.LabelSelector = "team=red"
+		metadata := hark.Reads[metav1.PartialObjectMetadata]()
+		metadata.GVK = corev1.SchemeGroupVersion.WithKind("Secret")
+		var values lines
+		o := hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]().OnDemand(), red, metadata}}
+		r := startReading(t, w, o, func(c *hark.Cache, m *corev1.ConfigMap) error {
+			for _, s := range list[corev1.Secret](t, c, hark.ControlledBy(m)) {
+				values.add(string(s.Data["for"]))
+			}
+			return nil
+		})
+		owner := configMap("a")
+		must(t, w.Get(t.Context(), owner))
+		child := secret("default", "x", "blue")
+		child.Annotations = map[string]string{"note": "kept"}
+		child.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
+		r.after(w.Create(t.Context(), child), "a")
+		r.after(r.Enqueue(keyA, 0), "a")
+		values.want(t, "blue, blue")
+		w.wantFetches(t, 1)
+
+		r.after(w.Create(t.Context(), secret("default", "y", "red")))
+		if got := valueOf(r.Cache(), "y"); got != "red" {
+			t.Errorf("got %s", got)
+		}
+		w.wantFetches(t, 0)
+		if m, err := hark.Get[metav1.PartialObjectMetadata](r.Cache(), hark.Key{Namespace: "default", Name: "x"}); err != nil || m.Annotations["note"] != "kept" {
+			t.Errorf("the watch of the metadata has %v, %v", m, err)
+		}
+	})
+}
+
+func TestOnDemand_refusesWhatNeedsWholeObjects(t *testing.T) {
+	onDemand := hark.Reads[corev1.Secret]().OnDemand()
+	mapping := watches(func(*hark.Cache, *corev1.Secret) []hark.Key { return nil })
+	for _, c := range []struct {
+		want    string
+		watches []hark.Watch
+		indexes []hark.Index
+	}{
+		{"remove the filter", []hark.Watch{hark.Owns(hark.GenerationChanged[corev1.Secret]).OnDemand()}, nil},
+		{"use Reads", []hark.Watch{mapping.OnDemand()}, nil},
+		{"use Reads", []hark.Watch{onDemand, mapping}, nil},
+		{"list by labels", []hark.Watch{onDemand}, []hark.Index{hark.IndexField("x", func(*corev1.Secret) []string { return nil })}},
+	} {
+		func() {
+			defer func() {
+				if got := fmt.Sprint(recover()); !strings.Contains(got, c.want) {
+					t.Errorf("New panics with %s; want %s", got, c.want)
+				}
+			}()
+			hark.New(nil, hark.Options[corev1.ConfigMap]{Watches: c.watches, Indexes: c.indexes,
+				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+					return hark.Result{}, nil
+				}})
+		}()
+	}
+}

@@ -1,0 +1,463 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
+)
+
+func (w world) countRequests(matches func(harktest.Request) bool) (n int) {
+	for _, r := range w.Requests() {
+		if matches(r) {
+			n++
+		}
+	}
+	return n
+}
+
+// isSmallList reports whether a request is a list that follows a write. Informers stream their lists.
+func isSmallList(r harktest.Request) bool { return r.Verb == "list" && r.Namespace != "" }
+
+func isWatch(r harktest.Request) bool { return r.Verb == "watch" }
+
+// createPod creates a Pod on a node, so that it is terminating after an eviction. It has its name as the label app.
+func (w world) createPod(t *testing.T, namespace, name string) {
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"app": name}}, Spec: onePodContainer}
+	pod.Spec.NodeName = "node"
+	must(t, w.Create(t.Context(), pod))
+}
+
+func (w world) evict(ctx context.Context, namespace, name string) error {
+	return w.clientset().CoreV1().Pods(namespace).EvictV1(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
+}
+
+// The watch is very late, and the server refuses the list that follows an eviction for 20 s.
+func TestDoubt_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
+	reads := map[string]func(*hark.Cache) error{
+		"waits-for-get":  func(c *hark.Cache) error { return errorOf(hark.Get[corev1.Pod](c, keyA)) },
+		"waits-for-list": func(c *hark.Cache) error { return errorOf(hark.List[corev1.Pod](c, hark.InNamespace("default"))) },
+		"waits-with-v": func(c *hark.Cache) error {
+			if _, err := hark.List[corev1.Pod](c); err != nil {
+				return hark.Permanent(errors.New("cannot list: " + err.Error()))
+			}
+			return nil
+		},
+		"other-name": func(c *hark.Cache) error {
+			return errorOf(hark.Get[corev1.Pod](c, hark.Key{Namespace: "default", Name: "b"}))
+		},
+		"other-namespace": func(c *hark.Cache) error { return errorOf(hark.List[corev1.Pod](c, hark.InNamespace("kube-system"))) },
+		"other-label": func(c *hark.Cache) error {
+			return errorOf(hark.List[corev1.Pod](c, hark.MatchingLabels(map[string]string{"app": "b"})))
+		},
+	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.createPod(t, "default", "a")
+		w.createPod(t, "default", "b")
+		var s starts
+		var done lines
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: s.logger(), MaxTries: 1, Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
+			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				s.add(k)
+				err := reads[k.Name](c)
+				if err == nil {
+					done.add(k.Name)
+				}
+				return hark.Result{}, err
+			}})
+		start(t, c)
+		settle(time.Minute)
+		w.ForgetRequests()
+		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
+		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Code: 429, RetryAfter: 5 * time.Second, Times: 4})
+		ctx, cancel := context.WithCancel(t.Context())
+		must(t, w.evict(ctx, "default", "a"))
+		cancel()
+		for name := range reads {
+			must(t, w.Create(t.Context(), configMap(name)))
+		}
+		settle(time.Millisecond)
+		done.want(t, "other-label, other-name, other-namespace")
+
+		settle(20*time.Second - 2*time.Millisecond)
+		done.want(t, "")
+		settle(time.Millisecond)
+		done.want(t, "waits-for-get, waits-for-list, waits-with-v")
+		if pod, err := hark.Get[corev1.Pod](c.Cache(), keyA); err != nil || pod.DeletionTimestamp == nil {
+			t.Errorf("Get = %v, %v; want a terminating Pod", pod, err)
+		}
+		if names, _ := s.take(); len(names) != 9 || c.Status().Counts.Failures > 0 || len(s.logged("ERROR")) > 0 || len(s.logged("WARN")) != 1 {
+			t.Errorf("reconciles %v, counts %+v, log %q; want 9, no failure, and one warning", names, c.Status().Counts, s.logged(""))
+		}
+		if lists, watches := w.countRequests(isSmallList), w.countRequests(isWatch); lists != 5 || watches > 0 {
+			t.Errorf("%d lists and %d new watches; want 5 and none", lists, watches)
+		}
+	})
+}
+
+func TestDoubt_letsAReconcileReadItsOwnEviction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.createPod(t, "default", "a")
+		must(t, w.Create(t.Context(), configMap("drain")))
+		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
+		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Delay: 100 * time.Millisecond})
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
+			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				must(t, w.evict(ctx, "default", "a"))
+				pod, err := hark.Get[corev1.Pod](c, keyA)
+				seen.add(fmt.Sprint(err, " terminating ", err == nil && pod.DeletionTimestamp != nil))
+				return hark.Result{}, err
+			}}))
+		settle(time.Minute)
+		seen.want(t, "<nil> terminating true")
+	})
+}
+
+func TestDoubt_runsAKeyAgainThatHasIgnoredIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.createPod(t, "default", "a")
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
+			Reconcile: func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(fmt.Sprint("known ", errorOf(hark.Get[corev1.Pod](c, keyA)) == nil))
+				return hark.Result{}, nil
+			}}))
+		settle(time.Minute)
+		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Code: 429, RetryAfter: 5 * time.Second, Times: 1})
+		must(t, w.evict(t.Context(), "default", "a"))
+		must(t, w.Create(t.Context(), configMap("a")))
+		settle(5 * time.Second)
+		seen.want(t, "known false, known true")
+	})
+}
+
+// A tenant has taken the permission to list out of its Role.
+func TestDoubt_ofOneNamespaceDelaysNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.createPod(t, "default", "a")
+		for i := range 20 {
+			w.createPod(t, "kube-system", fmt.Sprint("p", i))
+		}
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
+		start(t, c)
+		settle(time.Minute)
+		w.ForgetRequests()
+		w.Inject(harktest.Fault{Verb: "list", Namespace: "kube-system", Code: 403})
+		for i := range 20 {
+			must(t, w.evict(t.Context(), "kube-system", fmt.Sprint("p", i)))
+		}
+		settle(time.Minute)
+		if lists := w.countRequests(isSmallList); lists > 30 {
+			t.Errorf("%d lists in a minute; want one for each write, and the retries of one", lists)
+		}
+		w.Inject(harktest.Fault{Verb: "list", Namespace: "default", Code: 429, RetryAfter: time.Second, Times: 1})
+		must(t, w.evict(t.Context(), "default", "a"))
+		must(t, errorOf(hark.List[corev1.Pod](c.Cache(), hark.InNamespace("default"))))
+	})
+}
+
+func TestDoubt_waitsForTheWatchWithoutARequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		api := w.clientset().AppsV1().Deployments("default")
+		d := createDeployment(t, api)
+		var seen lines
+		c := hark.New(w.client, hark.Options[appsv1.Deployment]{Logger: quiet, MaxTries: 1,
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, d *appsv1.Deployment) (hark.Result, error) {
+				seen.add(fmt.Sprint(*d.Spec.Replicas))
+				return hark.Result{}, nil
+			}})
+		start(t, c)
+		settle(time.Minute)
+		seen.want(t, "1")
+		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+		must(t, updateScale(t.Context(), api, d, 7))
+		must(t, c.Enqueue(keyA, 0))
+		if _, err := hark.Get[appsv1.Deployment](c.Cache(), keyA); !errors.Is(err, hark.ErrNotSynced) {
+			t.Errorf("Get returned %v; want ErrNotSynced", err)
+		}
+		seen.want(t, "")
+		settle(time.Minute)
+		seen.dropRepeats()
+		seen.want(t, "7")
+		if lists := w.countRequests(isSmallList); lists > 0 {
+			t.Errorf("%d lists", lists)
+		}
+	})
+}
+
+// Five controllers select different objects.
+func TestOwnWrites_ofDeletionsCauseNoList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		createMany(t, w, "default", "t0", 10)
+		var first *hark.Controller[corev1.ConfigMap]
+		for i := 4; i >= 0; i-- {
+			first = hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, LabelSelector: fmt.Sprint("tenant=t", i), Reconcile: nothing})
+			start(t, first)
+		}
+		settle(time.Minute)
+		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
+		api := w.clientset().CoreV1().ConfigMaps("default")
+		must(t, api.Delete(t.Context(), "t00", metav1.DeleteOptions{}))
+		must(t, api.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "tenant=none"}))
+		if n := len(list[corev1.ConfigMap](t, first.Cache())); n != 9 {
+			t.Errorf("%d objects are left; want 9", n)
+		}
+		must(t, api.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}))
+		if n := len(list[corev1.ConfigMap](t, first.Cache())); n > 0 {
+			t.Errorf("%d objects are left", n)
+		}
+		settle(time.Minute)
+		if lists := w.countRequests(isSmallList); lists > 0 {
+			t.Errorf("%d lists", lists)
+		}
+	})
+}
+
+// The server stores the second Secret, but its response is lost. The watch is late.
+func TestDoubt_coversAWriteWithALostResponse(t *testing.T) {
+	for name, lose := range map[string]func(*http.Response) (*http.Response, error){
+		"a timeout": func(r *http.Response) (*http.Response, error) {
+			return &http.Response{StatusCode: http.StatusGatewayTimeout, Body: http.NoBody, Request: r.Request}, nil
+		},
+		"a broken connection": func(*http.Response) (*http.Response, error) { return nil, errors.New("connection lost") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				var creations atomic.Int32
+				config := w.Config()
+				config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+					return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
+						response, err := next.RoundTrip(r)
+						if err != nil || r.Method != http.MethodPost || creations.Add(1) != 2 {
+							return response, err
+						}
+						must(t, response.Body.Close())
+						return lose(response)
+					}}
+				})
+				var err error
+				w.client, err = kube.New(config, kube.Options{})
+				must(t, err)
+				t.Cleanup(w.client.CloseIdle)
+				must(t, w.Create(t.Context(), configMap("a")))
+				w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", EventDelay: 3 * time.Second})
+				api := w.clientset().CoreV1().Secrets("default")
+				start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+					Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+						children, err := hark.List[corev1.Secret](c, hark.ControlledBy(m))
+						for n := len(children); err == nil && n < 3; n++ {
+							child := childOf(m, "")
+							child.GenerateName = "child-"
+							err = errorOf(api.Create(ctx, child, metav1.CreateOptions{}))
+						}
+						return hark.Result{}, err
+					}}))
+				settle(time.Minute)
+				if n, lists := creations.Load(), w.countRequests(isSmallList); n != 3 || lists != 1 {
+					t.Errorf("%d creations and %d lists; want 3 and 1", n, lists)
+				}
+			})
+		})
+	}
+}
+
+// The program may create objects of an optional kind, but not list them.
+func TestOwnWrites_ofAnUnavailableKindAreNotKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: 403})
+		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Code: 403})
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]().Optional()}})
+		start(t, c)
+		settle(time.Minute)
+		must(t, errorOf(w.clientset().CoreV1().Secrets("default").Create(t.Context(), secret("default", "a", ""), metav1.CreateOptions{})))
+		settle(time.Minute)
+		if kept := c.Status().Informers[1].Observed; kept > 0 {
+			t.Errorf("the store keeps %d objects", kept)
+		}
+	})
+}
+
+func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
+	const megabytes = 80
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing})
+		start(t, c)
+		settle(time.Minute)
+		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
+		api := w.clientset().CoreV1().ConfigMaps("default")
+		content := strings.Repeat("x", 1_000_000)
+		for i := range megabytes {
+			m := configMap(fmt.Sprint("m", i), "content", content)
+			must(t, errorOf(api.Create(t.Context(), m, metav1.CreateOptions{})))
+			must(t, errorOf(hark.Get[corev1.ConfigMap](c.Cache(), hark.Key{Namespace: "default", Name: m.Name})))
+		}
+		if s := c.Status().Informers[0]; s.Objects != megabytes || s.Observed > megabytes/2 {
+			t.Errorf("%d objects, and %d of them beside the store", s.Objects, s.Observed)
+		}
+	})
+}
+
+func TestFinalizer_countsNoTryWhileTheServerIsOverloaded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		createMany(t, w, "default", "m", 3)
+		lift := w.Inject(harktest.Fault{Verb: "patch", Code: 429})
+		var s starts
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Logger: s.logger(), MaxTries: 1, Finalizer: "example.com/x", Reconcile: s.taking(0, nil), Cleanup: nothing})
+		start(t, c)
+		settle(5 * time.Minute)
+		lift()
+		settle(30 * time.Second)
+		if names, _ := s.take(); len(names) != 3 || len(s.logged("ERROR")) > 0 || len(s.logged("WARN")) != 1 {
+			t.Errorf("reconciles %v, log %q; want all three, and one warning", names, s.logged(""))
+		}
+	})
+}
+
+// Another writer has taken the Secret out of the list, and the watch has not told that yet.
+func TestDoubt_hidesADeletedItemFromTheListThatItHasLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), secret("default", "s", "a")))
+		var counts sync.Map
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: countSecrets(&counts), Watches: []hark.Watch{hark.Owns[corev1.Secret]()}}))
+		settle(time.Minute)
+		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", EventDelay: time.Minute})
+		must(t, w.Update(t.Context(), secret("default", "s", "b")))
+		must(t, w.clientset().CoreV1().Secrets("default").DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "team=b"}))
+		must(t, w.Create(t.Context(), configMap("a")))
+		settle(time.Second)
+		wantCount(t, &counts, "a", 0)
+	})
+}
+
+func TestOnDemand_countsNoTryForARefusedRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		must(t, w.Create(t.Context(), secret("default", "a", "")))
+		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: 429, RetryAfter: 5 * time.Second, Times: 1})
+		var s starts
+		var seen lines
+		o := readingSecret(&s, &seen)
+		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]().OnDemand()}
+		start(t, hark.New(w.client, o))
+		settle(4 * time.Second)
+		seen.want(t, "")
+		settle(time.Second)
+		seen.want(t, "default/a found true")
+		if lines := s.logged("ERROR"); len(lines) > 0 {
+			t.Errorf("the log has %q", lines)
+		}
+	})
+}
+
+func TestDoubt_doesNotFollowAWriteThatIsCertainToHaveFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing}))
+		settle(time.Minute)
+		api := w.clientset().CoreV1().ConfigMaps("default")
+		for _, refusal := range []harktest.Fault{{Code: 409}, {Code: 429}, {Code: 500, Message: `Internal error occurred: failed calling webhook "a.example.com"`}} {
+			refusal.Verb = "create"
+			lift := w.Inject(refusal)
+			if _, err := api.Create(t.Context(), configMap("a"), metav1.CreateOptions{}); err == nil || !strings.Contains(err.Error(), refusal.Message) {
+				t.Errorf("Create returned %v; want the server's error", err)
+			}
+			lift()
+		}
+		settle(time.Minute)
+		if lists := w.countRequests(isSmallList); lists > 0 {
+			t.Errorf("%d lists", lists)
+		}
+	})
+}
+
+func TestDoubt_letsAReconcileFinishThatReadsItsOwnScale(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		api := w.clientset().AppsV1().Deployments("default")
+		d := createDeployment(t, api)
+		must(t, w.Create(t.Context(), configMap("a")))
+		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
+		var runs atomic.Int32
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{hark.Owns[appsv1.Deployment]()},
+			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				must(t, updateScale(ctx, api, d, runs.Add(1)+1))
+				return hark.Result{}, errorOf(hark.Get[appsv1.Deployment](c, keyA))
+			}}))
+		settle(time.Minute)
+		if runs.Load() != 2 {
+			t.Errorf("%d reconciles; want one that waits, and one that finishes", runs.Load())
+		}
+	})
+}
+
+func TestDoubt_hidesNoFailureThatIsJoinedWithIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		w.Inject(harktest.Fault{Verb: "create", Resource: "secrets", Code: 500})
+		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Delay: 6 * time.Second})
+		api := w.clientset().CoreV1().Secrets("default")
+		var s starts
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: s.logger(), Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				s.add(k)
+				failure := errorOf(api.Create(ctx, childOf(m, "child"), metav1.CreateOptions{}))
+				return hark.Result{}, errors.Join(failure, errorOf(hark.List[corev1.Secret](c)))
+			}}))
+		settle(time.Hour)
+		if names, _ := s.take(); len(names) > 40 || len(s.logged("reconcile failed")) != len(names) {
+			t.Errorf("%d reconciles, %d in the log; want at most twice the 20 of the backoff, and all", len(names), len(s.logged("reconcile failed")))
+		}
+	})
+}
+
+func TestDoubt_sharesOneListAmongTheWritesToAName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing})
+		start(t, c)
+		settle(time.Minute)
+		lift := w.Inject(harktest.Fault{Resource: "configmaps", Code: 503})
+		api := w.clientset().CoreV1()
+		for i := range 100 {
+			_ = setData(t.Context(), api, "", "n", i) // it fails
+			settle(50 * time.Millisecond)
+		}
+		lift()
+		settle(30 * time.Second) // the longest pause
+		must(t, errorOf(hark.Get[corev1.ConfigMap](c.Cache(), keyA)))
+		if lists := w.countRequests(isSmallList); lists > 20 {
+			t.Errorf("%d lists for 100 writes", lists)
+		}
+	})
+}

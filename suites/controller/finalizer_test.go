@@ -1,0 +1,494 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
+)
+
+const ours, theirs = "example.com/ours", "example.com/theirs"
+
+// finalized has a selected ConfigMap, and the options of a controller that records its calls.
+type finalized struct {
+	world
+	t       *testing.T
+	object  *corev1.ConfigMap
+	options hark.Options[corev1.ConfigMap]
+	calls   lines
+	cleanup func() (hark.Result, error)
+}
+
+func testFinalizer(t *testing.T, test func(*testing.T, *finalized)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &finalized{world: newWorld(t), t: t, object: configMap("a"), cleanup: func() (hark.Result, error) { return hark.Result{}, nil }}
+		f.object.Labels = map[string]string{"on": "yes"}
+		must(t, f.Create(t.Context(), f.object))
+		f.options = hark.Options[corev1.ConfigMap]{
+			Finalizer: ours, LabelSelector: "on=yes", Logger: quiet,
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				f.calls.add(fmt.Sprint("reconcile ", m != nil && strings.Contains(fmt.Sprint(m.Finalizers), ours)))
+				return hark.Result{}, nil
+			},
+			Cleanup: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				f.calls.add(m.Name + " deleted")
+				return f.cleanup()
+			},
+		}
+		test(t, f)
+	})
+}
+
+func (f *finalized) start() (stop func() error) { return start(f.t, hark.New(f.client, f.options)) }
+func (f *finalized) delete()                    { must(f.t, f.Delete(f.t.Context(), configMap("a"))) }
+
+func (f *finalized) label(value string) {
+	must(f.t, f.Change(f.t.Context(), f.object, func() { f.object.Labels["on"] = value }))
+}
+
+func (f *finalized) setFinalizers(names ...string) {
+	m := configMap("a")
+	must(f.t, f.Change(f.t.Context(), m, func() { m.Finalizers = names }))
+}
+
+// want checks the calls of the next two minutes, and then the finalizers, or "gone".
+func (f *finalized) want(calls, finalizers string) {
+	f.t.Helper()
+	settle(2 * time.Minute)
+	f.calls.want(f.t, calls)
+	got := "gone"
+	if m := configMap("a"); !apierrors.IsNotFound(f.Get(f.t.Context(), m)) {
+		got = strings.Join(m.Finalizers, " ")
+	}
+	if got != finalizers {
+		f.t.Errorf("finalizers = %q, want %q", got, finalizers)
+	}
+}
+
+func TestFinalizer_staysUntilTheCleanupHasSucceeded(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		var calls atomic.Int32
+		f.cleanup = func() (hark.Result, error) {
+			switch calls.Add(1) {
+			case 1, 2:
+				return hark.Result{}, errors.New("no")
+			case 3:
+				return hark.Result{RequeueAfter: 3 * time.Minute}, nil
+			}
+			return hark.Result{}, nil
+		}
+		stop := f.start()
+		f.want("reconcile true", ours)
+		must(t, stop())
+		f.delete()
+		f.options.MaxTries = 2
+		c := hark.New(f.client, f.options)
+		start(t, c)
+		f.want("a deleted, a deleted", ours)
+		c.Unpark(c.Parked()[0].Item)
+		f.want("a deleted", ours)
+		f.want("a deleted", "gone")
+	})
+}
+
+func TestFinalizer_keepsOtherFinalizers(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.options.Filter = func(_, _ *corev1.ConfigMap) bool { return false }
+		f.cleanup = func() (hark.Result, error) { f.setFinalizers(ours, theirs); return hark.Result{}, nil }
+		f.Inject(harktest.Fault{Verb: "patch", Times: 1, Delay: 2 * time.Second})
+		stop := f.start()
+		settle(time.Second)
+		f.setFinalizers(theirs) // while the patch is on its way
+		f.want("reconcile true", theirs+" "+ours)
+		f.setFinalizers(theirs, "example.com/third")
+		f.want("reconcile true", theirs+" example.com/third "+ours)
+		f.delete()
+		f.want("a deleted", theirs)
+		must(t, stop())
+		f.start()
+		f.want("", theirs)
+	})
+}
+
+func TestFinalizer_staysOnANewObjectOfTheName(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.cleanup = func() (hark.Result, error) {
+			f.setFinalizers()
+			next := configMap("a")
+			next.Finalizers = []string{ours}
+			return hark.Result{}, f.Create(t.Context(), next)
+		}
+		f.start()
+		f.want("reconcile true", ours)
+		f.delete()
+		f.want("a deleted", ours)
+	})
+}
+
+func TestFinalizer_needsTheRightToPatch(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.Inject(harktest.Fault{Verb: "patch", Code: 403, Message: "cannot patch"})
+		f.options.MaxTries = 2
+		c := hark.New(f.client, f.options)
+		start(t, c)
+		f.want("", "")
+		if err := c.Parked()[0].Err; err.Error() != "add finalizer "+ours+": cannot patch" {
+			t.Error(err)
+		}
+	})
+}
+
+func TestFinalizer_needsAValidNameOfItsOwn(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		for name, want := range map[string]string{"orphan": "garbage collector", "a b/c": "such as", ours: "give each its own"} {
+			other := f.options
+			other.Name, other.Finalizer = "other", name
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			if err := hark.Run(ctx, hark.New(f.client, f.options), hark.New(f.client, other)); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%s: %v", name, err)
+			}
+			cancel()
+		}
+		f.want("", "")
+	})
+}
+
+func TestFinalizer_needsDecodableObjects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { finalizeWidgets[widget](t, "broken, good, good", "broken") })
+	synctest.Test(t, func(t *testing.T) {
+		finalizeWidgets[metav1.PartialObjectMetadata](t, "bad, bad, broken, broken, good, good", "")
+	})
+}
+
+func finalizeWidgets[T any](t *testing.T, wantCalls, wantLeft string) {
+	w := newWorld(t)
+	must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+	must(t, w.Preload(newWidget("good", int64(1)), newWidget("bad", "x"), newWidget("broken", int64(1))))
+	var calls, left lines
+	record := func(_ context.Context, _ *hark.Cache, k hark.Key, _ *T) (hark.Result, error) {
+		calls.add(k.Name)
+		return hark.Result{}, nil
+	}
+	start(t, hark.New(w.client, hark.Options[T]{
+		GVK: widgetGVK, Finalizer: ours, Reconcile: record, Cleanup: record, Filter: func(_, _ *T) bool { return false }, Logger: quiet,
+	}))
+	settle(time.Minute)
+	broken := newWidget("broken", "x")
+	must(t, w.Change(t.Context(), broken, func() { broken.Object["spec"] = map[string]any{"size": "x"} }))
+	for _, name := range []string{"good", "bad", "broken"} {
+		must(t, w.Delete(t.Context(), newWidget(name, nil)))
+		settle(time.Minute)
+		if w.Get(t.Context(), newWidget(name, nil)) == nil {
+			left.add(name)
+		}
+	}
+	calls.want(t, wantCalls)
+	left.want(t, wantLeft)
+}
+
+func TestLogger_namesControllerAndKey(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		var log strings.Builder
+		f.options.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		f.options.Reconcile = func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			c.Logger().Info("hello")
+			return hark.Result{}, nil
+		}
+		stop := f.start()
+		settle(time.Minute)
+		must(t, stop())
+		if !strings.Contains(log.String(), "msg=hello controller=ConfigMap key=default/a\n") {
+			t.Error(log.String())
+		}
+	})
+}
+
+// A Role with resourceNames allows only lists that select the name.
+func TestFinalizer_listsOnlyTheSelectedName(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.options.FieldSelector = "metadata.name=a"
+		f.setFinalizers(ours)
+		f.label("no")
+		f.delete()
+		f.start()
+		f.want("a deleted", "gone")
+		for _, r := range f.Requests() {
+			if r.Verb == "list" && r.Query.Get("fieldSelector") != "metadata.name=a" {
+				t.Errorf("listed %v", r.Query)
+			}
+		}
+	})
+}
+
+func TestFinalizer_harmsNoUnselectedObjectBeforeItsDeletion(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		stop := f.start()
+		f.want("reconcile true", ours)
+		f.label("no")
+		f.want("", ours)
+		must(t, stop())
+		stop = f.start()
+		f.want("", ours)
+
+		f.cleanup = func() (hark.Result, error) { return hark.Result{RequeueAfter: time.Hour}, nil }
+		f.delete()
+		f.want("a deleted", ours)
+		must(t, stop())
+		f.cleanup = func() (hark.Result, error) { return hark.Result{}, nil }
+		f.start()
+		f.want("a deleted", "gone")
+	})
+}
+
+// The deletion has read the object before the controller adds its finalizer.
+func TestFinalizer_cleansUpAnObjectThatADeletionHasOverlooked(t *testing.T) {
+	for _, selector := range []string{"", "on"} {
+		testFinalizer(t, func(t *testing.T, f *finalized) {
+			var calls atomic.Int32
+			f.cleanup = func() (hark.Result, error) {
+				if calls.Add(1) < 3 {
+					return hark.Result{}, errors.New("no")
+				}
+				return hark.Result{}, nil
+			}
+			f.options.LabelSelector = selector
+			f.Inject(harktest.Fault{Verb: "delete", RemovalDelay: time.Minute})
+			api := kubernetes.NewForConfigOrDie(f.Config())
+			go func() { _ = api.CoreV1().ConfigMaps("default").Delete(t.Context(), "a", metav1.DeleteOptions{}) }()
+			settle(time.Second)
+			stop := f.start()
+			f.want("a deleted, a deleted, a deleted, reconcile true", "gone")
+			must(t, stop())
+		})
+	}
+}
+
+func TestFinalizer_cleansUpAtAStopAfterItWasRemovedByHand(t *testing.T) {
+	for _, second := range []error{nil, hark.Permanent(errors.New("no"))} {
+		testFinalizer(t, func(t *testing.T, f *finalized) {
+			f.cleanup = func() (hark.Result, error) { return hark.Result{}, errors.New("no") }
+			f.options.Backoff.Base = time.Hour
+			f.options.LabelSelector = ""
+			stop := f.start()
+			f.want("reconcile true", ours)
+			f.delete()
+			f.want("a deleted", ours)
+			f.setFinalizers()
+			f.want("a deleted", "gone")
+			f.cleanup = func() (hark.Result, error) { return hark.Result{}, second }
+			if err := stop(); errors.Is(err, hark.ErrUnfinished) != (second != nil) {
+				t.Errorf("Run = %v after a clean-up with %v", err, second)
+			}
+		})
+	}
+}
+
+func TestFinalizer_letsANewObjectWaitForAMinuteAtMost(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.cleanup = func() (hark.Result, error) { return hark.Result{}, hark.Permanent(errors.New("no")) }
+		f.options.LabelSelector = ""
+		stop := f.start()
+		f.want("reconcile true", ours)
+		must(t, f.Drop(configMap("a")))
+		settle(time.Second)
+		must(t, f.Create(t.Context(), configMap("a")))
+		settle(time.Second)
+		f.calls.want(t, "a deleted, a deleted")
+		f.want("a deleted, reconcile true", ours)
+		if err := stop(); !errors.Is(err, hark.ErrUnfinished) {
+			t.Errorf("Run = %v; want ErrUnfinished", err)
+		}
+	})
+}
+
+func TestFinalizer_takesOverFormerNames(t *testing.T) {
+	const former, current = "widget.example.com", "widgets"
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+		for _, name := range []string{"living", "terminating"} {
+			object := newWidget(name, int64(1))
+			object.SetFinalizers([]string{former, theirs})
+			must(t, w.Create(t.Context(), object))
+		}
+		must(t, w.Delete(t.Context(), newWidget("terminating", nil)))
+		var calls lines
+		record := func(_ context.Context, _ *hark.Cache, k hark.Key, _ *widget) (hark.Result, error) {
+			calls.add(k.Name)
+			return hark.Result{}, nil
+		}
+		start(t, hark.New(w.client, hark.Options[widget]{
+			GVK: widgetGVK, Finalizer: current, FormerFinalizers: []string{former}, Reconcile: record, Cleanup: record, Logger: quiet,
+		}))
+		settle(time.Minute)
+		calls.want(t, "living, terminating")
+		for name, want := range map[string]string{"living": theirs + " " + current, "terminating": theirs} {
+			object := newWidget(name, nil)
+			must(t, w.Get(t.Context(), object))
+			if got := strings.Join(object.GetFinalizers(), " "); got != want {
+				t.Errorf("%s has %q; want %q", name, got, want)
+			}
+		}
+	})
+}
+
+func TestFinalizer_forgetsAnUnselectedObjectThatWasReleased(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.start()
+		f.want("reconcile true", ours)
+		f.label("no")
+		f.want("", ours)
+		f.setFinalizers()
+		f.want("", "")
+		f.delete()
+		f.want("", "gone")
+	})
+}
+
+func TestFinalizer_retriesAConflictThatNoChangeExplains(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.Inject(harktest.Fault{Verb: "patch", Code: 409, Times: 2})
+		f.start()
+		f.want("reconcile true", ours)
+	})
+}
+
+func TestFinalizer_doesNotDelayAStopForALongRequeueAfter(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.cleanup = func() (hark.Result, error) { return hark.Result{RequeueAfter: time.Hour}, nil }
+		f.options.LabelSelector = ""
+		stop := f.start()
+		f.want("reconcile true", ours)
+		must(t, f.Drop(configMap("a")))
+		f.want("a deleted", "gone")
+		began := time.Now()
+		if err := stop(); !errors.Is(err, hark.ErrUnfinished) || time.Since(began) > time.Second {
+			t.Errorf("Run = %v after %v; want ErrUnfinished at once", err, time.Since(began))
+		}
+		f.calls.want(t, "a deleted")
+	})
+}
+
+// The watch of the whole kind may show the loss of the finalizer when the object has already left the cache.
+func TestFinalizer_cleansUpASelectedObjectThatWasReleased(t *testing.T) {
+	for late := range 8 { // the two watches begin in any order
+		testFinalizer(t, func(t *testing.T, f *finalized) {
+			f.start()
+			f.want("reconcile true", ours)
+			f.Inject(harktest.Fault{Verb: "watch", Skip: late % 2, Times: 1, Delay: 10 * time.Second})
+			f.Inject(harktest.Fault{Verb: "patch", Delay: time.Second})
+			f.CloseWatches()
+			settle(5 * time.Second)
+			f.setFinalizers()
+			f.delete()
+			f.want("a deleted", "gone")
+		})
+	}
+}
+
+func TestFinalizer_isRemovedWhenTheKindIsServedAgain(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.cleanup = func() (hark.Result, error) {
+			time.AfterFunc(10*time.Second, f.Inject(harktest.Fault{Code: 404}))
+			return hark.Result{}, nil
+		}
+		f.start()
+		f.want("reconcile true", ours)
+		f.delete()
+		f.want("a deleted", "gone")
+	})
+}
+
+func TestFinalizer_wakesTheParkedCleanupOfAnUnselectedObject(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.cleanup = func() (hark.Result, error) { return hark.Result{}, hark.Permanent(errors.New("no")) }
+		f.label("no")
+		f.setFinalizers(ours)
+		f.delete()
+		f.start()
+		f.want("a deleted", ours)
+		f.cleanup = func() (hark.Result, error) { return hark.Result{}, nil }
+		m := configMap("a")
+		must(t, f.Change(t.Context(), m, func() { m.Data = map[string]string{"repaired": "yes"} }))
+		f.want("a deleted", "gone")
+	})
+}
+
+// cutSecondWatch starts a controller with a finalizer and a selector, and then cuts off its watch of the whole kind.
+func cutSecondWatch(t *testing.T, w world, cleanups *lines) (restore func()) {
+	var isCut atomic.Bool
+	config := w.Config()
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
+			isOfWholeKind := r.Method == http.MethodGet && !strings.Contains(r.URL.RawQuery, "Selector")
+			if isCut.Load() && isOfWholeKind {
+				return nil, syscall.ECONNREFUSED
+			}
+			return next.RoundTrip(r)
+		}}
+	})
+	client, err := kube.New(config, kube.Options{})
+	must(t, err)
+	t.Cleanup(client.CloseIdle)
+	start(t, hark.New(client, hark.Options[corev1.ConfigMap]{
+		Logger: quiet, LabelSelector: "!other", Finalizer: "example.com/dns", Reconcile: nothing,
+		Cleanup: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			cleanups.add(k.Name)
+			return hark.Result{}, nil
+		},
+	}))
+	settle(time.Minute)
+	isCut.Store(true)
+	w.CloseWatches()
+	return func() { isCut.Store(false) }
+}
+
+// The metadata of the whole kind has the object only from the response to a patch. So no event tells of its end.
+func TestFinalizer_cleansUpAVanishedObjectThatTheSecondWatchNeverHad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		var cleanups lines
+		restore := cutSecondWatch(t, w, &cleanups)
+		m := configMap("a")
+		must(t, w.Create(t.Context(), m))
+		settle(time.Minute)
+		must(t, w.Drop(m))
+		settle(time.Minute)
+		must(t, w.Create(t.Context(), secret("default", "later", "")))
+		w.Compact()
+		restore()
+		settle(time.Minute)
+		cleanups.want(t, "a")
+	})
+}
+
+func TestFinalizer_sparesAnUnselectedObjectThatTheSecondWatchLacks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		var cleanups lines
+		cutSecondWatch(t, w, &cleanups)
+		m := configMap("a")
+		m.Finalizers = []string{"example.com/dns"}
+		must(t, w.Create(t.Context(), m))
+		settle(time.Minute)
+		must(t, w.Change(t.Context(), m, func() { m.Labels = map[string]string{"other": "yes"} }))
+		settle(time.Minute)
+		cleanups.want(t, "")
+	})
+}

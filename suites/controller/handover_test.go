@@ -1,0 +1,257 @@
+package controller_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
+)
+
+// replica is a process with a Lease.
+type replica struct {
+	*hark.Controller[corev1.ConfigMap]
+	stop func() error
+	seen lines // see describe
+	// cut is a resource or group whose new requests fail, or with "hang " before it get no answer.
+	cut atomic.Value
+}
+
+type roundTripFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// startReplica starts a process that also reads Secrets, and lets a second pass.
+func startReplica(t *testing.T, w world, shards int, cut string, o hark.Options[corev1.ConfigMap]) *replica {
+	r := &replica{}
+	r.cut.Store(cut)
+	config := w.Config()
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return roundTripFunc(func(request *http.Request) (*http.Response, error) {
+			if "hang "+path.Base(request.URL.Path) == r.cut.Load() {
+				<-request.Context().Done()
+			}
+			if cut := r.cut.Load().(string); cut != "" && strings.Contains(request.URL.Path, cut) {
+				return nil, errors.New("no route")
+			}
+			return next.RoundTrip(request)
+		})
+	})
+	client, err := kube.New(config, kube.Options{})
+	must(t, err)
+	o.Logger = cmp.Or(o.Logger, quiet)
+	o.Watches = append(o.Watches, hark.Reads(func(_, _ *corev1.Secret) bool { return false })) // a late event would cause a further reconcile
+	o.Replicas, err = replicas.New(client, replicas.Options{Name: "x", Shards: shards, Logger: o.Logger})
+	must(t, err)
+	work := o.Reconcile
+	o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+		r.seen.add(describe(k, m))
+		return work(ctx, c, k, m)
+	}
+	r.Controller = hark.New(client, o)
+	r.stop = start(t, r.Controller)
+	settle(time.Second)
+	return r
+}
+
+var idle = hark.Options[corev1.ConfigMap]{Reconcile: nothing}
+
+// The standby's watches deliver nothing, and report no failure.
+func TestTerm_beginsWithCurrentCaches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for _, name := range []string{"again", "changed", "gone"} {
+			must(t, w.Create(t.Context(), configMap(name, "v", "old")))
+		}
+		leader := startReplica(t, w, 1, "", idle)
+		w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 1, AfterEvents: 4, DropEvents: 100})
+		must(t, w.Create(t.Context(), secret("default", "first", "changed")))
+		w.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", Times: 1, AfterEvents: 1, DropEvents: 100})
+		var counts sync.Map
+		standby := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts)})
+		must(t, w.Delete(t.Context(), configMap("again")))
+		must(t, w.Create(t.Context(), configMap("again", "v", "new")))
+		must(t, w.Update(t.Context(), configMap("changed", "v", "new")))
+		must(t, w.Delete(t.Context(), configMap("gone")))
+		must(t, w.Create(t.Context(), secret("default", "second", "changed")))
+		settle(time.Second)
+		if len(list[corev1.Secret](t, standby.Cache())) != 1 {
+			t.Fatal("the standby is not behind")
+		}
+		must(t, leader.stop())
+		settle(time.Second)
+		standby.seen.dropRepeats() // the term does not wait for the mapping of the second Secret
+		standby.seen.want(t, "again present new, changed present new, gone absent")
+		wantCount(t, &counts, "changed", 2)
+	})
+}
+
+func TestTerm_goesToAReplicaThatCanSync(t *testing.T) {
+	for _, shards := range []int{1, 4} {
+		for _, cutAtStart := range []string{"secrets", ""} {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				broken := startReplica(t, w, shards, cutAtStart, idle)
+				broken.cut.Store("secrets")
+				w.CloseWatches()
+				settle(time.Minute)
+				if holds := broken.Status().Replicas.Leases[0].Working; holds != (cutAtStart == "") {
+					t.Errorf("alone, with %q cut at the start: it works: %t", cutAtStart, holds)
+				}
+				healthy := startReplica(t, w, shards, "", idle)
+				settle(10 * time.Second)
+				for _, name := range []string{"a", "b", "c", "d"} {
+					must(t, w.Create(t.Context(), configMap(name)))
+				}
+				settle(time.Second)
+				healthy.seen.want(t, "a present, b present, c present, d present")
+			})
+		}
+	}
+}
+
+// Such a cache follows the server by lists alone. That is better than no work.
+func TestTerm_beginsIfNoReplicaMayWatch(t *testing.T) {
+	for _, shards := range []int{1, 4} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			w.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", Code: http.StatusForbidden})
+			must(t, w.Create(t.Context(), configMap("a")))
+			first := startReplica(t, w, shards, "", idle)
+			settle(30 * time.Second)
+			first.seen.want(t, "a present")
+			second := startReplica(t, w, shards, "", idle)
+			settle(time.Minute) // it may ask for Leases before its first watch has failed
+			before := second.Status().Replicas.Leases
+			settle(5 * time.Minute)
+			if after := second.Status().Replicas.Leases; !slices.EqualFunc(before, after, func(a, b replicas.LeaseStatus) bool { return a.Since.Equal(b.Since) }) {
+				t.Errorf("the Leases keep moving: %v, then %v", before, after)
+			}
+			first.cut.Store("coordination")
+			settle(30 * time.Second)
+			second.seen.want(t, "a present")
+		})
+	}
+}
+
+func TestHandOver_waitsOnlyForRunningReconciles(t *testing.T) {
+	for drain, want := range map[time.Duration]error{time.Minute: nil, time.Second: hark.ErrUnfinished} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			first := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{DrainTimeout: drain, Workers: 1,
+				Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+					select {
+					case <-time.After(10 * time.Second):
+					case <-ctx.Done():
+					}
+					return hark.Result{}, ctx.Err()
+				}})
+			must(t, w.Create(t.Context(), configMap("a")))
+			must(t, w.Create(t.Context(), configMap("b")))
+			second := startReplica(t, w, 1, "", idle)
+			if err := first.stop(); !errors.Is(err, want) {
+				t.Errorf("Run = %v; want %v", err, want)
+			}
+			settle(time.Second)
+			first.seen.want(t, "a present")
+			second.seen.want(t, "a present, b present")
+		})
+	}
+}
+
+// Nobody works for ten minutes. The key "s" has no object: only a mapping names it.
+func TestTerm_reconcilesKeysWithoutObjects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		must(t, w.Create(t.Context(), secret("default", "s", "s")))
+		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 403})
+		r := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{watches(toTeam)}})
+		if err := r.Enqueue(keyA, 0); !errors.Is(err, hark.ErrNotWorking) {
+			t.Errorf("Enqueue on a standby = %v", err)
+		}
+		must(t, w.Delete(t.Context(), configMap("a")))
+		settle(10 * time.Minute)
+		if r.Status().Counts.Runs != 0 {
+			t.Errorf("a standby counts %d reconciles", r.Status().Counts.Runs)
+		}
+		lift()
+		settle(time.Minute)
+		r.seen.want(t, "s absent")
+	})
+}
+
+type hooks observe.Hooks
+
+func (h hooks) Attach(observe.Controller) observe.Hooks { return observe.Hooks(h) }
+
+func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
+	for _, hook := range []string{"Started", "Ended"} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			must(t, w.Create(t.Context(), configMap("a")))
+			blocked := hooks{Ended: func(context.Context, *observe.Reconcile) { time.Sleep(time.Hour) }}
+			want := "a present"
+			if hook == "Started" {
+				blocked, want = hooks{Started: func(ctx context.Context, _ *observe.Reconcile) context.Context { time.Sleep(time.Hour); return ctx }}, ""
+			}
+			leader := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: nothing, Observers: []observe.Observer{blocked}})
+			standby := startReplica(t, w, 1, "", idle)
+			go func() { _ = leader.stop() }()
+			settle(time.Second)
+			standby.seen.want(t, "a present")
+			settle(2 * time.Hour)
+			leader.seen.want(t, want)
+		})
+	}
+}
+
+func TestTerm_goesToAnotherReplicaIfItsListsHang(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		leader, stuck := startReplica(t, w, 1, "", idle), startReplica(t, w, 1, "", idle)
+		stuck.cut.Store("hang secrets")
+		must(t, leader.stop())
+		settle(time.Second)
+		healthy := startReplica(t, w, 1, "", idle)
+		settle(25 * time.Second)
+		stuck.seen.want(t, "")
+		healthy.seen.want(t, "a present")
+	})
+}
+
+// No other process has worked, so the caches need no list, which one kind would not get.
+func TestTerm_resumesAfterALateRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("gone")))
+		r := startReplica(t, w, 1, "", idle)
+		r.seen.want(t, "gone present")
+		r.cut.Store("secrets")
+		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
+		settle(time.Minute)
+		must(t, w.Create(t.Context(), configMap("a")))
+		must(t, w.Delete(t.Context(), configMap("gone")))
+		settle(time.Second)
+		r.seen.want(t, "")
+		lift()
+		settle(10 * time.Second)
+		r.seen.want(t, "a present, gone absent")
+	})
+}

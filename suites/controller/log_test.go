@@ -1,0 +1,102 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/klog/v2"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+)
+
+// sink is a logr.LogSink that notes each line.
+type sink struct {
+	seen   *lines
+	values []any
+}
+
+func (sink) Init(logr.RuntimeInfo)          {}
+func (sink) Enabled(level int) bool         { return level == 0 }
+func (s sink) WithName(string) logr.LogSink { return s }
+
+func (s sink) WithValues(values ...any) logr.LogSink {
+	return sink{s.seen, slices.Concat(s.values, values)}
+}
+
+func (s sink) Info(_ int, message string, _ ...any) {
+	s.seen.add(fmt.Sprint("info ", message, s.values))
+}
+
+func (s sink) Error(err error, message string, _ ...any) {
+	s.seen.add(fmt.Sprint("error ", message, s.values, err))
+}
+
+var errBroken = errors.New("broken")
+
+func logAndFail(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+	klog.FromContext(ctx).Info("by klog")
+	klog.FromContext(ctx).V(1).Info("hidden")
+	logr.FromContextOrDiscard(ctx).Error(errBroken, "by logr")
+	c.Logger().Info("by slog")
+	return hark.Result{}, hark.Permanent(errBroken)
+}
+
+func TestLogr_getsTheKeyAndErrorsAsErrors(t *testing.T) {
+	for _, way := range []string{"option", "context"} {
+		t.Run(way, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				must(t, w.Create(t.Context(), configMap("a")))
+				w.Inject(harktest.Fault{Resource: "configmaps", Code: 403, Times: 2})
+				var seen lines
+				logger := logr.New(sink{seen: &seen})
+				o := hark.Options[corev1.ConfigMap]{Reconcile: logAndFail}
+				if way == "option" {
+					o.Logger = slog.New(logr.ToSlogHandler(logger))
+					logger = logr.Discard()
+				}
+				c := hark.New(w.client, o)
+				stop := startFunc(t, func(ctx context.Context) error { return c.Run(klog.NewContext(ctx, logger)) })
+				settle(time.Minute)
+				must(t, stop())
+				const key = "[controller ConfigMap key default/a]"
+				log := strings.Join(seen.all, "\n")
+				for _, want := range []string{
+					"info by klog" + key, "error by logr" + key + " broken", "info by slog" + key,
+					"error reconcile failed" + key + " ", "error watch failed, retrying[] ",
+				} {
+					if !strings.Contains(log, want) || strings.Contains(log, "hidden") || strings.Contains(log, "<nil>") {
+						t.Errorf("the log lacks %q, or has too much:\n%s", want, log)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestLogr_writesToTheSlogLoggerOfTheOptions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var log strings.Builder
+		stop := start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Reconcile: logAndFail, Logger: slog.New(slog.NewTextHandler(&log, nil))}))
+		settle(time.Minute)
+		must(t, stop())
+		for _, want := range []string{`INFO msg="by klog"`, `ERROR msg="by logr"`, `ERROR msg="reconcile failed"`} {
+			want += " controller=ConfigMap key=default/a"
+			if !strings.Contains(log.String(), want) {
+				t.Errorf("the log lacks %q:\n%s", want, &log)
+			}
+		}
+	})
+}

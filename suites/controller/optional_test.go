@@ -1,0 +1,194 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+)
+
+// widgetDefinition returns a definition whose plural cannot be guessed.
+func widgetDefinition(scope string) *unstructured.Unstructured {
+	anything := map[string]any{"openAPIV3Schema": map[string]any{"type": "object", "x-kubernetes-preserve-unknown-fields": true}}
+	return &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": map[string]any{"name": "widgetry.example.com"},
+		"spec": map[string]any{
+			"group": "example.com", "scope": scope, "names": map[string]any{"kind": "Widget", "plural": "widgetry"},
+			"versions": []any{map[string]any{"name": "v1", "served": true, "storage": true, "schema": anything}},
+		},
+	}}
+}
+
+// readingWidgets returns options for a controller that says what it reads of an optional kind, and then parks the key.
+func readingWidgets(seen *lines) hark.Options[corev1.ConfigMap] {
+	widgets := hark.Reads[widget]().Optional()
+	widgets.GVK = widgetGVK
+	return hark.Options[corev1.ConfigMap]{Logger: quiet, Namespaces: []string{"default"}, Watches: []hark.Watch{widgets},
+		Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			found, err := hark.Get[widget](c, k)
+			switch {
+			case apierrors.IsNotFound(err):
+				seen.add("not found")
+			case errors.Is(err, hark.ErrKindMissing):
+				seen.add("missing")
+			case errors.Is(err, hark.ErrNotSynced):
+				seen.add("unknown")
+			case err != nil:
+				seen.add(err.Error())
+			default:
+				seen.add(fmt.Sprint("size ", found.Spec.Size))
+			}
+			return hark.Result{}, hark.Permanent(errors.New("parked"))
+		}}
+}
+
+func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
+	for scope, namespace := range map[string]string{"Namespaced": "default", "Cluster": ""} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			must(t, w.Create(t.Context(), configMap("a")))
+			var seen lines
+			start(t, hark.New(w.client, readingWidgets(&seen)))
+			settle(time.Second)
+			seen.want(t, "missing")
+			for range 2 {
+				settle(time.Hour)
+				seen.want(t, "")
+				definition := widgetDefinition(scope)
+				must(t, w.Create(t.Context(), definition))
+				settle(2 * time.Second)
+				seen.want(t, "not found")
+
+				object := newWidget("a", int64(1))
+				object.SetNamespace(namespace)
+				must(t, w.Create(t.Context(), object))
+				settle(time.Minute)
+				seen.want(t, "size 1")
+				must(t, w.Delete(t.Context(), object))
+				settle(time.Minute)
+				seen.want(t, "not found")
+				must(t, w.Delete(t.Context(), definition))
+				settle(2 * time.Second)
+				seen.want(t, "missing")
+			}
+		})
+	}
+}
+
+// The pauses between overflows do not apply.
+func TestOptional_followsAKindThatReturnsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var seen lines
+		start(t, hark.New(w.client, readingWidgets(&seen)))
+		settle(time.Second)
+		seen.want(t, "missing")
+		for range 4 {
+			definition := widgetDefinition("Namespaced")
+			must(t, w.Create(t.Context(), definition))
+			settle(2 * time.Second)
+			seen.want(t, "not found")
+			settle(4 * time.Second) // the end of a shorter watch is a failure, with a backoff
+			must(t, w.Delete(t.Context(), definition))
+			settle(2 * time.Second)
+			seen.want(t, "missing")
+		}
+	})
+}
+
+func TestOptional_tellsAForbiddenKindFromAMissingOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		w.Inject(harktest.Fault{Verb: "list", Resource: "customresourcedefinitions", Code: 403})
+		w.Inject(harktest.Fault{Verb: "watch", Resource: "customresourcedefinitions", Code: 403})
+		grant := w.Inject(harktest.Fault{Resource: "widgetry", Code: 403})
+		var seen lines
+		start(t, hark.New(w.client, readingWidgets(&seen)))
+		settle(time.Hour)
+		seen.want(t, "missing")
+
+		must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		must(t, w.Create(t.Context(), newWidget("a", int64(1))))
+		settle(16 * time.Second)
+		seen.want(t, "unknown")
+		grant()
+		settle(time.Minute)
+		seen.dropRepeats() // the key has waited for the kind, and all keys run when it comes
+		seen.want(t, "size 1")
+
+		w.Inject(harktest.Fault{Resource: "widgetry", Code: 403})
+		w.CloseWatches()
+		settle(time.Minute)
+		seen.want(t, "unknown")
+	})
+}
+
+func TestOptional_isCompleteForTheFirstReconcileAndShowsOwnWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		must(t, w.Create(t.Context(), newWidget("a", int64(1))))
+		w.Inject(harktest.Fault{Resource: "widgetry", Delay: 3 * time.Second})
+		var seen lines
+		c := hark.New(w.client, readingWidgets(&seen))
+		start(t, c)
+		settle(time.Minute)
+		seen.want(t, "size 1")
+
+		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+		api, err := dynamic.NewForConfigAndClient(w.client.Config(), w.client.HTTP())
+		must(t, err)
+		resource := schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "widgetry"}
+		must(t, api.Resource(resource).Namespace("default").Delete(t.Context(), "a", metav1.DeleteOptions{}))
+		if _, err := hark.Get[widget](c.Cache(), keyA); !apierrors.IsNotFound(err) {
+			t.Errorf("Get after the deletion: %v", err)
+		}
+	})
+}
+
+func TestOptional_keepsNoReplicaFromItsTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var seen lines
+		first := startReplica(t, w, 1, "", readingWidgets(&seen))
+		startReplica(t, w, 1, "", readingWidgets(&seen))
+		settle(time.Hour)
+		seen.want(t, "missing")
+		must(t, first.stop())
+		settle(time.Second)
+		seen.want(t, "missing")
+	})
+}
+
+func TestWatches_beginsSoonAfterTheDefinitionOfARequiredKind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var seen lines
+		o := readingWidgets(&seen)
+		o.Watches[0] = hark.Reads[widget]()
+		o.Watches[0].GVK = widgetGVK
+		start(t, hark.New(w.client, o))
+		settle(time.Hour)
+		seen.want(t, "")
+		must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		settle(time.Second)
+		seen.want(t, "not found")
+	})
+}

@@ -1,0 +1,385 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/time/rate"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/gocampus/hark"
+)
+
+// starts records the reconciles of a controller. It is also its log.
+type starts struct {
+	mu    sync.Mutex
+	names []string
+	times []time.Time
+	log   strings.Builder
+}
+
+func (s *starts) add(k hark.Key) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.names = append(s.names, k.Name)
+	s.times = append(s.times, time.Now())
+}
+
+// taking returns a Reconcile that takes some time, and then returns err.
+func (s *starts) taking(d time.Duration, err error) hark.Reconcile[corev1.ConfigMap] {
+	return func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		s.add(k)
+		time.Sleep(d)
+		return hark.Result{}, err
+	}
+}
+
+// take returns the names and times since its last call.
+func (s *starts) take() ([]string, []time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	names, times := s.names, s.times
+	s.names, s.times = nil, nil
+	return names, times
+}
+
+func (s *starts) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.log.Write(p)
+}
+
+func (s *starts) logger() *slog.Logger { return slog.New(slog.NewTextHandler(s, nil)) }
+
+// logged returns the lines of the log that contain a text.
+func (s *starts) logged(text string) []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.DeleteFunc(strings.Split(s.log.String(), "\n"), func(line string) bool { return !strings.Contains(line, text) })
+}
+
+// createMany creates the objects PREFIX0, PREFIX1 and so on, with the label tenant=PREFIX.
+func createMany(t *testing.T, w world, namespace, prefix string, n int) {
+	for i := range n {
+		m := configMap(fmt.Sprint(prefix, i))
+		m.Namespace = namespace
+		m.Labels = map[string]string{"tenant": prefix}
+		must(t, w.Create(t.Context(), m))
+	}
+}
+
+func TestOrder_changesGoBeforeTheFirstList(t *testing.T) {
+	for _, shards := range []int{0, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			terminating := configMap("terminating")
+			terminating.Finalizers = []string{"example.com/other"}
+			must(t, w.Create(t.Context(), terminating))
+			must(t, w.Delete(t.Context(), terminating))
+			createMany(t, w, "default", "o", 100)
+			must(t, w.Update(t.Context(), configMap("o50", "changed", "while down")))
+
+			var s starts
+			o := hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Workers: 1, Logger: quiet, Reconcile: s.taking(2*time.Second, nil)}
+			if shards == 0 {
+				start(t, hark.New(w.client, o))
+				settle(time.Second)
+			} else {
+				startReplica(t, w, shards, "", o)
+			}
+			settle(4 * time.Second)
+			must(t, w.Create(t.Context(), configMap("new")))
+			must(t, w.Update(t.Context(), configMap("o7", "lifted", "yes")))
+			settle(time.Hour)
+			names, _ := s.take()
+			if want := []string{"terminating", "o50", "o99", "new", "o7", "o98"}; !slices.Equal(names[:6], want) || len(names) != 102 {
+				t.Errorf("%d shards: %d reconciles, beginning with %v; want 102, and %v", shards, len(names), names[:6], want)
+			}
+		})
+	}
+}
+
+func TestOrder_changesGoBeforeOtherRoutineWork(t *testing.T) {
+	errMapping := errors.New("the mapping fails")
+	for name, o := range map[string]hark.Options[corev1.ConfigMap]{
+		"resync":  {Resync: time.Minute},
+		"polling": {},
+		"overflow": {Watches: []hark.Watch{
+			hark.Watches(func(*hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errMapping }),
+		}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			var s starts
+			o.Workers, o.Logger = 1, quiet
+			o.Reconcile = func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				s.add(k)
+				time.Sleep(time.Second)
+				if name == "polling" {
+					return hark.Result{RequeueAfter: time.Second}, nil
+				}
+				return hark.Result{}, nil
+			}
+			c := hark.New(w.client, o)
+			start(t, c)
+			settle(time.Second)
+			createMany(t, w, "default", "o", 100) // each is a change once
+			settle(10 * time.Minute)
+			must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: configMap("s").ObjectMeta}))
+			settle(1500 * time.Millisecond)
+
+			s.take()
+			backlog := c.Status().Queue.QueuedRoutine
+			must(t, w.Create(t.Context(), configMap("new")))
+			settle(time.Second)
+			if names, _ := s.take(); backlog < 20 || !slices.Equal(names, []string{"new"}) {
+				t.Errorf("%s: %v ran next, with a backlog of %d", name, names, backlog)
+			}
+		})
+	}
+}
+
+func TestOrder_lanesShareTheWorkers(t *testing.T) {
+	byTenant := func(c *hark.Cache, k hark.Key) string {
+		m, err := hark.Get[corev1.ConfigMap](c, k)
+		if err != nil {
+			return ""
+		}
+		return m.Labels["tenant"]
+	}
+	for name, c := range map[string]struct {
+		namespace string
+		lane      func(*hark.Cache, hark.Key) string
+	}{
+		"by namespace":       {"kube-public", nil},
+		"by tenant":          {"default", byTenant},
+		"a lane that panics": {"kube-public", func(*hark.Cache, hark.Key) string { panic("no") }},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			var quick starts
+			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Lane: c.lane,
+				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+					if strings.HasPrefix(k.Name, "slow") {
+						time.Sleep(10 * time.Second)
+					} else {
+						quick.add(k)
+						time.Sleep(10 * time.Millisecond)
+					}
+					return hark.Result{}, nil
+				}}))
+			settle(time.Second)
+			createMany(t, w, "default", "slow", 100)
+			settle(5 * time.Second)
+			createMany(t, w, c.namespace, "quick", 100)
+			settle(7 * time.Second)
+			if names, _ := quick.take(); len(names) != 100 {
+				t.Errorf("%s: %d quick keys have run 2 s after the first slow ones; want all", name, len(names))
+			}
+		})
+	}
+}
+
+func TestResync_keepsTheIntervalOfEachKeyAtItsOwnPhase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		createMany(t, w, "default", "o", 300)
+		var s starts
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Resync: time.Minute, Reconcile: s.taking(0, nil)}))
+		settle(5 * time.Minute)
+		names, times := s.take()
+		last, perSecond := map[string]time.Time{}, map[int64]int{}
+		for i, name := range names {
+			if earlier, ran := last[name]; ran {
+				perSecond[times[i].Unix()]++
+				if pause := times[i].Sub(earlier); pause < time.Minute || pause > 90*time.Second {
+					t.Fatalf("%s ran again after %v", name, pause)
+				}
+			}
+			last[name] = times[i]
+		}
+		if len(perSecond) < 100 {
+			t.Errorf("four resyncs fell into %d seconds; want about 30 for each", len(perSecond))
+		}
+	})
+}
+
+func TestRetryLimit_boundsRetriesAndDelaysNoChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		createMany(t, w, "default", "o", 300)
+		var s starts
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, RetryLimit: rate.NewLimiter(10, 1), Reconcile: s.taking(0, errors.New("throttled"))})
+		start(t, c)
+		settle(20 * time.Second)
+		if names, _ := s.take(); len(names) < 490 || len(names) > 501 || c.Status().Queue.Failing != 300 {
+			t.Errorf("%d reconciles in 20 s, %+v; want 300, 10 retries a second, and all keys failing", len(names), c.Status().Queue)
+		}
+		must(t, w.Create(t.Context(), configMap("new")))
+		must(t, w.Update(t.Context(), configMap("o1", "v", "2")))
+		settle(200 * time.Millisecond)
+		names, _ := s.take()
+		if len(names) < 3 || !slices.Contains(names, "new") || !slices.Contains(names, "o1") {
+			t.Errorf("%v ran within 200 ms; want new and o1 among them", names)
+		}
+	})
+}
+
+func TestRetryAfter_setsThePauseOfOneFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var s starts
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: s.taking(0, hark.RetryAfter(errors.New("429"), time.Minute))}))
+		settle(90 * time.Second)
+		if _, times := s.take(); len(times) != 2 || times[1].Sub(times[0]) < time.Minute {
+			t.Errorf("reconciles at %v; want a second one after a minute", times)
+		}
+	})
+}
+
+func TestDebounce_mergesABurstOfChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var s starts
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Debounce: time.Second, Reconcile: s.taking(0, nil)}))
+		settle(time.Millisecond)
+		first, _ := s.take()
+		for i := range 100 {
+			must(t, w.Update(t.Context(), configMap("a", "v", fmt.Sprint(i))))
+			settle(50 * time.Millisecond)
+		}
+		settle(time.Second)
+		if later, _ := s.take(); len(first) != 1 || len(later) != 1 {
+			t.Errorf("%d reconciles at once, and %d for 100 changes; want one each", len(first), len(later))
+		}
+	})
+}
+
+// hangUntil returns a Reconcile that ignores its context for the object "stuck".
+func (s *starts) hangUntil(release <-chan struct{}) hark.Reconcile[corev1.ConfigMap] {
+	return func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		s.add(k)
+		if k.Name == "stuck" {
+			<-release
+		}
+		return hark.Result{}, nil
+	}
+}
+
+func TestStuckReconcile_isLoggedAndEndsRunWithoutReleasingTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("stuck")))
+		release := make(chan struct{})
+		defer close(release)
+		var s, standby starts
+		first := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{
+			Logger: s.logger(), Timeout: 2 * time.Second, DrainTimeout: 3 * time.Second, Reconcile: s.hangUntil(release)})
+		startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: standby.taking(0, nil)})
+		settle(5 * time.Second)
+		lines := s.logged("reconcile is stuck")
+		if len(lines) != 1 || !strings.Contains(lines[0], "key=default/stuck") || !strings.Contains(lines[0], "hangUntil") {
+			t.Errorf("the log has %q; want one line with key and stack", lines)
+		}
+		if status := first.Status(); status.Stuck != 1 || status.Counts.Timeouts != 1 {
+			t.Errorf("%d stuck, %d timeouts; want 1 each", status.Stuck, status.Counts.Timeouts)
+		}
+
+		stopped := time.Now()
+		err := first.stop()
+		returned := time.Now()
+		if !errors.Is(err, hark.ErrUnfinished) || !strings.Contains(err.Error(), "default/stuck") || !strings.Contains(err.Error(), "not released") {
+			t.Errorf("Run returned %v", err)
+		}
+		if took := returned.Sub(stopped); took != 4*time.Second {
+			t.Errorf("Run returned after %v; want 4 s", took)
+		}
+		settle(time.Minute)
+		if _, times := standby.take(); len(times) != 1 || times[0].Sub(returned) < 10*time.Second || times[0].Sub(returned) > 16*time.Second {
+			t.Errorf("Run returned at %v, and the standby has worked at %v; want it after the Lease has expired", returned, times)
+		}
+	})
+}
+
+func TestStuckReconcile_doesNotStopTheOtherKeysAfterALateRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("stuck")))
+		release := make(chan struct{})
+		defer close(release)
+		var s starts
+		r := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: s.hangUntil(release)})
+		r.cut.Store("leases")
+		settle(12 * time.Second)
+		r.cut.Store("")
+		must(t, w.Create(t.Context(), configMap("other")))
+		must(t, w.Update(t.Context(), configMap("stuck", "v", "2")))
+		settle(20 * time.Second)
+		if names, _ := s.take(); !slices.Equal(names, []string{"stuck", "other"}) {
+			t.Errorf("reconciles of %v; want stuck once, and other", names)
+		}
+	})
+}
+
+func TestStuckReconcile_doesNotStopItsShardAtAHandOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		createMany(t, w, "default", "o", 10)
+		release := make(chan struct{})
+		defer close(release)
+		var s, second starts
+		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Workers: 20, DrainTimeout: 5 * time.Second,
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				s.add(k)
+				if strings.HasPrefix(k.Name, "o") { // both shards have such keys
+					<-release
+				}
+				return hark.Result{}, nil
+			}})
+		settle(10 * time.Second)
+		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Reconcile: second.taking(0, nil)})
+		settle(time.Minute)
+		s.take()
+		second.take()
+		createMany(t, w, "default", "new", 10)
+		settle(time.Second)
+		here, _ := s.take()
+		there, _ := second.take()
+		if len(here)+len(there) != 10 || len(there) == 0 {
+			t.Errorf("the first process has reconciled %v, and the second %v; want 10 keys, and some on each", here, there)
+		}
+	})
+}
+
+func TestHandOver_waitsForAReconcileWithinItsTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		createMany(t, w, "default", "o", 10)
+		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Workers: 10, DrainTimeout: 5 * time.Second, Timeout: 2 * time.Minute,
+			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				select {
+				case <-ctx.Done():
+					t.Errorf("%s is interrupted: %v", k, context.Cause(ctx))
+				case <-time.After(time.Minute):
+				}
+				return hark.Result{}, nil
+			}})
+		settle(10 * time.Second)
+		var second starts
+		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Reconcile: second.taking(0, nil)})
+		settle(2 * time.Minute)
+		if names, _ := second.take(); len(names) == 0 {
+			t.Error("no shard was handed over")
+		}
+	})
+}

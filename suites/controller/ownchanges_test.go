@@ -1,0 +1,239 @@
+package controller_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	autoscalingv1 "k8s.io/api/autoscaling/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	appsv1client "k8s.io/client-go/kubernetes/typed/apps/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/kube"
+)
+
+// deploymentWrite writes a Deployment that has come from the cache. It changes nothing if n is 1.
+type deploymentWrite func(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error
+
+func patchDeployment(patchType types.PatchType, format string, subresources ...string) deploymentWrite {
+	return func(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+		return errorOf(api.Patch(ctx, d.Name, patchType, fmt.Appendf(nil, format, n), metav1.PatchOptions{FieldManager: "test"}, subresources...))
+	}
+}
+
+// afterGet makes a write with the server's state, as retry.RetryOnConflict does.
+func afterGet(write deploymentWrite) deploymentWrite {
+	return func(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+		d, err := api.Get(ctx, d.Name, metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		return write(ctx, api, d, n)
+	}
+}
+
+func unconditionally(write deploymentWrite) deploymentWrite {
+	return func(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+		d.ResourceVersion = ""
+		return write(ctx, api, d, n)
+	}
+}
+
+func updateSpec(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+	d.Spec.Replicas = &n
+	return errorOf(api.Update(ctx, d, metav1.UpdateOptions{}))
+}
+
+func updateStatus(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+	d.Status.Replicas = n
+	return errorOf(api.UpdateStatus(ctx, d, metav1.UpdateOptions{}))
+}
+
+func updateScale(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+	scale := &autoscalingv1.Scale{ObjectMeta: metav1.ObjectMeta{Name: d.Name}, Spec: autoscalingv1.ScaleSpec{Replicas: n}}
+	return errorOf(api.UpdateScale(ctx, d.Name, scale, metav1.UpdateOptions{}))
+}
+
+func patchWithLock(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+	return patchDeployment(types.MergePatchType, `{"metadata":{"resourceVersion":"`+d.ResourceVersion+`"},"spec":{"replicas":%d}}`)(ctx, api, d, n)
+}
+
+func deleteDeployment(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, _ int32) error {
+	return api.Delete(ctx, d.Name, metav1.DeleteOptions{})
+}
+
+// The server answers a write that changes nothing with the newest version, which another writer has made.
+func TestOwnChanges_loseNoChangeBehindAWriteThatChangesNothing(t *testing.T) {
+	otherSpec := patchDeployment(types.MergePatchType, `{"spec":{"minReadySeconds":%d}}`)
+	otherCondition := patchDeployment(types.StrategicMergePatchType, `{"status":{"conditions":[{"type":"Other","status":"True","message":"%d"}]}}`, "status")
+	const conditions = `"conditions":[{"type":"Own","status":"True","message":"%d","lastUpdateTime":null}]`
+	for name, c := range map[string]struct{ own, other deploymentWrite }{
+		"update":                         {afterGet(updateSpec), otherSpec},
+		"update of the status":           {afterGet(updateStatus), otherCondition},
+		"unconditional update":           {unconditionally(updateSpec), otherCondition},
+		"unconditional update of status": {unconditionally(updateStatus), otherSpec},
+		"update of the scale":            {updateScale, otherSpec},
+		"patch of the scale":             {patchDeployment(types.MergePatchType, `{"spec":{"replicas":%d}}`, "scale"), otherSpec},
+		"patch with a lock":              {afterGet(patchWithLock), otherSpec},
+		"patch of a list element":        {patchDeployment(types.StrategicMergePatchType, `{"status":{`+conditions+`}}`, "status"), otherCondition},
+		"patch with an order": {
+			patchDeployment(types.StrategicMergePatchType, `{"status":{"$setElementOrder/conditions":[{"type":"Own"}],`+conditions+`}}`, "status"),
+			patchDeployment(types.MergePatchType, `{"status":{"replicas":%d}}`, "status"),
+		},
+		"deletion": {deleteDeployment, otherCondition},
+		"JSON patch of one field in a list": {
+			patchDeployment(types.JSONPatchType, `[{"op":"add","path":"/spec/template/spec/containers/0/workingDir","value":"/%d"}]`),
+			patchDeployment(types.JSONPatchType, `[{"op":"add","path":"/spec/template/spec/containers/0/image","value":"repaired:%d"}]`),
+		},
+		"patch of the status that has a spec": {
+			patchDeployment(types.MergePatchType, `{"spec":{"minReadySeconds":0},"status":{"replicas":%d}}`, "status"), otherSpec,
+		},
+	} {
+		for _, lateEvents := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s, late events %t", name, lateEvents), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					testWriteThatChangesNothing[appsv1.Deployment](t, newSlowWorld(t, lateEvents), c.own, c.other)
+				})
+			})
+			t.Run(fmt.Sprintf("%s, late events %t, metadata only", name, lateEvents), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					testWriteThatChangesNothing[metav1.PartialObjectMetadata](t, newSlowWorld(t, lateEvents), c.own, c.other)
+				})
+			})
+		}
+	}
+}
+
+func createDeployment(t *testing.T, api appsv1client.DeploymentInterface) *appsv1.Deployment {
+	labels := map[string]string{"app": "a"}
+	d, err := api.Create(t.Context(), &appsv1.Deployment{
+		ObjectMeta: metav1.ObjectMeta{Name: "a", Finalizers: []string{"example.com/x"}},
+		Spec: appsv1.DeploymentSpec{
+			Selector: &metav1.LabelSelector{MatchLabels: labels},
+			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: onePodContainer},
+		},
+	}, metav1.CreateOptions{})
+	must(t, err)
+	return d
+}
+
+// The first reconcile changes nothing, after a change of another writer. Nor does the second one, which that change must cause.
+func testWriteThatChangesNothing[T any](t *testing.T, w world, own, other deploymentWrite) {
+	api := w.clientset().AppsV1().Deployments("default")
+	foreign := appsv1client.NewForConfigOrDie(w.Config()).Deployments("default")
+	d := createDeployment(t, api)
+	must(t, own(t.Context(), api, d, 1))
+	var seen lines
+	var n int32
+	start(t, hark.New(w.client, hark.Options[T]{Logger: quiet, GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"),
+		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *T) (hark.Result, error) {
+			d, err := foreign.Get(ctx, k.Name, metav1.GetOptions{})
+			must(t, err)
+			n++
+			seen.add(fmt.Sprint(n))
+			if n == 1 {
+				must(t, other(ctx, foreign, d, 7))
+			}
+			must(t, own(ctx, api, d, 1))
+			return hark.Result{}, hark.Permanent(errors.New("no"))
+		}}))
+	settle(5 * time.Second)
+	seen.want(t, "1, 2")
+	settle(time.Hour)
+	seen.want(t, "")
+}
+
+type replicasView struct {
+	kube.View[appsv1.Deployment]
+	Status struct {
+		Replicas int32 `json:"replicas"`
+	} `json:"status"`
+}
+
+// Each reconcile writes something new, and fails. The client has client-go's default rate limit.
+func TestOwnChanges_keepTheBackoffWithoutARequest(t *testing.T) {
+	type write func(ctx context.Context, api *kubernetes.Clientset, owner *appsv1.Deployment, n int32) error
+	ofDeployment := func(write deploymentWrite) write {
+		return func(ctx context.Context, api *kubernetes.Clientset, owner *appsv1.Deployment, n int32) error {
+			return write(ctx, api.AppsV1().Deployments("default"), owner.DeepCopy(), n)
+		}
+	}
+	patchStatus := ofDeployment(patchDeployment(types.MergePatchType, `{"status":{"replicas":%d}}`, "status"))
+	patchChild := func(ctx context.Context, api *kubernetes.Clientset, _ *appsv1.Deployment, n int32) error {
+		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"try":"%d"}}}`, n)
+		return errorOf(api.CoreV1().Pods("default").Patch(ctx, "child", types.MergePatchType, patch, metav1.PatchOptions{}))
+	}
+	// The server removes a Pod without a node in two steps, and the response for a collection does not say so.
+	replacePods := func(ctx context.Context, api *kubernetes.Clientset, owner *appsv1.Deployment, n int32) error {
+		pods := api.CoreV1().Pods("default")
+		return errors.Join(
+			errorOf(pods.Create(ctx, podOf(owner, fmt.Sprint("child-", n)), metav1.CreateOptions{})),
+			pods.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{}))
+	}
+	pods := hark.Owns[corev1.Pod]()
+	for name, c := range map[string]struct {
+		run     func(*testing.T, world, []hark.Watch, func(context.Context) error)
+		watches []hark.Watch
+		write   write
+	}{
+		"whole objects":         {runDeployments[appsv1.Deployment], nil, patchStatus},
+		"a view":                {runDeployments[replicasView], nil, patchStatus},
+		"metadata":              {runDeployments[metav1.PartialObjectMetadata], nil, patchStatus},
+		"unconditional updates": {runDeployments[appsv1.Deployment], nil, ofDeployment(unconditionally(updateStatus))},
+		"scale":                 {runDeployments[appsv1.Deployment], nil, ofDeployment(updateScale)},
+		"a child":               {runDeployments[appsv1.Deployment], []hark.Watch{pods}, patchChild},
+		"a child on demand":     {runDeployments[appsv1.Deployment], []hark.Watch{pods.OnDemand()}, patchChild},
+		"a collection":          {runDeployments[appsv1.Deployment], []hark.Watch{pods}, replacePods},
+	} {
+		for _, failure := range []error{errors.New("retried"), hark.Permanent(errors.New("parked"))} {
+			for _, lateEvents := range []bool{true, false} {
+				t.Run(fmt.Sprintf("%s, %v, late events %t", name, failure, lateEvents), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
+						w := newSlowWorld(t, lateEvents)
+						api, err := kubernetes.NewForConfigAndClient(w.client.Config(), w.client.HTTP())
+						must(t, err)
+						owner := createDeployment(t, api.AppsV1().Deployments("default"))
+						must(t, w.Create(t.Context(), podOf(owner, "child")))
+						var runs atomic.Int32
+						c.run(t, w, c.watches, func(ctx context.Context) error {
+							return cmp.Or(c.write(ctx, api, owner, runs.Add(1)+1), failure)
+						})
+						settle(time.Hour)
+						const byBackoff = 20
+						if n := runs.Load(); n > 2*byBackoff {
+							t.Errorf("%d reconciles in an hour; the backoff allows %d", n, byBackoff)
+						}
+						if lists := w.countRequests(isSmallList); lists > 0 {
+							t.Errorf("%d lists", lists)
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+func runDeployments[T any](t *testing.T, w world, watches []hark.Watch, reconcile func(context.Context) error) {
+	start(t, hark.New(w.client, hark.Options[T]{Logger: quiet, GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"), Watches: watches,
+		Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *T) (hark.Result, error) {
+			return hark.Result{}, reconcile(ctx)
+		}}))
+}
+
+func podOf(owner *appsv1.Deployment, name string) *corev1.Pod {
+	reference := metav1.NewControllerRef(owner, appsv1.SchemeGroupVersion.WithKind("Deployment"))
+	meta := metav1.ObjectMeta{Namespace: "default", Name: name, OwnerReferences: []metav1.OwnerReference{*reference}}
+	return &corev1.Pod{ObjectMeta: meta, Spec: onePodContainer}
+}
+
+var onePodContainer = corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "image"}}}

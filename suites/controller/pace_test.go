@@ -1,0 +1,226 @@
+package controller_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// setData patches one value of the ConfigMap a.
+func setData(ctx context.Context, api corev1client.CoreV1Interface, manager, name string, value any) error {
+	patch := fmt.Appendf(nil, `{"data":{%q:"%v"}}`, name, value)
+	return errorOf(api.ConfigMaps("default").Patch(ctx, "a", types.MergePatchType, patch, metav1.PatchOptions{FieldManager: manager}))
+}
+
+func TestRequeueAfter_isExact(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		createMany(t, w, "default", "job", 10)
+		var s starts
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				s.add(k)
+				return hark.Result{RequeueAfter: time.Until(time.Now().Truncate(time.Hour).Add(time.Hour))}, nil
+			}}))
+		settle(time.Minute)
+		s.take()
+		settle(3 * time.Hour)
+		_, times := s.take()
+		isLate := func(at time.Time) bool { return !at.Equal(at.Truncate(time.Hour)) }
+		if len(times) != 30 || slices.ContainsFunc(times, isLate) {
+			t.Errorf("reconciles at %v; want 30, each on the hour", times)
+		}
+	})
+}
+
+func TestHotLoop_isSlowedAndNamedOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		key    string
+		result hark.Result
+	}{
+		"its own object":        {key: "a"},
+		"a key without object":  {key: "absent"},
+		"with a later requeue":  {key: "a", result: hark.Result{RequeueAfter: time.Minute}},
+		"with a requeue of 1 s": {key: "a", result: hark.Result{RequeueAfter: time.Second}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				must(t, w.Create(t.Context(), configMap("a")))
+				must(t, w.Create(t.Context(), secret("default", "a", "")))
+				api := w.clientset().CoreV1()
+				var s starts
+				toKey := watches(func(*hark.Cache, *corev1.ConfigMap) []hark.Key {
+					return []hark.Key{{Namespace: "default", Name: c.key}}
+				})
+				start(t, hark.New(w.client, hark.Options[corev1.Secret]{Logger: s.logger(), Watches: []hark.Watch{toKey}, Pace: workqueue.Pace{Burst: 100},
+					Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.Secret) (hark.Result, error) {
+						if k.Name != c.key {
+							return hark.Result{}, nil
+						}
+						s.add(k)
+						time.Sleep(time.Millisecond)
+						return c.result, setData(ctx, api, "", "n", time.Now())
+					}}))
+				settle(time.Minute)
+				s.take()
+				settle(time.Minute)
+				if names, _ := s.take(); len(names) < 59 || len(names) > 60 {
+					t.Errorf("%d reconciles in the second minute; want one a second", len(names))
+				}
+				if lines := s.logged("WARN"); len(lines) != 1 || !strings.Contains(lines[0], "object=configmaps/default/a event=MODIFIED fields=data.n") {
+					t.Errorf("the log has %q; want one line with the change", lines)
+				}
+
+				settle(500 * time.Millisecond)
+				s.take()
+				changed := time.Now()
+				must(t, setData(t.Context(), api, "", "other", 1))
+				settle(time.Millisecond)
+				if _, times := s.take(); len(times) == 0 || !times[0].Equal(changed) {
+					t.Errorf("another writer's change at %v has run at %v", changed, times)
+				}
+			})
+		})
+	}
+}
+
+func TestPace_slowsNoHonestWork(t *testing.T) {
+	const steps, stepTime = 500, 10 * time.Millisecond
+	number := func(m *corev1.ConfigMap, name string) int {
+		n, _ := strconv.Atoi(m.Data[name])
+		return n
+	}
+	for name, c := range map[string]struct {
+		own     func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) (hark.Result, error)
+		foreign func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) error // may be nil
+	}{
+		"one step for each reconcile": {own: func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) (hark.Result, error) {
+			time.Sleep(stepTime)
+			return hark.Result{}, setData(ctx, api, "", "done", number(m, "done")+1)
+		}},
+		"one step for each requeue": {own: func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) (hark.Result, error) {
+			time.Sleep(stepTime)
+			return hark.Result{RequeueAfter: time.Nanosecond}, setData(ctx, api, "", "done", number(m, "done")+1)
+		}},
+		"turns with another controller": {
+			own: func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) (hark.Result, error) {
+				return hark.Result{}, setData(ctx, api, "", "wanted", number(m, "done")+1)
+			},
+			foreign: func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) error {
+				if number(m, "wanted") == number(m, "done") {
+					return nil
+				}
+				time.Sleep(stepTime)
+				return setData(ctx, api, "", "done", number(m, "wanted"))
+			},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				must(t, w.Create(t.Context(), configMap("a")))
+				api := w.clientset().CoreV1()
+				var s starts
+				controller := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: s.logger(),
+					Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+						if number(m, "done") == steps {
+							return hark.Result{}, nil
+						}
+						return c.own(ctx, api, m)
+					}})
+				start(t, controller)
+				if c.foreign != nil {
+					start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: s.logger(),
+						Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+							return hark.Result{}, c.foreign(ctx, api, m)
+						}}))
+				}
+				settle(steps*stepTime + time.Millisecond)
+				if done := number(list[corev1.ConfigMap](t, controller.Cache())[0], "done"); done != steps {
+					t.Errorf("%d steps are done; want %d", done, steps)
+				}
+				if lines := s.logged("WARN"); len(lines) > 0 {
+					t.Errorf("the log has %q", lines)
+				}
+			})
+		})
+	}
+}
+
+func TestFight_isNamedOnceAndNotSlowed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorldWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})
+		must(t, w.Create(t.Context(), configMap("a", "size", "1")))
+		api := w.clientset().CoreV1()
+		var s starts
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: s.logger(), Pace: workqueue.Pace{Burst: 10},
+			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				return hark.Result{}, setData(ctx, api, "operator", "size", 3)
+			}})
+		start(t, c)
+		settle(time.Second)
+		for i := range 120 {
+			must(t, setData(t.Context(), api, "autoscaler", "size", 4+i%3))
+			settle(50 * time.Millisecond)
+			if size := list[corev1.ConfigMap](t, c.Cache())[0].Data["size"]; size != "3" {
+				t.Fatalf("change %d is not answered", i)
+			}
+		}
+		if lines := s.logged("WARN"); len(lines) != 1 || !strings.Contains(lines[0], "fields=data.size writer=autoscaler") {
+			t.Errorf("the log has %q; want one line with the field and the writer", lines)
+		}
+	})
+}
+
+func TestOrder_manyKeysOfOneEventDelayNoChange(t *testing.T) {
+	const readers = 200
+	everyKey := watches(func(c *hark.Cache, _ *corev1.Secret) (keys []hark.Key) {
+		maps, _ := hark.List[corev1.ConfigMap](c)
+		for _, m := range maps {
+			keys = append(keys, hark.Key{Namespace: m.Namespace, Name: m.Name})
+		}
+		return keys
+	})
+	for name, secrets := range map[string]hark.Watch{"Reads": hark.Reads[corev1.Secret](), "a mapping": everyKey} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				createMany(t, w, "default", "reader", readers)
+				var s starts
+				start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Workers: 1, Watches: []hark.Watch{secrets},
+					Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+						s.add(k)
+						time.Sleep(time.Second)
+						return hark.Result{}, errorOf(hark.List[corev1.Secret](c))
+					}}))
+				settle(time.Hour)
+				must(t, w.Create(t.Context(), secret("default", "shared", "")))
+				settle(1500 * time.Millisecond)
+				s.take()
+				must(t, w.Create(t.Context(), configMap("new")))
+				must(t, w.Update(t.Context(), configMap("reader99", "changed", "yes")))
+				settle(time.Hour)
+				names, _ := s.take()
+				first := strings.Join(names[:3], " ")
+				if !strings.Contains(first, "new") || !strings.Contains(first, "reader99") || len(names) < readers-1 {
+					t.Errorf("%d reconciles, first %s; want all, and first the two changes", len(names), first)
+				}
+			})
+		})
+	}
+}

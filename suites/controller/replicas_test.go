@@ -1,0 +1,326 @@
+package controller_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/randtest"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// seeds is the number of random histories in a test of replicas:
+//
+//	go test ./suites/controller -run TestReplicas_ -seeds 200
+var seeds = flag.Int("seeds", 1, "random histories for each test of replicas")
+
+// TestReplicas_runEveryKeyAfterItsLastChange changes objects at random, while processes stop, start
+// and lose their network. No key may run twice at once. In the end each key must have run with its last
+// version.
+func TestReplicas_runEveryKeyAfterItsLastChange(t *testing.T) {
+	randtest.Run(t, *seeds, func(t *testing.T, seed uint64) {
+		synctest.Test(t, func(t *testing.T) { replicasRunEveryKey(t, seed, 1, 5) })
+	})
+}
+
+// TestReplicas_shareTheKeys does this with shards and 2 to 20 processes. A minute after the last
+// fault the numbers of shards must differ by one at most.
+func TestReplicas_shareTheKeys(t *testing.T) {
+	randtest.Run(t, *seeds, func(t *testing.T, seed uint64) {
+		synctest.Test(t, func(t *testing.T) { replicasRunEveryKey(t, seed, 20, 20) })
+	})
+}
+
+func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int) {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	shards := 1 + rng.IntN(maxShards)
+	w := newWorld(t)
+	r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[hark.Key]string{}, running: map[hark.Key]bool{}}
+	type process struct {
+		elector *replicas.Elector
+		network *flaky.Network
+		stop    func() error
+	}
+	launch := func() process {
+		network := flaky.New(flaky.Options{Seed: rng.Uint64(), Delay: time.Duration(rng.IntN(300)+1) * time.Millisecond, Loss: 0.1})
+		t.Cleanup(network.Wait)
+		config := w.Config()
+		config.WrapTransport = network.Wrap
+		client, err := kube.New(config, kube.Options{})
+		must(t, err)
+		t.Cleanup(client.CloseIdle)
+		elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: shards, Logger: quiet})
+		must(t, err)
+		return process{elector, network, start(t, hark.New(client, hark.Options[corev1.ConfigMap]{
+			Namespaces: []string{"default"}, Reconcile: r.reconcile, Workers: 4, Logger: quiet, Replicas: elector,
+			Backoff: workqueue.Backoff{Base: 10 * time.Millisecond, Max: 10 * time.Second},
+		}))}
+	}
+	processes := make([]process, 2+rng.IntN(1+rng.IntN(maxProcesses-1))) // more often few
+	for i := range processes {
+		processes[i] = launch()
+	}
+	var pending sync.WaitGroup
+	want := map[hark.Key]string{}
+	for n := range 600 {
+		if n == 400 { // from now on all processes run, and notice every deletion
+			pending.Wait()
+			settle(time.Minute)
+			for k, version := range want {
+				if version == "" {
+					delete(want, k)
+				}
+			}
+		}
+		mutate(t, w, rng, fmt.Sprintf("m%d", rng.IntN(20)), n, want)
+		time.Sleep(time.Duration(rng.IntN(1000)) * time.Millisecond)
+		i := rng.IntN(len(processes))
+		switch p := processes[i]; rng.IntN(30) {
+		case 0:
+			if n >= 400 {
+				continue
+			}
+			pending.Go(func() { _ = p.stop() }) // it may not be synced
+			processes[i] = launch()
+		case 1:
+			heal, after := p.network.Cut(), time.Duration(rng.IntN(20))*time.Second
+			pending.Go(func() {
+				time.Sleep(after)
+				heal()
+			})
+		}
+	}
+	pending.Wait()
+	settle(time.Minute)
+	least, most := shards, 0
+	for _, p := range processes {
+		working := 0
+		for _, l := range p.elector.Status().Leases {
+			if l.Working {
+				working++
+			}
+		}
+		least, most = min(least, working), max(most, working)
+	}
+	if most > least+1 {
+		t.Errorf("of %d shards and %d processes, one has %d and another one %d", shards, len(processes), least, most)
+		for _, p := range processes {
+			t.Logf("%+v", p.elector.Status())
+		}
+	}
+	settle(time.Minute) // longer than the remaining backoffs
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for k, version := range want {
+		if got := r.done[k]; version != "" && got != version { // a deletion may fall into a hand-over
+			t.Errorf("%s: last run with version %q, want %q", k, got, version)
+		}
+	}
+	for _, problem := range r.problems {
+		t.Error(problem)
+	}
+}
+
+// A process without the Lease runs nothing. Its successor runs the objects that exist.
+func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		must(t, w.Create(t.Context(), configMap("b")))
+		var seen lines
+		launch := func(name string) (stop func() error) {
+			elector, err := replicas.New(w.client, replicas.Options{Namespace: "default", Name: "x", Identity: name, Logger: quiet})
+			must(t, err)
+			return start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
+				Namespaces: []string{"default"}, Logger: quiet, Replicas: elector,
+				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+					seen.add(fmt.Sprintf("%s %s %t", name, k.Name, m != nil))
+					return hark.Result{}, nil
+				}}))
+		}
+		stop := launch("one")
+		settle(time.Second)
+		launch("two")
+		settle(time.Minute)
+		seen.want(t, "one a true, one b true")
+		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
+		settle(11 * time.Second) // nobody may work
+		must(t, w.Delete(t.Context(), configMap("b")))
+		settle(time.Second)
+		seen.want(t, "")
+		if stop() == nil {
+			t.Error("the Lease could not be released, and Run does not say so")
+		}
+		lift()
+		settle(20 * time.Second)
+		seen.want(t, "two a true")
+	})
+}
+
+// TestReplicas_serveSeveralControllers hands two controllers over together, when the last run of both
+// has ended.
+func TestReplicas_serveSeveralControllers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("m")))
+		must(t, w.Create(t.Context(), secret("default", "s", "red")))
+		var seen lines
+		launch := func(name string) (stop context.CancelFunc) {
+			elector, err := replicas.New(w.client, replicas.Options{Name: "x", Identity: name, Logger: quiet})
+			must(t, err)
+			maps := hark.New(w.client, hark.Options[corev1.ConfigMap]{
+				Logger: quiet, Replicas: elector, FieldSelector: "metadata.name=m",
+				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+					seen.add(name + " ConfigMap")
+					return hark.Result{}, nil
+				}})
+			secrets := hark.New(w.client, hark.Options[corev1.Secret]{
+				Logger: quiet, Replicas: elector,
+				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Secret) (hark.Result, error) {
+					time.Sleep(10 * time.Second)
+					seen.add(name + " Secret")
+					return hark.Result{}, nil
+				}})
+			ctx, cancel := context.WithCancel(context.Background())
+			done := make(chan struct{})
+			go func() {
+				defer close(done)
+				if err := hark.Run(ctx, maps, secrets); err != nil {
+					t.Error(err)
+				}
+			}()
+			t.Cleanup(func() { cancel(); <-done })
+			return cancel
+		}
+		stop := launch("one")
+		settle(time.Second)
+		launch("two")
+		settle(time.Second)
+		seen.want(t, "one ConfigMap")
+		stop()
+		settle(5 * time.Second)
+		seen.want(t, "")
+		settle(5 * time.Second)
+		seen.want(t, "one Secret, two ConfigMap")
+		settle(10 * time.Second)
+		seen.want(t, "two Secret")
+	})
+}
+
+// TestReplicas_keepWhatWaitsWhileSuspended deletes an object while its key waits for a worker. Then the
+// process loses the Lease. The key must run when the process has the Lease again.
+func TestReplicas_keepWhatWaitsWhileSuspended(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("gone")))
+		elector, err := replicas.New(w.client, replicas.Options{Namespace: "default", Name: "x", Logger: quiet})
+		must(t, err)
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Namespaces: []string{"default"}, Logger: quiet, Replicas: elector, Workers: 1,
+			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(fmt.Sprintf("%s %t", k.Name, m != nil))
+				if k.Name == "slow" && len(m.Data) == 0 {
+					<-ctx.Done()
+				}
+				return hark.Result{}, nil
+			}}))
+		settle(time.Second)
+		must(t, w.Create(t.Context(), configMap("slow")))
+		settle(time.Second)
+		seen.want(t, "gone true, slow true")
+		must(t, w.Delete(t.Context(), configMap("gone")))
+		settle(time.Second)
+		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
+		settle(20 * time.Second)
+		seen.want(t, "")
+		must(t, w.Update(t.Context(), configMap("slow", "is", "quick")))
+		lift()
+		settle(10 * time.Second)
+		seen.want(t, "gone false, slow true")
+	})
+}
+
+// The owner must run only in the process that has its shard.
+func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		const owners = 10
+		var secrets []*corev1.Secret
+		for i := range owners {
+			owner := configMap(fmt.Sprintf("m%d", i))
+			must(t, w.Create(t.Context(), owner))
+			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("s%d", i), OwnerReferences: []metav1.OwnerReference{
+				*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
+			}}}
+			must(t, w.Create(t.Context(), secret))
+			secrets = append(secrets, secret)
+		}
+		var mu sync.Mutex
+		runs := map[hark.Key]string{} // the processes that ran it
+		for _, name := range []string{"a", "b"} {
+			elector, err := replicas.New(w.client, replicas.Options{Name: "x", Identity: name, Shards: 6, Logger: quiet})
+			must(t, err)
+			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
+				Namespaces: []string{"default"}, Logger: quiet, Replicas: elector, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+					mu.Lock()
+					defer mu.Unlock()
+					runs[k] += name
+					return hark.Result{}, nil
+				}}))
+		}
+		settle(time.Minute)
+		clear(runs)
+		for _, s := range secrets {
+			must(t, w.Change(t.Context(), s, func() { s.Data = map[string][]byte{"new": nil} }))
+		}
+		settle(time.Second)
+		by := map[string]int{}
+		for _, name := range runs {
+			by[name]++
+		}
+		if by["a"] == 0 || by["b"] == 0 || by["a"]+by["b"] != owners {
+			t.Errorf("the owners were run by %v", runs)
+		}
+	})
+}
+
+// Nobody waits for Run. If the server closed first, Run would try to release its Lease after the bubble's clock has stopped.
+func TestReplicas_endBeforeTheServerOfATest(t *testing.T) {
+	for range 20 {
+		synctest.Test(t, func(t *testing.T) {
+			client, err := kube.New(harktest.StartWith(t, harktest.Options{InMemory: true}).Config(), kube.Options{})
+			must(t, err)
+			for range 2 {
+				elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: quiet})
+				must(t, err)
+				c := hark.New(client, hark.Options[corev1.Namespace]{
+					Replicas: elector, Logger: quiet,
+					Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Namespace) (hark.Result, error) {
+						return hark.Result{}, nil
+					},
+				})
+				go func() {
+					if err := c.Run(t.Context()); err != nil {
+						t.Error(err)
+					}
+				}()
+			}
+			time.Sleep(time.Minute)
+		})
+	}
+}

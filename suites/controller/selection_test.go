@@ -1,0 +1,90 @@
+package controller_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/replicas"
+)
+
+// An object outside of Options.Namespace exists, but the controller does not receive it. So its key must
+// not run: Reconcile would take the object for a deleted one.
+func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
+	for _, elects := range []bool{false, true} {
+		t.Run(fmt.Sprintf("with a Lease %t", elects), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				var elector *replicas.Elector
+				if elects {
+					var err error
+					elector, err = replicas.New(w.client, replicas.Options{Name: "x", Logger: quiet})
+					must(t, err)
+				}
+				for _, namespace := range []string{"shop", "web"} {
+					must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
+					m := configMap("m")
+					m.Namespace = namespace
+					must(t, w.Create(t.Context(), m))
+				}
+				var seen lines
+				c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
+					Logger: quiet, Namespaces: []string{"shop"}, Replicas: elector,
+					Watches: []hark.Watch{watches(func(_ *hark.Cache, n *corev1.Namespace) []hark.Key {
+						return []hark.Key{{Namespace: n.Name, Name: "m"}}
+					})},
+					Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+						seen.add(fmt.Sprintf("%s %t", k, m != nil))
+						return hark.Result{}, nil
+					}})
+				start(t, c)
+				settle(time.Minute)
+				seen.want(t, "shop/m true")
+				c.Enqueue(hark.Key{Namespace: "web", Name: "m"}, 0)
+				c.Enqueue(hark.Key{Namespace: "shop", Name: "m"}, 0)
+				settle(time.Second)
+				seen.want(t, "shop/m true")
+			})
+		})
+	}
+}
+
+// The owner exists, but the selector leaves it out. Reconcile would take it for deleted.
+func TestOwns_runsOnlySelectedOwners(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		var secrets []*corev1.Secret
+		for _, team := range []string{"red", "blue"} {
+			m := configMap(team)
+			m.Labels = map[string]string{"team": team}
+			must(t, w.Create(t.Context(), m))
+			s := secret("default", team, "new")
+			s.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(m, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
+			must(t, w.Create(t.Context(), s))
+			secrets = append(secrets, s)
+		}
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
+			Logger: quiet, Namespaces: []string{"default"}, LabelSelector: "team=red", Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(fmt.Sprintf("%s %t", k.Name, m != nil))
+				return hark.Result{}, nil
+			}}))
+		settle(time.Second)
+		seen.want(t, "red true")
+		for _, s := range secrets {
+			must(t, w.Change(t.Context(), s, func() { s.Data = map[string][]byte{"new": nil} }))
+		}
+		settle(time.Second)
+		seen.want(t, "red true")
+		must(t, w.Delete(t.Context(), configMap("red")))
+		settle(time.Second)
+		seen.want(t, "red false")
+	})
+}

@@ -1,0 +1,136 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/informer"
+)
+
+// counting returns a Reconcile that counts its calls.
+func counting(calls *atomic.Int32) hark.Reconcile[corev1.ConfigMap] {
+	return func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+		calls.Add(1)
+		return hark.Result{}, nil
+	}
+}
+
+// startFactory runs a factory with an informer of ConfigMaps. stop waits for the end of Run.
+func startFactory(t *testing.T, w world) (f *informer.Factory, maps *informer.Informer[corev1.ConfigMap], stop func() error) {
+	f = informer.NewFactory(w.client, informer.Options{Logger: quiet})
+	maps, err := informer.For[corev1.ConfigMap](t.Context(), f)
+	must(t, err)
+	stop = startFunc(t, f.Run)
+	settle(time.Second)
+	return f, maps, stop
+}
+
+func readyz(c hark.Runnable) int {
+	response := httptest.NewRecorder()
+	hark.Probes(c).ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/readyz", nil))
+	return response.Code
+}
+
+func TestFactory_outlivesItsFirstController(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		f := informer.NewFactory(w.client, informer.Options{Logger: quiet})
+		var calls atomic.Int32
+		first := hark.New(w.client, hark.Options[corev1.ConfigMap]{Factory: f, Reconcile: nothing, Logger: quiet})
+		second := hark.New(w.client, hark.Options[corev1.ConfigMap]{Factory: f, Reconcile: counting(&calls), Logger: quiet})
+		stopFirst := start(t, first)
+		settle(time.Second)
+		start(t, second)
+		settle(time.Second)
+		must(t, stopFirst())
+		must(t, w.Create(t.Context(), configMap("a")))
+		settle(time.Second)
+
+		if _, err := hark.Get[corev1.ConfigMap](second.Cache(), keyA); err != nil || calls.Load() != 1 || readyz(second) != http.StatusOK {
+			t.Errorf("the second controller: Get = %v, %d reconciles, /readyz %d", err, calls.Load(), readyz(second))
+		}
+		if _, err := hark.Get[corev1.ConfigMap](first.Cache(), keyA); !errors.Is(err, hark.ErrStopped) || readyz(first) == http.StatusOK {
+			t.Errorf("the stopped controller: Get = %v, /readyz %d", err, readyz(first))
+		}
+	})
+}
+
+func TestFactory_endsBeforeItsController(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		f, maps, stopFactory := startFactory(t, w)
+		var calls, events atomic.Int32
+		_, err := maps.AddHandler(informer.Handler[corev1.ConfigMap]{OnKey: func(hark.Key) { events.Add(1) }})
+		must(t, err)
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Factory: f, Reconcile: counting(&calls), Logger: quiet}))
+		settle(time.Second)
+		must(t, stopFactory())
+		must(t, w.Create(t.Context(), configMap("a")))
+		settle(time.Second)
+		if _, err := maps.Get(keyA); !errors.Is(err, informer.ErrStopped) || calls.Load() != 1 || events.Load() != 0 {
+			t.Errorf("Get = %v, %d reconciles, %d events; want ErrStopped, 1 and 0", err, calls.Load(), events.Load())
+		}
+	})
+}
+
+func TestRun_leavesNothingInAFactory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a", "v", "1")))
+		f, maps, _ := startFactory(t, w)
+		var calls atomic.Int32
+		options := hark.Options[corev1.ConfigMap]{
+			Factory: f, Reconcile: nothing, Logger: quiet,
+			Filter:  func(_, _ *corev1.ConfigMap) bool { return calls.Add(1) > 0 },
+			Indexes: []hark.Index{hark.IndexField("v", func(*corev1.ConfigMap) []string { calls.Add(1); return nil })},
+		}
+		for range 5 {
+			stop := start(t, hark.New(w.client, options))
+			settle(time.Second)
+			must(t, stop())
+		}
+		calls.Store(0)
+		must(t, w.Update(t.Context(), configMap("a", "v", "2")))
+		settle(time.Second)
+		if handlers := maps.Status().Handlers; len(handlers) > 0 || calls.Load() > 0 {
+			t.Errorf("%d handlers are left, and an update calls %d filters and indexes", len(handlers), calls.Load())
+		}
+	})
+}
+
+func TestRun_endsAllControllersIfOneCannotWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		options := hark.Options[corev1.ConfigMap]{Finalizer: "example.com/x", Reconcile: nothing, Cleanup: nothing, Logger: quiet}
+		start(t, hark.New(w.client, options))
+		settle(time.Second)
+		healthy := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "healthy", Reconcile: nothing, Logger: quiet})
+		broken := hark.New(w.client, options)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		if err := hark.Run(ctx, healthy, broken); ctx.Err() != nil || err == nil || !strings.Contains(err.Error(), "finalizers") {
+			t.Errorf("Run = %v, and its context has %v", err, ctx.Err())
+		}
+	})
+}
+
+func TestRun_rejectsAFactoryOfAnotherClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := informer.NewFactory(newWorld(t).client, informer.Options{})
+		c := hark.New(newWorld(t).client, hark.Options[corev1.ConfigMap]{Factory: f, Reconcile: nothing})
+		if err := c.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "another client") {
+			t.Errorf("Run = %v", err)
+		}
+	})
+}

@@ -1,0 +1,285 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/kube"
+)
+
+// breakWatches ends all watches, and refuses those that match a fault and their lists until mend is called.
+func (w world) breakWatches(f harktest.Fault) (mend func()) {
+	f.Verb = "watch"
+	liftWatches := w.Inject(f)
+	f.Verb = "list"
+	liftLists := w.Inject(f)
+	w.CloseWatches()
+	return func() {
+		liftWatches()
+		liftLists()
+	}
+}
+
+// readingSecret returns options whose Reconcile reads the Secret with its key, and reports the answer.
+func readingSecret(s *starts, seen *lines) hark.Options[corev1.ConfigMap] {
+	return hark.Options[corev1.ConfigMap]{Logger: s.logger(), MaxTries: 1, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+		Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			_, err := hark.Get[corev1.Secret](c, k)
+			if err != nil && !apierrors.IsNotFound(err) {
+				return hark.Result{}, err
+			}
+			seen.add(fmt.Sprint(k, " found ", err == nil))
+			return hark.Result{}, nil
+		}}
+}
+
+func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
+	for name, selectNamespaces := range map[string]func(*hark.Options[corev1.ConfigMap]){
+		"all namespaces": func(*hark.Options[corev1.ConfigMap]) {},
+		"named ones":     func(o *hark.Options[corev1.ConfigMap]) { o.Namespaces = []string{"default"} },
+		"a set": func(o *hark.Options[corev1.ConfigMap]) {
+			o.NamespaceSet = informer.NewNamespaceSet()
+			must(t, o.NamespaceSet.Set("default"))
+		},
+	} {
+		for _, code := range []int{401, 429, 500, 403} {
+			t.Run(fmt.Sprint(name, ", ", code), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := newWorld(t)
+					var s starts
+					var seen lines
+					o := readingSecret(&s, &seen)
+					selectNamespaces(&o)
+					c := hark.New(w.client, o)
+					start(t, c)
+					settle(time.Minute)
+					mend := w.breakWatches(harktest.Fault{Resource: "secrets", Code: code})
+					settle(45 * time.Second)
+					must(t, w.Create(t.Context(), secret("default", "a", "")))
+					must(t, w.Create(t.Context(), configMap("a")))
+					settle(time.Minute)
+					seen.want(t, "")
+					if _, err := hark.List[corev1.Secret](c.Cache(), hark.InNamespace("default")); !errors.Is(err, hark.ErrNotSynced) {
+						t.Errorf("List returned %v; want ErrNotSynced", err)
+					}
+					status := c.Status()
+					if !strings.Contains(status.Waiting, "secrets") || readyz(c) != http.StatusServiceUnavailable {
+						t.Errorf("the status says %q, and /readyz %d", status.Waiting, readyz(c))
+					}
+					mend()
+					settle(40 * time.Second) // the longest pause of a watch
+					seen.dropRepeats()
+					seen.want(t, "default/a found true")
+					if len(s.logged("ERROR")) > 0 || c.Status().Counts.Failures > 0 || readyz(c) != http.StatusOK {
+						t.Errorf("counts %+v, /readyz %d, log %q; want no failure", c.Status().Counts, readyz(c), s.logged(""))
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestStaleCache_ofOneNamespaceStopsNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		var s starts
+		var seen lines
+		o := readingSecret(&s, &seen)
+		o.Namespaces = []string{"default", "kube-system"}
+		c := hark.New(w.client, o)
+		start(t, c)
+		settle(time.Minute)
+		w.breakWatches(harktest.Fault{Resource: "secrets", Namespace: "kube-system", Code: 403})
+		settle(time.Minute)
+		createMany(t, w, "default", "m", 1)
+		createMany(t, w, "kube-system", "m", 1)
+		settle(time.Second)
+		seen.want(t, "default/m0 found false")
+		if readyz(c) != http.StatusOK || len(s.logged("cache is stale")) != 1 {
+			t.Errorf("/readyz says %d, and the log %q; want 200, and one line", readyz(c), s.logged(""))
+		}
+	})
+}
+
+func TestStaleCache_ofTheOwnKindKeepsItsKeysFromRunning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		var calls atomic.Int32
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: counting(&calls)})
+		start(t, c)
+		settle(time.Minute)
+		mend := w.breakWatches(harktest.Fault{Code: 503})
+		settle(time.Minute)
+		must(t, c.Enqueue(keyA, 0))
+		settle(time.Minute)
+		during := calls.Load()
+		mend()
+		settle(45 * time.Second)
+		if during != 1 || calls.Load() != 2 {
+			t.Errorf("%d reconciles during the failure, and %d after it; want 1 and 2", during, calls.Load())
+		}
+	})
+}
+
+func TestStaleCache_isNotOneThatFollowsByLists(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.Inject(harktest.Fault{Verb: "watch", Code: 403})
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing})
+		start(t, c)
+		for i := range 600 {
+			settle(time.Second)
+			list[corev1.ConfigMap](t, c.Cache())
+			if i > 300 {
+				must(t, w.Put(configMap("a", "n", fmt.Sprint(i))))
+			}
+		}
+	})
+}
+
+// newWorldWithoutEtcd returns a world that can list only from the server's cache, which may be old.
+func newWorldWithoutEtcd(t *testing.T) world {
+	w := newWorld(t)
+	config := w.Config()
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
+			if strings.HasSuffix(r.URL.Path, "/configmaps") && r.URL.Query().Get("resourceVersion") == "" {
+				return &http.Response{StatusCode: http.StatusGatewayTimeout, Body: http.NoBody, Request: r}, nil
+			}
+			return next.RoundTrip(r)
+		}}
+	})
+	var err error
+	w.client, err = kube.New(config, kube.Options{})
+	must(t, err)
+	t.Cleanup(w.client.CloseIdle)
+	return w
+}
+
+func TestController_neverStartsFromAListThatMayBeOld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := hark.New(newWorldWithoutEtcd(t).client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing})
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+		defer cancel()
+		if err := c.Run(ctx); err == nil || chans.IsClosed(c.Synced()) {
+			t.Errorf("Run returned %v; want that it has not started", err)
+		}
+	})
+}
+
+func TestRestore_hidesNoObjectThatTheProcessHadDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		m := configMap("a", "v", "backup")
+		must(t, w.Create(t.Context(), m))
+		var last atomic.Value
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				last.Store(describe(k, m))
+				return hark.Result{}, nil
+			}}))
+		settle(time.Minute)
+		must(t, w.clientset().CoreV1().ConfigMaps("default").Delete(t.Context(), "a", metav1.DeleteOptions{}))
+		settle(time.Minute)
+
+		mend := w.breakWatches(harktest.Fault{Code: 503})
+		settle(time.Second)
+		must(t, w.Put(m)) // with its old UID
+		must(t, w.Create(t.Context(), secret("default", "later", "")))
+		w.Compact()
+		mend()
+		settle(30 * time.Second)
+		if last.Load() != "a present backup" {
+			t.Errorf("the last reconcile got %q; want the restored object", last.Load())
+		}
+	})
+}
+
+// The watch of Secrets hangs at a version that the restored server does not have yet.
+func TestRestore_thatOneInformerFindsMakesTheOthersList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for i := range 50 {
+			must(t, w.Put(configMap("a", "n", fmt.Sprint(i))))
+		}
+		phantom := secret("default", "phantom", "")
+		must(t, w.Create(t.Context(), phantom))
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]()}})
+		start(t, c)
+		settle(time.Minute)
+		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Silent: true, Times: 1})
+		w.CloseWatches()
+		settle(time.Second)
+		must(t, w.Drop(phantom))
+		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Silent: true, Times: 1})
+		w.Inject(harktest.Fault{Verb: "watch", Resource: "configmaps", Code: 410, Times: 1})
+		w.Restart(harktest.RestartOptions{Renumber: true, StartVersion: 1})
+		settle(30 * time.Second)
+		if secrets := list[corev1.Secret](t, c.Cache()); len(secrets) > 0 {
+			t.Errorf("the cache still has %s", secrets[0].Name)
+		}
+	})
+}
+
+// The versions of the restored server pass the old ones soon after the informer has connected again.
+func TestRestore_isFoundWhenTheServerReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		for i := range 50 {
+			must(t, w.Put(configMap("phantom", "n", fmt.Sprint(i))))
+		}
+		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing})
+		start(t, c)
+		settle(time.Minute)
+		up := w.GoDown()
+		settle(5 * time.Second)
+		must(t, w.Drop(configMap("phantom")))
+		w.Restart(harktest.RestartOptions{Renumber: true, StartVersion: 1})
+		must(t, up())
+		settle(10 * time.Second)
+		for i := range 100 {
+			must(t, w.Put(secret("default", "other", fmt.Sprint(i))))
+		}
+		settle(10 * time.Minute)
+		if maps := list[corev1.ConfigMap](t, c.Cache()); len(maps) > 0 {
+			t.Errorf("the cache still has %s", maps[0].Name)
+		}
+	})
+}
+
+func TestAllowStale_goesOnWithAnOldCache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorldWithoutEtcd(t)
+		var s starts
+		var seen lines
+		o := readingSecret(&s, &seen)
+		o.AllowStale = true
+		c := hark.New(w.client, o)
+		start(t, c)
+		settle(time.Minute)
+		w.breakWatches(harktest.Fault{Resource: "secrets", Code: 403})
+		settle(time.Minute)
+		must(t, w.Create(t.Context(), configMap("a")))
+		settle(time.Second)
+		seen.want(t, "default/a found false")
+		if readyz(c) != http.StatusOK || !c.Status().Informers[1].Reflector.Stale {
+			t.Errorf("/readyz says %d, and the status %+v; want 200, and a stale cache", readyz(c), c.Status().Informers[1].Reflector)
+		}
+	})
+}

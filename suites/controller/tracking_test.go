@@ -1,0 +1,264 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/observe"
+)
+
+// reading is a controller of ConfigMaps whose reconciles call a function.
+type reading struct {
+	world
+	*hark.Controller[corev1.ConfigMap]
+	t       *testing.T
+	runs    lines // the names of the keys
+	tracker observe.ReadTracker
+	stop    func() error
+}
+
+func (r *reading) Attach(c observe.Controller) observe.Hooks {
+	r.tracker = c.(observe.ReadTracker)
+	return observe.Hooks{}
+}
+
+// startReading creates the ConfigMap "a", and waits for its reconcile. Without Watches it reads Secrets.
+func startReading(t *testing.T, w world, o hark.Options[corev1.ConfigMap], read func(*hark.Cache, *corev1.ConfigMap) error) *reading {
+	r := &reading{world: w, t: t}
+	if o.Watches == nil {
+		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
+	}
+	o.Logger = quiet
+	o.Observers = append(o.Observers, r)
+	o.Reconcile = func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+		r.runs.add(k.Name)
+		return hark.Result{}, read(c, m)
+	}
+	must(t, w.Create(t.Context(), configMap("a")))
+	r.Controller = hark.New(w.client, o)
+	r.stop = start(t, r.Controller)
+	r.after(nil, "a")
+	return r
+}
+
+// after checks the error of a write, and the reconciles that follow it.
+func (r *reading) after(err error, runs ...string) {
+	r.t.Helper()
+	must(r.t, err)
+	settle(2 * time.Second)
+	r.runs.want(r.t, strings.Join(runs, ", "))
+}
+
+func (r *reading) wantReads(want string) {
+	r.t.Helper()
+	var got []string
+	for _, read := range r.tracker.Reads(keyA) {
+		got = append(got, strings.TrimSpace(fmt.Sprint(read.Kind.GVK.Kind, " ", read.Key, " ", read.Selector)))
+	}
+	if text := strings.Join(got, "; "); text != want {
+		r.t.Errorf("the key reads %q, want %q", text, want)
+	}
+}
+
+func getSecret(c *hark.Cache, name string) (*corev1.Secret, error) {
+	return hark.Get[corev1.Secret](c, hark.Key{Namespace: "default", Name: name})
+}
+
+func TestReads_followsAnObjectFromBeforeItsCreation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var causes lines
+		started := hooks{Started: func(ctx context.Context, r *observe.Reconcile) context.Context {
+			causes.add(fmt.Sprint(r.Causes[0].Key.Name, " ", r.Causes[0].Read))
+			return ctx
+		}}
+		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{Observers: []observe.Observer{started}}, func(c *hark.Cache, _ *corev1.ConfigMap) error {
+			_, _ = getSecret(c, "x")
+			return nil
+		})
+		r.wantReads("Secret default/x")
+		r.after(r.Create(t.Context(), secret("default", "other", "red")))
+		r.after(r.Create(t.Context(), secret("default", "x", "red")), "a")
+		r.after(r.Update(t.Context(), secret("default", "x", "blue")), "a")
+		r.after(r.Delete(t.Context(), secret("default", "x", "")), "a")
+		causes.want(t, "a false, x true, x true, x true")
+		r.after(r.Delete(t.Context(), configMap("a")), "a")
+		r.wantReads("")
+		r.after(r.Create(t.Context(), secret("default", "x", "red")))
+	})
+}
+
+func TestReads_followsObjectsThatEnterAndLeaveAList(t *testing.T) {
+	parse := func(text string) hark.ListOption {
+		selector, err := labels.Parse(text)
+		must(t, err)
+		return hark.MatchingLabelsSelector(selector)
+	}
+	owner := configMap("owner")
+	owner.UID = "red"
+	for name, options := range map[string][]hark.ListOption{
+		"label":          {parse("team=red")},
+		"two labels":     {parse("all=yes,team=red"), hark.InNamespace("default")},
+		"in":             {parse("team in (green, red)")},
+		"no equality":    {parse("team notin (blue)")},
+		"owner":          {hark.ControlledBy(owner)},
+		"field":          {hark.MatchingField("team", "red")},
+		"field and more": {hark.MatchingField("team", "red"), parse("all=yes"), hark.InNamespace("default")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				index := hark.IndexField("team", func(s *corev1.Secret) []string { return []string{string(s.Data["for"])} })
+				r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}, func(c *hark.Cache, _ *corev1.ConfigMap) error {
+					_, err := hark.List[corev1.Secret](c, options...)
+					return err
+				})
+				of := func(team string) *corev1.Secret {
+					s := secret("default", "x", team)
+					s.Labels["all"] = "yes"
+					if team == "red" {
+						s.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("Node"))}
+					}
+					return s
+				}
+				r.after(r.Create(t.Context(), of("blue")))
+				r.after(r.Update(t.Context(), of("red")), "a")
+				r.after(r.Update(t.Context(), of("blue")), "a")
+				r.after(r.Delete(t.Context(), of("blue")))
+				r.after(r.Create(t.Context(), of("red")), "a")
+				r.after(r.Delete(t.Context(), of("red")), "a")
+			})
+		})
+	}
+}
+
+func TestReads_losesNoChangeDuringTheReconcile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		r := startReading(t, w, hark.Options[corev1.ConfigMap]{}, func(c *hark.Cache, m *corev1.ConfigMap) (err error) {
+			if m.Data["read"] == "" {
+				return nil
+			}
+			if _, missing := getSecret(c, "x"); missing != nil {
+				err = w.Create(t.Context(), secret("default", "x", "red"))
+				time.Sleep(time.Second) // the handler gets the event before the reconcile ends
+			}
+			return err
+		})
+		r.after(r.Update(t.Context(), configMap("a", "read", "x")), "a", "a")
+	})
+}
+
+func TestReads_areReplacedByASuccessAndKeptByAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		caches := make(chan *hark.Cache, 10)
+		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{MaxTries: 1}, func(c *hark.Cache, m *corev1.ConfigMap) error {
+			caches <- c
+			if m == nil {
+				_, err := getSecret(c, "gone")
+				return err
+			}
+			for name := range strings.FieldsSeq(m.Data["read"]) {
+				_, _ = getSecret(c, name)
+			}
+			if m.Data["fail"] != "" {
+				return errors.New("it fails")
+			}
+			return nil
+		})
+		r.after(r.Update(t.Context(), configMap("a", "read", "x y x")), "a")
+		r.wantReads("Secret default/x; Secret default/y")
+		r.after(r.Update(t.Context(), configMap("a", "read", "y z", "fail", "yes")), "a")
+		r.wantReads("Secret default/x; Secret default/y; Secret default/z")
+		r.after(r.Create(t.Context(), secret("default", "x", "red")), "a") // it wakes the parked key
+		r.after(r.Update(t.Context(), configMap("a", "read", "z")), "a")
+		r.after(r.Delete(t.Context(), secret("default", "x", "red")))
+		for len(caches) > 0 {
+			_, _ = getSecret(<-caches, "late")
+		}
+		_, _ = getSecret(r.Cache(), "outside")
+		r.wantReads("Secret default/z")
+		r.after(r.Delete(t.Context(), configMap("a")), "a") // and is parked without an object
+		r.wantReads("")
+	})
+}
+
+func TestReads_wakeAParkedCleanupAndGoWithTheObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := hark.Options[corev1.ConfigMap]{Finalizer: "example.com/test", MaxTries: 1}
+		o.Cleanup = func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			_, err := getSecret(c, "x")
+			return hark.Result{}, err
+		}
+		r := startReading(t, newWorld(t), o, func(*hark.Cache, *corev1.ConfigMap) error { return nil })
+		r.after(r.Delete(t.Context(), configMap("a")))
+		r.wantReads("Secret default/x")
+		r.after(r.Create(t.Context(), secret("default", "x", "red")))
+		r.wantReads("")
+		if left := list[corev1.ConfigMap](t, r.Cache(), hark.InNamespace("default")); len(left) > 0 {
+			t.Errorf("%s is still there", left[0].Name)
+		}
+	})
+}
+
+func TestReads_ofTheOwnKindWithAFilter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var changes lines
+		watch := hark.Reads(func(old, new *corev1.ConfigMap) bool { return old.Data["x"] != new.Data["x"] })
+		o := hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Watches: []hark.Watch{watch},
+			Observers: []observe.Observer{hooks{Changed: func(c observe.Cause) { changes.add(c.Key.Name) }}},
+			Filter:    func(_, _ *corev1.ConfigMap) bool { return false }}
+		r := startReading(t, newWorld(t), o, func(c *hark.Cache, m *corev1.ConfigMap) error {
+			if m.Name == "a" {
+				_, _ = hark.Get[corev1.ConfigMap](c, hark.Key{Namespace: "default", Name: "b"})
+			}
+			return nil
+		})
+		must(t, r.Create(t.Context(), configMap("b")))
+		settle(time.Second)
+		r.runs.want(t, "a, b")
+		r.after(r.Update(t.Context(), configMap("b", "y", "1")))
+		r.after(r.Update(t.Context(), configMap("b", "x", "1")), "a")
+		changes.want(t, "b, b, b")
+	})
+}
+
+func TestReads_hideTheValuesInAnIndexOfSecrets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		index := hark.IndexField("token", func(s *corev1.Secret) []string { return []string{string(s.Data["for"])} })
+		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}, func(c *hark.Cache, _ *corev1.ConfigMap) error {
+			_, err := hark.List[corev1.Secret](c, hark.InNamespace("default"), hark.MatchingLabels(map[string]string{"a": "b"}), hark.MatchingField("token", "swordfish"))
+			return err
+		})
+		r.wantReads("Secret default/ a=b, token=REDACTED")
+	})
+}
+
+func TestReads_goWithTheTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{}, func(c *hark.Cache, _ *corev1.ConfigMap) error {
+			_, _ = getSecret(c, "x")
+			return nil
+		})
+		r.wantReads("Secret default/x")
+		must(t, r.stop())
+		r.wantReads("")
+	})
+}
+
+func TestWatches_namesReadsIfTheMappingIsNil(t *testing.T) {
+	defer func() {
+		if text := fmt.Sprint(recover()); !strings.Contains(text, "hark.Reads[v1.Secret]()") {
+			t.Errorf("got %s", text)
+		}
+	}()
+	hark.Watches[corev1.Secret](nil)
+}

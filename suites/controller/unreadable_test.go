@@ -1,0 +1,92 @@
+package controller_test
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
+)
+
+// nameEraser removes the name of the ConfigMap "nameless" from responses in JSON.
+type nameEraser struct{ next http.RoundTripper }
+
+func (e nameEraser) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := e.next.RoundTrip(request)
+	if err == nil && strings.HasSuffix(request.URL.Path, "/configmaps") {
+		response.Body = &namelessBody{Closer: response.Body, lines: bufio.NewReader(response.Body)}
+	}
+	return response, err
+}
+
+// WrappedRoundTripper lets CloseIdle find the connections.
+func (e nameEraser) WrappedRoundTripper() http.RoundTripper { return e.next }
+
+type namelessBody struct {
+	io.Closer
+	lines  *bufio.Reader
+	unread bytes.Buffer
+}
+
+func (b *namelessBody) Read(p []byte) (int, error) {
+	if b.unread.Len() == 0 {
+		line, err := b.lines.ReadString('\n')
+		if line == "" {
+			return 0, err
+		}
+		b.unread.WriteString(strings.ReplaceAll(line, `"name":"nameless"`, `"none":"nameless"`))
+	}
+	return b.unread.Read(p)
+}
+
+func TestTerm_beginsDespiteAnUnreadableObject(t *testing.T) {
+	for name, elected := range map[string]bool{"alone": false, "with replicas": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				must(t, w.Create(t.Context(), configMap("a")))
+				must(t, w.Create(t.Context(), configMap("nameless")))
+				config := w.Config()
+				config.WrapTransport = func(next http.RoundTripper) http.RoundTripper { return nameEraser{next} }
+				client, err := kube.New(config, kube.Options{})
+				must(t, err)
+				t.Cleanup(client.CloseIdle)
+
+				var reconciles atomic.Int32
+				options := hark.Options[unstructured.Unstructured]{
+					GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"), Namespaces: []string{"default"}, Logger: quiet,
+					Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *unstructured.Unstructured) (hark.Result, error) {
+						switch k.Name {
+						case "a":
+							reconciles.Add(1)
+						case "nameless":
+							t.Error("the object without a name was read")
+						}
+						return hark.Result{}, nil
+					},
+				}
+				if elected {
+					options.Replicas, err = replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: quiet})
+					must(t, err)
+				}
+				start(t, hark.New(client, options))
+				settle(2 * time.Second)
+				if reconciles.Load() == 0 {
+					t.Error("the readable object was not reconciled")
+				}
+			})
+		})
+	}
+}

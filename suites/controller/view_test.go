@@ -1,0 +1,455 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"runtime/debug"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/json"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/kube"
+)
+
+// placed is a view of pods, with K as their type.
+type placed[K any] struct {
+	kube.View[K]
+	Metadata struct {
+		Name string `json:"name"`
+	} `json:"metadata"`
+	Status struct {
+		PodIP string `json:"podIP"`
+	} `json:"status"`
+}
+
+type address = placed[corev1.Pod]
+
+var podGVK = corev1.SchemeGroupVersion.WithKind("Pod")
+
+func podNamed(name string) *corev1.Pod {
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: strings.Repeat("large", 1000)}}},
+	}
+}
+
+// changePod changes a pod, with its status, and waits for the reconciles.
+func (w world) changePod(t *testing.T, name string, change func(*corev1.Pod)) {
+	t.Helper()
+	pod := podNamed(name)
+	must(t, w.Change(t.Context(), pod, func() { change(pod) }))
+	must(t, w.ChangeStatus(t.Context(), pod, func() { change(pod) }))
+	settle(time.Second)
+}
+
+func setIP(ip string) func(*corev1.Pod) { return func(p *corev1.Pod) { p.Status.PodIP = ip } }
+
+func setApp(app string) func(*corev1.Pod) {
+	return func(p *corev1.Pod) { p.Labels = map[string]string{"app": app} }
+}
+
+func TestView_wakesAKeyOnlyIfItChanges(t *testing.T) {
+	t.Run("protobuf", checkPrimaryView[corev1.Pod])
+	t.Run("JSON", checkPrimaryView[unstructured.Unstructured])
+}
+
+func checkPrimaryView[K any](t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), podNamed("a")))
+		var seen lines
+		c := hark.New(w.client, hark.Options[placed[K]]{GVK: podGVK, Logger: quiet,
+			Indexes: []hark.Index{hark.IndexField("ip", func(p *placed[K]) []string { return []string{p.Status.PodIP} })},
+			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, p *placed[K]) (hark.Result, error) {
+				if p == nil {
+					seen.add("gone")
+					return hark.Result{}, nil
+				}
+				seen.add(p.Metadata.Name + p.Status.PodIP)
+				if found := list[placed[K]](t, c, hark.MatchingField("ip", p.Status.PodIP)); len(found) != 1 || found[0] != p {
+					t.Errorf("the index finds %v; want the shared value", found)
+				}
+				return hark.Result{}, nil
+			}})
+		start(t, c)
+		settle(time.Second)
+		seen.want(t, "a")
+		w.changePod(t, "a", setApp("web"))
+		seen.want(t, "")
+		if found := list[placed[K]](t, c.Cache(), hark.MatchingLabels(map[string]string{"app": "web"})); len(found) != 1 {
+			t.Errorf("the label finds %d pods; want one", len(found))
+		}
+		w.changePod(t, "a", setIP("10.0.0.1"))
+		seen.want(t, "a10.0.0.1")
+		if status := c.Status().Informers[0]; status.Bytes > 500 || !strings.Contains(status.Name, "view") {
+			t.Errorf("%s keeps %d bytes; want only the view", status.Name, status.Bytes)
+		}
+		must(t, w.Drop(podNamed("a")))
+		settle(time.Second)
+		seen.want(t, "gone")
+	})
+}
+
+func TestView_wakesTheReadersOfAListThatAnObjectEntersOrLeaves(t *testing.T) {
+	for name, watch := range map[string]hark.Watch{"kept": hark.Reads[address](), "on demand": hark.Reads[address]().OnDemand()} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				must(t, errors.Join(w.Create(t.Context(), podNamed("p")), w.Create(t.Context(), configMap("web"))))
+				var seen lines
+				start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{watch},
+					Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+						line := k.Name
+						for _, p := range list[address](t, c, hark.MatchingLabels(map[string]string{"app": k.Name})) {
+							line += "+" + p.Metadata.Name + p.Status.PodIP
+						}
+						seen.add(line)
+						return hark.Result{}, nil
+					}}))
+				settle(time.Second)
+				seen.want(t, "web")
+				w.changePod(t, "p", setApp("web"))
+				seen.want(t, "web+p")
+				if name == "kept" { // on demand, the watch cannot compare views
+					w.changePod(t, "p", func(p *corev1.Pod) { p.Labels["other"] = "x" })
+					seen.want(t, "")
+				}
+				w.changePod(t, "p", setIP("10.0.0.1"))
+				seen.want(t, "web+p10.0.0.1")
+				w.changePod(t, "p", setApp("db"))
+				seen.want(t, "web")
+			})
+		})
+	}
+}
+
+func TestView_wakesBothOwnersOfAnObjectThatIsAdopted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		a, b := configMap("a"), configMap("b")
+		must(t, errors.Join(w.Create(t.Context(), a), w.Create(t.Context(), b), w.Create(t.Context(), podNamed("p"))))
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Workers: 1, Watches: []hark.Watch{hark.Owns[address]()},
+			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(fmt.Sprint(k.Name, len(list[address](t, c, hark.ControlledBy(m)))))
+				return hark.Result{}, nil
+			}}))
+		settle(time.Second)
+		seen = lines{}
+		giveTo := func(owner *corev1.ConfigMap) func(*corev1.Pod) {
+			return func(p *corev1.Pod) {
+				p.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, configMapGVK)}
+			}
+		}
+		w.changePod(t, "p", giveTo(a))
+		seen.want(t, "a1")
+		w.changePod(t, "p", setApp("web"))
+		seen.want(t, "")
+		w.changePod(t, "p", giveTo(b))
+		seen.want(t, "a0, b1")
+	})
+}
+
+func TestView_showsOwnWritesAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		f := informer.NewFactory(w.client, informer.Options{Logger: quiet})
+		pods, err := informer.For[address](t.Context(), f)
+		must(t, err)
+		var seen lines
+		_, err = pods.AddHandler(informer.Handler[address]{OnUpdate: func(old, new *address) { seen.add(old.Status.PodIP + ">" + new.Status.PodIP) }})
+		must(t, err)
+		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+		startFunc(t, f.Run)
+		must(t, f.WaitSync(t.Context()))
+
+		api := w.clientset().CoreV1().Pods("default")
+		_, err = api.Create(t.Context(), podNamed("a"), metav1.CreateOptions{})
+		must(t, err)
+		for _, patch := range []string{`{"status":{"podIP":"10.0.0.1"}}`, `{"status":{"message":"unseen"}}`} {
+			_, err = api.Patch(t.Context(), "a", types.MergePatchType, []byte(patch), metav1.PatchOptions{}, "status")
+			must(t, err)
+		}
+		first, err := pods.Get(defaultA)
+		must(t, err)
+		if second, _ := pods.Get(defaultA); first.Status.PodIP != "10.0.0.1" || first != second {
+			t.Errorf("Get returns %+v, and then %+v; want the written address, shared", first, second)
+		}
+		settle(5 * time.Minute)
+		seen.want(t, ">10.0.0.1")
+	})
+}
+
+func TestView_getsItsFinalizerAndItsCleanUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		var seen lines
+		note := func(what string) hark.Reconcile[address] {
+			return func(_ context.Context, _ *hark.Cache, _ hark.Key, p *address) (hark.Result, error) {
+				seen.add(what + ":" + p.Metadata.Name)
+				return hark.Result{}, nil
+			}
+		}
+		start(t, hark.New(w.client, hark.Options[address]{
+			Logger: quiet, LabelSelector: "app=web", Finalizer: "example.com/dns", Reconcile: note("reconcile"), Cleanup: note("cleanup"),
+		}))
+		for _, name := range []string{"stays", "leaves"} {
+			must(t, w.Create(t.Context(), podNamed(name)))
+			w.changePod(t, name, setApp("web"))
+			seen.dropRepeats()
+			seen.want(t, "reconcile:"+name)
+		}
+		w.changePod(t, "leaves", setApp("db"))
+		for _, name := range []string{"stays", "leaves"} {
+			must(t, w.Delete(t.Context(), podNamed(name)))
+			settle(time.Second)
+			seen.want(t, "cleanup:"+name)
+		}
+	})
+}
+
+func TestView_withAWrongFieldFailsAtTheStart(t *testing.T) {
+	t.Run("by the Go type", checkWrongView[corev1.Pod])
+	t.Run("by the schema", checkWrongView[unstructured.Unstructured])
+}
+
+type misspelled[K any] struct {
+	kube.View[K]
+	Status struct {
+		PodIP string `json:"podIp"`
+	} `json:"status"`
+}
+
+func checkWrongView[K any](t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		watch := hark.Reads[misspelled[K]]()
+		watch.GVK = podGVK
+		controllerErr := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing, Watches: []hark.Watch{watch}}).Run(t.Context())
+		_, informerErr := informer.Select[misspelled[K]](t.Context(), informer.NewFactory(w.client, informer.Options{}), podGVK, kube.SourceOptions{})
+		for _, err := range []error{controllerErr, informerErr} {
+			if err == nil || !strings.Contains(err.Error(), `there is no field status.podIp: give it the tag `+"`json:\"podIP\"`") {
+				t.Errorf("got %v; want the name of the field", err)
+			}
+		}
+	})
+}
+
+func TestView_failsAtTheStartIfItsInformerCannotFillIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := informer.NewFactory(newWorld(t).client, informer.Options{})
+		_, otherKind := informer.Select[address](t.Context(), f, configMapGVK, kube.SourceOptions{})
+		_, metadata := informer.Select[address](t.Context(), f, podGVK, kube.SourceOptions{MetadataOnly: true})
+		_, identity := informer.Select[address](t.Context(), f, podGVK, kube.SourceOptions{IdentityOnly: true})
+		for want, err := range map[string]error{"Kind=ConfigMap": otherKind, "MetadataOnly": metadata, "IdentityOnly": identity} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("Select: %v; want an error about %s", err, want)
+			}
+		}
+	})
+}
+
+// The first change may be the work of a reconcile, which must then be repeated.
+func TestView_wakesAKeyIfAListMayHideAChangeAndItsUndoing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, errors.Join(w.Create(t.Context(), podNamed("changed")), w.Create(t.Context(), podNamed("untouched"))))
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[address]{Logger: quiet,
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *address) (hark.Result, error) {
+				seen.add(k.Name)
+				return hark.Result{}, nil
+			}}))
+		settle(time.Minute)
+		seen.want(t, "changed, untouched")
+		lift := w.Inject(harktest.Fault{Resource: "pods", Refuse: true})
+		w.CloseWatches()
+		w.changePod(t, "changed", setIP("10.0.0.1"))
+		w.changePod(t, "changed", setIP(""))
+		w.Compact()
+		lift()
+		settle(time.Minute)
+		seen.want(t, "changed")
+	})
+}
+
+// ofItself names itself as its kind.
+type ofItself struct{ kube.View[ofItself] }
+
+func TestView_failsAtTheStartUnlessItEmbedsOneViewOfAKind(t *testing.T) {
+	type named struct{ View kube.View[corev1.Pod] }
+	type bare struct{ kube.View[corev1.Pod] }
+	type twice struct {
+		address
+		bare
+	}
+	t.Run("a named field", failsAtTheStart[named]("embed kube.View"))
+	t.Run("two views", failsAtTheStart[twice]("embed kube.View"))
+	t.Run("a view of itself", failsAtTheStart[ofItself]("is a view itself"))
+}
+
+func failsAtTheStart[T any](want string) func(*testing.T) {
+	return func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			f := informer.NewFactory(newWorld(t).client, informer.Options{})
+			if _, err := informer.Select[T](t.Context(), f, podGVK, kube.SourceOptions{}); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("Select: %v; want %q", err, want)
+			}
+		})
+	}
+}
+
+func TestView_doesNotCutTheObjectsOfAnotherTypeWithItsOptions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), podNamed("a")))
+		f := informer.NewFactory(w.client, informer.Options{Logger: quiet})
+		pods, err := informer.Select[corev1.Pod](t.Context(), f, podGVK, kube.SourceOptions{}.For(reflect.TypeFor[address]()))
+		must(t, err)
+		startFunc(t, f.Run)
+		must(t, f.WaitSync(t.Context()))
+		pod, err := pods.Get(defaultA)
+		must(t, err)
+		if len(pod.Spec.Containers) != 1 {
+			t.Errorf("the pod has %d containers; want one", len(pod.Spec.Containers))
+		}
+	})
+}
+
+func TestGenerationChanged_readsTheGenerationOfAView(t *testing.T) {
+	type progress struct {
+		kube.View[appsv1.Deployment]
+		Meta struct {
+			Number int64 `json:"generation"`
+		} `json:"metadata"`
+	}
+	at := func(generation int64) *progress {
+		p := new(progress)
+		p.Meta.Number = generation
+		return p
+	}
+	if hark.GenerationChanged(at(1), at(1)) || !hark.GenerationChanged(at(1), at(2)) || !hark.GenerationChanged(at(0), at(0)) {
+		t.Error("the filter does not follow the generation")
+	}
+	defer func() {
+		if reason := fmt.Sprint(recover()); !strings.Contains(reason, "metadata.generation") {
+			t.Errorf("for a view without a generation the panic is %q; want the name of the field", reason)
+		}
+	}()
+	hark.GenerationChanged(new(address), new(address))
+}
+
+// scheduled is a view of pods with the field of a selector.
+type scheduled[K any] struct {
+	kube.View[K]
+	Spec struct {
+		NodeName string `json:"nodeName"`
+	} `json:"spec"`
+	Status struct {
+		PodIP string `json:"podIP"`
+	} `json:"status"`
+}
+
+func TestView_wakesNoOwnerOfAnObjectOutsideOfTheFieldSelector(t *testing.T) {
+	t.Run("protobuf", checkOwnsBesideReads[corev1.Pod])
+	t.Run("JSON", checkOwnsBesideReads[unstructured.Unstructured])
+}
+
+func checkOwnsBesideReads[K any](t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		owner := configMap("a")
+		must(t, w.Create(t.Context(), owner))
+		for _, node := range []string{"here", "there"} {
+			pod := podNamed(node)
+			pod.Spec.NodeName = node
+			pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, configMapGVK)}
+			must(t, w.Create(t.Context(), pod))
+		}
+		owns, reads := hark.Owns[scheduled[K]](), hark.Reads[scheduled[K]]()
+		owns.GVK, reads.GVK = podGVK, podGVK
+		owns.FieldSelector = "spec.nodeName=here"
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{owns, reads},
+			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(k.Name)
+				return hark.Result{}, nil
+			}}))
+		settle(time.Second)
+		seen.dropRepeats()
+		seen.want(t, "a")
+		w.changePod(t, "there", setIP("10.0.0.1"))
+		seen.want(t, "")
+		w.changePod(t, "here", setIP("10.0.0.2"))
+		seen.dropRepeats()
+		seen.want(t, "a")
+	})
+}
+
+// counted is a custom resource that counts how often each of its versions is decoded.
+type counted struct {
+	metav1.ObjectMeta `json:"metadata"`
+	Size              int `json:"size"`
+}
+
+var decodesBySize [3]atomic.Int32
+
+func (c *counted) UnmarshalJSON(raw []byte) error {
+	type plain counted
+	err := json.Unmarshal(raw, (*plain)(c))
+	decodesBySize[c.Size].Add(1)
+	return err
+}
+
+func TestReconcile_getsTheObjectThatIndexFilterAndMappingHaveDecoded(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection may free a result that nobody holds
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		gvk := schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Counted"}
+		must(t, w.Register(harktest.Kind{GroupVersionKind: gvk}))
+		put := func(size int) {
+			object := &unstructured.Unstructured{Object: map[string]any{"size": int64(size)}}
+			object.SetGroupVersionKind(gvk)
+			object.SetNamespace("default")
+			object.SetName("a")
+			object.SetUID("a")
+			decodesBySize[size].Store(0)
+			must(t, w.Put(object))
+			settle(time.Minute)
+		}
+		others := watches(func(*hark.Cache, *counted) []hark.Key { return nil })
+		others.GVK = gvk
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[counted]{GVK: gvk, Logger: quiet, Debounce: time.Second,
+			Watches: []hark.Watch{others},
+			Indexes: []hark.Index{hark.IndexField("size", func(c *counted) []string { return []string{fmt.Sprint(c.Size)} })},
+			Filter: func(old, new *counted) bool {
+				seen.add(fmt.Sprint(old.Size, ">", new.Size))
+				return true
+			},
+			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, object *counted) (hark.Result, error) {
+				seen.add(fmt.Sprint("decodes:", decodesBySize[object.Size].Load()))
+				object.Size = -1 // no other reader may see this
+				return hark.Result{}, nil
+			}}))
+		put(1)
+		seen.want(t, "decodes:1")
+		put(2)
+		seen.want(t, "1>2, decodes:1")
+	})
+}

@@ -1,0 +1,266 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/writetest"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/workqueue"
+)
+
+func TestOwnWrites_areReadAtOnce(t *testing.T) {
+	for name, contentType := range map[string]string{"json": runtime.ContentTypeJSON, "protobuf": runtime.ContentTypeProtobuf} {
+		t.Run(name, func(t *testing.T) {
+			server := harktest.StartWith(t, harktest.Options{TrackManagedFields: true})
+			writetest.Run(t, server.Config(), writetest.Options{ContentType: contentType, Namespace: name, Eviction: true})
+		})
+	}
+}
+
+// newSlowWorld returns a world whose events, or else whose responses to writes, are a second late.
+func newSlowWorld(t *testing.T, lateEvents bool) world {
+	w := newWorld(t)
+	config := w.Config()
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
+			response, err := next.RoundTrip(r)
+			switch {
+			case err != nil:
+			case lateEvents && r.URL.Query().Has("watch"):
+				response.Body = lateBody{response.Body}
+			case !lateEvents && r.Method != http.MethodGet:
+				time.Sleep(time.Second)
+			}
+			return response, err
+		}}
+	})
+	var err error
+	w.client, err = kube.New(config, kube.Options{})
+	must(t, err)
+	t.Cleanup(w.client.CloseIdle)
+	return w
+}
+
+type wrappedTransport struct {
+	next http.RoundTripper
+	roundTripFunc
+}
+
+func (t wrappedTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
+type lateBody struct{ io.ReadCloser }
+
+func (b lateBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err == nil {
+		time.Sleep(time.Second)
+	}
+	return n, err
+}
+
+// ownWrite is a write of a reconcile. n is new for each reconcile.
+type ownWrite func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap, n string) error
+
+func childOf(m *corev1.ConfigMap, name string) *corev1.Secret {
+	owner := metav1.NewControllerRef(m, schema.GroupVersionKind{Version: "v1", Kind: "ConfigMap"})
+	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: name, OwnerReferences: []metav1.OwnerReference{*owner}}}
+}
+
+func patchA(patchType types.PatchType, format string) ownWrite {
+	return func(ctx context.Context, api corev1client.CoreV1Interface, _ *corev1.ConfigMap, n string) error {
+		return errorOf(api.ConfigMaps("default").Patch(ctx, "a", patchType, fmt.Appendf(nil, format, n), metav1.PatchOptions{}))
+	}
+}
+
+func applyA(ctx context.Context, api corev1client.CoreV1Interface, _ *corev1.ConfigMap, n string) error {
+	applied := applycorev1.ConfigMap("a", "default").WithData(map[string]string{"n": n})
+	return errorOf(api.ConfigMaps("default").Apply(ctx, applied, metav1.ApplyOptions{FieldManager: "test", Force: true}))
+}
+
+var patches = map[string]ownWrite{
+	"merge patch": patchA(types.MergePatchType, `{"data":{"n":%q}}`),
+	"JSON patch":  patchA(types.JSONPatchType, `[{"op":"add","path":"/data/n","value":%q}]`),
+	"apply":       applyA,
+}
+
+// These writes are certain to have made their changes.
+func TestOwnChanges_endNoBackoffAndWakeNoParkedKey(t *testing.T) {
+	writes := map[string]ownWrite{
+		"update": func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap, n string) error {
+			m.Data["n"] = n
+			return errorOf(api.ConfigMaps("default").Update(ctx, m, metav1.UpdateOptions{}))
+		},
+		"create a child": func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap, _ string) error {
+			child := childOf(m, "")
+			child.GenerateName = "child-"
+			return errorOf(api.Secrets("default").Create(ctx, child, metav1.CreateOptions{}))
+		},
+		"create and delete a child": func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap, _ string) error {
+			secrets, child := api.Secrets("default"), childOf(m, fmt.Sprint("child-", rand.Int()))
+			return errors.Join(errorOf(secrets.Create(ctx, child, metav1.CreateOptions{})), secrets.Delete(ctx, child.Name, metav1.DeleteOptions{}))
+		},
+	}
+	for name, write := range writes {
+		for _, lateEvents := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s, late events %t", name, lateEvents), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { testOwnChanges(t, newSlowWorld(t, lateEvents), write) })
+			})
+		}
+	}
+}
+
+func testOwnChanges(t *testing.T, w world, write ownWrite) {
+	must(t, w.Create(t.Context(), configMap("a", "n", "0")))
+	api := w.clientset().CoreV1()
+	var s starts
+	c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
+		Logger: quiet, MaxTries: 2, Backoff: workqueue.Backoff{Base: time.Minute}, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			s.add(k)
+			if err := write(ctx, api, m, time.Now().String()); err != nil {
+				t.Error(err)
+			}
+			return hark.Result{}, errors.New("no")
+		}})
+	start(t, c)
+	settle(time.Hour)
+	if _, times := s.take(); len(times) != 2 || times[1].Sub(times[0]) < time.Minute || len(c.Parked()) != 1 {
+		t.Fatalf("reconciles at %v; want two, a minute apart, and then a parked key", times)
+	}
+
+	must(t, write(t.Context(), api, list[corev1.ConfigMap](t, c.Cache())[0], "outside of a reconcile"))
+	settle(10 * time.Second)
+	if names, _ := s.take(); len(names) == 0 {
+		t.Error("the same write of the same client has not woken the key")
+	}
+}
+
+// A patch that changes nothing is answered with the version of the other writer.
+func TestOwnChanges_hideNoChangeOfAnotherWriter(t *testing.T) {
+	for name, write := range patches {
+		for _, lateEvents := range []bool{true, false} {
+			synctest.Test(t, func(t *testing.T) {
+				w := newSlowWorld(t, lateEvents)
+				api := w.clientset().CoreV1()
+				m := configMap("a", "n", "0")
+				must(t, w.Create(t.Context(), m))
+				must(t, write(t.Context(), api, m, "constant"))
+				var seen lines
+				start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+					Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, got *corev1.ConfigMap) (hark.Result, error) {
+						seen.add("v=" + got.Data["v"])
+						if got.Data["v"] == "" {
+							must(t, w.Change(ctx, m, func() { m.Data["v"] = "repaired" }))
+						}
+						must(t, write(ctx, api, got, "constant"))
+						return hark.Result{}, hark.Permanent(errors.New("no"))
+					}}))
+				settle(time.Minute)
+				seen.want(t, "v=, v=repaired")
+				if t.Failed() {
+					t.Fatalf("%s, late events %t", name, lateEvents)
+				}
+			})
+		}
+	}
+}
+
+// The event of another writer comes while the reconcile waits for a response about the same object.
+func TestOwnChanges_hideNoChangeThatOvertakesAResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newSlowWorld(t, false)
+		m := configMap("a", "n", "0")
+		must(t, w.Create(t.Context(), m))
+		api := w.clientset().CoreV1()
+		var seen lines
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, got *corev1.ConfigMap) (hark.Result, error) {
+				seen.add("v=" + got.Data["v"])
+				must(t, patches["merge patch"](ctx, api, got, "constant"))
+				return hark.Result{}, hark.Permanent(errors.New("no"))
+			}}))
+		settle(500 * time.Millisecond)
+		must(t, w.Change(t.Context(), m, func() { m.Data["v"] = "repaired" }))
+		settle(time.Minute)
+		seen.want(t, "v=, v=repaired")
+	})
+}
+
+func TestOwnChanges_areThoseOfOneControllerAndKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a", "n", "0")))
+		api := w.clientset().CoreV1()
+		var seen lines
+		waiting := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "waiting", Logger: quiet,
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(m.Data["n"])
+				return hark.Result{}, hark.Permanent(errors.New("not approved"))
+			}})
+		approving := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "approving", Logger: quiet,
+			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				time.Sleep(time.Second)
+				return hark.Result{}, hark.Permanent(errors.Join(errors.New("done"), applyA(ctx, api, m, "approved")))
+			}})
+		startFunc(t, func(ctx context.Context) error { return hark.Run(ctx, waiting, approving) })
+		settle(time.Minute)
+		seen.want(t, "0, approved")
+	})
+}
+
+func TestOwnChanges_doNotKeepACleanupWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		must(t, w.Create(t.Context(), configMap("a")))
+		api := w.clientset().CoreV1()
+		var s starts
+		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Finalizer: "example.com/x", Cleanup: s.taking(0, nil),
+			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				must(t, api.ConfigMaps(k.Namespace).Delete(ctx, k.Name, metav1.DeleteOptions{}))
+				return hark.Result{}, hark.Permanent(errors.New("invalid, and so deleted"))
+			}}))
+		settle(time.Minute)
+		if names, _ := s.take(); len(names) != 1 {
+			t.Errorf("%d clean-ups; want 1", len(names))
+		}
+	})
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+// The server selects by source.component.
+func TestOwnWrites_areReadUnderASelectorThatNamesAnObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
+		c := hark.New(w.client, hark.Options[corev1.Event]{Logger: quiet, FieldSelector: "source=kubelet",
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Event) (hark.Result, error) {
+				return hark.Result{}, nil
+			}})
+		start(t, c)
+		settle(time.Minute)
+		event := &corev1.Event{
+			ObjectMeta: metav1.ObjectMeta{Name: "a"}, InvolvedObject: corev1.ObjectReference{Namespace: "default"}, Source: corev1.EventSource{Component: "kubelet"},
+		}
+		must(t, errorOf(w.clientset().CoreV1().Events("default").Create(t.Context(), event, metav1.CreateOptions{})))
+		must(t, errorOf(hark.Get[corev1.Event](c.Cache(), keyA)))
+	})
+}
