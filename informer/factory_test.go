@@ -222,9 +222,9 @@ func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
 		gizmos := must(informer.Select[unstructured.Unstructured](t.Context(), f, gvk, kube.SourceOptions{Optional: true}))
 		var added, overflows atomic.Int32
 		must(gizmos.AddHandler(informer.Handler[unstructured.Unstructured]{
-			OnAdd:      func(*unstructured.Unstructured) { added.Add(1) },
-			OnDelete:   func(*unstructured.Unstructured) { t.Error("a kind that goes has caused a deletion") },
-			OnOverflow: func() { overflows.Add(1) },
+			OnAdd:           func(*unstructured.Unstructured) { added.Add(1) },
+			OnDelete:        func(*unstructured.Unstructured) { t.Error("a kind that goes has caused a deletion") },
+			OnMissedChanges: func() { overflows.Add(1) },
 		}))
 		start(t, f.Run)
 		must(0, f.WaitSync(t.Context()))

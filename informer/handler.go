@@ -36,10 +36,10 @@ type Handler[T any] struct {
 	// event. At a bound, a change is merged into the last waiting event of its key. The handler misses an
 	// object completely if its creation and its deletion are merged.
 	MaxPending int
-	// OnOverflow is called when readers of the store may have seen states that the handler has missed: after
+	// OnMissedChanges is called when readers of the store may have seen states that the handler has missed: after
 	// a merge, when a list has replaced an object that this process has written, and when an optional kind
 	// comes or goes. It must not panic.
-	OnOverflow func()
+	OnMissedChanges func()
 }
 
 // Event describes a change of one object.
@@ -59,10 +59,10 @@ type Event struct {
 func (i *Informer[T]) AddHandler(h Handler[T]) (*Registration, error) {
 	f := i.factory
 	options := untyped.HandlerOptions{
-		Name:       h.Name,
-		MaxPending: h.MaxPending,
-		OnOverflow: h.OnOverflow,
-		Resync:     max(0, cmp.Or(h.Resync, f.options.Resync)),
+		Name:            h.Name,
+		MaxPending:      h.MaxPending,
+		OnMissedChanges: h.OnMissedChanges,
+		Resync:          max(0, cmp.Or(h.Resync, f.options.Resync)),
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

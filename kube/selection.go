@@ -31,7 +31,7 @@ type SourceOptions struct {
 	// be decoded, and a kind in an alpha or beta version is read in JSON.
 	AnyVersion bool
 	// Optional says that the server may lack the kind, or refuse it. The informer then counts as synced, and its
-	// reads return an error. It begins to watch when the kind appears, and calls each handler's OnOverflow at both
+	// reads return an error. It begins to watch when the kind appears, and calls each handler's OnMissedChanges at both
 	// changes. See docs/scope.md.
 	Optional bool
 	// AllowStale is for a program that must go on with an old cache. Reads then also succeed while the watch has been

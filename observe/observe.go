@@ -122,7 +122,7 @@ const (
 	ReasonResync   Reason = "resync"
 	ReasonScope    Reason = "scope"    // a namespace has entered or left the cache
 	ReasonTakeover Reason = "takeover" // this process has taken a Lease; another may have handled the change
-	ReasonOverflow Reason = "overflow" // a change could not be mapped to its keys, or an optional kind has come or gone, so all are reconciled
+	ReasonMissedChanges Reason = "overflow" // a change could not be mapped to its keys, or an optional kind has come or gone, so all are reconciled
 	ReasonRequeue  Reason = "requeue"  // the last reconcile has returned RequeueAfter
 	ReasonProgram  Reason = "program"  // Enqueue, Unpark or Requeue was called
 )

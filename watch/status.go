@@ -20,8 +20,8 @@ type InformerStatus struct {
 	Objects int
 	// Bytes is the size of the objects as the server sent them. The store usually takes less memory.
 	Bytes int
-	// Observed is the number of objects that this process has written, and whose versions the watch has not reached.
-	Observed int
+	// Assumed is the number of objects that this process has written, and whose versions the watch has not reached.
+	Assumed int
 	// Unconfirmed is the number of writes of this process whose results the store does not have yet. Their readers wait.
 	Unconfirmed int
 	// IndexFailures counts the calls of index functions that failed or panicked.

@@ -105,7 +105,7 @@ func addInformer[T any](h *historyChecker, name string, factory *informer.Factor
 		resource:      r,
 		options:       options,
 		read:          readFunc(cache.Get, cache.List),
-		keptResponses: func() int { return cache.Status().Observed },
+		keptResponses: func() int { return cache.Status().Assumed },
 	})
 }
 
@@ -130,7 +130,7 @@ func (h *historyChecker) startReaderOnDemand(client *kube.Client) {
 	keptResponses := func() int {
 		sum := 0
 		for _, status := range controller.Status().Informers {
-			sum += status.Observed
+			sum += status.Assumed
 		}
 		return sum
 	}

@@ -66,13 +66,13 @@ func (c *Controller) EnqueueAll() {
 
 	for _, k := range keys {
 		if c.Object(k) == nil {
-			c.enqueue(k, CauseWithoutObject(observe.ReasonOverflow), routine)
+			c.enqueue(k, CauseWithoutObject(observe.ReasonMissedChanges), routine)
 		}
 	}
 	chans.TrySignal(c.overflows.requested)
 }
 
-// overflowHandler returns the OnOverflow of an informer's handler. If an optional kind has come or gone, the round
+// overflowHandler returns the OnMissedChanges of an informer's handler. If an optional kind has come or gone, the round
 // begins at once: after the first of its watches has noticed that, and after the last. The informer's own pauses bound
 // these rounds.
 func (c *Controller) overflowHandler(i *informer.Informer) func() {
@@ -101,11 +101,11 @@ func (c *Controller) enqueueAfterOverflows(ctx context.Context) {
 			return
 		}
 		rounds++
-		c.enqueueObjects(all, observe.ReasonOverflow)
+		c.enqueueObjects(all, observe.ReasonMissedChanges)
 		for _, enqueueOwnKeys := range c.overflows.listeners {
 			enqueueOwnKeys()
 		}
-		c.enqueueMappedKeys(ctx, all, observe.ReasonOverflow)
+		c.enqueueMappedKeys(ctx, all, observe.ReasonMissedChanges)
 		select {
 		case <-time.After(overflowPauses.Delay(rounds)):
 		case <-c.overflows.skipPause:

@@ -25,8 +25,8 @@ func (r *Registration) run(ctx context.Context) {
 			returned = true
 			return
 		case event.Type == "": // a mark
-			if event.Overflow && r.options.OnOverflow != nil && r.beginCall() {
-				r.options.OnOverflow()
+			if event.Overflow && r.options.OnMissedChanges != nil && r.beginCall() {
+				r.options.OnMissedChanges()
 				r.endCall()
 			}
 			if event.Reached != nil {

@@ -209,7 +209,7 @@ func (d *Doubt) mayBeIn(matches func(*watch.Object) bool) bool {
 	return exists && matches((*watch.Object)(shown))
 }
 
-// Settle ends the doubt, after the caller has passed the result of the write to Informer.Observe.
+// Settle ends the doubt, after the caller has passed the result of the write to Informer.Assume.
 func (d *Doubt) Settle() {
 	d.informer.doubts.settle(func(other *Doubt) bool { return other == d })
 }

@@ -25,10 +25,10 @@ type HandlerOptions struct {
 	// waiting event of its key: the handler misses the state between them. It misses an object
 	// completely if its creation and its deletion are merged.
 	MaxPending int
-	// OnOverflow is called in the handler's goroutine when readers of the Store may have seen
+	// OnMissedChanges is called in the handler's goroutine when readers of the Store may have seen
 	// states that the handler has missed: after a merge, when a list has replaced an object from
-	// Informer.Observe, and when an optional kind comes or goes. It may be nil, and must not panic.
-	OnOverflow func()
+	// Informer.Assume, and when an optional kind comes or goes. It may be nil, and must not panic.
+	OnMissedChanges func()
 	// Resync is the interval at which the handler gets all objects again, as Modified events
 	// with CauseResync. It causes no requests. 0 means never.
 	Resync time.Duration

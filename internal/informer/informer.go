@@ -132,8 +132,8 @@ func (i *Informer) watchersFor(namespace string) []*watcher {
 	return found
 }
 
-// Observes reports whether Observe can have an effect in a namespace.
-func (i *Informer) Observes(namespace string) bool { return len(i.watchersFor(namespace)) > 0 }
+// CanAssume reports whether Assume can have an effect in a namespace.
+func (i *Informer) CanAssume(namespace string) bool { return len(i.watchersFor(namespace)) > 0 }
 
 // Store returns the local copy of the objects.
 func (i *Informer) Store() *Store { return &i.store }
@@ -182,29 +182,29 @@ func (i *Informer) Availability() (a Availability) {
 	return a
 }
 
-// Observe adds a state that the server has sent, such as the response to a write, to the Store. So reads see it
-// before the watch delivers it. Observe ignores a state that is not newer than the Store, and returns false.
+// Assume adds a state that the server has sent, such as the response to a write, to the Store. So reads see it
+// before the watch delivers it. Assume ignores a state that is not newer than the Store, and returns false.
 // Handlers get the change from the watch.
-func (i *Informer) Observe(object *watch.Object) bool {
-	return i.observe(object.Key(), func(w *store.Writer) bool { return w.Observe((*wire.Object)(object)) })
+func (i *Informer) Assume(object *watch.Object) bool {
+	return i.assume(object.Key(), func(w *store.Writer) bool { return w.Assume((*wire.Object)(object)) })
 }
 
-// ObserveAbsence is like Observe for a key that has no object in the selection at a resourceVersion.
-func (i *Informer) ObserveAbsence(k watch.Key, version uint64) bool {
-	return i.observe(k, func(w *store.Writer) bool { return w.ObserveAbsence(k, version) })
+// AssumeAbsence is like Assume for a key that has no object in the selection at a resourceVersion.
+func (i *Informer) AssumeAbsence(k watch.Key, version uint64) bool {
+	return i.assume(k, func(w *store.Writer) bool { return w.AssumeAbsence(k, version) })
 }
 
-// ObserveRemoval hides an object that the server has removed from the readers of the Store. version is that of any of
+// AssumeRemoval hides an object that the server has removed from the readers of the Store. version is that of any of
 // its states.
-func (i *Informer) ObserveRemoval(k watch.Key, uid string, version uint64) {
-	i.observe(k, func(w *store.Writer) bool {
-		w.ObserveRemoval(k, uid, version)
+func (i *Informer) AssumeRemoval(k watch.Key, uid string, version uint64) {
+	i.assume(k, func(w *store.Writer) bool {
+		w.AssumeRemoval(k, uid, version)
 		return true
 	})
 }
 
-// observe changes the overlay of each watcher of a key. A full overlay is replaced by a list.
-func (i *Informer) observe(k watch.Key, add func(*store.Writer) bool) (isNews bool) {
+// assume changes the overlay of each watcher of a key. A full overlay is replaced by a list.
+func (i *Informer) assume(k watch.Key, add func(*store.Writer) bool) (isNews bool) {
 	i.writing.RLock()
 	defer i.writing.RUnlock()
 	for _, w := range i.watchersFor(k.Namespace) {

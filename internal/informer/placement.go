@@ -136,7 +136,7 @@ func (s *partSet) stopIdleWatchers() {
 	stopped := s.removeIdleWatchers()
 	running := s.watchers // only this goroutine changes it
 	if slices.ContainsFunc(stopped, isUnavailable) && !slices.ContainsFunc(running, isUnavailable) {
-		s.informer.markOverflow()
+		s.informer.markMissedChanges()
 	}
 }
 

@@ -98,14 +98,14 @@ type clusterSource struct {
 func (clusterSource) InNamespace(string) protocol.Source { return missingSource{} }
 func (s clusterSource) Namespaced() bool                 { return !s.isConfirmed.Load() }
 
-func TestOnOverflow_reportsAnOptionalKindThatAnotherWatcherFinds(t *testing.T) {
+func TestOnMissedChanges_reportsAnOptionalKindThatAnotherWatcherFinds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		scope := NewScope(ScopeOptions{})
 		scope.Set([]string{"a", "b"})
 		source := clusterSource{slowSource{watchtest.New(watchtest.Stream("5", nil))}, new(atomic.Bool)}
 		i := NewScoped(source, scope, Options{Optional: true})
 		var overflows atomic.Int32
-		if _, err := i.Handle(func(Event) {}, HandlerOptions{OnOverflow: func() { overflows.Add(1) }}); err != nil {
+		if _, err := i.Handle(func(Event) {}, HandlerOptions{OnMissedChanges: func() { overflows.Add(1) }}); err != nil {
 			t.Fatal(err)
 		}
 		run(t, i)

@@ -134,7 +134,7 @@ func (s *storeSink) Commit(version wire.Version, keep bool) {
 		s.storeAndNotify(s.writer.Prepare(object, true), cause)
 	}
 	s.writer.AnnounceVersion(version)
-	observed := s.writer.ShowsUndelivered() // no event may follow for these
+	assumed := s.writer.ShowsUndelivered() // no event may follow for these
 	for _, k := range s.writer.EndList(version) {
 		if !keep {
 			s.deleteUnlisted(k, cause)
@@ -142,7 +142,7 @@ func (s *storeSink) Commit(version wire.Version, keep bool) {
 	}
 	s.writer.Advance(version)
 	wasUnavailable := s.unavailable.Swap(nil) != nil
-	s.markSynced(observed || wasUnavailable || s.hasReturned)
+	s.markSynced(assumed || wasUnavailable || s.hasReturned)
 	if s.isConsistent {
 		s.listsEnded.Store(s.listsBegun.Load())
 	}
@@ -163,20 +163,20 @@ func (s *storeSink) markSynced(overflow bool) {
 	i := s.informer
 	s.synced = true
 	if overflow {
-		i.markOverflow()
+		i.markMissedChanges()
 	}
 	if i.parts == nil {
 		i.markSynced()
 	}
 }
 
-// markOverflow has the handlers' OnOverflow called.
-func (i *Informer) markOverflow() {
+// markMissedChanges has the handlers' OnMissedChanges called.
+func (i *Informer) markMissedChanges() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, r := range i.handlers {
-		if r.options.OnOverflow != nil {
-			r.queue.MarkOverflow()
+		if r.options.OnMissedChanges != nil {
+			r.queue.MarkMissedChanges()
 			r.queue.Wake()
 		}
 	}

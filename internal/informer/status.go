@@ -24,7 +24,7 @@ func (i *Informer) Status() watch.InformerStatus {
 		stored := w.store.Stats()
 		s.Objects += stored.Objects
 		s.Bytes += stored.Bytes
-		s.Observed += stored.Observed
+		s.Assumed += stored.Assumed
 		s.IndexFailures += stored.IndexFailures
 		s.LastIndexError = cmp.Or(stored.LastIndexError, s.LastIndexError)
 	}

@@ -110,7 +110,7 @@ func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*watch.Obje
 	}
 }
 
-// allStored returns the objects that handlers know: those from the watch, without the states of Observe.
+// allStored returns the objects that handlers know: those from the watch, without the states of Assume.
 func (s *Store) allStored() []*wire.Object {
 	return s.collect(func(w *watcher) []*wire.Object { return w.sink.writer.AllStored() })
 }

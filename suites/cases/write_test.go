@@ -30,12 +30,12 @@ func (w *world) written(text string) *corev1.ConfigMap {
 	return m
 }
 
-// observe passes a response to the informer.
-func (w *world) observe(i *informer.Informer, m *corev1.ConfigMap) bool {
+// assume passes a response to the informer.
+func (w *world) assume(i *informer.Informer, m *corev1.ConfigMap) bool {
 	w.t.Helper()
 	encoded, err := kube.Encode(m)
 	must(w.t, err)
-	return i.Observe(encoded)
+	return i.Assume(encoded)
 }
 
 // The response reaches the cache after the watch has delivered a newer change.
@@ -58,7 +58,7 @@ func TestCase25_LateResponseToAWriteDoesNotRollBack(t *testing.T) {
 				response := w.written("o=2")
 				input.do(w)
 				settle(time.Second)
-				if w.observe(i, response) {
+				if w.assume(i, response) {
 					t.Error("the late response was stored")
 				}
 				expect(t, "store", content(i), input.want)
@@ -81,7 +81,7 @@ func TestCase25_ResponseIsVisibleWhileTheWatchIsSilent(t *testing.T) {
 		w.CloseWatches()
 		settle(time.Second)
 		for _, text := range []string{"o=2", "p=2", "q=2"} {
-			if !w.observe(i, w.written(text)) {
+			if !w.assume(i, w.written(text)) {
 				t.Errorf("the response to %s was not stored", text)
 			}
 		}
@@ -105,7 +105,7 @@ func TestCase25_ResponseOutsideTheSelectionIsDropped(t *testing.T) {
 		settle(time.Second)
 		m := configMap("stray", "1")
 		must(t, w.Create(t.Context(), m))
-		w.observe(i, m)
+		w.assume(i, m)
 		settle(2 * time.Minute)
 		expect(t, "store", content(i), "")
 	})
@@ -145,8 +145,8 @@ func TestCase25_ControllerReadsItsOwnWrites(t *testing.T) {
 			t.Errorf("%d writes in the end; want 1", n)
 		}
 		for what, i := range c.Status().Informers {
-			if i.Observed != 0 {
-				t.Errorf("informer %d: the store still has %d responses; want none", what, i.Observed)
+			if i.Assumed != 0 {
+				t.Errorf("informer %d: the store still has %d responses; want none", what, i.Assumed)
 			}
 		}
 	})

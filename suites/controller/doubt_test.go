@@ -295,7 +295,7 @@ func TestOwnWrites_ofAnUnavailableKindAreNotKept(t *testing.T) {
 		settle(time.Minute)
 		must(t, errorOf(w.clientset().CoreV1().Secrets("default").Create(t.Context(), secret("default", "a", ""), metav1.CreateOptions{})))
 		settle(time.Minute)
-		if kept := c.Status().Informers[1].Observed; kept > 0 {
+		if kept := c.Status().Informers[1].Assumed; kept > 0 {
 			t.Errorf("the store keeps %d objects", kept)
 		}
 	})
@@ -316,8 +316,8 @@ func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
 			must(t, errorOf(api.Create(t.Context(), m, metav1.CreateOptions{})))
 			must(t, errorOf(hark.Get[corev1.ConfigMap](c.Cache(), hark.Key{Namespace: "default", Name: m.Name})))
 		}
-		if s := c.Status().Informers[0]; s.Objects != megabytes || s.Observed > megabytes/2 {
-			t.Errorf("%d objects, and %d of them beside the store", s.Objects, s.Observed)
+		if s := c.Status().Informers[0]; s.Objects != megabytes || s.Assumed > megabytes/2 {
+			t.Errorf("%d objects, and %d of them beside the store", s.Objects, s.Assumed)
 		}
 	})
 }

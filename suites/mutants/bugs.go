@@ -47,7 +47,7 @@ var bugs = []bug{
 
 	// Overflows.
 	{"overflow-ignored", core + "overflow.go", "\t\tc.EnqueueAll()\n", omit + "\n"},
-	{"observed-write-replaced", "internal/informer/sink.go", "s.writer.ShowsUndelivered()", never},
+	{"assumed-write-replaced", "internal/informer/sink.go", "s.writer.ShowsUndelivered()", never},
 
 	// The finalizer.
 	{"patch-without-version", finalizer + "source.go", `body, err := json.Marshal(`, "if BUG { delete(metadata, \"resourceVersion\") }\nRIGHT"},
@@ -71,11 +71,11 @@ var bugs = []bug{
 	{"first-user-stops-informer", factory + "informer.go", "i.users > 0", never},
 
 	// Optional kinds.
-	{"returning-kind-wakes-nothing", "internal/informer/sink.go", "observed || wasUnavailable", "observed && !wasUnavailable || !BUG && wasUnavailable"},
+	{"returning-kind-wakes-nothing", "internal/informer/sink.go", "assumed || wasUnavailable", "assumed && !wasUnavailable || !BUG && wasUnavailable"},
 
 	// Own writes.
-	{"write-not-shown", factory + "writes.go", "s.Observe(s.Source.ApplyView(w.Object))", omit},
-	{"deletion-not-shown", factory + "writes.go", "s.ObserveRemoval(w.Key, w.UID, w.Version)", omit},
+	{"write-not-shown", factory + "writes.go", "s.Assume(s.Source.ApplyView(w.Object))", omit},
+	{"deletion-not-shown", factory + "writes.go", "s.AssumeRemoval(w.Key, w.UID, w.Version)", omit},
 	{"overlay-dropped-early", "internal/informer/store/overlay.go", "o.byVersion[0].version <= version", always},
 	{"overtaking-change-lost", "internal/controller/authorship/authorship.go", "t.decided(r.key, cause, author)", omit},
 	{"own-write-wakes", "internal/controller/authorship/authorship.go", "cause.Merged > 0", always},

@@ -205,13 +205,13 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, 
 		switch {
 		case object == nil && p.labelSelector != "": // it may only have other labels now
 		case object == nil:
-			p.informer.ObserveAbsence(asked.Key(), wire.ParseVersion(version).Number())
+			p.informer.AssumeAbsence(asked.Key(), wire.ParseVersion(version).Number())
 		case versionOf(object) != versionOf(asked):
 			identity, err := listwatch.IdentityOf(object)
 			if err != nil {
 				return nil, err
 			}
-			p.informer.Observe(identity)
+			p.informer.Assume(identity)
 		}
 	}
 	return objects, nil

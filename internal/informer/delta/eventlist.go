@@ -84,7 +84,7 @@ func (p *eventList) append(c Change, older *entry) {
 
 // merge adds a change to the waiting entry of its key.
 func (p *eventList) merge(e *entry, c Change) {
-	p.markOverflow()
+	p.markMissedChanges()
 	e.now = c.New
 	e.cause = c.Cause
 	e.received = c.Received
@@ -96,7 +96,7 @@ func (p *eventList) merge(e *entry, c Change) {
 	}
 }
 
-func (p *eventList) markOverflow() {
+func (p *eventList) markMissedChanges() {
 	if !p.overflow {
 		p.overflow = true
 		p.link(&entry{mark: true})

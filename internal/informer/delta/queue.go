@@ -46,11 +46,11 @@ func (q *Queue) Mark(reached chan<- struct{}) {
 	}
 }
 
-// MarkOverflow reports an overflow, as a merge does. It does not wake Pop.
-func (q *Queue) MarkOverflow() {
+// MarkMissedChanges reports an overflow, as a merge does. It does not wake Pop.
+func (q *Queue) MarkMissedChanges() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.pending.markOverflow()
+	q.pending.markMissedChanges()
 }
 
 // Wake wakes Pop if there is an event.

@@ -53,7 +53,7 @@ func (s subscriber) Apply(w *writes.Write, before *watch.Object) {
 
 // covers reports whether the informer can have an object of a key. A key without a name stands for its namespace.
 func (s subscriber) covers(k watch.Key) bool {
-	return s.Observes(k.Namespace) && s.selectionCovers(k)
+	return s.CanAssume(k.Namespace) && s.selectionCovers(k)
 }
 
 // describe says which readers a write concerns.
@@ -76,7 +76,7 @@ func (s subscriber) applyRemoval(w *writes.Write) (isHandled bool) {
 	if w.Version == 0 {
 		return false
 	}
-	s.ObserveRemoval(w.Key, w.UID, w.Version)
+	s.AssumeRemoval(w.Key, w.UID, w.Version)
 	return true
 }
 
@@ -89,13 +89,13 @@ func (s subscriber) applyObject(w *writes.Write, before *watch.Object) (isHandle
 	selected, certain := s.selects(w, w.Object)
 	switch {
 	case certain && !selected:
-		s.ObserveAbsence(w.Key, w.Version)
+		s.AssumeAbsence(w.Key, w.Version)
 	case !certain || !s.canStore(w, w.Object):
 		return s.awaitVersion(w, before, certain)
 	case s.id.options.DropManagedFields:
-		s.Observe(s.Source.ApplyView((*watch.Object)((*wire.Object)(w.Object).WithoutManagedFields())))
+		s.Assume(s.Source.ApplyView((*watch.Object)((*wire.Object)(w.Object).WithoutManagedFields())))
 	default:
-		s.Observe(s.Source.ApplyView(w.Object))
+		s.Assume(s.Source.ApplyView(w.Object))
 	}
 	return true
 }
@@ -156,7 +156,7 @@ func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 			return false
 		case !selected:
 			if s.covers(item.Key()) {
-				s.ObserveAbsence(item.Key(), version)
+				s.AssumeAbsence(item.Key(), version)
 			}
 		default:
 			uid := item.UID()

@@ -28,13 +28,13 @@ func (s *Source) Restores() *restore.Notifier { return s.connection.Restores }
 // which does not wait for the rate limit. The errors are those of Fetch.
 func (s *Source) ReadThrough(ctx context.Context, i *informer.Informer, part watch.Key, alsoKeys ...watch.Key) error {
 	listed := map[watch.Key]bool{}
-	version, err := s.observeList(ctx, i, Narrow(s.options, part, ""), func(k watch.Key) { listed[k.Clone()] = true })
+	version, err := s.assumeList(ctx, i, Narrow(s.options, part, ""), func(k watch.Key) { listed[k.Clone()] = true })
 	if err != nil {
 		return err
 	}
 	for _, k := range slices.Concat(keysIn(i.Store(), part), alsoKeys) {
 		if !listed[k] && s.Covers(k) {
-			i.ObserveAbsence(k, wire.ParseVersion(version).Number())
+			i.AssumeAbsence(k, wire.ParseVersion(version).Number())
 		}
 	}
 	return nil
@@ -47,14 +47,14 @@ func (s *Source) ReadCreated(ctx context.Context, i *informer.Informer, namespac
 	if err != nil {
 		return nil // the server has refused such an object
 	}
-	_, err = s.observeList(ctx, i, Narrow(s.options, watch.Key{Namespace: namespace}, selector.String()), func(watch.Key) {})
+	_, err = s.assumeList(ctx, i, Narrow(s.options, watch.Key{Namespace: namespace}, selector.String()), func(watch.Key) {})
 	return err
 }
 
-func (s *Source) observeList(ctx context.Context, i *informer.Informer, o kube.SourceOptions, listed func(watch.Key)) (version string, err error) {
+func (s *Source) assumeList(ctx context.Context, i *informer.Informer, o kube.SourceOptions, listed func(watch.Key)) (version string, err error) {
 	return NewUnlimited(s.client, s.Kind(), o).Fetch(ctx, func(object *watch.Object) {
 		listed(object.Key())
-		i.Observe(object)
+		i.Assume(object)
 	})
 }
 

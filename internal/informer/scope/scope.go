@@ -154,7 +154,7 @@ func (f *Follower) parts(held []int) (parts []string) {
 // notifyOfChanges signals each change of an informer's store, until stop is called.
 func notifyOfChanges(i *informer.Informer, changed chan<- struct{}) (stop func(), err error) {
 	signal := func() { chans.TrySignal(changed) }
-	handler, err := i.Handle(func(informer.Event) { signal() }, informer.HandlerOptions{Name: "scope", OnOverflow: signal})
+	handler, err := i.Handle(func(informer.Event) { signal() }, informer.HandlerOptions{Name: "scope", OnMissedChanges: signal})
 	if err != nil {
 		return nil, err
 	}

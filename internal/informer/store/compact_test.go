@@ -115,13 +115,13 @@ func TestStore_isReadWhileItIsWritten(t *testing.T) {
 	}
 }
 
-// TestStore_returnsObservationsOfCompactedObjects calls Observe, whose objects are not compacted.
-func TestStore_returnsObservationsOfCompactedObjects(t *testing.T) {
+// TestStore_returnsAssumedStatesOfCompactedObjects calls Assume, whose objects are not compacted.
+func TestStore_returnsAssumedStatesOfCompactedObjects(t *testing.T) {
 	s, w := New(Options{})
 	w.Put(podObject(1, 0), false)
 	w.Advance(podObject(1, 0).Version())
 	response := podObject(1, 1)
-	if !w.Observe(response) {
+	if !w.Assume(response) {
 		t.Fatal("the response was not stored")
 	}
 	if got, _ := s.Get(response.Key()); !got.Equal(response) {

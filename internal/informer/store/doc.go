@@ -2,7 +2,7 @@
 //
 // A Store has one Writer and any number of readers. Iterators use a snapshot.
 //
-// Writer.Observe adds the server's response to a write, so that reads see the write before the
-// watch delivers it. The response is dropped when the watch reaches its version. ObserveAbsence and
-// ObserveRemoval do the same for objects that are gone.
+// Writer.Assume adds the server's response to a write, so that reads see the write before the
+// watch delivers it. The response is dropped when the watch reaches its version. AssumeAbsence and
+// AssumeRemoval do the same for objects that are gone.
 package store

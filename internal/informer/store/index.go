@@ -39,15 +39,15 @@ func (w *Writer) AddIndex(name string, values IndexFunc) error {
 			r.addTo(x, value)
 		}
 	}
-	observed := map[*observation][]string{}
+	assumed := map[*observation][]string{}
 	for _, e := range s.overlay.entries {
 		if e.object != nil {
-			observed[e] = compute(e.object)
+			assumed[e] = compute(e.object)
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for e, values := range observed {
+	for e, values := range assumed {
 		e.indexed = append(e.indexed, values)
 	}
 	s.indexes = append(s.indexes, x)

@@ -95,10 +95,10 @@ func (t *tombstone) hides(object *wire.Object) bool {
 	return object != nil && (object.UID() == t.uid || versionOf(object) <= t.version)
 }
 
-// Observe adds a state that the server has sent, such as the response to a write. Reads see it until the store
-// reaches its version. Observe returns false if it ignores the state: if the store is as new, or if the version
+// Assume adds a state that the server has sent, such as the response to a write. Reads see it until the store
+// reaches its version. Assume returns false if it ignores the state: if the store is as new, or if the version
 // is not an integer. It calls the index functions without a lock.
-func (w *Writer) Observe(object *wire.Object) bool {
+func (w *Writer) Assume(object *wire.Object) bool {
 	s := w.store
 	if !s.isNews(object.Key(), versionOf(object)) {
 		return false
@@ -116,8 +116,8 @@ func (w *Writer) Observe(object *wire.Object) bool {
 	return s.addObservation(e, failures)
 }
 
-// ObserveAbsence is like Observe for a key that has no object in the selection at a version.
-func (w *Writer) ObserveAbsence(k watch.Key, version uint64) bool {
+// AssumeAbsence is like Assume for a key that has no object in the selection at a version.
+func (w *Writer) AssumeAbsence(k watch.Key, version uint64) bool {
 	return w.store.addObservation(&observation{key: k.Clone(), version: version}, nil)
 }
 
@@ -165,9 +165,9 @@ func (s *Store) addObservation(e *observation, indexFailures []error) bool {
 	return true
 }
 
-// ObserveRemoval hides an object that the server has removed. version is that of any of its states. ObserveRemoval
+// AssumeRemoval hides an object that the server has removed. version is that of any of its states. AssumeRemoval
 // does nothing if the version is 0, or the UID is "".
-func (w *Writer) ObserveRemoval(k watch.Key, uid string, version uint64) {
+func (w *Writer) AssumeRemoval(k watch.Key, uid string, version uint64) {
 	t := &tombstone{key: k.Clone(), uid: strings.Clone(uid), version: version}
 	s := w.store
 	s.mu.Lock()
@@ -204,7 +204,7 @@ func (s *Store) pruneTombstones() {
 	}
 }
 
-// AnnounceVersion announces a change at a version. From now on Observe ignores states up to it. Advance
+// AnnounceVersion announces a change at a version. From now on Assume ignores states up to it. Advance
 // follows when the store has the change.
 func (w *Writer) AnnounceVersion(version wire.Version) {
 	s := w.store
@@ -239,7 +239,7 @@ func (w *Writer) IsRemoved(object *wire.Object) bool {
 	return !w.consistent || t.lists < s.overlay.lists
 }
 
-// pruneOverlayAfterList handles the end of a list. A consistent list includes all that was observed before it began.
+// pruneOverlayAfterList handles the end of a list. A consistent list includes all that was assumed before it began.
 // If it contradicts that, the server was restored from a backup, and the list is right.
 func (w *Writer) pruneOverlayAfterList(version uint64) {
 	s := w.store
@@ -322,7 +322,7 @@ func (s *Store) isOverlaid(r *record) bool {
 	return mayDiffer && s.visibleObject(k) != r.object
 }
 
-// visibleObservations iterates over the observed objects that readers see.
+// visibleObservations iterates over the assumed objects that readers see.
 func (s *Store) visibleObservations(yield func(*observation) bool) {
 	for k, e := range s.overlay.entries {
 		isVisible := e.object != nil && s.visibleObject(k) == e.object

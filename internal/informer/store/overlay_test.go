@@ -90,30 +90,30 @@ func do(w *Writer, word string) {
 		w.Delete(final.Key())
 		w.Advance(final.Version())
 	case '!':
-		w.ObserveAbsence(watchtest.Object(text).Key(), versionOf(watchtest.Object(text)))
+		w.AssumeAbsence(watchtest.Object(text).Key(), versionOf(watchtest.Object(text)))
 	case '~':
 		observeRemoval(w, watchtest.Object(text))
 	case '=':
 		w.Advance(wire.ParseVersion(text))
 	default:
-		w.Observe(watchtest.Object(word))
+		w.Assume(watchtest.Object(word))
 	}
 }
 
 func TestCase25_AResponseOutlivesAnOlderFirstList(t *testing.T) {
 	for version, want := range map[string]string{"5": "o@6", "opaque": "o@5"} {
 		s, w := New(Options{})
-		w.Observe(watchtest.Object("o@6"))
+		w.Assume(watchtest.Object("o@6"))
 		w.Put(watchtest.Object("o@5"), false)
 		w.Advance(wire.ParseVersion(version))
-		w.Observe(watchtest.Object("o@6"))
+		w.Assume(watchtest.Object("o@6"))
 		if got := visible(s); got != want {
 			t.Errorf("after a list at the version %s, reads see %s; want %s", version, got, want)
 		}
 	}
 }
 
-func TestObserveRemoval_keepsABoundedNumberOfTombstones(t *testing.T) {
+func TestAssumeRemoval_keepsABoundedNumberOfTombstones(t *testing.T) {
 	const objects = 3 * maxTombstones
 	s, w := New(Options{})
 	for i := range objects {
@@ -133,11 +133,11 @@ func TestObserveRemoval_keepsABoundedNumberOfTombstones(t *testing.T) {
 	}
 }
 
-func TestObserve_showsTheObjectInEveryRead(t *testing.T) {
+func TestAssume_showsTheObjectInEveryRead(t *testing.T) {
 	s, w := reachedStore()
 	w.Put(watchtest.Object("other@4", "color", "red"), false)
-	if !w.Observe(watchtest.Object("o@7", "color", "blue")) || !w.Observe(watchtest.Object("new@8", "color", "blue")) {
-		t.Fatal("Observe = false")
+	if !w.Assume(watchtest.Object("o@7", "color", "blue")) || !w.Assume(watchtest.Object("new@8", "color", "blue")) {
+		t.Fatal("Assume = false")
 	}
 	for what, tc := range map[string]struct{ got, want []string }{
 		"all":     {content(s), []string{"new@8", "o@7", "other@4"}},
@@ -150,15 +150,15 @@ func TestObserve_showsTheObjectInEveryRead(t *testing.T) {
 			t.Errorf("%s (-want +got)\n%s", what, diff)
 		}
 	}
-	if n := s.Len(); n != 3 || s.Stats().Objects != 3 || s.Stats().Observed != 2 {
-		t.Errorf("Len = %d, %+v; want 3 objects, 2 observed", n, s.Stats())
+	if n := s.Len(); n != 3 || s.Stats().Objects != 3 || s.Stats().Assumed != 2 {
+		t.Errorf("Len = %d, %+v; want 3 objects, 2 assumed", n, s.Stats())
 	}
 	if got := watchtest.Text(w.GetStored(watchtest.Key("o"))); got != "o@5" || w.GetStored(watchtest.Key("new")) != nil {
 		t.Errorf("Watched = %s; want o@5, and nil for new", got)
 	}
 	w.Advance(wire.ParseVersion("8")) // the watch did not deliver them
-	if got := content(s); !slices.Equal(got, []string{"o@5", "other@4"}) || s.Stats().Observed != 0 {
-		t.Errorf("store has %v, %d observed, after the watch has passed their versions", got, s.Stats().Observed)
+	if got := content(s); !slices.Equal(got, []string{"o@5", "other@4"}) || s.Stats().Assumed != 0 {
+		t.Errorf("store has %v, %d assumed, after the watch has passed their versions", got, s.Stats().Assumed)
 	}
 }
 
@@ -173,10 +173,10 @@ func texts(objects []*wire.Object) []string {
 	return out
 }
 
-func TestObserve_countsAFailingIndexFunction(t *testing.T) {
+func TestAssume_countsAFailingIndexFunction(t *testing.T) {
 	s, w := New(Options{Indexes: map[string]IndexFunc{"digit": byVersionDigit}})
 	w.Advance(wire.ParseVersion("1"))
-	if !w.Observe(watchtest.Object("a@8")) || s.Stats().IndexFailures != 1 {
+	if !w.Assume(watchtest.Object("a@8")) || s.Stats().IndexFailures != 1 {
 		t.Errorf("%+v; want the object stored and a failure counted", s.Stats())
 	}
 }
@@ -188,22 +188,22 @@ type write struct {
 	object  *wire.Object
 }
 
-// observing is a store that gets events late, and the model of its content.
-type observing struct {
+// assuming is a store that gets events late, and the model of its content.
+type assuming struct {
 	rng     *rand.Rand
 	store   *Store
 	writer  *Writer
 	history []write
 	watched int     // number of writes that the watch has delivered
-	handed  []write // writes whose response was passed to Observe
+	handed  []write // writes whose response was passed to Assume
 }
 
 // Events, lists and responses arrive in random order. Reads must return the newest version of the
 // watch, or a newer response.
-func TestObserve_agreesWithAModel(t *testing.T) {
+func TestAssume_agreesWithAModel(t *testing.T) {
 	randtest.Run(t, 100, func(t *testing.T, seed uint64) {
 		s, w := New(Options{Indexes: map[string]IndexFunc{"parity": byParity}})
-		m := &observing{rng: rand.New(rand.NewPCG(seed, 0)), store: s, writer: w}
+		m := &assuming{rng: rand.New(rand.NewPCG(seed, 0)), store: s, writer: w}
 		m.write()
 		m.relist()
 		for step := range 200 {
@@ -220,14 +220,14 @@ func byParity(dst []string, o *wire.Object) ([]string, error) {
 	return append(dst, fmt.Sprint(version%2)), nil
 }
 
-func (m *observing) step() {
+func (m *assuming) step() {
 	switch n := m.rng.IntN(100); {
 	case n < 40:
 		m.write()
 	case n < 70:
 		m.deliver()
 	case n < 97:
-		m.observe()
+		m.assume()
 	case n < 99:
 		m.relist()
 	default: // restored from a backup
@@ -238,7 +238,7 @@ func (m *observing) step() {
 }
 
 // write adds a write to the history.
-func (m *observing) write() {
+func (m *assuming) write() {
 	version := len(m.history) + 1
 	name := fmt.Sprintf("k%d", m.rng.IntN(5))
 	k := watchtest.Key(name)
@@ -265,7 +265,7 @@ func state(history []write) map[watch.Key]*wire.Object {
 }
 
 // deliver delivers the next event of the watch.
-func (m *observing) deliver() {
+func (m *assuming) deliver() {
 	if m.watched == len(m.history) {
 		return
 	}
@@ -281,7 +281,7 @@ func (m *observing) deliver() {
 }
 
 // relist delivers a list, which may be outdated. Writes and responses continue meanwhile.
-func (m *observing) relist() {
+func (m *assuming) relist() {
 	consistent := m.watched == 0 || m.rng.IntN(2) == 0
 	version := len(m.history)
 	if !consistent {
@@ -290,7 +290,7 @@ func (m *observing) relist() {
 	m.writer.BeginList(consistent)
 	for range m.rng.IntN(4) {
 		m.write()
-		m.observe()
+		m.assume()
 	}
 	for _, object := range state(m.history[:version]) {
 		m.writer.Put(object, consistent)
@@ -302,16 +302,16 @@ func (m *observing) relist() {
 	m.watched = version
 }
 
-// observe calls Observe with the response to a random write.
-func (m *observing) observe() {
+// assume calls Assume with the response to a random write.
+func (m *assuming) assume() {
 	p := m.history[m.rng.IntN(len(m.history))]
 	switch {
 	case m.watched == 0:
 		return
 	case p.object != nil:
-		m.writer.Observe(p.object)
+		m.writer.Assume(p.object)
 	case m.rng.IntN(2) == 0:
-		m.writer.ObserveAbsence(p.key, uint64(p.version))
+		m.writer.AssumeAbsence(p.key, uint64(p.version))
 	default:
 		observeRemoval(m.writer, state(m.history[:p.version-1])[p.key])
 	}
@@ -319,7 +319,7 @@ func (m *observing) observe() {
 }
 
 // diff compares every read with the model.
-func (m *observing) diff() string {
+func (m *assuming) diff() string {
 	want := state(m.history[:m.watched])
 	for _, p := range slices.SortedFunc(slices.Values(m.handed), func(a, b write) int { return a.version - b.version }) {
 		if p.version > m.watched {
@@ -363,16 +363,16 @@ func parities(objects map[watch.Key]*wire.Object) map[string][]string {
 	return all
 }
 
-// Two goroutines call Observe, and one delivers the events. A reader must never get an older
+// Two goroutines call Assume, and one delivers the events. A reader must never get an older
 // version.
-func TestObserve_neverLetsReadsGoBackInARaceWithEvents(t *testing.T) {
+func TestAssume_neverLetsReadsGoBackInARaceWithEvents(t *testing.T) {
 	s, w := reachedStore()
 	const last = 5000
 	var writing, reading sync.WaitGroup
 	for offset := range 2 {
 		writing.Go(func() {
 			for version := 6 + offset; version <= last; version += 2 {
-				w.Observe(watchtest.Object(fmt.Sprintf("o@%d", version)))
+				w.Assume(watchtest.Object(fmt.Sprintf("o@%d", version)))
 			}
 		})
 	}
@@ -404,11 +404,11 @@ func TestObserve_neverLetsReadsGoBackInARaceWithEvents(t *testing.T) {
 	writing.Wait()
 	close(stop)
 	reading.Wait()
-	if got := visible(s); got != fmt.Sprintf("o@%d", last) || s.Stats().Observed != 0 {
+	if got := visible(s); got != fmt.Sprintf("o@%d", last) || s.Stats().Assumed != 0 {
 		t.Errorf("in the end %s, %+v", got, s.Stats())
 	}
 }
 
 func observeRemoval(w *Writer, last *wire.Object) {
-	w.ObserveRemoval(last.Key(), last.UID(), last.Version().Number())
+	w.AssumeRemoval(last.Key(), last.UID(), last.Version().Number())
 }

@@ -117,7 +117,7 @@ func (s *Store) IndexedSnapshot(name string, values ...string) []*wire.Object {
 	return objects
 }
 
-// Count returns the number of stored objects that an index has under some values, without observed ones. The name ""
+// Count returns the number of stored objects that an index has under some values, without assumed ones. The name ""
 // stands for all objects.
 func (s *Store) Count(name string, values ...string) int {
 	s.mu.RLock()
@@ -141,8 +141,8 @@ type Stats struct {
 	Objects int
 	// Bytes is the size of the objects as the server sent them.
 	Bytes int
-	// Observed is the number of observed states that the watch has not reached yet.
-	Observed int
+	// Assumed is the number of assumed states that the watch has not reached yet.
+	Assumed int
 	// IndexFailures counts calls of index functions that failed or panicked.
 	IndexFailures uint64
 	// LastIndexError is the newest failure, or nil.
@@ -153,5 +153,5 @@ type Stats struct {
 func (s *Store) Stats() Stats {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return Stats{Objects: s.visibleCount(), Bytes: s.bytes, Observed: len(s.overlay.entries), IndexFailures: s.failed, LastIndexError: s.lastErr}
+	return Stats{Objects: s.visibleCount(), Bytes: s.bytes, Assumed: len(s.overlay.entries), IndexFailures: s.failed, LastIndexError: s.lastErr}
 }

@@ -10,7 +10,7 @@ import (
 // shrinkFrom is the size from which shrink copies the maps.
 const shrinkFrom = 1024
 
-// Writer has the writing methods. It is for one goroutine, except for the methods that observe, GetStored
+// Writer has the writing methods. It is for one goroutine, except for the methods that assume, GetStored
 // and AllStored.
 type Writer struct {
 	store      *Store
@@ -171,7 +171,7 @@ func (s *Store) countIndexFailures(errs []error) {
 	}
 }
 
-// GetStored returns the stored version of a key, or nil, without responses from Observe.
+// GetStored returns the stored version of a key, or nil, without responses from Assume.
 func (w *Writer) GetStored(k watch.Key) *wire.Object {
 	s := w.store
 	s.mu.RLock()
@@ -182,7 +182,7 @@ func (w *Writer) GetStored(k watch.Key) *wire.Object {
 	return nil
 }
 
-// AllStored returns all stored versions, without responses from Observe.
+// AllStored returns all stored versions, without responses from Assume.
 func (w *Writer) AllStored() []*wire.Object {
 	s := w.store
 	s.mu.RLock()

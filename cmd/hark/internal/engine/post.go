@@ -202,7 +202,7 @@ func (e *Engine) addOptionsFor(cause *observe.Cause) workqueue.AddOptions {
 			return controller.ListedOptions(cause.New)
 		}
 		return workqueue.AddOptions{Class: workqueue.Routine}
-	case observe.ReasonOverflow:
+	case observe.ReasonMissedChanges:
 		return workqueue.AddOptions{Class: workqueue.Routine}
 	case observe.ReasonResync:
 		return controller.ResyncOptions(e.options.Resync)

@@ -100,10 +100,10 @@ func (e *Engine) followRelated(ctx context.Context) error {
 			if err := s.informer.WaitSync(ctx); err != nil {
 				return err
 			}
-			onOverflow := func() { e.postRelated(e.core.ObjectKeys(), controller.CauseWithoutObject(observe.ReasonOverflow)) }
+			onMissedChanges := func() { e.postRelated(e.core.ObjectKeys(), controller.CauseWithoutObject(observe.ReasonMissedChanges)) }
 			handle := func(event informer.Event) {
 				switch event.Cause {
-				case watch.CauseInitial: // no work has begun, or an optional kind has appeared and onOverflow follows
+				case watch.CauseInitial: // no work has begun, or an optional kind has appeared and onMissedChanges follows
 				case watch.CauseScope: // the object was neither created nor deleted
 					cause := controller.CauseWithoutObject(observe.ReasonScope)
 					cause.Received = event.Received
@@ -114,7 +114,7 @@ func (e *Engine) followRelated(ctx context.Context) error {
 					e.postRelated(e.keysRelatedTo(r, event), cause)
 				}
 			}
-			if _, err := s.informer.Handle(handle, informer.HandlerOptions{Name: e.options.Name, OnOverflow: onOverflow}); err != nil {
+			if _, err := s.informer.Handle(handle, informer.HandlerOptions{Name: e.options.Name, OnMissedChanges: onMissedChanges}); err != nil {
 				return err
 			}
 		}

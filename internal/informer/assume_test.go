@@ -10,14 +10,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// TestCase25_LateResponseToAWriteDoesNotRollBack passes version 7 to Observe after the watch has delivered
+// TestCase25_LateResponseToAWriteDoesNotRollBack passes version 7 to Assume after the watch has delivered
 // version 9 of one object, and the deletion of another.
 func TestCase25_LateResponseToAWriteDoesNotRollBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i := New(watchtest.New(watchtest.Stream("5", []string{"o@5", "p@4"}, watchtest.Modified("o@9"), watchtest.Deleted("p@10"))), Options{})
 		run(t, i)
 		synctest.Wait()
-		if i.Observe((*watch.Object)(watchtest.Object("o@7"))) || i.Observe((*watch.Object)(watchtest.Object("p@8"))) {
+		if i.Assume((*watch.Object)(watchtest.Object("o@7"))) || i.Assume((*watch.Object)(watchtest.Object("p@8"))) {
 			t.Error("a late response was stored")
 		}
 		expect(t, "store", content(i.Store()), []string{"o@9"})
@@ -37,7 +37,7 @@ func TestCase25_ReadsSeeAWriteBeforeTheWatchDeliversIt(t *testing.T) {
 		handle(t, i, early.handle, HandlerOptions{Resync: 40 * time.Second})
 		run(t, i)
 		synctest.Wait()
-		if !i.Observe((*watch.Object)(watchtest.Object("o@7"))) || !i.Observe((*watch.Object)(watchtest.Object("new@8"))) {
+		if !i.Assume((*watch.Object)(watchtest.Object("o@7"))) || !i.Assume((*watch.Object)(watchtest.Object("new@8"))) {
 			t.Fatal("a response was not stored")
 		}
 		expect(t, "store", content(i.Store()), []string{"new@8", "o@7"})
@@ -63,7 +63,7 @@ func TestCase25_ListThatIsOlderThanAWriteIsNotStale(t *testing.T) {
 	i.only.sink.Begin(true)
 	i.only.sink.Put(watchtest.Object("o@5"))
 	i.only.sink.Commit(wire.ParseVersion("5"), false)
-	i.Observe((*watch.Object)(watchtest.Object("o@8")))
+	i.Assume((*watch.Object)(watchtest.Object("o@8")))
 	i.only.sink.Begin(false)
 	if stale := i.only.sink.Put(watchtest.Object("o@6")); stale {
 		t.Error("a list newer than the watch is stale")
@@ -75,7 +75,7 @@ func TestCase25_ListThatIsOlderThanAWriteIsNotStale(t *testing.T) {
 	expect(t, "store", content(i.Store()), nil)
 }
 
-// TestCase25_NoResponseIsStoredWhileADeletionIsApplied calls Observe between Reach and Advance.
+// TestCase25_NoResponseIsStoredWhileADeletionIsApplied calls Assume between Reach and Advance.
 func TestCase25_NoResponseIsStoredWhileADeletionIsApplied(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	i.only.sink.Begin(true)
@@ -84,7 +84,7 @@ func TestCase25_NoResponseIsStoredWhileADeletionIsApplied(t *testing.T) {
 	}
 	i.only.sink.Commit(wire.ParseVersion("5"), false)
 	i.only.sink.Apply(watch.EventDeleted, watchtest.Object("o@9"))
-	if i.Observe((*watch.Object)(watchtest.Object("o@7"))) {
+	if i.Assume((*watch.Object)(watchtest.Object("o@7"))) {
 		t.Error("a response from before the deletion was stored")
 	}
 	i.only.sink.Advance(wire.ParseVersion("9"))
