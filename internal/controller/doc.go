@@ -9,11 +9,11 @@
 //
 // # The states of a key
 //
-// The work queue holds the state. It also decides the order of keys and the time of retries: the controller only
+// The work queue has the state. It also decides the order of keys and the time of retries: the controller only
 // tells it whether a change has caused the work. First lists, overflows and resyncs are routine.
 //
 //	idle     not dirty. A change, a resync, an overflow, Enqueue or a new term makes it queued or delayed.
-//	queued   dirty. It waits for a worker. Then it is running, or held if the gate is closed.
+//	queued   dirty. It waits for a worker. Then it is running, or deferred if the gate is closed.
 //	delayed  dirty from a later time on: after a failure, RequeueAfter, a resync or Enqueue with a delay, or by the
 //	         queue's Debounce or Pace. That time makes it queued. Another writer's change or an overflow
 //	         ends all delays but that of Debounce.
@@ -24,7 +24,7 @@
 //	         parked, and an interruption queued. If a layer has no work for it, it is idle.
 //	parked   it has failed for good. It is like idle, but a resync leaves it alone, as it does a key that waits for
 //	         its retry. Of the parked keys without an object, all but the newest 1,000 become idle.
-//	held     due while the gate of its term is closed: see Term.held. It is queued if the term opens again.
+//	deferred due while the gate of its term is closed: see Term.deferred. It is queued if the term opens again.
 //
 // A change that the key's own reconcile has made does not end its backoff: see Options.AuthorOf.
 //

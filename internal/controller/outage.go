@@ -28,7 +28,7 @@ const (
 	outageReportInterval = 10 * time.Minute
 )
 
-// OutageBackoff has the pauses after failed requests. The user's backoff could hold a key long after an outage.
+// OutageBackoff has the pauses after failed requests. The user's backoff could delay a key long after an outage.
 var OutageBackoff = workqueue.Backoff{Base: 250 * time.Millisecond, Max: 30 * time.Second}
 
 // RequestError marks the failure of such a request.

@@ -164,7 +164,7 @@ func (c *Controller) Forget(k Key) {
 
 func (c *Controller) forgetLocked(k Key) {
 	if t := c.termOf(k); t != nil {
-		delete(t.held, k)
+		delete(t.deferred, k)
 	}
 	c.queue.Remove(k)
 	c.observers.forget(k)

@@ -146,7 +146,7 @@ func (c *Controller) enqueueLocked(k Key, cause observe.Cause, o workqueue.AddOp
 	waits := t.state == listing || t.state == suspended
 	isDueNow := o == workqueue.AddOptions{Class: o.Class, Lane: o.Lane, Batch: o.Batch}
 	if waits && isDueNow {
-		t.hold(k, o) // in the queue too, it might run twice when the term opens
+		t.deferKey(k, o) // in the queue too, it might run twice when the term opens
 		return nil
 	}
 	c.queue.AddWith(k, o)

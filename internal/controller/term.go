@@ -21,10 +21,10 @@ type Term struct {
 	// Controller.mu guards these fields.
 	state termState
 	grant *grant // under which the term was last opened
-	// held has the keys that have become due while the gate was closed. heldOrder has them too, the first one
-	// first. It may also have keys that Forget has removed from held.
-	held      map[Key]workqueue.AddOptions
-	heldOrder []Key
+	// deferred has the keys that have become due while the gate was closed. deferredOrder has them too, the first one
+	// first. It may also have keys that Forget has removed from deferred.
+	deferred      map[Key]workqueue.AddOptions
+	deferredOrder []Key
 	// finishing has the keys that may still run while the term is closing: see Finish.
 	finishing map[Key]bool
 	// givenUp has the keys that Finish does not wait for any more.
@@ -149,7 +149,7 @@ func (c *Controller) runShard(ctx context.Context, shard int) {
 
 // runTerm runs one term through its states. It returns the grant of the next term if it has received that.
 func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *grant) {
-	t := &Term{controller: c, shard: shard, state: listing, held: map[Key]workqueue.AddOptions{}, givenUp: map[Key]bool{}}
+	t := &Term{controller: c, shard: shard, state: listing, deferred: map[Key]workqueue.AddOptions{}, givenUp: map[Key]bool{}}
 	c.mu.Lock()
 	c.terms[shard] = t
 	c.mu.Unlock()
@@ -237,31 +237,31 @@ func (c *Controller) enqueueMappedKeysOfNewTerms(ctx context.Context) {
 	}
 }
 
-// open lets reconciles start, and queues the held keys.
+// open lets reconciles start, and queues the deferred keys.
 func (t *Term) open(g *grant) {
 	c := t.controller
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t.state = open
 	t.grant = g
-	for _, k := range t.heldOrder {
-		if o, isHeld := t.held[k]; isHeld {
+	for _, k := range t.deferredOrder {
+		if o, isDeferred := t.deferred[k]; isDeferred {
 			c.queue.AddWith(k, o)
-			delete(t.held, k)
+			delete(t.deferred, k)
 		}
 	}
-	t.held = map[Key]workqueue.AddOptions{}
-	t.heldOrder = nil
+	t.deferred = map[Key]workqueue.AddOptions{}
+	t.deferredOrder = nil
 }
 
-// hold keeps a key until the term opens. The caller holds mu.
-func (t *Term) hold(k Key, o workqueue.AddOptions) {
-	if earlier, isHeld := t.held[k]; isHeld {
+// deferKey keeps a key until the term opens. The caller holds mu.
+func (t *Term) deferKey(k Key, o workqueue.AddOptions) {
+	if earlier, isDeferred := t.deferred[k]; isDeferred {
 		o.Class = max(o.Class, earlier.Class)
 	} else {
-		t.heldOrder = append(t.heldOrder, k)
+		t.deferredOrder = append(t.deferredOrder, k)
 	}
-	t.held[k] = o
+	t.deferred[k] = o
 }
 
 func (t *Term) setState(state termState) {
@@ -371,12 +371,12 @@ func (t *Term) enter(r *Reconcile) *grant {
 	return t.grant
 }
 
-// admits reports whether the gate is open for a reconcile. If not, it holds the key. The caller holds mu.
+// admits reports whether the gate is open for a reconcile. If not, it defers the key. The caller holds mu.
 func (t *Term) admits(r *Reconcile) bool {
 	allowed := t.state == open || t.finishing[r.Key]
 	if allowed && t.grant.valid() { // it reads the clock, because the process may have been paused
 		return true
 	}
-	t.hold(r.Key, workqueue.AddOptions{Class: r.Class, Lane: r.Lane})
+	t.deferKey(r.Key, workqueue.AddOptions{Class: r.Class, Lane: r.Lane})
 	return false
 }

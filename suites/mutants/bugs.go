@@ -40,7 +40,7 @@ var bugs = []bug{
 
 	// Terms.
 	{"term-without-list", core + "term.go", "if g.lease != nil {\n\t\tselect {", "if !BUG && g.lease != nil {\nselect {"},
-	{"held-keys-dropped", core + "term.go", "if earlier, isHeld := t.held[k]; isHeld {", "if BUG && t.state == suspended { return }\nRIGHT"},
+	{"deferred-keys-dropped", core + "term.go", "if earlier, isDeferred := t.deferred[k]; isDeferred {", "if BUG && t.state == suspended { return }\nRIGHT"},
 	{"hand-over-does-not-wait", core + "term.go", "\t\t\tt.close(g)", "if !BUG || g.lease == nil { RIGHT }"},
 	{"stuck-releases-lease", core + "term.go", "r.allowRelease = g.lease.LetExpire()", omit},
 	{"lost-lease-cancels-nothing", core + "reconcile.go", "cancel(replicas.ErrLeaseLost)", omit},

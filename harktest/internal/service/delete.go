@@ -97,13 +97,13 @@ func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.
 		return old, false, nil // only a shorter grace period changes a running deletion
 	}
 	m.SetFinalizers(propagationFinalizers(m, o))
-	held := len(m.GetFinalizers()) > 0 || waitsForContentDeletion(next.Object())
-	gone := grace == 0 && !held
+	isBlocked := len(m.GetFinalizers()) > 0 || waitsForContentDeletion(next.Object())
+	gone := grace == 0 && !isBlocked
 	graceful = graceful && !(gone && d.oneStep)
 	switch {
 	case graceful:
 		markGracefulDeletion(m, grace)
-	case held:
+	case isBlocked:
 		markDeleting(next.Object(), m)
 	case d.beforeRemoval != nil && !d.dryRun():
 		d.beforeRemoval()

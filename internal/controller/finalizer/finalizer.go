@@ -159,9 +159,9 @@ func (f *Finalizer) add(ctx context.Context, r *controller.Reconcile) (workqueue
 func (f *Finalizer) finalize(ctx context.Context, r *controller.Reconcile, object *watch.Object) (workqueue.Result, error) {
 	s := f.sourceOf(r.Key)
 	rec, known := f.recordOf(r.Key)
-	held := f.Holds(object)
-	needsCleanup := rec.cleanup != done && (known || held)
-	if !needsCleanup && !held {
+	hasFinalizer := f.isOn(object)
+	needsCleanup := rec.cleanup != done && (known || hasFinalizer)
+	if !needsCleanup && !hasFinalizer {
 		return skip()
 	}
 	if needsCleanup {
@@ -174,20 +174,20 @@ func (f *Finalizer) finalize(ctx context.Context, r *controller.Reconcile, objec
 				return skip() // its event follows
 			}
 			object = whole
-			held = f.Holds(whole)
-			if !known && !held {
+			hasFinalizer = f.isOn(whole)
+			if !known && !hasFinalizer {
 				return skip()
 			}
 		}
 		rec.object = object
-		if !held && rec.unprotected.IsZero() {
+		if !hasFinalizer && rec.unprotected.IsZero() {
 			rec.unprotected = time.Now()
 		}
 		if result, err := f.cleanUp(ctx, r, rec); !isComplete(result, err) {
 			return result, err
 		}
 	}
-	if held {
+	if hasFinalizer {
 		if err := f.remove(ctx, s, object); err != nil {
 			return workqueue.Result{}, &controller.RequestError{Err: fmt.Errorf("remove finalizer %s: %w", f.options.Name, err)}
 		}
@@ -242,7 +242,7 @@ func (f *Finalizer) remove(ctx context.Context, s *source, object *watch.Object)
 		if err != nil {
 			return err
 		}
-		if object == nil || !f.Holds(object) {
+		if object == nil || !f.isOn(object) {
 			return nil
 		}
 	}

@@ -37,8 +37,8 @@ func (f *Finalizer) isOwnName(name string) bool {
 	return name == f.options.Name || slices.Contains(f.options.Former, name)
 }
 
-// Holds reports whether an object has the finalizer, under its name or a former one.
-func (f *Finalizer) Holds(o *watch.Object) bool {
+// isOn reports whether an object has the finalizer, under its name or a former one.
+func (f *Finalizer) isOn(o *watch.Object) bool {
 	names, _ := finalizersOf(o) // patch reports the error
 	return slices.ContainsFunc(names, f.isOwnName)
 }
@@ -64,7 +64,7 @@ func (f *Finalizer) Needs(e informer.Event) bool {
 	case e.Old == nil, e.New == nil:
 		return true
 	case e.New.Deleting():
-		return !e.Old.Deleting() || f.Holds(e.Old) != f.Holds(e.New)
+		return !e.Old.Deleting() || f.isOn(e.Old) != f.isOn(e.New)
 	}
 	return !f.IsCurrent(e.Old) || !f.IsCurrent(e.New)
 }

@@ -20,7 +20,7 @@ func (f *Finalizer) PartsOpened(has func(controller.Key) bool) {
 		if !has(k) || !f.core.WorksOn(k) {
 			continue
 		}
-		if object := f.core.Object(k); object != nil && f.Holds(object) {
+		if object := f.core.Object(k); object != nil && f.isOn(object) {
 			f.addRecord(k, record{object: object})
 		}
 	}
@@ -46,7 +46,7 @@ func (f *Finalizer) PartsLeft() {
 		rec, exists := f.recordOf(k)
 		f.dropRecord(k)
 		switch {
-		case !exists, rec.cleanup == done && !f.Holds(rec.object):
+		case !exists, rec.cleanup == done && !f.isOn(rec.object):
 		case rec.cleanup != done && !rec.unprotected.IsZero():
 			lost = append(lost, k)
 		case f.core.WorksOn(k): // else another process has the shard

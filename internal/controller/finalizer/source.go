@@ -97,14 +97,14 @@ func (f *Finalizer) mapUnselected(kind *kube.Kind, e informer.Event) ([]controll
 	rec, known := f.recordOf(k)
 	if e.New != nil && !e.New.Deleting() {
 		if known && f.isReleased(k, rec, e) {
-			f.dropRecord(k) // it is neither selected nor held, so it is no longer the controller's object
+			f.dropRecord(k) // it is not selected and lacks the finalizer, so it is no longer the controller's object
 			if f.options.OnReleased != nil {
 				f.options.OnReleased(k)
 			}
 		}
 		return nil, nil
 	}
-	concerned := known || object != nil && f.Holds(object)
+	concerned := known || object != nil && f.isOn(object)
 	wakes := f.Needs(e) || f.core.IsParked(k) // the change may repair what has parked the clean-up
 	if !concerned || !wakes {
 		return nil, nil
@@ -123,7 +123,7 @@ func (f *Finalizer) isReleased(k controller.Key, rec record, e informer.Event) b
 	if isOutdated || selected {
 		return false
 	}
-	return f.Holds(e.Old) && !f.Holds(e.New)
+	return f.isOn(e.Old) && !f.isOn(e.New)
 }
 
 // unselectedObject returns the metadata of an object that the selection lacks, or nil.

@@ -14,7 +14,7 @@ func (f *Finalizer) TermBegins(_ context.Context, t *controller.Term) {
 		if !t.Has(k) {
 			continue
 		}
-		if object := f.core.Object(k); object != nil && f.Holds(object) {
+		if object := f.core.Object(k); object != nil && f.isOn(object) {
 			f.setRecord(k, record{object: object})
 		}
 	}
@@ -63,7 +63,7 @@ func (f *Finalizer) isUnprotected(k controller.Key) bool {
 	if !isSameObject(rec.object, current) {
 		return true
 	}
-	return current.Deleting() && !f.Holds(current)
+	return current.Deleting() && !f.isOn(current)
 }
 
 // OwesCleanup reports whether the wrapper remembers an object, and has not completed its clean-up.
@@ -86,7 +86,7 @@ func (f *Finalizer) IsDue(k controller.Key) bool {
 	}
 	rec, known := f.recordOf(k)
 	isDone := known && rec.cleanup == done && isSameObject(rec.object, current)
-	return !isDone && f.Holds(current)
+	return !isDone && f.isOn(current)
 }
 
 // TerminatingKeys returns the keys of the objects that terminate and wait for their clean-up, sorted.

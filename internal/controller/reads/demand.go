@@ -59,7 +59,7 @@ func (f fetched) answers(stored *watch.Object) bool {
 // kept is an entry of Kind.kept.
 type kept struct {
 	fetched
-	holders map[*read]bool // never empty; Kind.held has the other direction
+	reads map[*read]bool // never empty; Kind.retainedBy has the other direction
 }
 
 // Complete returns the whole objects of some keys, without those that do not exist. It keeps what it fetches while a
@@ -123,7 +123,7 @@ func (k *Kind) useKept(record Record, stored *watch.Object) *watch.Object {
 		return nil
 	}
 	if record.run.isOpen() {
-		k.hold(record.read, entry)
+		k.retain(record.read, entry)
 	}
 	return entry.object
 }
@@ -144,7 +144,7 @@ func (k *Kind) keep(record Record, content fetched) {
 		entry = &kept{content, map[*read]bool{}}
 		k.kept[name] = entry
 	}
-	k.hold(record.read, entry)
+	k.retain(record.read, entry)
 }
 
 // DropOutdated frees the content of an object unless it is current. Call it for each event.
@@ -156,13 +156,13 @@ func (k *Kind) DropOutdated(name watch.Key) {
 	}
 }
 
-// hold keeps an entry for a read. The caller holds Tracker.mu, as for drop and release.
-func (k *Kind) hold(r *read, entry *kept) {
-	entry.holders[r] = true
-	if k.held[r] == nil {
-		k.held[r] = map[*kept]bool{}
+// retain keeps an entry for a read. The caller holds Tracker.mu, as for drop and release.
+func (k *Kind) retain(r *read, entry *kept) {
+	entry.reads[r] = true
+	if k.retainedBy[r] == nil {
+		k.retainedBy[r] = map[*kept]bool{}
 	}
-	k.held[r][entry] = true
+	k.retainedBy[r][entry] = true
 }
 
 // drop removes the entry of a key, if it has one.
@@ -171,19 +171,19 @@ func (k *Kind) drop(name watch.Key) {
 	if entry == nil {
 		return
 	}
-	for r := range entry.holders {
-		delete(k.held[r], entry)
+	for r := range entry.reads {
+		delete(k.retainedBy[r], entry)
 	}
 	delete(k.kept, name)
 }
 
-// release removes the entries that only this read has held.
+// release removes the entries that only this read has retained.
 func (k *Kind) release(r *read) {
-	for entry := range k.held[r] {
-		delete(entry.holders, r)
-		if len(entry.holders) == 0 {
+	for entry := range k.retainedBy[r] {
+		delete(entry.reads, r)
+		if len(entry.reads) == 0 {
 			delete(k.kept, entry.object.Key())
 		}
 	}
-	delete(k.held, r)
+	delete(k.retainedBy, r)
 }

@@ -31,7 +31,7 @@ type Kind struct {
 	anchored   map[hash][]*anchoring // the lists, by anchor; no slice is empty
 	indexUsers map[*Index]int        // the number of fields in these lists, if it is positive
 	kept       map[watch.Key]*kept   // the content of objects on demand
-	held       map[*read]map[*kept]bool
+	retainedBy map[*read]map[*kept]bool
 	requests   map[requestID]*request
 }
 

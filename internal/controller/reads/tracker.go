@@ -9,7 +9,7 @@
 // No change is lost, because a reconcile records a read before it looks into a store. A later change finds the
 // record, and an earlier one is in the store.
 //
-// demand.go and fetch.go get the objects of a kind on demand, and keep each while a read holds it.
+// demand.go and fetch.go get the objects of a kind on demand, and retain each while a read needs it.
 package reads
 
 import (
@@ -106,7 +106,7 @@ func (t *Tracker) AddKind(o KindOptions) *Kind {
 		anchored:   map[hash][]*anchoring{},
 		indexUsers: map[*Index]int{},
 		kept:       map[watch.Key]*kept{},
-		held:       map[*read]map[*kept]bool{},
+		retainedBy: map[*read]map[*kept]bool{},
 		requests:   map[requestID]*request{},
 	}
 }

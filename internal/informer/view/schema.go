@@ -69,7 +69,7 @@ func (d *Document) check(t reflect.Type, s *schema, at place) error {
 		return nil
 	}
 	for _, openAPIType := range s.types() {
-		if !canHold(t, openAPIType, s.Format) {
+		if !canStore(t, openAPIType, s.Format) {
 			return fmt.Errorf("%s has the type %s, but the view has %s", at, s.describeType(), t)
 		}
 	}
@@ -156,8 +156,8 @@ func (s *schema) describeType() string {
 	return text
 }
 
-// canHold reports whether JSON of an OpenAPI type and format can be decoded into t.
-func canHold(t reflect.Type, openAPIType, format string) bool {
+// canStore reports whether JSON of an OpenAPI type and format can be decoded into t.
+func canStore(t reflect.Type, openAPIType, format string) bool {
 	if decodesItself(t) {
 		return canDecode(t, openAPIType)
 	}
@@ -199,7 +199,7 @@ func isJSONKey(t reflect.Type) bool {
 	return t.Kind() == reflect.String || isInteger(t) || decodesItself(t)
 }
 
-// canDecode is canHold for a type with its own decoder. It is true for a decoder that it does not know.
+// canDecode is canStore for a type with its own decoder. It is true for a decoder that it does not know.
 func canDecode(t reflect.Type, openAPIType string) bool {
 	switch reflect.New(t).Interface().(type) {
 	case *metav1.Time, *metav1.MicroTime, *metav1.Duration, *time.Time:

@@ -9,7 +9,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// listSorter passes the events of a source on. It holds back those of the first list, and passes them on newest
+// listSorter passes the events of a source on. It buffers those of the first list, and passes them on newest
 // first. The controller sorts only the objects that it has when a term begins. It is safe for concurrent use.
 type listSorter struct {
 	deliver func(informer.Event)
@@ -22,15 +22,15 @@ type listSorter struct {
 
 // handle is the handler of the source.
 func (s *listSorter) handle(event informer.Event) {
-	if event.Cause == watch.CauseInitial && s.hold(event) {
+	if event.Cause == watch.CauseInitial && s.buffer(event) {
 		return
 	}
 	s.release()
 	s.deliver(event)
 }
 
-// hold keeps an event, unless the list was released.
-func (s *listSorter) hold(event informer.Event) bool {
+// buffer keeps an event, unless the list was released.
+func (s *listSorter) buffer(event informer.Event) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.released {
@@ -40,7 +40,7 @@ func (s *listSorter) hold(event informer.Event) bool {
 	return true
 }
 
-// release passes the held events on. Call it when the list is complete.
+// release passes the buffered events on. Call it when the list is complete.
 func (s *listSorter) release() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
