@@ -18,7 +18,7 @@ import (
 // plan is one list request, for the content of some objects of an informer.
 type plan struct {
 	informer      *factory.Informer
-	part          watch.Key // see listwatch.Narrow
+	target        watch.Key // see listwatch.Narrow
 	labelSelector string
 	wanted        []*watch.Object // as the informer has them
 }
@@ -65,7 +65,7 @@ func planFetchesIn(i *factory.Informer, wanted []*watch.Object, q *Query) (plans
 		return []plan{{i, watch.Key{Namespace: q.Namespace}, strings.Join(selectors, ","), wanted}}
 	}
 	for at, object := range wanted {
-		plans = append(plans, plan{informer: i, part: object.Key(), wanted: wanted[at : at+1]})
+		plans = append(plans, plan{informer: i, target: object.Key(), wanted: wanted[at : at+1]})
 	}
 	return plans
 }
@@ -184,7 +184,7 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, 
 		objects[identity.Key()] = nil
 	}
 	watched := p.informer.Source
-	o := listwatch.Narrow(watched.Options(), p.part, p.labelSelector)
+	o := listwatch.Narrow(watched.Options(), p.target, p.labelSelector)
 	o.IdentityOnly = false
 	o.MetadataOnly = k.options.MetadataOnly
 	version, err := listwatch.New(watched.Client(), watched.Kind(), o).Fetch(ctx, func(object *watch.Object) {

@@ -106,9 +106,9 @@ type hash uint64
 var seed = maphash.MakeSeed()
 
 // with returns the hash of the sequence with more strings at its end.
-func (h hash) with(parts ...string) hash {
-	for _, part := range parts {
-		h = hash(maphash.Comparable(seed, [2]uint64{uint64(h), maphash.String(seed, part)}))
+func (h hash) with(words ...string) hash {
+	for _, word := range words {
+		h = hash(maphash.Comparable(seed, [2]uint64{uint64(h), maphash.String(seed, word)}))
 	}
 	return h
 }

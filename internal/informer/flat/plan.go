@@ -134,16 +134,16 @@ func isOpaque(parent reflect.Type, f reflect.StructField) bool {
 	return choosesAddresses(parent, f.Type)
 }
 
-// choosesAddresses reports whether the own decoder of a type fills a part that has pointers to structs.
-func choosesAddresses(owner, part reflect.Type) bool {
+// choosesAddresses reports whether the own decoder of a type fills a field that has pointers to structs.
+func choosesAddresses(owner, field reflect.Type) bool {
 	isKubernetes := strings.HasPrefix(owner.PkgPath(), "k8s.io/") // their unions only choose a field
 	if isKubernetes || !decodesItself(owner) {
 		return false
 	}
-	if kind := part.Kind(); kind == reflect.Slice || kind == reflect.Array || kind == reflect.Map {
-		part = part.Elem()
+	if kind := field.Kind(); kind == reflect.Slice || kind == reflect.Array || kind == reflect.Map {
+		field = field.Elem()
 	}
-	return part.Kind() == reflect.Pointer && part.Elem().Kind() == reflect.Struct
+	return field.Kind() == reflect.Pointer && field.Elem().Kind() == reflect.Struct
 }
 
 func decodesItself(t reflect.Type) bool {

@@ -11,16 +11,16 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// fallback leaves out the optional parts of requests for a short time. Its cause may pass.
+// fallback leaves out the optional parameters of requests for a short time. Its cause may pass.
 type fallback struct {
 	until time.Time
 	json  bool // whole objects in JSON
 }
 
-// plainRequestFallback decides when a Source repeats a failed request without its optional parts. Proxies and
-// aggregated servers refuse these parts with all kinds of errors.
+// plainRequestFallback decides when a Source repeats a failed request without its optional parameters. Proxies and
+// aggregated servers refuse these parameters with all kinds of errors.
 type plainRequestFallback struct {
-	worked   atomic.Bool  // a request with the optional parts has succeeded
+	worked   atomic.Bool  // a request with the optional parameters has succeeded
 	failures atomic.Int32 // since the last success
 }
 

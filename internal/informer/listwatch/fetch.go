@@ -42,15 +42,15 @@ func IdentityOf(object *watch.Object) (*watch.Object, error) {
 	return identity, nil
 }
 
-// Narrow returns options that select a part of what o selects: the object of a key, or the namespace of a key without
-// a name. labelSelector may be "".
-func Narrow(o kube.SourceOptions, part watch.Key, labelSelector string) kube.SourceOptions {
+// Narrow returns options that select only a target within what o selects: the object of a key, or the namespace of a key
+// without a name. labelSelector may be "".
+func Narrow(o kube.SourceOptions, target watch.Key, labelSelector string) kube.SourceOptions {
 	o.Optional = false // the caller knows the kind
-	if part.Namespace != "" {
-		o.Namespace = part.Namespace
+	if target.Namespace != "" {
+		o.Namespace = target.Namespace
 	}
-	byName := fields.OneTermEqualSelector(nameField, part.Name).String()
-	if part.Name != "" && o.FieldSelector != byName {
+	byName := fields.OneTermEqualSelector(nameField, target.Name).String()
+	if target.Name != "" && o.FieldSelector != byName {
 		o.FieldSelector = strings.TrimPrefix(o.FieldSelector+","+byName, ",")
 	}
 	o.LabelSelector = strings.Trim(o.LabelSelector+","+labelSelector, ",")

@@ -20,19 +20,19 @@ func (s *Source) Writes() *writes.Hub { return s.connection.Writes }
 // Restores returns the notifier that the informers of the Source's client share.
 func (s *Source) Restores() *restore.Notifier { return s.connection.Restores }
 
-// ReadThrough makes a part of an informer's store as new as the server is now, without waiting for the watch. The
+// ReadThrough makes a target in an informer's store as new as the server is now, without waiting for the watch. The
 // informer must have this Source. Its handlers get the changes later, from the watch.
 //
-// The part is the object of a key. A key without a name stands for its namespace, and the zero key for all. Objects
+// The target is the object of a key. A key without a name stands for its namespace, and the zero key for all. Objects
 // that the store does not have yet stay hidden only if they are in alsoKeys. ReadThrough takes one consistent list,
 // which does not wait for the rate limit. The errors are those of Fetch.
-func (s *Source) ReadThrough(ctx context.Context, i *informer.Informer, part watch.Key, alsoKeys ...watch.Key) error {
+func (s *Source) ReadThrough(ctx context.Context, i *informer.Informer, target watch.Key, alsoKeys ...watch.Key) error {
 	listed := map[watch.Key]bool{}
-	version, err := s.assumeList(ctx, i, Narrow(s.options, part, ""), func(k watch.Key) { listed[k.Clone()] = true })
+	version, err := s.assumeList(ctx, i, Narrow(s.options, target, ""), func(k watch.Key) { listed[k.Clone()] = true })
 	if err != nil {
 		return err
 	}
-	for _, k := range slices.Concat(keysIn(i.Store(), part), alsoKeys) {
+	for _, k := range slices.Concat(keysIn(i.Store(), target), alsoKeys) {
 		if !listed[k] && s.Covers(k) {
 			i.AssumeAbsence(k, wire.ParseVersion(version).Number())
 		}
@@ -58,14 +58,14 @@ func (s *Source) assumeList(ctx context.Context, i *informer.Informer, o kube.So
 	})
 }
 
-// keysIn returns the key of a part that has a name, or else those of the part's objects in a store.
-func keysIn(store *informer.Store, part watch.Key) []watch.Key {
-	if part.Name != "" {
-		return []watch.Key{part}
+// keysIn returns the key of a target that has a name, or else those of the target's objects in a store.
+func keysIn(store *informer.Store, target watch.Key) []watch.Key {
+	if target.Name != "" {
+		return []watch.Key{target}
 	}
 	var keys []watch.Key
 	for object := range store.All() {
-		if k := object.Key(); part.Namespace == "" || k.Namespace == part.Namespace {
+		if k := object.Key(); target.Namespace == "" || k.Namespace == target.Namespace {
 			keys = append(keys, k)
 		}
 	}

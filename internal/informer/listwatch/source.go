@@ -95,9 +95,9 @@ func (s *Source) inNamespace(namespace string) *Source {
 
 // withOptions returns a source that sees the same changes of the kind.
 func (s *Source) withOptions(o kube.SourceOptions) *Source {
-	part := New(s.client, s.Kind(), o)
-	part.kind = s.kind
-	return part
+	narrowed := New(s.client, s.Kind(), o)
+	narrowed.kind = s.kind
+	return narrowed
 }
 
 // namespace returns the namespace that is read, or "" for all.
@@ -193,7 +193,7 @@ func (s *Source) findOtherVersion(ctx context.Context, gone kube.Kind) (kube.Kin
 	return kind, err == nil
 }
 
-// openWithPlainFallback opens a request with its optional parts, or without them if only that works.
+// openWithPlainFallback opens a request with its optional parameters, or without them if only that works.
 func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request, kind kube.Kind, parameters url.Values) (*responseBody, error) {
 	if wrong := content.IsPathSegmentName(s.namespace()); len(wrong) > 0 {
 		return nil, &watch.Error{

@@ -18,9 +18,9 @@ func scanJSON(raw []byte, m *scannedMeta) error {
 			continue
 		}
 		s.scanMetadata(m)
-		m.parts++
+		m.metadataFields++
 		m.end = s.pos
-		if m.part {
+		if m.truncated {
 			return s.err
 		}
 	}

@@ -95,7 +95,7 @@ func (s *scanner) scanFrameMembers(f *frame) {
 			s.skipValue()
 			continue
 		}
-		f.parts++
+		f.metadataFields++
 		if s.peek() == '{' {
 			s.cutManagedFields(f, start)
 		} else {

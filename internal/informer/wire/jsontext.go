@@ -21,7 +21,7 @@ func (s *scanner) keyBytes(text stringSpan) string {
 	return s.rawBytes(text)
 }
 
-// unquotedText returns the value of a span. It is a part of the bytes unless it has escapes.
+// unquotedText returns the value of a span. It is a slice of the bytes unless it has escapes.
 func (s *scanner) unquotedText(text stringSpan) string {
 	if s.over {
 		return ""

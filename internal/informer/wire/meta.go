@@ -9,7 +9,7 @@ import (
 // Owner is a controlling owner reference.
 type Owner struct{ APIVersion, Kind, Name, UID string }
 
-// scannedMeta receives the metadata that a scan reads. Its strings are parts of the scanned bytes.
+// scannedMeta receives the metadata that a scan reads. Its strings are slices of the scanned bytes.
 type scannedMeta struct {
 	key             key.Key
 	uid             string
@@ -17,12 +17,12 @@ type scannedMeta struct {
 	deleting        bool
 	owner           Owner      // the controlling owner
 	owned           bool       // it was found
-	part            bool       // input: the bytes end after the metadata
-	parts           int        // number of metadata fields; protobuf allows several
+	truncated       bool       // input: the bytes end after the metadata
+	metadataFields  int        // number of metadata fields; protobuf allows several
 	end             int        // the end of the last one
 	cutting         bool       // input: find managedFields (protobuf only)
 	edits           []byteEdit // the edits that remove them
-	length          int        // the edit of the current part's length
+	length          int        // the edit of the current metadata field's length
 	collected       stringMap
 }
 

@@ -38,7 +38,7 @@ type Object struct {
 	secret   bool // see MarkSecret
 	text     bool // see MarkText
 	masked   bool // see IsMasked
-	borrowed bool // data and the strings are parts of a reader's buffer
+	borrowed bool // data and the strings are slices of a reader's buffer
 }
 
 // NewObject returns an Object with the bytes raw, which the caller must not change any more. The
@@ -69,7 +69,7 @@ func newObject(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) 
 		identity: unsafeString(*identity), nameAt: int32(nameAt), uidAt: int32(uidAt), version: ParseVersion(m.resourceVersion),
 		data: unsafeString(raw), size: int32(len(raw)), encoding: encoding, deleting: m.deleting,
 	}
-	if end := positionAfterEdits(m.edits, m.end); m.parts == 1 && end <= math.MaxUint16 {
+	if end := positionAfterEdits(m.edits, m.end); m.metadataFields == 1 && end <= math.MaxUint16 {
 		o.head = uint16(end)
 	}
 	return o, nil
@@ -205,10 +205,10 @@ func (o *Object) appendEntries(empty []byte, field protowire.Number) []byte {
 	return m.collected.entries
 }
 
-// scanMetadata reads the metadata from the object's bytes. The strings in m are parts of raw.
+// scanMetadata reads the metadata from the object's bytes. The strings in m are slices of raw.
 func (o *Object) scanMetadata(raw []byte, m *scannedMeta) error {
-	m.part = o.head > 0
-	if m.part {
+	m.truncated = o.head > 0
+	if m.truncated {
 		raw = raw[:o.head]
 	}
 	return scanMetadata(o.encoding, raw, m)

@@ -142,13 +142,13 @@ func scanProtobuf(raw []byte, m *scannedMeta) error {
 			return err
 		}
 		m.dropUnusedLengthEdit()
-		m.parts++
+		m.metadataFields++
 		m.end = object.pos
 	}
 	return object.err
 }
 
-// scanObjectMeta reads one part of an ObjectMeta.
+// scanObjectMeta reads one metadata field, an ObjectMeta.
 func scanObjectMeta(f *messageReader, m *scannedMeta) error {
 	for f.next() {
 		switch f.num {

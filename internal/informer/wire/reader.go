@@ -76,9 +76,9 @@ type frame struct {
 	offset    int64  // of object in the stream; without an object, that of the frame
 
 	// In JSON these were found together with the object's end.
-	kindAt stringSpan
-	edits  []byteEdit // these remove managedFields
-	parts  int        // the number of members "metadata"
+	kindAt         stringSpan
+	edits          []byteEdit // these remove managedFields
+	metadataFields int        // the number of members "metadata"
 }
 
 // frameSource finds the frames of a watch or the items of a list.
@@ -130,7 +130,7 @@ func (r *reader) readObject() (*Object, error) {
 		if !r.keepManagedFields {
 			raw = r.applyEdits(raw, f.edits)
 		}
-		r.meta.part = f.parts == 1
+		r.meta.truncated = f.metadataFields == 1
 		err = scanJSON(raw, &r.meta)
 	}
 	if err == nil {

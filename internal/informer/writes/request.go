@@ -49,26 +49,26 @@ func (h *Hub) parseRequest(sent *http.Request) *Request {
 		return nil
 	}
 	r := &Request{Method: sent.Method}
-	parts := strings.Split(strings.Trim(path, "/"), "/")
+	segments := strings.Split(strings.Trim(path, "/"), "/")
 	switch {
-	case parts[0] == "api" && len(parts) > 2:
-		r.Resource.Version = parts[1]
-		parts = parts[2:]
-	case parts[0] == "apis" && len(parts) > 3:
-		r.Resource.Group = parts[1]
-		r.Resource.Version = parts[2]
-		parts = parts[3:]
+	case segments[0] == "api" && len(segments) > 2:
+		r.Resource.Version = segments[1]
+		segments = segments[2:]
+	case segments[0] == "apis" && len(segments) > 3:
+		r.Resource.Group = segments[1]
+		r.Resource.Version = segments[2]
+		segments = segments[3:]
 	default:
 		return nil
 	}
-	if hasNamespace(r.Resource.Group, parts) {
-		r.Key.Namespace = parts[1]
-		parts = parts[2:]
+	if hasNamespace(r.Resource.Group, segments) {
+		r.Key.Namespace = segments[1]
+		segments = segments[2:]
 	}
-	parts = append(parts, "", "")
-	r.Resource.Resource = parts[0]
-	r.Key.Name = parts[1]
-	r.Subresource = parts[2]
+	segments = append(segments, "", "")
+	r.Resource.Resource = segments[0]
+	r.Key.Name = segments[1]
+	r.Subresource = segments[2]
 	if r.Resource.GroupResource() == (schema.GroupResource{Resource: "bindings"}) { // only its body names the Pod
 		r.Resource.Resource = "pods"
 		r.Subresource = "binding"
@@ -79,12 +79,12 @@ func (h *Hub) parseRequest(sent *http.Request) *Request {
 	return r
 }
 
-// hasNamespace reports whether the parts of a path begin with a namespace, and not with an object Namespace.
-func hasNamespace(group string, parts []string) bool {
-	if parts[0] != "namespaces" || len(parts) < 3 {
+// hasNamespace reports whether the segments of a path begin with a namespace, and not with an object Namespace.
+func hasNamespace(group string, segments []string) bool {
+	if segments[0] != "namespaces" || len(segments) < 3 {
 		return false
 	}
-	return group != "" || !slices.Contains([]string{"status", "finalize"}, parts[2])
+	return group != "" || !slices.Contains([]string{"status", "finalize"}, segments[2])
 }
 
 // maxBody limits the bytes of a request or response that are inspected.

@@ -230,9 +230,9 @@ func (r Relation) currentObjects(ctx context.Context, b barrier, s *source, prim
 	}
 	group := r.primaryValue(primary)
 	var all []*watch.Object
-	for _, part := range s.listableParts(namespace) {
-		isForeign := func(o *watch.Object) bool { return !r.allows(primary, o) || !s.isInPart(part, o.Key().Namespace) }
-		objects, err := s.currentGroup(ctx, b, part, group, func() []*watch.Object {
+	for _, target := range s.listTargets(namespace) {
+		isForeign := func(o *watch.Object) bool { return !r.allows(primary, o) || !s.isInTarget(target, o.Key().Namespace) }
+		objects, err := s.currentGroup(ctx, b, target, group, func() []*watch.Object {
 			return slices.DeleteFunc(slices.Collect(s.informer.Store().Indexed(string(r), group)), isForeign)
 		})
 		if err != nil {

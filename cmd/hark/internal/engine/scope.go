@@ -198,9 +198,9 @@ func (s *source) beginRead(ctx context.Context, namespace string) (end func(), e
 	}
 }
 
-// listableParts returns the parts that the barrier lists for a namespace, or for all if that is "". Under a scope the
+// listTargets returns what the barrier lists for a namespace, or for all if that is "". Under a scope the
 // process may have rights only in each namespace.
-func (s *source) listableParts(namespace string) []watch.Key {
+func (s *source) listTargets(namespace string) []watch.Key {
 	watchesAll := func(w watch.PartStatus) bool { return w.Namespace == "" && w.Reason == nil }
 	if namespace != "" || !s.informer.Scoped() {
 		return []watch.Key{{Namespace: namespace}}
@@ -208,19 +208,19 @@ func (s *source) listableParts(namespace string) []watch.Key {
 	if slices.ContainsFunc(s.informer.Watches(), watchesAll) {
 		return []watch.Key{{}}
 	}
-	var parts []watch.Key
+	var targets []watch.Key
 	for _, name := range s.informer.Parts() {
 		if s.informer.InScope(name) {
-			parts = append(parts, watch.Key{Namespace: name})
+			targets = append(targets, watch.Key{Namespace: name})
 		}
 	}
-	return parts
+	return targets
 }
 
-// isInPart reports whether a namespace belongs to a part of the source. A list may also have other namespaces.
-func (s *source) isInPart(part watch.Key, namespace string) bool {
-	if part.Namespace == "" {
+// isInTarget reports whether a namespace belongs to the target of a list. A list may also have other namespaces.
+func (s *source) isInTarget(target watch.Key, namespace string) bool {
+	if target.Namespace == "" {
 		return s.informer.InScope(namespace)
 	}
-	return namespace == part.Namespace
+	return namespace == target.Namespace
 }

@@ -35,36 +35,36 @@ type snapshots struct {
 	mu sync.Mutex
 	// byNamespace has the snapshot of the whole source under "". A new one of those replaces all others.
 	byNamespace map[string]*snapshot
-	// partLists is the number of lists since the last one of the whole source.
-	partLists int
+	// targetLists is the number of lists since the last one of the whole source.
+	targetLists int
 }
 
 const (
-	// objectsPerList is about how many objects' metadata cost as much as a request. When the lists of parts have
+	// objectsPerList is about how many objects' metadata cost as much as a request. When the narrowed lists have
 	// cost as much as one of the whole source, the next list is whole. So a backlog of keys needs few requests.
 	objectsPerList = 100
-	// maxFetchesByName is the most objects that a run reads one by one. For more it lists their part.
+	// maxFetchesByName is the most objects that a run reads one by one. For more it lists their target.
 	maxFetchesByName = 4
 )
 
-// currentGroup returns the objects of a group, at least as new as the barrier demands. part contains the group: see
+// currentGroup returns the objects of a group, at least as new as the barrier demands. target contains the group: see
 // listwatch.Narrow. cached returns what the cache has of the group. A cached object is used if a
 // snapshot confirms it. All others come from the server.
-func (s *source) currentGroup(ctx context.Context, b barrier, part watch.Key, group string, cached func() []*watch.Object) (map[watch.Key]*watch.Object, error) {
+func (s *source) currentGroup(ctx context.Context, b barrier, target watch.Key, group string, cached func() []*watch.Object) (map[watch.Key]*watch.Object, error) {
 	objects := map[watch.Key]*watch.Object{}
-	if b.previous == 0 || s.servesStale(part.Namespace) {
+	if b.previous == 0 || s.servesStale(target.Namespace) {
 		for _, o := range cached() {
 			objects[o.Key()] = o
 		}
 		return objects, nil
 	}
-	snap, err := s.snapshotFor(ctx, b, part)
+	snap, err := s.snapshotFor(ctx, b, target)
 	if err != nil {
 		return nil, err
 	}
 	doubtful := map[watch.Key]string{} // with the listed version
 	for _, listed := range snap.groups[group] {
-		if s.isInPart(part, listed.key.Namespace) {
+		if s.isInTarget(target, listed.key.Namespace) {
 			doubtful[listed.key] = listed.version
 		}
 	}
@@ -78,7 +78,7 @@ func (s *source) currentGroup(ctx context.Context, b barrier, part watch.Key, gr
 	}
 	if len(doubtful) > maxFetchesByName {
 		clear(objects)
-		return objects, s.fetch(ctx, s.optionsFor(part), group, objects)
+		return objects, s.fetch(ctx, s.optionsFor(target), group, objects)
 	}
 	for k := range doubtful {
 		if err := s.fetch(ctx, s.optionsFor(k), group, objects); err != nil {
@@ -119,8 +119,8 @@ func (s *source) fetch(ctx context.Context, o kube.SourceOptions, group string, 
 	return err
 }
 
-func (s *source) optionsFor(part watch.Key) kube.SourceOptions {
-	return listwatch.Narrow(s.selection.Options(), part, "")
+func (s *source) optionsFor(target watch.Key) kube.SourceOptions {
+	return listwatch.Narrow(s.selection.Options(), target, "")
 }
 
 // list takes a consistent list. The workers limit its rate. A kind that was removed has no objects, unless
@@ -136,10 +136,10 @@ func (s *source) list(ctx context.Context, o kube.SourceOptions, visit func(*wat
 	return "", nil
 }
 
-// snapshotFor returns a snapshot that contains a part, and has begun after the previous run.
-func (s *source) snapshotFor(ctx context.Context, b barrier, part watch.Key) (*snapshot, error) {
+// snapshotFor returns a snapshot that contains a target, and has begun after the previous run.
+func (s *source) snapshotFor(ctx context.Context, b barrier, target watch.Key) (*snapshot, error) {
 	for {
-		snap, toList, isNew := s.snapshots.findOrAdd(b, part, s.informer)
+		snap, toList, isNew := s.snapshots.findOrAdd(b, target, s.informer)
 		if isNew {
 			s.fillSnapshot(ctx, snap, toList)
 			return snap, snap.err
@@ -155,36 +155,36 @@ func (s *source) snapshotFor(ctx context.Context, b barrier, part watch.Key) (*s
 	}
 }
 
-// findOrAdd returns a snapshot for a part of an informer. The caller must fill a new one with toList.
-func (all *snapshots) findOrAdd(b barrier, part watch.Key, i *informer.Informer) (snap *snapshot, toList watch.Key, isNew bool) {
+// findOrAdd returns a snapshot for a target in an informer. The caller must fill a new one with toList.
+func (all *snapshots) findOrAdd(b barrier, target watch.Key, i *informer.Informer) (snap *snapshot, toList watch.Key, isNew bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	for _, namespace := range []string{"", part.Namespace} {
+	for _, namespace := range []string{"", target.Namespace} {
 		if snap := all.byNamespace[namespace]; snap != nil && snap.serves(b) {
 			return snap, watch.Key{}, false
 		}
 	}
 	snap = &snapshot{after: b.newest, done: make(chan struct{}), groups: map[string][]objectVersion{}}
-	all.partLists++
-	needsLargerList := all.partLists*objectsPerList >= i.Store().Len()
+	all.targetLists++
+	needsLargerList := all.targetLists*objectsPerList >= i.Store().Len()
 	if needsLargerList && i.Scoped() { // a list of all namespaces may be forbidden, or much larger than the scope
 		needsLargerList = false
-		all.partLists = 0
-		part.Name = ""
+		all.targetLists = 0
+		target.Name = ""
 		maps.DeleteFunc(all.byNamespace, func(namespace string, _ *snapshot) bool { return !i.InScope(namespace) })
 	}
-	if part == (watch.Key{}) || needsLargerList {
-		all.partLists = 0
+	if target == (watch.Key{}) || needsLargerList {
+		all.targetLists = 0
 		all.byNamespace = map[string]*snapshot{"": snap}
 		return snap, watch.Key{}, true
 	}
 	if all.byNamespace == nil {
 		all.byNamespace = map[string]*snapshot{}
 	}
-	if part.Name == "" {
-		all.byNamespace[strings.Clone(part.Namespace)] = snap
+	if target.Name == "" {
+		all.byNamespace[strings.Clone(target.Namespace)] = snap
 	}
-	return snap, part, true
+	return snap, target, true
 }
 
 // serves reports whether a snapshot is new enough for a barrier, and has not failed.
@@ -193,9 +193,9 @@ func (snap *snapshot) serves(b barrier) bool {
 	return snap.after >= b.previous && !hasFailed
 }
 
-func (s *source) fillSnapshot(ctx context.Context, snap *snapshot, part watch.Key) {
+func (s *source) fillSnapshot(ctx context.Context, snap *snapshot, target watch.Key) {
 	defer close(snap.done)
-	o := s.optionsFor(part)
+	o := s.optionsFor(target)
 	o.MetadataOnly = true
 	o.JSON = false
 	version, err := s.list(ctx, o, func(object *watch.Object) {
