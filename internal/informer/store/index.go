@@ -39,7 +39,7 @@ func (w *Writer) AddIndex(name string, values IndexFunc) error {
 			r.addTo(x, value)
 		}
 	}
-	assumed := map[*observation][]string{}
+	assumed := map[*assumption][]string{}
 	for _, e := range s.overlay.entries {
 		if e.object != nil {
 			assumed[e] = compute(e.object)

@@ -20,11 +20,11 @@ type overlay struct {
 	// wasDropped is set from DropOverlay until the end of the next list.
 	wasDropped bool
 
-	// entries has the newest observation of each key. An entry is dropped when the records reach its version:
+	// entries has the newest assumption of each key. An entry is dropped when the records reach its version:
 	// they then have that state, or a later one.
-	entries map[watch.Key]*observation
+	entries map[watch.Key]*assumption
 	// byVersion has the entries, the oldest version first. It also has entries that newer ones have replaced.
-	byVersion []*observation
+	byVersion []*assumption
 	// bytes is the size of the objects of entries.
 	bytes int
 
@@ -35,8 +35,8 @@ type overlay struct {
 	byAge      []*tombstone
 }
 
-// observation is the state of a key at a version.
-type observation struct {
+// assumption is the state of a key at a version.
+type assumption struct {
 	key     watch.Key
 	object  *wire.Object // nil if the key has no object in the selection
 	version uint64
@@ -47,7 +47,7 @@ type observation struct {
 }
 
 // dropEntry removes an entry. It stays in byVersion, which must not keep its object in memory.
-func (o *overlay) dropEntry(e *observation) {
+func (o *overlay) dropEntry(e *assumption) {
 	if e.object != nil {
 		o.bytes -= e.object.Size()
 	}
@@ -58,11 +58,11 @@ func (o *overlay) dropEntry(e *observation) {
 const (
 	// maxOverlayBytes is reached only if the watch has stopped, or is very far behind the writes of the process.
 	maxOverlayBytes = 64 << 20
-	// entryBytes is about the memory of an observation or a tombstone, without an object.
+	// entryBytes is about the memory of an assumption or a tombstone, without an object.
 	entryBytes = 256
 )
 
-// OverlayIsFull reports whether the observations have reached their bound. The caller should then call DropOverlay.
+// OverlayIsFull reports whether the assumptions have reached their bound. The caller should then call DropOverlay.
 func (w *Writer) OverlayIsFull() bool {
 	s := w.store
 	s.mu.RLock()
@@ -71,7 +71,7 @@ func (w *Writer) OverlayIsFull() bool {
 	return o.bytes+entryBytes*(len(o.byVersion)+len(o.byAge)) > maxOverlayBytes
 }
 
-// DropOverlay forgets all observations. Reads may then go back, until the end of the next consistent list.
+// DropOverlay forgets all assumptions. Reads may then go back, until the end of the next consistent list.
 func (w *Writer) DropOverlay() {
 	s := w.store
 	s.mu.Lock()
@@ -104,7 +104,7 @@ func (w *Writer) Assume(object *wire.Object) bool {
 		return false
 	}
 	object = object.Clone()
-	e := &observation{key: object.Key(), object: object, version: versionOf(object), shown: true}
+	e := &assumption{key: object.Key(), object: object, version: versionOf(object), shown: true}
 	var failures []error
 	for _, x := range s.indexes {
 		values, err := x.computeValues(nil, object)
@@ -113,12 +113,12 @@ func (w *Writer) Assume(object *wire.Object) bool {
 		}
 		e.indexed = append(e.indexed, values)
 	}
-	return s.addObservation(e, failures)
+	return s.addAssumption(e, failures)
 }
 
 // AssumeAbsence is like Assume for a key that has no object in the selection at a version.
 func (w *Writer) AssumeAbsence(k watch.Key, version uint64) bool {
-	return w.store.addObservation(&observation{key: k.Clone(), version: version}, nil)
+	return w.store.addAssumption(&assumption{key: k.Clone(), version: version}, nil)
 }
 
 func (s *Store) isNews(k watch.Key, version uint64) bool {
@@ -140,7 +140,7 @@ func (s *Store) isNewsLocked(k watch.Key, version uint64) bool {
 	return version > versionOf(s.recordedObject(k))
 }
 
-func (s *Store) addObservation(e *observation, indexFailures []error) bool {
+func (s *Store) addAssumption(e *assumption, indexFailures []error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.isNewsLocked(e.key, e.version) {
@@ -148,7 +148,7 @@ func (s *Store) addObservation(e *observation, indexFailures []error) bool {
 	}
 	o := &s.overlay
 	if o.entries == nil {
-		o.entries = map[watch.Key]*observation{}
+		o.entries = map[watch.Key]*assumption{}
 	}
 	if replaced := o.entries[e.key]; replaced != nil {
 		e.shown = e.shown || replaced.shown
@@ -159,7 +159,7 @@ func (s *Store) addObservation(e *observation, indexFailures []error) bool {
 	}
 	e.lists = o.lists
 	o.entries[e.key] = e
-	at, _ := slices.BinarySearchFunc(o.byVersion, e.version+1, func(e *observation, version uint64) int { return cmp.Compare(e.version, version) })
+	at, _ := slices.BinarySearchFunc(o.byVersion, e.version+1, func(e *assumption, version uint64) int { return cmp.Compare(e.version, version) })
 	o.byVersion = slices.Insert(o.byVersion, at, e)
 	s.countIndexFailures(indexFailures)
 	return true
@@ -294,7 +294,7 @@ func (s *Store) recordedObject(k watch.Key) *wire.Object {
 	return nil
 }
 
-// newestObject returns the newer one of the record and the observation of a key, or nil.
+// newestObject returns the newer one of the record and the assumption of a key, or nil.
 func (s *Store) newestObject(k watch.Key) *wire.Object {
 	recorded := s.recordedObject(k)
 	if e := s.overlay.entries[k]; e != nil && e.version > versionOf(recorded) {
@@ -322,8 +322,8 @@ func (s *Store) isOverlaid(r *record) bool {
 	return mayDiffer && s.visibleObject(k) != r.object
 }
 
-// visibleObservations iterates over the assumed objects that readers see.
-func (s *Store) visibleObservations(yield func(*observation) bool) {
+// visibleAssumptions iterates over the assumed objects that readers see.
+func (s *Store) visibleAssumptions(yield func(*assumption) bool) {
 	for k, e := range s.overlay.entries {
 		isVisible := e.object != nil && s.visibleObject(k) == e.object
 		if isVisible && !yield(e) {

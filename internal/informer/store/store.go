@@ -79,7 +79,7 @@ func (s *Store) Snapshot() []*wire.Object {
 			objects = append(objects, r.object)
 		}
 	}
-	for e := range s.visibleObservations {
+	for e := range s.visibleAssumptions {
 		objects = append(objects, e.object)
 	}
 	return objects
@@ -108,7 +108,7 @@ func (s *Store) IndexedSnapshot(name string, values ...string) []*wire.Object {
 				objects = append(objects, r.object)
 			}
 		}
-		for e := range s.visibleObservations {
+		for e := range s.visibleAssumptions {
 			if slices.Contains(e.indexed[i], value) {
 				objects = append(objects, e.object)
 			}

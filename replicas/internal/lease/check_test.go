@@ -353,7 +353,7 @@ func (w *world) ordered(order ...int) key {
 		waits := m.wait > 0 && !m.IsRecordedHolder()
 		record(m.record)
 		flag(m.record.Version == w.lease.Version, m.record.Missing, m.mustRead, m.notReady, m.draining, m.runs > 0, m.wrote, waits)
-		age(m.observed, waits, modelTimes.Duration)
+		age(m.renewalSeen, waits, modelTimes.Duration)
 		age(m.read, true, modelTimes.Retry)
 		put(byte(m.pending.Action))
 		age(m.written, m.pending.Action != None, modelTimes.Retry)
@@ -379,7 +379,7 @@ func (w *world) ordered(order ...int) key {
 			}
 		}
 		age(m.agreedFrom, m.layout != "", modelTimes.Deadline)
-		age(m.layoutObserved, m.record.Layout == Changing, modelTimes.Duration)
+		age(m.layoutSeen, m.record.Layout == Changing, modelTimes.Duration)
 	}
 	return k
 }

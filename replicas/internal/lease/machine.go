@@ -41,11 +41,11 @@ type Machine struct {
 	layout   string
 	times    Times
 
-	record         Record        // the newest one known
-	observed       time.Time     // when this process received the last renewal
-	wait           time.Duration // from observed, until this process may take the Lease of another one
-	layoutObserved time.Time     // when this process received the last change of the Layout or the holder
-	mustRead       bool          // the Lease must be read before the next write
+	record      Record        // the newest one known
+	renewalSeen time.Time     // when this process received the last renewal
+	wait        time.Duration // from renewalSeen, until this process may take the Lease of another one
+	layoutSeen  time.Time     // when this process received the last change of the Layout or the holder
+	mustRead    bool          // the Lease must be read before the next write
 
 	pending    Request   // the write without a known result, if any
 	written    time.Time // when the last write was sent or repeated
@@ -148,8 +148,8 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 	if otherVersion || r.Missing != m.record.Missing {
 		m.pending = Request{} // it has succeeded, or will be refused
 	}
-	if m.observed.IsZero() {
-		m.observed = now
+	if m.renewalSeen.IsZero() {
+		m.renewalSeen = now
 	}
 	old := m.record
 	if r.Missing { // the last holder may still work, unless it is this process
@@ -157,7 +157,7 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 		case m.HoldsLease(now):
 			m.wait = 0
 		case !old.Missing && old.Version > 0:
-			m.observed = now
+			m.renewalSeen = now
 			m.wait = m.times.Duration
 		}
 		if !old.Missing {
@@ -171,11 +171,11 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 	m.record = r
 	newHolder := r.Holder != old.Holder || !r.Acquired.Equal(old.Acquired)
 	if newHolder || r.Layout != old.Layout {
-		m.layoutObserved = now
+		m.layoutSeen = now
 	}
 	renewed := r.Duration != old.Duration || !r.Renewed.Equal(old.Renewed)
 	if newHolder || renewed {
-		m.observed = now
+		m.renewalSeen = now
 		if !m.IsRecordedHolder() {
 			m.acquired = time.Time{}
 		}
@@ -273,7 +273,7 @@ func (m *Machine) nextLayout(now time.Time) string {
 	case m.layout, "": // if the keys are not divided, only the holder may work
 		return m.layout
 	case Changing:
-		if now.Sub(m.layoutObserved) >= m.times.Duration {
+		if now.Sub(m.layoutSeen) >= m.times.Duration {
 			return m.layout
 		}
 	}
@@ -299,7 +299,7 @@ func (m *Machine) nextWriteDue(now time.Time) (Action, time.Time) {
 	case m.notReady: // it asks for nothing
 	case m.record.Wanted != "", m.record.Missing, m.Expired(now):
 	case marked:
-		return Ask, m.observed.Add(min(m.delay, m.times.Retry/2)) // before the next renewal
+		return Ask, m.renewalSeen.Add(min(m.delay, m.times.Retry/2)) // before the next renewal
 	case m.asking:
 		return Ask, now
 	}
@@ -341,7 +341,7 @@ func (m *Machine) IsRecordedHolder() bool {
 
 // acquirableAt returns when this process may take a Lease that is not its own.
 func (m *Machine) acquirableAt() time.Time {
-	at := m.observed.Add(m.wait)
+	at := m.renewalSeen.Add(m.wait)
 	switch m.record.Wanted {
 	case m.identity:
 		return at
@@ -383,7 +383,7 @@ func (m *Machine) LayoutAgreedUntil() time.Time {
 // Expired reports whether another process has not renewed the Lease for so long that
 // this process may take it.
 func (m *Machine) Expired(now time.Time) bool {
-	return now.Sub(m.observed) >= m.wait
+	return now.Sub(m.renewalSeen) >= m.wait
 }
 
 // Record returns the newest known record.
