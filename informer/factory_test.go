@@ -220,11 +220,11 @@ func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
 		gvk := schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Gizmo"}
 		gizmos := must(informer.Select[unstructured.Unstructured](t.Context(), f, gvk, kube.SourceOptions{Optional: true}))
-		var added, overflows atomic.Int32
+		var added, missed atomic.Int32
 		must(gizmos.AddHandler(informer.Handler[unstructured.Unstructured]{
 			OnAdd:           func(*unstructured.Unstructured) { added.Add(1) },
 			OnDelete:        func(*unstructured.Unstructured) { t.Error("a kind that goes has caused a deletion") },
-			OnMissedChanges: func() { overflows.Add(1) },
+			OnMissedChanges: func() { missed.Add(1) },
 		}))
 		start(t, f.Run)
 		must(0, f.WaitSync(t.Context()))
@@ -241,16 +241,16 @@ func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
 		gizmo.SetGroupVersionKind(gvk)
 		must(0, server.Create(t.Context(), gizmo))
 		time.Sleep(time.Minute)
-		if found := must(gizmos.List("", nil)); len(found) != 1 || added.Load() != 1 || overflows.Load() != 1 {
-			t.Errorf("%d objects, %d additions, %d overflows; want one of each", len(found), added.Load(), overflows.Load())
+		if found := must(gizmos.List("", nil)); len(found) != 1 || added.Load() != 1 || missed.Load() != 1 {
+			t.Errorf("%d objects, %d additions, %d calls of OnMissedChanges; want one of each", len(found), added.Load(), missed.Load())
 		}
 
 		server.Inject(harktest.Fault{Resource: "gizmos", Code: 404})
 		server.CloseWatches()
 		time.Sleep(time.Minute)
 		wantMissing()
-		if overflows.Load() != 2 {
-			t.Errorf("%d overflows; want a second one", overflows.Load())
+		if missed.Load() != 2 {
+			t.Errorf("%d calls of OnMissedChanges; want a second one", missed.Load())
 		}
 	})
 }

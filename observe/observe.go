@@ -116,15 +116,15 @@ type Reason string
 
 // The first five reasons are those of watch.Cause.
 const (
-	ReasonInitial  Reason = "initial"
-	ReasonWatch    Reason = "watch"
-	ReasonRelist   Reason = "relist"
-	ReasonResync   Reason = "resync"
-	ReasonScope    Reason = "scope"    // a namespace has entered or left the cache
-	ReasonTakeover Reason = "takeover" // this process has taken a Lease; another may have handled the change
-	ReasonMissedChanges Reason = "overflow" // a change could not be mapped to its keys, or an optional kind has come or gone, so all are reconciled
-	ReasonRequeue  Reason = "requeue"  // the last reconcile has returned RequeueAfter
-	ReasonProgram  Reason = "program"  // Enqueue, Unpark or Requeue was called
+	ReasonInitial    Reason = "initial"
+	ReasonWatch      Reason = "watch"
+	ReasonRelist     Reason = "relist"
+	ReasonResync     Reason = "resync"
+	ReasonScope      Reason = "scope"       // a namespace has entered or left the cache
+	ReasonTakeover   Reason = "takeover"    // this process has taken a Lease; another may have handled the change
+	ReasonRequeueAll Reason = "requeue-all" // a change could not be mapped to its keys, or an optional kind has come or gone, so all are reconciled
+	ReasonRequeue    Reason = "requeue"     // the last reconcile has returned RequeueAfter
+	ReasonProgram    Reason = "program"     // Enqueue, Unpark or Requeue was called
 )
 
 // Cause is a reason for a reconcile, such as the change of an object.

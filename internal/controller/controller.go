@@ -81,7 +81,7 @@ type Controller struct {
 	listeners      []TermListener  // does not change during Run
 	scopeListeners []ScopeListener // does not change during Run
 	observers      observers
-	overflows      overflows
+	requeueAll     requeueAll
 	loops          loops
 	fights         fights
 	outages        outages
@@ -117,7 +117,7 @@ func New(o Options) *Controller {
 		running:      map[Key]*Reconcile{},
 	}
 	c.observers.init()
-	c.overflows.init()
+	c.requeueAll.init()
 	c.queue = workqueue.New(o.Queue)
 	c.pool = workqueue.NewPool(c.queue, c.reconcile, workqueue.PoolOptions[Key]{
 		Workers:      o.Workers,
@@ -188,7 +188,7 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 	}
 	parts := c.serialsOfParts()
 	c.background.Go(func() { c.followScope(background, parts) })
-	c.background.Go(func() { c.enqueueAfterOverflows(background) })
+	c.background.Go(func() { c.runRequeueAll(background) })
 	c.background.Go(func() { c.forgetRecentKeys(background) })
 	if c.options.Replicas != nil {
 		close(c.synced)

@@ -10,12 +10,12 @@
 // # The states of a key
 //
 // The work queue has the state. It also decides the order of keys and the time of retries: the controller only
-// tells it whether a change has caused the work. First lists, overflows and resyncs are routine.
+// tells it whether a change has caused the work. First lists, RequeueAll and resyncs are routine.
 //
-//	idle     not dirty. A change, a resync, an overflow, Enqueue or a new term makes it queued or delayed.
+//	idle     not dirty. A change, a resync, RequeueAll, Enqueue or a new term makes it queued or delayed.
 //	queued   dirty. It waits for a worker. Then it is running, or deferred if the gate is closed.
 //	delayed  dirty from a later time on: after a failure, RequeueAfter, a resync or Enqueue with a delay, or by the
-//	         queue's Debounce or Pace. That time makes it queued. Another writer's change or an overflow
+//	         queue's Debounce or Pace. That time makes it queued. Another writer's change or RequeueAll
 //	         ends all delays but that of Debounce.
 //	waiting  like delayed, but no failure: a cache could not answer a read. It is queued when it can: see waits.go.
 //	         A layer can also make a key wait for the server: see outage.go.
@@ -51,16 +51,16 @@
 // # Why no change is lost
 //
 //   - Every state of a store reaches Source.Map. If a handler overflows or a mapping fails, all keys
-//     are queued: see overflow.go.
+//     are queued: see requeueall.go.
 //   - A part of a scope queues every key when the informers have it.
 //   - A term queues every key. With a Lease it begins with a consistent list of every source.
 //
 // # Files
 //
-// controller.go has the life cycle, source.go, overflow.go, scope.go and waits.go make keys dirty, term.go and finish.go open and
+// controller.go has the life cycle, source.go, requeueall.go, scope.go and waits.go make keys dirty, term.go and finish.go open and
 // close the gate, and reconcile.go runs one key. readiness.go tells the Elector whether this process should
 // have Leases. observers.go, loops.go, fights.go, secrets.go and status.go only report. The controller decides nothing by them.
 //
 // Controller.mu guards the terms. Under it the controller takes only the locks of its queue, its pool, its
-// notes for observers, loops and overflows, a scope, and the Elector. None of them calls back.
+// notes for observers, loops and RequeueAll, a scope, and the Elector. None of them calls back.
 package controller

@@ -177,7 +177,7 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	c.mu.Lock()
 	r := c.running[k]
 	if r != nil {
-		c.overflows.addRecent(k)
+		c.requeueAll.addRecent(k)
 		delete(c.running, k)
 	}
 	c.mu.Unlock()

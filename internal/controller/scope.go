@@ -197,7 +197,7 @@ func (c *Controller) handleMappingError(e informer.Event, err error) {
 	if err == nil || isIncompleteNamespace(e.Key.Namespace, err) {
 		return
 	}
-	c.EnqueueAll()
+	c.RequeueAll()
 	c.options.OnProblem("mapping failed, reconciling all keys", err)
 }
 

@@ -228,7 +228,7 @@ func (c *Controller) addHandler(s *Source) error {
 		Name:            c.options.Name,
 		MaxPending:      c.options.MaxPending,
 		Resync:          s.Resync,
-		OnMissedChanges: c.overflowHandler(s.Informer),
+		OnMissedChanges: c.missedChangesHandler(s.Informer),
 	})
 	return err
 }
@@ -354,7 +354,7 @@ func (c *Controller) enqueueKeysOf(s *Source, object *watch.Object, reason obser
 	kind := new(s.Selection.Kind())
 	e := InitialEvent(object)
 	keys, err := c.mapEvent(s, kind, e)
-	isReported := reason == observe.ReasonMissedChanges // by handleEvent
+	isReported := reason == observe.ReasonRequeueAll // by handleEvent
 	if err != nil && !isReported && !isIncompleteNamespace(e.Key.Namespace, err) {
 		c.options.OnProblem("mapping failed", err)
 	}

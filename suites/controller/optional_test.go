@@ -87,7 +87,7 @@ func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
 	}
 }
 
-// The pauses between overflows do not apply.
+// The pauses between requeues of all keys do not apply.
 func TestOptional_followsAKindThatReturnsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -112,7 +112,7 @@ func TestOrder_changesGoBeforeOtherRoutineWork(t *testing.T) {
 	for name, o := range map[string]hark.Options[corev1.ConfigMap]{
 		"resync":  {Resync: time.Minute},
 		"polling": {},
-		"overflow": {Watches: []hark.Watch{
+		"requeue all": {Watches: []hark.Watch{
 			hark.Watches(func(*hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errMapping }),
 		}},
 	} {

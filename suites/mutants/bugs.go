@@ -45,8 +45,8 @@ var bugs = []bug{
 	{"stuck-releases-lease", core + "term.go", "r.allowRelease = g.lease.LetExpire()", omit},
 	{"lost-lease-cancels-nothing", core + "reconcile.go", "cancel(replicas.ErrLeaseLost)", omit},
 
-	// Overflows.
-	{"overflow-ignored", core + "overflow.go", "\t\tc.EnqueueAll()\n", omit + "\n"},
+	// Requeues of all keys.
+	{"missed-changes-ignored", core + "requeueall.go", "\t\tc.RequeueAll()\n", omit + "\n"},
 	{"assumed-write-replaced", "internal/informer/sink.go", "s.writer.ShowsUndelivered()", never},
 
 	// The finalizer.

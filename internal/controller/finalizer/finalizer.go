@@ -83,7 +83,7 @@ func New(core *controller.Controller, o Options) *Finalizer {
 	f := &Finalizer{options: o, core: core, records: map[controller.Key]record{}}
 	core.Listen(f)
 	core.ListenToScope(f)
-	core.ListenToOverflows(f.enqueueUnprotected)
+	core.ListenToRequeueAll(f.enqueueUnprotected)
 	return f
 }
 

@@ -407,7 +407,7 @@ type Run struct {
 // Cause is why a key ran.
 type Cause struct {
 	// Type is initial, watch, relist or resync for an event of an object. Other
-	// types are retry, after, manual, program, takeover and overflow: see observe.Reason.
+	// types are retry, after, manual, program, takeover and requeue-all: see observe.Reason.
 	Type string `json:"type"`
 	// Backoff is the pause before a retry. After is the pause that the previous run
 	// asked for. Both are in seconds.

@@ -157,7 +157,7 @@ const texts = {
   interrupted: ['Interrupted', '被中断'],
   scope: ['The watched namespaces changed', '监听的命名空间有变化'],
   takeover: ['This process took over', '本进程接手'],
-  overflow: ['A change could not be mapped, or an optional kind came or went, so all keys run', '有变化无法映射到 key，或可选类型出现、消失，因此全部运行'],
+  'requeue-all': ['A change could not be mapped, or an optional kind came or went, so all keys run', '有变化无法映射到 key，或可选类型出现、消失，因此全部运行'],
   merged: ['{n} changes as one', '{n} 次变化合并处理'],
   initial: ['Existed when the controller started', '控制器启动时已存在'],
   relist: ['Found by a new list', '重新列出时发现'],

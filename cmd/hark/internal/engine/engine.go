@@ -272,7 +272,7 @@ func (e *Engine) AddPrimary(selection *listwatch.Source, i *informer.Informer) e
 	e.addIfScoped(i)
 	options := informer.HandlerOptions{Name: e.options.Name, Resync: e.options.Resync}
 	if e.finalizer != nil {
-		options.OnMissedChanges = e.core.EnqueueAll
+		options.OnMissedChanges = e.core.RequeueAll
 		err := e.finalizer.AddSource(selection, func(o kube.SourceOptions) (*listwatch.Source, *informer.Informer) {
 			return e.watch(listwatch.New(selection.Client(), selection.Kind(), o), i.Scope())
 		})

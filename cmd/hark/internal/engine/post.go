@@ -44,9 +44,9 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event inf
 	isFirstList := isOfScope || event.Cause == watch.CauseInitial
 	isLate := e.options.Once && chans.IsClosed(e.synced) && !isOfScope
 	wanted := passes && works && !isLate
-	var isQueued, overflows bool
+	var isQueued, backlogIsFull bool
 	if event.New == nil {
-		isQueued, overflows = e.postRemoval(k, box, cause, wanted)
+		isQueued, backlogIsFull = e.postRemoval(k, box, cause, wanted)
 	} else {
 		box.setObject(event.New)
 		if event.Old == nil && !isFirstList {
@@ -75,7 +75,7 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event inf
 	if wanted {
 		e.core.DetectFight(k, cause, queueAuthor)
 	}
-	if overflows {
+	if backlogIsFull {
 		e.options.OnLeft([]controller.Key{k})
 	}
 	if !passes && !isPatch {
@@ -202,7 +202,7 @@ func (e *Engine) addOptionsFor(cause *observe.Cause) workqueue.AddOptions {
 			return controller.ListedOptions(cause.New)
 		}
 		return workqueue.AddOptions{Class: workqueue.Routine}
-	case observe.ReasonMissedChanges:
+	case observe.ReasonRequeueAll:
 		return workqueue.AddOptions{Class: workqueue.Routine}
 	case observe.ReasonResync:
 		return controller.ResyncOptions(e.options.Resync)
@@ -232,7 +232,7 @@ var errTooManyRemovals = errors.New("too many earlier objects of this name wait 
 
 // postRemoval handles an object that has left the cache. If the program does not run for that, the object's
 // other work is dropped too. postRemoval reports whether it has queued the key, and whether too many removals wait.
-func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause, wanted bool) (isQueued, overflows bool) {
+func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause, wanted bool) (isQueued, backlogIsFull bool) {
 	l := box.present
 	if l == nil {
 		return false, false
@@ -252,7 +252,7 @@ func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause
 		if err := e.admitRemoval(k, box, l); err != nil {
 			e.abandon(Failure{Key: k, Error: err.Error()})
 			wanted = false
-			overflows = true
+			backlogIsFull = true
 		}
 	}
 	if !wanted {
@@ -260,7 +260,7 @@ func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause
 		if !box.hasRemovals() && e.finalizer == nil {
 			e.core.Forget(k)
 		}
-		return false, overflows
+		return false, backlogIsFull
 	}
 	l.removal = awaited
 	l.causes = controller.AppendCauses(l.causes, cause)

@@ -100,7 +100,7 @@ func (e *Engine) followRelated(ctx context.Context) error {
 			if err := s.informer.WaitSync(ctx); err != nil {
 				return err
 			}
-			onMissedChanges := func() { e.postRelated(e.core.ObjectKeys(), controller.CauseWithoutObject(observe.ReasonMissedChanges)) }
+			onMissedChanges := func() { e.postRelated(e.core.ObjectKeys(), controller.CauseWithoutObject(observe.ReasonRequeueAll)) }
 			handle := func(event informer.Event) {
 				switch event.Cause {
 				case watch.CauseInitial: // no work has begun, or an optional kind has appeared and onMissedChanges follows

@@ -169,7 +169,7 @@ var dashStates = map[string]Message{
 	"program":      message("asked for by the program", "程序要求"),
 	"scope":        message("the watched namespaces changed", "监听的命名空间有变化"),
 	"takeover":     message("this process took over", "本进程接手"),
-	"overflow":     message("a change could not be mapped, or an optional kind came or went, so all keys run", "有变化无法映射到 key，或可选类型出现、消失，因此全部运行"),
+	"requeue-all":  message("a change could not be mapped, or an optional kind came or went, so all keys run", "有变化无法映射到 key，或可选类型出现、消失，因此全部运行"),
 	"unselected":   message("no longer selected", "不再匹配选择器"),
 	"not found":    message("not in the cache", "不在缓存中"),
 	"added":        message("added", "已创建"),

@@ -14,15 +14,15 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// An overflow is a change whose keys are not known: a handler has missed a state, or a mapping has failed.
-// Then all keys are queued.
+// The controller requeues all keys after a change whose keys are not known: a handler has missed a state, a mapping has
+// failed, or an optional kind has come or gone.
 
-// overflowPauses lie between the rounds in which all keys are queued. So a mapping that keeps failing
+// requeueAllPauses lie between the rounds in which all keys are queued. So a mapping that keeps failing
 // causes a bounded amount of work.
-var overflowPauses = workqueue.Backoff{Base: 5 * time.Second, Max: 2 * time.Minute}
+var requeueAllPauses = workqueue.Backoff{Base: 5 * time.Second, Max: 2 * time.Minute}
 
-// overflows is the state of these rounds.
-type overflows struct {
+// requeueAll is the state of these rounds.
+type requeueAll struct {
 	requested chan struct{} // has a value if a round is due
 	skipPause chan struct{} // has a value if that round must not wait for the pause after the previous one
 	hasRecent chan struct{} // has a value if recent may have keys
@@ -35,80 +35,80 @@ type overflows struct {
 	recent map[Key]time.Time
 }
 
-func (o *overflows) init() {
+func (o *requeueAll) init() {
 	o.requested = make(chan struct{}, 1)
 	o.skipPause = make(chan struct{}, 1)
 	o.hasRecent = make(chan struct{}, 1)
 	o.recent = map[Key]time.Time{}
 }
 
-// ListenToOverflows makes each round call f, which queues the keys that only a layer knows. Call it before Run.
-func (c *Controller) ListenToOverflows(f func()) {
-	c.overflows.listeners = append(c.overflows.listeners, f)
+// ListenToRequeueAll makes each round call f, which queues the keys that only a layer knows. Call it before Run.
+func (c *Controller) ListenToRequeueAll(f func()) {
+	c.requeueAll.listeners = append(c.requeueAll.listeners, f)
 }
 
 // addRecent notes that a reconcile has ended.
-func (o *overflows) addRecent(k Key) {
+func (o *requeueAll) addRecent(k Key) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.recent[k] = time.Now()
 	chans.TrySignal(o.hasRecent)
 }
 
-// EnqueueAll queues all keys after an overflow: at once, or after the pause that follows the previous round.
-func (c *Controller) EnqueueAll() {
+// RequeueAll queues all keys: at once, or after the pause that follows the previous round.
+func (c *Controller) RequeueAll() {
 	c.mu.Lock()
 	keys := slices.Collect(maps.Keys(c.running)) // a key enters recent before it leaves running
 	c.mu.Unlock()
-	c.overflows.mu.Lock()
-	keys = slices.AppendSeq(keys, maps.Keys(c.overflows.recent))
-	c.overflows.mu.Unlock()
+	c.requeueAll.mu.Lock()
+	keys = slices.AppendSeq(keys, maps.Keys(c.requeueAll.recent))
+	c.requeueAll.mu.Unlock()
 
 	for _, k := range keys {
 		if c.Object(k) == nil {
-			c.enqueue(k, CauseWithoutObject(observe.ReasonMissedChanges), routine)
+			c.enqueue(k, CauseWithoutObject(observe.ReasonRequeueAll), routine)
 		}
 	}
-	chans.TrySignal(c.overflows.requested)
+	chans.TrySignal(c.requeueAll.requested)
 }
 
-// overflowHandler returns the OnMissedChanges of an informer's handler. If an optional kind has come or gone, the round
+// missedChangesHandler returns the OnMissedChanges of an informer's handler. If an optional kind has come or gone, the round
 // begins at once: after the first of its watches has noticed that, and after the last. The informer's own pauses bound
 // these rounds.
-func (c *Controller) overflowHandler(i *informer.Informer) func() {
+func (c *Controller) missedChangesHandler(i *informer.Informer) func() {
 	before := i.Availability()
 	return func() {
 		now := i.Availability()
-		c.EnqueueAll()
+		c.RequeueAll()
 		if now != before {
-			chans.TrySignal(c.overflows.skipPause)
+			chans.TrySignal(c.requeueAll.skipPause)
 		}
 		before = now
 	}
 }
 
-// enqueueAfterOverflows runs the rounds until ctx ends.
-func (c *Controller) enqueueAfterOverflows(ctx context.Context) {
+// runRequeueAll runs the rounds until ctx ends.
+func (c *Controller) runRequeueAll(ctx context.Context) {
 	all := func(Key) bool { return true }
 	rounds := 0 // that have followed each other without a rest
 	for {
-		if len(c.overflows.requested) == 0 {
+		if len(c.requeueAll.requested) == 0 {
 			rounds = 0
 		}
 		select {
-		case <-c.overflows.requested:
+		case <-c.requeueAll.requested:
 		case <-ctx.Done():
 			return
 		}
 		rounds++
-		c.enqueueObjects(all, observe.ReasonMissedChanges)
-		for _, enqueueOwnKeys := range c.overflows.listeners {
+		c.enqueueObjects(all, observe.ReasonRequeueAll)
+		for _, enqueueOwnKeys := range c.requeueAll.listeners {
 			enqueueOwnKeys()
 		}
-		c.enqueueMappedKeys(ctx, all, observe.ReasonMissedChanges)
+		c.enqueueMappedKeys(ctx, all, observe.ReasonRequeueAll)
 		select {
-		case <-time.After(overflowPauses.Delay(rounds)):
-		case <-c.overflows.skipPause:
+		case <-time.After(requeueAllPauses.Delay(rounds)):
+		case <-c.requeueAll.skipPause:
 		case <-ctx.Done():
 			return
 		}
@@ -117,7 +117,7 @@ func (c *Controller) enqueueAfterOverflows(ctx context.Context) {
 
 // forgetRecentKeys drops the recent keys that the handlers have caught up with, until ctx ends.
 func (c *Controller) forgetRecentKeys(ctx context.Context) {
-	o := &c.overflows
+	o := &c.requeueAll
 	for {
 		select {
 		case <-o.hasRecent:
