@@ -51,7 +51,7 @@ func (q *Queue[T]) newRequest(e *entry[T], o *AddOptions) request {
 		return r
 	}
 	now := q.now()
-	if delay := limitDelay(o.After) + q.phaseOf(e.item, o.Spread); delay > 0 {
+	if delay := limitDelay(o.After) + q.spreadDelay(e.item, o.Spread); delay > 0 {
 		r.due = now + delay
 	}
 	if o.RateLimited {
@@ -75,8 +75,8 @@ func (q *Queue[T]) addJitter(delay time.Duration) time.Duration {
 	return delay + rand.N(min(delay/10, maxJitter)+1)
 }
 
-// phaseOf returns the delay of an item for AddOptions.Spread.
-func (q *Queue[T]) phaseOf(item T, spread time.Duration) time.Duration {
+// spreadDelay returns the delay of an item for AddOptions.Spread.
+func (q *Queue[T]) spreadDelay(item T, spread time.Duration) time.Duration {
 	if spread <= 0 {
 		return 0
 	}

@@ -42,8 +42,8 @@ func (p *Pool[T]) stuckAfter() time.Duration {
 func (p *Pool[T]) reportStuck(run *activeRun[T], profile []string) {
 	stack := workerStack(profile, run.worker)
 	p.mu.Lock()
-	isNews := p.running[run.Item] == run && !run.Stuck
-	if isNews {
+	becameStuck := p.running[run.Item] == run && !run.Stuck
+	if becameStuck {
 		run.Stuck = true
 		run.Stack = stack
 		if p.isOverdue(time.Since(run.Started)) {
@@ -52,7 +52,7 @@ func (p *Pool[T]) reportStuck(run *activeRun[T], profile []string) {
 	}
 	stuck := run.Running
 	p.mu.Unlock()
-	if !isNews {
+	if !becameStuck {
 		return
 	}
 	p.options.Logger.Error("work is stuck", "item", stuck.Item, "running", time.Since(stuck.Started).Round(time.Second), "stack", stuck.Stack)

@@ -256,7 +256,7 @@ func (k *keyState) status() observe.KeyStatus {
 		s.Since = k.next
 		s.Next = time.Time{}
 	}
-	if !slices.ContainsFunc(causes, isNews) {
+	if !slices.ContainsFunc(causes, isChangeOrRequest) {
 		s.Class = workqueue.Routine
 	}
 	if len(causes) > 0 {
@@ -265,8 +265,10 @@ func (k *keyState) status() observe.KeyStatus {
 	return s
 }
 
-// isNews reports whether a cause is a change, or a request of the program.
-func isNews(c observe.Cause) bool { return c.IsChange() || c.Reason == observe.ReasonProgram }
+// isChangeOrRequest reports whether a cause is a change, or a request of the program.
+func isChangeOrRequest(c observe.Cause) bool {
+	return c.IsChange() || c.Reason == observe.ReasonProgram
+}
 
 func (t *tracker) Status() observe.Status {
 	s := t.status

@@ -65,10 +65,10 @@ func (x labelIndex) entry(namespace, value string) string {
 
 // values is the index function. It decodes no handle.
 func (x labelIndex) values(obj any) ([]string, error) {
-	if probe, isProbe := obj.(indexProbe); isProbe {
+	if query, isQuery := obj.(indexQuery); isQuery {
 		var entries []string
-		for _, value := range probe.values {
-			entries = append(entries, x.entry(probe.namespace, value))
+		for _, value := range query.values {
+			entries = append(entries, x.entry(query.namespace, value))
 		}
 		return entries, nil
 	}
@@ -114,7 +114,7 @@ func (i *Informer) ByLabels(namespace string, selector labels.Selector) (items [
 	if !ok {
 		return nil, false
 	}
-	items, err := i.LazyIndexer().Index(x.name(), indexProbe{namespace, values})
+	items, err := i.LazyIndexer().Index(x.name(), indexQuery{namespace, values})
 	if err != nil {
 		return nil, false
 	}
@@ -124,8 +124,8 @@ func (i *Informer) ByLabels(namespace string, selector labels.Selector) (items [
 	return items, true
 }
 
-// indexProbe asks an index for several values at one moment.
-type indexProbe struct {
+// indexQuery asks an index for several values at one moment.
+type indexQuery struct {
 	namespace string
 	values    []string
 }

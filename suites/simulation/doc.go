@@ -28,7 +28,7 @@
 //   - Reconcile gets nil only if the object was deleted, unselected or not created yet.
 //   - A term that has reconciled an object also reconciles its removal, unless it ends or the namespace leaves first.
 //   - No read gives an existing object as gone, also in a namespace that enters, leaves or is another shard's.
-//   - No reconcile begins in a namespace that has left two seconds ago, unless a fault delays that news.
+//   - No reconcile begins in a namespace that has left two seconds ago, unless a fault delays that event.
 //   - At rest, a process has exactly the objects of its namespaces and shards, and no watch for others. Reads of
 //     others are errors.
 //   - A forbidden namespace stops no other one.

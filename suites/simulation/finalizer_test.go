@@ -23,8 +23,8 @@ func ownFinalizers(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isOwnFinalizer(name) })
 }
 
-// life is what the checker knows about the finalizers of one UID.
-type life struct {
+// finalizerHistory is what the checker knows about the finalizers of one UID.
+type finalizerHistory struct {
 	inherited bool // it was created with the former name
 	tampered  bool // the finalizer was removed by hand, or a deletion may have overlooked it
 	// released is the serial of the last living, unselected state that lost the finalizer by hand, or 0.
@@ -110,7 +110,7 @@ func (s *scenario) raceDeletion() {
 	}
 	parent.deleted = true
 	s.locked(func() {
-		s.lives[parent.uid].tampered = true
+		s.finalizerHistories[parent.uid].tampered = true
 		s.recordWrite("begin to delete", parent)
 	})
 	if err := s.deleteByRequest(i); err != nil {
@@ -227,12 +227,12 @@ func (h *history) strip(s state) {
 	if !h.hasFinalizer(s) {
 		return
 	}
-	h.lives[s.uid].tampered = true
+	h.finalizerHistories[s.uid].tampered = true
 	h.changeFinalizers(s, func(names []string) []string { return slices.DeleteFunc(names, isOwnFinalizer) })
 	if s.deleted {
 		h.noteExposure(s)
 	} else if !h.selects(s) {
-		h.lives[s.uid].released = s.serial
+		h.finalizerHistories[s.uid].released = s.serial
 	}
 }
 
@@ -250,7 +250,7 @@ func (c *combination) isWatchedForFinalizer(s state) bool {
 
 // noteExposure is called at a deletion. It notes that no finalizer protects the object, if that is so.
 func (h *history) noteExposure(s state) {
-	l := h.lives[s.uid]
+	l := h.finalizerHistories[s.uid]
 	if !l.tampered || h.hasFinalizer(s) {
 		return
 	}
@@ -280,7 +280,7 @@ func (h *history) noteGivenUp(key string) {
 			h.violations.add("live object given as removed", "the clean-up of %v is given up at %v", i, h.now())
 		}
 		for _, w := range h.writes[i] {
-			if e := h.lives[w.uid].exposed; e != nil {
+			if e := h.finalizerHistories[w.uid].exposed; e != nil {
 				e.givenUp = true
 			}
 		}
@@ -309,7 +309,7 @@ func (h *history) checkFinalizer(r *reconcile) {
 			h.violations.add("call for a replaced object", "%v; after %v", r, earlier)
 		}
 	}
-	mayLack := cleanedUp || h.lives[p.uid].tampered
+	mayLack := cleanedUp || h.finalizerHistories[p.uid].tampered
 	if !mayLack && !h.hasFinalizer(p) {
 		h.violations.add("call without the finalizer", "%v", r)
 	}
@@ -342,7 +342,7 @@ func (h *history) checkCleanups(v violations) {
 }
 
 func (h *history) checkLivingFinalizers(v violations, s state) {
-	own, l := ownFinalizers(h.finalizersOf(s)), h.lives[s.uid]
+	own, l := ownFinalizers(h.finalizersOf(s)), h.finalizerHistories[s.uid]
 	switch {
 	case h.selects(s) && h.inScope(s.namespace):
 		if !slices.Equal(own, []string{finalizer}) {
@@ -371,7 +371,7 @@ func (h *history) checkCleanup(v violations, s state) {
 	}) {
 		return
 	}
-	l, last := h.lives[s.uid], h.lastCallFor(s, present)
+	l, last := h.finalizerHistories[s.uid], h.lastCallFor(s, present)
 	switch e := l.exposed; {
 	case e == nil:
 		if last != nil || l.inherited {

@@ -160,29 +160,29 @@ type history struct {
 	start   time.Time
 	shardOf func(id) int // set before the first replica runs
 
-	mu             sync.Mutex
-	serial         int
-	newestReplica  *replica
-	guests         []*guest // also those that have left; only the scenario adds to it
-	ids            []id     // in the order of their first writes
-	writes         map[id][]write
-	reconciles     map[id][]*reconcile // in the order of their starts
-	floors         map[[2]id]int       // by parent and object: the newest serial that was handled
-	requests       []request
-	children       int // that reconciles have tried to create
-	enqueues       int // calls of Enqueue and Unpark
-	scopeChanges   int
-	sent           []sentRequest
-	script         *script // set while a probe runs
-	lives          map[types.UID]*life
-	entered        map[string]bool      // the namespaces in the scope; only the scenario changes it
-	absences       map[string]*incident // of the namespaces that are outside now
-	incidents      []*incident
-	lastCall       time.Duration  // of any function of the user
-	failedRequests map[string]int // by replica: failures before or after the user's function
-	calm           bool           // the user's functions do not fail any more
-	log            []func() string
-	violations     violations
+	mu                 sync.Mutex
+	serial             int
+	newestReplica      *replica
+	guests             []*guest // also those that have left; only the scenario adds to it
+	ids                []id     // in the order of their first writes
+	writes             map[id][]write
+	reconciles         map[id][]*reconcile // in the order of their starts
+	floors             map[[2]id]int       // by parent and object: the newest serial that was handled
+	requests           []request
+	children           int // that reconciles have tried to create
+	enqueues           int // calls of Enqueue and Unpark
+	scopeChanges       int
+	sent               []sentRequest
+	script             *script // set while a probe runs
+	finalizerHistories map[types.UID]*finalizerHistory
+	entered            map[string]bool      // the namespaces in the scope; only the scenario changes it
+	absences           map[string]*incident // of the namespaces that are outside now
+	incidents          []*incident
+	lastCall           time.Duration  // of any function of the user
+	failedRequests     map[string]int // by replica: failures before or after the user's function
+	calm               bool           // the user's functions do not fail any more
+	log                []func() string
+	violations         violations
 }
 
 func (h *history) locked(f func()) {
@@ -250,7 +250,7 @@ func (h *history) store(s state, finalizers ...string) harktest.Object {
 		object.SetFinalizers(finalizers)
 		err = h.server.Create(ctx, object)
 		s.uid = object.GetUID()
-		h.lives[s.uid] = &life{inherited: slices.Contains(finalizers, formerFinalizer)}
+		h.finalizerHistories[s.uid] = &finalizerHistory{inherited: slices.Contains(finalizers, formerFinalizer)}
 	case h.Finalizer && s.kind == parents:
 		verb = "update"
 		err = h.server.Change(ctx, object, func() { object.SetLabels(s.object().GetLabels()) })

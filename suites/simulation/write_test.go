@@ -250,7 +250,7 @@ func (t recordingTransport) record(w *ownWrite) {
 			t.t.Error(err)
 		}
 		stored.uid = object.GetUID()
-		t.lives[stored.uid] = &life{}
+		t.finalizerHistories[stored.uid] = &finalizerHistory{}
 	}
 	t.recordWrite(t.name+": "+w.sort, stored)
 	w.stored = t.newest(stored.id)

@@ -28,9 +28,9 @@ type Kind struct {
 	id      hash
 
 	// Tracker.mu guards these fields.
-	anchored   map[hash][]*anchoring // the lists, by anchor; no slice is empty
-	indexUsers map[*Index]int        // the number of fields in these lists, if it is positive
-	kept       map[watch.Key]*kept   // the content of objects on demand
+	listIndex  map[hash][]*indexEntry // the lists, by index key; no slice is empty
+	indexUsers map[*Index]int         // the number of fields in these lists, if it is positive
+	kept       map[watch.Key]*kept    // the content of objects on demand
 	retainedBy map[*read]map[*kept]bool
 	requests   map[requestID]*request
 }
@@ -56,20 +56,20 @@ func (k *Kind) RecordList(run Run, q *Query) Record {
 	return k.tracker.record(run, id, func() *read { return k.addList(id, q.clone()) })
 }
 
-// addList returns the read for a new query. It takes the anchors that have the fewest lists. So a label that
+// addList returns the read for a new query. It takes the index keys that have the fewest lists. So a label that
 // all queries share, such as app=web, does not make each event ask all of them.
 func (k *Kind) addList(id hash, q *Query) *read {
-	load := func(anchors []hash) (lists int) {
-		for _, anchor := range anchors {
-			lists += len(k.anchored[anchor])
+	load := func(indexKeys []hash) (lists int) {
+		for _, indexKey := range indexKeys {
+			lists += len(k.listIndex[indexKey])
 		}
 		return lists
 	}
-	anchors := slices.MinFunc(q.anchorChoices(k.id), func(a, b []hash) int { return cmp.Compare(load(a), load(b)) })
-	r := &read{id: id, kind: k, list: &list{q, make([]anchoring, len(anchors))}}
-	for i, anchor := range anchors {
-		r.list.anchorings[i] = anchoring{read: r, anchor: anchor, position: len(k.anchored[anchor])}
-		k.anchored[anchor] = append(k.anchored[anchor], &r.list.anchorings[i])
+	indexKeys := slices.MinFunc(q.indexKeyChoices(k.id), func(a, b []hash) int { return cmp.Compare(load(a), load(b)) })
+	r := &read{id: id, kind: k, list: &list{q, make([]indexEntry, len(indexKeys))}}
+	for i, indexKey := range indexKeys {
+		r.list.indexEntries[i] = indexEntry{read: r, indexKey: indexKey, position: len(k.listIndex[indexKey])}
+		k.listIndex[indexKey] = append(k.listIndex[indexKey], &r.list.indexEntries[i])
 	}
 	for _, f := range q.Fields {
 		k.indexUsers[f.Index]++
@@ -83,8 +83,8 @@ func (k *Kind) removeRead(r *read) {
 	if r.list == nil {
 		return
 	}
-	for i := range r.list.anchorings {
-		k.removeAnchoring(&r.list.anchorings[i])
+	for i := range r.list.indexEntries {
+		k.removeIndexEntry(&r.list.indexEntries[i])
 	}
 	for _, f := range r.list.Fields {
 		k.indexUsers[f.Index]--
@@ -94,18 +94,18 @@ func (k *Kind) removeRead(r *read) {
 	}
 }
 
-// removeAnchoring moves the last list of an anchor into the place of another one.
-func (k *Kind) removeAnchoring(a *anchoring) {
-	all := k.anchored[a.anchor]
+// removeIndexEntry moves the last list of an index key into the place of another one.
+func (k *Kind) removeIndexEntry(a *indexEntry) {
+	all := k.listIndex[a.indexKey]
 	last := len(all) - 1
 	if last == 0 {
-		delete(k.anchored, a.anchor)
+		delete(k.listIndex, a.indexKey)
 		return
 	}
 	all[last].position = a.position
 	all[a.position] = all[last]
 	all[last] = nil
-	k.anchored[a.anchor] = all[:last]
+	k.listIndex[a.indexKey] = all[:last]
 }
 
 // Readers returns the keys that depend on the object of an event, sorted. After the error of an index they
@@ -154,7 +154,7 @@ func (t *Tracker) keysOf(reads []*read) []controller.Key {
 func (k *Kind) propertiesOfEvent(e informer.Event) (before, after *properties, err error) {
 	t := k.tracker
 	t.mu.Lock()
-	hasLists := len(k.anchored) > 0
+	hasLists := len(k.listIndex) > 0
 	indexes := slices.Collect(maps.Keys(k.indexUsers))
 	t.mu.Unlock()
 	if !hasLists {
@@ -170,11 +170,11 @@ func (k *Kind) listsWith(p *properties) []*read {
 	if p == nil {
 		return nil
 	}
-	anchors := p.anchors(k.id)
+	indexKeys := p.indexKeys(k.id)
 	var candidates []*read
 	k.tracker.mu.Lock()
-	for _, anchor := range anchors {
-		for _, a := range k.anchored[anchor] {
+	for _, indexKey := range indexKeys {
+		for _, a := range k.listIndex[indexKey] {
 			candidates = append(candidates, a.read)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// trackLists returns a kind that count keys have listed, each by its own query. All queries have the same anchor,
+// trackLists returns a kind that count keys have listed, each by its own query. All queries have the same index key,
 // and match an object with the label app, unless it has the label no-KEY. calls counts the calls of their selectors.
 func trackLists(t testing.TB, count int, calls *int, fields ...Field) *Kind {
 	t.Helper()

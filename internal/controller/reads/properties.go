@@ -67,15 +67,15 @@ func (p *properties) match(q *Query) bool {
 	return true
 }
 
-// anchors returns all anchors that the object has.
-func (p *properties) anchors(kind hash) (anchors []hash) {
+// indexKeys returns all index keys that the object has.
+func (p *properties) indexKeys(kind hash) (indexKeys []hash) {
 	scopes := []hash{kind.with("")}
 	if p.namespace != "" {
 		scopes = append(scopes, kind.with(p.namespace))
 	}
 	add := func(property ...string) {
 		for _, scope := range scopes {
-			anchors = append(anchors, scope.with(property...))
+			indexKeys = append(indexKeys, scope.with(property...))
 		}
 	}
 	add()
@@ -86,5 +86,5 @@ func (p *properties) anchors(kind hash) (anchors []hash) {
 	for f := range p.fields {
 		add("field", f.Index.Name, f.Value)
 	}
-	return anchors
+	return indexKeys
 }

@@ -136,11 +136,11 @@ func (q *Query) id(kind hash) hash {
 	return h
 }
 
-// An anchor is the hash of a property that an event can look up: a namespace, with an owner, a label, a value
+// An index key is the hash of a property that an event can look up: a namespace, with an owner, a label, a value
 // in an index, or nothing more. The namespace "" stands for all.
 
-// anchorChoices returns the ways to anchor a query. An object that matches has one of the anchors of each choice.
-func (q *Query) anchorChoices(kind hash) (choices [][]hash) {
+// indexKeyChoices returns the ways to index a query. An object that matches has one of the index keys of each choice.
+func (q *Query) indexKeyChoices(kind hash) (choices [][]hash) {
 	scope := kind.with(q.Namespace)
 	if q.Owner != "" {
 		choices = append(choices, []hash{scope.with("owner", q.Owner)})
@@ -156,11 +156,11 @@ func (q *Query) anchorChoices(kind hash) (choices [][]hash) {
 		for _, r := range requirements {
 			switch r.Operator() {
 			case selection.Equals, selection.DoubleEquals, selection.In:
-				var anchors []hash
+				var indexKeys []hash
 				for value := range r.Values() {
-					anchors = append(anchors, scope.with("label", r.Key(), value))
+					indexKeys = append(indexKeys, scope.with("label", r.Key(), value))
 				}
-				choices = append(choices, anchors)
+				choices = append(choices, indexKeys)
 			}
 		}
 	}

@@ -1,10 +1,10 @@
 // Package reads records what each key of a controller has read, and finds the keys that a change concerns. It is
 // a layer above package controller: see docs/decisions/0025-reads-are-tracked.md.
 //
-//	reader (a key) ── dependency ── read (one object, or one query) ── anchor (only of a query)
+//	reader (a key) ── dependency ── read (one object, or one query) ── index key (only of a query)
 //
 // Keys that read the same share the read. An event finds the read of its object by the name. It finds queries by
-// the anchors of its old and its new state, and then asks each of them. So it visits no key that it does not concern.
+// the index keys of its old and its new state, and then asks each of them. So it visits no key that it does not concern.
 //
 // No change is lost, because a reconcile records a read before it looks into a store. A later change finds the
 // record, and an earlier one is in the store.
@@ -79,14 +79,14 @@ type read struct {
 // list is the part of a read that only a List has. Its query does not change.
 type list struct {
 	*Query
-	anchorings []anchoring
+	indexEntries []indexEntry
 }
 
-// anchoring is the place of a list under one of its anchors: Kind.anchored[anchor][position] points to it. So
+// indexEntry is the place of a list under one of its index keys: Kind.listIndex[indexKey][position] points to it. So
 // removing a list needs no search among the others.
-type anchoring struct {
+type indexEntry struct {
 	read     *read
-	anchor   hash
+	indexKey hash
 	position int
 }
 
@@ -103,7 +103,7 @@ func (t *Tracker) AddKind(o KindOptions) *Kind {
 		tracker:    t,
 		options:    o,
 		id:         hash(0).with(strconv.Itoa(t.kinds)),
-		anchored:   map[hash][]*anchoring{},
+		listIndex:  map[hash][]*indexEntry{},
 		indexUsers: map[*Index]int{},
 		kept:       map[watch.Key]*kept{},
 		retainedBy: map[*read]map[*kept]bool{},

@@ -100,7 +100,7 @@ func (t *tombstone) hides(object *wire.Object) bool {
 // is not an integer. It calls the index functions without a lock.
 func (w *Writer) Assume(object *wire.Object) bool {
 	s := w.store
-	if !s.isNews(object.Key(), versionOf(object)) {
+	if !s.isNewer(object.Key(), versionOf(object)) {
 		return false
 	}
 	object = object.Clone()
@@ -121,14 +121,14 @@ func (w *Writer) AssumeAbsence(k watch.Key, version uint64) bool {
 	return w.store.addAssumption(&assumption{key: k.Clone(), version: version}, nil)
 }
 
-func (s *Store) isNews(k watch.Key, version uint64) bool {
+func (s *Store) isNewer(k watch.Key, version uint64) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.isNewsLocked(k, version)
+	return s.isNewerLocked(k, version)
 }
 
-// isNewsLocked reports whether a state is newer than all that the store knows of its key.
-func (s *Store) isNewsLocked(k watch.Key, version uint64) bool {
+// isNewerLocked reports whether a state is newer than all that the store knows of its key.
+func (s *Store) isNewerLocked(k watch.Key, version uint64) bool {
 	o := &s.overlay
 	canCompare := o.reached > 0 || !o.listed
 	if !canCompare || version <= o.reached {
@@ -143,7 +143,7 @@ func (s *Store) isNewsLocked(k watch.Key, version uint64) bool {
 func (s *Store) addAssumption(e *assumption, indexFailures []error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.isNewsLocked(e.key, e.version) {
+	if !s.isNewerLocked(e.key, e.version) {
 		return false
 	}
 	o := &s.overlay

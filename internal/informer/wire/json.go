@@ -20,9 +20,9 @@ type scanner struct {
 	depth int   // of open objects and arrays
 	err   error // the first error; final
 
-	src   *streamWindow
-	limit int  // the size limit of a value from a window
-	over  bool // the current value is over the limit; its bytes are dropped
+	src          *streamWindow
+	limit        int  // the size limit of a value from a window
+	exceedsLimit bool // the current value is over the limit; its bytes are dropped
 
 	// inFrameObject is set during scanFrameObject. A value below maxDepth then sets tooDeep instead of err,
 	// so that the stream goes on.

@@ -10,8 +10,8 @@ func newStreamScanner(r io.Reader, limit int) scanner {
 // fillBuffer reads more bytes from the stream. It keeps the earlier bytes of the current value, unless
 // the value is over the limit.
 func (s *scanner) fillBuffer() bool {
-	if s.over || s.pos > s.limit {
-		s.over = true
+	if s.exceedsLimit || s.pos > s.limit {
+		s.exceedsLimit = true
 		s.discardConsumed()
 	}
 	err := s.src.fill(s.limit)
@@ -33,7 +33,7 @@ func (s *scanner) discardConsumed() {
 // beginValue starts a value at the current position.
 func (s *scanner) beginValue() {
 	s.discardConsumed()
-	s.over = false
+	s.exceedsLimit = false
 }
 
 // nextDocument skips white space between the documents of a stream and starts the next one. It returns

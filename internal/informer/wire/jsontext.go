@@ -7,7 +7,7 @@ import (
 
 // rawBytes returns a span with its escapes. It returns "" if the current value is over the limit.
 func (s *scanner) rawBytes(text stringSpan) string {
-	if s.over {
+	if s.exceedsLimit {
 		return ""
 	}
 	return unsafeString(s.buf[text.start:text.end])
@@ -15,7 +15,7 @@ func (s *scanner) rawBytes(text stringSpan) string {
 
 // keyBytes returns a key. It does not replace invalid UTF-8, which no known name has.
 func (s *scanner) keyBytes(text stringSpan) string {
-	if text.escaped && !s.over {
+	if text.escaped && !s.exceedsLimit {
 		return unquote(s.buf[text.start:text.end])
 	}
 	return s.rawBytes(text)
@@ -23,7 +23,7 @@ func (s *scanner) keyBytes(text stringSpan) string {
 
 // unquotedText returns the value of a span. It is a slice of the bytes unless it has escapes.
 func (s *scanner) unquotedText(text stringSpan) string {
-	if s.over {
+	if s.exceedsLimit {
 		return ""
 	}
 	if b := s.buf[text.start:text.end]; text.escaped || !utf8.Valid(b) {

@@ -128,7 +128,7 @@ func (s *scanner) scanEvent(f *frame) (bad error) {
 			s.skipValue()
 		}
 	}
-	if s.err != nil || s.over {
+	if s.err != nil || s.exceedsLimit {
 		return nil
 	}
 	f.eventType = internEventType(s.unquotedText(name))

@@ -73,19 +73,19 @@ type Server struct {
 func Start(ctx context.Context, o Options) (*Server, error) {
 	rest.SetDefaultWarningHandler(rest.NoWarnings{})
 	defer releaseMemory()
-	life := context.WithoutCancel(ctx)
+	background := context.WithoutCancel(ctx)
 	s := &Server{ended: make(chan error, 2)}
 	memoryEtcd := etcd.New()
-	go func() { s.ended <- memoryEtcd.Run(life) }()
+	go func() { s.ended <- memoryEtcd.Run(background) }()
 	var err error
 	s.storage, err = newStorage(memoryEtcd)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.assemble(life, o); err != nil {
+	if err := s.assemble(background, o); err != nil {
 		return nil, err
 	}
-	go func() { s.ended <- s.generic.PrepareRun().RunWithContext(life) }()
+	go func() { s.ended <- s.generic.PrepareRun().RunWithContext(background) }()
 	return s, s.waitReady(ctx)
 }
 

@@ -16,7 +16,7 @@ import (
 // So their bytes have a bound. It is for each namespace, so that one tenant cannot use up that of another.
 type backlog struct {
 	removals int
-	bytes    int // the sum of their life.backlogBytes
+	bytes    int // the sum of their instance.backlogBytes
 }
 
 // maxBacklogBytes bounds backlog.bytes. Above it, the removal of an object that is younger than the backlog gets no run.
@@ -25,26 +25,26 @@ const maxBacklogBytes = 64 << 20
 var errBacklogFull = errors.New("objects of this namespace are created and deleted faster than the program runs")
 
 // admitRemoval returns why the removal of an object gets no run, or nil. The caller holds mu, as for recountBacklog.
-func (e *Engine) admitRemoval(k controller.Key, box *mailbox, l *life) error {
+func (e *Engine) admitRemoval(k controller.Key, box *mailbox, inst *instance) error {
 	if len(box.removed) > maxRemovals {
 		return errTooManyRemovals
 	}
-	l.backlogBytes = 0
+	inst.backlogBytes = 0
 	b := e.backlogs[k.Namespace]
-	if b == nil || l.createdDuring != b {
+	if b == nil || inst.createdDuring != b {
 		return nil
 	}
 	if b.bytes >= maxBacklogBytes {
 		return errBacklogFull
 	}
-	l.backlogBytes = l.objectBytes()
+	inst.backlogBytes = inst.objectBytes()
 	return nil
 }
 
-// objectBytes returns the size of the states that a life keeps in memory.
-func (l *life) objectBytes() (bytes int) {
-	states := map[*watch.Object]bool{l.object: true}
-	for _, c := range l.causes {
+// objectBytes returns the size of the states that an instance keeps in memory.
+func (inst *instance) objectBytes() (bytes int) {
+	states := map[*watch.Object]bool{inst.object: true}
+	for _, c := range inst.causes {
 		states[c.Old] = true
 		states[c.New] = true
 	}
@@ -58,10 +58,10 @@ func (l *life) objectBytes() (bytes int) {
 // recountBacklog brings the share of a mailbox in the backlog of its namespace up to date.
 func (e *Engine) recountBacklog(k controller.Key, box *mailbox) {
 	var share backlog
-	for _, l := range box.removed {
-		if l.removal == awaited {
+	for _, inst := range box.removed {
+		if inst.removal == awaited {
 			share.removals++
-			share.bytes += l.backlogBytes
+			share.bytes += inst.backlogBytes
 		}
 	}
 	if share == box.backlogShare {

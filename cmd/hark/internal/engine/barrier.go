@@ -258,11 +258,11 @@ func (e *Engine) stopAtBarrier(ctx context.Context, r *controller.Reconcile, err
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	box := e.mailboxOf(r.Key)
-	l := box.running.life
-	if l == box.present || l.awaitsRemovalRun() {
-		l.causes = controller.AppendCauses(box.running.causes, l.causes...)
-		l.requeue = len(l.causes) == 0
-		l.news = max(l.news, unknownNews)
+	inst := box.running.instance
+	if inst == box.present || inst.awaitsRemovalRun() {
+		inst.causes = controller.AppendCauses(box.running.causes, inst.causes...)
+		inst.requeue = len(inst.causes) == 0
+		inst.changedBy = max(inst.changedBy, changedByUnknown)
 		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: recheckPause}) // the object may return unnoticed
 	}
 	return skip()

@@ -12,31 +12,31 @@ import (
 
 // count adds the result of a removed object to the summary. The caller holds mu, as for the
 // functions up to requestLookup.
-func (e *Engine) count(k controller.Key, box *mailbox, l *life) {
-	if l.result == done {
+func (e *Engine) count(k controller.Key, box *mailbox, inst *instance) {
+	if inst.result == done {
 		e.finished++
-		e.markProvisional(k, l)
+		e.markProvisional(k, inst)
 		return
 	}
-	mayExist := box.selectsByContent() && l.absence != observe.Deleted
-	if !l.hasFailed() || !mayExist {
+	mayExist := box.selectsByContent() && inst.absence != observe.Deleted
+	if !inst.hasFailed() || !mayExist {
 		return
 	}
-	if l.object.Deleting() {
+	if inst.object.Deleting() {
 		return
 	}
-	e.abandonRemoved(k, l)
-	if l.absence != observe.Unselected {
-		e.requestLookup(lookup{key: k, uid: l.object.UID(), selection: box.selection})
+	e.abandonRemoved(k, inst)
+	if inst.absence != observe.Unselected {
+		e.requestLookup(lookup{key: k, uid: inst.object.UID(), selection: box.selection})
 	}
 }
 
 // abandonRemoved counts the failure of an object that has left the cache.
-func (e *Engine) abandonRemoved(k controller.Key, l *life) {
-	f := l.failure
-	f.UID = l.object.UID()
+func (e *Engine) abandonRemoved(k controller.Key, inst *instance) {
+	f := inst.failure
+	f.UID = inst.object.UID()
 	e.abandon(f)
-	e.markProvisional(k, l)
+	e.markProvisional(k, inst)
 }
 
 // maxAbandoned bounds the given-up work that the summary names.
@@ -60,12 +60,12 @@ type provisionalCount struct {
 }
 
 // markProvisional notes that a clean-up may replace the result which has just been counted.
-func (e *Engine) markProvisional(k controller.Key, l *life) {
-	if e.finalizer == nil || l.object == nil {
+func (e *Engine) markProvisional(k controller.Key, inst *instance) {
+	if e.finalizer == nil || inst.object == nil {
 		return
 	}
-	if e.finalizer.OwesCleanup(k, l.object) {
-		e.provisional[k] = provisionalCount{uid: l.object.UID(), done: l.result == done}
+	if e.finalizer.OwesCleanup(k, inst.object) {
+		e.provisional[k] = provisionalCount{uid: inst.object.UID(), done: inst.result == done}
 	}
 }
 
@@ -90,9 +90,9 @@ type lookup struct {
 }
 
 // requestLookup passes an object to runLookups. If too many wait, it goes on counting as parked.
-func (e *Engine) requestLookup(l lookup) {
+func (e *Engine) requestLookup(inst lookup) {
 	select {
-	case e.lookups <- l:
+	case e.lookups <- inst:
 		e.pendingLookups++
 	default:
 	}
@@ -109,11 +109,11 @@ func (e *Engine) runLookups(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case l := <-e.lookups:
-			deleted := e.isDeleted(ctx, l)
+		case inst := <-e.lookups:
+			deleted := e.isDeleted(ctx, inst)
 			e.mu.Lock()
 			if deleted {
-				e.dropAbandoned(l.key, l.uid)
+				e.dropAbandoned(inst.key, inst.uid)
 			}
 			e.pendingLookups--
 			e.mu.Unlock()
@@ -122,17 +122,17 @@ func (e *Engine) runLookups(ctx context.Context) {
 }
 
 // isDeleted reports whether the server confirms that an object is gone.
-func (e *Engine) isDeleted(ctx context.Context, l lookup) bool {
+func (e *Engine) isDeleted(ctx context.Context, inst lookup) bool {
 	request, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	uid, exists, err := l.selection.Lookup(request, l.key.Key)
+	uid, exists, err := inst.selection.Lookup(request, inst.key.Key)
 	if err != nil {
 		if ctx.Err() == nil {
 			e.options.OnProblem(LookupFailed, err)
 		}
 		return false
 	}
-	return !exists || uid != l.uid
+	return !exists || uid != inst.uid
 }
 
 // keepCount makes the provisional result of a key final, because its object gets no clean-up.

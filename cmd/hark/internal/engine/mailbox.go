@@ -17,28 +17,28 @@ type mailbox struct {
 
 	// removed has the objects of this name that have left the cache and still matter, the oldest first.
 	// Their runs come before those of present.
-	removed []*life
+	removed []*instance
 	// present is the object as of the last event, or nil.
-	present *life
+	present *instance
 	// running is the run that has taken causes from this mailbox, or nil.
 	running *run
 
 	lastRun span
-	// backlogShare is what the backlog of the namespace has counted for removed. tidy updates it.
+	// backlogShare is what the backlog of the namespace has counted for removed. dropFinished updates it.
 	backlogShare backlog
 }
 
-// life is one object, from its first event until its last run.
-type life struct {
+// instance is one object, from its first event until its last run.
+type instance struct {
 	object *watch.Object   // the newest or the last state; nil if only the finalizer knows the object
 	causes []observe.Cause // since the last success or parking
 	// selected is set once a change has passed --on and --when.
 	selected bool
 	// requeue is set while a success with RequeueAfter waits for its next run.
 	requeue bool
-	// news says who has added causes since the last run began.
-	news news
-	// removal says whether the program runs for the removal. It is set when the life enters mailbox.removed.
+	// changedBy says who has added causes since the last run began.
+	changedBy changeAuthor
+	// removal says whether the program runs for the removal. It is set when the instance enters mailbox.removed.
 	removal removalState
 	absence observe.Absence // Deleted or Unselected, once that is known
 	// createdDuring is the backlog that the namespace had when the object was created, or nil.
@@ -54,12 +54,12 @@ type life struct {
 	restoring bool
 }
 
-type news uint8
+type changeAuthor uint8
 
 const (
-	noNews      news = iota // nobody
-	unknownNews             // somebody who may be the program
-	foreignNews
+	changedByNobody  changeAuthor = iota // nobody
+	changedByUnknown                     // somebody who may be the program
+	changedByOther
 )
 
 type removalState uint8
@@ -71,7 +71,7 @@ const (
 	repeated              // a run has succeeded with RequeueAfter
 )
 
-// result is the result of the last run of a life.
+// result is the result of the last run of an instance.
 type result uint8
 
 const (
@@ -84,41 +84,45 @@ const (
 
 // run is a run of the program that has not ended.
 type run struct {
-	life    *life
-	causes  []observe.Cause
-	removal bool // the run is for the removal of the object
+	instance *instance
+	causes   []observe.Cause
+	removal  bool // the run is for the removal of the object
 
 	// before has what the run has changed by beginning. It returns if the key waits and the program does not start.
 	before struct {
-		lastRun span
-		news    news
-		removal removalState
+		lastRun   span
+		changedBy changeAuthor
+		removal   removalState
 	}
 }
 
-// is reports whether the life is that of an object. Both may be nil, and then it is not.
-func (l *life) is(object *watch.Object) bool {
-	if l == nil || l.object == nil {
+// is reports whether the instance is that of an object. Both may be nil, and then it is not.
+func (inst *instance) is(object *watch.Object) bool {
+	if inst == nil || inst.object == nil {
 		return false
 	}
-	return object != nil && l.object.UID() == object.UID()
+	return object != nil && inst.object.UID() == object.UID()
 }
 
-func (l *life) hasFailed() bool { return l.result == failing || l.result == parked }
+func (inst *instance) hasFailed() bool { return inst.result == failing || inst.result == parked }
 
 // awaitsRemovalRun reports whether the program has not yet handled the removal.
-func (l *life) awaitsRemovalRun() bool { return l.removal == awaited || l.removal == tried }
-
-// hasChanges reports whether a run for a present object is due.
-func (l *life) hasChanges() bool {
-	if l.staysParked() {
-		return false
-	}
-	return len(l.causes) > 0
+func (inst *instance) awaitsRemovalRun() bool {
+	return inst.removal == awaited || inst.removal == tried
 }
 
-// staysParked reports whether the life is parked, and nobody has changed its object since.
-func (l *life) staysParked() bool { return l.result == parked && l.news == noNews }
+// hasChanges reports whether a run for a present object is due.
+func (inst *instance) hasChanges() bool {
+	if inst.staysParked() {
+		return false
+	}
+	return len(inst.causes) > 0
+}
+
+// staysParked reports whether the instance is parked, and nobody has changed its object since.
+func (inst *instance) staysParked() bool {
+	return inst.result == parked && inst.changedBy == changedByNobody
+}
 
 // isEmpty reports whether the mailbox has no object, neither a present nor a removed one.
 func (b *mailbox) isEmpty() bool { return b.present == nil && len(b.removed) == 0 }
@@ -141,8 +145,8 @@ func (b *mailbox) object() *watch.Object {
 	return b.present.object
 }
 
-// lives returns the removed objects, and then the present one.
-func (b *mailbox) lives() []*life {
+// instances returns the removed objects, and then the present one.
+func (b *mailbox) instances() []*instance {
 	if b.present == nil {
 		return b.removed
 	}
@@ -151,9 +155,13 @@ func (b *mailbox) lives() []*life {
 
 func (b *mailbox) hasWork() bool { return b.hasRemovals() || b.hasChanges() }
 
-func (b *mailbox) hasRemovals() bool { return slices.ContainsFunc(b.removed, (*life).awaitsRemovalRun) }
+func (b *mailbox) hasRemovals() bool {
+	return slices.ContainsFunc(b.removed, (*instance).awaitsRemovalRun)
+}
 
-func (b *mailbox) isRunning(l *life) bool { return b.running != nil && b.running.life == l }
+func (b *mailbox) isRunning(inst *instance) bool {
+	return b.running != nil && b.running.instance == inst
+}
 
 func (b *mailbox) selectsByContent() bool {
 	return b.selection != nil && b.selection.SelectsByContent()
@@ -170,14 +178,14 @@ func (e *Engine) mailboxOf(k controller.Key) *mailbox {
 	return box
 }
 
-// tidy counts and drops the removed objects that need no further run, and then an empty mailbox.
-func (e *Engine) tidy(k controller.Key, box *mailbox) {
-	for i, l := range slices.Backward(box.removed) {
+// dropFinished counts and drops the removed objects that need no further run, and then an empty mailbox.
+func (e *Engine) dropFinished(k controller.Key, box *mailbox) {
+	for i, inst := range slices.Backward(box.removed) {
 		isLast := i == len(box.removed)-1 && box.present == nil
-		if box.isRunning(l) || e.needsRun(l, isLast) {
+		if box.isRunning(inst) || e.needsRun(inst, isLast) {
 			continue
 		}
-		e.count(k, box, l)
+		e.count(k, box, inst)
 		box.removed = slices.Delete(box.removed, i, i+1)
 	}
 	e.recountBacklog(k, box)
@@ -187,13 +195,13 @@ func (e *Engine) tidy(k controller.Key, box *mailbox) {
 }
 
 // needsRun reports whether a removed object stays in its mailbox. isLast says that no object has followed it.
-func (e *Engine) needsRun(l *life, isLast bool) bool {
+func (e *Engine) needsRun(inst *instance, isLast bool) bool {
 	switch {
-	case l.removal == repeated:
+	case inst.removal == repeated:
 		return isLast // a new object does not wait for RequeueAfter
-	case l.object == nil:
-		finalizerHasWork := l.result != done && l.result != notRun
+	case inst.object == nil:
+		finalizerHasWork := inst.result != done && inst.result != notRun
 		return isLast && finalizerHasWork
 	}
-	return l.awaitsRemovalRun()
+	return inst.awaitsRemovalRun()
 }

@@ -69,7 +69,7 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event inf
 		e.wakeFinalizer(k, box, &cause)
 	}
 	queueAuthor := box.queueAuthor(&cause, author)
-	e.tidy(k, box)
+	e.dropFinished(k, box)
 	e.mu.Unlock()
 
 	if wanted {
@@ -105,7 +105,7 @@ func (e *Engine) causesRun(kind *kube.Kind, event informer.Event) bool {
 	return selected
 }
 
-// changesOnlyFinalizers reports whether an update looks like the finalizer's patch, which is no news for the program.
+// changesOnlyFinalizers reports whether an update looks like the finalizer's patch, which does not concern the program.
 func changesOnlyFinalizers(kind *kube.Kind, event informer.Event) bool {
 	if event.Type != watch.EventModified || event.Cause == watch.CauseResync {
 		return false
@@ -132,7 +132,7 @@ func (e *Engine) authorOf(k controller.Key, cause *observe.Cause) Author {
 	return e.manager.authorOf(cause)
 }
 
-// setObject stores the newest state. An object that returns into the selection continues its life.
+// setObject stores the newest state. An object that returns into the selection continues its instance.
 func (b *mailbox) setObject(object *watch.Object) {
 	if b.isReturning(object) {
 		last := len(b.removed) - 1
@@ -146,45 +146,45 @@ func (b *mailbox) setObject(object *watch.Object) {
 		b.present.causes = slices.DeleteFunc(b.present.causes, func(c observe.Cause) bool { return c.Type == watch.EventDeleted })
 	}
 	if b.present == nil {
-		b.present = &life{}
+		b.present = &instance{}
 	}
 	b.present.object = object
 }
 
-// isReturning reports whether an object is the one that was removed last, and can continue its life.
+// isReturning reports whether an object is the one that was removed last, and can continue its instance.
 func (b *mailbox) isReturning(object *watch.Object) bool {
 	if b.present != nil || len(b.removed) == 0 {
 		return false
 	}
-	l := b.removed[len(b.removed)-1]
-	if b.isRunning(l) && b.running.removal {
+	inst := b.removed[len(b.removed)-1]
+	if b.isRunning(inst) && b.running.removal {
 		return false
 	}
-	return l.is(object)
+	return inst.is(object)
 }
 
 // post adds a cause for the present object, and makes the key dirty. batch is that of workqueue.AddOptions. post reports
 // whether it has queued the key, so that the key waits for no earlier failure. The caller holds mu, as for all functions below.
 func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, author Author, batch string) (isQueued bool) {
-	l := box.present
-	l.selected = true
-	isIdle := !l.hasFailed() && !box.isRunning(l) && len(l.causes) == 0
+	inst := box.present
+	inst.selected = true
+	isIdle := !inst.hasFailed() && !box.isRunning(inst) && len(inst.causes) == 0
 	if cause.Reason == observe.ReasonResync && !isIdle {
 		return false
 	}
-	l.causes = controller.AppendCauses(l.causes, cause)
+	inst.causes = controller.AppendCauses(inst.causes, cause)
 	if author == Foreign && cause.IsChange() {
-		l.news = foreignNews
+		inst.changedBy = changedByOther
 	}
-	l.news = max(l.news, unknownNews)
-	if l.result == parked {
-		l.restoring = false
+	inst.changedBy = max(inst.changedBy, changedByUnknown)
+	if inst.result == parked {
+		inst.restoring = false
 	}
 	o := e.addOptionsFor(&cause)
-	o.Lane = e.laneOf(l.object)
+	o.Lane = e.laneOf(inst.object)
 	o.Batch = batch
 	if box.hasRemovals() && box.removed[0].removal == tried { // the failing removal comes first
-		o.After = time.Until(l.causes[0].Queued.Add(newObjectPatience))
+		o.After = time.Until(inst.causes[0].Queued.Add(newObjectPatience))
 	} else {
 		o.Author = box.queueAuthor(&cause, author)
 	}
@@ -233,45 +233,45 @@ var errTooManyRemovals = errors.New("too many earlier objects of this name wait 
 // postRemoval handles an object that has left the cache. If the program does not run for that, the object's
 // other work is dropped too. postRemoval reports whether it has queued the key, and whether too many removals wait.
 func (e *Engine) postRemoval(k controller.Key, box *mailbox, cause observe.Cause, wanted bool) (isQueued, backlogIsFull bool) {
-	l := box.present
-	if l == nil {
+	inst := box.present
+	if inst == nil {
 		return false, false
 	}
 	box.present = nil
-	box.removed = append(box.removed, l)
+	box.removed = append(box.removed, inst)
 	if cause.Old != nil {
-		l.object = cause.Old
+		inst.object = cause.Old
 	}
-	l.requeue = false
-	l.restoring = false
+	inst.requeue = false
+	inst.restoring = false
 	mayRunAsUnselected := e.options.On[hook.Unselected] && box.selectsByContent()
 	if e.finalizer != nil && !mayRunAsUnselected {
 		wanted = false // the clean-up is the run for a deletion
 	}
 	if wanted {
-		if err := e.admitRemoval(k, box, l); err != nil {
+		if err := e.admitRemoval(k, box, inst); err != nil {
 			e.abandon(Failure{Key: k, Error: err.Error()})
 			wanted = false
 			backlogIsFull = true
 		}
 	}
 	if !wanted {
-		l.causes = nil
+		inst.causes = nil
 		if !box.hasRemovals() && e.finalizer == nil {
 			e.core.Forget(k)
 		}
 		return false, backlogIsFull
 	}
-	l.removal = awaited
-	l.causes = controller.AppendCauses(l.causes, cause)
-	e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(l.object)})
+	inst.removal = awaited
+	inst.causes = controller.AppendCauses(inst.causes, cause)
+	e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(inst.object)})
 	return true, false
 }
 
 // wakeFinalizer makes a key dirty for the finalizer's sake.
 func (e *Engine) wakeFinalizer(k controller.Key, box *mailbox, cause *observe.Cause) {
-	if l := box.present; l != nil && !l.object.Deleting() {
-		if l.staysParked() && e.finalizer.IsCurrent(l.object) {
+	if inst := box.present; inst != nil && !inst.object.Deleting() {
+		if inst.staysParked() && e.finalizer.IsCurrent(inst.object) {
 			return
 		}
 	}

@@ -28,8 +28,8 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 	e.mu.Lock()
 	box := e.mailboxOf(r.Key)
 	if cleanupIsDue { // it takes the place of a run for leaving the selection, which could delay it for ever
-		for _, l := range box.removed {
-			l.removal = ignored
+		for _, inst := range box.removed {
+			inst.removal = ignored
 		}
 	}
 	if box.kind != nil {
@@ -37,17 +37,17 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 	}
 	r.Object = box.object() // the store may be ahead of the causes
 	r.Absence = observe.Present
-	removed := slices.IndexFunc(box.removed, func(l *life) bool { return l.removal != ignored })
+	removed := slices.IndexFunc(box.removed, func(inst *instance) bool { return inst.removal != ignored })
 	if removed >= 0 {
-		l := box.removed[removed]
-		e.take(box, l, r)
+		inst := box.removed[removed]
+		e.take(box, inst, r)
 		box.running.removal = true
 		e.mu.Unlock()
-		return e.runRemoval(ctx, r, box, l)
+		return e.runRemoval(ctx, r, box, inst)
 	}
-	if l := box.present; l != nil && l.restoring {
-		l.restoring = false
-		saved := l.failure
+	if inst := box.present; inst != nil && inst.restoring {
+		inst.restoring = false
+		saved := inst.failure
 		e.mu.Unlock()
 		return workqueue.Result{}, &outcome.Restored{Tries: saved.Tries, Failures: saved.Failures, Err: errors.New(saved.Error), Parked: saved.Parked}
 	}
@@ -58,43 +58,43 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 	return e.runChanges(ctx, r)
 }
 
-// take moves the causes of a life into a run. The caller holds mu.
-func (e *Engine) take(box *mailbox, l *life, r *controller.Reconcile) {
-	box.running = &run{life: l, causes: l.causes}
+// take moves the causes of an instance into a run. The caller holds mu.
+func (e *Engine) take(box *mailbox, inst *instance, r *controller.Reconcile) {
+	box.running = &run{instance: inst, causes: inst.causes}
 	box.running.before.lastRun = box.lastRun
-	box.running.before.news = l.news
-	box.running.before.removal = l.removal
+	box.running.before.changedBy = inst.changedBy
+	box.running.before.removal = inst.removal
 	box.lastRun = span{started: r.Started}
-	r.Causes = l.causes
+	r.Causes = inst.causes
 	if len(r.Causes) == 0 {
 		r.Causes = []observe.Cause{controller.CauseWithoutObject(observe.ReasonRequeue)}
 	}
-	l.causes = nil
-	l.requeue = false
-	l.news = noNews
+	inst.causes = nil
+	inst.requeue = false
+	inst.changedBy = changedByNobody
 }
 
 // runChanges runs the program for the present object, if that has work.
 func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	e.mu.Lock()
 	box := e.mailboxOf(r.Key)
-	l := box.present
-	if !l.is(r.Object) {
+	inst := box.present
+	if !inst.is(r.Object) {
 		e.mu.Unlock()
 		return skip()
 	}
-	if !l.hasChanges() && !l.requeue {
+	if !inst.hasChanges() && !inst.requeue {
 		defer e.mu.Unlock()
-		if l.result == parked { // the key was dirty for another reason, and stays parked
-			return workqueue.Result{}, &outcome.Restored{Tries: l.failure.Tries, Failures: l.failure.Failures, Err: errors.New(l.failure.Error), Parked: l.failure.Parked}
+		if inst.result == parked { // the key was dirty for another reason, and stays parked
+			return workqueue.Result{}, &outcome.Restored{Tries: inst.failure.Tries, Failures: inst.failure.Failures, Err: errors.New(inst.failure.Error), Parked: inst.failure.Parked}
 		}
 		return skip()
 	}
-	if l.result == notRun { // the failures of an earlier object do not count
+	if inst.result == notRun { // the failures of an earlier object do not count
 		e.core.ResetTries(r)
 	}
-	e.take(box, l, r)
-	r.Object = l.object
+	e.take(box, inst, r)
+	r.Object = inst.object
 	e.mu.Unlock()
 	return e.runProgram(ctx, r)
 }
@@ -103,13 +103,13 @@ func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workq
 func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	e.mu.Lock()
 	box := e.mailboxOf(r.Key)
-	l := box.present
-	if !l.is(r.Last) {
-		box.removed = slices.DeleteFunc(box.removed, func(l *life) bool { return l.is(r.Last) }) // it counts once
-		l = box.lifeWithoutObject()
+	inst := box.present
+	if !inst.is(r.Last) {
+		box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool { return inst.is(r.Last) }) // it counts once
+		inst = box.instanceWithoutObject()
 	}
 	e.uncount(r.Key)
-	e.take(box, l, r)
+	e.take(box, inst, r)
 	now := time.Now()
 	r.Causes = []observe.Cause{{Reason: observe.ReasonWatch, Received: now, Queued: now, Kind: r.Kind, Key: r.Item, Type: watch.EventDeleted, Old: r.Last}}
 	e.mu.Unlock()
@@ -121,32 +121,32 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 	return result, err
 }
 
-// lifeWithoutObject returns the life that has the results for an object which only the finalizer knows.
-func (b *mailbox) lifeWithoutObject() *life {
-	if at := slices.IndexFunc(b.removed, func(l *life) bool { return l.object == nil }); at >= 0 {
+// instanceWithoutObject returns the instance that has the results for an object which only the finalizer knows.
+func (b *mailbox) instanceWithoutObject() *instance {
+	if at := slices.IndexFunc(b.removed, func(inst *instance) bool { return inst.object == nil }); at >= 0 {
 		return b.removed[at]
 	}
-	l := &life{absence: observe.Deleted}
-	b.removed = append(b.removed, l)
-	return l
+	inst := &instance{absence: observe.Deleted}
+	b.removed = append(b.removed, inst)
+	return inst
 }
 
 // newObjectPatience is how long a failing removal may keep a new object of its name waiting.
 const newObjectPatience = time.Minute
 
 // runRemoval runs the program for an object that has left the cache.
-func (e *Engine) runRemoval(ctx context.Context, r *controller.Reconcile, box *mailbox, l *life) (workqueue.Result, error) {
+func (e *Engine) runRemoval(ctx context.Context, r *controller.Reconcile, box *mailbox, inst *instance) (workqueue.Result, error) {
 	e.mu.Lock()
-	isFirstTry := l.removal == awaited
+	isFirstTry := inst.removal == awaited
 	r.Object = nil
-	r.Last = l.object
-	r.Absence = l.absence
+	r.Last = inst.object
+	r.Absence = inst.absence
 	waited, _ := box.newObjectWaited()
 	lastTry := !isFirstTry && waited >= newObjectPatience
 	selection := box.selection
 	byContent := box.selectsByContent()
 	if isFirstTry {
-		l.removal = tried
+		inst.removal = tried
 	}
 	e.mu.Unlock()
 	if isFirstTry {
@@ -166,7 +166,7 @@ func (e *Engine) runRemoval(ctx context.Context, r *controller.Reconcile, box *m
 		}
 	}
 	e.mu.Lock()
-	l.absence = r.Absence
+	inst.absence = r.Absence
 	hasReturned := box.present.is(r.Last)
 	e.mu.Unlock()
 	if hasReturned || !e.runsFor(r.Absence) {
@@ -191,10 +191,10 @@ func (e *Engine) runsFor(absence observe.Absence) bool {
 // newObjectWaited returns how long the later objects of the name have waited behind the first removal. ok is
 // false if none waits.
 func (b *mailbox) newObjectWaited() (waited time.Duration, ok bool) {
-	lives := b.lives()
-	for _, l := range lives[min(1, len(lives)):] {
-		if len(l.causes) > 0 {
-			return time.Since(l.causes[0].Queued), true
+	instances := b.instances()
+	for _, inst := range instances[min(1, len(instances)):] {
+		if len(inst.causes) > 0 {
+			return time.Since(inst.causes[0].Queued), true
 		}
 	}
 	return 0, false
@@ -255,7 +255,7 @@ func (e *Engine) endReconcile(r *controller.Reconcile) {
 	} else if e.finalizer != nil {
 		e.recordFinalizerStep(r, box)
 	}
-	e.tidy(r.Key, box)
+	e.dropFinished(r.Key, box)
 	if ended != nil {
 		e.enqueueNextWork(r, box, ended)
 	}
@@ -270,89 +270,89 @@ func (e *Engine) report(r *controller.Reconcile) {
 }
 
 // setResult stores how a reconcile has ended.
-func (l *life) setResult(r *controller.Reconcile) {
+func (inst *instance) setResult(r *controller.Reconcile) {
 	switch r.Outcome {
 	case workqueue.Succeeded, workqueue.Requeued:
-		l.result = done
+		inst.result = done
 	case workqueue.Retried:
-		l.result = failing
-		l.failure = failureOf(r)
+		inst.result = failing
+		inst.failure = failureOf(r)
 	case workqueue.Parked:
-		l.result = parked
-		l.failure = failureOf(r)
+		inst.result = parked
+		inst.failure = failureOf(r)
 	case workqueue.Interrupted:
 		if !errors.Is(r.Err, replicas.ErrLeaseLost) {
-			l.result = interrupted
+			inst.result = interrupted
 		}
 	}
 }
 
-// recordRun updates the life of a run that has ended. The caller holds mu, as for the functions below.
+// recordRun updates the instance of a run that has ended. The caller holds mu, as for the functions below.
 func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
-	l := ended.life
-	l.setResult(r)
-	l.requestFailed = false
-	isDropped := l != box.present && l.removal == ignored
+	inst := ended.instance
+	inst.setResult(r)
+	inst.requestFailed = false
+	isDropped := inst != box.present && inst.removal == ignored
 	switch r.Outcome {
 	case workqueue.Retried, workqueue.Interrupted:
 		if !isDropped {
-			l.causes = controller.AppendCauses(controller.MarkTried(ended.causes), l.causes...)
-			l.requeue = len(l.causes) == 0
+			inst.causes = controller.AppendCauses(controller.MarkTried(ended.causes), inst.causes...)
+			inst.requeue = len(inst.causes) == 0
 		}
 	case workqueue.Waiting:
 		box.lastRun = ended.before.lastRun
 		if !isDropped {
-			l.causes = controller.AppendCauses(ended.causes, l.causes...)
-			l.requeue = len(l.causes) == 0
-			l.news = max(l.news, ended.before.news)
+			inst.causes = controller.AppendCauses(ended.causes, inst.causes...)
+			inst.requeue = len(inst.causes) == 0
+			inst.changedBy = max(inst.changedBy, ended.before.changedBy)
 		}
 		if ended.removal && !isDropped {
-			l.removal = ended.before.removal
+			inst.removal = ended.before.removal
 		}
 	case workqueue.Requeued:
-		l.requeue = !isDropped
+		inst.requeue = !isDropped
 		if ended.removal {
-			l.removal = repeated
+			inst.removal = repeated
 		}
 	case workqueue.Parked:
 		if ended.removal {
-			e.abandonRemoved(r.Key, l)
-			l.removal = ignored
-			l.result = notRun // it is counted
+			e.abandonRemoved(r.Key, inst)
+			inst.removal = ignored
+			inst.result = notRun // it is counted
 		}
 	default:
 		if ended.removal {
-			l.removal = ignored
+			inst.removal = ignored
 		}
 	}
 }
 
 // recordFinalizerStep records a reconcile in which the finalizer has not run the program.
 func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
-	l := box.present
+	inst := box.present
 	if _, restored := errors.AsType[*outcome.Restored](r.Err); restored || r.Outcome == workqueue.Waiting {
 		return
 	}
 	if r.Outcome != workqueue.Skipped { // a request has failed
-		if l == nil {
+		if inst == nil {
 			e.uncount(r.Key)
-			l = box.lifeWithoutObject()
+			inst = box.instanceWithoutObject()
 		}
-		l.setResult(r)
-		l.requestFailed = true
-		l.news = noNews
+		inst.setResult(r)
+		inst.requestFailed = true
+		inst.changedBy = changedByNobody
 		return
 	}
-	box.removed = slices.DeleteFunc(box.removed, func(l *life) bool { return l.object == nil })
-	if l == nil {
+	box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool { return inst.object == nil })
+	if inst == nil {
 		return
 	}
-	if l.object.Deleting() { // the program gets no changes of a terminating object
-		l.causes = nil
+	if inst.object.Deleting() { // the program gets no changes of a terminating object
+		inst.causes = nil
 	}
-	if l.requestFailed { // that failure has ended
-		l.requestFailed = false
-		l.result = notRun
+	if inst.requestFailed { // that failure has ended
+		inst.requestFailed = false
+		inst.result = notRun
 	}
 }
 
@@ -371,7 +371,7 @@ func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *r
 		if box.isEmpty() && e.finalizer == nil {
 			e.core.Forget(r.Key) // a filter has dropped the removal
 		}
-	case ended.life.removal == repeated && hasOnlyRepeats: // RequeueAfter has set its time
+	case ended.instance.removal == repeated && hasOnlyRepeats: // RequeueAfter has set its time
 	case ended.removal && mayHaveWork:
 		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{})
 	}

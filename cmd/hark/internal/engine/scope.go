@@ -82,7 +82,7 @@ func (e *Engine) PartsLeft() {
 			left = append(left, k)
 		}
 		box.removed = nil
-		e.tidy(k, box)
+		e.dropFinished(k, box)
 	}
 	e.mu.Unlock()
 	if len(left) > 0 {
@@ -115,7 +115,7 @@ func (e *Engine) dropLeavingObject(k controller.Key) {
 	if box.isEmpty() && e.finalizer == nil {
 		e.core.Forget(k)
 	}
-	e.tidy(k, box)
+	e.dropFinished(k, box)
 	e.mu.Unlock()
 	if losesChanges {
 		e.options.OnLeft([]controller.Key{k})

@@ -43,21 +43,21 @@ func (e *Engine) Failures() []Failure {
 		}
 	}
 	for k, box := range e.mailboxes {
-		l := box.present
-		if l == nil || !l.hasFailed() {
+		inst := box.present
+		if inst == nil || !inst.hasFailed() {
 			continue
 		}
-		isFinalizerWork := l.requestFailed || l.object.Deleting()
+		isFinalizerWork := inst.requestFailed || inst.object.Deleting()
 		if e.finalizer != nil && isFinalizerWork {
 			continue // the finalizer finds that work again, and it must not become a run for a living object
 		}
-		f := l.failure
-		hasChangedSince := l.hasChanges() || box.isRunning(l)
-		if l.result == parked && hasChangedSince {
+		f := inst.failure
+		hasChangedSince := inst.hasChanges() || box.isRunning(inst)
+		if inst.result == parked && hasChangedSince {
 			f = Failure{Key: k}
 		}
-		f.UID = l.object.UID()
-		f.ResourceVersion = l.object.ResourceVersion()
+		f.UID = inst.object.UID()
+		f.ResourceVersion = inst.object.ResourceVersion()
 		all = append(all, f)
 	}
 	slices.SortFunc(all, compareFailures)
@@ -72,29 +72,29 @@ func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
 		return wanted
 	}
 	delete(e.restored, k)
-	l := box.present
-	isAnotherObject := saved.UID != "" && saved.UID != l.object.UID()
+	inst := box.present
+	isAnotherObject := saved.UID != "" && saved.UID != inst.object.UID()
 	if isAnotherObject && !wanted {
 		return false
 	}
 	if saved.Parked.IsZero() {
-		l.result = failing
-		l.failure = saved
-		l.restoring = true
+		inst.result = failing
+		inst.failure = saved
+		inst.restoring = true
 		return true
 	}
 	mayRun := wanted || e.options.EdgeTriggered
-	if mayRun && l.object.ResourceVersion() != saved.ResourceVersion {
+	if mayRun && inst.object.ResourceVersion() != saved.ResourceVersion {
 		return true
 	}
-	finalizerHasWork := e.finalizer != nil && (l.object.Deleting() || !e.finalizer.IsCurrent(l.object))
+	finalizerHasWork := e.finalizer != nil && (inst.object.Deleting() || !e.finalizer.IsCurrent(inst.object))
 	if finalizerHasWork { // a parked key gets no patch and no clean-up
 		return mayRun
 	}
-	l.result = parked
-	l.failure = saved
-	l.restoring = true
-	e.enqueue(k, observe.Cause{}, controller.ListedOptions(l.object))
+	inst.result = parked
+	inst.failure = saved
+	inst.restoring = true
+	e.enqueue(k, observe.Cause{}, controller.ListedOptions(inst.object))
 	return false
 }
 
@@ -146,18 +146,18 @@ func (e *Engine) Summary() Summary {
 	}
 	waiting := maps.Clone(e.waitingCleanups)
 	for k, box := range e.mailboxes {
-		for _, l := range box.lives() {
-			if box.isRunning(l) && e.isStopping() { // it is stuck
+		for _, inst := range box.instances() {
+			if box.isRunning(inst) && e.isStopping() { // it is stuck
 				delete(waiting, k)
 				s.Interrupted++
 				continue
 			}
-			if l.hasFailed() || l.result == interrupted {
+			if inst.hasFailed() || inst.result == interrupted {
 				delete(waiting, k) // the failure says more
 			} else if e.waitingCleanups[k] {
 				continue
 			}
-			s.add(box, l)
+			s.add(box, inst)
 		}
 	}
 	s.WaitingCleanups = slices.SortedFunc(maps.Keys(waiting), controller.CompareKeys)
@@ -167,24 +167,24 @@ func (e *Engine) Summary() Summary {
 	return s
 }
 
-func (s *Summary) add(box *mailbox, l *life) {
-	isNews := func(cause observe.Cause) bool {
+func (s *Summary) add(box *mailbox, inst *instance) {
+	isUnhandled := func(cause observe.Cause) bool {
 		if cause.Kind == nil || cause.Reason == observe.ReasonResync {
 			return false
 		}
-		return l.news == foreignNews || !box.lastRun.mayHaveCaused(&cause)
+		return inst.changedBy == changedByOther || !box.lastRun.mayHaveCaused(&cause)
 	}
-	hasNews := l.news != noNews && slices.ContainsFunc(l.causes, isNews)
+	hasUnhandledChange := inst.changedBy != changedByNobody && slices.ContainsFunc(inst.causes, isUnhandled)
 	switch {
-	case l.result == parked:
-		s.ParkedKeys = append(s.ParkedKeys, l.failure)
-	case l.result == interrupted:
+	case inst.result == parked:
+		s.ParkedKeys = append(s.ParkedKeys, inst.failure)
+	case inst.result == interrupted:
 		s.Interrupted++
-	case l.result == failing && l.failure.Tries > 0:
-		s.FailingKeys = append(s.FailingKeys, l.failure)
-	case l.awaitsRemovalRun(), hasNews:
+	case inst.result == failing && inst.failure.Tries > 0:
+		s.FailingKeys = append(s.FailingKeys, inst.failure)
+	case inst.awaitsRemovalRun(), hasUnhandledChange:
 		s.NotRun++
-	case l.result == done:
+	case inst.result == done:
 		s.Done++
 	}
 }

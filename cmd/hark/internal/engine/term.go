@@ -142,13 +142,13 @@ func (e *Engine) TermEnded(t *controller.Term) {
 // empty drops all work of a mailbox. The caller holds mu.
 func (e *Engine) empty(k controller.Key, box *mailbox) {
 	box.removed = nil
-	if l := box.present; l != nil {
-		box.present = &life{object: l.object}
-		if l.result == done {
+	if inst := box.present; inst != nil {
+		box.present = &instance{object: inst.object}
+		if inst.result == done {
 			box.present.result = done
 		}
 	}
-	e.tidy(k, box)
+	e.dropFinished(k, box)
 }
 
 // reportLostCleanups names objects that are gone without their clean-ups.
@@ -156,7 +156,7 @@ func (e *Engine) reportLostCleanups(keys []controller.Key) {
 	e.mu.Lock()
 	for _, k := range keys {
 		if box := e.mailboxes[k]; box != nil { // the key is listed once
-			box.removed = slices.DeleteFunc(box.removed, func(l *life) bool { return l.object == nil })
+			box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool { return inst.object == nil })
 		}
 		e.uncount(k)
 		e.abandon(Failure{Key: k, Error: "the object is gone, and its clean-up is given up"})

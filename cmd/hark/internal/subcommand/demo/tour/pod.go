@@ -43,7 +43,7 @@ func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 	p.pause(ctx)
 
 	running := p.events.expect(func(e informer.Event) bool {
-		return e.Key == tmp && e.Type == watch.EventModified && phaseOf(e) == corev1.PodRunning
+		return e.Key == tmp && e.Type == watch.EventModified && podPhase(e) == corev1.PodRunning
 	})
 	p.screen.printCommand("kubectl run tmp --image=" + image)
 	pod := &corev1.Pod{
@@ -70,9 +70,9 @@ func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 	return nil
 }
 
-// phaseOf decodes the newest state of a pod's event. It returns "" if there is
+// podPhase decodes the newest state of a pod's event. It returns "" if there is
 // none.
-func phaseOf(e informer.Event) corev1.PodPhase {
+func podPhase(e informer.Event) corev1.PodPhase {
 	pod, err := kube.As[corev1.Pod](e.New)
 	if err != nil {
 		return ""
