@@ -43,7 +43,7 @@ type Source struct {
 
 // MapFunc returns the keys for an event. After an error or a panic, all keys are queued. It must be safe
 // for concurrent use. It also gets each existing object as an initial event when a term begins, and after
-// an overflow.
+// RequeueAll.
 type MapFunc func(*kube.Kind, informer.Event) ([]Key, error)
 
 // AddSource adds a source whose informer the caller runs. A source with a Map must be added by the function

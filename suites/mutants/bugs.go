@@ -124,9 +124,9 @@ var bugs = []bug{
 	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != done && !rec.unprotected.IsZero()", always},
 
 	// The mailboxes of "hark run".
-	{"change-replaces-causes", engine + "post.go", "l.selected = true", "RIGHT\nif BUG { l.causes = nil }"},
-	{"removal-wakes-nothing", engine + "post.go", "e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(l.object)})", omit},
-	{"failed-removal-dropped", engine + "mailbox.go", "l.removal == awaited || l.removal == tried", "l.removal == awaited || !BUG && l.removal == tried"},
+	{"change-replaces-causes", engine + "post.go", "inst.selected = true", "RIGHT\nif BUG { inst.causes = nil }"},
+	{"removal-wakes-nothing", engine + "post.go", "e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(inst.object)})", omit},
+	{"failed-removal-dropped", engine + "mailbox.go", "inst.removal == awaited || inst.removal == tried", "inst.removal == awaited || !BUG && inst.removal == tried"},
 	{"leaving-runs-as-deletion", engine + "post.go", "isOfScope && event.New == nil", never},
 	{"failed-run-needs-no-barrier", engine + "run.go", "e.logRun(r.Key)", "if !BUG || err == nil { RIGHT }"},
 	{"old-snapshot-serves", engine + "snapshot.go", "snap.after >= b.previous", "(BUG || RIGHT)"},

@@ -90,9 +90,9 @@ type lookup struct {
 }
 
 // requestLookup passes an object to runLookups. If too many wait, it goes on counting as parked.
-func (e *Engine) requestLookup(inst lookup) {
+func (e *Engine) requestLookup(l lookup) {
 	select {
-	case e.lookups <- inst:
+	case e.lookups <- l:
 		e.pendingLookups++
 	default:
 	}
@@ -109,11 +109,11 @@ func (e *Engine) runLookups(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case inst := <-e.lookups:
-			deleted := e.isDeleted(ctx, inst)
+		case l := <-e.lookups:
+			deleted := e.isDeleted(ctx, l)
 			e.mu.Lock()
 			if deleted {
-				e.dropAbandoned(inst.key, inst.uid)
+				e.dropAbandoned(l.key, l.uid)
 			}
 			e.pendingLookups--
 			e.mu.Unlock()
@@ -122,17 +122,17 @@ func (e *Engine) runLookups(ctx context.Context) {
 }
 
 // isDeleted reports whether the server confirms that an object is gone.
-func (e *Engine) isDeleted(ctx context.Context, inst lookup) bool {
+func (e *Engine) isDeleted(ctx context.Context, l lookup) bool {
 	request, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	uid, exists, err := inst.selection.Lookup(request, inst.key.Key)
+	uid, exists, err := l.selection.Lookup(request, l.key.Key)
 	if err != nil {
 		if ctx.Err() == nil {
 			e.options.OnProblem(LookupFailed, err)
 		}
 		return false
 	}
-	return !exists || uid != inst.uid
+	return !exists || uid != l.uid
 }
 
 // keepCount makes the provisional result of a key final, because its object gets no clean-up.
