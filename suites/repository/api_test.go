@@ -144,7 +144,8 @@ func TestExportedNames_hideInternalTypes(t *testing.T) {
 		p := parsePackage(t, dir)
 		internal := map[string]bool{}
 		for _, path := range p.Imports {
-			if strings.Contains(path, "/internal/") {
+			isAlsoPublic := slices.Contains(p.Imports, module+"/"+filepath.Base(path)) // in another file
+			if strings.Contains(path, "/internal/") && !isAlsoPublic {
 				internal[filepath.Base(path)] = true
 			}
 		}
