@@ -24,7 +24,11 @@ import (
 )
 
 // Request names a request in errors: "list", "pods in all namespaces".
-type Request struct{ Verb, What string }
+type Request struct {
+	Verb, What string
+	// SkipRateLimit lets a list go without waiting for Connection.Limiter.
+	SkipRateLimit bool
+}
 
 func (r Request) String() string { return r.Verb + " " + r.What }
 

@@ -19,7 +19,7 @@ import (
 // getResponseBody sends a GET request and returns the body of a successful response. It applies the response
 // timeout. A list waits for the rate limit. Errors: a *watch.Error, or the cause of ctx.
 func (s *Source) getResponseBody(ctx context.Context, r connection.Request, target *url.URL, accept string) (*responseBody, error) {
-	if r.Verb == "list" {
+	if r.Verb == "list" && !r.SkipRateLimit {
 		if err := s.connection.Limiter.Wait(ctx); err != nil {
 			return nil, cmp.Or[error](context.Cause(ctx), r.TransportError(err))
 		}

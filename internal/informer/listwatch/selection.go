@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	operators "k8s.io/apimachinery/pkg/selection"
 
+	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
@@ -207,7 +208,7 @@ func (s *Source) IsKindGone(ctx context.Context, err error) bool {
 func (s *Source) lookupOnce(ctx context.Context, k watch.Key, whole bool) (uid string, exists bool, err error) {
 	one := New(s.client, s.Kind(), kube.SourceOptions{Namespace: k.Namespace, MaxObject: s.options.MaxObject, MetadataOnly: true})
 	one.jsonOnly.Store(whole)
-	b, err := one.openWithVersionFallback(ctx, "look up", url.Values{"fieldSelector": {fields.OneTermEqualSelector(nameField, k.Name).String()}})
+	b, err := one.openWithVersionFallback(ctx, connection.Request{Verb: "look up"}, url.Values{"fieldSelector": {fields.OneTermEqualSelector(nameField, k.Name).String()}})
 	if err != nil {
 		return "", false, err
 	}

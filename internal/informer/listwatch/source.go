@@ -135,7 +135,7 @@ func (s *Source) String() string {
 // List opens a list, or one page of it. It returns a *watch.Error if the request fails, or the
 // cause of ctx.
 func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
-	b, err := s.openWithVersionFallback(ctx, "list", s.listParameters(o))
+	b, err := s.openWithVersionFallback(ctx, connection.Request{Verb: "list", SkipRateLimit: o.SkipRateLimit}, s.listParameters(o))
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +144,7 @@ func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 
 // Watch opens a watch. It returns a *watch.Error if the request fails, or the cause of ctx.
 func (s *Source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
-	b, err := s.openWithVersionFallback(ctx, "watch", s.watchParameters(o))
+	b, err := s.openWithVersionFallback(ctx, connection.Request{Verb: "watch"}, s.watchParameters(o))
 	if err != nil {
 		return nil, err
 	}
@@ -158,8 +158,8 @@ const (
 
 // openWithVersionFallback opens a request. If the server does not have the version of the kind, open
 // looks for another version.
-func (s *Source) openWithVersionFallback(ctx context.Context, verb string, parameters url.Values) (*responseBody, error) {
-	r := connection.Request{Verb: verb, What: s.String()}
+func (s *Source) openWithVersionFallback(ctx context.Context, r connection.Request, parameters url.Values) (*responseBody, error) {
+	r.What = s.String()
 	if s.options.Optional {
 		return s.openOptional(ctx, r, parameters)
 	}

@@ -33,6 +33,8 @@ type ListOptions struct {
 	Limit int64
 	// Continue is the continue token of the previous page.
 	Continue string
+	// SkipRateLimit is for a request that replaces a streaming list, which does not wait for the client's limit either.
+	SkipRateLimit bool
 	// Omit has at most MaxOmitted namespaces whose objects the server may leave out.
 	Omit []string
 }
