@@ -25,6 +25,17 @@
 //     kind exists (Awaiter).
 //   - An optional kind counts as synced while it is missing or forbidden: see Options.OnUnavailable.
 //
+// CatchUp proves that the sink is current, without a list. The machine asks for the server's version by a list of one
+// object, and lets a watch of 3 s reach it: the server sends a bookmark 2 s before a watch ends. A consistent list
+// takes the place of the proof:
+//
+//   - if that list is small, and so quicker;
+//   - if a list is due anyway, or the server was unreachable since the last one;
+//   - if the versions are no numbers, do not rise, or have gone back;
+//   - if a request fails, except by 429;
+//   - if no bookmark reaches the version. Then no proof is tried for an hour;
+//   - if the watch is still behind after 10 s, or after the time that the last list took.
+//
 // Reflector runs the machine. One goroutine reads, and one timer ends a silent
 // request. When no further event has arrived, the reflector flushes the sink,
 // which wakes the handlers.

@@ -106,7 +106,10 @@ func (m *machine) isFirstListBroken(err *watch.Error) bool {
 // hasFallbackRequest reports whether another request takes the place of the failed one. Only the failure of
 // that request is reported.
 func (m *machine) hasFallbackRequest(err *watch.Error, now time.Time) bool {
-	return m.phase == watch.PhaseChecking || m.needsListFallback(err) || m.needsUnpagedList(err) || isConnectionFailure(err) && m.watchEndIsNormal(now)
+	if m.phase == watch.PhaseChecking || m.proof.isRunning() {
+		return true
+	}
+	return m.needsListFallback(err) || m.needsUnpagedList(err) || isConnectionFailure(err) && m.watchEndIsNormal(now)
 }
 
 // needsUnpagedList reports whether err ends a list after its first page, and a list without pages
@@ -151,6 +154,9 @@ func versionRefused(kind watch.ErrorType) bool {
 func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effects) {
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		m.wasUnreachable = true
+	}
+	if err.Type == watch.ErrorUnavailable && m.answered.IsZero() {
+		m.mayHaveDiverged = true
 	}
 	switch {
 	case versionRefused(err.Type):
@@ -247,7 +253,7 @@ func (m *machine) waitForKind(out *effects) {
 	m.list.fallback = true // one request for each try
 	if m.tuning.dropMissing && m.resume != (wire.Version{}) {
 		m.resume = wire.Version{}
-		out.add(effect{kind: begin, newest: true})
+		out.add(effect{kind: begin, newest: true, empty: true})
 		out.add(effect{kind: commit})
 	}
 	m.failures++

@@ -130,6 +130,7 @@ func (m *machine) beginList(out *effects) {
 		l.read = m.resume.String()
 	}
 	m.list = l
+	m.size = sizeEstimate{}
 	out.add(effect{kind: begin, newest: l.read == ""})
 }
 
@@ -177,15 +178,16 @@ func (m *machine) handleInitialChange(e *protocol.Event, now time.Time, out *eff
 		m.openList(now, out)
 		return
 	}
-	m.raiseVersionFloor((*wire.Object)(e.Object))
+	m.recordListed(e.Type, (*wire.Object)(e.Object))
 	if !m.list.live {
 		m.extendDeadline(now, m.tuning.initialIdle)
 	}
 	out.add(effect{kind: apply})
 }
 
-// raiseVersionFloor records the newest version that the sink has seen.
-func (m *machine) raiseVersionFloor(object *wire.Object) {
+// recordListed records the size and the version of an object that the sink gets during a list.
+func (m *machine) recordListed(t watch.EventType, object *wire.Object) {
+	m.size.record(t, object)
 	m.list.newest = max(m.list.newest, object.Version().Number())
 }
 
@@ -218,6 +220,8 @@ func (m *machine) finishList(version wire.Version, now time.Time, out *effects) 
 	m.consistent = false
 	m.due = time.Time{}
 	m.listed = now
+	m.listDuration = now.Sub(m.opened)
+	m.mayHaveDiverged = false
 	m.failures = 0
 	m.retries = 0
 	m.silence = 0

@@ -41,6 +41,19 @@ type machine struct {
 	wasMissing bool
 	// list is the running list, or the last one if it was not completed.
 	list listState
+	// listDuration is how long the last complete list took.
+	listDuration time.Duration
+	// size estimates the next list.
+	size sizeEstimate
+
+	// proof is the running proof for CatchUp, or zero.
+	proof proof
+	// noProofUntil is set when the server has sent no bookmark that a proof needed. Until then CatchUp lists at once.
+	noProofUntil time.Time
+	// mayHaveDiverged is set, until the next list is complete, if the sink may differ from the server at the same
+	// version. That is so after an outage, which may have been a restore from a backup, and after a change that did
+	// not raise the version.
+	mayHaveDiverged bool
 
 	// failures is the number of pauses since the last event. The next pause grows
 	// with it.
@@ -99,22 +112,24 @@ type settings struct {
 	forbiddenGrace time.Duration
 	dispensable    bool
 	streaming      bool
+	smallList      int64 // see maxSmallList
 }
 
 // inputKind is the type of an input.
 type inputKind uint8
 
 const (
-	started      inputKind = iota // Run begins
-	received                      // the watch delivered input.event
-	contradicted                  // that event contradicts the sink
-	pageEnded                     // a list, or one page of it, is complete
-	closed                        // the server ended the watch regularly
-	failed                        // the request failed with input.err
-	unreadable                    // one object or event could not be read
-	timedOut                      // nothing arrived before the deadline
-	waitedLong                    // the pause is over
-	refreshed                     // Refresh has ended the request or the pause
+	started       inputKind = iota // Run begins
+	received                       // the watch delivered input.event
+	contradicted                   // that event contradicts the sink
+	pageEnded                      // a list, or one page of it, is complete
+	closed                         // the server ended the watch regularly
+	failed                         // the request failed with input.err
+	unreadable                     // one object or event could not be read
+	timedOut                       // nothing arrived before the deadline
+	waitedLong                     // the pause is over
+	refreshed                      // Refresh has ended the request or the pause
+	catchUpCalled                  // CatchUp has ended the request or the pause
 )
 
 type input struct {
@@ -141,6 +156,7 @@ const (
 	pause                             // for effect.delay, or see effect.parked
 	reportError                       // report effect.err
 	suspend                           // an optional kind is unavailable for effect.err
+	caughtUp                          // a proof has succeeded, unless the event that was just applied contradicts the sink
 )
 
 type effect struct {
@@ -151,6 +167,7 @@ type effect struct {
 	delay   time.Duration
 	parked  time.Duration // pause: if set, wait so long or until the kind may exist
 	newest  bool          // begin: the list is a consistent read
+	empty   bool          // begin: no request follows, because the last one has found the kind missing
 	keep    bool          // commit: the list was incomplete, so delete nothing
 	err     *watch.Error
 }
@@ -169,13 +186,23 @@ func (e *effects) add(x effect) {
 // step handles one input and adds the effects to out. A running request must be closed before
 // an open or pause effect.
 func (m *machine) step(in input, now time.Time, out *effects) {
+	switch {
+	case in.kind == refreshed:
+		m.listNow(now, out)
+	case in.kind == catchUpCalled:
+		m.startCatchUp(now, out)
+	case m.proof.isRunning():
+		m.stepProof(in, now, out)
+	default:
+		m.stepListAndWatch(in, now, out)
+	}
+}
+
+// stepListAndWatch handles an input while no proof is running.
+func (m *machine) stepListAndWatch(in input, now time.Time, out *effects) {
 	switch in.kind {
 	case started:
 		m.due = now
-		m.openNextRequest(now, out)
-	case refreshed:
-		m.due = now
-		m.consistent = true
 		m.openNextRequest(now, out)
 	case waitedLong:
 		m.openNextRequest(now, out)
@@ -194,6 +221,14 @@ func (m *machine) step(in input, now time.Time, out *effects) {
 	case timedOut:
 		m.handleTimeout(now, out)
 	}
+}
+
+// listNow begins a consistent list, in place of any request or proof.
+func (m *machine) listNow(now time.Time, out *effects) {
+	m.proof = proof{}
+	m.due = now
+	m.consistent = true
+	m.openNextRequest(now, out)
 }
 
 // openNextRequest makes the next request: a list if one is due, else a watch.

@@ -26,6 +26,9 @@ var rewrite = flag.Bool("rewrite", false, "update the scenario files; then read 
 //
 //	option streaming=off      options come before start
 //	option missing=drop
+//	option small=0            no list with an object counts as small
+//	catch-up                  CatchUp is called
+//	refresh                   Refresh is called
 //	start                     Run begins
 //	ADDED a@5                 an event (any type) on the watch
 //	BOOKMARK 7 [end]
@@ -108,6 +111,8 @@ func (p *player) play(t *testing.T, words []string) []string {
 		switch words[1] {
 		case "streaming=off":
 			p.m.tuning.streaming = false
+		case "small=0":
+			p.m.tuning.smallList = 0
 		case "missing=drop":
 			p.m.tuning.dropMissing = true
 		default:
@@ -124,14 +129,15 @@ func (p *player) play(t *testing.T, words []string) []string {
 	}
 	switch words[0] {
 	case "item":
-		p.m.raiseVersionFloor(watchtest.Object(words[1]))
+		p.m.recordListed(watch.EventAdded, watchtest.Object(words[1]))
 		return nil
 	case "waited":
 		p.now = p.now.Add(p.pause)
 	case "refused":
 		p.m.answered = time.Time{}
 	}
-	if (words[0] == "waited") != (p.pause > 0) {
+	isCall := words[0] == "catch-up" || words[0] == "refresh"
+	if !isCall && (words[0] == "waited") != (p.pause > 0) {
 		t.Errorf("%q, and the pause is %s", words, p.pause)
 	}
 	p.pause = 0
@@ -158,6 +164,8 @@ func (m *machine) check() error {
 		return fmt.Errorf("continue token kept in phase %s", m.phase)
 	case m.phase == watch.PhaseChecking && m.resume == (wire.Version{}):
 		return errors.New("checking without a version")
+	case m.proof.isRunning() && !m.due.IsZero():
+		return errors.New("a list is due during a proof")
 	case m.deadline.After(m.limit):
 		return errors.New("deadline is after the limit")
 	}
@@ -174,6 +182,10 @@ func parseInput(t *testing.T, words []string) input {
 	switch words[0] {
 	case "start":
 		return input{kind: started}
+	case "catch-up":
+		return input{kind: catchUpCalled}
+	case "refresh":
+		return input{kind: refreshed}
 	case "waited":
 		return input{kind: waitedLong}
 	case "timeout":
@@ -236,7 +248,12 @@ func describeEffect(e effect) string {
 	case openList:
 		return watchtest.ListText(e.list)
 	case openWatch:
+		if e.watch.Timeout < time.Minute {
+			return watchtest.WatchText(e.watch) + " for " + e.watch.Timeout.String()
+		}
 		return watchtest.WatchText(e.watch)
+	case caughtUp:
+		return "caught up"
 	case begin:
 		if e.newest {
 			return "begin, newest"

@@ -78,6 +78,7 @@ func settingsOf(o Options) settings {
 		forbiddenGrace: o.ForbiddenGrace,
 		dispensable:    o.Dispensable,
 		streaming:      !o.NoStreaming,
+		smallList:      maxSmallList,
 	}
 }
 

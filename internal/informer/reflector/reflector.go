@@ -25,7 +25,13 @@ type Reflector struct {
 	resume  wire.Version
 	synced  chan struct{}
 	stopped chan struct{} // closed when Run has ended
-	refresh refreshWaiters
+
+	refreshes, catchUps waiters
+	// interrupt ends the request or pause of Run, which then calls serveWaiters. It is nil before Run.
+	interrupt context.CancelFunc
+	// isInterruptible is set unless a list or proof is running, or the first list is still to come. If it is not set,
+	// releaseWaiters will see a new call of CatchUp.
+	isInterruptible bool
 }
 
 // New returns a reflector. It does nothing before Run.
@@ -54,9 +60,11 @@ func (r *Reflector) Run(ctx context.Context) error {
 			s.Retry = time.Time{}
 		})
 	}()
-	for in := (input{kind: started}); ctx.Err() == nil; in = (input{kind: refreshed}) {
-		for current := r.cancelOnRefresh(ctx); current.Err() == nil; in = l.nextInput(current) {
+	for ctx.Err() == nil {
+		current, in := r.serveWaiters(ctx)
+		for current.Err() == nil {
 			l.step(current, in)
+			in = l.nextInput(current)
 		}
 		l.waiting = false
 	}
@@ -91,6 +99,7 @@ type loop struct {
 	failure      error // error of opening the request
 	event        protocol.Event
 	stale        bool // the running list has an object older than the sink's
+	isConsistent bool // the running list is a consistent read
 	contradicts  bool // the last event contradicts the sink
 	counts       watch.Counts
 	last         time.Time
@@ -249,6 +258,8 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 		l.openWatch(ctx, e.watch)
 	case begin:
 		l.stale = false
+		l.isConsistent = e.newest
+		l.r.noteListBegins(e.newest && !e.empty)
 		l.r.sink.Begin(e.newest)
 	case commit:
 		if l.synced() {
@@ -256,15 +267,20 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 		}
 		l.r.sink.Commit(e.version, e.keep)
 		l.noteSuccess()
-		l.r.releaseRefreshWaiters()
+		l.r.releaseWaiters(l.isConsistent)
+	case caughtUp:
+		l.r.sink.Flush()
+		l.noteSuccess()
+		l.r.releaseWaiters(!l.contradicts)
 	case suspend:
 		l.r.options.OnUnavailable(e.err)
-		l.r.releaseRefreshWaiters()
+		l.r.releaseWaiters(true)
 	case pause:
 		l.flushAndCloseRequest()
 		l.pausing = e.delay
 		l.parking = e.parked
 		l.waiting = true
+		l.r.notePause(l.m.synced)
 	case reportError:
 		if e.err == errContradiction {
 			l.counts.Contradictions++

@@ -2,12 +2,37 @@ package reflector
 
 import "context"
 
-// refreshWaiters has the calls of Refresh that wait. Guarded by Reflector.mu.
-type refreshWaiters struct {
-	next      chan struct{}      // of calls whose list has not begun, or nil
-	served    []chan struct{}    // of calls that the end of the next list releases
-	interrupt context.CancelFunc // ends the request or pause of Run; nil before Run
+// waiters has the calls of Refresh, or those of CatchUp. Guarded by Reflector.mu.
+type waiters struct {
+	next   chan struct{}   // of calls whose list or proof has not begun, or nil
+	served []chan struct{} // of calls whose list or proof has begun
 }
+
+// join returns the channel that is closed for a new call.
+func (w *waiters) join() <-chan struct{} {
+	if w.next == nil {
+		w.next = make(chan struct{})
+	}
+	return w.next
+}
+
+// serve records that a list or proof begins for all calls so far.
+func (w *waiters) serve() {
+	if w.next != nil {
+		w.served = append(w.served, w.next)
+		w.next = nil
+	}
+}
+
+// release lets the served calls return.
+func (w *waiters) release() {
+	for _, done := range w.served {
+		close(done)
+	}
+	w.served = nil
+}
+
+func (w *waiters) isEmpty() bool { return w.next == nil && len(w.served) == 0 }
 
 // Refresh waits for a consistent list that begins after the call. It ends the watch or the pause for
 // that. Calls during such a list share the next one. The error wraps the cause of ctx, or is ErrStopped.
@@ -16,17 +41,33 @@ func (r *Reflector) Refresh(ctx context.Context) error {
 		return err
 	}
 	r.mu.Lock()
-	f := &r.refresh
-	if f.next == nil {
-		f.next = make(chan struct{})
-	}
-	listed := f.next
-	if len(f.served) == 0 || !r.status.Retry.IsZero() {
-		f.interrupt()
+	listed := r.refreshes.join()
+	if len(r.refreshes.served) == 0 || !r.status.Retry.IsZero() {
+		r.interrupt()
 	}
 	r.mu.Unlock()
+	return r.await(ctx, listed)
+}
+
+// CatchUp waits until the sink is at least as new as the server was at the call. It proves that without a list if it
+// can: see the package comment. Any consistent list that begins after the call is enough too, and CatchUp interrupts no
+// list. Calls during a proof share the next one. Errors and unavailable kinds are as for Refresh.
+func (r *Reflector) CatchUp(ctx context.Context) error {
+	r.mu.Lock()
+	current := r.catchUps.join()
+	if r.isInterruptible {
+		r.interrupt()
+	}
+	r.mu.Unlock()
+	if err := r.WaitSync(ctx); err != nil {
+		return err
+	}
+	return r.await(ctx, current)
+}
+
+func (r *Reflector) await(ctx context.Context, done <-chan struct{}) error {
 	select {
-	case <-listed:
+	case <-done:
 		return nil
 	case <-r.stopped:
 		return ErrStopped
@@ -35,30 +76,53 @@ func (r *Reflector) Refresh(ctx context.Context) error {
 	}
 }
 
-// cancelOnRefresh returns a context that Refresh ends. A consistent list must follow the call.
-func (r *Reflector) cancelOnRefresh(ctx context.Context) context.Context {
+// serveWaiters returns the machine's input for the calls that wait, and a context that the next call may end.
+func (r *Reflector) serveWaiters(ctx context.Context) (context.Context, input) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	f := &r.refresh
-	if f.next != nil {
-		f.served = append(f.served, f.next)
-		f.next = nil
+	in := input{kind: catchUpCalled}
+	switch {
+	case r.interrupt == nil:
+		in.kind = started
+	case !r.refreshes.isEmpty():
+		in.kind = refreshed
 	}
-	ctx, f.interrupt = context.WithCancel(ctx)
-	return ctx
+	r.refreshes.serve()
+	r.catchUps.serve()
+	r.isInterruptible = false
+	ctx, r.interrupt = context.WithCancel(ctx)
+	return ctx, in
 }
 
-// releaseRefreshWaiters is called at the end of a list. A list with an unreadable object counts,
-// as it does for WaitSync: that object may stay unreadable for ever.
-func (r *Reflector) releaseRefreshWaiters() {
+// noteListBegins records the beginning of a list. A consistent one serves the calls of CatchUp so far.
+func (r *Reflector) noteListBegins(servesCalls bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	f := &r.refresh
-	for _, listed := range f.served {
-		close(listed)
+	r.isInterruptible = false
+	if servesCalls {
+		r.catchUps.serve()
 	}
-	f.served = nil
-	if f.next != nil {
-		f.interrupt()
+}
+
+// notePause lets CatchUp end a pause, unless the first list follows it.
+func (r *Reflector) notePause(isSynced bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.isInterruptible = isSynced
+}
+
+// releaseWaiters is called at the end of a list or proof. isCurrent says that the sink is as new as the server was at
+// its beginning. A list with an unreadable object counts, as it does for WaitSync: that object may stay unreadable for
+// ever. No proof runs while a call of Refresh is served.
+func (r *Reflector) releaseWaiters(isCurrent bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.refreshes.release()
+	if isCurrent {
+		r.catchUps.release()
+	}
+	r.isInterruptible = true
+	if !r.refreshes.isEmpty() || !r.catchUps.isEmpty() {
+		r.interrupt()
 	}
 }

@@ -2,6 +2,9 @@ package reflector
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,6 +34,98 @@ func TestRefresh_returnsAfterAListWithAnUnreadableObject(t *testing.T) {
 		go r.Run(ctx)
 		if err := r.Refresh(ctx); err != nil {
 			t.Fatal(err)
+		}
+	})
+}
+
+// startLarge runs a reflector whose first list takes a second, and is too large to be preferred to a proof.
+func startLarge(t *testing.T, answers ...watchtest.Answer) (*Reflector, *watchtest.Source) {
+	items := slices.Repeat([]string{"a@1"}, maxSmallList/watchtest.Object("a@1").Size()+1)
+	list := watchtest.Stream("5", items)
+	list.Steps[0].Wait = time.Second
+	source := watchtest.New(append([]watchtest.Answer{list}, answers...)...)
+	r := New(source, discardSink{}, Options{})
+	go r.Run(t.Context())
+	return r, source
+}
+
+// bookmarkWatch is a watch whose bookmark comes after a second.
+func bookmarkWatch(version string) watchtest.Answer {
+	bookmark := watchtest.Bookmark(version)
+	bookmark.Wait = time.Second
+	return watchtest.Watch(bookmark)
+}
+
+func wantCatchUp(t *testing.T, r *Reflector, after time.Duration) {
+	t.Helper()
+	start := time.Now()
+	if err := r.CatchUp(t.Context()); err != nil || time.Since(start) != after {
+		t.Errorf("CatchUp returned %v after %v; want nil after %v", err, time.Since(start), after)
+	}
+}
+
+func wantRequests(t *testing.T, source *watchtest.Source, want ...string) {
+	t.Helper()
+	synctest.Wait()
+	if got := source.Requests(); !slices.Equal(got, want) {
+		t.Errorf("requests:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+const (
+	streamRequest  = `watch rv="" initial`
+	versionRequest = `list rv="" limit=1`
+)
+
+func TestCatchUp_isServedByAFirstListThatBeginsLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := watchtest.New(watchtest.Stream("5", nil))
+		r := New(source, discardSink{}, Options{})
+		time.AfterFunc(time.Second, func() { _ = r.Run(t.Context()) })
+		wantCatchUp(t, r, time.Second)
+		wantRequests(t, source, streamRequest)
+	})
+}
+
+func TestCatchUp_neitherInterruptsNorTrustsAListThatBeganEarlier(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, source := startLarge(t, watchtest.List("9"), bookmarkWatch("9"))
+		synctest.Wait()
+		wantCatchUp(t, r, 2*time.Second)
+		wantRequests(t, source, streamRequest, versionRequest, `watch rv="5"`, `watch rv="9"`)
+	})
+}
+
+func TestCatchUp_sharesTheNextProofWithOtherCallsDuringAProof(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, source := startLarge(t, watchtest.List("9"), bookmarkWatch("9"), watchtest.Watch(), watchtest.List("12"), bookmarkWatch("12"))
+		time.Sleep(time.Minute)
+		go wantCatchUp(t, r, time.Second)
+		time.Sleep(time.Second / 2)
+		go wantCatchUp(t, r, 3*time.Second/2)
+		wantCatchUp(t, r, 3*time.Second/2)
+		wantRequests(t, source, streamRequest, versionRequest, `watch rv="5"`, `watch rv="9"`, versionRequest, `watch rv="9"`, `watch rv="12"`)
+	})
+}
+
+func TestCatchUp_waitsForAListIfNoBookmarkComes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, source := startLarge(t, watchtest.List("9"), watchtest.Watch(), watchtest.Stream("9", nil))
+		time.Sleep(time.Minute)
+		wantCatchUp(t, r, proofIdle)
+		wantRequests(t, source, streamRequest, versionRequest, `watch rv="5"`, streamRequest)
+	})
+}
+
+func TestCatchUp_failsWhenRunEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := New(watchtest.New(watchtest.Stream("5", nil)), discardSink{}, Options{})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		go r.Run(ctx)
+		synctest.Wait()
+		if err := r.CatchUp(t.Context()); !errors.Is(err, ErrStopped) {
+			t.Errorf("got %v; want ErrStopped", err)
 		}
 	})
 }

@@ -29,7 +29,7 @@ func (l *loop) nextItem() input {
 			l.m.extendDeadline(l.last, l.m.tuning.idle)
 			l.guard.setDeadline(l.m.deadline)
 			if l.m.phase == watch.PhaseListing {
-				l.m.raiseVersionFloor(object)
+				l.m.recordListed(watch.EventAdded, object)
 				l.stale = l.r.sink.Put(object) || l.stale
 			}
 			if l.counts.Items%listBatch == 0 {

@@ -91,10 +91,20 @@ func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 		} else {
 			m.recordProgress(version, now, out)
 		}
-	default: // the sink checks it: see contradicted
-		out.add(effect{kind: apply})
-		m.recordProgress((*wire.Object)(e.Object).Version(), now, out)
+	default:
+		m.handleChange(e, now, out)
 	}
+}
+
+// handleChange handles an event with an object. The sink checks it: see contradicted.
+func (m *machine) handleChange(e *protocol.Event, now time.Time, out *effects) {
+	object := (*wire.Object)(e.Object)
+	m.size.record(e.Type, object)
+	if !m.resume.Older(object.Version()) {
+		m.mayHaveDiverged = true
+	}
+	out.add(effect{kind: apply})
+	m.recordProgress(object.Version(), now, out)
 }
 
 // recordProgress records that the watch has delivered something, up to a version. A lower version is
@@ -150,6 +160,7 @@ func (m *machine) handleTimeout(now time.Time, out *effects) {
 	case m.phase == watch.PhaseWatching && m.listDue(now):
 		m.openNextRequest(now, out)
 	case m.phase == watch.PhaseWatching:
+		m.mayHaveDiverged = m.mayHaveDiverged || m.answered.IsZero()
 		if m.progress || m.listHadNoVersion() {
 			m.noBookmarks = !m.bookmarks // else the check sets it
 		}
@@ -164,7 +175,7 @@ var errSilent = &watch.Error{Type: watch.ErrorUnavailable, Message: "no object w
 
 // isTimeoutExpected reports whether a deadline passes without a fault of the server.
 func (m *machine) isTimeoutExpected(now time.Time) bool {
-	if m.phase == watch.PhaseWatching {
+	if m.phase == watch.PhaseWatching && !m.proof.isRunning() {
 		return !m.bookmarks && !m.answered.IsZero() && now.Before(m.limit)
 	}
 	return m.hasFallbackRequest(errSilent, now)

@@ -1,0 +1,189 @@
+package reflector
+
+import (
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// proof is the state of an attempt to show without a list that the sink is current. The machine asks for the server's
+// version (PhaseChecking), and then lets short watches reach it (PhaseWatching). A proof ends with the effect
+// caughtUp, or with a consistent list.
+//
+// Invariant: no list is due during a proof.
+type proof struct {
+	// end is the time after which a list replaces the proof. It is zero unless a proof is running.
+	end time.Time
+	// target is the server's version, once the server has named it.
+	target wire.Version
+	// hasBacklog is set when the running watch has delivered a change that is older than target.
+	hasBacklog bool
+}
+
+func (p proof) isRunning() bool { return !p.end.IsZero() }
+
+const (
+	// proofWatchTimeout is the shortest timeout for which kube-apiserver sends a bookmark. It does so 2 s before the end.
+	proofWatchTimeout = 3 * time.Second
+	// proofIdle is how long the watch of a proof may be silent. A proxy may hold events back until the watch ends.
+	proofIdle = proofWatchTimeout + time.Second
+	// minProofLimit is how long a watch that is behind may catch up. If the last list took longer, it gets that time.
+	minProofLimit = 10 * time.Second
+	// proofRetryInterval is how long no proof is tried after the server has sent no bookmark for one.
+	proofRetryInterval = time.Hour
+	// maxSmallList is the size in bytes up to which a list is better than a proof, which takes a second or two.
+	maxSmallList = 50_000
+)
+
+// sizeEstimate estimates the bytes of a list from the objects that have arrived since the last one began.
+type sizeEstimate struct {
+	objects        int64 // in the sink
+	samples, bytes int64 // number and total size of the items and events
+}
+
+func (s *sizeEstimate) record(t watch.EventType, object *wire.Object) {
+	s.samples++
+	s.bytes += int64(object.Size())
+	switch t {
+	case watch.EventAdded:
+		s.objects++
+	case watch.EventDeleted:
+		s.objects--
+	}
+}
+
+func (s *sizeEstimate) listBytes() int64 { return s.objects * (s.bytes / max(s.samples, 1)) }
+
+// startCatchUp begins a proof, or a consistent list.
+func (m *machine) startCatchUp(now time.Time, out *effects) {
+	if !m.shouldTryProof(now) {
+		m.listNow(now, out)
+		return
+	}
+	m.proof = proof{end: now.Add(max(minProofLimit, m.listDuration))}
+	m.askForVersion(now, out)
+}
+
+// shouldTryProof reports whether a proof would be valid, is likely to succeed, and is worth its time.
+func (m *machine) shouldTryProof(now time.Time) bool {
+	switch {
+	case !m.due.IsZero(), m.resume.Number() == 0, m.mayHaveDiverged:
+		return false
+	case m.polling, m.noBookmarks, now.Before(m.noProofUntil):
+		return false
+	}
+	return m.size.listBytes() > m.tuning.smallList
+}
+
+// askForVersion lists one object. The request has the selectors of the watch, so it needs no further permission.
+func (m *machine) askForVersion(now time.Time, out *effects) {
+	m.startDeadlines(watch.PhaseChecking, now, m.tuning.initialIdle, m.tuning.initialIdle)
+	out.add(effect{kind: openList, list: protocol.ListOptions{Limit: 1, SkipRateLimit: true}})
+}
+
+// stepProof handles an input during a proof.
+func (m *machine) stepProof(in input, now time.Time, out *effects) {
+	switch in.kind {
+	case pageEnded:
+		m.handleTargetVersion(in.version, now, out)
+	case received:
+		m.handleProofEvent(in.event, now, out)
+	case closed:
+		m.handleProofWatchEnd(now, out)
+	case failed:
+		m.handleProofFailure(in.err, now, out)
+	case waitedLong:
+		m.askForVersion(now, out)
+	case timedOut:
+		if m.phase == watch.PhaseWatching && !m.proof.hasBacklog {
+			m.noProofUntil = now.Add(proofRetryInterval)
+		}
+		m.listNow(now, out)
+	case contradicted:
+		out.add(effect{kind: reportError, err: errContradiction})
+		m.listNow(now, out)
+	case unreadable:
+		m.listNow(now, out)
+	}
+}
+
+// handleTargetVersion handles the server's version.
+func (m *machine) handleTargetVersion(version wire.Version, now time.Time, out *effects) {
+	switch {
+	case version == m.resume:
+		m.finishProof(now, out)
+	case version.Number() == 0:
+		m.listNow(now, out)
+	case version.Older(m.resume): // a restore from a backup
+		out.add(effect{kind: reportError, err: errContradiction})
+		m.listNow(now, out)
+	default:
+		m.proof.target = version
+		m.openProofWatch(now, out)
+	}
+}
+
+func (m *machine) openProofWatch(now time.Time, out *effects) {
+	m.proof.hasBacklog = false
+	m.timeout = proofWatchTimeout
+	m.startDeadlines(watch.PhaseWatching, now, proofIdle, max(m.proof.end.Sub(now), proofIdle))
+	out.add(effect{kind: openWatch, watch: protocol.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout}})
+}
+
+// handleProofEvent handles an event of a proof's watch.
+func (m *machine) handleProofEvent(e *protocol.Event, now time.Time, out *effects) {
+	switch e.Type {
+	case protocol.EventError:
+		m.handleProofFailure(e.Err, now, out)
+		return
+	case protocol.EventBookmark:
+		m.bookmarks = true
+		m.recordProgress(wire.ParseVersion(e.ResourceVersion), now, out)
+	default:
+		m.proof.hasBacklog = true
+		m.handleChange(e, now, out)
+	}
+	switch {
+	case m.mayHaveDiverged:
+		m.listNow(now, out)
+	case !m.resume.Older(m.proof.target):
+		m.finishProof(now, out)
+	case m.proof.hasBacklog:
+		m.extendDeadline(now, proofIdle)
+	default: // the server's cache of a quiet kind does not learn etcd's version
+		m.noProofUntil = now.Add(proofRetryInterval)
+		m.listNow(now, out)
+	}
+}
+
+// handleProofWatchEnd handles the end of a watch that has not reached the target.
+func (m *machine) handleProofWatchEnd(now time.Time, out *effects) {
+	if m.proof.hasBacklog && now.Before(m.proof.end) {
+		m.openProofWatch(now, out)
+		return
+	}
+	if !m.proof.hasBacklog && m.watchEndIsNormal(now) {
+		m.noProofUntil = now.Add(proofRetryInterval)
+	}
+	m.listNow(now, out)
+}
+
+// handleProofFailure handles a failed request. An overloaded server gets another try, because a list costs it more.
+func (m *machine) handleProofFailure(err *watch.Error, now time.Time, out *effects) {
+	if err.Type == watch.ErrorTooManyRequests && now.Before(m.proof.end) {
+		m.retryAfterFailure(err, out)
+		return
+	}
+	m.listNow(now, out)
+}
+
+// finishProof returns to a watch of the usual length.
+func (m *machine) finishProof(now time.Time, out *effects) {
+	m.proof = proof{}
+	m.silence = 0
+	m.refusal = nil
+	out.add(effect{kind: caughtUp})
+	m.openWatch(now, out)
+}
