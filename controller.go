@@ -36,7 +36,7 @@ type Result = workqueue.Result
 
 // Permanent marks an error that a retry cannot cure. The key is parked: it is reconciled again when
 // another writer changes its object or a related one, or when Unpark is called. A reconcile that changes an object
-// by a patch each time is still repeated after its backoff: see docs/reads.md.
+// by a patch each time is still repeated, after a minute or more: see docs/reads.md.
 func Permanent(err error) error { return workqueue.Permanent(err) }
 
 // RetryAfter marks an error with the pause before its retry, in the place of Options.Backoff. A change of the

@@ -16,6 +16,8 @@ type failure[T comparable] struct {
 	pauseEnd instant
 	// count is the number of failures: one for each pause, unless the run has only asked for a retry.
 	count int
+	// parkings counts the runs that have ended as Parked. It exceeds one only if the item has woken itself.
+	parkings int
 	// last is the last run of a Pool that has not succeeded. It is zero without a Pool.
 	last Attempt[T]
 }
@@ -260,6 +262,8 @@ func (q *Queue[T]) recordFailedAttempt(e *entry[T], a *Attempt[T], v verdict, ma
 	if a.Outcome == Retried {
 		a.Next = due - now
 		retry = &request{due: due, isRetry: true}
+	} else {
+		f.parkings++
 	}
 	f.last = *a
 	q.setFailure(e, &f)

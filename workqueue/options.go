@@ -85,7 +85,8 @@ const (
 	// Other is the default. Its change ends a backoff, and wakes a parked item.
 	Other Author = iota
 	// PerhapsSelf is for a change that may also be another writer's, so it is never dropped. It runs a failed item
-	// at once, unless the run before had such a change too. Then the item waits for its backoff, also if it is parked.
+	// at once, unless the run before had such a change too. Then the item waits for its backoff. A parked item
+	// waits for at least a minute, and twice as long each further time, up to 1000 s.
 	PerhapsSelf
 	// Self is for a change that is certain to be the item's own. It ends no backoff, and wakes no parked item.
 	Self

@@ -1,6 +1,12 @@
 package workqueue
 
+import "time"
+
 // This file decides when an item runs for a change that it has made itself: see Author and Pace.
+
+// parkedPauses lie between the runs of a parked item that keeps waking itself. Such a run is needed only in the rare case
+// that the change was another writer's. So the pauses are long from the start, whatever Options.Backoff is.
+var parkedPauses = Backoff{Base: time.Minute}
 
 // addOwnChange handles a request with the Author Self or PerhapsSelf.
 func (q *Queue[T]) addOwnChange(e *entry[T], author Author, now instant) {
@@ -26,7 +32,8 @@ func (q *Queue[T]) requestOwnChange(e *entry[T], author Author, now instant) {
 	case e.next.state != none: // the retry will see the change
 		return
 	default: // the item is parked
-		r.due = max(e.failure.pauseEnd, now)
+		pause := parkedPauses.Delay(e.failure.parkings - 1) // after the first parking the item usually runs at once
+		r.due = max(e.failure.pauseEnd, now+q.addJitter(pause))
 		r.isRetry = true
 	}
 	q.request(e, r, now)

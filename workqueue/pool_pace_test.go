@@ -100,8 +100,12 @@ func TestPool_keepsTheBackoffOfAnItemThatPerhapsWakesItself(t *testing.T) {
 		err      error
 		maxTries int
 		parked   int
+		// least and most bound the runs in an hour. The backoff alone has 20.
+		least, most int
 	}{
-		"retried": {err: errNo}, "permanent": {err: workqueue.Permanent(errNo), parked: 1}, "out of tries": {err: errNo, maxTries: 3, parked: 1},
+		"retried":      {err: errNo, least: 20, most: 40},
+		"permanent":    {err: workqueue.Permanent(errNo), parked: 1, least: 8, most: 9},
+		"out of tries": {err: errNo, maxTries: 3, parked: 1, least: 8, most: 14},
 	} {
 		for _, lag := range []time.Duration{0, time.Millisecond, 3 * time.Second} {
 			synctest.Test(t, func(t *testing.T) {
@@ -113,14 +117,34 @@ func TestPool_keepsTheBackoffOfAnItemThatPerhapsWakesItself(t *testing.T) {
 				}, workqueue.PoolOptions[string]{MaxTries: c.maxTries})
 				b.queue.Add("a")
 				time.Sleep(time.Hour)
-				const byBackoff = 20
-				if runs := len(b.all()); runs < byBackoff || runs > 2*byBackoff || b.queue.Stats().Parked != c.parked {
-					t.Errorf("%s, lag %v: %d runs, %+v; want %d to %d runs", name, lag, runs, b.queue.Stats(), byBackoff, 2*byBackoff)
+				if runs := len(b.all()); runs < c.least || runs > c.most || b.queue.Stats().Parked != c.parked {
+					t.Errorf("%s, lag %v: %d runs, %+v; want %d to %d runs", name, lag, runs, b.queue.Stats(), c.least, c.most)
 				}
 				b.mustEnd(t)
 			})
 		}
 	}
+}
+
+func TestPool_endsTheLongPauseOfAParkedItemForAnotherWriter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b *bench
+		b = newBench(t, func(context.Context, string) (workqueue.Result, error) {
+			b.queue.AddWith("a", workqueue.AddOptions{Author: workqueue.PerhapsSelf})
+			return workqueue.Result{}, workqueue.Permanent(errors.New("no"))
+		}, workqueue.PoolOptions[string]{})
+		for round, wantAtOnce := range []int{2, 1} { // the pauses begin anew after another writer's change
+			before := len(b.all())
+			b.queue.Add("a")
+			synctest.Wait()
+			atOnce := len(b.all()) - before
+			time.Sleep(70 * time.Second)
+			if later := len(b.all()) - before - atOnce; atOnce != wantAtOnce || later != 1 {
+				t.Errorf("round %d: %d runs at once, and %d in the next 70 s; want %d and 1", round, atOnce, later, wantAtOnce)
+			}
+		}
+		b.mustEnd(t)
+	})
 }
 
 func TestPool_takesNoPlainBackoffForALoop(t *testing.T) {

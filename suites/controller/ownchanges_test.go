@@ -237,3 +237,53 @@ func podOf(owner *appsv1.Deployment, name string) *corev1.Pod {
 }
 
 var onePodContainer = corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "image"}}}
+
+type dataView struct {
+	kube.View[corev1.ConfigMap]
+	Data map[string]string `json:"data"`
+}
+
+// Each reconcile patches the time of its failure. The client has client-go's default rate limit of 5 requests a second.
+func TestOwnChanges_ofParkedKeysLeaveTheRateLimitFree(t *testing.T) {
+	t.Run("whole objects", func(t *testing.T) { synctest.Test(t, parkKeysThatPatch[corev1.ConfigMap]("configmaps")) })
+	t.Run("a view", func(t *testing.T) { synctest.Test(t, parkKeysThatPatch[dataView]("configmaps")) })
+	t.Run("a child on demand", func(t *testing.T) {
+		synctest.Test(t, parkKeysThatPatch[corev1.ConfigMap]("secrets", hark.Owns[corev1.Secret]().OnDemand()))
+	})
+}
+
+// parkKeysThatPatch returns a test in which each key patches the object of its name in a resource.
+func parkKeysThatPatch[T any](resource string, watches ...hark.Watch) func(*testing.T) {
+	return func(t *testing.T) {
+		const keys = 100
+		w := newWorld(t)
+		for n := range keys {
+			owner := configMap(fmt.Sprint("m", n))
+			must(t, w.Create(t.Context(), owner))
+			must(t, w.Create(t.Context(), childOf(owner, owner.Name)))
+		}
+		config := w.client.Config()
+		config.QPS = 5
+		config.Burst = 10
+		api, err := kubernetes.NewForConfigAndClient(config, w.client.HTTP())
+		must(t, err)
+		var runs atomic.Int32
+		start(t, hark.New(w.client, hark.Options[T]{Logger: quiet, Watches: watches,
+			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *T) (hark.Result, error) {
+				patch := fmt.Appendf(nil, `{"data":{"failed":"%08d"}}`, runs.Add(1)) // also valid as base64
+				request := api.CoreV1().RESTClient().Patch(types.MergePatchType).Namespace(k.Namespace).Resource(resource).Name(k.Name)
+				return hark.Result{}, cmp.Or(request.Body(patch).Do(ctx).Error(), hark.Permanent(errors.New("no")))
+			}}))
+
+		began := time.Now()
+		for _, bound := range []struct {
+			after      time.Duration
+			runsPerKey int32
+		}{{55 * time.Second, 2}, {150 * time.Second, 3}, {10 * time.Minute, 5}, {time.Hour, 9}} {
+			settle(bound.after - time.Since(began))
+			if n := runs.Load(); n > bound.runsPerKey*keys {
+				t.Errorf("%d reconciles after %v; want at most %d", n, bound.after, bound.runsPerKey*keys)
+			}
+		}
+	}
+}

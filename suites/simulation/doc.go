@@ -46,7 +46,7 @@
 //
 //   - RequeueAfter is exact.
 //   - The pace slows down a key that keeps waking itself, but neither its first steps nor another writer's changes.
-//   - A key that fails and patches its object runs at most twice as often as its backoff says, also while it is parked.
+//   - A key that fails and patches its object runs at most twice as often as its backoff says. A parked one pauses for a minute.
 //   - A write causes no list of a kind, and ends no watch. Only a lost response costs a small list, which is
 //     repeated after Retry-After. Other keys do not wait for that.
 //   - A stale cache refuses reads, unless AllowStale is set.

@@ -108,7 +108,7 @@ func (p *probe) fail(kind, format string, args ...any) {
 func (p *probe) play(s script) (calls []*reconcile) {
 	p.locked(func() { p.script = &s })
 	p.enqueueAt(p.worker, probed, 0)
-	for start := p.now(); p.now()-start < time.Minute; {
+	for start := p.now(); p.now()-start < 3*time.Minute; {
 		time.Sleep(10 * time.Millisecond)
 		p.locked(func() {
 			if s.runs == 0 && s.calls[len(s.calls)-1].outcome != running {
@@ -180,16 +180,28 @@ func (p *probe) flap() {
 }
 
 // failAndWrite demands that a key that patches its object and fails runs at most twice as often as its backoff says.
-// It must go on also while it is parked, because each patch may hide a change of another writer.
 func (p *probe) failAndWrite() {
 	const runs = 10
-	calls := p.play(script{runs: runs, outcome: pick(p.random, failed, parked), write: pick(p.random, patches...)})
+	if p.MaxTries > 0 || pick(p.random, false, true) {
+		p.parkAndWrite()
+		return
+	}
+	calls := p.play(script{runs: runs, outcome: failed, write: pick(p.random, patches...)})
 	var least time.Duration
 	for n := range runs/2 - 1 {
 		least += min(firstBackoff<<n, maxBackoff)
 	}
 	if calls != nil && calls[runs-1].at-calls[0].at < least {
 		p.fail("own change defeats the backoff", "the pauses are %v", pausesOf(calls))
+	}
+}
+
+// parkAndWrite demands that a parked key that patches its object goes on, because each patch may hide a change of
+// another writer. But its third reconcile waits for a minute.
+func (p *probe) parkAndWrite() {
+	calls := p.play(script{runs: 3, outcome: parked, write: pick(p.random, patches...)})
+	if calls != nil && calls[2].at-calls[1].ended < time.Minute {
+		p.fail("own change defeats the backoff", "the pauses of a parked key are %v", pausesOf(calls))
 	}
 }
 
