@@ -1,6 +1,7 @@
 package root
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -8,7 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -17,19 +21,38 @@ const serverVariable = "HARK_TEST_SERVER"
 
 func init() {
 	roles["rewriter"] = func() { // changes its object in each run, under the manager in its argument
-		url := fmt.Sprintf("%s/api/v1/namespaces/%s/configmaps/%s?fieldManager=%s", os.Getenv(serverVariable),
-			os.Getenv("HARK_NAMESPACE"), os.Getenv("HARK_NAME"), os.Args[1])
-		patch := fmt.Sprintf(`{"data":{"seen":"%d"}}`, time.Now().UnixNano())
-		request, err := http.NewRequest(http.MethodPatch, url, strings.NewReader(patch))
-		if err != nil {
-			os.Exit(9)
-		}
-		request.Header.Set("Content-Type", "application/merge-patch+json")
-		answer, err := http.DefaultClient.Do(request)
-		if err != nil || answer.StatusCode != http.StatusOK {
-			os.Exit(8)
+		patchSeen(os.Getenv("HARK_NAME"), os.Args[1], fmt.Sprint(time.Now().UnixNano()))
+	}
+	roles["fighter"] = func() { // with --stream; plays both sides of a fight, and its own manager is its argument
+		for in := json.NewDecoder(os.Stdin); ; {
+			var r hook.Request
+			if in.Decode(&r) != nil {
+				return
+			}
+			if seen, _, _ := unstructured.NestedString(r.Object, "data", "seen"); seen == "mine" {
+				patchSeen(r.Key.Name, "rival", "theirs")
+			} else {
+				patchSeen(r.Key.Name, os.Args[1], "mine")
+			}
+			writeResult(fmt.Sprintf(`{"id":%q}`, r.ID))
 		}
 	}
+}
+
+// patchSeen sets data.seen of a ConfigMap in the namespace default. It ends the program if that fails.
+func patchSeen(name, manager, value string) {
+	url := fmt.Sprintf("%s/api/v1/namespaces/default/configmaps/%s?fieldManager=%s", os.Getenv(serverVariable), name, manager)
+	patch := fmt.Sprintf(`{"data":{"seen":%q}}`, value)
+	request, err := http.NewRequest(http.MethodPatch, url, strings.NewReader(patch))
+	if err != nil {
+		os.Exit(9)
+	}
+	request.Header.Set("Content-Type", "application/merge-patch+json")
+	answer, err := http.DefaultClient.Do(request)
+	if err != nil || answer.StatusCode != http.StatusOK {
+		os.Exit(8)
+	}
+	_ = answer.Body.Close()
 }
 
 // outlastOwnWrites waits until a change of an unknown writer cannot be taken for one of the last run.
@@ -49,4 +72,13 @@ func TestRun_reportsAHotLoopWithItsCause(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRun_reportsAFightWithTheOtherWriter(t *testing.T) {
+	c := newCluster(t, harktest.Options{TrackManagedFields: true})
+	t.Setenv(serverVariable, c.URL())
+	c.createConfigMap("a", "1")
+	hark := c.run("configmaps", "--stream", "--field-manager", "job", "--", program(t, "fighter"), "job")
+	hark.says("FIGHT: configmaps/default/a has made the same change 20 times, because another writer keeps undoing it: " +
+		"configmaps/default/a MODIFIED: data.seen\n    the other writer is rival\ntry: let only one of them manage these fields\n")
 }
