@@ -26,6 +26,9 @@ type Options struct {
 	// failure, and varies by 20 %. After network errors and with Retry-After it grows slowly.
 	// 0 means 800 ms and 30 seconds.
 	MinBackoff, MaxBackoff time.Duration
+	// StaleAfter is how long requests may fail before the sink counts as stale. It should exceed MaxBackoff.
+	// 0 means 40 seconds.
+	StaleAfter time.Duration
 	// DropMissing empties the store when a list finds that the server no longer has the kind.
 	// By default the store keeps its objects: "not found" may be a temporary fault.
 	DropMissing bool

@@ -6,9 +6,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// staleAfter is how long requests may fail before the sink counts as stale. It is longer than the longest default
-// pause, so a sink that follows the server by lists alone stays current.
-const staleAfter = 40 * time.Second
+// defaultStaleAfter is longer than the longest default pause, so a sink that follows the server by lists alone
+// stays current.
+const defaultStaleAfter = 40 * time.Second
 
 // IsStale reports watch.Status.Stale. It takes no lock.
 func (r *Reflector) IsStale() bool { return r.isStale.Load() }
@@ -21,7 +21,7 @@ func (l *loop) noteFailure(err *watch.Error) {
 	case err == errContradiction, l.endFailure != nil, !l.m.synced:
 	default:
 		expired := make(chan struct{})
-		timer := time.AfterFunc(staleAfter, func() {
+		timer := time.AfterFunc(positiveOr(l.r.options.StaleAfter, defaultStaleAfter), func() {
 			defer close(expired)
 			l.r.setStale(true)
 		})
