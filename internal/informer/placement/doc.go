@@ -1,0 +1,35 @@
+// Package placement decides which watch stores each part of an informer's scope, and when readers may use it. A part
+// is a namespace, a shard, or everything that the source selects.
+//
+// It is a state machine without I/O, clock, lock or goroutine. Each input returns the effects that the informer
+// carries out. testdata has scenarios.
+//
+// The invariant: a part is readable only if one watch has stored a complete list of it, and every event since.
+//
+// # The states of a part
+//
+//	Absent   It is not in the scope. Entering gives it a watch, and makes it Waiting.
+//	Waiting  Its watch ignores its events. The next list of that watch makes it Initial or Listing. If the
+//	         shared watch is already running, the part is Joining instead.
+//	Initial  The informer's first lists store its objects, and handlers get each at once. The end of the list
+//	         makes it Ready. If the informer is synced without it, it is dropped and Waiting again.
+//	Listing  A later list stores its objects, but nobody sees them. The end of the list makes it Ready.
+//	Joining  Its namespace is listed alone, while the shared watch keeps its events. That makes it Ready. After a
+//	         failure it is Waiting, with a watch of its own.
+//	Ready    It is readable, and reconciles may start. It stays so when its watch fails or lists again.
+//	Leaving  It is readable, but only for the reads and reconciles that have begun. When they have ended, it is
+//	         dropped and Absent. If it enters again before, it is Ready.
+//
+// Leaving the scope makes a Ready part Leaving, and drops any other one at once.
+//
+// # Watches
+//
+// A part has a watch of its own namespace, or is on the shared watch of all namespaces: see Sharing. Two watches have
+// no common order of events, so a readable part never moves. If the server forbids the shared watch, its parts leave
+// it as if they had left the scope, and each gets its own.
+//
+// # Synced
+//
+// The informer is synced when no part waits for a list that can be expected, and at least one part is readable or the
+// scope is empty. So one forbidden namespace stops no other, but an informer that may read nothing is never synced.
+package placement

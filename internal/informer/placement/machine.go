@@ -1,0 +1,538 @@
+package placement
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+// State is the state of a part. The package comment describes each.
+type State uint8
+
+// The states of a part.
+const (
+	Absent State = iota
+	Waiting
+	Initial
+	Listing
+	Joining
+	Ready
+	Leaving
+	numStates
+)
+
+// IsStored reports whether the watch puts the part's objects into its store.
+func (s State) IsStored() bool { return s == Listing || s.IsVisible() }
+
+// IsVisible reports whether the handlers get the part's objects.
+func (s State) IsVisible() bool { return s == Initial || s.IsReadable() }
+
+// IsReadable reports whether the store has all objects of the part.
+func (s State) IsReadable() bool { return s == Ready || s == Leaving }
+
+// Sharing says which parts are on the shared watch.
+type Sharing uint8
+
+const (
+	// Never gives each namespace its own watch.
+	Never Sharing = iota
+	// WhenMany gives the first MaxOwnWatches namespaces their own, and tries the shared watch for further ones.
+	WhenMany
+	// Always is for parts that no request can select. The shared watch then also runs without a part.
+	Always
+)
+
+// Shared is the name of the shared watch. Any other watch has the name of its namespace.
+const Shared = ""
+
+const (
+	// MaxOwnWatches is small, but not 1, because the shared watch also receives the objects of all other namespaces.
+	MaxOwnWatches = 16
+	// maxJoins is the number of namespaces that are Joining at once. If more wait, and they are not few beside those
+	// that are Ready, one list of all is cheaper.
+	maxJoins = 16
+	// sharedRetry is the time after which a shared watch that was forbidden is tried again, for new namespaces.
+	sharedRetry = 5 * time.Minute
+)
+
+// Failure says why the informer goes on without the lists of a watch.
+type Failure uint8
+
+const (
+	// NoFailure is the value from the start of a watch, and after each complete list.
+	NoFailure Failure = iota
+	// Failing is any failure of a first list that has repeated. It counts only while other parts are readable, because
+	// otherwise the whole server may be down.
+	Failing
+	// Forbidden is a list that the server has refused.
+	Forbidden
+)
+
+// Part describes a part.
+type Part struct {
+	State State
+	// Watch is the name of the part's watch, unless it is Absent.
+	Watch string
+	// Serial is higher than ever before each time that the part becomes Ready.
+	Serial uint64
+	// mustMove is set while the part is Leaving the forbidden shared watch, and is still in the scope.
+	mustMove bool
+}
+
+// phase is what a watch is doing.
+type phase uint8
+
+const (
+	listing   phase = iota // from its start or ListBegan on, also while it waits for a retry
+	watching               // after ListEnded
+	suspended              // after KindUnavailable
+)
+
+// watch is the state of one watch. It has at least one part, unless Sharing is Always.
+type watch struct {
+	name      string
+	phase     phase
+	failure   Failure
+	hasListed bool // its phase has been watching or suspended
+	// parts has the name of each part of the watch under its state.
+	parts [numStates]map[string]bool
+}
+
+func (w *watch) count(states ...State) (n int) {
+	for _, s := range states {
+		n += len(w.parts[s])
+	}
+	return n
+}
+
+func (w *watch) names(states ...State) (names []string) {
+	for _, s := range states {
+		names = slices.AppendSeq(names, maps.Keys(w.parts[s]))
+	}
+	slices.Sort(names)
+	return names
+}
+
+var (
+	pending  = []State{Waiting, Initial, Listing, Joining}
+	readable = []State{Ready, Leaving}
+)
+
+// EffectKind is the type of an Effect.
+type EffectKind uint8
+
+const (
+	// Start starts a watch, which begins with a list.
+	Start EffectKind = iota + 1
+	// Stop stops a watch. Its further inputs must not reach the machine.
+	Stop
+	// Relist asks a watch for a consistent list, unless WantsList is false by then.
+	Relist
+	// Join lists the namespace of each part at the version that the watch has reached. JoinEnded must follow for a part
+	// that is still Joining then.
+	Join
+	// Show passes the stored objects of the parts to the handlers. Open follows.
+	Show
+	// Open announces that the parts are Ready.
+	Open
+	// Close announces that the parts are Leaving. Release must follow for each, unless it returns before.
+	Close
+	// Hide tells the handlers that the stored objects of the parts are gone. Drop follows.
+	Hide
+	// Drop removes the objects of the parts from the store of the watch.
+	Drop
+)
+
+// Effect is something that the informer must do. It does them in their order.
+type Effect struct {
+	Kind  EffectKind
+	Watch string
+	Parts []string // sorted
+}
+
+// Machine is the state of one informer's parts and watches. Methods that return no effects change nothing, and may
+// run concurrently with each other.
+type Machine struct {
+	sharing Sharing
+	parts   map[string]*Part // all that are not Absent
+	watches map[string]*watch
+	leaving map[string]bool // the parts in that state
+	// isSynced is set once, and not before the first Update.
+	isSynced bool
+	// sharedRefused is when the shared watch was last forbidden.
+	sharedRefused time.Time
+	lastSerial    uint64
+	effects       []Effect // of the running input
+}
+
+// New returns a machine whose scope is not known before the first Update.
+func New(sharing Sharing) *Machine {
+	return &Machine{sharing: sharing, parts: map[string]*Part{}, watches: map[string]*watch{}, leaving: map[string]bool{}}
+}
+
+// Part returns a part. Its State is Absent if there is none of this name.
+func (m *Machine) Part(name string) Part {
+	if p := m.parts[name]; p != nil {
+		return *p
+	}
+	return Part{}
+}
+
+// Parts returns the names of all parts that are not Absent.
+func (m *Machine) Parts() []string { return slices.Sorted(maps.Keys(m.parts)) }
+
+// Leaving returns the names of the parts in that state.
+func (m *Machine) Leaving() []string { return slices.Sorted(maps.Keys(m.leaving)) }
+
+// Pending returns the parts that are not readable, and whose lists can be expected.
+func (m *Machine) Pending() (names []string) {
+	for _, w := range m.watches {
+		if w.failure == NoFailure {
+			names = append(names, w.names(pending...)...)
+		}
+	}
+	return names
+}
+
+// IsPending reports whether Pending has a part.
+func (m *Machine) IsPending(name string) bool {
+	p := m.parts[name]
+	return p != nil && !p.State.IsReadable() && m.watches[p.Watch].failure == NoFailure
+}
+
+// IsSynced reports whether the first lists have ended: see the package comment.
+func (m *Machine) IsSynced() bool { return m.isSynced }
+
+// IsRequired reports whether no other watch can take the place of one.
+func (m *Machine) IsRequired(watch string) bool { return watch == Shared && m.sharing == Always }
+
+// FailureOf returns the failure of a running watch.
+func (m *Machine) FailureOf(watch string) Failure { return m.watches[watch].failure }
+
+// HasReadableParts reports whether readers get objects from a running watch.
+func (m *Machine) HasReadableParts(watch string) bool { return m.watches[watch].count(readable...) > 0 }
+
+// IsRevoked reports whether a running watch has a readable namespace that it may no longer list.
+func (m *Machine) IsRevoked(watch string) bool {
+	return watch != Shared && m.FailureOf(watch) == Forbidden && m.HasReadableParts(watch)
+}
+
+// HasStoredParts reports whether a running watch stores any object.
+func (m *Machine) HasStoredParts(watch string) bool {
+	return m.watches[watch].count(Initial, Listing, Ready, Leaving) > 0
+}
+
+// WantsList reports whether a running watch has parts that only a further list can store.
+func (m *Machine) WantsList(watch string) bool {
+	w := m.watches[watch]
+	waiting := w.count(Waiting)
+	switch {
+	case waiting == 0, w.phase != watching:
+		return false
+	case w.name != Shared, m.sharing == Always:
+		return true
+	}
+	return waiting > maxJoins && waiting*maxJoins > w.count(Ready)
+}
+
+// Update handles a change of the scope. A part that is in left and in entered has left and returned.
+func (m *Machine) Update(left, entered []string, now time.Time) []Effect {
+	changed := map[*watch]bool{}
+	for _, name := range left {
+		if p := m.parts[name]; p != nil {
+			p.mustMove = false
+			m.leave(name, changed)
+		}
+	}
+	var added []string
+	for _, name := range entered {
+		switch p := m.parts[name]; {
+		case p == nil:
+			added = append(added, name)
+		case p.State != Leaving:
+		case m.isRefusedShared(m.watches[p.Watch]):
+			p.mustMove = true
+		default:
+			m.open(m.watches[p.Watch], name)
+		}
+	}
+	shares := m.shouldShare(len(added), now)
+	if m.sharing == Always && m.watches[Shared] == nil {
+		m.start(Shared)
+	}
+	for _, name := range added {
+		if shares {
+			changed[m.place(name, Shared)] = true
+		} else {
+			m.place(name, name)
+		}
+	}
+	for _, w := range slices.SortedFunc(maps.Keys(changed), compareWatches) {
+		m.settle(w)
+	}
+	return m.finish()
+}
+
+func compareWatches(a, b *watch) int { return cmp.Compare(a.name, b.name) }
+
+// ShareAlways changes the Sharing, for a kind that turns out to have no namespaces. An Update must follow.
+func (m *Machine) ShareAlways() { m.sharing = Always }
+
+// Release drops a part that is Leaving. Nobody may read it any more.
+func (m *Machine) Release(name string) []Effect {
+	p := m.parts[name]
+	w := m.watches[p.Watch]
+	m.drop(w, name)
+	if p.mustMove {
+		m.place(name, name)
+	}
+	m.stopIfIdle(w)
+	return m.finish()
+}
+
+// ListBegan handles the start of a list, or of its retry. isRecent is false if the list may be older than a state that
+// another watch has shown. Parts that wait do not use it then.
+func (m *Machine) ListBegan(watch string, isRecent bool) []Effect {
+	w := m.watches[watch]
+	w.phase = listing
+	m.setState(w, Waiting, w.names(Joining)...) // the events that were kept for them would have a gap
+	switch {
+	case !isRecent:
+	case !m.isSynced && !w.hasListed:
+		m.setState(w, Initial, w.names(Waiting)...)
+	default:
+		m.setState(w, Listing, w.names(Waiting)...)
+	}
+	return m.finish()
+}
+
+// ListEnded handles a complete list.
+func (m *Machine) ListEnded(watch string) []Effect { return m.endList(m.watches[watch], watching) }
+
+// KindUnavailable handles a list that has found an optional kind missing or forbidden. The parts count as readable, and
+// the informer gives their readers the reason.
+func (m *Machine) KindUnavailable(watch string) []Effect {
+	return m.endList(m.watches[watch], suspended)
+}
+
+func (m *Machine) endList(w *watch, next phase) []Effect {
+	w.phase = next
+	w.failure = NoFailure
+	w.hasListed = true
+	m.open(w, w.names(Initial)...)
+	m.showAndOpen(w, w.names(Listing)...)
+	m.settle(w)
+	return m.finish()
+}
+
+// ListFailed handles a failure of a watch that is not required.
+func (m *Machine) ListFailed(watch string, failure Failure, now time.Time) []Effect {
+	w := m.watches[watch]
+	counts := failure == Forbidden || w.name != Shared && m.hasReadableParts()
+	if counts {
+		w.failure = max(w.failure, failure)
+	}
+	if m.isRefusedShared(w) {
+		m.sharedRefused = now
+		for _, name := range w.names(Ready) {
+			m.parts[name].mustMove = true
+			m.close(w, name)
+		}
+		m.moveToOwnWatches(w, w.names(pending...)...)
+		m.stopIfIdle(w)
+	}
+	return m.finish()
+}
+
+// JoinEnded handles the list of a part that is Joining. After a success the store has its objects.
+func (m *Machine) JoinEnded(name string, isListed bool) []Effect {
+	w := m.watches[Shared]
+	if isListed {
+		m.showAndOpen(w, name)
+	} else {
+		m.moveToOwnWatches(w, name)
+	}
+	m.settle(w)
+	return m.finish()
+}
+
+func (m *Machine) isRefusedShared(w *watch) bool {
+	return w.name == Shared && m.sharing == WhenMany && w.failure == Forbidden
+}
+
+// shouldShare reports whether some new parts go to the shared watch.
+func (m *Machine) shouldShare(added int, now time.Time) bool {
+	shared := m.watches[Shared]
+	switch {
+	case m.sharing != WhenMany:
+		return m.sharing == Always
+	case shared != nil:
+		return shared.failure == NoFailure
+	case !m.sharedRefused.IsZero() && now.Sub(m.sharedRefused) < sharedRetry:
+		return false
+	}
+	return len(m.watches)+added > MaxOwnWatches
+}
+
+// place makes an Absent part Waiting, and starts its watch if necessary.
+func (m *Machine) place(name, watch string) *watch {
+	w := m.watches[watch]
+	if w == nil {
+		w = m.start(watch)
+	}
+	m.parts[name] = &Part{Watch: watch}
+	m.setState(w, Waiting, name)
+	return w
+}
+
+func (m *Machine) start(name string) *watch {
+	w := &watch{name: name}
+	m.watches[name] = w
+	m.emit(Start, w)
+	return w
+}
+
+// leave handles a part that has left the scope. It notes the watch if that has lost the part.
+func (m *Machine) leave(name string, changed map[*watch]bool) {
+	p := m.parts[name]
+	w := m.watches[p.Watch]
+	switch p.State {
+	case Leaving:
+	case Ready:
+		m.close(w, name)
+	default:
+		m.drop(w, name)
+		changed[w] = true
+	}
+}
+
+func (m *Machine) close(w *watch, name string) {
+	m.setState(w, Leaving, name)
+	m.emit(Close, w, name)
+}
+
+// drop makes a part Absent.
+func (m *Machine) drop(w *watch, name string) {
+	if m.parts[name].State.IsVisible() {
+		m.emit(Hide, w, name)
+	}
+	m.emit(Drop, w, name)
+	m.setState(w, Absent, name)
+	delete(m.parts, name)
+}
+
+func (m *Machine) moveToOwnWatches(shared *watch, names ...string) {
+	for _, name := range names {
+		m.drop(shared, name)
+		m.place(name, name)
+	}
+}
+
+func (m *Machine) showAndOpen(w *watch, names ...string) {
+	if len(names) > 0 {
+		m.emit(Show, w, names...)
+		m.open(w, names...)
+	}
+}
+
+func (m *Machine) open(w *watch, names ...string) {
+	if len(names) == 0 {
+		return
+	}
+	m.setState(w, Ready, names...)
+	for _, name := range names {
+		m.lastSerial++
+		m.parts[name].Serial = m.lastSerial
+	}
+	m.emit(Open, w, names...)
+}
+
+// settle gets the parts that wait for a watch listed, or stops the watch if it has no part.
+func (m *Machine) settle(w *watch) {
+	waiting := w.names(Waiting)
+	switch {
+	case len(waiting) == 0:
+		m.stopIfIdle(w)
+	case w.phase == listing: // the end of the list leads back here
+	case w.phase == suspended: // the list that finds the kind will store them
+		m.open(w, waiting...)
+	case m.WantsList(w.name):
+		m.emit(Relist, w)
+	case w.count(Joining) < maxJoins:
+		waiting = waiting[:min(len(waiting), maxJoins-w.count(Joining))]
+		m.setState(w, Joining, waiting...)
+		m.emit(Join, w, waiting...)
+	}
+}
+
+func (m *Machine) stopIfIdle(w *watch) {
+	if w.count(pending...)+w.count(readable...) == 0 && !m.IsRequired(w.name) {
+		delete(m.watches, w.name)
+		m.emit(Stop, w)
+	}
+}
+
+// setState is the only function that changes the state of a part.
+func (m *Machine) setState(w *watch, state State, names ...string) {
+	for _, name := range names {
+		p := m.parts[name]
+		delete(w.parts[p.State], name)
+		delete(m.leaving, name)
+		p.State = state
+		if state == Absent {
+			continue
+		}
+		if w.parts[state] == nil {
+			w.parts[state] = map[string]bool{}
+		}
+		w.parts[state][name] = true
+		if state == Leaving {
+			m.leaving[name] = true
+		}
+	}
+}
+
+func (m *Machine) emit(kind EffectKind, w *watch, parts ...string) {
+	m.effects = append(m.effects, Effect{kind, w.name, parts})
+}
+
+// finish ends each input.
+func (m *Machine) finish() []Effect {
+	if !m.isSynced && m.hasEndedFirstLists() {
+		m.isSynced = true
+		m.restartInitialParts()
+	}
+	effects := m.effects
+	m.effects = nil
+	return effects
+}
+
+func (m *Machine) hasEndedFirstLists() bool {
+	for _, w := range m.watches {
+		awaitsList := w.count(pending...) > 0 || !w.hasListed
+		if awaitsList && w.failure == NoFailure {
+			return false
+		}
+	}
+	return len(m.parts) == 0 || m.hasReadableParts()
+}
+
+func (m *Machine) hasReadableParts() bool {
+	for _, w := range m.watches {
+		if w.count(readable...) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// restartInitialParts takes back the objects of first lists that have failed. Their parts will appear at once.
+func (m *Machine) restartInitialParts() {
+	for _, w := range slices.SortedFunc(maps.Values(m.watches), compareWatches) {
+		for _, name := range w.names(Initial) {
+			m.drop(w, name)
+			m.place(name, w.name)
+		}
+	}
+}
