@@ -65,7 +65,6 @@ type stores struct {
 	decodes   *decoded.Cache  // the decoded objects that readers share
 	running   context.Context // of Run, for requests outside of a reconcile; set before connected is closed
 	rule      factory.Rule    // for the namespaces of the Watches that name none
-	hasNames  bool            // Options.Namespaces is set
 	readOnly  bool
 	loggers   atomic.Pointer[loggers]
 }
@@ -98,14 +97,9 @@ func newCache[T any](o *Options[T]) *Cache {
 		stopped:   make(chan struct{}),
 		decodes:   new(decoded.Cache),
 		rule:      ruleOf(o),
-		hasNames:  len(o.Namespaces) > 0,
 		readOnly:  o.ReadOnly,
 	}}
 	for _, w := range append([]Watch{own}, o.Watches...) {
-		if len(w.Namespaces) == 0 {
-			w.Namespaces = o.Namespaces
-			w.followsScope = true
-		}
 		w.dropManagedFields = o.DropManagedFields
 		w.allowStale = o.AllowStale
 		c.addWatch(w)
@@ -230,18 +224,7 @@ func (c *Cache) findSyncedKind(t reflect.Type) (*cachedKind, error) {
 	if !chans.IsClosed(c.connected) || slices.ContainsFunc(k.informers, isListing) {
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
 	}
-	return k, k.checkAvailable()
-}
-
-// checkAvailable returns an error while an informer lacks its optional kind. Under a scope that depends on the
-// namespace, so the read checks it.
-func (k *cachedKind) checkAvailable() error {
-	for _, i := range k.informers {
-		if !i.Scoped() && i.Unavailable("") != nil {
-			return i.CheckReadable()
-		}
-	}
-	return nil
+	return k, nil
 }
 
 func (k *cachedKind) isOptional() bool {

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/gocampus/hark/internal/controller"
 )
 
@@ -83,19 +81,7 @@ func (r *untypedController) sharesObjects(other *untypedController) bool {
 	if bothElect && r.elector != other.elector { // they are replicas of each other
 		return false
 	}
-	if r.watchesAllNamespaces() || other.watchesAllNamespaces() {
-		return true
-	}
-	return overlap(r.cache.kinds[0].watches[0].Namespaces, other.cache.kinds[0].watches[0].Namespaces)
-}
-
-func (r *untypedController) watchesAllNamespaces() bool {
-	own := r.cache.kinds[0]
-	namespaces := own.watches[0].Namespaces
-	if len(namespaces) == 0 || !own.kind.Namespaced {
-		return true
-	}
-	return slices.Contains(namespaces, metav1.NamespaceAll)
+	return !r.cache.kinds[0].kind.Namespaced || r.cache.rule.MayOverlap(other.cache.rule)
 }
 
 func overlap(a, b []string) bool {

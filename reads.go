@@ -39,8 +39,8 @@ func (r *untypedController) endReconcile(ended *controller.Reconcile) {
 	}
 }
 
-// connectReads lets the changes in all informers of a kind reconcile their readers. own has the informers of each Watch.
-func (r *untypedController) connectReads(k *cachedKind, own [][]*factory.Informer) {
+// connectReads lets the changes in all informers of a kind reconcile their readers. own has the informer of each Watch.
+func (r *untypedController) connectReads(k *cachedKind, own []*factory.Informer) {
 	k.reads = r.tracker.AddKind(reads.KindOptions{
 		Kind: &k.kind, Informers: k.informers, MetadataOnly: kube.SourceOptions{}.For(k.goType).MetadataOnly,
 	})
@@ -51,7 +51,7 @@ func (r *untypedController) connectReads(k *cachedKind, own [][]*factory.Informe
 				continue
 			}
 			all = append(all, w)
-			if slices.Contains(own[i], shared) {
+			if own[i] == shared {
 				selecting = append(selecting, w)
 			}
 		}

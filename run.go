@@ -1,6 +1,7 @@
 package hark
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -198,7 +199,7 @@ func (r *untypedController) checkOptions() error {
 	if r.factory != nil && r.factory.Client() != r.client {
 		return errors.New("Options.Factory has another client than the controller")
 	}
-	if err := r.cache.rule.Validate(r.cache.hasNames); err != nil {
+	if err := r.cache.rule.Validate(); err != nil {
 		return err
 	}
 	for _, name := range r.finalizerNames {
@@ -208,10 +209,9 @@ func (r *untypedController) checkOptions() error {
 	}
 	for _, k := range r.cache.kinds {
 		for _, w := range k.watches {
-			for _, o := range w.sourceOptions() {
-				if err := o.Validate(); err != nil {
-					return fmt.Errorf("%s: %w", k.goType, err)
-				}
+			names := factory.Rule{Names: factory.NamesOf(w.Namespaces...)}
+			if err := cmp.Or(names.Validate(), w.sourceOptions().Validate()); err != nil {
+				return fmt.Errorf("%s: %w", k.goType, err)
 			}
 		}
 		if k.gvk.Empty() {

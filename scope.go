@@ -2,31 +2,30 @@ package hark
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informer/factory"
-	"github.com/gocampus/hark/internal/informer/scope"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 )
 
 // ruleOf returns the rule for the namespaces of the Watches that name none.
 func ruleOf[T any](o *Options[T]) factory.Rule {
-	rule := factory.Rule{Selector: o.NamespaceSelector, Shards: controller.ShardsOf(o.Replicas)}
+	rule := factory.Rule{Names: factory.NamesOf(o.Namespaces...), Selector: o.NamespaceSelector, Shards: controller.ShardsOf(o.Replicas)}
 	if o.NamespaceSet != nil {
 		rule.Set = factory.SetOf(o.NamespaceSet)
 	}
 	return rule
 }
 
-// ruleFor returns the rule for the informers of a Watch. The shard of a cluster-scoped object says nothing about the
+// ruleFor returns the rule for the informer of a Watch. The shard of a cluster-scoped object says nothing about the
 // namespaces that its reconcile needs. So such a controller keeps all shards, unless its objects are the Namespaces.
 func (r *untypedController) ruleFor(w Watch) factory.Rule {
-	if !w.followsScope {
-		return factory.Rule{}
+	if len(w.Namespaces) > 0 {
+		return factory.Rule{Names: factory.NamesOf(w.Namespaces...)}
 	}
 	rule := r.cache.rule
-	if own := r.cache.kinds[0].kind; !own.Namespaced && own.GVK != scope.NamespaceKind.GVK {
+	if own := r.cache.kinds[0].kind; !own.Namespaced && own.GVK != listwatch.NamespaceKind.GVK {
 		rule.Shards = nil
 	}
 	return rule
@@ -47,8 +46,8 @@ func (r *untypedController) connectNamespaces() {
 // beginRead keeps a namespace in the informers of a kind until end is called. "" stands for all namespaces. It
 // returns an error if the informers do not know the answer to a List.
 func (c *Cache) beginRead(k *cachedKind, namespace string) (end func(), err error) {
-	if !slices.ContainsFunc(k.informers, (*factory.Informer).Scoped) {
-		return func() {}, nil
+	if len(k.informers) == 1 {
+		return c.beginReadOf(k.informers[0], namespace)
 	}
 	var ends []func()
 	end = func() {

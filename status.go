@@ -38,10 +38,14 @@ func (r *untypedController) reportMissingKind(k *cachedKind, reason error) {
 	defer r.mu.Unlock()
 	at := slices.Index(r.cache.kinds, k)
 	if at == len(r.missing) {
+		options := k.watches[0].sourceOptions()
+		if names := r.ruleFor(k.watches[0]).Names.List(); len(names) == 1 {
+			options.Namespace = names[0]
+		}
 		r.missing = append(r.missing, observe.Informer{
 			Name:    k.gvk.GroupKind().String(),
 			Kind:    listwatch.GuessKind(k.gvk),
-			Options: k.watches[0].sourceOptions()[0],
+			Options: options,
 		})
 	}
 	status := &r.missing[at].Reflector

@@ -44,7 +44,6 @@ type Watch struct {
 	reads   bool
 	primary bool // it stands for the controller's own objects
 
-	followsScope      bool // it names no namespaces of its own
 	onDemand          bool
 	optional          bool
 	dropManagedFields bool
@@ -95,41 +94,31 @@ func mayBeFiltered(e informer.Event) bool {
 // keepsView reports whether an event is an update that the readers of a view cannot see.
 func keepsView(e informer.Event) bool { return mayBeFiltered(e) && factory.KeepsView(e) }
 
-// sourceOptions returns the options of its informers: one for each namespace.
-func (w *Watch) sourceOptions() (all []kube.SourceOptions) {
-	namespaces := w.Namespaces
-	if len(namespaces) == 0 || slices.Contains(namespaces, metav1.NamespaceAll) {
-		namespaces = []string{metav1.NamespaceAll}
-	}
-	for _, namespace := range namespaces {
-		all = append(all, kube.SourceOptions{
-			Namespace: namespace, LabelSelector: w.LabelSelector, FieldSelector: w.FieldSelector, DropManagedFields: w.dropManagedFields,
-			IdentityOnly: w.onDemand, Optional: w.optional, AllowStale: w.allowStale,
-		}.For(w.goType))
-	}
-	return all
+// sourceOptions returns the options of its informer, without the namespaces.
+func (w *Watch) sourceOptions() kube.SourceOptions {
+	return kube.SourceOptions{
+		LabelSelector: w.LabelSelector, FieldSelector: w.FieldSelector, DropManagedFields: w.dropManagedFields,
+		IdentityOnly: w.onDemand, Optional: w.optional, AllowStale: w.allowStale,
+	}.For(w.goType)
 }
 
 // connectKind gives a kind its informers, and adds their sources to the core.
 func (r *untypedController) connectKind(k *cachedKind) error {
-	own := make([][]*factory.Informer, len(k.watches)) // the informers of each Watch
+	own := make([]*factory.Informer, len(k.watches)) // the informer of each Watch
 	for i, w := range k.watches {
-		for _, o := range w.sourceOptions() {
-			shared := r.cache.acquire(r.factory, k.kind, o, r.ruleFor(w))
-			own[i] = append(own[i], shared)
-			if slices.Contains(k.informers, shared) {
-				continue
-			}
-			k.informers = append(k.informers, shared)
-			if err := r.cache.addIndexes(k, shared); err != nil {
-				return err
-			}
+		own[i] = r.cache.acquire(r.factory, k.kind, w.sourceOptions(), r.ruleFor(w))
+		if slices.Contains(k.informers, own[i]) {
+			continue
+		}
+		k.informers = append(k.informers, own[i])
+		if err := r.cache.addIndexes(k, own[i]); err != nil {
+			return err
 		}
 	}
 	for i, w := range k.watches {
 		for _, shared := range k.informers {
 			source := &controller.Source{Informer: shared.Informer, Selection: shared.Source}
-			switch isOwn := slices.Contains(own[i], shared); {
+			switch isOwn := shared == own[i]; {
 			case isOwn && w.primary:
 				source.Primary = true
 				source.Map = r.mapPrimary(w)
@@ -162,7 +151,7 @@ func (r *untypedController) connectFinalizer(kind kube.Kind, primary *factory.In
 
 // acquire returns a running informer, which the controller uses until disconnect.
 func (c *Cache) acquire(f *factory.Factory, kind kube.Kind, o kube.SourceOptions, rule factory.Rule) *factory.Informer {
-	i := f.AcquireScoped(kind, o, rule)
+	i := f.Acquire(kind, o, rule)
 	c.undo = append(c.undo, i.Release)
 	i.Start()
 	return i
@@ -208,7 +197,7 @@ func (r *untypedController) mapPrimary(w Watch) controller.MapFunc {
 }
 
 // mapRelated returns the mapping of a Watch, or nil. It ignores objects outside of only, unless that is nil.
-func (r *untypedController) mapRelated(k *cachedKind, w Watch, only []*factory.Informer) controller.MapFunc {
+func (r *untypedController) mapRelated(k *cachedKind, w Watch, only *factory.Informer) controller.MapFunc {
 	if w.keys == nil {
 		return nil
 	}
@@ -235,19 +224,20 @@ func (r *untypedController) mapRelated(k *cachedKind, w Watch, only []*factory.I
 }
 
 // keepsItsKeys reports whether an update changes neither a view, nor the keys that the Watch maps its object to.
-func keepsItsKeys(w Watch, e informer.Event, only []*factory.Informer) bool {
+func keepsItsKeys(w Watch, e informer.Event, only *factory.Informer) bool {
 	if !keepsView(e) || isSelected(e.Old, only) != isSelected(e.New, only) {
 		return false
 	}
 	return !w.owns || e.Old.OwnerUID() == e.New.OwnerUID()
 }
 
-// isSelected reports whether one of the informers may select an object. Nil selects all.
-func isSelected(object *watch.Object, informers []*factory.Informer) bool {
-	return informers == nil || slices.ContainsFunc(informers, func(i *factory.Informer) bool {
-		selected, _ := i.Source.Selects(object)
-		return selected && i.InScope(object.Key().Namespace)
-	})
+// isSelected reports whether an informer may select an object. Nil selects all.
+func isSelected(object *watch.Object, i *factory.Informer) bool {
+	if i == nil {
+		return true
+	}
+	selected, _ := i.Source.Selects(object)
+	return selected && i.InScope(object.Key().Namespace)
 }
 
 func newWatch[T any]() Watch {

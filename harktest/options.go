@@ -42,10 +42,6 @@ type Options struct {
 	WatchTimeout time.Duration
 	// NoStreamingLists rejects sendInitialEvents, as servers before 1.32 do.
 	NoStreamingLists bool
-	// ShardSelectors selects the objects of lists and watches by shardSelector, as servers
-	// do with the feature ShardedListAndWatch, which is alpha in 1.37. By default the
-	// parameter is ignored.
-	ShardSelectors bool
 	// NoAggregatedDiscovery serves only the discovery documents of single groups and
 	// versions, as servers before 1.26 do.
 	NoAggregatedDiscovery bool

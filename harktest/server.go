@@ -64,7 +64,7 @@ func New(o Options) (*Server, error) {
 		faults:  &fault.Set{},
 	}
 	s.requests.limit = o.RequestLimit
-	s.service = service.New(s.kinds, s.store, service.Options{TrackFields: o.TrackManagedFields, ShardSelectors: o.ShardSelectors})
+	s.service = service.New(s.kinds, s.store, service.Options{TrackFields: o.TrackManagedFields})
 	if err := s.service.CreateNamespaces("default", "kube-node-lease", "kube-public", "kube-system"); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}

@@ -1,7 +1,7 @@
 // Package informer keeps local copies of Kubernetes objects, and calls handlers when they change. It
 // works for any Go type:
 //
-//	f := informer.NewFactory(client, informer.Options{Namespace: "default", Resync: 30 * time.Second})
+//	f := informer.NewFactory(client, informer.Options{Namespaces: []string{"default"}, Resync: 30 * time.Second})
 //	pods, err := informer.For[corev1.Pod](ctx, f)
 //	pods.AddHandler(informer.Handler[corev1.Pod]{OnAdd: func(pod *corev1.Pod) { … }})
 //	err = f.Run(ctx)

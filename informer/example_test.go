@@ -34,7 +34,7 @@ func Example() {
 		panic(err)
 	}
 
-	f := informer.NewFactory(client, informer.Options{Namespace: "default", Resync: 30 * time.Second})
+	f := informer.NewFactory(client, informer.Options{Namespaces: []string{"default"}, Resync: 30 * time.Second})
 	configMaps, err := informer.For[corev1.ConfigMap](ctx, f)
 	if err != nil {
 		panic(err)

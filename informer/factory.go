@@ -17,8 +17,9 @@ import (
 
 // Options of a Factory. The zero value is ready to use.
 type Options struct {
-	// Namespace of the informers that For and Select return; "" means all.
-	Namespace string
+	// Namespaces of the informers that For and Select return; none means all. Each has its own watch, so Roles in them
+	// are enough.
+	Namespaces []string
 	// NamespaceSelector is a label selector for Namespaces. The informers have those that match it at each moment.
 	// It needs the rights to list and watch Namespaces. See docs/scope.md.
 	NamespaceSelector string
@@ -36,7 +37,7 @@ type Options struct {
 // An informer counts its users, and runs until the last one has stopped. Factory.Run is the user of the
 // informers that For and Select return. A hark.Controller is the user of its own informers.
 type Factory struct {
-	owner
+	factoryWrapper
 	options Options
 
 	// stopped is closed when the context of Run has ended. The fields below do not change after that.
@@ -59,10 +60,10 @@ type addedIndex struct {
 func NewFactory(client *kube.Client, o Options) *Factory {
 	o.Logger = logs.Adapt(o.Logger)
 	return &Factory{
-		owner:    factory.Own(factory.New(client, o.Logger)),
-		options:  o,
-		stopped:  make(chan struct{}),
-		handlers: map[*untyped.Registration]bool{},
+		factoryWrapper: factory.Wrap(factory.New(client, o.Logger)),
+		options:        o,
+		stopped:        make(chan struct{}),
+		handlers:       map[*untyped.Registration]bool{},
 	}
 }
 
@@ -123,11 +124,11 @@ func (f *Factory) isStopped() bool {
 
 // rule returns the rule for the namespaces of informers that name none.
 func (f *Factory) rule() (factory.Rule, error) {
-	rule := factory.Rule{Selector: f.options.NamespaceSelector}
+	rule := factory.Rule{Names: factory.NamesOf(f.options.Namespaces...), Selector: f.options.NamespaceSelector}
 	if f.options.NamespaceSet != nil {
 		rule.Set = factory.SetOf(f.options.NamespaceSet)
 	}
-	return rule, rule.Validate(f.options.Namespace != "")
+	return rule, rule.Validate()
 }
 
 // acquire returns a shared informer, which the factory uses until the end of Run.
@@ -137,7 +138,7 @@ func (f *Factory) acquire(kind kube.Kind, o kube.SourceOptions, rule factory.Rul
 	if f.isStopped() {
 		return nil, ErrStopped
 	}
-	i := factory.Of(f).AcquireScoped(kind, o, rule)
+	i := factory.Of(f).Acquire(kind, o, rule)
 	if slices.Contains(f.informers, i) {
 		i.Release() // the factory counts once
 		return i, nil
@@ -178,5 +179,5 @@ func (f *Factory) WaitSync(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// owner makes the embedded field of Factory private.
-type owner = factory.Owner
+// factoryWrapper makes the embedded field of Factory private.
+type factoryWrapper = factory.Wrapper

@@ -41,14 +41,14 @@ var (
 // its own copy of an object, and may modify it. If T is a kube.View, all get the same read-only value, and handlers get
 // only the updates that change it. An Informer is safe for concurrent use.
 type Informer[T any] struct {
-	holder
+	informerWrapper
 	shared  *factory.Informer
 	factory *Factory
 	copies  copies.Cache
 }
 
-// holder makes the embedded field of Informer private.
-type holder = factory.Holder
+// informerWrapper makes the embedded field of Informer private.
+type informerWrapper = factory.InformerWrapper
 
 // For returns the informer of all objects of a type, such as corev1.Pod, in the namespaces of Options. It
 // waits and fails as Select does.
@@ -69,7 +69,6 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 	if o.Namespace != "" {
 		rule = factory.Rule{}
 	}
-	o.Namespace = cmp.Or(o.Namespace, f.options.Namespace)
 	o = o.For(reflect.TypeFor[T]())
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -97,7 +96,7 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 	if err != nil {
 		return nil, err
 	}
-	return &Informer[T]{holder: factory.Hold(shared), shared: shared, factory: f}, nil
+	return &Informer[T]{informerWrapper: factory.WrapInformer(shared), shared: shared, factory: f}, nil
 }
 
 // Status returns the state of the watch, the store and the handlers of all users.

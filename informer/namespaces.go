@@ -2,8 +2,6 @@ package informer
 
 import (
 	"errors"
-	"maps"
-	"slices"
 
 	untyped "github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/factory"
@@ -12,16 +10,16 @@ import (
 
 // NamespaceSet is a set of namespaces that the program changes while informers and controllers watch them. Make one
 // with NewNamespaceSet. It is safe for concurrent use. See docs/scope.md.
-type NamespaceSet struct{ setHolder }
+type NamespaceSet struct{ setWrapper }
 
-// setHolder makes the embedded field of NamespaceSet private.
-type setHolder = factory.SetHolder
+// setWrapper makes the embedded field of NamespaceSet private.
+type setWrapper = factory.SetWrapper
 
 // NewNamespaceSet returns an empty set.
 func NewNamespaceSet() *NamespaceSet {
-	s := untyped.NewScope(untyped.ScopeOptions{})
+	s := untyped.NewNamespaceSet("set by the program")
 	s.Set(nil)
-	return &NamespaceSet{factory.HoldSet(s)}
+	return &NamespaceSet{factory.WrapSet(s)}
 }
 
 // Set replaces the namespaces. They need not exist. It returns at once: new namespaces are listed in the background.
@@ -40,4 +38,7 @@ func (s *NamespaceSet) Set(namespaces ...string) error {
 }
 
 // Names returns the namespaces, sorted.
-func (s *NamespaceSet) Names() []string { return slices.Sorted(maps.Keys(factory.SetOf(s).Parts())) }
+func (s *NamespaceSet) Names() []string {
+	names, _ := factory.SetOf(s).Names()
+	return names
+}

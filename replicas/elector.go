@@ -41,7 +41,7 @@ type Options struct {
 	// ByNamespace keeps the keys of a namespace in one shard.
 	ByNamespace bool
 	// DivideCache makes a controller keep only the namespaced objects of the shards of its process. So N replicas
-	// need about 1/N of the memory each, and of the traffic if the server has sharded watches. It needs ByNamespace.
+	// need about 1/N of the memory each, but all receive all events. It needs ByNamespace.
 	// A reconcile can then read only the namespace of its key, cluster-scoped kinds, and Watches with their own
 	// Namespaces: see docs/scale.md.
 	DivideCache bool

@@ -85,7 +85,6 @@ func (e *Elector) ShardOf(k watch.Key) int {
 	} else if e.options.ByNamespace {
 		k = watch.Key{Namespace: k.Name}
 	}
-	// Namespaces with the same FNV-1a hash must have the same shard: a sharded watch cannot tell them apart.
 	hash := fnv.New64a()
 	_, _ = hash.Write([]byte(k.Namespace + "\x00" + k.Name + "\x00"))
 	h := hash.Sum64()

@@ -10,9 +10,10 @@ type InformerStatus struct {
 	// Reflector is the state of its watch. If it has several, it is that of the one with the worst problem, and
 	// the counts of all.
 	Reflector Status
-	// Scope describes the namespaces of an informer if they can change: "namespaces with team=web". It is "" otherwise.
+	// Scope describes the namespaces of an informer, such as "namespaces with team=web". It is "" for all, and for a single
+	// named one.
 	Scope string
-	// Watches has each watch of an informer with a Scope.
+	// Watches has each watch of the informer.
 	Watches  []PartStatus
 	Handlers []HandlerStatus
 
@@ -32,13 +33,11 @@ type InformerStatus struct {
 
 // PartStatus is the state of the watch for a part of an informer.
 type PartStatus struct {
-	// Namespace is "" for a watch of all namespaces.
+	// Namespace is "" for a watch of all that the informer selects.
 	Namespace string
 	// Unavailable is set if the informer goes on without the part: its list is forbidden, its first list fails, or its
 	// optional kind is missing.
 	Unavailable bool
-	// Omitted is the number of namespaces of other shards that a server with sharded watches leaves out.
-	Omitted int
 	Status
 }
 

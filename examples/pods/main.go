@@ -34,7 +34,7 @@ func main() {
 }
 
 func run(ctx context.Context, client *kube.Client) error {
-	f := informer.NewFactory(client, informer.Options{Namespace: "default"})
+	f := informer.NewFactory(client, informer.Options{Namespaces: []string{"default"}})
 	pods, err := informer.For[corev1.Pod](ctx, f)
 	if err != nil {
 		return err

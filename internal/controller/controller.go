@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/controller/expiring"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -92,10 +93,10 @@ type Controller struct {
 	// a stop ends any term. Otherwise a term may end first, and the last status lacks its keys.
 	stopping <-chan struct{}
 
-	synced       chan struct{} // closed when the caches are complete, and Enqueue works
-	newTerms     chan struct{} // has a value if a term may be unmapped
-	partsChanged chan struct{} // has a value if followScope has work
-	background   sync.WaitGroup
+	synced      chan struct{}     // closed when the caches are complete, and Enqueue works
+	newTerms    chan struct{}     // has a value if a term may be unmapped
+	partChanges *informer.Changes // the work of followScope
+	background  sync.WaitGroup
 
 	mu      sync.Mutex
 	sources []*Source          // only appended to
@@ -103,6 +104,8 @@ type Controller struct {
 	running map[Key]*Reconcile // from the choice of a worker until endReconcile
 	lists   listTimes
 	waits   waits
+	// unfinishedAbsent has the keys without an object whose last reconcile has left them delayed, parked or waiting.
+	unfinishedAbsent KeyMap[struct{}]
 	// parkedAbsent has the keys that were parked without an object, the oldest first.
 	parkedAbsent []Key
 }
@@ -110,11 +113,11 @@ type Controller struct {
 // New returns a controller. It does nothing before Run.
 func New(o Options) *Controller {
 	c := &Controller{
-		options:      o,
-		synced:       make(chan struct{}),
-		newTerms:     make(chan struct{}, 1),
-		partsChanged: make(chan struct{}, 1),
-		running:      map[Key]*Reconcile{},
+		options:     o,
+		synced:      make(chan struct{}),
+		newTerms:    make(chan struct{}, 1),
+		partChanges: informer.NewChanges(),
+		running:     map[Key]*Reconcile{},
 	}
 	c.observers.init()
 	c.requeueAll.init()

@@ -64,10 +64,10 @@ func (c *Controller) listAll(ctx context.Context) <-chan struct{} {
 
 // listForTerm makes one informer list. If further requests for a list may follow, they share it.
 func (c *Controller) listForTerm(ctx context.Context, i *informer.Informer) error {
-	if len(c.terms) > 1 || i.FollowsShards() {
-		return i.RefreshTogether(ctx)
+	if len(c.terms) > 1 {
+		return i.CatchUpTogether(ctx)
 	}
-	return i.Refresh(ctx)
+	return i.CatchUp(ctx)
 }
 
 // refresh makes the informers of some sources list, and waits for all.
@@ -85,7 +85,7 @@ func refresh(ctx context.Context, sources []*Source, list func(context.Context, 
 func (c *Controller) startRefresh(ctx context.Context, sources []*Source) <-chan struct{} {
 	listed := make(chan struct{})
 	c.background.Go(func() {
-		listNow := func(ctx context.Context, i *informer.Informer) error { return i.Refresh(ctx) }
+		listNow := func(ctx context.Context, i *informer.Informer) error { return i.CatchUp(ctx) }
 		if refresh(ctx, sources, listNow) == nil {
 			close(listed)
 		}
@@ -152,7 +152,7 @@ type shutOut struct {
 
 // prolong returns the result of failingSources, or the last one while its source has nothing to list.
 func (s *shutOut) prolong(failing []*Source, problem error) ([]*Source, error) {
-	isShutOut := func(s *Source) bool { return s.Informer.FollowsShards() && s.Informer.CannotListAnyPart() }
+	isShutOut := func(s *Source) bool { return s.Informer.Scope().Shards != nil && s.Informer.CannotListAnyPart() }
 	if at := slices.IndexFunc(failing, isShutOut); at >= 0 {
 		*s = shutOut{failing[at], problem, time.Now()}
 	}

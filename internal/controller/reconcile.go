@@ -33,8 +33,8 @@ type Reconcile struct {
 	Refusals Refusals
 
 	source *Source // that has or would have the object
-	// releaseNamespace lets the namespace of the key leave the stores. endReconcile calls it.
-	releaseNamespace func()
+	// unpin lets the namespace of the key leave the stores. endReconcile calls it.
+	unpin func()
 	// term is set when the gate has let the reconcile pass. The term waits for it until leaveTerm is called.
 	// Both are set under Controller.mu. leaveTerm may be called several times.
 	term      *Term
@@ -97,16 +97,17 @@ func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *
 	r.Attempt = withPlainKey(attempt)
 	_, r.FollowsWait = c.waited.Get(k)
 	r.source = c.primarySourceOf(k)
-	release, ok := c.holdNamespace(r.source, k)
+	unpin, ok := c.pinNamespace(r.source, k)
 	if !ok {
+		c.ForgetIfOutside(k)
 		return nil, nil
 	}
-	r.releaseNamespace = release
+	r.unpin = unpin
 	c.mu.Lock()
 	t := c.termOf(k)
 	if t == nil || !t.admits(r) {
 		c.mu.Unlock()
-		release()
+		unpin()
 		return nil, nil
 	}
 	c.running[k] = r
@@ -166,6 +167,7 @@ func (c *Controller) forgetLocked(k Key) {
 	if t := c.termOf(k); t != nil {
 		delete(t.deferred, k)
 	}
+	c.unfinishedAbsent.Delete(k)
 	c.queue.Remove(k)
 	c.observers.forget(k)
 	c.waits.forget(k)
@@ -178,13 +180,14 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	r := c.running[k]
 	if r != nil {
 		c.requeueAll.addRecent(k)
+		c.noteIfUnfinishedAbsent(r, attempt)
 		delete(c.running, k)
 	}
 	c.mu.Unlock()
 	if r == nil {
 		return
 	}
-	defer r.releaseNamespace()
+	defer r.unpin()
 	if r.allowRelease != nil {
 		r.allowRelease()
 	}
@@ -207,6 +210,16 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	c.observers.ended(r)
 }
 
+// noteIfUnfinishedAbsent updates unfinishedAbsent. The caller holds mu.
+func (c *Controller) noteIfUnfinishedAbsent(r *Reconcile, attempt workqueue.Attempt[Key]) {
+	isFinished := attempt.Outcome == workqueue.Skipped || attempt.Err == nil && attempt.Result.RequeueAfter <= 0
+	if r.Object != nil || isFinished {
+		c.unfinishedAbsent.Delete(r.Key)
+	} else {
+		c.unfinishedAbsent.Set(r.Key, struct{}{})
+	}
+}
+
 // maxParkedAbsent bounds the parked keys without an object. No change may ever wake them.
 const maxParkedAbsent = 1000
 
@@ -226,6 +239,9 @@ func (c *Controller) limitParkedAbsent(k Key) {
 	if c.pool.IsParked(oldest) && c.Object(oldest) == nil {
 		c.queue.Forget(oldest)
 		c.observers.forget(oldest)
+		c.mu.Lock()
+		c.unfinishedAbsent.Delete(oldest)
+		c.mu.Unlock()
 	}
 }
 

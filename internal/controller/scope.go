@@ -3,73 +3,98 @@ package controller
 import (
 	"context"
 	"errors"
+	"iter"
 	"slices"
 
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/scope"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
 
-// The informers of a controller may have a scope, which is the same for all: see informer.NewScoped. A key needs its
-// namespace in its primary source, and in all sources that are not primary. A reconcile holds it there. A key that is
-// due without its namespace becomes idle, because all keys of a part are queued when it is complete.
+// Namespaces enter and leave the scope of a primary source in parts: see informer.Scope. A key needs its namespace in its
+// primary source, and in each other source with the same scope. A reconcile pins it there. A key that is due without its
+// namespace becomes idle, because all keys of a part are queued when it opens. The cost of that depends on the part alone.
+
+// Part is a namespace or a shard of one primary source.
+type Part struct {
+	source *Source
+	name   string
+}
+
+// Has reports whether a key belongs to the part.
+func (p Part) Has(k Key) bool {
+	return p.source.selects(k) && p.source.Informer.PartOf(k.Namespace) == p.name
+}
+
+// Objects iterates over the objects of the part with their keys, in no particular order.
+func (p Part) Objects() iter.Seq2[Key, *watch.Object] {
+	return func(yield func(Key, *watch.Object) bool) {
+		for _, object := range p.source.Informer.Store().InPart(p.name) {
+			if !yield(Key{p.source.resource, object.Key()}, object) {
+				return
+			}
+		}
+	}
+}
+
+func (p Part) isNamespace() bool { return p.source.Informer.Scope().Namespaces != nil }
 
 // ScopeListener is a layer above the controller that keeps state for keys. Its methods are called one at a time.
 type ScopeListener interface {
-	// PartsOpened is called when the keys that has selects can be reconciled, after a time in which they could not.
-	PartsOpened(has func(Key) bool)
-	// PartsLeft is called after parts have left the scope. Covers tells their keys. It may change during the call.
-	PartsLeft()
+	// PartOpened is called when the keys of a part can be reconciled, after a time in which they could not.
+	PartOpened(Part)
+	// PartLeft is called at least once after a part has left the scope. It may return during the call: see Covers.
+	PartLeft(Part)
 }
 
 // ListenToScope adds a listener, before Run.
 func (c *Controller) ListenToScope(l ScopeListener) { c.scopeListeners = append(c.scopeListeners, l) }
 
-// neededInformers returns the informers with a scope that the keys of a primary source need.
+// neededInformers returns the informers in which the keys of a primary source need their namespace. If the scope
+// leaves nothing out there are none, because no namespace can leave.
 func (c *Controller) neededInformers(primary *Source) []*informer.Informer {
-	if !primary.Informer.Scoped() {
+	scope := primary.Informer.Scope()
+	if scope.IsAll() {
 		return nil
 	}
 	needed := []*informer.Informer{primary.Informer}
 	for _, s := range c.allSources() {
-		if !s.Primary && s.Informer.Scoped() && !slices.Contains(needed, s.Informer) {
+		if !s.Primary && s.Informer.Scope() == scope && !slices.Contains(needed, s.Informer) {
 			needed = append(needed, s.Informer)
 		}
 	}
 	return needed
 }
 
-// holdNamespace keeps the namespace of a key in the informers that it needs. ok is false if one of them lacks it.
+// pinNamespace keeps the namespace of a key in the informers that it needs. ok is false if one of them lacks it.
 // primary may be nil.
-func (c *Controller) holdNamespace(primary *Source, k Key) (release func(), ok bool) {
-	if primary == nil || !primary.Informer.Scoped() {
-		return func() {}, true
-	}
-	var held []func()
-	release = func() {
-		for _, release := range held {
-			release()
-		}
+func (c *Controller) pinNamespace(primary *Source, k Key) (unpin func(), ok bool) {
+	unpin = func() {}
+	if primary == nil {
+		return unpin, true
 	}
 	for _, i := range c.neededInformers(primary) {
-		one, ok := i.Hold(k.Namespace)
+		unpinOthers := unpin
+		unpinThis, ok := i.Pin(k.Namespace)
 		if !ok {
-			release()
+			unpinOthers()
 			return nil, false
 		}
-		held = append(held, one)
+		unpin = func() {
+			unpinThis()
+			unpinOthers()
+		}
 	}
-	return release, true
+	return unpin, true
 }
 
 // WithNamespace calls f while the stores have the namespace of a key, and reports whether it has done so. At other
 // times the lack of an object means nothing.
 func (c *Controller) WithNamespace(k Key, f func()) bool {
-	release, ok := c.holdNamespace(c.primarySourceOf(k), k)
+	unpin, ok := c.pinNamespace(c.primarySourceOf(k), k)
 	if ok {
-		defer release()
+		defer unpin()
 		f()
 	}
 	return ok
@@ -78,30 +103,10 @@ func (c *Controller) WithNamespace(k Key, f func()) bool {
 // HasNamespace reports whether the stores have the namespace of a key now.
 func (c *Controller) HasNamespace(k Key) bool { return c.WithNamespace(k, func() {}) }
 
-// partID names a part of the informer of a primary source.
-type partID struct {
-	source *Source
-	name   string
-}
-
-// serialsOfParts returns a number for each part. It is 0 while the keys of the part cannot be reconciled, and new after that.
-func (c *Controller) serialsOfParts() map[partID]uint64 {
-	serials := map[partID]uint64{}
-	for _, s := range c.primarySources() {
-		needed := c.neededInformers(s)
-		if len(needed) == 0 {
-			continue
-		}
-		for _, name := range s.Informer.Parts() {
-			serials[partID{s, name}] = sumOfSerials(needed, name)
-		}
-	}
-	return serials
-}
-
-func sumOfSerials(informers []*informer.Informer, part string) (sum uint64) {
-	for _, i := range informers {
-		serial := i.Serial(part)
+// serialOf returns 0 while the keys of a part cannot be reconciled, and a new number each time that they can again.
+func (c *Controller) serialOf(p Part) (sum uint64) {
+	for _, i := range c.neededInformers(p.source) {
+		serial, _ := i.Serial(p.name)
 		if serial == 0 {
 			return 0
 		}
@@ -110,81 +115,134 @@ func sumOfSerials(informers []*informer.Informer, part string) (sum uint64) {
 	return sum
 }
 
+// partsNamed returns the parts with some names, of all primary sources from which parts can leave. The name "" stands
+// for all that they have.
+func (c *Controller) partsNamed(names ...string) (parts []Part) {
+	for _, s := range c.primarySources() {
+		if s.Informer.Scope().IsAll() {
+			continue
+		}
+		all := names
+		if slices.Contains(names, "") {
+			all = slices.Concat(names, s.Informer.Parts())
+		}
+		for _, name := range all {
+			parts = append(parts, Part{s, name})
+		}
+	}
+	return parts
+}
+
+// serialsOfParts returns the result of serialOf for all parts.
+func (c *Controller) serialsOfParts() map[Part]uint64 {
+	serials := map[Part]uint64{}
+	for _, p := range c.partsNamed("") {
+		serials[p] = c.serialOf(p)
+	}
+	return serials
+}
+
 // followScope queues the keys of the parts that open, and forgets those of the parts that leave, until ctx ends. known
-// has the parts whose keys the terms find.
-func (c *Controller) followScope(ctx context.Context, known map[partID]uint64) {
+// has the serials of the parts whose keys the terms find.
+func (c *Controller) followScope(ctx context.Context, known map[Part]uint64) {
 	for {
 		select {
-		case <-c.partsChanged:
+		case <-c.partChanges.Ready():
 		case <-ctx.Done():
 			return
 		}
-		serials := c.serialsOfParts()
-		opened := map[partID]bool{}
-		for id, serial := range serials {
-			if serial != 0 && serial != known[id] {
-				opened[id] = true
+		var opened []Part
+		for _, p := range c.partsNamed(c.partChanges.Take()...) {
+			if _, exists := p.source.Informer.Serial(p.name); !exists {
+				delete(known, p)
+				c.forgetPart(p)
+			} else if serial := c.serialOf(p); serial != 0 && serial != known[p] {
+				known[p] = serial
+				opened = append(opened, p)
 			}
 		}
-		if len(opened) > 0 {
-			c.openParts(ctx, opened)
-		}
-		for id := range known {
-			if _, stays := serials[id]; !stays {
-				c.forgetKeysOutsideScope()
-				break
-			}
-		}
-		known = serials
+		c.openParts(ctx, opened)
 	}
 }
 
 // openParts queues all keys of some parts as routine work.
-func (c *Controller) openParts(ctx context.Context, opened map[partID]bool) {
-	has := func(k Key) bool {
-		s := c.primarySourceOf(k)
-		return s != nil && s.Informer.Scoped() && opened[partID{s, s.Informer.PartOf(k.Namespace)}]
-	}
-	for _, l := range c.scopeListeners {
-		l.PartsOpened(has)
-	}
-	c.enqueueObjects(has, observe.ReasonScope)
-
-	names := map[string]bool{}
-	for id := range opened {
-		names[id.name] = true
-	}
-	for _, s := range c.allSources() {
-		if s.Primary || s.Map == nil || s.Read {
-			continue
+func (c *Controller) openParts(ctx context.Context, opened []Part) {
+	var listed []listedObject
+	for _, p := range opened {
+		for _, l := range c.scopeListeners {
+			l.PartOpened(p)
 		}
-		for object := range s.Informer.Store().All() {
-			if ctx.Err() != nil {
-				return
-			}
-			isOpened := s.Informer.Scoped() && names[s.Informer.PartOf(object.Key().Namespace)]
-			if isOpened || !s.Informer.Scoped() {
-				c.enqueueKeysOf(s, object, observe.ReasonScope, func(k Key) bool {
-					if has(k) {
-						return c.Object(k) == nil
-					}
-					return isOpened // its mapping may have failed while the part was incomplete
-				})
+		for _, object := range p.Objects() {
+			listed = append(listed, listedObject{p.source, object})
+		}
+	}
+	c.enqueueListed(listed, observe.ReasonScope)
+	for _, p := range opened {
+		for _, s := range c.allSources() {
+			if !s.Primary && s.Map != nil && !s.Read {
+				c.remap(ctx, s, p)
 			}
 		}
 	}
 }
 
-// handleScopeEvent handles an object that has entered or left the scope. That concerns the keys of other namespaces
-// like a change. followScope sees to those of its own.
+// remap queues the keys that the objects of a source name in a part that has opened, if they have no object.
+func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
+	lacksObject := func(k Key) bool { return p.Has(k) && c.Object(k) == nil }
+	for _, name := range s.references.to(p) {
+		if object, exists := s.Informer.Store().Get(name); exists && ctx.Err() == nil {
+			c.enqueueKeysOf(s, object, observe.ReasonScope, lacksObject)
+		}
+	}
+	if s.Informer.Scope() != p.source.Informer.Scope() {
+		return
+	}
+	// The mappings of the part's own objects may have failed while it was incomplete, so their other keys count too.
+	isUnqueued := func(k Key) bool { return !p.Has(k) || c.Object(k) == nil }
+	for _, object := range s.Informer.Store().InPart(p.name) {
+		if ctx.Err() == nil {
+			c.enqueueKeysOf(s, object, observe.ReasonScope, isUnqueued)
+		}
+	}
+}
+
+// opensWithKey reports whether an object of a source enters and leaves together with a key.
+func (c *Controller) opensWithKey(s *Source, object watch.Key, k Key) bool {
+	primary := c.primarySourceOf(k)
+	if primary == nil || s.Informer.Scope() != primary.Informer.Scope() {
+		return false
+	}
+	return s.Informer.PartOf(object.Namespace) == primary.Informer.PartOf(k.Namespace)
+}
+
+// noteReferences records the parts in which the mapping of an event has named keys, unless remap finds its object anyway.
+func (c *Controller) noteReferences(s *Source, e informer.Event, keys []Key) {
+	if s.Primary || s.Read {
+		return
+	}
+	if e.New == nil {
+		s.references.remove(e.Key)
+		return
+	}
+	for _, k := range keys {
+		primary := c.primarySourceOf(k)
+		if primary != nil && !primary.Informer.Scope().IsAll() && !c.opensWithKey(s, e.Key, k) {
+			s.references.add(e.Key, Part{primary, primary.Informer.PartOf(k.Namespace)})
+		}
+	}
+}
+
+// handleScopeEvent handles an object that has entered or left the scope. That concerns the keys of other parts like a
+// change. followScope sees to those of its own.
 func (c *Controller) handleScopeEvent(s *Source, cause observe.Cause, e informer.Event) {
 	if s.Primary {
+		c.ForgetIfOutside(Key{s.resource, e.Key})
 		return
 	}
 	keys, err := c.mapEvent(s, cause.Kind, e)
 	cause.Read = s.Read
 	for _, k := range keys {
-		if k.Namespace != e.Key.Namespace {
+		if !c.opensWithKey(s, e.Key, k) {
 			c.enqueue(k, cause, routine)
 		}
 	}
@@ -207,30 +265,39 @@ func isIncompleteNamespace(namespace string, err error) bool {
 	return ok && unreadable.Namespace == namespace
 }
 
-// forgetKeysOutsideScope makes the keys idle whose parts have left.
-func (c *Controller) forgetKeysOutsideScope() {
-	for _, k := range c.keysWithState() {
-		c.mu.Lock() // if the part returns, Enqueue comes later
-		if !c.coversLocked(k) {
-			c.forgetLocked(k)
-		}
-		c.mu.Unlock()
-	}
-	c.observers.forgetAll(func(k Key) bool { return !c.Covers(k) })
-	for _, l := range c.scopeListeners {
-		l.PartsLeft()
+// ForgetIfOutside is Forget for a key that is not in the scope. The owner of a primary source without a Map calls it
+// for each object that leaves.
+func (c *Controller) ForgetIfOutside(k Key) {
+	c.mu.Lock() // if the part returns, Enqueue comes later
+	defer c.mu.Unlock()
+	if !c.coversLocked(k) {
+		c.forgetLocked(k)
 	}
 }
 
-// ShardsOf returns the shards of an Elector as the rule of a scope, or nil unless it divides the cache. e may be nil.
-func ShardsOf(e *replicas.Elector) scope.Shards {
+// forgetPart handles a part that has left. Its keys with objects are forgotten by their events. A key that has never run
+// may stay in the queue until it is due.
+func (c *Controller) forgetPart(p Part) {
+	c.mu.Lock()
+	keys := c.unfinishedAbsent.In(p)
+	c.mu.Unlock()
+	for _, k := range keys {
+		c.ForgetIfOutside(k)
+	}
+	for _, l := range c.scopeListeners {
+		l.PartLeft(p)
+	}
+}
+
+// ShardsOf returns the shards of an Elector for a scope, or nil unless it divides the cache. e may be nil.
+func ShardsOf(e *replicas.Elector) informer.Shards {
 	if e == nil || !e.DividesCache() {
 		return nil
 	}
 	return electorShards{e}
 }
 
-// electorShards implements scope.Shards. A process has a shard until it has released the Lease, or sees another holder.
+// electorShards implements informer.Shards. A process has a shard until it has released the Lease, or sees another holder.
 // So the shard outlasts the last reconcile of its term, and a late renewal.
 type electorShards struct{ elector *replicas.Elector }
 

@@ -35,8 +35,9 @@ type Source struct {
 
 	resource string                 // of the keys of its objects
 	handler  *informer.Registration // nil without Map, and before the sync; set before any goroutine reads it
-	// stopNotifying ends the signals to Controller.partsChanged. It is nil unless the informer has a scope.
+	// stopNotifying ends the additions to Controller.partChanges.
 	stopNotifying func()
+	references    references
 	// reportsChanges is set by AddSource for the first source of an informer that has a Map. So observers get each change once.
 	reportsChanges bool
 }
@@ -50,9 +51,7 @@ type MapFunc func(*kube.Kind, informer.Event) ([]Key, error)
 // connect of Run.
 func (c *Controller) AddSource(s *Source) {
 	s.resource = s.Selection.Kind().String()
-	if s.Informer.Scoped() {
-		s.stopNotifying = s.Informer.NotifyParts(c.partsChanged)
-	}
+	s.stopNotifying = s.Informer.NotifyParts(c.partChanges)
 	c.mu.Lock()
 	s.reportsChanges = !slices.ContainsFunc(c.sources, func(other *Source) bool { return other.Informer == s.Informer && other.Map != nil })
 	c.sources = append(c.sources, s)
@@ -75,12 +74,15 @@ func (c *Controller) primarySourceOf(k Key) *Source { return primaryAmong(c.allS
 
 func primaryAmong(sources []*Source, k Key) *Source {
 	for _, s := range sources {
-		if s.Primary && s.resource == k.Resource && s.Selection.Covers(k.Key) {
+		if s.Primary && s.selects(k) {
 			return s
 		}
 	}
 	return nil
 }
+
+// selects reports whether the source would have the object of a key, while its namespace is in the scope.
+func (s *Source) selects(k Key) bool { return s.resource == k.Resource && s.Selection.Covers(k.Key) }
 
 // Covers reports whether a primary source would have the object of a key. Other keys must not be queued:
 // their objects would seem to be absent.
@@ -245,6 +247,9 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 	keys, err := c.mapEvent(s, kind, e)
 	if s.Primary && len(keys) == 0 {
 		c.observers.filtered(e.Key)
+		if e.New == nil { // its part may be about to leave, and will have no event for it then
+			c.ForgetIfOutside(Key{s.resource, e.Key})
+		}
 	}
 	cause := CauseOf(kind, e)
 	if s.reportsChanges {
@@ -288,6 +293,7 @@ func (c *Controller) mapEvent(s *Source, kind *kube.Kind, e informer.Event) ([]K
 		keys, err = s.Map(kind, e)
 		return err
 	})
+	c.noteReferences(s, e, keys)
 	return slices.DeleteFunc(keys, func(k Key) bool { return !c.Covers(k) }), err
 }
 
@@ -309,27 +315,36 @@ func InitialEvent(o *watch.Object) informer.Event {
 	return informer.Event{Type: watch.EventAdded, Key: o.Key(), New: o, Cause: watch.CauseInitial, Received: time.Now()}
 }
 
-// enqueueObjects queues the keys of all objects that wanted selects, the newest first.
+// listedObject is an object of a primary source.
+type listedObject struct {
+	source *Source
+	object *watch.Object
+}
+
+// enqueueObjects queues the keys of all objects that wanted selects.
 func (c *Controller) enqueueObjects(wanted func(Key) bool, reason observe.Reason) {
-	type listed struct {
-		key    Key
-		kind   *kube.Kind
-		object *watch.Object
-	}
-	var all []listed
+	var all []listedObject
 	for _, s := range c.primarySources() {
-		kind := new(s.Selection.Kind())
 		for object := range s.Informer.Store().All() {
-			if k := (Key{s.resource, object.Key()}); wanted(k) {
-				all = append(all, listed{k, kind, object})
+			if wanted(Key{s.resource, object.Key()}) {
+				all = append(all, listedObject{s, object})
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b listed) int { return CompareNewestFirst(a.object, b.object) })
+	c.enqueueListed(all, reason)
+}
+
+// enqueueListed queues the keys of some objects, the newest first.
+func (c *Controller) enqueueListed(all []listedObject, reason observe.Reason) {
+	slices.SortFunc(all, func(a, b listedObject) int { return CompareNewestFirst(a.object, b.object) })
+	kinds := map[*Source]*kube.Kind{}
 	for _, l := range all {
-		cause := CauseOf(l.kind, InitialEvent(l.object))
+		if kinds[l.source] == nil {
+			kinds[l.source] = new(l.source.Selection.Kind())
+		}
+		cause := CauseOf(kinds[l.source], InitialEvent(l.object))
 		cause.Reason = reason
-		c.enqueue(l.key, cause, ListedOptions(l.object))
+		c.enqueue(Key{l.source.resource, l.object.Key()}, cause, ListedOptions(l.object))
 	}
 }
 
@@ -383,9 +398,7 @@ func flushHandlers(ctx context.Context, sources []*Source) error {
 // closeHandlers removes the handlers, and waits for their last calls.
 func (c *Controller) closeHandlers() {
 	for _, s := range c.allSources() {
-		if s.stopNotifying != nil {
-			s.stopNotifying()
-		}
+		s.stopNotifying()
 		if s.handler != nil {
 			s.handler.Close()
 			<-s.handler.Done()

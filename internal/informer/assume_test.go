@@ -60,33 +60,33 @@ func TestCase25_ReadsSeeAWriteBeforeTheWatchDeliversIt(t *testing.T) {
 // see the write.
 func TestCase25_ListThatIsOlderThanAWriteIsNotStale(t *testing.T) {
 	i := New(watchtest.New(), Options{})
-	i.only.sink.Begin(true)
-	i.only.sink.Put(watchtest.Object("o@5"))
-	i.only.sink.Commit(wire.ParseVersion("5"), false)
+	sinkOf(i).Begin(true)
+	sinkOf(i).Put(watchtest.Object("o@5"))
+	sinkOf(i).Commit(wire.ParseVersion("5"), false)
 	i.Assume((*watch.Object)(watchtest.Object("o@8")))
-	i.only.sink.Begin(false)
-	if stale := i.only.sink.Put(watchtest.Object("o@6")); stale {
+	sinkOf(i).Begin(false)
+	if stale := sinkOf(i).Put(watchtest.Object("o@6")); stale {
 		t.Error("a list newer than the watch is stale")
 	}
-	i.only.sink.Commit(wire.ParseVersion("7"), false)
+	sinkOf(i).Commit(wire.ParseVersion("7"), false)
 	expect(t, "store", content(i.Store()), []string{"o@8"})
-	i.only.sink.Apply(watch.EventDeleted, watchtest.Object("o@9"))
-	i.only.sink.Advance(wire.ParseVersion("9"))
+	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("o@9"))
+	sinkOf(i).Advance(wire.ParseVersion("9"))
 	expect(t, "store", content(i.Store()), nil)
 }
 
 // TestCase25_NoResponseIsStoredWhileADeletionIsApplied calls Assume between Reach and Advance.
 func TestCase25_NoResponseIsStoredWhileADeletionIsApplied(t *testing.T) {
 	i := New(watchtest.New(), Options{})
-	i.only.sink.Begin(true)
+	sinkOf(i).Begin(true)
 	for _, text := range []string{"o@5", "p@4"} {
-		i.only.sink.Put(watchtest.Object(text))
+		sinkOf(i).Put(watchtest.Object(text))
 	}
-	i.only.sink.Commit(wire.ParseVersion("5"), false)
-	i.only.sink.Apply(watch.EventDeleted, watchtest.Object("o@9"))
+	sinkOf(i).Commit(wire.ParseVersion("5"), false)
+	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("o@9"))
 	if i.Assume((*watch.Object)(watchtest.Object("o@7"))) {
 		t.Error("a response from before the deletion was stored")
 	}
-	i.only.sink.Advance(wire.ParseVersion("9"))
+	sinkOf(i).Advance(wire.ParseVersion("9"))
 	expect(t, "store", content(i.Store()), []string{"p@4"})
 }

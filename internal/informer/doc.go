@@ -18,10 +18,23 @@
 // A handler gets an older state only after a complete list: when the server was restored from a
 // backup, or when the watch missed a change.
 //
-// # Scopes
+// # Scope
 //
-// An informer of NewScoped has only some namespaces, and these may change. parts.go has its parts and how they are read,
-// placement.go gives each part a watcher, and watcher.go lists and stores it. See docs/decisions/0027-a-scope-of-parts.md.
+// Every informer has a Scope: all namespaces, named ones, a set that changes, the shards of the process, or a
+// combination. The scope consists of parts, and each part is stored by one watcher. Package placement is the state machine
+// that decides this, and describes the states of a part.
+//
+// A part that enters is listed. Then it becomes readable at once, and handlers get its objects as Added events with
+// watch.CauseScope. A part that leaves stays readable while it is pinned: see Informer.Pin. Then handlers get its objects
+// as Deleted events with that cause. These are no deletions.
+//
+// # The path of a change
+//
+//	listwatch   sends the requests, and cuts the responses into objects
+//	reflector   decides when to list and when to watch
+//	watcher.go  drops the objects of other parts
+//	sink.go     changes the store, and adds the change to the queue of each handler (packages store and delta)
+//	call.go     calls the handler
 //
 // # Objects
 //

@@ -42,7 +42,7 @@ type Doubt struct {
 
 // doubts has the doubts of an informer that have not been settled.
 type doubts struct {
-	mu sync.Mutex // held while list changes; it is taken before partSet.mu
+	mu sync.Mutex // held while list changes
 	// list has the oldest first. The slice is replaced, never modified, so readers take no lock.
 	list atomic.Pointer[[]*Doubt]
 }
@@ -90,7 +90,7 @@ func (i *Informer) newDoubt(w *watcher, write Write) *Doubt {
 // AddDoubt makes the readers of a write's objects wait. It returns nil if the caller has nothing more to do: the
 // Store has the result, or will get it by a list.
 func (i *Informer) AddDoubt(write Write) *Doubt {
-	watchers := i.watchersFor(write.Key.Namespace)
+	watchers := i.parts.watchersFor(write.Key.Namespace)
 	if len(watchers) == 0 {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (i *Informer) doubtAll(w *watcher, reason string) {
 func (i *Informer) addDoubtOfAll(w *watcher, reason string) (d *Doubt, isNew bool) {
 	i.doubts.mu.Lock()
 	defer i.doubts.mu.Unlock()
-	d = i.newDoubt(w, Write{Key: watch.Key{Namespace: w.namespace}})
+	d = i.newDoubt(w, Write{Key: watch.Key{Namespace: w.name}})
 	d.reason = reason
 	for _, other := range i.doubts.all() {
 		if other.watcher == w && other.reason != "" {
@@ -148,7 +148,7 @@ func (i *Informer) addDoubtOfAll(w *watcher, reason string) (d *Doubt, isNew boo
 
 // listAfterRestore handles a report of Options.Restores.
 func (i *Informer) listAfterRestore() {
-	for _, w := range i.watchers() {
+	for _, w := range i.parts.allWatchers() {
 		if chans.IsClosed(w.reflector.Synced()) {
 			i.doubtAll(w, reasonRestored)
 		}
@@ -165,10 +165,7 @@ func (i *Informer) settleDoubts() {
 // isOver reports whether the doubt's watcher has the result of the write, or is no longer read.
 func (d *Doubt) isOver() bool {
 	w := d.watcher
-	if w.sink.listsEnded.Load() >= d.list.Load() {
-		return true
-	}
-	if d.informer.parts != nil && !slices.Contains(d.informer.watchersFor(d.write.Key.Namespace), w) {
+	if w.sink.listsEnded.Load() >= d.list.Load() || w.isRetired.Load() {
 		return true
 	}
 	if d.write.Version == 0 {

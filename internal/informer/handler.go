@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/watch"
 )
@@ -87,7 +88,7 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Registration, 
 		return nil, ErrStopped
 	}
 	i.handlers = append(i.handlers, r)
-	objects, synced := i.store.allStored(), i.handlersSynced
+	objects, synced := i.store.allStored(), chans.IsClosed(i.synced)
 	r.queue = delta.New(cmp.Or(o.MaxPending, defaultMaxPending))
 	now := time.Now()
 	for _, object := range objects {

@@ -1,6 +1,7 @@
 package informer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,9 @@ var ErrStopped = errors.New("informer: the informer is stopped")
 
 // Options of an Informer. The zero value is ready to use.
 type Options struct {
-	// Reflector says how to list and watch.
+	// Scope says which namespaces the informer has. Unless it is the zero value, the source must be a DivisibleSource.
+	Scope Scope
+	// Reflector says how to list and watch. Its functions are called for all watches, also concurrently.
 	Reflector reflector.Options
 	// Optional is that of kube.SourceOptions: see Informer.Unavailable.
 	Optional bool
@@ -35,34 +38,42 @@ type Options struct {
 	OnPanic func(*PanicError)
 }
 
+// DivisibleSource is a source that can be read one namespace at a time.
+type DivisibleSource interface {
+	protocol.Source
+	// InNamespace returns the same selection in one namespace.
+	InNamespace(namespace string) protocol.Source
+	// Empty returns a source that needs the same rights, but selects next to nothing.
+	Empty() protocol.Source
+	// Namespaced may become false, when the server confirms an optional kind.
+	Namespaced() bool
+}
+
 // Informer keeps a Store up to date and calls handlers. It is safe for concurrent use.
 type Informer struct {
 	options Options
 	store   Store
-	// Exactly one of only and parts is set: parts if the informer has a scope.
-	only   *watcher
-	parts  *partSet
-	synced chan struct{} // the result of Synced if the informer has a scope
+	parts   *partSet
+	synced  chan struct{} // closed under mu
 
 	doubts doubts
-	// readability is notified when a watch has listed, or is no longer stale.
-	readability signals
+	// waiters has the calls of await. They are woken after each step, and when the status of a watch changes.
+	waiters listeners[chan struct{}]
 
-	// writing is shared by all that change a store. AddIndex holds it alone. It is taken before mu.
+	// writing is shared by all that change a store. AddIndex and the steps of the parts hold it alone. The order of
+	// the locks is writing, mu, partSet.mu.
 	writing sync.RWMutex
 	indexes map[string]IndexFunc // changes only while writing is held alone
 
 	// mu is held while a change is stored and passed to the handlers. So a new handler gets
 	// each change exactly once: with the store's objects, or as an event.
-	mu       sync.Mutex
-	handlers []*Registration // copied before a removal, so that it can be read without mu
-	// handlersSynced is set when the handlers have got the first list.
-	handlersSynced bool
-	gathering      *gathering // nil unless a call of RefreshTogether waits for further ones
-	state          lifeCycle
-	ended          chan struct{}   // closed when state becomes stopped
-	run            context.Context // of Run, while it runs
-	running        sync.WaitGroup  // handler goroutines
+	mu          sync.Mutex
+	handlers    []*Registration // copied before a removal, so that it can be read without mu
+	nextCatchUp *sharedCatchUp  // nil unless a call of CatchUpTogether waits for further ones
+	state       lifeCycle
+	ended       chan struct{}   // closed when state becomes stopped
+	run         context.Context // of Run, while it runs
+	running     sync.WaitGroup  // handler goroutines
 }
 
 type lifeCycle uint8
@@ -76,92 +87,39 @@ const (
 // New returns an informer for the objects of a source. kube.Client.Source returns one. The informer
 // does nothing before Run.
 func New(source protocol.Source, o Options) *Informer {
-	i := newInformer(o)
-	i.only = newWatcher(i, "")
-	tuning := i.options.Reflector
-	if o.Optional {
-		tuning.OnUnavailable = i.only.sink.suspend
-	}
-	i.only.reflector = reflector.New(source, i.only.sink, tuning)
-	return i
-}
-
-func newInformer(o Options) *Informer {
 	i := &Informer{options: o, indexes: map[string]IndexFunc{}, synced: make(chan struct{}), ended: make(chan struct{})}
 	i.store.informer = i
 	maps.Copy(i.indexes, o.Indexes)
+	if o.Scope.Namespaces != nil {
+		i.indexes[NamespaceIndex] = IndexByNamespace
+	}
 	i.options.Reflector.Consistent = !o.AllowStale
 	i.options.Reflector.OnStale = func() {
-		i.readability.notify()
+		i.wakeWaiters()
 		if o.Reflector.OnStale != nil {
 			o.Reflector.OnStale()
 		}
 	}
+	i.parts = newPartSet(i, source, o.Scope)
 	return i
 }
 
-// watchers returns all watchers.
-func (i *Informer) watchers() []*watcher {
-	if i.parts == nil {
-		return []*watcher{i.only}
-	}
-	i.parts.mu.RLock()
-	defer i.parts.mu.RUnlock()
-	all := make([]*watcher, len(i.parts.watchers))
-	for at, w := range i.parts.watchers {
-		all[at] = w.watcher
-	}
-	return all
-}
-
-// watchersFor returns the watchers that get the events of a namespace. The shared one may store them later.
-func (i *Informer) watchersFor(namespace string) []*watcher {
-	s := i.parts
-	if s == nil {
-		return []*watcher{i.only}
-	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	var found []*watcher
-	if p := s.parts[s.partOf(namespace)]; p != nil && p.watcher != s.shared {
-		found = append(found, p.watcher.watcher)
-	}
-	if s.shared != nil && !s.shared.isForbidden.Load() {
-		found = append(found, s.shared.watcher)
-	}
-	return found
-}
-
 // CanAssume reports whether Assume can have an effect in a namespace.
-func (i *Informer) CanAssume(namespace string) bool { return len(i.watchersFor(namespace)) > 0 }
+func (i *Informer) CanAssume(namespace string) bool { return len(i.parts.watchersFor(namespace)) > 0 }
 
 // Store returns the local copy of the objects.
 func (i *Informer) Store() *Store { return &i.store }
 
 // Unavailable returns why the Store does not follow an optional kind in a namespace, or nil. "" stands for any
 // namespace. The Store then keeps its objects, because that is no deletion. Readers must not use it.
-func (i *Informer) Unavailable(namespace string) *watch.Error {
-	s := i.parts
-	if s == nil {
-		return i.only.sink.unavailable.Load()
+func (i *Informer) Unavailable(namespace string) (reason *watch.Error) {
+	if i.options.Optional {
+		i.parts.eachWatcherNear(namespace, func(w *watcher) { reason = cmp.Or(reason, w.sink.unavailable.Load()) })
 	}
-	if !i.options.Optional {
-		return nil
-	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if p := s.readablePart(namespace); p != nil {
-		return p.watcher.sink.unavailable.Load()
-	}
-	for _, w := range s.watchers {
-		if reason := w.sink.unavailable.Load(); reason != nil && namespace == "" {
-			return reason
-		}
-	}
-	return nil
+	return reason
 }
 
-// Availability says which answers the watches of an optional kind have got. Under a scope there may be several.
+// Availability says which answers the watches of an optional kind have got. There may be several watches.
 type Availability struct{ Listed, Missing, Refused bool }
 
 // Availability returns the zero value unless the kind is optional.
@@ -169,7 +127,7 @@ func (i *Informer) Availability() (a Availability) {
 	if !i.options.Optional {
 		return a
 	}
-	for _, w := range i.watchers() {
+	for _, w := range i.parts.allWatchers() {
 		switch reason := w.sink.unavailable.Load(); {
 		case reason == nil:
 			a.Listed = true
@@ -207,7 +165,7 @@ func (i *Informer) AssumeRemoval(k watch.Key, uid string, version uint64) {
 func (i *Informer) assume(k watch.Key, add func(*store.Writer) bool) (isNews bool) {
 	i.writing.RLock()
 	defer i.writing.RUnlock()
-	for _, w := range i.watchersFor(k.Namespace) {
+	for _, w := range i.parts.watchersFor(k.Namespace) {
 		if add(w.sink.writer) {
 			isNews = true
 		}
@@ -228,7 +186,7 @@ func (i *Informer) AddIndex(name string, values IndexFunc) error {
 	if i.indexes[name] != nil {
 		return fmt.Errorf("there is an index %q already", name)
 	}
-	for _, w := range i.watchers() {
+	for _, w := range i.parts.allWatchers() {
 		if err := w.sink.writer.AddIndex(name, values.indexWireObject); err != nil {
 			return err
 		}
@@ -242,7 +200,7 @@ func (i *Informer) RemoveIndex(name string) {
 	i.writing.Lock()
 	defer i.writing.Unlock()
 	delete(i.indexes, name)
-	for _, w := range i.watchers() {
+	for _, w := range i.parts.allWatchers() {
 		w.sink.writer.RemoveIndex(name)
 	}
 }
@@ -256,11 +214,7 @@ func (i *Informer) Run(ctx context.Context) error {
 	if i.options.Restores != nil {
 		defer i.options.Restores.Listen(i.listAfterRestore)()
 	}
-	if i.parts == nil {
-		_ = i.only.reflector.Run(ctx) // it returns only the cause of ctx
-	} else {
-		i.parts.run(ctx)
-	}
+	i.parts.run(ctx)
 	i.stop()
 	i.running.Wait()
 	return nil
@@ -313,32 +267,27 @@ func (i *Informer) isStopping() bool {
 	return i.state == stopped
 }
 
-// Synced is closed when the Store has all objects. For handlers see Registration.Synced.
-func (i *Informer) Synced() <-chan struct{} {
-	if i.parts == nil {
-		return i.only.reflector.Synced()
-	}
-	return i.synced
-}
+// Synced is closed when the Store has all objects, except those of namespaces that cannot be listed: see package
+// placement. For handlers see Registration.Synced.
+func (i *Informer) Synced() <-chan struct{} { return i.synced }
 
 // WaitSync waits until Synced. If ctx ends first, the error has the reason, such as a missing
 // permission. It returns ErrStopped if the informer stops first.
 func (i *Informer) WaitSync(ctx context.Context) error {
-	if i.parts == nil {
-		return waitError(i.only.reflector.WaitSync(ctx))
-	}
 	select {
 	case <-i.synced:
+		return nil
 	case <-i.ended:
 	case <-ctx.Done():
 	}
 	status, _ := i.parts.status()
+	_, isScopeKnown := i.parts.wantedParts()
 	switch {
 	case status.Synced:
 		return nil
 	case ctx.Err() == nil:
 		return ErrStopped
-	case i.parts.wanted() == nil:
+	case !isScopeKnown:
 		return fmt.Errorf("informer: not synced (%w): the namespaces are not known yet", context.Cause(ctx))
 	case status.Reason != nil:
 		return fmt.Errorf("informer: not synced (%w): %s: %w", context.Cause(ctx), status.Phase, status.Reason)
@@ -350,7 +299,7 @@ func waitError(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, reflector.ErrStopped):
+	case errors.Is(err, reflector.ErrStopped), errors.Is(err, ErrStopped):
 		return ErrStopped
 	}
 	return fmt.Errorf("informer: %w", err)

@@ -103,7 +103,7 @@ func TestHandlers_getTheInitialStateAndEveryChange(t *testing.T) {
 			"MODIFIED a@3 > a@11 watch", "ADDED - > c@12 watch", "DELETED b@13 > - watch",
 		})
 		expect(t, "store", content(i.Store()), []string{"a@11", "c@12"})
-		if v := i.Store().Version(); v != "20" {
+		if v := i.Status().Reflector.ResourceVersion; v != "20" {
 			t.Errorf("version = %s; want the bookmark's", v)
 		}
 	})
@@ -777,20 +777,14 @@ func (s oneByOneStream) Next() (protocol.Event, error) {
 	return e, err
 }
 
-// The first watch stays open and silent, as behind a proxy that has lost its server.
-func TestRefresh_waitsForAConsistentList(t *testing.T) {
+func TestCatchUp_failsAfterRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		source := watchtest.New(watchtest.Stream("5", []string{"a@1", "b@2"}), watchtest.Stream("9", []string{"a@8"}))
-		i := New(source, Options{})
+		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1"})), Options{})
 		stop := run(t, i)
-		if err := i.Refresh(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		expect(t, "store", content(i.Store()), []string{"a@8"})
-		expect(t, "requests", source.Requests(), []string{`watch rv="" initial`, `watch rv="" initial`})
+		synctest.Wait()
 		stop()
-		if !errors.Is(i.Refresh(t.Context()), ErrStopped) {
-			t.Error("Refresh after Run does not return ErrStopped")
+		if err := i.CatchUp(t.Context()); !errors.Is(err, ErrStopped) {
+			t.Errorf("CatchUp = %v; want ErrStopped", err)
 		}
 	})
 }

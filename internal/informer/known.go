@@ -53,23 +53,8 @@ func (w Wait) Await(ctx context.Context) {
 		}
 		return
 	}
-	changed := make(chan struct{}, 1)
-	defer i.readability.add(changed)()
-	if i.parts != nil {
-		defer i.NotifyParts(changed)()
-		defer i.parts.scope.Notify(changed)()
-	}
-	if i.WaitSync(ctx) != nil {
-		return
-	}
-	for i.isAwaited(w.namespace) {
-		select {
-		case <-changed:
-		case <-i.ended:
-			return
-		case <-ctx.Done():
-			return
-		}
+	if i.WaitSync(ctx) == nil {
+		_ = i.await(ctx, func() bool { return !i.isAwaited(w.namespace) })
 	}
 }
 
@@ -78,44 +63,28 @@ func (i *Informer) isAwaited(namespace string) bool {
 	if !i.InScope(namespace) {
 		return false
 	}
-	isListed := i.parts == nil || i.parts.isReadable(namespace)
-	if namespace == "" {
-		isListed = i.CheckComplete() == nil
-	}
 	isStale := !i.options.AllowStale && i.staleWatcher(namespace) != nil
-	return !isListed || isStale || i.Unavailable(namespace) != nil
+	return !i.isListed(namespace) || isStale || i.Unavailable(namespace) != nil
+}
+
+// isListed reports whether a namespace is readable. "" stands for all.
+func (i *Informer) isListed(namespace string) bool {
+	if namespace == "" {
+		return len(i.Unlisted()) == 0
+	}
+	i.parts.mu.RLock()
+	defer i.parts.mu.RUnlock()
+	return i.parts.checkReadable(namespace) == nil
 }
 
 // staleWatcher returns a stale watcher that has readable objects of a namespace, or nil. "" stands for any namespace.
-func (i *Informer) staleWatcher(namespace string) *watcher {
-	s := i.parts
-	if s == nil {
-		if i.only.reflector.IsStale() {
-			return i.only
+func (i *Informer) staleWatcher(namespace string) (stale *watcher) {
+	i.parts.eachWatcherNear(namespace, func(w *watcher) {
+		if w.isStale() {
+			stale = w
 		}
-		return nil
-	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for _, w := range s.watchersNear(namespace) {
-		if w.reflector.IsStale() && s.hasReadableParts(w) {
-			return w.watcher
-		}
-	}
-	return nil
-}
-
-// hasReadableParts reports whether readers get objects from a watcher. The caller holds mu.
-func (s *partSet) hasReadableParts(w *scopedWatcher) bool {
-	if w.namespace != "" {
-		return s.readablePart(w.namespace) != nil
-	}
-	for _, p := range s.parts {
-		if p.watcher == w && p.state == readable {
-			return true
-		}
-	}
-	return false
+	})
+	return stale
 }
 
 // CheckKnown returns nil if the Store can answer a read now. It cannot while the watch is stale, unless

@@ -90,7 +90,7 @@ func TestCase13_DropMissingEmptiesTheStore(t *testing.T) {
 		if got := l.take(); len(got) != 4 || !strings.HasPrefix(got[2], "DELETED ") || !strings.HasPrefix(got[3], "DELETED ") {
 			t.Errorf("events %q; want two initial events and two deletions", got)
 		}
-		if n, version := i.Store().Len(), i.Store().Version(); n != 0 || version != "" {
+		if n, version := i.Store().Len(), i.Status().Reflector.ResourceVersion; n != 0 || version != "" {
 			t.Errorf("the store has %d objects of version %q", n, version)
 		}
 		time.Sleep(time.Minute)

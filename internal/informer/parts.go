@@ -3,442 +3,413 @@ package informer
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer/delta"
+	"github.com/gocampus/hark/internal/informer/placement"
 	"github.com/gocampus/hark/internal/informer/protocol"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/watch"
 )
 
-// DivisibleSource is a source that can be read one namespace at a time.
-type DivisibleSource interface {
-	protocol.Source
-	// InNamespace returns the same selection in one namespace.
-	InNamespace(namespace string) protocol.Source
-	// Empty returns a source that needs the same rights, but selects next to nothing.
-	Empty() protocol.Source
-	// CanOmit asks the server whether it leaves out the namespaces of protocol.ListOptions.Omit. It needs an object
-	// that exists, and fails if that is gone.
-	CanOmit(ctx context.Context, example watch.Key) (bool, error)
-	// Namespaced may change once, when the server confirms an optional kind.
-	Namespaced() bool
-}
+// This file passes the changes of the scope to the state machine of package placement, and carries out its effects.
+// watcher.go has the other inputs, and pin.go the reads.
 
-// NewScoped is like New, but the informer has only the namespaces of a scope, which may be nil.
-//
-// A part that enters is listed. Then it becomes readable at once, and handlers get its objects as Added events with
-// watch.CauseScope. A part that leaves stays readable while somebody holds it: see Hold. Then handlers get its objects
-// as Deleted events with that cause. These are no deletions.
-//
-// A few namespaces have a watch each. Further ones share a watch of all namespaces, unless the server forbids that.
-// A part whose list is forbidden, or whose own first list fails, is not readable. It delays neither Synced nor Refresh.
-// Options.Reflector.OnStatus is called for all watches, also concurrently.
-func NewScoped(source DivisibleSource, scope *Scope, o Options) *Informer {
-	if scope == nil {
-		return New(source, o)
-	}
-	i := newInformer(o)
-	i.parts = &partSet{informer: i, source: source, scope: scope, wake: make(chan struct{}, 1), parts: map[string]*part{}}
-	i.parts.missingKind = newSharedAwait()
-	return i
-}
-
-// partSet has the parts of an informer with a scope. Its goroutine run decides where they are stored: see placement.go.
-//
-// The order of the locks is scopedWatcher.mu, Informer.writing, Informer.mu, partSet.mu.
-type partSet struct {
-	informer    *Informer
-	source      DivisibleSource
-	scope       *Scope
-	wake        chan struct{} // has a value if run should look at the parts
-	listeners   signals
-	missingKind *sharedAwait
-	placement   // only run uses it
-
-	mu sync.RWMutex
-	// parts has those in the scope, and those that have left but are held. Only run adds and removes them.
-	parts map[string]*part
-	// watchers has the running ones. It is replaced, never modified. shared is the one for all namespaces, or nil.
-	watchers   []*scopedWatcher
-	shared     *scopedWatcher
-	lastSerial uint64
-	ended      watch.Counts // of the watchers that have stopped
-}
-
-// part is the state of one part in one informer. partSet.mu guards it.
-type part struct {
-	name    string
-	watcher *scopedWatcher
-	// state changes only while watcher.mu is held too. To or from readable, it changes under Informer.mu as well.
-	state partState
-	// epoch is that of the scope, unless the part has left since, or its list was forbidden.
-	epoch uint64
-	// serial is new each time that Hold begins to succeed.
-	serial uint64
-	holds  int
-	// backlog has the events since the version of the part's own list, while it is joining. watcher.mu guards it.
-	backlog *backlog
-}
-
-type partState uint8
-
-const (
-	unlisted  partState = iota // its events are ignored
-	requested                  // like unlisted, but the watcher is about to list
-	joining                    // its namespace is listed beside the watch
-	listing                    // the running list of the watcher stores its objects
-	readable
-)
-
-// wholeKind is the only part of a kind without namespaces.
+// wholeKind is the name of the only part if the objects are not divided.
 const wholeKind = ""
+
+// partSet has the parts of an informer, and their watchers.
+type partSet struct {
+	informer *Informer
+	source   protocol.Source
+	scope    Scope
+	// isDivided is false if the only part is wholeKind. It changes at most once: see DivisibleSource.Namespaced.
+	isDivided atomic.Bool
+	// shards has those of the process, as the machine knows them. It is nil before that, and without Scope.Shards.
+	shards atomic.Pointer[[]int]
+	// scopeChanges has the namespaces that the machine has not got yet. It also wakes run for a part without pins.
+	scopeChanges *Changes
+	listeners    listeners[*Changes] // of NotifyParts
+	missingKind  *sharedAwait
+	goroutines   sync.WaitGroup // grows only while ctx is set
+
+	// The fields below change only in step, which holds Informer.writing and mu. Either is enough to read them.
+	mu       sync.RWMutex
+	machine  *placement.Machine
+	watchers map[string]*watcher // those of the machine, by their names
+	pins     map[string]*pins    // of each readable part
+	ctx      context.Context     // nil unless run runs
+	// isScopeKnown is set when the machine has had its first Update.
+	isScopeKnown bool
+	endedCounts  watch.Counts // of the watchers that have stopped
+}
+
+func newPartSet(i *Informer, source protocol.Source, scope Scope) *partSet {
+	s := &partSet{
+		informer: i, source: source, scope: scope, scopeChanges: NewChanges(), missingKind: newSharedAwait(),
+		watchers: map[string]*watcher{}, pins: map[string]*pins{},
+	}
+	s.isDivided.Store(!scope.IsAll() && s.divisibleSource().Namespaced())
+	switch {
+	case !s.hasNamespaceParts():
+		s.machine = placement.New(placement.Always)
+	case scope.Namespaces.isFixed:
+		s.machine = placement.New(placement.Never)
+	default:
+		s.machine = placement.New(placement.WhenMany)
+	}
+	return s
+}
+
+// divisibleSource returns the source of a scope that leaves something out.
+func (s *partSet) divisibleSource() DivisibleSource { return s.source.(DivisibleSource) }
+
+// hasNamespaceParts reports whether each part is a namespace.
+func (s *partSet) hasNamespaceParts() bool { return s.isDivided.Load() && s.scope.Namespaces != nil }
 
 // partOf returns the name of the part that has a namespace.
 func (s *partSet) partOf(namespace string) string {
 	switch {
-	case namespace == "" || !s.source.Namespaced():
+	case !s.isDivided.Load(), namespace == "":
 		return wholeKind
-	case s.scope.options.PartOf == nil:
+	case s.scope.Namespaces != nil:
 		return namespace
 	}
-	return s.scope.options.PartOf(namespace)
+	return strconv.Itoa(s.scope.Shards.ShardOf(namespace))
 }
 
-var wholeKindEpochs = map[string]uint64{wholeKind: 1}
-
-// wanted returns the parts that the informer should have, with their epochs. It is nil while they are unknown.
-func (s *partSet) wanted() map[string]uint64 {
-	if !s.source.Namespaced() {
-		return wholeKindEpochs
-	}
-	return s.scope.Parts()
-}
-
-// readablePart returns the part of a namespace if that is readable, or nil. The caller holds mu.
-func (s *partSet) readablePart(namespace string) *part {
-	if p := s.parts[s.partOf(namespace)]; p != nil && p.state == readable {
-		return p
-	}
-	return nil
-}
-
-func (s *partSet) isReadable(namespace string) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.readablePart(namespace) != nil
-}
-
-// isCurrent reports whether a part is readable, and has been in the scope ever since. p may be nil. The caller holds mu.
-func (s *partSet) isCurrent(p *part) bool {
-	if p == nil || p.state != readable {
+// inScope reports whether the informer should have a namespace. It sees a change of the set before the machine does.
+func (s *partSet) inScope(namespace string) bool {
+	switch {
+	case !s.isDivided.Load(), namespace == "":
+		return true
+	case s.scope.Namespaces != nil && !s.scope.Namespaces.has(namespace):
 		return false
 	}
-	return p.epoch != 0 && p.epoch == s.wanted()[p.name]
+	return s.scope.Shards == nil || slices.Contains(s.heldShards(), s.scope.Shards.ShardOf(namespace))
 }
 
-// watchersNear returns the watchers that may have readable objects of a namespace. "" stands for all. The caller holds mu.
-func (s *partSet) watchersNear(namespace string) []*scopedWatcher {
-	if namespace == "" {
-		return s.watchers
-	}
-	if p := s.readablePart(namespace); p != nil {
-		return []*scopedWatcher{p.watcher}
+func (s *partSet) heldShards() []int {
+	if held := s.shards.Load(); held != nil {
+		return *held
 	}
 	return nil
 }
 
-// collect returns the readable objects among those that read returns for each of watchersNear.
-func (s *partSet) collect(near string, read func(*watcher) []*wire.Object) []*wire.Object {
-	s.mu.RLock() // so that each part is complete, or left out
-	defer s.mu.RUnlock()
-	var all []*wire.Object
-	for _, w := range s.watchersNear(near) {
-		for _, object := range read(w.watcher) {
-			if p := s.readablePart(object.Key().Namespace); p != nil && p.watcher == w {
-				all = append(all, object)
-			}
-		}
-	}
-	return all
-}
-
-// makeReadable lets readers and handlers have some parts that a watcher has stored. The caller holds the watcher's mu.
-func (s *partSet) makeReadable(w *scopedWatcher, parts []*part) {
-	if len(parts) == 0 {
-		return
-	}
-	objects := w.objectsOf(parts)
-	slices.SortFunc(objects, func(a, b *wire.Object) int { // the newest first, as for the keys of a first list
-		return cmp.Or(cmp.Compare(b.Version().Number(), a.Version().Number()), a.Key().Compare(b.Key()))
-	})
-	i := s.informer
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	s.mu.Lock()
-	for _, p := range parts {
-		p.state = readable
-		p.endJoin()
-		p.serial = s.nextSerial()
-	}
-	s.mu.Unlock()
-	cause := watch.CauseScope
-	if !i.handlersSynced {
-		cause = watch.CauseInitial
-	}
-	for _, object := range objects {
-		i.pushChange(delta.Change{Key: object.Key(), New: object, Cause: cause})
-	}
-	i.wakeHandlers()
-	s.listeners.notify()
-}
-
-// detach takes some parts from readers and handlers, unless they are held. It returns the objects of those that it
-// has taken. The caller holds the watcher's mu.
-func (s *partSet) detach(w *scopedWatcher, parts []*part) []*wire.Object {
-	i := s.informer
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	s.mu.Lock()
-	parts = slices.DeleteFunc(parts, func(p *part) bool { return p.holds > 0 }) // a read has begun
-	wasReadable := map[string]bool{}
-	for _, p := range parts {
-		wasReadable[p.name] = p.state == readable
-		p.endJoin()
-		delete(s.parts, p.name)
-	}
-	s.mu.Unlock()
-	objects := w.objectsOf(parts)
-	for _, object := range objects {
-		if wasReadable[s.partOf(object.Key().Namespace)] {
-			i.pushChange(delta.Change{Key: object.Key(), Old: object, Cause: watch.CauseScope})
-		}
-	}
-	i.wakeHandlers()
-	s.listeners.notify()
-	return objects
-}
-
-// nextSerial returns a new part.serial. The caller holds mu.
-func (s *partSet) nextSerial() uint64 {
-	s.lastSerial++
-	return s.lastSerial
-}
-
-// hold counts one more holder of some parts. The caller holds mu.
-func (s *partSet) hold(parts ...*part) (release func()) {
-	for _, p := range parts {
-		p.holds++
-	}
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for _, p := range parts {
-			p.holds--
-			if p.holds == 0 && !s.isCurrent(p) {
-				chans.TrySignal(s.wake)
-			}
-		}
-	}
-}
-
-// UnreadableError says that the Store lacks a namespace.
-type UnreadableError struct {
-	Namespace string
-	// IsOutside is set if the namespace is not in the scope. Otherwise it is not listed yet.
-	IsOutside bool
-	// Reason is the failure of its list, or nil.
-	Reason *watch.Error
-}
-
-// Error implements error.
-func (e *UnreadableError) Error() string {
+// wantedParts returns the parts that the informer should have, unless they are not known yet.
+func (s *partSet) wantedParts() (names []string, isKnown bool) {
 	switch {
-	case e.IsOutside:
-		return fmt.Sprintf("the namespace %q is not watched by this process", e.Namespace)
-	case e.Reason != nil:
-		return fmt.Sprintf("the namespace %q cannot be listed: %s", e.Namespace, e.Reason)
+	case !s.isDivided.Load():
+		return []string{wholeKind}, true
+	case s.scope.Namespaces != nil:
+		names, isKnown = s.scope.Namespaces.Names()
+		return slices.DeleteFunc(names, func(name string) bool { return !s.inScope(name) }), isKnown
 	}
-	return fmt.Sprintf("the namespace %q is being listed", e.Namespace)
-}
-
-// unreadableError says why a namespace is not readable. The caller holds mu.
-func (s *partSet) unreadableError(namespace, name string) *UnreadableError {
-	wanted := s.wanted()
-	err := &UnreadableError{Namespace: namespace, IsOutside: wanted != nil && wanted[name] == 0}
-	if p := s.parts[name]; p != nil {
-		err.Reason = p.watcher.reflector.Status().Reason
+	for _, shard := range s.heldShards() {
+		names = append(names, strconv.Itoa(shard))
 	}
-	return err
-}
-
-func doNothing() {}
-
-// Scoped reports whether the informer has a scope.
-func (i *Informer) Scoped() bool { return i.parts != nil }
-
-// FollowsShards reports whether namespaces enter and leave the scope with the shards of the process.
-func (i *Informer) FollowsShards() bool {
-	return i.parts != nil && i.parts.scope.options.IsElsewhere != nil
-}
-
-// Scope returns the scope of the informer, or nil.
-func (i *Informer) Scope() *Scope {
-	if i.parts == nil {
-		return nil
-	}
-	return i.parts.scope
-}
-
-// InScope reports whether the informer has a namespace, or is about to. It is true without a scope, and for "".
-func (i *Informer) InScope(namespace string) bool {
-	if i.parts == nil || namespace == "" {
-		return true
-	}
-	return i.parts.wanted()[i.parts.partOf(namespace)] != 0
-}
-
-// Hold keeps a namespace readable until release is called once, also if it leaves the scope. Hold fails if the
-// namespace has left already, or is not readable. Without a scope it always succeeds.
-func (i *Informer) Hold(namespace string) (release func(), ok bool) {
-	s := i.parts
-	if s == nil {
-		return doNothing, true
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	p := s.parts[s.partOf(namespace)]
-	if !s.isCurrent(p) {
-		return nil, false
-	}
-	return s.hold(p), true
-}
-
-// BeginRead is like Hold, but it also succeeds for a namespace that has left and is still held. Until end is called,
-// the Store has all objects of the namespace.
-func (i *Informer) BeginRead(namespace string) (end func(), err *UnreadableError) {
-	s := i.parts
-	if s == nil {
-		return doNothing, nil
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	p := s.readablePart(namespace)
-	if p == nil {
-		return nil, s.unreadableError(namespace, s.partOf(namespace))
-	}
-	return s.hold(p), nil
-}
-
-// BeginReadAll is like BeginRead for all parts of the scope. The Namespace of the error is the name of a part.
-func (i *Informer) BeginReadAll() (end func(), err *UnreadableError) {
-	s := i.parts
-	if s == nil {
-		return doNothing, nil
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var parts []*part
-	for name := range s.wanted() {
-		p := s.parts[name]
-		if p == nil || p.state != readable {
-			return nil, s.unreadableError(name, name)
-		}
-		parts = append(parts, p)
-	}
-	return s.hold(parts...), nil
-}
-
-// CheckComplete returns the error of BeginReadAll.
-func (i *Informer) CheckComplete() *UnreadableError {
-	end, err := i.BeginReadAll()
-	if err == nil {
-		end()
-	}
-	return err
-}
-
-// PartOf returns the name of the part that has a namespace. The informer must have a scope.
-func (i *Informer) PartOf(namespace string) string { return i.parts.partOf(namespace) }
-
-// Parts returns the names of the parts that take memory or are about to. The informer must have a scope.
-func (i *Informer) Parts() []string {
-	i.parts.mu.RLock()
-	defer i.parts.mu.RUnlock()
-	return slices.Collect(maps.Keys(i.parts.parts))
-}
-
-// Serial returns 0 while Hold fails for a part. After that it returns a higher number than ever before. The informer
-// must have a scope.
-func (i *Informer) Serial(name string) uint64 {
-	s := i.parts
-	if !s.source.Namespaced() {
-		name = wholeKind
-	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if p := s.parts[name]; s.isCurrent(p) {
-		return p.serial
-	}
-	return 0
-}
-
-// NotifyParts signals when a part has gone, and when Serial has grown, until stop is called. The channel needs room for
-// one value. The informer must have a scope.
-func (i *Informer) NotifyParts(changed chan<- struct{}) (stop func()) {
-	return i.parts.listeners.add(changed)
+	return names, true
 }
 
 // run keeps the parts equal to the scope until ctx ends. It returns when the watchers have stopped.
 func (s *partSet) run(ctx context.Context) {
-	defer s.scope.Notify(s.wake)()
-	defer s.goroutines.Wait()
-	for {
-		if wanted := s.wanted(); wanted != nil {
-			s.removeParts(wanted)
-			s.renewParts(wanted)
-			s.addParts(ctx, wanted)
-			s.listLateParts(ctx)
-			s.stopIdleWatchers()
-			s.markSyncedIfSettled()
+	if s.scope.Namespaces != nil {
+		defer s.scope.Namespaces.listeners.add(s.scopeChanges)()
+	}
+	s.setContext(ctx)
+	for ctx.Err() == nil {
+		var shardsChanged <-chan struct{}
+		if s.scope.Shards != nil {
+			_, shardsChanged = s.scope.Shards.Held()
 		}
+		s.step(s.followScope)
+		s.step(s.releaseUnpinned)
 		select {
-		case <-s.wake:
+		case <-s.scopeChanges.Ready():
+		case <-shardsChanged:
 		case <-ctx.Done():
+		}
+	}
+	s.setContext(nil)
+	s.goroutines.Wait()
+}
+
+// setContext lets the watchers run. After nil no further one starts.
+func (s *partSet) setContext(ctx context.Context) {
+	s.step(func() []placement.Effect {
+		s.ctx = ctx
+		for _, w := range s.watchers {
+			w.start()
+		}
+		return nil
+	})
+}
+
+// followScope is the input for all changes of the scope since its last call.
+func (s *partSet) followScope() []placement.Effect {
+	changed := s.scopeChanges.Take()
+	switch {
+	case s.hasLostNamespaces():
+		s.isDivided.Store(false)
+		s.isScopeKnown = true
+		s.machine.ShareAlways()
+		return s.machine.Update(s.machine.Parts(), []string{wholeKind}, time.Now())
+	case s.isScopeKnown && !s.isDivided.Load():
+		return nil
+	}
+	changed = append(changed, s.followShards()...)
+	if !s.isScopeKnown {
+		wanted, isKnown := s.wantedParts()
+		if !isKnown {
+			return nil
+		}
+		s.isScopeKnown = true
+		return s.machine.Update(nil, wanted, time.Now())
+	}
+	// A part that has changed and is in the scope has entered, or has left and returned.
+	entered := slices.DeleteFunc(slices.Clone(changed), func(name string) bool { return !s.wantsPart(name) })
+	return s.machine.Update(changed, entered, time.Now())
+}
+
+// hasLostNamespaces reports whether an optional kind has turned out to have no namespaces, and the machine does not know that.
+func (s *partSet) hasLostNamespaces() bool {
+	return s.isDivided.Load() && !s.divisibleSource().Namespaced()
+}
+
+func (s *partSet) wantsPart(name string) bool {
+	if s.scope.Namespaces != nil {
+		return s.inScope(name)
+	}
+	return slices.ContainsFunc(s.heldShards(), func(shard int) bool { return strconv.Itoa(shard) == name })
+}
+
+// followShards updates the field shards, and returns the parts of those that have come or gone.
+func (s *partSet) followShards() (parts []string) {
+	if s.scope.Shards == nil {
+		return nil
+	}
+	before := s.heldShards()
+	held, _ := s.scope.Shards.Held()
+	s.shards.Store(&held)
+	isUnchanged := func(shard int) bool { return slices.Contains(before, shard) == slices.Contains(held, shard) }
+	moved := slices.DeleteFunc(slices.Concat(before, held), isUnchanged)
+	if s.scope.Namespaces == nil || len(moved) == 0 {
+		for _, shard := range moved {
+			parts = append(parts, strconv.Itoa(shard))
+		}
+		return parts
+	}
+	names, _ := s.scope.Namespaces.Names()
+	return slices.DeleteFunc(names, func(name string) bool { return isUnchanged(s.scope.Shards.ShardOf(name)) })
+}
+
+// releaseUnpinned is the input for the parts that are Leaving, and that nobody reads any more.
+func (s *partSet) releaseUnpinned() (effects []placement.Effect) {
+	for _, name := range s.machine.Leaving() {
+		if s.pins[name].awaitZero() {
+			effects = append(effects, s.machine.Release(name)...)
+		}
+	}
+	return effects
+}
+
+// step calls a function that gives the machine an input, and carries out the effects. No store changes meanwhile.
+func (s *partSet) step(input func() []placement.Effect) {
+	s.informer.writing.Lock()
+	defer s.informer.writing.Unlock()
+	s.stepLocked(input)
+}
+
+// stepLocked is step for a caller that holds Informer.writing alone. Readers wait only for the input, because they see
+// the same objects before and after the effects.
+func (s *partSet) stepLocked(input func() []placement.Effect) {
+	i := s.informer
+	defer i.wakeWaiters()
+	defer i.settleDoubts()
+	i.mu.Lock()
+	defer i.mu.Unlock()
+
+	s.mu.Lock()
+	effects := input()
+	watchers := make([]*watcher, len(effects))
+	for at, e := range effects {
+		watchers[at] = s.updateTables(e)
+	}
+	s.mu.Unlock()
+
+	for at, e := range effects {
+		s.perform(e, watchers[at])
+	}
+	s.markSyncedIfDue()
+	i.wakeHandlers()
+}
+
+// updateTables makes watchers and pins agree with the machine. It returns the watcher of the effect.
+func (s *partSet) updateTables(e placement.Effect) *watcher {
+	w := s.watchers[e.Watch]
+	switch e.Kind {
+	case placement.Start:
+		w = newWatcher(s, e.Watch)
+		s.watchers[e.Watch] = w
+	case placement.Stop:
+		delete(s.watchers, e.Watch)
+		s.endedCounts = addCounts(s.endedCounts, w.reflector.Status().Counts)
+	case placement.Open:
+		for _, name := range e.Parts {
+			if s.pins[name] == nil {
+				s.pins[name] = newPins(s.scopeChanges)
+			}
+		}
+	case placement.Drop:
+		for _, name := range e.Parts {
+			delete(s.pins, name)
+		}
+	}
+	return w
+}
+
+func (s *partSet) perform(e placement.Effect, w *watcher) {
+	switch e.Kind {
+	case placement.Start:
+		w.start()
+	case placement.Stop:
+		s.stop(w)
+	case placement.Relist:
+		w.requestList()
+	case placement.Join:
+		for _, name := range e.Parts {
+			w.startJoin(name)
+		}
+	case placement.Show:
+		s.show(w.objectsOf(e.Parts))
+	case placement.Close:
+		s.scopeChanges.add() // for releaseUnpinned
+	case placement.Hide:
+		for _, object := range w.objectsOf(e.Parts) {
+			s.informer.pushChange(delta.Change{Key: object.Key(), Old: object, Cause: watch.CauseScope})
+		}
+	case placement.Drop:
+		w.drop(e.Parts)
+	}
+	if e.Kind == placement.Open || e.Kind == placement.Drop {
+		s.listeners.each(func(c *Changes) { c.add(e.Parts...) })
+	}
+}
+
+// show passes objects to the handlers: the newest first, as for the keys of a first list.
+func (s *partSet) show(objects []*wire.Object) {
+	slices.SortFunc(objects, func(a, b *wire.Object) int {
+		return cmp.Or(cmp.Compare(b.Version().Number(), a.Version().Number()), a.Key().Compare(b.Key()))
+	})
+	cause := watch.CauseInitial
+	if chans.IsClosed(s.informer.synced) {
+		cause = watch.CauseScope
+	}
+	for _, object := range objects {
+		s.informer.pushChange(delta.Change{Key: object.Key(), New: object, Cause: cause})
+	}
+}
+
+// stop ends a watcher. An optional kind can become available by that: it may turn out to have no namespaces, or to need
+// a watch for each. The first lists of the new watchers do not report this.
+func (s *partSet) stop(w *watcher) {
+	w.stop()
+	if shared := s.watchers[placement.Shared]; shared != nil && w.name != placement.Shared {
+		shared.setFloor(w.name, w.reached)
+	}
+	isUnavailable := func(w *watcher) bool { return w.sink.unavailable.Load() != nil }
+	if isUnavailable(w) && !slices.ContainsFunc(slices.Collect(maps.Values(s.watchers)), isUnavailable) {
+		s.informer.markMissedChanges()
+	}
+}
+
+// markSyncedIfDue closes Informer.synced when the machine is synced, and the status of each watch says so too.
+func (s *partSet) markSyncedIfDue() {
+	i := s.informer
+	if chans.IsClosed(i.synced) || !s.machine.IsSynced() {
+		return
+	}
+	for name, w := range s.watchers {
+		hasListed := s.machine.IsRequired(name) || s.machine.HasReadableParts(name)
+		if hasListed && !chans.IsClosed(w.reflector.Synced()) {
 			return
 		}
 	}
+	close(i.synced)
+	for _, r := range i.handlers {
+		r.queue.Mark(r.synced)
+	}
 }
 
-// markSyncedIfSettled ends the wait for the first lists when each part is readable, or has a reason why not.
-func (s *partSet) markSyncedIfSettled() {
-	if chans.IsClosed(s.informer.synced) {
-		return
-	}
-	isPending := func(p *part) bool { return p.state != readable && p.watcher.isExpectedToList() }
-	if len(s.selectParts(isPending)) > 0 {
-		return
-	}
-	if s.shared != nil && s.shared.isRequired && !chans.IsClosed(s.shared.reflector.Synced()) {
-		return
-	}
-	s.informer.markSynced()
-	close(s.informer.synced)
-}
-
-// selectParts calls matches under the lock.
-func (s *partSet) selectParts(matches func(*part) bool) []*part {
+// allWatchers returns the running watchers.
+func (s *partSet) allWatchers() []*watcher {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	var selected []*part
-	for _, p := range s.parts {
-		if matches(p) {
-			selected = append(selected, p)
+	return slices.Collect(maps.Values(s.watchers))
+}
+
+// watchersFor returns the watchers that get the events of a namespace. The shared one may store them later.
+func (s *partSet) watchersFor(namespace string) (found []*watcher) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if own := s.watchers[namespace]; own != nil && namespace != placement.Shared {
+		found = append(found, own)
+	}
+	if shared := s.watchers[placement.Shared]; shared != nil && !shared.isRetired.Load() {
+		found = append(found, shared)
+	}
+	return found
+}
+
+// watcherOf returns the watcher of a part if readers see its objects, or nil. The caller holds mu.
+func (s *partSet) watcherOf(name string) *watcher {
+	if p := s.machine.Part(name); p.State.IsVisible() {
+		return s.watchers[p.Watch]
+	}
+	return nil
+}
+
+// eachWatcherNear calls f for the watchers that may have visible objects of a namespace. "" stands for all. It holds mu
+// meanwhile, so each part is complete, or left out.
+func (s *partSet) eachWatcherNear(namespace string, f func(*watcher)) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if namespace != "" || !s.isDivided.Load() {
+		if w := s.watcherOf(s.partOf(namespace)); w != nil {
+			f(w)
+		}
+		return
+	}
+	for name, w := range s.watchers {
+		if w.hasSeveralParts() || s.watcherOf(name) == w {
+			f(w)
 		}
 	}
-	return selected
+}
+
+// collect returns the visible objects among those that read returns for each watcher near a namespace.
+func (s *partSet) collect(near string, read func(*watcher) []*wire.Object) (all []*wire.Object) {
+	s.eachWatcherNear(near, func(w *watcher) {
+		objects := s.keepVisible(w, read(w))
+		if all == nil {
+			all = objects
+		} else {
+			all = append(all, objects...)
+		}
+	})
+	return all
+}
+
+// keepVisible removes the objects of a watcher that readers must not see. The caller holds mu.
+func (s *partSet) keepVisible(w *watcher, objects []*wire.Object) []*wire.Object {
+	if !w.hasSeveralParts() {
+		return objects
+	}
+	return slices.DeleteFunc(objects, func(o *wire.Object) bool { return s.watcherOf(s.partOf(o.Key().Namespace)) != w })
 }

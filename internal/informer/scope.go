@@ -1,116 +1,145 @@
 package informer
 
 import (
+	"context"
 	"maps"
+	"slices"
 	"sync"
 
-	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/watch"
 )
 
-// Scope says which namespaces its informers have: see NewScoped. It consists of parts. A part is a namespace, or a
-// group of them such as a shard. A Scope is safe for concurrent use.
+// Scope says which namespaces an informer has. The zero value has all that its source selects. Scopes are comparable.
+//
+// A scope consists of parts, which enter and leave as a whole. With Namespaces, each namespace is a part. With Shards
+// alone, each shard is one. Otherwise, and for a kind without namespaces, there is just one part.
 type Scope struct {
-	options ScopeOptions
-
-	mu sync.RWMutex
-	// epochs has the parts in the scope. It is nil before the first Set, and is replaced, never modified. A part
-	// gets a new epoch whenever it enters. So an informer notices that a part has left and returned.
-	epochs    map[string]uint64
-	lastEpoch uint64
-	// refreshedEpoch is lastEpoch at the end of the newest SetBeforeRefresh.
-	refreshedEpoch uint64
-	listeners      signals
+	// Namespaces limits the scope to a set. It may be nil.
+	Namespaces *NamespaceSet
+	// Shards limits the scope to the namespaces in the shards of this process. It may be nil.
+	Shards Shards
 }
 
-// ScopeOptions describe a Scope. The zero value is ready to use.
-type ScopeOptions struct {
-	// Name is for watch.InformerStatus.Scope.
-	Name string
-	// PartOf returns the part of a namespace, which must not be "". If it is nil, each namespace is a part of its name.
-	PartOf func(namespace string) string
-	// IsElsewhere reports whether a namespace belongs to another process. It may be nil, and must not block. A server
-	// with sharded watches is asked to omit such namespaces, so each of them takes a list of all when it enters.
-	IsElsewhere func(namespace string) bool
+// Shards divides the namespaces among processes. An implementation must be comparable.
+type Shards interface {
+	// ShardOf returns the shard of a namespace. It must not block.
+	ShardOf(namespace string) int
+	// Held returns the shards of this process, and a channel that is closed when they may have changed.
+	Held() (shards []int, changed <-chan struct{})
 }
 
-// NewScope returns a scope whose parts are not known before Set.
-func NewScope(o ScopeOptions) *Scope { return &Scope{options: o} }
+// IsAll reports whether the scope leaves nothing out.
+func (s Scope) IsAll() bool { return s == Scope{} }
 
-// Set replaces the parts. It does not wait for the informers.
-func (s *Scope) Set(parts []string) {
+// String returns a text such as "namespaces with team=web in own shards", or "" if the scope leaves nothing out.
+func (s Scope) String() string {
+	switch {
+	case s.IsAll():
+		return ""
+	case s.Namespaces == nil:
+		return "namespaces in own shards"
+	case s.Shards == nil:
+		return s.Namespaces.description
+	}
+	return s.Namespaces.description + " in own shards"
+}
+
+// NamespaceSet is a set of namespaces that informers follow. It is safe for concurrent use.
+type NamespaceSet struct {
+	description string
+	isFixed     bool // its user may have rights in these namespaces only, so no request is for all
+	listeners   listeners[*Changes]
+
+	mu      sync.RWMutex
+	names   map[string]bool
+	isKnown bool // informers wait until it is set
+}
+
+// NamedNamespaces returns a set that never changes. Each of its namespaces has a watch of its own.
+func NamedNamespaces(names []string) *NamespaceSet {
+	s := &NamespaceSet{description: "named namespaces", isFixed: true}
+	s.Set(names)
+	return s
+}
+
+// NewNamespaceSet returns a set that is not known before Set or Follow. The description completes "namespaces …".
+func NewNamespaceSet(description string) *NamespaceSet {
+	return &NamespaceSet{description: "namespaces " + description, names: map[string]bool{}}
+}
+
+// Set replaces the namespaces. It does not wait for the informers.
+func (s *NamespaceSet) Set(names []string) {
+	next := make(map[string]bool, len(names))
+	for _, name := range names {
+		next[name] = true
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.setLocked(parts)
-}
-
-// SetBeforeRefresh is like Set, if a call of Informer.RefreshTogether follows. The new parts then share its list.
-func (s *Scope) SetBeforeRefresh(parts []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.setLocked(parts)
-	s.refreshedEpoch = s.lastEpoch
-}
-
-// awaitsRefresh reports whether a part has entered with a call of SetBeforeRefresh, or before one.
-func (s *Scope) awaitsRefresh(p *part) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	epoch := s.epochs[p.name]
-	return epoch != 0 && epoch <= s.refreshedEpoch
-}
-
-func (s *Scope) setLocked(parts []string) {
-	epochs := make(map[string]uint64, len(parts))
-	for _, name := range parts {
-		epochs[name] = s.epochs[name]
-		if epochs[name] == 0 {
-			s.lastEpoch++
-			epochs[name] = s.lastEpoch
+	var changed []string
+	for name := range s.names {
+		if !next[name] {
+			changed = append(changed, name)
 		}
 	}
-	if s.epochs == nil || !maps.Equal(epochs, s.epochs) {
-		s.epochs = epochs
-		s.listeners.notify()
-	}
-}
-
-// Parts returns the parts with their epochs, or nil before the first Set. Do not modify the map.
-func (s *Scope) Parts() map[string]uint64 {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.epochs
-}
-
-// Notify signals each change of the parts, until stop is called. The channel needs room for one value.
-func (s *Scope) Notify(changed chan<- struct{}) (stop func()) { return s.listeners.add(changed) }
-
-// signals is a set of channels that have room for one value.
-type signals struct {
-	mu       sync.Mutex
-	channels map[chan<- struct{}]int // with the number of calls of add
-}
-
-func (s *signals) add(c chan<- struct{}) (remove func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.channels == nil {
-		s.channels = map[chan<- struct{}]int{}
-	}
-	s.channels[c]++
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.channels[c]--
-		if s.channels[c] == 0 {
-			delete(s.channels, c)
+	for name := range next {
+		if !s.names[name] {
+			changed = append(changed, name)
 		}
 	}
+	s.names = next
+	s.isKnown = true
+	s.announce(changed...)
 }
 
-func (s *signals) notify() {
+// Follow keeps the set equal to the objects of an informer of Namespaces, until ctx ends. The caller runs that informer.
+func (s *NamespaceSet) Follow(ctx context.Context, namespaces *Informer) {
+	handler, err := namespaces.Handle(s.handleNamespace, HandlerOptions{Name: "scope"})
+	if err != nil {
+		return // it has stopped
+	}
+	if handler.WaitSync(ctx) == nil {
+		s.markKnown()
+	}
+	<-ctx.Done()
+	handler.Close()
+	<-handler.Done()
+}
+
+func (s *NamespaceSet) handleNamespace(e Event) {
+	name := e.Key.Clone().Name
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for c := range s.channels {
-		chans.TrySignal(c)
+	switch e.Type {
+	case watch.EventAdded:
+		s.names[name] = true
+		s.announce(name)
+	case watch.EventDeleted:
+		delete(s.names, name)
+		s.announce(name)
 	}
+}
+
+func (s *NamespaceSet) markKnown() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isKnown = true
+	s.announce()
+}
+
+func (s *NamespaceSet) announce(names ...string) {
+	s.listeners.each(func(c *Changes) { c.add(names...) })
+}
+
+// Names returns the namespaces, sorted. isKnown is false while they are incomplete.
+func (s *NamespaceSet) Names() (names []string, isKnown bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.Sorted(maps.Keys(s.names)), s.isKnown
+}
+
+// has reports whether a namespace is in the set. It is false while that is not known.
+func (s *NamespaceSet) has(name string) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.isKnown && s.names[name]
 }

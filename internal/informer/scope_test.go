@@ -2,6 +2,8 @@ package informer
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -25,14 +27,36 @@ func (s slowSource) InNamespace(string) protocol.Source { return s }
 func (s slowSource) Empty() protocol.Source             { return s }
 func (s slowSource) Namespaced() bool                   { return true }
 
+// letterShards has the namespace a in shard 0, b in shard 1, and so on.
+type letterShards struct {
+	mu      sync.Mutex
+	held    []int
+	changed chan struct{}
+}
+
+func (*letterShards) ShardOf(namespace string) int { return int(namespace[0] - 'a') }
+
+func (s *letterShards) Held() ([]int, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.held, s.changed
+}
+
+func (s *letterShards) take(shard int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.held = append(slices.Clip(s.held), shard)
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
 func TestScope_listsAShardThatEntersDuringTheFirstList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		scope := NewScope(ScopeOptions{PartOf: func(namespace string) string { return "shard of " + namespace }})
-		scope.Set([]string{"shard of a"})
-		i := NewScoped(slowSource{watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil))}, scope, Options{})
+		shards := &letterShards{held: []int{0}, changed: make(chan struct{})}
+		i := New(slowSource{watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil))}, Options{Scope: Scope{Shards: shards}})
 		run(t, i)
 		synctest.Wait()
-		scope.SetBeforeRefresh([]string{"shard of a", "shard of b"})
+		shards.take(1)
 		time.Sleep(time.Minute)
 		if _, err := i.BeginRead("b"); err != nil || !chans.IsClosed(i.Synced()) {
 			t.Errorf("BeginRead: %v, synced: %t; want a synced informer with the shard", err, chans.IsClosed(i.Synced()))
@@ -42,9 +66,9 @@ func TestScope_listsAShardThatEntersDuringTheFirstList(t *testing.T) {
 
 func TestBeginReadAll_keepsThePartsUntilItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		scope := NewScope(ScopeOptions{})
+		scope := NewNamespaceSet("of the test")
 		scope.Set([]string{"a"})
-		i := NewScoped(slowSource{watchtest.New(watchtest.Stream("5", nil))}, scope, Options{})
+		i := New(slowSource{watchtest.New(watchtest.Stream("5", nil))}, Options{Scope: Scope{Namespaces: scope}})
 		run(t, i)
 		time.Sleep(time.Minute)
 		end, err := i.BeginReadAll()
@@ -60,23 +84,23 @@ func TestBeginReadAll_keepsThePartsUntilItsEnd(t *testing.T) {
 	})
 }
 
-func TestRefreshTogether_waitsLongerIfTheCallsComeSlowly(t *testing.T) {
+func TestScope_takesOneListForShardsThatEnterEverMoreSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		i := New(watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil), watchtest.Stream("7", nil)), Options{})
+		shards := &letterShards{changed: make(chan struct{})}
+		source := slowSource{watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil), watchtest.Stream("7", nil))}
+		i := New(source, Options{Scope: Scope{Shards: shards}})
 		run(t, i)
-		synctest.Wait()
-		for _, gap := range []time.Duration{200, 500, 1000, 0} {
-			go func() { _ = i.RefreshTogether(t.Context()) }()
+		time.Sleep(5 * time.Second)
+		for shard, gap := range []time.Duration{200, 500, 1000, 0} {
+			shards.take(shard)
 			time.Sleep(gap * time.Millisecond)
 		}
-		time.Sleep(gatherLimit)
-		if relists := i.Status().Reflector.Counts.Relists; relists != 1 {
-			t.Errorf("%d lists; want 1", relists)
+		time.Sleep(debounceLimit)
+		if relists := i.Status().Reflector.Counts.Relists; relists != 1 || len(i.Unlisted()) > 0 {
+			t.Errorf("%d lists, and %v are unlisted; want 1 for all", relists, i.Unlisted())
 		}
 	})
 }
-
-func (slowSource) CanOmit(context.Context, watch.Key) (bool, error) { return false, nil }
 
 // missingSource is a kind that the server lacks.
 type missingSource struct{}
@@ -100,10 +124,10 @@ func (s clusterSource) Namespaced() bool                 { return !s.isConfirmed
 
 func TestOnMissedChanges_reportsAnOptionalKindThatAnotherWatcherFinds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		scope := NewScope(ScopeOptions{})
+		scope := NewNamespaceSet("of the test")
 		scope.Set([]string{"a", "b"})
 		source := clusterSource{slowSource{watchtest.New(watchtest.Stream("5", nil))}, new(atomic.Bool)}
-		i := NewScoped(source, scope, Options{Optional: true})
+		i := New(source, Options{Scope: Scope{Namespaces: scope}, Optional: true})
 		var overflows atomic.Int32
 		if _, err := i.Handle(func(Event) {}, HandlerOptions{OnMissedChanges: func() { overflows.Add(1) }}); err != nil {
 			t.Fatal(err)

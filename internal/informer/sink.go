@@ -10,8 +10,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// storeSink is the reflector's sink. It changes the store and passes the change to the handlers in
-// one step, under the informer's lock. It belongs to the reflector's goroutine.
+// storeSink changes the store of a watcher and passes the change to the handlers, both under Informer.mu. Its methods are
+// those of reflector.Sink. The caller of begin, put and apply holds Informer.writing.
 type storeSink struct {
 	informer *Informer
 	writer   *store.Writer
@@ -28,8 +28,7 @@ type storeSink struct {
 	isConsistent, hasReturned, hasOlder bool
 }
 
-// Begin implements reflector.Sink.
-func (s *storeSink) Begin(newest bool) {
+func (s *storeSink) begin(newest bool) {
 	if newest {
 		s.listsBegun.Add(1)
 	}
@@ -40,10 +39,7 @@ func (s *storeSink) Begin(newest bool) {
 	s.writer.BeginList(newest)
 }
 
-// Put implements reflector.Sink.
-func (s *storeSink) Put(object *wire.Object) (stale bool) {
-	s.informer.writing.RLock()
-	defer s.informer.writing.RUnlock()
+func (s *storeSink) put(object *wire.Object) (stale bool) {
 	if s.writer.IsRemoved(object) {
 		s.hasReturned = true
 	}
@@ -65,10 +61,7 @@ func (s *storeSink) listCause() watch.Cause {
 	return watch.CauseInitial
 }
 
-// Apply implements reflector.Sink.
-func (s *storeSink) Apply(t watch.EventType, object *wire.Object) (follows bool) {
-	s.informer.writing.RLock()
-	defer s.informer.writing.RUnlock()
+func (s *storeSink) apply(t watch.EventType, object *wire.Object) (follows bool) {
 	switch t {
 	case watch.EventAdded, watch.EventModified:
 		return s.applyAddOrUpdate(t, object)
@@ -121,8 +114,7 @@ func (s *storeSink) applyDelete(final *wire.Object) (follows bool) {
 	return current.UID() == final.UID()
 }
 
-// Commit implements reflector.Sink.
-func (s *storeSink) Commit(version wire.Version, keep bool) {
+func (s *storeSink) commit(version wire.Version, keep bool) {
 	wentBack := s.hasReturned || s.hasOlder || version.Older(s.writer.Version())
 	if restores := s.informer.options.Restores; restores != nil && s.isConsistent && wentBack {
 		restores.Report()
@@ -142,58 +134,27 @@ func (s *storeSink) Commit(version wire.Version, keep bool) {
 	}
 	s.writer.Advance(version)
 	wasUnavailable := s.unavailable.Swap(nil) != nil
-	s.markSynced(assumed || wasUnavailable || s.hasReturned)
+	s.synced = true
+	if assumed || wasUnavailable || s.hasReturned { // reads have changed without an event
+		s.informer.mu.Lock()
+		s.informer.markMissedChanges()
+		s.informer.mu.Unlock()
+	}
 	if s.isConsistent {
 		s.listsEnded.Store(s.listsBegun.Load())
 	}
-	s.informer.readability.notify()
 }
 
-// suspend handles a list that has found an optional kind unavailable.
+// suspend handles a list that has found an optional kind unavailable. It is called in a step.
 func (s *storeSink) suspend(reason *watch.Error) {
 	before := s.unavailable.Swap(reason)
 	isNews := before == nil || before.Type != reason.Type
 	s.writer.DropOverlay() // nobody reads it, and the next list is consistent
 	s.listsEnded.Store(s.listsBegun.Load())
-	s.markSynced(isNews && s.synced)
-}
-
-// markSynced tells the handlers of the end of a list. overflow says that reads have changed without an event.
-func (s *storeSink) markSynced(overflow bool) {
-	i := s.informer
+	if isNews && s.synced {
+		s.informer.markMissedChanges()
+	}
 	s.synced = true
-	if overflow {
-		i.markMissedChanges()
-	}
-	if i.parts == nil {
-		i.markSynced()
-	}
-}
-
-// markMissedChanges has the handlers' OnMissedChanges called.
-func (i *Informer) markMissedChanges() {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	for _, r := range i.handlers {
-		if r.options.OnMissedChanges != nil {
-			r.queue.MarkMissedChanges()
-			r.queue.Wake()
-		}
-	}
-}
-
-// markSynced tells the handlers of the end of the first list. Further calls do nothing.
-func (i *Informer) markSynced() {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if i.handlersSynced {
-		return
-	}
-	i.handlersSynced = true
-	for _, r := range i.handlers {
-		r.queue.Mark(r.synced)
-	}
-	i.wakeHandlers()
 }
 
 func (s *storeSink) deleteUnlisted(k watch.Key, cause watch.Cause) {
@@ -204,15 +165,7 @@ func (s *storeSink) deleteUnlisted(k watch.Key, cause watch.Cause) {
 	i.notifyHandlers(delta.Change{Key: k, Old: old, Cause: cause})
 }
 
-// Advance implements reflector.Sink.
-func (s *storeSink) Advance(version wire.Version) {
-	s.informer.writing.RLock()
-	defer s.informer.writing.RUnlock()
-	s.writer.Advance(version)
-}
-
-// Flush implements reflector.Sink.
-func (s *storeSink) Flush() {
+func (s *storeSink) flush() {
 	s.informer.settleDoubts()
 	s.informer.mu.Lock()
 	defer s.informer.mu.Unlock()
@@ -226,9 +179,19 @@ func (i *Informer) wakeHandlers() {
 	}
 }
 
-// notifyHandlers is like pushChange, but ignores a part that is not readable yet.
+// markMissedChanges has the handlers' OnMissedChanges called.
+func (i *Informer) markMissedChanges() {
+	for _, r := range i.handlers {
+		if r.options.OnMissedChanges != nil {
+			r.queue.MarkMissedChanges()
+			r.queue.Wake()
+		}
+	}
+}
+
+// notifyHandlers is like pushChange, but ignores a part that is not visible yet. The caller also holds writing.
 func (i *Informer) notifyHandlers(change delta.Change) {
-	if i.parts == nil || i.parts.isReadable(change.Key.Namespace) {
+	if i.parts.machine.Part(i.parts.partOf(change.Key.Namespace)).State.IsVisible() {
 		i.pushChange(change)
 	}
 }

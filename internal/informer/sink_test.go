@@ -3,6 +3,8 @@ package informer
 import (
 	"testing"
 
+	"github.com/gocampus/hark/internal/informer/placement"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
@@ -32,13 +34,19 @@ func TestApply_reportsEventsThatContradictTheStore(t *testing.T) {
 	} {
 		t.Run(string(test.event)+" "+test.object, func(t *testing.T) {
 			i := New(watchtest.New(), Options{})
-			i.only.sink.Begin(true)
-			i.only.sink.Put(watchtest.Object("o/U2@9"))
-			i.only.sink.Commit(wire.ParseVersion("20"), false)
-			if follows := i.only.sink.Apply(test.event, watchtest.Object(test.object)); follows != test.follows {
+			sinkOf(i).Begin(true)
+			sinkOf(i).Put(watchtest.Object("o/U2@9"))
+			sinkOf(i).Commit(wire.ParseVersion("20"), false)
+			if follows := sinkOf(i).Apply(test.event, watchtest.Object(test.object)); follows != test.follows {
 				t.Errorf("follows = %v; want %v", follows, test.follows)
 			}
 			expect(t, "store", content(i.Store()), test.store)
 		})
 	}
+}
+
+// sinkOf returns the sink of an informer of all namespaces that does not run.
+func sinkOf(i *Informer) reflector.Sink {
+	i.parts.step(i.parts.followScope)
+	return i.parts.watchers[placement.Shared]
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/informer/placement"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -13,14 +14,9 @@ func (i *Informer) Status() watch.InformerStatus {
 	i.mu.Lock()
 	handlers := slices.Clone(i.handlers)
 	i.mu.Unlock()
-	var s watch.InformerStatus
-	if i.parts == nil {
-		s.Reflector = i.only.reflector.Status()
-	} else {
-		s.Scope = i.parts.scope.options.Name
-		s.Reflector, s.Watches = i.parts.status()
-	}
-	for _, w := range i.watchers() {
+	s := watch.InformerStatus{Scope: i.Scope().String()}
+	s.Reflector, s.Watches = i.parts.status()
+	for _, w := range i.parts.allWatchers() {
 		stored := w.store.Stats()
 		s.Objects += stored.Objects
 		s.Bytes += stored.Bytes
@@ -35,42 +31,45 @@ func (i *Informer) Status() watch.InformerStatus {
 	return s
 }
 
-// Watches returns the state of each watch, also without a scope.
+// Watches returns the state of each watch.
 func (i *Informer) Watches() []watch.PartStatus {
-	if i.parts == nil {
-		return []watch.PartStatus{{Unavailable: i.Unavailable("") != nil, Status: i.only.reflector.Status()}}
-	}
 	_, watches := i.parts.status()
 	return watches
 }
 
-// CannotListAnyPart reports whether the informer has namespaces in its scope, and can list none of them. It is
+// CannotListAnyPart reports whether the informer watches single namespaces, and can list none of them. It is
 // false for an optional kind.
 func (i *Informer) CannotListAnyPart() bool {
 	s := i.parts
-	if s == nil || i.options.Optional {
+	if i.options.Optional {
 		return false
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	canList := func(w *scopedWatcher) bool { return !w.cannotList() }
-	return len(s.watchers) > 0 && !slices.ContainsFunc(s.watchers, canList)
+	for name, w := range s.watchers {
+		hasNeverListed := !s.machine.HasReadableParts(name) && w.reflector.Status().Reason != nil
+		cannotList := hasNeverListed || s.machine.FailureOf(name) != placement.NoFailure
+		if !cannotList || s.machine.IsRequired(name) {
+			return false
+		}
+	}
+	return len(s.watchers) > 0
 }
 
 // status returns the state of each watch, and one for all: that of the watch with the worst problem.
 func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	counts := s.ended
+	counts := s.endedCounts
 	for _, w := range s.watchers {
 		status := w.reflector.Status()
 		counts = addCounts(counts, status.Counts)
 		if w.isReplaced(status) {
 			continue
 		}
-		isUnavailable := w.cannotList() || w.sink.unavailable.Load() != nil
-		omitted := int(w.omissions.omitted.Load())
-		watches = append(watches, watch.PartStatus{Namespace: w.namespace, Unavailable: isUnavailable, Omitted: omitted, Status: status})
+		status.Stale = status.Stale || w.isStale()
+		isUnavailable := s.machine.FailureOf(w.name) != placement.NoFailure || w.sink.unavailable.Load() != nil
+		watches = append(watches, watch.PartStatus{Namespace: w.name, Unavailable: isUnavailable, Status: status})
 	}
 	slices.SortFunc(watches, func(a, b watch.PartStatus) int { return cmp.Compare(a.Namespace, b.Namespace) })
 

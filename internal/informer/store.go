@@ -1,7 +1,6 @@
 package informer
 
 import (
-	"context"
 	"iter"
 
 	"github.com/gocampus/hark/internal/informer/store"
@@ -10,7 +9,7 @@ import (
 )
 
 // Store is an informer's local copy of the objects. Reads never wait for the network or for
-// handlers. It is safe for concurrent use. Under a scope it has only the readable parts: see Informer.BeginRead.
+// handlers. It is safe for concurrent use. It may lack a namespace, or have it partly: see Informer.BeginRead.
 type Store struct {
 	informer *Informer
 	near     string // the argument of Near
@@ -22,15 +21,7 @@ func (s *Store) Near(namespace string) Store { return Store{s.informer, namespac
 
 // Count returns about as many as Indexed yields, without a look at the objects. The index "" stands for All.
 func (s *Store) Count(index string, values ...string) (count int) {
-	if s.informer.parts == nil {
-		return s.informer.only.store.Count(index, values...)
-	}
-	parts := s.informer.parts
-	parts.mu.RLock()
-	defer parts.mu.RUnlock()
-	for _, w := range parts.watchersNear(s.near) {
-		count += w.store.Count(index, values...)
-	}
+	s.informer.parts.eachWatcherNear(s.near, func(w *watcher) { count += w.store.Count(index, values...) })
 	return count
 }
 
@@ -38,6 +29,14 @@ func (s *Store) Count(index string, values ...string) (count int) {
 // result. It is called once for each version, and must be safe for concurrent use. When it
 // fails or panics the object is missing in that index, and Status counts the failure.
 type IndexFunc func(dst []string, object *watch.Object) ([]string, error)
+
+// NamespaceIndex is the name of the index of IndexByNamespace. An informer with Scope.Namespaces always has it.
+const NamespaceIndex = "namespace"
+
+// IndexByNamespace is an IndexFunc.
+func IndexByNamespace(dst []string, o *watch.Object) ([]string, error) {
+	return append(dst, o.Key().Namespace), nil
+}
 
 func (f IndexFunc) indexWireObject(dst []string, object *wire.Object) ([]string, error) {
 	return f(dst, (*watch.Object)(object))
@@ -53,26 +52,50 @@ func storeOptions(functions map[string]IndexFunc) store.Options {
 
 // Get returns the newest version of an object, and whether it exists.
 func (s *Store) Get(k watch.Key) (*watch.Object, bool) {
-	w := s.informer.only
-	if parts := s.informer.parts; parts != nil {
-		parts.mu.RLock()
-		defer parts.mu.RUnlock()
-		p := parts.readablePart(k.Namespace)
-		if p == nil {
-			return nil, false
-		}
-		w = p.watcher.watcher
+	object := s.lookUp(k, func(w *watcher) *wire.Object {
+		object, _ := w.store.Get(k)
+		return object
+	})
+	return (*watch.Object)(object), object != nil
+}
+
+// lookUp returns the result of read for the watcher of a key, or nil if its part is not visible.
+func (s *Store) lookUp(k watch.Key, read func(*watcher) *wire.Object) *wire.Object {
+	parts := s.informer.parts
+	parts.mu.RLock()
+	defer parts.mu.RUnlock()
+	if w := parts.watcherOf(parts.partOf(k.Namespace)); w != nil {
+		return read(w)
 	}
-	object, ok := w.store.Get(k)
-	return (*watch.Object)(object), ok
+	return nil
 }
 
 // Len returns the number of objects.
-func (s *Store) Len() int {
-	if s.informer.parts == nil {
-		return s.informer.only.store.Len()
+func (s *Store) Len() (n int) {
+	parts := s.informer.parts
+	parts.eachWatcherNear(s.near, func(w *watcher) {
+		if w.hasSeveralParts() {
+			n += len(parts.keepVisible(w, w.store.Snapshot()))
+		} else {
+			n += w.store.Len()
+		}
+	})
+	return n
+}
+
+// InPart returns the objects of a part, in no particular order: see Informer.PartOf.
+func (s *Store) InPart(name string) (objects []*watch.Object) {
+	parts := s.informer.parts
+	candidates := s.All()
+	if parts.hasNamespaceParts() {
+		candidates = new(s.Near(name)).Indexed(NamespaceIndex, name)
 	}
-	return len(s.collect(func(w *watcher) []*wire.Object { return w.store.Snapshot() }))
+	for object := range candidates {
+		if parts.partOf(object.Key().Namespace) == name {
+			objects = append(objects, object)
+		}
+	}
+	return objects
 }
 
 // All iterates over a snapshot of all objects, in no particular order.
@@ -92,17 +115,9 @@ func (s *Store) Unindexed(index string) iter.Seq[*watch.Object] {
 	return s.Indexed(index, store.Unindexed)
 }
 
-// collect returns the objects that read returns for each watcher.
-func (s *Store) collect(read func(*watcher) []*wire.Object) []*wire.Object {
-	if s.informer.parts == nil {
-		return read(s.informer.only)
-	}
-	return s.informer.parts.collect(s.near, read)
-}
-
 func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*watch.Object] {
 	return func(yield func(*watch.Object) bool) {
-		for _, object := range s.collect(read) {
+		for _, object := range s.informer.parts.collect(s.near, read) {
 			if !yield((*watch.Object)(object)) {
 				return
 			}
@@ -112,29 +127,10 @@ func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*watch.Obje
 
 // allStored returns the objects that handlers know: those from the watch, without the states of Assume.
 func (s *Store) allStored() []*wire.Object {
-	return s.collect(func(w *watcher) []*wire.Object { return w.sink.writer.AllStored() })
+	return s.informer.parts.collect(s.near, func(w *watcher) []*wire.Object { return w.sink.writer.AllStored() })
 }
 
 // getStored returns one of allStored, or nil.
 func (s *Store) getStored(k watch.Key) *wire.Object {
-	i := s.informer
-	if i.parts == nil {
-		return i.only.sink.writer.GetStored(k)
-	}
-	i.parts.mu.RLock()
-	defer i.parts.mu.RUnlock()
-	if p := i.parts.readablePart(k.Namespace); p != nil {
-		return p.watcher.sink.writer.GetStored(k)
-	}
-	return nil
-}
-
-// Version returns the resourceVersion up to which the store has every change. It is ""
-// before the first complete list. The informer must have no scope.
-func (s *Store) Version() string { return s.informer.only.store.Version() }
-
-// WaitVersion waits until the store has every change up to resourceVersion, or ctx ends. It returns
-// the cause of ctx, or an error if resourceVersion is not an integer. The informer must have no scope.
-func (s *Store) WaitVersion(ctx context.Context, resourceVersion string) error {
-	return s.informer.only.store.WaitVersion(ctx, resourceVersion)
+	return s.lookUp(k, func(w *watcher) *wire.Object { return w.sink.writer.GetStored(k) })
 }

@@ -4,15 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"maps"
 	"slices"
-	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/informer/placement"
 	"github.com/gocampus/hark/internal/informer/protocol"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/store"
@@ -20,415 +18,321 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// watcher is one list and watch with its store. An informer without a scope has one.
+// watcher is one list and watch with its store. It is the source and the sink of its reflector: it tells the machine
+// of each list, and stores the objects of the parts that the machine has given it.
 type watcher struct {
-	namespace string // "" unless it is that of one namespace of a scope
+	set       *partSet
+	name      string // its namespace, or placement.Shared
 	store     *store.Store
 	sink      *storeSink
 	reflector *reflector.Reflector
+	// all is the source of all its objects. source is what the reflector reads, and only its goroutine uses it. It
+	// selects nothing while the watcher has no part, so a process without shards receives no objects.
+	all, source protocol.Source
+	wasRevoked  bool // at the last call of handleStatus
+	// isRetired is set when other watchers get its namespaces from now on: it has stopped, or is the forbidden shared one.
+	isRetired atomic.Bool
+
+	// These fields change in a step, or in the reflector's goroutine while that shares Informer.writing.
+	ctx          context.Context // nil before start
+	cancel       context.CancelFunc
+	isStopped    bool
+	isListing    bool              // from Begin until Commit
+	reached      uint64            // the version up to which the watcher has got every change, or 0
+	joins        map[string]*join  // of each part that is Joining
+	floors       map[string]uint64 // by namespace: see setFloor
+	listRequests chan struct{}     // nil before the first requestList
 }
 
-// newWatcher returns a watcher without a reflector. The caller holds Informer.writing, unless the informer is new.
-func newWatcher(i *Informer, namespace string) *watcher {
-	s, writer := store.New(storeOptions(i.indexes))
-	return &watcher{namespace: namespace, store: s, sink: &storeSink{informer: i, writer: writer}}
-}
+const (
+	// maxPartBackoff limits the pause after a failure in one namespace, so that a Role that comes late is noticed soon.
+	maxPartBackoff = 10 * time.Second
+	// forbiddenGrace is how long lists may be forbidden without consequences. A kube-apiserver that starts forbids all
+	// requests until it has read the roles. The parts of a shared watch would then get a watch each, for good.
+	forbiddenGrace = 4 * time.Second
+	// repeatedFailures is the number of failures of a first list that count as placement.Failing.
+	repeatedFailures = 2
+)
 
-// scopedWatcher is a watcher that stores only some parts. It is the source and the sink of its reflector, and
-// passes the objects of these parts on.
-type scopedWatcher struct {
-	*watcher
-	set *partSet
-	// isRequired is set if the parts cannot have watches of their own. The watcher then also runs without parts,
-	// so the informer is synced only if it may list.
-	isRequired bool
-	stop       context.CancelFunc
-	// source is what the reflector reads, and only its goroutine uses it. Begin sets it to whole, or to empty if the
-	// watcher is required and has no parts. So a process without shards receives no objects.
-	source, whole, empty protocol.Source
-
-	// isForbidden is set from a forbidden list until the end of the next one. It stays unset if isRequired is set,
-	// and for a namespace of an optional kind: see Informer.Unavailable.
-	isForbidden atomic.Bool
-	// isBroken is set from a first list of a namespace that the server has failed to make, until the end of the next one.
-	isBroken atomic.Bool
-	// reached is the version up to which the watcher has got every change, or 0. It changes under mu.
-	reached atomic.Uint64
-	// floor is the highest version that a stopped watcher had reached. Its namespace may return to this one, and
-	// must not go back then.
-	floor atomic.Uint64
-
-	mu        sync.Mutex // held while the store changes
-	listing   bool       // from Begin until Commit
-	omissions omissions
-}
-
-// maxPartBackoff limits the pause after a failure, so that a Role that comes late is noticed soon.
-const maxPartBackoff = 10 * time.Second
-
-// forbiddenGrace is how long a watcher keeps its parts while its lists are forbidden. A kube-apiserver that starts
-// forbids all requests until it has read the roles. The parts of a shared watch would then get a watch each, for good.
-const forbiddenGrace = 4 * time.Second
-
-func newScopedWatcher(s *partSet, namespace string, isRequired bool) *scopedWatcher {
-	w := &scopedWatcher{watcher: newWatcher(s.informer, namespace), set: s, isRequired: isRequired}
-	o := s.informer.options.Reflector
-	onStatus := o.OnStatus
-	o.OnStatus = func(status watch.Status) {
-		if !chans.IsClosed(s.informer.synced) {
-			chans.TrySignal(s.wake)
-		}
-		if onStatus != nil && !w.isReplaced(status) {
-			onStatus(status)
-		}
+// newWatcher returns a watcher that does not run yet. It is called in a step.
+func newWatcher(s *partSet, name string) *watcher {
+	i := s.informer
+	objects, writer := store.New(storeOptions(i.indexes))
+	w := &watcher{set: s, name: name, store: objects, all: s.source, joins: map[string]*join{}, floors: map[string]uint64{}}
+	w.sink = &storeSink{informer: i, writer: writer}
+	o := i.options.Reflector
+	o.OnStatus = w.handleStatus
+	if i.options.Optional || !s.machine.IsRequired(name) {
+		o.OnUnavailable = w.handleUnavailable
+		o.OnlyForbidden = !i.options.Optional
 	}
-	if s.informer.options.Optional || !isRequired {
-		o.OnUnavailable = w.suspend
+	if s.isDivided.Load() {
 		o.ForbiddenGrace = forbiddenGrace
-		o.OnlyForbidden = !s.informer.options.Optional
 	}
-	if chans.IsClosed(s.informer.synced) { // its namespaces may have been read before, also by another process
+	if chans.IsClosed(i.synced) { // its namespaces may have been read before, also by another process
 		o.Consistent = true
 	}
-	w.whole = s.source
-	if namespace != "" {
-		w.whole = s.source.InNamespace(namespace)
+	if name != placement.Shared {
+		w.all = s.divisibleSource().InNamespace(name)
 		o.Dispensable = true
 		o.MaxBackoff = cmp.Or(o.MaxBackoff, maxPartBackoff)
 	}
-	if isRequired {
-		w.empty = s.source.Empty()
-	}
-	w.source = w.whole
+	w.source = w.all
 	w.reflector = reflector.New(w, w, o)
 	return w
 }
 
-// List implements protocol.Source.
-func (w *scopedWatcher) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
-	return openOmitting(ctx, w, func(omit []string) (protocol.ListStream, error) {
-		o.Omit = omit
-		return w.source.List(ctx, o)
+// start runs the reflector, if the informer runs.
+func (w *watcher) start() {
+	if w.set.ctx == nil {
+		return
+	}
+	w.ctx, w.cancel = context.WithCancel(w.set.ctx)
+	w.spawn(func(ctx context.Context) { _ = w.reflector.Run(ctx) }) // it returns only the cause of ctx
+}
+
+// spawn calls f in a goroutine, with a context that ends with the watcher. It is called in a step.
+func (w *watcher) spawn(f func(context.Context)) {
+	if ctx := w.ctx; w.set.ctx != nil {
+		w.set.goroutines.Go(func() { f(ctx) })
+	}
+}
+
+func (w *watcher) stop() {
+	w.isStopped = true
+	w.isRetired.Store(true)
+	if w.cancel != nil {
+		w.cancel()
+	}
+}
+
+// step gives the machine an input of this watcher, unless that has stopped.
+func (w *watcher) step(input func(*placement.Machine) []placement.Effect) {
+	w.set.step(func() []placement.Effect {
+		if w.isStopped {
+			return nil
+		}
+		return input(w.set.machine)
 	})
+}
+
+// hasSeveralParts is false if the watcher's only part has its name.
+func (w *watcher) hasSeveralParts() bool { return w.name == placement.Shared && w.set.isDivided.Load() }
+
+// stateOf returns the state of a namespace's part, or Absent if this watcher does not have it. The caller holds
+// Informer.writing.
+func (w *watcher) stateOf(namespace string) placement.State {
+	p := w.set.machine.Part(w.set.partOf(namespace))
+	if p.Watch != w.name || w.isStopped {
+		return placement.Absent
+	}
+	return p.State
+}
+
+// List implements protocol.Source.
+func (w *watcher) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
+	return w.source.List(ctx, o)
 }
 
 // Watch implements protocol.Source.
-func (w *scopedWatcher) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
-	stream, err := openOmitting(ctx, w, func(omit []string) (protocol.Stream, error) {
-		o.Omit = omit
-		return w.source.Watch(ctx, o)
-	})
-	if err != nil {
-		return nil, err
-	}
-	return w.endIfWasteful(ctx, stream), nil
+func (w *watcher) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
+	return w.source.Watch(ctx, o)
 }
 
 // Await implements reflector.Awaiter.
-func (w *scopedWatcher) Await(ctx context.Context) error {
-	awaiter, ok := w.whole.(reflector.Awaiter)
+func (w *watcher) Await(ctx context.Context) error {
+	awaiter, ok := w.all.(reflector.Awaiter)
 	if !ok {
 		return errors.ErrUnsupported
 	}
 	return w.set.missingKind.await(ctx, awaiter)
 }
 
-func (w *scopedWatcher) start(ctx context.Context) {
-	ctx, w.stop = context.WithCancel(ctx)
-	w.set.goroutines.Go(func() { _ = w.reflector.Run(ctx) }) // it returns only the cause of ctx
-}
-
-// isProbeFailure reports whether a failure only says that each namespace needs its own watch.
-func (w *scopedWatcher) isProbeFailure(reason *watch.Error) bool {
-	if w.namespace != "" || w.isRequired {
-		return false
-	}
-	return reason != nil && reason.Type == watch.ErrorForbidden
-}
-
-// isReplaced reports whether other watchers take the parts of this one, so that its failure is no news.
-func (w *scopedWatcher) isReplaced(status watch.Status) bool {
-	neverListed := w.reached.Load() == 0
-	return w.isProbeFailure(status.Reason) && (neverListed || w.isForbidden.Load())
-}
-
-// isExpectedToList reports whether the informer waits for the watcher before it counts as synced.
-func (w *scopedWatcher) isExpectedToList() bool {
-	status := w.reflector.Status()
-	return w.namespace == "" || status.Reason == nil && !w.isForbidden.Load()
-}
-
-// cannotList reports whether the informer goes on without the parts of the watcher.
-func (w *scopedWatcher) cannotList() bool { return w.isForbidden.Load() || w.isBroken.Load() }
-
-func (w *scopedWatcher) raiseFloor(version uint64) { w.floor.Store(max(w.floor.Load(), version)) }
-
-// partFor returns the state of the part that this watcher has for an object. The caller holds mu.
-func (w *scopedWatcher) partFor(object *wire.Object) (*part, partState) {
-	s := w.set
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	p := s.parts[s.partOf(object.Key().Namespace)]
-	if p == nil || p.watcher != w {
-		return nil, unlisted
-	}
-	return p, p.state
-}
-
-// partsIn returns the parts of the watcher in a state.
-func (w *scopedWatcher) partsIn(state partState) []*part {
-	return w.set.selectParts(func(p *part) bool { return p.watcher == w && p.state == state })
-}
-
-// setState changes the state of parts that are not readable. The caller holds mu.
-func (w *scopedWatcher) setState(state partState, parts ...*part) {
-	w.set.mu.Lock()
-	defer w.set.mu.Unlock()
-	for _, p := range parts {
-		p.state = state
-		p.endJoin()
-	}
-}
-
-// Begin implements reflector.Sink. The list is also the first one of the parts that wait.
-func (w *scopedWatcher) Begin(newest bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.listing = true
-	w.setState(unlisted, w.partsIn(joining)...) // their backlogs would have a gap
-	if newest || w.reached.Load() >= w.floor.Load() {
-		w.setState(listing, w.partsIn(unlisted)...)
-		w.setState(listing, w.partsIn(requested)...)
-	}
-	w.source = w.whole
-	if w.isRequired && len(w.partsIn(listing))+len(w.partsIn(readable)) == 0 {
-		w.source = w.empty
-	}
-	w.sink.Begin(newest)
+// Begin implements reflector.Sink.
+func (w *watcher) Begin(newest bool) {
+	w.step(func(m *placement.Machine) []placement.Effect {
+		w.isListing = true
+		w.endJoins(slices.Collect(maps.Keys(w.joins)))
+		w.dropReachedFloors()
+		if newest {
+			clear(w.floors)
+		}
+		effects := m.ListBegan(w.name, len(w.floors) == 0)
+		w.source = w.all
+		if m.IsRequired(w.name) && !m.HasStoredParts(w.name) && w.hasSeveralParts() {
+			w.source = w.set.divisibleSource().Empty()
+		}
+		w.sink.begin(newest)
+		return effects
+	})
 }
 
 // Put implements reflector.Sink.
-func (w *scopedWatcher) Put(object *wire.Object) (stale bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if _, state := w.partFor(object); state != listing && state != readable {
-		w.noteDropped(object.Key())
-		return false
-	}
-	return w.sink.Put(object)
+func (w *watcher) Put(object *wire.Object) (stale bool) {
+	w.set.informer.writing.RLock()
+	defer w.set.informer.writing.RUnlock()
+	return w.stateOf(object.Key().Namespace).IsStored() && w.sink.put(object)
 }
 
 // Apply implements reflector.Sink.
-func (w *scopedWatcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.listing {
-		w.reached.Store(max(w.reached.Load(), object.Version().Number()))
+func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
+	w.set.informer.writing.RLock()
+	defer w.set.informer.writing.RUnlock()
+	if !w.isListing {
+		w.reached = max(w.reached, object.Version().Number())
 	}
-	switch p, state := w.partFor(object); state {
-	case listing, readable:
-		return w.sink.Apply(t, object)
-	case joining:
-		p.backlog.events = append(p.backlog.events, backlogEvent{t, object.Clone()})
-	default:
-		w.noteDropped(object.Key())
+	namespace := object.Key().Namespace
+	switch state := w.stateOf(namespace); {
+	case state.IsStored():
+		return w.sink.apply(t, object)
+	case state == placement.Joining:
+		w.joins[namespace].keep(t, object)
 	}
 	return true
 }
 
 // Commit implements reflector.Sink.
-func (w *scopedWatcher) Commit(version wire.Version, keep bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.listing = false
-	w.reached.Store(version.Number())
-	w.sink.Commit(version, keep)
-	w.isForbidden.Store(false)
-	w.isBroken.Store(false)
-	w.set.makeReadable(w, w.partsIn(listing))
-	chans.TrySignal(w.set.wake)
-}
-
-// Advance implements reflector.Sink.
-func (w *scopedWatcher) Advance(version wire.Version) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.reached.Store(max(w.reached.Load(), version.Number()))
-	w.sink.Advance(version)
-}
-
-// Flush implements reflector.Sink.
-func (w *scopedWatcher) Flush() { w.sink.Flush() }
-
-// suspend handles a list that is forbidden, a failed first list of a namespace, and an optional kind that is unavailable.
-func (w *scopedWatcher) suspend(reason *watch.Error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	defer chans.TrySignal(w.set.wake)
-	if w.set.informer.options.Optional && !w.isProbeFailure(reason) {
-		w.sink.suspend(reason)
-		w.set.makeReadable(w, w.partsIn(listing))
-		return
+func (w *watcher) Commit(version wire.Version, keep bool) {
+	if w.set.hasLostNamespaces() {
+		w.set.step(w.set.followScope)
 	}
-	if reason.Type != watch.ErrorForbidden {
-		w.isBroken.Store(true)
-		return
-	}
-	w.isForbidden.Store(true)
-	revoked := w.partsIn(readable)
-	w.set.mu.Lock()
-	defer w.set.mu.Unlock()
-	for _, p := range revoked {
-		p.epoch = 0
-	}
-}
-
-// objectsOf returns the stored objects of some parts.
-func (w *scopedWatcher) objectsOf(parts []*part) []*wire.Object {
-	names := map[string]bool{}
-	for _, p := range parts {
-		names[p.name] = true
-	}
-	var objects []*wire.Object
-	for _, object := range w.sink.writer.AllStored() {
-		if names[w.set.partOf(object.Key().Namespace)] {
-			objects = append(objects, object)
-		}
-	}
-	return objects
-}
-
-// remove takes some parts from the informer, and frees their objects.
-func (w *scopedWatcher) remove(parts []*part) {
-	s := w.set
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	s.informer.writing.RLock()
-	defer s.informer.writing.RUnlock()
-	for _, object := range s.detach(w, parts) {
-		w.sink.writer.Delete(object.Key())
-		w.noteDropped(object.Key())
-	}
-	w.sink.writer.Shrink()
-	maps.DeleteFunc(w.sink.stale.objects, func(_ watch.Key, object *wire.Object) bool {
-		p, _ := w.partFor(object)
-		return p == nil
+	w.sink.commit(version, keep)
+	w.step(func(m *placement.Machine) []placement.Effect {
+		w.isListing = false
+		w.reached = version.Number()
+		w.isRetired.Store(false)
+		return m.ListEnded(w.name)
 	})
 }
 
-// backlog has the events of a joining part.
-type backlog struct {
-	events     []backlogEvent
-	cancelList context.CancelFunc
-}
-
-// endJoin drops the backlog, and ends the list for it. The caller holds the watcher's mu.
-func (p *part) endJoin() {
-	if p.backlog != nil {
-		p.backlog.cancelList()
-		p.backlog = nil
-	}
-}
-
-type backlogEvent struct {
-	eventType watch.EventType
-	object    *wire.Object
-}
-
-// list makes sure that the unlisted parts are listed. A namespace is listed alone, at the version that the watch has
-// reached. So the watch goes on, and its later events apply to that list. Other parts need a list of the whole watcher.
-func (w *scopedWatcher) list(ctx context.Context) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	parts := w.partsIn(unlisted)
-	version := w.reached.Load()
-	isUnavailable := w.sink.unavailable.Load() != nil
-	switch {
-	case len(parts) == 0, w.isForbidden.Load(): // the reflector tries again
-	case w.isRequired, slices.ContainsFunc(parts, w.set.scope.awaitsRefresh), isUnavailable:
-		w.requestList(ctx, parts...)
-	case w.listing: // Commit leads back here
-	case len(parts) > maxJoins, version == 0, version < w.floor.Load(), slices.ContainsFunc(parts, w.isOmitted):
-		w.requestList(ctx, parts...)
-	default:
-		w.setState(joining, parts...)
-		for _, p := range parts {
-			listing, cancel := context.WithTimeout(ctx, joinTimeout)
-			b := &backlog{cancelList: cancel}
-			p.backlog = b
-			source := w.set.source.InNamespace(p.name)
-			w.set.goroutines.Go(func() {
-				objects, err := listAt(listing, source, version)
-				w.join(ctx, p, b, objects, err)
-			})
-		}
-	}
-}
-
-// requestList starts a consistent list of the whole watcher. The caller holds mu.
-func (w *scopedWatcher) requestList(ctx context.Context, parts ...*part) {
-	w.setState(requested, parts...)
-	refresh := w.reflector.Refresh
-	if slices.ContainsFunc(parts, w.set.scope.awaitsRefresh) {
-		refresh = w.set.informer.RefreshTogether
-	}
-	w.set.goroutines.Go(func() { _ = refresh(ctx) }) // it fails only at a stop
-}
-
-// joinTimeout limits the list of one namespace, and so the length of its backlog.
-const joinTimeout = 30 * time.Second
-
-// join handles the result of the list for a backlog. It stores both, and makes the part readable.
-func (w *scopedWatcher) join(ctx context.Context, p *part, b *backlog, objects []*wire.Object, err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if p.backlog != b { // the part has left, or the watcher lists
-		return
-	}
-	if err != nil { // the server may no longer have the version
-		w.requestList(ctx, p)
-		return
-	}
+// Advance implements reflector.Sink.
+func (w *watcher) Advance(version wire.Version) {
 	w.set.informer.writing.RLock()
 	defer w.set.informer.writing.RUnlock()
-	for _, object := range objects {
-		w.sink.writer.Put(object, false)
-	}
-	for _, e := range b.events {
-		switch e.eventType {
-		case watch.EventAdded, watch.EventModified:
-			w.sink.writer.Put(e.object, false)
-		case watch.EventDeleted:
-			w.sink.writer.Delete(e.object.Key())
-		}
-	}
-	w.set.makeReadable(w, []*part{p})
-	chans.TrySignal(w.set.wake)
+	w.reached = max(w.reached, version.Number())
+	w.sink.writer.Advance(version)
 }
 
-// listAt returns the objects of a source as they were at a version.
-func listAt(ctx context.Context, source protocol.Source, version uint64) ([]*wire.Object, error) {
-	exact := strconv.FormatUint(version, 10)
-	list, err := source.List(ctx, protocol.ListOptions{ResourceVersion: exact, Exact: true})
-	if err != nil {
-		return nil, err
+// Flush implements reflector.Sink.
+func (w *watcher) Flush() { w.sink.flush() }
+
+// handleUnavailable handles a list that is forbidden, a failed first list of a namespace, and an optional kind that is
+// unavailable.
+func (w *watcher) handleUnavailable(reason *watch.Error) {
+	if w.set.hasLostNamespaces() {
+		w.set.step(w.set.followScope)
 	}
-	defer list.Close()
-	var objects []*wire.Object
+	w.step(func(m *placement.Machine) []placement.Effect {
+		switch {
+		case w.needsOwnWatches(reason):
+			w.isRetired.Store(true)
+		case w.set.informer.options.Optional:
+			w.sink.suspend(reason)
+			return m.KindUnavailable(w.name)
+		case reason.Type != watch.ErrorForbidden:
+			return m.ListFailed(w.name, placement.Failing, time.Now())
+		}
+		return m.ListFailed(w.name, placement.Forbidden, time.Now())
+	})
+}
+
+// needsOwnWatches reports whether a failure only says that each namespace needs its own watch.
+func (w *watcher) needsOwnWatches(reason *watch.Error) bool {
+	isForbidden := reason != nil && reason.Type == watch.ErrorForbidden
+	return isForbidden && w.name == placement.Shared && w.set.hasNamespaceParts()
+}
+
+// isReplaced reports whether other watchers take the parts of this one, so that its failure is no news.
+func (w *watcher) isReplaced(status watch.Status) bool {
+	return w.needsOwnWatches(status.Reason) && (!status.Synced || w.isRetired.Load())
+}
+
+// handleStatus is the reflector's OnStatus.
+func (w *watcher) handleStatus(status watch.Status) {
+	i := w.set.informer
+	keepsFailing := !status.Synced && status.Phase == watch.PhaseWaiting && status.Failures >= repeatedFailures
+	switch {
+	case keepsFailing && w.name != placement.Shared:
+		w.step(func(m *placement.Machine) []placement.Effect {
+			return m.ListFailed(w.name, placement.Failing, time.Now())
+		})
+	case status.Synced && !chans.IsClosed(i.synced):
+		w.step(func(*placement.Machine) []placement.Effect { return nil }) // for markSyncedIfDue
+	default:
+		i.wakeWaiters()
+	}
+	if isRevoked := w.isRevoked(); isRevoked != w.wasRevoked {
+		w.wasRevoked = isRevoked
+		i.options.Reflector.OnStale()
+	}
+	if onStatus := i.options.Reflector.OnStatus; onStatus != nil && !w.isReplaced(status) {
+		onStatus(status)
+	}
+}
+
+// isStale reports whether the objects of a running watcher may be out of date. A namespace that has become forbidden
+// is so at once, because CatchUp does not wait for it. The caller holds partSet.mu.
+func (w *watcher) isStale() bool {
+	m := w.set.machine
+	return m.IsRevoked(w.name) || w.reflector.IsStale() && m.HasReadableParts(w.name)
+}
+
+func (w *watcher) isRevoked() bool {
+	w.set.mu.RLock()
+	defer w.set.mu.RUnlock()
+	return w.set.watchers[w.name] == w && w.set.machine.IsRevoked(w.name)
+}
+
+// objectsOf returns the stored objects of some parts of the watcher. The names are sorted.
+func (w *watcher) objectsOf(parts []string) []*wire.Object {
+	if w.hasSeveralParts() && w.set.hasNamespaceParts() {
+		return w.sink.writer.IndexedStored(NamespaceIndex, parts...)
+	}
+	return slices.DeleteFunc(w.sink.writer.AllStored(), func(object *wire.Object) bool {
+		_, isInParts := slices.BinarySearch(parts, w.set.partOf(object.Key().Namespace))
+		return !isInParts
+	})
+}
+
+// drop frees the objects of some parts.
+func (w *watcher) drop(parts []string) {
+	w.endJoins(parts)
+	for _, object := range w.objectsOf(parts) {
+		w.sink.writer.Delete(object.Key())
+	}
+	w.sink.writer.Shrink()
+	maps.DeleteFunc(w.sink.stale.objects, func(k watch.Key, _ *wire.Object) bool {
+		return slices.Contains(parts, w.set.partOf(k.Namespace))
+	})
+}
+
+// requestList has a consistent list made, if the machine still wants it then.
+func (w *watcher) requestList() {
+	if w.listRequests == nil {
+		w.listRequests = make(chan struct{}, 1)
+		w.spawn(w.serveListRequests)
+	}
+	chans.TrySignal(w.listRequests)
+}
+
+func (w *watcher) serveListRequests(ctx context.Context) {
 	for {
-		object, err := list.Next()
-		if err == io.EOF {
-			break
+		select {
+		case <-w.listRequests:
+		case <-ctx.Done():
+			return
 		}
-		if err != nil {
-			return nil, err
+		if w.set.scope.Shards != nil { // they move one after the other, and would take a list each
+			debounce(ctx, w.listRequests)
 		}
-		objects = append(objects, (*wire.Object)(object).Clone())
+		if w.wantsList() {
+			_ = w.reflector.Refresh(ctx) // it fails only at a stop
+		}
 	}
-	if listed, _ := list.Meta(); listed != exact {
-		return nil, errOtherVersion
-	}
-	return objects, nil
 }
 
-var errOtherVersion = &watch.Error{Type: watch.ErrorMalformed, Message: "the server has listed another version"}
+func (w *watcher) wantsList() bool {
+	w.set.mu.RLock()
+	defer w.set.mu.RUnlock()
+	return w.set.watchers[w.name] == w && w.set.machine.WantsList(w.name)
+}

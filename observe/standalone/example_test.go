@@ -62,7 +62,7 @@ func Example() {
 }
 
 func run(ctx context.Context, client *kube.Client, work func(context.Context, watch.Key) (workqueue.Result, error), observers []observe.Observer) error {
-	f := informer.NewFactory(client, informer.Options{Namespace: "default"})
+	f := informer.NewFactory(client, informer.Options{Namespaces: []string{"default"}})
 	pods, err := informer.For[corev1.Pod](ctx, f)
 	if err != nil {
 		return err

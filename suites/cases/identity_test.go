@@ -28,8 +28,8 @@ func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 		releaseFirst()
 		w.set("a=2")
 		synctest.Wait()
-		if second != first || second.Store().Version() != w.rv() {
-			t.Errorf("the second user's store is at %s; want %s", second.Store().Version(), w.rv())
+		if second != first || second.Status().Reflector.ResourceVersion != w.rv() {
+			t.Errorf("the second user's store is at %s; want %s", second.Status().Reflector.ResourceVersion, w.rv())
 		}
 		releaseSecond()
 		if err := first.CheckReadable(); !errors.Is(err, informer.ErrStopped) {
@@ -38,8 +38,8 @@ func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 		w.set("a=3")
 		third, _ := w.acquire(set, w.kind)
 		must(t, third.WaitSync(within(t, time.Second)))
-		if third.Store().Version() != w.rv() {
-			t.Errorf("the third user's store is at %s; want %s", third.Store().Version(), w.rv())
+		if third.Status().Reflector.ResourceVersion != w.rv() {
+			t.Errorf("the third user's store is at %s; want %s", third.Status().Reflector.ResourceVersion, w.rv())
 		}
 	})
 }

@@ -95,7 +95,9 @@ func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server
 			}
 		}
 	})
-	must(t, i.Store().WaitVersion(t.Context(), fmt.Sprint(server.Version())))
+	for i.Status().Reflector.ResourceVersion != fmt.Sprint(server.Version()) {
+		time.Sleep(10 * time.Millisecond)
+	}
 	cancel()
 	<-done
 	return i, held

@@ -92,7 +92,7 @@ func TestCase13_DefinitionIsDeletedDuringAnOutage(t *testing.T) {
 		slices.Sort(events)
 		expect(t, "events, again", events, wantEvents)
 		expect(t, "store, again", names(i), "x")
-		if v := i.Store().Version(); v != w.rv() {
+		if v := i.Status().Reflector.ResourceVersion; v != w.rv() {
 			t.Errorf("version = %s; want the server's, %s", v, w.rv())
 		}
 	})

@@ -138,7 +138,7 @@ func TestCase08_ServerWithNewVersionNumbersIsAccepted(t *testing.T) {
 		w.set("c=2")
 		expect(t, "then", l.take(), "MODIFIED c=1>2 watch")
 		expect(t, "store", content(i), "a=2, c=2")
-		if got := i.Store().Version(); got != w.rv() {
+		if got := i.Status().Reflector.ResourceVersion; got != w.rv() {
 			t.Errorf("version = %s; want the server's, %s", got, w.rv())
 		}
 	})

@@ -28,7 +28,7 @@ func (w *world) shared() *factory.Factory {
 
 // acquire uses an informer of a factory until release is called, or the test ends.
 func (w *world) acquire(set *factory.Factory, kind kube.Kind) (i *factory.Informer, release func()) {
-	i = set.Acquire(kind, kube.SourceOptions{})
+	i = set.Acquire(kind, kube.SourceOptions{}, factory.Rule{})
 	i.Start()
 	release = sync.OnceFunc(i.Release)
 	w.t.Cleanup(release)
@@ -175,8 +175,8 @@ func TestCase29_OneBadKindDoesNotBlockItsSiblings(t *testing.T) {
 		must(t, pods.WaitSync(within(t, time.Second)))
 		w.set("a=2")
 		synctest.Wait()
-		if maps.Store().Version() != w.rv() {
-			t.Errorf("the good informer is at %s; want %s", maps.Store().Version(), w.rv())
+		if maps.Status().Reflector.ResourceVersion != w.rv() {
+			t.Errorf("the good informer is at %s; want %s", maps.Status().Reflector.ResourceVersion, w.rv())
 		}
 		must(t, pods.WaitSync(within(t, time.Minute)))
 		if bad.WaitSync(within(t, time.Minute)) == nil {

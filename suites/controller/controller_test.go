@@ -535,7 +535,7 @@ func TestRun_rejectsInvalidSelections(t *testing.T) {
 		for want, o := range map[string]hark.Options[corev1.ConfigMap]{
 			`v1.ConfigMap: label selector "a in (b"`:       {LabelSelector: "a in (b"},
 			`v1.Pod: field selector "spec.nodeName"`:       {Watches: []hark.Watch{pods}},
-			`v1.ConfigMap: namespace "shop,team": a lower`: {Namespaces: []string{"shop,team"}},
+			`namespace "shop,team": a lower`: {Namespaces: []string{"shop,team"}},
 		} {
 			o.Logger, o.Reconcile = quiet, nothing
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -696,7 +696,7 @@ func TestController_logsTheStackOfAPanic(t *testing.T) {
 		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
 			Namespaces: []string{"default"}, MaxTries: 1, Logger: slog.New(slog.NewTextHandler(&log, nil)), Reconcile: writesToANilMap}))
 		synctest.Wait()
-		if !strings.Contains(log.String(), "assignment to entry in nil map") || !strings.Contains(log.String(), "hark_test.writesToANilMap") {
+		if !strings.Contains(log.String(), "assignment to entry in nil map") || !strings.Contains(log.String(), "controller_test.writesToANilMap") {
 			t.Errorf("want the panic and its stack in:\n%s", log.String())
 		}
 	})

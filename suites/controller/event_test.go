@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -123,9 +124,7 @@ func TestEvent_needsNoDecodeAndFewAllocations(t *testing.T) {
 	<-gate.reached // the first events are handled
 	before := mallocs()
 	close(gate.open)
-	if err := i.Store().WaitVersion(ctx, strconv.Itoa(lastVersion(events))); err != nil {
-		t.Fatal(err)
-	}
+	awaitVersion(i, lastVersion(events))
 	perEvent := float64(mallocs()-before) / events
 	cancel()
 	<-done
@@ -238,11 +237,16 @@ func BenchmarkEvent(b *testing.B) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	close(g.open)
-	if err := i.Store().WaitVersion(ctx, strconv.Itoa(lastVersion(b.N))); err != nil {
-		b.Fatal(err)
-	}
+	awaitVersion(i, lastVersion(b.N))
 	b.StopTimer()
 	cancel()
 	<-done
 	queue.ShutDown()
+}
+
+// awaitVersion returns when the only watch of an informer has reached a version.
+func awaitVersion(i *informer.Informer, version int) {
+	for want := strconv.Itoa(version); i.Watches()[0].ResourceVersion != want; {
+		time.Sleep(time.Millisecond)
+	}
 }

@@ -224,6 +224,13 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 		var seen lines
 		o := inTenants(&seen)
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
+		note := o.Reconcile
+		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			if _, err := hark.List[corev1.Secret](c, hark.InNamespace(k.Namespace)); err != nil {
+				return hark.Result{}, err
+			}
+			return note(ctx, c, k, m)
+		}
 		var err error
 		o.Replicas, err = replicas.New(w.client, replicas.Options{Name: "test", Logger: quiet})
 		must(t, err)
@@ -791,66 +798,6 @@ func (s *shardedWorld) changeAll(t *testing.T, value string) int {
 		t.Errorf("reconciled %v; want %v", s.seen.all, want)
 	}
 	return events() - before
-}
-
-func TestDivideCache_dividesTheTrafficOfAServerWithShardedWatches(t *testing.T) {
-	for _, selector := range []string{"", teamWeb} {
-		for _, noStreaming := range []bool{false, true} {
-			t.Run(fmt.Sprintf("selector %q, LIST %t", selector, noStreaming), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					w := newWorldWith(t, harktest.Options{InMemory: true, ShardSelectors: true, NoStreamingLists: noStreaming})
-					s := startShardedWorld(t, w, selector)
-					if s.first.Status().Informers[0].Watches[0].Omitted == 0 {
-						t.Error("the wasteful watch was not replaced")
-					}
-					w.CloseWatches() // one that has begun while the shards moved omits only some, and wastes too little to be replaced
-					settle(time.Minute)
-					twice := len(s.first.Status().Informers[0].Watches) - 1 // in a watch of their own, and in the shared one
-					if events, own := s.changeAll(t, "a"), objectsOf(s.first); events != own+twice || own == len(s.tenants) {
-						t.Errorf("a replica with %d objects has received %d events; want %d", own, events, own+twice)
-					}
-
-					for n := range 10 { // the ranges know none of these
-						s.tenants = append(s.tenants, fmt.Sprint("late-", n))
-						w.tenant(t, fmt.Sprint("late-", n), true)
-					}
-					settle(time.Second)
-					s.changeAll(t, "b")
-
-					must(t, s.stop())
-					settle(time.Minute)
-					s.changeAll(t, "c")
-				})
-			})
-		}
-	}
-}
-
-func TestDivideCache_sendsNoRangesToAServerWithoutShardedWatches(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := startShardedWorld(t, newWorld(t), "")
-		if events := s.changeAll(t, "a"); events != len(s.tenants) {
-			t.Errorf("a replica has received %d events; want all %d", events, len(s.tenants))
-		}
-		isQuestion := func(r harktest.Request) bool { return r.Query.Has("shardSelector") }
-		if questions := s.requests(isQuestion); questions != 2 {
-			t.Errorf("%d requests have a shard selector; want one question of each replica", questions)
-		}
-	})
-}
-
-func TestDivideCache_worksBehindAProxyThatRefusesLongURLs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var refused atomic.Int32
-		isTooLong := func(r *http.Request) bool { return len(r.URL.RawQuery) > 1000 && refused.Add(1) > 0 }
-		w := newWorldWith(t, harktest.Options{InMemory: true, ShardSelectors: true}).forbidding(t, isTooLong)
-		s := startShardedWorld(t, w, "")
-		s.changeAll(t, "a")
-		status := s.first.Status().Informers[0].Watches[0]
-		if n := refused.Load(); n < 2 || n > 6 || status.Reason != nil || status.Omitted > 0 {
-			t.Errorf("%d requests were refused, and the status is %+v; want a few, and neither a failure nor an omission", n, status)
-		}
-	})
 }
 
 // A kube-apiserver that starts forbids all requests until it has read the roles.

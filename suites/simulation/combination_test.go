@@ -28,11 +28,10 @@ type combination struct {
 	Selectors  []string // kinds with a label selector
 	Filters    []string // kinds with a filter
 
-	Scope          string // "", bySelector or bySet; Namespaces is nil then
-	Fillers        int    // further namespaces in the scope
-	RolesOnly      bool   // the server forbids watches of all namespaces
-	DivideCache    bool
-	ShardedWatches bool // the server has them
+	Scope       string // "", bySelector or bySet; Namespaces is nil then
+	Fillers     int    // further namespaces in the scope
+	RolesOnly   bool   // the server forbids watches of all namespaces
+	DivideCache bool
 
 	Finalizer      bool
 	FormerName     bool // some parents are created with a former name of the finalizer
@@ -153,7 +152,6 @@ func (c *combination) drawScope(r random) {
 	if c.DivideCache {
 		c.Shards = pick(r, 2, 3, 4)
 		c.ByNamespace = true
-		c.ShardedWatches = !r.oneIn(3)
 	}
 	c.Namespaces = nil
 	c.SplitWatch = false

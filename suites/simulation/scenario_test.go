@@ -58,7 +58,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	c.drawScope(newRandom(seed, 2))
 	s := &scenario{random: r, history: &history{
 		combination: c, t: t, start: time.Now(),
-		server: harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: c.NoStreaming, ShardSelectors: c.ShardedWatches, RequestLimit: 1}),
+		server: harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: c.NoStreaming, RequestLimit: 1}),
 		writes: map[id][]write{}, reconciles: map[id][]*reconcile{}, floors: map[[2]id]int{}, violations: violations{},
 		failedRequests: map[string]int{}, finalizerHistories: map[types.UID]*finalizerHistory{},
 		gate: &gate{rolesOnly: c.RolesOnly, faults: map[[3]string]time.Time{}},

@@ -60,12 +60,8 @@ type cluster struct {
 const maxEvents = 200
 
 // newCluster spreads pods evenly over the namespaces.
-func newCluster(pods int) (*cluster, error) { return newClusterWith(pods, harktest.Options{}) }
-
-func newClusterWith(pods int, o harktest.Options) (*cluster, error) {
-	o.TLS = true
-	o.RequestLimit = 1_000_000
-	server, err := harktest.New(o)
+func newCluster(pods int) (*cluster, error) {
+	server, err := harktest.New(harktest.Options{TLS: true, RequestLimit: 1_000_000})
 	if err != nil {
 		return nil, err
 	}
@@ -201,44 +197,6 @@ func (c *cluster) changeSome(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// measureTraffic changes pods on a server with sharded watches, and counts the events that some replicas receive.
-func (b *bench) measureTraffic(ctx context.Context, pods int) error {
-	const size = 4
-	c, err := newClusterWith(pods, harktest.Options{ShardSelectors: true})
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return b.withGroup(ctx, c, size, job{Shards: size * shardsPerReplica, Divide: true}, func(g *group) error {
-		var events uint64
-		for _, pause := range []time.Duration{65 * time.Second, 2 * time.Second} { // the first round ends wasteful watches
-			time.Sleep(pause)
-			before, err := g.ask(question{})
-			if err != nil {
-				return err
-			}
-			if err := c.changeSome(ctx); err != nil {
-				return err
-			}
-			time.Sleep(2 * time.Second)
-			after, err := g.ask(question{})
-			if err != nil {
-				return err
-			}
-			events = 0
-			for i := range after {
-				events += after[i].Events - before[i].Events
-			}
-		}
-		receivers := float64(events) / float64(len(c.some))
-		if receivers < 1 || receivers > maxShare {
-			b.miss("with sharded watches, %.2f replicas receive a change; want one", receivers)
-		}
-		b.row(fmt.Sprintf("of %d replicas, those that receive a change on a server with sharded watches", size), "%.2f", receivers)
-		return nil
-	})
 }
 
 // measureEvent changes pods, and returns the bytes that the only replica receives for each.

@@ -70,9 +70,6 @@ func (b *bench) run(ctx context.Context, doc string, pods, rolloutPods int) erro
 		if err := b.measureRollouts(ctx, rolloutPods, 1, 8, 32, 100); err != nil {
 			return err
 		}
-		if err := b.measureTraffic(ctx, rolloutPods); err != nil {
-			return err
-		}
 	}
 	b.row("reconciles of one key in two processes at once", "%d of %d", b.overlaps, b.runs)
 	if b.overlaps > 0 {

@@ -56,11 +56,7 @@ func (h *Handler) writeList(w http.ResponseWriter, r *http.Request, k *kind.Kind
 }
 
 func listMeta(list *service.List) metav1.ListMeta {
-	m := metav1.ListMeta{ResourceVersion: list.ResourceVersion, Continue: list.Continue, RemainingItemCount: list.Remaining}
-	if list.ShardSelector != "" {
-		m.ShardInfo = &metav1.ShardInfo{Selector: list.ShardSelector}
-	}
-	return m
+	return metav1.ListMeta{ResourceVersion: list.ResourceVersion, Continue: list.Continue, RemainingItemCount: list.Remaining}
 }
 
 func listKind(k *kind.Kind) schema.GroupVersionKind {

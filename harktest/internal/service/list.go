@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/sharding"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -30,8 +29,6 @@ type List struct {
 	Records         []*Record
 	ResourceVersion string
 	Continue        string
-	// ShardSelector is the one that the objects were selected by, or "".
-	ShardSelector string
 	// Remaining is the number of items that follow, or nil if it is unknown.
 	Remaining *int64
 }
@@ -42,20 +39,12 @@ type objectSelector struct {
 	name      string // from a field selector metadata.name=…, or ""
 	labels    labels.Selector
 	fields    fields.Selector
-	shards    []sharding.ShardRangeRequirement // nil selects all
 }
 
 func (s *Service) newObjectSelector(t Target, o ListOptions) (objectSelector, error) {
 	sel := objectSelector{namespace: t.Namespace, labels: labels.Everything(), fields: fields.Everything()}
 	if o.LabelSelector != nil {
 		sel.labels = o.LabelSelector
-	}
-	if o.ShardSelector != "" && s.options.ShardSelectors {
-		var err error
-		sel.shards, err = parseShardSelector(o.ShardSelector)
-		if err != nil {
-			return sel, BadRequest("invalid shard selector: %v", err)
-		}
 	}
 	if o.FieldSelector == nil || o.FieldSelector.Empty() {
 		return sel, nil
@@ -76,7 +65,7 @@ func (s *Service) newObjectSelector(t Target, o ListOptions) (objectSelector, er
 }
 
 func (sel *objectSelector) empty() bool {
-	return sel.labels.Empty() && sel.fields.Empty() && sel.shards == nil
+	return sel.labels.Empty() && sel.fields.Empty()
 }
 
 func (sel *objectSelector) matches(r *Record) bool {
@@ -84,8 +73,7 @@ func (sel *objectSelector) matches(r *Record) bool {
 		return false
 	}
 	return (sel.labels.Empty() || sel.labels.Matches(r.Value.Labels())) &&
-		(sel.fields.Empty() || sel.fields.Matches(r.Value.Fields())) &&
-		(sel.shards == nil || inShardRanges(sel.shards, r))
+		(sel.fields.Empty() || sel.fields.Matches(r.Value.Fields()))
 }
 
 // List returns the objects of a kind. For the options see
@@ -107,9 +95,6 @@ func (s *Service) List(t Target, o ListOptions) (*List, error) {
 		limit = 0 // a server answers "any version" whole, from its cache
 	}
 	list := &List{ResourceVersion: strconv.FormatUint(snapshot.Version, 10)}
-	if sel.shards != nil {
-		list.ShardSelector = sharding.NewSelector(sel.shards...).String()
-	}
 	list.fillPage(snapshot, sel, start, limit)
 	return list, nil
 }

@@ -27,9 +27,6 @@ type Options struct {
 	// TrackFields records managedFields for every write, as a real server does. By
 	// default only objects changed by server-side apply have them.
 	TrackFields bool
-	// ShardSelectors selects the objects of lists and watches by shardSelector, which is
-	// ignored by default.
-	ShardSelectors bool
 }
 
 // Service holds the objects of all kinds. It is safe for concurrent use.

@@ -41,7 +41,7 @@ type Options struct {
 	// may be nil.
 	OnLost func(keys []controller.Key, reason error)
 	// OnLeftScope is called with the sorted keys of objects that keep the finalizer, although their namespace is no
-	// longer watched. It is required if the sources have a scope.
+	// longer watched.
 	OnLeftScope func([]controller.Key)
 	// OnPatch is called before each patch. The function that it returns is called after the patch. OnPatch may be nil.
 	OnPatch func() (done func())
@@ -58,7 +58,7 @@ type Finalizer struct {
 	sources []*source // only appended to
 	// records has the newest object with the finalizer for each key of the current terms. A record stays
 	// until its object is gone and has had its clean-up.
-	records map[controller.Key]record
+	records controller.KeyMap[record]
 }
 
 // record is an object that needs a clean-up, or has had it.
@@ -80,7 +80,7 @@ const (
 
 // New returns the wrapper for a controller that has not run yet. The controller's function must call Reconcile.
 func New(core *controller.Controller, o Options) *Finalizer {
-	f := &Finalizer{options: o, core: core, records: map[controller.Key]record{}}
+	f := &Finalizer{options: o, core: core}
 	core.Listen(f)
 	core.ListenToScope(f)
 	core.ListenToRequeueAll(f.enqueueUnprotected)
@@ -90,20 +90,19 @@ func New(core *controller.Controller, o Options) *Finalizer {
 func (f *Finalizer) recordOf(k controller.Key) (record, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	rec, exists := f.records[k]
-	return rec, exists
+	return f.records.Get(k)
 }
 
 func (f *Finalizer) setRecord(k controller.Key, rec record) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.records[k] = rec
+	f.records.Set(k, rec)
 }
 
 func (f *Finalizer) dropRecord(k controller.Key) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	delete(f.records, k)
+	f.records.Delete(k)
 }
 
 func skip() (workqueue.Result, error) { return workqueue.Result{}, outcome.ErrSkipped }

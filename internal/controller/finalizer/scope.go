@@ -2,25 +2,21 @@ package finalizer
 
 import (
 	"errors"
-	"maps"
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
 )
 
-// PartsOpened implements controller.ScopeListener. As at the beginning of a term, it records the objects that may have
+// PartOpened implements controller.ScopeListener. As at the beginning of a term, it records the objects that may have
 // been reconciled. It also queues the keys with records, because their objects may have gone meanwhile.
-func (f *Finalizer) PartsOpened(has func(controller.Key) bool) {
-	for _, k := range f.keysWhere(has) {
+func (f *Finalizer) PartOpened(p controller.Part) {
+	for _, k := range f.keysIn(p) {
 		if f.core.Object(k) == nil {
 			f.enqueue(k, 0)
 		}
 	}
-	for _, k := range f.core.ObjectKeys() {
-		if !has(k) || !f.core.WorksOn(k) {
-			continue
-		}
-		if object := f.core.Object(k); object != nil && f.isOn(object) {
+	for k, object := range p.Objects() {
+		if f.core.WorksOn(k) && f.isOn(object) {
 			f.addRecord(k, record{object: object})
 		}
 	}
@@ -30,16 +26,16 @@ func (f *Finalizer) PartsOpened(has func(controller.Key) bool) {
 func (f *Finalizer) addRecord(k controller.Key, rec record) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if _, exists := f.records[k]; !exists {
-		f.records[k] = rec
+	if _, exists := f.records.Get(k); !exists {
+		f.records.Set(k, rec)
 	}
 }
 
-// PartsLeft implements controller.ScopeListener. The objects keep the finalizer, as those that leave a selector do. But
+// PartLeft implements controller.ScopeListener. The objects keep the finalizer, as those that leave a selector do. But
 // nothing watches them any more, so it reports them.
-func (f *Finalizer) PartsLeft() {
+func (f *Finalizer) PartLeft(p controller.Part) {
 	var left, lost []controller.Key
-	for _, k := range f.keysWhere(func(controller.Key) bool { return true }) {
+	for _, k := range f.keysIn(p) {
 		if f.core.Covers(k) || f.core.IsRunning(k) { // the end of that reconcile lets its part leave
 			continue
 		}
@@ -61,10 +57,20 @@ func (f *Finalizer) PartsLeft() {
 	}
 }
 
+// keysIn returns the keys with records of a part, sorted.
+func (f *Finalizer) keysIn(p controller.Part) []controller.Key {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.records.In(p)
+}
+
 // keysWhere returns the keys with records that match, sorted.
 func (f *Finalizer) keysWhere(matches func(controller.Key) bool) []controller.Key {
 	f.mu.Lock()
-	keys := slices.Collect(maps.Keys(f.records))
+	var keys []controller.Key
+	for k := range f.records.All() {
+		keys = append(keys, k)
+	}
 	f.mu.Unlock()
 	keys = slices.DeleteFunc(keys, func(k controller.Key) bool { return !matches(k) })
 	slices.SortFunc(keys, controller.CompareKeys)

@@ -3,11 +3,11 @@ package reads
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/protocol"
@@ -33,10 +33,10 @@ const (
 
 // planFetches returns the requests for some objects of an informer. q is the query that has found them, or nil for one.
 func planFetches(i *factory.Informer, wanted []*watch.Object, q *Query) (plans []plan) {
-	if len(wanted) <= fewObjects || q.Namespace != "" || watchesAllNamespaces(i) {
+	if len(wanted) <= fewObjects || q.Namespace != "" || i.Scope().IsAll() {
 		return planFetchesIn(i, wanted, q)
 	}
-	byNamespace := map[string][]*watch.Object{} // the process may have no rights for the others
+	byNamespace := map[string][]*watch.Object{} // a list of all may be forbidden, or much larger than the scope
 	for _, object := range wanted {
 		namespace := object.Key().Namespace
 		byNamespace[namespace] = append(byNamespace[namespace], object)
@@ -47,10 +47,6 @@ func planFetches(i *factory.Informer, wanted []*watch.Object, q *Query) (plans [
 		plans = append(plans, planFetchesIn(i, objects, &narrow)...)
 	}
 	return plans
-}
-
-func watchesAllNamespaces(i *factory.Informer) bool {
-	return slices.ContainsFunc(i.Watches(), func(w watch.PartStatus) bool { return w.Namespace == "" })
 }
 
 // planFetchesIn is like planFetches, but may list all namespaces of the query at once.
@@ -74,7 +70,7 @@ func planFetchesIn(i *factory.Informer, wanted []*watch.Object, q *Query) (plans
 func countListed(i *factory.Informer, q *Query) (count int) {
 	candidates := i.Store().All()
 	if q.Namespace != "" {
-		candidates = i.Store().Indexed(factory.NamespaceIndex, q.Namespace)
+		candidates = i.Store().Indexed(informer.NamespaceIndex, q.Namespace)
 	}
 	byLabels := Query{Selectors: q.Selectors}
 	for object := range candidates {

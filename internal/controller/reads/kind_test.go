@@ -114,7 +114,7 @@ func BenchmarkTracker_forget(b *testing.B) {
 		b.StopTimer()
 		tracker := trackLists(b, 32_000, new(int)).tracker
 		b.StartTimer()
-		for _, r := range tracker.readers {
+		for _, r := range tracker.readers.All() {
 			tracker.removeReader(r)
 		}
 	}

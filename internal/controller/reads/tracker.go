@@ -33,10 +33,10 @@ type Tracker struct {
 
 	// mu also guards the readers, dependencies and reads, and the changing fields of each Kind.
 	mu       sync.Mutex
-	resource string                // of the keys
-	readers  map[watch.Key]*reader // each is running, or has a dependency
-	reads    map[hash]*read        // by id; each has a dependency
-	spare    []map[hash]seenRead   // empty maps for reader.seen; at most one for each worker
+	resource string                     // of the keys
+	readers  controller.KeyMap[*reader] // each is running, or has a dependency
+	reads    map[hash]*read             // by id; each has a dependency
+	spare    []map[hash]seenRead        // empty maps for reader.seen; at most one for each worker
 }
 
 // reader is a key of the controller.
@@ -93,7 +93,7 @@ type indexEntry struct {
 // New returns a tracker. The controller must call End after each reconcile, and have the tracker as a listener
 // of its terms and its scope. covers is its method Covers.
 func New(covers func(controller.Key) bool) *Tracker {
-	return &Tracker{covers: covers, readers: map[watch.Key]*reader{}, reads: map[hash]*read{}}
+	return &Tracker{covers: covers, reads: map[hash]*read{}}
 }
 
 // AddKind adds a kind whose reads are recorded. Call it before the first reconcile, from one goroutine.
@@ -139,10 +139,10 @@ func (t *Tracker) Begin(k controller.Key) Run {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.resource = k.Resource
-	r := t.readers[k.Key]
+	r := t.readers.At(k)
 	if r == nil {
 		r = &reader{key: k.Key.Clone()}
-		t.readers[r.key] = r
+		t.readers.Set(t.keyOf(r.key), r)
 	}
 	r.runs++
 	if last := len(t.spare) - 1; last >= 0 {
@@ -191,7 +191,7 @@ func (r *reader) addDependency(on *read) *dependency {
 func (t *Tracker) End(ended *controller.Reconcile) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r := t.readers[ended.Key.Key]
+	r := t.readers.At(ended.Key)
 	if r == nil {
 		return
 	}
@@ -239,7 +239,7 @@ func (t *Tracker) removeReader(r *reader) {
 	}
 	r.dependencies = nil
 	r.seen = nil
-	delete(t.readers, r.key)
+	t.readers.Delete(t.keyOf(r.key))
 }
 
 // unlink removes a dependency from its read, and the read with its last one.
@@ -265,30 +265,40 @@ func (t *Tracker) TermBegins(context.Context, *controller.Term) {}
 func (t *Tracker) TermCloses(context.Context, *controller.Term) {}
 
 // TermEnded implements controller.TermListener. It removes the records of the term's keys.
-func (t *Tracker) TermEnded(term *controller.Term) { t.forget(term.Has) }
-
-// PartsOpened implements controller.ScopeListener.
-func (t *Tracker) PartsOpened(func(controller.Key) bool) {}
-
-// PartsLeft implements controller.ScopeListener. It removes the records of the keys that have left.
-func (t *Tracker) PartsLeft() { t.forget(func(k controller.Key) bool { return !t.covers(k) }) }
-
-// forget removes the records of the keys that match. It calls matches under its lock.
-func (t *Tracker) forget(matches func(controller.Key) bool) {
+func (t *Tracker) TermEnded(term *controller.Term) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for k, r := range t.readers {
-		if matches(controller.Key{Resource: t.resource, Key: k}) {
+	for k, r := range t.readers.All() {
+		if term.Has(k) {
 			t.removeReader(r)
 		}
 	}
+}
+
+// PartOpened implements controller.ScopeListener.
+func (t *Tracker) PartOpened(controller.Part) {}
+
+// PartLeft implements controller.ScopeListener. It removes the records of the part's keys, unless it has returned.
+func (t *Tracker) PartLeft(p controller.Part) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, k := range t.readers.In(p) {
+		if !t.covers(k) {
+			t.removeReader(t.readers.At(k))
+		}
+	}
+}
+
+// keyOf returns the controller's key of a name. The caller holds mu.
+func (t *Tracker) keyOf(name watch.Key) controller.Key {
+	return controller.Key{Resource: t.resource, Key: name}
 }
 
 // Of returns what a key reads, sorted.
 func (t *Tracker) Of(k watch.Key) []observe.Read {
 	var reads []*read
 	t.mu.Lock()
-	if r := t.readers[k]; r != nil {
+	if r := t.readers.At(t.keyOf(k)); r != nil {
 		for _, d := range r.dependencies {
 			reads = append(reads, d.read)
 		}

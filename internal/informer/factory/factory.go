@@ -46,14 +46,9 @@ func New(client *kube.Client, log *slog.Logger) *Factory {
 // Client returns the client of all informers.
 func (f *Factory) Client() *kube.Client { return f.client }
 
-// Acquire returns the informer of a kind and selection, and counts one more user. The user must call
-// Release once.
-func (f *Factory) Acquire(kind kube.Kind, o kube.SourceOptions) *Informer {
-	return f.AcquireScoped(kind, o, Rule{})
-}
-
-// AcquireScoped is like Acquire for an informer whose namespaces follow a rule. A cluster-scoped kind ignores it.
-func (f *Factory) AcquireScoped(kind kube.Kind, o kube.SourceOptions, r Rule) *Informer {
+// Acquire returns the informer of a kind and selection, and counts one more user. The user must call Release once. A
+// cluster-scoped kind ignores the rule.
+func (f *Factory) Acquire(kind kube.Kind, o kube.SourceOptions, r Rule) *Informer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.acquire(identityOf(kind, o, r))
@@ -72,6 +67,10 @@ func (f *Factory) acquire(id identity) *Informer {
 
 // identityOf writes equal selections in one way.
 func identityOf(kind kube.Kind, o kube.SourceOptions, r Rule) identity {
+	if names := r.Names.List(); len(names) == 1 && r.Shards == nil {
+		o.Namespace = names[0]
+		r.Names = Names{}
+	}
 	if !kind.Namespaced {
 		o.Namespace = ""
 		r = Rule{}
@@ -166,14 +165,14 @@ func (l *failureLog) recovered() {
 	}
 }
 
-// Owner is embedded by the public factory. It lets other packages of this module reach the Factory,
+// Wrapper is embedded by the public factory. It lets other packages of this module reach the Factory,
 // and adds no method that users can call.
-type Owner struct{ factory *Factory }
+type Wrapper struct{ factory *Factory }
 
-// Own returns the Owner of a factory.
-func Own(f *Factory) Owner { return Owner{f} }
+// Wrap returns the Wrapper of a factory.
+func Wrap(f *Factory) Wrapper { return Wrapper{f} }
 
-func (o Owner) owned() *Factory { return o.factory }
+func (w Wrapper) unwrap() *Factory { return w.factory }
 
-// Of returns the Factory of a type that embeds Owner.
-func Of(owner interface{ owned() *Factory }) *Factory { return owner.owned() }
+// Of returns the Factory of a type that embeds Wrapper.
+func Of(public interface{ unwrap() *Factory }) *Factory { return public.unwrap() }

@@ -25,9 +25,6 @@ var (
 	ErrOutsideSelection = errors.New("outside of the watched selection")
 )
 
-// NamespaceIndex is the name of an index that every Informer has.
-const NamespaceIndex = "namespace"
-
 // Informer is an informer that several users share. They do not call its Run.
 type Informer struct {
 	*informer.Informer
@@ -35,7 +32,7 @@ type Informer struct {
 
 	factory       *Factory
 	id            identity
-	scope         *sharedScope  // nil without a Rule
+	scope         *sharedScope
 	statusChanged chan struct{} // has a value after a change of the status
 	goroutines    sync.WaitGroup
 
@@ -54,7 +51,8 @@ type Informer struct {
 // newInformer returns an informer without users. The caller holds Factory.mu.
 func newInformer(f *Factory, id identity) *Informer {
 	i := &Informer{
-		Source:        listwatch.New(f.client, id.kind, id.options),
+		Source:        listwatch.New(f.client, id.kind, id.options).Within(id.rule.Names.List()),
+		scope:         f.acquireScope(id.rule),
 		factory:       f,
 		id:            id,
 		statusChanged: make(chan struct{}, 1),
@@ -64,26 +62,18 @@ func newInformer(f *Factory, id identity) *Informer {
 	i.confirmations.pending = map[listID][]*informer.Doubt{}
 	i.confirmations.retries = map[string]*retries{}
 	logStatus := func() { chans.TrySignal(i.statusChanged) }
-	var scope *informer.Scope
-	if id.rule != (Rule{}) {
-		i.scope = f.acquireScope(id.rule)
-		scope = i.scope.Scope
-	}
-	i.Informer = informer.NewScoped(i.Source, scope, informer.Options{
+	i.Informer = informer.New(i.Source, informer.Options{
+		Scope:      i.scope.Scope,
 		Optional:   id.options.Optional,
 		AllowStale: id.options.AllowStale,
 		Restores:   i.Source.Restores(),
-		Indexes:    map[string]informer.IndexFunc{NamespaceIndex: indexByNamespace},
+		Indexes:    map[string]informer.IndexFunc{informer.NamespaceIndex: informer.IndexByNamespace},
 		OnPanic: func(p *informer.PanicError) {
 			f.log.Error("handler panicked", "error", p, "stack", string(p.Stack))
 		},
 		Reflector: reflector.Options{OnStatus: func(watch.Status) { logStatus() }, OnStale: logStatus},
 	})
 	return i
-}
-
-func indexByNamespace(dst []string, o *watch.Object) ([]string, error) {
-	return append(dst, o.Key().Namespace), nil
 }
 
 // Start runs the informer, unless another user has started it. Only a user may call it.
@@ -98,9 +88,7 @@ func (i *Informer) start() {
 	if i.stop != nil {
 		return
 	}
-	if i.scope != nil {
-		i.scope.start()
-	}
+	i.scope.start()
 	ctx, stop := context.WithCancel(context.Background())
 	i.confirmations.open(ctx)
 	unsubscribe := i.Source.Writes().Subscribe(i.id.kind.GVR.Group, subscriber{i})
@@ -124,9 +112,7 @@ func (i *Informer) Release() {
 		i.goroutines.Wait()
 		i.confirmations.running.Wait()
 	}
-	if i.scope != nil {
-		i.factory.releaseScope(i.id.rule)
-	}
+	i.factory.releaseScope(i.id.rule)
 }
 
 func (i *Informer) removeUser() (isLast bool) {
@@ -166,7 +152,7 @@ func (i *Informer) releaseIndex(name string) {
 }
 
 // CheckReadable returns an error that wraps ErrNotSynced, ErrKindMissing or informer.ErrStopped, unless the store
-// follows the server. Under a scope it does not check that all parts are readable.
+// follows the server. It does not check that all namespaces are readable.
 func (i *Informer) CheckReadable() error { return i.checkReadableIn("") }
 
 // BeginReadAll is like CheckReadable, and also checks all parts. They then stay in the store until end is called.
@@ -312,12 +298,14 @@ func (i *Informer) Get(k watch.Key) (*watch.Object, error) {
 	if kind.Namespaced && k.Namespace == "" {
 		return nil, cmp.Or(i.CheckReadable(), fmt.Errorf("get %s %s: the key has no namespace", kind, k))
 	}
-	end, err := i.BeginRead(k.Namespace)
-	if err != nil {
+	object, unreadable := i.Informer.Get(k)
+	if unreadable != nil {
+		return nil, cmp.Or(i.checkRunning(), i.scopeError(unreadable, k.Namespace))
+	}
+	if err := i.checkReadableIn(k.Namespace); err != nil {
 		return nil, err
 	}
-	defer end()
-	if object, exists := i.Store().Get(k); exists {
+	if object != nil {
 		return object, nil
 	}
 	if !i.Source.Covers(k) || i.Source.SelectsByContent() {
@@ -366,7 +354,7 @@ func (i *Informer) logWatches(before map[string]*failureLog) map[string]*failure
 		} else if !isExpectedFailure(w.Status) {
 			log.failed(w.Reason)
 		}
-		if w.Stale && !w.Unavailable {
+		if w.Stale && !(w.Unavailable && i.id.options.Optional) {
 			log.stale(w.Reason, i.id.options.AllowStale)
 		}
 	}
@@ -380,16 +368,16 @@ func isExpectedFailure(s watch.Status) bool {
 	return transient && s.Failures < 3
 }
 
-// Holder is embedded by the public informer, as Owner is by the public factory.
-type Holder struct{ informer *Informer }
+// InformerWrapper is embedded by the public informer, as Wrapper is by the public factory.
+type InformerWrapper struct{ informer *Informer }
 
-// Hold returns the Holder of an informer.
-func Hold(i *Informer) Holder { return Holder{i} }
+// WrapInformer returns the InformerWrapper of an informer.
+func WrapInformer(i *Informer) InformerWrapper { return InformerWrapper{i} }
 
-func (h Holder) held() *Informer { return h.informer }
+func (w InformerWrapper) unwrapInformer() *Informer { return w.informer }
 
-// Typed is a type that embeds Holder.
-type Typed interface{ held() *Informer }
+// Typed is a type that embeds InformerWrapper.
+type Typed interface{ unwrapInformer() *Informer }
 
-// InformerOf returns the Informer of a type that embeds Holder.
-func InformerOf(t Typed) *Informer { return t.held() }
+// InformerOf returns the Informer of a type that embeds InformerWrapper.
+func InformerOf(t Typed) *Informer { return t.unwrapInformer() }

@@ -4,32 +4,63 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/scope"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/kube"
 )
 
 // Rule says which namespaces an informer has. The zero Rule leaves that to its kube.SourceOptions. Informers with
-// equal rules share one scope.
+// equal rules have equal scopes.
 type Rule struct {
-	// Selector is a label selector for Namespaces.
+	// At most one of Names, Selector and Set is used. Selector is a label selector for Namespaces.
+	Names    Names
 	Selector string
-	// Set and Shards are those of scope.Options. Shards must be comparable.
-	Set    *informer.Scope
-	Shards scope.Shards
+	Set      *informer.NamespaceSet
+	// Shards is that of informer.Scope.
+	Shards informer.Shards
 }
 
-// Validate returns an error if the selector is malformed, or is given beside a Set. hasNames says that the user has
-// also named namespaces.
-func (r Rule) Validate(hasNames bool) error {
+// Names is a comparable set of namespaces. The zero value stands for all.
+type Names struct{ joined string }
+
+// nameSeparator is in no name that a user would write, so Validate sees a name such as "a,b" whole.
+const nameSeparator = "\x00"
+
+// NamesOf returns the set of some namespaces. None, or metav1.NamespaceAll among them, means all.
+func NamesOf(namespaces ...string) Names {
+	if slices.Contains(namespaces, metav1.NamespaceAll) {
+		return Names{}
+	}
+	return Names{strings.Join(slices.Compact(slices.Sorted(slices.Values(namespaces))), nameSeparator)}
+}
+
+// List returns the namespaces, or nil for all.
+func (n Names) List() []string {
+	if n.joined == "" {
+		return nil
+	}
+	return strings.Split(n.joined, nameSeparator)
+}
+
+// Validate returns an error if a name or the selector is malformed, or if the namespaces are chosen in several ways.
+func (r Rule) Validate() error {
+	for _, name := range r.Names.List() {
+		if err := (kube.SourceOptions{Namespace: name}).Validate(); err != nil {
+			return err
+		}
+	}
 	if _, err := labels.Parse(r.Selector); err != nil {
 		return fmt.Errorf("namespace selector %q: %w", r.Selector, err)
 	}
 	ways := 0
-	for _, isUsed := range []bool{hasNames, r.Selector != "", r.Set != nil} {
+	for _, isUsed := range []bool{r.Names != Names{}, r.Selector != "", r.Set != nil} {
 		if isUsed {
 			ways++
 		}
@@ -40,45 +71,69 @@ func (r Rule) Validate(hasNames bool) error {
 	return nil
 }
 
+// MayOverlap reports whether two valid rules may have a namespace in common. It takes a Set as it is now, and ignores Shards.
+func (r Rule) MayOverlap(other Rule) bool {
+	if r.Selector != "" && other.Selector != "" {
+		return !listwatch.LabelsExclude(r.Selector, other.Selector)
+	}
+	names, isNamed := r.currentNames()
+	otherNames, isOtherNamed := other.currentNames()
+	if !isNamed || !isOtherNamed || r.Set != nil && r.Set == other.Set {
+		return true
+	}
+	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(otherNames, name) })
+}
+
+func (r Rule) currentNames() (names []string, isNamed bool) {
+	if r.Set != nil {
+		return r.Set.Names()
+	}
+	return r.Names.List(), r.Names != Names{}
+}
+
 // sharedScope is the scope of one Rule. It runs from the Start of its first informer until the Release of its last.
 type sharedScope struct {
-	*scope.Follower
-	namespaces *Informer // nil without Rule.Selector; the scope is one of its users
-	running    sync.WaitGroup
+	informer.Scope
+	selected *Informer // of the Namespaces, or nil without Rule.Selector; the scope is one of its users
+	running  sync.WaitGroup
 
 	// Factory.mu guards these fields.
 	users int                // informers
-	stop  context.CancelFunc // nil before start
+	stop  context.CancelFunc // nil unless it follows selected
 }
 
 // acquireScope returns the scope of a rule, and counts one more user. The caller holds mu.
 func (f *Factory) acquireScope(r Rule) *sharedScope {
 	s := f.scopes[r]
 	if s == nil {
-		s = &sharedScope{}
-		o := scope.Options{Selector: r.Selector, Set: r.Set, Shards: r.Shards}
-		if r.Selector != "" {
-			s.namespaces = f.acquire(identityOf(scope.NamespaceKind, scope.NamespaceOptions(r.Selector), Rule{}))
-			o.Selected = s.namespaces.Informer
-		}
-		s.Follower = scope.New(o)
+		s = f.newScope(r)
 		f.scopes[r] = s
 	}
 	s.users++
 	return s
 }
 
-// start runs the scope, unless it runs already. The caller holds Factory.mu.
+func (f *Factory) newScope(r Rule) *sharedScope {
+	s := &sharedScope{Scope: informer.Scope{Namespaces: r.Set, Shards: r.Shards}}
+	switch {
+	case r.Names != Names{}:
+		s.Namespaces = informer.NamedNamespaces(r.Names.List())
+	case r.Selector != "":
+		s.Namespaces = informer.NewNamespaceSet("with " + r.Selector)
+		s.selected = f.acquire(identityOf(listwatch.NamespaceKind, listwatch.NamespaceOptions(r.Selector), Rule{}))
+	}
+	return s
+}
+
+// start makes the scope follow its selector, unless it does so already. The caller holds Factory.mu.
 func (s *sharedScope) start() {
-	if s.stop != nil {
+	if s.selected == nil || s.stop != nil {
 		return
 	}
-	if s.namespaces != nil {
-		s.namespaces.start()
-	}
+	s.selected.start()
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
-	s.running.Go(func() { s.Run(ctx) })
+	s.running.Go(func() { s.Namespaces.Follow(ctx, s.selected.Informer) })
 }
 
 // releaseScope counts one user less. For the last user it stops the scope.
@@ -98,26 +153,23 @@ func (f *Factory) releaseScope(r Rule) {
 		s.stop()
 		s.running.Wait()
 	}
-	if s.namespaces != nil {
-		s.namespaces.Release()
+	if s.selected != nil {
+		s.selected.Release()
 	}
 }
 
 // Namespaces returns the informer of the Namespaces that Rule.Selector selects, or nil. It runs as long as i does.
-func (i *Informer) Namespaces() *Informer {
-	if i.scope == nil {
-		return nil
-	}
-	return i.scope.namespaces
+func (i *Informer) Namespaces() *Informer { return i.scope.selected }
+
+// SetWrapper is embedded by the public set of namespaces, as Wrapper is by the public factory.
+type SetWrapper struct{ set *informer.NamespaceSet }
+
+// WrapSet returns the SetWrapper of a set.
+func WrapSet(s *informer.NamespaceSet) SetWrapper { return SetWrapper{s} }
+
+func (w SetWrapper) unwrapSet() *informer.NamespaceSet { return w.set }
+
+// SetOf returns the set of a type that embeds SetWrapper.
+func SetOf(public interface{ unwrapSet() *informer.NamespaceSet }) *informer.NamespaceSet {
+	return public.unwrapSet()
 }
-
-// SetHolder is embedded by the public set of namespaces, as Owner is by the public factory.
-type SetHolder struct{ scope *informer.Scope }
-
-// HoldSet returns the SetHolder of a scope.
-func HoldSet(s *informer.Scope) SetHolder { return SetHolder{s} }
-
-func (h SetHolder) heldSet() *informer.Scope { return h.scope }
-
-// SetOf returns the scope of a type that embeds SetHolder.
-func SetOf(holder interface{ heldSet() *informer.Scope }) *informer.Scope { return holder.heldSet() }

@@ -92,7 +92,7 @@ func (t term) indexFunc() informer.IndexFunc {
 // function must not call it.
 func (i *Informer) Candidates(namespace, ownerUID string, selectors ...labels.Selector) iter.Seq[*watch.Object] {
 	store := new(i.Store().Near(namespace))
-	best := term{index: NamespaceIndex, values: []string{namespace}}
+	best := term{index: informer.NamespaceIndex, values: []string{namespace}}
 	fewest := store.Count(best.index, best.values...)
 	if namespace == "" {
 		best = term{}

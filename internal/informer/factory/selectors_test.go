@@ -43,7 +43,7 @@ func drawMap(random *rand.Rand, n int) *corev1.ConfigMap {
 
 // withMaps runs a test with a synced informer of 1,200 ConfigMaps, without and with a scope.
 func withMaps(t *testing.T, test func(*testing.T, *harktest.Server, *Informer, *rand.Rand)) {
-	set := informer.NewScope(informer.ScopeOptions{})
+	set := informer.NewNamespaceSet("of the test")
 	set.Set(testNamespaces)
 	for _, rule := range []Rule{{}, {Set: set}} {
 		synctest.Test(t, func(t *testing.T) {
@@ -55,7 +55,7 @@ func withMaps(t *testing.T, test func(*testing.T, *harktest.Server, *Informer, *
 			client := must(kube.New(server.Config(), kube.Options{}))
 			defer client.CloseIdle()
 			kind := must(client.KindFor(t.Context(), corev1.SchemeGroupVersion.WithKind("ConfigMap")))
-			i := New(client, slog.New(slog.DiscardHandler)).AcquireScoped(kind, kube.SourceOptions{}, rule)
+			i := New(client, slog.New(slog.DiscardHandler)).Acquire(kind, kube.SourceOptions{}, rule)
 			defer i.Release()
 			i.Start()
 			must(0, i.WaitSync(t.Context()))

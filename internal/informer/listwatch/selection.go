@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	operators "k8s.io/apimachinery/pkg/selection"
 
 	"github.com/gocampus/hark/internal/client/connection"
@@ -90,13 +92,11 @@ func DescribeContent(o kube.SourceOptions) string {
 
 // NameUnder is like Name for an informer with a watch.InformerStatus.Scope, which may be "".
 func (s *Source) NameUnder(scope string) string {
-	if scope == "" {
+	if scope == "" || s.namespaces != nil {
 		return s.Name()
 	}
-	return strings.Replace(s.Name(), allNamespaces, scope, 1)
+	return strings.Replace(s.Name(), s.describeNamespaces(), scope, 1)
 }
-
-const allNamespaces = "all namespaces"
 
 // NameIn is like Name for one namespace of the Source. "" stands for all.
 func (s *Source) NameIn(namespace string) string {
@@ -123,7 +123,23 @@ func (s *Source) CoversNamespace(namespace string) bool {
 			return false
 		}
 	}
+	if s.namespaces != nil && s.Namespaced() {
+		_, isNamed := slices.BinarySearch(s.namespaces, namespace)
+		return isNamed
+	}
 	return s.namespace() == "" || s.namespace() == namespace
+}
+
+// NamespaceKind is the kind of the informer that a namespace selector needs. Every server has it.
+var NamespaceKind = kube.Kind{
+	GVK:      schema.GroupVersionKind{Version: "v1", Kind: "Namespace"},
+	GVR:      schema.GroupVersionResource{Version: "v1", Resource: "namespaces"},
+	Singular: "namespace", Protobuf: true, Watchable: true,
+}
+
+// NamespaceOptions returns the options of that informer.
+func NamespaceOptions(selector string) kube.SourceOptions {
+	return kube.SourceOptions{LabelSelector: selector, MetadataOnly: true, DropManagedFields: true}
 }
 
 // SelectsByContent reports whether the selectors may leave out an object whose key the Source covers.
@@ -226,4 +242,21 @@ func (s *Source) lookupOnce(ctx context.Context, k watch.Key, whole bool) (uid s
 			exists = true
 		}
 	}
+}
+
+// LabelsExclude reports whether no labels match both selectors, which must be valid.
+func LabelsExclude(a, b string) bool {
+	both, _ := labels.ParseToRequirements(strings.Trim(a+","+b, ","))
+	return slices.ContainsFunc(both, func(r labels.Requirement) bool {
+		isRejected := func(set labels.Set) bool {
+			return slices.ContainsFunc(both, func(other labels.Requirement) bool { return other.Key() == r.Key() && !other.Matches(set) })
+		}
+		switch r.Operator() {
+		case operators.DoesNotExist:
+			return isRejected(nil)
+		case operators.Equals, operators.DoubleEquals, operators.In:
+			return !slices.ContainsFunc(r.ValuesUnsorted(), func(value string) bool { return !isRejected(labels.Set{r.Key(): value}) })
+		}
+		return false
+	})
 }

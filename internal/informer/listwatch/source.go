@@ -3,7 +3,9 @@ package listwatch
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -27,6 +29,7 @@ type Source struct {
 	kind           *atomic.Pointer[kube.Kind] // it changes with AnyVersion and Optional
 	confirmed      atomic.Bool                // with Optional: the server has named kind, and has not refused a request since
 	options        kube.SourceOptions
+	namespaces     []string // of Within, sorted; nil means no limit
 	reading        wire.Options
 	view           *view.Plan // nil unless only the fields of a view are kept
 	secrets        bool       // the objects are Secrets
@@ -68,6 +71,13 @@ func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
 func NewUnlimited(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
 	s := New(c, kind, o)
 	s.connection.Limiter = flowcontrol.NewFakeAlwaysRateLimiter()
+	return s
+}
+
+// Within tells a new Source that its informer has only some named namespaces. The Source then covers no others, and its
+// name says so. None means no limit. Within returns s.
+func (s *Source) Within(namespaces []string) *Source {
+	s.namespaces = slices.Sorted(slices.Values(namespaces))
 	return s
 }
 
@@ -122,14 +132,25 @@ func resourcePath(kind kube.Kind, namespace string) string {
 
 // String returns the selection in words: `pods in namespace "default"`.
 func (s *Source) String() string {
-	kind := s.Kind()
-	switch {
-	case s.namespace() != "":
-		return kind.String() + " in namespace " + strconv.Quote(s.namespace())
-	case kind.Namespaced:
-		return kind.String() + " in " + allNamespaces
+	if !s.Namespaced() {
+		return s.Kind().String()
 	}
-	return kind.String()
+	return s.Kind().String() + " in " + s.describeNamespaces()
+}
+
+// maxDescribedNamespaces bounds the namespaces that String names.
+const maxDescribedNamespaces = 5
+
+func (s *Source) describeNamespaces() string {
+	switch more := len(s.namespaces) - maxDescribedNamespaces; {
+	case s.options.Namespace != "":
+		return "namespace " + strconv.Quote(s.options.Namespace)
+	case s.namespaces == nil:
+		return "all namespaces"
+	case more > 0:
+		return fmt.Sprintf("namespaces %s and %d more", strings.Join(s.namespaces[:maxDescribedNamespaces], ", "), more)
+	}
+	return "namespaces " + strings.Join(s.namespaces, ", ")
 }
 
 // List opens a list, or one page of it. It returns a *watch.Error if the request fails, or the
@@ -280,7 +301,7 @@ const metadataKind = "PartialObjectMetadata"
 // listParameters are the query parameters of a list. The server refuses a resourceVersion
 // beside a continue token.
 func (s *Source) listParameters(o protocol.ListOptions) url.Values {
-	q := s.selectorParameters(o.Omit)
+	q := s.selectorParameters()
 	if o.Limit > 0 {
 		q.Set("limit", strconv.FormatInt(o.Limit, 10))
 	}
@@ -301,7 +322,7 @@ func (s *Source) listParameters(o protocol.ListOptions) url.Values {
 
 // watchParameters are the query parameters of a watch.
 func (s *Source) watchParameters(o protocol.WatchOptions) url.Values {
-	q := s.selectorParameters(o.Omit)
+	q := s.selectorParameters()
 	q.Set("watch", "1")
 	q.Set("allowWatchBookmarks", "true")
 	if o.ResourceVersion != "" {
@@ -318,11 +339,8 @@ func (s *Source) watchParameters(o protocol.WatchOptions) url.Values {
 	return q
 }
 
-func (s *Source) selectorParameters(omit []string) url.Values {
+func (s *Source) selectorParameters() url.Values {
 	q := url.Values{}
-	if len(omit) > 0 {
-		q.Set(shardSelectorParameter, shardSelectorWithout(omit))
-	}
 	if s.options.LabelSelector != "" {
 		q.Set("labelSelector", s.options.LabelSelector)
 	}

@@ -35,12 +35,7 @@ type ListOptions struct {
 	Continue string
 	// SkipRateLimit is for a request that replaces a streaming list, which does not wait for the client's limit either.
 	SkipRateLimit bool
-	// Omit has at most MaxOmitted namespaces whose objects the server may leave out.
-	Omit []string
 }
-
-// MaxOmitted is the most namespaces that a request can omit. A server reads 100,000 characters of a shard selector.
-const MaxOmitted = 1200
 
 // WatchOptions are the parameters of a watch.
 type WatchOptions struct {
@@ -53,8 +48,6 @@ type WatchOptions struct {
 	// Timeout after which the server ends the watch, in whole seconds; 0 leaves it to the
 	// server.
 	Timeout time.Duration
-	// Omit is as in ListOptions.
-	Omit []string
 }
 
 // ListStream reads a list object by object. It is for one goroutine. Only Close may be

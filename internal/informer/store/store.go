@@ -27,7 +27,6 @@ type Options struct {
 type Store struct {
 	mu      sync.RWMutex
 	version wire.Version // records has every change up to it
-	waiting map[*versionWaiter]struct{}
 	records map[watch.Key]*record
 	overlay overlay
 	peak    int // largest len(records) since the map was made

@@ -194,6 +194,20 @@ func (w *Writer) AllStored() []*wire.Object {
 	return objects
 }
 
+// IndexedStored is like AllStored for the objects that an index has under some values. The index must exist.
+func (w *Writer) IndexedStored(name string, values ...string) (objects []*wire.Object) {
+	s := w.store
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	x := s.indexes[s.indexPosition(name)]
+	for _, value := range values {
+		for r := range x.members(value) {
+			objects = append(objects, r.object)
+		}
+	}
+	return objects
+}
+
 // Delete removes a key and returns its version, or nil.
 func (w *Writer) Delete(k watch.Key) *wire.Object {
 	s := w.store
@@ -269,10 +283,4 @@ func (w *Writer) Advance(version wire.Version) {
 	defer s.mu.Unlock()
 	s.version = version
 	s.pruneOverlay(version.Number())
-	for waiting := range s.waiting {
-		if waiting.number <= version.Number() {
-			close(waiting.done)
-			delete(s.waiting, waiting)
-		}
-	}
 }

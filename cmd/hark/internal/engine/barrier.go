@@ -41,7 +41,7 @@ func (e *Engine) logRun(k controller.Key) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	log := &e.runLog
-	if len(log.byKey) > len(e.mailboxes)+maxDeletedKeys {
+	if len(log.byKey) > e.mailboxes.Len()+maxDeletedKeys {
 		clear(log.byKey)
 		log.forgotten = log.newest
 	}
@@ -197,7 +197,7 @@ func (r Relation) relatedObjects(ctx context.Context, b barrier, s *source, prim
 	if !errors.Is(err, errKindGone) {
 		return objects, err
 	}
-	if err := s.informer.Refresh(ctx); err != nil {
+	if err := s.informer.CatchUp(ctx); err != nil {
 		return nil, err
 	}
 	return r.currentObjects(ctx, b, s, primary)

@@ -103,13 +103,13 @@ type Engine struct {
 	adding   sync.Mutex // guards the fields below
 	primary  []*source
 	related  map[Relation][]*source
-	scoped   []*informer.Informer   // all that have a scope, also those of the finalizer
+	required []*informer.Informer   // of requireNamespaces, also those of the finalizer
 	filtered []func(controller.Key) // hooks of observers
 
 	// mu guards the fields below, and all mailboxes. Under it the engine calls the controller, but
 	// neither the program nor Options.When.
 	mu        sync.Mutex
-	mailboxes map[controller.Key]*mailbox
+	mailboxes controller.KeyMap[*mailbox]
 	backlogs  map[string]*backlog        // by namespace
 	terms     []*controller.Term         // that have begun and not ended
 	restored  map[controller.Key]Failure // of Options.State, until their objects arrive
@@ -150,7 +150,6 @@ func New(o Options) *Engine {
 		manager:     fieldManager{name: o.FieldManager},
 		synced:      make(chan struct{}),
 		related:     map[Relation][]*source{},
-		mailboxes:   map[controller.Key]*mailbox{},
 		backlogs:    map[string]*backlog{},
 		lookups:     make(chan lookup, maxAbandoned),
 		provisional: map[controller.Key]provisionalCount{},
@@ -269,7 +268,7 @@ func (e *Engine) AddPrimary(selection *listwatch.Source, i *informer.Informer) e
 		}
 	}
 	e.core.AddSource(&controller.Source{Informer: i, Selection: selection, Primary: true})
-	e.addIfScoped(i)
+	e.requireNamespaces(i)
 	options := informer.HandlerOptions{Name: e.options.Name, Resync: e.options.Resync}
 	if e.finalizer != nil {
 		options.OnMissedChanges = e.core.RequeueAll
@@ -306,14 +305,14 @@ func (s *source) waitSync(ctx context.Context) error {
 // FinalizerFailed is the first argument of Options.OnProblem if the finalizer's own watch fails.
 const FinalizerFailed = "a request for the finalizer failed, retrying"
 
-// watch runs an informer for the finalizer until the last run has ended. The scope may be nil.
-func (e *Engine) watch(selection *listwatch.Source, scope *informer.Scope) (*listwatch.Source, *informer.Informer) {
+// watch runs an informer for the finalizer until the last run has ended.
+func (e *Engine) watch(selection *listwatch.Source, scope informer.Scope) (*listwatch.Source, *informer.Informer) {
 	onStatus := func(status watch.Status) {
 		if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {
 			return
 		}
 		e.options.OnProblem(FinalizerFailed, status.Reason)
-		if scope != nil && status.Reason.Type == watch.ErrorForbidden { // the other namespaces go on
+		if scope.Namespaces != nil && status.Reason.Type == watch.ErrorForbidden { // the other namespaces go on
 			return
 		}
 		hasUsedAllTries := e.options.MaxTries > 0 && status.Failures >= e.options.MaxTries
@@ -321,10 +320,10 @@ func (e *Engine) watch(selection *listwatch.Source, scope *informer.Scope) (*lis
 			e.fail(nil) // the summary is incomplete
 		}
 	}
-	i := informer.NewScoped(selection, scope, informer.Options{
-		AllowStale: selection.Options().AllowStale, Restores: selection.Restores(), Reflector: reflector.Options{OnStatus: onStatus},
+	i := informer.New(selection, informer.Options{
+		Scope: scope, AllowStale: selection.Options().AllowStale, Restores: selection.Restores(), Reflector: reflector.Options{OnStatus: onStatus},
 	})
-	e.addIfScoped(i)
+	e.requireNamespaces(i)
 	e.watches.Go(func() { _ = i.Run(e.following) }) // it ends only with its context
 	return selection, i
 }
@@ -395,7 +394,7 @@ func (e *Engine) isIdle() bool {
 	if queue.Queued+queue.Delayed+queue.Processing > 0 || e.pendingLookups > 0 {
 		return false
 	}
-	for k, box := range e.mailboxes {
+	for k, box := range e.mailboxes.All() {
 		if box.hasWork() && e.core.HasNamespace(k) { // it waits for the event of the finalizer's patch
 			return false
 		}

@@ -170,10 +170,10 @@ func (b *mailbox) selectsByContent() bool {
 // mailboxOf returns the mailbox of a key, and makes it if necessary. The caller holds mu, as for all
 // functions below.
 func (e *Engine) mailboxOf(k controller.Key) *mailbox {
-	box := e.mailboxes[k]
+	box := e.mailboxes.At(k)
 	if box == nil {
 		box = &mailbox{}
-		e.mailboxes[k] = box
+		e.mailboxes.Set(k, box)
 	}
 	return box
 }
@@ -190,7 +190,7 @@ func (e *Engine) dropFinished(k controller.Key, box *mailbox) {
 	}
 	e.recountBacklog(k, box)
 	if box.isEmpty() && box.running == nil {
-		delete(e.mailboxes, k)
+		e.mailboxes.Delete(k)
 	}
 }
 

@@ -118,7 +118,7 @@ func (v view) Keys() []observe.KeyStatus {
 	for i := range keys {
 		s := &keys[i]
 		listed[s.Key] = true
-		box := e.mailboxes[controller.Key{Resource: v.resource, Key: s.Key}]
+		box := e.mailboxes.At(controller.Key{Resource: v.resource, Key: s.Key})
 		if box == nil {
 			continue
 		}
@@ -134,7 +134,7 @@ func (v view) Keys() []observe.KeyStatus {
 			keys = append(keys, observe.KeyStatus{Key: f.Key.Key, State: observe.Parked, Since: f.Parked, Tries: f.Tries, Error: f.Error})
 		}
 	}
-	for k, box := range e.mailboxes {
+	for k, box := range e.mailboxes.All() {
 		isFiltered := box.present != nil && !box.present.selected
 		if isMissing(k) && isFiltered {
 			keys = append(keys, observe.KeyStatus{Key: k.Key, State: observe.Skipped})
@@ -167,7 +167,7 @@ func (v view) Requeue(k watch.Key) error {
 func (e *Engine) Requeue(k controller.Key) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	box := e.mailboxes[k]
+	box := e.mailboxes.At(k)
 	cause := controller.CauseWithoutObject(observe.ReasonProgram)
 	switch {
 	case !e.worksOn(k):

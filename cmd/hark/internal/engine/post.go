@@ -123,7 +123,7 @@ func changesOnlyFinalizers(kind *kube.Kind, event informer.Event) bool {
 // authorOf returns the author of a change. It decodes nothing for a key that has never run.
 func (e *Engine) authorOf(k controller.Key, cause *observe.Cause) Author {
 	e.mu.Lock()
-	box := e.mailboxes[k]
+	box := e.mailboxes.At(k)
 	hasRun := box != nil && box.hasRun()
 	e.mu.Unlock()
 	if !hasRun || cause.Old == nil {

@@ -81,7 +81,7 @@ func (e *Engine) addRelated(r Relation, s *source) error {
 		return err
 	}
 	e.core.AddSource(&controller.Source{Informer: s.informer, Selection: s.selection})
-	e.addIfScoped(s.informer)
+	e.requireNamespaces(s.informer)
 	e.adding.Lock()
 	defer e.adding.Unlock()
 	e.related[r] = append(e.related[r], s)
@@ -155,7 +155,7 @@ func (e *Engine) postRelated(keys []controller.Key, cause observe.Cause) {
 			continue
 		}
 		e.mu.Lock()
-		box := e.mailboxes[k]
+		box := e.mailboxes.At(k)
 		exists := box != nil && box.present.is(object)
 		if !exists || !e.worksOn(k) || !box.mayHaveMissed(&cause) {
 			e.mu.Unlock()
@@ -181,7 +181,7 @@ func (b *mailbox) mayHaveMissed(cause *observe.Cause) bool {
 func (e *Engine) presentObject(k controller.Key) (*kube.Kind, *watch.Object) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	box := e.mailboxes[k]
+	box := e.mailboxes.At(k)
 	if box == nil {
 		return nil, nil
 	}

@@ -15,30 +15,28 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Sources may have a scope: see informer.NewScoped. The objects of a namespace that enters come like those of a first
-// list. Those of a namespace that leaves, or is forbidden, go without a run. Only events change mailbox.present, because
+// Namespaces may enter and leave the sources: see informer.Scope. The objects of a namespace that enters come like those of a first
+// list. Those of a namespace that leaves go without a run. Only events change mailbox.present, because
 // a namespace can leave and return without any. The controller drops a key that is due while a source lacks its
-// namespace. The work stays in the mailbox until PartsOpened or PartsLeft.
+// namespace. The work stays in the mailbox until PartOpened or PartLeft.
 
 // AddNamespaces shows the informer that decides the scope to observers. Call it before Sync.
 func (e *Engine) AddNamespaces(selection *listwatch.Source, i *informer.Informer) {
 	e.core.AddSource(&controller.Source{Informer: i, Selection: selection})
 }
 
-func (e *Engine) addIfScoped(i *informer.Informer) {
-	if !i.Scoped() {
-		return
-	}
+// requireNamespaces makes Options.Once wait for all namespaces of an informer.
+func (e *Engine) requireNamespaces(i *informer.Informer) {
 	e.adding.Lock()
 	defer e.adding.Unlock()
-	e.scoped = append(e.scoped, i)
+	e.required = append(e.required, i)
 }
 
-// flushScoped is like flush for the sources with a scope. A reconcile begins with it. The controller and the finalizer
+// flushScoped is like flush for the sources that namespaces can enter. A reconcile begins with it. The controller and the finalizer
 // learn of a new namespace from the stores, and an empty mailbox would look like a deletion.
 func (e *Engine) flushScoped(ctx context.Context) error {
 	for _, s := range e.primarySources() {
-		if !s.informer.Scoped() {
+		if s.informer.Scope().IsAll() {
 			continue
 		}
 		if err := s.handler.Flush(ctx); err != nil {
@@ -48,12 +46,12 @@ func (e *Engine) flushScoped(ctx context.Context) error {
 	return nil
 }
 
-// PartsOpened implements controller.ScopeListener. The controller itself queues the keys that have objects.
-func (e *Engine) PartsOpened(has func(controller.Key) bool) {
+// PartOpened implements controller.ScopeListener. The controller itself queues the keys that have objects.
+func (e *Engine) PartOpened(p controller.Part) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for k, box := range e.mailboxes {
-		if len(box.removed) > 0 && has(k) {
+	for _, k := range e.mailboxes.In(p) {
+		if len(e.mailboxes.At(k).removed) > 0 {
 			e.enqueue(k, observe.Cause{}, workqueue.AddOptions{})
 		}
 	}
@@ -62,15 +60,16 @@ func (e *Engine) PartsOpened(has func(controller.Key) bool) {
 // notRunBeforeLeaving is the error of work that is given up with its namespace.
 const notRunBeforeLeaving = "not run, and its namespace is no longer watched"
 
-// PartsLeft implements controller.ScopeListener. It gives up the removed objects of these parts, and names them.
-func (e *Engine) PartsLeft() {
+// PartLeft implements controller.ScopeListener. It gives up the removed objects of the part, and names them.
+func (e *Engine) PartLeft(p controller.Part) {
 	if e.flushScoped(e.following) != nil {
 		return // at a stop the mailboxes stay, for the summary
 	}
 	var left []controller.Key
 	e.mu.Lock()
 	maps.DeleteFunc(e.provisional, func(k controller.Key, _ provisionalCount) bool { return !e.core.Covers(k) })
-	for k, box := range e.mailboxes {
+	for _, k := range e.mailboxes.In(p) {
+		box := e.mailboxes.At(k)
 		if len(box.removed) == 0 || e.core.Covers(k) {
 			continue
 		}
@@ -86,7 +85,6 @@ func (e *Engine) PartsLeft() {
 	}
 	e.mu.Unlock()
 	if len(left) > 0 {
-		slices.SortFunc(left, controller.CompareKeys)
 		e.options.OnLeft(left)
 	}
 }
@@ -94,8 +92,9 @@ func (e *Engine) PartsLeft() {
 // dropLeavingObject handles an object whose namespace is no longer in its source. The object exists, so the
 // program does not run.
 func (e *Engine) dropLeavingObject(k controller.Key) {
+	e.core.ForgetIfOutside(k)
 	e.mu.Lock()
-	box := e.mailboxes[k]
+	box := e.mailboxes.At(k)
 	if box == nil || box.present == nil {
 		e.mu.Unlock()
 		return
@@ -134,25 +133,13 @@ func (e *Engine) unlistedNamespaces() []*informer.UnreadableError {
 		return nil
 	}
 	e.adding.Lock()
-	informers := e.scoped
+	informers := e.required
 	e.adding.Unlock()
 	var unlisted []*informer.UnreadableError
 	for _, i := range informers {
-		first := i.CheckComplete()
-		if first == nil {
-			continue
-		}
-		unlisted = append(unlisted, first)
-		for _, namespace := range i.Parts() {
-			end, err := i.BeginRead(namespace)
-			if err == nil {
-				end()
-			} else if !err.IsOutside {
-				unlisted = append(unlisted, err)
-			}
-		}
+		unlisted = append(unlisted, i.Unlisted()...)
 	}
-	return unlisted
+	return slices.DeleteFunc(unlisted, func(err *informer.UnreadableError) bool { return err.Namespace == "" }) // see Synced
 }
 
 // isAwaited reports whether Options.Once waits for an unlisted namespace.
@@ -175,14 +162,13 @@ func (e *Engine) recordUnlisted(unlisted []*informer.UnreadableError) {
 // listedInterval is the time between two checks of beginRead.
 const listedInterval = 20 * time.Millisecond
 
-// beginRead waits until a source has a namespace, and keeps it there until end is called. For "" it waits for all
-// namespaces of the scope, and keeps none. It does not wait for a list that has failed.
+// beginRead waits until a source has a namespace, and keeps it there until end is called. "" stands for all
+// namespaces of the scope. It does not wait for a list that has failed.
 func (s *source) beginRead(ctx context.Context, namespace string) (end func(), err error) {
 	for {
 		var unreadable *informer.UnreadableError
 		if namespace == "" {
-			end = func() {}
-			unreadable = s.informer.CheckComplete()
+			end, unreadable = s.informer.BeginReadAll()
 		} else {
 			end, unreadable = s.informer.BeginRead(namespace)
 		}
@@ -198,11 +184,11 @@ func (s *source) beginRead(ctx context.Context, namespace string) (end func(), e
 	}
 }
 
-// listTargets returns what the barrier lists for a namespace, or for all if that is "". Under a scope the
+// listTargets returns what the barrier lists for a namespace, or for all if that is "". The
 // process may have rights only in each namespace.
 func (s *source) listTargets(namespace string) []watch.Key {
 	watchesAll := func(w watch.PartStatus) bool { return w.Namespace == "" && w.Reason == nil }
-	if namespace != "" || !s.informer.Scoped() {
+	if namespace != "" || s.informer.Scope().IsAll() {
 		return []watch.Key{{Namespace: namespace}}
 	}
 	if slices.ContainsFunc(s.informer.Watches(), watchesAll) {

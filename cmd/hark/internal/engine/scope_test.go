@@ -30,23 +30,23 @@ var tenants = []string{"default", "kube-public", "kube-system"}
 // scoping is an engine for the ConfigMaps of a scope, with the Secrets of their namespaces.
 type scoping struct {
 	selecting
-	scope *informer.Scope
+	scope *informer.NamespaceSet
 }
 
 // beginScoping starts with all tenants in the scope.
 func beginScoping(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error)) scoping {
 	s.Relations = []Relation{Namespace}
-	f := scoping{scope: informer.NewScope(informer.ScopeOptions{})}
+	f := scoping{scope: informer.NewNamespaceSet("of the test")}
 	f.server = harktest.StartWith(t, harktest.Options{InMemory: true})
 	f.world = begin(t, s, work)
 	f.scope.Set(tenants)
 	client, err := kube.New(f.server.Config(), kube.Options{})
 	f.do(err)
 	secrets := listwatch.New(client, kind("", "Secret", "secrets"), kube.SourceOptions{})
-	related := informer.NewScoped(secrets, f.scope, informer.Options{})
+	related := informer.New(secrets, informer.Options{Scope: informer.Scope{Namespaces: f.scope}})
 	f.do(f.engine.AddRelated(Namespace, secrets, related))
 	configMaps := listwatch.New(client, kind("", "ConfigMap", "configmaps"), kube.SourceOptions{})
-	primary := informer.NewScoped(configMaps, f.scope, informer.Options{})
+	primary := informer.New(configMaps, informer.Options{Scope: informer.Scope{Namespaces: f.scope}})
 	f.do(f.engine.AddPrimary(configMaps, primary))
 	go related.Run(t.Context())
 	go primary.Run(t.Context())
@@ -199,8 +199,8 @@ func TestScope_namesADeletionThatLeavesWithItsNamespace(t *testing.T) {
 		f.scope.Set(nil)
 		time.Sleep(time.Minute)
 		summary := f.end()
-		if len(f.left) != 1 || len(summary.ParkedKeys) != 1 || len(f.engine.mailboxes) != 0 {
-			t.Errorf("left %v, %d mailboxes, %+v; want one key that is given up", f.left, len(f.engine.mailboxes), summary)
+		if len(f.left) != 1 || len(summary.ParkedKeys) != 1 || f.engine.mailboxes.Len() != 0 {
+			t.Errorf("left %v, %d mailboxes, %+v; want one key that is given up", f.left, f.engine.mailboxes.Len(), summary)
 		}
 	})
 }

@@ -167,7 +167,7 @@ func (all *snapshots) findOrAdd(b barrier, target watch.Key, i *informer.Informe
 	snap = &snapshot{after: b.newest, done: make(chan struct{}), groups: map[string][]objectVersion{}}
 	all.targetLists++
 	needsLargerList := all.targetLists*objectsPerList >= i.Store().Len()
-	if needsLargerList && i.Scoped() { // a list of all namespaces may be forbidden, or much larger than the scope
+	if needsLargerList && !i.Scope().IsAll() { // a list of all namespaces may be forbidden, or much larger than the scope
 		needsLargerList = false
 		all.targetLists = 0
 		target.Name = ""

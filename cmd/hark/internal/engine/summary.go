@@ -42,7 +42,7 @@ func (e *Engine) Failures() []Failure {
 			all = append(all, saved)
 		}
 	}
-	for k, box := range e.mailboxes {
+	for k, box := range e.mailboxes.All() {
 		inst := box.present
 		if inst == nil || !inst.hasFailed() {
 			continue
@@ -145,7 +145,7 @@ func (e *Engine) Summary() Summary {
 		UnlistedNamespaces: slices.Clone(e.unlisted),
 	}
 	waiting := maps.Clone(e.waitingCleanups)
-	for k, box := range e.mailboxes {
+	for k, box := range e.mailboxes.All() {
 		for _, inst := range box.instances() {
 			if box.isRunning(inst) && e.isStopping() { // it is stuck
 				delete(waiting, k)

@@ -30,7 +30,7 @@ func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
 	var objects []existing
 	e.mu.Lock()
 	e.terms = append(e.terms, t)
-	for k, box := range e.mailboxes {
+	for k, box := range e.mailboxes.All() {
 		if t.Has(k) && box.present != nil {
 			objects = append(objects, existing{k, box.kind, box.object()})
 		}
@@ -50,7 +50,7 @@ func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
 func (e *Engine) postExisting(k controller.Key, cause observe.Cause, passes bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	box := e.mailboxes[k]
+	box := e.mailboxes.At(k)
 	if box == nil || !box.present.is(cause.New) {
 		return
 	}
@@ -68,7 +68,7 @@ func (e *Engine) TermCloses(ctx context.Context, t *controller.Term) {
 	t.Finish(ctx, e.unfinishedKeys(t), func(k controller.Key) bool {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		box := e.mailboxes[k]
+		box := e.mailboxes.At(k)
 		return box != nil && e.isUnfinished(box)
 	})
 	if e.finalizer != nil && e.options.Replicas == nil {
@@ -107,7 +107,7 @@ func (e *Engine) unfinishedKeys(t *controller.Term) []controller.Key {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	var keys []controller.Key
-	for k, box := range e.mailboxes {
+	for k, box := range e.mailboxes.All() {
 		if t.Has(k) && e.isUnfinished(box) {
 			keys = append(keys, k)
 		}
@@ -127,7 +127,7 @@ func (e *Engine) TermEnded(t *controller.Term) {
 		for _, k := range left {
 			e.abandon(Failure{Key: k, Error: "not run before the hand-over"})
 		}
-		for k, box := range e.mailboxes {
+		for k, box := range e.mailboxes.All() {
 			if t.Has(k) {
 				e.empty(k, box)
 			}
@@ -155,7 +155,7 @@ func (e *Engine) empty(k controller.Key, box *mailbox) {
 func (e *Engine) reportLostCleanups(keys []controller.Key) {
 	e.mu.Lock()
 	for _, k := range keys {
-		if box := e.mailboxes[k]; box != nil { // the key is listed once
+		if box := e.mailboxes.At(k); box != nil { // the key is listed once
 			box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool { return inst.object == nil })
 		}
 		e.uncount(k)

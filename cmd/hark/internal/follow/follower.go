@@ -26,6 +26,8 @@ type Target struct {
 	// Resolve returns the kind. It may wait for it, and is called once.
 	Resolve func(context.Context) (kube.Kind, error)
 	Selection
+	// OtherNamespaces are watched beside Selection.Namespace, by the same informer.
+	OtherNamespaces []string
 	// AnyVersion continues with another version of the kind when the server no
 	// longer serves the first one.
 	AnyVersion bool
@@ -65,7 +67,7 @@ type Options struct {
 	ListsSuffice bool
 	// SkipForbiddenNamespaces goes on without a forbidden namespace of a scope, despite NoWait and Tries.
 	SkipForbiddenNamespaces bool
-	// Scopes is required for targets with a ScopeRule. The caller runs it.
+	// Scopes is required for targets with a ScopeRule or OtherNamespaces. The caller runs it.
 	Scopes *Scopes
 	// AllowStale is that of kube.SourceOptions.
 	AllowStale bool
@@ -151,23 +153,30 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 	if err != nil {
 		return err
 	}
-	f.mu.Lock()
-	added, err := f.taken.Add(kind, target.Selection, f.options.ByKey)
-	f.mu.Unlock()
+	names, err := f.claim(kind, target)
 	if err != nil {
 		return err
 	}
-	if !added {
+	if len(names) == 0 {
 		f.synced.Add(1)
 		return nil // two targets that turned out to be one
 	}
 	choice := target.SourceOptions()
+	choice.Namespace = ""
+	if len(names) == 1 { // no scope is needed
+		choice.Namespace = names[0]
+		names = nil
+	}
 	choice.JSON = f.options.JSON
 	choice.DropManagedFields = f.options.HideManagedFields && f.options.Dash == nil
 	choice.AllowStale = f.options.AllowStale
 	choice.AnyVersion = target.AnyVersion
-	source := listwatch.New(f.options.Client, kind, choice)
-	stream := f.newStream(source, f.options.Scopes.scopeOf(kind, target.Scope))
+	source := listwatch.New(f.options.Client, kind, choice).Within(names)
+	var scope informer.Scope
+	if kind.Namespaced {
+		scope = f.options.Scopes.scopeOf(target.Scope, names)
+	}
+	stream := f.newStream(source, scope)
 	stream.name = target.Name
 	stream.cancel = cancel
 	i := stream.informer
@@ -184,10 +193,28 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 	waiting.Go(func() { stream.waitInitialPrinted(ctx, i, registration) })
 	err = stream.run(ctx)
 	waiting.Wait()
-	if i.Status().Reflector.Synced && i.CheckComplete() == nil {
+	if i.Status().Reflector.Synced && len(i.Unlisted()) == 0 {
 		f.synced.Add(1)
 	}
 	return err
+}
+
+// claim returns the namespaces of a target that no earlier one has. "" stands for all.
+func (f *Follower) claim(kind kube.Kind, target Target) (names []string, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	s := target.Selection
+	for _, namespace := range append([]string{s.Namespace}, target.OtherNamespaces...) {
+		s.Namespace = namespace
+		added, err := f.taken.Add(kind, s, f.options.ByKey)
+		if err != nil {
+			return nil, err
+		}
+		if added {
+			names = append(names, namespace)
+		}
+	}
+	return names, nil
 }
 
 // fieldSelector adds the target's name to the user's selector.

@@ -2,13 +2,13 @@ package follow
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/informer/scope"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -24,34 +24,30 @@ type ScopeOptions struct {
 	Selector string
 	// Once keeps the namespaces that Selector selects at the start. It excludes Shards.
 	Once   bool
-	Shards scope.Shards
+	Shards informer.Shards
 }
 
-// Scopes has one scope for each rule. The Followers of a command share them.
+// Scopes has the sets of namespaces that the Followers of a command share.
 type Scopes struct {
-	options    ScopeOptions
-	byRule     map[ScopeRule]*scope.Follower
-	namespaces *stream // nil without a selector
+	options ScopeOptions
+	// selected has the objects of namespaces. Both are nil without a selector.
+	selected   *informer.NamespaceSet
+	namespaces *stream
+
+	mu    sync.Mutex
+	named map[string]*informer.NamespaceSet // by their sorted names
 }
 
-// NewScopes returns scopes that are unknown until Run. Of o it uses the options for connections and Dash.
+// NewScopes returns scopes whose selector is unknown until Run. Of o it uses the options for connections and Dash.
 func NewScopes(o Options, rules ScopeOptions) *Scopes {
-	s := &Scopes{options: rules, byRule: map[ScopeRule]*scope.Follower{}}
-	if rules.Shards != nil {
-		s.byRule[ScopeRule{ByShards: true}] = scope.New(scope.Options{Shards: rules.Shards})
-	}
+	s := &Scopes{options: rules, named: map[string]*informer.NamespaceSet{}}
 	if rules.Selector == "" {
 		return s
 	}
-	choice := scope.NamespaceOptions(rules.Selector)
+	choice := listwatch.NamespaceOptions(rules.Selector)
 	choice.AllowStale = o.AllowStale
-	source := listwatch.New(o.Client, scope.NamespaceKind, choice)
-	s.namespaces = New(o).newStream(source, nil)
-	selected := s.namespaces.informer
-	s.byRule[ScopeRule{BySelector: true}] = scope.New(scope.Options{Selected: selected, Selector: rules.Selector})
-	if rules.Shards != nil {
-		s.byRule[ScopeRule{BySelector: true, ByShards: true}] = scope.New(scope.Options{Selected: selected, Selector: rules.Selector, Shards: rules.Shards})
-	}
+	s.namespaces = New(o).newStream(listwatch.New(o.Client, listwatch.NamespaceKind, choice), informer.Scope{})
+	s.selected = informer.NewNamespaceSet("with " + rules.Selector)
 	return s
 }
 
@@ -63,12 +59,29 @@ func (s *Scopes) Namespaces() (source *listwatch.Source, i *informer.Informer, o
 	return s.namespaces.source, s.namespaces.informer, true
 }
 
-// scopeOf returns the scope of a kind under a rule, or nil. s may be nil if the rule is the zero value.
-func (s *Scopes) scopeOf(kind kube.Kind, rule ScopeRule) *informer.Scope {
-	if !kind.Namespaced || rule == (ScopeRule{}) {
-		return nil
+// scopeOf returns the scope of a rule and some named namespaces. s may be nil if there is neither.
+func (s *Scopes) scopeOf(rule ScopeRule, names []string) (scope informer.Scope) {
+	if rule.ByShards {
+		scope.Shards = s.options.Shards
 	}
-	return s.byRule[rule].Scope
+	switch {
+	case len(names) > 0:
+		scope.Namespaces = s.setOf(names)
+	case rule.BySelector:
+		scope.Namespaces = s.selected
+	}
+	return scope
+}
+
+// setOf returns the same set for the same names, so that the engine knows their informers for one scope.
+func (s *Scopes) setOf(names []string) *informer.NamespaceSet {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	id := strings.Join(slices.Sorted(slices.Values(names)), ",")
+	if s.named[id] == nil {
+		s.named[id] = informer.NamedNamespaces(names)
+	}
+	return s.named[id]
 }
 
 // Run keeps the scopes up to date. It ends like Follower.Run.
@@ -76,12 +89,10 @@ func (s *Scopes) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var running sync.WaitGroup
-	if !s.options.Once {
-		for _, f := range s.byRule {
-			running.Go(func() { f.Run(ctx) })
-		}
-	}
 	if s.namespaces != nil {
+		if !s.options.Once {
+			running.Go(func() { s.selected.Follow(ctx, s.namespaces.informer) })
+		}
 		running.Go(func() { s.handleFirstList(ctx) })
 		s.namespaces.cancel = cancel
 		if err := s.runNamespaces(ctx); err != nil {
@@ -113,7 +124,7 @@ func (s *Scopes) handleFirstList(ctx context.Context) {
 		s.namespaces.follower.printNotice(text.NoNamespaceSelected, "selector", s.options.Selector)
 	}
 	if s.options.Once {
-		s.byRule[ScopeRule{BySelector: true}].Scope.Set(names)
+		s.selected.Set(names)
 	}
 }
 

@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/fields"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
 
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -52,7 +51,7 @@ func (all Selections) Add(kind kube.Kind, s Selection, byKey bool) (added bool, 
 		}
 		what := path.Join(kind.String(), cmp.Or(s.Name, other.Name))
 		const advice = "give them different namespaces or names, or use one selector such as -l 'v in (1,2)'"
-		if !labelsExclude(s.LabelSelector, other.LabelSelector) && !fieldsExclude(s.SourceOptions().FieldSelector, other.SourceOptions().FieldSelector) {
+		if !listwatch.LabelsExclude(s.LabelSelector, other.LabelSelector) && !fieldsExclude(s.SourceOptions().FieldSelector, other.SourceOptions().FieldSelector) {
 			return false, fmt.Errorf("two arguments can select the same %s: %s", what, advice)
 		}
 		if byKey {
@@ -61,23 +60,6 @@ func (all Selections) Add(kind kube.Kind, s Selection, byKey bool) (added bool, 
 	}
 	all[kind.String()] = append(all[kind.String()], s)
 	return true, nil
-}
-
-// labelsExclude reports whether no labels match both selectors, which must be valid.
-func labelsExclude(a, b string) bool {
-	both, _ := labels.ParseToRequirements(strings.Trim(a+","+b, ","))
-	return slices.ContainsFunc(both, func(r labels.Requirement) bool {
-		isRejected := func(set labels.Set) bool {
-			return slices.ContainsFunc(both, func(other labels.Requirement) bool { return other.Key() == r.Key() && !other.Matches(set) })
-		}
-		switch r.Operator() {
-		case selection.DoesNotExist:
-			return isRejected(nil)
-		case selection.Equals, selection.DoubleEquals, selection.In:
-			return !slices.ContainsFunc(r.ValuesUnsorted(), func(value string) bool { return !isRejected(labels.Set{r.Key(): value}) })
-		}
-		return false
-	})
 }
 
 // fieldsExclude reports whether no fields match both selectors.

@@ -30,7 +30,7 @@ type stream struct {
 	name     string
 	cancel   context.CancelCauseFunc // ends the whole Follower; set before run
 
-	mu sync.Mutex // under a scope, several watches report their states
+	mu sync.Mutex // several watches report their states
 	// links has a reporter for each watch, by its watch.PartStatus.Namespace.
 	links map[string]*connectionReporter
 	// isMissing is set from the line that an optional kind is missing until the one that it has appeared.
@@ -39,14 +39,15 @@ type stream struct {
 	isStale bool
 }
 
-// newStream returns the stream of a source. The scope may be nil.
-func (f *Follower) newStream(source *listwatch.Source, scope *informer.Scope) *stream {
+// newStream returns the stream of a source.
+func (f *Follower) newStream(source *listwatch.Source, scope informer.Scope) *stream {
 	s := &stream{follower: f, kind: source.Kind(), source: source}
 	tuning := f.options.Reflector
 	tuning.OnStatus = s.handleStatus
 	tuning.OnStale = s.handleStale
 	tuning.OnBadObject = s.reportBadObject
-	s.informer = informer.NewScoped(source, scope, informer.Options{
+	s.informer = informer.New(source, informer.Options{
+		Scope:      scope,
 		Reflector:  tuning,
 		Optional:   source.Options().Optional,
 		AllowStale: source.Options().AllowStale,
@@ -127,14 +128,11 @@ func (f *Follower) print(event printer.Event) error {
 	return err
 }
 
-// handleStatus handles a new state of any watch. Under a scope it does not say which one has changed.
-func (s *stream) handleStatus(status watch.Status) {
+// handleStatus handles a new state of any watch.
+func (s *stream) handleStatus(watch.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	watches := []watch.PartStatus{{Status: status}}
-	if s.informer.Scoped() {
-		watches = s.informer.Watches()
-	}
+	watches := s.informer.Watches()
 	if s.source.Options().Optional {
 		watches = s.reportPresence(watches)
 	}

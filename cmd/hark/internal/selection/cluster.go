@@ -280,10 +280,15 @@ func (c *Cluster) FollowOptions() follow.Options {
 	}
 }
 
-// FollowTargets converts the targets for package follow. onMissing may be nil.
+// FollowTargets converts the targets for package follow. The namespaces of one argument become one target. onMissing may be nil.
 func (c *Cluster) FollowTargets(found []ResolvedTarget, onMissing MissingFunc) []follow.Target {
 	var targets []follow.Target
-	for _, f := range found {
+	for at, f := range found {
+		if at > 0 && f.Target == found[at-1].Target {
+			last := &targets[len(targets)-1]
+			last.OtherNamespaces = append(last.OtherNamespaces, f.Namespace)
+			continue
+		}
 		targets = append(targets, follow.Target{Selection: f.Selection, Resolve: c.kindResolver(f, onMissing), AnyVersion: !hasVersion(f.Target.Kind)})
 	}
 	return targets

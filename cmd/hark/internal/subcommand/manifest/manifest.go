@@ -34,7 +34,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/subcommand/run"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/informer/scope"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -224,7 +224,7 @@ func (b *manifestBuilder) resolveGrants(ctx context.Context, env *cmdutil.Env, c
 		return err
 	}
 	if cluster.Scope.BySelector {
-		watched = append(watched, selection.ResolvedTarget{Kind: scope.NamespaceKind})
+		watched = append(watched, selection.ResolvedTarget{Kind: listwatch.NamespaceKind})
 	}
 	if slices.ContainsFunc(watched, func(t selection.ResolvedTarget) bool { return t.Optional }) {
 		watched = append(watched, selection.ResolvedTarget{Kind: definitionKind})

@@ -16,7 +16,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/informer/scope"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -103,7 +102,7 @@ func (f *Options) RelatedCluster(c *selection.Cluster, list Related, primary []s
 		if !p.Scope.BySelector {
 			related.Scope.BySelector = false
 		}
-		sharesShard := list.Relation == engine.Namespace && p.Kind.GVK == scope.NamespaceKind.GVK // with its objects
+		sharesShard := list.Relation == engine.Namespace && p.Kind.GVK == listwatch.NamespaceKind.GVK // with its objects
 		if !p.Scope.ByShards && !sharesShard {
 			related.Scope.ByShards = false
 		}

@@ -144,9 +144,10 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var left atomic.Int64 // targets whose existing objects have not all arrived
-	left.Store(int64(len(c.found)))
+	targets := c.cluster.FollowTargets(c.found, c.reportMissing)
+	left.Store(int64(len(targets)))
 	for _, found := range c.related {
-		left.Add(int64(len(found)))
+		left.Add(int64(len(c.cluster.FollowTargets(found, nil))))
 	}
 	var kinds sync.Map // that have objects
 	options := c.cluster.FollowOptions()
@@ -193,7 +194,7 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 	for r := range c.related {
 		following.Go(func() { cancel(c.followRelated(ctx, runs, r, options)) })
 	}
-	err := follow.New(options).Run(ctx, c.cluster.FollowTargets(c.found, c.reportMissing))
+	err := follow.New(options).Run(ctx, targets)
 	cancel(err)
 	following.Wait()
 	if refused, ok := errors.AsType[*follow.RefusedError](err); ok && refused.Err.Type == watch.ErrorUnavailable {

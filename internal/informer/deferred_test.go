@@ -75,22 +75,22 @@ func TestStoreSink_appliesChangesOfHeldItemsDuringAList(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	var l recorder
 	r := handle(t, i, l.handle, HandlerOptions{MaxPending: 100})
-	i.only.sink.Begin(true)
-	i.only.sink.Commit(wire.ParseVersion("20"), false)
-	i.only.sink.Begin(false)
+	sinkOf(i).Begin(true)
+	sinkOf(i).Commit(wire.ParseVersion("20"), false)
+	sinkOf(i).Begin(false)
 	for _, text := range []string{"a@5", "b@6", "c@7", "d/D1@8", "new@21"} {
-		if i.only.sink.Put(watchtest.Object(text)) {
+		if sinkOf(i).Put(watchtest.Object(text)) {
 			t.Errorf("%s is stale before the end of the list", text)
 		}
 	}
 	expect(t, "store", content(i.Store()), []string{"new@21"})
-	i.only.sink.Apply(watch.EventModified, watchtest.Object("a@15"))
-	i.only.sink.Apply(watch.EventModified, watchtest.Object("a@14"))
-	i.only.sink.Apply(watch.EventDeleted, watchtest.Object("b@16"))
-	i.only.sink.Apply(watch.EventModified, watchtest.Object("c@22"))
-	i.only.sink.Apply(watch.EventDeleted, watchtest.Object("d/D0@3"))
+	sinkOf(i).Apply(watch.EventModified, watchtest.Object("a@15"))
+	sinkOf(i).Apply(watch.EventModified, watchtest.Object("a@14"))
+	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("b@16"))
+	sinkOf(i).Apply(watch.EventModified, watchtest.Object("c@22"))
+	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("d/D0@3"))
 	expect(t, "store", content(i.Store()), []string{"c@22", "new@21"})
-	i.only.sink.Commit(wire.ParseVersion("22"), false)
+	sinkOf(i).Commit(wire.ParseVersion("22"), false)
 	expect(t, "store", content(i.Store()), []string{"a@15", "c@22", "d/D1@8", "new@21"})
 	if n := r.Status().Pending; n != 4 {
 		t.Errorf("%d events wait for the handler; want one for each object", n)
@@ -100,13 +100,13 @@ func TestStoreSink_appliesChangesOfHeldItemsDuringAList(t *testing.T) {
 // A store has no version before its first complete list.
 func TestStoreSink_keepsADeletionFromBeforeTheFirstCompleteList(t *testing.T) {
 	i := New(watchtest.New(), Options{})
-	i.only.sink.Begin(true)
-	i.only.sink.Put(watchtest.Object("a@5"))
-	i.only.sink.Apply(watch.EventDeleted, watchtest.Object("a@7"))
+	sinkOf(i).Begin(true)
+	sinkOf(i).Put(watchtest.Object("a@5"))
+	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("a@7"))
 	for range 2 {
-		i.only.sink.Begin(true)
-		i.only.sink.Put(watchtest.Object("a@5"))
-		i.only.sink.Put(watchtest.Object("b@8"))
+		sinkOf(i).Begin(true)
+		sinkOf(i).Put(watchtest.Object("a@5"))
+		sinkOf(i).Put(watchtest.Object("b@8"))
 		expect(t, "store", content(i.Store()), []string{"b@8"})
 	}
 }
@@ -116,16 +116,16 @@ func TestStoreSink_replacesNewerObjectsAtTheEndOfAConsistentList(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	var l recorder
 	r := handle(t, i, l.handle, HandlerOptions{MaxPending: 100})
-	i.only.sink.Begin(true)
+	sinkOf(i).Begin(true)
 	before := []string{"a@20", "b@20", "c@20", "d@20", "e@20"}
 	for _, text := range before {
-		i.only.sink.Put(watchtest.Object(text))
+		sinkOf(i).Put(watchtest.Object(text))
 	}
-	i.only.sink.Commit(wire.ParseVersion("20"), false)
+	sinkOf(i).Commit(wire.ParseVersion("20"), false)
 	for _, end := range []bool{false, true} {
-		i.only.sink.Begin(true)
+		sinkOf(i).Begin(true)
 		for _, text := range []string{"a@1", "b@2", "c@3", "d/D2@4", "e@5"} {
-			if !i.only.sink.Put(watchtest.Object(text)) {
+			if !sinkOf(i).Put(watchtest.Object(text)) {
 				t.Errorf("%s is not stale", text)
 			}
 		}
@@ -133,11 +133,11 @@ func TestStoreSink_replacesNewerObjectsAtTheEndOfAConsistentList(t *testing.T) {
 		if !end {
 			continue
 		}
-		i.only.sink.Apply(watch.EventModified, watchtest.Object("b@6"))
-		i.only.sink.Apply(watch.EventModified, watchtest.Object("b@7"))
-		i.only.sink.Apply(watch.EventDeleted, watchtest.Object("c@8"))
-		i.only.sink.Apply(watch.EventModified, watchtest.Object("e@20"))
-		i.only.sink.Commit(wire.ParseVersion("9"), false)
+		sinkOf(i).Apply(watch.EventModified, watchtest.Object("b@6"))
+		sinkOf(i).Apply(watch.EventModified, watchtest.Object("b@7"))
+		sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("c@8"))
+		sinkOf(i).Apply(watch.EventModified, watchtest.Object("e@20"))
+		sinkOf(i).Commit(wire.ParseVersion("9"), false)
 	}
 	expect(t, "store", content(i.Store()), []string{"a@1", "b@7", "d/D2@4", "e@20"})
 	if n := r.Status().Pending; n != 5+4 {

@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/placement"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -62,7 +63,7 @@ func TestScope_showsNoOlderStateOfANamespaceThatMovesToALateWatch(t *testing.T) 
 			}
 		}
 		var names []string
-		for n := range ownNamespaces {
+		for n := range placement.MaxOwnWatches + 2 {
 			names = append(names, fmt.Sprint("ns-", n))
 			put(watch.Key{Namespace: names[n], Name: "first"})
 		}
@@ -81,8 +82,8 @@ func TestScope_showsNoOlderStateOfANamespaceThatMovesToALateWatch(t *testing.T) 
 		if err != nil {
 			t.Fatal(err)
 		}
-		scope := informer.NewScope(informer.ScopeOptions{})
-		i := informer.NewScoped(listwatch.New(client, kind, kube.SourceOptions{}), scope, informer.Options{})
+		scope := informer.NewNamespaceSet("of the test")
+		i := informer.New(listwatch.New(client, kind, kube.SourceOptions{}), informer.Options{Scope: informer.Scope{Namespaces: scope}})
 		go func() { _ = i.Run(t.Context()) }()
 		setScope := func(names []string) {
 			scope.Set(names)

@@ -1,0 +1,80 @@
+package controller
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// KeyMap is a map that finds the keys of a Part without a look at the others. The zero value is empty. It is not safe
+// for concurrent use.
+type KeyMap[V any] struct {
+	byNamespace map[string]map[Key]V // no inner map is empty
+	size        int
+}
+
+// Get returns the value of a key, and whether it has one.
+func (m *KeyMap[V]) Get(k Key) (V, bool) {
+	value, exists := m.byNamespace[k.Namespace][k]
+	return value, exists
+}
+
+// At returns the value of a key, or the zero value.
+func (m *KeyMap[V]) At(k Key) V { return m.byNamespace[k.Namespace][k] }
+
+// Set gives a key a value.
+func (m *KeyMap[V]) Set(k Key, value V) {
+	if m.byNamespace == nil {
+		m.byNamespace = map[string]map[Key]V{}
+	}
+	values := m.byNamespace[k.Namespace]
+	if values == nil {
+		values = map[Key]V{}
+		m.byNamespace[strings.Clone(k.Namespace)] = values // the key may be a part of an object
+	}
+	before := len(values)
+	values[k] = value
+	m.size += len(values) - before
+}
+
+// Delete removes a key. It may be called while All runs.
+func (m *KeyMap[V]) Delete(k Key) {
+	values := m.byNamespace[k.Namespace]
+	before := len(values)
+	delete(values, k)
+	m.size -= before - len(values)
+	if len(values) == 0 {
+		delete(m.byNamespace, k.Namespace)
+	}
+}
+
+// Len returns the number of keys.
+func (m *KeyMap[V]) Len() int { return m.size }
+
+// All iterates over the keys and their values, in no particular order.
+func (m *KeyMap[V]) All() iter.Seq2[Key, V] {
+	return func(yield func(Key, V) bool) {
+		for _, values := range m.byNamespace {
+			for k, value := range values {
+				if !yield(k, value) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// In returns the keys of a part, sorted.
+func (m *KeyMap[V]) In(p Part) (keys []Key) {
+	if p.isNamespace() {
+		keys = slices.Collect(maps.Keys(m.byNamespace[p.name]))
+	} else {
+		for k := range m.All() {
+			keys = append(keys, k)
+		}
+	}
+	keys = slices.DeleteFunc(keys, func(k Key) bool { return !p.Has(k) })
+	slices.SortFunc(keys, CompareKeys)
+	return keys
+}

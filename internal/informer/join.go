@@ -1,0 +1,125 @@
+package informer
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"strconv"
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/placement"
+	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// A namespace joins the shared watch by a list of its own, at exactly the version that the watch has reached. So the
+// watch goes on, and its later events apply to that list.
+
+// join is the state of a part that is Joining.
+type join struct {
+	backlog []backlogEvent // the events since the version of the list
+	cancel  context.CancelFunc
+}
+
+type backlogEvent struct {
+	eventType watch.EventType
+	object    *wire.Object
+}
+
+func (j *join) keep(t watch.EventType, object *wire.Object) {
+	j.backlog = append(j.backlog, backlogEvent{t, object.Clone()})
+}
+
+// joinTimeout limits the list of one namespace, and so the length of its backlog.
+const joinTimeout = 30 * time.Second
+
+// startJoin lists a namespace in the background. It is called in a step.
+func (w *watcher) startJoin(namespace string) {
+	version := w.reached
+	isUsable := version != 0 && version >= w.floors[namespace]
+	source := w.set.divisibleSource().InNamespace(namespace)
+	listing, cancel := context.WithTimeout(w.ctx, joinTimeout)
+	j := &join{cancel: cancel}
+	w.joins[namespace] = j
+	w.spawn(func(context.Context) {
+		var objects []*wire.Object
+		err := errNoVersion
+		if isUsable {
+			objects, err = listAt(listing, source, version)
+		}
+		w.finishJoin(namespace, j, objects, err)
+	})
+}
+
+// finishJoin stores the list of a namespace and its backlog. After an error, objects is empty.
+func (w *watcher) finishJoin(namespace string, j *join, objects []*wire.Object, err error) {
+	s := w.set
+	s.informer.writing.Lock()
+	defer s.informer.writing.Unlock()
+	if w.joins[namespace] != j { // the part has left, or the watcher lists
+		return
+	}
+	w.endJoins([]string{namespace})
+	for _, object := range objects {
+		w.sink.writer.Put(object, false)
+	}
+	for _, e := range j.backlog {
+		switch e.eventType {
+		case watch.EventAdded, watch.EventModified:
+			w.sink.writer.Put(e.object, false)
+		case watch.EventDeleted:
+			w.sink.writer.Delete(e.object.Key())
+		}
+	}
+	s.stepLocked(func() []placement.Effect { return s.machine.JoinEnded(namespace, err == nil) })
+}
+
+// endJoins drops the backlogs of some parts, and ends their lists.
+func (w *watcher) endJoins(parts []string) {
+	for _, name := range parts {
+		if j := w.joins[name]; j != nil {
+			j.cancel()
+			delete(w.joins, name)
+		}
+	}
+}
+
+// setFloor notes the version that the stopped watch of a namespace had reached. If the namespace returns to this
+// watcher, it must not go back behind that.
+func (w *watcher) setFloor(namespace string, version uint64) {
+	w.floors[namespace] = max(w.floors[namespace], version)
+	w.dropReachedFloors()
+}
+
+func (w *watcher) dropReachedFloors() {
+	maps.DeleteFunc(w.floors, func(_ string, floor uint64) bool { return floor <= w.reached })
+}
+
+// listAt returns the objects of a source as they were at a version.
+func listAt(ctx context.Context, source protocol.Source, version uint64) ([]*wire.Object, error) {
+	exact := strconv.FormatUint(version, 10)
+	list, err := source.List(ctx, protocol.ListOptions{ResourceVersion: exact, Exact: true})
+	if err != nil {
+		return nil, err
+	}
+	defer list.Close()
+	var objects []*wire.Object
+	for {
+		object, err := list.Next()
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		objects = append(objects, (*wire.Object)(object).Clone())
+	}
+	if listed, _ := list.Meta(); listed != exact {
+		return nil, errNoVersion
+	}
+	return objects, nil
+}
+
+var errNoVersion = errors.New("the namespace cannot be listed at the version of the watch")
