@@ -1,0 +1,117 @@
+package forms_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+)
+
+func TestForbiddenNamespace_stopsNoOtherAndEntersWhenPermitted(t *testing.T) {
+	forEach(t, func(w *world) {
+		w.setForbidden(blog)
+		w.start()
+		w.settle(untilForbidden)
+		w.wantSynced(true)
+		w.wantSeen("shop/web=1")
+		w.wantUnknown(blog, hark.ErrNotSynced)
+		w.update(shop, "2")
+		w.update(blog, "2")
+		w.wantSeen("shop/web=2")
+		w.wantList(query{namespace: shop}, "shop/web=2")
+
+		w.setForbidden(admin) // so Roles must still be enough
+		w.settle(untilRetry)
+		w.wantSeen("blog/web=2")
+		w.wantList(query{}, "blog/web=2", "shop/web=2")
+	}, hasSeveralRoles)
+}
+
+func TestForbiddenOnlyWatch_isNotSyncedAndKeepsTrying(t *testing.T) {
+	forEach(t, func(w *world) {
+		w.setForbidden(shop)
+		w.start()
+		w.settle(untilStale)
+		w.wantSynced(false)
+		w.wantSeen()
+		w.wantUnknown(shop, hark.ErrNotSynced)
+
+		w.setForbidden()
+		w.settle(untilRetry)
+		w.settleScope()
+		w.wantSynced(true)
+		w.wantEntered(w.inScope("/web=1")...)
+	}, hasOneWatch)
+}
+
+func TestRevokedNamespace_keepsItsObjectsButIsStale(t *testing.T) {
+	forEach(t, func(w *world) {
+		w.setForbidden(admin) // so each namespace has its own watch
+		w.start()
+		w.settle(untilForbidden)
+		w.wantSeen(w.inScope("/web=1")...)
+
+		w.setForbidden(admin, blog)
+		w.server.CloseWatches()
+		w.delete(blog)
+		w.settle(untilStale)
+		w.wantSeen()
+		w.wantObjects(2)
+		w.wantStale(true)
+		w.wantUnknown(blog, hark.ErrNotSynced)
+		w.update(shop, "2")
+		w.wantSeen("shop/web=2")
+		w.wantValue(webIn(shop), "2")
+
+		w.setForbidden(admin)
+		w.settle(untilRetry)
+		w.wantSeenWithRepeats("blog/web gone")
+		w.wantValue(webIn(blog), "")
+		w.wantStale(false)
+	}, hasSeveralRoles)
+}
+
+func (w *world) wantStale(want bool) {
+	w.t.Helper()
+	if status := w.status().Reflector; status.Stale != want {
+		w.t.Errorf("the status is %+v; want Stale %t", status, want)
+	}
+}
+
+// failWatches lets all requests for Secrets fail, until the cache is stale and lift is called.
+func (w *world) failWatches() (lift func()) {
+	lift = w.server.Inject(harktest.Fault{Resource: "secrets", Code: http.StatusInternalServerError})
+	w.server.CloseWatches()
+	w.settle(untilStale)
+	w.wantStale(true)
+	return lift
+}
+
+func TestStaleCache_givesNoAnswerUntilTheWatchIsBack(t *testing.T) {
+	forEach(t, func(w *world) {
+		w.startSynced()
+		lift := w.failWatches()
+		w.update(shop, "2")
+		w.wantUnknown(shop, hark.ErrNotSynced)
+		w.wantSeen()
+
+		lift()
+		w.settle(untilRetry)
+		w.wantSeen("shop/web=2")
+		w.wantValue(webIn(shop), "2")
+		w.wantStale(false)
+	})
+}
+
+func TestAllowStale_answersFromTheOldCache(t *testing.T) {
+	forEach(t, func(w *world) {
+		w.allowStale = true
+		w.startSynced()
+		w.failWatches()
+		w.delete(shop)
+		w.wantSeen()
+		w.wantValue(webIn(shop), "1")
+		w.wantList(query{}, w.inScope("/web=1")...)
+	})
+}
