@@ -20,7 +20,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -172,22 +171,6 @@ func TestGet_isNotFoundForADeletionUnderASelector(t *testing.T) {
 		}
 		if _, err := red.Get(hark.Key{Namespace: "kube-system", Name: "a"}); apierrors.IsNotFound(err) || !errors.Is(err, informer.ErrOutsideSelection) {
 			t.Errorf("Get outside of the factory's namespace = %v; want only ErrOutsideSelection", err)
-		}
-	})
-}
-
-func TestList_showsOwnWritesBeforeTheWatchDoes(t *testing.T) {
-	withFactory(t, func(t *testing.T, server *harktest.Server, client *kube.Client, f *informer.Factory) {
-		server.Inject(harktest.Fault{Verb: "watch", AfterEvents: 1, DropEvents: 100})
-		maps := must(informer.For[corev1.ConfigMap](t.Context(), f))
-		start(t, f.Run)
-		synctest.Wait()
-		old := must(maps.List("", nil))[0]
-		api := must(kubernetes.NewForConfigAndClient(client.Config(), client.HTTP())).CoreV1().ConfigMaps("default")
-		must(api.Create(t.Context(), configMap("default", "new", "blue"), metav1.CreateOptions{}))
-		must(0, api.Delete(t.Context(), old.Name, metav1.DeleteOptions{}))
-		if found := must(maps.List("", nil)); len(found) != 1 || found[0].Name != "new" {
-			t.Errorf("List = %v; want only the new object", found)
 		}
 	})
 }

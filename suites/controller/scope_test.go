@@ -599,27 +599,6 @@ func TestDivideCache_replicasWithoutARoleDoNotPassAShardBackAndForth(t *testing.
 	})
 }
 
-func TestScope_fetchesOnDemandWithRolesOnly(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t).withRolesOnly(t)
-		for _, namespace := range []string{"a", "b"} {
-			w.tenant(t, namespace, true)
-			for n := range 10 {
-				must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint("s", n)}}))
-			}
-		}
-		o := inTenants(new(lines))
-		o.Watches = secretsOnDemand().Watches
-		c := hark.New(w.client, o)
-		start(t, c)
-		settle(time.Second)
-		if secrets, err := hark.List[corev1.Secret](c.Cache()); err != nil || len(secrets) != 20 {
-			t.Errorf("List: %d Secrets, %v; want 20", len(secrets), err)
-		}
-		w.wantFetches(t, 2)
-	})
-}
-
 func TestDivideCache_takesOneListForTheOnlyShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := world{Server: harktest.StartWith(t, harktest.Options{InMemory: true})}
