@@ -81,6 +81,7 @@ type Controller struct {
 	grants         []chan *grant   // by shard; they pass Leases to runShard
 	listeners      []TermListener  // does not change during Run
 	scopeListeners []ScopeListener // does not change during Run
+	parts          partTable
 	observers      observers
 	requeueAll     requeueAll
 	loops          loops
@@ -93,10 +94,9 @@ type Controller struct {
 	// a stop ends any term. Otherwise a term may end first, and the last status lacks its keys.
 	stopping <-chan struct{}
 
-	synced      chan struct{}     // closed when the caches are complete, and Enqueue works
-	newTerms    chan struct{}     // has a value if a term may be unmapped
-	partChanges *informer.Changes // the work of followScope
-	background  sync.WaitGroup
+	synced     chan struct{} // closed when the caches are complete, and Enqueue works
+	newTerms   chan struct{} // has a value if a term may be unmapped
+	background sync.WaitGroup
 
 	mu      sync.Mutex
 	sources []*Source          // only appended to
@@ -113,11 +113,11 @@ type Controller struct {
 // New returns a controller. It does nothing before Run.
 func New(o Options) *Controller {
 	c := &Controller{
-		options:     o,
-		synced:      make(chan struct{}),
-		newTerms:    make(chan struct{}, 1),
-		partChanges: informer.NewChanges(),
-		running:     map[Key]*Reconcile{},
+		options:  o,
+		synced:   make(chan struct{}),
+		newTerms: make(chan struct{}, 1),
+		parts:    partTable{changes: informer.NewChanges()},
+		running:  map[Key]*Reconcile{},
 	}
 	c.observers.init()
 	c.requeueAll.init()
@@ -189,8 +189,8 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 	if err := c.start(ctx, connect); err != nil {
 		return err
 	}
-	parts := c.serialsOfParts()
-	c.background.Go(func() { c.followScope(background, parts) })
+	c.noteOpenParts()
+	c.background.Go(func() { c.followScope(background) })
 	c.background.Go(func() { c.runRequeueAll(background) })
 	c.background.Go(func() { c.forgetRecentKeys(background) })
 	if c.options.Replicas != nil {

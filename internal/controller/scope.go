@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"slices"
+	"sync"
 
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/observe"
@@ -133,36 +134,49 @@ func (c *Controller) partsNamed(names ...string) (parts []Part) {
 	return parts
 }
 
-// serialsOfParts returns the result of serialOf for all parts.
-func (c *Controller) serialsOfParts() map[Part]uint64 {
-	serials := map[Part]uint64{}
-	for _, p := range c.partsNamed("") {
-		serials[p] = c.serialOf(p)
-	}
-	return serials
+// partTable has the parts whose keys have been queued.
+type partTable struct {
+	changes *informer.Changes
+
+	mu      sync.Mutex      // held while changes are handled; it is taken before all other locks
+	serials map[Part]uint64 // results of serialOf
 }
 
-// followScope queues the keys of the parts that open, and forgets those of the parts that leave, until ctx ends. known
-// has the serials of the parts whose keys the terms find.
-func (c *Controller) followScope(ctx context.Context, known map[Part]uint64) {
+// noteOpenParts records the parts whose keys the first terms find. Call it before followScope.
+func (c *Controller) noteOpenParts() {
+	c.parts.serials = map[Part]uint64{}
+	for _, p := range c.partsNamed("") {
+		c.parts.serials[p] = c.serialOf(p)
+	}
+}
+
+// followScope calls handlePartChanges after each change, until ctx ends.
+func (c *Controller) followScope(ctx context.Context) {
 	for {
 		select {
-		case <-c.partChanges.Ready():
+		case <-c.parts.changes.Ready():
+			c.handlePartChanges(ctx)
 		case <-ctx.Done():
 			return
 		}
-		var opened []Part
-		for _, p := range c.partsNamed(c.partChanges.Take()...) {
-			if _, exists := p.source.Informer.Serial(p.name); !exists {
-				delete(known, p)
-				c.forgetPart(p)
-			} else if serial := c.serialOf(p); serial != 0 && serial != known[p] {
-				known[p] = serial
-				opened = append(opened, p)
-			}
-		}
-		c.openParts(ctx, opened)
 	}
+}
+
+// handlePartChanges queues the keys of the parts that have opened, and forgets those of the parts that have left.
+func (c *Controller) handlePartChanges(ctx context.Context) {
+	c.parts.mu.Lock()
+	defer c.parts.mu.Unlock()
+	var opened []Part
+	for _, p := range c.partsNamed(c.parts.changes.Take()...) {
+		if _, exists := p.source.Informer.Serial(p.name); !exists {
+			delete(c.parts.serials, p)
+			c.forgetPart(p)
+		} else if serial := c.serialOf(p); serial != 0 && serial != c.parts.serials[p] {
+			c.parts.serials[p] = serial
+			opened = append(opened, p)
+		}
+	}
+	c.openParts(ctx, opened)
 }
 
 // openParts queues all keys of some parts as routine work.

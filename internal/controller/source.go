@@ -35,7 +35,7 @@ type Source struct {
 
 	resource string                 // of the keys of its objects
 	handler  *informer.Registration // nil without Map, and before the sync; set before any goroutine reads it
-	// stopNotifying ends the additions to Controller.partChanges.
+	// stopNotifying ends the additions to partTable.changes.
 	stopNotifying func()
 	references    references
 	// reportsChanges is set by AddSource for the first source of an informer that has a Map. So observers get each change once.
@@ -51,7 +51,7 @@ type MapFunc func(*kube.Kind, informer.Event) ([]Key, error)
 // connect of Run.
 func (c *Controller) AddSource(s *Source) {
 	s.resource = s.Selection.Kind().String()
-	s.stopNotifying = s.Informer.NotifyParts(c.partChanges)
+	s.stopNotifying = s.Informer.NotifyParts(c.parts.changes)
 	c.mu.Lock()
 	s.reportsChanges = !slices.ContainsFunc(c.sources, func(other *Source) bool { return other.Informer == s.Informer && other.Map != nil })
 	c.sources = append(c.sources, s)

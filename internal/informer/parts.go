@@ -271,6 +271,9 @@ func (s *partSet) updateTables(e placement.Effect) *watcher {
 			delete(s.pins, name)
 		}
 	}
+	if e.Kind == placement.Open || e.Kind == placement.Drop { // now, so that whoever sees the state also finds the change
+		s.listeners.each(func(c *Changes) { c.add(e.Parts...) })
+	}
 	return w
 }
 
@@ -296,9 +299,6 @@ func (s *partSet) perform(e placement.Effect, w *watcher) {
 		}
 	case placement.Drop:
 		w.drop(e.Parts)
-	}
-	if e.Kind == placement.Open || e.Kind == placement.Drop {
-		s.listeners.each(func(c *Changes) { c.add(e.Parts...) })
 	}
 }
 

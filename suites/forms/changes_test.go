@@ -15,7 +15,7 @@ func TestChanges_reachTheUserOnceAfterTheSync(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.start()
 		w.wantSynced(true)
-		w.wantEntered(w.inScope("/web=1")...)
+		w.wantSeen(w.inScope("/web=1")...)
 		w.wantObjects(len(w.scope.namespaces))
 		for _, step := range []struct {
 			write func(namespace string)
@@ -66,7 +66,7 @@ func TestTrackedList_wakesOnlyItsReader(t *testing.T) {
 		red := map[string]string{"color": "red"}
 		w.readerLists = func(m *corev1.ConfigMap) query { return query{namespace: m.Namespace, labels: red} }
 		w.start()
-		w.wantEntered(w.inScope("/web lists []")...)
+		w.wantSeen(w.inScope("/web lists []")...)
 
 		s := secret(shop, web, "")
 		w.must(w.server.Change(w.t.Context(), s, func() { s.Labels = red }))

@@ -41,7 +41,7 @@ func TestForbiddenOnlyWatch_isNotSyncedAndKeepsTrying(t *testing.T) {
 		w.settle(untilRetry)
 		w.settleScope()
 		w.wantSynced(true)
-		w.wantEntered(w.inScope("/web=1")...)
+		w.wantSeen(w.inScope("/web=1")...)
 	}, hasOneWatch)
 }
 

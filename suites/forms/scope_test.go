@@ -41,9 +41,9 @@ func TestNamespace_entersAndLeavesWithoutADeletion(t *testing.T) {
 		w.startSynced()
 		w.replaceNamespaces(shop, admin)
 		if w.user == handler {
-			w.wantEntered("admin/web=1", "blog/web left")
+			w.wantSeen("admin/web=1", "blog/web left")
 		} else {
-			w.wantEntered("admin/web=1")
+			w.wantSeen("admin/web=1")
 		}
 		w.update(admin, "2")
 		w.update(blog, "2")
@@ -56,7 +56,7 @@ func TestNamespace_entersAndLeavesWithoutADeletion(t *testing.T) {
 		w.wantObjects(2)
 
 		w.replaceNamespaces(shop, admin, blog)
-		w.wantEntered("blog/web=2")
+		w.wantSeen("blog/web=2")
 		w.wantValue(webIn(blog), "2")
 	}, canChange)
 }

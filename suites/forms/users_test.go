@@ -92,19 +92,8 @@ func (k typed[T]) start(w *world) cache {
 	}
 }
 
-func informerOptions(w *world) informer.Options {
-	o := informer.Options{Logger: quiet, NamespaceSelector: w.selector, NamespaceSet: w.set}
-	if len(w.names) > 1 {
-		w.t.Fatal("informer.Options takes only one namespace")
-	}
-	if len(w.names) == 1 {
-		o.Namespace = w.names[0]
-	}
-	return o
-}
-
 func (k typed[T]) startInformer(w *world) cache {
-	factory := informer.NewFactory(w.client, informerOptions(w))
+	factory := informer.NewFactory(w.client, informer.Options{Logger: quiet, Namespaces: w.names, NamespaceSelector: w.selector, NamespaceSet: w.set})
 	i, err := informer.Select[T](w.t.Context(), factory, k.gvk, kube.SourceOptions{AllowStale: w.allowStale})
 	w.must(err)
 	index, err := i.AddIndex("value", indexByValue[T])
