@@ -62,7 +62,8 @@ type Reconcile[T any] func(ctx context.Context, c *Cache, k Key, object *T) (Res
 type Options[T any] struct {
 	// Name for logs, errors and metrics; "" means the Go type's name.
 	Name string
-	// Namespaces to watch; none means all. Each has its own watch, so Roles in them are enough.
+	// Namespaces to watch; none means all. Each has its own watch, so Roles in them are enough, and one that
+	// is forbidden stops no other.
 	Namespaces []string
 	// NamespaceSelector is a label selector for Namespaces. The controller works in those that match it at each
 	// moment. A namespace that leaves causes no deletion. It needs the rights to list and watch Namespaces, and

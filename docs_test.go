@@ -76,12 +76,13 @@ func withSecretOnDemand() hark.Options[Site] {
 }
 
 func inNamespaces() ([]hark.Options[Site], error) {
+	byName := hark.Options[Site]{Namespaces: []string{"shop", "blog"}}
 	byLabel := hark.Options[Site]{NamespaceSelector: "team=web"} // those with these labels, at each moment
 
 	tenants := informer.NewNamespaceSet() // or those that the program sets
 	byProgram := hark.Options[Site]{NamespaceSet: tenants}
 	err := tenants.Set("shop", "blog")
-	return []hark.Options[Site]{byLabel, byProgram}, err
+	return []hark.Options[Site]{byName, byLabel, byProgram}, err
 }
 
 func withOptionalKind(use func(*PodMonitor, error) error) hark.Options[Site] {

@@ -116,7 +116,7 @@ func New(o Options) *Controller {
 		options:  o,
 		synced:   make(chan struct{}),
 		newTerms: make(chan struct{}, 1),
-		parts:    partTable{changes: informer.NewChanges()},
+		parts:    partTable{changes: informer.NewChanges(), flushes: make(chan chan struct{})},
 		running:  map[Key]*Reconcile{},
 	}
 	c.observers.init()

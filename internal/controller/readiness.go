@@ -48,7 +48,7 @@ func (c *Controller) listAll(ctx context.Context) <-chan struct{} {
 		c.lists.completed = time.Now()
 		c.mu.Unlock()
 		if err == nil { // so that the changes in these lists cause no second reconcile
-			c.handlePartChanges(ctx)
+			c.flushParts(ctx)
 			err = flushHandlers(ctx, c.primarySources())
 		}
 		c.mu.Lock()

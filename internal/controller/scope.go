@@ -5,7 +5,6 @@ import (
 	"errors"
 	"iter"
 	"slices"
-	"sync"
 
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/observe"
@@ -137,9 +136,8 @@ func (c *Controller) partsNamed(names ...string) (parts []Part) {
 // partTable has the parts whose keys have been queued.
 type partTable struct {
 	changes *informer.Changes
-
-	mu      sync.Mutex      // held while changes are handled; it is taken before all other locks
-	serials map[Part]uint64 // results of serialOf
+	flushes chan chan struct{} // of flushParts
+	serials map[Part]uint64    // results of serialOf; only followScope uses it
 }
 
 // noteOpenParts records the parts whose keys the first terms find. Call it before followScope.
@@ -156,16 +154,27 @@ func (c *Controller) followScope(ctx context.Context) {
 		select {
 		case <-c.parts.changes.Ready():
 			c.handlePartChanges(ctx)
+		case flushed := <-c.parts.flushes:
+			c.handlePartChanges(ctx)
+			close(flushed)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
+// flushParts waits until followScope has handled the changes so far, or its ctx has ended.
+func (c *Controller) flushParts(ctx context.Context) {
+	flushed := make(chan struct{})
+	select {
+	case c.parts.flushes <- flushed:
+		<-flushed
+	case <-ctx.Done():
+	}
+}
+
 // handlePartChanges queues the keys of the parts that have opened, and forgets those of the parts that have left.
 func (c *Controller) handlePartChanges(ctx context.Context) {
-	c.parts.mu.Lock()
-	defer c.parts.mu.Unlock()
 	var opened []Part
 	for _, p := range c.partsNamed(c.parts.changes.Take()...) {
 		if _, exists := p.source.Informer.Serial(p.name); !exists {

@@ -113,13 +113,14 @@ var bugs = []bug{
 	{"taken-object-stays-shared", "internal/informer/decoded/decoded.go", "delete(c.results, k)\n\treturn known", "if !BUG { delete(c.results, k) }\nreturn known"},
 
 	// The scope.
-	{"reconcile-holds-no-part", core + "reconcile.go", "r.releaseNamespace = release", "if BUG { release(); release = func() {} }\nRIGHT"},
-	{"opened-part-queues-nothing", core + "scope.go", "c.enqueueObjects(has, observe.ReasonScope)", omit},
+	{"reconcile-pins-no-part", core + "reconcile.go", "r.unpin = unpin", "if BUG { unpin(); unpin = func() {} }\nRIGHT"},
+	{"opened-part-queues-nothing", core + "scope.go", "c.enqueueListed(listed, observe.ReasonScope)", omit},
+	{"reference-to-part-forgotten", core + "source.go", "c.noteReferences(s, e, keys)", omit},
 	{"shard-kept-after-release", core + "scope.go", "l.Working || l.Holder == status.Identity", "RIGHT || BUG && l.Holder != \"\""},
-	{"backlog-of-join-dropped", informer + "watcher.go", "p.backlog.events = append(p.backlog.events, backlogEvent{t, object.Clone()})", omit},
-	{"omitted-namespace-joins", informer + "omit.go", "slices.Contains(w.omissions.running, p.name)", never},
-	{"floor-ignored", informer + "placement.go", "s.shared.raiseFloor(w.reached.Load())", omit},
-	{"idle-watcher-runs-on", informer + "placement.go", "used[w] || w.isRequired", always},
+	{"backlog-of-join-dropped", informer + "watcher.go", "w.joins[namespace].keep(t, object)", omit},
+	{"floor-ignored", informer + "parts.go", "shared.setFloor(w.name, w.reached)", omit},
+	{"idle-watcher-runs-on", informer + "watcher.go", "w.cancel != nil", never},
+	{"revoked-namespace-trusted", informer + "watcher.go", "m.IsRevoked(w.name) ||", "!BUG && RIGHT"},
 	{"unreadable-part-is-empty", factory + "informer.go", "end, unreadable := i.Informer.BeginRead(namespace)", "RIGHT\nif BUG && unreadable != nil { return func() {}, nil }"},
 	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != done && !rec.unprotected.IsZero()", always},
 
@@ -137,7 +138,6 @@ var bugs = []bug{
 var beyondSimulation = map[string]string{
 	"batch-ignored":              "suites/controller",
 	"floor-ignored":              informer,
-	"omitted-namespace-joins":    informer,
 	"restore-not-reported":       "suites/controller",
 	"routine-work-starves":       "workqueue",
 	"tombstone-outlives-restore": "suites/controller",

@@ -59,6 +59,8 @@ type Job struct {
 	// WriteThenRead, if set, is a number of updates that are each followed by a read. The job then
 	// does nothing else.
 	WriteThenRead int
+	// Scope lets a namespace enter beside the objects of LoadScope. The job then does nothing else.
+	Scope bool
 	// Order plays the cases of the package order. The job then does nothing else.
 	Order bool
 	// Profile is the prefix of the file names for CPU profiles; "" writes none.
@@ -157,6 +159,9 @@ func (j *Job) do() (Result, error) {
 	}
 	if j.Reads > 0 {
 		return j.measureReads(config)
+	}
+	if j.Scope {
+		return j.measureEntries(config)
 	}
 	if j.WriteThenRead > 0 {
 		return j.measureWriteThenRead(config)

@@ -131,6 +131,7 @@ func groupsWithAllGoals(s Scale) []Group {
 		orderGroup(s),
 		readsGroup(s),
 		writeThenReadGroup(s),
+		scopeGroup(s),
 		{Name: "real", sides: []string{stock, hark, withView, manager, managerWithHark}, rounds: min(s.Rounds, 2), measure: (*Runner).measureRealServer,
 			job: client.Job{Sets: operator(n), Runs: []client.Run{{Name: "real", Updates: n / 10}}, ReadFor: readFor / 20}, rows: []row{
 				{name: "real-heap", work: "real API server: live heap a pod", measure: client.Heap, goal: 10},
