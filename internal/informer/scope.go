@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/gocampus/hark/watch"
@@ -57,7 +58,7 @@ type NamespaceSet struct {
 
 // NamedNamespaces returns a set that never changes. Each of its namespaces has a watch of its own.
 func NamedNamespaces(names []string) *NamespaceSet {
-	s := &NamespaceSet{description: "named namespaces", isFixed: true}
+	s := &NamespaceSet{description: "namespaces " + strings.Join(slices.Sorted(slices.Values(names)), ", "), isFixed: true}
 	s.Set(names)
 	return s
 }

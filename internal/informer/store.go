@@ -31,7 +31,7 @@ func (s *Store) Count(index string, values ...string) (count int) {
 type IndexFunc func(dst []string, object *watch.Object) ([]string, error)
 
 // NamespaceIndex is the name of the index of IndexByNamespace. An informer with Scope.Namespaces always has it.
-const NamespaceIndex = "namespace"
+const NamespaceIndex = "hark namespace"
 
 // IndexByNamespace is an IndexFunc.
 func IndexByNamespace(dst []string, o *watch.Object) ([]string, error) {

@@ -835,10 +835,8 @@ func TestDashboard_namesEachNamespace(t *testing.T) {
 		run(w, o)
 		settle(time.Second)
 		s := get[dashapi.Status](w, "/api/state")
-		for i, name := range o.Namespaces {
-			if want := "configmaps (namespace " + name + ")"; s.Informers[i].ID != want || s.Controllers[0].Handlers[i].Informer != want {
-				t.Errorf("%+v; want %s", s, want)
-			}
+		if len(s.Informers) != 1 || s.Informers[0].Scope != "namespaces a, b, c" {
+			t.Errorf("%+v; want one informer that names all three", s.Informers)
 		}
 	})
 }

@@ -92,7 +92,7 @@ func DescribeContent(o kube.SourceOptions) string {
 
 // NameUnder is like Name for an informer with a watch.InformerStatus.Scope, which may be "".
 func (s *Source) NameUnder(scope string) string {
-	if scope == "" || s.namespaces != nil {
+	if scope == "" {
 		return s.Name()
 	}
 	return strings.Replace(s.Name(), s.describeNamespaces(), scope, 1)

@@ -3,7 +3,6 @@ package listwatch
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/url"
 	"slices"
 	"strconv"
@@ -138,17 +137,12 @@ func (s *Source) String() string {
 	return s.Kind().String() + " in " + s.describeNamespaces()
 }
 
-// maxDescribedNamespaces bounds the namespaces that String names.
-const maxDescribedNamespaces = 5
-
 func (s *Source) describeNamespaces() string {
-	switch more := len(s.namespaces) - maxDescribedNamespaces; {
+	switch {
 	case s.options.Namespace != "":
 		return "namespace " + strconv.Quote(s.options.Namespace)
 	case s.namespaces == nil:
 		return "all namespaces"
-	case more > 0:
-		return fmt.Sprintf("namespaces %s and %d more", strings.Join(s.namespaces[:maxDescribedNamespaces], ", "), more)
 	}
 	return "namespaces " + strings.Join(s.namespaces, ", ")
 }

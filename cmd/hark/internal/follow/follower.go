@@ -65,7 +65,7 @@ type Options struct {
 	NoWait bool
 	// ListsSuffice accepts silently that the watch after a complete list is forbidden.
 	ListsSuffice bool
-	// SkipForbiddenNamespaces goes on without a forbidden namespace of a scope, despite NoWait and Tries.
+	// SkipForbiddenNamespaces goes on without a forbidden namespace despite NoWait and Tries, if there are others.
 	SkipForbiddenNamespaces bool
 	// Scopes is required for targets with a ScopeRule or OtherNamespaces. The caller runs it.
 	Scopes *Scopes

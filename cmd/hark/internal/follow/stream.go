@@ -13,6 +13,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/sleep"
@@ -189,7 +190,7 @@ func (s *stream) reportWatch(link *connectionReporter, status watch.Status) {
 	if mayOnlyList && s.follower.options.ListsSuffice {
 		return
 	}
-	isSkipped := isForbidden && link.isPart && s.follower.options.SkipForbiddenNamespaces
+	isSkipped := isForbidden && link.isPart && s.follower.options.SkipForbiddenNamespaces && s.mayListAnything()
 	isFinal := isPermanent(status, s.follower.options.NoWait) || s.shouldGiveUp(status)
 	if isFinal && !isSkipped {
 		refused := &RefusedError{Err: status.Reason}
@@ -202,6 +203,11 @@ func (s *stream) reportWatch(link *connectionReporter, status watch.Status) {
 	for _, line := range link.nextNotice(status) {
 		s.follower.options.Say(text.Printable(line))
 	}
+}
+
+// mayListAnything is false if the informer will not be synced before the server changes its answers.
+func (s *stream) mayListAnything() bool {
+	return chans.IsClosed(s.informer.Synced()) || !s.informer.CannotListAnyPart()
 }
 
 // shouldGiveUp reports whether the first list has failed too often.

@@ -107,7 +107,7 @@ func TestManifest_rejectsFlagsThatCannotWorkInAPod(t *testing.T) {
 		"cm --image i --script doc.go -- ./doc.go":                    "has no interpreter",
 		"cm --image i --script absent -- ./x":                         "--script: open absent",
 		"cm --image i --script doc.go --script ../hook/doc.go -- ./x": "names must differ",
-		"cm --image i --script ../hook/doc.go -- ./hook/doc.go":       "the script is ./doc.go",
+		"cm --image i --script ../hook/doc.go -- ../hook/doc.go":      "the script is ./doc.go",
 		"configmaps --image i":                                        "error: a program to run is missing",
 		"configmaps --image i --state s -- ./x":                       "error: unknown flag: --state",
 		"configmaps --image i --workers 0 -- ./x":                     "error: --workers",

@@ -121,14 +121,15 @@ func TestNamespaceSelector_runFollowsLabelsWithoutADeletion(t *testing.T) {
 	}
 }
 
-func TestNamespaceSelector_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
-	for resource, kind := range map[string]string{"configmaps": "ConfigMap", "secrets": "Secret"} {
-		t.Run(resource, func(t *testing.T) {
+func TestNamespaces_oneThatIsForbiddenStopsOnlyItsKeys(t *testing.T) {
+	for _, test := range [][3]string{{"configmaps", "ConfigMap", selectWeb}, {"secrets", "Secret", selectWeb}, {"configmaps", "ConfigMap", "-n shop,blog"}, {"secrets", "Secret", "-n shop,blog"}} {
+		resource, kind, namespaces := test[0], test[1], test[2]
+		t.Run(resource+" "+namespaces, func(t *testing.T) {
 			c := newCluster(t, harktest.Options{})
 			c.createTenant("shop", "web")
 			c.createTenant("blog", "web")
 			lift := c.forbid(resource, "blog")
-			const args = "configmaps --related namespace=secrets " + selectWeb
+			args := "configmaps --related namespace=secrets " + namespaces
 
 			once := c.runRelated(args + " --once")
 			once.wantExit(once.exit(), cmdutil.ExitError, "1 done", "a type is not listed there: blog")
@@ -228,7 +229,7 @@ func TestNamespaceSelector_belongsToTheState(t *testing.T) {
 	runOnce(selectWeb, "1 parked (1 run)")
 	runOnce("-A", `namespaceSelector "team=web", not ""`)
 	lift := c.forbid("configmaps", "shop")
-	runOnce(selectWeb, "not listed there: shop")
+	runOnce(selectWeb, "can-i list configmaps -n shop")
 	lift()
 	runOnce(selectWeb, "1 parked (0 runs)")
 }

@@ -33,10 +33,10 @@ func TestSelection_printsAndRunsEachObjectOnce(t *testing.T) {
 		informers    int
 		want, banner string
 	}{
-		{"cm -n b -n a", 2, "a/x a/y b/x b/y", "namespace=a,b,"},
-		{"cm,configmaps x -n a,c,a", 2, "a/x c/x", "namespace=a,c,"},
+		{"cm -n b -n a", 1, "a/x a/y b/x b/y", "namespace=a,b,"},
+		{"cm,configmaps x -n a,c,a", 1, "a/x c/x", "namespace=a,c,"},
 		{"cm cm/y:n=b -n a -l e.io/is=x", 2, "a/x b/y", "ConfigMap/y:n=b"},
-		{"cm:l=e.io/is=x:n=b,a cm:n=c:f=metadata.name=y", 3, "a/x b/x c/y", "ConfigMap:n=a,b:l=e.io/is=x"},
+		{"cm:l=e.io/is=x:n=b,a cm:n=c:f=metadata.name=y", 2, "a/x b/x c/y", "ConfigMap:n=a,b:l=e.io/is=x"},
 		{"cm/x:n=ALL cm/y secrets -n c", 3, "a/x b/x c/x c/y", "ConfigMap/x:n=ALL"},
 	} {
 		watched := c.watch(strings.Fields(input.args)...).listens(input.informers)
