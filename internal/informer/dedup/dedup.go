@@ -1,0 +1,153 @@
+// Package dedup lets two read-only values share the memory of their equal parts. It has no table, so a part is freed
+// with the last value that uses it. See docs/decisions/0030-views.md.
+package dedup
+
+import (
+	"maps"
+	"math"
+	"reflect"
+	"time"
+)
+
+// maxDepth limits the nesting of the parts that are compared. A user's UnmarshalJSON may build a cycle.
+const maxDepth = 16
+
+// Share returns a value that is deeply equal to value. Its strings, slices, maps and pointers are those of similar
+// wherever that has an equal one at the same place. If value is a pointer, the result is a new pointer. If the types
+// differ, the result is value.
+//
+// Share modifies neither argument. It reads no unexported field of similar and shares no part that has one, except
+// for a time.Time, because a resource.Quantity writes to its own when it is printed.
+func Share(value, similar any) any { return sharedCopy(value, similar, 0) }
+
+func sharedCopy(value, similar any, depth int) any {
+	if value == nil || reflect.TypeOf(value) != reflect.TypeOf(similar) {
+		return value
+	}
+	own := reflect.Indirect(reflect.ValueOf(value))
+	other := reflect.Indirect(reflect.ValueOf(similar))
+	if !own.IsValid() || !other.IsValid() {
+		return value
+	}
+	result := reflect.New(own.Type())
+	result.Elem().Set(own)
+	share(result.Elem(), other, depth)
+	if own.Type() == reflect.TypeOf(value) {
+		return result.Elem().Interface()
+	}
+	return result.Convert(reflect.TypeOf(value)).Interface()
+}
+
+// share sets part to similar if they are equal, and otherwise shares what is equal inside them. It writes only to part
+// itself, and copies what that refers to.
+func share(part, similar reflect.Value, depth int) {
+	if depth > maxDepth {
+		return
+	}
+	switch part.Kind() {
+	case reflect.String, reflect.Map, reflect.Pointer:
+		if equal(part, similar, depth) {
+			part.Set(similar)
+		}
+	case reflect.Slice:
+		shareSlice(part, similar, depth)
+	case reflect.Struct:
+		for i := range part.NumField() {
+			if field := part.Field(i); field.CanSet() {
+				share(field, similar.Field(i), depth+1)
+			}
+		}
+	case reflect.Interface:
+		if !part.IsNil() {
+			part.Set(reflect.ValueOf(sharedCopy(part.Interface(), similar.Interface(), depth+1)))
+		}
+	}
+}
+
+// shareSlice leaves no spare capacity in a shared slice, so an append to one value cannot show in another.
+func shareSlice(part, similar reflect.Value, depth int) {
+	if equal(part, similar, depth) {
+		part.Set(similar)
+		part.SetCap(part.Len())
+		return
+	}
+	common := min(part.Len(), similar.Len())
+	if common == 0 || part.Type().Elem().Kind() == reflect.Uint8 {
+		return
+	}
+	copied := reflect.MakeSlice(part.Type(), part.Len(), part.Len())
+	reflect.Copy(copied, part)
+	for i := range common {
+		share(copied.Index(i), similar.Index(i), depth+1)
+	}
+	part.Set(copied)
+}
+
+// equal reports whether one value can stand for another of the same type.
+func equal(a, b reflect.Value, depth int) bool {
+	if depth > maxDepth {
+		return false
+	}
+	switch a.Kind() {
+	case reflect.Struct:
+		return equalFields(a, b, depth+1)
+	case reflect.Slice:
+		return a.IsNil() == b.IsNil() && equalElements(a, b, depth+1)
+	case reflect.Array:
+		return equalElements(a, b, depth+1)
+	case reflect.Map:
+		return a.IsNil() == b.IsNil() && equalEntries(a, b, depth+1)
+	case reflect.Pointer, reflect.Interface:
+		if a.IsNil() || b.IsNil() {
+			return a.IsNil() == b.IsNil()
+		}
+		return a.Elem().Type() == b.Elem().Type() && equal(a.Elem(), b.Elem(), depth+1)
+	case reflect.Float32, reflect.Float64:
+		return math.Float64bits(a.Float()) == math.Float64bits(b.Float()) // 0 is not -0
+	case reflect.Func:
+		return false
+	}
+	return a.Equal(b)
+}
+
+func equalFields(a, b reflect.Value, depth int) bool {
+	if a.Type() == reflect.TypeFor[time.Time]() {
+		return a.Equal(b)
+	}
+	for i := range a.NumField() {
+		if !a.Field(i).CanInterface() || !equal(a.Field(i), b.Field(i), depth) {
+			return false
+		}
+	}
+	return true
+}
+
+func equalElements(a, b reflect.Value, depth int) bool {
+	if a.Len() != b.Len() {
+		return false
+	}
+	if a.Type() == reflect.TypeFor[[]byte]() { // such as the data of a Secret, which is too long for reflection
+		return string(a.Bytes()) == string(b.Bytes())
+	}
+	for i := range a.Len() {
+		if !equal(a.Index(i), b.Index(i), depth) {
+			return false
+		}
+	}
+	return true
+}
+
+func equalEntries(a, b reflect.Value, depth int) bool {
+	if a.Len() != b.Len() {
+		return false
+	}
+	if labels, areLabels := a.Interface().(map[string]string); areLabels { // reflection would allocate each entry
+		return maps.Equal(labels, b.Interface().(map[string]string))
+	}
+	for key, value := range a.Seq2() {
+		if other := b.MapIndex(key); !other.IsValid() || !equal(value, other, depth) {
+			return false
+		}
+	}
+	return true
+}
