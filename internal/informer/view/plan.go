@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -32,6 +33,8 @@ type Plan struct {
 	mask               *wire.Mask
 	hasQuantity        bool
 	copy               copyFunc // nil with NeedsSchema
+	// zeroObjects has pointers to zero values of kindType, for Decode. A corev1.Pod is larger than most views.
+	zeroObjects sync.Pool
 }
 
 // copyFunc sets a zero part of a view from the same part of an object. The two may then share memory.
@@ -51,6 +54,7 @@ func New(viewType reflect.Type) (*Plan, error) {
 
 func newPlan(viewType, kindType reflect.Type) (*Plan, error) {
 	p := &Plan{viewType: viewType, kindType: kindType, mask: wire.NewMask(), MetadataOnly: true}
+	p.zeroObjects.New = func() any { return reflect.New(kindType).Interface() }
 	_, p.ReadsProtobuf = reflect.New(kindType).Interface().(protobufDecoder)
 	p.NeedsSchema = kindType == reflect.TypeFor[unstructured.Unstructured]()
 	p.hasQuantity = contains(viewType, reflect.TypeFor[resource.Quantity](), map[reflect.Type]bool{})

@@ -101,11 +101,14 @@ func (p *Plan) Decode(object *wire.Object, into any) error {
 	if !p.ReadsProtobuf {
 		return errNoProtobuf
 	}
-	whole := reflect.New(p.kindType)
-	if err := whole.Interface().(protobufDecoder).Unmarshal(raw); err != nil {
+	decoder := p.zeroObjects.Get().(protobufDecoder)
+	if err := decoder.Unmarshal(raw); err != nil {
 		return err
 	}
-	p.copy(reflect.ValueOf(into).Elem(), whole.Elem())
+	whole := reflect.ValueOf(decoder).Elem()
+	p.copy(reflect.ValueOf(into).Elem(), whole)
+	whole.SetZero()
+	p.zeroObjects.Put(decoder)
 	return nil
 }
 
