@@ -79,7 +79,7 @@ func (p *Plan) Apply(object *wire.Object) *wire.Object {
 // withQuantity is a view that cannot be compared after it is shared. Methods of a resource.Quantity such as String
 // write to it.
 type withQuantity struct {
-	value any
+	Value any // exported for dedup.Share
 	plan  *Plan
 }
 
@@ -119,7 +119,7 @@ func Kept[T any](object *watch.Object) *T {
 	}
 	value := (*wire.Object)(object).View()
 	if q, hasQuantity := value.(withQuantity); hasQuantity {
-		value = q.value
+		value = q.Value
 	}
 	kept, _ := value.(*T)
 	return kept

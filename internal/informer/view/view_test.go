@@ -127,7 +127,7 @@ func TestApply_equalsTheJSONDecoderForEveryBuiltInKind(t *testing.T) {
 // viewOf is Kept for a type that is known only at run time.
 func viewOf(masked *wire.Object) any {
 	if q, hasQuantity := masked.View().(withQuantity); hasQuantity {
-		return q.value
+		return q.Value
 	}
 	return masked.View()
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"weak"
 )
 
 // Compactor stores each object as a patch of a similar one, its base. A base may be a patch itself:
@@ -18,6 +19,8 @@ type Compactor struct {
 	// These have the objects that were unlike all others. A root has no base. A template is a patch of a root.
 	roots, templates sketchIndex
 	templateBytes    int // of the patches since the last root
+	// lastMasked is the last masked object that byLabels got.
+	lastMasked weak.Pointer[Object]
 }
 
 const (
@@ -60,7 +63,7 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 
 	s := baseSearch{scratch: b, object: result, raw: unsafeBytes(o.data)}
 	if o.masked {
-		c.compactAlone(&s, newLabels)
+		c.compactMasked(&s, old, sibling)
 		return result
 	}
 	found := s.try(old) || s.try(sibling)
@@ -83,16 +86,6 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	}
 	result.setData(data)
 	return result
-}
-
-// compactAlone stores a masked object without a base. Little is left to gain, and a base would keep its view in memory.
-func (c *Compactor) compactAlone(s *baseSearch, hasNewLabels bool) {
-	s.encode(nil)
-	s.accept(nil)
-	s.object.setData(s.best)
-	if hasNewLabels {
-		c.byLabels.add(s.object)
-	}
 }
 
 // searchBySketch continues a search with all similar objects, and offers the result as a base for others.
