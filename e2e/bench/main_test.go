@@ -45,7 +45,7 @@ func TestAll_measuresEveryRow(t *testing.T) {
 	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Rounds: 1, Pods: 300}), func(g rows.Group) bool {
 		return g.NeedsRealServer() || slices.Contains([]string{"idle", "order"}, g.Name)
 	})
-	measure(t, groups, 60)
+	measure(t, groups, 68)
 	measure(t, groups[:1], 0, "hark+dash+http1+plain")
 }
 

@@ -2,10 +2,12 @@
 // with a handler that enqueues keys, and a worker that reads each object.
 //
 //	client-go  its informer factory and work queue; "+strip" drops managedFields, "+slim" all but a view's fields
-//	hark       those of this project; "+controller" is a whole hark.Controller, "+dash" one with a dashboard, "+view" reads a view
+//	hark       those of this project; "+controller" is a whole hark.Controller, "+dash" one with a dashboard, "+view" reads a small view,
+//	           "+replica" that of a controller of ReplicaSets
 //	floor      reads the same stream and drops it
 //	manager    a whole operator on controller-runtime; "+hark" has Hark's cache, "+strip" drops managedFields
 //
+// After "+controller", "+index", "+filter" and "+mapping" add functions that read each pod, and "+list" a List in each reconcile.
 // With "+siblings", a side is a controller of pods whose reconciles list the pods of their application.
 //
 // All sides use a streaming list, HTTP/2 and gzip. "+http1" and "+plain" (no gzip) after a name change that. Updates come
@@ -224,7 +226,7 @@ var starts = map[string]func(*callRecorder, *rest.Config) error{
 
 // CheckSide returns an error for an unknown side or suffix.
 func CheckSide(side string) error {
-	const form = `(client-go(\+strip|\+slim)?|hark(\+controller|\+dash|\+view)?|floor|manager(\+hark)?(\+strip)?)(\+siblings)?(\+http1)?(\+plain)?`
+	const form = `(client-go(\+strip|\+slim)?|hark(\+controller(\+index)?(\+filter)?(\+mapping)?(\+list)?|\+dash|\+view|\+replica)?|floor|manager(\+hark)?(\+strip)?)(\+siblings)?(\+http1)?(\+plain)?`
 	if !regexp.MustCompile("^" + form + "$").MatchString(side) {
 		return fmt.Errorf("%q does not match %s", side, form)
 	}

@@ -131,7 +131,9 @@ func startHarkPipeline(f *callRecorder, config *rest.Config) error {
 	case f.job.has("+siblings"):
 		startSiblingsController(f, client, func(pod *corev1.Pod) string { return pod.Labels["app"] })
 	case f.job.has("+view"):
-		startViewPipeline(f, client)
+		startViewPipeline[podView](f, client)
+	case f.job.has("+replica"):
+		startViewPipeline[replicaView](f, client)
 	case f.job.has("+controller"), f.job.has("+dash"):
 		startController(f, client)
 	default:
@@ -179,12 +181,26 @@ func startController(f *callRecorder, client *kube.Client) {
 	kind := input.Must(kube.KindOf[corev1.Pod](context.Background(), client))
 	pods := factory.Of(shared).Acquire(kind, kube.SourceOptions{})
 	input.Must(pods.Handle(func(untyped.Event) { f.recordHandlerCall() }, untyped.HandlerOptions{}))
+	listsSiblings := f.job.has("+list")
 	o := controller.Options[corev1.Pod]{
 		Workers: 1, Logger: quiet, Factory: shared,
-		Reconcile: func(_ context.Context, _ *controller.Cache, k watch.Key, _ *corev1.Pod) (controller.Result, error) {
+		Reconcile: func(_ context.Context, c *controller.Cache, k watch.Key, pod *corev1.Pod) (controller.Result, error) {
+			if listsSiblings {
+				ofApp := controller.MatchingLabels(labels.Set{"app": pod.Labels["app"]})
+				input.Must(k, expectSome(controller.List[corev1.Pod](c, controller.InNamespace(k.Namespace), ofApp)))
+			}
 			f.recordWorkerCall(k == f.job.Server.Last)
 			return controller.Result{}, nil
 		},
+	}
+	if f.job.has("+index") {
+		o.Indexes = append(o.Indexes, controller.IndexField("node", func(pod *corev1.Pod) []string { return []string{pod.Spec.NodeName} }))
+	}
+	if f.job.has("+filter") {
+		o.Filter = func(old, new *corev1.Pod) bool { return old.ResourceVersion != new.ResourceVersion }
+	}
+	if f.job.has("+mapping") { // without keys, so that each update has one reconcile
+		o.Watches = append(o.Watches, controller.Watches(func(*controller.Cache, *corev1.Pod) ([]watch.Key, error) { return nil, nil }))
 	}
 	if f.job.has("+dash") {
 		o.Observers = append(o.Observers, dash.New(dash.Options{}))

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -41,6 +42,36 @@ type podView struct {
 	} `json:"status"`
 }
 
+// replicaView has what a controller of ReplicaSets needs.
+type replicaView struct {
+	kube.View[corev1.Pod]
+	Metadata struct {
+		Name        string                  `json:"name"`
+		UID         types.UID               `json:"uid"`
+		Labels      map[string]string       `json:"labels"`
+		Owners      []metav1.OwnerReference `json:"ownerReferences"`
+		Created     metav1.Time             `json:"creationTimestamp"`
+		Deleted     *metav1.Time            `json:"deletionTimestamp"`
+		Annotations struct {
+			Cost string `json:"controller.kubernetes.io/pod-deletion-cost"`
+		} `json:"annotations"`
+	} `json:"metadata"`
+	Spec struct {
+		Node string `json:"nodeName"`
+	} `json:"spec"`
+	Status struct {
+		Phase      corev1.PodPhase `json:"phase"`
+		Conditions []struct {
+			Type   corev1.PodConditionType `json:"type"`
+			Status corev1.ConditionStatus  `json:"status"`
+			Since  metav1.Time             `json:"lastTransitionTime"`
+		} `json:"conditions"`
+		Containers []struct {
+			Restarts int32 `json:"restartCount"`
+		} `json:"containerStatuses"`
+	} `json:"status"`
+}
+
 // slimPod is a transform for client-go that keeps what Hark keeps for a podView.
 func slimPod(object any) (any, error) {
 	pod, ok := object.(*corev1.Pod)
@@ -63,12 +94,12 @@ func slimPod(object any) (any, error) {
 }
 
 // startViewPipeline starts an informer of views, a queue and a worker.
-func startViewPipeline(f *callRecorder, client *kube.Client) {
+func startViewPipeline[T any](f *callRecorder, client *kube.Client) {
 	ctx := context.Background()
 	shared := informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
-	pods := input.Must(informer.For[podView](ctx, shared))
+	pods := input.Must(informer.For[T](ctx, shared))
 	q := workqueue.New(workqueue.Options[hark.Key]{})
-	input.Must(pods.AddHandler(informer.Handler[podView]{OnKey: func(k hark.Key) {
+	input.Must(pods.AddHandler(informer.Handler[T]{OnKey: func(k hark.Key) {
 		f.recordHandlerCall()
 		q.Add(k)
 	}}))

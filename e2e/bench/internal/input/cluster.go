@@ -24,18 +24,22 @@ import (
 )
 
 // generate yields the objects of a cluster of teams. A team runs 40 applications, each in one to
-// three namespaces. A quarter of them are among 150 public ones, and the others are the team's own.
+// three namespaces. With Teams, a quarter of them are among 150 public ones, and the others are the team's own.
 func (s Set) generate(yield func(client.Object) bool) {
 	left := s.Count
 	for team := 0; left > 0; team++ {
 		var objects []client.Object
 		r := newRandom("team", team)
 		for i, template := range r.Perm(150)[:40] {
-			if i >= 10 {
+			if i >= 10 && s.Mix == Teams {
 				template = 150 + 40*team + i
 			}
 			for _, stage := range []string{"prod", "staging", "dev"}[:1+r.IntN(3)] {
-				objects = append(objects, newWorkload(fmt.Sprintf("team-%04d-%s", team, stage), template).objects(s)...)
+				w := newWorkload(fmt.Sprintf("team-%04d-%s", team, stage), template)
+				if s.Mix == Alike {
+					w = w.madeAlike()
+				}
+				objects = append(objects, w.objects(s)...)
 			}
 		}
 		slices.SortFunc(objects, func(a, b client.Object) int {
@@ -58,6 +62,7 @@ type workload struct {
 	random
 	namespace, name string
 	replicas        int
+	ownerKind       string // of its pods; "" means a random one
 	template        corev1.PodTemplateSpec
 }
 
@@ -73,6 +78,16 @@ func newWorkload(namespace string, template int) workload {
 		w.template.Annotations["checksum/config"] = w.hex(64)
 		w.template.Labels["pod-template-hash"] = w.hex(10)
 	}
+	return w
+}
+
+// madeAlike returns a ReplicaSet of ten pods. Only its name and labels differ from those of the others.
+func (w workload) madeAlike() workload {
+	own := w.template.Labels
+	w.template = newRandom("template", 0).podTemplate()
+	w.template.Labels = labels.Set{"app": own["app"], "pod-template-hash": w.hex(10), "team": "web"}
+	w.replicas = 10
+	w.ownerKind = "ReplicaSet"
 	return w
 }
 
@@ -135,7 +150,7 @@ func (w workload) objects(s Set) []client.Object {
 var sample = podgen.Pod(0, podgen.Options{})
 
 func (w workload) pods() (pods []client.Object) {
-	kind := pick(w.random, "ReplicaSet", "ReplicaSet", "ReplicaSet", "ReplicaSet", "Job", "StatefulSet")
+	kind := cmp.Or(w.ownerKind, pick(w.random, "ReplicaSet", "ReplicaSet", "ReplicaSet", "ReplicaSet", "Job", "StatefulSet"))
 	first := corev1.Pod{ObjectMeta: w.metadata(w.name+"-"+w.template.Labels["pod-template-hash"], kind), Spec: w.template.Spec}
 	first.GenerateName = first.Name + "-"
 	first.Annotations = w.template.Annotations

@@ -44,7 +44,20 @@ type Set struct {
 	Kind  kube.Kind
 	Count int
 	File  string // "" means generated objects
+	Mix   Mix    // of generated objects
 }
+
+// Mix says how much the applications of a generated cluster have in common.
+type Mix string
+
+const (
+	// Teams run mostly applications of their own.
+	Teams Mix = ""
+	// Public applications come from 150 templates that all teams use.
+	Public Mix = "public"
+	// Alike applications come from one template, and have ten replicas each.
+	Alike Mix = "alike"
+)
 
 // Objects returns the objects. Each iteration gives the same ones.
 func (s Set) Objects() (iter.Seq[client.Object], error) {

@@ -98,6 +98,8 @@ func groupsWithAllGoals(s Scale) []Group {
 			{name: "list", work: "CPU to list all pods; client-go returns shared pointers", measure: client.ListCPU, goal: 1},
 		}},
 		viewGroup(s, runs[:2]),
+		viewHeapGroup(s, input.Alike, "alike", "one template"),
+		viewHeapGroup(s, input.Public, "mixed", "150 templates"),
 		siblingsGroup(s, "", client.Run{Name: "flood", Updates: n / 4}),
 		groupOfKind("replicasets", set(input.ReplicaSets, n/2)[0], s, 1),
 		groupOfKind("secrets", set(input.Secrets, n/2)[0], s, 1),

@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	withView = "hark+view"
-	slimmed  = "client-go+slim"
+	withView        = "hark+view"
+	withReplicaView = "hark+replica"
+	slimmed         = "client-go+slim"
 	// siblings is the suffix of the sides whose reconciles list the pods of their application.
 	siblings = "+siblings"
 )
@@ -30,6 +31,18 @@ func viewGroup(s Scale, runs []client.Run) Group {
 		{name: "view-list", work: "CPU to list all pods", measure: client.ListCPU, goal: 1, needsFullSize: true},
 		{name: "view-heap-transform", work: "live heap, if client-go has a transform that keeps the same fields", measure: client.Heap, peer: slimmed, goal: 2},
 		{name: "view-sync-transform", work: "the same: CPU a pod until the worker has read all", measure: client.SyncCPU, peer: slimmed, goal: 1.5},
+	}}
+}
+
+// viewHeapGroup compares the heap of two views with that of whole pods. name and what describe the pods.
+func viewHeapGroup(s Scale, mix input.Mix, name, what string) Group {
+	name = "view-" + name
+	job := client.Job{Sets: []input.Set{{Kind: input.Pods, Count: s.Pods, Mix: mix}}, Runs: []client.Run{{Name: "flood", Updates: s.Pods}}}
+	return Group{Name: name, sides: []string{hark, withView, withReplicaView}, rounds: 1, job: job, rows: []row{
+		{name: name, work: "live heap for each pod of " + what + ": Hark with whole pods, and with the view of six fields", measure: client.Heap, goal: 1, needsFullSize: true},
+		{name: name + "-updated", work: "the same after all have changed", measure: client.FinalHeap, goal: 1, needsFullSize: true},
+		{name: name + "-replica", work: "whole pods, and the view of a ReplicaSet controller", measure: client.Heap, ours: withReplicaView, goal: 0.5, needsFullSize: true},
+		{name: name + "-replica-updated", work: "the same after all have changed", measure: client.FinalHeap, ours: withReplicaView, goal: 0.5, needsFullSize: true},
 	}}
 }
 
