@@ -146,7 +146,7 @@ func startHarkPipeline(f *callRecorder, config *rest.Config) error {
 func startWholePipeline(f *callRecorder, client *kube.Client) {
 	ctx, shared := context.Background(), informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
 	kind := input.Must(client.KindFor(ctx, f.job.Sets[0].Kind.GVK))
-	objects, q := factory.Of(shared).Acquire(kind, kube.SourceOptions{}), workqueue.New(workqueue.Options[watch.Key]{})
+	objects, q := factory.Of(shared).Acquire(kind, kube.SourceOptions{}, factory.Rule{}), workqueue.New(workqueue.Options[watch.Key]{})
 	input.Must(objects.Handle(func(e untyped.Event) {
 		f.recordHandlerCall()
 		q.Add(e.Key)
@@ -179,7 +179,7 @@ func startController(f *callRecorder, client *kube.Client) {
 	shared := informer.NewFactory(client, informer.Options{Logger: quiet})
 	// A second handler on the controller's informer counts the events.
 	kind := input.Must(kube.KindOf[corev1.Pod](context.Background(), client))
-	pods := factory.Of(shared).Acquire(kind, kube.SourceOptions{})
+	pods := factory.Of(shared).Acquire(kind, kube.SourceOptions{}, factory.Rule{})
 	input.Must(pods.Handle(func(untyped.Event) { f.recordHandlerCall() }, untyped.HandlerOptions{}))
 	listsSiblings := f.job.has("+list")
 	o := controller.Options[corev1.Pod]{
