@@ -533,9 +533,9 @@ func TestRun_rejectsInvalidSelections(t *testing.T) {
 		pods := hark.Reads[corev1.Pod]()
 		pods.FieldSelector = "spec.nodeName"
 		for want, o := range map[string]hark.Options[corev1.ConfigMap]{
-			`v1.ConfigMap: label selector "a in (b"`:       {LabelSelector: "a in (b"},
-			`v1.Pod: field selector "spec.nodeName"`:       {Watches: []hark.Watch{pods}},
-			`namespace "shop,team": a lower`: {Namespaces: []string{"shop,team"}},
+			`v1.ConfigMap: label selector "a in (b"`: {LabelSelector: "a in (b"},
+			`v1.Pod: field selector "spec.nodeName"`: {Watches: []hark.Watch{pods}},
+			`namespace "shop,team": a lower`:         {Namespaces: []string{"shop,team"}},
 		} {
 			o.Logger, o.Reconcile = quiet, nothing
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
