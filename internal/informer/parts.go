@@ -37,14 +37,14 @@ type partSet struct {
 	scopeChanges *Changes
 	listeners    listeners[*Changes] // of NotifyParts
 	missingKind  *sharedAwait
-	goroutines   sync.WaitGroup // grows only while ctx is set
+	goroutines   sync.WaitGroup  // grows only while ctx is set
+	ctx          context.Context // nil unless run runs; Informer.writing guards it
 
 	// The fields below change only in step, which holds Informer.writing and mu. Either is enough to read them.
 	mu       sync.RWMutex
 	machine  *placement.Machine
 	watchers map[string]*watcher // those of the machine, by their names
 	pins     map[string]*pins    // of each readable part
-	ctx      context.Context     // nil unless run runs
 	// isScopeKnown is set when the machine has had its first Update.
 	isScopeKnown bool
 	endedCounts  watch.Counts // of the watchers that have stopped
@@ -122,7 +122,7 @@ func (s *partSet) run(ctx context.Context) {
 	if s.scope.Namespaces != nil {
 		defer s.scope.Namespaces.listeners.add(s.scopeChanges)()
 	}
-	s.setContext(ctx)
+	s.startWatchers(ctx)
 	for ctx.Err() == nil {
 		var shardsChanged <-chan struct{}
 		if s.scope.Shards != nil {
@@ -136,19 +136,20 @@ func (s *partSet) run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
-	s.setContext(nil)
+	s.informer.writing.Lock() // a step that has not seen the end of ctx may still start a goroutine
+	s.ctx = nil
+	s.informer.writing.Unlock()
 	s.goroutines.Wait()
 }
 
-// setContext lets the watchers run. After nil no further one starts.
-func (s *partSet) setContext(ctx context.Context) {
-	s.step(func() []placement.Effect {
-		s.ctx = ctx
-		for _, w := range s.watchers {
-			w.start()
-		}
-		return nil
-	})
+// startWatchers runs the watchers that exist, and lets later ones run.
+func (s *partSet) startWatchers(ctx context.Context) {
+	s.informer.writing.Lock()
+	defer s.informer.writing.Unlock()
+	s.ctx = ctx
+	for _, w := range s.watchers {
+		w.start()
+	}
 }
 
 // followScope is the input for all changes of the scope since its last call.

@@ -726,59 +726,6 @@ func TestDivideCache_listsOnlyTheNamespaceThatGetsTheLabel(t *testing.T) {
 	})
 }
 
-// shardedWorld has some tenants and two replicas that divide them. It notes the reconciles of both.
-type shardedWorld struct {
-	world
-	tenants []string
-	seen    lines
-	first   *hark.Controller[corev1.ConfigMap]
-	stop    func() error // of the second replica
-}
-
-func startShardedWorld(t *testing.T, w world, selector string) *shardedWorld {
-	s := &shardedWorld{world: w}
-	for n := range 60 {
-		s.tenants = append(s.tenants, fmt.Sprint("ns-", n))
-		w.tenant(t, s.tenants[n], true)
-	}
-	o := inTenants(&s.seen)
-	o.NamespaceSelector = selector
-	start := func() (*hark.Controller[corev1.ConfigMap], func() error) {
-		var err error
-		o.Replicas, err = replicas.New(w.client, replicas.Options{Name: "test", Shards: 8, ByNamespace: true, DivideCache: true, Logger: quiet})
-		must(t, err)
-		c := hark.New(w.client, o)
-		return c, start(t, c)
-	}
-	s.first, _ = start()
-	_, s.stop = start()
-	settle(time.Minute)
-	for round := range 5 { // so that the watches have wasted enough
-		s.changeAll(t, fmt.Sprint("warm", round))
-	}
-	return s
-}
-
-// changeAll changes the object of each tenant. It returns the number of events that the first replica has received.
-func (s *shardedWorld) changeAll(t *testing.T, value string) int {
-	t.Helper()
-	events := func() int { return int(s.first.Status().Informers[0].Reflector.Counts.Events) }
-	before := events()
-	s.seen = lines{}
-	var want []string
-	for _, namespace := range s.tenants {
-		s.setValue(t, namespace, value)
-		want = append(want, namespace+value)
-	}
-	settle(time.Minute)
-	slices.Sort(want)
-	slices.Sort(s.seen.all)
-	if !slices.Equal(s.seen.all, want) {
-		t.Errorf("reconciled %v; want %v", s.seen.all, want)
-	}
-	return events() - before
-}
-
 // A kube-apiserver that starts forbids all requests until it has read the roles.
 func TestScope_keepsItsNamespacesAndWatchesIfTheServerForbidsAllForAMoment(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w world) {
