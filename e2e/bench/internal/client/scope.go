@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"slices"
 	"time"
@@ -72,6 +73,7 @@ func (j *Job) measureEntries(config *rest.Config) (Result, error) {
 	reconciled := make(chan struct{}, enteringObjects)
 	c := hark.New(client, hark.Options[corev1.ConfigMap]{
 		NamespaceSet: set,
+		Logger:       slog.New(slog.DiscardHandler),
 		Watches: []hark.Watch{hark.Reads[corev1.Secret](), hark.Watches(func(_ *hark.Cache, s *corev1.Secret) ([]hark.Key, error) {
 			return []hark.Key{{Namespace: s.Namespace, Name: s.Name}}, nil
 		})},
