@@ -33,9 +33,8 @@ type listTimes struct {
 	completed time.Time
 }
 
-// listAll makes all stores at least as new as this call, and then closes the channel. The version of a quiet
-// kind does not advance, so only a consistent list can show that. The lists go on if their term ends, so that
-// a process whose lists hang stays unready.
+// listAll makes all stores at least as new as this call, and then closes the channel. It goes on if its
+// term ends, so that a process whose requests hang stays unready.
 func (c *Controller) listAll(ctx context.Context) <-chan struct{} {
 	start := time.Now()
 	c.mu.Lock()
@@ -63,7 +62,7 @@ func (c *Controller) listAll(ctx context.Context) <-chan struct{} {
 	return listed
 }
 
-// listForTerm makes one informer list. If further requests for a list may follow, they share it.
+// listForTerm makes one informer current. If further shards may follow, they share the proof or list.
 func (c *Controller) listForTerm(ctx context.Context, i *informer.Informer) error {
 	if len(c.terms) > 1 {
 		return i.CatchUpTogether(ctx)
@@ -71,7 +70,7 @@ func (c *Controller) listForTerm(ctx context.Context, i *informer.Informer) erro
 	return i.CatchUp(ctx)
 }
 
-// refresh makes the informers of some sources list, and waits for all.
+// refresh makes the informers of some sources current, and waits for all.
 func refresh(ctx context.Context, sources []*Source, list func(context.Context, *informer.Informer) error) error {
 	errs := make([]error, len(sources))
 	var lists sync.WaitGroup
@@ -86,8 +85,8 @@ func refresh(ctx context.Context, sources []*Source, list func(context.Context, 
 func (c *Controller) startRefresh(ctx context.Context, sources []*Source) <-chan struct{} {
 	listed := make(chan struct{})
 	c.background.Go(func() {
-		listNow := func(ctx context.Context, i *informer.Informer) error { return i.CatchUp(ctx) }
-		if refresh(ctx, sources, listNow) == nil {
+		now := func(ctx context.Context, i *informer.Informer) error { return i.CatchUp(ctx) }
+		if refresh(ctx, sources, now) == nil {
 			close(listed)
 		}
 	})
