@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -85,11 +83,16 @@ func newCluster(pods int) (*cluster, error) {
 
 // withGroup starts n replicas, and calls use when they have settled.
 func (b *bench) withGroup(ctx context.Context, c *cluster, n int, j job, use func(*group) error) error {
+	return b.withGroupAt(ctx, c.Kubeconfig(), c.pods, n, j, use)
+}
+
+// withGroupAt is like withGroup for any server.
+func (b *bench) withGroupAt(ctx context.Context, kubeconfig []byte, pods, n int, j job, use func(*group) error) error {
 	b.groups++
-	j.Kubeconfig = c.Kubeconfig()
+	j.Kubeconfig = kubeconfig
 	j.Lease = "group" + strconv.Itoa(b.groups)
 	j.LeaseDuration = b.leaseDuration
-	g := &group{job: j, pods: c.pods}
+	g := &group{job: j, pods: pods}
 	defer func() {
 		g.killAll()
 		runs := g.sortedRuns()
@@ -276,8 +279,10 @@ func (b *bench) measureRollouts(ctx context.Context, pods int, shards ...int) er
 	defer c.Close()
 	for _, divide := range []bool{true, false} {
 		mode := "without `DivideCache`"
+		limit := maxLists
 		if divide {
 			mode = "with `DivideCache`"
+			limit = maxDividedLists
 		}
 		var results []string
 		for _, n := range shards {
@@ -285,11 +290,11 @@ func (b *bench) measureRollouts(ctx context.Context, pods int, shards ...int) er
 			if err != nil {
 				return err
 			}
-			full, empty := most(lists.full), most(lists.empty)
-			if full > maxLists {
-				b.miss("a rollout with %d shards %s has made %d lists of a kind, want at most %d", n, mode, full, maxLists)
+			full := lists.full["pods"] // the other kind is so small that a list is quicker than a proof
+			if full > limit {
+				b.miss("a rollout with %d shards %s has made %d lists of pods, want at most %d", n, mode, full, limit)
 			}
-			results = append(results, fmt.Sprintf("%d: %d (%d)", n, full, empty))
+			results = append(results, fmt.Sprintf("%d: %d (%d)", n, full, lists.small["pods"]))
 		}
 		b.row("lists of a rollout "+mode+", by shards", "%s", strings.Join(results, "; "))
 	}
@@ -316,25 +321,21 @@ func (b *bench) rollOut(ctx context.Context, c *cluster, j job) (lists listCount
 	return lists, err
 }
 
-// listCounts has the lists and streaming lists of each resource. An empty one has a field selector that matches nothing.
-type listCounts struct{ full, empty map[string]int }
+// listCounts has the lists and streaming lists of each resource. A small one has one object at most.
+type listCounts struct{ full, small map[string]int }
 
 func countLists(requests []harktest.Request) listCounts {
-	counts := listCounts{full: map[string]int{}, empty: map[string]int{}}
+	counts := listCounts{full: map[string]int{}, small: map[string]int{}}
 	for _, r := range requests {
 		isFirstPage := r.Verb == "list" && r.Query.Get("continue") == ""
 		isList := isFirstPage || r.Query.Get("sendInitialEvents") == "true"
 		switch {
 		case !isList, r.Resource == "leases":
-		case r.Query.Get("fieldSelector") != "":
-			counts.empty[r.Resource]++
+		case r.Query.Get("fieldSelector") != "", r.Query.Get("limit") == "1":
+			counts.small[r.Resource]++
 		default:
 			counts.full[r.Resource]++
 		}
 	}
 	return counts
-}
-
-func most(counts map[string]int) int {
-	return slices.Max(append(slices.Collect(maps.Values(counts)), 0))
 }

@@ -21,8 +21,11 @@ import (
 
 // The goals.
 const (
-	maxShare = 1.3 // of the largest of N replicas, in Nths of one process's cache
-	maxLists = 15  // of each kind, in a rollout of three replicas
+	maxShare         = 1.3 // of the largest of N replicas, in Nths of one process's cache
+	maxLists         = 3   // of a kind, in a rollout of three replicas
+	maxDividedLists  = 15  // the same with DivideCache
+	maxFailoverBytes = 100_000
+	maxFailoverTime  = 3 * time.Second
 )
 
 const (
@@ -30,20 +33,29 @@ const (
 	shardsPerReplica = 8 // as docs/scale.md advises
 )
 
+// options has the flags.
+type options struct {
+	doc, kubeconfig                 string
+	pods, failoverPods, rolloutPods int
+}
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if len(os.Args) > 1 && os.Args[1] == "work" {
 		exit(runReplica(ctx))
 	}
-	doc := flag.String("doc", "", "write the tables into this document")
-	pods := flag.Int("pods", 100_000, "pods for the memory and the costs; 0 leaves these out")
-	rolloutPods := flag.Int("rollout-pods", 2000, "pods for the rollouts; 0 leaves these out")
+	var o options
+	flag.StringVar(&o.doc, "doc", "", "write the tables into this document")
+	flag.IntVar(&o.pods, "pods", 100_000, "pods for the memory and the costs; 0 leaves these out")
+	flag.IntVar(&o.failoverPods, "failover-pods", 100_000, "pods for the failover, which harktest also gets with a tenth of them; 0 leaves it out")
+	flag.StringVar(&o.kubeconfig, "kubeconfig", "", "measure only the failover, on this disposable server; the pods stay in its namespace default")
+	flag.IntVar(&o.rolloutPods, "rollout-pods", 2000, "pods for the rollouts; 0 leaves these out")
 	lease := flag.Duration("lease", 15*time.Second, "the LeaseDuration")
 	flag.Parse()
 	debug.SetGCPercent(200) // the server has a large heap, and shares the cores with the replicas
 	b := &bench{out: os.Stdout, leaseDuration: *lease}
-	exit(b.run(ctx, *doc, *pods, *rolloutPods))
+	exit(b.run(ctx, o))
 }
 
 func exit(err error) {
@@ -54,34 +66,49 @@ func exit(err error) {
 	os.Exit(0)
 }
 
-func (b *bench) run(ctx context.Context, doc string, pods, rolloutPods int) error {
-	if doc != "" {
-		if err := report.CheckFile(doc); err != nil {
+func (b *bench) run(ctx context.Context, o options) error {
+	if o.doc != "" {
+		if err := report.CheckFile(o.doc); err != nil {
 			return err
 		}
 	}
 	b.printf("| what | measured |\n|---|---|\n")
-	if pods > 0 {
-		if err := b.measureMemory(ctx, pods, 2, 4, 8); err != nil {
-			return err
-		}
-	}
-	if rolloutPods > 0 {
-		if err := b.measureRollouts(ctx, rolloutPods, 1, 8, 32, 100); err != nil {
-			return err
-		}
+	if err := b.measure(ctx, o); err != nil {
+		return err
 	}
 	b.row("reconciles of one key in two processes at once", "%d of %d", b.overlaps, b.runs)
 	if b.overlaps > 0 {
 		b.miss("two processes ran the same key at the same time")
 	}
-	if doc != "" {
-		if err := report.ReplaceFile(doc, b.table); err != nil {
+	if o.doc != "" {
+		if err := report.ReplaceFile(o.doc, b.table); err != nil {
 			return err
 		}
 	}
 	if len(b.missed) > 0 {
 		return errors.New("goals are missed:\n" + strings.Join(b.missed, "\n"))
+	}
+	return nil
+}
+
+func (b *bench) measure(ctx context.Context, o options) error {
+	if o.kubeconfig != "" {
+		return b.measureRealFailover(ctx, o.kubeconfig, o.failoverPods)
+	}
+	if o.pods > 0 {
+		if err := b.measureMemory(ctx, o.pods, 2, 4, 8); err != nil {
+			return err
+		}
+	}
+	if o.failoverPods > 0 {
+		for _, pods := range []int{o.failoverPods / 10, o.failoverPods} {
+			if err := b.measureFailover(ctx, pods); err != nil {
+				return err
+			}
+		}
+	}
+	if o.rolloutPods > 0 {
+		return b.measureRollouts(ctx, o.rolloutPods, 1, 8, 32, 100)
 	}
 	return nil
 }

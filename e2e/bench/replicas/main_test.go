@@ -28,7 +28,7 @@ func TestRollOut_countsTheListsOfRealProcesses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if most(lists.full) == 0 || most(lists.empty) == 0 || b.runs == 0 || b.overlaps > 0 {
+	if lists.full["pods"] == 0 || lists.small["pods"] == 0 || b.runs == 0 || b.overlaps > 0 {
 		t.Errorf("lists %v, %d runs, %d overlaps; want lists of both sorts, and runs without an overlap", lists, b.runs, b.overlaps)
 	}
 }
@@ -40,9 +40,10 @@ func TestCountLists_countsEachListOnce(t *testing.T) {
 		{Resource: "pods", Verb: "watch"},
 		{Resource: "pods", Verb: "watch", Query: url.Values{"sendInitialEvents": {"true"}}},
 		{Resource: "pods", Verb: "list", Query: url.Values{"fieldSelector": {"metadata.name=none"}}},
+		{Resource: "pods", Verb: "list", Query: url.Values{"limit": {"1"}}},
 	})
-	if counts.full["pods"] != 2 || counts.empty["pods"] != 1 {
-		t.Errorf("got %v; want 2 full lists and an empty one", counts)
+	if counts.full["pods"] != 2 || counts.small["pods"] != 2 {
+		t.Errorf("got %v; want 2 full lists and 2 small ones", counts)
 	}
 }
 

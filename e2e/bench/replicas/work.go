@@ -50,6 +50,15 @@ type state struct {
 	Received int64  // bytes from the server
 	CPU      time.Duration
 	Heap     uint64 // live bytes
+	// LeaseTaken is when the holder of the first Lease took it.
+	LeaseTaken time.Time
+	First      *moment // of the first reconcile, or nil
+}
+
+// moment is a time, and the bytes that a replica had received by then.
+type moment struct {
+	At       time.Time
+	Received int64
 }
 
 // run is one reconcile of a probe.
@@ -71,6 +80,7 @@ const (
 // replica is one process of a controller of pods.
 type replica struct {
 	received atomic.Int64
+	first    atomic.Pointer[moment]
 
 	mu  sync.Mutex // guards out
 	out *json.Encoder
@@ -128,6 +138,9 @@ func (r *replica) newController(j job) (*hark.Controller[corev1.Pod], error) {
 }
 
 func (r *replica) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, pod *corev1.Pod) (hark.Result, error) {
+	if r.first.Load() == nil {
+		r.first.CompareAndSwap(nil, &moment{At: time.Now(), Received: r.received.Load()})
+	}
 	if pod == nil || pod.Annotations[probeAnnotation] == "" {
 		return hark.Result{}, nil
 	}
@@ -147,8 +160,10 @@ func (r *replica) send(m message) error {
 }
 
 func (r *replica) state(c *hark.Controller[corev1.Pod], q question) *state {
+	first := r.first.Load() // before the status, which then has the Lease of that reconcile
 	status := c.Status()
-	s := &state{Synced: status.Synced, Queued: status.Queue.Queued, Received: r.received.Load(), CPU: usedCPU()}
+	s := &state{Synced: status.Synced, Queued: status.Queue.Queued, Received: r.received.Load(), CPU: usedCPU(), First: first}
+	s.LeaseTaken = status.Replicas.Leases[0].Since
 	for _, lease := range status.Replicas.Leases {
 		if lease.Working {
 			s.Shards++

@@ -1,0 +1,139 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/gocampus/hark/e2e/bench/internal/input"
+)
+
+// failover is what a standby needs until its first reconcile.
+type failover struct {
+	bytes int64         // of all kinds and the Lease, from the stop of the leader
+	time  time.Duration // from taking the Lease
+}
+
+// failovers is the number of failovers in one measurement. A real server sends its bookmarks at a random moment.
+const failovers = 3
+
+// measureFailover measures failovers on harktest.
+func (b *bench) measureFailover(ctx context.Context, pods int) error {
+	c, err := newCluster(pods)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return b.reportFailover(ctx, c.Kubeconfig(), pods)
+}
+
+// measureRealFailover measures failovers on the server of a kubeconfig file, after it has created the pods there.
+func (b *bench) measureRealFailover(ctx context.Context, path string, pods int) error {
+	kubeconfig, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if err := createPods(ctx, kubeconfig, pods); err != nil {
+		return err
+	}
+	return b.reportFailover(ctx, kubeconfig, pods)
+}
+
+func (b *bench) reportFailover(ctx context.Context, kubeconfig []byte, pods int) error {
+	var worst failover
+	err := b.withGroupAt(ctx, kubeconfig, pods, 1, job{Shards: 1}, func(g *group) error {
+		for range failovers {
+			f, err := g.failOver(ctx)
+			if err != nil {
+				return err
+			}
+			worst = failover{bytes: max(worst.bytes, f.bytes), time: max(worst.time, f.time)}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	bytes, took := formatBytes(float64(worst.bytes)), formatTime(worst.time)
+	if worst.bytes >= maxFailoverBytes || worst.time >= maxFailoverTime {
+		b.miss("a failover with %d pods has taken %s and %s, want under %d bytes and %v", pods, bytes, took, maxFailoverBytes, maxFailoverTime)
+	}
+	b.row(fmt.Sprintf("failover with %d pods, until the first reconcile", pods), "%s for all kinds; %s from taking the Lease", bytes, took)
+	return nil
+}
+
+// failOver adds a standby to a group of one replica, and stops the leader.
+func (g *group) failOver(ctx context.Context) (f failover, err error) {
+	if err := g.join(ctx, 1); err != nil {
+		return f, err
+	}
+	before, err := g.ask(question{})
+	if err != nil {
+		return f, err
+	}
+	if err := g.stopOldest(syscall.SIGTERM); err != nil {
+		return f, err
+	}
+	err = g.await(ctx, "the first reconcile", func(now []state) bool {
+		first := now[0].First
+		if first != nil {
+			f = failover{bytes: first.Received - before[1].Received, time: first.At.Sub(now[0].LeaseTaken)}
+		}
+		return first != nil
+	})
+	return f, err
+}
+
+// createPods creates the first n generated pods, unless they exist.
+func createPods(ctx context.Context, kubeconfig []byte, n int) error {
+	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
+	if err != nil {
+		return err
+	}
+	config.QPS = -1
+	config.WarningHandler = rest.NoWarnings{}
+	config.ContentType = "application/vnd.kubernetes.protobuf"
+	api, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return err
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	pods := make(chan *corev1.Pod)
+	var writers sync.WaitGroup
+	for range 8 {
+		writers.Go(func() {
+			for pod := range pods {
+				if err := createPod(ctx, api, pod); err != nil {
+					fail(err)
+				}
+			}
+		})
+	}
+	for object := range input.Must(input.Set{Kind: input.Pods, Count: n}.Objects()) {
+		pods <- object.(*corev1.Pod)
+	}
+	close(pods)
+	writers.Wait()
+	return context.Cause(ctx)
+}
+
+func createPod(ctx context.Context, api kubernetes.Interface, pod *corev1.Pod) error {
+	pod.Namespace = metav1.NamespaceDefault
+	pod.ResourceVersion = ""
+	_, err := api.CoreV1().Pods(pod.Namespace).Create(ctx, pod, metav1.CreateOptions{})
+	if apierrors.IsAlreadyExists(err) {
+		return nil
+	}
+	return err
+}
