@@ -94,7 +94,7 @@ func (g *group) failOver(ctx context.Context) (f failover, err error) {
 	return f, err
 }
 
-// createPods creates the first n generated pods, unless they exist.
+// createPods creates the first n generated pods, unless the server has so many.
 func createPods(ctx context.Context, kubeconfig []byte, n int) error {
 	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {
@@ -106,6 +106,13 @@ func createPods(ctx context.Context, kubeconfig []byte, n int) error {
 	api, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return err
+	}
+	list, err := api.CoreV1().Pods("").List(ctx, metav1.ListOptions{Limit: 1})
+	if err != nil {
+		return err
+	}
+	if others := list.RemainingItemCount; others != nil && int(*others)+1 >= n {
+		return nil
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
