@@ -98,12 +98,12 @@ type Controller struct {
 	newTerms   chan struct{} // has a value if a term may be unmapped
 	background sync.WaitGroup
 
-	mu      sync.Mutex
-	sources []*Source          // only appended to
-	terms   []*Term            // by shard; nil while this process stands by
-	running map[Key]*Reconcile // from the choice of a worker until endReconcile
-	lists   listTimes
-	waits   waits
+	mu       sync.Mutex
+	sources  []*Source          // only appended to
+	terms    []*Term            // by shard; nil while this process stands by
+	running  map[Key]*Reconcile // from the choice of a worker until endReconcile
+	catchUps catchUpTimes
+	waits    waits
 	// unfinishedAbsent has the keys without an object whose last reconcile has left them delayed, parked or waiting.
 	unfinishedAbsent KeyMap[struct{}]
 	// parkedAbsent has the keys that were parked without an object, the oldest first.

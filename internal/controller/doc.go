@@ -39,7 +39,7 @@
 // them, a term begins with a grant: a Lease that is held without a gap, which package replicas also calls
 // a term. A late renewal is a new grant for the same Term.
 //
-//	listing    The process makes its caches current if it has taken a Lease, and queues every key. Then
+//	catchingUp The process makes its caches current if it has taken a Lease, and queues every key. Then
 //	           the term is open. It ends if the grant ends first.
 //	open       Reconciles start. A lost Lease suspends the term. A stop or a hand-over closes it.
 //	suspended  The Lease was not renewed in time. A late renewal opens the term again. It ends at a stop,
@@ -53,7 +53,7 @@
 //   - Every state of a store reaches Source.Map. If a handler overflows or a mapping fails, all keys
 //     are queued: see requeueall.go.
 //   - A part of a scope queues every key when the informers have it.
-//   - A term queues every key. With a Lease it begins with a consistent list of every source.
+//   - A term queues every key. With a Lease it first makes every source current: see catchUp.
 //
 // # Files
 //

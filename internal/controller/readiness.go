@@ -25,36 +25,36 @@ const (
 	shutOutMemory = time.Minute
 )
 
-// listTimes has the times of the calls of listAll. Controller.mu guards it.
-type listTimes struct {
+// catchUpTimes has the times of the calls of catchUp. Controller.mu guards it.
+type catchUpTimes struct {
 	starts []time.Time   // of the running calls, the oldest first
 	last   time.Duration // of the last one that has ended
-	// completed is when a call last had all its lists. It then still waits for the handlers.
+	// completed is when a call last had all stores current. It then still waits for the handlers.
 	completed time.Time
 }
 
-// listAll makes all stores at least as new as this call, and then closes the channel. It goes on if its
+// catchUp makes all stores at least as new as this call, and then closes the channel. It goes on if its
 // term ends, so that a process whose requests hang stays unready.
-func (c *Controller) listAll(ctx context.Context) <-chan struct{} {
+func (c *Controller) catchUp(ctx context.Context) <-chan struct{} {
 	start := time.Now()
 	c.mu.Lock()
-	c.lists.starts = append(c.lists.starts, start)
+	c.catchUps.starts = append(c.catchUps.starts, start)
 	c.mu.Unlock()
 	listed := make(chan struct{})
 	c.background.Go(func() {
 		err := refresh(ctx, c.distinctSources(), c.listForTerm)
 		c.mu.Lock()
-		c.lists.completed = time.Now()
+		c.catchUps.completed = time.Now()
 		c.mu.Unlock()
-		if err == nil { // so that the changes in these lists cause no second reconcile
+		if err == nil { // so that the missed changes cause no second reconcile
 			c.flushParts(ctx)
 			err = flushHandlers(ctx, c.primarySources())
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		at := slices.Index(c.lists.starts, start)
-		c.lists.starts = slices.Delete(c.lists.starts, at, at+1)
-		c.lists.last = time.Since(start)
+		at := slices.Index(c.catchUps.starts, start)
+		c.catchUps.starts = slices.Delete(c.catchUps.starts, at, at+1)
+		c.catchUps.last = time.Since(start)
 		if err == nil {
 			close(listed)
 		}
@@ -109,7 +109,7 @@ func (c *Controller) reportReadiness(ctx context.Context, member *replicas.Membe
 	var (
 		wasBlocked bool
 		vacantFor  time.Duration
-		listed     <-chan struct{} // closed if lists have succeeded since vacantFor reached vacancyLimit
+		listed     <-chan struct{} // closed if the sources have caught up since vacantFor reached vacancyLimit
 		shutOut    shutOut
 	)
 	for {
@@ -183,14 +183,14 @@ func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
 	return blocked, vacant
 }
 
-// failingSources returns the sources that keep this process from working, and a reason. Lists that stall
-// are a reason too. A watch that the other keys can do without is none, unless no namespace can be listed.
+// failingSources returns the sources that keep this process from working, and a reason. A catchUp that
+// stalls is a reason too. A watch that the other keys can do without is none, unless no namespace can be listed.
 func (c *Controller) failingSources() (failing []*Source, problem error) {
 	tolerance := time.Duration(0)
 	if c.holdsLease() {
 		tolerance = failingLimit
 	}
-	stalled := c.listsAreOverdue()
+	stalled := c.catchUpIsOverdue()
 	for _, s := range c.distinctSources() {
 		watches := s.Informer.Watches()
 		isShutOut := s.Informer.CannotListAnyPart()
@@ -204,7 +204,7 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 		}
 	}
 	if problem == nil && stalled {
-		problem = errors.New("the lists for a new term make no progress")
+		problem = errors.New("the caches do not catch up with the server for a new term")
 	}
 	return failing, problem
 }
@@ -230,14 +230,14 @@ func (c *Controller) holdsLease() bool {
 	return slices.ContainsFunc(c.terms, func(t *Term) bool { return t != nil && t.state != suspended })
 }
 
-// listsAreOverdue reports whether a call of listAll takes too long. The limit is at least twice the duration
+// catchUpIsOverdue reports whether a call of catchUp takes too long. The limit is at least twice the duration
 // of the last call, so that a slow list can still complete.
-func (c *Controller) listsAreOverdue() bool {
+func (c *Controller) catchUpIsOverdue() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(c.lists.completed) < failingLimit { // the handlers need time too after a long list
+	if time.Since(c.catchUps.completed) < failingLimit { // the handlers need time too after a long list
 		return false
 	}
-	limit := max(failingLimit, 2*c.lists.last)
-	return len(c.lists.starts) > 0 && time.Since(c.lists.starts[0]) >= limit
+	limit := max(failingLimit, 2*c.catchUps.last)
+	return len(c.catchUps.starts) > 0 && time.Since(c.catchUps.starts[0]) >= limit
 }

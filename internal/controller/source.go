@@ -145,7 +145,7 @@ func (c *Controller) enqueueLocked(k Key, cause observe.Cause, o workqueue.AddOp
 	if o.Author != workqueue.Other {
 		c.loops.noteCause(k, cause)
 	}
-	waits := t.state == listing || t.state == suspended
+	waits := t.state == catchingUp || t.state == suspended
 	isDueNow := o == workqueue.AddOptions{Class: o.Class, Lane: o.Lane, Batch: o.Batch}
 	if waits && isDueNow {
 		t.deferKey(k, o) // in the queue too, it might run twice when the term opens

@@ -90,14 +90,14 @@ func (c *Controller) replicasStatus() replicas.Status {
 	defer c.mu.Unlock()
 	for shard, t := range c.terms {
 		l := &status.Leases[shard]
-		began := t != nil && t.state != listing
+		began := t != nil && t.state != catchingUp
 		if !l.Working || began {
 			continue
 		}
 		l.Working = false
 		if l.Reason == "" {
 			l.Reason = "CatchingUp"
-			l.Message = "this process has the lease, and lists all objects before it works"
+			l.Message = "this process has the lease, and makes its caches current before it works"
 		}
 	}
 	return status
@@ -154,7 +154,7 @@ func (c *Controller) stateOutsideQueue(k Key) observe.State {
 	switch t := c.termOf(k); {
 	case t == nil, t.state == suspended:
 		return observe.Elsewhere
-	case t.state == listing:
+	case t.state == catchingUp:
 		return observe.Queued
 	}
 	return ""

@@ -36,7 +36,7 @@ type Term struct {
 type termState uint8
 
 const (
-	listing termState = iota
+	catchingUp termState = iota
 	open
 	suspended
 	closing
@@ -149,7 +149,7 @@ func (c *Controller) runShard(ctx context.Context, shard int) {
 
 // runTerm runs one term through its states. It returns the grant of the next term if it has received that.
 func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *grant) {
-	t := &Term{controller: c, shard: shard, state: listing, deferred: map[Key]workqueue.AddOptions{}, givenUp: map[Key]bool{}}
+	t := &Term{controller: c, shard: shard, state: catchingUp, deferred: map[Key]workqueue.AddOptions{}, givenUp: map[Key]bool{}}
 	c.mu.Lock()
 	c.terms[shard] = t
 	c.mu.Unlock()
@@ -188,7 +188,7 @@ func (t *Term) begin(ctx context.Context, g *grant) bool {
 	c := t.controller
 	if g.lease != nil {
 		select {
-		case <-c.listAll(ctx):
+		case <-c.catchUp(ctx):
 		case <-g.ending():
 			return false
 		case <-g.ctx.Done():
