@@ -101,6 +101,45 @@ func TestTerm_beginsWithCurrentCaches(t *testing.T) {
 	})
 }
 
+// The standby's first watch delivers no change, and reports no failure.
+func TestTerm_listsALargeKindOnlyIfNoBookmarkProvesItsCache(t *testing.T) {
+	for _, hasBookmarks := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			wantLists := func(want int) {
+				t.Helper()
+				lists := slices.DeleteFunc(w.Requests(), func(r harktest.Request) bool {
+					isList := r.Verb == "list" && r.Query.Get("limit") != "1" || r.Query.Has("sendInitialEvents")
+					return r.Resource != "configmaps" || !isList
+				})
+				if len(lists) != want {
+					t.Errorf("with bookmarks %t: %d lists, want %d", hasBookmarks, len(lists), want)
+				}
+			}
+			large := configMap("large", "v", "old")
+			large.Annotations = map[string]string{"padding": strings.Repeat("x", 100_000)}
+			must(t, w.Create(t.Context(), large))
+			leader := startReplica(t, w, 1, "", idle)
+			settle(time.Second)
+			leader.seen.want(t, "large present old")
+			wantLists(1)
+
+			w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 1, AfterEvents: 1, DropEvents: 100})
+			standby := startReplica(t, w, 1, "", idle)
+			must(t, w.Update(t.Context(), configMap("large", "v", "new")))
+			lists := 2
+			if !hasBookmarks {
+				w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 2, NoBookmarks: true})
+				lists++
+			}
+			must(t, leader.stop())
+			settle(7 * time.Second)
+			standby.seen.want(t, "large present new")
+			wantLists(lists)
+		})
+	}
+}
+
 func TestTerm_goesToAReplicaThatCanSync(t *testing.T) {
 	for _, shards := range []int{1, 4} {
 		for _, cutAtStart := range []string{"secrets", ""} {
