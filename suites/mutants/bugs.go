@@ -39,7 +39,9 @@ var bugs = []bug{
 	{"handler-left-behind", core + "controller.go", "c.closeHandlers()", omit},
 
 	// Terms.
-	{"term-without-list", core + "term.go", "if g.lease != nil {\n\t\tselect {", "if !BUG && g.lease != nil {\nselect {"},
+	{"term-without-catch-up", core + "term.go", "if g.lease != nil {\n\t\tselect {", "if !BUG && g.lease != nil {\nselect {"},
+	{"late-watch-trusted", informer + "reflector/proof.go", "version == m.resume", always},
+	{"proof-ends-at-first-event", informer + "reflector/proof.go", "!m.resume.Older(m.proof.target)", always},
 	{"deferred-keys-dropped", core + "term.go", "if earlier, isDeferred := t.deferred[k]; isDeferred {", "if BUG && t.state == suspended { return }\nRIGHT"},
 	{"hand-over-does-not-wait", core + "term.go", "\t\t\tt.close(g)", "if !BUG || g.lease == nil { RIGHT }"},
 	{"stuck-releases-lease", core + "term.go", "r.allowRelease = g.lease.LetExpire()", omit},

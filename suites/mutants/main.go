@@ -8,7 +8,7 @@
 // is less than minSimulated.
 //
 // The bugs are a table of edits in bugs.go. Mutation libraries such as gremlins and go-mutesting make small
-// mechanical changes, mostly to operators. They cannot plant a bug such as "a term begins without a list".
+// mechanical changes, mostly to operators. They cannot plant a bug such as "a term begins with an old cache".
 // Most of their mutants fail any test, and each needs a build of its own.
 //
 // The source files stay unchanged: go's flag -overlay replaces them. Each test program is compiled once with all

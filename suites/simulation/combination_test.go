@@ -72,6 +72,7 @@ type combination struct {
 	Shards      int // 0 means no Leases, and one process at a time
 	ByNamespace bool
 	RetryPeriod time.Duration
+	Large       bool // each object is so large that a term begins with a proof instead of a list
 }
 
 type random struct{ *rand.Rand }

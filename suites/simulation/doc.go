@@ -22,7 +22,8 @@
 //   - The numbers of reconciles and requests are bounded by the changes and faults (cost_test.go).
 //   - A reconcile begins only under a Lease that was renewed in time. Its context ends with that right
 //     (term_test.go).
-//   - No reconcile reads an older state than an earlier one has handled, on any replica.
+//   - No reconcile reads an older state than an earlier one has handled, on any replica. So a standby whose watch
+//     is late catches up before it works.
 //   - No read goes back behind a write of its process, of any sort, also if the response is lost (write_test.go).
 //   - An optional kind that is missing or forbidden stops no key, and its objects are never read as gone.
 //   - Reconcile gets nil only if the object was deleted, unselected or not created yet.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -234,10 +235,16 @@ func (h *history) selectedParents() []state {
 	return h.current(func(s state) bool { return s.kind == parents && h.selects(s) })
 }
 
+// padding makes a list of one object too large for the reflector to prefer it to a proof.
+var padding = map[string]string{"padding": strings.Repeat("x", 50_000)}
+
 // store creates, updates or deletes an object, and returns the server's response.
 func (h *history) store(s state, finalizers ...string) harktest.Object {
 	s.serial = h.serial + 1
 	object, ctx := s.object(), context.Background()
+	if h.Large {
+		object.SetAnnotations(padding)
+	}
 	var verb string
 	var err error
 	switch {

@@ -56,6 +56,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	r := newRandom(seed, 0)
 	c := drawCombination(r)
 	c.drawScope(newRandom(seed, 2))
+	c.Large = c.Shards > 0 && newRandom(seed, 3).oneIn(5)
 	s := &scenario{random: r, history: &history{
 		combination: c, t: t, start: time.Now(),
 		server: harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: c.NoStreaming, RequestLimit: 1}),
@@ -109,6 +110,9 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	}
 	if c.DivideCache {
 		incidents = append(incidents, rollouts...)
+	}
+	if c.Large {
+		incidents = append(incidents, (*scenario).handOverToLateWatch, (*scenario).handOverToLateWatch)
 	}
 	if !r.oneIn(3) {
 		incidents = append(incidents, subset(r, 3, faults...)...)
@@ -524,6 +528,26 @@ func (s *scenario) handOverToStale() {
 	s.burst()
 	time.Sleep(length)
 	s.end(s.live[(slices.Index(s.live, r)+1)%len(s.live)], (*replica).stop)
+}
+
+// handOverToLateWatch stops a replica that has just handled changes. The watches of a new standby lack them, and show no
+// failure. Its further watches may be slow too.
+func (s *scenario) handOverToLateWatch() {
+	const length = 20 * time.Second
+	s.join(newLink())
+	time.Sleep(5 * time.Second)
+	standby := s.live[len(s.live)-1]
+	s.freeze(standby, parents, length)
+	if s.random.oneIn(2) {
+		s.inject(standby, lagging, parents, length)
+	}
+	for range 2 {
+		s.editAll(func(o state) bool { return o.kind == parents }, flip)
+		time.Sleep(2 * time.Second)
+	}
+	for len(s.live) > 1 {
+		s.end(s.live[0], (*replica).stop)
+	}
 }
 
 // Checks that need time.
