@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// progressInterval is the time between progress notifications, which become bookmarks.
-	progressInterval = time.Minute
+	// progressInterval is the time between progress notifications, some of which become bookmarks.
+	progressInterval = time.Second
 	// batchLimit is the maximum number of events in a response.
 	batchLimit = 100
 )

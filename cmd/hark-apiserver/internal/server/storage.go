@@ -150,6 +150,22 @@ func (s likeWatchCache) GetList(ctx context.Context, key string, o apistorage.Li
 // stallTimeout is how long a watch waits for its client. The client of etcd buffers without a limit meanwhile.
 const stallTimeout = 5 * time.Second
 
+// nextBookmark returns when the watch cache would send the next bookmark: in a minute, or 2 s before the watch ends.
+func nextBookmark(ctx context.Context) time.Time {
+	wait := time.Minute
+	if deadline, ok := ctx.Deadline(); ok {
+		if untilLast := time.Until(deadline) - 2*time.Second; untilLast > 0 {
+			wait = min(wait, untilLast)
+		}
+	}
+	return time.Now().Add(wait)
+}
+
+func endsInitialEvents(bookmark watch.Event) bool {
+	ends, _ := apistorage.HasInitialEventsEndBookmarkAnnotation(bookmark.Object) // each bookmark has metadata
+	return ends
+}
+
 // Watch sends bookmarks, and ends if its client does not read.
 func (s likeWatchCache) Watch(ctx context.Context, key string, o apistorage.ListOptions) (watch.Interface, error) {
 	o.ProgressNotify = o.Predicate.AllowWatchBookmarks
@@ -161,7 +177,14 @@ func (s likeWatchCache) Watch(ctx context.Context, key string, o apistorage.List
 	go func() {
 		defer close(events)
 		defer source.Stop()
+		bookmarkDue := nextBookmark(ctx)
 		for event := range source.ResultChan() {
+			if event.Type == watch.Bookmark && !endsInitialEvents(event) {
+				if time.Now().Before(bookmarkDue) {
+					continue
+				}
+				bookmarkDue = nextBookmark(ctx)
+			}
 			select {
 			case events <- event:
 			case <-time.After(stallTimeout):
