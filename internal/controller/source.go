@@ -210,7 +210,10 @@ func CompareNewestFirst(a, b *watch.Object) int {
 	}
 	x := (*wire.Object)(a).Version().Number()
 	y := (*wire.Object)(b).Version().Number()
-	return cmp.Or(cmp.Compare(y, x), a.Key().Compare(b.Key()))
+	if x != y {
+		return cmp.Compare(y, x)
+	}
+	return a.Key().Compare(b.Key())
 }
 
 // addHandler passes the events of a source to its Map.
