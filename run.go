@@ -74,7 +74,7 @@ var ErrUnfinished = controller.ErrUnfinished
 //
 //   - A Go type is not in the client's scheme, or a kube.View has a field that its kind lacks.
 //   - A selector, a namespace or the name of a finalizer is invalid, or the namespaces are chosen in two ways.
-//   - Two of the controllers have the same name, or the same client, kind and finalizer.
+//   - Two of the controllers have the same name, or the same client, kind and finalizer in a common namespace.
 //   - A controller of another call has the same client, kind and finalizer, and may get the same objects. If that
 //     one is stopping, the new one waits for it instead.
 //   - A controller has run before.
@@ -146,8 +146,8 @@ func checkController(c Runnable, others []Runnable) error {
 		if other.Name() == c.Name() {
 			return fmt.Errorf("hark: two controllers are named %q: give each its own Options.Name", c.Name())
 		}
-		if r.sharesFinalizer(other.untyped()) {
-			return fmt.Errorf("hark: two controllers use one of the finalizers %q: give each its own", r.finalizerNames)
+		if r.sharesFinalizer(other.untyped()) && r.cache.rule.MayOverlap(other.untyped().cache.rule) {
+			return fmt.Errorf("hark: two controllers use one of the finalizers %q: give each its own, or other namespaces", r.finalizerNames)
 		}
 	}
 	return nil

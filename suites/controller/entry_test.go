@@ -84,6 +84,19 @@ func TestScope_forgetsTheFailingKeysOfANamespaceThatLeaves(t *testing.T) {
 	})
 }
 
+func TestFinalizer_isSharedWithinOneRunByControllersOfOtherNamespaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		in := func(namespace string) hark.Runnable {
+			return hark.New(w.client, hark.Options[corev1.ConfigMap]{
+				Name: namespace, Namespaces: []string{namespace}, Logger: quiet, Finalizer: "example.com/test", Reconcile: nothing, Cleanup: nothing})
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		must(t, hark.Run(ctx, in("default"), in("kube-system")))
+	})
+}
+
 func TestFinalizer_isSharedOnlyUnderSelectorsThatExcludeEachOther(t *testing.T) {
 	for selector, isRefused := range map[string]bool{"team=db": false, "!team": false, "tier=gold": true, "team in (db, web)": true, "": true} {
 		synctest.Test(t, func(t *testing.T) {
