@@ -643,7 +643,7 @@ func TestTerm_keepsItsLeaseWhileHandlersFinishALongList(t *testing.T) {
 		}
 		_, stopHolder := startReplica(0)
 		next, stopNext := startReplica(28 * time.Second)
-		w.Inject(harktest.Fault{Resource: "configmaps", BytesPerSecond: 10_000})              // a list takes 20 s
+		w.Inject(harktest.Fault{Resource: "configmaps", BytesPerSecond: 10_000})            // a list takes 20 s
 		w.Inject(harktest.Fault{Resource: "configmaps", Verb: "list", Times: 1, Code: 500}) // the proof fails
 		w.setValue(t, "shop", "slow")
 		settle(time.Millisecond)
