@@ -190,8 +190,13 @@ const (
 	staleAfter = 40 * time.Second
 )
 
-// mayBeStale reports whether requests may have been failing for so long that a cache is stale now.
+// mayBeStale reports whether requests may have been failing for so long that a cache is stale now. A namespace that
+// has lost its Role is stale within seconds.
 func (h *history) mayBeStale() bool {
+	hasOwnWatches := h.Scope != "" || len(h.Namespaces) > 1
+	if hasOwnWatches && h.happened(h.now()-recoveryTime, forever, rightsLost) {
+		return true
+	}
 	return h.happened(h.now()-recoveryTime, forever, watchFault, linkFault) && h.happened(0, h.now()-staleAfter, watchFault, linkFault)
 }
 
