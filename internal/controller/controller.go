@@ -106,6 +106,8 @@ type Controller struct {
 	waits    waits
 	// unfinishedAbsent has the keys without an object whose last reconcile has left them delayed, parked or waiting.
 	unfinishedAbsent KeyMap[struct{}]
+	// dropped has the keys whose objects have left their store with a part that is still in the scope, until it opens.
+	dropped KeyMap[struct{}]
 	// parkedAbsent has the keys that were parked without an object, the oldest first.
 	parkedAbsent []Key
 }

@@ -194,7 +194,11 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 	for _, s := range c.distinctSources() {
 		watches := s.Informer.Watches()
 		isShutOut := s.Informer.CannotListAnyPart()
-		blocks := func(w watch.PartStatus) bool { return failsFor(w, tolerance) && (isShutOut || !w.Unavailable) }
+		anyWorks := slices.ContainsFunc(watches, func(w watch.PartStatus) bool { return !failsFor(w, tolerance) })
+		blocks := func(w watch.PartStatus) bool {
+			isDispensable := w.Unavailable || w.Namespace != "" && anyWorks
+			return failsFor(w, tolerance) && (isShutOut || !isDispensable)
+		}
 		if at := slices.IndexFunc(watches, blocks); at >= 0 {
 			failing = append(failing, s)
 			problem = fmt.Errorf("%s: %w", s.Selection, watches[at].Reason)

@@ -168,6 +168,7 @@ func (c *Controller) forgetLocked(k Key) {
 		delete(t.deferred, k)
 	}
 	c.unfinishedAbsent.Delete(k)
+	c.dropped.Delete(k)
 	c.queue.Remove(k)
 	c.observers.forget(k)
 	c.waits.forget(k)

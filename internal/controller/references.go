@@ -9,36 +9,21 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// references says which objects of a source have named keys in which parts, while these objects exist. So a part that
-// opens maps only them. The zero value is empty. It is safe for concurrent use.
+// references says in which parts the mapping of each object of a source has last named keys. So a part that opens maps
+// only these objects. The zero value is empty. It is safe for concurrent use.
 type references struct {
 	mu       sync.Mutex
 	byPart   map[Part]map[watch.Key]bool // no inner map is empty
 	byObject map[watch.Key][]Part        // the same pairs
 }
 
-func (r *references) add(object watch.Key, p Part) {
+// set replaces the parts of an object.
+func (r *references) set(object watch.Key, parts []Part) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.byPart[p][object] {
+	if slices.Equal(r.byObject[object], parts) {
 		return
 	}
-	if r.byPart == nil {
-		r.byPart = map[Part]map[watch.Key]bool{}
-		r.byObject = map[watch.Key][]Part{}
-	}
-	object = object.Clone()
-	p.name = strings.Clone(p.name)
-	if r.byPart[p] == nil {
-		r.byPart[p] = map[watch.Key]bool{}
-	}
-	r.byPart[p][object] = true
-	r.byObject[object] = append(r.byObject[object], p)
-}
-
-func (r *references) remove(object watch.Key) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	for _, p := range r.byObject[object] {
 		delete(r.byPart[p], object)
 		if len(r.byPart[p]) == 0 {
@@ -46,6 +31,26 @@ func (r *references) remove(object watch.Key) {
 		}
 	}
 	delete(r.byObject, object)
+	if r.byPart == nil {
+		r.byPart = map[Part]map[watch.Key]bool{}
+		r.byObject = map[watch.Key][]Part{}
+	}
+	object = object.Clone()
+	for _, p := range parts {
+		p.name = strings.Clone(p.name)
+		if r.byPart[p] == nil {
+			r.byPart[p] = map[watch.Key]bool{}
+		}
+		r.byPart[p][object] = true
+		r.byObject[object] = append(r.byObject[object], p)
+	}
+}
+
+// has reports whether an object has any part.
+func (r *references) has(object watch.Key) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.byObject[object]) > 0
 }
 
 // to returns the objects that have named keys in a part.

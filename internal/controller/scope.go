@@ -201,6 +201,9 @@ func (c *Controller) openParts(ctx context.Context, opened []Part) {
 	}
 	c.enqueueListed(listed, observe.ReasonScope)
 	for _, p := range opened {
+		for _, k := range c.keysIn(&c.dropped, p) {
+			c.WithNamespace(k, func() { c.enqueueIfGone(k) })
+		}
 		for _, s := range c.allSources() {
 			if !s.Primary && s.Map != nil && !s.Read {
 				c.remap(ctx, s, p)
@@ -239,27 +242,33 @@ func (c *Controller) opensWithKey(s *Source, object watch.Key, k Key) bool {
 }
 
 // noteReferences records the parts in which the mapping of an event has named keys, unless remap finds its object anyway.
+// An update without keys changes nothing, because a filter may have stopped it.
 func (c *Controller) noteReferences(s *Source, e informer.Event, keys []Key) {
-	if s.Primary || s.Read {
+	if s.Primary || s.Read || e.New == nil || len(keys) == 0 {
 		return
 	}
-	if e.New == nil {
-		s.references.remove(e.Key)
-		return
-	}
+	var parts []Part
+	isNoted := map[Part]bool{}
 	for _, k := range keys {
 		primary := c.primarySourceOf(k)
-		if primary != nil && !primary.Informer.Scope().IsAll() && !c.opensWithKey(s, e.Key, k) {
-			s.references.add(e.Key, Part{primary, primary.Informer.PartOf(k.Namespace)})
+		if primary == nil || primary.Informer.Scope().IsAll() || c.opensWithKey(s, e.Key, k) {
+			continue
+		}
+		if p := (Part{primary, primary.Informer.PartOf(k.Namespace)}); !isNoted[p] {
+			isNoted[p] = true
+			parts = append(parts, p)
 		}
 	}
+	s.references.set(e.Key, parts)
 }
 
 // handleScopeEvent handles an object that has entered or left the scope. That concerns the keys of other parts like a
 // change. followScope sees to those of its own.
 func (c *Controller) handleScopeEvent(s *Source, cause observe.Cause, e informer.Event) {
 	if s.Primary {
-		c.ForgetIfOutside(Key{s.resource, e.Key})
+		if e.New == nil {
+			c.handleDroppedObject(Key{s.resource, e.Key})
+		}
 		return
 	}
 	keys, err := c.mapEvent(s, cause.Kind, e)
@@ -269,17 +278,65 @@ func (c *Controller) handleScopeEvent(s *Source, cause observe.Cause, e informer
 			c.enqueue(k, cause, routine)
 		}
 	}
-	c.handleMappingError(e, err)
+	c.handleMappingError(s, e, err)
 }
 
-// handleMappingError queues all keys after an error of a mapping. err may be nil. A mapping may fail to read the
-// namespace of its object while that is incomplete. openParts repeats it then.
-func (c *Controller) handleMappingError(e informer.Event, err error) {
-	if err == nil || isIncompleteNamespace(e.Key.Namespace, err) {
-		return
+// handleDroppedObject handles a primary object that has left its store. If its part is still in the scope, it moves to
+// another watch, and no event would tell of a deletion meanwhile.
+func (c *Controller) handleDroppedObject(k Key) {
+	k.Key = k.Clone()
+	c.mu.Lock()
+	if c.coversLocked(k) {
+		c.dropped.Set(k, struct{}{})
+	} else {
+		c.forgetLocked(k)
 	}
-	c.RequeueAll()
-	c.options.OnProblem("mapping failed, reconciling all keys", err)
+	c.mu.Unlock()
+	c.WithNamespace(k, func() { c.enqueueIfGone(k) }) // the part may have opened already
+}
+
+// enqueueIfGone takes a key from Controller.dropped, and queues it if its object has not come back.
+func (c *Controller) enqueueIfGone(k Key) {
+	c.mu.Lock()
+	_, wasDropped := c.dropped.Get(k)
+	c.dropped.Delete(k)
+	c.mu.Unlock()
+	if wasDropped && c.Object(k) == nil {
+		c.enqueue(k, CauseWithoutObject(observe.ReasonScope), routine)
+	}
+}
+
+// keysIn returns the keys of a part in a map that mu guards.
+func (c *Controller) keysIn(m *KeyMap[struct{}], p Part) []Key {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return m.In(p)
+}
+
+// handleMappingError queues all keys after an error of a mapping, unless that has lost none. err may be nil.
+func (c *Controller) handleMappingError(s *Source, e informer.Event, err error) {
+	switch {
+	case err == nil:
+	case !isIncompleteNamespace(e.Key.Namespace, err):
+		c.RequeueAll()
+		c.options.OnProblem("mapping failed, reconciling all keys", err)
+	case !c.canDoWithoutMapping(s, e.Key): // it is no fault of the mapping, so nothing is logged
+		c.RequeueAll()
+	}
+}
+
+// canDoWithoutMapping reports whether no key is lost if the mapping of an object cannot read the object's namespace:
+// remap will repeat it when the part opens, or the part has left with all keys that the object has named.
+func (c *Controller) canDoWithoutMapping(s *Source, object watch.Key) bool {
+	parts := c.partsNamed(s.Informer.PartOf(object.Namespace))
+	at := slices.IndexFunc(parts, func(p Part) bool { return p.source.Informer.Scope() == s.Informer.Scope() })
+	switch {
+	case at < 0:
+		return false
+	case s.Informer.InScope(object.Namespace):
+		return c.serialOf(parts[at]) == 0
+	}
+	return !s.references.has(object)
 }
 
 // isIncompleteNamespace reports whether an error says that a namespace is not in the stores.
@@ -301,10 +358,7 @@ func (c *Controller) ForgetIfOutside(k Key) {
 // forgetPart handles a part that has left. Its keys with objects are forgotten by their events. A key that has never run
 // may stay in the queue until it is due.
 func (c *Controller) forgetPart(p Part) {
-	c.mu.Lock()
-	keys := c.unfinishedAbsent.In(p)
-	c.mu.Unlock()
-	for _, k := range keys {
+	for _, k := range slices.Concat(c.keysIn(&c.unfinishedAbsent, p), c.keysIn(&c.dropped, p)) {
 		c.ForgetIfOutside(k)
 	}
 	for _, l := range c.scopeListeners {

@@ -227,6 +227,9 @@ func (c *Controller) addHandler(s *Source) error {
 			kind = new(current)
 		}
 		c.handleEvent(s, kind, e)
+		if e.New == nil {
+			s.references.set(e.Key, nil)
+		}
 	}
 	var err error
 	s.handler, err = s.Informer.Handle(handle, informer.HandlerOptions{
@@ -270,7 +273,7 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 			c.enqueue(k, cause, ResyncOptions(s.Resync))
 		}
 	}
-	c.handleMappingError(e, err)
+	c.handleMappingError(s, e, err)
 }
 
 func (c *Controller) authorOf(k Key, cause observe.Cause) (author workqueue.Author, isDecided bool) {
@@ -372,9 +375,12 @@ func (c *Controller) enqueueKeysOf(s *Source, object *watch.Object, reason obser
 	kind := new(s.Selection.Kind())
 	e := InitialEvent(object)
 	keys, err := c.mapEvent(s, kind, e)
-	isReported := reason == observe.ReasonRequeueAll // by handleEvent
-	if err != nil && !isReported && !isIncompleteNamespace(e.Key.Namespace, err) {
+	switch {
+	case err == nil, reason == observe.ReasonRequeueAll: // handleEvent has reported it
+	case !isIncompleteNamespace(e.Key.Namespace, err):
 		c.options.OnProblem("mapping failed", err)
+	case reason == observe.ReasonScope:
+		c.handleMappingError(s, e, err)
 	}
 	cause := CauseOf(kind, e)
 	cause.Reason = reason

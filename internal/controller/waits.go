@@ -24,7 +24,7 @@ import (
 // Refusals has the errors of the reads of one reconcile whose answers were not known. It is safe for concurrent use.
 type Refusals struct {
 	mu  sync.Mutex
-	all []*informer.UnknownError // each with another Wait
+	all []*informer.UnknownError // no two are equal
 }
 
 // Add keeps the error of a read if that says what to wait for. The receiver and the error may be nil.
@@ -35,7 +35,7 @@ func (r *Refusals) Add(err error) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !slices.ContainsFunc(r.all, func(other *informer.UnknownError) bool { return other.Wait == unknown.Wait }) {
+	if !slices.ContainsFunc(r.all, func(other *informer.UnknownError) bool { return *other == *unknown }) {
 		r.all = append(r.all, unknown)
 	}
 }
@@ -141,8 +141,10 @@ func (c *Controller) addWait(k Key, wait informer.Wait, o workqueue.AddOptions) 
 			}
 		})
 	}
+	if _, isWaiting := group.keys[k]; !isWaiting {
+		w.ofKey[k] = append(w.ofKey[k], wait)
+	}
 	group.keys[k] = o
-	w.ofKey[k] = append(w.ofKey[k], wait)
 }
 
 // endWait queues the keys of a wait.

@@ -14,7 +14,8 @@ import (
 
 // CatchUp waits until the Store is at least as new as the server was at the call, and has the parts that were in the scope
 // then. Each watch proves that it is current, or else lists: see reflector.Reflector.CatchUp. It does not wait for a
-// namespace that cannot be listed. The error wraps the cause of ctx, or is ErrStopped.
+// namespace with a watch of its own that cannot be listed: CheckKnown refuses its reads instead.
+// The error wraps the cause of ctx, or is ErrStopped.
 func (i *Informer) CatchUp(ctx context.Context) error {
 	if err := i.WaitSync(ctx); err != nil { // before that, a list may come from the server's cache
 		return err
@@ -127,23 +128,44 @@ func (s *partSet) isAnyPending(parts []string) bool {
 	return slices.ContainsFunc(parts, s.machine.IsPending)
 }
 
-// catchUp is CatchUp for one watcher. One whose first list keeps failing is done when it pauses, because its next list
-// begins later.
+// catchUp is CatchUp for one watcher. A namespace whose requests keep failing must not stop the others. So only its
+// readers wait, for a list that begins later.
 func (w *watcher) catchUp(ctx context.Context) error {
-	isSynced := func() bool { return chans.IsClosed(w.reflector.Synced()) }
-	err := w.set.informer.await(ctx, func() bool {
-		phase := w.reflector.Status().Phase
-		return isSynced() || phase == watch.PhaseStopped || phase == watch.PhaseWaiting && w.hasFailed()
+	if w.name == placement.Shared {
+		return w.reflector.CatchUp(ctx)
+	}
+	i := w.set.informer
+	attempt, giveUp := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		if i.await(attempt, w.keepsFailing) == nil {
+			giveUp(errKeepsFailing)
+		}
 	})
-	if err != nil || !isSynced() {
+	err := w.reflector.CatchUp(attempt)
+	giveUp(nil)
+	watching.Wait()
+	if !errors.Is(err, errKeepsFailing) {
 		return err
 	}
-	return w.reflector.CatchUp(ctx)
+	i.doubtAll(w, reasonFailing)
+	return nil
+}
+
+var errKeepsFailing = errors.New("the requests of the namespace keep failing")
+
+// keepsFailing reports whether the watcher pauses after several failures in a row. A kind that is missing is no failure.
+func (w *watcher) keepsFailing() bool {
+	status := w.reflector.Status()
+	if status.Reason == nil || status.Reason.Type == watch.ErrorNotFound {
+		return false
+	}
+	return status.Phase == watch.PhaseWaiting && status.Failures >= repeatedFailures
 }
 
 // hasFailed reports whether the informer goes on without the lists of the watcher.
 func (w *watcher) hasFailed() bool {
 	w.set.mu.RLock()
 	defer w.set.mu.RUnlock()
-	return w.set.watchers[w.name] != w || w.set.machine.FailureOf(w.name) != placement.NoFailure
+	return w.set.watchers[w.name] == w && w.set.machine.FailureOf(w.name) != placement.NoFailure
 }

@@ -53,6 +53,7 @@ const maxDoubts = 4096
 // The values of Doubt.reason.
 const (
 	reasonBehind   = "it is too far behind the writes of this process, and lists again"
+	reasonFailing  = "the requests for this namespace keep failing, so it may be out of date"
 	reasonRestored = "the API server was restored from a backup, so it lists again"
 )
 
@@ -126,6 +127,7 @@ func (i *Informer) doubtAll(w *watcher, reason string) {
 	i.running.Go(func() {
 		for !chans.IsClosed(d.settled) && w.reflector.Refresh(ctx) == nil {
 			i.settleDoubts()
+			_ = i.await(ctx, func() bool { return !w.hasFailed() }) // the reflector has its own pauses
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -32,6 +33,9 @@ func (j *join) keep(t watch.EventType, object *wire.Object) {
 	j.backlog = append(j.backlog, backlogEvent{t, object.Clone()})
 }
 
+// joinBatch is the number of listed objects that are stored while the other namespaces wait.
+const joinBatch = 256
+
 // joinTimeout limits the list of one namespace, and so the length of its backlog.
 const joinTimeout = 30 * time.Second
 
@@ -49,22 +53,33 @@ func (w *watcher) startJoin(namespace string) {
 		if isUsable {
 			objects, err = listAt(listing, source, version)
 		}
-		w.finishJoin(namespace, j, objects, err)
+		for batch := range slices.Chunk(objects, joinBatch) {
+			w.storeJoined(namespace, j, batch)
+		}
+		w.finishJoin(namespace, j, err == nil)
 	})
 }
 
-// finishJoin stores the list of a namespace and its backlog. After an error, objects is empty.
-func (w *watcher) finishJoin(namespace string, j *join, objects []*wire.Object, err error) {
+// storeJoined stores listed objects, unless the part has left or the watcher lists. Nobody sees them before finishJoin.
+func (w *watcher) storeJoined(namespace string, j *join, objects []*wire.Object) {
+	w.set.informer.writing.Lock()
+	defer w.set.informer.writing.Unlock()
+	if w.joins[namespace] == j {
+		for _, object := range objects {
+			w.sink.writer.Put(object, false)
+		}
+	}
+}
+
+// finishJoin applies the backlog to the stored list of a namespace.
+func (w *watcher) finishJoin(namespace string, j *join, isListed bool) {
 	s := w.set
 	s.informer.writing.Lock()
 	defer s.informer.writing.Unlock()
-	if w.joins[namespace] != j { // the part has left, or the watcher lists
+	if w.joins[namespace] != j {
 		return
 	}
 	w.endJoins([]string{namespace})
-	for _, object := range objects {
-		w.sink.writer.Put(object, false)
-	}
 	for _, e := range j.backlog {
 		switch e.eventType {
 		case watch.EventAdded, watch.EventModified:
@@ -73,7 +88,7 @@ func (w *watcher) finishJoin(namespace string, j *join, objects []*wire.Object, 
 			w.sink.writer.Delete(e.object.Key())
 		}
 	}
-	s.stepLocked(func() []placement.Effect { return s.machine.JoinEnded(namespace, err == nil) })
+	s.stepLocked(func() []placement.Effect { return s.machine.JoinEnded(namespace, isListed) })
 }
 
 // endJoins drops the backlogs of some parts, and ends their lists.
@@ -86,7 +101,7 @@ func (w *watcher) endJoins(parts []string) {
 	}
 }
 
-// setFloor notes the version that the stopped watch of a namespace had reached. If the namespace returns to this
+// setFloor notes a version of a namespace that readers may have seen, for example by its stopped watch. If the namespace returns to this
 // watcher, it must not go back behind that.
 func (w *watcher) setFloor(namespace string, version uint64) {
 	w.floors[namespace] = max(w.floors[namespace], version)

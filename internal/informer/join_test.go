@@ -54,61 +54,95 @@ func (b freezingBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// sharing is an informer of ConfigMaps whose scope can have enough namespaces for a shared watch. Each has the object first.
+type sharing struct {
+	*informer.Informer
+	t       *testing.T
+	server  *harktest.Server
+	network freezer
+	names   []string
+	scope   *informer.NamespaceSet
+}
+
+func startSharing(t *testing.T) *sharing {
+	s := &sharing{t: t, server: harktest.StartWith(t, harktest.Options{InMemory: true}), scope: informer.NewNamespaceSet("of the test")}
+	for n := range placement.MaxOwnWatches + 2 {
+		s.names = append(s.names, fmt.Sprint("ns-", n))
+		s.must(s.server.Put(configMap(watch.Key{Namespace: s.names[n], Name: "first"})))
+	}
+	config := s.server.Config()
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		s.network.RoundTripper = next
+		return &s.network
+	})
+	client, err := kube.New(config, kube.Options{})
+	s.must(err)
+	t.Cleanup(client.CloseIdle)
+	kind, err := kube.KindOf[corev1.ConfigMap](t.Context(), client)
+	s.must(err)
+	s.Informer = informer.New(listwatch.New(client, kind, kube.SourceOptions{}), informer.Options{Scope: informer.Scope{Namespaces: s.scope}})
+	go func() { _ = s.Run(t.Context()) }()
+	return s
+}
+
+func configMap(k watch.Key) *corev1.ConfigMap {
+	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: k.Namespace, Name: k.Name}}
+}
+
+func (s *sharing) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *sharing) setScope(names []string) {
+	s.scope.Set(names)
+	time.Sleep(5 * time.Second)
+}
+
+// has reports whether the informer has an object. Its namespace must be readable.
+func (s *sharing) has(k watch.Key) bool {
+	s.t.Helper()
+	object, unreadable := s.Get(k)
+	if unreadable != nil {
+		s.t.Fatal(unreadable)
+	}
+	return object != nil
+}
+
 func TestScope_showsNoOlderStateOfANamespaceThatMovesToALateWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		put := func(k watch.Key) {
-			if err := server.Put(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: k.Namespace, Name: k.Name}}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		var names []string
-		for n := range placement.MaxOwnWatches + 2 {
-			names = append(names, fmt.Sprint("ns-", n))
-			put(watch.Key{Namespace: names[n], Name: "first"})
-		}
-		var network freezer
-		config := server.Config()
-		config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-			network.RoundTripper = next
-			return &network
-		})
-		client, err := kube.New(config, kube.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(client.CloseIdle)
-		kind, err := kube.KindOf[corev1.ConfigMap](t.Context(), client)
-		if err != nil {
-			t.Fatal(err)
-		}
-		scope := informer.NewNamespaceSet("of the test")
-		i := informer.New(listwatch.New(client, kind, kube.SourceOptions{}), informer.Options{Scope: informer.Scope{Namespaces: scope}})
-		go func() { _ = i.Run(t.Context()) }()
-		setScope := func(names []string) {
-			scope.Set(names)
-			time.Sleep(5 * time.Second)
-		}
-		setScope(names[:1]) // it gets a watch of its own
-		setScope(names)     // the others share one
-
-		network.freezes.Add(1)
-		k := watch.Key{Namespace: names[0], Name: "second"}
-		put(k)
+		s := startSharing(t)
+		s.setScope(s.names[:1]) // it gets a watch of its own
+		s.setScope(s.names)     // the others share one
+		s.network.freezes.Add(1)
+		k := watch.Key{Namespace: s.names[0], Name: "second"}
+		s.must(s.server.Put(configMap(k)))
 		time.Sleep(time.Second)
-		if _, found := i.Store().Get(k); !found {
+		if !s.has(k) {
 			t.Fatalf("the watch of the namespace has not brought %s", k)
 		}
-		setScope(names[1:])
-		setScope(names)
-
-		end, unreadable := i.BeginRead(k.Namespace)
-		if unreadable != nil {
-			t.Fatal(unreadable)
-		}
-		defer end()
-		if _, found := i.Store().Get(k); !found {
+		s.setScope(s.names[1:])
+		s.setScope(s.names)
+		if !s.has(k) {
 			t.Errorf("the store lacks %s after the return of its namespace", k)
+		}
+	})
+}
+
+func TestScope_showsNoDeletedItemOfANamespaceThatReturnsToALateWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startSharing(t)
+		s.setScope(s.names)
+		s.network.freezes.Add(1)
+		k := watch.Key{Namespace: s.names[0], Name: "first"}
+		s.must(s.server.Delete(t.Context(), configMap(k)))
+		s.AddDoubt(informer.Write{Key: k, Version: 1, IsOutdated: func(*watch.Object) bool { return true }})
+		s.setScope(s.names[1:])
+		s.setScope(s.names)
+		if s.has(k) && s.CheckKnown(informer.Read{Key: k}) == nil {
+			t.Errorf("%s is back with its namespace", k)
 		}
 	})
 }

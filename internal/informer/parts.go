@@ -325,7 +325,8 @@ func (s *partSet) stop(w *watcher) {
 		shared.setFloor(w.name, w.reached)
 	}
 	isUnavailable := func(w *watcher) bool { return w.sink.unavailable.Load() != nil }
-	if isUnavailable(w) && !slices.ContainsFunc(slices.Collect(maps.Values(s.watchers)), isUnavailable) {
+	isReplaced := w.name == placement.Shared || !s.isDivided.Load()
+	if isReplaced && isUnavailable(w) && !slices.ContainsFunc(slices.Collect(maps.Values(s.watchers)), isUnavailable) {
 		s.informer.markMissedChanges()
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -50,7 +51,7 @@ const (
 	// forbiddenGrace is how long lists may be forbidden without consequences. A kube-apiserver that starts forbids all
 	// requests until it has read the roles. The parts of a shared watch would then get a watch each, for good.
 	forbiddenGrace = 4 * time.Second
-	// repeatedFailures is the number of failures of a first list that count as placement.Failing.
+	// repeatedFailures is the number of failures in a row after which the informer goes on without a namespace.
 	repeatedFailures = 2
 )
 
@@ -297,6 +298,12 @@ func (w *watcher) objectsOf(parts []string) []*wire.Object {
 // drop frees the objects of some parts.
 func (w *watcher) drop(parts []string) {
 	w.endJoins(parts)
+	for _, d := range w.set.informer.doubts.all() {
+		// The deletion has no known version, so no later state of this watch is certain to have it.
+		if d.watcher == w && d.write.IsOutdated != nil && slices.Contains(parts, d.write.Key.Namespace) {
+			w.setFloor(d.write.Key.Namespace, math.MaxUint64)
+		}
+	}
 	for _, object := range w.objectsOf(parts) {
 		w.sink.writer.Delete(object.Key())
 	}

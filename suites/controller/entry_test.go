@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,6 +16,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/replicas"
 )
 
 // nodeFor creates a Node whose mapping in keysOfNode names a key in a namespace.
@@ -110,6 +115,144 @@ func TestFinalizer_isSharedOnlyUnderSelectorsThatExcludeEachOther(t *testing.T) 
 			if err := hark.New(w.client, o).Run(ctx); (err != nil) != isRefused {
 				t.Errorf("beside %s, Run with the selector %q returns %v; want an error: %t", teamWeb, selector, err, isRefused)
 			}
+		})
+	}
+}
+
+// twoTenants has the namespaces shop and blog, each with its ConfigMap.
+func twoTenants(t *testing.T) (world, *informer.NamespaceSet) {
+	w := newWorld(t)
+	w.tenant(t, "shop", false)
+	w.tenant(t, "blog", false)
+	set := informer.NewNamespaceSet()
+	must(t, set.Set("shop", "blog"))
+	return w, set
+}
+
+func TestScope_losesNoKeyOfAMappingThatCannotReadItsNamespace(t *testing.T) {
+	secret := func() *corev1.Secret {
+		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "blog", Name: "s"}}
+	}
+	afterRead := func(k hark.Key) hark.Watch {
+		return hark.Watches(func(c *hark.Cache, s *corev1.Secret) ([]hark.Key, error) {
+			time.Sleep(time.Millisecond)
+			if _, err := hark.Get[corev1.ConfigMap](c, hark.Key{Namespace: s.Namespace, Name: "a"}); err != nil {
+				return nil, err
+			}
+			return []hark.Key{k}, nil
+		})
+	}
+	t.Run("that enters, for a cluster-scoped key", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w, set := twoTenants(t)
+			must(t, set.Set("shop"))
+			w.nodeFor(t, "node", "none")
+			must(t, w.Create(t.Context(), secret()))
+			var runs atomic.Int32
+			start(t, hark.New(w.client, hark.Options[corev1.Node]{Logger: quiet, NamespaceSet: set,
+				Watches: []hark.Watch{hark.Reads[corev1.ConfigMap](), afterRead(hark.Key{Name: "node"})},
+				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Node) (hark.Result, error) {
+					runs.Add(1)
+					return hark.Result{}, nil
+				}}))
+			settle(time.Minute)
+			w.Inject(harktest.Fault{Resource: "configmaps", Delay: time.Second})
+			must(t, set.Set("shop", "blog"))
+			settle(time.Minute)
+			if runs.Load() != 2 {
+				t.Errorf("%d reconciles; want one at the start, and one for the Secret", runs.Load())
+			}
+		})
+	})
+	t.Run("that leaves, for a key of another one", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w, set := twoTenants(t)
+			must(t, w.Create(t.Context(), secret()))
+			var seen lines
+			o := inTenants(&seen)
+			o.NamespaceSelector, o.NamespaceSet = "", set
+			o.Watches = []hark.Watch{afterRead(hark.Key{Namespace: "shop", Name: "a"})}
+			start(t, hark.New(w.client, o))
+			settle(time.Minute)
+			seen.all = nil
+			must(t, set.Set("shop"))
+			settle(time.Minute)
+			seen.want(t, "shop")
+		})
+	})
+}
+
+func TestScope_runsNoOtherKeyWhenANamespaceWithAForbiddenOptionalKindLeaves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, set := twoTenants(t)
+		w.Inject(harktest.Fault{Resource: "secrets", Namespace: "blog", Code: http.StatusForbidden})
+		var seen lines
+		o := inTenants(&seen)
+		o.NamespaceSelector, o.NamespaceSet = "", set
+		o.Watches = []hark.Watch{hark.Owns[corev1.Secret]().Optional()}
+		start(t, hark.New(w.client, o))
+		settle(time.Minute)
+		seen.all = nil
+		must(t, set.Set("shop"))
+		settle(time.Minute)
+		seen.want(t, "")
+	})
+}
+
+func TestScope_losesNoDeletionWhileANamespaceMovesFromAForbiddenSharedWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var isRevoked atomic.Bool
+		w := newWorld(t).forbidding(t, func(r *http.Request) bool { return isRevoked.Load() && r.URL.Path == "/api/v1/configmaps" })
+		for n := range 20 {
+			w.tenant(t, fmt.Sprint("ns-", n), true)
+		}
+		var seen lines
+		start(t, hark.New(w.client, inTenants(&seen)))
+		settle(time.Minute)
+		seen.all = nil
+		isRevoked.Store(true)
+		w.CloseWatches()
+		settle(time.Second)
+		must(t, w.Delete(t.Context(), mapIn("ns-7")))
+		settle(time.Minute)
+		if got := strings.Join(seen.all, ", "); !strings.Contains(got, "ns-7 gone") || strings.Count(got, "gone") != 1 {
+			t.Errorf("reconciled %s; want the one deletion", got)
+		}
+	})
+}
+
+func TestTerm_beginsWithoutABrokenNamespaceAndNeverReadsItsOldState(t *testing.T) {
+	for _, code := range []int{http.StatusForbidden, http.StatusInternalServerError, http.StatusTooManyRequests} {
+		synctest.Test(t, func(t *testing.T) {
+			w, _ := twoTenants(t)
+			startReplica := func(seen *lines) func() error {
+				o := inTenants(seen)
+				o.NamespaceSelector, o.Namespaces = "", []string{"shop", "blog"}
+				var err error
+				o.Replicas, err = replicas.New(w.client, replicas.Options{Name: "test", Logger: quiet})
+				must(t, err)
+				defer settle(5 * time.Second)
+				return start(t, hark.New(w.client, o))
+			}
+			var seen lines
+			stopLeader := startReplica(new(lines))
+			startReplica(&seen)
+			mend := w.Inject(harktest.Fault{Resource: "configmaps", Namespace: "blog", Code: code})
+			w.CloseWatches()
+			settle(2 * time.Second)
+			w.setValue(t, "blog", " changed")
+			must(t, stopLeader())
+			settle(10 * time.Second)
+			seen.want(t, "shop")
+			w.ForgetRequests()
+			settle(time.Minute)
+			if n := w.requests(func(harktest.Request) bool { return true }); n > 100 {
+				t.Errorf("%d: %d requests in a minute; want retries with pauses", code, n)
+			}
+			mend()
+			settle(time.Minute)
+			seen.all = slices.Compact(seen.all) // its event and the end of its wait may each run it
+			seen.want(t, "blog changed")
 		})
 	}
 }

@@ -121,6 +121,8 @@ var bugs = []bug{
 	{"shard-kept-after-release", core + "scope.go", "l.Working || l.Holder == status.Identity", "RIGHT || BUG && l.Holder != \"\""},
 	{"backlog-of-join-dropped", informer + "watcher.go", "w.joins[namespace].keep(t, object)", omit},
 	{"floor-ignored", informer + "parts.go", "shared.setFloor(w.name, w.reached)", omit},
+	{"dropped-doubt-forgotten", informer + "watcher.go", "w.setFloor(d.write.Key.Namespace, math.MaxUint64)", omit},
+	{"broken-namespace-trusted", informer + "catchup.go", "i.doubtAll(w, reasonFailing)", omit},
 	{"idle-watcher-runs-on", informer + "watcher.go", "w.cancel != nil", never},
 	{"revoked-namespace-trusted", informer + "watcher.go", "m.IsRevoked(w.name) ||", "!BUG && RIGHT"},
 	{"unreadable-part-is-empty", factory + "informer.go", "end, unreadable := i.Informer.BeginRead(namespace)", "RIGHT\nif BUG && unreadable != nil { return func() {}, nil }"},
@@ -139,6 +141,7 @@ var bugs = []bug{
 // count as missed by the simulation, without the time that it takes to show that.
 var beyondSimulation = map[string]string{
 	"batch-ignored":              "suites/controller",
+	"dropped-doubt-forgotten":    informer,
 	"floor-ignored":              informer,
 	"restore-not-reported":       "suites/controller",
 	"routine-work-starves":       "workqueue",

@@ -151,8 +151,10 @@ func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 		version := (*wire.Object)(item).Version().Number()
 		selected, certain := s.selects(w, item)
 		changesGracePeriod := item.Deleting() && w.SetsGracePeriod
+		_, unreadable := s.Informer.Informer.Get(item.Key())
+		mayEnterLater := unreadable != nil && s.covers(item.Key()) // the lack of the item would prove nothing
 		switch {
-		case version == 0, !certain, changesGracePeriod:
+		case version == 0, !certain, changesGracePeriod, mayEnterLater:
 			return false
 		case !selected:
 			if s.covers(item.Key()) {

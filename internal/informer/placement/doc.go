@@ -4,29 +4,35 @@
 // It is a state machine without I/O, clock, lock or goroutine. Each input returns the effects that the informer
 // carries out. testdata has scenarios.
 //
-// The invariant: a part is readable only if one watch has stored a complete list of it, and every event since.
+// The invariant: a part is readable only if one watch has stored a complete list of it, and every event since. For an
+// optional kind, the answer that it is missing or forbidden counts as such a list.
 //
 // # The states of a part
 //
 //	Absent   It is not in the scope. Entering gives it a watch, and makes it Waiting.
 //	Waiting  Its watch ignores its events. The next list of that watch makes it Initial or Listing. If the
-//	         shared watch is already running, the part is Joining instead.
+//	         shared watch is already running, the part is Joining instead. If the watch has found its optional
+//	         kind unavailable, the part is Ready at once.
 //	Initial  The informer's first lists store its objects, and handlers get each at once. The end of the list
 //	         makes it Ready. If the informer is synced without it, it is dropped and Waiting again.
 //	Listing  A later list stores its objects, but nobody sees them. The end of the list makes it Ready.
 //	Joining  Its namespace is listed alone, while the shared watch keeps its events. That makes it Ready. After a
-//	         failure it is Waiting, with a watch of its own.
+//	         failure it is Waiting, with a watch of its own. A list of the shared watch replaces the join.
 //	Ready    It is readable, and reconciles may start. It stays so when its watch fails or lists again.
 //	Leaving  It is readable, but only for the reads and reconciles that have begun. When they have ended, it is
 //	         dropped and Absent. If it enters again before, it is Ready.
 //
 // Leaving the scope makes a Ready part Leaving, and drops any other one at once.
 //
+// Readable means complete, not current. Whether a watch is stale, or lacks a write of this process, is no state of a
+// part. The informer checks that for each read: see Informer.CheckKnown.
+//
 // # Watches
 //
 // A part has a watch of its own namespace, or is on the shared watch of all namespaces: see Sharing. Two watches have
-// no common order of events, so a readable part never moves. If the server forbids the shared watch, its parts leave
-// it as if they had left the scope, and each gets its own.
+// no common order of events, so a readable part never moves. If the server forbids the shared watch, its parts become
+// Leaving although they are in the scope, and each enters again with its own. For the same reason a part does not use a
+// list or join that may be older than what another watch has shown of it.
 //
 // # Synced
 //

@@ -84,7 +84,7 @@ type Part struct {
 type phase uint8
 
 const (
-	listing   phase = iota // from its start or ListBegan on, also while it waits for a retry
+	inList    phase = iota // from its start or ListBegan on, also while it waits for a retry
 	watching               // after ListEnded
 	suspended              // after KindUnavailable
 )
@@ -115,8 +115,8 @@ func (w *watch) names(states ...State) (names []string) {
 }
 
 var (
-	pending  = []State{Waiting, Initial, Listing, Joining}
-	readable = []State{Ready, Leaving}
+	unreadable = []State{Waiting, Initial, Listing, Joining}
+	readable   = []State{Ready, Leaving}
 )
 
 // EffectKind is the type of an Effect.
@@ -189,7 +189,7 @@ func (m *Machine) Leaving() []string { return slices.Sorted(maps.Keys(m.leaving)
 func (m *Machine) Pending() (names []string) {
 	for _, w := range m.watches {
 		if w.failure == NoFailure {
-			names = append(names, w.names(pending...)...)
+			names = append(names, w.names(unreadable...)...)
 		}
 	}
 	return names
@@ -255,6 +255,7 @@ func (m *Machine) Update(left, entered []string, now time.Time) []Effect {
 			p.mustMove = true
 		default:
 			m.open(m.watches[p.Watch], name)
+			changed[m.watches[p.Watch]] = true // WantsList may have become false
 		}
 	}
 	shares := m.shouldShare(len(added), now)
@@ -295,7 +296,7 @@ func (m *Machine) Release(name string) []Effect {
 // another watch has shown. Parts that wait do not use it then.
 func (m *Machine) ListBegan(watch string, isRecent bool) []Effect {
 	w := m.watches[watch]
-	w.phase = listing
+	w.phase = inList
 	m.setState(w, Waiting, w.names(Joining)...) // the events that were kept for them would have a gap
 	switch {
 	case !isRecent:
@@ -339,7 +340,7 @@ func (m *Machine) ListFailed(watch string, failure Failure, now time.Time) []Eff
 			m.parts[name].mustMove = true
 			m.close(w, name)
 		}
-		m.moveToOwnWatches(w, w.names(pending...)...)
+		m.moveToOwnWatches(w, w.names(unreadable...)...)
 		m.stopIfIdle(w)
 	}
 	return m.finish()
@@ -454,7 +455,7 @@ func (m *Machine) settle(w *watch) {
 	switch {
 	case len(waiting) == 0:
 		m.stopIfIdle(w)
-	case w.phase == listing: // the end of the list leads back here
+	case w.phase == inList: // the end of the list leads back here
 	case w.phase == suspended: // the list that finds the kind will store them
 		m.open(w, waiting...)
 	case m.WantsList(w.name):
@@ -467,7 +468,7 @@ func (m *Machine) settle(w *watch) {
 }
 
 func (m *Machine) stopIfIdle(w *watch) {
-	if w.count(pending...)+w.count(readable...) == 0 && !m.IsRequired(w.name) {
+	if w.count(unreadable...)+w.count(readable...) == 0 && !m.IsRequired(w.name) {
 		delete(m.watches, w.name)
 		m.emit(Stop, w)
 	}
@@ -510,7 +511,7 @@ func (m *Machine) finish() []Effect {
 
 func (m *Machine) hasEndedFirstLists() bool {
 	for _, w := range m.watches {
-		awaitsList := w.count(pending...) > 0 || !w.hasListed
+		awaitsList := w.count(unreadable...) > 0 || !w.hasListed
 		if awaitsList && w.failure == NoFailure {
 			return false
 		}
