@@ -148,7 +148,9 @@ func (w *watcher) catchUp(ctx context.Context) error {
 	if !errors.Is(err, errKeepsFailing) {
 		return err
 	}
-	i.doubtAll(w, reasonFailing)
+	if !i.options.AllowStale {
+		i.doubtAll(w, reasonFailing)
+	}
 	return nil
 }
 

@@ -191,10 +191,12 @@ const (
 )
 
 // mayBeStale reports whether requests may have been failing for so long that a cache is stale now. A namespace that
-// has lost its Role is stale within seconds.
+// has lost its Role, or fails when a term begins, is so within seconds.
 func (h *history) mayBeStale() bool {
 	hasOwnWatches := h.Scope != "" || len(h.Namespaces) > 1
-	if hasOwnWatches && h.happened(h.now()-recoveryTime, forever, rightsLost) {
+	isRevoked := h.happened(h.now()-recoveryTime, forever, rightsLost)
+	mayBeLeftOut := h.Shards > 0 && h.happened(h.now()-recoveryTime, forever, watchFault, linkFault)
+	if hasOwnWatches && (isRevoked || mayBeLeftOut) {
 		return true
 	}
 	return h.happened(h.now()-recoveryTime, forever, watchFault, linkFault) && h.happened(0, h.now()-staleAfter, watchFault, linkFault)
