@@ -177,11 +177,16 @@ func (c *Controller) forgetLocked(k Key) {
 // endReconcile reports a reconcile. The pool has decided what happens to the key.
 func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	k := attempt.Item
+	isFinished := attempt.Outcome == workqueue.Skipped || attempt.Err == nil && attempt.Result.RequeueAfter <= 0
+	isUnfinishedAbsent := !isFinished && c.Object(k) == nil
 	c.mu.Lock()
 	r := c.running[k]
 	if r != nil {
 		c.requeueAll.addRecent(k)
-		c.noteIfUnfinishedAbsent(r, attempt)
+		c.unfinishedAbsent.Delete(k)
+		if isUnfinishedAbsent {
+			c.unfinishedAbsent.Set(k, struct{}{})
+		}
 		delete(c.running, k)
 	}
 	c.mu.Unlock()
@@ -197,7 +202,7 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 		c.outages.failures.Delete(k)
 		c.waited.Delete(k)
 	}
-	if attempt.Outcome == workqueue.Parked && c.Object(k) == nil {
+	if attempt.Outcome == workqueue.Parked && isUnfinishedAbsent {
 		c.limitParkedAbsent(k)
 	}
 	if r.term != nil {
@@ -209,16 +214,6 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 		c.options.AfterEnd(r)
 	}
 	c.observers.ended(r)
-}
-
-// noteIfUnfinishedAbsent updates unfinishedAbsent. The caller holds mu.
-func (c *Controller) noteIfUnfinishedAbsent(r *Reconcile, attempt workqueue.Attempt[Key]) {
-	isFinished := attempt.Outcome == workqueue.Skipped || attempt.Err == nil && attempt.Result.RequeueAfter <= 0
-	if r.Object != nil || isFinished {
-		c.unfinishedAbsent.Delete(r.Key)
-	} else {
-		c.unfinishedAbsent.Set(r.Key, struct{}{})
-	}
 }
 
 // maxParkedAbsent bounds the parked keys without an object. No change may ever wake them.

@@ -148,9 +148,7 @@ func (w *watcher) catchUp(ctx context.Context) error {
 	if !errors.Is(err, errKeepsFailing) {
 		return err
 	}
-	if !i.options.AllowStale {
-		i.doubtAll(w, reasonFailing)
-	}
+	i.doubtAll(w, reasonFailing)
 	return nil
 }
 

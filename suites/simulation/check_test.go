@@ -190,13 +190,18 @@ const (
 	staleAfter = 40 * time.Second
 )
 
+// hasOwnWatches reports whether a namespace may have a watch of its own beside others.
+func (h *history) hasOwnWatches() bool { return h.Scope != "" || len(h.Namespaces) > 1 }
+
+// mayLeaveOutNamespace reports whether a term may have begun without a namespace whose requests were failing.
+func (h *history) mayLeaveOutNamespace() bool {
+	return h.hasOwnWatches() && h.Shards > 0 && h.happened(h.now()-recoveryTime, forever, watchFault, linkFault)
+}
+
 // mayBeStale reports whether requests may have been failing for so long that a cache is stale now. A namespace that
-// has lost its Role, or fails when a term begins, is so within seconds.
+// has lost its Role is so within seconds.
 func (h *history) mayBeStale() bool {
-	hasOwnWatches := h.Scope != "" || len(h.Namespaces) > 1
-	isRevoked := h.happened(h.now()-recoveryTime, forever, rightsLost)
-	mayBeLeftOut := h.Shards > 0 && h.happened(h.now()-recoveryTime, forever, watchFault, linkFault)
-	if hasOwnWatches && (isRevoked || mayBeLeftOut) {
+	if h.hasOwnWatches() && h.happened(h.now()-recoveryTime, forever, rightsLost) {
 		return true
 	}
 	return h.happened(h.now()-recoveryTime, forever, watchFault, linkFault) && h.happened(0, h.now()-staleAfter, watchFault, linkFault)

@@ -162,7 +162,7 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 func (r *replica) outcomeAfter(readErr error, call *reconcile, drawn string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	mayWait := r.Writes || r.Optional || r.mayBeStale() && !r.AllowStale
+	mayWait := r.Writes || r.Optional || r.mayBeStale() && !r.AllowStale || r.mayLeaveOutNamespace()
 	switch {
 	case r.dead:
 	case isNotSynced(readErr) && mayWait:
@@ -310,7 +310,7 @@ func (l logHandler) Handle(_ context.Context, record slog.Record) error {
 
 func hasNotSynced(a slog.Attr) bool {
 	err, _ := a.Value.Any().(error)
-	return isNotSynced(err)
+	return isNotSynced(err) && !isKindMissing(err) // to return that too is a failure of the reconcile
 }
 
 // isInterruption reports the outcome of a reconcile that has lost its Lease or its time to drain. That counts no try.
